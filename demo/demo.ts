@@ -22,9 +22,9 @@ import { createDemoLogger, runSteps } from './run-steps.ts'
 import { DEMO_STEPS, ROOTLESS_DEMO_STEPS } from './scenario.ts'
 
 const USAGE = `usage: demo [--keep] [--routers ${UPLINK_ROUTER_KINDS.join('|')}] [--break ${BREAKABLE_COMPONENTS.join('|')}]
-  --keep    leave the network running at the end, until Ctrl-C
-  --routers what the routers are: FRR where it is installed and can run, else BIRD
-  --break   switch one component off, to see the demo fail and name it`
+  --keep    keep the network running after the demo, until Ctrl-C
+  --routers router implementation (default: FRR if it is installed and usable, otherwise BIRD)
+  --break   disable one component, to show how the demo reports the failure`
 
 type Options = { keep: boolean; broken: BreakableComponent | undefined; routers: UplinkRouterKind | undefined }
 
@@ -40,20 +40,20 @@ function parseOptions(): Options | undefined {
 
 async function runNetnsDemo(directory: string, { keep, broken, routers }: Options): Promise<number> {
   const log = createDemoLogger()
-  log('a switch, three nodes, three routers and a client, in namespaces of their own')
-  log('on the nodes nftables rules made by the lab from the EndpointSlices stand in for kube-proxy')
+  log('creating a switch, three nodes, three routers and a client in separate network namespaces')
+  log('kube-proxy is emulated on each node by nftables rules generated from the EndpointSlices')
   const hasConnectionForwarding = isRealRoot()
   const fixture = await buildDemoFixture(directory, { broken, routers, hasConnectionForwarding })
-  log('controller and three speakers are ready, each a process; a speaker has CAP_NET_RAW and no other capability')
+  log('the controller and three speakers are ready, each in a separate process; speakers have only CAP_NET_RAW')
   if (!hasConnectionForwarding)
-    log('left out: two downloads that outlive a move; their rules of nftables need root (sudo make demo)')
-  else log('beside each speaker runs the program that keeps open connections, with CAP_NET_ADMIN')
-  if (broken) log(`switched off: ${broken}`)
+    log('skipping two connection forwarding steps: their nftables rules require root (sudo make demo)')
+  else log('each node also runs the connection forwarding agent, with CAP_NET_ADMIN')
+  if (broken) log(`disabled: ${broken}`)
   const rows = await runSteps(hasConnectionForwarding ? DEMO_STEPS : ROOTLESS_DEMO_STEPS, fixture, log)
   const ok = rows.every(({ outcome }) => outcome === 'ok')
   process.stdout.write(`\n${formatResultTable(rows)}\n`)
   if (keep) await keepRunning(fixture, ok)
-  if (!ok) process.stdout.write('\nWith --keep the network and the logs stay, to look around.\n')
+  if (!ok) process.stdout.write('\nRun with --keep to keep the network and logs for troubleshooting.\n')
   return ok ? 0 : 1
 }
 
@@ -69,15 +69,13 @@ function isRealRoot(): boolean {
 async function keepRunning({ directory, manifests, uplinks }: DemoFixture, ok: boolean): Promise<never> {
   reportExitCode(ok ? 0 : 1)
   const enter = `test/framework/netns/enter ${basename(directory)}`
-  process.stdout.write(`
-It keeps running until Ctrl-C. Edit the manifests in ${manifests}: the programs follow.
-The logs are beside them. In another terminal, to look from a host (client, node-1 to -3, router-1 to -3):
+  process.stdout.write(`\nThe demo keeps running until Ctrl-C. Edit the manifests in ${manifests}; changes are applied automatically.
+The logs are in the parent directory. To run a command on a host (client, node-1 to -3, router-1 to -3), use another terminal:
   ${enter} client curl -s http://198.51.100.240/
   ${enter} router-1 ip route
   ${enter} router-1 ${uplinks[0]?.showRoutesCommand}
   ${enter} node-2 ${METALLB_BINARY} peers --run-dir ${getRunDirectory(manifests, 'node-2')}
-  ${enter} node-2 nft list ruleset
-`)
+  ${enter} node-2 nft list ruleset\n`)
   return await new Promise<never>(() => {})
 }
 

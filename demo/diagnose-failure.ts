@@ -7,11 +7,11 @@ import { readServices } from '../test/framework/netns/manifest-directory.ts'
 import type { NetnsHost } from '../test/framework/netns/netns-host.ts'
 
 export function diagnoseController({ controller }: DemoFixture): string {
-  return `Look at the controller: ${controller.describe()}`
+  return `Check the controller: ${controller.describe()}`
 }
 
 export function diagnoseResponder({ speakers }: DemoFixture): string {
-  return ['Look at the responder in the speakers:', ...speakers.map((speaker) => speaker.describe())].join('\n    ')
+  return ['Check the ARP responder in the speakers:', ...speakers.map((speaker) => speaker.describe())].join('\n    ')
 }
 
 /**
@@ -23,17 +23,17 @@ export async function diagnoseRequestPath(fixture: DemoFixture, endpoint: string
   if (!reply) return diagnoseResponder(fixture)
   const name = findNodeByMac(fixture, reply.mac)
   const node = fixture.nodes.find((host) => host.name === name)
-  if (!node) return `The address is answered by ${reply.mac}, which is no node of the lab.`
+  if (!node) return `The ARP reply came from ${reply.mac}, which is not a demo node.`
   const unresponsive = await findUnresponsivePods(fixture, node, Number(endpoint.slice(ip.length + 1)))
-  if (unresponsive.length > 0) return `Look at the Pods: from ${name} there is no answer of ${unresponsive.join(', ')}.`
-  return `${name} answers ARP and reaches every Pod. ${await diagnoseKubeProxy(node)}`
+  if (unresponsive.length > 0) return `Check the Pods: ${name} gets no response from ${unresponsive.join(', ')}.`
+  return `${name} replies to ARP and reaches every Pod. ${await diagnoseKubeProxy(node)}`
 }
 
 export async function diagnoseKubeProxy(node: NetnsHost): Promise<string> {
   const rules = await node.run(['nft', 'list', 'table', 'ip', KUBE_PROXY_TABLE]).catch(() => '')
   const count = rules.split('\n').filter((line) => line.includes('dnat ip')).length
-  const tableState = rules === '' ? 'is not loaded' : `has ${count} rules that lead to Pods`
-  return `Look at forwarding (the lab's stand-in for kube-proxy): on ${node.name} its nftables table '${KUBE_PROXY_TABLE}' ${tableState}.`
+  const tableState = rules === '' ? 'is not loaded' : `has ${count} DNAT rules to Pods`
+  return `Check forwarding (the emulated kube-proxy): on ${node.name}, nftables table '${KUBE_PROXY_TABLE}' ${tableState}.`
 }
 
 async function findUnresponsivePods({ manifests }: DemoFixture, node: NetnsHost, port: number): Promise<string[]> {

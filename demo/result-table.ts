@@ -10,7 +10,7 @@ export type StepResult = Readonly<{
 /** Formats step results as a table with aligned columns. */
 export function formatResultTable(rows: readonly StepResult[]): string {
   const cells = rows.map(({ name, observed, ms, outcome }) => [name, observed, ms.toFixed(0), outcome])
-  const lines = [['step', 'what was seen', 'ms', ''], ...cells]
+  const lines = [['step', 'observed', 'ms', ''], ...cells]
   const widths = [0, 1, 2, 3].map((column) => Math.max(...lines.map((line) => line[column]?.length ?? 0)))
   const rule = widths.map((width) => '-'.repeat(width))
   const aligned = [lines[0] ?? [], rule, ...cells].map((line) =>

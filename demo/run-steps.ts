@@ -40,7 +40,7 @@ async function runStep<Fixture>(
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error
     log(`FAILED: ${name}. ${error.message}`)
-    return { name, observed: 'not that, see above', ms: performance.now() - startMs, outcome: 'FAILED' }
+    return { name, observed: 'failed, see above', ms: performance.now() - startMs, outcome: 'FAILED' }
   }
 }
 

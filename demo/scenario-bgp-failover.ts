@@ -42,23 +42,22 @@ export async function killRouter(fixture: DemoFixture, log: DemoLogger): Promise
   const traffic = new TrafficGenerator(client, BGP_SERVICE_URL)
   await traffic.start()
   await first.powerOff()
-  log(`killed: ${first.name}, all processes by SIGKILL, and its cables are dark`)
+  log(`killed: all processes of ${first.name} with SIGKILL; its links are down`)
   await pollUntil(
     async () => ((await findGateway(fixture, BGP_SERVICE_ADDRESS)) === second.name ? true : undefined),
-    () => `The client should go by ${second.name} now. ${second.router.describe()}`,
+    () => `The client did not fail over to ${second.name}. ${second.router.describe()}`,
   )
   await traffic.waitForResponses(10)
   const stats = await traffic.stop()
-  log(
-    `client: goes on by ${second.name}; ${formatTrafficStats(stats)}, longest time without an answer ${stats.maxGapMs} ms`,
-  )
-  if (stats.maxGapMs > MAX_OUTAGE_MS) throw createExpectationError(`The client had no answer for ${stats.maxGapMs} ms.`)
+  log(`client: now routes via ${second.name}; ${formatTrafficStats(stats)}, longest interruption ${stats.maxGapMs} ms`)
+  if (stats.maxGapMs > MAX_OUTAGE_MS)
+    throw createExpectationError(`The client received no response for ${stats.maxGapMs} ms.`)
   const peerStates = await Promise.all(
     nodes.map(({ name }) => waitForPeerState(fixture, [name, first.name], isPeerDown)),
   )
   for (const [index, { state, bfd, why }] of peerStates.entries())
     log(`${nodes[index]?.name}: ${first.name} is ${state}, BFD ${bfd}; ${why}`)
-  return `${second.name} carries; no answer for ${stats.maxGapMs} ms at most`
+  return `failed over to ${second.name}; longest interruption ${stats.maxGapMs} ms`
 }
 
 export async function restartRouter(fixture: DemoFixture, log: DemoLogger): Promise<string> {
@@ -70,21 +69,23 @@ export async function restartRouter(fixture: DemoFixture, log: DemoLogger): Prom
   const startMs = performance.now()
   await first.restart()
   const readyMs = performance.now()
-  log(`${first.name}: starts again, knows nothing, and keeps its port to the client closed`)
+  log(`${first.name}: restarted with an empty routing table; its client-facing port is still down`)
   const paths = await waitForPaths(first, BGP_SERVICE_PREFIX, (found) => hasExpectedPaths(fixture, first, found))
   await waitForNextHops(first, BGP_SERVICE_PREFIX, nodes.length)
   const ms = Math.round(performance.now() - readyMs)
-  log(`${first.name}: after ${ms} ms has ${BGP_SERVICE_PREFIX} from ${paths.length} nodes again, and opens the port`)
+  log(
+    `${first.name}: relearned ${BGP_SERVICE_PREFIX} from ${paths.length} nodes after ${ms} ms; enabling its client-facing port`,
+  )
   await first.enableClientLink()
   await pollUntil(
     async () => ((await findGateway(fixture, BGP_SERVICE_ADDRESS)) === first.name ? true : undefined),
-    () => `The client should go by ${first.name} again. ${first.router.describe()}`,
+    () => `The client did not fail back to ${first.name}. ${first.router.describe()}`,
   )
   await traffic.waitForResponses(10)
   const stats = await traffic.stop()
-  log(`client: goes by ${first.name} again; ${formatTrafficStats(stats)}`)
-  assertNoRequestsLost(stats, `while ${first.name} came back`)
-  return `${paths.length} paths, ${Math.round(readyMs - startMs)} + ${ms} ms after its start; ${formatTrafficStats(stats)}`
+  log(`client: routes via ${first.name} again; ${formatTrafficStats(stats)}`)
+  assertNoRequestsLost(stats, `while ${first.name} was recovering`)
+  return `${paths.length} paths, ${Math.round(readyMs - startMs)} + ${ms} ms after restart; ${formatTrafficStats(stats)}`
 }
 
 export async function stopSpeakerGracefully(fixture: DemoFixture, log: DemoLogger): Promise<string> {
@@ -94,7 +95,7 @@ export async function stopSpeakerGracefully(fixture: DemoFixture, log: DemoLogge
   const traffic = new TrafficGenerator(client, BGP_SERVICE_URL)
   await traffic.start()
   speaker.signal('SIGTERM')
-  log(`stopped: the speaker of ${node.name}, by SIGTERM`)
+  log(`stopped: the speaker on ${node.name} with SIGTERM`)
   const filterNodePaths = (paths: readonly ReceivedRoute[]) => paths.filter(({ peer }) => peer === node.config.address)
   await Promise.all(
     uplinks.map(async (uplink) => {
@@ -103,9 +104,9 @@ export async function stopSpeakerGracefully(fixture: DemoFixture, log: DemoLogge
         await waitForPaths(uplink, BGP_SERVICE_PREFIX, (paths) => filterNodePaths(paths).some(isDraining)),
       ).find(isDraining)
       assert(path)
-      log(`${uplink.name}: ${BGP_SERVICE_PREFIX} from ${node.name} now with ${describePath(uplink, path)}`)
+      log(`${uplink.name}: ${BGP_SERVICE_PREFIX} from ${node.name} now has ${describePath(uplink, path)}`)
       const remaining = await waitForPaths(uplink, BGP_SERVICE_PREFIX, (paths) => filterNodePaths(paths).length === 0)
-      log(`${uplink.name}: withdrawn; ${remaining.length} paths are left`)
+      log(`${uplink.name}: route withdrawn; ${remaining.length} paths remain`)
     }),
   )
   await waitForNextHops(first, BGP_SERVICE_PREFIX, nodes.length - 1)
@@ -113,9 +114,9 @@ export async function stopSpeakerGracefully(fixture: DemoFixture, log: DemoLogge
   await traffic.waitForResponses(10)
   const stats = await traffic.stop()
   log(`client: ${formatTrafficStats(stats)}`)
-  assertNoRequestsLost(stats, `while the speaker of ${node.name} left`)
+  assertNoRequestsLost(stats, `while the speaker on ${node.name} was shutting down`)
   if (status !== 0)
-    throw createExpectationError(`The speaker of ${node.name} ended with ${status}. ${speaker.describe()}`)
+    throw createExpectationError(`The speaker on ${node.name} exited with status ${status}. ${speaker.describe()}`)
   return `${GRACEFUL_SHUTDOWN} first, then withdrawn; ${formatTrafficStats(stats)}`
 }
 

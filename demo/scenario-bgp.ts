@@ -27,17 +27,17 @@ import type { DemoLogger, DemoStep } from './run-steps.ts'
 import { killRouter, restartRouter, stopSpeakerGracefully } from './scenario-bgp-failover.ts'
 
 const APPLIED_MESSAGE =
-  'applied: examples/bgp-multi-router: production-pool, three BGPPeers with BFD, an advertisement for each, critical-service'
+  'applied: examples/bgp-multi-router: production-pool, three BGPPeers with BFD, one advertisement per peer, critical-service'
 /** With this many requests, the probability that one of three nodes receives none is below one in a billion. */
 const MAX_REQUESTS = 60
 
 export const BGP_DEMO_STEPS: readonly DemoStep<DemoFixture>[] = [
-  { name: 'routers get sessions', run: startRouters },
-  { name: 'each router is told its own', run: compareRouters },
-  { name: 'requests spread over the nodes', run: spreadRequests },
-  { name: 'a router dies, another carries', run: killRouter },
-  { name: 'it comes back with all routes', run: restartRouter },
-  { name: 'a speaker leaves politely', run: stopSpeakerGracefully },
+  { name: 'BGP sessions are established', run: startRouters },
+  { name: 'path attributes differ per router', run: compareRouters },
+  { name: 'ECMP spreads requests over nodes', run: spreadRequests },
+  { name: 'traffic survives a router failure', run: killRouter },
+  { name: 'the router recovers all routes', run: restartRouter },
+  { name: 'a speaker shuts down gracefully', run: stopSpeakerGracefully },
 ]
 
 async function startRouters(fixture: DemoFixture, log: DemoLogger): Promise<string> {
@@ -45,24 +45,24 @@ async function startRouters(fixture: DemoFixture, log: DemoLogger): Promise<stri
   const [restarted] = await Promise.all([restartExitedSpeakers(fixture), startUplinks(uplinks, client)])
   for (const uplink of uplinks) {
     const { name, config } = uplink
-    const linkNote = config.clientLink ? ', with a cable to the client' : ''
+    const linkNote = config.clientLink ? ', linked to the client' : ''
     log(`${name}: ${await uplink.readVersion()}, AS ${config.asn}, ${config.address}${linkNote}`)
   }
-  if (restarted.length > 0) log(`started again: the speaker of ${restarted.join(', ')}`)
+  if (restarted.length > 0) log(`restarted: the speaker on ${restarted.join(', ')}`)
   log(APPLIED_MESSAGE)
   for (const file of globSync('*.yaml', { cwd: BGP_EXAMPLE_DIR }).toSorted())
     applyManifestFile(join(BGP_EXAMPLE_DIR, file), fixture.manifests)
   await Promise.all(uplinks.map((uplink) => waitForSessionsUp(fixture, uplink)))
   const names = nodes.map(({ name }) => name).join(', ')
   for (const { name } of uplinks) log(`${name}: BGP is Established and BFD is Up with ${names}`)
-  return `${uplinks.length * nodes.length} sessions, and BFD beside each`
+  return `${uplinks.length * nodes.length} BGP sessions, each with BFD`
 }
 
 async function compareRouters(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   const address = await waitForServiceAddress(fixture, 'critical-service')
   log(`controller: default/critical-service has EXTERNAL-IP ${address}`)
   if (address !== BGP_SERVICE_ADDRESS)
-    throw createExpectationError(`The first address of the pool is ${BGP_SERVICE_ADDRESS}, not ${address}.`)
+    throw createExpectationError(`Expected the first address of the pool, ${BGP_SERVICE_ADDRESS}, got ${address}.`)
   const firstPaths: ReceivedRoute[] = []
   for (const uplink of fixture.uplinks) {
     const paths = await waitForPaths(uplink, BGP_SERVICE_PREFIX, (found) => hasExpectedPaths(fixture, uplink, found))
@@ -81,17 +81,17 @@ async function spreadRequests(fixture: DemoFixture, log: DemoLogger): Promise<st
   assert(first)
   await waitForNextHops(first, BGP_SERVICE_PREFIX, fixture.nodes.length)
   const hops = await first.listNextHops(BGP_SERVICE_PREFIX)
-  log(`${first.name}: its kernel sends packets for ${BGP_SERVICE_PREFIX} to ${hops.toSorted().join(', ')}`)
+  log(`${first.name}: kernel next hops for ${BGP_SERVICE_PREFIX}: ${hops.toSorted().join(', ')}`)
   const gateway = await findGateway(fixture, BGP_SERVICE_ADDRESS)
   const counts = new Map(fixture.nodes.map(({ name }) => [name, 0]))
   const formatCounts = () => [...counts].map(([name, count]) => `${name} ${count}`).join(', ')
   let requests = 0
   for (; [...counts.values()].includes(0) || requests < 12; requests++) {
     if (requests === MAX_REQUESTS)
-      throw createExpectationError(`${requests} requests do not meet all nodes: ${formatCounts()}.`)
+      throw createExpectationError(`${requests} requests did not reach all nodes: ${formatCounts()}.`)
     const ingressNode = findIngressNode(fixture, await waitForBackendResponse(fixture, `${BGP_SERVICE_ADDRESS}:80`))
     counts.set(ingressNode, (counts.get(ingressNode) ?? 0) + 1)
   }
-  log(`client: ${requests} times GET ${BGP_SERVICE_URL} by ${gateway}, which gave them to ${formatCounts()}`)
-  return `${requests} requests by ${gateway}: ${formatCounts()}`
+  log(`client: sent GET ${BGP_SERVICE_URL} ${requests} times via ${gateway}; requests per node: ${formatCounts()}`)
+  return `${requests} requests via ${gateway}: ${formatCounts()}`
 }

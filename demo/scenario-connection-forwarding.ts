@@ -18,7 +18,7 @@ export async function continueDownload({ client }: DemoFixture, address: string,
   const response = await client.download(`http://${address}/download/${name}`, PROGRESS_BYTES)
   if (response.ok) return `${(Number(response.body) / 1e6).toFixed(1)} MB`
   throw createExpectationError(
-    `The download from ${address} broke: ${response.reason}. Look at the logs connections-node-*.log.`,
+    `The download from ${address} failed: ${response.reason}. See the logs connections-node-*.log.`,
   )
 }
 
@@ -26,7 +26,9 @@ export async function continueDownload({ client }: DemoFixture, address: string,
 export async function drainDuringDownload(fixture: DemoFixture, address: string, log: DemoLogger): Promise<string> {
   const before = await waitForArpReply(fixture, address)
   const owner = findNodeByMac(fixture, before)
-  log(`client: has ${await continueDownload(fixture, address, 'second')} of a second download, which began at ${owner}`)
+  log(
+    `client: received ${await continueDownload(fixture, address, 'second')} of a second download, started through ${owner}`,
+  )
   const machines = join(BASICS_EXAMPLE_DIR, 'machines.yaml')
   const drained = join(fixture.directory, 'machines.yaml')
   writeFileSync(
@@ -34,13 +36,13 @@ export async function drainDuringDownload(fixture: DemoFixture, address: string,
     readFileSync(machines, 'utf8').replace(`name: ${owner}\n`, '$&  annotations: { metallb.io/drain: demo }\n'),
   )
   applyManifestFile(drained, fixture.manifests)
-  log(`applied: the annotation metallb.io/drain on ${owner}`)
+  log(`applied: annotation metallb.io/drain on ${owner}`)
   let mac = before
   while (mac === before) mac = await waitForGratuitousArp(fixture, address, fixture.neighbors.mark())
   const successor = findNodeByMac(fixture, mac)
   log(
-    `client: sends to ${successor} now, and the download goes on: ${await continueDownload(fixture, address, 'second')}`,
+    `client: now sends to ${successor}, and the download continues: ${await continueDownload(fixture, address, 'second')}`,
   )
   applyManifestFile(machines, fixture.manifests)
-  return `${owner} is drained; ${successor} passes its packets on`
+  return `${owner} is drained; ${successor} forwards its connections`
 }

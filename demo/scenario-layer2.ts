@@ -26,29 +26,29 @@ const ADDRESS = '192.168.1.240'
 const NEXT_ADDRESS = '192.168.1.241'
 
 export const LAYER2_DEMO_STEPS: readonly DemoStep<DemoFixture>[] = [
-  { name: 'the network works', run: checkNetwork },
+  { name: 'the network is up', run: checkNetwork },
   { name: 'a Service gets an address', run: applyBasics },
-  { name: 'one node answers for it', run: checkSingleResponder },
+  { name: 'exactly one node replies to ARP', run: checkSingleResponder },
   { name: 'a request reaches the Pods', run: sendRequests },
-  { name: 'its node dies, another answers', run: killOwner },
-  { name: 'a download outlives a crash', run: checkDownloadContinues },
-  { name: 'a download outlives a drain', run: (fixture, log) => drainDuringDownload(fixture, ADDRESS, log) },
+  { name: 'the address fails over', run: killOwner },
+  { name: 'a download survives a crash', run: checkDownloadContinues },
+  { name: 'a download survives a drain', run: (fixture, log) => drainDuringDownload(fixture, ADDRESS, log) },
   { name: 'two Services share the address', run: shareAddress },
-  { name: 'a third finds the pool full', run: exhaustPool },
-  { name: 'a deleted Service stops', run: deleteSharingService },
-  { name: 'freed room goes to who waits', run: deleteOwner },
-  { name: 'a withdrawn address is silent', run: deleteLastService },
+  { name: 'the pool is exhausted', run: exhaustPool },
+  { name: 'a deleted Service stops serving', run: deleteSharingService },
+  { name: 'a freed address is reassigned', run: deleteOwner },
+  { name: 'the address is withdrawn', run: deleteLastService },
 ]
 
 async function checkNetwork(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   for (const { name, config } of fixture.nodes) {
     const reply = await fixture.neighbors.resolve(config.address)
     if (reply?.mac !== config.mac)
-      throw createExpectationError(`${name} does not answer for its own address ${config.address}.`)
+      throw createExpectationError(`${name} does not reply to ARP for its node address ${config.address}.`)
     log(`client: ${config.address} is ${name}, MAC ${config.mac}`)
   }
   await waitForNoArpReply(fixture, ADDRESS)
-  return `3 nodes answer; nobody has ${ADDRESS} yet`
+  return `3 nodes reply to ARP; ${ADDRESS} is not announced yet`
 }
 
 async function applyBasics(fixture: DemoFixture, log: DemoLogger): Promise<string> {
@@ -59,30 +59,31 @@ async function applyBasics(fixture: DemoFixture, log: DemoLogger): Promise<strin
   const address = await waitForServiceAddress(fixture, 'nginx-service')
   log(`controller: default/nginx-service has EXTERNAL-IP ${address}`)
   const mac = await waitForGratuitousArp(fixture, address, mark)
-  log(`client: heard, without asking, that ${address} is at ${mac}, which is ${findNodeByMac(fixture, mac)}`)
-  if (address !== ADDRESS) throw createExpectationError(`The first address of the pool is ${ADDRESS}, not ${address}.`)
+  log(`client: received a gratuitous ARP: ${address} is at ${mac} (${findNodeByMac(fixture, mac)})`)
+  if (address !== ADDRESS)
+    throw createExpectationError(`Expected the first address of the pool, ${ADDRESS}, got ${address}.`)
   return `announced: ${address} is at ${mac} (${findNodeByMac(fixture, mac)})`
 }
 
 async function checkSingleResponder(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   const mark = fixture.neighbors.mark()
   const mac = await waitForArpReply(fixture, ADDRESS)
-  log(`client: who has ${ADDRESS}? ${findNodeByMac(fixture, mac)} answers: ${mac}`)
+  log(`client: ARP who-has ${ADDRESS}: reply from ${findNodeByMac(fixture, mac)}, ${mac}`)
   await waitForNoArpReply(fixture, NEXT_ADDRESS)
   const claimants = fixture.neighbors.listClaimants(ADDRESS, mark)
   if (claimants.size > 1)
-    throw createExpectationError(`More than one node answers for ${ADDRESS}: ${[...claimants].join(', ')}.`)
-  return `${mac} (${findNodeByMac(fixture, mac)}) and nobody else`
+    throw createExpectationError(`More than one node replies to ARP for ${ADDRESS}: ${[...claimants].join(', ')}.`)
+  return `only ${mac} (${findNodeByMac(fixture, mac)}) replies`
 }
 
 async function sendRequests(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   const pods = new Set<string>()
   for (const _ of fixture.nodes) {
     const { pod, node, client } = await waitForBackendResponse(fixture, `${ADDRESS}:80`)
-    log(`client: GET http://${ADDRESS}/ is answered by ${pod} on ${node}, which sees ${client}`)
+    log(`client: GET http://${ADDRESS}/ served by ${pod} on ${node}, source address ${client}`)
     pods.add(pod)
   }
-  return `3 requests, answered by ${pods.size} Pods`
+  return `3 requests, served by ${pods.size} Pods`
 }
 
 async function killOwner(fixture: DemoFixture, log: DemoLogger): Promise<string> {
@@ -90,55 +91,55 @@ async function killOwner(fixture: DemoFixture, log: DemoLogger): Promise<string>
   const owner = findNodeByMac(fixture, before)
   const speaker = fixture.speakers[fixture.nodes.findIndex(({ name }) => name === owner)]
   if (fixture.hasConnectionForwarding)
-    log(`client: has ${await continueDownload(fixture, ADDRESS, 'first')} of a download, which began at ${owner}`)
+    log(`client: received ${await continueDownload(fixture, ADDRESS, 'first')} of a download, started through ${owner}`)
   const killedMs = performance.now()
   speaker?.signal('SIGKILL')
-  log(`killed: the speaker of ${owner}, which has no time to say so`)
+  log(`killed: the speaker on ${owner}, without a graceful shutdown`)
   let mac = before
   while (mac === before) mac = await waitForGratuitousArp(fixture, ADDRESS, fixture.neighbors.mark())
   const ms = Math.round(performance.now() - killedMs)
-  log(`client: heard after ${ms} ms that ${ADDRESS} is at ${mac}, which is ${findNodeByMac(fixture, mac)}`)
+  log(`client: received a gratuitous ARP after ${ms} ms: ${ADDRESS} is at ${mac} (${findNodeByMac(fixture, mac)})`)
   const responder = await waitForArpReply(fixture, ADDRESS)
   if (responder !== mac)
-    throw createExpectationError(`${ADDRESS} was announced by ${mac} and is answered by ${responder}.`)
+    throw createExpectationError(`${ADDRESS} was announced by ${mac}, but the ARP reply came from ${responder}.`)
   const { pod } = await waitForBackendResponse(fixture, `${ADDRESS}:80`)
-  log(`client: GET http://${ADDRESS}/ is answered by ${pod}`)
-  return `${findNodeByMac(fixture, mac)} announced it ${ms} ms after ${owner} was gone`
+  log(`client: GET http://${ADDRESS}/ served by ${pod}`)
+  return `${findNodeByMac(fixture, mac)} announced it ${ms} ms after ${owner} failed`
 }
 
 async function checkDownloadContinues(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   const size = await continueDownload(fixture, ADDRESS, 'first')
-  log(`client: the download goes on through the node whose speaker is dead: ${size}`)
-  return `it began before the speaker died, and has ${size} now`
+  log(`client: the download continues through the node whose speaker was killed: ${size}`)
+  return `started before the crash, now at ${size}`
 }
 
 async function shareAddress(fixture: DemoFixture, log: DemoLogger): Promise<string> {
-  log('applied: Service nginx-metrics, port 9113; both Services say metallb.io/allow-shared-ip: nginx')
+  log('applied: Service nginx-metrics, port 9113; both Services are annotated metallb.io/allow-shared-ip: nginx')
   for (const file of ['service.yaml', 'metrics.yaml'])
     applyManifestFile(join(SHARED_IP_MANIFESTS_DIR, file), fixture.manifests)
   const address = await waitForServiceAddress(fixture, 'nginx-metrics')
   log(`controller: default/nginx-metrics has EXTERNAL-IP ${address}`)
   if (address !== ADDRESS)
-    throw createExpectationError(`default/nginx-metrics does not share ${ADDRESS}, it has ${address}.`)
+    throw createExpectationError(`Expected default/nginx-metrics to share ${ADDRESS}, got ${address}.`)
   const metrics = await waitForBackendResponse(fixture, `${ADDRESS}:9113`, ({ port }) => port === 9113)
-  log(`client: GET http://${ADDRESS}:9113/ is answered by ${metrics.pod}, port 9113`)
+  log(`client: GET http://${ADDRESS}:9113/ served by ${metrics.pod}, port 9113`)
   const web = await waitForBackendResponse(fixture, `${ADDRESS}:80`, ({ port }) => port === 80)
-  log(`client: GET http://${ADDRESS}/ is answered by ${web.pod}, port 80`)
-  return `${ADDRESS} answers on port 80 and on port 9113`
+  log(`client: GET http://${ADDRESS}/ served by ${web.pod}, port 80`)
+  return `${ADDRESS} serves ports 80 and 9113`
 }
 
 async function exhaustPool(fixture: DemoFixture, log: DemoLogger): Promise<string> {
-  log(`applied: first-pool narrowed to ${ADDRESS}/32, then Service blog, which shares with nobody`)
+  log(`applied: first-pool reduced to ${ADDRESS}/32, then Service blog, which does not allow sharing`)
   for (const file of ['pool.yaml', 'blog.yaml'])
     applyManifestFile(join(FULL_POOL_MANIFESTS_DIR, file), fixture.manifests)
   const { condition, event } = await waitForAllocationFailure(fixture, 'blog')
-  log('controller: default/blog has EXTERNAL-IP <pending>, and says why:')
+  log('controller: default/blog has EXTERNAL-IP <pending>, with this reason:')
   log(`  event      ${event.type} ${event.reason}: ${event.message}`)
   log(`  condition  ${condition.type} ${condition.status} (${condition.reason}): ${condition.message}`)
   await waitForNoArpReply(fixture, NEXT_ADDRESS)
   const { pod } = await waitForBackendResponse(fixture, `${ADDRESS}:80`)
-  log(`client: nobody has ${NEXT_ADDRESS}; GET http://${ADDRESS}/ is still answered by ${pod}`)
-  return `blog is nowhere; ${ADDRESS} still answers for nginx-service`
+  log(`client: no ARP reply for ${NEXT_ADDRESS}; GET http://${ADDRESS}/ still served by ${pod}`)
+  return `blog is pending; ${ADDRESS} still serves nginx-service`
 }
 
 async function deleteSharingService(fixture: DemoFixture, log: DemoLogger): Promise<string> {
@@ -148,26 +149,26 @@ async function deleteSharingService(fixture: DemoFixture, log: DemoLogger): Prom
   log(`client: GET http://${ADDRESS}:9113/ is refused`)
   const mac = await waitForArpReply(fixture, ADDRESS)
   const { pod } = await waitForBackendResponse(fixture, `${ADDRESS}:80`)
-  log(`client: ${ADDRESS} is still at ${findNodeByMac(fixture, mac)}, GET http://${ADDRESS}/ still answered by ${pod}`)
-  return `port 9113 is refused, port 80 still answers`
+  log(`client: ${ADDRESS} is still at ${findNodeByMac(fixture, mac)}, GET http://${ADDRESS}/ still served by ${pod}`)
+  return 'port 9113 is refused, port 80 is still served'
 }
 
 async function deleteOwner(fixture: DemoFixture, log: DemoLogger): Promise<string> {
-  log('deleted: Service nginx-service, the last one on the address; blog still waits')
+  log('deleted: Service nginx-service, the last user of the address; blog is still pending')
   deleteManifestFile('service.yaml', fixture.manifests)
   const address = await waitForServiceAddress(fixture, 'blog')
   log(`controller: default/blog has EXTERNAL-IP ${address}`)
   const { pod, node } = await waitForBackendResponse(fixture, `${address}:80`, (response) =>
     response.pod.startsWith('blog'),
   )
-  log(`client: GET http://${address}/ is answered by ${pod} on ${node}`)
-  return `${address} answers with blog's page`
+  log(`client: GET http://${address}/ served by ${pod} on ${node}`)
+  return `${address} now serves blog`
 }
 
 async function deleteLastService(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   log('deleted: Service blog')
   deleteManifestFile('blog.yaml', fixture.manifests)
   await waitForNoArpReply(fixture, ADDRESS)
-  log(`client: who has ${ADDRESS}? Nobody answers`)
-  return `nobody answers for ${ADDRESS} any more`
+  log(`client: ARP who-has ${ADDRESS}: no reply`)
+  return `no node replies to ARP for ${ADDRESS}`
 }

@@ -11,7 +11,7 @@ import { ignoreOutputErrors } from './lib/terminal-escape.ts'
 
 const DAEMONS: Readonly<Record<string, CliCommand>> = {
   controller: defineCommand({
-    description: 'Gives Services of type LoadBalancer their addresses. Any number per cluster; one of them leads.',
+    description: 'Allocates IP addresses to Services of type LoadBalancer. Replicas elect a leader.',
     flags: CONTROLLER_FLAGS,
     run: async ({ values, warnings }) => {
       const { main } = await import('./controller/main.ts')
@@ -19,7 +19,7 @@ const DAEMONS: Readonly<Record<string, CliCommand>> = {
     },
   }),
   speaker: defineCommand({
-    description: 'Makes the network send traffic for the addresses to this node. One per node.',
+    description: 'Announces Service addresses from this node with ARP, NDP or BGP. Run one per node.',
     flags: SPEAKER_FLAGS,
     run: async ({ values, warnings }) => {
       if (values['memberlist-debug']) {
@@ -31,7 +31,7 @@ const DAEMONS: Readonly<Record<string, CliCommand>> = {
     },
   }),
   'fleet-controller': defineCommand({
-    description: 'Decides which of several clusters announce an address. Any number per cluster; one of them leads.',
+    description: 'Decides which clusters announce a multi-cluster address. Replicas in each cluster elect a leader.',
     flags: FLEET_FLAGS,
     run: async ({ values, warnings }) => await (await import('./fleet-controller/main.ts')).main(values, warnings),
   }),

@@ -26,7 +26,7 @@ export type ImagePlatform = (typeof PLATFORMS)[number]
 /** Returns the image platform of the current machine. Throws if it is unsupported. */
 export function getHostPlatform(): ImagePlatform {
   const platform = PLATFORMS.find(({ node }) => node === process.arch)
-  if (!platform) throw new Error(`there are no images for ${process.arch}`)
+  if (!platform) throw new Error(`cannot build images for the unsupported architecture ${process.arch}`)
   return platform
 }
 

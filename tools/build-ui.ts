@@ -48,7 +48,9 @@ async function bundleAsset(file: string): Promise<string> {
   })
   const text = outputFiles[0]?.text.trim() ?? ''
   if (/<\/(?:script|style)|<!--/i.test(text))
-    throw new Error(`${file}: its text would end the element that it stands in`)
+    throw new Error(
+      `${file}: cannot be inlined in HTML, because it contains a closing script or style tag, or an HTML comment`,
+    )
   return text
 }
 

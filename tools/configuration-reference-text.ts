@@ -6,29 +6,28 @@ export const REFERENCE_INTRODUCTION = `<!-- Generated from the CRDs and docs/con
 
 # Configuration
 
-You configure metallb-ts with objects in its namespace, usually \`metallb-system\`, and with annotations of Services. A
+You configure metallb-ts with objects in its namespace, usually \`metallb-system\`, and with Service annotations. A
 GlobalService belongs in the namespace of its Service.
-This page lists every field. \`kubectl explain ipaddresspool.spec\` shows the same in a terminal.
+This page lists every field. \`kubectl explain ipaddresspool.spec\` shows the same descriptions in a terminal.
 
-| object | decides |
+| object | configures |
 |---|---|
-| [IPAddressPool](#ipaddresspool) | which addresses Services get |
-| [L2Advertisement](#l2advertisement) | which nodes answer for them on the local network |
-| [BGPAdvertisement](#bgpadvertisement) | which routers get routes to them |
-| [BGPPeer](#bgppeer), [BFDProfile](#bfdprofile), [Community](#community) | how the nodes talk to the routers |
-| [AddressReservation](#addressreservation) | which address is held for whom |
-| [GlobalService](#globalservice) | which clusters share an address, and which of them gets the traffic |
-| [Service](#service) | what one Service asks for |
+| [IPAddressPool](#ipaddresspool) | which addresses are assigned to Services |
+| [L2Advertisement](#l2advertisement) | which nodes announce them with ARP and NDP |
+| [BGPAdvertisement](#bgpadvertisement) | which BGP peers receive routes to them |
+| [BGPPeer](#bgppeer), [BFDProfile](#bfdprofile), [Community](#community) | BGP sessions between nodes and routers |
+| [AddressReservation](#addressreservation) | which addresses are reserved, and for which Service or namespaces |
+| [GlobalService](#globalservice) | which clusters share an address, and which of them receives the traffic |
+| [Service](#service) | per-Service settings |
 
-You need a pool and at least one advertisement. Changes take effect at once, without a restart.
-[\`metallb check\`](guides/dry-run.md) finds mistakes before you apply a file. All examples are in
+You need a pool and at least one advertisement. Changes take effect immediately, without a restart.
+[\`metallb check\`](guides/dry-run.md) validates a file before you apply it. All examples are in
 [configuration.yaml](configuration.yaml).
 
-**Selectors.** Fields whose names end with \`Selectors\` choose objects by their labels, as everywhere in Kubernetes.
-\`matchLabels\` names labels and their values. \`matchExpressions\` has conditions with \`key\`, \`operator\` (\`In\`, \`NotIn\`,
-\`Exists\` or \`DoesNotExist\`) and \`values\`. One selector matches if everything in it does. Of several selectors, one is
-enough.
-`
+**Selectors.** Fields whose names end with \`Selectors\` are standard Kubernetes label selectors.
+\`matchLabels\` lists labels and their values. \`matchExpressions\` lists requirements with \`key\`, \`operator\` (\`In\`, \`NotIn\`,
+\`Exists\` or \`DoesNotExist\`) and \`values\`. A selector matches if all its requirements do. A list of selectors matches if any
+of them does.\n`
 
 type Annotation = Readonly<{ description: string; defaultText: string }>
 
@@ -37,26 +36,25 @@ type Annotation = Readonly<{ description: string; defaultText: string }>
  */
 export const SERVICE_ANNOTATION_DOCS: Readonly<Record<AnnotationName | typeof ALLOCATED_FROM_POOL_NAME, Annotation>> = {
   'address-pool': {
-    description: 'Name of the IPAddressPool that gives the address.',
-    defaultText: 'any pool that is for this Service',
+    description: 'Name of the IPAddressPool to allocate the address from.',
+    defaultText: 'any pool that matches the Service',
   },
   loadBalancerIPs: {
-    description:
-      'The address that the Service gets, or an IPv4 and an IPv6 address with a comma between them. A pool must have them.',
+    description: 'The requested address, or an IPv4 and an IPv6 address separated by a comma. They must be in a pool.',
     defaultText: 'a free address',
   },
   'allow-shared-ip': {
     description:
-      'Services with the same text here may share an address, if they use different ports. With `externalTrafficPolicy: Local` they must also select the same Pods.',
-    defaultText: 'an address of its own',
+      'Services with the same sharing key may share an address if they use different ports. With `externalTrafficPolicy: Local` they must also select the same Pods.',
+    defaultText: 'the address is not shared',
   },
   healthCheckNodePort: {
     description:
-      'Each node sends `GET /` to this port of its own. A node that does not answer 200 does not announce the Service, while another one does ([details](guides/layer2.md#health-checks)).',
+      'Each node sends `GET /` to this local port. A node that does not get status 200 does not announce the Service, as long as another node does ([details](guides/layer2.md#health-checks)).',
     defaultText: 'no health check',
   },
   'ip-allocated-from-pool': {
-    description: 'Name of the pool that gave the address. Do not set it.',
+    description: 'Name of the pool from which the address was allocated. Do not set it.',
     defaultText: 'the controller adds it',
   },
 }

@@ -34,7 +34,7 @@ async function repeat(file: string): Promise<boolean> {
     const failure = await runTestFile(file)
     for (const child of busy) child.kill('SIGKILL')
     const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
-    const loadLabel = busy.length > 0 ? 'beside busy processes' : 'by itself'
+    const loadLabel = busy.length > 0 ? 'under CPU load' : 'without load'
     process.stdout.write(
       `${file} ${run}/${RUNS} ${loadLabel}: ${failure === undefined ? 'passed' : 'FAILED'} in ${seconds} s\n`,
     )
@@ -47,7 +47,7 @@ async function repeat(file: string): Promise<boolean> {
 }
 
 const files = process.argv.slice(2)
-if (files.length === 0) process.stderr.write('repeat: name at least one test file\n')
+if (files.length === 0) process.stderr.write('repeat: specify at least one test file\n')
 let allPassed = files.length > 0
 for (const file of files) allPassed = (await repeat(file)) && allPassed
 process.exitCode = allPassed ? 0 : 1

@@ -33,7 +33,7 @@ export function emitConfigurationReference(crds: readonly CrdVersion[], examples
   const parsedExamples = parseExamples(examples)
   const sections = KINDS.map((kind) => {
     const crd = crds.find((candidate) => candidate.kind === kind && candidate.storage)
-    if (!crd) throw new Error(`there is no CRD of ${kind}`)
+    if (!crd) throw new Error(`no CRD found for kind ${kind}`)
     return renderKindSection(crd, parsedExamples)
   })
   const services = parsedExamples.filter(({ kind }) => kind === 'Service')

@@ -12,7 +12,7 @@ export function emitCrdTypes(crds: readonly CrdVersion[], banner: string): strin
     }),
   )
   return `${banner}
-/** Selects objects by their labels: matchLabels and matchExpressions all have to hold. Empty: everything. */
+/** Kubernetes label selector. All of matchLabels and matchExpressions must match. An empty selector matches everything. */
 export type LabelSelector = Readonly<{
   matchLabels?: Readonly<Record<string, string>>
   matchExpressions?: readonly Readonly<{ key: string; operator: string; values?: readonly string[] }>[]

@@ -45,7 +45,7 @@ export function emitTestedGuidesDoc(): string {
     const rows = blocks.map(([id, what, outcome, ...testRefs]) => {
       return `| ${id} | ${what} | ${outcome} | ${[...new Set(testRefs.map((testRef) => formatTestLink(id, testRef)))].join(', ')} |`
     })
-    return `## ${title}\n\n| block | what | outcome | tried with |\n|---|---|---|---|\n${rows.join('\n')}\n`
+    return `## ${title}\n\n| block | content | outcome | tested with |\n|---|---|---|---|\n${rows.join('\n')}\n`
   })
   return [INTRODUCTION, ...guides].join('\n')
 }

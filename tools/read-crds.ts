@@ -56,7 +56,7 @@ function assertSupportedKeywords(schema: StructuralSchema, where: string): void 
       `${where}: offline validation does not know "${keyword}": teach src/manifests/schema-validate.ts first`,
     )
   }
-  if (typeof schema.default === 'object') throw new Error(`${where}: only scalar defaults are filled in offline`)
+  if (typeof schema.default === 'object') throw new Error(`${where}: offline validation supports only scalar defaults`)
   for (const [name, field] of Object.entries(schema.properties ?? {}))
     assertSupportedKeywords(field, `${where}, ${name}`)
   for (const part of [schema.items, schema.additionalProperties]) if (part) assertSupportedKeywords(part, where)

@@ -92,7 +92,7 @@ function writeNotes(): string[] {
   const changelog = read('CHANGELOG.md')
   const notes = extractReleaseNotes(changelog, version)
   write('release-notes.md', `${notes ?? extractReleaseNotes(changelog, 'Unreleased') ?? ''}\n`)
-  return notes ? [] : [`CHANGELOG.md has no section '## ${version}': the release notes are those of Unreleased`]
+  return notes ? [] : [`CHANGELOG.md has no section '## ${version}'; using the Unreleased section as release notes`]
 }
 
 /** Writes SHA256SUMS in the format of `sha256sum --check`. */
@@ -107,7 +107,7 @@ function writeChecksums(): void {
 }
 
 function main(registry: string): void {
-  if (process.versions.node !== NODE) throw new Error(`this needs Node ${NODE}; start it by 'make release'`)
+  if (process.versions.node !== NODE) throw new Error(`the release requires Node ${NODE}; run it with 'make release'`)
   rmSync(RELEASE, { recursive: true, force: true })
   mkdirSync(RELEASE, { recursive: true })
   const repository = LOCAL_REPOSITORY.replace(LOCAL, registry)
@@ -132,7 +132,7 @@ function main(registry: string): void {
   ]
   writeChecksums()
   for (const warning of warnings) process.stderr.write(`release: warning: ${warning}\n`)
-  process.stdout.write(`${VERSION} is in build/release/; docs/dev/release.md says how to publish it\n`)
+  process.stdout.write(`${VERSION} is in build/release/; see docs/dev/release.md for how to publish it\n`)
 }
 
 main(process.env['REGISTRY'] || LOCAL)

@@ -79,13 +79,13 @@ async function runCommand({ name, counting, start }: TestStage, command: readonl
   running.add(killGroup)
   const stop = () => {
     if (!running.has(killGroup)) return
-    output += `\nstopped: not done after ${COMMAND_TIMEOUT_MS / 60_000} minutes\n`
+    output += `\nstopped: timed out after ${COMMAND_TIMEOUT_MS / 60_000} minutes\n`
     child.kill('SIGTERM') // On SIGTERM, Node's test runner prints the failures so far.
     setTimeout(() => running.has(killGroup) && killGroup(), KILL_GRACE_PERIOD_MS).unref()
   }
-  if (child.pid !== undefined) runInBackground(`the turn of ${name}`, promoteWhenReached(name, child.pid, stop))
+  if (child.pid !== undefined) runInBackground(`waiting for stage ${name}`, promoteWhenReached(name, child.pid, stop))
   child.on('error', ({ message }) => {
-    output += `${executable} does not start: ${message}; make setup\n`
+    output += `cannot start ${executable}: ${message}; run make setup\n`
     resolve(1)
   })
   child.on('close', (code) => resolve(code ?? 1))
@@ -177,7 +177,7 @@ async function main(names: readonly string[]): Promise<void> {
   const stages = selectStages(names)
   if (stages === undefined) {
     const known = TEST_STAGES.map(({ name }) => name).join(' ')
-    process.stderr.write(`test: '${names.join(' ')}' names no stages; there are: all, quick, or some of ${known}\n`)
+    process.stderr.write(`test: unknown stage in '${names.join(' ')}'; expected all, quick, or any of: ${known}\n`)
     process.exitCode = 2
     return
   }

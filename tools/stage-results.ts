@@ -34,8 +34,8 @@ export function sumStageResults(results: readonly StageResult[]): StageResult {
 
 function buildResult(counts: StageCounts | undefined, code: number, skippedProblems: readonly string[]): StageResult {
   const problems = [...skippedProblems]
-  if (counts === undefined) problems.push('it ended without its closing lines')
-  else if (counts.passed + counts.failed === 0) problems.push('it ran nothing')
+  if (counts === undefined) problems.push('it exited without printing a summary')
+  else if (counts.passed + counts.failed === 0) problems.push('it ran no tests')
   else if (code !== 0 && counts.failed === 0) problems.push(`it exited with status ${code}`)
   const { passed, failed } = counts ?? { passed: 0, failed: 0 }
   return { counts: { passed, failed: failed + problems.length }, problems }

@@ -29,7 +29,7 @@ function parseOptions(): Readonly<{ keep: boolean }> {
  */
 function prepare(): string | undefined {
   if (process.getuid?.() !== 0) {
-    return 'A cluster with kubelets needs root: control groups and mounts are not for ordinary users.'
+    return 'This demo requires root, because kubelets need to create cgroups and mounts.'
   }
   removeCgroups()
   process.on('exit', () => removeCgroups(`${RUN_DIRECTORY_PREFIX}${process.pid}`))
@@ -38,7 +38,7 @@ function prepare(): string | undefined {
 
 async function runClusterDemo(directory: string, { keep }: Readonly<{ keep: boolean }>): Promise<number> {
   const log = createDemoLogger()
-  log('a control plane, three nodes with containerd, kubelet and kube-proxy, and a client, in namespaces of their own')
+  log('creating a control plane, three nodes (containerd, kubelet, kube-proxy) and a client in separate namespaces')
   const cluster = await buildE2eCluster(directory, log)
   log('all nodes are Ready')
   const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
@@ -47,7 +47,7 @@ async function runClusterDemo(directory: string, { keep }: Readonly<{ keep: bool
   process.stdout.write(`\n${formatResultTable(rows)}\n`)
   if (!ok) await printDiagnostics(fixture, log)
   if (keep) await keepRunning(fixture, ok)
-  if (!ok) process.stdout.write('\nWith --keep the cluster stays, to look around.\n')
+  if (!ok) process.stdout.write('\nRun with --keep to keep the cluster for troubleshooting.\n')
   return ok ? 0 : 1
 }
 
@@ -70,11 +70,9 @@ async function keepRunning({ directory, server, traffic }: E2eFixture, ok: boole
   traffic.stop()
   reportExitCode(ok ? 0 : 1)
   const enter = `test/framework/netns/enter ${basename(directory)} client`
-  process.stdout.write(`
-It keeps running until Ctrl-C. The logs are in ${directory}. In another terminal, to look around from the client:
+  process.stdout.write(`\nThe demo keeps running until Ctrl-C. The logs are in ${directory}. To explore from the client, run in another terminal:
   ${enter} ${server.kubectl} --kubeconfig ${server.kubeconfig} get pods -A -o wide
-  ${enter} curl -s http://192.168.1.240/
-`)
+  ${enter} curl -s http://192.168.1.240/\n`)
   return await new Promise<never>(() => {})
 }
 

@@ -30,18 +30,18 @@ import type { DemoLogger, DemoStep } from '../run-steps.ts'
 
 /** Initial demo steps, which leave all nodes and Services in place. */
 export const NON_DESTRUCTIVE_STEPS: readonly DemoStep<E2eFixture>[] = [
-  { name: 'the project is installed', run: installAll },
+  { name: 'metallb-ts is installed', run: installAll },
   { name: 'a Service gets an address', run: serveWeb },
-  { name: 'the client gets its pages', run: requestAllPods },
-  { name: 'a mistake is refused at the door', run: applyOverlappingPool },
-  { name: 'the leading controller is deleted', run: deleteLeader },
+  { name: 'the client reaches all Pods', run: requestAllPods },
+  { name: 'the webhook rejects an invalid pool', run: applyOverlappingPool },
+  { name: 'the controller leader is deleted', run: deleteLeader },
   { name: 'the announcing speaker is deleted', run: deleteSpeaker },
 ]
 
 export const CLUSTER_DEMO_STEPS: readonly DemoStep<E2eFixture>[] = [
   ...NON_DESTRUCTIVE_STEPS,
-  { name: 'a node that announces nothing stops', run: stopNode },
-  { name: 'the announcing node dies', run: loseOwner },
+  { name: 'a non-announcing node fails', run: stopNode },
+  { name: 'the announcing node fails', run: loseOwner },
   { name: 'the Service is deleted', run: deleteService },
 ]
 
@@ -54,9 +54,9 @@ async function installAll(fixture: E2eFixture, log: DemoLogger): Promise<string>
   await installMetallb(fixture)
   log('kubectl apply -k deploy/manifests')
   await waitForReadyPods(fixture, 'deployments', 'controller', 3)
-  log(`3 controllers are ready; ${await waitForLeader(fixture)} leads`)
+  log(`3 controllers are ready; the leader is ${await waitForLeader(fixture)}`)
   await waitForReadyPods(fixture, 'daemonsets', 'speaker', 3)
-  log('3 speakers are ready, one on each node, each with CAP_NET_RAW and no other capability')
+  log('3 speakers are ready, one per node, each with only CAP_NET_RAW')
   return '3 controllers and 3 speakers are ready'
 }
 
@@ -69,16 +69,17 @@ async function serveWeb(fixture: E2eFixture, log: DemoLogger): Promise<string> {
   log('kubectl apply: Deployment web, three Pods, and its Service of type LoadBalancer')
   const address = await waitForLoadBalancerIp(fixture, 'web')
   log(`default/web has EXTERNAL-IP ${address}`)
-  if (address !== ADDRESS) throw createExpectationError(`the first address of the pool is ${ADDRESS}, not ${address}`)
+  if (address !== ADDRESS)
+    throw createExpectationError(`expected the first address of the pool, ${ADDRESS}, got ${address}`)
   const owner = await waitForAnnouncingNode(fixture, address, mark)
-  log(`client: heard, without asking, that ${address} is at ${owner} now`)
+  log(`client: received a gratuitous ARP for ${address} from ${owner}`)
   await waitForReadyPods(fixture, 'deployments', 'web', 3)
   return `${owner} announces ${address}`
 }
 
 async function requestAllPods(fixture: E2eFixture, log: DemoLogger): Promise<string> {
   const owner = await waitForRespondingNode(fixture, ADDRESS)
-  log(`client: who has ${ADDRESS}? ${owner} answers`)
+  log(`client: ARP who-has ${ADDRESS}: reply from ${owner}`)
   const pods = new Set<string>()
   await pollUntil(
     async () => {
@@ -86,15 +87,15 @@ async function requestAllPods(fixture: E2eFixture, log: DemoLogger): Promise<str
       if (response.ok && !pods.has(response.body)) {
         pods.add(response.body)
         const { pod, node }: { pod: string; node: string } = JSON.parse(response.body)
-        log(`client: GET http://${ADDRESS}/ is answered by ${pod} on ${node}`)
+        log(`client: GET http://${ADDRESS}/ served by ${pod} on ${node}`)
       }
       return pods.size === 3 ? true : undefined
     },
-    () => `the client got pages of ${pods.size} of 3 Pods`,
+    () => `the client reached only ${pods.size} of 3 Pods`,
     E2E_TIMEOUT_MS,
   )
   fixture.traffic.start(`http://${ADDRESS}/`)
-  return `${owner} answers, and pages come from 3 Pods on 3 nodes`
+  return `${owner} replies to ARP; requests reach 3 Pods on 3 nodes`
 }
 
 async function applyOverlappingPool(fixture: E2eFixture, log: DemoLogger): Promise<string> {
@@ -104,26 +105,27 @@ async function applyOverlappingPool(fixture: E2eFixture, log: DemoLogger): Promi
   )
   const denial = /denied the request: (.*)/.exec(errorMessage)?.[1]
   if (denial === undefined)
-    throw createExpectationError(`a pool that overlaps first-pool was not refused by a webhook: ${errorMessage}`)
-  log(`kubectl apply: second-pool is refused: ${denial}`)
-  return 'an overlapping pool is refused, and the reason is told'
+    throw createExpectationError(`the webhook did not reject a pool that overlaps first-pool: ${errorMessage}`)
+  log(`kubectl apply: second-pool is rejected: ${denial}`)
+  return 'an overlapping pool is rejected with a reason'
 }
 
 async function deleteLeader(fixture: E2eFixture, log: DemoLogger): Promise<string> {
   const [mark, first] = [fixture.traffic.mark(), await waitForLeader(fixture)]
   const startMs = performance.now()
   await runKubectl(fixture, '-n', 'metallb-system', 'delete', 'pod', first, '--wait=false')
-  log(`kubectl delete pod ${first}, which leads`)
+  log(`kubectl delete pod ${first} (the leader)`)
   const next = await waitForLeader(fixture, (holder) => holder !== first)
   const tookMs = Math.round(performance.now() - startMs)
-  log(`${next} holds the Lease, ${tookMs} ms later`)
+  log(`${next} acquired the Lease after ${tookMs} ms`)
   await applyDemoManifest(fixture, 'late.yaml')
   const address = await waitForLoadBalancerIp(fixture, 'late')
-  if (address !== LATE_ADDRESS) throw createExpectationError(`the next free address is ${LATE_ADDRESS}, not ${address}`)
+  if (address !== LATE_ADDRESS)
+    throw createExpectationError(`expected the next free address, ${LATE_ADDRESS}, got ${address}`)
   log(`kubectl apply: Service late; it has EXTERNAL-IP ${address}`)
   await observeQuietPeriod(fixture)
   log(`client: ${assertNoFailures(fixture, mark)}`)
-  return `led on after ${tookMs} ms, and no visit failed`
+  return `new leader after ${tookMs} ms; no request failed`
 }
 
 /**
@@ -137,17 +139,19 @@ async function deleteSpeaker(fixture: E2eFixture, log: DemoLogger): Promise<stri
   await runKubectl(fixture, '-n', 'metallb-system', 'delete', 'pod', first, '--wait=false')
   log(`kubectl delete pod ${first}, which announces ${ADDRESS} from ${owner}`)
   const next = await waitForSpeakerPod(fixture, owner, (pod) => isPodReady(pod) && getPodName(pod) !== first)
-  log(`${next} is ready there, ${Math.round(performance.now() - startMs)} ms later`)
+  log(`its replacement ${next} is ready after ${Math.round(performance.now() - startMs)} ms`)
   await observeQuietPeriod(fixture)
   const moves = fixture.neighbors.listMacChangeTimes(ADDRESS, neighborMark)
   const stats = fixture.traffic.getStatsSince(mark)
   log(`client: ${ADDRESS} moved ${moves.length} times; ${formatRequestStats(stats)}`)
   const [failure] = findUnexplainedFailures(fixture.traffic.listSince(mark), moves)
   if (failure)
-    throw createExpectationError(`a request failed that was not open while the address moved: ${failure.reason}`)
+    throw createExpectationError(
+      `a request failed although it was not in flight while the address moved: ${failure.reason}`,
+    )
   const responder = await waitForRespondingNode(fixture, ADDRESS)
-  log(`client: who has ${ADDRESS}? ${responder} answers`)
-  return `no new connection failed, ${stats.failed} open ones broke; ${responder} answers again`
+  log(`client: ARP who-has ${ADDRESS}: reply from ${responder}`)
+  return `no new connection failed, ${stats.failed} open ones broke; ${responder} announces again`
 }
 
 async function stopNode(fixture: E2eFixture, log: DemoLogger): Promise<string> {
@@ -156,20 +160,21 @@ async function stopNode(fixture: E2eFixture, log: DemoLogger): Promise<string> {
   if (!victim) throw createExpectationError('every node announces an address')
   const [mark, startMs] = [fixture.traffic.mark(), performance.now()]
   await victim.powerOff()
-  log(`${victim.name} has no power any more; ${owner} announces`)
+  log(`powered off: ${victim.name}; ${owner} is the announcing node`)
   const ref = { path: '/api/v1/nodes', name: victim.name }
   await waitForClusterObject(fixture, ref, (node) => !isNodeReady(node), `${victim.name} is not Ready`)
-  log(`Kubernetes notices after ${Math.round(performance.now() - startMs)} ms, and leads nobody to its Pods any more`)
   log(
-    `client: until then, while a third of the Pods are dead: ${formatRequestStats(fixture.traffic.getStatsSince(mark))}`,
+    `Kubernetes marks the node NotReady after ${Math.round(performance.now() - startMs)} ms and stops routing to its Pods`,
   )
+  log(`client: until then, with a third of the Pods down: ${formatRequestStats(fixture.traffic.getStatsSince(mark))}`)
   const later = await waitForErrorFreePeriod(fixture)
   const still = await waitForRespondingNode(fixture, ADDRESS)
-  if (still !== owner) throw createExpectationError(`${still} answers for ${ADDRESS}, though ${owner} never stopped`)
-  log(`client: ${owner} answers as before; ${formatRequestStats(later)}`)
+  if (still !== owner)
+    throw createExpectationError(`${still} replies to ARP for ${ADDRESS}, although ${owner} is still running`)
+  log(`client: ${owner} still replies to ARP; ${formatRequestStats(later)}`)
   await runKubectl(fixture, 'delete', 'node', victim.name, '--wait=false')
-  log(`kubectl delete node ${victim.name}, as with a machine that does not come back`)
-  return `${owner} goes on announcing, and no visit fails once Kubernetes knows`
+  log(`kubectl delete node ${victim.name}, as for a permanently lost machine`)
+  return `${owner} keeps announcing; no request fails once the node is NotReady`
 }
 
 async function loseOwner(fixture: E2eFixture, log: DemoLogger): Promise<string> {
@@ -177,18 +182,19 @@ async function loseOwner(fixture: E2eFixture, log: DemoLogger): Promise<string> 
   const ownerNode = fixture.nodes.find(({ name }) => name === owner)
   const [failoverMark, startMs] = [fixture.neighbors.mark(), performance.now()]
   await ownerNode?.powerOff()
-  log(`${owner}, which announces ${ADDRESS}, has no power any more`)
+  log(`powered off: ${owner}, which announces ${ADDRESS}`)
   let next = await waitForAnnouncingNode(fixture, ADDRESS, failoverMark)
   while (next === owner) next = await waitForAnnouncingNode(fixture, ADDRESS, fixture.neighbors.mark())
   const tookMs = Math.round(performance.now() - startMs)
-  log(`client: ${next} announces ${ADDRESS}, ${tookMs} ms after the power went`)
+  log(`client: ${next} announces ${ADDRESS}, ${tookMs} ms after the power failure`)
   const arpMark = fixture.neighbors.mark()
   const responder = await waitForRespondingNode(fixture, ADDRESS)
-  if (responder !== next) throw createExpectationError(`${responder} answers for ${ADDRESS}, which ${next} announced`)
+  if (responder !== next)
+    throw createExpectationError(`${responder} replies to ARP for ${ADDRESS}, but ${next} announced it`)
   const claimants = fixture.neighbors.listClaimants(ADDRESS, arpMark)
   if (claimants.size > 1)
-    throw createExpectationError(`more than one node answers for ${ADDRESS}: ${[...claimants].join(', ')}`)
-  log(`client: who has ${ADDRESS}? ${responder} answers, and nobody else`)
+    throw createExpectationError(`more than one node replies to ARP for ${ADDRESS}: ${[...claimants].join(', ')}`)
+  log(`client: ARP who-has ${ADDRESS}: reply from ${responder} only`)
   return `${next} took over after ${tookMs} ms`
 }
 
@@ -198,10 +204,10 @@ async function deleteService(fixture: E2eFixture, log: DemoLogger): Promise<stri
   log('kubectl delete service web late')
   await pollUntil(
     async () => ((await fixture.neighbors.resolve(ADDRESS)) === null ? true : undefined),
-    () => `somebody still answers for ${ADDRESS}`,
+    () => `a node still replies to ARP for ${ADDRESS}`,
     E2E_TIMEOUT_MS,
   )
-  return `nobody answers for ${ADDRESS} any more`
+  return `no node replies to ARP for ${ADDRESS}`
 }
 
 function getPodName(pod: unknown): unknown {
@@ -225,7 +231,7 @@ async function waitForErrorFreePeriod({ traffic }: E2eFixture): Promise<RequestS
       const stats = traffic.getStatsSince(mark)
       return stats.failed === 0 && stats.succeeded > 0 ? stats : undefined
     },
-    () => 'visits go on failing though Kubernetes knows that the node is gone',
+    () => 'requests keep failing although the node is NotReady',
     E2E_TIMEOUT_MS,
   )
 }
@@ -235,11 +241,11 @@ async function observeQuietPeriod(fixture: E2eFixture): Promise<void> {
   const mark = fixture.traffic.mark()
   await sleep(QUIET_PERIOD_MS)
   if (fixture.traffic.getStatsSince(mark).succeeded === 0)
-    throw createExpectationError('the client gets no answers any more')
+    throw createExpectationError('the client no longer gets responses')
 }
 
 function assertNoFailures({ traffic }: E2eFixture, mark: number): string {
   const stats = traffic.getStatsSince(mark)
-  if (stats.failed > 0) throw createExpectationError(`the client missed its page: ${formatRequestStats(stats)}`)
+  if (stats.failed > 0) throw createExpectationError(`client requests failed: ${formatRequestStats(stats)}`)
   return formatRequestStats(stats)
 }

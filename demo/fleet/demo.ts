@@ -31,15 +31,15 @@ function parseOptions(): Options | undefined {
 
 async function runFleetDemo(directory: string, { keep, routers, tolerance }: Options): Promise<number> {
   const log = createDemoLogger()
-  log('three clusters with two nodes each, two routers, and a client behind them, in namespaces of their own')
+  log('creating three clusters with two nodes each, two routers and a client in separate network namespaces')
   const fixture = await buildFleetFixture(directory, routers)
-  log('in each cluster an API server, our controller and two speakers are ready')
+  log('each cluster has a ready API server, controller and two speakers')
   for (const uplink of fixture.routers) log(`${uplink.name}: ${await uplink.readVersion()}, AS ${uplink.config.asn}`)
   const rows = await runSteps(FLEET_DEMO_STEPS, { ...fixture, tolerance }, log)
   const ok = rows.every(({ outcome }) => outcome === 'ok')
   process.stdout.write(`\n${formatResultTable(rows)}\n`)
   if (keep) await keepRunning(fixture, ok)
-  if (!ok) process.stdout.write('\nWith --keep the clusters and the logs stay, to look around.\n')
+  if (!ok) process.stdout.write('\nRun with --keep to keep the clusters and logs for troubleshooting.\n')
   return ok ? 0 : 1
 }
 
@@ -48,12 +48,10 @@ async function keepRunning({ directory, kubectl }: FleetFixture, ok: boolean): P
   reportExitCode(ok ? 0 : 1)
   const enter = `test/framework/netns/enter ${basename(directory)}`
   const exampleCommands = ['metallb fleet status', 'metallb fleet switch --to b --dry-run']
-  process.stdout.write(`
-It keeps running until Ctrl-C. The logs are in ${directory}. In another terminal, to look around:
+  process.stdout.write(`\nThe demo keeps running until Ctrl-C. The logs are in ${directory}. To explore, run in another terminal:
   ${enter} client curl -s http://203.0.113.10/
 ${exampleCommands.map((args) => `  ${enter} client ${kubectl} ${args}`).join('\n')}
-This kubectl has the contexts a, b and c.
-`)
+This kubectl has the contexts a, b and c.\n`)
   return await new Promise<never>(() => {})
 }
 

@@ -56,19 +56,21 @@ export async function publishHostname(fixture: FleetFixture, log: DemoLogger): P
   await waitForDnsTargets(fixture, clusters.slice(0, 1)) // Clients may query any of the DNS servers.
   await checkNsRecords(fixture)
   log(
-    `the DNS server of each cluster answers for ${GLOBAL_HOSTNAME}, also that of c, which does not have the GlobalService yet`,
+    `every cluster's DNS server serves ${GLOBAL_HOSTNAME}, including cluster c, which does not have the GlobalService yet`,
   )
   await applyToAllClusters(clusters, buildObjects)
   log(
-    `applied to each: the Service site with an address of its own, and a GlobalService with the name ${GLOBAL_HOSTNAME}`,
+    `applied to each cluster: Service site with a cluster-specific address, and a GlobalService with hostname ${GLOBAL_HOSTNAME}`,
   )
   await waitForServingCluster(clusters, 'a', SITE_SERVICE)
   const traffic = await startFleetTraffic(fixture, HOSTNAME_URL)
   await traffic.waitForResponseContaining(formatClusterMarker('a'), performance.now())
   await traffic.stop()
   const [a] = clusters.map(({ config }) => getSiteAddress(config))
-  log(`client: its resolver answers ${await resolveHostname(client)}, and GET ${HOSTNAME_URL} is answered by cluster a`)
-  return `${GLOBAL_HOSTNAME} is ${a}`
+  log(
+    `client: the hostname resolves to ${await resolveHostname(client)}, and GET ${HOSTNAME_URL} is served by cluster a`,
+  )
+  return `${GLOBAL_HOSTNAME} resolves to ${a}`
 }
 
 /**
@@ -81,19 +83,19 @@ async function checkNsRecords({ clusters, client }: FleetFixture): Promise<void>
     const output = await client.run(['dig', `@${config.address}`, DNS_ZONE, 'NS', '+tcp', '+short'])
     const found = output.trim().split('\n').toSorted().join()
     if (found !== expected)
-      throw createExpectationError(`The DNS server of cluster ${name} names the servers ${found}.`)
+      throw createExpectationError(`The DNS server of cluster ${name} returns unexpected NS records: ${found}.`)
   }
 }
 
 export async function deployBalancer(fixture: FleetFixture, log: DemoLogger): Promise<string> {
   await applyToAllClusters(fixture.clusters, buildBalancerObjects)
-  log(`applied to each: the Service and the GlobalService of an HAProxy with the address ${BALANCER.address}`)
+  log(`applied to each cluster: the Service and GlobalService for HAProxy, with address ${BALANCER.address}`)
   await waitForServingCluster(fixture.clusters, 'a,b,c', BALANCER.name)
   const traffic = await startFleetTraffic(fixture, BALANCER_URL)
   await traffic.waitForResponseContaining(formatClusterMarker('a'), performance.now())
   await traffic.stop()
-  log(`client: GET ${BALANCER_URL} is answered by cluster a`)
-  return 'a answers'
+  log(`client: GET ${BALANCER_URL} is served by cluster a`)
+  return 'served by cluster a'
 }
 
 export async function checkWeightedPolicy(
@@ -105,7 +107,9 @@ export async function checkWeightedPolicy(
   await applyToAllClusters(clusters, () => [buildDnsGlobalService(members, 'weighted')])
   await waitForServingCluster(clusters, 'a,b,c', SITE_SERVICE)
   const waitedMs = await waitForBalancerWeights(fixture, MAX_FAILURE_DETECTION_MS * fixture.tolerance)
-  log(`each HAProxy has the weights, and its own checks pass for all clusters, ${waitedMs} ms after the status changed`)
+  log(
+    `every HAProxy has the weights and passing health checks for all clusters, ${waitedMs} ms after the status changed`,
+  )
   await waitForDnsTargets(fixture, clusters.slice(1), clusters.slice(0, 1)) // Before the change, only cluster a was in the answers.
   const file = `${GLOBAL_HOSTNAME}\n`.repeat(DNS_QUERIES)
   const [server] = clusters
@@ -123,17 +127,17 @@ export async function checkWeightedPolicy(
     ({ name }) =>
       responses.filter((response) => response.ok && response.body.includes(formatClusterMarker(name))).length,
   )
-  log(`weights ${WEIGHTS.join(', ')}: of ${DNS_QUERIES} answers of the DNS server, each with one address: ${text}`)
-  log(`of ${BALANCER_REQUESTS} clients of the balancer, ${counts.join(', ')} reached them`)
+  log(`weights ${WEIGHTS.join(', ')}: distribution of ${DNS_QUERIES} single-address DNS responses: ${text}`)
+  log(`distribution of ${BALANCER_REQUESTS} requests through the balancer: ${counts.join(', ')}`)
   if (
     counts.some(
       (count, index) => Math.abs((count / BALANCER_REQUESTS) * 100 - (WEIGHTS[index] ?? 0)) > MAX_DEVIATION_PERCENT,
     )
   ) {
-    throw createExpectationError('These counts are too far from the weights.')
+    throw createExpectationError('The request counts deviate too much from the weights.')
   }
   if (shares.some((share, index) => Math.abs(share - (WEIGHTS[index] ?? 0)) > MAX_DEVIATION_PERCENT)) {
-    throw createExpectationError(`These shares are too far from ${WEIGHTS.join(', ')}.`)
+    throw createExpectationError(`The DNS distribution deviates too much from the weights ${WEIGHTS.join(', ')}.`)
   }
   return text
 }
@@ -160,7 +164,8 @@ export async function scrapeMetrics({ clusters, client }: FleetFixture, log: Dem
   const used = await Promise.all(
     clusters.map(async ({ name, config }) => {
       const response = await client.fetch(`http://${config.address}:7472/metrics`, SCRAPE_TIMEOUT_MS)
-      if (!response.ok) throw createExpectationError(`Cluster ${name} has no metrics: ${response.reason}.`)
+      if (!response.ok)
+        throw createExpectationError(`Cannot scrape the metrics of cluster ${name}: ${response.reason}.`)
       const counts = [...response.body.matchAll(/^metallb_allocator_addresses_in_use_total\{.*\} (\d+)$/gm)]
       return `${name} ${counts.reduce((sum, [, count]) => sum + Number(count), 0)}`
     }),

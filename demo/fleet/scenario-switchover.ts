@@ -22,7 +22,7 @@ export async function runFleetCommand({ kubectl }: FleetFixture, log: DemoLogger
 
 /** Switches traffic from cluster a to c and back, and verifies that no request is lost or served by cluster b. */
 export async function switchOverAndBack(fixture: FleetFixture, log: DemoLogger): Promise<string> {
-  const routes = Object.entries({ 'one name': HOSTNAME_URL, 'the balancer': BALANCER_URL })
+  const routes = Object.entries({ 'the hostname': HOSTNAME_URL, 'the balancer': BALANCER_URL })
   const all = await Promise.all(
     routes.map(async ([name, url]) => ({ name, traffic: await startFleetTraffic(fixture, url) })),
   )
@@ -36,10 +36,10 @@ export async function switchOverAndBack(fixture: FleetFixture, log: DemoLogger):
   }
   const results = await Promise.all(all.map(async (route) => ({ ...route, outcome: await route.traffic.stop() })))
   for (const { name, traffic, outcome } of results) {
-    log(`client, by ${name}: ${formatTrafficStats(outcome)}`)
-    assertNoRequestsLost(outcome, `by ${name}`)
+    log(`client, via ${name}: ${formatTrafficStats(outcome)}`)
+    assertNoRequestsLost(outcome, `via ${name}`)
     const servedByB = traffic.listResponses(0).filter((body) => body.includes(formatClusterMarker('b'))).length
-    if (servedByB > 0) throw createExpectationError(`By ${name}, cluster b answered ${servedByB} requests.`)
+    if (servedByB > 0) throw createExpectationError(`Cluster b unexpectedly served ${servedByB} requests via ${name}.`)
   }
-  return results.map(({ name, outcome }) => `by ${name} ${formatTrafficStats(outcome)}`).join('; ')
+  return results.map(({ name, outcome }) => `via ${name} ${formatTrafficStats(outcome)}`).join('; ')
 }

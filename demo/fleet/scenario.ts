@@ -39,19 +39,19 @@ type FleetDemoContext = FleetFixture & Readonly<{ tolerance: number }>
 
 export const FLEET_DEMO_STEPS: readonly DemoStep<FleetDemoContext>[] = [
   { name: 'three clusters share an address', run: shareAddress },
-  { name: 'they have one name, too', run: publishHostname },
-  { name: 'and one balancer', run: deployBalancer },
-  { name: 'traffic is switched, and back', run: switchOverAndBack },
-  { name: 'a cluster is lost', run: loseCluster },
-  { name: 'it comes back', run: restoreCluster },
-  { name: 'it is drained', run: drain },
-  { name: 'the others are lost meanwhile', run: loseOtherClusters },
-  { name: 'its drain ends', run: undrain },
-  { name: 'its application fails', run: failApplication },
-  { name: 'the application works again', run: recoverApplication },
-  { name: 'a link between clusters is cut', run: partitionTwoClusters },
+  { name: 'the clusters share a hostname', run: publishHostname },
+  { name: 'the clusters share a balancer', run: deployBalancer },
+  { name: 'traffic is switched over and back', run: switchOverAndBack },
+  { name: 'cluster a fails', run: loseCluster },
+  { name: 'cluster a recovers', run: restoreCluster },
+  { name: 'cluster a is drained', run: drain },
+  { name: 'clusters b and c fail meanwhile', run: loseOtherClusters },
+  { name: 'cluster a is undrained', run: undrain },
+  { name: 'the application in a fails', run: failApplication },
+  { name: 'the application in a recovers', run: recoverApplication },
+  { name: 'two clusters are partitioned', run: partitionTwoClusters },
   { name: 'the clusters share traffic by weight', run: checkWeightedPolicy },
-  { name: 'all clusters have metrics', run: scrapeMetrics },
+  { name: 'all clusters export metrics', run: scrapeMetrics },
 ]
 
 /** Documented failover limit for a cluster whose nodes have BFD sessions with the routers. */
@@ -71,7 +71,7 @@ const DEMO_APP = { path: GLOBAL_SERVICES_PATH, name: 'demo-app' }
 async function shareAddress(fixture: FleetFixture, log: DemoLogger): Promise<string> {
   const { clusters, routers } = fixture
   await Promise.all(clusters.map(async (cluster) => await cluster.joinFleet([], { publishes: true })))
-  log('a fleet controller in each cluster')
+  log('started a fleet controller in each cluster')
   await runFleetCommand(fixture, log, 'join b --context b --with a')
   await runFleetCommand(fixture, log, 'join c --context c --with a,b')
   const configs = clusters.map(({ config }) => config)
@@ -80,7 +80,7 @@ async function shareAddress(fixture: FleetFixture, log: DemoLogger): Promise<str
   )
   await applyToAllClusters(clusters, (config) => [...buildDemoObjects(config), buildAnycastGlobalService(configs)])
   log(
-    `applied to each: the Service demo-app and a GlobalService with the address ${ANYCAST_ADDRESS}: a first, then b, then c`,
+    `applied to each cluster: Service demo-app and a GlobalService with address ${ANYCAST_ADDRESS} and failover order a, b, c`,
   )
   await waitForServingCluster(clusters, 'a')
   for (const { name, router } of routers) {
@@ -89,25 +89,25 @@ async function shareAddress(fixture: FleetFixture, log: DemoLogger): Promise<str
         const found = (await router.listRoutes()).filter(({ prefix }) => prefix === `${ANYCAST_ADDRESS}/32`)
         return found.length === configs.flatMap(({ nodes }) => nodes).length ? found : undefined
       },
-      () => `${name} should have a path by each node. ${router.describe()}`,
+      () => `${name} does not have a path through every node. ${router.describe()}`,
       TIMEOUT_MS,
     )
     const texts = new Set(paths.map(({ asPath }) => asPath.join(' ')))
     const shortestFirst = [...texts].toSorted((one, other) => one.length - other.length)
-    log(`${name}: ${ANYCAST_ADDRESS}/32 by ${paths.length} nodes, with the AS paths ${shortestFirst.join(', ')}`)
+    log(`${name}: ${ANYCAST_ADDRESS}/32 via ${paths.length} nodes, with AS paths ${shortestFirst.join(', ')}`)
   }
   const traffic = await startFleetTraffic(fixture)
   const ms = await traffic.waitForResponseContaining(formatClusterMarker('a'), performance.now())
   await traffic.stop()
-  log(`client: GET ${ANYCAST_URL} is answered by cluster a`)
-  return `a answers, after ${Math.round(ms)} ms`
+  log(`client: GET ${ANYCAST_URL} is served by cluster a`)
+  return `served by cluster a after ${Math.round(ms)} ms`
 }
 
 async function loseCluster(fixture: FleetDemoContext, log: DemoLogger): Promise<string> {
   const [a, b] = getFirstTwoClusters(fixture)
   const routes = [
-    { name: 'one address', url: ANYCAST_URL, limitMs: MAX_ANYCAST_FAILOVER_MS },
-    { name: 'one name', url: HOSTNAME_URL, limitMs: RESOLVER_LIMIT_MS },
+    { name: 'the address', url: ANYCAST_URL, limitMs: MAX_ANYCAST_FAILOVER_MS },
+    { name: 'the hostname', url: HOSTNAME_URL, limitMs: RESOLVER_LIMIT_MS },
     { name: 'the balancer', url: BALANCER_URL, limitMs: MAX_FAILURE_DETECTION_MS },
   ]
   const all = await Promise.all(
@@ -115,12 +115,12 @@ async function loseCluster(fixture: FleetDemoContext, log: DemoLogger): Promise<
   )
   const lostMs = performance.now()
   const poweringOff = a.powerOff()
-  log('lost: cluster a, all links and then all processes at once')
+  log('failed: cluster a loses all links and then all processes')
   const [dnsMs, ...times] = await Promise.all([
     measureDnsFailover(fixture, { target: b, servers: fixture.clusters.slice(1), lostMs }, log),
     ...all.map(async ({ name, traffic, limitMs }) => {
       const ms = Math.round(await traffic.waitForResponseContaining(formatClusterMarker('b'), lostMs, TIMEOUT_MS))
-      log(`client: by ${name}, cluster b answers after ${ms} ms`)
+      log(`client: via ${name}, served by cluster b after ${ms} ms`)
       return { name, ms, limitMs }
     }),
   ])
@@ -132,17 +132,18 @@ async function loseCluster(fixture: FleetDemoContext, log: DemoLogger): Promise<
     (sum, { traffic }) => sum + traffic.countResponsesWithout(formatClusterMarker('b'), movedMs),
     0,
   )
-  if (misrouted > 0) throw createExpectationError(`${misrouted} requests were answered by another cluster after that.`)
+  if (misrouted > 0)
+    throw createExpectationError(`${misrouted} requests were served by another cluster after the failover.`)
   const [byAddress] = results
-  if (byAddress) log(`client, by one address: ${formatTrafficStats(byAddress)}`)
+  if (byAddress) log(`client, via the address: ${formatTrafficStats(byAddress)}`)
   for (const { ms, limitMs } of times) assertWithin(ms, limitMs * fixture.tolerance)
   assertWithin(dnsMs, MAX_FAILURE_DETECTION_MS * fixture.tolerance)
-  return `b answers after ${times.map(({ name, ms }) => `${ms} ms by ${name}`).join(', ')}`
+  return `b serves after ${times.map(({ name, ms }) => `${ms} ms via ${name}`).join(', ')}`
 }
 
 async function restoreCluster(fixture: FleetFixture, log: DemoLogger): Promise<string> {
   const [a] = getFirstTwoClusters(fixture)
-  log('cluster a starts again, with what its disks have')
+  log('cluster a restarts with its persisted state')
   return await assertLosslessMove(fixture, 'a', log, async () => await a.powerOn())
 }
 
@@ -159,12 +160,12 @@ async function drain(fixture: FleetFixture, log: DemoLogger): Promise<string> {
 /** Verifies that a drained cluster still serves when all others fail, even while its API server is down. */
 async function loseOtherClusters(fixture: FleetDemoContext, log: DemoLogger): Promise<string> {
   const [a, ...others] = fixture.clusters
-  if (!a) throw new Error('there are three clusters')
+  if (!a) throw new Error('expected three clusters')
   await a.server.stop()
-  log('the API server of cluster a stops, to be upgraded')
+  log('stopped: the API server of cluster a, as for an upgrade')
   const routes = [
-    { name: 'one address', url: ANYCAST_URL, limitMs: MAX_ANYCAST_FAILOVER_MS },
-    { name: 'one name', url: HOSTNAME_URL, limitMs: RESOLVER_LIMIT_MS },
+    { name: 'the address', url: ANYCAST_URL, limitMs: MAX_ANYCAST_FAILOVER_MS },
+    { name: 'the hostname', url: HOSTNAME_URL, limitMs: RESOLVER_LIMIT_MS },
   ]
   const all = await Promise.all(
     routes.map(async (route) => ({ ...route, traffic: await startFleetTraffic(fixture, route.url) })),
@@ -173,12 +174,12 @@ async function loseOtherClusters(fixture: FleetDemoContext, log: DemoLogger): Pr
   await waitForDnsTargets(fixture, others.slice(0, 1), [a])
   const lostMs = performance.now()
   await Promise.all(others.map(async (cluster) => await cluster.setLinks('down')))
-  log('lost: all links of b and c')
+  log('failed: all links of clusters b and c')
   const [dnsMs, ...times] = await Promise.all([
     measureDnsFailover(fixture, { target: a, servers: [a], lostMs }, log),
     ...all.map(async ({ name, traffic, limitMs }) => {
       const ms = Math.round(await traffic.waitForResponseContaining(formatClusterMarker('a'), lostMs, TIMEOUT_MS))
-      log(`client: by ${name}, cluster a answers after ${ms} ms, though it is drained`)
+      log(`client: via ${name}, served by cluster a after ${ms} ms, although it is drained`)
       await traffic.stop()
       return { name, ms, limitMs }
     }),
@@ -187,7 +188,7 @@ async function loseOtherClusters(fixture: FleetDemoContext, log: DemoLogger): Pr
   await waitForServingCluster(fixture.clusters, 'b')
   for (const { ms, limitMs } of times) assertWithin(ms, limitMs * fixture.tolerance)
   assertWithin(dnsMs, MAX_FAILURE_DETECTION_MS * fixture.tolerance)
-  return `a answers after ${times.map(({ name, ms }) => `${ms} ms by ${name}`).join(', ')}`
+  return `a serves after ${times.map(({ name, ms }) => `${ms} ms via ${name}`).join(', ')}`
 }
 
 async function undrain(fixture: FleetFixture, log: DemoLogger): Promise<string> {
@@ -205,22 +206,22 @@ async function failApplication(fixture: FleetDemoContext, log: DemoLogger): Prom
   const traffic = await startFleetTraffic(fixture)
   const failedMs = performance.now()
   a.toggleFailure()
-  log('the application of cluster a answers with status 500')
+  log('the application in cluster a responds with HTTP 500')
   const ms = Math.round(await traffic.waitForResponseContaining(formatClusterMarker('b'), failedMs, TIMEOUT_MS))
   await traffic.stop()
-  log(`client: cluster b answers after ${ms} ms`)
+  log(`client: served by cluster b after ${ms} ms`)
   assertWithin(ms, MAX_FAILURE_DETECTION_MS * fixture.tolerance)
-  return `b answers after ${ms} ms`
+  return `b serves after ${ms} ms`
 }
 
 async function recoverApplication(fixture: FleetFixture, log: DemoLogger): Promise<string> {
   const [a] = getFirstTwoClusters(fixture)
-  log('the application of cluster a works again')
+  log('the application in cluster a recovers')
   const result = await assertLosslessMove(fixture, 'a', log, () => a.toggleFailure())
   // Cluster a has failed several times by now, so the other clusters require more successful probes before DNS and
   // balancers fail back to it. Wait for that, so that it does not overlap with the next step.
   await waitForServingCluster(fixture.clusters, 'a', SITE_SERVICE)
-  log('the DNS servers and balancers of all clusters lead to cluster a again')
+  log('the DNS servers and balancers of all clusters point to cluster a again')
   return result
 }
 
@@ -229,17 +230,17 @@ async function partitionTwoClusters(fixture: FleetFixture, log: DemoLogger): Pro
   const traffic = await startFleetTraffic(fixture)
   const cutMs = performance.now()
   await partitionClusters(a, b)
-  log('cut: the link between a and b; both reach c, and the routers reach all')
+  log('partitioned: clusters a and b; both still reach c, and the routers reach all three')
   await Promise.all([waitForUnknownHealth(a, 'b'), waitForUnknownHealth(b, 'a')])
-  log('a and b do not know any more whether the other one serves; c sees both up')
+  log("a and b report each other's health as Unknown; c sees both as healthy")
   await sleep(STABILITY_WINDOW_MS)
   const misrouted = traffic.countResponsesWithout(formatClusterMarker('a'), cutMs)
   await healPartitions()
   const result = await traffic.stop()
-  log(`client: ${formatTrafficStats(result)}, all answered by cluster a`)
-  assertNoRequestsLost(result, 'while the link was cut')
-  if (misrouted > 0) throw createExpectationError(`${misrouted} requests were answered by another cluster.`)
-  return `nothing moves; ${formatTrafficStats(result)}`
+  log(`client: ${formatTrafficStats(result)}, all served by cluster a`)
+  assertNoRequestsLost(result, 'during the partition')
+  if (misrouted > 0) throw createExpectationError(`${misrouted} requests were served by another cluster.`)
+  return `no failover; ${formatTrafficStats(result)}`
 }
 
 /**
@@ -253,12 +254,12 @@ async function measureDnsFailover(
 ): Promise<number> {
   await waitForDnsTargets(fixture, [target], servers)
   const ms = Math.round(performance.now() - lostMs)
-  log(`the remaining DNS servers answer with the address of cluster ${target.name} after ${ms} ms`)
+  log(`the remaining DNS servers return the address of cluster ${target.name} after ${ms} ms`)
   return ms
 }
 
 function assertWithin(ms: number, boundMs: number): void {
-  if (ms > boundMs) throw createExpectationError(`It took ${ms} ms, and the limit is ${boundMs} ms.`)
+  if (ms > boundMs) throw createExpectationError(`Failover took ${ms} ms, exceeding the limit of ${boundMs} ms.`)
 }
 
 /** Runs an action that moves traffic to the cluster `name`, and verifies that no request is lost. */
@@ -275,9 +276,9 @@ async function assertLosslessMove(
   await waitForServingCluster(fixture.clusters, name)
   await traffic.waitForResponseContaining(formatClusterMarker(name), performance.now())
   const result: TrafficStats = await traffic.stop()
-  log(`client: cluster ${name} answers after ${ms} ms; ${formatTrafficStats(result)}`)
-  assertNoRequestsLost(result, `on the way to cluster ${name}`)
-  return `${name} answers; ${formatTrafficStats(result)}`
+  log(`client: served by cluster ${name} after ${ms} ms; ${formatTrafficStats(result)}`)
+  assertNoRequestsLost(result, `while moving to cluster ${name}`)
+  return `${name} serves; ${formatTrafficStats(result)}`
 }
 
 async function runKubectl(cluster: FleetCluster, log: DemoLogger, ...args: readonly string[]): Promise<void> {
@@ -291,11 +292,11 @@ async function waitForUnknownHealth({ server, name }: FleetCluster, member: stri
     getNestedList(object, 'status', 'members').some(
       (one) => getNestedField(one, 'cluster') === member && getNestedField(one, 'health') === 'Unknown',
     )
-  await waitForObject(server.client, DEMO_APP, isUnknown, `cluster ${name} does not see ${member}`)
+  await waitForObject(server.client, DEMO_APP, isUnknown, `cluster ${name} reports the health of ${member} as Unknown`)
 }
 
 function getFirstTwoClusters({ clusters }: FleetFixture): readonly [a: FleetCluster, b: FleetCluster] {
   const [a, b] = clusters
-  if (!a || !b) throw new Error('there are three clusters')
+  if (!a || !b) throw new Error('expected three clusters')
   return [a, b]
 }

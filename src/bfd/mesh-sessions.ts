@@ -176,7 +176,7 @@ export class BfdMeshSessions {
       this.#names.set(runner.id, name)
       return runner
     } catch (error) {
-      log.warn(`the speaker of node ${name} is not watched: ${getErrorMessage(error)}`, {
+      log.warn(`cannot open a BFD session with the speaker on node ${name}: ${getErrorMessage(error)}`, {
         event: 'speakerBfdUnavailable',
         node: name,
       })

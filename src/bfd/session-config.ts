@@ -84,5 +84,5 @@ export function getMinReceiveTtl({ link, timers }: BfdSessionConfig): number {
 /** Formats the peer of a BFD session for log messages, for example `192.0.2.1 via eth0`. */
 export function describeBfdPeer({ address, link, device }: BfdSessionConfig): string {
   const via = link ?? device
-  return via === null ? address : `${address} by ${via}`
+  return via === null ? address : `${address} via ${via}`
 }

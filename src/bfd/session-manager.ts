@@ -188,7 +188,7 @@ export class BfdSessionManager {
     const inUse = new Set([...this.#sessionsByKey.values(), ...this.#closing.keys()].map(({ localId }) => localId))
     const localId = allocateDiscriminator(random(), inUse)
     const onEchoUnavailable = (why: string) => {
-      const message = `BFD with ${describeBfdPeer(shared.config)} does without echoes: ${why}; control packets are watched`
+      const message = `BFD echo with ${describeBfdPeer(shared.config)} is disabled: ${why}; using control packets for failure detection`
       log.warn(message, { event: 'bfdNoEcho', bgpPeers: shared.names })
     }
     return new SharedBfdSession({ fastPath, clock, localId, shared, onEchoUnavailable })
@@ -201,7 +201,7 @@ export class BfdSessionManager {
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
       const { message } = error
-      const warning = `the BFD session with ${describeBfdPeer(shared.config)} keeps its minimum TTL: ${message}`
+      const warning = `cannot change the minimum TTL of the BFD session with ${describeBfdPeer(shared.config)}: ${message}`
       if (message !== peer.lastError) this.#options.log.warn(warning, { event: 'bfdNotChanged' })
       peer.lastError = message
     }
@@ -233,7 +233,7 @@ export class BfdSessionManager {
     if (peers.length === 0) return
     for (const peer of peers) {
       const { config, names } = peer.shared
-      const message = `BFD with ${describeBfdPeer(config)} is opened anew: the interface that it was opened on is gone`
+      const message = `reopening the BFD session with ${describeBfdPeer(config)}: its interface was removed`
       this.#options.log.info(message, { event: 'bfdReopened', bgpPeers: names })
       peer.close()
     }
@@ -247,15 +247,19 @@ export class BfdSessionManager {
     const logFields = { event: 'bfdNotOpened', bgpPeers: names }
     try {
       peer.open(this.#sockets.getOrOpen(config))
-      if (peer.lastError !== null) log.info(`BFD with ${describeBfdPeer(config)} could be opened now`, logFields)
+      if (peer.lastError !== null)
+        log.info(`opened the BFD session with ${describeBfdPeer(config)} after an earlier failure`, logFields)
       peer.lastError = null
       return true
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
       const { message: errorMessage } = error
-      const retryHint = `it is tried again every ${RETRY_MS / 1000} s`
+      const retryHint = `retrying every ${RETRY_MS / 1000} s`
       if (errorMessage !== peer.lastError)
-        log.warn(`BFD with ${describeBfdPeer(config)} cannot be opened: ${errorMessage}; ${retryHint}`, logFields)
+        log.warn(
+          `cannot open the BFD session with ${describeBfdPeer(config)}: ${errorMessage}; ${retryHint}`,
+          logFields,
+        )
       peer.lastError = errorMessage
       return false
     }
@@ -397,9 +401,12 @@ export class BfdSessionManager {
     const { clock, log } = this.#options
     this.#unreportedStallMs += pausedMs
     if (clock.monotonicMs() < this.#nextStallLogMs) return
-    log.warn(`BFD did not come to run for ${this.#unreportedStallMs} ms; no peer is taken for down by that`, {
-      event: 'bfdStalled',
-    })
+    log.warn(
+      `BFD processing stalled for ${this.#unreportedStallMs} ms; no session is marked down because of the stall`,
+      {
+        event: 'bfdStalled',
+      },
+    )
     this.#unreportedStallMs = 0
     this.#nextStallLogMs = clock.monotonicMs() + STALL_LOG_INTERVAL_MS
   }

@@ -162,7 +162,7 @@ export class SharedBfdSession {
    */
   onEchoTimeout(): BfdSessionTransition | null {
     const neverReturned = this.counters.echoIn === this.#echoesAtUp
-    if (neverReturned && this.isUp) this.#options.onEchoUnavailable('the peer sends none back')
+    if (neverReturned && this.isUp) this.#options.onEchoUnavailable('the peer does not loop echo packets back')
     return this.#applyAndDetectTransition((running) => running.dispatch({ type: 'echoExpired', neverReturned }))
   }
 
@@ -239,7 +239,7 @@ const DIAGNOSTIC_NAMES: Readonly<Record<BfdDiagnostic, string>> = {
   concatenatedPathDown: 'Concatenated Path Down',
   adminDown: 'Administratively Down',
   reverseConcatenatedPathDown: 'Reverse Concatenated Path Down',
-  reserved: 'a reason that nobody has defined',
+  reserved: 'unknown diagnostic code',
 }
 
 /**
@@ -249,13 +249,13 @@ const DIAGNOSTIC_NAMES: Readonly<Record<BfdDiagnostic, string>> = {
 export function describeDownReason(before: BfdStateVariables, after: BfdStateVariables): string {
   const diagnostic = DIAGNOSTIC_NAMES[after.diag]
   if (after.diag === 'timeExpired')
-    return `nothing was heard for ${formatMs(computeDetectionTimeUs(before))} (${diagnostic})`
+    return `no packet received for ${formatMs(computeDetectionTimeUs(before))} (${diagnostic})`
   if (after.diag === 'echoFailed')
-    return `no echo came back for ${formatMs(computeEchoTimers(before)?.detectUs ?? 0)} (${diagnostic})`
-  if (after.remoteState === 'AdminDown') return 'the peer has switched BFD off (Administratively Down)'
+    return `no echo packet returned for ${formatMs(computeEchoTimers(before)?.detectUs ?? 0)} (${diagnostic})`
+  if (after.remoteState === 'AdminDown') return 'the peer has disabled BFD (Administratively Down)'
   const remoteDiag = after.remote?.diag ?? 'none'
-  if (remoteDiag === 'none') return 'the peer says it is down and gives no reason, as after a restart'
-  return `the peer says it is down (${DIAGNOSTIC_NAMES[remoteDiag]})`
+  if (remoteDiag === 'none') return 'the peer signaled Down without a diagnostic, as it does after a restart'
+  return `the peer signaled Down (${DIAGNOSTIC_NAMES[remoteDiag]})`
 }
 
 function formatMs(us: number): string {

@@ -159,7 +159,7 @@ function retryWithMoreCapabilities(session: BgpFsmSession, negotiated: Negotiate
   )
   const fallback = restorePeerCapabilities(session.fallback, missed)
   if (fallback === null) return null
-  const why = `the peer supports ${missed.join(', ')}, which our OPEN had left out; the next OPEN offers more`
+  const why = `the peer supports ${missed.join(', ')}, which our OPEN omitted; retrying with more capabilities`
   return transitionToIdle(
     { ...session, fallback, attempts: 1 },
     { why, notification: buildNotification(CEASE.code, CEASE.otherChange) },

@@ -79,10 +79,10 @@ export function onStop(session: BgpFsmSession, reason: BgpStopReason): BgpFsmSte
 }
 
 const STOP_MESSAGES: Readonly<Record<BgpStopReason['kind'], string>> = {
-  drain: 'drained by us',
-  removed: 'the peer was removed from our configuration',
-  reconfigured: 'our configuration of the peer has changed',
-  handover: 'this speaker restarts',
+  drain: 'this node is being drained',
+  removed: 'the peer was removed from the configuration',
+  reconfigured: 'the peer configuration has changed',
+  handover: 'this speaker is restarting',
 }
 
 /**
@@ -252,7 +252,7 @@ export function onHoldExpired(session: BgpFsmSession): BgpFsmStep {
   const { holdMs = 0, notificationRestart = false } = session.negotiated ?? {}
   if (holdMs === 0)
     return transitionToIdle(session, { why: `no KEEPALIVE within ${OPEN_TIMEOUT_MS / 1000} s`, notification: outgoing })
-  const why = `hold time expired: nothing was heard from the peer for ${holdMs / 1000} s`
+  const why = `hold time expired: no message received from the peer for ${holdMs / 1000} s`
   return transitionToIdle(session, { why, notification: outgoing, keepsRoutes: notificationRestart })
 }
 
@@ -277,7 +277,7 @@ export function onNotification(session: BgpFsmSession, message: NotificationMess
   const localAsHint = isBadPeerAs
     ? `; this node is AS ${session.config.localAsn}: correct spec.myASN, or the AS that the router expects`
     : ''
-  const why = `the peer says: ${formatNotification(message)}${localAsHint}`
+  const why = `received NOTIFICATION: ${formatNotification(message)}${localAsHint}`
   const isOpening = session.state !== 'Established'
   if (isOpening && code === CEASE.code && subcode === CEASE.collision)
     return onPrimaryConnectionLost(session, why, true)

@@ -169,7 +169,7 @@ function onMalformed(
   if (id !== session.primary?.id) return [session, []]
   const keepsRoutes = session.negotiated?.notificationRestart === true
   return transitionToIdle(session, {
-    why: `the peer sent what cannot be read: ${why}`,
+    why: `received a malformed message: ${why}`,
     notification: outgoing,
     keepsRoutes,
   })
@@ -217,7 +217,7 @@ function sendKeepalive({ negotiated }: BgpFsmSession, connection: BgpConnectionR
 function onSendHoldExpired(session: BgpFsmSession): BgpFsmStep {
   const seconds = computeSendHoldMs(session.negotiated?.holdMs ?? 0) / 1000
   return transitionToIdle(session, {
-    why: `the peer has read nothing for ${seconds} s`,
+    why: `send hold timer expired: the peer has read nothing for ${seconds} s`,
     notification: null,
     abort: true,
   })

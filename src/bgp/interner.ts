@@ -24,7 +24,7 @@ export class RefCountedInterner<T extends Readonly<{ key: string }>> {
   /** Removes one reference to an interned value, and drops the value after the last one. */
   release({ key }: T): void {
     const entry = this.#entries.get(key)
-    assert(entry, 'only what was taken can be released')
+    assert(entry, 'cannot release a value that is not interned')
     if (--entry.refCount === 0) this.#entries.delete(key)
   }
 

@@ -174,21 +174,24 @@ export function negotiateOpen(config: BgpSessionConfig, sent: OpenMessage, recei
   if (peerAsn === null || !isExpectedAsn(config, peerAsn)) {
     return rejectOpen(
       'peerAs',
-      `the peer says it is AS ${peerAsn ?? received.asn}, expected ${describeExpectedAsn(config)}`,
+      `the peer's OPEN has AS ${peerAsn ?? received.asn}, expected ${describeExpectedAsn(config)}`,
     )
   }
   if (received.routerId === 0) return rejectOpen('identifier', 'the peer has no router ID')
   // RFC 6286 §2.2: a router ID must be unique within an AS.
   if (internal && received.routerId === config.routerId) {
-    return rejectOpen('identifier', 'the peer has our own router ID')
+    return rejectOpen('identifier', 'the peer has the same router ID as this node')
   }
   if (received.holdSeconds === 1 || received.holdSeconds === 2) {
-    return rejectOpen('holdTime', `the peer wants a hold time of ${received.holdSeconds} s`)
+    return rejectOpen(
+      'holdTime',
+      `the peer proposed a hold time of ${received.holdSeconds} s, expected 0 or at least 3 s`,
+    )
   }
   const families = findCommonFamilies(sent, received, config.families)
   if (families.size === 0) {
     return {
-      ...rejectOpen('capability', 'the peer has none of our address families'),
+      ...rejectOpen('capability', 'the peer supports none of the configured address families'),
       data: encodeRequiredCapabilities(config),
     }
   }
@@ -242,8 +245,8 @@ function isExpectedAsn({ remoteAs, localAsn }: BgpSessionConfig, peerAsn: number
 }
 
 function describeExpectedAsn({ remoteAs, localAsn }: BgpSessionConfig): string {
-  if (remoteAs === 'internal') return `our own, ${localAsn}`
-  return remoteAs === 'external' ? `any but our own, ${localAsn}` : `${remoteAs}`
+  if (remoteAs === 'internal') return `the local AS ${localAsn}`
+  return remoteAs === 'external' ? `any AS except the local AS ${localAsn}` : `${remoteAs}`
 }
 
 /**

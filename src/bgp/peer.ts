@@ -263,7 +263,7 @@ export class BgpPeerRunner {
   #onFailed(why: string): void {
     if (this.#peerConfig.transport.dial !== null) this.#deps.onEvent({ type: 'failed', peer: this.name, why })
     if (this.#session.fallback.series && !this.#hasQueriedSpeakers)
-      runInBackground('asking about a peer', this.#queryOtherSpeakers())
+      runInBackground('querying other speakers about a BGP peer', this.#queryOtherSpeakers())
     this.#syncDialing()
   }
 

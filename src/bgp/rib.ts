@@ -116,7 +116,7 @@ export class Rib {
   *generateUpdates(peer: string): Generator<Uint8Array | null, void> {
     const out = this.#adjRibsOut.get(peer)
     if (!out) return
-    assert(!this.#busy.has(out), 'one round of UPDATEs at a time')
+    assert(!this.#busy.has(out), 'only one round of UPDATEs may run per session')
     this.#busy.add(out)
     try {
       const batch = yield* this.#scan(peer, out)

@@ -25,7 +25,7 @@ export type BgpPath = Omit<BgpRoute, 'prefix'>
  * order of merging does not matter.
  */
 export function mergeRoutes(a: BgpRoute, b: BgpRoute): BgpRoute {
-  assert(isSameCidr(a.prefix, b.prefix), 'only routes for one prefix can be united')
+  assert(isSameCidr(a.prefix, b.prefix), 'only routes with the same prefix can be merged')
   return { prefix: a.prefix, ...mergePaths([a, b]) }
 }
 
@@ -35,7 +35,7 @@ export function mergeRoutes(a: BgpRoute, b: BgpRoute): BgpRoute {
  */
 export function mergePaths(paths: readonly BgpPath[]): BgpPath {
   const [first, ...others] = paths
-  assert(first, 'nothing cannot be united')
+  assert(first, 'cannot merge an empty list of paths')
   let { localPref, med, prepend } = first
   const communities = new Set(first.communities)
   const largeCommunities = new Set(first.largeCommunities)

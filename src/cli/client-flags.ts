@@ -5,7 +5,7 @@ import type { FlagValues } from '../flags/parse.ts'
 
 export const RUN_DIR_FLAG = {
   'run-dir': defineStringFlag({
-    help: 'where the daemon has its local socket',
+    help: "directory that contains the daemon's admin socket",
     defaultValue: '/run/metallb',
     env: 'METALLB_RUN_DIR',
   }),
@@ -15,7 +15,7 @@ export const CLIENT_FLAGS = { output: createOutputFlag(['table', 'json']), ...RU
 export const TERMINAL_FLAGS = {
   ...CLIENT_FLAGS,
   columns: defineIntegerFlag({
-    help: 'width of a terminal elsewhere, which has colours',
+    help: 'width of the remote terminal, as with kubectl exec; also enables color',
     defaultValue: 0,
     min: 0,
     max: 10_000,
@@ -27,7 +27,7 @@ export type TerminalFlags = FlagValues<typeof TERMINAL_FLAGS>
 /** Creates the `--output` (`-o`) flag for the given output formats. The first format is the default. */
 export function createOutputFlag<T extends string>(words: readonly [T, ...T[]]) {
   return defineEnumFlag({
-    help: `how to print it: ${words.join(', ')}`,
+    help: `output format, one of: ${words.join(', ')}`,
     defaultValue: words[0],
     choices: words,
     shorthand: 'o',

@@ -22,7 +22,11 @@ export async function queryDaemon<T>(
   try {
     return JSON.parse(text)
   } catch (error) {
-    throw new OperationalError({ code: 'refused' }, `what the ${daemon.component} answers is no JSON`, error)
+    throw new OperationalError(
+      { code: 'refused' },
+      `invalid response from the ${daemon.component}: expected JSON`,
+      error,
+    )
   }
 }
 
@@ -40,6 +44,6 @@ export async function queryController<T>(
   if (version === VERSION) return response
   throw new OperationalError(
     { code: 'refused' },
-    `the controller has version ${version}, and this command has ${VERSION}`,
+    `version mismatch: the controller is ${version}, but this command is ${VERSION}`,
   )
 }

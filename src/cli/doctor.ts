@@ -12,7 +12,7 @@ import { formatCount } from './render-sections.ts'
 import { detectTerminalLayout, printStyledOutput, type TerminalLayout, wrapText } from './terminal.ts'
 
 const INDENT_COLUMNS = 6
-const EXPLAIN_HINT = 'metallb explain service NAMESPACE/NAME finds the smallest change that helps.'
+const EXPLAIN_HINT = 'Run "metallb explain service NAMESPACE/NAME" for a suggested fix.'
 
 /**
  * Runs `metallb doctor`. Exits with 0 if there are no problems, 1 if there are any, and 2 if none were found but a
@@ -50,9 +50,8 @@ export function renderDoctorReport(
 }
 
 function formatSummary(found: number, unknown: number): string {
-  const problems =
-    found === 0 ? 'Nothing has to be mended' : `${formatCount(found, 'thing has', 'things have')} to be mended`
-  const skipped = unknown === 0 ? '' : `; ${formatCount(unknown, 'check was', 'checks were')} not possible`
+  const problems = found === 0 ? 'No problems found' : `${formatCount(found, 'problem', 'problems')} found`
+  const skipped = unknown === 0 ? '' : `; ${formatCount(unknown, 'check', 'checks')} could not run`
   return `${problems}${skipped}.`
 }
 
@@ -67,7 +66,7 @@ function renderCheck(
 ): readonly string[] {
   const { width, paint } = layout
   const indentText = (text: string) => wrapText(sanitizeForTerminal(text), { width, indent: INDENT_COLUMNS })
-  if (unknown !== '') return [`  ${paint('bad', '?')} ${title}`, ...indentText(`not known: ${unknown}`)]
+  if (unknown !== '') return [`  ${paint('bad', '?')} ${title}`, ...indentText(`unknown: ${unknown}`)]
   const checkFindings = findingIndexes.flatMap((at) => findings[at] ?? [])
   if (checkFindings.length === 0) return [`  ${paint('good', '✓')} ${title}`]
   const newFindings = checkFindings.filter((one) => !shown.has(one))

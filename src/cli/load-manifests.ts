@@ -36,8 +36,7 @@ export const DEFAULT_METALLB_NAMESPACE = 'metallb-system'
  * argument cannot be read.
  */
 export async function loadManifests(paths: readonly string[], options: ReadPathsOptions): Promise<LoadedManifests> {
-  if (paths.filter((path) => path === '-').length > 1)
-    throw createPathError('-', 'it is named twice, and can be read once')
+  if (paths.filter((path) => path === '-').length > 1) throw createPathError('-', '"-" may be specified only once')
   const contents: FileBytes[] = []
   const unreadableFiles: ManifestFile[] = []
   for (const path of paths) {

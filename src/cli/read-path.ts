@@ -56,7 +56,7 @@ function readFileBytes(path: string): Uint8Array | OperationalError<PathErrorKin
   if (result.type === 'read') return result.bytes
   return result.type === 'refused'
     ? new OperationalError<PathErrorKind>({ code: 'unreadablePath', path }, result.message)
-    : createPathError(path, 'it is gone')
+    : createPathError(path, 'the file no longer exists')
 }
 
 async function readStream(path: string, stream: AsyncIterable<unknown>): Promise<Uint8Array> {
@@ -73,7 +73,7 @@ async function readStream(path: string, stream: AsyncIterable<unknown>): Promise
     throw createPathError(path, describeFileError(thrown), thrown)
   }
   if (length > MAX_MANIFEST_BYTES)
-    throw createPathError(path, `it has more than ${MAX_MANIFEST_BYTES} bytes, so split it`)
+    throw createPathError(path, `input exceeds the limit of ${MAX_MANIFEST_BYTES} bytes; split it into smaller files`)
   return Buffer.concat(chunks)
 }
 

@@ -27,7 +27,7 @@ const INDENT_COLUMNS = 6
 /** Converts a diagnostic finding to the headline, message and suggested command shown in the terminal. */
 export function toProblemItem(finding: Finding): ProblemItem {
   const { message, code, fix } = finding
-  const label = getAffectedNames(finding, 'Node').length > 0 && !fix.startsWith('kubectl') ? 'run there:' : 'run:'
+  const label = getAffectedNames(finding, 'Node').length > 0 && !fix.startsWith('kubectl') ? 'run on the node:' : 'run:'
   return {
     headline: formatFindingSubject(finding),
     messages: [`${message} (${code})`],
@@ -61,7 +61,7 @@ export function renderProblemItems(
         : []),
     ])
   const omitted = items.length - MAX_ITEMS
-  return omitted > 0 ? [...lines, `${' '.repeat(indent)}and ${omitted} more: -o json has all`] : lines
+  return omitted > 0 ? [...lines, `${' '.repeat(indent)}and ${omitted} more; use -o json to list all`] : lines
 }
 
 /** Matches one POSIX shell word, including its quotes. */

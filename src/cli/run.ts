@@ -22,7 +22,7 @@ import { SIMULATE_FLAGS, SIMULATE_NOTES } from './simulate/flags.ts'
 
 const NAMESPACE_FLAG = {
   namespace: defineStringFlag({
-    help: 'where metallb.io objects count; without it: metallb-system, or the other one that all of them are in',
+    help: 'namespace in which MetalLB is installed; defaults to metallb-system, or to the single other namespace that contains all metallb.io objects',
     defaultValue: '',
     env: 'METALLB_NAMESPACE',
   }),
@@ -34,11 +34,11 @@ type CommandTable = Readonly<Record<string, CliCommand>>
 const FLEET_COMMANDS: CommandTable = {
   check: defineCommand({
     description:
-      'Says which pools of different clusters contain the same addresses. Each path has the manifests of a cluster.',
+      'Check for overlapping address pools across clusters (each PATH contains the manifests of one cluster)',
     argsUsage: '[PATH]...',
     flags: {
       contexts: defineStringListFlag({
-        help: 'live clusters, by their contexts in your kubeconfig, separated by commas; uses kubectl',
+        help: 'comma-separated kubeconfig contexts of live clusters to check; requires kubectl',
         defaultValue: [],
       }),
       output: createOutputFlag(OUTPUT_FORMATS),
@@ -49,13 +49,13 @@ const FLEET_COMMANDS: CommandTable = {
   }),
   dns: defineCommand({
     description:
-      'Prints what other DNS servers need to find the names of this cluster. Asks the fleet controller here.',
+      "Print the configuration that other DNS servers need to resolve this cluster's names (queries the local fleet controller)",
     argsUsage: '',
     flags: RUN_DIR_FLAG,
     run: async ({ values }) => await (await import('./fleet/dns.ts')).main(values),
   }),
   status: defineCommand({
-    description: 'Shows which clusters serve each GlobalService, and why. Asks the fleet controller here.',
+    description: 'Show which clusters serve each GlobalService and why (queries the local fleet controller)',
     argsUsage: '',
     flags: TERMINAL_FLAGS,
     run: async ({ values }) => await (await import('./fleet/status.ts')).main(values),
@@ -64,24 +64,33 @@ const FLEET_COMMANDS: CommandTable = {
 
 const COMMANDS: CommandTable = {
   check: defineCommand({
-    description: 'Says everything that is wrong with manifests: files, directories, or - for stdin. Needs no cluster.',
+    description: 'Validate manifests from files, directories, or stdin (-) without a cluster',
     argsUsage: 'PATH...',
     flags: {
       ...NAMESPACE_FLAG,
       'lb-class': SIMULATE_FLAGS['lb-class'],
-      strict: defineBooleanFlag({ help: 'exit with status 1 for warnings, too', defaultValue: false }),
+      strict: defineBooleanFlag({ help: 'also exit with status 1 if there are warnings', defaultValue: false }),
       output: createOutputFlag(OUTPUT_FORMATS),
       'pod-network': defineStringListFlag({
-        help: 'networks of the Pods, by commas, which no pool may overlap',
+        help: 'comma-separated Pod CIDRs that no pool may overlap',
         defaultValue: [],
       }),
-      'service-network': defineStringListFlag({ help: 'networks of the cluster IPs, the same', defaultValue: [] }),
+      'service-network': defineStringListFlag({
+        help: 'comma-separated Service (cluster IP) CIDRs that no pool may overlap',
+        defaultValue: [],
+      }),
       cluster: defineBooleanFlag({
-        help: "in a controller's Pod: check the files together with what runs there",
+        help: 'validate the files together with the live objects, using in-cluster credentials (run in a controller Pod)',
         defaultValue: false,
       }),
-      kubeconfig: defineStringFlag({ help: 'the same anywhere else, with this file', defaultValue: '' }),
-      'stdin-name': defineStringFlag({ help: 'the name of the file that - reads, for messages', defaultValue: '-' }),
+      kubeconfig: defineStringFlag({
+        help: 'validate the files together with the live objects, using this kubeconfig file',
+        defaultValue: '',
+      }),
+      'stdin-name': defineStringFlag({
+        help: 'file name to show in messages for input read from stdin',
+        defaultValue: '-',
+      }),
     },
     run: async ({ positionals, values }) => {
       const { 'lb-class': lbClass, 'pod-network': podNetwork, 'service-network': serviceNetwork, ...others } = values
@@ -98,14 +107,15 @@ const COMMANDS: CommandTable = {
     },
   }),
   simulate: defineCommand({
-    description: 'Says what manifests would do, without a cluster: addresses, who answers, routes, and why not.',
+    description:
+      'Simulate manifests without a cluster and show the resulting addresses, announcing nodes, routes, and failures',
     argsUsage: 'PATH...',
     flags: SIMULATE_FLAGS,
     helpFooter: SIMULATE_NOTES,
     run: async ({ values }, args) => await (await import('./simulate/main.ts')).main(values, args),
   }),
   'prefix-list': defineCommand({
-    description: 'Prints the prefix list with which routers accept the routes to these pools, and no others.',
+    description: 'Print a router prefix list that permits only the routes to the pools in the manifests',
     argsUsage: 'PATH...',
     flags: { output: createOutputFlag(ROUTER_SYNTAXES), ...NAMESPACE_FLAG },
     run: async ({ positionals, values }) => {
@@ -113,68 +123,81 @@ const COMMANDS: CommandTable = {
     },
   }),
   fleet: {
-    description: 'For several clusters together: check, dns and status.',
+    description: 'Inspect multiple clusters (subcommands: check, dns, status)',
     argsUsage: 'COMMAND',
     start: async (name, args) => await dispatchCommand(FLEET_COMMANDS, name, args),
   },
   status: defineCommand({
     description:
-      'Shows the whole cluster: Services without an address, pools, nodes, BGP sessions. Asks the controller here.',
+      'Show a cluster overview: pending Services, pools, nodes, and BGP sessions (queries the local controller)',
     argsUsage: '',
     flags: {
       ...TERMINAL_FLAGS,
-      watch: defineBooleanFlag({ help: 'show it again every two seconds', defaultValue: false, shorthand: 'w' }),
+      watch: defineBooleanFlag({ help: 'refresh the output every two seconds', defaultValue: false, shorthand: 'w' }),
     },
     run: async ({ values }) => await (await import('./status/main.ts')).main(values),
   }),
   explain: defineCommand({
-    description: 'Says why something is as it is, and the smallest change that would help. Asks the controller here.',
+    description:
+      'Explain the state of a resource and suggest the smallest change that fixes it (queries the local controller)',
     argsUsage: 'KIND [NAME]',
     flags: {
       ...TERMINAL_FLAGS,
-      namespace: defineStringFlag({ help: 'that of the Service', defaultValue: '', shorthand: 'n' }),
-      heard: defineStringFlag({ help: 'for an address: what who-has has printed on a node', defaultValue: '' }),
+      namespace: defineStringFlag({ help: 'namespace of the Service', defaultValue: '', shorthand: 'n' }),
+      heard: defineStringFlag({
+        help: 'JSON output of who-has from a node, to include when explaining an address',
+        defaultValue: '',
+      }),
     },
-    helpFooter: '\nKIND is service, address, pool, peer, node or code. As with kubectl, svc/web -n shop works, too.\n',
+    helpFooter:
+      '\nKIND is one of: service, address, pool, peer, node, code. The kubectl form svc/web -n shop is also accepted.\n',
     run: async ({ positionals, values }) => await (await import('./explain/main.ts')).main(positionals, values),
   }),
   'who-has': defineCommand({
     description:
-      'Asks the network of this node who answers for an address, as JSON for explain. Asks the speaker here.',
+      "Probe this node's network for hosts that reply for an address, and print JSON for explain (queries the local speaker)",
     argsUsage: 'ADDRESS',
     flags: RUN_DIR_FLAG,
     run: async ({ positionals: [address = ''], values }) =>
       await (await import('./explain/who-has.ts')).main(address, values['run-dir']),
   }),
   doctor: defineCommand({
-    description: 'Looks for everything that is known to go wrong, and says what mends it. Asks the controller here.',
+    description: 'Check the installation for known problems and suggest fixes (queries the local controller)',
     argsUsage: '',
     flags: TERMINAL_FLAGS,
     run: async ({ values }) => await (await import('./doctor.ts')).main(values),
   }),
   page: defineCommand({
-    description: 'Writes what the controller here knows of the cluster as a page for browsers, such as for a ticket.',
+    description:
+      'Export the web UI as a self-contained HTML snapshot, for example to attach to a ticket (queries the local controller)',
     argsUsage: '',
     flags: {
-      output: defineStringFlag({ help: 'the HTML file to write; - is stdout', defaultValue: '', shorthand: 'o' }),
+      output: defineStringFlag({
+        help: 'path of the HTML file to write, or - for stdout',
+        defaultValue: '',
+        shorthand: 'o',
+      }),
       ...RUN_DIR_FLAG,
     },
     run: async ({ values }) => await (await import('./ui.ts')).main(values),
   }),
   peers: defineCommand({
-    description: 'Shows the BGP peers of this node, or all about one of them and its routes. Asks the speaker here.',
+    description: "List this node's BGP peers, or show the details and routes of one peer (queries the local speaker)",
     argsUsage: '[NAME]',
     flags: {
       ...TERMINAL_FLAGS,
-      cluster: defineBooleanFlag({ help: 'ask the controller here for all nodes', defaultValue: false }),
+      cluster: defineBooleanFlag({
+        help: 'show the sessions of all nodes (queries the local controller)',
+        defaultValue: false,
+      }),
     },
     run: async ({ positionals: [name], values }) => await (await import('./peers/main.ts')).main(name, values),
   }),
   vtysh: defineCommand({
-    description: 'Answers a few questions as the shell of a router would, such as -c "show bgp summary".',
+    description: 'Run a subset of FRR vtysh commands, such as -c "show bgp summary"',
     argsUsage: '',
     flags: {
-      command: defineRepeatedStringFlag({ help: 'what to do; any number of times', shorthand: 'c' }),
+      command: defineRepeatedStringFlag({ help: 'command to run; may be repeated', shorthand: 'c' }),
       ...RUN_DIR_FLAG,
     },
     run: async ({ values: { command, 'run-dir': runDir } }) =>
@@ -182,11 +205,16 @@ const COMMANDS: CommandTable = {
   }),
   // `kubectl metallb failover-test` runs this command in a speaker Pod.
   'probe-address': defineCommand({
-    description: 'Connects to an address again and again, as a client on the network would. Says the longest gap.',
+    description: 'Connect to an address repeatedly, as an external client would, and report the longest outage',
     argsUsage: 'ADDRESS:PORT',
     flags: {
-      for: defineIntegerFlag({ help: 'how many seconds', defaultValue: 10, min: 1, max: 3600 }),
-      every: defineIntegerFlag({ help: 'milliseconds between two connections', defaultValue: 10, min: 1, max: 3600 }),
+      for: defineIntegerFlag({ help: 'duration of the probe in seconds', defaultValue: 10, min: 1, max: 3600 }),
+      every: defineIntegerFlag({
+        help: 'interval between connection attempts in milliseconds',
+        defaultValue: 10,
+        min: 1,
+        max: 3600,
+      }),
     },
     run: async ({ positionals: [endpoint = ''], values }) =>
       await (await import('./probe-address/main.ts')).main(endpoint, values),
@@ -224,12 +252,14 @@ async function dispatchCommand(
     const rows = Object.entries(commands).map(
       ([commandName, { argsUsage, description }]) => [`${commandName} ${argsUsage}`, description] as const,
     )
-    writeEscaped(`Usage: ${usage} COMMAND\n\n${formatHelpColumns(rows)}\n${usage} COMMAND --help lists its flags.\n`)
+    writeEscaped(
+      `Usage: ${usage} COMMAND\n\n${formatHelpColumns(rows)}\nUse "${usage} COMMAND --help" for more information about a command.\n`,
+    )
     return
   }
   const suggestion = findClosestMatch(name, Object.keys(commands))
-  const problem = name === '' ? 'name a command' : `there is no command ${JSON.stringify(name)}`
+  const problem = name === '' ? 'you must specify a command' : `unknown command ${JSON.stringify(name)}`
   const hint = suggestion === undefined ? '' : `; did you mean ${suggestion}?`
-  writeEscaped(`${usage}: ${problem}${hint}\n(${usage} --help lists what there is)\n`, process.stderr)
+  writeEscaped(`${usage}: ${problem}${hint}\nRun "${usage} --help" for usage.\n`, process.stderr)
   process.exitCode = EXIT_CODE.fatal
 }

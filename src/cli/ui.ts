@@ -25,7 +25,7 @@ export async function main({
   output,
   'run-dir': runDir,
 }: { output: string } & FlagValues<typeof RUN_DIR_FLAG>): Promise<void> {
-  if (output === '') throw createUsageError('name the file to write with -o')
+  if (output === '') throw createUsageError('you must specify an output file with -o')
   const html = readUiHtml()
   if (html === null) throw createUsageError(UI_MISSING_MESSAGE)
   const status = await queryController<StatusResponse>(runDir, 'status')
@@ -40,5 +40,5 @@ export async function main({
 }
 
 function throwWriteError(error: unknown): never {
-  throw createUsageError(`the file cannot be written: ${getErrorMessage(error)}`)
+  throw createUsageError(`cannot write the output file: ${getErrorMessage(error)}`)
 }

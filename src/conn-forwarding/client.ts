@@ -49,7 +49,7 @@ const REMEDIATIONS: Readonly<Record<string, string>> = {
   ENOENT: 'load the kernel modules of nftables for ct, dup, fib, hash, limit and reject',
   ENOTSUP: 'use Linux 5.10 or newer, with nftables',
   EPROTONOSUPPORT: 'load the kernel module nf_tables',
-  E2BIG: `it takes ${MAX_FORWARDING_ENTRIES} ports, addresses and source ranges of Services in each IP family; delete Services that have many of them`,
+  E2BIG: `the limit is ${MAX_FORWARDING_ENTRIES} ports, addresses and source ranges of Services in each IP family; delete Services that have many of them`,
 }
 
 /**
@@ -177,14 +177,14 @@ export class ForwardingAgentClient {
       if (this.#phase === 'closed') socket.destroy()
       else this.#send()
     })
-    let reason = 'it closed the connection'
+    let reason = 'connection closed by the agent'
     let unread: Buffer = Buffer.alloc(0)
     socket.on('data', (bytes: Buffer) => {
       unread = Buffer.concat([unread, bytes])
       for (; unread.length >= AGENT_REPORT_BYTES && !socket.destroyed; unread = unread.subarray(AGENT_REPORT_BYTES)) {
         const report = decodeAgentReport(unread)
         if (report) this.#onReport(report)
-        else socket.destroy(new Error('it is of another version than the speaker'))
+        else socket.destroy(new Error("its protocol version differs from the speaker's"))
       }
     })
     socket.on('error', (error: NodeJS.ErrnoException) => {
@@ -201,7 +201,7 @@ export class ForwardingAgentClient {
       this.#timer = clock.after(RETRY_MS, () => this.#connect())
       this.#setState({
         code: 'absent',
-        reason: `the program "connections" does not answer at ${socketPath} (${reason})`,
+        reason: `the forwarding agent (container "connections") is unreachable at ${socketPath} (${reason})`,
       })
     })
   }
@@ -252,5 +252,5 @@ export class ForwardingAgentClient {
 function formatWriteError(errno: number): string {
   const name = getSystemErrorName(-errno)
   const remediation = REMEDIATIONS[name] ?? 'read the log of the container "connections"'
-  return `the program "connections" cannot write its rules (${name}): ${remediation}`
+  return `the forwarding agent (container "connections") cannot write its rules (${name}): ${remediation}`
 }

@@ -151,7 +151,7 @@ export function encodeCommand(kind: 'whole' | 'commit' | 'remove' | 'count'): Bu
 export function encodePut({ ip, port, targets, sourceRanges }: ForwardingEntry): Buffer {
   if (targets.length > (port === 0 ? 0 : MAX_FORWARDING_HOPS) || targets.some(({ family }) => family !== ip.family)) {
     throw new RangeError(
-      `an entry names at most ${MAX_FORWARDING_HOPS} nodes, in the family of its address, and has a port`,
+      `a forwarding entry must have at most ${MAX_FORWARDING_HOPS} targets, all in the IP family of its address, and none for port 0`,
     )
   }
   const record = Buffer.alloc(AGENT_RECORD_BYTES)

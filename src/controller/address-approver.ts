@@ -62,7 +62,7 @@ export class AddressApprover {
     this.#options = options
     this.#errorLog = new RetryErrorLogger(
       options.log,
-      `the ConfigMap ${APPROVED_ADDRESSES_CONFIG_MAP} could not be written for speakers`,
+      `failed to write ConfigMap ${APPROVED_ADDRESSES_CONFIG_MAP} for the speakers`,
     )
     this.#queue = new WorkQueue({
       name: 'approving addresses',

@@ -79,7 +79,7 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
       }
       if (signal.aborted) return
       const writeEvent = sink.writeEvent.bind(sink)
-      runInBackground('looking for speakers', podSecurityCheck.report({ mayWrite, writeEvent }, signal))
+      runInBackground('checking for speaker Pods', podSecurityCheck.report({ mayWrite, writeEvent }, signal))
       await controller.start()
       await warnAboutObsoleteCrds(api, log)
     }
@@ -143,12 +143,12 @@ function createLeaderCallbacks(
     const hasPeers = () => (controller.view.configuration.model?.peers.length ?? 0) > 0
     const signal = AbortSignal.any([term.signal, replica.signal])
     runInBackground(
-      "taking MetalLB's FRR off the nodes",
+      "removing MetalLB's FRR from the nodes",
       removeLegacyFrr({ ...deps, clock, name: frrDaemonSet, hasPeers }, signal),
     )
   }
   return {
-    onStartedLeading: () => runInBackground('beginning to lead', lead()),
+    onStartedLeading: () => runInBackground('starting to lead', lead()),
     onStoppedLeading() {
       term.abort()
       controller.stopLeading()

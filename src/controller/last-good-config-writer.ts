@@ -38,9 +38,9 @@ export class LastGoodConfigWriter {
   constructor(options: LastGoodConfigWriterOptions) {
     this.#options = options
     const { clock, log } = options
-    const errorLog = new RetryErrorLogger(log, 'the last valid configuration could not be kept for restarts')
+    const errorLog = new RetryErrorLogger(log, 'failed to store the last valid configuration for restarts')
     this.#queue = new WorkQueue({
-      name: 'keeping the last valid configuration',
+      name: 'storing the last valid configuration',
       workers: 1,
       work: () => this.#write(),
       onError: (_, error) => errorLog.report(error),

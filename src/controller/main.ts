@@ -124,7 +124,7 @@ function registerReadinessCheck(flags: ControllerFlags, { isInCluster, readiness
   }
   readiness.markNotReady(
     'objects',
-    isInCluster ? 'waits for the API server to say what there is' : 'reads the directory',
+    isInCluster ? 'is waiting for the initial list from the API server' : 'is reading the manifest directory',
   )
   return () => readiness.markReady('objects')
 }

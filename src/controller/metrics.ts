@@ -20,17 +20,25 @@ const IPV6_TOTAL: PoolStat = ({ assignedIPv6, availableIPv6 }) => assignedIPv6 +
 const IN_USE: PoolStat = (pool) => IPV4_IN_USE(pool) + IPV6_IN_USE(pool)
 const TOTAL: PoolStat = (pool) => IPV4_TOTAL(pool) + IPV6_TOTAL(pool)
 
-const IN_USE_HELP = 'Addresses of the pool that Services hold; a shared one counts once.'
-const TOTAL_HELP = 'Addresses that the pool has.'
+const IN_USE_HELP = 'Number of addresses of the pool that are in use; a shared address is counted once.'
+const TOTAL_HELP = 'Number of usable addresses in the pool.'
 
 /** Name, help text and value of each pool gauge. The last three are aliases that third-party guides use. */
 const GAUGES: readonly (readonly [string, string, PoolStat])[] = [
   ['metallb_allocator_addresses_in_use_total', IN_USE_HELP, IN_USE],
   ['metallb_allocator_addresses_total', TOTAL_HELP, TOTAL],
-  ['metallb_allocator_ipv4_addresses_in_use_total', 'IPv4 addresses of the pool that Services hold.', IPV4_IN_USE],
-  ['metallb_allocator_ipv4_addresses_total', 'IPv4 addresses that the pool has.', IPV4_TOTAL],
-  ['metallb_allocator_ipv6_addresses_in_use_total', 'IPv6 addresses of the pool that Services hold.', IPV6_IN_USE],
-  ['metallb_allocator_ipv6_addresses_total', 'IPv6 addresses that the pool has.', IPV6_TOTAL],
+  [
+    'metallb_allocator_ipv4_addresses_in_use_total',
+    'Number of IPv4 addresses of the pool that are in use.',
+    IPV4_IN_USE,
+  ],
+  ['metallb_allocator_ipv4_addresses_total', 'Number of usable IPv4 addresses in the pool.', IPV4_TOTAL],
+  [
+    'metallb_allocator_ipv6_addresses_in_use_total',
+    'Number of IPv6 addresses of the pool that are in use.',
+    IPV6_IN_USE,
+  ],
+  ['metallb_allocator_ipv6_addresses_total', 'Number of usable IPv6 addresses in the pool.', IPV6_TOTAL],
   ['metallb_allocator_addresses_in_use', IN_USE_HELP, IN_USE],
   ['metallb_ip_addresses_in_use_total', IN_USE_HELP, IN_USE],
   ['metallb_ip_addresses_total', TOTAL_HELP, TOTAL],
@@ -102,7 +110,7 @@ function* listUnhealthyServices({
  * Registers the expiry time of the webhook serving certificate. No series is exported while there is no certificate.
  */
 export function registerWebhookMetrics(metrics: MetricRegistry, webhooks: Pick<Webhooks, 'expiresAtMs'>): void {
-  const help = 'When the certificate that the webhooks show expires, in seconds since 1970.'
+  const help = 'Expiry time of the webhook serving certificate, in seconds since the Unix epoch.'
   metrics.gauge('metallb_webhook_certificate_expiration_timestamp_seconds', help).setCollector(() => {
     const expiresAtMs = webhooks.expiresAtMs()
     return expiresAtMs === null ? [] : [[{}, expiresAtMs / 1000]]
@@ -123,12 +131,12 @@ export function registerAllocatorMetrics(
       .setCollector(() => getPoolCounters().map((pool) => [{ pool: pool.name }, Number(stat(pool))]))
   }
   metrics
-    .counter('metallb_allocator_addresses_allocated_total', 'Addresses that were given to Services.', ['pool'])
+    .counter('metallb_allocator_addresses_allocated_total', 'Number of addresses allocated to Services.', ['pool'])
     .setCollector(() => getPoolCounters().map(({ name }) => [{ pool: name }, allocations.getAllocatedCount(name)]))
   metrics
     .counter(
       'metallb_allocator_allocation_failures_total',
-      'Requests that were refused: once when it happens and again every minute while it lasts.',
+      'Number of allocation failures, counted when a failure occurs and again every minute while it persists.',
       ['pool', 'reason'],
     )
     .setCollector(function* () {

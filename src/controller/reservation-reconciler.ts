@@ -75,7 +75,7 @@ export class ReservationReconciler {
     this.#termStartMs = clock.wallMs()
     this.#clockOffsetMs = this.#termStartMs - clock.monotonicMs()
     allocator.retention.onRelease = (service, ips, reason) =>
-      log.info(`${ips.join(' and ')} is no longer kept for ${service}: ${reason}`, { service, ips })
+      log.info(`${ips.join(' and ')} is no longer retained for ${service}: ${reason}`, { service, ips })
     for (const [name, { reservation }] of reservationStore.reservations) allocator.reservations.set(name, reservation)
     this.#load([...reservationStore.retentionRecords.values()].filter((record) => record !== null))
     for (const service of reservationStore.retentionRecords.keys()) allocator.retention.changed.add(service)
@@ -115,7 +115,7 @@ export class ReservationReconciler {
     const jumpMs = wallMs - monotonicMs - this.#clockOffsetMs
     this.#clockOffsetMs += jumpMs
     if (Math.abs(jumpMs) >= MIN_CLOCK_JUMP_MS)
-      log.warn('the system clock jumped; no kept address is given up early because of that', {
+      log.warn('the system clock jumped; retained addresses will not expire early because of it', {
         details: { jumpSeconds: Math.round(jumpMs / 1000) },
       })
     this.#allocator.retention.advance(wallMs, monotonicMs)
@@ -155,7 +155,7 @@ export class ReservationReconciler {
     const services = this.#allocator.retention.load(stored)
     if (services.length > 0)
       this.#options.log.warn(
-        `retainFor starts again for ${services.length} kept addresses: it ended while no controller led, or the system clock jumped`,
+        `retainFor restarts for ${services.length} retained addresses: it expired while there was no leader, or the system clock jumped`,
         { services: services.slice(0, 10) },
       )
     for (const { service } of stored) if (this.#options.services.get(service)) this.#allocator.requeue(service)
@@ -219,7 +219,7 @@ export class ReservationReconciler {
     if (!this.#retry) trigger()
     if (this.#hasLoggedMissingCrd) return
     this.#hasLoggedMissingCrd = true
-    log.warn('a restart will forget who had which address: apply the CRD addressreservations.ipam.metallb.io')
+    log.warn('retained addresses will be lost on restart: apply the CRD addressreservations.ipam.metallb.io')
   }
 
   /** Schedules a retry of one unstored retention record. If it succeeds, all others are retried. */

@@ -27,15 +27,15 @@ export function registerClientMetrics(
 ): void {
   const listProblems = () => (node === undefined ? configuration.problems : configuration.listReportedProblems(node))
   metrics
-    .counter('metallb_k8s_client_updates_total', 'Changes of Kubernetes objects that were taken.')
+    .counter('metallb_k8s_client_updates_total', 'Number of Kubernetes object updates that have been processed.')
     .setCollector(() => [[{}, configuration.updates]])
   metrics
-    .counter('metallb_k8s_client_update_errors_total', 'Errors that changes of Kubernetes objects brought.')
+    .counter('metallb_k8s_client_update_errors_total', 'Number of errors caused by Kubernetes object updates.')
     .setCollector(() => [[{}, getErrorCount()]])
   metrics
     .gauge('metallb_k8s_client_config_loaded_bool', '1 once a valid configuration was loaded.')
     .setCollector(() => [[{}, Number(configuration.model !== null)]])
   metrics
-    .gauge('metallb_k8s_client_config_stale_bool', '1 while the configuration there is has errors and is not in use.')
+    .gauge('metallb_k8s_client_config_stale_bool', '1 if the current configuration has errors and is not in use.')
     .setCollector(() => [[{}, Number(listProblems().some(({ severity }) => severity === 'error'))]])
 }

@@ -88,7 +88,7 @@ export class ConfigDeletionGuard implements ObjectSource {
       return true
     }
     this.#pendingDeletions.set(key, event)
-    if (!this.#isChecking) runInBackground('looking why objects are gone', this.#checkPendingDeletions())
+    if (!this.#isChecking) runInBackground('checking the cause of deletions', this.#checkPendingDeletions())
     return false
   }
 
@@ -113,9 +113,12 @@ export class ConfigDeletionGuard implements ObjectSource {
 
   #suppressDeletion(key: string, event: ObjectEvent, cause: string): void {
     if (this.#suppressedDeletions.size === 0) {
-      this.#options.log.warn('the configuration vanishes, which nobody decided: it stays in use as it was', {
-        error: cause,
-      })
+      this.#options.log.warn(
+        'configuration objects are being deleted with their CRD or namespace; the previous configuration stays in use',
+        {
+          error: cause,
+        },
+      )
     }
     this.#suppressedDeletions.set(key, event)
   }
@@ -123,13 +126,13 @@ export class ConfigDeletionGuard implements ObjectSource {
   #restartGraceTimer(): void {
     this.#timer?.cancel()
     this.#timer = this.#options.clock.after(RECREATE_GRACE_MS, () => {
-      this.#options.log.info('the configuration was made anew; what it lacks is given up')
+      this.#options.log.info('the configuration was recreated; dropping the objects that are still missing')
       for (const [key, event] of this.#suppressedDeletions) {
         this.#createdAt.delete(key) // The creation time under the previous CRD no longer applies.
         this.#pendingDeletions.set(key, event)
       }
       this.#suppressedDeletions.clear()
-      if (!this.#isChecking) runInBackground('looking why objects are gone', this.#checkPendingDeletions())
+      if (!this.#isChecking) runInBackground('checking the cause of deletions', this.#checkPendingDeletions())
     })
   }
 }

@@ -55,9 +55,9 @@ const DENIAL_RETRY_MS = 1000
  * older than that.
  */
 const MAX_CLOCK_SKEW_MS = 60_000
-const FORBIDDEN_REASON = 'may not be read any more'
+const FORBIDDEN_REASON = 'can no longer be read (access denied)'
 const REASON_BY_ERROR_CODE: Readonly<Record<string, string>> = {
-  notFound: 'is gone',
+  notFound: 'no longer exists',
   forbidden: FORBIDDEN_REASON,
   unauthorized: FORBIDDEN_REASON,
 }
@@ -147,7 +147,7 @@ export class CrdPresenceChecker {
         await sleep(clock, pauseMs(failures, error.kind.retryAfterMs, Math.random()), signal)
       }
     }
-    return { description, reason: 'is not looked at any more', creationTimestamp: '' }
+    return { description, reason: 'is no longer being checked', creationTimestamp: '' }
   }
 }
 
@@ -156,11 +156,11 @@ function getDeletionCause(state: DependencyState | undefined, createdAt: string)
   const { description, reason, creationTimestamp } = state
   if (reason !== null) return `${description} ${reason}`
   return Date.parse(creationTimestamp) - Date.parse(createdAt) > MAX_CLOCK_SKEW_MS
-    ? `${description} was made anew`
+    ? `${description} was recreated`
     : null
 }
 
 function buildCrdDependency({ plural, group }: ApiResource): Dependency {
   const name = `${plural}.${group}`
-  return { description: `the definition ${name}`, path: buildResourcePath(CUSTOM_RESOURCE_DEFINITIONS, { name }) }
+  return { description: `the CRD ${name}`, path: buildResourcePath(CUSTOM_RESOURCE_DEFINITIONS, { name }) }
 }

@@ -25,8 +25,8 @@ const IN_FLIGHT_WRITES_TIMEOUT_MS = 5000
 
 /** Messages that are logged when another replica is the leader. */
 const FOLLOWER_MESSAGES = {
-  controller: 'another controller leads; its log says why a Service has no address',
-  fleet: 'another fleet controller leads',
+  controller: 'another controller is the leader; see its log for allocation failures',
+  fleet: 'another fleet controller is the leader',
 }
 
 export type LeaderElectedReplicaOptions = DaemonKubeClient &

@@ -77,7 +77,7 @@ export async function initializeDaemon(
   logProcessWarnings(plainLog)
   const stopped = waitForStopSignal(plainLog)
   const directory = prepareRunDirectory(flags['run-dir'])
-  if (!directory.usable) plainLog.info(`what happens is kept in memory alone: ${directory.reason}`)
+  if (!directory.usable) plainLog.info(`the flight recorder is kept in memory only: ${directory.reason}`)
   const flightRecorder = new FlightRecorder({ component, directory, clock })
   const metrics = new MetricRegistry()
   registerProcessMetrics(metrics, component, clock)

@@ -51,7 +51,8 @@ export async function findSelfPod(options: SelfPodOptions, signal: AbortSignal):
   for (let failures = 1; !signal.aborted; failures++) {
     try {
       const pod = toOwnerReference(podName === '' ? await searchPod(options, signal) : await getPod(options, signal))
-      if (!pod) log.warn(`${POD_NOT_FOUND_MESSAGE}: none, or more than one, has the labels`, { details: { ...search } })
+      if (!pod)
+        log.warn(`${POD_NOT_FOUND_MESSAGE}: expected exactly one Pod with these labels`, { details: { ...search } })
       return pod
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown
@@ -61,7 +62,7 @@ export async function findSelfPod(options: SelfPodOptions, signal: AbortSignal):
         log.warn(POD_NOT_FOUND_MESSAGE, { object: `Pod/${podName}`, error })
         return null
       }
-      if (failures === 1) log.warn('the API server does not answer yet', { error })
+      if (failures === 1) log.warn('the API server is not reachable yet', { error })
       await sleep(clock, pauseMs(Math.min(failures + 1, MAX_BACKOFF_STEP), kind.retryAfterMs, Math.random()), signal)
     }
   }

@@ -7,9 +7,9 @@ import { formatFirstError, STALE_CONFIG_CODE } from './problem-logger.ts'
 
 /** Messages for a part whose last valid version stays in use. `nodeSuffix` is ` on node-1`, or '' for all nodes. */
 const LAST_GOOD_MESSAGES: Readonly<Record<ConfigPart, (nodeSuffix: string) => string>> = {
-  pools: () => 'the pools stay as they were',
-  layer2: () => 'Layer 2 stays as it was',
-  bgp: (nodeSuffix) => `BGP${nodeSuffix} stays as it was`,
+  pools: () => 'the last valid pools stay in use',
+  layer2: () => 'the last valid Layer 2 configuration stays in use',
+  bgp: (nodeSuffix) => `the last valid BGP configuration${nodeSuffix} stays in use`,
 }
 /** Messages for a part that has never had a valid version. */
 const UNAVAILABLE_MESSAGES: Readonly<Record<ConfigPart, (nodeSuffix: string) => string>> = {
@@ -50,6 +50,6 @@ function redactLabels(problem: Problem): Problem {
   return {
     ...problem,
     field,
-    message: 'this selector is invalid; an administrator sees why with: kubectl metallb status',
+    message: 'this selector is invalid; an administrator can see the details with: kubectl metallb status',
   }
 }

@@ -47,7 +47,7 @@ export async function waitForUsableFiles<T>(read: () => Promise<T>, options: Wai
       const { message } = error
       if (message === lastLogged) continue
       lastLogged = message
-      log.error(`${message}; nothing is done until this is repaired`, { event: 'unusableFile' })
+      log.error(`${message}; startup is blocked until this is fixed`, { event: 'unusableFile' })
       readiness.markNotReady(READINESS_CONDITION, message)
       onNotReady?.(message)
     }

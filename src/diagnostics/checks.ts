@@ -91,7 +91,7 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     },
   },
   createSpeakerCheck('speakers', 'all speakers reach each other', 'speakerUnreachable', ...GOSSIP_BLOCKED_CODES),
-  createSpeakerCheck('speakers', 'all speakers watch each other', 'speakerBfdDown'),
+  createSpeakerCheck('speakers', 'all speakers have their BFD sessions to other speakers', 'speakerBfdDown'),
   {
     group: 'cluster',
     title: 'only the node that owns an address answers ARP requests for it',
@@ -101,10 +101,10 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     },
   },
   { group: 'cluster', title: 'the API server reaches the webhooks', find: findUnreachableWebhook },
-  { group: 'cluster', title: 'the certificate of the webhooks is valid for a while', find: findExpiringCertificate },
+  { group: 'cluster', title: 'the webhook certificate is not about to expire', find: findExpiringCertificate },
   {
     group: 'cluster',
-    title: 'no kind of an earlier installation is left',
+    title: 'no obsolete resource kind of an earlier installation remains',
     find: ({ obsoleteKinds }) =>
       obsoleteKinds().map((remedy) => ({ ...remedy, code: 'obsoleteKind', severity: 'warning' })),
   },
@@ -122,28 +122,28 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
       return found.length > 0 || nodes.every(({ speaker }) => speaker !== null) ? found : throwReadError('Pods')
     },
   },
-  createSpeakerCheck('nodes', 'the reverse-path filter lets clients in', 'reversePathFilter'),
+  createSpeakerCheck('nodes', 'the reverse-path filter does not drop client traffic', 'reversePathFilter'),
   createSpeakerCheck('nodes', 'nodes in one network have the same MTU', 'mtuMismatch'),
   createSpeakerCheck(
     'nodes',
-    'no other program has a BGP session that a speaker needs',
+    'no other process has a BGP session that a speaker needs',
     'bgpSessionConflict',
     'bgpSessionsNotChecked',
   ),
-  createSpeakerCheck('nodes', 'no other program uses a port of a speaker', 'hostPortInUse'),
+  createSpeakerCheck('nodes', 'no other process uses a port of a speaker', 'hostPortInUse'),
   createSpeakerCheck('nodes', 'speakers can write their checkpoints', 'checkpointFailed'),
   createSpeakerCheck('nodes', 'the nodes have the interfaces that advertisements name', 'interfaceMissing'),
   createSpeakerCheck('nodes', 'the interfaces for Layer 2 have a carrier', 'noCarrier'),
-  createSpeakerCheck('nodes', 'no node waits to get its addresses back', 'failbackPending'),
+  createSpeakerCheck('nodes', 'no node has a failback pending', 'failbackPending'),
   createSpeakerCheck(
     'nodes',
-    'nothing hinders the search for open connections',
+    'nothing interferes with connection forwarding',
     'forwardingDisabled',
     'forwardingResetRisk',
   ),
   {
     group: 'nodes',
-    title: 'no node lacks the program that keeps connections',
+    title: 'no node is missing the connection forwarding agent',
     find: (snapshot) => [
       ...createSpeakerCheck('nodes', '', 'forwardingAgentMissing').find(snapshot),
       ...findSpeakersWithoutForwarding(snapshot.overview.connections),
@@ -156,7 +156,7 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     find: ({ overview: { staleConfig, warnings }, lintContext }) =>
       configProblemsToFindings([...staleConfig.flatMap(({ errors }) => errors), ...warnings], lintContext),
   },
-  createLintCheck('pools have addresses that nobody else uses, and are advertised', lintPools),
+  createLintCheck('pools contain no addresses that are in use elsewhere, and are advertised', lintPools),
   createSpeakerCheck('configuration', 'pools for Layer 2 are in a network of the nodes', 'poolOutsideNetworks'),
   createSpeakerCheck('configuration', 'pools for BGP are in no network of the nodes', 'poolInsideNetwork'),
   { group: 'configuration', title: 'all AddressReservations can be used', find: findInvalidReservations },
@@ -166,7 +166,7 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     'no other load balancer writes the same Services',
     ({ code }) => code === OTHER_LOAD_BALANCER_REASON,
   ),
-  createServiceCheck('all Services have the address that they ask for', ({ state, code }) => {
+  createServiceCheck('all Services have the address that they request', ({ state, code }) => {
     return (state === 'pending' || state === 'refused') && code !== OTHER_LOAD_BALANCER_REASON
   }),
   {
@@ -189,7 +189,10 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   },
   requireCurrentCrd(
     createServiceCheck(
-      qualifyIfUnprobed('no speaker hears wrong answers when it asks for an address', 'no wrong answer is known'),
+      qualifyIfUnprobed(
+        'no speaker gets unexpected replies to its ARP/NDP probes',
+        'no unexpected probe reply is known',
+      ),
       ({ state }) => state === 'disputed',
     ),
   ),
@@ -340,7 +343,7 @@ function findConflicts({ overview: { conflicts, services } }: ClusterSnapshot): 
 function findUnreachableWebhook({ webhookError }: ClusterSnapshot): readonly Finding[] {
   const reason = webhookError()
   if (reason === null) return []
-  const message = `the API server cannot call the webhooks, so it does not refuse mistakes (${reason}); let it reach port 9443 of the controllers`
+  const message = `the API server cannot call the webhooks, so invalid objects are not rejected (${reason}); let it reach port 9443 of the controllers`
   return [{ code: 'webhookUnreachable', severity: 'error', message, fix: '' }]
 }
 
@@ -350,7 +353,7 @@ function findExpiringCertificate({ certificate, namespace, nowMs }: ClusterSnaps
   const day = new Date(endMs).toISOString().slice(0, 10)
   const hint =
     secret === '' ? 'renew the files in --cert-dir' : 'delete its Secret, and the controller makes a new certificate'
-  const message = `the certificate of the webhooks ends on ${day} and was not renewed; ${hint}`
+  const message = `the webhook certificate expires on ${day} and was not renewed; ${hint}`
   const fix = secret === '' ? '' : `kubectl -n ${namespace} delete secret ${secret}`
   return [{ code: 'certificateExpires', severity: 'error', message, fix }]
 }

@@ -14,7 +14,7 @@ const ANNOTATION_PREFIX = 'metallb.io/conflict-'
 
 /** Returns the human-readable description of a Layer 2 address conflict. */
 export function formatConflict({ address, mac, interface: link, node }: ObservedConflict): string {
-  return `station ${mac} on interface ${link} of node "${node}" claims the address ${address} as well: take the address out of the pool, and give the Service another one`
+  return `host ${mac} on interface ${link} of node "${node}" claims the address ${address} as well: take the address out of the pool, and give the Service another one`
 }
 
 /** Returns the annotations of an `addressConflict` Event, such as `metallb.io/conflict-mac`. */

@@ -62,7 +62,7 @@ export function summarizeConnectionForwarding(
  */
 export function findSpeakersWithoutForwarding(summary: ConnectionForwardingSummary | undefined): readonly Finding[] {
   const message =
-    'the speaker runs without the program "connections", which other speakers have; finish the rollout of the speakers'
+    'the speaker runs without the connection forwarding agent, which other speakers have; finish the rollout of the speakers'
   return (summary?.unaware ?? []).map((node) => {
     return { code: AGENT_MISSING_CODE, severity: 'warning', message, fix: '', concerns: [`Node ${node}`] }
   })
@@ -113,7 +113,7 @@ export function explainConnectionForwarding(
   return [
     ...(isForwarded ? [describeForwarding(bgp.length > 0 ? eligibleNodes.length : null)] : []),
     ...(without.length > 0
-      ? [buildInfoFact(`not kept if they reach ${formatList(without)}, where the search is off`)]
+      ? [buildInfoFact(`not kept if they reach ${formatList(without)}, where connection forwarding is off`)]
       : []),
     ...addresses.flatMap(({ text, family, nodesWithoutFamily }) => {
       const where = `if they reach ${formatList(nodesWithoutFamily)}, where the Node has no InternalIP of ${family}`
@@ -144,8 +144,12 @@ function describeForwarding(routes: number | null): ExplainFact {
       `kept only in part: ${routes} nodes announce, and a packet is tried on ${MAX_FORWARDING_NODES}`,
     )
   }
-  const targets = routes === null ? 'the former owners of the address' : 'the others that announce'
-  return { holds: true, about: '', text: `kept for TCP: a node asks ${targets}, within its own network` }
+  const targets = routes === null ? 'the former owners of the address' : 'the other announcing nodes'
+  return {
+    holds: true,
+    about: '',
+    text: `kept for TCP: a node forwards unknown connections to ${targets}, within its own network`,
+  }
 }
 
 function buildInfoFact(text: string): ExplainFact {

@@ -201,7 +201,7 @@ function* generatePoolFixes({ service, objects, model, namespace, table }: FixCa
     const namespaces = getNestedList(object['spec'], 'serviceAllocation', 'namespaces')
     if (namespaces.length > 0 && !namespaces.includes(service.namespace)) {
       const patch = { spec: { serviceAllocation: { namespaces: [...namespaces, service.namespace] } } }
-      yield { object, patch, caution: `Pool ${pool.name} is reserved: ask first those whose it is.` }
+      yield { object, patch, caution: `Pool ${pool.name} is reserved: check with its owners first.` }
     }
     const range = findRangeAfterPool(pool, table)
     if (range === null) continue

@@ -35,7 +35,7 @@ export function checkNodeStatus(node: NodeStatusRow): Finding | null {
   if (!node.ready)
     return buildFinding(
       'nodeLost',
-      'Kubernetes does not hear from the node; check its power, its cable and its kubelet',
+      'the node does not report to Kubernetes; check its power, its cable and its kubelet',
     )
   if (node.pod !== undefined)
     return buildFinding('speakerMissing', `no speaker runs: ${formatSpeakerPodHint(node.pod, node.name)}`)

@@ -58,7 +58,7 @@ export function explainWhoHasResult(
   const { node, link, isOwner, nodes, strangers } = result
   const title = 'On the network, just now'
   if (link === '')
-    return { title, facts: [buildFact(null, '', 'no speaker is in the network of the address, so nobody was asked')] }
+    return { title, facts: [buildFact(null, '', 'no speaker is in the network of the address, so no probe was sent')] }
   if (result.isSkipped) {
     const text = `not checked: probes are turned off, or interface ${link} has no permanent address other than this one`
     return { title, facts: [buildFact(null, node, text)] }
@@ -74,8 +74,8 @@ export function explainWhoHasResult(
     }),
     ...strangers.map((mac) => buildFact(users.length === 0 ? null : false, mac, 'answers, and is no Node')),
   ]
-  const none = isOwner ? 'nobody else answers' : 'nobody answers'
-  const probeText = `has asked on interface ${link}${isOwner ? ', and does not hear its own answer' : ''}`
+  const none = isOwner ? 'no other host answers' : 'no host answers'
+  const probeText = `sent a probe on interface ${link}${isOwner ? ', and does not receive its own reply' : ''}`
   return {
     title,
     facts: [buildFact(null, node, probeText), ...(replies.length > 0 ? replies : [buildFact(null, '', none)])],

@@ -46,7 +46,7 @@ export function defineCommand<F extends FlagSet>(spec: CommandSpec<F>): CliComma
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
       const isFlagError = error.kind.code === 'badFlag'
-      const hint = isFlagError ? `(metallb ${name} --help lists what there is)\n` : ''
+      const hint = isFlagError ? `(run metallb ${name} --help for usage)\n` : ''
       writeEscaped(`metallb ${name}: ${error.message}\n${hint}`, process.stderr)
       process.exitCode = isFlagError || spec.argsUsage !== undefined ? EXIT_USAGE : EXIT_FAILURE
     }

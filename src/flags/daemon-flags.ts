@@ -28,50 +28,62 @@ import type { FlagValues } from './parse.ts'
 
 /** The `--lb-class` flag, which the `check` and `simulate` commands also accept. */
 export const LB_CLASS_FLAG = defineStringListFlag({
-  help: 'loadBalancerClasses to handle, by commas; "none" means no class; without it: no class, and all under metallb.io/',
+  help: 'comma-separated loadBalancerClasses to handle; "none" matches Services without a class; default: no class, and all classes under metallb.io/',
   defaultValue: [],
 })
 
-const NO_FRR_REASON = 'there is one built-in BGP engine and no FRR beside it'
-const NO_PROFILER_REASON = 'there is no profiler to serve'
+const NO_FRR_REASON = 'BGP is built in and FRR is not used'
+const NO_PROFILER_REASON = 'there is no pprof endpoint'
 
 /** Flags that all daemons accept. */
 const COMMON_FLAGS = {
   kubeconfig: defineStringFlag({
-    help: 'how to reach the API server; without it: as a pod in the cluster',
+    help: 'path to a kubeconfig file; default: the in-cluster configuration',
     defaultValue: '',
     env: 'KUBECONFIG',
   }),
   namespace: defineStringFlag({
-    help: 'where metallb.io objects count; without it: the pod’s own, else metallb-system',
+    help: 'namespace of the metallb.io configuration objects; default: the Pod’s namespace, or metallb-system',
     defaultValue: '',
     env: 'METALLB_NAMESPACE',
   }),
-  'pod-name': defineStringFlag({ help: 'name of the own Pod', defaultValue: '', env: 'METALLB_POD_NAME' }),
+  'pod-name': defineStringFlag({
+    help: 'name of the Pod in which this process runs',
+    defaultValue: '',
+    env: 'METALLB_POD_NAME',
+  }),
   'log-level': defineEnumFlag({
-    help: `what to log: ${LOG_LEVELS.join(', ')}`,
+    help: `log level: ${LOG_LEVELS.join(', ')}`,
     defaultValue: 'info',
     choices: LOG_LEVELS,
   }),
   port: defineOptionalPortFlag({
-    help: 'where /metrics is served: 7472 in a cluster; 0, and with --manifests the default, is off',
+    help: 'port for /metrics; 0 disables it; default: 7472 in a cluster, 0 with --manifests',
   }),
   'metrics-secure': defineOptionalBooleanFlag({
-    help: 'serve /metrics by HTTPS with authorization; default: on port 9120 only',
+    help: 'serve /metrics over HTTPS with authorization; default: only on port 9120',
   }),
-  'secure-port': defineOptionalPortFlag({ help: 'a second port for /metrics, always by HTTPS with authorization' }),
+  'secure-port': defineOptionalPortFlag({
+    help: 'second port for /metrics, always served over HTTPS with authorization',
+  }),
   'metrics-cert-dir': defineStringFlag({
-    help: 'directory of tls.crt and tls.key for /metrics; without it: self-signed',
+    help: 'directory with tls.crt and tls.key for /metrics; default: a self-signed certificate',
     defaultValue: '',
   }),
-  'tls-min-version': defineStringFlag({ help: 'lowest TLS version: VersionTLS12 or VersionTLS13', defaultValue: '' }),
-  'tls-cipher-suites': defineStringFlag({ help: 'suites for TLS 1.2, by commas, with Go’s names', defaultValue: '' }),
-  'tls-curve-preferences': defineStringFlag({ help: 'curves by their numbers, by commas', defaultValue: '' }),
+  'tls-min-version': defineStringFlag({ help: 'minimum TLS version: VersionTLS12 or VersionTLS13', defaultValue: '' }),
+  'tls-cipher-suites': defineStringFlag({
+    help: 'comma-separated TLS 1.2 cipher suites, using Go’s names',
+    defaultValue: '',
+  }),
+  'tls-curve-preferences': defineStringFlag({
+    help: 'comma-separated numeric TLS curve IDs, in order of preference',
+    defaultValue: '',
+  }),
   'health-probe-port': defineOptionalPortFlag({
-    help: 'where /healthz and /readyz are served: 17472 in a cluster; 0, and with --manifests the default, is off',
+    help: 'port for /healthz and /readyz; 0 disables it; default: 17472 in a cluster, 0 with --manifests',
   }),
   'run-dir': defineStringFlag({
-    help: 'directory for the local socket and what outlives a restart',
+    help: 'directory for the local socket and for state that survives a restart',
     defaultValue: '/run/metallb',
     env: 'METALLB_RUN_DIR',
   }),
@@ -81,12 +93,12 @@ const COMMON_FLAGS = {
 const CONTROLLER_AND_SPEAKER_FLAGS = {
   ...COMMON_FLAGS,
   manifests: defineStringFlag({
-    help: 'take objects from this directory of YAML or JSON instead of a cluster',
+    help: 'read objects from this directory of YAML or JSON files instead of a cluster',
     defaultValue: '',
   }),
   'lb-class': LB_CLASS_FLAG,
   'pprof-bind-address': defineStringFlag({
-    help: 'MetalLB’s profiler',
+    help: 'address of MetalLB’s pprof endpoint',
     defaultValue: '',
     noEffectReason: NO_PROFILER_REASON,
   }),
@@ -95,66 +107,66 @@ const CONTROLLER_AND_SPEAKER_FLAGS = {
 export const CONTROLLER_FLAGS = {
   ...CONTROLLER_AND_SPEAKER_FLAGS,
   'ui-port': defineOptionalPortFlag({
-    help: 'where the page is served, on 127.0.0.1 only: 7480 in a cluster; 0, and with --manifests the default, is off',
+    help: 'port for the web UI, on 127.0.0.1 only; 0 disables it; default: 7480 in a cluster, 0 with --manifests',
   }),
   'ml-secret-name': defineStringFlag({
-    help: 'Secret with the speakers’ shared key, made when it is absent',
+    help: 'name of the Secret with the memberlist encryption key; created if missing',
     defaultValue: '',
     env: 'METALLB_ML_SECRET_NAME',
   }),
   'control-secret-name': defineStringFlag({
-    help: 'Secret with the keys of the control ports of PowerDNS and HAProxy, made when it is absent',
+    help: 'name of the Secret with the keys for the PowerDNS and HAProxy control ports; created if missing',
     defaultValue: '',
   }),
   deployment: defineStringFlag({
-    help: 'Deployment that owns these Secrets',
+    help: 'name of the Deployment that owns the generated Secrets',
     defaultValue: '',
     env: 'METALLB_DEPLOYMENT',
   }),
   'retire-frr': defineStringFlag({
-    help: 'DaemonSet with the FRR of MetalLB 0.16, to take off the nodes; the chart sets it during a takeover',
+    help: 'name of the FRR DaemonSet of MetalLB 0.16 to remove from the nodes; set by the chart during a migration',
     defaultValue: '',
   }),
   'webhook-mode': defineEnumFlag({
-    help: 'enabled, disabled, or onlywebhook (no addresses are given)',
+    help: 'enabled, disabled, or onlywebhook (no addresses are allocated)',
     defaultValue: 'enabled',
     choices: ['enabled', 'disabled', 'onlywebhook'],
   }),
   'webhook-secret': defineStringFlag({
-    help: 'Secret that keeps the webhooks’ certificate',
+    help: 'name of the Secret that stores the webhook certificate',
     defaultValue: 'metallb-webhook-cert',
   }),
   'cert-service-name': defineStringFlag({
-    help: 'Service that the API server calls',
+    help: 'name of the Service through which the API server calls the webhooks',
     defaultValue: 'metallb-webhook-service',
   }),
   'disable-cert-rotation': defineBooleanFlag({
-    help: 'take the certificate from --cert-dir instead of making it',
+    help: 'read the webhook certificate from --cert-dir instead of generating it',
     defaultValue: false,
   }),
   'cert-dir': defineStringFlag({
-    help: 'directory of tls.crt and tls.key with --disable-cert-rotation',
+    help: 'directory with tls.crt and tls.key, used with --disable-cert-rotation',
     defaultValue: '/tmp/k8s-webhook-server/serving-certs',
   }),
   'webhook-http2': defineBooleanFlag({
-    help: 'HTTP/2 for webhooks',
+    help: 'enable HTTP/2 for webhooks',
     defaultValue: false,
-    noEffectReason: 'webhooks speak HTTP/1.1',
+    noEffectReason: 'webhooks are served over HTTP/1.1',
   }),
 }
 
 export const SPEAKER_FLAGS = {
   ...CONTROLLER_AND_SPEAKER_FLAGS,
   'node-name': defineStringFlag({
-    help: 'name of this node among the Nodes',
+    help: 'name of the Node on which this speaker runs',
     defaultValue: '',
     env: 'METALLB_NODE_NAME',
   }),
   'ignore-exclude-lb': defineOptionalBooleanFlag({
-    help: 'announce also from nodes labelled exclude-from-external-load-balancers; without it only where all nodes are, and are control-plane nodes',
+    help: 'also announce from nodes labelled exclude-from-external-load-balancers; default: only if all nodes have the label and are control-plane nodes',
   }),
   'drain-on-cordon': defineBooleanFlag({
-    help: 'hand over what a node announces while it is cordoned, as with its annotation metallb.io/drain',
+    help: 'move announcements off a node while it is cordoned, as the annotation metallb.io/drain does',
     defaultValue: false,
   }),
   'prefer-ready-endpoints': defineBooleanFlag({
@@ -162,80 +174,80 @@ export const SPEAKER_FLAGS = {
     defaultValue: true,
   }),
   'l2-failback': defineFailbackFlag({
-    help: 'when a node that comes back takes its Layer 2 addresses again: immediate, after a duration, or manual',
+    help: 'when a recovered node takes back its Layer 2 addresses: immediate, after a duration, or manual',
   }),
   'l2-probes': defineBooleanFlag({
-    help: 'send ARP and NDP requests to check who answers for the addresses of pools; false: send none',
+    help: 'send ARP and NDP probes to check which hosts reply for pool addresses',
     defaultValue: true,
   }),
   connections: defineEnumFlag({
-    help: 'what the program connections does: off, reject (packets for ports without a Service) or find (open connections, too)',
+    help: 'mode of the connection forwarding agent: off, reject (reject packets for ports without a Service) or find (also forward established connections)',
     defaultValue: 'off',
     choices: ['off', 'reject', 'find'],
   }),
   'connections-socket': defineStringFlag({
-    help: 'where the program connections listens',
+    help: 'path of the Unix socket of the connection forwarding agent',
     defaultValue: '/run/metallb-connections/socket',
   }),
   host: defineStringFlag({
     help: 'address of this host',
     defaultValue: '',
     env: 'METALLB_HOST',
-    noEffectReason: 'nothing needs it',
+    noEffectReason: 'the host address is not needed',
   }),
   'ml-bindaddr': defineStringFlag({
-    help: 'own address in the member list; without it every Node counts as having a live speaker',
+    help: 'memberlist bind address; if unset, every Node is assumed to have a live speaker',
     defaultValue: '',
     env: 'METALLB_ML_BIND_ADDR',
   }),
   'ml-bindport': defineListenPortFlag({
-    help: 'port of the member list, TCP and UDP, the same on all nodes',
+    help: 'memberlist TCP and UDP port; must be the same on all nodes',
     defaultValue: 7946,
     env: 'METALLB_ML_BIND_PORT',
   }),
   'ml-labels': defineStringFlag({
-    help: 'labels of the speakers’ Pods, by which they find each other',
+    help: 'label selector by which speaker Pods discover each other',
     defaultValue: '',
     env: 'METALLB_ML_LABELS',
   }),
   'ml-secret-key-path': defineStringFlag({
-    help: 'directory of the file secretkey; without it the member list is not encrypted',
+    help: 'directory that contains the file secretkey; if unset, memberlist traffic is not encrypted',
     defaultValue: '',
     env: 'METALLB_ML_SECRET_KEY_PATH',
   }),
   'ml-wan-config': defineBooleanFlag({
-    help: 'slower timers of the member list, for wide networks',
+    help: 'use the slower memberlist timers for wide area networks',
     defaultValue: false,
   }),
   'l2-bfd-interval': defineOptionalDurationFlag({
-    help: 'interval of the heartbeats between speakers; the failure detector marks a node dead after four missing ones; 0 turns it off; default: 100ms, or 1s with --ml-wan-config or a CPU limit below 100m',
+    help: 'interval of BFD packets between speakers; the failure detector marks a node dead after four missed packets; 0 disables it; default: 100ms, or 1s with --ml-wan-config or a CPU limit below 100m',
     example: '100ms',
     min: '10ms',
     max: '10s',
   }),
   'l2-bfd-port': defineOptionalListenPortFlag({
-    help: 'UDP port of the failure detector; default: 7947, or 7949 if that is --ml-bindport',
+    help: 'UDP port for BFD between speakers; default: 7947, or 7949 if --ml-bindport is 7947',
   }),
   'gratuitous-arp-interval': defineIntegerFlag({
-    help: 'announce every address again once in so many seconds; 0 turns it off',
+    help: 'interval in seconds at which every address is announced again; 0 disables it',
     defaultValue: 0,
     min: 0,
     max: 86_400,
     env: 'METALLB_GRATUITOUS_ARP_INTERVAL',
   }),
   'health-check-annotation': defineBooleanFlag({
-    help: 'probe any port that a Service names by the annotation healthCheckNodePort; false: only kube-proxy’s own',
+    help: 'probe any port that a Service specifies in the healthCheckNodePort annotation; false: only ports served by kube-proxy',
     defaultValue: true,
   }),
   'memberlist-debug': defineBooleanFlag({
-    help: 'print what the speaker that runs here knows of members and leaders, and exit',
+    help: 'print the members and leaders known to the local speaker, and exit',
     defaultValue: false,
   }),
   'bgp-listen': defineListenAddressFlag({
-    help: 'where BGP peers may connect, such as :179; without it only the speaker connects',
+    help: 'address on which to accept BGP connections, such as :179; if unset, the speaker only initiates connections',
   }),
   'bgp-drain-time': defineDurationFlag({
-    help: 'how long routes of a node that leaves are announced as ones to turn away from; 0 withdraws at once',
+    help: 'how long a draining node advertises its routes as less preferred before withdrawing them; 0 withdraws immediately',
     defaultValue: '3s',
     min: '1ms',
     max: '10m',
@@ -255,7 +267,7 @@ export const SPEAKER_FLAGS = {
     noEffectReason: NO_FRR_REASON,
   }),
   'frrk8s-secret-passthrough': defineBooleanFlag({
-    help: 'hand Secrets to frr-k8s',
+    help: 'pass Secret references through to frr-k8s',
     defaultValue: false,
     noEffectReason: NO_FRR_REASON,
   }),
@@ -264,31 +276,31 @@ export const SPEAKER_FLAGS = {
 export const FLEET_FLAGS = {
   ...COMMON_FLAGS,
   cluster: defineStringFlag({
-    help: 'name of this cluster, as the other clusters and the GlobalServices have it',
+    help: 'name of this cluster, as used by the other clusters and in GlobalServices',
     defaultValue: '',
     env: 'METALLB_CLUSTER',
   }),
   witness: defineRemoteEndpointFlag({
-    help: 'address outside all clusters, such as a router, that shows whether this cluster is cut off; port 179 unless given',
+    help: 'address outside all clusters, such as a router, that is probed to detect whether this cluster is isolated; the port defaults to 179',
     port: 179,
     env: 'METALLB_WITNESS',
   }),
   'pod-ip': defineOptionalAddressFlag({
-    help: 'own address, at whose UDP port 7948 speakers ask whether they may announce a strict GlobalService',
+    help: 'IP address of this Pod; speakers request permits to announce strict GlobalServices on its UDP port 7948',
     env: 'METALLB_POD_IP',
   }),
   'cluster-networks': defineNamedNetworkListFlag({
-    help: 'where the Services of other clusters may have their addresses, such as b=198.51.100.0/24; without it: anywhere but in networks of ours',
+    help: 'networks allowed for the Service addresses of other clusters, such as b=198.51.100.0/24; default: any except the networks of this cluster',
     defaultValue: [],
     env: 'METALLB_CLUSTER_NETWORKS',
   }),
   'cluster-node-networks': defineNamedNetworkListFlag({
-    help: 'where the nodes of other clusters are, to which health checks may go, too, such as b=10.2.0.0/16',
+    help: 'node networks of other clusters, which health checks may also target, such as b=10.2.0.0/16',
     defaultValue: [],
     env: 'METALLB_CLUSTER_NODE_NETWORKS',
   }),
   'dns-zones': defineDomainListFlag({
-    help: 'zones that the Pods of PowerDNS answer, by commas, such as lb.example.com; without it there is none',
+    help: 'comma-separated DNS zones that the PowerDNS Pods serve, such as lb.example.com; default: none',
     defaultValue: [],
   }),
   'dns-name-servers': defineNamedAddressListFlag({
@@ -296,11 +308,11 @@ export const FLEET_FLAGS = {
     defaultValue: [],
   }),
   'dns-resolver': defineRemoteEndpointFlag({
-    help: 'resolver that is asked whether the zones are delegated; port 53 unless given; without it: that of this machine',
+    help: 'resolver used to check that the zones are delegated; the port defaults to 53; default: the system resolver',
     port: 53,
   }),
   balancer: defineBooleanFlag({
-    help: 'tell the Pods of HAProxy to which clusters they send clients',
+    help: 'configure the HAProxy Pods with the clusters to which they send clients',
     defaultValue: false,
   }),
   'control-keys': defineStringFlag({
@@ -312,7 +324,7 @@ export const FLEET_FLAGS = {
     defaultValue: false,
   }),
   'external-dns-annotation-prefix': defineStringFlag({
-    help: 'what ExternalDNS was told as --annotation-prefix; before version 0.22, its default was external-dns.alpha.kubernetes.io/',
+    help: 'value of the --annotation-prefix flag of ExternalDNS; before version 0.22, its default was external-dns.alpha.kubernetes.io/',
     defaultValue: 'external-dns.kubernetes.io/',
   }),
 }

@@ -38,7 +38,7 @@ type FlagOptions<T> = Readonly<{
 
 /** Defines a flag that accepts any string. */
 export function defineStringFlag(options: FlagOptions<string>): Flag<string> {
-  return { ...options, parse: (value) => value, expected: 'a text', isBoolean: false }
+  return { ...options, parse: (value) => value, expected: 'a string', isBoolean: false }
 }
 
 /** Defines a string flag that may be repeated and collects all of its values. */
@@ -59,7 +59,7 @@ export function defineIntegerFlag(options: FlagOptions<number> & Readonly<{ min:
     const number = /^-?\d{1,10}$/.test(value) ? Number(value) : Number.NaN
     return number >= min && number <= max ? number : undefined
   }
-  return { ...rest, parse, expected: `a whole number from ${min} to ${max}`, isBoolean: false }
+  return { ...rest, parse, expected: `an integer from ${min} to ${max}`, isBoolean: false }
 }
 
 /** Maximum failback delay in milliseconds (7 days). A timer cannot wait longer than 24 days. */
@@ -227,7 +227,7 @@ export function defineEnumFlag<T extends string>(
 
 /** Defines a flag that accepts a comma-separated list of strings. Spaces around the items are ignored. */
 export function defineStringListFlag(options: FlagOptions<readonly string[]>): Flag<readonly string[]> {
-  return { ...options, parse: splitCommaList, expected: 'words separated by commas', isBoolean: false }
+  return { ...options, parse: splitCommaList, expected: 'a comma-separated list', isBoolean: false }
 }
 
 /** Defines a flag that accepts a comma-separated list of strings. Its value is null if it is not given. */
@@ -259,7 +259,7 @@ export type NamedNetwork = Named<Cidr>
 export function defineNamedAddressListFlag(
   options: FlagOptions<readonly NamedAddress[]>,
 ): Flag<readonly NamedAddress[]> {
-  const expected = 'names with their addresses, such as a=192.0.2.53,b=198.51.100.53'
+  const expected = 'NAME=IP pairs, such as a=192.0.2.53,b=198.51.100.53'
   return { ...options, parse: (value) => parseNamedList(value, parseIp), expected, isBoolean: false }
 }
 
@@ -267,7 +267,7 @@ export function defineNamedAddressListFlag(
 export function defineNamedNetworkListFlag(
   options: FlagOptions<readonly NamedNetwork[]>,
 ): Flag<readonly NamedNetwork[]> {
-  const expected = 'names with their networks, such as b=198.51.100.0/24,b=2001:db8::/32'
+  const expected = 'NAME=CIDR pairs, such as b=198.51.100.0/24,b=2001:db8::/32'
   return { ...options, parse: (value) => parseNamedList(value, parseCidr), expected, isBoolean: false }
 }
 

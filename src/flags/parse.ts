@@ -74,7 +74,7 @@ export function parseFlags(
   }
   if (isCommand) checkPositionalCount(positionals, argsUsage)
   const warnings = [
-    ...[...unknown].map((name) => `--${name} is ignored: there is no such flag here`),
+    ...[...unknown].map((name) => `ignoring unknown flag --${name}`),
     ...[...given.keys()].flatMap((name) => buildNoEffectWarning(`--${name}`, flags[name])),
   ]
   const values = Object.entries(flags).map(([name, flag]): [string, unknown] => {
@@ -110,10 +110,10 @@ function checkUnknownFlag(
   name: string,
   { flags, isCommand }: Readonly<{ flags: FlagSet; isCommand: boolean }>,
 ): void {
-  if (name === '') throw createFlagError(`${JSON.stringify(arg)} is no flag; this program takes flags only`)
+  if (name === '') throw createFlagError(`unexpected argument ${JSON.stringify(arg)}; this command accepts only flags`)
   const match = findClosestMatch(name, Object.keys(flags))
-  if (match !== undefined) throw createFlagError(`there is no flag --${name}; did you mean --${match}?`)
-  if (isCommand) throw createFlagError(`there is no flag ${arg}`)
+  if (match !== undefined) throw createFlagError(`unknown flag --${name}; did you mean --${match}?`)
+  if (isCommand) throw createFlagError(`unknown flag ${arg}`)
 }
 
 function checkPositionalCount(positionals: readonly string[], argsUsage: string): void {
@@ -145,5 +145,5 @@ function buildNoEffectWarning(name: string, flag: Flag<unknown> | undefined): st
 }
 
 function formatInvalidValue(name: string, text: string, { expected }: Flag<unknown>): string {
-  return `${name} is ${JSON.stringify(text)}, which is not ${expected}`
+  return `invalid value ${JSON.stringify(text)} for ${name}: expected ${expected}`
 }

@@ -16,12 +16,13 @@ import { createFleetReplica } from './replica.ts'
  */
 export async function main(flags: FleetFlags, warnings: readonly string[]): Promise<void> {
   if (!isValidClusterName(flags.cluster)) {
-    const message = `the fleet controller has to know the name of its cluster, with at most 63 letters, digits, "-", "_" and ".": give --cluster or METALLB_CLUSTER`
+    const message =
+      'the fleet controller requires a cluster name of at most 63 letters, digits, "-", "_" and "."; set --cluster or METALLB_CLUSTER'
     throw new OperationalError({ code: 'badFlag' }, message)
   }
   const daemon = await initializeDaemon('fleet', flags, warnings)
   const { readiness, clock } = daemon
-  readiness.markNotReady('objects', 'waits for the API server to say what there is')
+  readiness.markNotReady('objects', 'waiting for the initial list from the API server')
   const access = await waitForUsableFiles(() => createDaemonKubeClient('fleet', flags), daemon)
   if (access) {
     const replica = createFleetReplica(flags, { ...daemon, ...access })

@@ -42,7 +42,7 @@ export function registerFleetMetrics(
     }
   }
   metrics
-    .gauge('metallb_fleet_cluster_up', '1 for each other cluster whose fleet controller can be read, else 0.', [
+    .gauge('metallb_fleet_cluster_up', '1 for each remote cluster whose fleet controller can be read, else 0.', [
       'cluster',
     ])
     .setCollector(() =>

@@ -121,7 +121,7 @@ export function createFleetReplica(
         // After an API server outage, the watches may back off for longer than the Lease duration.
         const { leaderSince, source } = replica
         runInBackground(
-          'reading our own cluster again',
+          'relisting the local cluster',
           source.refresh().then(() => fleet.confirmLeadership(leaderSince)),
         )
       },

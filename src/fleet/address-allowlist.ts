@@ -74,7 +74,7 @@ export function filterAllowedAddresses(
   const value = `fleet.${address ? 'clusterNetworks' : 'clusterNodeNetworks'}.${cluster}`
   const message =
     ip &&
-    `cluster ${cluster} names ${formatIp(ip)}, which is ${findProtectedNetworks(ip)[0]?.description ?? `in no network of ${value}`}, so nothing is sent there; if it is right, add it to ${value} in the values of the chart`
+    `cluster ${cluster} reports ${formatIp(ip)}, which is ${findProtectedNetworks(ip)[0]?.description ?? `outside the networks of ${value}`}, so no traffic is sent there; if the address is correct, add it to the chart value ${value}`
   return {
     probeAddresses: probeAddresses.filter(isAllowedProbeAddress),
     addresses: addresses.filter(isAllowedAddress),

@@ -90,12 +90,12 @@ export function checkClusterAccess(cluster: string, liveness: ClusterLiveness, n
     return isDenied
       ? {
           code: 'credentialsRefused',
-          message: `cluster ${cluster} refuses our credentials: ${reason}; renew the Secret with its kubeconfig`,
+          message: `cluster ${cluster} rejected the credentials: ${reason}; renew the Secret with its kubeconfig`,
         }
       : { code: 'clusterUnreachable', message: `cluster ${cluster} cannot be reached: ${reason}` }
   }
   const isMissing = renewTime === ''
   if (!hasResponded || (!isMissing && nowMs - (renewedMs ?? sinceMs) < CLUSTER_LIVENESS_TIMEOUT_MS)) return null
-  const lease = isMissing ? 'there is no Lease metallb-fleet' : 'nobody renews its Lease metallb-fleet'
-  return { code: 'clusterUnreachable', message: `the fleet controller of cluster ${cluster} does not run: ${lease}` }
+  const lease = isMissing ? 'there is no Lease metallb-fleet' : 'its Lease metallb-fleet is not being renewed'
+  return { code: 'clusterUnreachable', message: `the fleet controller of cluster ${cluster} is not running: ${lease}` }
 }

@@ -34,6 +34,6 @@ export function listGlobalServiceWarnings({
   hasWitness,
 }: WarningInput): readonly GlobalServiceProblem[] {
   if (service.failbackMs === 0 || members.length !== 2 || hasWitness || service.isStrict) return []
-  const message = `if the link between ${members.join(' and ')} is cut, each takes the other for lost, so hostnames and the balancer lead to both, and a restart of a fleet controller may then move the traffic before its failback is due; give both clusters a witness (fleet.witness in the chart)`
+  const message = `if the link between ${members.join(' and ')} fails, each cluster considers the other lost, so DNS and the balancer send clients to both, and a restart of a fleet controller may then move the traffic before failback is due; configure a witness in both clusters (chart value fleet.witness)`
   return [{ code: 'failbackWithoutWitness', message }]
 }

@@ -73,6 +73,6 @@ export function checkHostnameConflict(
 }
 
 function buildNoZoneProblem(hostname: string, zones: readonly string[]): GlobalServiceProblem {
-  const message = `${hostname} is in no zone that our DNS servers answer (${zones.join(', ')}); choose a name in one of them, or add its zone to fleet.dns.zones of the chart`
+  const message = `${hostname} is not in any zone that the fleet DNS servers serve (${zones.join(', ')}); choose a hostname in one of them, or add its zone to the chart value fleet.dns.zones`
   return { code: 'hostnameInNoZone', message }
 }

@@ -144,7 +144,7 @@ export function checkDuplicateMemberAddress(
   for (const [cluster, ips] of addresses) {
     const ip = cluster === self ? undefined : ips.map(formatIp).find((text) => localIps.has(text))
     if (ip === undefined) continue
-    const message = `cluster ${cluster} has the address ${ip}, too; set spec.address if they share it, or give this Service another one by the annotation metallb.io/address-pool`
+    const message = `cluster ${cluster} has the same address ${ip}; set spec.address if the clusters share it, or give this Service a different address with the annotation metallb.io/address-pool`
     return { code: 'duplicateMemberAddress', message }
   }
   return null
@@ -179,13 +179,13 @@ export function checkRemoteMember(
     (differences.length === 0 || compareBySeverity(reportedProblem, { code: 'specMismatch', message: '' }) < 0)
   if (isReportedWorse) return { ...reportedProblem, message: `cluster ${cluster} reports: ${reportedProblem.message}` }
   if (differences.length > 0) {
-    const message = `cluster ${cluster} has another ${formatList(differences)} in this GlobalService; apply the same spec to all clusters`
+    const message = `cluster ${cluster} has a different ${formatList(differences)} in this GlobalService; apply the same spec to all clusters`
     return { code: 'specMismatch', message }
   }
   if (Math.abs(clockSkewMs) <= MAX_CLOCK_SKEW_MS) return null
   // The skew is rounded to minutes, because each change of the message causes a write that all clusters read.
   const minutes = Math.round(Math.abs(clockSkewMs) / MAX_CLOCK_SKEW_MS)
-  const message = `the clock of cluster ${cluster} is ${minutes} min ${clockSkewMs > 0 ? 'ahead of' : 'behind'} ours; set both by NTP`
+  const message = `the clock of cluster ${cluster} is ${minutes} min ${clockSkewMs > 0 ? 'ahead of' : 'behind'} the local clock; synchronize both with NTP`
   return { code: 'clockSkew', message }
 }
 

@@ -98,7 +98,7 @@ const MAX_HOSTNAMES = 100
 function readHostnames(spec: FieldReader, errors: FieldErrorCollector): readonly string[] {
   const names = spec.getStrings('hostnames').map((text) => text.toLowerCase())
   if (names.length > MAX_HOSTNAMES) {
-    const message = `these are ${names.length} names, and a GlobalService has ${MAX_HOSTNAMES} at most; remove some`
+    const message = `found ${names.length} hostnames, but a GlobalService may have at most ${MAX_HOSTNAMES}; remove some`
     errors.error('schema', 'spec.hostnames', message)
   }
   for (const [index, name] of names.entries()) {
@@ -122,7 +122,7 @@ function readWeights(
   }
   const reportInvalid = (field: string, message: string) => errors.error('invalidWeight', field, message)
   if (policy !== 'weighted' && weights.size > 0) {
-    reportInvalid('spec.clusters', `a weight only counts with policy: weighted; the policy is ${policy}`)
+    reportInvalid('spec.clusters', `a weight requires policy: weighted; the policy is ${policy}`)
   }
   if (policy === 'weighted' && address) {
     reportInvalid(

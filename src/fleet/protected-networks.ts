@@ -36,21 +36,24 @@ export function extractLocalNetworks(object: KubeObject): readonly ProtectedNetw
   const { name } = metadata
   if (kind === 'Node') {
     const pods = getNestedList(spec, 'podCIDRs').flatMap((text) =>
-      parseNetwork(String(text), `in the network of the Pods of ${name}`),
+      parseNetwork(String(text), `in the Pod network of local Node ${name}`),
     )
     const addresses = getNestedList(status, 'addresses').flatMap(
       (one) => parseIp(getNestedString(one, 'address')) ?? [],
     )
     return [
       ...pods,
-      ...addresses.map((ip) => ({ range: cidrToRange(toHostCidr(ip)), description: `an address of our Node ${name}` })),
+      ...addresses.map((ip) => ({
+        range: cidrToRange(toHostCidr(ip)),
+        description: `an address of local Node ${name}`,
+      })),
     ]
   }
   if (kind === 'ServiceCIDR') {
-    return getNestedList(spec, 'cidrs').flatMap((text) => parseNetwork(String(text), 'in our network of cluster IPs'))
+    return getNestedList(spec, 'cidrs').flatMap((text) => parseNetwork(String(text), 'in the local Service CIDR'))
   }
   const { pool } = parsePool(object, new Map(), new ProblemCollector('').forObject(toObjectRef(object)))
-  return pool.blocks.map(({ range }) => ({ range, description: `in our pool ${name}`, isPool: true }))
+  return pool.blocks.map(({ range }) => ({ range, description: `in the local pool ${name}`, isPool: true }))
 }
 
 function toHostCidr({ family, bits }: Ip) {

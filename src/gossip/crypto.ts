@@ -46,7 +46,7 @@ function getKeyObject(key: Uint8Array): KeyObject {
 function selectCipher(key: Uint8Array): 'aes-128-gcm' | 'aes-192-gcm' | 'aes-256-gcm' {
   if (key.length === 16) return 'aes-128-gcm'
   if (key.length === 24) return 'aes-192-gcm'
-  assert.equal(key.length, KEY_BYTES, 'a key has 16, 24 or 32 bytes')
+  assert.equal(key.length, KEY_BYTES, 'an encryption key must have 16, 24 or 32 bytes')
   return 'aes-256-gcm'
 }
 

@@ -102,7 +102,7 @@ export class GossipDispatcher {
         this.listener?.onMalformedStream?.()
       },
       onEviction: (from) =>
-        this.#warnRateLimited('connections to the port of the ring are more than there is room for', {
+        this.#warnRateLimited('too many connections to the memberlist port; closing some of them', {
           details: { from },
         }),
     })
@@ -183,7 +183,7 @@ export class GossipDispatcher {
           }
           const addresses = [member, alive].map(({ address }) => formatMemberAddress(address))
           const fields = { node: member.name, details: { addresses } }
-          this.#warnRateLimited('another member uses the name of a member of the ring', fields)
+          this.#warnRateLimited('memberlist name conflict: two nodes use the same member name', fields)
           break
         }
       }
@@ -222,7 +222,7 @@ export class GossipDispatcher {
       case 'dead':
         if (this.membership.isKnown(message)) return
         if (!this.#handoffQueue.enqueue(message))
-          this.#warnRateLimited('more news of the ring than can be weighed: some are lost')
+          this.#warnRateLimited('memberlist handoff queue is full; dropping membership updates')
         if (!this.#timers.isArmed('inbox')) this.#timers.arm('inbox', 0, this.#processUpdates)
         return
       case 'user':
@@ -292,7 +292,7 @@ export class GossipDispatcher {
   #onPause(pausedMs: number, nowMs: number): void {
     this.#probeRunner.abandon(nowMs)
     this.membership.extendSuspicions(pausedMs)
-    this.#warnRateLimited('this process was stopped for a while, and accuses nobody for it', {
+    this.#warnRateLimited('process was paused; no member is suspected because of the pause', {
       details: { pausedMs: Math.round(pausedMs) },
     })
   }

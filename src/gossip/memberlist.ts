@@ -179,7 +179,7 @@ export async function startMemberlist(options: MemberlistOptions): Promise<Membe
   if (!address) {
     throw new OperationalError<NetworkErrorDetails>(
       { code: 'noAddress' },
-      `others cannot be told ${options.bind.address}: an address is needed`,
+      `cannot advertise ${options.bind.address} to other members: a specific IP address is required`,
     )
   }
   const dispatcherRef: DispatcherRef = { dispatcher: null }
@@ -215,7 +215,7 @@ async function bindUdpAndTcp(
   { network, bind, log }: MemberlistOptions,
   dispatcherRef: DispatcherRef,
 ): Promise<Sockets> {
-  const onFault = (error: Error): void => log.warn('socket of the ring', { error: error.message })
+  const onFault = (error: Error): void => log.warn('memberlist socket error', { error: error.message })
   for (let tries = 1; ; tries++) {
     const datagrams = await network.bindDatagrams({
       local: bind,

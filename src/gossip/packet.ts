@@ -59,7 +59,7 @@ const STREAM_CODES: ReadonlySet<number> = new Set([MESSAGE_CODES.pushPull, MESSA
 export function encodeLabelHeader(label: string): Uint8Array {
   if (label === '') return new Uint8Array(0)
   const bytes = Buffer.from(label)
-  assert(bytes.length <= MAX_LABEL_BYTES, `a label has at most ${MAX_LABEL_BYTES} bytes`)
+  assert(bytes.length <= MAX_LABEL_BYTES, `a memberlist label must have at most ${MAX_LABEL_BYTES} bytes`)
   return Buffer.concat([Uint8Array.of(MESSAGE_CODES.label, bytes.length), bytes])
 }
 
@@ -85,7 +85,10 @@ export function encodeGossipPacket(
 }
 
 function encodeCompound(messages: readonly Uint8Array[]): Uint8Array {
-  assert(messages.length > 0 && messages.length <= MAX_COMPOUND_MESSAGES, `${messages.length} messages in one datagram`)
+  assert(
+    messages.length > 0 && messages.length <= MAX_COMPOUND_MESSAGES,
+    `cannot encode ${messages.length} messages in one packet; expected 1 to 255`,
+  )
   const header = Buffer.alloc(COMPOUND_HEADER_BYTES + COMPOUND_BYTES_PER_MESSAGE * messages.length)
   header[0] = MESSAGE_CODES.compound
   header[1] = messages.length

@@ -151,7 +151,7 @@ export class SwimProbeRunner {
       if (!member) this.#directPathChecks.remove(check.name)
       else if (check.pingsLeft > 0)
         sender.sendToAddress(toSocketAddress(member), this.#buildPing(member.name, check.sequence))
-      else runInBackground('gossip ping by TCP', this.#finishDirectPathCheck(member, check))
+      else runInBackground('gossip TCP ping', this.#finishDirectPathCheck(member, check))
     }
     if (this.#directPathChecks.size > 0)
       timers.arm('detours', nowMs + this.#config.probeTimeoutMs / 2, this.#runDirectPathChecks)
@@ -208,7 +208,7 @@ export class SwimProbeRunner {
           this.#deps.sender.sendToMember(to, { ...action.request, nack: supportsNacks(to) })
         return
       case 'pingStream':
-        return runInBackground('gossip ping by TCP', this.#pingStream(action))
+        return runInBackground('gossip TCP ping', this.#pingStream(action))
       case 'answered':
         return this.#recordAck(action.name, { way: 'tcp' })
       case 'accuse':

@@ -40,7 +40,7 @@ export function applyProbeResult(
     ? Math.min(Math.max(streak, 0) + 1, SUCCESS_THRESHOLD)
     : Math.max(Math.min(streak, 0) - 1, -FAILURE_THRESHOLD)
   if (next === SUCCESS_THRESHOLD && state !== 'passing')
-    return [{ state: 'passing', streak: next }, `${SUCCESS_THRESHOLD} good answers in a row`]
+    return [{ state: 'passing', streak: next }, `${SUCCESS_THRESHOLD} consecutive successful probes`]
   if (!result.ok && next === -FAILURE_THRESHOLD && state !== 'failing')
     return [{ state: 'failing', streak: next }, result.reason]
   return [{ state, streak: next }, null]

@@ -64,7 +64,7 @@ export function probeServer(
 ): void {
   const { host, path, timeoutMs } = server
   // Reject host names, so that a probe never triggers a DNS lookup.
-  if (isIP(host) === 0) return onEnd(`'${host}' is no IP address`, false)
+  if (isIP(host) === 0) return onEnd(`'${host}' is not an IP address`, false)
   let failure: string | null = null
   const finish = (reason: string): void => {
     failure ??= reason
@@ -74,14 +74,14 @@ export function probeServer(
   let [bytes, isUnresponsive] = [0, true]
   const read = (length: number): boolean => {
     const head = failure === null ? parser.read(READ_BUFFER.subarray(0, length)) : null
-    if (typeof head === 'number') failure = head === 200 ? '' : `the answer has status ${head}`
+    if (typeof head === 'number') failure = head === 200 ? '' : `HTTP status ${head}`
     else if (head !== null) finish(HEADER_ERRORS[head])
     bytes += length
     if (bytes > MAX_PROBE_RESPONSE_BYTES) socket.destroy()
     return true
   }
   const socket: Socket = dial(server, read).unref()
-  const timer = setTimeout(() => finish(`no answer within ${timeoutMs} ms`), timeoutMs).unref()
+  const timer = setTimeout(() => finish(`no response within ${timeoutMs} ms`), timeoutMs).unref()
   socket.on('connect', () => {
     isUnresponsive = false
     if (path === null) finish('')
@@ -118,22 +118,22 @@ function formatRequest({ host, port, serverName }: ServerProbeConfig, path: stri
   return `GET ${target} HTTP/1.1\r\nHost: ${authority}\r\nUser-Agent: metallb\r\nConnection: close\r\n\r\n`
 }
 
-const HEADER_ERRORS = { notHttp: 'the answer is not HTTP', tooLarge: 'the head of the answer is too large' }
+const HEADER_ERRORS = { notHttp: 'the response is not HTTP', tooLarge: 'the response headers are too large' }
 /** Failure message of a health probe whose connection was refused. */
-export const CONNECTION_REFUSED_REASON = 'nobody listens there'
-const CONNECTION_CLOSED_REASON = 'the connection was closed without an answer'
+export const CONNECTION_REFUSED_REASON = 'connection refused'
+const CONNECTION_CLOSED_REASON = 'the connection was closed without a response'
 const REASONS: Readonly<Record<string, string>> = {
   ECONNREFUSED: CONNECTION_REFUSED_REASON,
   ECONNRESET: CONNECTION_CLOSED_REASON,
   EPIPE: CONNECTION_CLOSED_REASON,
 }
 
-const NOT_TLS_REASON = 'the answer is not TLS'
+const NOT_TLS_REASON = 'the response is not TLS'
 /** Failure messages by OpenSSL reason string. */
 const TLS_REASONS: Readonly<Record<string, string>> = {
   'wrong version number': NOT_TLS_REASON,
   'packet length too long': NOT_TLS_REASON,
-  'tlsv1 unrecognized name': 'the server refuses TLS for this host name, or without one',
+  'tlsv1 unrecognized name': 'the server rejects TLS for this host name, or without a host name',
 }
 
 function formatSocketError(error: Error): string {
@@ -141,8 +141,8 @@ function formatSocketError(error: Error): string {
   if (typeof code !== 'string') return error.message
   // A TLS error during a write has the code EPROTO, and its reason appears only in the message.
   const [, tlsReason] = /:SSL routines:[^:]*:([^:]+)/.exec(error.message) ?? []
-  if (tlsReason !== undefined) return TLS_REASONS[tlsReason] ?? `TLS fails: ${tlsReason}`
-  return REASONS[code] ?? `the kernel says ${code}`
+  if (tlsReason !== undefined) return TLS_REASONS[tlsReason] ?? `TLS error: ${tlsReason}`
+  return REASONS[code] ?? `socket error ${code}`
 }
 
 /** Maximum total size of all response headers in bytes, including those of interim responses. */

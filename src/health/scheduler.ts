@@ -126,7 +126,7 @@ export class HealthCheckScheduler {
     this.#arm(check, untilMs < HEALTH_CHECK_INTERVAL_MS / 2 ? untilMs + HEALTH_CHECK_INTERVAL_MS : untilMs)
     if (check.attempt && !this.#isHung(check.attempt)) return
     if (check.attempt)
-      this.#finish(check, { ok: false, reason: `the probe said nothing for ${HUNG_PROBE_TIMEOUT_MS} ms` })
+      this.#finish(check, { ok: false, reason: `the probe did not finish within ${HUNG_PROBE_TIMEOUT_MS} ms` })
     // `onChange` may have removed the health check.
     if (this.#checks.get(formatTargetKey(check.target)) === check) {
       check.attempt = { started: null }
@@ -148,7 +148,7 @@ export class HealthCheckScheduler {
       if (!check.attempt) continue
       check.attempt.started = { sinceMs: this.#options.clock.monotonicMs(), tenant }
       this.#slotsInUse.set(tenant, this.#countSlotsInUse(tenant) + 1)
-      runInBackground('a health probe', this.#probe(check, check.attempt))
+      runInBackground('health probe', this.#probe(check, check.attempt))
     }
   }
 

@@ -92,7 +92,7 @@ export class AddressConflictChecker {
   #checkIgnoredExternalIp(address: string, { service, isForeign }: ConflictingService): string | null {
     const pool = this.#findPool(address)
     if (!pool) return null
-    const found = `${address} in spec.externalIPs belongs to pool ${pool.name}, and is neither kept nor announced for this Service`
+    const found = `${address} in spec.externalIPs belongs to pool ${pool.name}, and is neither allocated to nor announced for this Service`
     const remediations = [
       ...(service.type === 'LoadBalancer' ? [] : ['give the Service the type LoadBalancer']),
       ...(isForeign
@@ -129,7 +129,7 @@ export class AddressConflictChecker {
 export function checkStatusOwnership(table: AllocationTable, service: Service): string | null {
   const address = getStatusAddresses(service).find((item) => isStatusAddressIgnored(table, service.key, item))
   if (address === undefined) return null
-  return `${address} in the status is reserved or kept for another Service, so speakers do not announce it for this one; choose another address`
+  return `${address} in the status is reserved or retained for another Service, so speakers do not announce it for this one; choose another address`
 }
 
 function listUnassignedExternalIps(service: Service): readonly string[] {

@@ -79,7 +79,7 @@ export function formatIpList(ips: readonly (string | Ip)[]): string {
 export function createNotConfiguredError(blockingError: string): AllocationError {
   return {
     code: 'notConfigured',
-    message: `no configuration is in use, as the one there is has errors: ${blockingError}`,
+    message: `no configuration is in use, because the current one has errors: ${blockingError}`,
   }
 }
 
@@ -90,7 +90,7 @@ export function createNoPoolsError(): AllocationError {
 
 /** Returns the error for a Service that has no cluster IP yet. */
 export function createNoClusterIpsError(): AllocationError {
-  return { code: 'noClusterIPs', message: 'the Service has no cluster IP yet, and its families are not known without' }
+  return { code: 'noClusterIPs', message: 'the Service has no cluster IP yet, so its IP families are unknown' }
 }
 
 /** Returns the error for a RequireDualStack Service that has only `count` cluster IPs. */
@@ -101,7 +101,7 @@ export function createNotEnoughClusterIpsError(count: number): AllocationError {
 
 /** Returns the error for a Service that is headless, or has neither one cluster IP nor one of each IP family. */
 export function createUnknownFamilyError(headless: boolean): AllocationError {
-  const reason = headless ? 'it is headless (clusterIP None)' : 'its cluster IPs are not one, or one of each family'
+  const reason = headless ? 'it is headless (clusterIP None)' : 'it has neither one cluster IP nor one of each family'
   return { code: 'unknownFamily', message: `the Service has no IP family that an address could match: ${reason}` }
 }
 
@@ -117,7 +117,7 @@ export function createSingleStackMismatchError(): AllocationError {
  */
 export function createFamilyMismatchError(ips: readonly Ip[], familySet: FamilySet): AllocationError {
   const needs = familySet === 'dual' ? 'an IPv4 and an IPv6 address' : `one ${IP_FAMILY_NAMES[familySet]} address`
-  const message = `requested loadBalancer IP(s) ${formatIpList(ips)} does not match the ipFamily of the service: ask for ${needs}`
+  const message = `requested loadBalancer IP(s) ${formatIpList(ips)} does not match the ipFamily of the service: request ${needs}`
   return { code: 'familyMismatch', message }
 }
 
@@ -131,7 +131,7 @@ export function createUnknownPoolError(name: string, pools: readonly string[]): 
  * all pool changes.
  */
 export function createPoolConfigStaleError(name: string, error: string): AllocationError {
-  const message = `pool ${quote(name)} is not in use as it is now, because an error holds back all changes of pools: ${error}`
+  const message = `the latest spec of pool ${quote(name)} is not applied, because an error blocks all pool changes: ${error}`
   return { code: 'poolConfigStale', message }
 }
 
@@ -140,7 +140,7 @@ export function createPoolMismatchError(
   ips: readonly Ip[],
   { actualPool, requestedPool }: { actualPool: string; requestedPool: string },
 ): AllocationError {
-  const message = `requested loadBalancer IP(s) ${formatIpList(ips)} is not compatible with requested address pool ${quote(requestedPool)}: pool ${actualPool} holds it, ask for one of the two`
+  const message = `requested loadBalancer IP(s) ${formatIpList(ips)} is not compatible with requested address pool ${quote(requestedPool)}: pool ${actualPool} contains it; request either the address or the pool`
   return { code: 'poolMismatch', message }
 }
 
@@ -157,7 +157,7 @@ export function createPoolNotForServiceError(pool: string, reason: string, ips: 
 export function createPoolLacksFamilyError(pools: readonly string[], familySet: FamilySet): AllocationError {
   const what = familySet === 'dual' ? 'both IPv4 and IPv6' : IP_FAMILY_NAMES[familySet]
   const which = pools.length === 1 ? `pool ${pools[0]} does not have` : `none of the pools ${formatList(pools)} has`
-  return { code: 'poolLacksFamily', message: `no available IPs: ${which} ${what} addresses to hand out` }
+  return { code: 'poolLacksFamily', message: `no available IPs: ${which} ${what} addresses to assign` }
 }
 
 /** Usage of one IP family of a pool, for error messages. `isOnlyFamily` is true if the pool has no other family. */
@@ -179,7 +179,7 @@ export type PoolFamilyUsage = Readonly<{
 export function createPoolExhaustedError(requestedPool: string, usages: readonly PoolFamilyUsage[]): AllocationError {
   const full = usages.map(({ pool, family, isOnlyFamily, assigned, capacity, withheld, firstWithheld }) => {
     const others = firstWithheld
-      ? `, and ${withheld} taken, which a Service only gets if it asks (${describeExcludedAddress(firstWithheld)})`
+      ? `, and ${withheld} excluded, which are assigned only on request (${describeExcludedAddress(firstWithheld)})`
       : ''
     return `pool ${pool} is full${isOnlyFamily ? '' : ` in ${IP_FAMILY_NAMES[family]}`}: ${assigned} of ${capacity} in use${others}`
   })
@@ -194,7 +194,7 @@ export function createPoolExhaustedError(requestedPool: string, usages: readonly
 export function createNoAvailablePoolError(reasons: readonly string[]): AllocationError {
   return {
     code: 'noAvailablePool',
-    message: `no available IPs: no pool is for this Service: ${joinClauses(reasons, '; ')}`,
+    message: `no available IPs: no pool selects this Service: ${joinClauses(reasons, '; ')}`,
   }
 }
 
@@ -209,7 +209,7 @@ export function createAutoAssignOffError(pools: readonly string[]): AllocationEr
 
 /** Returns the error for requested addresses of which `outsidePools` are not in any pool. */
 export function createAddressInNoPoolError(ips: readonly Ip[], outsidePools: readonly Ip[]): AllocationError {
-  const message = `${formatIpList(ips)} is not allowed in config: no pool holds ${outsidePools.map(formatIp).join(' or ')}; ask for an address of a pool`
+  const message = `${formatIpList(ips)} is not allowed in config: no pool contains ${outsidePools.map(formatIp).join(' or ')}; request an address from a pool`
   return { code: 'addressInNoPool', message }
 }
 
@@ -222,7 +222,7 @@ export function createAddressesInTwoPoolsError(ips: readonly Ip[], pools: readon
 
 /** Returns the error for an address that the pool's avoidBuggyIPs excludes. */
 export function createBuggyIpError(ip: Ip, pool: string): AllocationError {
-  const message = `${formatIpList([ip])} is not allowed in config: pool ${pool} has avoidBuggyIPs on, and so hands out no .0 and no .255`
+  const message = `${formatIpList([ip])} is not allowed in config: pool ${pool} has avoidBuggyIPs set, so it assigns no .0 or .255 addresses`
   return { code: 'addressAvoided', message }
 }
 
@@ -231,7 +231,7 @@ export function createBuggyIpError(ip: Ip, pool: string): AllocationError {
  * `user`.
  */
 export function createUnmanagedAddressError(service: string, address: string, user: string): AllocationError {
-  const message = `address also in use by ${describeServiceForTenant(service, user)}: another program has written ${address} into its status; ask for another address`
+  const message = `address also in use by ${describeServiceForTenant(service, user)}: another controller wrote ${address} into its status; request another address`
   return { code: 'addressInUse', message }
 }
 
@@ -246,20 +246,20 @@ export function createSharingConflictError(
 ): AllocationError {
   const address = formatIp(ip)
   if (conflict.type === 'port') {
-    const message = `port ${conflict.port} is already in use on "${address}" by ${describeServiceForTenant(service, conflict.user)}: change the port, or ask for another address`
+    const message = `port ${conflict.port} is already in use on "${address}" by ${describeServiceForTenant(service, conflict.user)}: change the port, or request another address`
     return { code: 'portInUse', message }
   }
   const { existing } = conflict
   const users = describeServicesForTenant(service, conflict.users)
   if (sharing.sharingKey === '' || existing.sharingKey === '') {
-    const remediation = `free it there, ask for another address, or share it with an equal ${SHARING_ANNOTATION}`
+    const remediation = `release it there, request another address, or share it by setting the same ${SHARING_ANNOTATION}`
     return { code: 'addressInUse', message: `${address} belongs to ${users.join(', ')}: ${remediation}` }
   }
   const found = `can't change sharing key for "${service}", address also in use by ${users.join(',')}`
   if (sharing.sharingKey !== existing.sharingKey) {
     const message = conflict.users.some((user) => isInSameNamespace(service, user))
       ? `${found}: ${address} is shared under the key ${quote(existing.sharingKey)}, not ${quote(sharing.sharingKey)}; make the keys equal`
-      : `${found}: ${address} is not shared under the key ${quote(sharing.sharingKey)}; ask for another address, or agree on a key with its users`
+      : `${found}: ${address} is not shared under the key ${quote(sharing.sharingKey)}; request another address, or agree on a key with its users`
     return { code: 'sharingKeyMismatch', message }
   }
   const message = `${found}: sharers of ${address} must all have externalTrafficPolicy Cluster, or all Local with one selector`

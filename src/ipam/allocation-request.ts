@@ -61,7 +61,7 @@ function parseRequestedIps(service: Service): RequestedIps {
   if (!ip || explicit.ips.length === 0) return requested
   if (explicit.ips.some((item) => isSameIp(item, ip))) return explicit
   const [address, other] = [formatIp(ip), explicit.ips.map(formatIp).join(' and ')]
-  const message = `the GlobalService ${service.key} asks for ${address}, but the Service itself for ${other}: remove one of the two requests`
+  const message = `the GlobalService ${service.key} requests ${address}, but the Service itself requests ${other}: remove one of the two requests`
   return createRequestError('conflictingRequest', message)
 }
 
@@ -95,7 +95,7 @@ function parseList(texts: readonly string[], where: string): RequestedIps {
     const formatted = ips.map(formatIp).join(' and ')
     return createRequestError(
       'invalidRequest',
-      `${formatted} in ${where} are of the same family: ask for one, or for one of each family`,
+      `${formatted} in ${where} are of the same family: request one address, or one of each family`,
     )
   }
   return { ok: true, ips }

@@ -206,7 +206,7 @@ function buildExcludedAddressWarnings(
   if (excluded.length === 0) return []
   const remediation = isAutomaticRequest(requested)
     ? 'no other address was free, so add addresses to the pool'
-    : 'ask for another address'
+    : 'request another address'
   return [
     createWarningEvent(
       'addressUsedByInfrastructure',

@@ -109,7 +109,7 @@ export function buildExcludedAddresses(
   for (const [mac, hostReplies] of Map.groupBy(replies, (reply) => reply.mac)) {
     const isWeak = new Set(hostReplies.map(({ address }) => address)).size >= MIN_PROXY_ARP_REPLIES
     for (const { address, node } of hostReplies) {
-      const host = node && configured?.nodes.has(node) ? `Node ${node} (${mac})` : `the machine ${mac}`
+      const host = node && configured?.nodes.has(node) ? `Node ${node} (${mac})` : `host ${mac}`
       const description = isWeak
         ? `one of many addresses for which ${host} answers, perhaps by proxy ARP`
         : `in use by ${host}`

@@ -69,7 +69,7 @@ export function explainWithheldAddress(
     { ...usage, withheld: usage.withheld || 1n, firstWithheld: table.getExcluded(ip) },
   ])
   const remediation =
-    'add addresses to the pool, or remove the taken addresses from it so that another pool can be used'
+    'add addresses to the pool, or remove the excluded addresses from it so that another pool can be used'
   const permitted = table.pools.filter((item) => checkServiceAllocation(item, request.service) === null)
   return createAllocateFailure(
     { code, message: `${message}; ${remediation}`, withheldAddresses: ips.map(formatIp) },

@@ -38,7 +38,7 @@ export function checkForeignClassService(
     (key) => (stripAnnotationPrefix(key) ?? ALLOCATED_FROM_POOL_NAME) !== ALLOCATED_FROM_POOL_NAME,
   )
   if (annotation === undefined || pools.some(({ announceClasses }) => announceClasses.includes(name))) return null
-  const remediation = `add ${quote(name)} to --lb-class, or to spec.announceClasses of the pool if another program writes the address`
+  const remediation = `add ${quote(name)} to --lb-class, or to spec.announceClasses of the pool if another controller writes the address`
   return { annotation, message: `${notHandled}, so annotation ${quote(annotation)} has no effect; ${remediation}` }
 }
 
@@ -53,6 +53,6 @@ export function explainForeignClassPending(service: Service): string {
   const remediation =
     service.loadBalancerClass === null
       ? 'create it again with a class of --lb-class'
-      : 'create it again without spec.loadBalancerClass or with ours, or add its class to --lb-class'
-  return `this load balancer does not handle Services with ${describeLoadBalancerClass(service)}, and no other program has given it an address; to get one here, ${remediation}`
+      : 'create it again without spec.loadBalancerClass or with a handled class, or add its class to --lb-class'
+  return `this load balancer does not handle Services with ${describeLoadBalancerClass(service)}, and no other controller has assigned it an address; to get one here, ${remediation}`
 }

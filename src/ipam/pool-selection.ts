@@ -27,15 +27,15 @@ export function checkServiceAllocation({ allocation }: Pool, service: Service, i
   if (isUnknown) {
     if (!isHolder()) return 'selects Namespaces by their labels, and a Namespace has too many labels to be read'
   } else if (namespaces.size > 0 && !namespaces.has(service.namespace)) {
-    return `is pinned to other namespaces than ${service.namespace}`
+    return `is restricted to namespaces other than ${service.namespace}`
   }
   if (serviceSelectors.length === 0) return null
   if (findTruncatedField(service, 'metadata.labels'))
     return isHolder() ? null : 'selects Services by their labels, and this one has too many labels to be read'
   if (serviceSelectors.some((selector) => matchesSelector(selector, service.labels))) return null
   if (namespaces.size > 0)
-    return `is not for this Service: it wants ${joinClauses(serviceSelectors.map(describeSelector), ' or ')}`
-  return 'is not for this Service: its serviceSelectors want other labels'
+    return `does not select this Service: it requires ${joinClauses(serviceSelectors.map(describeSelector), ' or ')}`
+  return 'does not select this Service: its serviceSelectors require other labels'
 }
 
 /**

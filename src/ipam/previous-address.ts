@@ -89,7 +89,7 @@ export function buildRetainedLostEvents(
   return [
     createWarningEvent(
       'retainedAddressLost',
-      `${formatIp(lost)} was kept for this Service, and is not taken back: ${reason}`,
+      `${formatIp(lost)} was retained for this Service, but cannot be reused: ${reason}`,
     ),
   ]
 }

@@ -68,7 +68,7 @@ export class ReservationIndex {
     const [newest] = records
     if (!newest) return undefined
     const namespace = [...new Set(records.map(({ service }) => parseNamespace(service)))].toSorted().join()
-    return { kind: 'kept', description: 'kept for another Service', sinceMs: newest.sinceMs, namespace }
+    return { kind: 'kept', description: 'retained for another Service', sinceMs: newest.sinceMs, namespace }
   }
 
   /** Reports all reserved and retained addresses as changed. Call it after the pools have changed. */

@@ -151,7 +151,7 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
   if (other === undefined) return { ok: true, ips }
   return createRequestError(
     'conflictingRequest',
-    `the Service asks for ${other}, but AddressReservation ${name} has ${addresses.join(' and ')}; remove that request`,
+    `the Service requests ${other}, but AddressReservation ${name} has ${addresses.join(' and ')}; remove that request`,
   )
 }
 
@@ -182,7 +182,8 @@ export function checkReservationUsable(
  */
 export function validateReservation(table: AllocationTable, reservation: Reservation, reader?: string): string | null {
   const { name, error, pool, addresses, service } = reservation
-  if (error) return reader ? `${error.field} is invalid; its status says why` : `${error.field}: ${error.message}`
+  if (error)
+    return reader ? `${error.field} is invalid; see the status of the reservation` : `${error.field}: ${error.message}`
   if (pool !== '' && !table.pool(pool)) return `there is no pool ${quote(pool)}; create the pool, or change spec.pool`
   for (const addressOrService of [...addresses, service]) {
     const [first] = table.reservations.findReservations(addressOrService)
@@ -195,7 +196,7 @@ export function validateReservation(table: AllocationTable, reservation: Reserva
   for (const ip of parseRecordedIps(reservation)) {
     const found = table.findPool(ip)
     if (!found || (found.avoidBuggyIps && isBuggyIp(ip)))
-      return `no pool hands out ${formatIp(ip)}; add the address to a pool, or change spec.addresses`
+      return `no pool can assign ${formatIp(ip)}; add the address to a pool, or change spec.addresses`
     if (pool !== '' && !table.poolNameMatches(pool, found.name))
       return `${formatIp(ip)} belongs to pool ${found.name}; change spec.pool`
   }
@@ -253,8 +254,8 @@ export function isReservationBoundToOwner(table: AllocationTable, { service, add
  */
 export function formatMoveHint(from: string, { key }: Pick<Service, 'key'>): string {
   return isInSameNamespace(key, from)
-    ? `an administrator moves it with: kubectl metallb move ${from} ${key}`
-    : `an administrator can move it, and sees from where with: kubectl metallb explain service ${key}`
+    ? `an administrator can move it with: kubectl metallb move ${from} ${key}`
+    : `an administrator can move it, and can find its owner with: kubectl metallb explain service ${key}`
 }
 
 /**
@@ -337,7 +338,7 @@ function checkRetained(
     return !canOverride && !canShareWithRecord(item, sharing)
   })
   if (!record) return null
-  const message = `${address} is kept for ${describeServiceForTenant(service.key, record.service)} until ${formatRetentionExpiry(record)}; ${formatMoveHint(record.service, service)}`
+  const message = `${address} is retained for ${describeServiceForTenant(service.key, record.service)} until ${formatRetentionExpiry(record)}; ${formatMoveHint(record.service, service)}`
   return { code: 'addressRetained', message }
 }
 

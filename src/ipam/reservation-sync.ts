@@ -199,13 +199,13 @@ export class ReservationTracker {
     const prefix = `${key} cannot have the address`
     if (service?.type !== 'LoadBalancer')
       return service || holder !== ''
-        ? `${prefix}: it is no Service of type LoadBalancer that this controller handles; name one that is`
+        ? `${prefix}: it is not a Service of type LoadBalancer that this controller handles; name one that is`
         : null
     const request = parseAllocationRequest(service, this.#table)
     const found = request.requested.ok
       ? allocateRequested(this.#table, request, request.requested.ips)
       : request.requested
-    if (found.ok) return `${prefix}: its events say why`
+    if (found.ok) return `${prefix}: see its events`
     // Only administrators read this status, so it names the Services that the allocation error omits.
     const hidden = addresses
       .flatMap((address) => [
@@ -213,7 +213,8 @@ export class ReservationTracker {
         ...this.#table.reservations.listRetainedRecords(address).map((record) => record.service),
       ])
       .filter((other) => other !== takeFrom && !isInSameNamespace(key, other))
-    const others = hidden.length === 0 ? '' : ` (used or kept by ${formatList([...new Set(hidden)].toSorted())})`
+    const others =
+      hidden.length === 0 ? '' : ` (used by or retained for ${formatList([...new Set(hidden)].toSorted())})`
     return `${prefix}${others}: ${found.error.message}`
   }
 

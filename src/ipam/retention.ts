@@ -103,7 +103,7 @@ export class RetentionTracker {
     this.#nextExpiryMs = Number.POSITIVE_INFINITY
     for (const record of this.#listRetainedRecords()) {
       const expiryMs = this.#computeExpiryMs(record)
-      if (expiryMs <= monotonicMs) this.#endRetention(record.service, 'retainFor has passed')
+      if (expiryMs <= monotonicMs) this.#endRetention(record.service, 'retainFor has expired')
       else this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiryMs)
     }
   }
@@ -220,7 +220,7 @@ export class RetentionTracker {
       const ended = others.filter(
         (record) => record.service === getDisplacedService(request) || !canShareWithRecord(record, request.sharing),
       )
-      for (const record of ended) this.#releaseAddress(record, address, `${service.key} got it`)
+      for (const record of ended) this.#releaseAddress(record, address, `reassigned to ${service.key}`)
       const isRequested =
         getStatusAddresses(service).includes(address) || (request.requested.ok && request.requested.ips.length > 0)
       const wasShared = this.#table.reservations
@@ -229,12 +229,12 @@ export class RetentionTracker {
       const automaticReason = wasShared
         ? 'both Services had the address, and can no longer share it'
         : 'no other address was free, so add addresses to the pool'
-      const reason = isRequested ? 'this Service asks for it' : automaticReason
+      const reason = isRequested ? 'this Service requests it' : automaticReason
       return ended.slice(0, 1).map((record): ServiceEvent => {
         const owner = describeServiceForTenant(service.key, record.service)
         const event = createWarningEvent(
           'retainedAddressReassigned',
-          `${address} is no longer kept for ${owner}: ${reason}`,
+          `${address} is no longer retained for ${owner}: ${reason}`,
         )
         return isRequested ? { ...event, type: 'Normal' } : event
       })
@@ -257,7 +257,7 @@ export class RetentionTracker {
     const retainMs = this.#getRetainMs(record)
     for (const address of record.addresses)
       for (const other of this.#table.reservations.listRetainedRecords(address))
-        if (!canShareWithRecord(other, record)) this.#releaseAddress(other, address, `${key} had it last`)
+        if (!canShareWithRecord(other, record)) this.#releaseAddress(other, address, `last used by ${key}`)
     this.#set(key, { ...record, state: retainMs > 0 ? 'Kept' : 'Remembered', sinceMs: this.#nowMs, retainMs })
     if (retainMs > 0) this.#enforceLimits(parseNamespace(key))
   }
@@ -270,7 +270,7 @@ export class RetentionTracker {
     const namespaceKeys = this.#retainedByNamespace.get(namespace) ?? new Set()
     const { perNamespace } = this.#retained.size > HIGH_WATERMARK.total ? HIGH_WATERMARK : MAX_RETAINED
     const [oldest] = namespaceKeys.size > perNamespace || this.#retained.size > MAX_RETAINED.total ? namespaceKeys : []
-    const reason = `the limit is reached, with ${namespaceKeys.size} in its namespace and ${this.#retained.size} in all`
+    const reason = `the retention limit is reached, with ${namespaceKeys.size} in its namespace and ${this.#retained.size} in total`
     if (oldest !== undefined) this.#endRetention(oldest, reason)
   }
 

@@ -122,7 +122,7 @@ function checkOutdated(
   const reserved = reservation.addresses.join()
   return createAllocateFailure({
     code: 'invalidReservation',
-    message: `AddressReservation ${reservation.name} is out of date: the Service had ${reserved}, and another program has given it ${held.join()} since; to go back, ask for ${reserved} with the annotation metallb.io/loadBalancerIPs, or else stop using the reservation`,
+    message: `AddressReservation ${reservation.name} is out of date: the Service had ${reserved}, and another controller has since assigned it ${held.join()}; to go back, request ${reserved} with the annotation metallb.io/loadBalancerIPs, or else stop using the reservation`,
   })
 }
 

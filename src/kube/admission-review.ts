@@ -102,7 +102,7 @@ export function parseAdmissionReview(body: string): ReviewParseResult<AdmissionR
   if (!parsed.ok) return parsed
   const { uid, operation, object = null, oldObject = null, namespace } = parsed.request
   const known = OPERATIONS.find((word) => word === operation)
-  if (known === undefined) return parseFailure('request.operation is none of CREATE, UPDATE, DELETE and CONNECT')
+  if (known === undefined) return parseFailure('request.operation must be one of CREATE, UPDATE, DELETE or CONNECT')
   const scope = typeof namespace === 'string' ? namespace : ''
   const [after, before] = [parseObject(object, scope), parseObject(oldObject, scope)]
   if (after === undefined) return parseFailure('request.object is not a Kubernetes object')
@@ -119,11 +119,11 @@ export function parseConversionReview(body: string): ReviewParseResult<Conversio
   const parsed = parseReview(body, CONVERSION)
   if (!parsed.ok) return parsed
   const { uid, desiredAPIVersion, objects } = parsed.request
-  if (typeof desiredAPIVersion !== 'string') return parseFailure('request.desiredAPIVersion is not text')
+  if (typeof desiredAPIVersion !== 'string') return parseFailure('request.desiredAPIVersion must be a string')
   if (!Array.isArray(objects) || objects.length > 5000)
-    return parseFailure('request.objects is no list of up to 5000 objects')
+    return parseFailure('request.objects must be a list of at most 5000 objects')
   const raw = objects.filter(isUnconvertedObject)
-  if (raw.length < objects.length) return parseFailure('request.objects holds something other than Kubernetes objects')
+  if (raw.length < objects.length) return parseFailure('request.objects must contain only Kubernetes objects')
   const { apiVersion } = parsed
   return { ok: true, request: { uid, apiVersion, desiredApiVersion: desiredAPIVersion, objects: raw } }
 }
@@ -159,13 +159,13 @@ function parseReview(
   const fields = isRecord(review) ? review : {}
   const apiVersion = apiVersions.find((known) => known === fields['apiVersion'])
   if (fields['kind'] !== kind || apiVersion === undefined)
-    return parseFailure(`this is no ${kind} of ${apiVersions.join(' or ')}`)
+    return parseFailure(`expected kind ${kind} with apiVersion ${apiVersions.join(' or ')}`)
   const { request } = fields
   if (!isRecord(request)) return parseFailure('the review has no request')
   const { uid } = request
   return typeof uid === 'string'
     ? { ok: true, apiVersion, request: { ...request, uid } }
-    : parseFailure('request.uid is not text')
+    : parseFailure('request.uid must be a string')
 }
 
 /**

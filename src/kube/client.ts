@@ -73,12 +73,12 @@ class KubeClient implements KubeApi {
       const response = await this.#sendAuthenticated(request, deadline)
       const limit = this.#maxResponseBytes
       const text = await readStreamText(response, limit)
-      if (text === null) throw this.#createResponseError(request, `the answer is larger than ${limit / 2 ** 20} MiB`)
+      if (text === null) throw this.#createResponseError(request, `the response is larger than ${limit / 2 ** 20} MiB`)
       if (text === '') return null
       const value: unknown = JSON.parse(text)
       return value
     } catch (thrown) {
-      if (thrown instanceof SyntaxError) throw this.#createResponseError(request, 'the answer is not JSON')
+      if (thrown instanceof SyntaxError) throw this.#createResponseError(request, 'the response is not JSON')
       throw this.#translateError(request, deadline, thrown)
     } finally {
       deadline.end()
@@ -262,7 +262,7 @@ class RequestDeadline {
   readonly #checkTimeout = (): void => {
     const leftMs = Math.min(this.#timeoutMs, this.#idleSinceMs + this.#timeoutMs - performance.now())
     if (leftMs > 0) this.#timer = setTimeout(this.#checkTimeout, Math.ceil(leftMs))
-    else this.#timeOut(`nothing came for ${this.#timeoutMs / 1000} s`)
+    else this.#timeOut(`no data received for ${this.#timeoutMs / 1000} s`)
   }
 
   end(): void {
@@ -270,7 +270,7 @@ class RequestDeadline {
     this.#request.signal?.removeEventListener('abort', this.#onAbort)
   }
 
-  readonly #onAbort = (): void => this.#stop(createAbortError(this.#request, 'it is not wanted any more'))
+  readonly #onAbort = (): void => this.#stop(createAbortError(this.#request, 'the request was cancelled'))
 
   #timeOut(reason: string): void {
     this.#stop(

@@ -43,8 +43,8 @@ export function loadInClusterConfig({ root = '/', env = process.env }: InCluster
   const port = env['KUBERNETES_SERVICE_PORT'] || '443'
   if (host === '') {
     const message =
-      'KUBERNETES_SERVICE_HOST is not set, so this is no Pod of a cluster; expected to run in one. ' +
-      'Outside, name a kubeconfig, or a directory of manifests'
+      'KUBERNETES_SERVICE_HOST is not set; expected to run in a Kubernetes Pod. ' +
+      'Outside a cluster, specify a kubeconfig or a directory of manifests'
     throw new OperationalError<KubeConfigErrorDetails>({ code: 'noCluster' }, message)
   }
   const resolvePath = (name: string) => join(root, SERVICE_ACCOUNT_DIR, name)
@@ -96,7 +96,7 @@ export function parseServerUrl(text: string, where: string): URL {
   const url = URL.parse(text)
   if (!url || !['http:', 'https:'].includes(url.protocol)) {
     throw createKubeConfigError(
-      `${where}: "${text}" is no address of an API server; expected one such as https://192.0.2.1:6443`,
+      `${where}: "${text}" is not a valid API server URL; expected a URL such as https://192.0.2.1:6443`,
     )
   }
   return url
@@ -111,5 +111,5 @@ const MESSAGE_BY_ERRNO: Readonly<Record<string, string>> = {
   ENOENT: 'it does not exist',
   EACCES: 'permission denied',
   EISDIR: 'it is a directory',
-  ENOTDIR: 'a part of its path is no directory',
+  ENOTDIR: 'a component of its path is not a directory',
 }

@@ -64,7 +64,7 @@ function readToken(source: DataOrFile, what: string): string {
   const text = readDataOrFile(source, what).trim()
   if (/^[!-~]+$/.test(text)) return text
   const where = 'file' in source ? source.file : 'the token of the kubeconfig'
-  throw createKubeConfigError(`cannot read ${where}: it holds more than one line or what is no text; expected ${what}`)
+  throw createKubeConfigError(`cannot read ${where}: it contains several lines or invalid characters; expected ${what}`)
 }
 
 /** Holds the bearer token and TLS credentials of the API client, and reloads them when their files are rotated. */
@@ -89,7 +89,7 @@ export class Credentials {
     this.#readAtMs = nowMs
     this.#token = token && new CachedCredential(token, 'a token', readToken)
     this.#tls = {
-      ca: ca && new CachedCredential(ca, 'certificates of authorities in PEM'),
+      ca: ca && new CachedCredential(ca, 'CA certificates in PEM'),
       cert: certificate && new CachedCredential(certificate.certificate, 'a client certificate in PEM'),
       key: certificate && new CachedCredential(certificate.key, 'the key of the client certificate in PEM'),
     }
@@ -97,7 +97,7 @@ export class Credentials {
       this.#context = this.#makeContext()
     } catch (thrown) {
       throw createKubeConfigError(
-        `the certificates of the API server's credentials cannot be used: ${getErrorMessage(thrown)}`,
+        `cannot load the TLS credentials for the API server: ${getErrorMessage(thrown)}`,
         thrown,
       )
     }

@@ -52,22 +52,22 @@ export function parseWatchErrorEvent(request: KubeRequest, status: unknown): Kub
 }
 
 const MESSAGE_BY_ERRNO: Readonly<Record<string, string>> = {
-  ECONNREFUSED: 'the connection is refused',
-  ECONNRESET: 'the connection was cut',
-  EPIPE: 'the connection was cut',
-  ETIMEDOUT: 'the network does not answer',
-  EHOSTUNREACH: 'there is no route to the host',
-  ENETUNREACH: 'there is no route to the network',
-  ENOTFOUND: 'its name is not known',
-  EAI_AGAIN: 'its name cannot be looked up now',
-  EPROTO: 'it does not speak TLS',
-  ERR_SSL_WRONG_VERSION_NUMBER: 'it does not speak TLS',
-  DEPTH_ZERO_SELF_SIGNED_CERT: 'its certificate is signed by itself and not by an authority that we know',
-  SELF_SIGNED_CERT_IN_CHAIN: 'its certificate comes from an authority that we do not know',
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'its certificate comes from an authority that we do not know',
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'its certificate comes from an authority that we do not know',
-  CERT_HAS_EXPIRED: 'its certificate has expired',
-  ERR_TLS_CERT_ALTNAME_INVALID: 'its certificate is for another name',
+  ECONNREFUSED: 'connection refused',
+  ECONNRESET: 'connection reset',
+  EPIPE: 'connection reset',
+  ETIMEDOUT: 'connection timed out',
+  EHOSTUNREACH: 'no route to host',
+  ENETUNREACH: 'network is unreachable',
+  ENOTFOUND: 'no such host',
+  EAI_AGAIN: 'temporary failure in name resolution',
+  EPROTO: 'the server does not support TLS',
+  ERR_SSL_WRONG_VERSION_NUMBER: 'the server does not support TLS',
+  DEPTH_ZERO_SELF_SIGNED_CERT: 'the server certificate is self-signed and not trusted',
+  SELF_SIGNED_CERT_IN_CHAIN: 'certificate signed by unknown authority',
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'certificate signed by unknown authority',
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'certificate signed by unknown authority',
+  CERT_HAS_EXPIRED: 'the server certificate has expired',
+  ERR_TLS_CERT_ALTNAME_INVALID: 'the server certificate is not valid for this host name',
 }
 const CERTIFICATE_ERROR_PATTERN = /CERT|SIGNATURE/
 
@@ -78,7 +78,7 @@ export function wrapConnectionError(request: KubeRequest, server: string, thrown
   if (thrown instanceof KubeError) return thrown
   const reason = MESSAGE_BY_ERRNO[getErrorCode(thrown)] ?? getErrorMessage(thrown)
   const kind = { code: 'unavailable', status: 0, retryAfterMs: null } as const
-  return new KubeError(kind, `${formatRequest(request)}: no answer from ${server}: ${reason}`, thrown)
+  return new KubeError(kind, `${formatRequest(request)}: no response from ${server}: ${reason}`, thrown)
 }
 
 /**

@@ -115,9 +115,9 @@ class InformerSet implements KubeInformerSet {
   }
 
   async start(listener: ObjectListener): Promise<void> {
-    assert(!this.#listener, 'a source is started once')
+    assert(!this.#listener, 'an informer set can be started only once')
     this.#listener = listener
-    for (const reflector of this.#reflectors) runInBackground('following the API server', reflector.run())
+    for (const reflector of this.#reflectors) runInBackground('watching the API server', reflector.run())
     await Promise.all(this.#reflectors.map(({ ready }) => ready))
     const events = this.#initialEvents ?? []
     this.#initialEvents = null
@@ -153,7 +153,7 @@ class InformerSet implements KubeInformerSet {
     const { log, clock } = this.#options
     if (!truncated || clock.monotonicMs() - this.#truncationLoggedMs < TRUNCATION_LOG_INTERVAL_MS) return
     this.#truncationLoggedMs = clock.monotonicMs()
-    const message = `an object is not read in full: ${truncated.map(describeLimit).join('; ')}`
+    const message = `an object exceeds the size limits and was truncated: ${truncated.map(describeLimit).join('; ')}`
     log.warn(message, { code: 'objectTooLarge', object: getObjectKey(object) })
   }
 
@@ -163,7 +163,7 @@ class InformerSet implements KubeInformerSet {
     const { log, clock } = this.#options
     const seconds = Math.round((clock.wallMs() - this.#connection.sinceMs) / 1000)
     // The first connection at startup is not worth logging.
-    if (this.#isOutageLogged) log.info('the API server answers', { details: { outageSeconds: seconds } })
+    if (this.#isOutageLogged) log.info('the API server is reachable again', { details: { outageSeconds: seconds } })
     this.#isOutageLogged = false
     this.#connection = { up: true }
     for (const reflector of this.#reflectors) reflector.resetBackoff()
@@ -176,7 +176,8 @@ class InformerSet implements KubeInformerSet {
     const before = this.#connection
     const { log, clock } = this.#options
     const sinceMs = before.up ? clock.wallMs() : before.sinceMs
-    if (!this.#isOutageLogged) log.warn('the API server does not answer; what is known stays in use', { error: reason })
+    if (!this.#isOutageLogged)
+      log.warn('the API server is unreachable; continuing with the cached objects', { error: reason })
     this.#isOutageLogged = true
     this.#connection = { up: false, sinceMs }
   }

@@ -109,12 +109,12 @@ export class JsonListScanner {
   /** Finishes scanning and returns the list metadata. Throws OperationalError if the input was not a complete list. */
   end(): ListEnvelope {
     if (this.#depth > 0 || this.#inString)
-      throw new OperationalError<JsonStreamErrorDetails>({ code: 'cut' }, 'the list ends in its middle')
+      throw new OperationalError<JsonStreamErrorDetails>({ code: 'cut' }, 'the list is truncated')
     const envelope = parse(Buffer.from(this.#envelope, 'latin1').toString())
     const items = getNestedField(envelope, 'items')
     // Go encodes a nil slice as null. A non-empty array at this point was not recognized as the items during scanning.
     const isList = items === null || (Array.isArray(items) && items.length === 0)
-    if (!isList) throw createMalformedError('it is no list of objects')
+    if (!isList) throw createMalformedError('it is not a list of objects')
     const metadata = getNestedField(envelope, 'metadata')
     return {
       resourceVersion: getNestedString(metadata, 'resourceVersion'),
@@ -139,7 +139,7 @@ export class JsonListScanner {
     if (this.#envelope.length - this.#stringAt > MAX_KEY_LENGTH) return at
     const key = TRAILING_KEY_PATTERN.exec(this.#envelope.slice(this.#stringAt))?.[1]
     if (key === undefined || parse(key) !== 'items') return at
-    if (this.#hadItems) throw createMalformedError('it has "items" twice')
+    if (this.#hadItems) throw createMalformedError('it has a duplicate "items" key')
     this.#hadItems = true
     this.#inItems = true
     this.#envelope += '['
@@ -160,7 +160,7 @@ export class JsonListScanner {
   #increaseDepth(): void {
     this.#depth++
     if (this.#depth <= MAX_DEPTH) return
-    if (!this.#inItems) throw createMalformedError(`it is nested more than ${MAX_DEPTH} deep`)
+    if (!this.#inItems) throw createMalformedError(`it is nested more than ${MAX_DEPTH} levels deep`)
     this.#isDeep = true
   }
 
@@ -173,8 +173,7 @@ export class JsonListScanner {
 
   #appendToEnvelope(chunk: Buffer, from: number, to: number): void {
     this.#envelope += chunk.toString('latin1', from, to)
-    if (this.#envelope.length > MAX_ENVELOPE_BYTES)
-      throw createTooLargeError('what stands beside the items', MAX_ENVELOPE_BYTES)
+    if (this.#envelope.length > MAX_ENVELOPE_BYTES) throw createTooLargeError('the list envelope', MAX_ENVELOPE_BYTES)
   }
 }
 

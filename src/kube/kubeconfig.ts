@@ -18,7 +18,7 @@ const PATH_FIELDS: ReadonlySet<string> = new Set([
 const CREDENTIAL_PLUGIN_FIELDS = ['exec', 'auth-provider']
 /** Unsupported user fields that must be rejected rather than silently ignored, each with a description. */
 const UNSUPPORTED_USER_FIELDS: readonly (readonly [string, string])[] = [
-  ['username', 'a name and password; API servers take none since Kubernetes 1.19'],
+  ['username', 'basic authentication (removed in Kubernetes 1.19)'],
   ['as', 'impersonation'],
 ]
 
@@ -44,12 +44,12 @@ export async function readKubeconfig(path: string): Promise<KubeConfig> {
 export async function parseKubeconfig(text: string, name: string): Promise<KubeConfig> {
   const root = await parse(text).catch(() => undefined)
   if (!isRecord(root))
-    throw createKubeConfigError(`${name}: this is no kubeconfig; expected a map with contexts, clusters and users`)
+    throw createKubeConfigError(`${name}: invalid kubeconfig; expected a map with contexts, clusters and users`)
   const config = new KubeconfigResolver(name, [{ directory: '', root }]).resolve()
   const { ca, token, certificate } = config
   if ([ca, token, certificate?.certificate, certificate?.key].some((each) => each && 'file' in each)) {
     throw createKubeConfigError(
-      `${name}: it names files, which are not here; make one that contains them: kubectl config view --raw --flatten`,
+      `${name}: file references are not supported; embed the files with: kubectl config view --raw --flatten`,
     )
   }
   return config
@@ -142,7 +142,7 @@ class KubeconfigResolver {
   /** Returns a string field, or '' if it is missing. Throws if it has another type. */
   text(fields: UnstructuredObject, key: string, where: string): string {
     const value = fields[key] ?? ''
-    if (typeof value !== 'string') throw this.createError(`${key} of ${where} is no text`)
+    if (typeof value !== 'string') throw this.createError(`${key} of ${where} must be a string`)
     return value
   }
 
@@ -166,19 +166,19 @@ class KubeconfigResolver {
     if (!certificate && !key) return null
     if (certificate && key) return { certificate, key }
     const missing = certificate ? 'client-key' : 'client-certificate'
-    throw this.createError(`user "${name}" has no ${missing}; a certificate and its key go together`)
+    throw this.createError(`user "${name}" has no ${missing}; client-certificate and client-key must be set together`)
   }
 
   rejectUnsupported(cluster: UnstructuredObject, user: UnstructuredObject, name: string): void {
     const plugin = CREDENTIAL_PLUGIN_FIELDS.find((key) => user[key] !== undefined)
     if (plugin !== undefined) {
       throw this.createError(
-        `user "${name}" logs in by ${plugin}, which starts a program, and a daemon does not; ` +
-          'give it a token, a tokenFile or a client certificate',
+        `user "${name}" authenticates with ${plugin}, but credential plugins are not supported; ` +
+          'use a token, a tokenFile or a client certificate',
       )
     }
     for (const [key, what] of UNSUPPORTED_USER_FIELDS) {
-      if (user[key] !== undefined) throw this.createError(`user "${name}" asks for ${what}, which is not supported`)
+      if (user[key] !== undefined) throw this.createError(`user "${name}" uses ${what}, which is not supported`)
     }
     if (cluster['proxy-url'] !== undefined)
       throw this.createError('its cluster has a proxy-url, which is not supported')

@@ -155,7 +155,7 @@ export class LeaderElection {
       case 'read':
         return runInBackground('reading the Lease', this.#read())
       case 'take':
-        return runInBackground('taking the Lease', this.#acquireOrRenew(action.current))
+        return runInBackground('acquiring or renewing the Lease', this.#acquireOrRenew(action.current))
       case 'release':
         return runInBackground('releasing the Lease', this.#release(action.record))
       case 'lead':

@@ -75,7 +75,7 @@ async function listPage(options: ListOptions, token: string, into: KubeObject[])
     }
     const envelope = scanner.end()
     if (envelope.resourceVersion !== '') return envelope
-    throw new OperationalError<JsonStreamErrorDetails>({ code: 'malformed' }, 'it is a list without a version')
+    throw new OperationalError<JsonStreamErrorDetails>({ code: 'malformed' }, 'the list has no resourceVersion')
   } catch (thrown) {
     throw addRequestContext(thrown, request)
   }
@@ -88,7 +88,7 @@ export function addRequestContext(thrown: unknown, request: KubeRequest): unknow
   if (!(thrown instanceof OperationalError) || thrown instanceof KubeError) return thrown
   return new OperationalError(
     thrown.kind,
-    `${formatRequest(request)}: the answer cannot be read: ${thrown.message}`,
+    `${formatRequest(request)}: cannot parse the response: ${thrown.message}`,
     thrown,
   )
 }

@@ -81,9 +81,9 @@ const CATCH_UP_IDLE_MS = 100
 const MAX_TRANSIENT_DENIALS = 4
 /** Hints for the API errors that an immediate retry does not resolve. */
 const DENIAL_HINTS: Readonly<Partial<Record<KubeErrorCode, string>>> = {
-  unauthorized: 'the API server does not know our credentials',
-  forbidden: 'our service account lacks a right; check the ClusterRole and Role that it is bound to',
-  notFound: 'the API server does not know this resource; apply the CRDs',
+  unauthorized: 'the API server rejected the credentials',
+  forbidden: 'the service account is missing an RBAC permission; check the ClusterRole and Role that it is bound to',
+  notFound: 'the API server does not serve this resource; apply the CRDs',
 }
 
 /** Keeps an object store in sync with one Kubernetes resource by list and watch, and emits the changes as events. */
@@ -281,7 +281,7 @@ export class Reflector {
       if (isStable && !watch.sawBookmark && watch.position === position) this.#needsRollbackCheck = true
     }
     const kind = { code: 'unavailable', status: 200, retryAfterMs: null } as const
-    if (!isStable) throw new KubeError(kind, `GET ${this.#path}: the watch ended at once`)
+    if (!isStable) throw new KubeError(kind, `GET ${this.#path}: the watch was closed immediately`)
   }
 
   /**
@@ -305,7 +305,9 @@ export class Reflector {
     if (this.#stop.signal.aborted || kind?.code === 'aborted') return
     if (kind?.code === 'expired') this.#watchVersion = null
     if (kind?.status === 400 && watched.fieldSelector !== undefined && !this.#filter) {
-      log.debug?.('the API server does not know this field; all objects are read', { error: error.message })
+      log.debug?.('the API server does not support this field selector; filtering on the client', {
+        error: error.message,
+      })
       this.#filter = compileFieldSelector(watched.fieldSelector)
       this.#watchVersion = null
       return

@@ -245,7 +245,7 @@ export class KubeStatusWriter implements ObjectSink {
     if (!mayWrite()) {
       throw new OperationalError<NotLeaderErrorDetails>(
         { code: 'notLeading' },
-        `${request.method} ${request.path}: not leading any more`,
+        `${request.method} ${request.path}: no longer the leader`,
       )
     }
     const response = api.request(request)
@@ -279,7 +279,7 @@ function buildStatusPath({ object: { kind, namespace, name } }: StatusWrite): st
   // This kind has no status subresource, so that one request can create a retention record with its status.
   if (kind === RESERVATION_KIND) return buildResourcePath(ADDRESS_RESERVATIONS, { namespace, name })
   const resource = RESOURCE_BY_KIND[kind]
-  if (!resource) throw new TypeError(`nobody writes the status of a ${kind} here`)
+  if (!resource) throw new TypeError(`writing the status of kind ${kind} is not supported`)
   return buildResourcePath(resource, { namespace, name, subresource: 'status' })
 }
 

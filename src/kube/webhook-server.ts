@@ -133,19 +133,19 @@ export class WebhookServer {
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path = ''] = (request.url ?? '').split('?', 1) // The API server appends its timeout as a query parameter.
     const route = this.#options.getRoute(path)
-    if (request.method !== 'POST') return this.#fail(response, 405, 'a review is sent by POST')
+    if (request.method !== 'POST') return this.#fail(response, 405, 'method not allowed: expected POST')
     try {
       const body = await this.#readBody(request)
       if (body === 'gone') return
       if (body === 'tooLong') {
-        return this.#fail(response, 413, `a review is at most ${MAX_BODY_BYTES} bytes long`)
+        return this.#fail(response, 413, `the request body exceeds ${MAX_BODY_BYTES} bytes`)
       }
       const result = await handleReview(route, body, this.#scheduler.forConnection(request.socket))
       if (!result.ok) return this.#fail(response, 400, result.message)
       response.writeHead(200, { 'Content-Type': 'application/json' }).end(result.request)
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
-      this.#fail(response, 503, `this cannot be checked now: ${getErrorMessage(thrown)}`)
+      this.#fail(response, 503, `cannot process the review at the moment: ${getErrorMessage(thrown)}`)
     } finally {
       this.#limiter.setRequestCost(request, 0)
     }

@@ -98,7 +98,10 @@ export class AddressProbe {
       return this.#options.openSocket(protocol, link)
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
-      this.#options.log.debug?.('nobody is asked there', { interface: link.name, error: thrown.message })
+      this.#options.log.debug?.('cannot open a probe socket; skipping the interface', {
+        interface: link.name,
+        error: thrown.message,
+      })
       return null
     }
   }

@@ -297,7 +297,7 @@ export class L2Responder {
   #warnUnreachable({ ip, interfaces }: AddressClaim): void {
     const protocol = getNeighborProtocol(ip)
     const reasons = describeUnusableInterfaces(this.findUnusable(protocol, interfaces))
-    this.#options.log.warn(`nothing answers ${NEIGHBOR_PROTOCOL_OPS[protocol].name} for ${ip}: ${reasons}`, {
+    this.#options.log.warn(`no interface can answer ${NEIGHBOR_PROTOCOL_OPS[protocol].name} for ${ip}: ${reasons}`, {
       ips: [ip],
     })
   }

@@ -5,7 +5,7 @@ export async function readStreamText(stream: AsyncIterable<unknown>, limitBytes:
   const chunks: Buffer[] = []
   let bytes = 0
   for await (const chunk of stream) {
-    if (!Buffer.isBuffer(chunk)) throw new TypeError('a stream without encoding gives buffers')
+    if (!Buffer.isBuffer(chunk)) throw new TypeError('expected a stream without an encoding, which yields Buffers')
     bytes += chunk.length
     if (bytes > limitBytes) return null // Leaving the loop closes the connection.
     chunks.push(chunk)

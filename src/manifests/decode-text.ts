@@ -28,7 +28,7 @@ export function decodeManifestText(bytes: Uint8Array): Readonly<{ text: string; 
   const code = control[0].charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')
   return {
     text,
-    diagnostic: createNotTextError(`the control character U+${code} may not stand in a manifest`, control.index),
+    diagnostic: createNotTextError(`the control character U+${code} is not allowed in a manifest`, control.index),
   }
 }
 

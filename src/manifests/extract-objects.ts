@@ -122,7 +122,8 @@ function* flattenList(value: unknown): Generator<{ item: unknown; path: FieldPat
     yield { item: isRecord(item) ? { ...defaults, ...item } : item, path: ['items', index] }
 }
 
-const NESTED_LIST_MESSAGE = 'a List stands in a List, and kubectl opens only the outer one; move the items up'
+const NESTED_LIST_MESSAGE =
+  'nested Lists are not supported, because kubectl flattens only the outer one; move the items to the outer List'
 const NESTED_LIST_RESULT: ExtractionResult = {
   broken: true,
   problems: [{ ...createGeneralProblem('error', 'notAnObject', NESTED_LIST_MESSAGE), field: 'kind' }],
@@ -159,7 +160,7 @@ function checkNamespace(object: KubeObject, namespace: string): Problem | undefi
     object: toObjectRef(object),
     field: 'metadata.namespace',
     code: 'wrongNamespace',
-    message: `${object.kind} ${object.metadata.name} is in namespace ${object.metadata.namespace} but only counts in ${namespace}; move it there, or set --namespace if MetalLB runs elsewhere`,
+    message: `${object.kind} ${object.metadata.name} is in namespace ${object.metadata.namespace} but only takes effect in ${namespace}; move it there, or set --namespace if MetalLB runs elsewhere`,
     transient: false,
   }
 }

@@ -34,9 +34,9 @@ export function readFileIfChanged(path: string, knownId?: string): FileReadResul
     if (id === knownId) return { type: 'unchanged' }
     if (stat.isDirectory()) return { type: 'gone' }
     // Reading a pipe that has no writer would block.
-    if (!stat.isFile()) return { type: 'refused', id, code: 'unreadable', message: `${path} is no regular file` }
+    if (!stat.isFile()) return { type: 'refused', id, code: 'unreadable', message: `${path} is not a regular file` }
     if (stat.size > MAX_MANIFEST_BYTES) {
-      const message = `${path} has ${stat.size} bytes; at most ${MAX_MANIFEST_BYTES} are read, so split it`
+      const message = `${path} has ${stat.size} bytes, which exceeds the limit of ${MAX_MANIFEST_BYTES}; split it into several files`
       return { type: 'refused', id, code: 'tooLarge', message }
     }
     return { type: 'read', id, bytes: readFileSync(path) }
@@ -77,7 +77,9 @@ export function* walkManifestFiles(
       const isDirectory = entry.isSymbolicLink() ? statSync(path).isDirectory() : entry.isDirectory()
       if (!isDirectory && !/\.(?:ya?ml|json)$/.test(entry.name)) continue
       if (++seen.paths > MAX_VISITED_PATHS)
-        throw new Error(`with its links, it has more than ${MAX_VISITED_PATHS} manifests`)
+        throw new Error(
+          `it contains more than ${MAX_VISITED_PATHS} manifests, including those reached through symbolic links`,
+        )
       if (isDirectory) yield* walkManifestFiles(path, visitor, ancestorIds + id, seen)
       else yield path
     } catch (thrown) {

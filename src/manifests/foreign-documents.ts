@@ -45,8 +45,8 @@ export function checkForTemplate(text: string): TextDiagnostic | null {
   const offset = text.search(TEMPLATE_PATTERN)
   if (offset < 0) return null
   const message = HELM_TEMPLATE_PATTERN.test(text)
-    ? 'this is a template of a Helm chart: render it first, as in `helm template CHART | metallb check -`'
-    : 'this is a template: fill it in first, and check what comes out'
+    ? 'this is a Helm chart template: render it first, as in `helm template CHART | metallb check -`'
+    : 'this is a template: render it first and check the output'
   return { severity: 'warning', code: 'unrendered', message, offset }
 }
 
@@ -65,7 +65,7 @@ export function checkForPlaceholders({ metadata, spec }: UnstructuredObject): st
   const [found] = PLACEHOLDER_PATTERN.exec(text) ?? []
   if (found === undefined) return null
   const reason = found.startsWith('ENC[')
-    ? 'SOPS encrypted a value here'
-    : `what ${quoteForMessage(found)} stands for is filled in later`
-  return `${reason}, so this object was passed over; check what is applied in the end`
+    ? 'a value is encrypted with SOPS'
+    : `${quoteForMessage(found)} is an unresolved placeholder`
+  return `${reason}, so this object was skipped; check the rendered manifest instead`
 }

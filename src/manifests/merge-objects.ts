@@ -70,7 +70,7 @@ export function groupOccurrences(files: readonly ManifestFile[]): ReadonlyMap<st
 
 function selectEffective(occurrences: readonly Occurrence[]): Occurrence {
   const winner = occurrences.findLast(({ entry }) => entry.object !== null) ?? occurrences.at(-1)
-  if (!winner) throw new RangeError('an object stands somewhere')
+  if (!winner) throw new RangeError('an object must have at least one definition')
   return winner
 }
 
@@ -93,7 +93,7 @@ function createDuplicateProblem(
 ): Problem {
   const locations = positions.map(({ file, getLine }) => (getLine === undefined ? file : `${file}:${getLine}`))
   const name = [object.kind, object.namespace, object.name].filter((part) => part !== '').join('/')
-  const message = `${name} stands at ${locations.join(' and ')}; the last of these counts, so remove the others`
+  const message = `${name} is defined at ${locations.join(' and ')}; the last definition wins, so remove the others`
   return {
     severity: 'error',
     object,

@@ -28,7 +28,7 @@ const MAX_TOKENS = 2_000_000
 const TOKENS_PER_DOCUMENT = 5
 
 const TOO_LARGE_MESSAGE =
-  'up to here this is more than can be read as YAML; divide it into several files, or write it as valid JSON'
+  'the YAML exceeds the size limit at this point; split it into several files, or write it as valid JSON'
 
 /**
  * Returns the maximum number of YAML tokens allowed for a text of `chars` characters. Real manifests have at most 0.58
@@ -111,7 +111,7 @@ function compose(text: string, tokenBudget: number): Composed {
  */
 function checkForDirective(text: string): TextDiagnostic | undefined {
   const offset = text.search(/^%/m)
-  const message = 'kubectl takes no directive of YAML, which is what a line with % at its beginning is; remove it'
+  const message = 'kubectl does not support YAML directives (lines that start with %); remove this line'
   return offset < 0 ? undefined : createError('notYaml', message, offset)
 }
 

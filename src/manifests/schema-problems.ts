@@ -29,7 +29,7 @@ function toLimitedProblems<T extends Readonly<{ path: FieldPath }>>(
     .slice(0, MAX_LISTED_PROBLEMS)
     .map((one) => createProblem(formatFieldPath(one.path), formatMessage(one)))
   const { kind, name } = base.object
-  const more = `${kind} ${name} has ${all.length - MAX_LISTED_PROBLEMS} more problems of this sort; cure those listed first`
+  const more = `${kind} ${name} has ${all.length - MAX_LISTED_PROBLEMS} more problems of this type; fix the listed ones first`
   return all.length <= MAX_LISTED_PROBLEMS ? problems : [...problems, createProblem('', more)]
 }
 
@@ -50,7 +50,7 @@ export function toUnknownFieldProblems(
 ): Problem[] {
   return toLimitedProblems(fields, { severity: 'warning', code: 'unknownField', object }, ({ path, known }) => {
     const name = String(path.at(-1)).slice(0, 64)
-    return `there is no field ${name} here, and kubectl refuses it; ${suggestUnknownFieldFix(path, known, findOtherVersion(path))}`
+    return `unknown field ${name}, which kubectl rejects; ${suggestUnknownFieldFix(path, known, findOtherVersion(path))}`
   })
 }
 

@@ -81,7 +81,11 @@ function parseObjectRef(
     return { ok: false, error: { object: ref, field: `metadata.${field}`, code, message } }
   }
   if (name === '' && isNonEmptyString(metadata['generateName']))
-    return fail('generateName', 'noName', `generateName makes a new ${kind} at each reading; give it a metadata.name`)
+    return fail(
+      'generateName',
+      'noName',
+      `generateName would create a new ${kind} each time the file is read; set metadata.name instead`,
+    )
   if (name === '') return fail('name', 'noName', `this ${kind} has no metadata.name`)
   if (!isNonEmptyString(name) || !isValidName(name, kind))
     return fail('name', 'invalidName', describeInvalidName(name, kind))
@@ -106,7 +110,7 @@ function isValidName(name: string, kind: string): boolean {
 function describeInvalidName(name: unknown, kind: string): string {
   const quote = typeof name === 'number' || typeof name === 'boolean' ? '; put it in quotes to make it text' : ''
   const found = JSON.stringify(typeof name === 'string' ? name.slice(0, 80) : name).slice(0, 82)
-  return `${found} is no name for a ${kind}: expected lower case letters, digits and hyphens${quote}`
+  return `${found} is not a valid ${kind} name: expected lower case letters, digits and hyphens${quote}`
 }
 
 type OptionalMetadata = Omit<ObjectMeta, 'name' | 'namespace'>
@@ -118,7 +122,7 @@ function parseOptionalMetadata(
   for (const field of ['labels', 'annotations']) {
     const map = metadata[field] ?? {}
     if (!isRecord(map))
-      return createMetadataError(object, field, `metadata.${field} is ${describeType(map)}; expected keys with text`)
+      return createMetadataError(object, field, `metadata.${field} is ${describeType(map)}; expected a map of strings`)
     const invalidEntry = Object.entries(map).find(([, value]) => typeof value !== 'string')
     if (!invalidEntry) continue
     const [key, value] = invalidEntry

@@ -103,7 +103,7 @@ function convertMap(map: YAMLMap, state: ConversionState): Record<string, unknow
 function convertKey(key: unknown, state: ConversionState): string {
   const value = convertNode(key, state)
   if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') return String(value)
-  recordError(key, { code: 'notYaml', message: 'not valid as JSON: this key is no text' }, state)
+  recordError(key, { code: 'notYaml', message: 'not valid as JSON: this key is not a string' }, state)
   return ''
 }
 
@@ -120,7 +120,7 @@ function warnAboutDuplicateKeys(
   const names = [...new Set(repeated.map(({ name }) => name))].slice(0, MAX_DUPLICATE_KEY_WARNINGS)
   const keys = `${names.length === 1 ? 'the key' : 'the keys'} ${names.map(quoteForMessage).join(', ')}`
   const hint = state.depth === 1 ? 'is `---` missing?' : 'remove the others'
-  const message = `${keys} stand${names.length === 1 ? 's' : ''} here again, and the last value of a key counts; ${hint}`
+  const message = `${keys} appear${names.length === 1 ? 's' : ''} more than once, and the last value wins; ${hint}`
   state.warnings.push({ severity: 'warning', code: 'duplicateKey', message, offset: getNodeOffset(first.key) })
 }
 

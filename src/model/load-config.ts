@@ -123,11 +123,11 @@ function reportExcludeLabels(nodes: ReadonlyMap<string, Node>, report: ProblemCo
   const field = 'metadata.labels["node.kubernetes.io/exclude-from-external-load-balancers"]'
   if (isExcludedControlPlaneOnly(nodes)) {
     const message =
-      'all Nodes are of the control plane and carry this label, so it is passed over; with --ignore-exclude-lb=false it counts'
+      'all Nodes are control-plane nodes with this label, so it is ignored; set --ignore-exclude-lb=false to honor it'
     reporter.warning('excludeLabelIgnored', field, message)
   } else {
     const message =
-      'all Nodes carry this label, so none announces anything; remove it where traffic shall come in, or start the speakers with --ignore-exclude-lb'
+      'all Nodes have this label, so none announces anything; remove it from the nodes that should receive traffic, or start the speakers with --ignore-exclude-lb'
     reporter.warning('allNodesExcluded', field, message)
   }
 }
@@ -140,7 +140,7 @@ function rejectBgpExtras(index: ObjectsByKind, report: ProblemCollector): void {
   const extras = getNestedField(index.get('ConfigMap', 'bgpextras')?.data, 'extras')
   if (extras === undefined || extras === null || extras === '') return
   const message =
-    'bgpextras is configuration for FRR, which this speaker does not use; say it in BGPPeers and delete the ConfigMap'
+    'bgpextras is configuration for FRR, which this speaker does not use; move the settings to BGPPeers and delete the ConfigMap'
   report.forName('ConfigMap', 'bgpextras').error('bgpExtrasUnsupported', 'data.extras', message)
 }
 

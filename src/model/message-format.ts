@@ -50,5 +50,5 @@ export function joinClauses(clauses: readonly string[], separator: string): stri
 export function suggestAlternatives(name: string, names: readonly string[], what: string): string {
   const closest = findClosestMatch(name, names.slice(0, MAX_SUGGESTION_CANDIDATES))
   if (closest !== undefined) return `did you mean ${closest}?`
-  return names.length === 0 ? `there are no ${what}, create one` : `the ${what} there are: ${formatList(names)}`
+  return names.length === 0 ? `there are no ${what}, create one` : `available ${what}: ${formatList(names)}`
 }

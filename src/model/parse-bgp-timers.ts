@@ -66,7 +66,7 @@ function parseConnectTime(text: string | undefined, reporter: ProblemReporter): 
   // The CRD's validation rule uses whole milliseconds and ignores the remainder.
   const countedMs = Math.trunc(connectMs ?? 1000)
   if (countedMs < 1000 || countedMs > 65_535_000 || countedMs % 1000 !== 0) {
-    const message = `connectTime ${formatDurationText(text)} is no whole number of seconds from 1s to 65535s; change it`
+    const message = `connectTime ${formatDurationText(text)} is not a whole number of seconds from 1s to 65535s; change it`
     reporter.error('invalidConnectTime', 'spec.connectTime', message)
   }
   return connectMs
@@ -83,7 +83,7 @@ function readDuration(text: string | undefined, field: string, reporter: Problem
     reporter.error(
       'invalidDuration',
       field,
-      `${quote(text)} is no duration; write a number with its unit, such as 90s or 1m30s`,
+      `${quote(text)} is not a duration; write a number with its unit, such as 90s or 1m30s`,
     )
   }
   return ms ?? null

@@ -45,7 +45,7 @@ export function parseBgpPassword(
     return null
   }
   if (secret['awaited'] === true) {
-    const message = `Secret ${truncateName(name)} has not reached this speaker: the leading controller copies passwords for speakers; see whether one runs`
+    const message = `Secret ${truncateName(name)} has not reached this speaker: the leading controller copies passwords for speakers; check that a controller is running`
     reporter.transient('secretPending', 'spec.passwordSecret.name', message)
     return null
   }

@@ -28,7 +28,7 @@ type Spec = Partial<BGPPeerSpec>
 
 /** Message that explains why a passive peer has no session when the speaker does not accept incoming connections. */
 export const NOT_LISTENING_MESSAGE =
-  'passive is true, and this speaker has no --bgp-listen, so nobody can begin the session'
+  'passive is true, and this speaker has no --bgp-listen, so neither side can open the session'
 
 /**
  * Parses a BGPPeer of either API version, converting v1beta1 as the API server does. Returns null, after reporting the
@@ -71,7 +71,7 @@ function parseRemoteAs(
   { myASN, peerASN, dynamicASN, ebgpMultiHop }: Spec,
   reporter: ProblemReporter,
 ): Peer['remoteAs'] | null {
-  if (!myASN) reporter.error('missingMyAsn', 'spec.myASN', 'myASN is 0 or missing; set our own AS number')
+  if (!myASN) reporter.error('missingMyAsn', 'spec.myASN', 'myASN is 0 or missing; set the local AS number')
   if (!peerASN && !dynamicASN) {
     reporter.error('missingPeerAsn', 'spec.peerASN', 'neither peerASN nor dynamicASN is set; set one of them')
   } else if (peerASN && dynamicASN) {
@@ -107,7 +107,7 @@ function checkSession(
 ): void {
   if (Buffer.byteLength(password ?? '') > MAX_BGP_PASSWORD_BYTES) {
     const field = passwordSecret?.name ? 'spec.passwordSecret' : 'spec.password'
-    const message = `the password has more than ${MAX_BGP_PASSWORD_BYTES} bytes, which is what TCP MD5 takes, so there can be no session; use a shorter one, here and on the router`
+    const message = `the password is longer than the TCP MD5 limit of ${MAX_BGP_PASSWORD_BYTES} bytes, so there can be no session; use a shorter one, here and on the router`
     reporter.warning('passwordTooLong', field, message)
   }
   if (passive && !listens) {
@@ -125,7 +125,7 @@ function checkProfile({ bfdProfile }: Spec, { profiles }: BgpPeerContext, report
 function readIp(text: string, key: keyof Spec, reporter: ProblemReporter): Ip | null {
   const ip = parseIp(text)
   if (ip) return ip
-  const message = `${quote(text)} is no IP address; write one, without prefix length, port or zone`
+  const message = `${quote(text)} is not an IP address; write one without prefix length, port or zone`
   reporter.error('invalidIp', `spec.${key}`, message)
   return null
 }

@@ -71,7 +71,7 @@ function parseRetainFor(text: string, reporter: ProblemReporter): Pick<Pool, 're
     reporter.error(
       'invalidDuration',
       'spec.retainFor',
-      `${quote(text)} is no time to keep; write 30m, 24h, or 168h for a week`,
+      `${quote(text)} is not a valid retention period; write 30m, 24h, or 168h for a week`,
     )
   return ms > 0 ? { retainMs: Math.ceil(ms / 1000) * 1000 } : {}
 }
@@ -101,13 +101,13 @@ function checkHostBits({ text, range }: AddressBlock): string | null {
   const start = text.includes('/') ? parseIp(text.slice(0, text.indexOf('/'))) : undefined
   if (!start || start.bits === first) return null
   const [from, to] = [first, last].map((bits) => formatIp({ family, bits }))
-  return `${quote(text)} is ${from} to ${to}; write ${formatCidr({ family, first, prefixBits: findWidestPrefixLength(range) })}, or a range where others are meant`
+  return `${quote(text)} is ${from} to ${to}; write ${formatCidr({ family, first, prefixBits: findWidestPrefixLength(range) })}, or a range if you mean other addresses`
 }
 
 function parseRange(text: string, [start, end]: readonly [string, string]): AddressBlock | ParseError {
   const [first, last] = [parseIp(start), parseIp(end)]
   if (!first || !last) {
-    const message = `${quote(first ? end : start)} in range ${quote(text)} is no IP address; write a range as 192.0.2.10-192.0.2.20`
+    const message = `${quote(first ? end : start)} in range ${quote(text)} is not an IP address; write a range as 192.0.2.10-192.0.2.20`
     return { code: 'invalidAddress', message }
   }
   const { family } = first

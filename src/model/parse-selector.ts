@@ -58,12 +58,12 @@ function validateLabelKey(key: string): string | null {
   const slash = key.indexOf('/')
   const validPrefix = slash < 0 || (slash <= 253 && PREFIX.test(key.slice(0, slash)))
   if (validPrefix && NAME.test(key.slice(slash + 1))) return null
-  return `${quote(key)} is no label key; write letters, digits, - _ . and at most one prefix with /`
+  return `${quote(key)} is not a valid label key; write letters, digits, - _ . and at most one prefix with /`
 }
 
 function validateLabelValue(value: string): string | null {
   if (value === '' || NAME.test(value)) return null
-  return `${quote(value)} is no label value; write at most 63 letters, digits, - _ .`
+  return `${quote(value)} is not a valid label value; write at most 63 letters, digits, - _ .`
 }
 
 /**

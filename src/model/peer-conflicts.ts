@@ -25,7 +25,7 @@ export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacement
       const where = shared.length === 0 ? 'the same nodes' : `node ${formatList(shared)}`
       const names = formatList(earlier.map(({ name }) => name))
       const message =
-        `BGPPeer ${later.name} leads to ${endpoint} from ${where}, and so does BGPPeer ${names}; ` +
+        `BGPPeer ${later.name} connects to ${endpoint} from ${where}, and so does BGPPeer ${names}; ` +
         `keep one of them, or give them nodeSelectors that share no node; ${replacements.formatRemediation(getNames([later, ...earlier]))}`
       const field = later.address ? 'spec.peerAddress' : 'spec.interface'
       report.forName('BGPPeer', later.name).error('peersShareAddress', field, message)

@@ -110,7 +110,7 @@ export class ReplacementGraph {
       return [`this list has more than ${MAX_ANNOTATION_LENGTH} characters; remove the names of objects that are gone`]
     const last = [...this.#collectReplaced(name)].find((item) => this.#older.get(item)?.has(name))
     if (last === undefined) return []
-    return [`${kind}s ${name} and ${last} replace each other; remove the annotation from the one that is to go`]
+    return [`${kind}s ${name} and ${last} replace each other; remove the annotation from the one that will be deleted`]
   }
 }
 

@@ -121,7 +121,7 @@ function validateSpec(spec: unknown): Reservation['error'] {
   const given = getStrings(spec, 'addresses')
   const invalid = given.find((text) => !parseIp(text))
   if (invalid !== undefined)
-    return createSpecError('addresses', `${quote(invalid)} is no IP address; write it as 192.0.2.10`)
+    return createSpecError('addresses', `${quote(invalid)} is not an IP address; write it as 192.0.2.10`)
   if (new Set(given.map((text) => parseIp(text)?.family)).size < given.length)
     return createSpecError(
       'addresses',
@@ -132,7 +132,7 @@ function validateSpec(spec: unknown): Reservation['error'] {
   for (const field of ['service', 'takeFrom']) {
     const key = getNestedString(spec, field)
     if (key !== '' && !SERVICE_KEY.test(key))
-      return createSpecError(field, `${quote(key)} names no Service; write NAMESPACE/NAME`)
+      return createSpecError(field, `${quote(key)} is not a valid Service reference; write NAMESPACE/NAME`)
   }
   const from = getNestedString(spec, 'takeFrom')
   if (from !== '' && (given.length === 0 || ['', from].includes(getNestedString(spec, 'service'))))
@@ -153,7 +153,7 @@ export function validateReservationObject(object: KubeObject, namespace: string)
     return toProblems(
       'wrongNamespace',
       'metadata.namespace',
-      `an ${ref.kind} only counts in ${namespace}; create it there`,
+      `an ${ref.kind} only takes effect in ${namespace}; create it there`,
     )
   if (!isRetentionRecord(ref)) {
     const specError = validateSpec(object['spec'])
@@ -163,7 +163,7 @@ export function validateReservationObject(object: KubeObject, namespace: string)
   return toProblems(
     'invalidReservation',
     'metadata.name',
-    'names that begin with "service." are those of the controller; choose another',
+    'names that begin with "service." are reserved for the controller; choose another',
   )
 }
 

@@ -46,7 +46,7 @@ function checkPrepend({ asPrepend }: BgpAdvertisement, peers: readonly Peer[], r
   const names = formatList(loopingPeers.map(({ name }) => name))
   const message =
     `asPrepend.asn ${asn} is the AS at the other end (BGPPeer ${names}), where the routes would be dropped as loops; ` +
-    'prepend our own AS or leave that peer out'
+    'prepend the local AS or leave that peer out'
   reporter.error('prependsPeerAsn', 'spec.asPrepend.asn', message)
 }
 
@@ -58,7 +58,7 @@ function checkLocalPref({ localPref }: BgpAdvertisement, peers: readonly Peer[],
   if (localPref === null || peers.length === 0 || peers.some(isIbgpPeer)) return
   const names = formatList(peers.map(({ name }) => name))
   const message =
-    `localPref ${localPref} reaches nobody: it is sent to internal peers only, and none of these is (BGPPeer ${names}); ` +
+    `localPref ${localPref} has no effect: it is sent only to iBGP peers, and all selected peers are external (BGPPeer ${names}); ` +
     'use med, asPrepend or a community'
   reporter.warning('localPrefOnEbgp', 'spec.localPref', message)
 }

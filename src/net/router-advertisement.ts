@@ -81,7 +81,7 @@ export function encodeRouterMessage(message: RouterMessage): Uint8Array {
   }
   if (message.linkLayer === null) return bytes
   const mac = parseMac(message.linkLayer)
-  if (!mac) throw new TypeError(`'${message.linkLayer}' is no MAC address`)
+  if (!mac) throw new TypeError(`'${message.linkLayer}' is not a MAC address`)
   bytes.set([SOURCE_LINK_LAYER, 1, ...mac], optionsOffset)
   return bytes
 }

@@ -60,7 +60,7 @@ class LinuxBfdFastPath implements BfdFastPath {
       } else if (kind !== EVENT_DETECT_TIMEOUT) this.#listener?.onPaused(value)
       else if (this.#generations.get(session)?.number === value) this.#listener?.onDetectionTimeout(session)
     })
-    if (typeof opened === 'number') throw createSystemError(opened, 'start the BFD reflex')
+    if (typeof opened === 'number') throw createSystemError(opened, 'start the BFD fast path')
     this.#handle = opened
   }
 
@@ -96,7 +96,10 @@ class LinuxBfdFastPath implements BfdFastPath {
     )
     if (result < 0) {
       const from = source ? ` from ${source.address}` : ''
-      throw toNetworkError(result, `open a session with ${to.address}${from}${device ? ` by ${device}` : ''}`)
+      throw toNetworkError(
+        result,
+        `open a BFD session with ${to.address}${from}${device ? ` on interface ${device}` : ''}`,
+      )
     }
     this.#generations.set(result, { socket, number: 0, echo: 0 })
     return result
@@ -193,7 +196,7 @@ class LinuxBfdFastPath implements BfdFastPath {
 /** Encodes a socket address as 16 address bytes, with IPv4 as ::ffff:a.b.c.d, followed by the port. */
 function encodeAddress({ address, port }: SocketAddress): Uint8Array {
   const ip = parseIp(address)
-  if (!ip) throw new OperationalError<NetworkErrorDetails>({ code: 'noAddress' }, `'${address}' is no IP address`)
+  if (!ip) throw new OperationalError<NetworkErrorDetails>({ code: 'noAddress' }, `'${address}' is not an IP address`)
   return Uint8Array.of(...ipToBytes(mapToIpv6(ip)), port >> 8, port & 0xff)
 }
 
@@ -213,7 +216,7 @@ function toNetworkError(result: number, action: string): Error {
   if (result === EADDRINUSE)
     return new OperationalError<NetworkErrorDetails>(
       { code: 'addressInUse' },
-      `cannot ${action}: another process does already`,
+      `cannot ${action}: the address is already in use by another process`,
     )
   if (result === EADDRNOTAVAIL)
     return new OperationalError<NetworkErrorDetails>(
@@ -223,7 +226,7 @@ function toNetworkError(result: number, action: string): Error {
   if (result === EAFNOSUPPORT)
     return new OperationalError<NetworkErrorDetails>(
       { code: 'noAddress' },
-      `cannot ${action}: the socket is of the other IP family`,
+      `cannot ${action}: the socket has a different IP family`,
     )
   return createSystemError(result, action)
 }

@@ -28,7 +28,7 @@ export function parsePeerRules(peers: ReadonlyMap<string, BgpPeerSecurity>): Pee
 function parsePeerPrefix(text: string): { cidr: Cidr; scope: string | null } {
   if (text.includes('/')) {
     const cidr = parseCidr(text)
-    if (!cidr) throw new OperationalError<TcpError>({ code: 'noAddress' }, `'${text}' is no prefix`)
+    if (!cidr) throw new OperationalError<TcpError>({ code: 'noAddress' }, `'${text}' is not an IP prefix`)
     return { cidr, scope: null }
   }
   const { ip, scope } = parseScopedAddress(text)

@@ -58,9 +58,7 @@ export async function dialTcp(dial: TcpDialOptions): Promise<TcpStream> {
       if (endpoints) resolve(new TcpStream(socket, { local: endpoints.local, remote: to }))
       else {
         socket.destroy()
-        reject(
-          new OperationalError<TcpError>({ code: 'system' }, `cannot ${action}: the other side broke the connection`),
-        )
+        reject(new OperationalError<TcpError>({ code: 'system' }, `cannot ${action}: connection reset by peer`))
       }
     })
     socket.connect({ host, port: to.port })
@@ -77,7 +75,7 @@ function formatDialHost({ to, device }: TcpDialOptions, action: string): string 
   if (device !== undefined) return `${formatIp(ip)}%${device}`
   throw new OperationalError<TcpError>(
     { code: 'noAddress' },
-    `cannot ${action}: it needs its interface, as in fe80::1%eth0`,
+    `cannot ${action}: a link-local address needs an interface, as in fe80::1%eth0`,
   )
 }
 
@@ -118,7 +116,7 @@ function setOptions(
   if (parseScopedAddress(from).ip.family !== ip.family)
     throw new OperationalError<TcpError>(
       { code: 'noAddress' },
-      `cannot ${actionWithSource}: one is IPv4, the other IPv6`,
+      `cannot ${actionWithSource}: the source and destination are in different IP families`,
     )
   bindToAddress(fd, { address: from, port: 0 }, actionWithSource)
 }

@@ -32,6 +32,6 @@ export function createSystemError(result: number, action: string): OperationalEr
     case ENETDOWN:
       return new OperationalError({ code: 'linkDown' }, `cannot ${action}: the interface is down`)
     default:
-      return new OperationalError({ code: 'system' }, `cannot ${action}: the kernel says ${getSystemErrorName(result)}`)
+      return new OperationalError({ code: 'system' }, `cannot ${action}: system error ${getSystemErrorName(result)}`)
   }
 }

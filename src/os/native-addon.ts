@@ -156,14 +156,14 @@ function load(path: string): NativeAddon {
   if (!existsSync(path)) {
     throw new OperationalError<OsError>(
       { code: 'noAddon' },
-      `the native part is missing at ${path}: run 'make setup' in the checkout`,
+      `the native addon is missing at ${path}: run 'make setup' in the checkout`,
     )
   }
   const module: { exports: unknown } = { exports: {} }
   try {
     process.dlopen(module, path)
   } catch (error) {
-    const message = `the native part at ${path} does not load on this machine: run 'make clean setup'`
+    const message = `the native addon at ${path} does not load on this machine: run 'make clean setup'`
     throw new OperationalError<OsError>({ code: 'noAddon' }, message, error)
   }
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the border: addon-*.c exports these functions

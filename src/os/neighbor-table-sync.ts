@@ -136,7 +136,8 @@ export class NeighborTableSync {
       )
       // Ignore a deleted link, which the link monitor will report. Without a filter all frames pass, so nothing is
       // missed.
-      if (result < 0 && result !== ENODEV) throw createSystemError(result, `filter on ${link.name}`)
+      if (result < 0 && result !== ENODEV)
+        throw createSystemError(result, `attach a socket filter on interface ${link.name}`)
     }
   }
 

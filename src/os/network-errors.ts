@@ -4,17 +4,17 @@ import type { NetworkErrorDetails, SocketAddress } from '../net/sockets.ts'
 
 /** Error code and human-readable description for each socket errno. */
 const ERRNO_DESCRIPTIONS: Readonly<Record<string, readonly [NetworkErrorDetails['code'], string]>> = {
-  EADDRINUSE: ['addressInUse', 'something else on this machine listens there'],
+  EADDRINUSE: ['addressInUse', 'address already in use'],
   EADDRNOTAVAIL: ['noAddress', 'this machine has no such address'],
-  EACCES: ['system', 'the kernel does not permit it; ports below 1024 take the capability NET_BIND_SERVICE'],
-  ECONNREFUSED: ['refused', 'nobody listens there'],
-  ECONNRESET: ['system', 'the other side broke the connection'],
-  EPIPE: ['system', 'the other side broke the connection'],
+  EACCES: ['system', 'permission denied; ports below 1024 require the capability NET_BIND_SERVICE'],
+  ECONNREFUSED: ['refused', 'connection refused'],
+  ECONNRESET: ['system', 'connection reset by peer'],
+  EPIPE: ['system', 'connection reset by peer'],
   EHOSTUNREACH: ['unreachable', 'the host is not reachable'],
   EHOSTDOWN: ['unreachable', 'the host is not reachable'],
-  ENETUNREACH: ['unreachable', 'there is no route to it'],
-  ENETDOWN: ['unreachable', 'the interface towards it is down'],
-  ETIMEDOUT: ['timeout', 'no answer'],
+  ENETUNREACH: ['unreachable', 'no route to the destination network'],
+  ENETDOWN: ['unreachable', 'the outgoing interface is down'],
+  ETIMEDOUT: ['timeout', 'connection timed out'],
 }
 
 /**

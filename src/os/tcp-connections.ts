@@ -71,7 +71,7 @@ function dumpSockets(family: IpFamily, remotes: readonly Ip[]): readonly SocketE
   const filter = new Map([[INET_DIAG_REQ_BYTECODE, encodeFilter(remotes)]])
   const request = encodeNetlinkRequest({ type: SOCK_DIAG_BY_FAMILY, isDump: true }, header, filter)
   const reply = loadNativeAddon().netlinkRequest(NETLINK_SOCK_DIAG, request)
-  if (typeof reply === 'number') throw createListError(`sock_diag fails with ${getSystemErrorName(reply)}`)
+  if (typeof reply === 'number') throw createListError(`sock_diag failed with ${getSystemErrorName(reply)}`)
   return [...splitNetlinkMessages(reply)].flatMap(({ body }) =>
     body.length < MESSAGE_BYTES ? [] : decodeSocket(body, family),
   )

@@ -53,7 +53,7 @@ export function encodeMd5Key(password: string): Uint8Array {
   const key = new TextEncoder().encode(password)
   if (key.length > 0 && key.length <= MAX_MD5_KEY_BYTES) return key
   const reason =
-    key.length === 0 ? 'it is empty' : `it has ${key.length} bytes, and TCP MD5 takes ${MAX_MD5_KEY_BYTES} at most`
+    key.length === 0 ? 'it is empty' : `it has ${key.length} bytes, and TCP MD5 allows at most ${MAX_MD5_KEY_BYTES}`
   throw new OperationalError<TcpError>({ code: 'badPassword' }, `the password cannot be used: ${reason}`)
 }
 
@@ -76,7 +76,7 @@ function createMd5KeyError(result: number): OperationalError<TcpError> {
   if (NO_SUCH_OPTION.has(-result))
     return new OperationalError({ code: 'noMd5' }, `cannot ${action}: the kernel is built without CONFIG_TCP_MD5SIG`)
   if (NO_MEMORY.has(-result)) {
-    const reason = 'the memory of the socket for keys is full; raise the sysctl net.core.optmem_max'
+    const reason = 'the socket has no memory for more keys; raise the sysctl net.core.optmem_max'
     return new OperationalError({ code: 'tooManyKeys' }, `cannot ${action}: ${reason}`)
   }
   return createSystemError(result, action)
@@ -84,13 +84,13 @@ function createMd5KeyError(result: number): OperationalError<TcpError> {
 
 export function setTtlOptions(fd: number, { ttl, minTtl }: TtlSettings): void {
   const result = loadNativeAddon().tcpSetHops(fd, ttl, minTtl)
-  if (result < 0) throw createSystemError(result, `send with TTL ${ttl} and receive from ${minTtl} on`)
+  if (result < 0) throw createSystemError(result, `set the TTL to ${ttl} and the minimum TTL to ${minTtl}`)
 }
 
 /** Binds the socket to an interface, or to the interfaces of a VRF. */
 export function bindToDevice(fd: number, name: string, action: string): void {
   const result = loadNativeAddon().tcpSetDevice(fd, new TextEncoder().encode(name))
-  if (result < 0) throw createSystemError(result, `${action}: for the interface ${name}`)
+  if (result < 0) throw createSystemError(result, `${action} on interface ${name}`)
 }
 
 /**
@@ -105,7 +105,7 @@ export function bindToAddress(fd: number, { address, port }: SocketAddress, acti
   if (result === -EINVAL && scope === null)
     throw new OperationalError<TcpError>(
       { code: 'noAddress' },
-      `cannot ${action}: ${address} needs its interface, as in fe80::1%eth0`,
+      `cannot ${action}: the link-local address ${address} needs an interface, as in fe80::1%eth0`,
     )
   const code = getSystemErrorName(result)
   if (result === -ENODEV || !ADDRESS_ERRORS.has(code)) throw createSystemError(result, action)
@@ -119,6 +119,6 @@ export function bindToAddress(fd: number, { address, port }: SocketAddress, acti
 export function parseScopedAddress(address: string): { ip: Ip; scope: string | null } {
   const percent = address.indexOf('%')
   const ip = parseIp(percent < 0 ? address : address.slice(0, percent))
-  if (!ip) throw new OperationalError<TcpError>({ code: 'noAddress' }, `'${address}' is no IP address`)
+  if (!ip) throw new OperationalError<TcpError>({ code: 'noAddress' }, `'${address}' is not an IP address`)
   return { ip, scope: percent < 0 ? null : address.slice(percent + 1) }
 }

@@ -34,7 +34,7 @@ export class TcpStream implements ByteStream {
     this.local = local
     this.remote = remote
     socket.on('error', (error) => {
-      this.#error ??= toNetworkError(error, `go on with ${formatSocketAddress(remote)}`)
+      this.#error ??= toNetworkError(error, `communicate with ${formatSocketAddress(remote)}`)
     })
     socket.once('close', () => {
       this.#isClosed = true
@@ -43,7 +43,7 @@ export class TcpStream implements ByteStream {
   }
 
   listen(listener: StreamListener): void {
-    assert.equal(this.#listener, null, 'a stream has one listener')
+    assert.equal(this.#listener, null, 'a stream can have only one listener')
     this.#listener = listener
     if (this.#isClosed) {
       setImmediate(() => listener.onClose(this.#error))

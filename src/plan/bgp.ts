@@ -62,7 +62,10 @@ export function filterUsablePeers(plan: BgpPlan, unusablePeers: ReadonlyMap<stri
   const routes = plan.routes.filter(({ peer }) => !unusablePeers.has(peer))
   if (routes.length > 0) return { announce: true, routes }
   const reasons = new Map(
-    plan.routes.map(({ peer }) => [peer, `BGPPeer ${peer} hears nothing from here: ${unusablePeers.get(peer)}`]),
+    plan.routes.map(({ peer }) => [
+      peer,
+      `BGPPeer ${peer} receives no routes from this node: ${unusablePeers.get(peer)}`,
+    ]),
   )
   return buildSkippedPlan('noPeer', joinClauses([...reasons.values()], '; '))
 }

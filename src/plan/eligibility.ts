@@ -65,10 +65,7 @@ export function resolveAssignedAddresses(
   if (unknown) return skipService('objectTooLarge', `${key} is not announced, because ${describeLimit(unknown)}`)
   if (pool) return { ok: true, ips, ip: first, pool }
   const held = formatList([...ips.keys()])
-  return skipService(
-    'ipNotAllowed',
-    `no single IPAddressPool holds ${held} of ${key}; the controller will assign it anew`,
-  )
+  return skipService('ipNotAllowed', `no single IPAddressPool holds ${held} of ${key}; the controller will reassign it`)
 }
 
 /**

@@ -281,5 +281,5 @@ function explainLowerRank(node: string, owner: string, election: ElectionContext
   if (isMissingPreferredProtocol(node, election) && !isMissingPreferredProtocol(owner, election))
     return `cannot answer for both address families (${explainUnusableInterfaces(node, preferredProtocols, election)})`
   if (clusterState.drained?.has(node)) return 'is drained'
-  return clusterState.failback?.get(node)?.holdDown ? 'waits after its return' : null
+  return clusterState.failback?.get(node)?.holdDown ? 'is waiting for failback' : null
 }

@@ -54,7 +54,7 @@ export function handleAdminCommand(
   if (names.length === 0) return buildTextResponse(404, `there is no BGP peer ${JSON.stringify(neighbor)} on this node`)
   return buildTextResponse(
     200,
-    `messages of BGP peer ${names.join(', ')} are ${enabled ? 'in the log from now on' : 'no longer in the log'}`,
+    `debug logging for BGP peer ${names.join(', ')} is ${enabled ? 'now enabled' : 'now disabled'}`,
   )
 }
 
@@ -70,5 +70,5 @@ function decodePathSegment(text: string): string {
 function buildWhoHasResponse(result: object | null): HttpResponse {
   return result
     ? buildTextResponse(200, JSON.stringify(result))
-    : buildTextResponse(503, 'its turn to ask has not come yet; try again')
+    : buildTextResponse(503, 'the probe is still queued; try again')
 }

@@ -52,8 +52,8 @@ export async function serveAdminEndpoint(
   url: string,
 ): Promise<HttpResponse> {
   const handler = handlers[name]
-  if (!handler && name === 'fleet') return buildTextResponse(404, 'only a fleet controller knows the other clusters')
-  if (!handler) return buildTextResponse(404, `only a controller knows the ${name} of the cluster`)
+  if (!handler && name === 'fleet') return buildTextResponse(404, 'only a fleet controller serves the fleet endpoint')
+  if (!handler) return buildTextResponse(404, `only a controller serves the ${name} endpoint`)
   const params = new URLSearchParams(url.replace(/^[^?]*/s, ''))
   const only = params.get('only')?.split(',')
   const fields = Object.entries(await handler(params)).filter(([field]) => only?.includes(field) ?? true)

@@ -145,7 +145,7 @@ async function startMetricsServer(
   const settings = getTlsSettings(flags) // Invalid TLS flags are reported even if HTTPS is not used.
   if (flags['metrics-secure'] ?? port === HTTPS_METRICS_PORT)
     return await startSecureMetricsServer(options, { port, flag: 'port', settings }, bind)
-  const server = createHttpServer(createRequestListener('the metrics listener', createPublicMetricsHandler(options)))
+  const server = createHttpServer(createRequestListener('the metrics server', createPublicMetricsHandler(options)))
   return await bind(server, { port, flag: 'port' })
 }
 
@@ -161,7 +161,7 @@ async function startSecureMetricsServer(
   const { 'metrics-cert-dir': directory } = flags
   if (!api) {
     const hint = port === flags['secure-port'] ? 'remove --secure-port' : 'add --metrics-secure=false'
-    const message = `metrics by HTTPS on port ${port} need an API server to ask about tokens: ${hint}`
+    const message = `serving metrics over HTTPS on port ${port} requires an API server for token reviews: ${hint}`
     throw new OperationalError<ListenErrorDetails>({ code: 'badFlag' }, message)
   }
   const getAuthorizer = () => {
@@ -172,7 +172,7 @@ async function startSecureMetricsServer(
   const handler = createAuthorizedHandler(options, getAuthorizer, log)
   const server = createHttpsServer(
     { ...settings, ALPNProtocols: ['http/1.1'] },
-    createRequestListener('the secure metrics listener', handler),
+    createRequestListener('the secure metrics server', handler),
   )
   const onChange = (certificate: TlsKeyPair) => server.setSecureContext({ ...settings, ...certificate })
   if (directory === '') onChange(await createSelfSignedCertificate(clock))

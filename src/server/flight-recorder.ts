@@ -148,7 +148,8 @@ function readRecorderFile(path: string): string {
   if (file === null) return ''
   try {
     const stats = fstatSync(file)
-    const unsafeReason = checkFileSafety(stats) ?? (stats.size > MAX_FILE_BYTES ? 'is none of ours' : null)
+    const unsafeReason =
+      checkFileSafety(stats) ?? (stats.size > MAX_FILE_BYTES ? 'is too large to be a flight recorder file' : null)
     if (unsafeReason !== null) throw new Error(`it ${unsafeReason}`)
     return readFileSync(file, 'utf8')
   } finally {

@@ -18,7 +18,7 @@ export async function startHealthServer(
   bind: BindPort = bindPortOnce,
 ): Promise<ListeningServer> {
   const server = createHttpServer(
-    createRequestListener('the health listener', ({ url = '' }, path) =>
+    createRequestListener('the health server', ({ url = '' }, path) =>
       buildHealthResponse(readiness, path, url.includes('?verbose')),
     ),
   )
@@ -27,7 +27,7 @@ export async function startHealthServer(
 
 function buildHealthResponse(readiness: ReadinessChecks, path: string, verbose: boolean): HttpResponse {
   if (path === '/healthz') return buildTextResponse(200, 'ok')
-  if (path !== '/readyz') return buildTextResponse(404, 'there are /healthz and /readyz here')
+  if (path !== '/readyz') return buildTextResponse(404, 'not found: this port serves /healthz and /readyz')
   const status = readiness.ready ? 200 : 503
   if (readiness.ready && !verbose) return buildTextResponse(status, 'ok')
   return buildTextResponse(status, `${readiness.describe()}readyz check ${readiness.ready ? 'passed' : 'failed'}`)

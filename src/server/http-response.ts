@@ -64,7 +64,7 @@ async function handle(
   const result = await schedule(() => {
     return isRead
       ? handleRead(request, path)
-      : (handleCommand?.(method, path) ?? buildTextResponse(405, 'this is read-only: GET or HEAD'))
+      : (handleCommand?.(method, path) ?? buildTextResponse(405, 'method not allowed: use GET or HEAD'))
   })
   const headers = { ...result.headers, 'Content-Type': result.type, 'X-Content-Type-Options': 'nosniff' }
   response.writeHead(result.status, headers)

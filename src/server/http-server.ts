@@ -66,7 +66,9 @@ export async function listen(
     await promise
   } catch (error) {
     const isInUse = getErrorCode(error) === 'EADDRINUSE'
-    const message = isInUse ? `${name}: another process listens there` : `${name}: ${getErrorMessage(error)}`
+    const message = isInUse
+      ? `${name}: another process is already listening on it`
+      : `${name}: ${getErrorMessage(error)}`
     throw new OperationalError<ListenErrorDetails>({ code: isInUse ? 'taken' : 'system' }, message, error)
   } finally {
     server.off('listening', resolve).off('error', reject)

@@ -51,10 +51,10 @@ async function requestFromDaemon(daemon: LocalDaemonAddress, adminRequest: Admin
     if (result)
       throw new OperationalError<LocalClientErrorDetails>(
         { code: 'refused' },
-        `the ${daemon.component} says: ${result.body.trim()}`,
+        `the ${daemon.component} responded: ${result.body.trim()}`,
       )
   }
-  const message = `no ${daemon.component} answers on this machine: ${reasons.join('; ').replaceAll('\0', '@')}`
+  const message = `cannot reach a ${daemon.component} on this machine: ${reasons.join('; ').replaceAll('\0', '@')}`
   throw new OperationalError<LocalClientErrorDetails>({ code: 'noDaemon' }, message)
 }
 
@@ -71,7 +71,7 @@ async function sendRequest(
   // A socket file needs no check, because only the owner of the run directory can create it.
   if (socketPath.startsWith('\0'))
     clientRequest.on('socket', (socket) => socket.once('connect', () => verifyPeerUser(socket)))
-  clientRequest.on('timeout', () => clientRequest.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`)))
+  clientRequest.on('timeout', () => clientRequest.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)))
   clientRequest.on('error', reject).end()
   return await promise
 }
@@ -79,5 +79,5 @@ async function sendRequest(
 function verifyPeerUser(socket: Socket): void {
   const user = getPeerUid(socket)
   if (isTrustedUser(user, process.geteuid?.() ?? 0)) return
-  socket.destroy(new Error(`whoever listens there is user ${user ?? 'unknown'}, neither root nor us`))
+  socket.destroy(new Error(`the socket belongs to user ${user ?? 'unknown'}, expected root or the current user`))
 }

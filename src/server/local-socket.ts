@@ -58,7 +58,7 @@ export async function openLocalSocket(
       reasons.push(error.message)
     }
   }
-  log.warn(`there is no local socket: ${reasons.join('; ')}`)
+  log.warn(`cannot open the local socket: ${reasons.join('; ')}`)
   return null
 }
 
@@ -73,7 +73,7 @@ export function isTrustedUser(user: number | null, selfUser: number): boolean {
 function checkPeerUser(socket: Socket, log: Log): void {
   const user = getPeerUid(socket)
   if (isTrustedUser(user, process.geteuid?.() ?? 0)) return
-  log.warn(`refused a local connection of user ${user}: only root and the user of this process are admitted`)
+  log.warn(`rejected a local connection from user ${user}: only root and the user of this process are allowed`)
   socket.destroy()
 }
 

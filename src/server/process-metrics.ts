@@ -20,10 +20,10 @@ const ITERATION_BUCKETS_MS = [1, 5, 10, 20, 50, 100, 200, 500, 1000]
 export function registerProcessMetrics(metrics: MetricRegistry, component: string, clock: Clock): void {
   const startSeconds = clock.wallMs() / 1000 - process.uptime()
   metrics
-    .gauge('metallb_build_info', 'Always 1; the labels say what runs.', ['program', 'version'])
+    .gauge('metallb_build_info', 'Always 1; the labels identify the component and its version.', ['program', 'version'])
     .setCollector(() => [[{ program: component, version: VERSION }, 1]])
   metrics
-    .gauge('process_start_time_seconds', 'When the process started, in seconds since 1970.')
+    .gauge('process_start_time_seconds', 'Start time of the process since the Unix epoch, in seconds.')
     .setCollector(() => [[{}, startSeconds]])
   metrics
     .counter('process_cpu_seconds_total', 'CPU time of the process in user and kernel mode, in seconds.')
@@ -32,7 +32,7 @@ export function registerProcessMetrics(metrics: MetricRegistry, component: strin
       return [[{}, (user + system) / 1e6]]
     })
   metrics
-    .gauge('process_resident_memory_bytes', 'Memory of the process that is in RAM.')
+    .gauge('process_resident_memory_bytes', 'Resident memory size in bytes.')
     .setCollector(() => [[{}, process.memoryUsage.rss()]])
   metrics.gauge('process_open_fds', 'Open file descriptors.').setCollector(countOpenDescriptors)
   registerLoopMetrics(metrics)
@@ -54,13 +54,16 @@ function registerLoopMetrics(metrics: MetricRegistry): void {
   const readStats = monitorEventLoop(ITERATION_BUCKETS_MS)
   metrics.histogram(
     'metallb_event_loop_iteration_duration_seconds',
-    'How long turns of the event loop took, without the time it slept: how late anything else can be.',
+    'Duration of event loop iterations in seconds, excluding idle time. Other work can be delayed by this much.',
     () => {
       const { counts, totalMs } = readStats()
       return { bounds: ITERATION_BUCKETS_MS.map((ms) => ms / 1000), counts, sum: totalMs / 1000 }
     },
   )
   metrics
-    .gauge('metallb_event_loop_iteration_max_seconds', 'The longest turn of the event loop since the start.')
+    .gauge(
+      'metallb_event_loop_iteration_max_seconds',
+      'Duration of the longest event loop iteration since the process started, in seconds.',
+    )
     .setCollector(() => [[{}, readStats().maxMs / 1000]])
 }

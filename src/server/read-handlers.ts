@@ -26,17 +26,18 @@ export type ReadHandlerSources = Readonly<{
 
 const STARTING_RESPONSE = buildTextResponse(
   503,
-  'this is still starting: /readyz?verbose on the health port says what it waits for',
+  'the daemon is still starting: see /readyz?verbose on the health port for the reason',
 )
 
 /** Creates the handler for the plain HTTP port, which serves only /metrics and requires no authentication. */
 export function createPublicMetricsHandler({ metrics }: ReadHandlerSources): RequestHandler {
   return (_request, path) => {
     if (path === '/metrics') return buildMetricsResponse(metrics)
-    if (matchAdminEndpoint(path, ALL_ADMIN_ENDPOINTS) === null) return buildTextResponse(404, 'there is /metrics here')
+    if (matchAdminEndpoint(path, ALL_ADMIN_ENDPOINTS) === null)
+      return buildTextResponse(404, 'not found: this port serves only /metrics')
     return buildTextResponse(
       404,
-      'documents are served by HTTPS (--metrics-secure=true, or --port=9120) and on the local socket',
+      'the admin API is served only over HTTPS (--metrics-secure=true, or --port=9120) and on the local socket',
     )
   }
 }
@@ -70,8 +71,8 @@ export function createAuthorizedHandler(
       return decision === 'allowed' ? await handle(request, path) : buildDenialResponse(decision, path)
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
-      log.warn(`cannot tell who may read ${path}: ${error.message}`)
-      return buildTextResponse(503, 'the API server does not say who you are: see the log')
+      log.warn(`cannot authorize a request for ${path}: ${error.message}`)
+      return buildTextResponse(503, "the API server could not review the token: see the daemon's log")
     }
   }
 }
@@ -82,7 +83,7 @@ function buildMetricsResponse(metrics: MetricRegistry): HttpResponse {
 
 function buildNotFoundResponse(path: string): HttpResponse {
   const paths = ALL_ADMIN_ENDPOINTS.map((name) => buildAdminPath(name))
-  return buildTextResponse(404, `there is nothing at ${JSON.stringify(path)}; there are /metrics, ${paths.join(', ')}`)
+  return buildTextResponse(404, `${JSON.stringify(path)} not found; available paths: /metrics, ${paths.join(', ')}`)
 }
 
 function buildDenialResponse(decision: Exclude<AccessDecision, 'allowed'>, path: string): HttpResponse {
@@ -90,7 +91,10 @@ function buildDenialResponse(decision: Exclude<AccessDecision, 'allowed'>, path:
     case 'unauthorized':
       return buildTextResponse(401, 'Unauthorized: send a bearer token of this cluster')
     case 'forbidden':
-      return buildTextResponse(403, `Forbidden: this needs the right to get the nonResourceURLs /metrics and ${path}`)
+      return buildTextResponse(
+        403,
+        `Forbidden: this requires RBAC permission to get the nonResourceURLs /metrics and ${path}`,
+      )
     case 'busy':
       return buildTextResponse(503, 'too many tokens are being reviewed: try again')
   }

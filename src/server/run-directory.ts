@@ -35,8 +35,8 @@ const WRITABLE_BY_OTHERS = 0o022
  * there.
  */
 export function checkFileSafety(stats: Stats): string | null {
-  if (!stats.isFile()) return 'is no file'
-  if (stats.nlink > 1) return 'has another name elsewhere'
+  if (!stats.isFile()) return 'is not a regular file'
+  if (stats.nlink > 1) return 'has more than one hard link'
   if ((stats.mode & WRITABLE_BY_OTHERS) !== 0) return 'can be written by other users'
   return checkFileOwner(stats)
 }

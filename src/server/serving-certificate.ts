@@ -70,8 +70,8 @@ export function watchCertificateDirectory({ directory, clock, log, onChange, onS
   const reportError = (reason: string) => {
     if (reason === lastLogged) return
     lastLogged = reason
-    if (current) return log.warn(`${reason}; the one before stays in use`, { file: directory })
-    log.error(`${reason}; nothing is served with it until this is repaired`, { event: 'unusableFile', file: directory })
+    if (current) return log.warn(`${reason}; the previous certificate stays in use`, { file: directory })
+    log.error(`${reason}; TLS connections fail until this is fixed`, { event: 'unusableFile', file: directory })
     onState(reason)
   }
   const poll = () => {

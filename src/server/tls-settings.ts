@@ -68,7 +68,7 @@ const OPENSSL_CURVE_NAMES: ReadonlyMap<number, string> = new Map([
 export function parseTlsFlags({ minVersion, cipherSuites, curves }: TlsFlags): TlsFlagsParseResult {
   if (!['', 'VersionTLS12', 'VersionTLS13'].includes(minVersion)) {
     return buildFailure(
-      `--tls-min-version is ${JSON.stringify(minVersion)}, which is not one of VersionTLS12, VersionTLS13`,
+      `invalid value ${JSON.stringify(minVersion)} for --tls-min-version: expected one of VersionTLS12, VersionTLS13`,
     )
   }
   const version = minVersion === 'VersionTLS12' ? 'TLSv1.2' : 'TLSv1.3'
@@ -88,15 +88,13 @@ type NamesParseResult = Readonly<{ ok: true; names: readonly string[] }> | Reado
 
 function parseCipherSuites(suites: readonly string[], version: TlsSettings['minVersion']): NamesParseResult {
   if (suites.length > 0 && version === 'TLSv1.3') {
-    return buildFailure(
-      '--tls-cipher-suites counts for TLS 1.2 only: leave it out, or add --tls-min-version=VersionTLS12',
-    )
+    return buildFailure('--tls-cipher-suites applies to TLS 1.2 only: remove it, or add --tls-min-version=VersionTLS12')
   }
   const unknown = suites.filter((name) => !OPENSSL_SUITE_NAMES.has(name))
   if (unknown.length > 0) {
     const supported = [...OPENSSL_SUITE_NAMES.keys()].join(', ')
     return buildFailure(
-      `--tls-cipher-suites has ${unknown.join(', ')}, which this program does not have; it has ${supported}`,
+      `--tls-cipher-suites has unsupported suites ${unknown.join(', ')}; supported suites: ${supported}`,
     )
   }
   const names = suites
@@ -115,7 +113,7 @@ function parseCurves(curves: readonly string[]): NamesParseResult {
     const name = OPENSSL_CURVE_NAMES.get(id)
     if (name === undefined) {
       const supported = [...OPENSSL_CURVE_NAMES].map(([number, curveName]) => `${number} (${curveName})`).join(', ')
-      return buildFailure(`--tls-curve-preferences has ${id}, which this program does not have; it has ${supported}`)
+      return buildFailure(`--tls-curve-preferences has the unsupported curve ${id}; supported curves: ${supported}`)
     }
     if (names.includes(name)) return buildFailure(`--tls-curve-preferences has ${id} (${name}) twice`)
     names.push(name)

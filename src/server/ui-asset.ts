@@ -9,7 +9,8 @@ import { join } from 'node:path'
 const MODULE_DIRECTORY = import.meta.dirname
 const CANDIDATE_PATHS = [join(MODULE_DIRECTORY, 'page.html'), join(MODULE_DIRECTORY, '../../../build/page.html')]
 
-export const UI_MISSING_MESSAGE = 'there is no page.html beside the program; in a checkout, run: make build'
+export const UI_MISSING_MESSAGE =
+  'the web UI file page.html was not found next to the bundle; in a checkout, run: make build'
 
 /** Returns the HTML of the web UI, or null if it has not been built or the bundle was copied without it. */
 export function readUiHtml(): string | null {

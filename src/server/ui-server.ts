@@ -51,12 +51,12 @@ export async function startUiServer({
   clock,
   log,
 }: UiServerOptions): Promise<ListeningServer | null> {
-  const server = createHttpServer(createRequestListener('the page', createUiHandler(adminHandlers, clock)))
+  const server = createHttpServer(createRequestListener('the web UI server', createUiHandler(adminHandlers, clock)))
   try {
-    return await listen(server, { port, host: '127.0.0.1' }, `port ${port} for the page`)
+    return await listen(server, { port, host: '127.0.0.1' }, `port ${port} for the web UI`)
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error
-    log.warn(`the page is not served: ${error.message}; --ui-port chooses another one`)
+    log.warn(`the web UI is disabled: ${error.message}; choose another port with --ui-port`)
     return null
   }
 }
@@ -84,7 +84,7 @@ function createUiHandler(adminHandlers: UiServerOptions['adminHandlers'], clock:
       return { status: 200, type: 'text/html; charset=utf-8', headers: SECURITY_HEADERS, chunks: [html] }
     }
     const name = matchAdminEndpoint(path, CLUSTER_ADMIN_ENDPOINTS)
-    if (name === null) return buildTextResponse(404, 'the page is at /')
+    if (name === null) return buildTextResponse(404, 'not found: the web UI is at /')
     const handlers = adminHandlers()
     if (!handlers) return buildTextResponse(503, 'this controller is still starting')
     return { ...(await getCachedResponse(url, name, handlers)), headers: SECURITY_HEADERS }
@@ -112,8 +112,8 @@ const ALLOWED_FETCH_SITES: ReadonlySet<unknown> = new Set([undefined, 'same-orig
  */
 export function checkRequestOrigin({ host = '', origin, ...others }: IncomingHttpHeaders): string | null {
   if (!LOCALHOST_PATTERN.test(host))
-    return 'this page has the address http://localhost or http://127.0.0.1, and no other name'
+    return 'invalid Host header: open the web UI at http://localhost or http://127.0.0.1'
   const isSameOrigin =
     ALLOWED_FETCH_SITES.has(others['sec-fetch-site']) && (origin === undefined || origin === `http://${host}`)
-  return isSameOrigin ? null : 'another web page sent this request; open the address by hand'
+  return isSameOrigin ? null : 'cross-origin requests are not allowed; enter the URL in the browser directly'
 }

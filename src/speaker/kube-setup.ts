@@ -152,7 +152,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
       new SpeakerPodDiscovery({ ...kubeOptions, ...discoveryOptions, labels: flags['ml-labels'] }),
     reportStartupError: (reason) =>
       runInBackground(
-        'reporting a file',
+        'reporting a startup error',
         reportStartupError(reason, { ...kubeOptions, node, podName, search: podQuery }),
       ),
     loadLastGoodConfig: () => loadLastGoodConfig(kubeOptions),
@@ -255,7 +255,7 @@ async function createCheckpointSource(kube: KubeInformerSet, options: Checkpoint
   const { directory, log, health, onFresh, keepsPorts } = options
   const runDirectory = directory.usable ? directory.path : null
   if (!directory.usable) {
-    log.warn('the last known state stays in memory: a restart will need the API server', { error: directory.reason })
+    log.warn('cannot write a checkpoint to disk; a restart will require the API server', { error: directory.reason })
     health.record(directory.reason)
   }
   return new CheckpointSource(kube, {
@@ -279,7 +279,7 @@ async function loadLastGoodConfig({ log, ...kubeOptions }: NamespacedApi & { log
     return await readLastGoodConfigMap(kubeOptions, RESTORE_TIMEOUT_MS)
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown
-    log.warn('the last valid configuration cannot be read', { error: thrown.message })
+    log.warn('cannot read the last valid configuration', { error: thrown.message })
     return null
   }
 }

@@ -55,13 +55,11 @@ export async function main(flags: SpeakerFlags, warnings: readonly string[]): Pr
   if (flags['node-name'] === '')
     throw new OperationalError(
       { code: 'noNodeName' },
-      'the speaker has to know its Node: give --node-name or METALLB_NODE_NAME',
+      'the speaker requires its node name: set --node-name or METALLB_NODE_NAME',
     )
   const daemon = await initializeDaemon('speaker', flags, warnings)
   const { log, readiness, isInCluster } = daemon
-  const waitReason = isInCluster
-    ? 'waits for the API server, and for what it knows of this node'
-    : 'reads the directory'
+  const waitReason = isInCluster ? 'waiting for the initial sync with the API server' : 'reading the manifest directory'
   readiness.markNotReady('objects', waitReason)
   const environment = await waitForUsableFiles(() => createEnvironment(flags, daemon), daemon)
   const onStartupError = environment?.reportStartupError
@@ -282,5 +280,7 @@ async function createComponents(
  */
 function checkConfigReady({ blockingError }: Speaker): string | null {
   if (blockingError === null) return null
-  return blockingError === '' ? 'is not read yet' : `is not valid, and there was none before: ${blockingError}`
+  return blockingError === ''
+    ? 'has not been read yet'
+    : `is invalid, and there is no earlier valid one: ${blockingError}`
 }

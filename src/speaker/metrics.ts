@@ -13,7 +13,7 @@ import type { SpeakerSnapshot } from './snapshot.ts'
 /** Registers the speaker's announcement and Layer 2 metrics. All values are read at scrape time. */
 export function registerSpeakerMetrics(metrics: MetricRegistry, view: SpeakerSnapshot): void {
   metrics
-    .gauge('metallb_speaker_announced', 'Always 1; the labels say what this node announces.', [
+    .gauge('metallb_speaker_announced', 'Addresses that this node announces, by Service and protocol. Always 1.', [
       'service',
       'protocol',
       'node',
@@ -21,7 +21,7 @@ export function registerSpeakerMetrics(metrics: MetricRegistry, view: SpeakerSna
     ])
     .setCollector(() => listAnnouncedSamples(view))
   metrics
-    .gauge('metallb_speaker_info', 'Always 1; the label is the node of this speaker.', ['node'])
+    .gauge('metallb_speaker_info', 'Node on which this speaker runs. Always 1.', ['node'])
     .setCollector(() => [[{ node: view.node }, 1]])
   registerLayer2Metrics(metrics, view)
 }
@@ -38,14 +38,16 @@ export function registerMemberlistMetrics(
   const listLiveMembers = () => speakerList.members().filter(isLiveMember)
   const countBfdOnlyMembers = () => listLiveMembers().filter(({ reachableVia }) => reachableVia?.way === 'watch').length
   metrics
-    .gauge('metallb_speaker_memberlist_members', 'Speakers that live in the member list here, this one included.', [
-      'node',
-    ])
+    .gauge(
+      'metallb_speaker_memberlist_members',
+      'Live speakers in the memberlist as seen from this node, including this one.',
+      ['node'],
+    )
     .setCollector(() => [[{ node }, listLiveMembers().length - countBfdOnlyMembers()]])
   metrics
     .gauge(
       'metallb_speaker_memberlist_missing_members',
-      'Speakers that should be in the member list here and are not.',
+      'Expected speakers that are missing from the memberlist as seen from this node.',
       ['node'],
     )
     .setCollector(() => [[{ node }, speakerList.listMissing().length + countBfdOnlyMembers()]])
@@ -54,20 +56,31 @@ export function registerMemberlistMetrics(
 /** Registers gauges for the results of this speaker's ARP/NDP probes of announced addresses. */
 export function registerL2ProbeMetrics(metrics: MetricRegistry, prober: Pick<L2Prober, 'report'>): void {
   metrics
-    .gauge('metallb_layer2_probed_addresses', 'Addresses that this speaker asks the link for, by result.', ['result'])
+    .gauge('metallb_layer2_probed_addresses', 'Addresses that this speaker probes with ARP/NDP, by result.', ['result'])
     .setCollector(() => Object.entries(prober.report().progress).map(([result, count]) => [{ result }, count]))
   metrics
-    .gauge('metallb_layer2_probe_failed', 'Always 1; the labels name an address with wrong answers.', ['ip', 'code'])
+    .gauge('metallb_layer2_probe_failed', 'Addresses whose ARP/NDP probe failed, by failure code. Always 1.', [
+      'ip',
+      'code',
+    ])
     .setCollector(() => [...prober.report().failures].map(([ip, { code }]) => [{ ip, code }, 1]))
 }
 
 /** Registers the metrics of the connection forwarding agent and the counters of its rules on this node. */
 export function registerForwardingMetrics(metrics: MetricRegistry, { read }: Pick<ConnectionForwarding, 'read'>): void {
   metrics
-    .gauge('metallb_forwarding_agent_up', 'Whether the program connections writes the rules of this node.', [])
+    .gauge(
+      'metallb_forwarding_agent_up',
+      'Whether the connection forwarding agent maintains the rules on this node.',
+      [],
+    )
     .setCollector(() => [[{}, Number(read().agentError === null)]])
   metrics
-    .counter('metallb_forwarded_connections_total', 'Connections of this node whose packets came by another node.', [])
+    .counter(
+      'metallb_forwarded_connections_total',
+      'Connections to this node whose packets were forwarded by another node.',
+      [],
+    )
     .setCollector(() => [[{}, read().counters.found]])
   metrics
     .counter('metallb_forwarding_packets_total', 'Packets of unknown connections, by result.', ['result'])
@@ -89,9 +102,9 @@ function* listAnnouncedSamples({
 
 function registerLayer2Metrics(metrics: MetricRegistry, { counters, conflicts }: SpeakerSnapshot): void {
   const perAddress = [
-    ['metallb_layer2_requests_received', 'Requests for the address that came in.', 'requests'],
-    ['metallb_layer2_responses_sent', 'Answers that went out for the address.', 'replies'],
-    ['metallb_layer2_gratuitous_sent', 'Gratuitous frames that went out for the address.', 'gratuitous'],
+    ['metallb_layer2_requests_received', 'ARP/NDP requests received for the address.', 'requests'],
+    ['metallb_layer2_responses_sent', 'ARP/NDP replies sent for the address.', 'replies'],
+    ['metallb_layer2_gratuitous_sent', 'Gratuitous ARP/NDP frames sent for the address.', 'gratuitous'],
   ] as const
   for (const [name, help, field] of perAddress) {
     metrics.counter(name, help, ['ip']).setCollector(function* () {
@@ -99,17 +112,20 @@ function registerLayer2Metrics(metrics: MetricRegistry, { counters, conflicts }:
     })
   }
   metrics
-    .gauge('metallb_layer2_start_time_seconds', 'When this node began to answer for the address, since 1970.', ['ip'])
+    .gauge('metallb_layer2_start_time_seconds', 'Unix time at which this node started announcing the address.', ['ip'])
     .setCollector(function* () {
       for (const { ip, sinceMs } of counters().addresses) yield [{ ip }, sinceMs / 1000]
     })
   metrics
-    .counter('metallb_layer2_conflicts_total', 'Frames in which another station claimed the address.', ['ip'])
+    .counter('metallb_layer2_conflicts_total', 'Frames in which another host claimed the address.', ['ip'])
     .setCollector(function* () {
       for (const [ip, frames] of conflicts.counts()) yield [{ ip }, frames]
     })
   metrics
-    .counter('metallb_layer2_dropped_total', 'Frames that got no answer, by why.', ['protocol', 'reason'])
+    .counter('metallb_layer2_dropped_total', 'ARP/NDP frames dropped without a reply, by reason.', [
+      'protocol',
+      'reason',
+    ])
     .setCollector(function* () {
       for (const [protocol, drops] of Object.entries(counters().drops)) {
         for (const [reason, count] of Object.entries(drops)) yield [{ protocol, reason }, count]

@@ -192,7 +192,7 @@ export class Speaker {
    */
   async #recoverFromPause(pausedMs: number): Promise<void> {
     const message =
-      'this process, or its main thread, did not run for a while; it is silent until it knows what it owns'
+      'the process or its main thread was paused; ARP/NDP replies are suspended until address ownership is verified'
     const { log, source, membership } = this.#options
     log.warn(message, { event: 'paused', details: { pausedMs } })
     this.#dispatch({ type: 'paused' })
@@ -337,7 +337,7 @@ export class Speaker {
     const isMissing = this.#lifecycle.phase !== 'syncing' && !nodes.has(node)
     if (isMissing && !this.#isNodeMissing) {
       const nodeNames = formatList([...nodes.keys()]) || 'none'
-      log.warn(`there is no Node "${node}", so nothing is announced from here; Nodes are: ${nodeNames}`)
+      log.warn(`Node "${node}" does not exist, so this speaker announces nothing; known Nodes: ${nodeNames}`)
     }
     this.#isNodeMissing = isMissing
   }

@@ -36,7 +36,7 @@ export function renderExplanationPanel(response: ExplainResponse): readonly DomC
     ...renderFindings(response.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remedy))),
     ...(remedy
       ? [
-          createElement('h3', {}, 'What would help'),
+          createElement('h3', {}, 'Suggested fix'),
           createElement('pre', { tabindex: '0' }, remedy.fix),
           createMutedParagraph(remedy.message),
         ]
@@ -76,7 +76,7 @@ export function renderClusterPanel(status: StatusResponse): readonly DomChild[] 
       : [createElement('p', { class: 'verdict bad' }, 'There are no valid pools, so no Service gets an address.')]),
     ...staleConfig.map(({ message }) => createElement('p', { class: 'verdict bad' }, capitalize(message), '.')),
     ...(findings.length === 0
-      ? [createElement('p', { class: 'verdict' }, 'Nothing has to be mended.')]
+      ? [createElement('p', { class: 'verdict' }, 'No problems found.')]
       : renderFindings(findings)),
     ...formatServiceRemarks(status.services).map((remark) => createMutedParagraph(`${remark}.`)),
     ...unchecked.map((reason) => createMutedParagraph(`Not checked: ${reason}.`)),
@@ -90,8 +90,8 @@ export function renderClusterPanel(status: StatusResponse): readonly DomChild[] 
         })
       : []),
     ...(globalServiceFacts.length > 0 ? renderStep({ title: 'Shared by clusters', facts: globalServiceFacts }) : []),
-    createMutedParagraph('Select a Service, an address, a pool, a router or a node to see why it is as it is.'),
-    createMutedParagraph(`${leader === null ? 'No controller leads' : `${leader} leads`}; version ${version}.`),
+    createMutedParagraph('Select a Service, address, pool, router or node to see its details.'),
+    createMutedParagraph(`${leader === null ? 'No leader elected' : `Leader: ${leader}`}; version ${version}.`),
   ]
 }
 
@@ -114,7 +114,7 @@ function renderFindings(findings: readonly Finding[]): readonly DomChild[] {
   const more = omitted > 0 ? [createMutedParagraph(`And ${omitted} more.`)] : []
   return items.length === 0
     ? []
-    : [createElement('h3', {}, 'To be mended'), createElement('ul', { class: 'facts' }, ...items), ...more]
+    : [createElement('h3', {}, 'Problems'), createElement('ul', { class: 'facts' }, ...items), ...more]
 }
 
 /** Renders the Services that have an address in the selected range of a pool. */

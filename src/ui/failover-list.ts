@@ -15,7 +15,7 @@ export function renderFailoverList(
   selection: UiSelection,
   { at, services }: StatusResponse,
 ): readonly DomChild[] {
-  if (!moves) return [createMutedParagraph('The API server does not say.')]
+  if (!moves) return [createMutedParagraph('Events are not available from the API server.')]
   const addressed = new Set(
     services.filter(({ addresses }) => addresses.includes(selection.name)).map((row) => row.service),
   )
@@ -24,7 +24,7 @@ export function renderFailoverList(
   })
   const shown = matching.length > 0 ? matching : moves
   if (shown.length === 0) return [createMutedParagraph('None in the last hour.')]
-  const filterNotice = matching.length > 0 ? `Those of ${selection.name}. ` : ''
+  const filterNotice = matching.length > 0 ? `Filtered by ${selection.name}. ` : ''
   const rest =
     shown.length > MAX_LISTED_FAILOVERS
       ? `The latest ${MAX_LISTED_FAILOVERS} of ${formatCount(shown.length, 'change')}.`

@@ -89,7 +89,7 @@ function drawDetailPanel(currentStatus: StatusResponse, { kind, name }: UiSelect
     if (currentExplanation?.kind === kind && currentExplanation.name === name)
       return renderExplanationPanel(currentExplanation)
     const row = currentStatus.services.find(({ service }) => kind === 'service' && service === name)
-    return [createMutedParagraph(snapshot ? getSnapshotFallbackText(row?.message) : 'Asking the controller …')]
+    return [createMutedParagraph(snapshot ? getSnapshotFallbackText(row?.message) : 'Loading…')]
   }
   // Exclude the response's timestamp, so that a redraw does not disturb a user who is reading or selecting text.
   const data =
@@ -124,7 +124,9 @@ function pickClusterPanelData({
 }
 
 function getSnapshotFallbackText(message: string | undefined): string {
-  return message ? message : 'This file explains only Services with trouble. The live page explains everything.'
+  return message
+    ? message
+    : 'This snapshot includes explanations only for unhealthy Services. Use the live UI for other objects.'
 }
 
 function formatSummary({ services, nodes, sessions, conflicts, staleConfig, findings }: StatusResponse): string {
@@ -132,12 +134,12 @@ function formatSummary({ services, nodes, sessions, conflicts, staleConfig, find
   const down = sessions?.filter(({ state }) => state !== 'Established').length ?? 0
   return [
     formatCount(services.length, 'Service'),
-    unhealthy === 0 ? 'none with trouble' : `${unhealthy.toLocaleString('en')} with trouble`,
+    unhealthy === 0 ? 'all healthy' : `${unhealthy.toLocaleString('en')} unhealthy`,
     formatCount(nodes.length, 'node'),
     ...(down > 0 ? [`${formatCount(down, 'BGP session')} down`] : []),
     ...(conflicts && conflicts.length > 0 ? [formatCount(conflicts.length, 'conflict')] : []),
-    ...(staleConfig.length > 0 ? ['configuration held back'] : []),
-    ...(findings.length > 0 ? [`${formatCount(findings.length, 'thing')} to mend`] : []),
+    ...(staleConfig.length > 0 ? ['configuration not applied'] : []),
+    ...(findings.length > 0 ? [`${formatCount(findings.length, 'thing')} to fix`] : []),
   ].join(' · ')
 }
 
@@ -162,7 +164,7 @@ async function refreshStatus(): Promise<void> {
   freshness.classList.toggle('bad', !latest || (!latest.leads && latest.leader !== null))
   if (!latest) {
     const since = status ? ` since ${formatTimeOfDay(status.at)}` : ''
-    freshness.textContent = `✕ No answer${since}. If it stays so, run kubectl metallb page again.`
+    freshness.textContent = `✕ No response${since}. If this persists, run kubectl metallb ui again.`
     return
   }
   status = latest
@@ -172,9 +174,9 @@ async function refreshStatus(): Promise<void> {
 }
 
 function formatFreshness({ at, leads, leader }: StatusResponse): string {
-  if (snapshot) return `Written ${new Date(at).toLocaleString('en-GB')}`
+  if (snapshot) return `Snapshot taken ${new Date(at).toLocaleString('en-GB')}`
   const isFollower = !leads && leader !== null
-  return `live, ${formatTimeOfDay(at)}${isFollower ? ' · this controller does not lead: run kubectl metallb page again' : ''}`
+  return `live, ${formatTimeOfDay(at)}${isFollower ? ' · this controller is not the leader: run kubectl metallb ui again' : ''}`
 }
 
 /** Refreshes the failover list and the explanation. The previous data is kept if a request fails. */

@@ -123,7 +123,7 @@ function buildAddressCell({ ip, services, hasConflict, reservation }: UsedAddres
       href: buildSelectionHref('address', ip),
       fill: 1,
     }
-  if (services.some(isUnhealthy)) return { state: 'trouble', title: `${ip}: ${names}, with trouble`, href, fill: 1 }
+  if (services.some(isUnhealthy)) return { state: 'trouble', title: `${ip}: ${names}, unhealthy`, href, fill: 1 }
   return { state: services.length > 1 ? 'shared' : 'used', title: `${ip}: ${names}`, href, fill: 1 }
 }
 

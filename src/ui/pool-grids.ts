@@ -29,8 +29,8 @@ const LEGEND: readonly (readonly [PoolCellState, string])[] = [
   ['free', 'free'],
   ['used', 'in use'],
   ['shared', 'shared'],
-  ['promised', 'reserved or kept'],
-  ['trouble', 'not announced or refused'],
+  ['promised', 'reserved or retained'],
+  ['trouble', 'not announced or rejected'],
   ['conflict', 'in conflict'],
 ]
 
@@ -60,7 +60,7 @@ function renderPoolGrid(pool: PoolStatusRow, used: AddressesInUse): DomChild {
     'article',
     {},
     createElement('h3', {}, createElement('a', { href: buildSelectionHref('pool', pool.name) }, pool.name)),
-    createElement('p', { class: 'fill' }, usage, pool.autoAssign ? '' : '; only for Services that name it'),
+    createElement('p', { class: 'fill' }, usage, pool.autoAssign ? '' : '; only for Services that request it'),
     ...(formatNextFreeAddresses(pool) === ''
       ? []
       : [createMutedParagraph(`${formatNextFreeAddresses(pool).replace('t', 'T')}.`)]),

@@ -9,11 +9,11 @@ export const SERVICE_STATE_LABELS: Readonly<
   Record<ServiceState, Readonly<{ word: string; mark: string; tone: StatusTone }>>
 > = {
   pending: { word: 'no address', mark: '✕', tone: 'bad' },
-  taken: { word: 'has a taken address', mark: '✕', tone: 'bad' },
+  taken: { word: 'address in use elsewhere', mark: '✕', tone: 'bad' },
   silent: { word: 'not announced', mark: '✕', tone: 'bad' },
-  disputed: { word: 'others answer for it', mark: '✕', tone: 'bad' },
+  disputed: { word: 'address conflict', mark: '✕', tone: 'bad' },
   elsewhere: { word: 'served by other clusters', mark: '○', tone: 'quiet' },
-  refused: { word: 'change refused', mark: '!', tone: 'warn' },
+  refused: { word: 'change rejected', mark: '!', tone: 'warn' },
   assigned: { word: 'has an address', mark: '○', tone: 'quiet' },
   announced: { word: 'announced', mark: '●', tone: 'fine' },
 }

@@ -171,7 +171,7 @@ function buildServiceVertices(
     const isPool = key.startsWith('pool ')
     const unhealthy = rows.filter(isUnhealthy).length
     const names = rows.length === 1 ? (first?.service ?? '') : formatCount(rows.length, 'Service')
-    const subtitle = unhealthy === 0 ? names : rows.length === 1 ? names : `${unhealthy} of ${names} with trouble`
+    const subtitle = unhealthy === 0 ? names : rows.length === 1 ? names : `${unhealthy} of ${names} unhealthy`
     const href = isPool
       ? buildSelectionHref('pool', first?.pool ?? '')
       : rows.length === 1

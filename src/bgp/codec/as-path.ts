@@ -25,7 +25,7 @@ export function decodeAsPath(bytes: Uint8Array, asBytes: AsnWidthBytes): AsPathS
     const count = bytes[at + 1] ?? 0
     const end = at + 2 + count * asBytes
     if (type === undefined) return `segment type ${view.getUint8(at)}`
-    if (count === 0 || end > bytes.length) return 'a segment without AS numbers, or cut short'
+    if (count === 0 || end > bytes.length) return 'empty or truncated segment'
     total += count
     if (total > MAX_PATH_ASNS) return `more than ${MAX_PATH_ASNS} AS numbers`
     const asns: number[] = []

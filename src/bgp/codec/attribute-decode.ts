@@ -36,7 +36,7 @@ const DECODERS: Partial<Record<PathAttributeName, AttributeDecoder>> = {
   },
   nextHop(value) {
     const nextHop = ipFromBytes(value, 'ipv4')
-    return isValidNextHop(nextHop) ? { nextHop } : 'no address of a host'
+    return isValidNextHop(nextHop) ? { nextHop } : 'not a unicast host address'
   },
   med: (value) => ({ med: readUint32(value) }),
   localPref: (value) => ({ localPref: readUint32(value) }),

@@ -68,7 +68,7 @@ function* splitAttributes(bytes: Uint8Array, errors: UpdateErrorCollector): Gene
     const end = start + (extended ? (high << 8) | low : high)
     if (end > bytes.length) {
       const data = bytes.subarray(at)
-      const why = `attribute ${code} past the end of the attributes`
+      const why = `attribute ${code} overruns the attributes field`
       errors.add({ treatment: 'treatAsWithdraw', subcode: UPDATE_ERROR_SUBCODES.malformedList, data, why })
       return
     }
@@ -84,7 +84,7 @@ function* splitAttributes(bytes: Uint8Array, errors: UpdateErrorCollector): Gene
 function buildDuplicateError({ code, whole }: RawAttribute): UpdateError {
   const prefixes = code === ATTRIBUTE_TYPE_CODES.mpReach || code === ATTRIBUTE_TYPE_CODES.mpUnreach
   const treatment = prefixes ? 'reset' : 'attributeDiscard'
-  return { treatment, subcode: UPDATE_ERROR_SUBCODES.malformedList, data: whole, why: `attribute ${code} twice` }
+  return { treatment, subcode: UPDATE_ERROR_SUBCODES.malformedList, data: whole, why: `duplicate attribute ${code}` }
 }
 
 function handleUnknownAttribute(
@@ -93,7 +93,7 @@ function handleUnknownAttribute(
   errors: UpdateErrorCollector,
 ): void {
   if ((flags & ATTRIBUTE_FLAGS.optional) === 0) {
-    const why = `unknown attribute ${code}, which claims to be well-known`
+    const why = `unrecognized well-known attribute ${code}`
     errors.add({ treatment: 'reset', subcode: UPDATE_ERROR_SUBCODES.unrecognizedWellKnown, data: whole, why })
   } else if ((flags & ATTRIBUTE_FLAGS.transitive) !== 0) unknown.push({ flags, code, value: value.slice() })
 }
@@ -112,7 +112,7 @@ function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, contex
   // RFC 6793 §4.1: these attributes are meaningless between two speakers that support 4-octet AS numbers.
   const isAs4Attribute = name === 'as4Path' || name === 'as4Aggregator'
   if (isAs4Attribute && codecOptions.fourOctetAs)
-    return errors.add(buildDiscardError(`${name} from a speaker of four octets`))
+    return errors.add(buildDiscardError(`${name} from a 4-octet AS speaker`))
   const reportError = (subcode: number, why: string, treatment: UpdateErrorTreatment = rule.treatment): void =>
     errors.add({ treatment, subcode, data: raw.whole, why: `${name}: ${why}` })
   // RFC 7606 §3 c: wrong flags always cause treat-as-withdraw. The prefixes are still decoded so that they can be
@@ -150,7 +150,11 @@ function handleMultiprotocolAttribute(
   if (!('family' in reach)) return reportUndecoded(reach)
   draft.mpReach = reach
   if (reach.nextHops.some(isValidNextHop)) return
-  errors.add({ treatment: 'treatAsWithdraw', ...errorFields, why: `${name}: the next hop is no address of a host` })
+  errors.add({
+    treatment: 'treatAsWithdraw',
+    ...errorFields,
+    why: `${name}: the next hop is not a unicast host address`,
+  })
 }
 
 /**

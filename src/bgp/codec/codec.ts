@@ -31,11 +31,12 @@ import { encodeUpdate } from './update-encode.ts'
  * throws, and the result does not alias the input.
  */
 export function decodeBgpMessage(bytes: Uint8Array, codecOptions: CodecOptions): BgpMessage | MalformedMessage {
-  if (bytes.length < BGP_HEADER_BYTES) return buildBadLengthError(bytes, `a message of ${bytes.length} bytes`)
+  if (bytes.length < BGP_HEADER_BYTES) return buildBadLengthError(bytes, `invalid message length ${bytes.length}`)
   const malformed = checkHeader(bytes, codecOptions.maxBytes)
   if (malformed !== null) return malformed
   const length = ((bytes[16] ?? 0) << 8) | (bytes[17] ?? 0)
-  if (length !== bytes.length) return buildBadLengthError(bytes, `${bytes.length} bytes that claim to be ${length}`)
+  if (length !== bytes.length)
+    return buildBadLengthError(bytes, `message has ${bytes.length} bytes, but its header specifies ${length}`)
   switch (bytes[18]) {
     case BGP_MESSAGE_TYPES.open:
       return decodeOpen(bytes)
@@ -56,7 +57,7 @@ export function decodeBgpMessage(bytes: Uint8Array, codecOptions: CodecOptions):
  */
 export function encodeBgpMessage(message: BgpMessage, codecOptions: CodecOptions): Uint8Array {
   const bytes = encodeByType(message, codecOptions)
-  assert(bytes.length <= codecOptions.maxBytes, `a message of ${bytes.length} bytes`)
+  assert(bytes.length <= codecOptions.maxBytes, `message of ${bytes.length} bytes exceeds the negotiated maximum`)
   return bytes
 }
 

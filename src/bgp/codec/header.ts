@@ -49,22 +49,23 @@ export function checkHeader(bytes: Uint8Array, maxBytes: number): MalformedMessa
   }
   const length = ((bytes[16] ?? 0) << 8) | (bytes[17] ?? 0)
   const type = bytes[18] ?? 0
-  if (length < BGP_HEADER_BYTES || length > maxBytes) return buildBadLengthError(bytes, `a message of ${length} bytes`)
+  if (length < BGP_HEADER_BYTES || length > maxBytes)
+    return buildBadLengthError(bytes, `invalid message length ${length}`)
   const minLength = MIN_BYTES_BY_TYPE[type] ?? 0
   if (minLength === 0) {
     const data = bytes.subarray(18, 19)
     return buildMalformedResult(
       { code: NOTIFICATION_ERROR_CODES.header, subcode: BAD_TYPE, data },
-      `a message of unknown type ${type}`,
+      `unknown message type ${type}`,
     )
   }
   const maxLength =
     type === BGP_MESSAGE_TYPES.open || type === BGP_MESSAGE_TYPES.keepalive ? MAX_STANDARD_MESSAGE_BYTES : maxBytes
   if (length < minLength || length > maxLength)
-    return buildBadLengthError(bytes, `a message of type ${type} with ${length} bytes`)
+    return buildBadLengthError(bytes, `invalid length ${length} for message type ${type}`)
   // RFC 4271 §4.4: a KEEPALIVE consists of the header only.
   if (type === BGP_MESSAGE_TYPES.keepalive && length !== BGP_HEADER_BYTES)
-    return buildBadLengthError(bytes, 'a KEEPALIVE with contents')
+    return buildBadLengthError(bytes, 'KEEPALIVE has a body')
   return null
 }
 

@@ -35,11 +35,13 @@ export function decodeMpReachNlri(value: Uint8Array, codecOptions: CodecOptions)
   const length = value[FAMILY_BYTES] ?? 0
   const start = FAMILY_BYTES + 1
   // The byte after the next hop is reserved and ignored. It formerly held the number of SNPAs (RFC 4760 §3).
-  if (start + length + 1 > value.length) return { unreadable: 'a next hop past the end' }
+  if (start + length + 1 > value.length) return { unreadable: 'next hop overruns the attribute' }
   const nextHops = readNextHops(value.subarray(start, start + length), family, codecOptions)
   if (nextHops === null) return { unreadable: `a next hop of ${length} bytes for ${family}` }
   const prefixes = decodeNlriPrefixes(value.subarray(start + length + 1), family)
-  return prefixes === null ? { unreadable: 'prefixes too long or cut short' } : { family, nextHops, prefixes }
+  return prefixes === null
+    ? { unreadable: 'invalid prefix length or truncated prefix' }
+    : { family, nextHops, prefixes }
 }
 
 function readNextHops(bytes: Uint8Array, family: AddressFamily, { extendedNextHop }: CodecOptions): Ip[] | null {
@@ -56,7 +58,7 @@ export function decodeMpUnreachNlri(value: Uint8Array, codecOptions: CodecOption
   const family = decodeFamily(value, codecOptions)
   if (typeof family !== 'string') return family
   const prefixes = decodeNlriPrefixes(value.subarray(FAMILY_BYTES), family)
-  return prefixes === null ? { unreadable: 'prefixes too long or cut short' } : { family, prefixes }
+  return prefixes === null ? { unreadable: 'invalid prefix length or truncated prefix' } : { family, prefixes }
 }
 
 /** Encodes the part of an MP_REACH_NLRI value that precedes the prefixes: AFI, SAFI and next hops. */

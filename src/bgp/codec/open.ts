@@ -59,7 +59,7 @@ export function decodeOpen(bytes: Uint8Array): OpenMessage | MalformedMessage {
   const capabilities = decodeParameters(body)
   if ('malformed' in capabilities) return capabilities
   if (capabilities.some((found) => found.type === 'fourOctetAs' && found.asn === 0)) {
-    return buildOpenError('peerAs', 'AS number 0 in its capability') // RFC 7607 reserves AS 0.
+    return buildOpenError('peerAs', 'AS number 0 in the 4-octet AS capability') // RFC 7607 reserves AS 0.
   }
   return { type: 'open', asn, holdSeconds, routerId, capabilities: keepLastRestartCapability(capabilities) }
 }
@@ -75,13 +75,14 @@ function decodeParameters(body: Uint8Array): BgpCapability[] | MalformedMessage 
   // RFC 9072 §2: the type byte selects the format. The length byte before it only has to be non-zero.
   if (length === 0 || body[FIXED_BYTES] !== EXTENDED_PARAMETERS_TYPE) {
     const parameters = body.subarray(FIXED_BYTES)
-    if (parameters.length !== length) return buildOpenError('unspecific', 'the parameters do not end with the message')
+    if (parameters.length !== length)
+      return buildOpenError('unspecific', 'optional parameters length does not match the message length')
     return readParameters(parameters, 'plain')
   }
   const parameters = body.subarray(FIXED_BYTES + 3)
   const extended = ((body[FIXED_BYTES + 1] ?? 0) << 8) | (body[FIXED_BYTES + 2] ?? 0)
   if (body.length < FIXED_BYTES + 3 || parameters.length !== extended) {
-    return buildOpenError('unspecific', 'the extended parameters do not end with the message')
+    return buildOpenError('unspecific', 'extended optional parameters length does not match the message length')
   }
   return readParameters(parameters, 'extended')
 }
@@ -96,7 +97,7 @@ function readParameters(
     const [type, high, low] = [bytes[at], bytes[at + 1] ?? 0, bytes[at + 2] ?? 0]
     const start = at + head
     const end = start + (format === 'plain' ? high : (high << 8) | low)
-    if (end > bytes.length) return buildOpenError('unspecific', 'a parameter past the end')
+    if (end > bytes.length) return buildOpenError('unspecific', 'truncated optional parameter')
     if (type !== CAPABILITIES_PARAMETER_TYPE) return buildOpenError('parameter', `optional parameter ${type}`)
     const error = readCapabilities(bytes.subarray(start, end), found)
     if (error !== null) return error
@@ -109,7 +110,7 @@ function readCapabilities(bytes: Uint8Array, found: BgpCapability[]): MalformedM
   for (let at = 0; at < bytes.length; ) {
     const [code, length] = [bytes[at] ?? 0, bytes[at + 1] ?? 0]
     const end = at + 2 + length
-    if (end > bytes.length) return buildOpenError('unspecific', `capability ${code} past the end`)
+    if (end > bytes.length) return buildOpenError('unspecific', `truncated capability ${code}`)
     const capabilities = decodeCapability(code, bytes.subarray(at + 2, end))
     if (capabilities === null) return buildOpenError('unspecific', `capability ${code} with ${length} bytes`)
     found.push(...capabilities)

@@ -64,14 +64,14 @@ function splitUpdate(body: Uint8Array): UpdateFields | MalformedMessage {
   if (attributesEnd > body.length) {
     return buildMalformedResult(
       { code: NOTIFICATION_ERROR_CODES.update, subcode: UPDATE_ERROR_SUBCODES.malformedList },
-      'fields past the end of the UPDATE',
+      'field lengths exceed the UPDATE length',
     )
   }
   const withdrawn = decodeNlriPrefixes(body.subarray(2, withdrawnEnd), 'ipv4')
   const announced = decodeNlriPrefixes(body.subarray(attributesEnd), 'ipv4')
   // RFC 7606 §5.3: prefixes that cannot be parsed cannot be withdrawn, so the session is reset.
   if (withdrawn === null || announced === null) {
-    const why = 'IPv4 prefixes too long or cut short'
+    const why = 'invalid IPv4 prefix length or truncated prefix'
     return buildMalformedResult({ code: NOTIFICATION_ERROR_CODES.update, subcode: UPDATE_ERROR_SUBCODES.network }, why)
   }
   return { withdrawn, attributes: body.subarray(attributesStart, attributesEnd), announced }

@@ -102,7 +102,7 @@ function* encodePrefixChunks(prefixes: readonly Cidr[], budgetBytes: number): Ge
   let end = 0
   for (const prefix of prefixes) {
     const size = getEncodedPrefixSize(prefix)
-    assert(size <= budgetBytes, 'attributes leave no room for a prefix')
+    assert(size <= budgetBytes, 'the attributes leave no space for a prefix')
     if (end + size > budgetBytes) {
       yield out.slice(0, end)
       end = 0
@@ -146,7 +146,7 @@ export function encodeUpdate(
   if (endOfRib !== null) return encodeEndOfRib(endOfRib)
   const ipv4Reach = reach.find(usesIpv4NlriField)
   const [mpReach, ...further] = reach.filter((entry) => entry !== ipv4Reach)
-  assert(further.length === 0, 'an UPDATE has one next hop in the old fields and one in MP_REACH_NLRI')
+  assert(further.length === 0, 'an UPDATE can carry only one NEXT_HOP and one MP_REACH_NLRI')
   const listWithdrawn = (family: 'ipv4' | 'ipv6'): Cidr[] =>
     unreach.flatMap((entry) => (entry.family === family ? entry.prefixes : []))
   const [withdrawn4, withdrawn6] = [listWithdrawn('ipv4'), listWithdrawn('ipv6')]

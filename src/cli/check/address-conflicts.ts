@@ -48,7 +48,7 @@ export function* checkAddressConflicts(subject: LintContext): Generator<Problem>
     }
     const [ip = ''] = getStatusAddresses(candidate.service)
     if (parseServiceHealthCheck(candidate.service) && mixedHealthChecks.has(ip)) {
-      const message = `the health check is ignored on Layer 2; give all Services that share ${ip} the same annotation healthCheckNodePort`
+      const message = `the health check is ignored in Layer 2 mode; set the same healthCheckNodePort annotation on all Services that share ${ip}`
       yield buildWarning(object, { field: 'metadata.annotations', code: 'healthCheckMismatch', message })
     }
     for (const { reason, message } of conflicts.getWarnings(candidate)) {

@@ -191,15 +191,15 @@ function* checkDuplicateRequests(
 
 function describeSharingConflict(conflict: SharingConflict, sharingKey: string): string {
   if (conflict.type === 'port') {
-    return `is asked for by ${conflict.user} too, with the same port ${conflict.port}; change the port or the address`
+    return `is also requested by ${conflict.user} with the same port ${conflict.port}; change the port or the address`
   }
   const { users, existing } = conflict
-  const prefixText = `is asked for by ${formatList(users)} too`
+  const prefixText = `is also requested by ${formatList(users)}`
   if (sharingKey === '' || existing.sharingKey === '') {
-    return `${prefixText}; ask for another address, or give all of them one value of ${ANNOTATION_PREFIX}allow-shared-ip`
+    return `${prefixText}; request a different address, or set the same ${ANNOTATION_PREFIX}allow-shared-ip value on all of these Services`
   }
   if (sharingKey !== existing.sharingKey) {
-    return `${prefixText}, under the sharing key ${quote(existing.sharingKey)} and not ${quote(sharingKey)}; make the keys equal`
+    return `${prefixText} with sharing key ${quote(existing.sharingKey)} instead of ${quote(sharingKey)}; use the same sharing key`
   }
-  return `${prefixText}; to share it, make externalTrafficPolicy Cluster, or Local with one selector, for all of them`
+  return `${prefixText}; to share it, all of these Services need externalTrafficPolicy Cluster, or Local with identical selectors`
 }

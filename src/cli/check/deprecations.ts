@@ -26,7 +26,7 @@ const LEGACY_CONFIG_MESSAGE =
 export function* checkDeprecations(subject: LintContext): Generator<Problem> {
   for (const object of listMetallbObjects(subject, 'BGPPeer')) {
     if (object.apiVersion !== DEPRECATED_PEER_VERSION) continue
-    const message = `BGPPeer ${DEPRECATED_PEER_VERSION} is deprecated; write ${CURRENT_PEER_VERSION}, whose fields have the same names`
+    const message = `BGPPeer ${DEPRECATED_PEER_VERSION} is deprecated; use ${CURRENT_PEER_VERSION}, which has the same field names`
     yield buildWarning(object, { field: 'apiVersion', code: 'deprecatedVersion', message })
   }
   for (const object of subject.objects) {
@@ -45,8 +45,8 @@ export function* checkDeprecations(subject: LintContext): Generator<Problem> {
     for (const key of Object.keys(annotations).filter(isDeprecatedAnnotation)) {
       const current = ANNOTATION_PREFIX + key.slice(LEGACY_ANNOTATION_PREFIX.length)
       const hint = Object.hasOwn(annotations, current)
-        ? `${current} is there too and counts, so remove this one`
-        : `write ${current}`
+        ? `remove it, because ${current} is also set and takes precedence`
+        : `use ${current} instead`
       const message = `annotation ${quote(key)} is deprecated; ${hint}`
       const field = formatFieldPath(['metadata', 'annotations', key])
       yield buildWarning(object, { field, code: 'deprecatedAnnotation', message })

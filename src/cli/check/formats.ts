@@ -69,7 +69,7 @@ function formatSummary(problems: readonly Problem[], objects: number): string {
 
 function formatSkippedCount(others: number): string {
   if (others === 0) return ''
-  return `; ${others === 1 ? 'a document that is no Kubernetes object was' : `${others} documents that are no Kubernetes objects were`} passed over`
+  return `; skipped ${others === 1 ? '1 document that is not a Kubernetes object' : `${others} documents that are not Kubernetes objects`}`
 }
 
 /**

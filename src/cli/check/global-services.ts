@@ -61,16 +61,16 @@ function checkGlobalAddress(
   const text = formatIp(address)
   const pool = draft.model.poolIndex.find(address)
   if (!pool) {
-    const message = `no IPAddressPool contains ${text}, so this cluster cannot announce it; add it to one`
+    const message = `no IPAddressPool contains ${text}, so this cluster cannot announce it; add the address to a pool`
     return [{ field, code: 'addressInNoPool', message }]
   }
   const warnings: WarningDetails[] = []
   if (!shared.has(pool.name)) {
-    const message = `IPAddressPool ${pool.name} contains ${text}, but does not say that other clusters use it, too; set its annotation ${SHARED_POOL_ANNOTATION}: "true"`
+    const message = `IPAddressPool ${pool.name} contains ${text}, but is not marked as shared with other clusters; set its annotation ${SHARED_POOL_ANNOTATION}: "true"`
     warnings.push({ field, code: 'poolNotShared', message })
   }
   if (!draft.model.bgpByPool.has(pool.name) && !invalidKinds.has('BGPAdvertisement')) {
-    const message = `${text} is only announced by BGP, but no BGPAdvertisement is for its pool ${pool.name}; add one`
+    const message = `${text} can be announced only with BGP, but no BGPAdvertisement selects its pool ${pool.name}; add a BGPAdvertisement`
     warnings.push({ field, code: 'needsBgp', message })
   }
   return warnings
@@ -80,7 +80,7 @@ const AUTO_ASSIGN_WARNING: WarningDetails = {
   field: 'spec.autoAssign',
   code: 'sharedPoolAutoAssign',
   message:
-    'other clusters give out these addresses, too, so different Services could get the same one; set autoAssign: false',
+    'other clusters also allocate from this pool, so different Services could get the same address; set autoAssign: false',
 }
 
 /** Returns true if the IPAddressPool assigns addresses to Services that do not request it (`spec.autoAssign`). */

@@ -90,7 +90,7 @@ export async function runCheck(paths: readonly string[], options: CheckOptions):
 function warnAboutNamespace({ entries, locate }: ManifestObjects): readonly Problem[] {
   const object = entries.find(({ ref }) => METALLB_KINDS.has(ref.kind) && ref.kind !== 'GlobalService')?.ref
   if (!object) return []
-  const message = `all metallb.io objects are in namespace ${object.namespace} but only count in ${DEFAULT_METALLB_NAMESPACE}; move them there, or set --namespace if MetalLB runs elsewhere`
+  const message = `all metallb.io objects are in namespace ${object.namespace} but only take effect in ${DEFAULT_METALLB_NAMESPACE}; move them there, or set --namespace if MetalLB runs elsewhere`
   return [
     locate({
       severity: 'warning',
@@ -109,7 +109,7 @@ function warnAboutNamespace({ entries, locate }: ManifestObjects): readonly Prob
  */
 function createNothingFoundWarning(paths: readonly string[]): Problem {
   const where = paths.map((path) => (path === '-' ? 'stdin' : path)).join(', ')
-  const message = `no Kubernetes object was found in ${where}; name files, or directories with *.yaml, *.yml or *.json`
+  const message = `no Kubernetes objects found in ${where}; specify manifest files, or directories that contain *.yaml, *.yml or *.json files`
   return createGeneralProblem('warning', 'nothingFound' satisfies LintCode, message)
 }
 
@@ -118,7 +118,7 @@ function parseClusterNetworks(use: ClusterNetwork['use'], texts: readonly string
     const cidr = parseCidr(text)
     if (cidr) return { use, text, range: cidrToRange(cidr) }
     throw createUsageError(
-      `--${use.toLowerCase()}-network ${JSON.stringify(text)} is no prefix; write one such as 10.244.0.0/16`,
+      `invalid --${use.toLowerCase()}-network ${JSON.stringify(text)}: expected a CIDR such as 10.244.0.0/16`,
     )
   })
 }

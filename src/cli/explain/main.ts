@@ -35,8 +35,7 @@ export async function main(
   if (kind === 'code') {
     const reference = loadErrorReference()
     const section = reference.get(name)
-    if (!section)
-      throw createUsageError(`there is no code ${quote(name)}${formatSuggestion(name, [...reference.keys()])}`)
+    if (!section) throw createUsageError(`unknown code ${quote(name)}${formatSuggestion(name, [...reference.keys()])}`)
     const text =
       output === 'json'
         ? formatJsonOutput({ code: name, paragraphs: section })
@@ -78,16 +77,16 @@ export function parseExplainTarget(
   const kinds = [word, word.replace(/s$/, ''), word.replace(/es$/, '')].map((one) => KIND_ALIASES.get(one) ?? one)
   const kind = kinds.find((one) => KINDS.includes(one))
   if (kind === undefined)
-    throw createUsageError(`${quote(typedKind)} cannot be explained${formatSuggestion(typedKind, KINDS)}`)
+    throw createUsageError(`unknown kind ${quote(typedKind)}${formatSuggestion(typedKind, KINDS)}`)
   const name = parts.join('/')
-  if (name === '') throw createUsageError(`which ${kind}? Write: explain ${kind} NAME`)
+  if (name === '') throw createUsageError(`missing ${kind} name; usage: explain ${kind} NAME`)
   return { kind, name: kind === 'service' && parts.length === 1 && namespace !== '' ? `${namespace}/${name}` : name }
 }
 
 function formatSuggestion(word: string, known: readonly string[]): string {
   const suggestion = findClosestMatch(word, known)
   if (suggestion !== undefined) return `; did you mean ${suggestion}?`
-  return known.length > KINDS.length ? '; docs/errors.md lists them' : `; there are ${known.join(', ')}`
+  return known.length > KINDS.length ? '; see docs/errors.md for all codes' : `; expected one of: ${known.join(', ')}`
 }
 
 /**

@@ -30,7 +30,7 @@ export function renderExplanation(
     headline.map((line) => paint(isUnhealthy ? 'bad' : 'good', line)),
     ...(others.length === 0
       ? []
-      : [[paint('title', 'TO BE MENDED'), ...renderProblemItems(others.map(toProblemItem), layout)]]),
+      : [[paint('title', 'PROBLEMS'), ...renderProblemItems(others.map(toProblemItem), layout)]]),
     ...(remedy ? [renderRemediation(remedy, layout)] : []),
     ...steps.map((step) => renderStep(step, layout)),
     ...(history.length === 0 ? [] : [renderHistory(response, layout)]),
@@ -73,7 +73,7 @@ function renderRemediation({ fix, message }: Remediation, { width, paint }: Term
   const renderFixLine = (line: string) =>
     line.startsWith('kubectl ') ? wrapShellCommand(line, { width, indent: 0 }) : sanitizeForTerminal(line)
   return [
-    paint('title', 'WHAT HELPS'),
+    paint('title', 'SUGGESTED FIX'),
     ...fix.split('\n').flatMap(renderFixLine),
     ...message.split('\n').flatMap((messageLine) => wrapText(sanitizeForTerminal(messageLine), { width, indent: 2 })),
   ]
@@ -93,5 +93,5 @@ function renderHistory({ history }: ExplainResponse, { width, paint }: TerminalL
   const lines = history.flatMap(({ at, message }) => {
     return wrapText(`${at.slice(0, 19).replace('T', ' ')}  ${sanitizeForTerminal(message)}`, { width, indent: 2 })
   })
-  return [paint('title', 'WHAT HAPPENED'), ...lines]
+  return [paint('title', 'HISTORY'), ...lines]
 }

@@ -16,6 +16,6 @@ import { createUsageError } from '../exit.ts'
  * `sendLocalCommand`.
  */
 export async function main(address: string, runDirectory: string): Promise<void> {
-  if (!parseIp(address)) throw createUsageError(`${quote(address)} is no IP address`)
+  if (!parseIp(address)) throw createUsageError(`invalid IP address ${quote(address)}`)
   writeEscaped(`${await sendLocalCommand({ component: 'speaker', runDirectory }, buildWhoHasRequest(address))}\n`)
 }

@@ -48,7 +48,7 @@ export async function checkFleet(
 ): Promise<CommandOutput> {
   if (paths.length + contexts.length < 2) {
     throw createUsageError(
-      'name at least two clusters: a file or directory for each, or --contexts with names from your kubeconfig',
+      'at least two clusters are required; specify a file or directory for each, or --contexts with names from your kubeconfig',
     )
   }
   const scope = { namespace: namespace === '' ? null : namespace }
@@ -142,7 +142,7 @@ async function runKubectl(context: string): Promise<Buffer> {
  */
 function describeKubectlError({ reason }: PromiseRejectedResult): string {
   if (!(reason instanceof Error)) return String(reason)
-  if ('code' in reason && reason.code === 'ENOENT') return 'there is no kubectl in PATH'
+  if ('code' in reason && reason.code === 'ENOENT') return 'kubectl not found in PATH'
   const stderrText = 'stderr' in reason ? String(reason.stderr).trim() : ''
   return stderrText.split('\n').at(-1) || reason.message
 }

@@ -17,15 +17,15 @@ export async function main({ 'run-dir': runDirectory }: FlagValues<typeof RUN_DI
 
 function renderDnsConfig({ cluster, dns }: FleetStatusResponse): CommandOutput {
   if (dns.length > 0) return { text: dns.map(renderZone).join('\n'), status: EXIT_CODE.ok }
-  const text = `cluster ${cluster} has no DNS server; switch on fleet.dns in the values of the chart\n`
+  const text = `cluster ${cluster} has no DNS server; enable fleet.dns in the Helm chart values\n`
   return { text, status: EXIT_CODE.problemsFound }
 }
 
 function renderZone({ zone, delegation, forward }: DnsZoneSummary): string {
-  return `; Clients find ${zone} if its parent zone has these lines:
+  return `; To delegate ${zone}, add these records to its parent zone:
 ${delegation.join('\n')}
 
-# If Pods do not find it, add this to the Corefile of CoreDNS: kubectl -n kube-system edit configmap coredns
+# If Pods cannot resolve it, add this to the CoreDNS Corefile: kubectl -n kube-system edit configmap coredns
 ${forward}
 `
 }

@@ -35,7 +35,7 @@ export function renderFleetStatus(response: FleetStatusResponse, nowMs: number, 
     buildWitnessSection(response),
   ]
   const sections = response.services.length === 0 ? baseSections : [...baseSections, buildFailoverSection(response)]
-  return renderSections(`As cluster ${response.cluster} sees it, ${at} UTC`, sections, layout)
+  return renderSections(`Fleet status from cluster ${response.cluster}, ${at} UTC`, sections, layout)
 }
 
 function buildServicesSection({ services: rows }: FleetStatusResponse, nowMs: number): StatusSection {
@@ -43,11 +43,9 @@ function buildServicesSection({ services: rows }: FleetStatusResponse, nowMs: nu
   const healthy = rows.filter((row) => !isUnhealthy(row))
   const unavailableCount = rows.filter(({ serving }) => serving.length === 0).length
   const summary = [
-    ...(unavailableCount > 0 ? [`${unavailableCount} served by nobody`] : []),
-    ...(unhealthy.length > unavailableCount
-      ? [`${unhealthy.length - unavailableCount} with a cluster in trouble`]
-      : []),
-    ...(healthy.length > 0 ? [`${healthy.length} fine`] : []),
+    ...(unavailableCount > 0 ? [`${unavailableCount} unavailable`] : []),
+    ...(unhealthy.length > unavailableCount ? [`${unhealthy.length - unavailableCount} degraded`] : []),
+    ...(healthy.length > 0 ? [`${healthy.length} healthy`] : []),
   ]
   const more = healthy.length - MAX_HEALTHY_ROWS
   return {
@@ -61,7 +59,7 @@ function buildServicesSection({ services: rows }: FleetStatusResponse, nowMs: nu
       })),
     rest: [
       ...healthy.slice(0, MAX_HEALTHY_ROWS).map(formatServiceHeadline),
-      ...(more > 0 ? [`and ${more} more: -o json has all`] : []),
+      ...(more > 0 ? [`and ${more} more; use -o json to list all`] : []),
     ],
   }
 }
@@ -70,7 +68,7 @@ function buildServicesSection({ services: rows }: FleetStatusResponse, nowMs: nu
 function listStaleStatuses({ services: rows }: FleetStatusResponse, nowMs: number): readonly StatusSection[] {
   const items = rows.flatMap(({ namespace, name, staleSinceMs }) => {
     if (staleSinceMs === undefined) return []
-    const messages = ['What kubectl get and other clusters read may be wrong. See the log of the fleet controller.']
+    const messages = ["kubectl get and other clusters may see outdated data. Check the fleet controller's log."]
     return {
       headline: `${namespace}/${name}: its status was last written ${formatAge(staleSinceMs, nowMs)} ago`,
       messages,
@@ -102,8 +100,8 @@ function formatMember(service: GlobalServiceSummary, member: FleetMemberSummary,
   const { serving } = service
   const { cluster, health, sinceMs, flaw, announces, addresses, endpoints, problem } = member
   const at = addresses.length === 0 ? '' : ` at ${formatList(addresses)}`
-  const idle = isMemberUnhealthy(member) ? 'does not serve' : announces ? 'stands by' : 'does not announce'
-  const servingText = flaw === 'failing' || flaw === 'unknown' ? 'gets traffic' : 'serves'
+  const idle = isMemberUnhealthy(member) ? 'does not serve' : announces ? 'is on standby' : 'does not announce'
+  const servingText = flaw === 'failing' || flaw === 'unknown' ? 'receives traffic' : 'serves'
   const activity = `${serving.includes(cluster) ? servingText : flaw === 'unknown' ? describeUnreachableMember(service) : idle}${at}`
   const endpointsText = endpoints === null ? '' : ` with ${formatCount(endpoints, 'endpoint')}`
   const facts = [
@@ -125,16 +123,16 @@ function buildClustersSection({ clusters: rows }: FleetStatusResponse, nowMs: nu
   const width = Math.max(0, ...rows.map(({ name }) => name.length))
   const items = rows.flatMap(({ name, isReached, sinceMs, problem }) => {
     if (isReached && problem === '') return []
-    const state = isReached ? 'has a problem' : `cannot be read for ${formatAge(sinceMs, nowMs)}`
+    const state = isReached ? 'has a problem' : `is unreachable for ${formatAge(sinceMs, nowMs)}`
     return { headline: `${name} ${state}`, messages: problem === '' ? [] : [problem] }
   })
   const summary =
     unreachableCount > 0
-      ? `${unreachableCount} of ${rows.length} cannot be read`
-      : `${rows.length} of ${rows.length} can be read`
+      ? `${unreachableCount} of ${rows.length} unreachable`
+      : `${rows.length} of ${rows.length} reachable`
   return {
     title: 'CLUSTERS',
-    summary: rows.length < 2 ? 'no other: `kubectl metallb fleet join` makes them known' : summary,
+    summary: rows.length < 2 ? 'no remote clusters: add one with `kubectl metallb fleet join`' : summary,
     items,
     rest: rows.flatMap(({ name, isReached, pools }) => {
       return isReached ? `${name.padEnd(width)}  ${pools.join('; ') || 'no pools'}` : []
@@ -149,15 +147,17 @@ function buildWitnessSection({
 }: FleetStatusResponse): StatusSection {
   const title = 'WITNESS'
   if (!witnessStatus) {
-    const risk = rows.length === 2 ? 'none: a cluster that is cut off takes the other one for lost' : 'none'
+    const risk = rows.length === 2 ? 'none: a partitioned cluster will assume that the other one has failed' : 'none'
     const rest = all.flatMap(({ namespace, name, warnings = [] }) =>
       warnings.map((text) => `${namespace}/${name}: ${text}`),
     )
     return { title, summary: risk, items: [], rest: rest.slice(0, MAX_HEALTHY_ROWS) }
   }
-  if (witnessStatus.isReached) return { title, summary: `${witnessStatus.address} answers`, items: [] }
-  const messages = ['If others reach it, this cluster is cut off, and its view of the other clusters does not count.']
-  return { title, summary: '', items: [{ headline: `${witnessStatus.address} does not answer`, messages }] }
+  if (witnessStatus.isReached) return { title, summary: `${witnessStatus.address} is reachable`, items: [] }
+  const messages = [
+    'If other clusters can reach the witness, this cluster is partitioned and its view of them is ignored.',
+  ]
+  return { title, summary: '', items: [{ headline: `${witnessStatus.address} is unreachable`, messages }] }
 }
 
 /**
@@ -225,11 +225,13 @@ function formatLossImpact({ servedCount, unavailable, degraded }: ClusterLossImp
   const [worst] = degraded
   const others = degraded.length - 1
   const parts = [
-    ...(unavailable.length > 0 ? [`nobody can serve ${formatList(unavailable)}`] : []),
+    ...(unavailable.length > 0 ? [`no cluster can serve ${formatList(unavailable)}`] : []),
     ...(worst ? [`${worst.service} has ${formatCount(worst.left, 'endpoint')} instead of ${worst.now}`] : []),
-    ...(others > 0 ? [`${others} more ${others === 1 ? 'has' : 'have'} fewer, too`] : []),
+    ...(others > 0 ? [`${others} more ${others === 1 ? 'has' : 'have'} fewer endpoints`] : []),
   ]
-  return parts.join('; ') || (servedCount === 0 ? 'nothing changes' : 'the others have as many endpoints')
+  return (
+    parts.join('; ') || (servedCount === 0 ? 'no impact' : 'the remaining clusters have at least as many endpoints')
+  )
 }
 
 function formatAge(ms: number, nowMs: number): string {

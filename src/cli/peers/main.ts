@@ -43,7 +43,7 @@ async function renderClusterSessions(
   if (!status.sessions) throw createUsageError('the controller cannot read the sessions from an API server')
   const sessions = status.sessions.filter(({ peer }) => peer === (name ?? peer))
   if (output === 'json') return formatJsonOutput({ sessions })
-  if (sessions.length === 0) return 'No node has a BGP session: create a BGPPeer, or look at its nodeSelectors.\n'
+  if (sessions.length === 0) return 'No BGP sessions found. Create a BGPPeer, or check its nodeSelectors.\n'
   return formatTable(sessions, {
     NODE: ({ node }) => node,
     PEER: ({ peer }) => peer,
@@ -57,8 +57,8 @@ async function renderClusterSessions(
 /** Formats the error for an unknown peer name, with the closest match or else the names of all peers. */
 export function formatUnknownPeerError(response: unknown, name: string): string {
   const names = getNestedList(response, 'peers').map((peer) => getNestedString(peer, 'name'))
-  const notFound = `this node has no BGP peer ${JSON.stringify(name)}`
-  if (names.length === 0) return `${notFound}, nor any other: no BGPPeer selects it`
+  const notFound = `BGP peer ${JSON.stringify(name)} not found on this node`
+  if (names.length === 0) return `${notFound}: no BGPPeer selects this node`
   const suggestion = findClosestMatch(name, names)
-  return `${notFound}; ${suggestion === undefined ? `there are ${names.join(', ')}` : `did you mean ${suggestion}?`}`
+  return `${notFound}; ${suggestion === undefined ? `available peers: ${names.join(', ')}` : `did you mean ${suggestion}?`}`
 }

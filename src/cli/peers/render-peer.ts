@@ -20,7 +20,7 @@ export function renderPeerDetails(response: unknown, nowMs: number): string {
       ['PREFIX', 'NEXT HOP', 'AS PATH', 'MED', 'LOCALPREF', 'COMMUNITIES'],
       buildRouteRows(response),
     ),
-    formatTableSection('ROUTES HELD BACK', ['PREFIX', 'WHY'], buildSuppressedRows(response)),
+    formatTableSection('ROUTES SUPPRESSED', ['PREFIX', 'WHY'], buildSuppressedRows(response)),
   ].join('')
 }
 
@@ -56,20 +56,20 @@ function buildSessionRows(peer: unknown, nowMs: number): DetailRow[] {
       : getNestedString(peer, 'remote', 'address') || getNestedString(peer, 'address')
   return [
     ['address', formatPeerEndpoint(peer)],
-    ['found at', discoveredAddress === getNeighborName(peer) ? '' : discoveredAddress],
-    ['AS', `${getPeerAsn(peer)}, and we are ${getScalarText(peer, 'localAsn')}`],
+    ['discovered', discoveredAddress === getNeighborName(peer) ? '' : discoveredAddress],
+    ['AS', `${getPeerAsn(peer)}, local ${getScalarText(peer, 'localAsn')}`],
     [
       'state',
       since === ''
         ? getNestedString(peer, 'state')
         : `${getNestedString(peer, 'state')} for ${formatUptimeSince(since, nowMs)}`,
     ],
-    ['not dialled', formatDialBlocker(peer)],
+    ['blocked by', formatDialBlocker(peer)],
     ['conflict', formatDialBlocker(peer) === '' ? getNestedString(peer, 'conflict') : ''],
     ['connection', formatConnection(peer)],
     [
       'router ID',
-      [getNestedString(peer, 'peerRouterId'), `ours ${getNestedString(peer, 'routerId')}`].filter(Boolean).join(', '),
+      [getNestedString(peer, 'peerRouterId'), `local ${getNestedString(peer, 'routerId')}`].filter(Boolean).join(', '),
     ],
     ['families', joinListField(peer, 'families')],
     ['stale', joinListField(peer, 'staleFamilies')],
@@ -78,11 +78,11 @@ function buildSessionRows(peer: unknown, nowMs: number): DetailRow[] {
     ['attempts', formatAttempts(peer)],
     [
       'routes',
-      `${getNumberOrZero(peer, 'routes', 'sent')} sent, ${getNumberOrZero(peer, 'routes', 'pending')} to be looked at`,
+      `${getNumberOrZero(peer, 'routes', 'sent')} sent, ${getNumberOrZero(peer, 'routes', 'pending')} pending`,
     ],
     [
       'heard',
-      `${getNumberOrZero(peer, 'received', 'announced')} routes, ${getNumberOrZero(peer, 'received', 'withdrawn')} withdrawals; none is used`,
+      `${getNumberOrZero(peer, 'received', 'announced')} routes, ${getNumberOrZero(peer, 'received', 'withdrawn')} withdrawals (all ignored)`,
     ],
   ]
 }
@@ -95,7 +95,7 @@ function formatDialBlocker(peer: unknown): string {
 function formatConnection(peer: unknown): string {
   const [local, remote] = ['local', 'remote'].map((side) => formatEndpoint(getNestedField(peer, side)))
   if (!local || !remote) return ''
-  return `${local} to ${remote}, dialled by ${getNestedString(peer, 'dialledBy')}`
+  return `${local} to ${remote}, initiated by ${getNestedString(peer, 'dialledBy')}`
 }
 
 function formatEndpoint(socket: unknown): string {
@@ -105,8 +105,8 @@ function formatEndpoint(socket: unknown): string {
 
 function formatAttempts(peer: unknown): string {
   const [attempts, flaps] = [getNumberOrZero(peer, 'attempts'), getNumberOrZero(peer, 'flaps')]
-  const failed = attempts === 0 ? [] : [`${attempts} in a row have failed`]
-  return [...failed, ...(flaps === 0 ? [] : [`${flaps} sessions did not last`])].join(', ')
+  const failed = attempts === 0 ? [] : [`${attempts} consecutive failures`]
+  return [...failed, ...(flaps === 0 ? [] : [`${flaps} session flaps`])].join(', ')
 }
 
 function buildTimerRows(peer: unknown): DetailRow[] {
@@ -115,8 +115,8 @@ function buildTimerRows(peer: unknown): DetailRow[] {
   const negotiated = `hold ${formatSeconds(hold)}, keepalive ${formatSeconds(getNestedField(peer, 'timers', 'keepaliveMs'))}`
   const peerHoldMs = getNestedField(peer, 'timers', 'peerHoldMs')
   const offers = [
-    `we offer ${formatSeconds(getNestedField(peer, 'timers', 'offeredHoldMs'))}`,
-    ...(typeof peerHoldMs === 'number' ? [`the peer ${formatSeconds(peerHoldMs)}`] : []),
+    `local ${formatSeconds(getNestedField(peer, 'timers', 'offeredHoldMs'))}`,
+    ...(typeof peerHoldMs === 'number' ? [`remote ${formatSeconds(peerHoldMs)}`] : []),
   ]
   return [
     ['timers', typeof hold === 'number' ? negotiated : ''],
@@ -132,8 +132,8 @@ function formatSeconds(ms: unknown): string {
 function buildCapabilityRows(peer: unknown): DetailRow[] {
   return [
     ['ours', joinListField(peer, 'capabilities', 'sent')],
-    ['the peer’s', joinListField(peer, 'capabilities', 'received')],
-    ['left out', joinListField(peer, 'capabilities', 'leftOut')],
+    ['received', joinListField(peer, 'capabilities', 'received')],
+    ['omitted', joinListField(peer, 'capabilities', 'leftOut')],
     ['lacking', joinListField(peer, 'capabilities', 'lacking')],
   ]
 }
@@ -150,8 +150,8 @@ function buildMessageRows(peer: unknown): TableRow[] {
   const formatCounter = (...path: readonly string[]) => String(getNumberOrZero(peer, 'counters', ...path))
   return [
     ...MESSAGE_TYPES.map(([label, type]) => [label, formatCounter('sent', type), formatCounter('received', type)]),
-    ['not readable', '', formatCounter('malformed')],
-    ['with a flaw', '', formatCounter('flaws')],
+    ['malformed', '', formatCounter('malformed')],
+    ['UPDATE errors', '', formatCounter('flaws')],
   ]
 }
 
@@ -165,20 +165,17 @@ function buildBfdRows(session: unknown, nowMs: number): DetailRow[] {
       'state',
       `${state} for ${formatUptimeSince(getNestedString(session, 'since'), nowMs)}${diag === 'none' ? '' : `, diagnostic ${diag}`}`,
     ],
-    ['the peer', `${getNestedString(session, 'remoteState')}${remote === 'none' ? '' : `, diagnostic ${remote}`}`],
+    ['remote state', `${getNestedString(session, 'remoteState')}${remote === 'none' ? '' : `, diagnostic ${remote}`}`],
     [
       'intervals',
-      `sends every ${getNumberOrZero(session, 'intervalMs')} ms, down after ${getNumberOrZero(session, 'detectMs')} ms of silence`,
+      `transmit every ${getNumberOrZero(session, 'intervalMs')} ms, detection time ${getNumberOrZero(session, 'detectMs')} ms`,
     ],
     ['control', `${getCounter('controlOut')} packets sent, ${getCounter('controlIn')} received`],
     ['echo', `${getCounter('echoOut')} packets sent, ${getCounter('echoIn')} received`],
     ['last down', formatLastError(session, 'lastDown', nowMs)],
-    ['wrong port', getNestedString(session, 'portMismatch')],
-    ['not opened', getNestedString(session, 'fault')],
-    [
-      'came up',
-      `${getNumberOrZero(session, 'upEvents')} times, went down ${getNumberOrZero(session, 'downEvents')} times`,
-    ],
+    ['port mismatch', getNestedString(session, 'portMismatch')],
+    ['open error', getNestedString(session, 'fault')],
+    ['transitions', `${getNumberOrZero(session, 'upEvents')} up, ${getNumberOrZero(session, 'downEvents')} down`],
   ]
 }
 
@@ -206,9 +203,9 @@ function buildRouteRows(response: unknown): TableRow[] {
 
 const SUPPRESSION_MESSAGES: Readonly<Record<string, string>> = {
   notEstablished: 'the session is not established',
-  familyNotNegotiated: 'the peer does not take this address family',
-  noNextHop: 'this node has no address of the family on the session',
-  attributesTooLong: 'its attributes are more than one message holds',
+  familyNotNegotiated: 'the peer did not negotiate this address family',
+  noNextHop: 'this node has no next hop of this address family on the session',
+  attributesTooLong: 'the path attributes exceed the maximum message size',
 }
 
 function buildSuppressedRows(response: unknown): TableRow[] {

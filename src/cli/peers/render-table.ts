@@ -24,7 +24,7 @@ export function renderPeersTable(response: unknown, nowMs: number): string {
   const suppressedCount = getNestedList(response, 'held').length
   if (suppressedCount === 0) return table
   const subject = suppressedCount === 1 ? '1 route is' : `${suppressedCount} routes are`
-  return `${table}${subject} held back: metallb peers NAME says which, and why.\n`
+  return `${table}${subject} suppressed; run "metallb peers NAME" for details.\n`
 }
 
 /**

@@ -35,10 +35,10 @@ export async function generatePrefixList(paths: readonly string[], options: Pref
   const error = [...problems, ...modelProblems].find(
     ({ severity, transient, object }) => severity === 'error' && !transient && RELEVANT_KINDS.has(object.kind),
   )
-  if (error) throw createUsageError(`${formatProblemLine(error)} (metallb check shows all that is wrong)`)
-  if (model.pools.length === 0) throw createUsageError('there is no IPAddressPool in these files')
+  if (error) throw createUsageError(`${formatProblemLine(error)} (run "metallb check" to list all problems)`)
+  if (model.pools.length === 0) throw createUsageError('no IPAddressPool found in these files')
   const hasAdvertisements = objects.some(({ kind }) => kind === 'BGPAdvertisement')
   const text = formatPrefixLists(model, hasAdvertisements, options.output)
-  if (text === '') throw createUsageError('none of the BGPAdvertisements in these files is for one of the pools')
+  if (text === '') throw createUsageError('none of the BGPAdvertisements in these files selects a pool')
   return text
 }

@@ -49,7 +49,8 @@ export async function main(endpoint: string, options: ProbeOptions): Promise<voi
   tcp.close()
   nextHop.close()
   const failed = attempts.filter(({ isAccepted }) => !isAccepted).length
-  if (failed === attempts.length) throw new OperationalError({ code: 'refused' }, `${endpoint} accepts no connection`)
+  if (failed === attempts.length)
+    throw new OperationalError({ code: 'refused' }, `all connection attempts to ${endpoint} failed`)
   writeEscaped(`${attempts.length} connections, ${failed} failed, longest gap ${computeLongestOutageMs(attempts)} ms\n`)
 }
 
@@ -101,7 +102,7 @@ function parseEndpoint(endpoint: string): Omit<TcpEndpoint, 'mac'> {
   const [, address = '', port = ''] = /^(.+):(\d+)$/.exec(endpoint) ?? []
   const ip = parseIp(address)
   if (ip?.family !== 'ipv4' || Number(port) < 1 || Number(port) > 65_535)
-    throw createUsageError(`${endpoint} is no IPv4 address with a port, such as 192.0.2.1:80`)
+    throw createUsageError(`invalid endpoint ${endpoint}: expected an IPv4 address and port, such as 192.0.2.1:80`)
   return { ip: Number(ip.bits), port: Number(port) }
 }
 

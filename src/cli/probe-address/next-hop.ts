@@ -86,7 +86,7 @@ export async function resolveNextHop(ip: number, links: readonly Link[], nodeAdd
     }
     for (const { port } of ports) port.close()
   }
-  throw new OperationalError({ code: 'unreachable' }, 'nobody answers for the address, and no default gateway does')
+  throw new OperationalError({ code: 'unreachable' }, 'no ARP reply for the address or from a default gateway')
 }
 
 /**

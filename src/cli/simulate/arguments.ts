@@ -42,13 +42,13 @@ export function parseSimulateArguments(
 ): SimulateArguments {
   const [first, ...later] = splitSteps(args)
   if (!first || first.paths.length === 0)
-    throw createUsageError('name a file or a directory of manifests, or - for stdin')
-  if (first.deletions.length > 0) throw createUsageError('--delete belongs to a --then: put it behind one')
+    throw createUsageError('you must specify a manifest file, a directory, or - for stdin')
+  if (first.deletions.length > 0) throw createUsageError('--delete must follow a --then')
   if (later.some(({ paths, deletions }) => paths.length + deletions.length === 0))
-    throw createUsageError('--then needs a file, a directory or -, or a --delete behind it')
+    throw createUsageError('--then must be followed by a file, a directory, - for stdin, or --delete')
   const steps = [first, ...later]
   if (steps.flatMap(({ paths }) => paths).filter((path) => path === '-').length > 1)
-    throw createUsageError('- is named twice, and stdin can be read once')
+    throw createUsageError('"-" (stdin) may be specified only once')
   return {
     steps,
     output: values.output,
@@ -84,7 +84,7 @@ function parseDeletion(text: string): ObjectDeletion {
   const isClusterScoped = CLUSTER_SCOPED_KINDS.has(kind)
   if (!isClusterScoped && !NAMESPACED_KINDS.has(kind)) {
     const kinds = [...NAMESPACED_KINDS, ...CLUSTER_SCOPED_KINDS].join(', ')
-    throw createUsageError(`--delete ${text}: "${kind}" is no kind that decides anything here; they are ${kinds}`)
+    throw createUsageError(`--delete ${text}: unsupported kind "${kind}"; expected one of: ${kinds}`)
   }
   const expectedForm = isClusterScoped ? `${kind}/NAME` : `${kind}/NAMESPACE/NAME`
   if (rest.length !== (isClusterScoped ? 1 : 2) || rest.includes(''))
@@ -113,7 +113,7 @@ function parseNetworks(texts: readonly string[]): ReadonlyMap<string, readonly C
   const example = '192.0.2.0/24,2001:db8::/64'
   const parseNetwork = (text: string): Cidr => {
     const network = parseCidr(text)
-    if (!network) throw createUsageError(`--networks: "${text}" is no network; expected NODE=${example}`)
+    if (!network) throw createUsageError(`--networks: invalid CIDR "${text}"; expected NODE=${example}`)
     return network
   }
   return new Map(

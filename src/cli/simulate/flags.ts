@@ -15,47 +15,46 @@ import {
 export const SIMULATE_FLAGS = {
   // oxlint-disable-next-line unicorn/no-thenable
   then: defineBooleanFlag({
-    help: 'apply the paths behind it over what is there, as kubectl apply would, and show what that changes',
+    help: 'apply the following paths on top of the previous ones, as kubectl apply would, and show the changes',
     defaultValue: false,
   }),
   delete: defineRepeatedStringFlag({
-    help: 'delete KIND/NAMESPACE/NAME in the same step as the --then before it; KIND/NAME for a Node',
+    help: 'delete KIND/NAMESPACE/NAME (KIND/NAME for a Node) in the step of the preceding --then',
   }),
   output: defineEnumFlag({
-    help: 'how to print it: json or table, which a terminal gets',
+    help: 'output format, one of: json, table; defaults to table on a terminal',
     defaultValue: process.stdout.isTTY ? 'table' : 'json',
     choices: ['json', 'table'],
     shorthand: 'o',
   }),
   speakers: defineOptionalStringListFlag({
-    help: 'nodes whose speaker is alive, by commas; without it: all Nodes, and without any Node: node-1',
+    help: 'comma-separated nodes with a running speaker; defaults to all Nodes, or node-1 if there are none',
   }),
   interfaces: defineRepeatedStringFlag({
-    help: 'interfaces with a carrier that a node has, such as NODE=eth0,eth1; without it: every one',
+    help: 'interfaces of a node that have a carrier, as NODE=eth0,eth1; by default, every interface is assumed to exist',
   }),
   networks: defineRepeatedStringFlag({
-    help: 'networks in which a node has an address, such as NODE=192.0.2.0/24; without it: every one',
+    help: 'networks in which a node has an address, as NODE=192.0.2.0/24; by default, a node is assumed to be in every network',
   }),
   namespace: defineStringFlag({
-    help: 'where metallb.io objects count',
+    help: 'namespace in which MetalLB is installed',
     defaultValue: 'metallb-system',
     env: 'METALLB_NAMESPACE',
   }),
   'lb-class': LB_CLASS_FLAG,
   'ignore-exclude-lb': defineOptionalBooleanFlag({
-    help: 'announce also from nodes labelled exclude-from-external-load-balancers',
+    help: 'also announce from nodes labeled exclude-from-external-load-balancers',
   }),
   'prefer-ready-endpoints': defineBooleanFlag({
-    help: 'put ready endpoints before terminating ones, as speakers with this flag do',
+    help: 'prefer ready endpoints to terminating ones, like the speaker flag of the same name',
     defaultValue: true,
   }),
 }
 
-export const SIMULATE_NOTES = `
-A path is a YAML or JSON file, a directory (read as a whole), or - for stdin. Kinds that decide nothing are counted.
-All health checks pass, and no node waits for its failback.
+export const SIMULATE_NOTES = `\nPATH is a YAML or JSON file, a directory (read recursively), or - for stdin. Objects of unrelated kinds are only counted.
+The simulation assumes that all health checks pass and that no node has a pending failback.
 
-Exit status: 0 all is well; 1 an error, or a Service without an address; 2 unusable arguments or unreadable files.
+Exit status: 0 success; 1 an error or a Service without an address; 2 invalid arguments or unreadable files.
 
 Examples:
   metallb simulate pools.yaml services/

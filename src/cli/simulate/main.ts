@@ -42,7 +42,7 @@ export async function runSimulate(
     const overlays = findOverlayDirectories(files)
     if (overlays.size > 0) {
       throw createUsageError(
-        `${formatList([...overlays])} have the same objects, as if for several clusters; name the files of one cluster`,
+        `${formatList([...overlays])} have the same objects and appear to target different clusters; specify the files of one cluster`,
       )
     }
     steps.push({ objects: mergeManifestFiles(files), deletions })

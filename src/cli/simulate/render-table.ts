@@ -25,7 +25,7 @@ export function* renderSimulationTable(result: SimulationResult): Generator<stri
     )
   if (problems.length > 0) yield `PROBLEMS\n${problems.map(formatProblem).join('')}\n`
   if (held.length > 0)
-    yield `HELD BACK\n${buildStaleConfigWarnings(held)
+    yield `NOT APPLIED\n${buildStaleConfigWarnings(held)
       .map(({ message }) => `  ${sanitizeForTerminal(message)}\n`)
       .join('')}\n`
   const rows = [...snapshot.services.values()].flatMap((one) => buildServiceRows(one, snapshot.announcements))
@@ -37,7 +37,7 @@ export function* renderSimulationTable(result: SimulationResult): Generator<stri
   ])
   yield formatTableSection('POOLS', ['POOL', 'IPV4 IN USE', 'IPV6 IN USE'], poolRows)
   const others = [...ignored].map(([kind, count]) => `${count} ${kind}`)
-  if (others.length > 0) yield `Not looked at: ${sanitizeForTerminal(others.toSorted().join(', '))}.\n`
+  if (others.length > 0) yield `Ignored objects: ${sanitizeForTerminal(others.toSorted().join(', '))}.\n`
 }
 
 /**
@@ -46,7 +46,7 @@ export function* renderSimulationTable(result: SimulationResult): Generator<stri
  */
 function formatPoolUsage(assigned: bigint, available: bigint): string {
   const capacity = assigned + available
-  return `${assigned} of ${capacity === 2n ** 63n - 1n ? 'more than can be used' : capacity}`
+  return `${assigned} of ${capacity === 2n ** 63n - 1n ? '2^63 or more' : capacity}`
 }
 
 function buildChangeRows(changes: readonly ServiceChange[]): TableRow[] {
@@ -73,7 +73,7 @@ function buildServiceRows(assigned: SimulatedService, announcements: Announcemen
   const address = ips.join(', ') || (handled ? 'refused' : 'none')
   const announced = assigned.announced
     ? describeAnnouncements(assigned, announcements)
-    : ['of another class, left alone']
+    : ['ignored (different loadBalancerClass)']
   const announcementLines = [...announced, ...describeGlobalAddress(assigned)]
   const conflicts = events.filter(({ reason }) => ADDRESS_CONFLICT_CODES.some((code) => code === reason))
   const reasons = [
@@ -103,8 +103,8 @@ function describeAnnouncements(assigned: SimulatedService, announcements: Announ
   const routes = bgp.length === 0 ? [] : [`bgp: ${formatRoutes(bgp)}`]
   const announcementLines = [...l2Lines, ...routes]
   if (announcementLines.length > 0) return announcementLines
-  if (announcements.isAnnouncerUnknown(assigned)) return ['not known, as there is no EndpointSlice in these files']
-  return [`by nobody: ${[...new Set(silent.map(({ protocol, reason }) => `${protocol} ${reason}`))].join(', ')}`]
+  if (announcements.isAnnouncerUnknown(assigned)) return ['unknown (no EndpointSlices in these files)']
+  return [`not announced: ${[...new Set(silent.map(({ protocol, reason }) => `${protocol} ${reason}`))].join(', ')}`]
 }
 
 function formatRoutes(rows: readonly BgpRouteRow[]): string {

@@ -93,7 +93,7 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
   }
   validateNodeNames(settings, nodes)
   const snapshot = snapshots.at(-1)
-  if (!snapshot) throw createUsageError('there is no step')
+  if (!snapshot) throw createUsageError('no simulation steps were given')
   const before = snapshots.at(-2) ?? null
   const configured = ![...configErrors, ...activeConfig.problems].some(({ severity }) => severity === 'error')
   const isExcludeFlagSet = settings.ignoreExcludeLabel !== null
@@ -122,7 +122,7 @@ function applyDeletions(cluster: SimulatedCluster, deletions: readonly ObjectDel
   for (const { key, text } of deletions) {
     if (cluster.objects.has(key) || cluster.unreadable.has(key) || cluster.documentProblems.has(key)) continue
     throw createUsageError(
-      `--delete ${text}: there is no such object; ${suggestAlternatives(key, [...cluster.objects.keys()].toSorted(), 'objects')}`,
+      `--delete ${text}: object not found; ${suggestAlternatives(key, [...cluster.objects.keys()].toSorted(), 'objects')}`,
     )
   }
   return removeObjects(
@@ -177,7 +177,7 @@ function describeSkippedPool({ documentProblems }: SimulatedCluster): string | n
   const found = problems.find(({ code, object }) => code === 'unrendered' && object.kind === 'IPAddressPool')
   if (!found) return null
   const poolName = found.object.name === '' ? 'an IPAddressPool' : `IPAddressPool ${found.object.name}`
-  return `${poolName} was passed over, as values in it are filled in later; fill them in first`
+  return `${poolName} was skipped because it contains template placeholders; render the template first`
 }
 
 function addSkippedPoolHint(assigned: SimulatedService, skippedPoolMessage: string | null): SimulatedService {
@@ -221,7 +221,7 @@ function validateNodeNames({ speakers, interfaces, networks }: SimulationSetting
     for (const name of names) {
       if (!nodes.has(name))
         throw createUsageError(
-          `${flag} ${name}: there is no such Node; ${suggestAlternatives(name, [...nodes].toSorted(), 'Nodes')}`,
+          `${flag} ${name}: Node not found; ${suggestAlternatives(name, [...nodes].toSorted(), 'Nodes')}`,
         )
     }
   }

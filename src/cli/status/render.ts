@@ -19,7 +19,7 @@ import { type ProblemItem, toProblemItem } from '../render-findings.ts'
 import { formatCount, renderSections, type StatusSection } from '../render-sections.ts'
 import { type TerminalLayout, wrapText } from '../terminal.ts'
 
-const NOT_LEADER_NOTICE = '\nThe controller that answers does not lead and does not know who announces what.'
+const NOT_LEADER_NOTICE = '\nThis controller is not the leader and does not know which nodes announce.'
 const BAR_WIDTH_COLUMNS = 20
 /** Maximum number of GlobalServices, and of reserved or retained addresses, that are listed individually. */
 const MAX_LISTED_ROWS = 8
@@ -48,7 +48,7 @@ export function renderClusterStatus(response: StatusResponse, layout: TerminalLa
   const others = [...groups].flatMap(([title, groupFindings]): SectionSummary | readonly SectionSummary[] => {
     return known.some((part) => part.title === title)
       ? []
-      : { title, summary: `${formatCount(groupFindings.length, 'thing')} to mend` }
+      : { title, summary: `${formatCount(groupFindings.length, 'thing')} to fix` }
   })
   const { width } = layout
   const fitLine = (line: string) => (line.length + 2 <= width ? line : wrapText(line, { width: width - 2, indent: 0 }))
@@ -64,7 +64,7 @@ export function renderClusterStatus(response: StatusResponse, layout: TerminalLa
 }
 
 function formatHeadline({ version, leader, at }: StatusResponse): string {
-  const leaderText = leader === null ? '' : `, led by ${leader}`
+  const leaderText = leader === null ? '' : `, leader ${leader}`
   return `metallb-ts ${version}${leaderText}, ${at.slice(0, 19).replace('T', ' ')} UTC`
 }
 
@@ -83,7 +83,7 @@ function toItemWithState(finding: Finding, { services: rows, at }: StatusRespons
 function summarizeConfiguration({ staleConfig, findings }: StatusResponse): SectionSummary | null {
   const title = 'CONFIGURATION'
   if (staleConfig.length > 0)
-    return { title, summary: 'held back by errors', rest: staleConfig.map(({ message }) => message) }
+    return { title, summary: 'not applied because of errors', rest: staleConfig.map(({ message }) => message) }
   const groupFindings = findings.filter(({ group }) => group === 'configuration')
   // An error does not block the configuration if its object selects no node.
   const errors = groupFindings.filter(({ severity }) => severity === 'error').length
@@ -111,7 +111,7 @@ function summarizeGlobalServices({ globalServices: rows }: StatusResponse): Sect
     return [`${service}${address === '' ? '' : ` ${address}`} ${servedBy}`, message].filter(Boolean).join(': ')
   })
   const omitted = rows.length - MAX_LISTED_ROWS
-  const rest = omitted > 0 ? [...lines, `and ${omitted} more: -o json has all`] : lines
+  const rest = omitted > 0 ? [...lines, `and ${omitted} more; use -o json to list all`] : lines
   return { title: 'CLUSTERS', summary: `share ${formatCount(rows.length, 'Service')}`, rest }
 }
 
@@ -152,8 +152,8 @@ function summarizeReservations({ promised: rows }: StatusResponse): SectionSumma
     .slice(0, MAX_LISTED_ROWS)
     .map(({ addresses, description }) => `${addresses.join(' ') || 'no address yet'} is ${description}`)
   const omitted = rows.length - MAX_LISTED_ROWS
-  const rest = omitted > 0 ? [...lines, `and ${omitted} more: -o json has all`] : lines
-  return { title: 'ADDRESSES', summary: `${rows.length} reserved or kept`, rest }
+  const rest = omitted > 0 ? [...lines, `and ${omitted} more; use -o json to list all`] : lines
+  return { title: 'ADDRESSES', summary: `${rows.length} reserved or retained`, rest }
 }
 
 function renderPoolLines({ name, ipv4, ipv6 }: PoolStatusRow, width: number): readonly string[] {

@@ -10,7 +10,7 @@ import { getNumberOrZero, getScalarText, joinListField } from '../peers/response
 export function renderBfdPeers(response: unknown, nowMs: number): string {
   const sessions = getNestedList(response, 'bfd')
   if (sessions.length === 0)
-    return 'no BFD sessions: no BGPPeer of this node has a bfdProfile, or none is known to be anywhere\n'
+    return 'no BFD sessions: no BGPPeer of this node has a bfdProfile, or no peer address is known yet\n'
   const table = formatTable(sessions, {
     Peer: (session) => getNestedString(session, 'address'),
     Local: (session) => getNestedString(session, 'local'),

@@ -28,7 +28,7 @@ export type VtyshOptions = Readonly<{ command: readonly string[]; runDir: string
 export async function main({ command, runDir }: VtyshOptions): Promise<void> {
   try {
     if (command.length === 0)
-      throw createCommandError(`this is no interactive shell: use -c with ${listSupportedCommands()}`)
+      throw createCommandError(`interactive mode is not supported; use -c with ${listSupportedCommands()}`)
     for (const text of command) writeEscaped(await runCommand(text, runDir))
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown
@@ -40,7 +40,7 @@ export async function main({ command, runDir }: VtyshOptions): Promise<void> {
 async function runCommand(text: string, runDirectory: string): Promise<string> {
   const request = parseVtyshCommand(text)
   if (request === null)
-    throw createCommandError(`there is no ${JSON.stringify(text)} here; there is ${listSupportedCommands()}`)
+    throw createCommandError(`unknown command ${JSON.stringify(text)}; supported commands: ${listSupportedCommands()}`)
   if (request.what === 'debug') {
     const adminRequest = buildDebugBgpRequest(request.neighbour, request.on)
     return `${await sendLocalCommand({ component: 'speaker', runDirectory }, adminRequest)}\n`
@@ -62,7 +62,7 @@ export function renderShowCommand(
 ): string {
   if (isControllerResponse(response) && request.what !== 'routes') {
     throw createCommandError(
-      'a controller has no sessions: ask vtysh in the container of a speaker; here there is show ip bgp',
+      'the controller has no BGP sessions and supports only "show ip bgp"; run vtysh in a speaker container',
     )
   }
   switch (request.what) {
@@ -104,8 +104,9 @@ function findPeers(response: unknown, neighbor: string | null): readonly unknown
   })
   if (matches.length > 0) return matches
   const neighborNames = peers.map(getNeighborName)
-  const available = neighborNames.length === 0 ? 'there is none' : `there are ${neighborNames.join(', ')}`
-  throw createCommandError(`there is no BGP neighbor ${JSON.stringify(neighbor)} on this node; ${available}`)
+  const available =
+    neighborNames.length === 0 ? 'no neighbors are configured' : `available neighbors: ${neighborNames.join(', ')}`
+  throw createCommandError(`BGP neighbor ${JSON.stringify(neighbor)} not found on this node; ${available}`)
 }
 
 /**
@@ -129,7 +130,7 @@ function isNoDaemonError(thrown: unknown): boolean {
 }
 
 function listSupportedCommands(): string {
-  return `${SUPPORTED_VTYSH_COMMANDS.map((syntax) => `"${syntax}"`).join(', ')}; what begins with show takes json at its end`
+  return `${SUPPORTED_VTYSH_COMMANDS.map((syntax) => `"${syntax}"`).join(', ')}; append json to any show command for JSON output`
 }
 
 function createCommandError(message: string): OperationalError<Readonly<{ code: 'refused' }>> {

@@ -12,10 +12,10 @@ import { formatCount } from '../render-sections.ts'
 export const ADDRESS_FAMILIES = ['ipv4', 'ipv6'] as const
 export type AddressFamilyName = (typeof ADDRESS_FAMILIES)[number]
 
-const SENT_ROUTES_NOTICE = 'Routes as peers were told them; of what they tell, nothing is used.'
+const SENT_ROUTES_NOTICE = 'Routes advertised to peers. Routes received from peers are ignored.'
 const PLANNED_ROUTES_NOTICE =
-  'These routes come from the plan of the controller: what each node is to announce where an endpoint stands behind the\n' +
-  'Service there. What was really sent the speaker of a node says: ask vtysh in its container, or metallb peers.'
+  'These routes come from the plan of the controller: each node advertises them if the Service has an eligible endpoint.\n' +
+  "To see the routes that were actually sent, run vtysh or metallb peers in the node's speaker container."
 
 const COLUMNS = {
   Network: (route: unknown) => getNestedString(route, 'prefix'),
@@ -47,7 +47,7 @@ export function renderRoutes(response: unknown, family: AddressFamilyName | null
   const table = formatTable([...peers.keys()], {
     ...COLUMNS,
     ...(planned && { Node: (route: unknown) => getNestedString(route, 'node') }),
-    'Told to': (route) => peers.get(route) ?? '',
+    'Advertised to': (route) => peers.get(route) ?? '',
   })
   return `${planned ? PLANNED_ROUTES_NOTICE : SENT_ROUTES_NOTICE}\n\n${peers.size === 0 ? '' : `${table}\n`}${formatCount(peers.size, 'route')}\n`
 }
@@ -94,7 +94,7 @@ export function buildAdvertisedRoutesJson(response: unknown, filter: AdvertisedR
 export function renderAdvertisedRoutes(response: unknown, filter: AdvertisedRoutesFilter): string {
   const routes = listAdvertisedRoutes(response, filter)
   const to = filter.peers.map(getNeighborName).join(', ')
-  return `Routes told to ${to}\n\n${formatTable(routes, COLUMNS)}\n${routes.length} routes\n`
+  return `Routes advertised to ${to}\n\n${formatTable(routes, COLUMNS)}\n${routes.length} routes\n`
 }
 
 function listAdvertisedRoutes(response: unknown, { peers, family }: AdvertisedRoutesFilter): readonly unknown[] {

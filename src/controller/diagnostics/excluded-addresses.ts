@@ -51,7 +51,7 @@ export function checkExcludedAddress(
   if (!conflict) return null
   const { requested } = parseAllocationRequest(service, { findPool: (ip) => model?.poolIndex.find(ip) })
   if (!isAutomaticRequest(requested))
-    return { message: `${describeExcludedAddress(conflict)}; let the Service ask for another address`, fix: '' }
+    return { message: `${describeExcludedAddress(conflict)}; change the Service to request another address`, fix: '' }
   const patchArgs = `-n ${shellQuote(service.namespace)} patch service ${shellQuote(service.name)}`
   return {
     message: `${describeExcludedAddress(conflict)}; give the Service another address`,

@@ -26,7 +26,7 @@ export async function explainForeignService(
   { view, cluster, status }: ExplainContext,
 ): Promise<Explanation> {
   const { model } = view.configuration
-  const answer = `it has ${describeLoadBalancerClass(service)}, so another program gives it its address`
+  const answer = `it has ${describeLoadBalancerClass(service)}, so another controller assigns its address`
   const common = { ...EMPTY_EXPLANATION, answer, concerns: [`Service ${service.key}`] }
   if (!model) return common
   const table = await new DryRun({ view, key: service.key, endpoints: [], speakers: null }).buildAllocationTable(model)

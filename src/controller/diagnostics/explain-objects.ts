@@ -203,7 +203,7 @@ function buildForeignServiceFacts(
 ): readonly ExplainFact[] {
   return [...services.foreign.values()].flatMap(({ service }) => {
     const addresses = getStatusAddresses(service).filter(matches)
-    const text = `${addresses.join(' ')}, from another program (${describeLoadBalancerClass(service)})`
+    const text = `${addresses.join(' ')}, from another controller (${describeLoadBalancerClass(service)})`
     return addresses.length === 0 ? [] : { holds: null, about: service.key, text }
   })
 }

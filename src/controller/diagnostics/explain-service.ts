@@ -169,9 +169,9 @@ function formatSummary({ state, addresses, pool, message, announcers, check }: S
     case 'elsewhere':
       return `it has ${assigned}, and other clusters serve it: ${message}`
     case 'refused':
-      return `it keeps ${assigned}, and what it asks for now was refused: ${message}`
+      return `it keeps ${assigned}, and its current request was rejected: ${message}`
     case 'assigned':
-      return `it has ${assigned}; ${announcers ? 'no speaker says yet that it announces it' : 'who announces it is not known here'}`
+      return `it has ${assigned}; ${announcers ? 'no speaker has reported announcing it yet' : 'the announcing node is not known here'}`
     case 'announced':
       return `it has ${assigned}, announced by ${formatList([...new Set(announcers?.map(({ node }) => node))])}${check ? `, ${PROBE_RESULT_LABELS[check]}` : ''}`
   }
@@ -199,8 +199,8 @@ function buildRequestStep(service: Service): ExplainStep {
     buildFact(
       null,
       all.length === 0
-        ? 'the Service asks for no particular pool or address'
-        : `the Service asks for ${all.join(', ')}`,
+        ? 'the Service requests no particular pool or address'
+        : `the Service requests ${all.join(', ')}`,
     ),
     ...findUnknownAnnotations(service, 3).map(({ message }) => buildFact(false, message)),
   ]
@@ -225,7 +225,7 @@ function buildClustersStep(
   const localState = !route.announces
     ? 'has withdrawn its routes'
     : route.rank === null
-      ? 'announces as its BGPAdvertisements say'
+      ? 'announces according to its BGPAdvertisements'
       : `announces with rank ${route.rank}; routers prefer the lowest`
   const { traffic = '', message = '' } = shared ?? {}
   const names = traffic === '' ? [] : traffic.split(',')
@@ -236,7 +236,7 @@ function buildClustersStep(
       buildFact(null, `several clusters share it by the GlobalService ${service.key}`),
       shared
         ? buildFact(traffic !== '', `clients reach ${receivers}${message === '' ? '' : `: ${message}`}`)
-        : buildFact(null, 'who gets the traffic is not known here'),
+        : buildFact(null, 'the clusters that receive the traffic are not known here'),
       buildFact(null, `this cluster ${localState}`),
     ],
   }
@@ -253,7 +253,7 @@ function listClaimSteps(service: Service, table: AllocationTable): readonly Expl
     const retained = table.reservations.listRetainedRecords(address).filter((record) => record.service !== service.key)
     return [
       ...(users.length === 0 ? [] : [`in use by ${formatList(users.toSorted())}`]),
-      ...retained.map((record) => `kept for ${record.service}`),
+      ...retained.map((record) => `retained for ${record.service}`),
       ...table.reservations
         .findReservations(address)
         .map(({ name, service: owner }) => `in AddressReservation ${name}${owner && ` for ${owner}`}`),
@@ -268,7 +268,7 @@ function buildPoolStep(service: Service, { pools }: ConfigModel, table: Allocati
     service.ingress.length > 0 ? service.annotations[`${ANNOTATION_PREFIX}ip-allocated-from-pool`] : undefined
   const facts = pools.map((pool) => {
     if (pool.name === currentPool)
-      return buildFact(true, `gave ${formatList(service.ingress.map(({ ip }) => ip))}`, pool.name)
+      return buildFact(true, `allocated ${formatList(service.ingress.map(({ ip }) => ip))}`, pool.name)
     const reason = checkPoolEligibility(pool, service, table)
     return buildFact(reason === null ? null : false, reason ?? 'could serve this Service, too', pool.name)
   })
@@ -282,7 +282,7 @@ function buildPoolStep(service: Service, { pools }: ConfigModel, table: Allocati
 function checkPoolEligibility(pool: Pool, service: Service, table: AllocationTable): string | null {
   const requestedPool = getAnnotation(service, 'address-pool') ?? ''
   if (requestedPool !== '' && !table.poolNameMatches(requestedPool, pool.name))
-    return `the Service asks for pool ${requestedPool}`
+    return `the Service requests pool ${requestedPool}`
   const { requested } = parseAllocationRequest(service, table)
   if (requestedPool === '' && !pool.autoAssign && requested.ok && requested.ips.length === 0)
     return 'has autoAssign off, and the Service does not name it'
@@ -392,11 +392,7 @@ function needsAttention({ reason }: SkippedPlan): boolean {
  */
 function buildAnnouncingFact(node: string, what: string, isReported: boolean | null): ExplainFact {
   const suffix =
-    isReported === null
-      ? ''
-      : isReported
-        ? ', and its speaker says that it does'
-        : ', but its speaker does not say that it does'
+    isReported === null ? '' : isReported ? ', and its speaker confirms it' : ', but its speaker does not confirm it'
   return buildFact(isReported ?? null, `should ${what}${suffix}`, node)
 }
 

@@ -72,7 +72,7 @@ async function buildExplanation(
     }
     case 'address': {
       const ip = parseIp(name)
-      return ip ? explainAddress(formatIp(ip), context) : `${quote(name)} is no IP address`
+      return ip ? explainAddress(formatIp(ip), context) : `${quote(name)} is not an IP address`
     }
     case 'pool': {
       const pools = model?.pools ?? []

@@ -57,7 +57,7 @@ function toFailedLookup(error: OperationalError<{ code: string }>): DeferredResu
 }
 
 async function runLookup<T>(clock: Clock, work: Promise<T>): Promise<DeferredResult<T>> {
-  const timeoutError = new OperationalError({ code: 'late' }, `no answer within ${LOOKUP_TIMEOUT_MS / 1000} s`)
+  const timeoutError = new OperationalError({ code: 'late' }, `no response within ${LOOKUP_TIMEOUT_MS / 1000} s`)
   const result = work.then(
     (value) => () => value,
     (error: unknown) => {

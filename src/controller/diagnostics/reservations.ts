@@ -28,7 +28,7 @@ export function buildReservationRows({
       return {
         name: getRetentionRecordName(service),
         addresses,
-        what: `kept for ${service} until ${formatRetentionExpiry(record)}`,
+        what: `retained for ${service} until ${formatRetentionExpiry(record)}`,
         refusal: '',
       }
     })

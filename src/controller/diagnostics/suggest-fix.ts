@@ -54,7 +54,7 @@ export async function suggestFix(
 function formatFix(chosen: readonly FixCandidate[], { service, announcer }: DryRunResult): ExplainResponse['remedy'] {
   const addresses = service.ingress.map(({ ip }) => ip)
   const announcerClause = announcer === null ? '' : `, and ${announcer} announces it`
-  const outcome = `Tried in memory: the Service then has ${addresses.join(' and ')}${announcerClause}.`
+  const outcome = `Verified in a dry run: the Service then has ${addresses.join(' and ')}${announcerClause}.`
   const message = [...chosen.flatMap(({ caution }) => caution || []), outcome].join('\n')
   return { message, fix: chosen.map(formatKubectlCommand).join('\n'), addresses }
 }

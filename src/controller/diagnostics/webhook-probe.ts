@@ -35,7 +35,7 @@ export async function checkWebhookReachability({ api, namespace }: WebhookProbeD
   const path = buildResourcePath(COMMUNITIES, { namespace })
   try {
     await api.request({ method: 'POST', path, query: { dryRun: 'All' }, body, timeoutMs: PROBE_TIMEOUT_MS })
-    return 'it accepts a wrong object'
+    return 'it accepts an invalid object'
   } catch (error) {
     if (!(error instanceof KubeError)) throw error
     return parseFailureReason(error)
@@ -45,7 +45,7 @@ export async function checkWebhookReachability({ api, namespace }: WebhookProbeD
 function parseFailureReason(error: KubeError): string | null {
   const { message, kind } = error
   if (message.includes(DENIED)) return null
-  if (kind.code === 'timeout') return `no answer within ${PROBE_TIMEOUT_MS / 1000} s`
+  if (kind.code === 'timeout') return `no response within ${PROBE_TIMEOUT_MS / 1000} s`
   const at = message.indexOf(REASON_PREFIX)
   if (at < 0) throw error
   return message.slice(at + REASON_PREFIX.length)

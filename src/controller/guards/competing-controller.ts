@@ -79,7 +79,7 @@ export class CompetingControllerGuard {
     if (state.overwrites < MAX_OVERWRITES) return
     state.timer = clock.after(DEBOUNCE_MS, () => {
       state.timer = clock.after(RETRY_INTERVAL_MS, () => this.#resume(key, state))
-      runInBackground('finding another load balancer', this.#report(key, service))
+      runInBackground('identifying a competing controller', this.#report(key, service))
     })
   }
 
@@ -104,7 +104,7 @@ export class CompetingControllerGuard {
     const { recordEvent, writeCondition, log } = this.#options
     const writer = await this.#findWriter(service)
     if (!this.isYielded(key)) return
-    const message = `${writer || 'another program'} keeps changing the address of this Service, which is left to it and tried again every 5 minutes; ${getDisableHint(writer)}`
+    const message = `${writer || 'another controller'} keeps changing the address of this Service, which is left to it and tried again every 5 minutes; ${getDisableHint(writer)}`
     const { uid } = service.metadata
     const target = { object: toObjectRef(service), ...(uid === undefined ? {} : { uid }) }
     recordEvent({ ...target, type: 'Warning', reason: 'otherLoadBalancer', message })

@@ -14,7 +14,7 @@ const REMEDIATIONS: readonly (readonly [manager: RegExp, cure: string])[] = [
   [/^cilium/, 'set defaultLBServiceIPAM=none in the Helm values of Cilium'],
   [/^kube-vip/, 'set svc_enable=false in kube-vip'],
 ]
-const DEFAULT_REMEDIATION = 'turn its load balancer for Services off, or give it a loadBalancerClass of its own'
+const DEFAULT_REMEDIATION = 'disable its load balancer for Services, or give it a separate loadBalancerClass'
 
 /** Returns a message fragment that explains how to disable the load balancer with the given field manager name. */
 export function getDisableHint(manager: string): string {

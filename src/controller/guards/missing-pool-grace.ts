@@ -53,7 +53,8 @@ export class MissingPoolGrace {
   /** Marks the end of a reconcile pass over all Services. No Service enters the grace period after the first pass. */
   onPassComplete(): void {
     if (this.#isFirstPass && this.#keys.size > 0) {
-      const message = 'Services hold addresses of no pool, and keep them until pools have stood for 10 s'
+      const message =
+        'Services have addresses outside all pools; they keep them until the pools have been stable for 10 s'
       this.#options.log.warn(`${this.#keys.size} ${message}`)
     }
     this.#isFirstPass = false
@@ -65,7 +66,7 @@ export class MissingPoolGrace {
     const { table, clock } = this.#options
     if (table.pools.length === 0) return
     this.#timer = clock.after(POOL_STABILIZATION_MS, () =>
-      runInBackground('looking at addresses of no pool', this.#expire()),
+      runInBackground('checking addresses outside all pools', this.#expire()),
     )
   }
 

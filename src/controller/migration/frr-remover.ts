@@ -75,7 +75,7 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
       })
       const description = describeStep(step)
       if (description !== lastLogged)
-        log.info(`MetalLB's FRR leaves the nodes: ${description}`, {
+        log.info(`removing MetalLB's FRR from the nodes: ${description}`, {
           event: 'oldFrr',
           object: `DaemonSet/${options.namespace}/${name}`,
         })
@@ -89,7 +89,7 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
     } catch (error) {
       if (!(error instanceof KubeError)) throw error
       if (signal.aborted) return
-      log.warn("MetalLB's FRR cannot be taken off the nodes, will be retried", { error: error.message })
+      log.warn("failed to remove MetalLB's FRR from the nodes, will be retried", { error: error.message })
       await sleep(clock, RETRY_DELAY_MS, signal)
     }
   }
@@ -97,7 +97,7 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
 
 function describeStep(step: FrrRemovalStep): string {
   if (step.type === 'wait') return `waiting: ${step.reason}`
-  return step.type === 'exclude' ? `now that of ${step.node}` : 'all have left, and its DaemonSet is deleted'
+  return step.type === 'exclude' ? `removing it from ${step.node}` : 'removed from all nodes, deleting its DaemonSet'
 }
 
 async function fetchDaemonSet({ api, namespace, name }: FrrRemovalOptions, signal: AbortSignal): Promise<unknown> {

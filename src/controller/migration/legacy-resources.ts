@@ -10,11 +10,11 @@ import { getNestedString } from '../../lib/unstructured.ts'
 const OBSOLETE_CRDS: readonly (readonly [name: string, message: string])[] = [
   [
     'addresspools.metallb.io',
-    'AddressPools, which this cluster still knows, are not read: move the spec.addresses of each to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement; then',
+    'the AddressPool CRD is still installed, but AddressPools are not read: move the spec.addresses of each to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement; then',
   ],
   [
     'bgpsessionstates.frrk8s.metallb.io',
-    'the BGPSessionStates of frr-k8s are no longer written, and kubectl may show them instead of ours; if nothing else here needs frr-k8s',
+    'the BGPSessionStates of frr-k8s are no longer written, and kubectl may show them instead of those of metallb.io; if nothing else in this cluster needs frr-k8s',
   ],
 ]
 
@@ -56,6 +56,6 @@ export async function warnAboutObsoleteCrds(api: KubeApi, log: Log): Promise<voi
       log.warn(formatRemediation(remediation), { event: 'obsoleteKind' })
   } catch (error) {
     if (!(error instanceof KubeError)) throw error
-    log.debug?.('whether there are old kinds is not known', { error: error.message })
+    log.debug?.('failed to check for obsolete CRDs', { error: error.message })
   }
 }

@@ -38,9 +38,9 @@ export class BgpPasswordCopier implements ObjectSource {
     const { clock, log } = options
     this.#source = source
     this.#options = options
-    const errorLog = new RetryErrorLogger(log, 'the passwords of BGP peers could not be copied for speakers')
+    const errorLog = new RetryErrorLogger(log, 'failed to copy the BGP peer passwords for the speakers')
     this.#queue = new WorkQueue({
-      name: 'copying passwords',
+      name: 'copying BGP passwords',
       workers: 1,
       work: () => this.#reconcile(),
       onError: (secret, error) => errorLog.report(error, { object: `Secret/${secret}` }),

@@ -36,12 +36,12 @@ const KEY_BYTES = 16
  */
 export function ensureBootstrapSecrets(flags: ControllerFlags, deps: SecretDeps, signal: AbortSignal): void {
   const secrets = [
-    { name: flags['ml-secret-name'], description: 'the Secret of the member list', generate: generateMemberlistKey },
-    { name: flags['control-secret-name'], description: 'the Secret of the control ports', generate: generateMtlsKeys },
+    { name: flags['ml-secret-name'], description: 'the memberlist Secret', generate: generateMemberlistKey },
+    { name: flags['control-secret-name'], description: 'the control port Secret', generate: generateMtlsKeys },
   ]
   for (const secret of secrets.filter(({ name }) => name !== '')) {
     runInBackground(
-      `keeping ${secret.description}`,
+      `creating ${secret.description}`,
       ensureSecretWithRetry({ ...secret, deployment: flags.deployment }, deps, signal),
     )
   }
@@ -61,7 +61,7 @@ async function ensureSecretWithRetry(secret: BootstrapSecret, deps: SecretDeps, 
       return await ensureSecret(secret, deps)
     } catch (error) {
       if (!(error instanceof KubeError)) throw error
-      deps.log.warn(`${secret.description} could not be made, will be retried`, {
+      deps.log.warn(`failed to create ${secret.description}, will be retried`, {
         object: `Secret/${deps.namespace}/${secret.name}`,
         error: error.message,
       })

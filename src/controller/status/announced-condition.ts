@@ -95,11 +95,11 @@ export class AnnouncedConditionReconciler {
     const { clock, log } = options
     this.#options = options
     this.#queue = new WorkQueue({
-      name: 'why nobody announces',
+      name: 'diagnosing unannounced Services',
       workers: WORKER_COUNT,
       work: (key) => this.#reconcile(key),
       onError: (service, error) =>
-        log.debug?.('cannot find out why nobody announces a Service', { service, error: error.message }),
+        log.debug?.('failed to determine why the Service is not announced', { service, error: error.message }),
       clock,
       random: Math.random,
     })
@@ -182,7 +182,7 @@ export class AnnouncedConditionReconciler {
     const onReady = () => {
       if (this.#watch === watch) this.#onSynced()
     }
-    runInBackground('hearing the speakers', watch.ready.then(onReady))
+    runInBackground('waiting for speaker status objects', watch.ready.then(onReady))
   }
 
   /** Ends the leadership term and stops writing conditions. */

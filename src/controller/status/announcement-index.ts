@@ -77,7 +77,7 @@ export function watchAnnouncements(
         onDown: () => {},
       }),
   )
-  for (const reflector of reflectors) runInBackground('following what speakers say', reflector.run())
+  for (const reflector of reflectors) runInBackground('watching speaker status objects', reflector.run())
   return Object.assign(index, {
     ready: Promise.all(reflectors.map(({ ready }) => ready)),
     stop() {

@@ -115,7 +115,7 @@ export function attributeToConfigError(
   const found = staleParts.find(({ part }) => part !== 'pools')
   if (!found || (diagnosis?.reason !== 'noMatchingAdvertisement' && diagnosis?.reason !== 'noPeer')) return diagnosis
   const error = formatBlockingError(found.part, problems)
-  const message = `no advertisement or BGPPeer in use is for ${key}, and an error holds back changes of them: ${error}`
+  const message = `no advertisement or BGPPeer in use is for ${key}, and a configuration error blocks changes to them: ${error}`
   return { ...diagnosis, message }
 }
 

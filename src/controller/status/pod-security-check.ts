@@ -75,7 +75,7 @@ export class PodSecurityCheck {
         recorded = message
       } catch (error) {
         if (!(error instanceof OperationalError)) throw error
-        log.debug?.('whether speakers may run is not known', { error: error.message })
+        log.debug?.('failed to check whether speaker Pods can be created', { error: error.message })
       }
     }
   }
@@ -113,12 +113,12 @@ export function findSpeakerCreationFailure(events: readonly unknown[], namespace
   ]
   const isPodSecurity = eventMessage.includes('PodSecurity')
   const remediation = {
-    message: 'Pod Security forbids the speakers, so nobody announces anything',
+    message: 'Pod Security forbids the speakers, so no address is announced',
     fix: `kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=privileged`,
   }
   const message = isPodSecurity
     ? formatRemediation(remediation)
-    : `no speaker can be created, so nobody announces anything: ${eventMessage}`
+    : `no speaker Pod can be created, so no address is announced: ${eventMessage}`
   return {
     reason: 'speakersForbidden',
     message,

@@ -37,7 +37,9 @@ export class ServiceEventLogger {
     this.#warnings++
     if (this.#warnings <= MAX_WARNINGS_PER_PERIOD) this.#log.warn(message, fields)
     else if (this.#warnings === MAX_WARNINGS_PER_PERIOD + 1)
-      this.#log.warn('more Services have warnings, which only their events and conditions say for the next minute')
+      this.#log.warn(
+        'more Services have warnings; logging is suppressed for up to a minute, see their events and conditions',
+      )
   }
 
   /** Logs that a Service released its addresses because it was deleted or changed its request. */

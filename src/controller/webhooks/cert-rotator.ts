@@ -87,9 +87,9 @@ export class CertRotator {
   constructor(options: CertRotatorOptions) {
     const { api, clock, random, log, namespace, secretName } = options
     this.#options = options
-    const errorLog = new RetryErrorLogger(log, 'the certificate of the webhooks cannot be kept now')
+    const errorLog = new RetryErrorLogger(log, 'failed to reconcile the webhook certificate')
     this.#queue = new WorkQueue({
-      name: 'looking after the certificate',
+      name: 'reconciling the webhook certificate',
       workers: 1,
       work: () => this.#reconcile(),
       onError: (_, error) => {
@@ -163,7 +163,7 @@ export class CertRotator {
     const stored = this.#readSecret()
     if (!needsRenewal(stored, at)) return
     await this.#write(before, await renewCertificate(stored, at))
-    log.info('the webhooks have a new certificate', {
+    log.info('renewed the webhook certificate', {
       event: 'certificateRenewed',
       object: `Secret/${namespace}/${secretName}`,
     })
@@ -219,7 +219,7 @@ export class CertRotator {
       const path = buildResourcePath(resource, { name })
       const query = { fieldManager: FIELD_MANAGER }
       await api.request({ method: 'PATCH', path, query, body: patch, contentType: STRATEGIC_MERGE_PATCH })
-      log.debug?.('the API server knows the authority of the webhooks', { object: `${resource.kind}/${name}` })
+      log.debug?.('injected the webhook CA bundle', { object: `${resource.kind}/${name}` })
     }
   }
 
@@ -229,7 +229,7 @@ export class CertRotator {
     for (const { kind } of [WEBHOOK_CONFIGURATIONS, CUSTOM_RESOURCE_DEFINITIONS]) {
       const object = this.#objects.get(kind)
       if (object && !hasCaInAllBundles(object, serving.issuer))
-        return `${kind} ${object.metadata.name} lacks the authority`
+        return `the caBundle of ${kind} ${object.metadata.name} does not contain the CA`
     }
     return null
   }

@@ -82,7 +82,7 @@ export async function startWebhooks(options: WebhooksOptions): Promise<Webhooks>
     onFailure: ({ status, message }) => {
       // Client errors are logged at debug level, because any client can send an invalid request.
       const logAtLevel = status < 500 ? log.debug : log.warn
-      logAtLevel?.(`a webhook call was answered with status ${status}`, { error: message })
+      logAtLevel?.(`webhook call failed with status ${status}`, { error: message })
     },
   })
   let isReady = false
@@ -137,7 +137,7 @@ function startCertificateSource(options: WebhooksOptions, listeners: Listeners):
     onState: isExternal ? () => undefined : reportReadiness,
     onSecretPath,
   })
-  runInBackground('following the certificate of the webhooks', rotator.start())
+  runInBackground('watching the webhook certificate', rotator.start())
   const stop = async () => {
     watcher?.close()
     await rotator.stop()

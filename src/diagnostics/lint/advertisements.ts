@@ -62,7 +62,7 @@ function* lintPeers(context: LintContext): Generator<Problem> {
   for (const object of listMetallbObjects(context, 'BGPPeer')) {
     const { name } = object.metadata
     if (!unused.has(name)) continue
-    const message = `no BGPAdvertisement goes to BGPPeer ${name}, so it hears no route; name it in spec.peers of one`
+    const message = `no BGPAdvertisement goes to BGPPeer ${name}, so it receives no routes; name it in spec.peers of one`
     yield buildWarning(object, { field: 'metadata.name', code: 'unusedPeer', message })
   }
 }

@@ -51,7 +51,7 @@ export function* lintPoolOverlaps(
     const overlapping = networks.filter(({ range }) => rangesOverlap(block.range, range))
     for (const [use, group] of Map.groupBy(overlapping, (network) => network.use)) {
       const texts = formatList([...new Set(group.map(({ text }) => text))])
-      const message = `${quote(block.text)} overlaps the ${use} network ${texts}; take addresses that nothing in the cluster uses`
+      const message = `${quote(block.text)} overlaps the ${use} network ${texts}; choose addresses that nothing in the cluster uses`
       yield buildWarning(object, { field, code: 'poolOverlapsNetwork', message })
     }
   }
@@ -113,7 +113,7 @@ function formatOverlapMessage({ text, range }: AddressBlock, inside: readonly Ex
   const ranges = splitRangeAround(range, inside)
   const more = ranges.length > MAX_SUGGESTED_RANGES ? ` and ${ranges.length - MAX_SUGGESTED_RANGES} more ranges` : ''
   const hint =
-    ranges.length === 0 ? 'take other addresses' : `write ${ranges.slice(0, MAX_SUGGESTED_RANGES).join(', ')}${more}`
+    ranges.length === 0 ? 'choose other addresses' : `write ${ranges.slice(0, MAX_SUGGESTED_RANGES).join(', ')}${more}`
   const details = joinClauses(machinesFirst.map(describeExcludedAddress), '; ')
-  return `${quote(text)} contains taken addresses, which a Service only gets if it asks for them (${details}); ${hint} instead`
+  return `${quote(text)} contains addresses in use, which a Service only gets if it requests them (${details}); ${hint} instead`
 }

@@ -30,7 +30,7 @@ export function* lintPools(context: LintContext): Generator<Problem> {
     }
     if (overlaps.some(({ code }) => code === 'poolOverlapsNetwork')) continue // Such a pool should not be advertised.
     if (isUnadvertised(pool, context) && !(pool.overlapsWith && pool.blocks.length === 0)) {
-      const message = `nothing advertises pool ${pool.name}, so its addresses reach nobody; add an L2Advertisement or a BGPAdvertisement for it`
+      const message = `nothing advertises pool ${pool.name}, so its addresses are unreachable; add an L2Advertisement or a BGPAdvertisement for it`
       yield buildWarning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
     }
   }

@@ -206,7 +206,7 @@ function probeAddress(
   onEnd: (reason: string, isUnresponsive: boolean) => void,
 ): void {
   const endpoint = parseListenAddress(text)
-  if (!endpoint?.address) return onEnd(`'${text}' is no IP address with a port`, false)
+  if (!endpoint?.address) return onEnd(`'${text}' is not an IP address with a port`, false)
   const { path, host: serverName } = config.type === 'tcp' ? NO_REQUEST : config
   const isHttps = config.type === 'https'
   probeServer({ host: formatIp(endpoint.address), port: endpoint.port, path, serverName, isHttps, timeoutMs }, onEnd)

@@ -77,7 +77,7 @@ export class ControlPortClient {
 export async function readControlResponse(stream: AsyncIterable<unknown>): Promise<string> {
   const response = await readStreamText(stream, MAX_RESPONSE_MIB * 2 ** 20)
   if (response === null)
-    throw new OperationalError({ code: 'tooLong' }, `its answer is larger than ${MAX_RESPONSE_MIB} MiB`)
+    throw new OperationalError({ code: 'tooLong' }, `its response is larger than ${MAX_RESPONSE_MIB} MiB`)
   return response
 }
 
@@ -86,6 +86,6 @@ export function describeControlPortError(error: unknown): string {
   const reason = getErrorMessage(error)
   const isCertificateError = /certificate|alert unknown ca|alert decrypt error/.test(reason)
   return isCertificateError
-    ? 'the Pod has other keys than the fleet controller; if the Secret has changed, restart both'
+    ? 'the keys of the Pod do not match those of the fleet controller; if the Secret has changed, restart both'
     : reason
 }

@@ -116,7 +116,7 @@ export function buildFleetDnsConfig(
     )
     if (violation && !logged.has(violation.message)) {
       logged.add(violation.message)
-      log.warn(`a DNS server is left out of our zones: ${violation.message}`, {
+      log.warn(`omitting a DNS server from the zones: ${violation.message}`, {
         code: violation.code,
         details: { cluster },
       })
@@ -148,7 +148,7 @@ class MissingDnsPublisher implements TrafficPublisher {
   getProblem(key: string): GlobalServiceProblem | null {
     const name = this.#names.get(key)
     if (name === undefined) return null
-    const message = `nothing answers for ${name}: switch on fleet.dns or fleet.externalDNS in the values of the chart, or remove spec.hostnames`
+    const message = `no DNS server serves ${name}: enable the chart value fleet.dns or fleet.externalDNS, or remove spec.hostnames`
     return { code: 'noDnsServer', message }
   }
 

@@ -147,7 +147,7 @@ export class ExternalDnsPublisher implements TrafficPublisher {
       // The API server's message may name a DNSEndpoint of any namespace, so it appears only in the log.
       const problem = buildWriteProblem(
         caught,
-        'DNSEndpoints cannot be listed; the log of the fleet controller has the reason',
+        'DNSEndpoints cannot be listed; see the log of the fleet controller for the reason',
       )
       const withHostnames = [...this.#desired].filter(([, { service }]) => service.hostnames.length > 0)
       for (const [key] of withHostnames) this.#report(key, problem, caught.message)
@@ -217,7 +217,7 @@ export class ExternalDnsPublisher implements TrafficPublisher {
     if (!managed || managed.isObserved) this.#unobservedSinceMs.delete(key)
     else if (!this.#unobservedSinceMs.has(key)) this.#unobservedSinceMs.set(key, nowMs)
     if (nowMs - (this.#unobservedSinceMs.get(key) ?? nowMs) < OBSERVE_TIMEOUT_MS) return null
-    const message = `ExternalDNS does not read DNSEndpoint ${managed?.namespace}/${managed?.name}; look whether it runs with --source=crd`
+    const message = `ExternalDNS has not processed DNSEndpoint ${managed?.namespace}/${managed?.name}; check that it runs with --source=crd`
     return { code: 'dnsEndpointNotRead', message }
   }
 
@@ -245,7 +245,7 @@ async function catchKubeError(write: Promise<void>): Promise<KubeError | null> {
 function buildWriteProblem(apiError: unknown, message: string): GlobalServiceProblem {
   const { plural, group } = DNS_ENDPOINTS
   const reason = hasKubeErrorCode(apiError, 'notFound')
-    ? `there is no definition ${plural}.${group}; install that of ExternalDNS`
+    ? `the CRD ${plural}.${group} does not exist; install it from ExternalDNS`
     : message
-  return { code: 'dnsEndpointNotWritten', message: `the addresses cannot be handed to ExternalDNS: ${reason}` }
+  return { code: 'dnsEndpointNotWritten', message: `cannot publish the addresses through ExternalDNS: ${reason}` }
 }

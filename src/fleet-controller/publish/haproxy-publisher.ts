@@ -79,14 +79,14 @@ export class HaproxyPublisher implements TrafficPublisher {
     for (const { name, service } of orphaned) {
       if (this.#orphanedBackends.has(name)) continue
       const port = name.split(':', 1)[0]
-      this.#options.log.warn(`port ${port} of the balancer leads to a GlobalService that does not exist`, { service })
+      this.#options.log.warn(`port ${port} of the balancer refers to a GlobalService that does not exist`, { service })
     }
     this.#orphanedBackends = new Set(orphaned.map(({ name }) => name))
   }
 
   #getSyncProblem(): GlobalServiceProblem | null {
     const { persistentFailure } = this.#syncers
-    const message = `HAProxy takes no orders, and goes on with those it had: ${persistentFailure}`
+    const message = `cannot update HAProxy, which keeps its previous backends: ${persistentFailure}`
     return persistentFailure === '' ? null : { code: 'balancerUnreachable', message }
   }
 
@@ -94,7 +94,7 @@ export class HaproxyPublisher implements TrafficPublisher {
     const { log, onChange } = this.#options
     const problem = this.#getSyncProblem()
     if (problem) log.warn(problem.message, { code: problem.code })
-    else log.info('HAProxy takes orders again')
+    else log.info('HAProxy runtime API is reachable again')
     onChange()
   }
 }

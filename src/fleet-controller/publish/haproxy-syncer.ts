@@ -77,7 +77,7 @@ export class HaproxySyncer implements PodSyncer {
     const { buildCommands, log } = this.#options
     const commands = buildCommands(await this.#readBackends())
     if (commands.length === 0 || this.#isClosed) return ''
-    log.debug?.('HAProxy gets orders', { details: { commands } })
+    log.debug?.('sending commands to HAProxy', { details: { commands } })
     let responses = ''
     for (let offset = 0; offset < commands.length; offset += MAX_COMMANDS_PER_LINE) {
       responses += await this.#sendCommands(commands.slice(offset, offset + MAX_COMMANDS_PER_LINE).join(';'))
@@ -85,7 +85,7 @@ export class HaproxySyncer implements PodSyncer {
     const rejected = buildCommands(await this.#readBackends()).find((command) => commands.includes(command))
     return rejected === undefined
       ? ''
-      : this.#logResponse('it refuses a command', { command: rejected, response: responses })
+      : this.#logResponse('it rejected a command', { command: rejected, response: responses })
   }
 
   /**
@@ -93,9 +93,9 @@ export class HaproxySyncer implements PodSyncer {
    * GlobalServices of all namespaces, so they appear only in the log.
    */
   #logResponse(problem: string, { command = '', response }: Readonly<{ command?: string; response: string }>): string {
-    const failure = `${problem}; the log of the fleet controller has its answer`
+    const failure = `${problem}; see the log of the fleet controller for the response`
     if (failure !== this.failure)
-      this.#options.log.warn(`HAProxy answers '${truncateResponse(response)}'`, { details: { command } })
+      this.#options.log.warn(`HAProxy responded with '${truncateResponse(response)}'`, { details: { command } })
     return failure
   }
 
@@ -112,7 +112,7 @@ export class HaproxySyncer implements PodSyncer {
 
   async #sendCommands(line: string): Promise<string> {
     const socket = await this.#options.port.open()
-    socket.setTimeout(TIMEOUT_MS, () => socket.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`)))
+    socket.setTimeout(TIMEOUT_MS, () => socket.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)))
     socket.write(`${line}\n`)
     try {
       return await readControlResponse(socket)

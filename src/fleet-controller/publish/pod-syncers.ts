@@ -92,5 +92,5 @@ export class PodSyncerSet<F extends PodSyncer> {
 function selectFailure(pods: readonly Readonly<{ isReady: boolean; reason: string }>[]): string {
   const failing = pods.filter(({ reason }) => reason !== '')
   if (failing.length < pods.length) return failing.find(({ isReady }) => isReady)?.reason ?? ''
-  return failing[0]?.reason ?? 'none of its Pods runs'
+  return failing[0]?.reason ?? 'none of its Pods is running'
 }

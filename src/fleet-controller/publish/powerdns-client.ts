@@ -90,18 +90,20 @@ export class PowerDnsClient {
   async #request(method: Method, path: string, body?: object): Promise<ApiResponse> {
     const [, key] = /^\s*api-key\s*=\s*([!-~]+)\s*$/m.exec(await this.#port.key('pdns.conf')) ?? []
     if (key === undefined)
-      throw createDnsError(`pdns.conf among the keys has no line 'api-key=…', by which PowerDNS knows us`)
+      throw createDnsError(
+        "pdns.conf in the control keys has no 'api-key=…' line, which is required to authenticate to PowerDNS",
+      )
     const response = await send({ method, agent: this.#agent, path, key, body })
     if (response.status === 401)
-      throw createDnsError('PowerDNS refuses the API key; if the Secret has changed, restart the Pod')
+      throw createDnsError('PowerDNS rejected the API key; if the Secret has changed, restart the Pod')
     if (response.status >= MIN_PROXY_ERROR_STATUS)
-      throw createDnsError('PowerDNS does not answer: its control port cannot reach it')
+      throw createDnsError('PowerDNS is not responding: its control port cannot reach it')
     if (response.status >= 300 && response.status !== 404) {
       const reason = getNestedString(response.body, 'error').slice(0, MAX_REASON_LENGTH)
-      if (reason !== this.#lastLoggedError) this.#log?.warn(`PowerDNS refuses a request: ${reason}`)
+      if (reason !== this.#lastLoggedError) this.#log?.warn(`PowerDNS rejected a request: ${reason}`)
       this.#lastLoggedError = reason
       throw createDnsError(
-        `PowerDNS answers with status ${response.status}; the log of the fleet controller has its reason`,
+        `PowerDNS responded with status ${response.status}; see the log of the fleet controller for the reason`,
       )
     }
     return response
@@ -138,6 +140,6 @@ async function send({ method, agent, path, key, body }: ApiRequest): Promise<Api
   try {
     return await promise
   } catch (error) {
-    throw createDnsError(`PowerDNS does not answer: ${describeControlPortError(error)}`)
+    throw createDnsError(`PowerDNS is not responding: ${describeControlPortError(error)}`)
   }
 }

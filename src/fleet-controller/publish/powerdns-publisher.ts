@@ -100,11 +100,11 @@ export class PowerDnsPublisher implements TrafficPublisher {
     )
     for (const zone of zones) {
       const reason = this.#syncers.persistentFailure
-      if (reason !== '') return { code: 'dnsUnreachable', message: `the names of ${zone} stay as they are: ${reason}` }
+      if (reason !== '') return { code: 'dnsUnreachable', message: `cannot update the records of ${zone}: ${reason}` }
     }
     for (const zone of zones) {
       const reason = this.#delegations.getProblem(zone)
-      if (reason !== '') return { code: 'zoneNotDelegated', message: `clients do not find ${zone}: ${reason}` }
+      if (reason !== '') return { code: 'zoneNotDelegated', message: `clients cannot resolve ${zone}: ${reason}` }
     }
     return null
   }
@@ -161,7 +161,7 @@ export class PowerDnsPublisher implements TrafficPublisher {
 
   #reportZoneState(zone: string, code: GlobalServiceProblemCode, reason: string): void {
     const { log, onChange } = this.#options
-    if (reason === '') log.info(`the DNS zone ${zone} is as it should be again`, { details: { was: code } })
+    if (reason === '') log.info(`DNS zone ${zone} has recovered`, { details: { was: code } })
     else log.warn(`DNS zone ${zone}: ${reason}`, { code })
     for (const key of this.#listZoneOwners(zone)) onChange(key)
   }
@@ -211,7 +211,7 @@ class DelegationChecker {
   #checkAllZones(): void {
     this.#timer = this.#options.clock.after(CHECK_INTERVAL_MS, () => this.#checkAllZones())
     for (const zone of this.#options.config.zones)
-      runInBackground(`asking for the name servers of ${zone}`, this.#checkZone(zone))
+      runInBackground(`looking up the name servers of ${zone}`, this.#checkZone(zone))
   }
 
   async #checkZone(zone: string): Promise<void> {

@@ -157,12 +157,12 @@ export class SingleActiveCoordinator {
   #buildNoRequestProblem(): MemberProblem {
     const { podIp } = this.#options
     const remediation = !podIp
-      ? 'give the fleet controller --pod-ip or METALLB_POD_IP'
+      ? 'set --pod-ip or METALLB_POD_IP on the fleet controller'
       : this.#socketError ||
         `upgrade the speakers, and let the nodes reach UDP port ${ANNOUNCE_PERMIT_PORT} of ${formatIp(podIp)}`
     return {
       code: 'permitNotRequested',
-      message: `no speaker asks the fleet controller whether it may announce: ${remediation}`,
+      message: `no speaker has requested a permit to announce from the fleet controller: ${remediation}`,
     }
   }
 }

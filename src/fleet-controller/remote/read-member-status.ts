@@ -89,6 +89,6 @@ export function listRemoteCopies(remotes: RemoteClusterReader, key: string): rea
 }
 
 function buildWrongClusterProblem(name: string, found: string): MemberProblem {
-  const message = `the kubeconfig of cluster ${name} leads to a cluster that calls itself ${found}; correct the Secret, or --cluster there`
+  const message = `the kubeconfig of cluster ${name} points to a cluster that identifies itself as ${found}; correct the Secret, or --cluster in that cluster`
   return { code: 'badKubeconfig', message }
 }

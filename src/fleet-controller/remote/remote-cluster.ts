@@ -113,7 +113,7 @@ export class RemoteCluster {
   /** Whether the informers have been started. */
   #isWatching = false
   /** Why the last attempt to read the cluster's objects failed. */
-  #lastReadError = { isDenied: false, reason: 'their list does not arrive' }
+  #lastReadError = { isDenied: false, reason: 'the list request has not completed' }
   /** Bytes received in the last list or watch, keyed by request path. */
   readonly #bytes = new Map<string, number>()
   #state = ''
@@ -157,7 +157,7 @@ export class RemoteCluster {
     if (isInGracePeriod) return null
     const objects = 'GlobalServices and IPAddressPools'
     return isDenied
-      ? { code: 'credentialsRefused', message: `cluster ${name} does not let us read its ${objects}: ${reason}` }
+      ? { code: 'credentialsRefused', message: `cluster ${name} denied access to its ${objects}: ${reason}` }
       : { code: 'clusterUnreachable', message: `the ${objects} of cluster ${name} cannot be read: ${reason}` }
   }
 
@@ -206,7 +206,7 @@ export class RemoteCluster {
 
   close(): void {
     this.#closing.abort()
-    runInBackground('leaving a cluster', this.#source.stop())
+    runInBackground('closing the connection to a cluster', this.#source.stop())
     this.#api.close()
   }
 
@@ -346,7 +346,7 @@ export class RemoteCluster {
     if (!isDeleted && isDeepStrictEqual(extractComparedFields(before), extractComparedFields(object))) return
     this.#notify(null)
     if (isDeleted || getNestedList(object.spec, 'addresses').length < MAX_RANGES_PER_POOL) return
-    const message = `pool ${name} of cluster ${this.#options.name} has more than ${MAX_RANGES_PER_POOL - 1} ranges; the rest is not compared with ours`
+    const message = `pool ${name} of cluster ${this.#options.name} has more than ${MAX_RANGES_PER_POOL - 1} ranges; the rest are not checked for overlaps with the local pools`
     this.#options.log.warn(message, { details: { cluster: this.#options.name } })
   }
 

@@ -98,7 +98,7 @@ class DirectoryStore implements ObjectSource, ObjectSink {
   }
 
   async start(listener: ObjectListener): Promise<void> {
-    assert(!this.#listener, 'a directory is started once')
+    assert(!this.#listener, 'a directory store can be started only once')
     requireDirectory(this.#dir)
     if (this.#options.role === 'controller') {
       this.#files.createDirectories()
@@ -257,7 +257,7 @@ class DirectoryStore implements ObjectSource, ObjectSink {
       this.#isSwept = true
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
-      this.#options.log.warn('a status of a deleted object stays behind', { error: thrown.message })
+      this.#options.log.warn('cannot remove the status file of a deleted object', { error: thrown.message })
     }
   }
 }
@@ -306,7 +306,7 @@ function acquireLock(dir: string): void {
 }
 
 function createLockedError(dir: string, pid: number): OperationalError<DirectoryErrorDetails> {
-  const hint = 'stop it, or give this controller a directory of its own'
+  const hint = 'stop it, or use a separate directory for this controller'
   return new OperationalError(
     { code: 'locked', path: dir, pid },
     `another controller, process ${pid}, already writes to ${dir}; ${hint}`,

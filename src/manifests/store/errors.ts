@@ -12,13 +12,13 @@ const MESSAGE_BY_ERRNO: Readonly<Record<string, string>> = {
   EPERM: 'not permitted',
   EROFS: 'the file system is read-only',
   ENOSPC: 'no space left',
-  EDQUOT: 'the disk quota is used up',
+  EDQUOT: 'disk quota exceeded',
   EMFILE: 'too many open files',
   ENFILE: 'too many open files',
   EISDIR: 'it is a directory',
   ENOTDIR: 'it is not a directory',
-  ELOOP: 'it is a loop of links',
-  EIO: 'the disk failed to read or write',
+  ELOOP: 'too many levels of symbolic links',
+  EIO: 'input/output error',
   ENOENT: 'it does not exist',
 }
 
@@ -48,7 +48,7 @@ export function runFileWrite(path: string, action: (path: string) => void): void
 export function createFileWatchError(path: string, cause: unknown): OperationalError<DirectoryErrorDetails> {
   const isLimitReached = ['ENOSPC', 'EMFILE'].includes(getErrorCode(cause))
   const reason = isLimitReached
-    ? 'the limit of watches is reached; raise fs.inotify.max_user_watches'
+    ? 'the inotify watch limit is reached; raise fs.inotify.max_user_watches'
     : describeFileError(cause)
   return new OperationalError({ code: 'cannotWatch', path }, `cannot watch ${path} for changes: ${reason}`, cause)
 }

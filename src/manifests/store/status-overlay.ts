@@ -178,7 +178,7 @@ export class StatusOverlay {
       return { id, written: isDeepStrictEqual(written, before) ? before : written, ...retentionRecord }
     }
     const file = join(this.#files.root, path)
-    const message = `${file} is not what the controller wrote; remove it, and the controller writes it anew`
+    const message = `${file} is not a valid status file; delete it and the controller will recreate it`
     const object = { kind: 'Service', namespace: '', name: '' }
     return {
       id,

@@ -60,17 +60,17 @@ export function registerPeerMetrics(metrics: MetricRegistry, { peers, configured
 const GAUGES: readonly MetricDefinition<BgpPeerStatus>[] = [
   [
     'metallb_bgp_announced_prefixes_total',
-    'Prefixes that the peer was told and has not lost.',
+    'Prefixes currently advertised to the peer.',
     (view) => (isEstablished(view) ? view.routes.sent : 0),
   ],
   [
     'metallb_bgp_pending_prefixes_total',
-    'Prefixes that are still to be looked at for the peer.',
+    'Prefixes waiting to be processed for the peer.',
     ({ routes }) => routes.pending,
   ],
   [
     'metallb_bgp_failed_attempts',
-    'Attempts in a row that have failed: the more, the longer the pause before the next.',
+    'Consecutive failed connection attempts; each one increases the retry backoff.',
     ({ session }) => session.attempts,
   ],
 ]
@@ -87,11 +87,11 @@ const COUNTERS: readonly MetricDefinition<BgpSessionCounts>[] = [
   ['metallb_bgp_route_refresh_sent', 'ROUTE-REFRESHes sent.', ({ sent }) => sent.routeRefresh],
   ['metallb_bgp_route_refresh_received', 'ROUTE-REFRESHes received.', ({ received }) => received.routeRefresh],
   ['metallb_bgp_total_sent', 'Messages sent.', ({ sent }) => sumMessageCounts(sent)],
-  ['metallb_bgp_total_received', 'Messages received that could be read.', ({ received }) => sumMessageCounts(received)],
-  ['metallb_bgp_malformed_total', 'Messages received that could not be read.', ({ malformed }) => malformed],
+  ['metallb_bgp_total_received', 'Well-formed messages received.', ({ received }) => sumMessageCounts(received)],
+  ['metallb_bgp_malformed_total', 'Malformed messages received.', ({ malformed }) => malformed],
   [
     'metallb_bgp_update_errors_total',
-    'UPDATEs received with a flaw that does not end a session.',
+    'UPDATEs received with an error that does not reset the session (RFC 7606).',
     ({ flaws: updateErrors }) => updateErrors,
   ],
   ['metallb_bgp_session_up_events', 'How often the session was established.', ({ ups }) => ups],
@@ -106,7 +106,7 @@ const COUNTERS: readonly MetricDefinition<BgpSessionCounts>[] = [
 const BFD_COUNTERS: readonly MetricDefinition<BfdSessionStatus>[] = [
   ['metallb_bfd_control_packet_input', 'Control packets received.', ({ counters }) => counters.controlIn],
   ['metallb_bfd_control_packet_output', 'Control packets sent.', ({ counters }) => counters.controlOut],
-  ['metallb_bfd_echo_packet_input', 'Echoes of ours that came back.', ({ counters }) => counters.echoIn],
+  ['metallb_bfd_echo_packet_input', 'Echo packets that the peer looped back.', ({ counters }) => counters.echoIn],
   ['metallb_bfd_echo_packet_output', 'Echoes sent.', ({ counters }) => counters.echoOut],
   ['metallb_bfd_session_up_events', 'How often the session came up.', ({ upEvents }) => upEvents],
   ['metallb_bfd_session_down_events', 'How often the session went down.', ({ downEvents }) => downEvents],

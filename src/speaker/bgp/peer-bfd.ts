@@ -120,7 +120,7 @@ export class BgpPeerBfdManager {
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
       if (this.#lastError !== thrown.message)
-        baseLog.warn(`there is no BFD: ${thrown.message}`, { event: 'bfdNotOpened' })
+        baseLog.warn(`cannot start BFD: ${thrown.message}`, { event: 'bfdNotOpened' })
       this.#lastError = thrown.message
       return null
     }

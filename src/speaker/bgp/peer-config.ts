@@ -105,7 +105,7 @@ function resolvePeerAddress(
   if (!links.some((one) => one.name === name))
     return { reason: 'interfaceMissing', message: `this node has no interface ${name}` }
   if (neighbour !== null) return `${neighbour}%${name}`
-  return { reason: 'noNeighbour', message: `no router has been heard on interface ${name} yet` }
+  return { reason: 'noNeighbour', message: `no router has been discovered on interface ${name} yet` }
 }
 
 function describeMissingSource({ sourceAddress }: Peer, { node }: BgpPeerContext): string {

@@ -6,9 +6,9 @@ import type { Log } from '../../lib/log.ts'
 import type { BgpDrainState } from './graceful-shutdown.ts'
 
 const DRAIN_MESSAGES = {
-  stays: 'this node stays, and announces as before',
-  draining: 'this node is to leave: routers are asked to prefer others',
-  left: 'this node leaves: from now on it announces only what no other node can',
+  stays: 'this node is no longer draining and announces its routes normally',
+  draining: 'this node is draining: routers are asked to prefer other nodes',
+  left: 'this node is drained: it now announces only what no other node can',
 } as const
 
 /** Logs BGP session events and drain transitions without repeating identical failures. */

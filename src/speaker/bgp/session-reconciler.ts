@@ -221,7 +221,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
     if (this.#bgp.hasRoutes) return this.#resumeSessions()
     if (this.#leftReason) return
     this.#leftReason = state.leaving
-    runInBackground('taking leave of routers', this.#cease(state.leaving))
+    runInBackground('closing the BGP sessions of a drained node', this.#cease(state.leaving))
   }
 
   /** The current state of the BGP and BFD sessions, for metrics and admin API responses. */

@@ -48,7 +48,7 @@ async function findSuccessor(options: DaemonSetLookupOptions): Promise<Successor
   } catch (thrown) {
     if (!(thrown instanceof KubeError)) throw thrown
     const error = timeout.signal.aborted ? `no answer within ${LOOKUP_TIMEOUT_MS} ms` : thrown.message
-    log.info('whether the DaemonSet is being deleted is not known; this counts as a restart', { error })
+    log.info('cannot determine whether the DaemonSet is being deleted; assuming a restart', { error })
     return thrown.kind.code === 'unauthorized' || thrown.kind.code === 'forbidden' ? 'refused' : 'unknown'
   } finally {
     timer.cancel()

@@ -96,7 +96,7 @@ export class CheckpointSource implements ObjectSource {
     })
     await withTimeout(this.#options.clock, API_GRACE_PERIOD_MS, started)
     if (this.#hasSynced || this.#isStopped || !this.#restore(listener)) return started
-    runInBackground('the first objects of the API server', started)
+    runInBackground('waiting for the initial list from the API server', started)
   }
 
   /**
@@ -150,7 +150,7 @@ export class CheckpointSource implements ObjectSource {
     this.#timer = this.#options.clock.after(delayMs, () => {
       this.#timer = undefined
       this.#writing = this.#writing.then(() => this.#write())
-      runInBackground('writing the last known state', this.#writing)
+      runInBackground('writing the checkpoint', this.#writing)
     })
   }
 
@@ -168,7 +168,7 @@ export class CheckpointSource implements ObjectSource {
     const { log, clock, isApiUnavailable } = this.#options
     const [cause, condition] = isApiUnavailable()
       ? ['the API server does not answer', 'it does']
-      : ['the API server has not said yet what there is', 'it has']
+      : ['the API server has not delivered its initial list yet', 'it has']
     const { objects, writtenMs, emptyReason } = this.#read()
     if (objects.length === 0) {
       log.warn(`${cause} and ${emptyReason}: nothing is announced until ${condition}`)

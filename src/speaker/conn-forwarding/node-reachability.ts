@@ -91,8 +91,7 @@ export class NodeReachability {
     }
     const live = new Set(members.map(({ name }) => name))
     for (const [name, entry] of this.#entries) {
-      if (!live.has(name) && !entry.isProbing)
-        runInBackground('knocking at a node', this.#probeUntilResolved(name, entry))
+      if (!live.has(name) && !entry.isProbing) runInBackground('probing a node', this.#probeUntilResolved(name, entry))
     }
     if (hasChanged) this.#options.onChange()
   }
@@ -118,7 +117,7 @@ export class NodeReachability {
       if (isReachable || isDetectionSuspended()) failingSinceMs = clock.monotonicMs()
       else if (clock.monotonicMs() - failingSinceMs >= MAX_UNREACHABLE_MS) break
     }
-    log.info(`node ${name} does not answer, so it is not asked for connections any more`)
+    log.info(`node ${name} is unreachable, so connections are no longer forwarded to it`)
     this.#entries.delete(name)
     this.#unreachable.add(name)
     onChange()

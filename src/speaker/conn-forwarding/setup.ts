@@ -77,7 +77,7 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
     onChange({ code }) {
       // The rules stay in the kernel after the agent exits.
       if (code === 'writing' || code === 'failing') hasRules = code === 'writing'
-      if (code === 'writing') log.info('the program "connections" has written its rules')
+      if (code === 'writing') log.info('the forwarding agent (container "connections") has written its rules')
       // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
       else if (code !== 'starting') log[ruleSync.isReady ? 'warn' : 'info'](getAgentError() ?? '')
       publishMetadata()
@@ -135,7 +135,9 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
       ruleSync.close()
       if (isRemovingRules) await withTimeout(clock, REMOVE_TIMEOUT_MS, rules.remove())
       if (isRemovingRules)
-        log.info('no speaker with the program "connections" follows on this node, so its rules were removed')
+        log.info(
+          'removed the forwarding rules, because no later speaker Pod on this node will have the forwarding agent',
+        )
       rules.close()
     },
   }

@@ -37,11 +37,11 @@ const RESET_CAUSES: Readonly<Record<ResetRisk, string>> = {
 export function listForwardingFindings(before: ForwardingStatus, now: ForwardingStatus): readonly Finding[] {
   const { isForwardingEnabled, disabledReason, limitation, agentError, counters } = now
   if (disabledReason !== null)
-    return [createFinding('forwardingDisabled', `open connections are not kept: ${disabledReason}`)]
+    return [createFinding('forwardingDisabled', `connection forwarding is disabled: ${disabledReason}`)]
   if (agentError !== null && before.agentError !== null) return [createFinding('forwardingAgentMissing', agentError)]
   if (!isForwardingEnabled) return []
   const blocked =
-    'packets that this node passes on cannot leave; let its firewall accept `ct state untracked` in OUTPUT'
+    'forwarded packets cannot leave this node; configure its firewall to accept `ct state untracked` in OUTPUT'
   const isBlocked = counters.blocked > 0 && (counters.blocked > before.counters.blocked || counters.passed === 0)
   // The addresses of starting speakers are not known yet, so a limitation is reported only if both snapshots have it.
   const cause = isBlocked ? blocked : before.limitation && limitation

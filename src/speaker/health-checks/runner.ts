@@ -191,7 +191,7 @@ export class HealthCheckRunner {
     const ignored = this.#quota.size - probed
     if (ignored > 0 && !this.#isFull) {
       const msg =
-        'Services ask for more health checks than speakers can tell each other of; each namespace has its share'
+        'Services request more health checks than fit into the memberlist metadata; each namespace gets an equal share'
       this.#options.log.warn(msg, { details: { probed, ignored } })
     }
     this.#isFull = ignored > 0
@@ -211,7 +211,7 @@ export class HealthCheckRunner {
       onChange: (check, state, reason) => {
         const { port, path } = check
         const fields = { event: 'healthCheck', details: { port, path } }
-        if (state === 'failing') log.warn(`the health check on port ${port} fails here: ${reason}`, fields)
+        if (state === 'failing') log.warn(`the health check on port ${port} is failing on this node: ${reason}`, fields)
         else log.info(`the health check on port ${port} is ${state}`, fields)
         this.#publishThrottled()
         const key = formatHealthCheckKey({ port, path: path === '/healthz' ? path : '/' })
@@ -250,7 +250,7 @@ export class HealthCheckRunner {
     const services = this.#ignored.values().take(MAX_LISTED_SERVICES).toArray()
     const message =
       `the health check of ${services.join(', ')} has passed on no node, so it ` +
-      'is ignored; let the port of the annotation healthCheckNodePort answer 200, or remove the annotation'
+      'is ignored; make the port in the healthCheckNodePort annotation return HTTP 200, or remove the annotation'
     const concerns = services.map((key) => `Service ${key}`)
     const finding = { code: 'healthCheckNeverPassed', severity: 'warning', message, fix: '', concerns } as const
     this.#options.reportFindings?.(this.#ignored.size > 0 ? [finding] : [])
@@ -273,7 +273,7 @@ export class HealthCheckRunner {
     const [namespace = '', name = ''] = service.split('/')
     const message =
       `port ${port} (annotation healthCheckNodePort) has answered 200 on no node, so it is ignored; ` +
-      `let something answer GET http://<node>:${port}${path}, or remove the annotation`
+      `serve GET http://<node>:${port}${path}, or remove the annotation`
     const fields = { type: 'Warning', reason: 'healthCheckNeverPassed', message } as const
     const uid = request.uid === '' ? {} : { uid: request.uid }
     this.#options.recordEvent({ object: { kind: 'Service', namespace, name }, ...fields, ...uid })

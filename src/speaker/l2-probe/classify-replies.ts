@@ -60,7 +60,7 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
     }
   }
   if (externalHosts.length > 0) {
-    const where = `station ${externalHosts[0]} answers for the address on interface ${link} of ${node}`
+    const where = `host ${externalHosts[0]} answers for the address on interface ${link} of ${node}`
     return {
       code: 'addressConflict',
       message: `${where}; ${RENUMBER_HINT}`,
@@ -72,16 +72,16 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
     memberlist.getSpeakerState(owner) === 'metallb'
       ? `MetalLB's speaker runs there, and may elect another node: read its log, or finish the switch to metallb-ts`
       : 'check the interfaces of the L2Advertisement, and what filters ARP and NDP on that node and on the switch'
-  const message = `${owner} should answer, but ${node} hears only the node's own address on interface ${link}; ${cause}`
+  const message = `${owner} should answer, but ${node} gets replies only for that node's own address on interface ${link}; ${cause}`
   return { code: 'addressUnresponsive', message }
 }
 
 function explainDuplicateResponder(other: string, memberlist: ProberMemberlistView): string {
   switch (memberlist.getSpeakerState(other)) {
     case 'unreached':
-      return `its speaker is in another ring; open port ${memberlist.port} (TCP and UDP) between the nodes, and give all speakers the same key`
+      return `its speaker is in a separate memberlist; open port ${memberlist.port} (TCP and UDP) between the nodes, and give all speakers the same key`
     case 'otherKey':
-      return 'its speaker is in another ring, with another key; restart the speakers that have the former key'
+      return 'its speaker is in a separate memberlist with a different key; restart the speakers that have the old key'
     case 'metallb':
       return `MetalLB's speaker runs there, and elects by its own rule; finish the switch to metallb-ts, or ${KERNEL_REPLY_HINT}`
     case 'ours':
@@ -95,5 +95,5 @@ function explainDuplicateResponder(other: string, memberlist: ProberMemberlistVi
 export function formatProxyArpWarning(proxies: readonly ArpProxy[]): string {
   if (proxies.length === 0) return ''
   const who = formatList(proxies.map(({ mac, link }) => `${mac} on interface ${link}`))
-  return `station ${who} answers for many addresses, so its answers are ignored: it is a router with proxy ARP, or an attacker; clients that believe it may miss the Services, so turn proxy ARP off for the pools`
+  return `host ${who} answers for many addresses, so its replies are ignored: it is a router with proxy ARP, or an attacker; clients that accept its replies may not reach the Services, so turn proxy ARP off for the pools`
 }

@@ -147,7 +147,7 @@ export class FreeAddressScanner {
   #scheduleScan(): void {
     if (!this.#isStarted || this.#isRunning) return
     this.#scanTimer ??= this.#options.clock.after(SCAN_DEBOUNCE_MS, () =>
-      runInBackground('asking in advance', this.#run()),
+      runInBackground('scanning free addresses', this.#run()),
     )
   }
 

@@ -190,7 +190,7 @@ export class L2Prober {
         return
       }
       const address = this.#targets.get(ip)
-      if (address) runInBackground('asking for an address', this.#probeTarget(address))
+      if (address) runInBackground('probing an address', this.#probeTarget(address))
     }
   }
 
@@ -252,7 +252,7 @@ export class L2Prober {
       address.lastEventMs = nowMs
       this.#emitFailure(address, result)
     } else if (isFailure(before) && (result === 'seen' || result === 'inside')) {
-      log.info(`${ip}: the answers on the link show nothing wrong any more`, { event: 'l2ProbeRecovered', ips: [ip] })
+      log.info(`${ip}: the ARP/NDP probe no longer fails`, { event: 'l2ProbeRecovered', ips: [ip] })
     }
     const hasChanged = (isFailure(result) || isFailure(before)) && !isDeepStrictEqual(result, before)
     const isNewlySkipped = result === 'skipped' && this.#lastReport.skipped === undefined

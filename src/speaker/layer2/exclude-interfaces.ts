@@ -99,7 +99,7 @@ async function parseYamlList(text: string, path: string): Promise<readonly strin
     throw createFileError(path, `expected one document with ${KEY}: a list of regular expressions`)
   return items.map((item: unknown) => {
     if (typeof item === 'string') return item
-    throw createFileError(path, `${KEY} has ${JSON.stringify(item)} in it; write a regular expression as text`)
+    throw createFileError(path, `${KEY} contains ${JSON.stringify(item)}; each regular expression must be a string`)
   })
 }
 

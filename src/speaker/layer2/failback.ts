@@ -159,8 +159,8 @@ export class FailbackController {
 
   #buildFinding(): Finding {
     const { node, failback } = this.#options
-    const until = failback === 'manual' ? 'until you settle it' : `for ${Math.round(failback / 1000)} s`
-    const message = `node ${node} has come back, and leaves its Layer 2 addresses to other nodes ${until} (--l2-failback)`
+    const until = failback === 'manual' ? 'until a manual failback' : `for ${Math.round(failback / 1000)} s`
+    const message = `node ${node} has rejoined and leaves its Layer 2 addresses on other nodes ${until} (--l2-failback)`
     return { code: 'failbackPending', severity: 'warning', message, fix: `kubectl metallb settle ${node}` }
   }
 }

@@ -50,7 +50,7 @@ function openFastPath(pauseMs: number, log: Log): NeighborFastPath {
     return startNeighborFastPath({ pauseMs })
   } catch (thrown) {
     if (!(thrown instanceof OperationalError) || thrown.kind.code !== 'noCapability') throw thrown
-    log.warn(`this node announces by BGP alone, and answers for no address on Layer 2: ${thrown.message}`, {
+    log.warn(`Layer 2 is disabled on this node, which announces only over BGP: ${thrown.message}`, {
       event: 'layer2Disabled',
     })
     return NOOP_FAST_PATH

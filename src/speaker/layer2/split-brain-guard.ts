@@ -166,7 +166,7 @@ export class SplitBrainGuard {
         }
       } else if (macs.has(mac) && schedule.recordReply(ip, mac) && !session.hasPeerReplied) {
         session.hasPeerReplied = true
-        const message = `the node with MAC address ${mac} answers for ${ip}, and its speaker cannot be reached: what it answers for is left to it, for ${MAX_DEFERRAL_MS / 1000} s at most; let TCP and UDP pass between the speakers`
+        const message = `the node with MAC address ${mac} replies for ${ip}, but its speaker is unreachable; deferring its addresses for at most ${MAX_DEFERRAL_MS / 1000} s; allow TCP and UDP traffic between the speakers`
         this.#options.log.warn(message, { event: 'unreachablePeerReplies', ips: [ip], mac })
       }
     }
@@ -175,7 +175,7 @@ export class SplitBrainGuard {
   #giveUp(): void {
     this.close()
     if (this.#deferred.size > 0) {
-      const message = 'other speakers still cannot be reached: what they answer for is announced here as well'
+      const message = 'peer speakers are still unreachable; announcing their addresses from this node as well'
       this.#options.log.warn(message, { event: 'claimedAnyway' })
     }
     this.#releaseUncontested()

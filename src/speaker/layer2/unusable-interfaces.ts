@@ -67,7 +67,7 @@ export class UnusableInterfaceTracker {
     for (const entry of unusable) {
       const key = `${entry.protocol} ${entry.name} ${entry.reason}`
       const where = entry.isNodeWide ? 'any interface' : entry.name
-      const message = `nothing answers ${entry.protocol.toUpperCase()} on ${where} of this node: ${describeUnusableInterfaces([entry])}`
+      const message = `cannot reply to ${entry.protocol.toUpperCase()} on ${where} of this node: ${describeUnusableInterfaces([entry])}`
       // Every interface has no link-local address for a second after it comes up, which does not deserve a warning.
       const level = entry.reason === 'noLinkLocal' ? 'info' : 'warn'
       if (!this.#logged.has(key) && !logged.has(key)) log[level](message, { interface: entry.name })

@@ -77,8 +77,8 @@ export class BfdFailureDetector {
     this.sessions = options.createSessions({
       onUp: (name) => {
         this.#everUp.add(name)
-        options.log.debug?.('this speaker and another watch each other', { event: 'speakerBfdUp', node: name })
-        runInBackground('hearing a lost speaker', this.#rejoin(name))
+        options.log.debug?.('BFD session with a peer speaker is up', { event: 'speakerBfdUp', node: name })
+        runInBackground('rejoining a lost speaker', this.#rejoin(name))
       },
       onLost: (name) => this.#declareDead(name),
       onEnded: (name) => {
@@ -192,7 +192,7 @@ export class BfdFailureDetector {
     const address = this.lost.get(name)
     if (!address || this.#isClosed || !this.isUp(name)) return
     if ((await this.#options.getGossip().join([address])) > 0) return
-    this.#options.clock.after(REJOIN_RETRY_MS, () => runInBackground('hearing a lost speaker', this.#rejoin(name)))
+    this.#options.clock.after(REJOIN_RETRY_MS, () => runInBackground('rejoining a lost speaker', this.#rejoin(name)))
   }
 
   #declareDead(name: string): void {

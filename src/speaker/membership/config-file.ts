@@ -40,7 +40,7 @@ export function describeValidDuration(zero: 'off' | 'refused'): string {
 export function parseMemberlistConfigFile(text: string): MemberlistFileParseResult {
   const parsed = parseJson(text)
   if (!parsed.ok) return parsed
-  if (!isRecord(parsed.value)) return { ok: false, error: 'is no JSON object' }
+  if (!isRecord(parsed.value)) return { ok: false, error: 'is not a JSON object' }
   const reader = new SettingsReader(parsed.value)
   const gossip: GossipConfig = {
     tcpTimeoutMs: reader.readDuration('TCPTimeout', 'refused'),
@@ -72,7 +72,7 @@ function parseJson(text: string): Readonly<{ ok: true; value: unknown }> | Reado
     return { ok: true, value }
   } catch (thrown) {
     if (!(thrown instanceof SyntaxError)) throw thrown
-    return { ok: false, error: `is no JSON: ${thrown.message}` }
+    return { ok: false, error: `is not valid JSON: ${thrown.message}` }
   }
 }
 
@@ -120,8 +120,10 @@ class SettingsReader {
     if (errors.length > 0) return { ok: false, error: errors.join('; ') }
     const unknown = [...this.#unread.values()].map(({ name }) => formatValue(name))
     const warnings = [
-      ...(this.#missing.length > 0 ? [`lacks ${this.#missing.join(', ')}: 0 or false counts, not a default`] : []),
-      ...(unknown.length > 0 ? [`has ${unknown.join(', ')}, which nobody knows`] : []),
+      ...(this.#missing.length > 0
+        ? [`lacks ${this.#missing.join(', ')}: using 0 or false, not the memberlist default`]
+        : []),
+      ...(unknown.length > 0 ? [`has unknown keys: ${unknown.join(', ')}`] : []),
     ]
     return { ok: true, gossip, warnings }
   }

@@ -105,7 +105,7 @@ export async function readMemberlistConfig(
     ...(isDirectory || flags['ml-labels'] !== '' ? [] : ['--ml-labels (METALLB_ML_LABELS)']),
   ]
   if (missing.length > 0) {
-    const line = `no member list without ${missing.join(' and ')}: all nodes are assumed to run a speaker`
+    const line = `memberlist is disabled without ${missing.join(' and ')}: all nodes are assumed to run a speaker`
     if (isDirectory) log.info(line)
     else log.warn(line)
     return null
@@ -117,7 +117,8 @@ export async function readMemberlistConfig(
   const key = await readSecretKey(flags['ml-secret-key-path'], files)
   for (const warning of warnings) log.warn(`${CONFIG_FILE} ${warning}`)
   const gossip = applyEnvOverrides(baseSettings, env, log)
-  if (!key) log.warn('the member list is not encrypted: there is no --ml-secret-key-path (METALLB_ML_SECRET_KEY_PATH)')
+  if (!key)
+    log.warn('memberlist traffic is not encrypted: --ml-secret-key-path (METALLB_ML_SECRET_KEY_PATH) is not set')
   if (isThrottled && flags['l2-bfd-interval'] === null) {
     const detection = formatMemberlistDuration(SLOW_DETECTOR_INTERVAL_MS * DETECT_MULT)
     log.warn(
@@ -130,10 +131,10 @@ export async function readMemberlistConfig(
 function parseBindAddress(text: string): string {
   const ip = parseIp(text)
   if (!ip)
-    throw createFlagError(`--ml-bindaddr (METALLB_ML_BIND_ADDR) is ${JSON.stringify(text)}, which is no IP address`)
+    throw createFlagError(`--ml-bindaddr (METALLB_ML_BIND_ADDR) is ${JSON.stringify(text)}, which is not an IP address`)
   if (ip.bits !== 0n && !isUnusableBindAddress(ip)) return formatIp(ip)
-  const message = `--ml-bindaddr (METALLB_ML_BIND_ADDR) is ${text}, by which nobody reaches this node`
-  throw createFlagError(`${message}: give the node's own address, in a Pod status.podIP`)
+  const message = `--ml-bindaddr (METALLB_ML_BIND_ADDR) is ${text}, at which peers cannot reach this node`
+  throw createFlagError(`${message}: use an address of the node (in a Pod, status.podIP)`)
 }
 
 /**
@@ -200,10 +201,10 @@ async function readSecretKey(directory: string, files: MemberlistFileReader): Pr
   if (directory === '') return null
   const path = join(directory, SECRET_KEY_FILE)
   const secret = await files.read(path).catch((thrown: unknown) => {
-    throw createFileError(`the key of the member list, ${path}, cannot be read: ${getErrorMessage(thrown)}`, thrown)
+    throw createFileError(`the memberlist key ${path} cannot be read: ${getErrorMessage(thrown)}`, thrown)
   })
-  if (secret === null) throw createFileError(`the key of the member list is not there: ${path}`)
-  if (secret.length === 0) throw createFileError(`the key of the member list, ${path}, is empty`)
+  if (secret === null) throw createFileError(`the memberlist key does not exist: ${path}`)
+  if (secret.length === 0) throw createFileError(`the memberlist key ${path} is empty`)
   return deriveMemberlistKey(secret)
 }
 

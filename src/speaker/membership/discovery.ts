@@ -86,7 +86,7 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
     try {
       this.#pods = await this.#listPods()
       this.#nextListMs = clock.monotonicMs() + RELIST_INTERVAL_MS
-      if (this.#lastErrorCode !== '') log.info('the Pods of the speakers can be listed again', {})
+      if (this.#lastErrorCode !== '') log.info('speaker Pods can be listed again', {})
       this.#lastErrorCode = ''
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
@@ -118,9 +118,9 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
     const { code } = error.kind
     if (code === this.#lastErrorCode || code === 'aborted') return
     this.#lastErrorCode = code
-    const fallback = this.#pods ? 'those known before count' : 'the addresses of the Nodes are tried'
-    const hint = error instanceof KubeError && code === 'forbidden' ? ' (the right to list pods is missing)' : ''
-    this.#options.log.warn(`the Pods of the speakers cannot be listed${hint}; ${fallback}`, { error: error.message })
+    const fallback = this.#pods ? 'using the previously listed Pods' : 'falling back to the Node addresses'
+    const hint = error instanceof KubeError && code === 'forbidden' ? ' (missing RBAC permission to list pods)' : ''
+    this.#options.log.warn(`cannot list speaker Pods${hint}; ${fallback}`, { error: error.message })
   }
 }
 

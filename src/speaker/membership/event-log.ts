@@ -43,13 +43,13 @@ export class MembershipEventLog {
   /** Logs the completed join. From now on, speakers that join or leave are logged at the info level. */
   logJoined(nodes: readonly string[]): void {
     this.#hasJoined = true
-    this.#log.info('joined the ring of speakers', { event: 'joinedMemberlist', nodes: nodes.toSorted() })
+    this.#log.info('joined the memberlist', { event: 'joinedMemberlist', nodes: nodes.toSorted() })
   }
 
   /** Logs that the local failure detector has declared a speaker dead. This node gossips that to the other members. */
   logLost(node: string): void {
     this.#present.delete(node)
-    const message = `the speaker of node ${node} has fallen silent; its addresses go to others`
+    const message = `the speaker of node ${node} is unresponsive; its addresses fail over to other nodes`
     this.#log.warn(message, { event: 'speakerLost', node })
   }
 
@@ -62,8 +62,8 @@ export class MembershipEventLog {
     const [event, path] =
       reachableVia.way === 'relay'
         ? ['speakerIndirectOnly', `through ${reachableVia.by}`]
-        : ['gossipPortBlocked', 'the watch']
-    const message = `the speaker of node ${node} answers only ${path}; open the port of the member list (TCP and UDP) between the nodes`
+        : ['gossipPortBlocked', 'over BFD']
+    const message = `the speaker of node ${node} is reachable only ${path}; open the memberlist port (TCP and UDP) between the nodes`
     this.#log.warn(message, { event, node })
   }
 
@@ -75,6 +75,6 @@ export class MembershipEventLog {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#lastRefutationMs < REFUTATION_LOG_INTERVAL_MS) return
     this.#lastRefutationMs = nowMs
-    this.#log.warn(`the speaker of node ${from} took this one for dead`, { event: 'accused', node: from })
+    this.#log.warn(`the speaker of node ${from} declared this speaker dead`, { event: 'accused', node: from })
   }
 }

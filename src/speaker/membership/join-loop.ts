@@ -86,7 +86,7 @@ export class MemberlistJoinLoop {
     } else [this.#failures, this.#hasKeyMismatch] = [0, false]
     const delayMs = isComplete ? JOIN_INTERVAL_MS : (BACKOFF_MS[this.#failures - 1] ?? JOIN_INTERVAL_MS)
     this.#timer?.cancel() // A concurrent round may have finished in the meantime.
-    this.#timer = clock.after(delayMs, () => runInBackground('looking for speakers', this.run()))
+    this.#timer = clock.after(delayMs, () => runInBackground('joining peer speakers', this.run()))
   }
 
   /** Returns the discovered speaker addresses at which the memberlist has no member. */
@@ -155,7 +155,7 @@ export class MemberlistJoinLoop {
     this.#hasKeyMismatch = true
     const fields = { event: 'memberlistKeyMismatch', details: { notDecrypted, notEncrypted, wrongLabel } }
     this.#options.log.warn(
-      'some speakers do not answer, and what somebody says cannot be read: where keys differ, both announce',
+      'some speakers do not respond and gossip messages cannot be decrypted; speakers with different memberlist keys announce the same addresses',
       fields,
     )
   }

@@ -253,7 +253,7 @@ export class LinkMonitor {
       await sleep(clock, HANDBACK_MS, this.#closing.signal)
       if (this.#state.phase === 'connected') this.#options.onRejoined()
     } else {
-      const message = `no other speaker has answered for ${REJOIN_TIMEOUT_MS / 1000} s since the carrier returned; this node announces without them unless it is drained`
+      const message = `no peer speaker responded within ${REJOIN_TIMEOUT_MS / 1000} s after the carrier returned; this node announces without them unless it is drained`
       log.warn(message, { event: 'rejoinTimedOut' })
       for (const { name } of withoutBfd) getGossip().declareDead(name)
       this.#dispatch({ type: 'rejoinTimedOut' })
@@ -283,7 +283,7 @@ export class LinkMonitor {
     const { speakerList, getGossip, log } = this.#options
     if (await getGossip().pingOverTcp(name, PING_TIMEOUT_MS)) return
     if (this.#closing.signal.aborted || this.isDetectionSuspended || speakerList.getBfdState(name) === 'Up') return
-    const message = `the speaker of node ${name} does not answer after this node's link outage; its addresses go to others`
+    const message = `the speaker on node ${name} is unresponsive after this node's link outage; its addresses fail over to other nodes`
     log.warn(message, { event: 'speakerLost', node: name })
     getGossip().declareDead(name)
   }

@@ -112,7 +112,8 @@ export class MemberIndex {
     healthResults.update(announcing.healthChecks, { startingMember, noBgpSession })
     // BGP sessions may flap. They affect all Services only while a node is drained; the health check aggregator covers
     // the other cases.
-    for (const name of drained.size > 0 ? noBgpSession : []) fingerprints.set(name, `${fingerprints.get(name)} unheard`)
+    for (const name of drained.size > 0 ? noBgpSession : [])
+      fingerprints.set(name, `${fingerprints.get(name)} noBgpSession`)
     return {
       speakers: new Set([...fingerprints.keys()].toSorted()),
       interfaces: new Map(announcing.interfaces),

@@ -46,7 +46,8 @@ export async function printMembers(
   write: (text: string) => void = writeToStdout,
 ): Promise<void> {
   const response = tryParseJson(await queryLocalDaemon(daemon, 'members'))
-  if (response === undefined) throw new OperationalError({ code: 'refused' }, 'what the speaker answers is no JSON')
+  if (response === undefined)
+    throw new OperationalError({ code: 'refused' }, 'the response of the speaker is not valid JSON')
   write(formatMemberTables(response))
 }
 
@@ -73,7 +74,7 @@ export function formatMemberTables(response: unknown): string {
 
 function formatSettingsSection(response: unknown): string {
   if (getNestedField(response, 'ring') !== true)
-    return 'There is no member list: all nodes are assumed to run a speaker.\n\n'
+    return 'The memberlist is disabled: all nodes are assumed to run a speaker.\n\n'
   const settings = getNestedField(response, 'settings')
   if (!isRecord(settings)) return ''
   return formatTableSection(

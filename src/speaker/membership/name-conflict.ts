@@ -49,7 +49,7 @@ export class NameConflictDetector {
   handleReport(other: ConflictingNode): void {
     if (this.#check) return
     this.#check = this.#verify(other)
-    runInBackground('looking for a machine of the same name', this.#check)
+    runInBackground('checking for a node name conflict', this.#check)
   }
 
   /** Resolves to whether another machine holds this node's name, based on the reports so far. */
@@ -74,7 +74,7 @@ export class NameConflictDetector {
     const isStaleReport = !isAlive && !this.#replace(other)
     clock.after(isStaleReport ? STALE_RECHECK_DELAY_MS : RECHECK_DELAY_MS, () => {
       this.#check = null
-      runInBackground('telling where this node is', this.#republish(isAlive ? [other] : []))
+      runInBackground('republishing the address of this node', this.#republish(isAlive ? [other] : []))
     })
     return false
   }
@@ -107,8 +107,8 @@ export class NameConflictDetector {
     if (nowMs - this.#lastLoggedMs < RATE_LIMIT_INTERVAL_MS) return
     this.#lastLoggedMs = nowMs
     const message =
-      `the machine at ${address} has the name of this node, "${node}", and was there before: the speaker at ` +
-      `${getSelf().address} stays out of the ring and answers for no address. Is one a copy of the other? Give it a name of its own`
+      `node name "${node}" is already in use by the machine at ${address}: the speaker at ` +
+      `${getSelf().address} stays out of the memberlist and announces no address; if one machine is a clone of the other, give it a unique node name`
     log.error(message, { event: 'nameInUse', node })
   }
 }

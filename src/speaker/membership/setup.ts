@@ -120,7 +120,7 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
   // outage.
   const linkMonitor: LinkMonitor = createLinkMonitor(options, { speakerList, getGossip, clock, failback })
   speakerList.updateMetadata({ prefersReady: options.prefersReady ?? true })
-  log.info('the ring of speakers is set up', { event: 'memberlistConfig', details: formatMemberlistSettings(config) })
+  log.info('memberlist is configured', { event: 'memberlistConfig', details: formatMemberlistSettings(config) })
   const splitBrainGuard = createSplitBrainGuard(options, speakerList, deps)
   const watchdog = startWatchdog(speakerList, clock, (timeoutMs) => {
     responder.heartbeat(timeoutMs)
@@ -400,7 +400,7 @@ function createBfdMesh(
       log.warn(message, { code: 'hostPortInUse' })
       return null
     }
-    log.warn(`speakers are not watched, so that a dead one is noticed in seconds only: ${thrown.message}`)
+    log.warn(`cannot start the BFD failure detector, so detecting a dead speaker takes seconds: ${thrown.message}`)
     return null
   }
 }

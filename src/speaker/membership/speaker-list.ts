@@ -101,7 +101,7 @@ export class SpeakerList {
       ...options,
       getSelf: () => this.#getSelf(),
       getGossip: () => this.#gossip,
-      onConflict: () => runInBackground('waiting for the own name', this.#withdrawOnNameConflict()),
+      onConflict: () => runInBackground('resolving a node name conflict', this.#withdrawOnNameConflict()),
     })
     this.#metadata = metadata
     this.#published = encodeSpeakerMetadata(metadata)
@@ -254,7 +254,7 @@ export class SpeakerList {
    */
   joinMissing(): void {
     if (this.#state.phase === 'joined' && !this.#state.isLeaving)
-      runInBackground('looking for speakers', this.#joinLoop.run())
+      runInBackground('joining peer speakers', this.#joinLoop.run())
   }
 
   /** Merges the fields into this node's metadata, and gossips the result if it has changed. */
@@ -280,7 +280,7 @@ export class SpeakerList {
   /** Why this speaker stays out of the memberlist, or null if there is no node name conflict. */
   get nameConflictReason(): string | null {
     if (!hasNameConflict(this.#state)) return null
-    return `stays out of the ring: another machine is node "${this.#options.node}" as well`
+    return `stays out of the memberlist: another machine also uses the node name "${this.#options.node}"`
   }
 
   /** Returns the planner's view of the members, or null before the first join, when nothing may be planned. */
@@ -360,7 +360,7 @@ export class SpeakerList {
     if (!hasJoined(this.#state) || this.isAlone) return
     const isSynced = await withTimeout(this.#options.clock, RESYNC_TIMEOUT_MS, this.#gossip.resync())
     if (isSynced !== true)
-      this.#options.log.warn('no other speaker answers; going on with the members known before', {})
+      this.#options.log.warn('no peer speaker responds; continuing with the previously known members', {})
   }
 
   /**
@@ -435,7 +435,7 @@ export class SpeakerList {
       this.#isNotifyScheduled = false
       if (this.#state.isLeaving) return
       if (!hasNameConflict(this.#state) && (this.#metadata.announces || !this.isAlone))
-        runInBackground('joining the ring', this.#broadcastAlive())
+        runInBackground('joining the memberlist', this.#broadcastAlive())
       this.#syncBfdSessions()
       for (const listener of this.#listeners) listener()
     })

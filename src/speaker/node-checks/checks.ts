@@ -106,7 +106,7 @@ function checkSpeakersReachable({ memberlist, model }: NodeCheckInput): NodeChec
   if (missing.length > 0) {
     const nodeNames = missing.map((address) => findNode(address)?.name ?? address)
     const remediation = memberlist.hasKeyMismatch
-      ? 'messages arrive from another ring, with another key: restart the speakers that have the former key'
+      ? 'gossip messages encrypted with another key arrive: restart the speakers that have the old key'
       : `check that a speaker's Pod runs there, then open port ${memberlist.port} (TCP and UDP) between the nodes`
     return {
       message: `no speaker answers on ${formatList(nodeNames)}; ${remediation}`,
@@ -126,7 +126,7 @@ function checkSpeakerBfd({ memberlist }: NodeCheckInput): NodeCheckFailure | nul
   const bfdDown = memberlist?.peerSpeakers.filter(({ isBfdUp }) => isBfdUp === false) ?? []
   if (!memberlist || bfdDown.length === 0) return null
   const names = formatList(bfdDown.map(({ name }) => name))
-  const message = `no packets of the watch arrive from ${names}, so their death is noticed seconds later; open port ${memberlist.bfdPort}/UDP between the nodes`
+  const message = `no BFD packets arrive from ${names}, so detecting their failure takes seconds longer; open port ${memberlist.bfdPort}/UDP between the nodes`
   return { message, peerNodes: bfdDown.map(({ name }) => name) }
 }
 
@@ -258,7 +258,7 @@ function checkL2PoolsOnLink({ node, model, links }: NodeCheckInput): NodeCheckFa
   const outside = l2Pools.filter((pool) => !networks.some((network) => poolOverlapsNetwork(pool, network)))
   if (networks.length === 0 || outside.length === 0) return null
   const available = formatList(networks.map(formatCidr))
-  const message = `pool ${formatPoolNames(outside)} is announced on Layer 2, and no network of this node contains it (${available}), so hosts do not ask for its addresses; take some of that network, or announce the pool by BGP`
+  const message = `pool ${formatPoolNames(outside)} is announced on Layer 2, and no network of this node contains it (${available}), so hosts send no ARP/NDP requests for its addresses; use addresses from that network, or announce the pool by BGP`
   return { message, pools: outside.map(({ name }) => name) }
 }
 
@@ -274,7 +274,7 @@ function checkBgpPoolsOffLink({ node, model, links }: NodeCheckInput): NodeCheck
   const inside = routed.filter((pool) => networks.some((network) => poolOverlapsNetwork(pool, network)))
   const network = networks.find((one) => inside.some((pool) => poolOverlapsNetwork(pool, one)))
   if (!network) return null
-  const message = `pool ${formatPoolNames(inside)} is announced by BGP only and lies in ${formatCidr(network)}, a network of this node, whose hosts ask for it by ARP and get no answer; take addresses outside it, or add an L2Advertisement`
+  const message = `pool ${formatPoolNames(inside)} is announced by BGP only and lies in ${formatCidr(network)}, a network of this node, whose hosts send ARP requests for it and get no reply; use addresses outside it, or add an L2Advertisement`
   return { message, pools: inside.map(({ name }) => name) }
 }
 

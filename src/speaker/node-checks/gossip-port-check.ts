@@ -40,7 +40,7 @@ export function checkGossipPort(
     return [{ code, severity: SPEAKER_FINDING_SEVERITIES[code], message, fix: '' }]
   }
   return [
-    ...buildFinding('gossipPortBlocked', blocked, 'by the watch, so a restart or a drain gives addresses two owners'),
+    ...buildFinding('gossipPortBlocked', blocked, 'by BFD, so a restart or a drain gives addresses two owners'),
     ...buildFinding('speakerIndirectOnly', relayed, `through ${formatList(relays)}`),
   ]
 }

@@ -68,7 +68,7 @@ export class DrainStatusTracker {
     this.#fingerprint = fingerprint
     const remaining = this.#formatRemaining()
     const drained = `node ${this.#node} is drained${annotation === '' ? '' : ` (${annotation})`}`
-    const message = `${drained}${remaining === '' ? ' and announces nothing' : `, but goes on announcing ${remaining}`}`
+    const message = `${drained}${remaining === '' ? ' and announces nothing' : `, but still announces ${remaining}`}`
     const [previous, result] = [this.#result, { status: this.#buildStatus(annotation), message }]
     if (isDeepStrictEqual(result, previous)) return null
     this.#result = result
@@ -93,11 +93,13 @@ export class DrainStatusTracker {
       ? [[], ANNOUNCE_PROTOCOLS]
       : [this.#listAnnounced(['layer2']), ['bgp'] as const]
     const undrained =
-      layer2.length > 0 ? [`${formatList(layer2)}, as Layer 2 is not drained without a member list`] : []
+      layer2.length > 0 ? [`${formatList(layer2)}, because Layer 2 cannot be drained without a memberlist`] : []
     const withoutSuccessor = this.#listAnnounced(lastResortProtocols)
     return [
       ...undrained,
-      ...(withoutSuccessor.length > 0 ? [`what no other node can: ${formatList(withoutSuccessor)}`] : []),
+      ...(withoutSuccessor.length > 0
+        ? [`Services that no other node can take over: ${formatList(withoutSuccessor)}`]
+        : []),
     ].join(', and ')
   }
 

@@ -80,7 +80,7 @@ export class ServiceStatusReconciler<Answer> {
     this.#queue = new WorkQueue({ ...common, name: kind, workers: WORKERS, work: (service) => this.#sync(service) })
     this.#lookupQueue = new WorkQueue({
       ...common,
-      name: `others’ ${kind}`,
+      name: `${kind} of other nodes`,
       workers: 1,
       work: () => this.#lookUpOtherNodes(),
     })

@@ -125,7 +125,10 @@ export class ApiClient {
       resource = (await this.#discover(root)).get(kind)
     }
     if (!resource)
-      throw new OperationalError({ code: 'refused', status: 404 }, `the API server has no ${kind} of ${apiVersion}`)
+      throw new OperationalError(
+        { code: 'refused', status: 404 },
+        `the API server does not serve kind ${kind} in ${apiVersion}`,
+      )
     const namespacePath = resource.namespaced ? `/namespaces/${metadata.namespace ?? 'default'}` : ''
     return `${root}${namespacePath}/${resource.name}/${metadata.name}`
   }

@@ -190,7 +190,7 @@ export class ApiServer {
     const [store, server] = [this.#etcd, this.#server]
     for (const end = performance.now() + READY_TIMEOUT_MS; !(await this.#isReady()); await sleep(POLL_INTERVAL_MS)) {
       if (!server.hasExited && !store.hasExited && performance.now() < end) continue
-      const state = server.hasExited || store.hasExited ? 'ended before it was ready' : 'is not ready'
+      const state = server.hasExited || store.hasExited ? 'exited before it became ready' : 'is not ready'
       throw createExpectationError(`the API server ${state}\n${store.formatLogTail()}\n${server.formatLogTail()}`)
     }
   }

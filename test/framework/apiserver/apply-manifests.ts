@@ -72,7 +72,7 @@ export async function removeCrds(client: ApiClient): Promise<void> {
     await client.send('DELETE', path)
   }
   for (const { name } of crds.map(({ metadata }) => metadata)) {
-    await waitForObject(client, { path: CRD_API_PATH, name }, (crd) => crd === undefined, `CRD ${name} is gone`)
+    await waitForObject(client, { path: CRD_API_PATH, name }, (crd) => crd === undefined, `CRD ${name} is deleted`)
   }
 }
 

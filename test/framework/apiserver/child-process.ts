@@ -50,6 +50,6 @@ export class ManagedChildProcess {
   /** Returns the last lines of the log, for error messages. */
   formatLogTail(): string {
     const lines = (readFileIfExists(this.logFile) ?? '').trimEnd().split('\n').slice(-LOG_TAIL_LINES)
-    return `${this.name}, last in ${this.logFile}:\n  ${lines.join('\n  ')}`
+    return `${this.name}, tail of ${this.logFile}:\n  ${lines.join('\n  ')}`
   }
 }

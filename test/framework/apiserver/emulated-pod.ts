@@ -72,7 +72,7 @@ async function getSpeakerOwnerReference(client: ApiServer['client']): Promise<ob
     client,
     { path, name: 'speaker' },
     (object) => object !== undefined,
-    'the DaemonSet is there',
+    'the speaker DaemonSet exists',
   )
   const uid = getNestedField(owner, 'metadata', 'uid')
   return { apiVersion: 'apps/v1', kind: 'DaemonSet', name: 'speaker', uid, controller: true }
@@ -84,7 +84,7 @@ async function getSpeakerOwnerReference(client: ApiServer['client']): Promise<ob
  */
 async function mountMemberlistKey({ client }: ApiServer): Promise<string> {
   const ref = { path: `/api/v1/namespaces/${NAMESPACE}/secrets`, name: 'memberlist' }
-  const secret = await waitForObject(client, ref, (object) => object !== undefined, 'the Secret of the ring is there')
+  const secret = await waitForObject(client, ref, (object) => object !== undefined, 'the memberlist Secret exists')
   const directory = createScratchDirectory('secret')
   writeFileSync(
     join(directory, 'secretkey'),

@@ -25,5 +25,5 @@ export async function ensureKubernetesBinaries(level: KubernetesBinarySet = 'api
   child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text))
   const [code] = await once(child, 'close')
   if (code === 0) return output.trim()
-  throw new OperationalError({ code: 'notBuilt' }, `tools/build-kubernetes ${level} failed; stderr says why`)
+  throw new OperationalError({ code: 'notBuilt' }, `tools/build-kubernetes ${level} failed; see stderr for details`)
 }

@@ -66,7 +66,7 @@ export class MetallbProcess {
   async waitForLog(matcher: string | ((line: LogLine) => boolean), deadlineMs = DEFAULT_TIMEOUT_MS): Promise<LogLine> {
     const accepts = typeof matcher === 'string' ? ({ msg }: LogLine) => msg === matcher : matcher
     return await this.waitUntil(() => this.lines.find(accepts), {
-      what: `${this.#command} did not say ${typeof matcher === 'string' ? `'${matcher}'` : 'what was waited for'}`,
+      what: `${this.#command} did not log ${typeof matcher === 'string' ? `'${matcher}'` : 'the expected line'}`,
       deadlineMs,
     })
   }
@@ -83,7 +83,7 @@ export class MetallbProcess {
     const check = () => {
       const result = probe()
       if (result !== undefined) resolve(result)
-      else if (this.#hasExited) reject(createExpectationError(`${what} before it ended; ${this.formatLogTail()}`))
+      else if (this.#hasExited) reject(createExpectationError(`${what} before it exited; ${this.formatLogTail()}`))
     }
     const timer = setTimeout(
       () => reject(createExpectationError(`${what} in time; ${this.formatLogTail()}`)),
@@ -128,7 +128,7 @@ export class MetallbProcess {
   /** Returns the last lines of stdout and stderr, for error messages. */
   formatLogTail(): string {
     const lines = this.#output.trimEnd().split('\n').slice(-LOG_TAIL_LINES)
-    return `${this.#command}, last words:\n  ${lines.join('\n  ')}`
+    return `${this.#command}, log tail:\n  ${lines.join('\n  ')}`
   }
 
   #handleLine(line: string): void {

@@ -51,13 +51,15 @@ export async function waitForObjects(
     while (!holds(objects)) {
       const next = await Promise.race([events.next(), timedOut])
       if (next === 'late')
-        throw createExpectationError(`${what}: not within ${deadlineMs / 1000} s; it is ${formatObjects(objects)}`)
+        throw createExpectationError(
+          `${what}: timed out after ${deadlineMs / 1000} s; last state: ${formatObjects(objects)}`,
+        )
       if (next.done)
-        throw createExpectationError(`${what}: the API server ended the watch; it is ${formatObjects(objects)}`)
+        throw createExpectationError(`${what}: the API server closed the watch; last state: ${formatObjects(objects)}`)
       const { type, object } = next.value
       if (type === 'DELETED') objects.delete(object.metadata.name)
       else if (type === 'ADDED' || type === 'MODIFIED') objects.set(object.metadata.name, object)
-      else if (type === 'ERROR') throw createExpectationError(`${what}: the watch says ${JSON.stringify(object)}`)
+      else if (type === 'ERROR') throw createExpectationError(`${what}: watch error: ${JSON.stringify(object)}`)
     }
     return objects
   } finally {

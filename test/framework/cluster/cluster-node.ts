@@ -52,7 +52,7 @@ export class ClusterNode {
         () => true,
         () => undefined,
       )
-    await pollUntil(isResponding, () => `containerd does not answer. ${containerd.formatLogTail()}`, START_TIMEOUT_MS)
+    await pollUntil(isResponding, () => `containerd is not responding. ${containerd.formatLogTail()}`, START_TIMEOUT_MS)
     for (const archive of archives) await this.loadImage(archive)
   }
 
@@ -107,12 +107,12 @@ export class ClusterNode {
   async powerOff(): Promise<void> {
     await run(['ip', 'link', 'set', this.name, 'down'])
     const podPids = listCgroupPids(this.config.cgroup)
-    if (podPids.length === 0) throw createExpectationError(`no Pod runs in the control group of ${this.name}`)
+    if (podPids.length === 0) throw createExpectationError(`no Pod is running in the cgroup of ${this.name}`)
     await Promise.all(this.#running.map((child) => child.terminate('SIGKILL')))
     for (const pid of podPids) killQuietly(pid)
     await pollUntil(
       async () => listCgroupPids(this.config.cgroup).length === 0 || undefined,
-      () => `processes of ${this.name} outlive its power: ${listCgroupPids(this.config.cgroup).join(', ')}`,
+      () => `processes of ${this.name} survived the power-off: ${listCgroupPids(this.config.cgroup).join(', ')}`,
       KILL_TIMEOUT_MS,
     )
   }

@@ -43,7 +43,7 @@ export async function startControlPlane(
   const server = await startApiServer({ directory: workDirectory, address, users, audit: false, flags: API_FLAGS })
   const createKubeconfig = (name: string) => {
     const found = users.find((candidate) => candidate.name === name)
-    if (!found) throw new Error(`the control plane was started without a user ${name}`)
+    if (!found) throw new Error(`the control plane was started without the user ${name}`)
     const file = join(workDirectory, `${name.replaceAll(':', '-')}.kubeconfig`)
     writeKubeconfig(file, { url: server.url, caFile: server.caFile, user: found })
     return file

@@ -48,7 +48,7 @@ export async function buildE2eCluster(
   await isolateHostFiles(directory)
   const names = NODE_NUMBERS.map(formatNodeName)
   const [client, ...hosts] = await buildNetwork([CLIENT, ...NODE_NUMBERS.map(buildNodeHostConfig)])
-  if (!client) throw new Error('the network has a client')
+  if (!client) throw new Error('the network has no client host')
   await connectControlPlane()
   const archives = [...(await prepareImageArchives(directory, kind)), ...extraArchives]
   const [controlPlane, snapshotter] = [
@@ -75,7 +75,7 @@ export async function buildE2eCluster(
     })
   })
   await Promise.all(nodes.map((node) => node.startContainers(archives)))
-  log(`the images are on all nodes (${snapshotter})`)
+  log(`images are loaded on all nodes (${snapshotter})`)
   const waitForNodes = async (what: string, holds: (found: ObjectsByName) => boolean) => {
     await waitForObjects(server.client, '/api/v1/nodes', { holds, what, deadlineMs: READY_TIMEOUT_MS }).catch(
       (error: unknown) => {
@@ -87,7 +87,7 @@ export async function buildE2eCluster(
     node.startKubelet()
     // Start kubelets one at a time: each clears the machine's shared device plugin directory and listens there, so
     // concurrent starts conflict.
-    await waitForNodes(`${node.name} is there`, (found) => found.has(node.name))
+    await waitForNodes(`${node.name} is registered`, (found) => found.has(node.name))
   }
   const neighbors = new NeighborMonitor(client)
   await neighbors.start()

@@ -48,7 +48,7 @@ export async function retryUntilAccepted(work: () => Promise<void>): Promise<voi
           return undefined
         },
       ),
-    () => `the API server does not accept it: ${last}`,
+    () => `the API server keeps rejecting the request: ${last}`,
     E2E_TIMEOUT_MS,
   )
 }
@@ -111,7 +111,7 @@ export async function waitForLeader(
       const [holder = ''] = typeof identity === 'string' ? identity.split('_') : []
       return holder !== '' && isNew(holder) ? holder : undefined
     },
-    () => 'no controller has taken the Lease',
+    () => 'no controller has acquired the Lease',
     E2E_TIMEOUT_MS,
   )
 }
@@ -126,7 +126,7 @@ export async function waitForAnnouncingNode(
 ): Promise<string> {
   const { mac } = await pollUntil(
     () => neighbors.findAnnouncement(ip, mark),
-    () => `nobody announced ${ip} to the client`,
+    () => `the client received no gratuitous ARP for ${ip}`,
     E2E_TIMEOUT_MS,
   )
   return getNodeNameByMac({ nodes }, mac)
@@ -140,7 +140,7 @@ export async function waitForRespondingNode(
 ): Promise<string> {
   const reply = await pollUntil(
     async () => (await neighbors.resolve(ip)) ?? undefined,
-    () => `the client asked who has ${ip}, and no node answered`,
+    () => `no node replied to the client's ARP requests for ${ip}`,
     timeoutMs,
   )
   return getNodeNameByMac({ nodes }, reply.mac)
@@ -149,7 +149,7 @@ export async function waitForRespondingNode(
 /** Returns the name of the node with a MAC address. Throws if there is none. */
 function getNodeNameByMac({ nodes }: Pick<E2eFixture, 'nodes'>, mac: string): string {
   const node = nodes.find(({ host }) => host.config.mac === mac)
-  if (!node) throw createExpectationError(`${mac} answers, which is no node of the cluster`)
+  if (!node) throw createExpectationError(`received ARP from ${mac}, which is not a cluster node`)
   return node.name
 }
 
@@ -165,7 +165,7 @@ export async function waitForSpeakerPod(
       const { items } = await fixture.server.client.list(`/api/v1/namespaces/${NAMESPACE}/pods?${query}`)
       return items.find((pod) => accepts(pod))?.metadata.name
     },
-    () => `there is no such speaker on ${node}`,
+    () => `no matching speaker Pod on ${node}`,
     E2E_TIMEOUT_MS,
   )
 }

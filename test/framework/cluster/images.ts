@@ -27,7 +27,8 @@ export type ImageVariant = '' | '-debug'
 export async function prepareImageArchives(directory: string, kind: ImageVariant): Promise<string[]> {
   const projectArchives = Object.keys(IMAGE_CONFIGS).map((name) => join(IMAGE_DIRECTORY, `${name}${kind}.tar`))
   const missing = projectArchives.find((file) => !existsSync(file))
-  if (missing) throw new OperationalError({ code: 'notBuilt' }, `there is no ${missing}; make image${kind} builds it`)
+  if (missing)
+    throw new OperationalError({ code: 'notBuilt' }, `${missing} does not exist; run make image${kind} to build it`)
   return [await buildImage(directory, PAUSE_IMAGE), await buildImage(directory, WEB_IMAGE), ...projectArchives]
 }
 

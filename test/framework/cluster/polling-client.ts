@@ -108,5 +108,5 @@ export function findUnexplainedFailures(
 /** Formats request statistics, for example `120 requests succeeded, none failed, longest wait 60 ms`. */
 export function formatRequestStats({ succeeded, failed, maxGapMs, reason }: RequestStats): string {
   const missed = failed === 0 ? 'none failed' : `${failed} failed (${reason})`
-  return `${succeeded} visits answered, ${missed}, longest wait ${Math.round(maxGapMs)} ms`
+  return `${succeeded} requests succeeded, ${missed}, longest wait ${Math.round(maxGapMs)} ms`
 }

@@ -264,7 +264,7 @@ export class FleetCluster {
 
   #getHost(name: string): NetnsHost {
     const host = this.#hosts.find((candidate) => candidate.name === name)
-    if (!host) throw new Error(`cluster ${this.name} has no machine ${name}`)
+    if (!host) throw new Error(`cluster ${this.name} has no host ${name}`)
     return host
   }
 }

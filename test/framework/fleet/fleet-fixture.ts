@@ -35,7 +35,7 @@ const PARTITION_TABLE = 'cut'
 export async function buildFleetFixture(directory: string, routerKind?: UplinkRouterKind): Promise<FleetFixture> {
   const hostConfigs = [CLIENT_HOST, ...ROUTERS.map(buildRouterHostConfig), ...CLUSTERS.flatMap(buildClusterHostConfigs)]
   const [client, ...hosts] = await buildNetwork(hostConfigs)
-  if (!client) throw new Error('the network has a client')
+  if (!client) throw new Error('the network has no client host')
   await run(['ip', 'address', 'add', `${SWITCH_ADDRESS}/24`, 'dev', 'switch'])
   const routers = await createUplinks(hosts, ROUTERS, {
     requestedKind: routerKind,

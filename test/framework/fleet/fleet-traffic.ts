@@ -61,7 +61,7 @@ export async function waitForServingCluster(
         server.client,
         { path: GLOBAL_SERVICES_PATH, name: service },
         isServing,
-        `cluster ${observer} says that ${name} serves`,
+        `cluster ${observer} reports that ${name} serves the traffic`,
       )
     }),
   )

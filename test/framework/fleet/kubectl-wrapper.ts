@@ -21,7 +21,7 @@ const BIN = join(import.meta.dirname, '../../../bin')
  */
 export function writeKubectlWrapper(directory: string, clusters: readonly KubectlContextCluster[]): string {
   const [current] = clusters
-  if (!current) throw new Error('a workstation needs a cluster')
+  if (!current) throw new Error('the kubectl wrapper needs at least one cluster')
   const parts = clusters.map(({ name, server }) => ({
     name,
     cluster: { server: server.url, 'certificate-authority-data': readFileSync(server.caFile).toString('base64') },

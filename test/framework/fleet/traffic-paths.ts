@@ -76,7 +76,7 @@ async function waitForOutput(
     last = (await query()).trim()
     return accepted.includes(last) || (await sleep(POLL_INTERVAL_MS, undefined))
   }
-  await pollUntil(probe, () => `${messagePrefix} '${last}', not ${accepted.join(' or ')}`, TIMEOUT_MS)
+  await pollUntil(probe, () => `${messagePrefix} '${last}', expected ${accepted.join(' or ')}`, TIMEOUT_MS)
 }
 
 /** Waits until both routers forward the anycast address to exactly the nodes of the expected clusters. */
@@ -87,7 +87,7 @@ export async function waitForRouterNextHops(
   const addresses = expected.flatMap(({ config }) => config.nodes.map(({ address }) => address)).toSorted()
   for (const router of routers) {
     const readNextHops = async () => (await router.listNextHops(ANYCAST_ADDRESS)).toSorted().join()
-    await waitForOutput(`${router.name} uses`, readNextHops, [addresses.join()])
+    await waitForOutput(`${router.name} has the next hops`, readNextHops, [addresses.join()])
   }
 }
 
@@ -100,7 +100,7 @@ export async function waitForDnsTargets(
   const addresses = expected.map(({ config }) => getSiteAddress(config))
   for (const { name, config } of queried) {
     const dig = async () => await client.run(['dig', `@${config.address}`, GLOBAL_HOSTNAME, '+short']).catch(String)
-    await waitForOutput(`the DNS server of cluster ${name} answers`, dig, addresses)
+    await waitForOutput(`the DNS server of cluster ${name} returns`, dig, addresses)
   }
 }
 
@@ -150,7 +150,9 @@ export class FleetTrafficMonitor {
         .listResponses(sinceMs)
         .filter((reply) => !clusters.some(({ name }) => reply.includes(formatClusterMarker(name))))
       if (misrouted.length > 0)
-        throw createExpectationError(`${misrouted.length} visits of ${url} went elsewhere: ${misrouted[0]}`)
+        throw createExpectationError(
+          `${misrouted.length} requests to ${url} were not served by the expected clusters: ${misrouted[0]}`,
+        )
     }
   }
 

@@ -112,7 +112,7 @@ async function waitForFullMembership(node: string, manifests: string): Promise<v
   }
   await pollUntil(
     checkMembership,
-    () => `The speaker of ${node} does not count on all other speakers.`,
+    () => `The speaker on ${node} does not see all other speakers as ready.`,
     READY_TIMEOUT_MS,
   )
 }
@@ -157,7 +157,7 @@ function getAgentSocketPath({ name }: NetnsHost, directory: string): string {
 
 /** Returns the name of the node with this MAC address, or a placeholder if there is none. */
 export function findNodeByMac({ nodes }: DemoFixture, mac: string): string {
-  return nodes.find(({ config }) => config.mac === mac)?.name ?? 'no node of the lab'
+  return nodes.find(({ config }) => config.mac === mac)?.name ?? 'an unknown host'
 }
 
 const CLIENT: HostConfig = {

@@ -110,14 +110,14 @@ export class FailoverFixture {
 
   host(name: string): NetnsHost {
     const host = this.#hosts.get(name)
-    assert(host, `there is no host ${name}`)
+    assert(host, `unknown host ${name}`)
     return host
   }
 
   /** Returns the most recently started speaker of a node, whether or not it is still running. */
   speaker(node: string): LoggedProcess {
     const speaker = this.#speakers.get(node)
-    assert(speaker, `there was no speaker on ${node}`)
+    assert(speaker, `no speaker was started on ${node}`)
     return speaker
   }
 
@@ -169,7 +169,10 @@ export class FailoverFixture {
       const ranking = rankCandidates({ candidates: this.nodes, ads: [], ip })
       return order.every((node, rank) => ranking[rank] === node)
     })
-    assert(found.length >= count, `${found.length} addresses would go to ${order.join(', ')}; ${count} are wanted`)
+    assert(
+      found.length >= count,
+      `only ${found.length} addresses have the ranking ${order.join(', ')}; expected at least ${count}`,
+    )
     return found.slice(0, count)
   }
 

@@ -51,7 +51,7 @@ export async function startBalancer(options: BalancerOptions): Promise<LoggedPro
   const socket = join(options.directory, SOCKET_FILE)
   const haproxy = startHaproxy(options, socket, renderBalancerConfig(options.ports))
   const accepts = async () => (await isListening(socket)) || undefined
-  await pollUntil(accepts, () => `HAProxy does not start. ${haproxy.describe()}`)
+  await pollUntil(accepts, () => `HAProxy did not start. ${haproxy.describe()}`)
   return haproxy
 }
 

@@ -56,7 +56,11 @@ function fetchOnce(url: string, timeoutMs: number): Promise<AgentResponse> {
   })
   request.on('timeout', () => {
     const isEstablished = request.socket?.connecting === false
-    resolve({ ok: false, reason: `no answer in ${timeoutMs} ms`, ...(isEstablished && { interruption: 'stalled' }) })
+    resolve({
+      ok: false,
+      reason: `no response within ${timeoutMs} ms`,
+      ...(isEstablished && { interruption: 'stalled' }),
+    })
     request.destroy()
   })
   request.on('error', fail)
@@ -73,9 +77,11 @@ async function download(url: string, moreBytes: number): Promise<AgentResponse> 
     const fail = (error: Error) => (state.error ??= error.message)
     const request = http.get(url, { agent: false, timeout: STALL_TIMEOUT_MS }, (response) => {
       response.on('data', (bytes: Buffer) => (state.bytes += bytes.length)).on('error', fail)
-      response.on('end', () => fail(new Error('it has ended')))
+      response.on('end', () => fail(new Error('the server ended the download')))
     })
-    request.on('timeout', () => request.destroy(new Error(`nothing came for ${STALL_TIMEOUT_MS} ms`))).on('error', fail)
+    request
+      .on('timeout', () => request.destroy(new Error(`no data received for ${STALL_TIMEOUT_MS} ms`)))
+      .on('error', fail)
   }
   const targetBytes = state.bytes + moreBytes
   while (state.error === null && state.bytes < targetBytes) await sleep(10)

@@ -16,7 +16,7 @@ export type LoggedProcessOptions = Readonly<{
 }>
 
 /** Descriptions of the relevant process states from proc(5). */
-const STATES: Readonly<Record<string, string>> = { T: 'is stopped', Z: 'has ended', '': 'has ended' }
+const STATES: Readonly<Record<string, string>> = { T: 'is stopped', Z: 'has exited', '': 'has exited' }
 /** Number of log lines shown for an exited process, whose error may span several lines. */
 const LOG_TAIL_LINES = 12
 
@@ -36,11 +36,11 @@ export class LoggedProcess {
 
   /** Waits until the log contains `text`. Throws on timeout or if the process exits first. */
   async waitForLog(text: string, timeoutMs: number = DEFAULT_TIMEOUT_MS): Promise<void> {
-    const describeTimeout = () => `${this.name} did not say ${text} after its start. ${this.describe()}`
+    const describeTimeout = () => `${this.name} did not log ${text} after starting. ${this.describe()}`
     await pollUntil(
       () => {
         if (this.log.includes(text)) return true
-        if (this.#readState() === 'has ended') throw createExpectationError(describeTimeout())
+        if (this.#readState() === 'has exited') throw createExpectationError(describeTimeout())
         return undefined
       },
       describeTimeout,
@@ -71,8 +71,8 @@ export class LoggedProcess {
   describe(): string {
     const lines = this.log.trimEnd().split('\n')
     const state = this.#readState()
-    const last = lines.slice(state === 'has ended' ? -LOG_TAIL_LINES : -1).join('\n    ')
-    return `${this.name} ${state}; its last words in ${this.#log}: ${last === '' ? 'none' : last}`
+    const last = lines.slice(state === 'has exited' ? -LOG_TAIL_LINES : -1).join('\n    ')
+    return `${this.name} ${state}; tail of ${this.#log}: ${last === '' ? 'none' : last}`
   }
 
   /** The entire output of the process so far. */

@@ -42,7 +42,7 @@ export class NeighborMonitor {
         await this.#host.run(['ip', 'neigh', 'add', SENTINEL.ip, 'lladdr', SENTINEL.mac, 'dev', 'eth0'])
         return this.#events.length > 0 ? true : undefined
       },
-      () => `${this.#host.name}: 'ip monitor neigh' prints nothing, so the lab cannot see what this host learns.`,
+      () => `${this.#host.name}: 'ip monitor neigh' produced no output; cannot monitor the host's neighbor table.`,
     )
   }
 
@@ -63,7 +63,7 @@ export class NeighborMonitor {
 
   /** Resolves an address by ARP. Returns the reply, or null if three requests got no reply. */
   async resolve(ip: string): Promise<NeighborEvent | null> {
-    const describeTimeout = () => `${this.#host.name} asked who has ${ip}, and its kernel came to no verdict.`
+    const describeTimeout = () => `${this.#host.name}: ARP resolution of ${ip} neither succeeded nor failed.`
     return await pollUntil(async () => {
       const mark = await this.#flushEntry(ip)
       await this.#host.triggerNeighborLookup(ip)
@@ -102,7 +102,7 @@ export class NeighborMonitor {
         const index = this.#events.findIndex((event, at) => at >= mark && event.ip === ip && event.state === 'DELETED')
         return index === -1 ? undefined : index + 1
       },
-      () => `${this.#host.name}: the kernel did not report that it forgot ${ip}.`,
+      () => `${this.#host.name}: the kernel did not report the deletion of the neighbor entry for ${ip}.`,
     )
   }
 

@@ -20,7 +20,7 @@ export async function run(command: readonly string[], input = ''): Promise<strin
   const { promise, resolve } = Promise.withResolvers<string>()
   child.on('error', (error) => resolve(error.message))
   child.on('close', (code, signal) =>
-    resolve(code === 0 ? '' : outputs.stderr.trim() || `ended by ${signal ?? code}\n${outputs.stdout}`.trim()),
+    resolve(code === 0 ? '' : outputs.stderr.trim() || `exited with ${signal ?? code}\n${outputs.stdout}`.trim()),
   )
   const failure = await promise
   if (failure !== '') throw new OperationalError({ code: 'commandFailed' }, `${command.join(' ')}: ${failure}`)

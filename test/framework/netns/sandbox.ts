@@ -75,7 +75,7 @@ async function superviseChild(child: ChildProcess): Promise<number> {
   // `unshare` exits after PID 1, which exits after all other processes, so nothing writes to the directory anymore.
   child.on('exit', (code) => {
     if (stoppedBy === undefined) return resolve(code ?? 1)
-    process.stdout.write('\nStopped: the namespaces, processes and files of this run are gone.\n')
+    process.stdout.write('\nStopped. The namespaces, processes and files of this run have been removed.\n')
     return resolve(reportedExitCode ?? 128 + constants.signals[stoppedBy])
   })
   return await promise
@@ -85,7 +85,7 @@ function checkTools(): void {
   const missing = Object.entries(TOOLS).filter(([tool]) => !isInstalled(tool))
   if (missing.length === 0) return
   const packages = [...new Set(missing.map(([, name]) => name))].join(' ')
-  const message = `The lab needs programs that are missing here: apt-get install ${packages}`
+  const message = `Required commands are missing. Install them with: apt-get install ${packages}`
   throw new OperationalError({ code: 'toolMissing' }, message)
 }
 
@@ -110,6 +110,6 @@ async function detectUnshareFlags(): Promise<readonly string[]> {
 }
 
 const NO_NAMESPACES =
-  'The lab needs namespaces of its own, and this machine lets us make none. Run it as root (in a container with ' +
-  'CAP_SYS_ADMIN: docker run --privileged), or let users make them: sysctl -w kernel.unprivileged_userns_clone=1 ' +
+  'Cannot create namespaces on this machine. Run as root (in a container, with ' +
+  'CAP_SYS_ADMIN: docker run --privileged), or allow unprivileged user namespaces: sysctl -w kernel.unprivileged_userns_clone=1 ' +
   '(Debian) or sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu).'

@@ -55,7 +55,7 @@ export class TrafficGenerator {
     await pollUntil(
       () => (this.#responses.length >= target ? true : undefined),
       () =>
-        `${this.#url} gives no answers in ${DEFAULT_TIMEOUT_MS / 1000} s: ${this.#losses.at(-1)?.reason ?? 'none yet'}.`,
+        `No responses from ${this.#url} within ${DEFAULT_TIMEOUT_MS / 1000} s; last error: ${this.#losses.at(-1)?.reason ?? 'none'}.`,
       DEFAULT_TIMEOUT_MS,
     )
   }
@@ -67,7 +67,8 @@ export class TrafficGenerator {
   async waitForResponseContaining(text: string, sinceMs: number, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<number> {
     const { ms } = await pollUntil(
       () => this.#responses.find(({ sentMs, body }) => sentMs > sinceMs && body.includes(text)),
-      () => `${this.#url} gives no answer with ${text} in ${timeoutMs / 1000} s, but ${this.#responses.at(-1)?.body}.`,
+      () =>
+        `No response from ${this.#url} contained ${text} within ${timeoutMs / 1000} s; last response: ${this.#responses.at(-1)?.body}.`,
       timeoutMs,
     )
     return ms - sinceMs
@@ -125,6 +126,6 @@ export function assertNoRequestsLost({ sent, lost, reason }: TrafficStats, when:
 
 /** Formats traffic statistics, for example `212 requests, 3 lost`, followed by the number of retries if any. */
 export function formatTrafficStats({ sent, lost, retried }: TrafficStats): string {
-  const retries = retried === 0 ? '' : `, ${retried} made anew as its way moved to another node`
+  const retries = retried === 0 ? '' : `, ${retried} retried after a path change`
   return `${sent} requests, ${lost === 0 ? 'none' : lost} lost${retries}`
 }

@@ -189,8 +189,8 @@ async function chooseKind(requestedKind: UplinkRouterKind | undefined): Promise<
   if (requestedKind !== 'frr' && isInstalled('bird') && isInstalled('birdc')) return 'bird'
   const missing =
     requestedKind === 'frr'
-      ? 'FRR is not installed (apt-get install frr), or cannot become its own user, as in a user namespace.'
-      : 'The lab needs a router: apt-get install bird2 (or frr, which works as root only).'
+      ? 'FRR is not installed (apt-get install frr), or cannot switch to the frr user, for example in a user namespace.'
+      : 'No BGP router is installed. Run: apt-get install bird2 (or frr, which requires root).'
   throw new OperationalError({ code: 'toolMissing' }, missing)
 }
 

@@ -38,8 +38,7 @@ export async function waitForSessionsUp({ nodes, speakers }: DemoFixture, uplink
     [uplink.router, ...speakers].map((component) => component.describe().replaceAll(/\n */g, '\n    ')).join('\n    ')
   await pollSlowly(
     checkSessions,
-    () =>
-      `${uplink.name} should have sessions with all nodes, and shows: ${last}. Look at\n    ${describeComponents()}`,
+    () => `${uplink.name}: expected sessions with all nodes, got: ${last}. Check:\n    ${describeComponents()}`,
   )
 }
 
@@ -56,15 +55,14 @@ export async function waitForPaths(
       last = paths.map((path) => `from ${path.peer} ${describePath(uplink, path)}`).join('; ')
       return isExpected(paths) ? paths : undefined
     },
-    () =>
-      `${uplink.name} shows ${prefix} otherwise than it should: ${last || 'not at all'}. ${uplink.router.describe()}`,
+    () => `${uplink.name}: unexpected paths for ${prefix}: ${last || 'no paths'}. ${uplink.router.describe()}`,
   )
 }
 
 /** Formats the attributes of a path, for example `AS path 64500, med 50, communities 64500:100`. */
 export function describePath({ config }: UplinkRouter, { asPath, med, localPref, communities }: ReceivedRoute): string {
   // LOCAL_PREF is not sent over eBGP, so an external router shows a value that it assigned locally.
-  const localSuffix = config.asn === CLUSTER_ASN ? '' : ' of its own'
+  const localSuffix = config.asn === CLUSTER_ASN ? '' : ' (set locally)'
 
   return [
     asPath.length === 0 ? 'empty AS path' : `AS path ${asPath.join(' ')}`,
@@ -83,7 +81,7 @@ export async function waitForNextHops(uplink: UplinkRouter, prefix: string, coun
       return last.length === count ? true : undefined
     },
     () =>
-      `The kernel of ${uplink.name} has ${last.length} next hops to ${prefix}, not ${count}. ${uplink.router.describe()}`,
+      `The kernel of ${uplink.name} has ${last.length} next hops for ${prefix}, expected ${count}. ${uplink.router.describe()}`,
   )
 }
 
@@ -101,7 +99,7 @@ export async function waitForPeerState(
       last = peer ? `${peer.state}, BFD ${peer.bfd}` : 'nothing'
       return peer && isExpected(peer) ? peer : undefined
     },
-    () => `The speaker of ${node} should know by now what became of ${router}, and says: ${last}.`,
+    () => `The speaker on ${node} did not report the expected state for ${router}, got: ${last}.`,
   )
 }
 

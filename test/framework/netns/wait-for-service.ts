@@ -15,13 +15,13 @@ import { type DemoFixture, findNodeByMac } from './demo-fixture.ts'
 import { DEFAULT_TIMEOUT_MS, pollUntil } from './poll.ts'
 import { type Condition, readServiceEvents, readServiceStatus, type ServiceEvent } from './read-service-status.ts'
 
-const WITHIN_TIMEOUT = `in ${DEFAULT_TIMEOUT_MS / 1000} s`
+const WITHIN_TIMEOUT = `within ${DEFAULT_TIMEOUT_MS / 1000} s`
 
 /** Waits until the controller assigns an address to a Service in the default namespace, and returns it. */
 export async function waitForServiceAddress(fixture: DemoFixture, service: string): Promise<string> {
   return await pollUntil(
     () => readServiceStatus(fixture.manifests, 'default', service).addresses[0],
-    () => `Service default/${service} got no address ${WITHIN_TIMEOUT}. ${diagnoseController(fixture)}`,
+    () => `Service default/${service} was not assigned an address ${WITHIN_TIMEOUT}. ${diagnoseController(fixture)}`,
   )
 }
 
@@ -37,8 +37,8 @@ export async function waitForAllocationFailure(
       return condition && event && { condition, event }
     },
     () =>
-      `Service default/${service} has no address, and its condition metallb.io/AddressAssigned and a Warning event ` +
-      `should say why; they do not. ${diagnoseController(fixture)}`,
+      `Service default/${service} has no address, but its metallb.io/AddressAssigned condition or the Warning event ` +
+      `with the reason is missing. ${diagnoseController(fixture)}`,
   )
 }
 
@@ -49,7 +49,7 @@ export async function waitForGratuitousArp(fixture: DemoFixture, ip: string, mar
   const { mac } = await fixture.neighbors.waitForAnnouncement(
     ip,
     mark,
-    () => `No gratuitous announcement of ${ip} reached the client ${WITHIN_TIMEOUT}. ${diagnoseResponder(fixture)}`,
+    () => `The client received no gratuitous ARP for ${ip} ${WITHIN_TIMEOUT}. ${diagnoseResponder(fixture)}`,
   )
   return mac
 }
@@ -58,7 +58,7 @@ export async function waitForGratuitousArp(fixture: DemoFixture, ip: string, mar
 export async function waitForArpReply(fixture: DemoFixture, ip: string): Promise<string> {
   const { mac } = await pollUntil(
     async () => (await fixture.neighbors.resolve(ip)) ?? undefined,
-    () => `The client asked who has ${ip}, and no node answered ${WITHIN_TIMEOUT}. ${diagnoseResponder(fixture)}`,
+    () => `No node replied to the client's ARP requests for ${ip} ${WITHIN_TIMEOUT}. ${diagnoseResponder(fixture)}`,
   )
   return mac
 }
@@ -72,7 +72,7 @@ export async function waitForNoArpReply(fixture: DemoFixture, ip: string): Promi
       responder = response ? findNodeByMac(fixture, response.mac) : ''
       return response ? undefined : true
     },
-    () => `Nobody should have ${ip}, and ${responder} still answers for it. ${diagnoseResponder(fixture)}`,
+    () => `${ip} should not be announced, but ${responder} still replies to ARP for it. ${diagnoseResponder(fixture)}`,
   )
 }
 
@@ -86,12 +86,12 @@ export async function waitForBackendResponse(
   return await pollUntil(
     async () => {
       const response = await fixture.client.fetch(`http://${endpoint}/`)
-      last = response.ok ? `an answer of ${response.body.trim()}` : response.reason
+      last = response.ok ? `the response ${response.body.trim()}` : response.reason
       const body: BackendResponse | undefined = response.ok ? JSON.parse(response.body) : undefined
       return body && isExpected(body) ? body : undefined
     },
     async () =>
-      `The client asked for http://${endpoint}/ and got no page of the right Pod ${WITHIN_TIMEOUT}, but: ${last}. ` +
+      `GET http://${endpoint}/ did not reach the expected Pod ${WITHIN_TIMEOUT}; last result: ${last}. ` +
       (await diagnoseRequestPath(fixture, endpoint)),
   )
 }
@@ -106,7 +106,7 @@ export async function waitForConnectionRefused(fixture: DemoFixture, endpoint: s
       return last.includes('ECONNREFUSED') ? true : undefined
     },
     async () =>
-      `No Service has ${endpoint} any more, and the client still gets: ${last}. ` +
+      `No Service uses ${endpoint} anymore, but the client still gets: ${last}. ` +
       (await Promise.all(fixture.nodes.map((node) => diagnoseKubeProxy(node)))).join(' '),
   )
 }

@@ -36,7 +36,7 @@ export class RouterProcessGroup {
       )
     await pollUntil(
       checkResponsive,
-      () => `${this.#location.name} does not answer. ${this.describe()}`,
+      () => `${this.#location.name} is not responding. ${this.describe()}`,
       READY_TIMEOUT_MS,
     )
   }
@@ -61,7 +61,7 @@ export class RouterProcessGroup {
   }
 
   describe(): string {
-    if (this.#running.length === 0) return `${this.#location.name} does not run.`
+    if (this.#running.length === 0) return `${this.#location.name} is not running.`
     return this.#running.map((daemon) => daemon.describe()).join('\n')
   }
 
