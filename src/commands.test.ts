@@ -79,13 +79,13 @@ describe('daemon startup with an unusable file', () => {
         writeFileSync(token, 'two\nlines')
         writeFileSync(path, buildKubeconfig({ tokenFile: 'token' }))
       },
-      /^cannot read \S*token: it holds more than one line or what is no text; expected a token; /,
+      /^cannot read \S*token: it contains several lines or invalid characters; expected a token; /,
     ],
     [
       'the controller stays not ready until a malformed client certificate is fixed',
       () =>
         writeFileSync(path, buildKubeconfig({ 'client-certificate-data': 'aGVsbG8=', 'client-key-data': 'aGVsbG8=' })),
-      /^the certificates of the API server's credentials cannot be used: /,
+      /^cannot load the TLS credentials for the API server: /,
     ],
   ]
   for (const [name, prepare, expectedMessage] of cases) {
@@ -119,7 +119,7 @@ describe('daemon startup with an unusable file', () => {
       runDirectory,
       ...memberlistFlags,
     ])
-    await daemon.waitForLog(/^the key of the member list, \S+, is empty; nothing is done until this is repaired$/)
+    await daemon.waitForLog(/^the memberlist key \S+ is empty; startup is blocked until this is fixed$/)
     assert.equal(await daemon.stop(), 0)
   })
 })

@@ -569,7 +569,7 @@ const MESSAGE_CASES: readonly (readonly [string, readonly KubeObject[], Operatio
     [buildPoolObject('a', [B]), NEW_POOL],
     'UPDATE',
     withReplacesAnnotation(buildPoolObject('a', [B]), 'b'),
-    'IPAddressPool a metadata.annotations["metallb.io/replaces"]: IPAddressPools a and b replace each other; remove the annotation from the one that is to go (invalidReplaces); 1 more of the kind invalidReplaces',
+    'IPAddressPool a metadata.annotations["metallb.io/replaces"]: IPAddressPools a and b replace each other; remove the annotation from the one that will be deleted (invalidReplaces); 1 more of the kind invalidReplaces',
   ],
   [
     'the BFD profile and the peer that uses it',

@@ -29,29 +29,25 @@ const makePacketEvent = (fields: object): BfdEvent => ({
 const echoing = makeUpSession({ remote: { ...remote, requiredMinEchoRxUs: 20_000 } })
 
 const CASES: readonly (readonly [BfdStateVariables, BfdEvent, string])[] = [
-  [makeUpSession(), { type: 'detectExpired' }, 'nothing was heard for 900 ms (Control Detection Time Expired)'],
+  [makeUpSession(), { type: 'detectExpired' }, 'no packet received for 900 ms (Control Detection Time Expired)'],
   [
     makeUpSession({ remote: { ...remote, desiredMinTxUs: 1 }, timers: { ...remote, requiredMinRxUs: 33_333 } }),
     { type: 'detectExpired' },
-    'nothing was heard for 100 ms (Control Detection Time Expired)',
+    'no packet received for 100 ms (Control Detection Time Expired)',
   ],
-  [echoing, { type: 'echoExpired', neverReturned: false }, 'no echo came back for 150 ms (Echo Function Failed)'],
-  [echoing, { type: 'detectExpired' }, 'nothing was heard for 3000 ms (Control Detection Time Expired)'],
+  [echoing, { type: 'echoExpired', neverReturned: false }, 'no echo packet returned for 150 ms (Echo Function Failed)'],
+  [echoing, { type: 'detectExpired' }, 'no packet received for 3000 ms (Control Detection Time Expired)'],
   [
     makeUpSession(),
     makePacketEvent({ diag: 'timeExpired' }),
-    'the peer says it is down (Control Detection Time Expired)',
+    'the peer signaled Down (Control Detection Time Expired)',
   ],
-  [
-    makeUpSession(),
-    makePacketEvent({ diag: 'reserved' }),
-    'the peer says it is down (a reason that nobody has defined)',
-  ],
-  [makeUpSession(), makePacketEvent({}), 'the peer says it is down and gives no reason, as after a restart'],
+  [makeUpSession(), makePacketEvent({ diag: 'reserved' }), 'the peer signaled Down (unknown diagnostic code)'],
+  [makeUpSession(), makePacketEvent({}), 'the peer signaled Down without a diagnostic, as it does after a restart'],
   [
     makeUpSession(),
     makePacketEvent({ state: 'AdminDown', diag: 'adminDown' }),
-    'the peer has switched BFD off (Administratively Down)',
+    'the peer has disabled BFD (Administratively Down)',
   ],
 ]
 for (const [before, event, why] of CASES) {

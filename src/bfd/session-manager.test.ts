@@ -245,7 +245,10 @@ for (const operation of ['socket', 'session'] as const) {
     sessions.configure([makeConfig()])
     await clock.advance(29_000)
     assert.deepEqual([lines.length, fastPath.open.length, sessions.isUp('p')], [1, 0, false])
-    assert.match(lines[0] ?? '', /BFD with 192\.0\.2\.2 by eth0 cannot be opened: the port is taken; .* every 5 s/)
+    assert.match(
+      lines[0] ?? '',
+      /cannot open the BFD session with 192\.0\.2\.2 by eth0: the port is taken; .* every 5 s/,
+    )
     const [view] = [...sessions.listStatuses()]
     assert.deepEqual([view?.state, view?.fault, view?.counters.controlIn], ['Down', 'the port is taken', 0])
     fastPath.failures = {}
@@ -305,7 +308,7 @@ test('BFD echo starts when both sides enable it, uses the slower interval and st
   receive(ECHO_ACCEPTED)
   receive({ ...ECHO_ACCEPTED, state: 'Down', diag: 'pathDown' })
   assert.equal(only?.echo, null)
-  assert.deepEqual(reports, ['up p', 'neighborDown p: BFD: the peer says it is down (Path Down)'])
+  assert.deepEqual(reports, ['up p', 'neighborDown p: BFD: the peer signaled Down (Path Down)'])
 })
 
 test('BFD echo is neither sent nor advertised in multihop sessions', () => {
@@ -321,7 +324,7 @@ test('BFD session goes down when echo packets stop returning', () => {
   fastPath.echoIn = 1
   const [id = 0] = [...fastPath.sessions.keys()]
   fastPath.listener?.onEchoTimeout?.(id)
-  assert.deepEqual(reports, ['up p', 'echoFailed p: BFD: no echo came back for 150 ms (Echo Function Failed)'])
+  assert.deepEqual(reports, ['up p', 'echoFailed p: BFD: no echo packet returned for 150 ms (Echo Function Failed)'])
   assert.equal(fastPath.open[0]?.echo, null)
 })
 

@@ -179,7 +179,7 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
     active: 'Idle, disarm all',
     openSent: 'Idle, #2: NOTIFICATION 6/3, close #2, disarm all',
     openConfirm: 'Idle, #2: NOTIFICATION 6/3, close #2, disarm all',
-    established: 'Idle, #2: NOTIFICATION 6/3, close #2, disarm all, down: the peer was removed from our configuration',
+    established: 'Idle, #2: NOTIFICATION 6/3, close #2, disarm all, down: the peer was removed from the configuration',
   },
   'stop (reconfigured)': {
     idle: 'Idle, disarm all',
@@ -187,7 +187,7 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
     active: 'Idle, disarm all',
     openSent: 'Idle, #2: NOTIFICATION 6/6, close #2, disarm all',
     openConfirm: 'Idle, #2: NOTIFICATION 6/6, close #2, disarm all',
-    established: 'Idle, #2: NOTIFICATION 6/6, close #2, disarm all, down: our configuration of the peer has changed',
+    established: 'Idle, #2: NOTIFICATION 6/6, close #2, disarm all, down: the peer configuration has changed',
   },
   'stop (handover)': {
     idle: 'Idle, disarm all',
@@ -293,12 +293,11 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
       'Idle, close #2, disarm all, down: the peer says: OPEN message error: unsupported optional parameter, idleHold 0 s',
   },
   malformed: {
-    openSent:
-      'Idle, #2: NOTIFICATION 3/1, close #2, disarm all, failed: the peer sent what cannot be read: x, idleHold 0 s',
+    openSent: 'Idle, #2: NOTIFICATION 3/1, close #2, disarm all, failed: received a malformed message: x, idleHold 0 s',
     openConfirm:
-      'Idle, #2: NOTIFICATION 3/1, close #2, disarm all, failed: the peer sent what cannot be read: x, idleHold 0 s',
+      'Idle, #2: NOTIFICATION 3/1, close #2, disarm all, failed: received a malformed message: x, idleHold 0 s',
     established:
-      'Idle, #2: NOTIFICATION 3/1, close #2, disarm all, down: the peer sent what cannot be read: x, idleHold 0 s',
+      'Idle, #2: NOTIFICATION 3/1, close #2, disarm all, down: received a malformed message: x, idleHold 0 s',
   },
   'connectRetry expired': {
     connect: 'Connect, close #1, connect #3, connectRetry 10 s',
@@ -307,9 +306,9 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
   'hold expired': {
     openSent: 'Idle, #2: NOTIFICATION 4/0, close #2, disarm all, failed: no OPEN within 60 s, idleHold 0 s',
     openConfirm:
-      'Idle, #2: NOTIFICATION 4/0, close #2, disarm all, failed: hold time expired: nothing was heard from the peer for 90 s, idleHold 0 s',
+      'Idle, #2: NOTIFICATION 4/0, close #2, disarm all, failed: hold time expired: no message received from the peer for 90 s, idleHold 0 s',
     established:
-      'Idle, #2: NOTIFICATION 4/0, close #2, disarm all, down: hold time expired: nothing was heard from the peer for 90 s, idleHold 0 s',
+      'Idle, #2: NOTIFICATION 4/0, close #2, disarm all, down: hold time expired: no message received from the peer for 90 s, idleHold 0 s',
   },
   'keepalive expired': {
     openConfirm: 'OpenConfirm, #2: KEEPALIVE, keepalive 30 s',

@@ -34,7 +34,7 @@ test('renderDoctorReport prints a status mark per check, its findings, and each 
     findings: [RP_FILTER_FINDING, POOL_FULL_FINDING],
     checks: [
       PASSING_CHECK,
-      buildCheck('nodes', 'the reverse-path filter lets clients in', { findings: [0] }),
+      buildCheck('nodes', 'the reverse-path filter does not drop client traffic', { findings: [0] }),
       buildCheck('services', 'all Services have an address', { findings: [1] }),
       buildCheck('services', 'no pool is full', { findings: [1] }),
       buildCheck('services', 'all addresses are announced', { unknown: 'no answer' }),
@@ -46,7 +46,7 @@ test('renderDoctorReport prints a status mark per check, its findings, and each 
   ✓ Kubernetes creates the speakers
 
 NODES
-  ! the reverse-path filter lets clients in
+  ! the reverse-path filter does not drop client traffic
     node-1
       the reverse-path filter of eth1 is strict, and drops requests of clients
       that are reached by eth0 (reversePathFilter)
@@ -69,7 +69,7 @@ metallb explain service NAMESPACE/NAME finds the smallest change that helps.
 })
 
 const SUMMARY_CASES: readonly (readonly [string, readonly DoctorCheckResult[], number, RegExp])[] = [
-  ['all checks pass', [PASSING_CHECK], 0, /\n\nNothing has to be mended\.\n$/],
+  ['all checks pass', [PASSING_CHECK], 0, /\n\nNo problems found\.\n$/],
   ['a check finds a problem', [buildCheck('a', 'b', { findings: [0] })], 1, /\n1 thing has to be mended\.\n$/],
   [
     'a check cannot run',

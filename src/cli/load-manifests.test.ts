@@ -74,7 +74,7 @@ test('loadManifests follows symlinks to other directories but not symlink cycles
 test('loadManifests rejects a directory whose symlinks expand to too many manifests', () =>
   withTempFiles(Object.fromEntries(Array.from({ length: 400 }, (_, at) => [`in/${at}.yaml`, ''])), async (dir) => {
     for (let at = 0; at < 125; at++) symlinkSync('in', join(dir, `link-${at}`))
-    const expected = `cannot read ${dir}: with its links, it has more than 50000 manifests`
+    const expected = `cannot read ${dir}: it contains more than 50000 manifests, including those reached through symbolic links`
     await assert.rejects(readPaths([dir], OPTIONS), { message: expected })
   }))
 
@@ -184,7 +184,7 @@ test('loadManifests throws for an unreadable argument but only warns about an un
     assert.deepEqual(getKeys(read), ['Service/default/a'])
     const found = read.problems.map(({ severity, code, message }) => `${severity} ${code}: ${message}`)
     assert.deepEqual(found.toSorted(), [
-      `warning unreadable: ${big} has 34603008 bytes; at most 33554432 are read, so split it`,
+      `warning unreadable: ${big} has 34603008 bytes, which exceeds the limit of 33554432; split it into several files`,
       `warning unreadable: cannot read ${join(dir, 'dangling.yaml')}: it does not exist`,
       `warning unreadable: cannot read ${join(dir, 'loop')}: it is a loop of links`,
     ])

@@ -16,9 +16,9 @@ const USAGE_ERRORS: readonly (readonly [line: string, sentence: string])[] = [
   ['', 'metallb: name a command'],
   ['chek x.yaml', 'metallb: there is no command "chek"; did you mean check?'],
   ['fleet stats', 'metallb fleet: there is no command "stats"; did you mean status?'],
-  ['check --stric x.yaml', 'metallb check: there is no flag --stric; did you mean --strict?'],
+  ['check --stric x.yaml', 'metallb check: unknown flag --stric; did you mean --strict?'],
   ['vtysh -d bgpd', 'metallb vtysh: there is no flag -d'],
-  ['explain pool', 'metallb explain: which pool? Write: explain pool NAME'],
+  ['explain pool', 'metallb explain: missing pool name; usage: explain pool NAME'],
   ['status all', 'metallb status: expected no argument, got all'],
   ['status -oyaml', 'metallb status: --output is "yaml", which is not one of table, json'],
 ]

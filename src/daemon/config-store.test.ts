@@ -259,11 +259,11 @@ const invalidSelector = { nodeSelectors: [{ matchExpressions: [{ key: 'a', opera
  * warning if none did.
  */
 const STALE_PART_CASES: [name: string, wrong: KubeObject, stays: string, lacks: string][] = [
-  ['pool', buildPoolObject('b', []), 'the pools stay as they were', 'no pools are in use'],
+  ['pool', buildPoolObject('b', []), 'the last valid pools stay in use', 'no pools are in use'],
   [
     'L2Advertisement',
     buildL2Advertisement('z', invalidSelector),
-    'Layer 2 stays as it was',
+    'the last valid Layer 2 configuration stays in use',
     'nothing is announced on Layer 2',
   ],
   [

@@ -56,12 +56,12 @@ const CASES: readonly [name: string, change: Record<string, ScriptedResponse>, w
   [
     'the RBAC permissions were removed',
     { [POOLS_CRD_PATH]: 'forbidden' },
-    'the definition ipaddresspools.metallb.io may not be read any more',
+    'the definition ipaddresspools.metallb.io can no longer be read (access denied)',
   ],
   [
     'the ServiceAccount was deleted',
     { [POOLS_CRD_PATH]: 'unauthorized' },
-    'the definition ipaddresspools.metallb.io may not be read any more',
+    'the definition ipaddresspools.metallb.io can no longer be read (access denied)',
   ],
   ['the namespace is being deleted', { [NAMESPACE]: TERMINATING }, 'the namespace metallb-system is being deleted'],
   ['the namespace no longer exists', { [NAMESPACE]: 'notFound' }, 'the namespace metallb-system is gone'],

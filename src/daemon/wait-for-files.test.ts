@@ -42,7 +42,7 @@ test('waitForUsableFiles logs each error once and reports not ready until the fi
   await clock.advance(5000)
   assert.equal(await result, 'content')
   assert.equal(readiness.ready, true)
-  const suffix = '; nothing is done until this is repaired'
+  const suffix = '; startup is blocked until this is fixed'
   assert.deepEqual(lines, [`a is bad${suffix}`, `b is bad${suffix}`, 'the files can be used now'])
   assert.deepEqual(reasons, ['a is bad', 'b is bad'])
 })

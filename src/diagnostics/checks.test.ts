@@ -337,7 +337,7 @@ test('doctor qualifies the proxy ARP and probe check titles while a speaker send
   assert.deepEqual(
     checks.map(({ title }) => title).filter((title) => /proxy ARP|wrong answer/.test(title)),
     [
-      'no wrong answer is known; not checked: 1 speaker sends no probes',
+      'no unexpected probe reply is known; not checked: 1 speaker sends no probes',
       'no proxy ARP is known; not checked: 1 speaker sends no probes',
     ],
   )

@@ -34,7 +34,7 @@ const CASES: [string, Partial<WhoHasResult>, Parameters<typeof explainWhoHasResu
     "reports that no speaker is in the address's subnet",
     { link: '' },
     WEB,
-    'null  no speaker is in the network of the address, so nobody was asked',
+    'null  no speaker is in the network of the address, so no probe was sent',
   ],
 ]
 for (const [name, overrides, users, expected] of CASES) {

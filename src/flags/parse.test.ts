@@ -33,7 +33,7 @@ const FLAGS = {
 }
 const DEFAULTS = { name: 'nobody', count: 3, loud: false, secure: null, classes: [], old: '', pause: 1500, door: 80 }
 
-const formatIgnoredWarning = (name: string) => `--${name} is ignored: there is no such flag here`
+const formatIgnoredWarning = (name: string) => `ignoring unknown flag --${name}`
 
 type ParseCase = [string, readonly string[], Readonly<Record<string, string>>, object, readonly string[]]
 const PARSE_CASES: readonly ParseCase[] = [

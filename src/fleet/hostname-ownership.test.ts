@@ -80,7 +80,7 @@ test('assignHostnames includes a remediation in each problem message', () => {
   )
   assert.equal(
     problems.get('d/out')?.message,
-    'shop.example.org is in no zone that our DNS servers answer (lb.example.com, eu.lb.example.com); choose a name in one of them, or add its zone to fleet.dns.zones of the chart',
+    'shop.example.org is not in any zone that the fleet DNS servers serve (lb.example.com, eu.lb.example.com); choose a hostname in one of them, or add its zone to the chart value fleet.dns.zones',
   )
 })
 

@@ -132,7 +132,7 @@ const INVALID: readonly (readonly [spec: unknown, field: string, problem: string
   [
     { clusters: [{ name: 'a', weight: 1 }] },
     'clusters',
-    'invalidWeight a weight only counts with policy: weighted; the policy is all',
+    'invalidWeight a weight requires policy: weighted; the policy is all',
   ],
   [
     { policy: 'weighted', address: '203.0.113.10' },

@@ -120,7 +120,7 @@ test('HealthCheckScheduler treats a hung probe as failed without delaying other 
   await clock.advance(4 * HEALTH_CHECK_INTERVAL_MS)
   const good = probes.filter(({ port }) => port >= 10_020)
   assert.equal(good.length, 80)
-  assert.ok(changes.some((line) => line.includes('10000/ failing: the probe said nothing for 1500 ms')))
+  assert.ok(changes.some((line) => line.includes('10000/ failing: the probe did not finish within 1500 ms')))
   assert.equal(changes.filter((line) => line.includes('failing')).length, 20)
   assert.equal(changes.filter((line) => line.includes('passing')).length, 20)
 })

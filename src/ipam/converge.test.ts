@@ -487,7 +487,7 @@ const MESSAGES: [name: string, fields: Partial<Service>, events: [type: string, 
         [
           'Normal',
           'ClearAssignment',
-          'current IP for default/web not allowed by config, will attempt for new IP assignment: ["203.0.113.1"] is not allowed in config: no pool holds 203.0.113.1; ask for an address of a pool',
+          'current IP for default/web not allowed by config, will attempt for new IP assignment: ["203.0.113.1"] is not allowed in config: no pool contains 203.0.113.1; request an address from a pool',
         ],
         ['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1"]'],
       ],

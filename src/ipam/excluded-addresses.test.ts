@@ -54,7 +54,7 @@ const CASES: readonly (readonly [string, readonly Pool[], readonly Service[], re
       '192.0.2.5',
       '192.0.2.6',
       '192.0.2.4 with a warning',
-      'no available IPs: pool a is full: 3 of 8 in use, and 5 taken, which a Service only gets if it asks (192.0.2.0 is the first address of the network 192.0.2.0/29); add addresses to the pool, or remove the taken addresses from it so that another pool can be used',
+      'no available IPs: pool a is full: 3 of 8 in use, and 5 excluded, which are assigned only on request (192.0.2.0 is the first address of the network 192.0.2.0/29); add addresses to the pool, or remove the excluded addresses from it so that another pool can be used',
     ],
   ],
   [

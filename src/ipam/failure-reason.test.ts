@@ -80,14 +80,14 @@ const CASES: [name: string, scene: Fixture, fields: Fields, code: AllocationErro
     { pools: [buildPool('one', '192.0.2.0/32', manualAssign)] },
     IPV6_ONLY,
     'poolLacksFamily',
-    /^no available IPs: pool one does not have IPv6 addresses to hand out$/,
+    /^no available IPs: pool one does not have IPv6 addresses to assign$/,
   ],
   [
     'poolConfigStale when the requested pool is not applied yet',
     { pools: [poolOne], pending: [poolTwo] },
     requestPool('two'),
     'poolConfigStale',
-    /^pool "two" is not in use as it is now, because an error holds back all changes of pools: IPAddressPool bad: x$/,
+    /^the latest spec of pool "two" is not applied, because an error blocks all pool changes: IPAddressPool bad: x$/,
   ],
   [
     'poolConfigStale when the requested pool is not applied yet and cannot be parsed',

@@ -126,7 +126,7 @@ test('AddressReservation: a second Service that binds it keeps its old address u
   assert.equal(getAddresses(cluster, 'shop/b'), '192.0.2.5')
   assert.equal(
     cluster.results.get('shop/b')?.error?.message,
-    'shop/a has 192.0.2.1 of AddressReservation door; an administrator moves it with: kubectl metallb move shop/a shop/b',
+    'shop/a has 192.0.2.1 of AddressReservation door; an administrator can move it with: kubectl metallb move shop/a shop/b',
   )
   cluster.delete('shop/a')
   assert.deepEqual(cluster.getReservationStatus('door'), {

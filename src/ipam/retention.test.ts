@@ -77,7 +77,7 @@ test("address retention: the error names the administrator's command and clears 
   assert.deepEqual(cluster.results.get('bank/web')?.error, {
     code: 'addressRetained',
     message:
-      '192.0.2.1 is kept for a Service of another namespace until 1970-01-01T01:00:00Z; an administrator can move it, and sees from where with: kubectl metallb explain service bank/web',
+      '192.0.2.1 is kept for a Service of another namespace until 1970-01-01T01:00:00Z; an administrator can move it, and can find its owner with: kubectl metallb explain service bank/web',
   })
   cluster.advance(HOUR_MS - 1)
   assert.equal(getAddresses(cluster, 'bank/web'), undefined)
@@ -129,7 +129,7 @@ test('address retention: an exhausted pool reassigns the oldest address with an 
   )
   assert.equal(
     listEventMessages(cluster, 'retainedAddressReassigned')[0],
-    '192.0.2.2 is no longer kept for default/b: no other address was free, so add addresses to the pool',
+    '192.0.2.2 is no longer retained for default/b: no other address was free, so add addresses to the pool',
   )
   assert.equal(cluster.table.getUsage('p', 'ipv4').retained, 1)
 })
@@ -169,7 +169,7 @@ test("address retention: warns and does not restore an address that is in anothe
   assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.2')
   assert.match(
     listEventMessages(cluster, 'retainedAddressLost').join(),
-    /^192.0.2.1 was kept for this Service, and is not taken back: .* another program has written/,
+    /^192.0.2.1 was retained for this Service, but cannot be reused: .* another program has written/,
   )
 })
 
@@ -253,7 +253,7 @@ test('address retention: the event names the sharing conflict when a Service is 
   for (const key of ['shop/tcp', 'shop/udp']) cluster.delete(key)
   cluster.apply(buildSharer('shop/tcp', 'TCP/53', 'other'))
   assert.deepEqual(listEventMessages(cluster, 'retainedAddressReassigned'), [
-    '192.0.2.1 is no longer kept for shop/udp: both Services had the address, and can no longer share it',
+    '192.0.2.1 is no longer retained for shop/udp: both Services had the address, and can no longer share it',
   ])
 })
 

@@ -32,7 +32,7 @@ const INVALID_ADMISSION_CASES: readonly (readonly [string, string, string])[] = 
   [
     'an unknown operation',
     buildAdmissionBody({ uid: 'u', operation: 'create' }),
-    'request.operation is none of CREATE, UPDATE, DELETE and CONNECT',
+    'request.operation must be one of CREATE, UPDATE, DELETE or CONNECT',
   ],
   [
     'a CREATE without an object',
@@ -134,17 +134,17 @@ const INVALID_CONVERSION_CASES: readonly (readonly [string, string, string])[] =
   [
     'a missing objects list',
     buildConversionBody({ uid: 'u', desiredAPIVersion: 'v' }),
-    'request.objects is no list of up to 5000 objects',
+    'request.objects must be a list of at most 5000 objects',
   ],
   [
     'more than 5000 objects',
     buildConversionBody({ uid: 'u', desiredAPIVersion: 'v', objects: Array.from({ length: 5001 }, () => OBJECT) }),
-    'request.objects is no list of up to 5000 objects',
+    'request.objects must be a list of at most 5000 objects',
   ],
   [
     'an element that is not an object',
     buildConversionBody({ uid: 'u', desiredAPIVersion: 'v', objects: [OBJECT, 7] }),
-    'request.objects holds something other than Kubernetes objects',
+    'request.objects must contain only Kubernetes objects',
   ],
 ]
 for (const [name, body, message] of INVALID_CONVERSION_CASES) {

@@ -68,7 +68,7 @@ test('WebhookServer responds to an AdmissionReview', async () => {
 const oversizedChunks = Array.from({ length: 8 }, () => Buffer.alloc(MAX_BODY_BYTES / 4, 'a'))
 /** Each case is [name, request options, body chunks, expected status, expected message]. */
 const ERROR_CASES: readonly (readonly [string, RequestOptions, readonly (string | Buffer)[], number, string])[] = [
-  ['a method other than POST', { method: 'PUT' }, [buildReview('DELETE')], 405, 'a review is sent by POST\n'],
+  ['a method other than POST', { method: 'PUT' }, [buildReview('DELETE')], 405, 'method not allowed: expected POST\n'],
   ['a body that is not JSON', {}, ['x'], 400, 'the body is not JSON\n'],
   ['a body that is not UTF-8', {}, [Buffer.from([0xff, 0xfe, 0])], 400, 'the body is not JSON\n'],
   ['nothing', {}, [], 400, 'the body is not JSON\n'],
@@ -84,21 +84,21 @@ const ERROR_CASES: readonly (readonly [string, RequestOptions, readonly (string 
     {},
     oversizedChunks,
     413,
-    `a review is at most ${MAX_BODY_BYTES} bytes long\n`,
+    `the request body exceeds ${MAX_BODY_BYTES} bytes\n`,
   ],
   [
     'an oversized Content-Length',
     { headers: { 'Content-Length': MAX_BODY_BYTES + 1 } },
     ['x'],
     413,
-    `a review is at most ${MAX_BODY_BYTES} bytes long\n`,
+    `the request body exceeds ${MAX_BODY_BYTES} bytes\n`,
   ],
   [
     'a handler that cannot reach the API server',
     {},
     [buildReview('CONNECT')],
     503,
-    'this cannot be checked now: the API server does not answer\n',
+    'cannot process the review at the moment: the API server does not answer\n',
   ],
 ]
 for (const [name, options, chunks, status, text] of ERROR_CASES) {

@@ -317,7 +317,7 @@ for (const [name, fields] of NO_NDP) {
     responder.set('ns/s', [buildClaim('all', VIP6)])
     await nextTick()
     assert.deepEqual([sent(), sendSolicitation(1)], [[], []])
-    assert.match(lines.at(-1) ?? '', /nothing answers NDP for 2001:db8::1: eth1 (is|has|does) /)
+    assert.match(lines.at(-1) ?? '', /no interface can answer NDP for 2001:db8::1: eth1 (is|has|does) /)
     links.replace([buildIpv6Link()])
     assert.deepEqual([sent(), sendSolicitation(1)], [ADVERTISED, ANSWERED])
   })
@@ -486,7 +486,10 @@ test('L2Responder logs one warning for a claim that has no usable interface', as
   const { responder, lines, nextTick } = setUp([link(1)])
   responder.set('ns/s', [buildClaim(['eth8', 'eth9'])])
   await nextTick()
-  assert.match(lines.at(-1) ?? '', /nothing answers ARP for 192.0.2.1: eth8 does not exist; eth9 does not exist/)
+  assert.match(
+    lines.at(-1) ?? '',
+    /no interface can answer ARP for 192.0.2.1: eth8 does not exist; eth9 does not exist/,
+  )
 })
 
 test('L2Responder announces 10,000 new addresses in batches and completes all rounds', async () => {

@@ -148,13 +148,13 @@ test('parseYamlDocument keeps the last duplicate key and suggests a missing --- 
         'warning',
         'duplicateKey',
         duplicateKeysYaml.lastIndexOf('z'),
-        'the key z stands here again, and the last value of a key counts; remove the others',
+        'the key z appears more than once, and the last value wins; remove the others',
       ],
       [
         'warning',
         'duplicateKey',
         duplicateKeysYaml.lastIndexOf('kind'),
-        'the keys kind, spec stand here again, and the last value of a key counts; is `---` missing?',
+        'the keys kind, spec appear more than once, and the last value wins; is `---` missing?',
       ],
     ],
   )

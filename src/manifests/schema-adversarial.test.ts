@@ -121,7 +121,7 @@ test('validateStructure lists 100 problems and summarizes the rest as a count', 
   assert.equal(problems.length, 101)
   assert.equal(
     problems.at(-1)?.message,
-    'IPAddressPool subject has 99900 more problems of this sort; cure those listed first',
+    'IPAddressPool subject has 99900 more problems of this type; fix the listed ones first',
   )
 })
 

@@ -157,7 +157,7 @@ const MESSAGE_CASES: [name: string, checked: () => SchemaValidationResult, expec
     () => validatePool({ adresses: [] }),
     [
       ['error', 'spec.addresses', 'this is missing, expected a list of strings; add it'],
-      ['warning', 'spec.adresses', 'there is no field adresses here, and kubectl refuses it; did you mean addresses?'],
+      ['warning', 'spec.adresses', 'unknown field adresses, which kubectl rejects; did you mean addresses?'],
     ],
   ],
   [
@@ -167,30 +167,24 @@ const MESSAGE_CASES: [name: string, checked: () => SchemaValidationResult, expec
       [
         'warning',
         'spec.vrf',
-        'there is no field vrf here, and kubectl refuses it; it belongs to metallb.io/v1beta2, change apiVersion or remove it',
+        'unknown field vrf, which kubectl rejects; it belongs to metallb.io/v1beta2, change apiVersion or remove it',
       ],
     ],
   ],
   [
     'a field of another kind',
     () => validate('Community', { spec: { weight: 1 } }),
-    [
-      [
-        'warning',
-        'spec.weight',
-        'there is no field weight here, and kubectl refuses it; remove it, or use one of communities',
-      ],
-    ],
+    [['warning', 'spec.weight', 'unknown field weight, which kubectl rejects; remove it, or use one of communities']],
   ],
   [
     'an unknown top-level field',
     () => validate('L2Advertisement', { Spec: {} }),
-    [['warning', 'Spec', 'there is no field Spec here, and kubectl refuses it; did you mean spec?']],
+    [['warning', 'Spec', 'unknown field Spec, which kubectl rejects; did you mean spec?']],
   ],
   [
     'a metadata field at the top level',
     () => validate('L2Advertisement', { labels: {} }),
-    [['warning', 'labels', 'there is no field labels here, and kubectl refuses it; move it into metadata']],
+    [['warning', 'labels', 'unknown field labels, which kubectl rejects; move it into metadata']],
   ],
   [
     'a label value that is not a string',

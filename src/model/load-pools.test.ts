@@ -147,13 +147,13 @@ test('loadConfig masks the host bits of a CIDR and warns with the resulting rang
         'warning',
         'hostBits',
         'spec.addresses[2]',
-        '"192.0.2.10/30" is 192.0.2.8 to 192.0.2.11; write 192.0.2.8/30, or a range where others are meant',
+        '"192.0.2.10/30" is 192.0.2.8 to 192.0.2.11; write 192.0.2.8/30, or a range if you mean other addresses',
       ],
       [
         'warning',
         'hostBits',
         'spec.addresses[3]',
-        '"2001:db8::1/127" is 2001:db8:: to 2001:db8::1; write 2001:db8::/127, or a range where others are meant',
+        '"2001:db8::1/127" is 2001:db8:: to 2001:db8::1; write 2001:db8::/127, or a range if you mean other addresses',
       ],
     ],
   )

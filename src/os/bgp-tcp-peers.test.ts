@@ -51,7 +51,7 @@ const INVALID_CASES: readonly (readonly [string, BgpPeerSecurity, RegExp])[] = [
   ['::ffff:10.0.0.0/104', {}, /is no prefix$/],
   ['router', {}, /^'router' is no IP address$/],
   ['10.0.0.1', { md5: '' }, /^the password cannot be used: it is empty$/],
-  ['10.0.0.1', { md5: 'ü'.repeat(41) }, /it has 82 bytes, and TCP MD5 takes 80 at most$/],
+  ['10.0.0.1', { md5: 'ü'.repeat(41) }, /it has 82 bytes, and TCP MD5 allows at most 80$/],
 ]
 for (const [address, peer, message] of INVALID_CASES) {
   test(`parsePeerRules rejects an invalid peer with the error ${message.source}`, () => {

@@ -126,7 +126,7 @@ test('filterUsablePeers removes the routes to unusable peers and keeps the other
   assert.ok(result.announce && filtered.announce)
   assert.deepEqual(filtered.routes, result.routes.slice(1))
   const skipped = filterUsablePeers(filtered, new Map([['tor', reason]]))
-  assert.deepEqual(skipped, buildSkippedPlan('noPeer', `BGPPeer tor hears nothing from here: ${reason}`))
+  assert.deepEqual(skipped, buildSkippedPlan('noPeer', `BGPPeer tor receives no routes from this node: ${reason}`))
   assert.equal(filterUsablePeers(skipped, new Map([['core', reason]])), skipped)
 })
 

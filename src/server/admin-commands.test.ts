@@ -58,14 +58,14 @@ test('sendLocalCommand runs an admin command over the local socket and returns t
   )
   const daemon = { component: options.component, runDirectory: scratch }
   const response = await sendLocalCommand(daemon, buildDebugBgpRequest('fe80::1%eth0', true))
-  assert.equal(response, 'messages of BGP peer tor-a, tor-b are in the log from now on')
+  assert.equal(response, 'debug logging for BGP peer tor-a, tor-b is now enabled')
   await assert.rejects(
     sendLocalCommand(daemon, buildDebugBgpRequest('x\ny', false)),
     /there is no BGP peer "x\\ny" on this node/,
   )
   await assert.rejects(
     sendLocalCommand(daemon, { method: 'POST', path: '/api/v1/state' }),
-    /this is read-only: GET or HEAD/,
+    /method not allowed: use GET or HEAD/,
   )
   assert.deepEqual(commands.calls, [
     ['fe80::1%eth0', true],

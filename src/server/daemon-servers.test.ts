@@ -232,7 +232,7 @@ test('the HTTPS port returns 503 and logs a warning if the API server is unavail
   const { close, lines } = await startServers({ api: () => api, flags: { port, 'metrics-secure': true } })
   const { status } = await get('/metrics', { secure: true, port, token: 'reader' })
   assert.equal(status, 503)
-  assert.match(lines.join(''), /cannot tell who may read \/metrics: it is away/)
+  assert.match(lines.join(''), /cannot authorize a request for \/metrics: it is away/)
   await close()
 })
 
@@ -384,7 +384,7 @@ test('the local socket falls back to an abstract name if the run directory is no
   assert.equal((await get('/api/v1/plan', { socketPath: '\0metallb-controller' })).status, 200)
   const second = await startServers({ directory })
   assert.equal(second.socketPath, null)
-  assert.match(second.lines.join(''), /there is no local socket: local socket @metallb-controller: another process/)
+  assert.match(second.lines.join(''), /cannot open the local socket: local socket @metallb-controller: another process/)
   await Promise.all([first.close(), second.close()])
 })
 
@@ -432,7 +432,7 @@ const STARTUP_ERROR_CASES: [string, (busyPort: number) => Partial<DaemonServersO
   [
     'fails if the metrics port is in use',
     (busyPort) => ({ port: busyPort }),
-    /^port \d+ for metrics: another process listens there$/,
+    /^port \d+ for metrics: another process is already listening on it$/,
   ],
   [
     'fails if a TLS flag is invalid',

@@ -80,7 +80,7 @@ test('queryLocalDaemon lists the socket paths that it tried if no daemon is runn
     assert.ok(error instanceof OperationalError)
     assert.match(
       error.message,
-      new RegExp(`^no ${component} answers on this machine: .*${scratch}.*@metallb-${component}`),
+      new RegExp(`^cannot reach a ${component} on this machine: .*${scratch}.*@metallb-${component}`),
     )
     return true
   })

@@ -56,7 +56,7 @@ const INVALID_CASES: [string, Partial<TlsFlags>, RegExp][] = [
   [
     'an OpenSSL cipher suite name',
     { minVersion: 'VersionTLS12', cipherSuites: ['AES128-SHA'] },
-    /^--tls-cipher-suites has AES128-SHA, which this program does not have; it has TLS_RSA_WITH_AES_128_CBC_SHA, /,
+    /^--tls-cipher-suites has unsupported suites AES128-SHA; supported suites: TLS_RSA_WITH_AES_128_CBC_SHA, /,
   ],
   [
     'an insecure 3DES cipher suite',

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { ADDRESS_A, ADDRESS_B, buildBfdConfig, killRouter, startBfdPair } from './bfd-fixture.ts'
 
 const ECHO = { echoMs: 20 }
-const NO_ECHO = 'down peer: BFD: no echo came back for 60 ms (Echo Function Failed)'
+const NO_ECHO = 'down peer: BFD: no echo packet returned for 60 ms (Echo Function Failed)'
 
 test('BFD slows control packets to one per second and stays Up when both sides enable Echo', async () => {
   const { clock, a, b } = await startBfdPair(buildBfdConfig(ADDRESS_B, ECHO), buildBfdConfig(ADDRESS_A, ECHO))
@@ -67,7 +67,7 @@ test('BFD takes both sides Down when only Echo packets are lost, and recovers af
   a.dropsEchoes = true
   assert.ok(await clock.runUntil(() => a.isUp === false && b.isUp === false, 200))
   const downReports = [a, b].map(({ reports }) => reports[1] ?? '')
-  const signaledDown = 'down peer: BFD: the peer says it is down (Echo Function Failed)'
+  const signaledDown = 'down peer: BFD: the peer signaled Down (Echo Function Failed)'
   assert.ok(
     downReports.every((end) => end === NO_ECHO || end === signaledDown) && downReports.includes(NO_ECHO),
     downReports.join('; '),

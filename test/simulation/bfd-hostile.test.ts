@@ -18,7 +18,7 @@ import {
   startBfdPair,
 } from './bfd-fixture.ts'
 
-const DETECTION_EXPIRED = 'down peer: BFD: nothing was heard for 300 ms (Control Detection Time Expired)'
+const DETECTION_EXPIRED = 'down peer: BFD: no packet received for 300 ms (Control Detection Time Expired)'
 
 type PacketForger = (up: BfdControlPacket) => Uint8Array
 

@@ -17,7 +17,7 @@ import {
   startBfdPair,
 } from './bfd-fixture.ts'
 
-const DETECTION_EXPIRED = 'down peer: BFD: nothing was heard for 300 ms (Control Detection Time Expired)'
+const DETECTION_EXPIRED = 'down peer: BFD: no packet received for 300 ms (Control Detection Time Expired)'
 
 test('two BFD routers come Up, negotiate intervals with a Poll Sequence, and then send identical packets', async () => {
   const { clock, network } = createBfdSimulation()
@@ -252,7 +252,7 @@ test('BFD reports the peer down 3 s after it signals Down without starting a new
   await clock.advance(2900)
   assert.deepEqual(a.reports, ['up peer'])
   await clock.advance(200)
-  const signaledDown = 'down peer: BFD: the peer says it is down (Neighbor Signaled Session Down)'
+  const signaledDown = 'down peer: BFD: the peer signaled Down (Neighbor Signaled Session Down)'
   assert.deepEqual(a.reports, ['up peer', signaledDown])
 })
 

@@ -124,7 +124,7 @@ test('a BGP session expires the hold timer if the peer sends nothing after its O
     peer.sendMessages({ ...PEER_OPEN, holdSeconds: 9 }),
   )
   await sim.clock.advance(9500)
-  assert.equal(near.log[0], 'failed: hold time expired: nothing was heard from the peer for 9 s')
+  assert.equal(near.log[0], 'failed: hold time expired: no message received from the peer for 9 s')
   assert.equal(peers[0]?.notification, '4/0')
 })
 
@@ -197,7 +197,7 @@ test('a BGP session backs off and counts flaps when the peer sends a malformed U
   const view = near.session.getStatus()
   assert.ok(view.flaps > 20, `${view.flaps}`)
   assert.equal(view.counters.downs, view.counters.malformed)
-  assert.match(view.lastError?.why ?? '', /^the peer sent what cannot be read: /)
+  assert.match(view.lastError?.why ?? '', /^received a malformed message: /)
   const retryDelays = near.dials.slice(1).map((at, before) => at - (near.dials[before] ?? 0))
   for (const [at, wait] of retryDelays.entries()) {
     const maxWait = at === 0 ? 0 : Math.min(2 ** (at - 1), 120)
@@ -264,7 +264,7 @@ test('a stopped BGP session drops the connection after 2 s if the peer keeps sen
     await sim.clock.advance(100)
   }
   assert.equal(Math.round((await goneAt) - stoppedAt), 2)
-  assert.deepEqual([near.updates, near.log], [[], ['up', 'down: the peer was removed from our configuration']])
+  assert.deepEqual([near.updates, near.log], [[], ['up', 'down: the peer was removed from the configuration']])
 })
 
 test('a stopped or Established BGP session rejects incoming connections with a NOTIFICATION', async () => {

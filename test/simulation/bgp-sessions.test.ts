@@ -142,8 +142,8 @@ test('a BGP session detects an unresponsive peer at hold timer expiry and reconn
   await sim.waitUntil(() => !near.isUp, 2 * MINUTE_MS, 'the failure is detected')
   const noticedAfter = sim.nowSeconds() - lostAt
   assert.ok(noticedAfter > 60 && noticedAfter <= 90, `${noticedAfter} s`)
-  assert.equal(near.log[1], 'down: hold time expired: nothing was heard from the peer for 90 s')
-  assert.equal(near.session.getStatus().lastError?.why, 'hold time expired: nothing was heard from the peer for 90 s')
+  assert.equal(near.log[1], 'down: hold time expired: no message received from the peer for 90 s')
+  assert.equal(near.session.getStatus().lastError?.why, 'hold time expired: no message received from the peer for 90 s')
   await sim.clock.advance(30 * MINUTE_MS)
   const restarted = await BgpSessionHost.create(sim, {
     address: PEER_ADDRESS,
@@ -171,7 +171,7 @@ test('a BGP session with hold time 0 sends no periodic KEEPALIVEs and never time
 test('a BGP session survives a partition of 55 s but not one of 95 s', async () => {
   for (const [cutMs, log] of [
     [55_000, ['up']],
-    [95_000, ['up', 'down: hold time expired: nothing was heard from the peer for 90 s', 'up']],
+    [95_000, ['up', 'down: hold time expired: no message received from the peer for 90 s', 'up']],
   ] as const) {
     const sim = new BgpSessionSimulation()
     const { near, far } = await startEstablishedPair(sim)
@@ -306,7 +306,7 @@ test('an iBGP session between speakers with the same router ID fails and reports
   await sim.clock.advance(5 * MINUTE_MS)
   assert.ok(![...near.log, ...far.log].includes('up'))
   assert.ok(
-    near.log.some((line) => line === 'failed: the peer has our own router ID'),
+    near.log.some((line) => line === 'failed: the peer has the same router ID as this node'),
     near.log.join('\n'),
   )
   assert.ok(near.dials.length < 20, `${near.dials.length} dials`)

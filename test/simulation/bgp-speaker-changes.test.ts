@@ -92,7 +92,7 @@ for (const [field, peerConfig] of RESETTING_CHANGES) {
     )
     assert.deepEqual(received[1]?.log, ['up', 'down: the peer says: Cease: other configuration change', 'up'])
     assert.deepEqual([received[0]?.receivedMessageCount, received[2]?.receivedMessageCount], [before[0], before[2]])
-    assert.deepEqual(node.listPeerEvents('tor1'), ['up', 'down: our configuration of the peer has changed', 'up'])
+    assert.deepEqual(node.listPeerEvents('tor1'), ['up', 'down: the peer configuration has changed', 'up'])
     assert.equal(node.sockets.dials.length, 4)
   })
 }

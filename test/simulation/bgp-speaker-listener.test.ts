@@ -188,7 +188,7 @@ test('a TCP MD5 password longer than 80 bytes blocks only its own peer on the BG
   assert.deepEqual([...near.sockets.listAllowedPeers()], ['10.0.0.9', OTHER])
   assert.deepEqual(
     near.errors.map(({ message }) => message),
-    ['cannot let BGPPeer other dial: its password has 82 bytes, and TCP MD5 takes 80 at most'],
+    ['cannot accept connections from BGPPeer other: its password is 82 bytes long, but TCP MD5 allows at most 80'],
   )
 })
 

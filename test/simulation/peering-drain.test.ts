@@ -131,7 +131,7 @@ test('a drained node reports when the drain is complete, and which Services no o
   assert.deepEqual(node.drained, [])
   await sim.advance(200)
   const stillAnnouncing =
-    'node iris1 is drained (new kernel), but goes on announcing what no other node can: default/web'
+    'node iris1 is drained (new kernel), but still announces Services that no other node can take over: default/web'
   assert.deepEqual(node.drained, [stillAnnouncing])
   sim.api.apply(...TWO_NODE_SERVICE)
   await sim.advance(1000)

@@ -186,7 +186,7 @@ test('a passive BGPPeer without --bgp-listen is reported as notListening in its 
   assert.deepEqual(node.speaker.view.configuration.problems.map(summarizeProblem), [
     'warning BGPPeer/tor spec.passive notListening',
   ])
-  const why = 'passive is true, and this speaker has no --bgp-listen, so nobody can begin the session'
+  const why = 'passive is true, and this speaker has no --bgp-listen, so neither side can open the session'
   assert.deepEqual(node.sessionEvents, [`impossible tor: ${why}`])
   sim.api.apply(buildTorPeer())
   await sim.advance(1000)

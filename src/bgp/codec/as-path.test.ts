@@ -92,11 +92,7 @@ for (const [name, more, expected] of AGGREGATORS) {
 }
 
 const ERROR_CASES: [string, string, string][] = [
-  [
-    'a truncated AS4_PATH',
-    'c0 11 07 0202fa56ea0100',
-    'attributeDiscard as4Path: a segment without AS numbers, or cut short',
-  ],
+  ['a truncated AS4_PATH', 'c0 11 07 0202fa56ea0100', 'attributeDiscard as4Path: empty or truncated segment'],
   ['an AS4_PATH with segment type 9', 'c0 11 06 0901fa56ea01', 'attributeDiscard as4Path: segment type 9'],
   ['an AS4_PATH with AS number 0', 'c0 11 06 020100000000', 'attributeDiscard as4Path: AS number 0'],
   ['an empty AS4_PATH', 'c0 11 00', 'attributeDiscard as4Path: 0 bytes'],

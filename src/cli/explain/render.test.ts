@@ -28,7 +28,7 @@ const POOL_FULL_RESPONSE: ExplainResponse = {
   history: [{ at: '2026-12-21T11:50:00.123Z', message: 'Failed to allocate IP' }],
   remedy: {
     fix: "kubectl apply -f - <<'END'\nkind: IPAddressPool\nEND",
-    message: 'Check the range first.\nTried in memory: the Service then has 192.0.2.3, and node-1 announces it.',
+    message: 'Check the range first.\nVerified in a dry run: the Service then has 192.0.2.3, and node-1 announces it.',
     addresses: ['192.0.2.3'],
   },
 }
@@ -51,7 +51,7 @@ kubectl apply -f - <<'END'
 kind: IPAddressPool
 END
   Check the range first.
-  Tried in memory: the Service then has 192.0.2.3, and node-1 announces
+  Verified in a dry run: the Service then has 192.0.2.3, and node-1 announces
   it.
 
 POOLS

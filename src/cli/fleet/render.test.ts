@@ -54,7 +54,7 @@ const CASES: [string, Partial<FleetStatusResponse>, string][] = [
   [
     'renderFleetStatus summarizes a healthy fleet',
     {},
-    `As cluster a sees it, 2026-12-21 03:12:40 UTC
+    `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
 SERVICES       1 fine
   default/shop 203.0.113.10: a serves; b stands by
@@ -63,7 +63,7 @@ CLUSTERS       2 of 2 can be read
   b  lan: 10.2.0.0/24
 WITNESS        192.0.2.1 answers
 RESERVE
-  without a: the others have as many endpoints
+  without a: the remaining clusters have at least as many endpoints
   without b: nothing changes
 `,
   ],
@@ -105,9 +105,9 @@ RESERVE
         },
       ],
     },
-    `As cluster a sees it, 2026-12-21 03:12:40 UTC
+    `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
-SERVICES       1 served by nobody, 2 with a cluster in trouble, 1 fine
+SERVICES       1 served by nobody, 2 degraded, 1 fine
   default/mail: no cluster serves; a has no endpoints
       a has no endpoints, up for 3 d
   default/shop 203.0.113.10: a serves; b cannot be reached
@@ -149,7 +149,7 @@ RESERVE
         },
       ],
     },
-    `As cluster a sees it, 2026-12-21 03:12:40 UTC
+    `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
 SERVICES       3 fine
   default/shop 203.0.113.10: a serves; b stands by
@@ -158,7 +158,7 @@ SERVICES       3 fine
 CLUSTERS       2 of 2 can be read
   a  lan: 10.1.0.0/24; any: 203.0.113.10/32
   b  lan: 10.2.0.0/24
-WITNESS        none: a cluster that is cut off takes the other one for lost
+WITNESS        none: a partitioned cluster will assume that the other one has failed
 RESERVE
   without a: default/shop has 1 endpoint instead of 3; 1 more has fewer, too
   without b: default/cdn has 3 endpoints instead of 6
@@ -167,7 +167,7 @@ RESERVE
   [
     'renderFleetStatus shows setup hints for an empty fleet',
     { witness: null, clusters: [buildCluster('a', [])], services: [] },
-    `As cluster a sees it, 2026-12-21 03:12:40 UTC
+    `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
 SERVICES       none: create a GlobalService
 CLUSTERS       no other: \`kubectl metallb fleet join\` makes them known
@@ -205,7 +205,7 @@ for (const [code, impact] of [
   ['noQuorum', 'nobody can serve default/shop'],
   ['permitNotRequested', 'nobody can serve default/shop'],
   ['quorumAtRisk', 'nobody can serve default/shop'],
-  ['clockSkew', 'the others have as many endpoints'],
+  ['clockSkew', 'the remaining clusters have at least as many endpoints'],
 ] as const) {
   test(`renderFleetStatus shows the failover impact for a strict GlobalService whose standby reports ${code}: ${impact}`, () => {
     const text = renderStrictService(buildMember('a'), buildMember('b', { announces: false, code, problem: 'why' }))

@@ -84,8 +84,8 @@ test('renderPeerDetails shows an established session with its timers, counters, 
   router ID   10.0.0.1, ours 10.0.0.11
   families    ipv4
   last error  the hold timer expired (02:00:00 ago)
-  routes      2 sent, 1 to be looked at
-  heard       5 routes, 1 withdrawals; none is used
+  routes      2 sent, 1 pending
+  heard       5 routes, 1 withdrawals (all ignored)
   timers      hold 30 s, keepalive 10 s
   hold time   we offer 90 s, the peer 30 s
   left        hold 27.5 s, keepalive 7.5 s
@@ -108,11 +108,11 @@ BFD
   profile    fast
   state      Up for 01:02:03
   the peer   Up
-  intervals  sends every 50 ms, down after 150 ms of silence
+  intervals  transmit every 50 ms, detection time 150 ms
   control    101 packets sent, 100 received
   echo       4 packets sent, 3 received
   last down  the detection time has expired (02:00:00 ago)
-  came up    2 times, went down 1 times
+  came up    2 up, 1 down
 
 ROUTES SENT
   PREFIX          NEXT HOP   AS PATH                MED  LOCALPREF  COMMUNITIES
@@ -121,7 +121,7 @@ ROUTES SENT
 
 ROUTES HELD BACK
   PREFIX           WHY
-  2001:db8::1/128  the peer does not take this address family (familyNotNegotiated)
+  2001:db8::1/128  the peer did not negotiate this address family (familyNotNegotiated)
 
 `,
   )
@@ -149,7 +149,7 @@ test('metallb peers tolerates missing or malformed fields in the response and es
 const UNKNOWN: readonly (readonly [string, unknown, string])[] = [
   ['tor-c', RESPONSE, 'this node has no BGP peer "tor-c"; did you mean tor-a?'],
   ['leaf', RESPONSE, 'this node has no BGP peer "leaf"; there are tor-a, tor-b, uplink'],
-  ['leaf', { peers: [] }, 'this node has no BGP peer "leaf", nor any other: no BGPPeer selects it'],
+  ['leaf', { peers: [] }, 'this node has no BGP peer "leaf": no BGPPeer selects this node'],
 ]
 for (const [name, response, expected] of UNKNOWN) {
   test(`formatUnknownPeerError returns: ${expected}`, () =>

@@ -69,7 +69,7 @@ test('simulate -o table shows the announcing node as unknown without EndpointSli
     writeFileSync(file, [objects, ...advertisements].join(''))
     return /default\/web .*  a  +(.*)/.exec(await simulateAsTable(file))?.[1]
   }
-  const unknown = 'not known, as there is no EndpointSlice in these files'
+  const unknown = 'unknown (no EndpointSlices in these files)'
   assert.deepEqual(await announced(formatL2AdYaml()), unknown)
   assert.deepEqual(await announced(formatBgpAdYaml(), formatPeerYaml()), unknown)
   const notAnnounced = 'by nobody: bgp notOwner, layer2 notOwner'
@@ -111,6 +111,6 @@ test('simulate -o table reports a pool with template placeholders as skipped rat
   )
   const text = await simulateAsTable(file)
   assert.doesNotMatch(text, /there is no IPAddressPool|create one/)
-  const message = 'IPAddressPool a was passed over, as values in it are filled in later; fill them in first'
+  const message = 'IPAddressPool a was skipped because it contains template placeholders; render the template first'
   assert.match(text, new RegExp(`default/web .* noPools: ${message}\n`))
 })

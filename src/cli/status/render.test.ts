@@ -86,7 +86,7 @@ POOLS
     'renderClusterStatus lists sections with problems first',
     {
       services: [DB, WEB],
-      staleConfig: [{ part: 'pools', nodes: null, message: 'the pools stay as they were', errors: [] }],
+      staleConfig: [{ part: 'pools', nodes: null, message: 'the last valid pools stay in use', errors: [] }],
       sessions: [{ ...TOR, state: 'Active' }],
       findings: [
         { ...buildServiceFinding(DB), group: 'services' },
@@ -120,7 +120,7 @@ BGP SESSIONS   0 of 1 established
   node-1; BGPPeer tor; 2 Services: a/b, a/c
       it is down (noSession)
 CONFIGURATION  held back by errors
-  the pools stay as they were
+  the last valid pools stay in use
 NODES          1 of 1 can announce
 POOLS
   lan  [#...................]  1 of 40 IPv4 addresses in use

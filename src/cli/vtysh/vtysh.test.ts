@@ -127,7 +127,7 @@ test('vtysh "show bgp summary json" groups peers by address family and uses FRR\
 test('vtysh "show ip bgp" lists the advertised routes', () => {
   assert.equal(
     renderCommand('show ip bgp'),
-    `Routes as peers were told them; of what they tell, nothing is used.
+    `Routes advertised to peers. Routes received from peers are ignored.
 
 Network         Next Hop   Metric  LocPrf  Path                     Communities                              Told to
 192.0.2.1/32    10.0.0.11  50              4200000000 4200000000 i  graceful-shutdown, 65000:100, 64500:1:2  tor-a
@@ -206,7 +206,7 @@ test('vtysh "show bgp neighbors NEIGHBOR advertised-routes" lists the routes sen
 })
 
 test('vtysh rejects an unknown neighbor and lists the available ones', () => {
-  const message = /there is no BGP neighbor "10\.0\.0\.9" on this node; there are 10\.0\.0\.1, fd00::2, eth1/
+  const message = /BGP neighbor "10\.0\.0\.9" not found on this node; there are 10\.0\.0\.1, fd00::2, eth1/
   assert.throws(() => renderCommand('show bgp neighbors 10.0.0.9'), message)
 })
 
@@ -334,7 +334,7 @@ test('metallb vtysh runs several -c commands in order', async () => {
 test('metallb vtysh forwards "debug" and "no debug" to the speaker and prints its response', async () => {
   const debugCalls: [string, boolean][] = []
   const on = await runVtysh(['-c', 'debug bgp neighbor 10.0.0.1'], { ...SPEAKER, debugCalls })
-  assert.deepEqual([on.status, on.stdout], [0, 'messages of BGP peer tor-a are in the log from now on\n'])
+  assert.deepEqual([on.status, on.stdout], [0, 'debug logging for BGP peer tor-a is now enabled\n'])
   const off = await runVtysh(['-c', 'no debug bgp neighbor 10.0.0.9'], { ...SPEAKER, debugCalls })
   assert.deepEqual([off.status, off.stdout], [1, ''])
   assert.match(off.stderr, /^vtysh: the speaker says: there is no BGP peer "10\.0\.0\.9" on this node\n$/)
@@ -348,9 +348,9 @@ const ERROR_CASES: readonly (readonly [string, readonly string[], RegExp])[] = [
   [
     'an unknown command',
     ['-c', 'show running-config'],
-    /^vtysh: there is no "show running-config" here; there is "show bgp summary", /,
+    /^vtysh: unknown command "show running-config"; supported commands: "show bgp summary", /,
   ],
-  ['a missing -c flag', [], /^vtysh: this is no interactive shell: use -c with "show bgp summary"/],
+  ['a missing -c flag', [], /^vtysh: interactive mode is not supported; use -c with "show bgp summary"/],
 ]
 for (const [name, args, expected] of ERROR_CASES) {
   test(`metallb vtysh exits with 1 and prints an error for ${name}`, async () => {

@@ -61,7 +61,7 @@ async function runExplain(
 }
 
 const SUMMARY_CASES: [string, string, boolean, RegExp][] = [
-  ['service', 'shop/a', true, /^it has 192\.0\.2\.1 from pool lan; who announces it is not known here$/],
+  ['service', 'shop/a', true, /^it has 192\.0\.2\.1 from pool lan; the announcing node is not known here$/],
   ['service', 'b', true, /^it has no address: no available IPs/],
   ['service', 'shop/bb', false, /did you mean shop\/b\?$|there are shop\/a and shop\/b$/],
   ['address', '192.0.2.1', true, /^it is of pool lan, and shop\/a has it$/],
@@ -180,7 +180,7 @@ const SKIPPED_NODE_CASES: [string, object, LinkFindings, string | null, string[]
     'node-2',
     [
       'null node-1: comes first by the hash, but node-2 answers, as --l2-failback allows',
-      'true node-2: should answer ARP and NDP requests, and its speaker says that it does',
+      'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
     { calmFlag: '--l2-failback' },
   ],
@@ -191,7 +191,7 @@ const SKIPPED_NODE_CASES: [string, object, LinkFindings, string | null, string[]
     'node-2',
     [
       `false node-1: comes first in the election, but node-2 answers; its speaker reports: ${NO_CARRIER}`,
-      'true node-2: should answer ARP and NDP requests, and its speaker says that it does',
+      'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
   ],
   [
@@ -201,7 +201,7 @@ const SKIPPED_NODE_CASES: [string, object, LinkFindings, string | null, string[]
     'node-2',
     [
       'false node-1: comes first in the election, but node-2 answers; its speaker may be down, or lack a carrier, a network or a health check',
-      'true node-2: should answer ARP and NDP requests, and its speaker says that it does',
+      'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
   ],
   [
@@ -210,7 +210,7 @@ const SKIPPED_NODE_CASES: [string, object, LinkFindings, string | null, string[]
     { noCarrier: NO_CARRIER },
     null,
     [
-      `false node-1: should answer ARP and NDP requests, but its speaker does not say that it does; its speaker reports: ${NO_CARRIER}`,
+      `false node-1: should answer ARP and NDP requests, but its speaker does not confirm it; its speaker reports: ${NO_CARRIER}`,
       'null node-2: node node-1 answers for 192.0.2.1',
     ],
   ],
@@ -221,7 +221,7 @@ const SKIPPED_NODE_CASES: [string, object, LinkFindings, string | null, string[]
     'node-2',
     [
       'null node-1: node node-2 answers for 192.0.2.1; node-1 is not ready and has the taint node.kubernetes.io/out-of-service',
-      'true node-2: should answer ARP and NDP requests, and its speaker says that it does',
+      'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
   ],
 ]

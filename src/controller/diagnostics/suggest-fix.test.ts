@@ -86,7 +86,7 @@ END`,
     [
       `kubectl patch -n metallb-system ipaddresspool lan --type merge -p '{"spec":{"serviceAllocation":{"namespaces":["bank","shop"]}}}'`,
     ],
-    'Pool lan is reserved: ask first those whose it is.',
+    'Pool lan is reserved: check with its owners first.',
   ],
   [
     'the pool name is misspelled',

@@ -53,7 +53,7 @@ const CASES: readonly TestCase[] = [
     frr: ['a b', 'c'],
     speakers: { a: 'ready', b: 'ready', c: 'ready' },
     sinceLastExclusionMs: 9_999,
-    step: 'wait: the last node gets its sessions',
+    step: 'wait: the last node is establishing its sessions',
   },
   {
     name: 'prefers the node whose speaker blocks the rollout',

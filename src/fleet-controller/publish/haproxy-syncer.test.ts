@@ -37,7 +37,7 @@ test('HaproxySyncer sends deadlines for the backends that it read from the same 
 
 test('HaproxySyncer rejects a response larger than 32 MiB', async () => {
   const { failure } = await runSync([Buffer.alloc(2 ** 25), Buffer.alloc(1)])
-  assert.equal(failure, 'its answer is larger than 32 MiB')
+  assert.equal(failure, 'its response is larger than 32 MiB')
 })
 
 test('HaproxySyncer quotes no command or response in its failure, which appears in the status of every GlobalService', async () => {

@@ -219,7 +219,7 @@ test('CheckpointSource does not log a slow API server as unavailable', async () 
   const { source, unblock } = createBlockedSource(api)
   const { started, log } = startSource(source, createTempPath())
   await waitForWrites()
-  assert.match(log(), /the API server has not said yet what there is and there is no last known state/)
+  assert.match(log(), /the API server has not delivered its initial list yet and there is no last known state/)
   unblock()
   await started
 })

@@ -21,7 +21,7 @@ const CASES: readonly (readonly [string, Partial<ForwardingStatus>, Partial<Forw
     'gives the reason why forwarding is disabled',
     {},
     { disabledReason: 'IPVS' },
-    /^forwardingDisabled open connections are not kept: IPVS$/,
+    /^forwardingDisabled connection forwarding is disabled: IPVS$/,
   ],
   ['ignores an agent restart', {}, { agentError: 'absent' }, /^12 forwarded$/],
   [

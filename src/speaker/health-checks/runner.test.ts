@@ -185,7 +185,7 @@ test('HealthCheckRunner probes a fair share per namespace and warns once when th
   assert.deepEqual(
     lines.filter((line) => line.includes('more health checks')),
     [
-      'warn undefined: Services ask for more health checks than speakers can tell each other of; each namespace has its share',
+      'warn undefined: Services request more health checks than fit into the memberlist metadata; each namespace gets an equal share',
     ],
   )
   runner.close()

@@ -79,7 +79,7 @@ function createFileReader(files: Readonly<Record<string, string | Error>>): Memb
 }
 
 const UNENCRYPTED_WARNING =
-  'warn: the member list is not encrypted: there is no --ml-secret-key-path (METALLB_ML_SECRET_KEY_PATH)'
+  'warn: memberlist traffic is not encrypted: --ml-secret-key-path (METALLB_ML_SECRET_KEY_PATH) is not set'
 const withConfigFile = (content: unknown) => ({ files: { [FILE]: JSON.stringify(content) } })
 const buildWarnings = (message: string) => [`warn: ${message}`, UNENCRYPTED_WARNING]
 
@@ -121,19 +121,19 @@ const GOSSIP: readonly [string, ConfigInput, GossipConfig, readonly string[]][] 
     'missing numbers and booleans, which become 0 and false',
     withConfigFile(omitKeys('IndirectChecks', 'EnableCompression')),
     { ...LAN_GOSSIP_CONFIG, indirectChecks: 0, enableCompression: false },
-    buildWarnings(`${FILE} lacks IndirectChecks, EnableCompression: 0 or false counts, not a default`),
+    buildWarnings(`${FILE} lacks IndirectChecks, EnableCompression: using 0 or false, not the memberlist default`),
   ],
   [
     'a null value, which is treated as missing',
     withConfigFile({ ...FULL_CONFIG, GossipNodes: null }),
     { ...LAN_GOSSIP_CONFIG, gossipNodes: 0 },
-    buildWarnings(`${FILE} lacks GossipNodes: 0 or false counts, not a default`),
+    buildWarnings(`${FILE} lacks GossipNodes: using 0 or false, not the memberlist default`),
   ],
   [
     'unknown keys in the config file',
     withConfigFile({ ...FULL_CONFIG, SecretKey: 'x', constructor: 1 }),
     LAN_GOSSIP_CONFIG,
-    buildWarnings(`${FILE} has "SecretKey", "constructor", which nobody knows`),
+    buildWarnings(`${FILE} has unknown keys: "SecretKey", "constructor"`),
   ],
   [
     'environment variables that override the config file',
@@ -276,12 +276,12 @@ const INVALID_CASES: readonly [string, ConfigInput, RegExp][] = [
   [
     'a missing key file',
     { argv: [...MEMBER, ...SECRET] },
-    /^the key of the member list is not there: \/etc\/ml_secret_key\/secretkey$/,
+    /^the memberlist key does not exist: \/etc\/ml_secret_key\/secretkey$/,
   ],
   [
     'an unreadable key file',
     { argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: new Error('EACCES') } },
-    /^the key of the member list, \/etc\/ml_secret_key\/secretkey, cannot be read: EACCES$/,
+    /^the memberlist key \/etc\/ml_secret_key\/secretkey cannot be read: EACCES$/,
   ],
   ['an empty key file', { argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: '' } }, /secretkey, is empty$/],
 ]

@@ -149,15 +149,13 @@ test('SpeakerPodDiscovery lists Pods by label in its namespace on first use and 
 
 const ALL_NODES = ['192.0.2.2 7946', '192.0.2.3 7946']
 const FAILURES: readonly [KubeErrorCode | 'is cut', readonly string[]][] = [
-  ['unavailable', ['the Pods of the speakers cannot be listed; the addresses of the Nodes are tried']],
+  ['unavailable', ['cannot list speaker Pods; falling back to the Node addresses']],
   [
     'forbidden',
-    [
-      'the Pods of the speakers cannot be listed (the right to list pods is missing); the addresses of the Nodes are tried',
-    ],
+    ['cannot list speaker Pods (missing RBAC permission to list pods); falling back to the Node addresses'],
   ],
-  ['invalid', ['the Pods of the speakers cannot be listed; the addresses of the Nodes are tried']],
-  ['is cut', ['the Pods of the speakers cannot be listed; the addresses of the Nodes are tried']],
+  ['invalid', ['cannot list speaker Pods; falling back to the Node addresses']],
+  ['is cut', ['cannot list speaker Pods; falling back to the Node addresses']],
   ['aborted', []],
 ]
 for (const [code, expected] of FAILURES) {
@@ -183,8 +181,8 @@ test('SpeakerPodDiscovery keeps the last Pod list while the API server is unavai
   assert.deepEqual(await formatPeers(discovery), ['192.0.2.2 7946'])
   await clock.advance(10_000)
   assert.deepEqual(await formatPeers(discovery), ALL_NODES)
-  const line = 'the Pods of the speakers cannot be listed; those known before count'
-  assert.deepEqual(lines, [line, line, 'the Pods of the speakers can be listed again'])
+  const line = 'cannot list speaker Pods; those known before count'
+  assert.deepEqual(lines, [line, line, 'speaker Pods can be listed again'])
 })
 
 test('SpeakerPodDiscovery waits at most one second for a hanging API server and sends no second request', async () => {

@@ -143,7 +143,7 @@ test('printMembers prints the members of the local speaker, and fails if no spea
   assert.equal(text, PRINTED)
   await assert.rejects(printMembers({ component: program, runDirectory: scratch }), (thrown) => {
     assert.ok(thrown instanceof OperationalError)
-    assert.match(thrown.message, new RegExp(`^no ${program} answers on this machine: `))
+    assert.match(thrown.message, new RegExp(`^cannot reach a ${program} on this machine: `))
     return true
   })
 })

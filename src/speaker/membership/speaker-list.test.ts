@@ -378,7 +378,7 @@ test('SpeakerList triggers a re-announcement after refuting a dead message, unle
   takeCalls()
   hooks.gossip?.onDeathRefuted?.('b')
   assert.deepEqual(takeCalls(), ['0 refuted'])
-  assert.match(lines.join(), /the speaker of node b took this one for dead/)
+  assert.match(lines.join(), /the speaker of node b declared this speaker dead/)
   await speakerList.leave(0)
   takeCalls()
   hooks.gossip?.onDeathRefuted?.('b')

@@ -11,7 +11,7 @@ const relayedMember = (name: string): MemberReachability => ({
 })
 const bfdOnlyMember = (name: string): MemberReachability => ({ name, state: 'suspect', reachableVia: { way: 'watch' } })
 const PORT_BLOCKED =
-  'error gossipPortBlocked: n1 and n2 reach each other only by the watch, so a restart or a drain gives addresses two owners'
+  'error gossipPortBlocked: n1 and n2 reach each other only by BFD, so a restart or a drain gives addresses two owners'
 
 /** Test cases: name, the other members as n2 sees them, and the expected findings without the common remediation. */
 const CASES: readonly (readonly [string, readonly MemberReachability[], readonly string[]])[] = [

@@ -26,13 +26,13 @@ const CASES: [string, boolean, Readonly<Partial<Record<AnnounceProtocol, readonl
     'remaining Layer 2 Services without a memberlist',
     false,
     { layer2: ['a/web'] },
-    `, but goes on announcing a/web, as ${UNDRAINED}`,
+    `, but still announces a/web, as ${UNDRAINED}`,
   ],
   [
     'remaining Services on both protocols without a memberlist',
     false,
     { layer2: ['a/web'], bgp: ['a/db'] },
-    `, but goes on announcing a/web, as ${UNDRAINED}, and what no other node can: a/db`,
+    `, but still announces a/web, as ${UNDRAINED}, and Services that no other node can take over: a/db`,
   ],
 ]
 for (const [name, hasMemberlist, announced, expected] of CASES) {

@@ -291,7 +291,7 @@ test('without the AddressReservation CRD, the leader retains addresses in memory
   await runLeader()
   const address = await createAndAwaitAddress('web')
   await running[0]?.waitForLog(
-    'a restart will forget who had which address: apply the CRD addressreservations.ipam.metallb.io',
+    'retained addresses will be lost on restart: apply the CRD addressreservations.ipam.metallb.io',
   )
   await server.client.delete(buildService('web'))
   assert.notEqual(await createAndAwaitAddress('greedy'), address)

@@ -145,7 +145,7 @@ test('kubectl explains an exhausted pool and a pool in the wrong namespace', asy
   const misplaced = await kubectlApply({ ...more, metadata: { ...more.metadata, namespace: 'default' } })
   assert.match(
     misplaced.stderr,
-    /IPAddressPool more is in namespace default but only counts in metallb-system; create it there/,
+    /IPAddressPool more is in namespace default but only takes effect in metallb-system; create it there/,
   )
   await applyOrFail(more)
   assert.equal(await cluster.waitForAddress('shop'), '192.0.2.16')

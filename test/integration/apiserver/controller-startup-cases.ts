@@ -138,7 +138,7 @@ test('the controller becomes ready and leads without permission to create the me
     await client.apply({ ...role, rules: rules.map(narrow) })
   }
   const pod = await startControllerPod('--ml-secret-name=memberlist', '--deployment=renamed')
-  await pod.program.waitForLog('the Secret of the member list could not be made, will be retried')
+  await pod.program.waitForLog('the memberlist Secret could not be made, will be retried')
   await waitForReadyAndRoute(pod)
   await pod.program.waitForLog('leading')
   await applyManifests(client, narrowed)
@@ -150,7 +150,7 @@ test('the controller becomes ready and leads without permission to create the me
     'the Secret is created once that is permitted',
   )
   assert.equal(getNestedField(secret, 'metadata', 'ownerReferences'), undefined)
-  await pod.program.waitForLog('created the Secret of the member list')
+  await pod.program.waitForLog('created the memberlist Secret')
   const warnings = pod.program.lines.filter(({ level, msg }) => level === 'warn' && msg.includes('Deployment renamed'))
   assert.equal(warnings.length, 1)
 })

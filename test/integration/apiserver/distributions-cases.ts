@@ -181,7 +181,7 @@ test('a speaker with an empty memberlist key keeps running, reports it in its Co
     (one) => getNestedField(one, 'status', 'result') === 'Invalid',
     'the state is Invalid',
   )
-  assert.equal(getNestedField(state, 'status', 'errorSummary'), `the key of the member list, ${key}, is empty`)
+  assert.equal(getNestedField(state, 'status', 'errorSummary'), `the memberlist key ${key} is empty`)
   const readyz = `http://127.0.0.1:${SPEAKER_PORT + 1000}/readyz`
   assert.equal((await fetch(readyz)).status, 503)
   writeFileSync(key, 'a-secret-of-22-letters')

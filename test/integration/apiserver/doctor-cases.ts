@@ -287,5 +287,5 @@ test('doctor exits with status 0 and marks every check as passed on a healthy cl
   }
   assert.equal(status, 0, text)
   assert.match(text, /✓ Kubernetes creates the speakers\n/)
-  assert.match(text, /\nNothing has to be mended\.\n$/)
+  assert.match(text, /\nNo problems found\.\n$/)
 })

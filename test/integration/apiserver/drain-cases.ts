@@ -182,7 +182,11 @@ test('drain keeps announcing an address that no other node can announce, and exi
   await fixture.waitForL2Status('local', 'node-1')
   await forgeEvents('node-1')
   const { status, out } = await runPlugin('drain', 'node-1')
-  assert.match(out, /is drained .*, but goes on announcing what no other node can: default\/local\n/, local)
+  assert.match(
+    out,
+    /is drained .*, but still announces Services that no other node can take over: default\/local\n/,
+    local,
+  )
   assert.match(out, /\nmoved {2}default\/web \(layer2\): announced by node-2\n/)
   assert.match(out, /\nstays {2}default\/local \(layer2\): no other node can announce it\n/)
   assert.equal(status, 1)

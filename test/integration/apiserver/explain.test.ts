@@ -156,7 +156,7 @@ test('status shows the leader, pool usage and configuration errors', async () =>
   const { status, out } = await run(PLUGIN_PATH, 'status', '-n', 'metallb-system')
   assert.ok(performance.now() - startMs < MAX_STATUS_MS)
   assert.match(out, /^metallb-ts \S+, led by \S+, /)
-  assert.match(out, /the pools stay as they were/)
+  assert.match(out, /the last valid pools stay in use/)
   assert.match(out, /\n {2}first +\[#+\.+\] {2}3 of 11 IPv4 addresses in use\n/)
   assert.equal(status, 1)
 })

@@ -332,7 +332,7 @@ test('traffic leaves a cluster that fails its health check, and returns accordin
     await waitForRank('a', '7')
     // The limit is interval × failure threshold + timeout + 1 s.
     assert.ok(performance.now() - beganMs < 4000, `${performance.now() - beganMs} ms`)
-    await waitForStatusMessage('b', 'b serves; a fails the health check (the answer has status 500)')
+    await waitForStatusMessage('b', 'b serves; a fails the health check (HTTP status 500)')
     apps.a.status = 200
     await waitForStatusMessage('b', 'b serves; a can serve again and waits for its failback')
     await annotate('b', { 'fleet.metallb.io/drain': 'true' })
@@ -341,7 +341,7 @@ test('traffic leaves a cluster that fails its health check, and returns accordin
     await waitForStatusMessage('a', 'a serves; b stands by')
     await applyAll({ ...object, spec: { ...Object(spec), healthCheck, failback: '1s' } })
     apps.a.status = 500
-    await waitForStatusMessage('b', 'b serves; a fails the health check (the answer has status 500)')
+    await waitForStatusMessage('b', 'b serves; a fails the health check (HTTP status 500)')
     apps.a.status = 200
     await waitForStatusMessage('b', 'a serves; b stands by')
   } finally {
@@ -363,7 +363,7 @@ test('when a cluster fails while its API server is unavailable, the next cluster
     await waitForStatusMessage('b', 'a serves; b stands by') // Cluster a still passes its health check, so it keeps its rank.
     apps.a.status = 500
     await waitForRank('b', '0')
-    await waitForStatusMessage('b', 'b serves; a fails the health check (the answer has status 500)')
+    await waitForStatusMessage('b', 'b serves; a fails the health check (HTTP status 500)')
     apps.a.status = 200
     await waitForRank('b', '2')
   } finally {
@@ -502,6 +502,8 @@ test('the fleet controller keeps the ranks when the GlobalService CRD is deleted
   await waitForRank('a', '1')
   const { server, program } = getCluster('a')
   await server.client.request('DELETE', `${CRDS_PATH}/globalservices.fleet.metallb.io`)
-  await program.waitForLog('the configuration vanishes, which nobody decided: it stays in use as it was')
+  await program.waitForLog(
+    'configuration objects are being deleted with their CRD or namespace; the previous configuration stays in use',
+  )
   await waitForRank('a', '1')
 })

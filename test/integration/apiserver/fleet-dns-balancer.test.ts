@@ -133,7 +133,7 @@ before(async () => {
   await server.client.create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: NAMESPACE } })
   install('install')
   const controller = await startComponent('controller', '--webhook-mode=disabled', '--ui-port=0')
-  await controller.waitForLog('created the Secret of the control ports')
+  await controller.waitForLog('created the control port Secret')
   await controller.stop()
   await mountControlKeys(keys, await readControlKeyFiles())
   for (const pod of DNS_PODS) {
@@ -295,7 +295,7 @@ const mentionsHaproxy = (one: Manifest | undefined) =>
 test('GlobalServices report an undelegated zone and unreachable HAProxy and PowerDNS Pods', async () => {
   balancer.signal('SIGKILL')
   const message = await waitForReadyReason('shop', 'zoneNotDelegated')
-  assert.match(message, /^clients do not find lb\.example\.com: .* needs: lb\.example\.com\. 3600 IN NS /)
+  assert.match(message, /^clients cannot resolve lb\.example\.com: .* needs: lb\.example\.com\. 3600 IN NS /)
   await waitForObject(
     server.client,
     { path: GLOBAL, name: 'web' },
@@ -303,5 +303,5 @@ test('GlobalServices report an undelegated zone and unreachable HAProxy and Powe
     'web reports the unreachable HAProxy',
   )
   nameServers[1]?.signal('SIGKILL')
-  assert.match(await waitForReadyReason('shop', 'dnsUnreachable'), /^the names of lb\.example\.com stay as they are: /)
+  assert.match(await waitForReadyReason('shop', 'dnsUnreachable'), /^cannot update the records of lb\.example\.com: /)
 })

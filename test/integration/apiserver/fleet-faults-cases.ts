@@ -44,7 +44,7 @@ test('routes, DNS and balancers move to the other clusters when the application 
   a.toggleFailure()
   await waitForTrafficTarget(b, [b, c])
   await waitForDnsTargets(fixture, [b, c], [a]) // Cluster a has no information about b or c.
-  const healthCheckMessage = 'a fails the health check (the answer has status 500)'
+  const healthCheckMessage = 'a fails the health check (HTTP status 500)'
   await waitForGlobalServiceMessage(
     a,
     `no cluster is known to serve; ${healthCheckMessage}; b and c cannot be reached and may still announce`,

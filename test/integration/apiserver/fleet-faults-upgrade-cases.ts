@@ -25,7 +25,7 @@ import { fixture, TIMEOUT_MS } from './routers-fleet-shared-fixture.ts'
 
 /** Long enough for several evaluations by each fleet controller. */
 const SETTLE_MS = 3000
-const HEALTH_CHECK_FAILED_MESSAGE = 'b serves; a fails the health check (the answer has status 500); c stands by'
+const HEALTH_CHECK_FAILED_MESSAGE = 'b serves; a fails the health check (HTTP status 500); c stands by'
 
 await applyToClusters(fixture.clusters, buildGlobalServices([a, b, c]))
 await waitForHealthyFleet()

@@ -202,7 +202,11 @@ test('1.12: when three controllers start, the pending Service gets an address, o
   assert.ok(performance.now() - leadsMs < 5000)
   assert.equal(await cluster.waitForAddress('test-lb-service'), '192.168.1.100')
   assert.equal(await cluster.waitForAddress('plain'), '10.0.100.1')
-  await cluster.waitForConfigState('Invalid', 'IPAddressPool zone spec.addresses[0]', 'the pools stay as they were')
+  await cluster.waitForConfigState(
+    'Invalid',
+    'IPAddressPool zone spec.addresses[0]',
+    'the last valid pools stay in use',
+  )
   await cluster.waitForWebhooks()
   await cluster.kubectl('delete', 'ipaddresspool', 'zone', ...SYSTEM)
   await cluster.waitForAvailableAddresses({ 'bgp-pool': 252, 'primary-pool': 51, 'secondary-pool': 40 })
@@ -247,7 +251,7 @@ test('1.14, 1.23: restarted speakers use the memberlist environment variables, a
   for (const node of nodes) {
     assert.equal(await speakers.getSpeaker(node).stop(), 0)
     const speaker = await speakers.start(node)
-    const { details } = await speaker.waitForLog('the ring of speakers is set up')
+    const { details } = await speaker.waitForLog('memberlist is configured')
     const logged = asRecord(details)
     const { bind, encryption } = logged
     assert.deepEqual({ bind, encryption }, { bind: `${getNodeAddress(node)}:7946`, encryption: 'AES-GCM' })

@@ -180,7 +180,7 @@ test('components that start with invalid pools use the last valid pools', async 
     metadata: { name: 'metallb-webhook-configuration' },
   })
   await applyManifests(client, [buildPool('clash', '192.0.2.128/25')])
-  await waitForErrorSummary('controller', /the pools stay as they were/)
+  await waitForErrorSummary('controller', /the last valid pools stay in use/)
   await restartBoth()
   await speaker.waitForLog('ready')
   await createAnnouncedService('latest')

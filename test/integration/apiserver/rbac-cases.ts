@@ -108,7 +108,7 @@ async function startAll(): Promise<void> {
   const speaker = await startPod(server, { program: 'speaker', name: 'speaker-a', port: SPEAKER_PORT })
   programs.push(speaker)
   await speaker.waitForLog('ready')
-  const { details } = await speaker.waitForLog('the ring of speakers is set up')
+  const { details } = await speaker.waitForLog('memberlist is configured')
   const { bind, encryption } = asRecord(details)
   assert.deepEqual({ bind, encryption }, { bind: '10.0.0.1:7946', encryption: 'AES-GCM' })
 }

@@ -164,7 +164,7 @@ test('with the policy all, routers spread clients over all clusters except one t
   await runWithTraffic([a, b, c], async () => await sleep(SETTLE_MS / 3))
   b.toggleFailure()
   await waitForRouterNextHops(fixture, [a, c])
-  await waitForMessage('a and c serve; b fails the health check (the answer has status 500)')
+  await waitForMessage('a and c serve; b fails the health check (HTTP status 500)')
   await runWithTraffic([a, c], async () => {
     b.toggleFailure()
     await waitForRouterNextHops(fixture, [a, b, c])
@@ -180,7 +180,10 @@ test('the fleet reports clock skew, a missing Service and a missing pool while t
     await waitForMemberHealth([a, b], ({ code }) => code === 'memberMissing')
     await waitForMemberHealth([b, c], ({ code }) => code === 'addressInNoPool')
     await waitForMemberHealth([c, a], ({ code, message }) => {
-      return code === 'clockSkew' && message === 'the clock of cluster a is 60 min ahead of ours; set both by NTP'
+      return (
+        code === 'clockSkew' &&
+        message === 'the clock of cluster a is 60 min ahead of the local clock; synchronize both with NTP'
+      )
     })
   })
   await a.restartFleetController()

@@ -413,7 +413,9 @@ test('the speaker keeps its BGP session and routes when the CRDs are deleted wit
   await client.create(buildPeer('last', ROUTER.address, { peerPort: ROUTER.port + 1 }))
   await waitUntil(() => last.routes.size > 0, 'the router to receive a route', 10_000)
   await removeCrds(client)
-  await speaker.waitForLog('the configuration vanishes, which nobody decided: it stays in use as it was')
+  await speaker.waitForLog(
+    'configuration objects are being deleted with their CRD or namespace; the previous configuration stays in use',
+  )
   await sleep(1000)
   assert.deepEqual([last.activeSessions, last.routes.size > 0], [1, true])
   last.stop()

@@ -217,7 +217,7 @@ test('the speaker keeps announcing while the API server is down, and restarts fr
   const state = join(runDirectory, 'speaker-state')
   await waitUntil(() => readFileSync(state, 'utf8').includes('"192.0.2.6"'), 'the address to be checkpointed', 10_000)
   await server.kill()
-  await speaker.waitForLog('the API server does not answer; what is known stays in use')
+  await speaker.waitForLog('the API server is unreachable; continuing with the cached objects')
   assert.equal(await isAnswered('192.0.2.5'), true)
 
   await speaker.kill()
@@ -394,7 +394,9 @@ test('the speaker keeps announcing when the CRDs are deleted, but withdraws when
   const web = await createAssignedService('lasting', '192.0.2.10')
   await waitForArpReplies('192.0.2.10', true)
   await removeCrds(server.client)
-  await speaker.waitForLog('the configuration vanishes, which nobody decided: it stays in use as it was')
+  await speaker.waitForLog(
+    'configuration objects are being deleted with their CRD or namespace; the previous configuration stays in use',
+  )
   await sleep(1000)
   assert.equal(await isAnswered('192.0.2.10'), true)
   const since = server.readAuditEvents().length

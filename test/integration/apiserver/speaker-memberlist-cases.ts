@@ -102,13 +102,11 @@ test('without the API server, failover works and a restarted speaker rejoins the
     )
   }
   await fixture.server.kill()
-  await fixture.getSpeaker('node-2').waitForLog('the API server does not answer; what is known stays in use')
+  await fixture.getSpeaker('node-2').waitForLog('the API server is unreachable; continuing with the cached objects')
   await killAndAssertFailover('node-1')
   const again = await fixture.startSpeaker('node-1')
-  await again.waitForLog(({ msg }) =>
-    msg.startsWith('the Pods of the speakers cannot be listed; the addresses of the Nodes'),
-  )
-  const { nodes } = await again.waitForLog('joined the ring of speakers')
+  await again.waitForLog(({ msg }) => msg.startsWith('cannot list speaker Pods; the addresses of the Nodes'))
+  const { nodes } = await again.waitForLog('joined the memberlist')
   assert.deepEqual(nodes, ['node-2'])
   await prober.waitForSoleOwner(fixture.getMac('node-1'))
   await fixture.server.start()

@@ -130,7 +130,7 @@ test("the webhook certificate Secret has MetalLB's keys, and all replicas serve 
   assert.equal(serving?.checkHost(HOST), HOST)
   for (const pod of pods) assert.equal(await pod.getCertificateFingerprint(), serving?.fingerprint256)
   const made = pods.flatMap(({ program }) =>
-    program.lines.filter(({ msg }) => msg === 'the webhooks have a new certificate'),
+    program.lines.filter(({ msg }) => msg === 'renewed the webhook certificate'),
   )
   assert.equal(made.length, 1)
 })

@@ -80,8 +80,8 @@ async function waitForResult(
 
 const CASES: readonly (readonly [string, HealthCheckConfig, ((socket: Socket) => void) | null, string])[] = [
   ['an HTTP server that returns 200', HTTP, respondWith('200 OK'), ''],
-  ['an HTTP server that returns 500', HTTP, respondWith('500 Internal Server Error'), 'the answer has status 500'],
-  ['an HTTP server that redirects', HTTP, respondWith('302 Found\r\nLocation: /'), 'the answer has status 302'],
+  ['an HTTP server that returns 500', HTTP, respondWith('500 Internal Server Error'), 'HTTP status 500'],
+  ['an HTTP server that redirects', HTTP, respondWith('302 Found\r\nLocation: /'), 'HTTP status 302'],
   ['an HTTP server that never responds', { ...HTTP, timeoutMs: 300 }, neverRespond, 'no answer within 300 ms'],
   ['a closed HTTP port', HTTP, null, 'nobody listens there'],
   ['a TCP port that accepts connections', TCP, neverRespond, ''],

@@ -15,10 +15,10 @@ type Responder = (socket: Socket) => void
 
 const OK_RESPONSE = 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok'
 const HEADER_BYTES = OK_RESPONSE.length - 2
-const CLOSED = 'the connection was closed without an answer'
+const CLOSED = 'the connection was closed without a response'
 const NO_RESPONSE = `no answer within ${HEALTH_PROBE_TIMEOUT_MS} ms`
-const TOO_LARGE = 'the head of the answer is too large'
-const NOT_HTTP = 'the answer is not HTTP'
+const TOO_LARGE = 'the response headers are too large'
+const NOT_HTTP = 'the response is not HTTP'
 
 /** Starts a TCP server that calls `respond` as soon as request data arrives. */
 async function serve(context: TestContext, respond: Responder, [host, requestedPort] = ['127.0.0.1', 0]) {
@@ -90,11 +90,11 @@ const RESPONSES: [string, Responder, string][] = [
     sendAndClose('HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 3\r\n\r\nok'),
     'ok',
   ],
-  ['204', sendStatus('204 No Content'), 'the answer has status 204'],
-  ['302', sendStatus('302 Found', 'Location: http://127.0.0.1:1/\r\n'), 'the answer has status 302'],
-  ['404', sendStatus('404 Not Found'), 'the answer has status 404'],
-  ['503', sendStatus('503 Service Unavailable'), 'the answer has status 503'],
-  ['101', sendStatus('101 Switching Protocols', 'Upgrade: x\r\nConnection: upgrade\r\n'), 'the answer has status 101'],
+  ['204', sendStatus('204 No Content'), 'HTTP status 204'],
+  ['302', sendStatus('302 Found', 'Location: http://127.0.0.1:1/\r\n'), 'HTTP status 302'],
+  ['404', sendStatus('404 Not Found'), 'HTTP status 404'],
+  ['503', sendStatus('503 Service Unavailable'), 'HTTP status 503'],
+  ['101', sendStatus('101 Switching Protocols', 'Upgrade: x\r\nConnection: upgrade\r\n'), 'HTTP status 101'],
   ['nothing', () => undefined, NO_RESPONSE],
   ['headers that trickle in byte by byte', sendRepeatedly('HTTP/1.1 200 OK\r\n', 'x', 5), NO_RESPONSE],
   ['an endless series of 100 Continue', sendRepeatedly('', 'HTTP/1.1 100 Continue\r\n\r\n'.repeat(50), 1), TOO_LARGE],

@@ -158,7 +158,7 @@ for (const [name, code, headers, body, kind, message] of ERROR_RESPONSES) {
 }
 
 const BROKEN_RESPONSES: [string, Handler, KubeError['kind']['code'], RegExp][] = [
-  ['a response that is not JSON', (_, response) => response.end('<html>'), 'unavailable', /the answer is not JSON/],
+  ['a response that is not JSON', (_, response) => response.end('<html>'), 'unavailable', /the response is not JSON/],
   [
     'an endless response',
     (_, response) => {

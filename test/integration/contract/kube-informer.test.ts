@@ -479,7 +479,7 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       const messages = fixture.log.filter(({ msg }) => msg.startsWith('the API server'))
       assert.deepEqual(
         messages.map(({ msg }) => msg),
-        ['the API server does not answer; what is known stays in use', 'the API server answers'],
+        ['the API server is unreachable; continuing with the cached objects', 'the API server answers'],
       )
       assert.match(messages[0]?.error ?? '', /etcd is away/)
     },

@@ -163,7 +163,7 @@ const DIAL_ERRORS: readonly (readonly [string, Parameters<typeof dialTcp>[0], st
     'a destination without a route',
     { to: { address: '192.0.2.1', port: 9 }, timeoutMs: TIMEOUT_MS },
     'unreachable',
-    /there is no route to it$/,
+    /no route to the destination network$/,
   ],
   [
     'a closed port with a password',

@@ -254,7 +254,7 @@ test('the publisher reports a long PowerDNS outage and restores lost zones', asy
   const message = await waitForProblem(publisher, 'dnsUnreachable')
   assert.match(
     message,
-    /^the names of lb\.example\.com stay as they are: Pod server-0 \(127\.0\.0\.10\): PowerDNS does not answer: /,
+    /^cannot update the records of lb\.example\.com: Pod server-0 \(127\.0\.0\.10\): PowerDNS is not responding: /,
   )
   await fixture.startServer({ isEmpty: true })
   await waitForRecords(fixture.serverAddress, 'A', `${NAME}. 10 IN A 192.0.2.110`)
@@ -287,7 +287,7 @@ const OTHER_KEYS = /the Pod has other keys than the fleet controller/
 for (const [name, file, expected] of [
   ['another server has the address of the Pod', 'server.crt', OTHER_KEYS],
   ["the Pod does not trust the controller's certificate", 'fleet.pem', OTHER_KEYS],
-  ['the API key is wrong', 'pdns.conf', /PowerDNS refuses the API key; if the Secret has changed, restart the Pod$/],
+  ['the API key is wrong', 'pdns.conf', /PowerDNS rejected the API key; if the Secret has changed, restart the Pod$/],
 ] as const) {
   test(`the dnsUnreachable message names the cause if ${name}`, async (context) => {
     const keys = join(fixture.directory, `wrong-${file}`)

@@ -47,31 +47,21 @@ await nginx.waitForLog('getrlimit') // This is the last line that nginx logs at 
 
 const SHOP = { host: 'shop.example.com' }
 const HTTPS = { scheme: 'HTTPS' }
-const UNKNOWN_NAME = 'the server refuses TLS for this host name, or without one'
+const UNKNOWN_NAME = 'the server rejects TLS for this host name, or without a host name'
 
 /** `why` is the expected failure reason, or an empty string if the cluster is up. */
 const CASES: readonly (readonly [name: string, http: object, place: string, why: string])[] = [
-  ['an HTTP health check without a host fails on the default backend', {}, '127.0.0.1:80', 'the answer has status 404'],
+  ['an HTTP health check without a host fails on the default backend', {}, '127.0.0.1:80', 'HTTP status 404'],
   ['an HTTP health check with a host passes', SHOP, '127.0.0.1:80', ''],
-  [
-    'an HTTP health check fails on a redirect',
-    { host: 'ill.example.com' },
-    '127.0.0.1:80',
-    'the answer has status 308',
-  ],
+  ['an HTTP health check fails on a redirect', { host: 'ill.example.com' }, '127.0.0.1:80', 'HTTP status 308'],
   ['an HTTPS health check sends its host as SNI and passes', { ...HTTPS, ...SHOP }, '127.0.0.1:443', ''],
   ['an HTTPS health check passes over IPv6', { ...HTTPS, ...SHOP }, '[::1]:443', ''],
-  [
-    'an HTTPS health check fails on a 503',
-    { ...HTTPS, host: 'ill.example.com' },
-    '127.0.0.1:443',
-    'the answer has status 503',
-  ],
+  ['an HTTPS health check fails on a 503', { ...HTTPS, host: 'ill.example.com' }, '127.0.0.1:443', 'HTTP status 503'],
   [
     'an HTTPS health check requests the configured path',
     { ...HTTPS, ...SHOP, path: '/' },
     '127.0.0.1:443',
-    'the answer has status 403',
+    'HTTP status 403',
   ],
   [
     'an HTTPS health check fails for an unknown host',
@@ -80,20 +70,15 @@ const CASES: readonly (readonly [name: string, http: object, place: string, why:
     UNKNOWN_NAME,
   ],
   ['an HTTPS health check without a host fails if SNI is required', HTTPS, '127.0.0.1:443', UNKNOWN_NAME],
-  [
-    'an HTTPS health check without a host fails on the default backend',
-    HTTPS,
-    '127.0.0.1:8443',
-    'the answer has status 404',
-  ],
+  ['an HTTPS health check without a host fails on the default backend', HTTPS, '127.0.0.1:8443', 'HTTP status 404'],
   [
     'an HTTPS health check with an IP address as host reaches the default backend',
     { ...HTTPS, host: '192.0.2.1' },
     '127.0.0.1:8443',
-    'the answer has status 404',
+    'HTTP status 404',
   ],
   ['an HTTPS health check fails on a plain HTTP port', { ...HTTPS, ...SHOP }, '127.0.0.1:80', 'the answer is not TLS'],
-  ['an HTTP health check fails on an HTTPS port', SHOP, '127.0.0.1:443', 'the answer has status 400'],
+  ['an HTTP health check fails on an HTTPS port', SHOP, '127.0.0.1:443', 'HTTP status 400'],
   ['an HTTPS health check fails on a closed port', HTTPS, '127.0.0.1:444', 'nobody listens there'],
 ]
 for (const [name, http, endpoint, why] of CASES) {

@@ -163,10 +163,10 @@ for (const [text, requiredFields, details] of COMMANDS) {
 test("the vtysh shim's `debug bgp neighbor` toggles message logging in a running speaker", async () => {
   assert.match(
     await runVtyshShim(`debug bgp neighbor ${routerAddress}`),
-    /^messages of BGP peer router are in the log from now on/,
+    /^debug logging for BGP peer router is now enabled/,
   )
   assert.match(
     await runVtyshShim(`no debug bgp neighbor ${routerAddress}`),
-    /^messages of BGP peer router are no longer in the log/,
+    /^debug logging for BGP peer router is no longer in the log/,
   )
 })

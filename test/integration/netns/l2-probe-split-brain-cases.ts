@@ -17,7 +17,7 @@ test('with different gossip keys, L2 probes report the other node instead of an 
   )
   for (const node of nodes) await fixture.speaker(node).waitForLog('"event":"duplicateResponder"', LOG_TIMEOUT_MS)
   assert.deepEqual(listProbeWarnings(fixture, 'node-1'), [
-    'duplicateResponder 198.18.0.1: node-1 answers, and node-2 answers, too: its speaker is in another ring, with another key; restart the speakers that have the former key',
+    'duplicateResponder 198.18.0.1: node-1 answers, and node-2 answers, too: its speaker is in a separate memberlist with a different key; restart the speakers that have the old key',
   ])
 })
 

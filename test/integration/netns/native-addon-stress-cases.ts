@@ -98,7 +98,7 @@ test('the interface list reports EMFILE once and catches up when file descriptor
   assert.equal(isUp(), true)
   for (const descriptor of opened.splice(0)) closeSync(descriptor)
   await waitUntil(() => isUp() === false, 'near to be reported down')
-  assert.deepEqual(errors, ['cannot list the network interfaces: the kernel says EMFILE'])
+  assert.deepEqual(errors, ['cannot list the network interfaces: system error EMFILE'])
 })
 
 test('the interface list stays correct after a netlink queue overflow', async () => {
