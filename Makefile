@@ -64,15 +64,15 @@ bench: packages-test native ## Measure the figures of docs/dev/benchmarks.md and
 
 bench-cluster: packages-test native ## Measure 2,000 and 10,000 Services, and a fleet of ten clusters, with real API servers (BENCH=--record adds the figures to docs/dev/benchmarks.md)
 	@tools/build-kubernetes >/dev/null
-	@test/bench-cluster/run $(BENCH)
+	@test/bench/cluster/run $(BENCH)
 
 soak: packages-test native ## Run each test file in TESTS 20 times, half of them beside busy processes. Without TESTS: create and delete Services for an hour: nothing may grow, and for another hour: kubectl diff shows nothing; run speakers beside busy processes, and without an API server; keep open connections through ten series of events (SOAK_SECONDS=3600, SOAK_BUSY_SECONDS=600)
 ifdef TESTS
 	@node tools/detect-flaky-tests.ts $(TESTS)
 else
 	@tools/build-kubernetes >/dev/null
-	@test/bench-cluster/alone node test/bench/cluster/soak.ts
-	@test/bench-cluster/alone node test/bench/cluster/helm-drift-soak.ts
+	@test/bench/cluster/alone node test/bench/cluster/soak.ts
+	@test/bench/cluster/alone node test/bench/cluster/helm-drift-soak.ts
 	@node test/bench/failover-soak.ts
 	@node test/bench/bfd-soak.ts
 	@node test/e2e/disruption/measure.ts

@@ -36,7 +36,7 @@ const routeArb: fc.Arbitrary<BgpRoute> = fc.record({
 const egressArb: fc.Arbitrary<EgressContext> = fc.record({
   asn: fc.constant(64_500),
   transport: fc.constantFrom('ipv4', 'ipv6'),
-  own: fc.constantFrom(EGRESS.localAddresses, { ...EGRESS.localAddresses, ipv6: null }),
+  localAddresses: fc.constantFrom(EGRESS.localAddresses, { ...EGRESS.localAddresses, ipv6: null }),
   codecOptions: fc.record({
     fourOctetAs: fc.boolean(),
     families: fc

@@ -34,10 +34,10 @@ const VIEW: SpeakerSnapshot = {
   configuration: { model: null, problems: [], listReportedProblems: () => [], updates: 3 },
   decisions: (protocol) =>
     protocol === 'bgp'
-      ? new Map([['default/web', { text: '', ips: ['192.0.2.1'], why: {} }]])
+      ? new Map([['default/web', { fingerprint: '', ips: ['192.0.2.1'], why: {} }]])
       : new Map([
-          ['default/web', { text: '', ips: ['192.0.2.1', '2001:db8::1'], why: {} }],
-          ['default/api', { text: '', ips: [], why: { reason: 'notOwner', message: 'node iris2 answers' } }],
+          ['default/web', { fingerprint: '', ips: ['192.0.2.1', '2001:db8::1'], why: {} }],
+          ['default/api', { fingerprint: '', ips: [], why: { reason: 'notOwner', message: 'node iris2 answers' } }],
         ]),
   leaders: () => [],
   reportsBgp: () => false,

@@ -24,7 +24,7 @@ export async function bench(): Promise<readonly Measurement[]> {
   return [
     ...result.crashes.map((times, index) => {
       const name = `failover: one of ${SIZES[index]} speakers is killed, another node replies, p50`
-      return { name, value: median(times), unit: 'ms', bound: 450, note: formatRunTimes(times) }
+      return { name, value: median(times), unit: 'ms', threshold: 450, note: formatRunTimes(times) }
     }),
     ...result.withBfdPeers.map((value) => {
       const name = `failover: one of ${SIZES.at(-1)} speakers is killed with all its BFD peers, another node replies`

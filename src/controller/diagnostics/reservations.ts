@@ -28,7 +28,7 @@ export function buildReservationRows({
       return {
         name: getRetentionRecordName(service),
         addresses,
-        what: `retained for ${service} until ${formatRetentionExpiry(record)}`,
+        description: `retained for ${service} until ${formatRetentionExpiry(record)}`,
         refusal: '',
       }
     })

@@ -16,7 +16,7 @@ import type { BgpSessionReconcilerOptions } from './session-reconciler-options.t
 /** The speaker's command-line settings for BGP sessions. */
 export type BgpFlags = Pick<BgpSessionReconcilerOptions, 'listen' | 'drainMs' | 'ignoreExcludeLabel' | 'drainOnCordon'>
 
-type SystemDeps = 'sockets' | 'listForeignConnections' | 'openRouters' | 'openReflex' | 'clock' | 'random'
+type SystemDeps = 'sockets' | 'listForeignConnections' | 'openRouters' | 'openFastPath' | 'clock' | 'random'
 
 /**
  * Creates and starts the BGP session reconciler. Opens no socket until there is a peer, except the --bgp-listen port.

@@ -133,7 +133,7 @@ export class MemberIndex {
   }
 }
 
-const ELECTION_FEATURES = ['seniority', 'prefersReady'] as const
+const ELECTION_FEATURES = ['failback', 'prefersReady'] as const
 
 /**
  * The difference between two membership views. `nodes` holds the speakers that joined, left or changed. `rulesChanged`
