@@ -13,7 +13,7 @@ INSTALLED := node_modules/.installed
 help: ## Show this list
 	@sed -n 's/^\([a-z-]*\):.*## /\1|/p' Makefile | while IFS='|' read -r name text; do printf 'make %-13s %s\n' "$$name" "$$text"; done
 
-setup: packages-test native ## Install everything that the other targets need, and build the native part
+setup: packages-test native ## Install everything that the other targets need, and build the native addon
 
 demo: packages-demo native ## Run the demo in network namespaces: Layer 2 first, then routers (DEMO=--keep leaves it running)
 	@node demo/demo.ts $(DEMO)
@@ -22,19 +22,19 @@ cluster-demo: packages-cluster image ## Run the demo on a real cluster of three 
 	@tools/build-kubernetes node >/dev/null
 	@node demo/cluster/demo.ts $(DEMO)
 
-fleet-demo: packages-fleet native ## Run the demo of several clusters: one address, one name and one balancer for three API servers, with two routers and a client (DEMO=--keep leaves it running)
+fleet-demo: packages-fleet native ## Run the multi-cluster demo: one address, one DNS name and one load balancer for three API servers, with two routers and a client (DEMO=--keep leaves it running)
 	@tools/build-kubernetes >/dev/null
 	@node demo/fleet/demo.ts $(DEMO)
 
-test: packages-test native ## Run what CI runs, in at most 20 minutes (STAGES="rules unit" runs only these)
+test: packages-test native ## Run what CI runs, in at most 20 minutes (STAGES="conventions unit" runs only these)
 	@node tools/run-tests.ts $(STAGES)
 
-test-all: packages-test native ## Run make test, and then all that takes long: whole clusters, every guide, take-overs, failures and figures
+test-all: packages-test native ## Run make test, and then the long stages: end-to-end tests, every guide, migrations, disruptions and benchmarks
 	@node tools/run-tests.ts $(or $(STAGES),all)
 
-test-matrix: test-kernels test-demos ## Run make test-kernels, make test-demos, the cluster tests with each version of Kubernetes in tools/kubernetes/, those of the chart with Helm 3, and take over each release of MetalLB
+test-matrix: test-kernels test-demos ## Run make test-kernels, make test-demos, the cluster tests with each version of Kubernetes in tools/kubernetes/, those of the chart with Helm 3, and migrate from each release of MetalLB
 	@for minor in $(notdir $(wildcard tools/kubernetes/*)); do \
-	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/run-tests.ts kubernetes cluster cluster-long || exit 1; done
+	  echo "Kubernetes $$minor"; METALLB_KUBERNETES=$$minor node tools/run-tests.ts kubernetes apiserver apiserver-long || exit 1; done
 	@LINK_OUTAGES=10 node --test test/integration/netns/link-outage.long.test.ts
 	@METALLB_PROBE_ROUNDS=20 node --test test/integration/interop/network-daemons.long.test.ts
 	@ROLLING_UPDATES=20 node --test test/e2e/connections.long.test.ts
@@ -50,23 +50,23 @@ test-demos: packages-test packages-fleet packages-cluster image ## Run each of t
 	@for demo in demo/demo.ts demo/cluster/demo.ts demo/fleet/demo.ts; do for run in $$(seq $(or $(DEMO_RUNS),20)); do \
 	  echo "$$demo, run $$run"; node $$demo || exit 1; done; done
 
-test-kernels: packages-test native ## Test the rules that keep connections on Linux 5.10, 6.1 and Debian's newest, in an emulator, with a VLAN and a bond
+test-kernels: packages-test native ## Test the connection forwarding rules on Linux 5.10, 6.1 and Debian's newest, in an emulator, with a VLAN and a bond
 	@sh tools/setup kernels
 	@node --test test/integration/netns/conn-forwarding.test.ts # builds its tools, which the emulator may not
 	@for suite in bullseye bookworm sid; do \
 	  tools/other-kernel $$suite node test/framework/netns/run-script-in-sandbox.ts test/integration/netns/conn-forwarding-cases.ts vlan bond || exit 1; done
 
-check: native ## Run the quick stages of make test: types, lint, format, generated files, rules and unit tests
+check: native ## Run the quick stages of make test: types, lint, format, generated files, conventions and unit tests
 	@node tools/run-tests.ts quick
 
-bench: packages-test native ## Measure the figures of docs/dev/benchmarks.md and compare them with their bounds (BENCH=--record adds them there)
+bench: packages-test native ## Run the benchmarks of docs/dev/benchmarks.md and compare the results with their thresholds (BENCH=--record adds them there)
 	@node test/bench/run.ts $(BENCH)
 
-bench-cluster: packages-test native ## Measure 2,000 and 10,000 Services, and a fleet of ten clusters, with real API servers (BENCH=--record adds the figures to docs/dev/benchmarks.md)
+bench-cluster: packages-test native ## Measure 2,000 and 10,000 Services, and a fleet of ten clusters, with real API servers (BENCH=--record adds the results to docs/dev/benchmarks.md)
 	@tools/build-kubernetes >/dev/null
 	@test/bench/cluster/run $(BENCH)
 
-soak: packages-test native ## Run each test file in TESTS 20 times, half of them beside busy processes. Without TESTS: create and delete Services for an hour: nothing may grow, and for another hour: kubectl diff shows nothing; run speakers beside busy processes, and without an API server; keep open connections through ten series of events (SOAK_SECONDS=3600, SOAK_BUSY_SECONDS=600)
+soak: packages-test native ## Run each test file in TESTS 20 times, half of them under CPU load. Without TESTS: check for leaks and for Helm drift during an hour of Service churn each; run speakers under CPU load and without an API server; check that open connections survive ten event sequences (SOAK_SECONDS=3600, SOAK_BUSY_SECONDS=600)
 ifdef TESTS
 	@node tools/detect-flaky-tests.ts $(TESTS)
 else
@@ -79,7 +79,7 @@ else
 	@CONNECTION_SEEDS=10 node --test test/e2e/connections.long.test.ts
 endif
 
-build: native ## Build dist/: the bundle, its native part and a launcher
+build: native ## Build dist/: the bundle, its native addon and a launcher
 	@node tools/bundle.ts
 
 image: packages-image build ## Build the container images controller, speaker and connections in build/image/
@@ -88,10 +88,10 @@ image: packages-image build ## Build the container images controller, speaker an
 image-debug: packages-image-debug build ## Build the same images, and also variants with the tag -debug that contain sh, ping, nc, ip and tcpdump
 	@node tools/build-images.ts debug
 
-release: packages-release build ## Make all that a release consists of, in build/release/ (REGISTRY=where the images will be pushed to)
+release: packages-release build ## Build all release artifacts in build/release/ (REGISTRY=where the images will be pushed to)
 	@node tools/release.ts
 
-generate: $(INSTALLED) ## Write *.generated.ts and what is kept of the chart's output from the files in deploy/
+generate: $(INSTALLED) ## Regenerate *.generated.ts, the generated docs and the chart snapshots from deploy/
 	@node tools/generate.ts
 	@node tools/render-chart.ts
 

@@ -64,10 +64,10 @@ async function runStage(stage: TestStage): Promise<CommandResult> {
  * The command leads a process group, which is killed on timeout or when the runner is interrupted.
  */
 async function runCommand({ name, counting, start }: TestStage, command: readonly string[]): Promise<CommandResult> {
-  const [executable = '', ...args] = start === 'beside' ? withIdlePriority(command) : command
+  const [executable = '', ...args] = start === 'background' ? withIdlePriority(command) : command
   const PATH = [dirname(process.execPath), BINARIES, process.env['PATH'] ?? ''].join(delimiter)
   // Benchmarks run without the compile cache, so that their results match `make bench`.
-  const cache = counting === 'figures' ? {} : { NODE_COMPILE_CACHE: COMPILE_CACHE_DIRECTORY }
+  const cache = counting === 'benchmarks' ? {} : { NODE_COMPILE_CACHE: COMPILE_CACHE_DIRECTORY }
   const env = { ...process.env, ...cache, PATH, NO_COLOR: '1', FORCE_COLOR: '0' }
   const child = spawn(executable, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'], detached: true })
   const { promise, resolve } = Promise.withResolvers<number>()
@@ -137,7 +137,7 @@ async function reportStage({ name, counting }: TestStage, awaitResult: () => Pro
   const seconds = (performance.now() - started) / 1000
   await writeFile(join(LOGS, `${name}.log`), output)
   if (outcome.counts.failed > 0) process.stdout.write(`${stripPassedTests(output)}\n`)
-  else if (counting === 'figures') process.stdout.write(output)
+  else if (counting === 'benchmarks') process.stdout.write(output)
   for (const problem of outcome.problems) process.stdout.write(`${name}: ${problem}\n`)
   return { stage: name, outcome, seconds, reasons: extractTestFailures(output) }
 }
@@ -145,18 +145,18 @@ async function reportStage({ name, counting }: TestStage, awaitResult: () => Pro
 function formatSummaryTable(stages: readonly TestStage[], reports: readonly Report[]): string {
   const lines = stages.map(({ name }) => {
     const report = reports.find(({ stage }) => stage === name)
-    if (!report) return `${name.padEnd(12)}  not run`
+    if (!report) return `${name.padEnd(14)}  not run`
     const { passed, failed } = report.outcome.counts
     const cells = [String(passed).padStart(6), String(failed).padStart(6), report.seconds.toFixed(1).padStart(7)]
-    return `${name.padEnd(12)} ${cells.join(' ')}`
+    return `${name.padEnd(14)} ${cells.join(' ')}`
   })
-  return `\n${'stage'.padEnd(12)} passed failed seconds\n${lines.join('\n')}\n`
+  return `\n${'stage'.padEnd(14)} passed failed seconds\n${lines.join('\n')}\n`
 }
 
 /** Starts the background stages one after another, unless they have already been started. */
 function startBackgroundStages(stages: readonly TestStage[], early: Map<TestStage, Promise<CommandResult>>): void {
   let last: Promise<unknown> = Promise.resolve()
-  for (const stage of stages.filter(({ start }) => start === 'beside')) {
+  for (const stage of stages.filter(({ start }) => start === 'background')) {
     if (early.has(stage)) return
     const result = last.then(async () => await runStage(stage))
     early.set(stage, result)
@@ -189,7 +189,7 @@ async function main(names: readonly string[]): Promise<void> {
       process.exit(130)
     })
   }
-  const early = new Map(stages.filter(({ start }) => start === 'ahead').map((stage) => [stage, runStage(stage)]))
+  const early = new Map(stages.filter(({ start }) => start === 'early').map((stage) => [stage, runStage(stage)]))
   const reports: Report[] = []
   for (const stage of stages) {
     if (stage.length !== 'quick') startBackgroundStages(stages, early)

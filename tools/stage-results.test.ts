@@ -59,10 +59,18 @@ const CASES: [string, CountingMode, string, number, number, number, string[]][] 
     1,
     [],
   ],
-  ['figures', 'figures', 'x 1 ms\n9 within bounds, 0 beyond\n', 0, 9, 0, []],
+  [
+    'evaluateStageOutput counts benchmarks within their thresholds',
+    'benchmarks',
+    'x 1 ms\n9 within bounds, 0 beyond\n',
+    0,
+    9,
+    0,
+    [],
+  ],
   [
     'evaluateStageOutput counts a benchmark that exceeds its threshold as failed',
-    'figures',
+    'benchmarks',
     '8 within bounds, 1 beyond\n',
     1,
     8,
@@ -71,7 +79,7 @@ const CASES: [string, CountingMode, string, number, number, number, string[]][] 
   ],
   [
     'evaluateStageOutput passes a benchmark that meets its threshold on retry',
-    'figures',
+    'benchmarks',
     '0 within bounds, 1 beyond\n9 within bounds, 0 beyond\n',
     0,
     9,
@@ -80,7 +88,7 @@ const CASES: [string, CountingMode, string, number, number, number, string[]][] 
   ],
   [
     'evaluateStageOutput fails if the benchmark crashes before its summary',
-    'figures',
+    'benchmarks',
     'killed',
     1,
     0,

@@ -6,7 +6,7 @@ export type StageResult = Readonly<{ counts: StageCounts; problems: readonly str
  * How a CI stage's results are counted: from the node:test summary, from the benchmark summary, or as one check based
  * on the exit code.
  */
-export type CountingMode = 'tests' | 'figures' | 'one'
+export type CountingMode = 'tests' | 'benchmarks' | 'one'
 
 /**
  * Evaluates a CI stage from its output and exit code. The stage failed if `failed` is not 0, which includes a missing
@@ -16,7 +16,7 @@ export function evaluateStageOutput(mode: CountingMode, output: string, code: nu
   switch (mode) {
     case 'one':
       return buildResult({ passed: code === 0 ? 1 : 0, failed: code === 0 ? 0 : 1 }, code, [])
-    case 'figures':
+    case 'benchmarks':
       return buildResult(parseBenchmarkCounts(output), code, [])
     case 'tests':
       return buildResult(parseTestCounts(output), code, findSkippedTests(output))

@@ -6,15 +6,15 @@ import type { CountingMode } from './stage-results.ts'
 
 /**
  * One stage of the test run. Up to three of its commands run concurrently, since tests often wait. Stages normally run
- * in sequence. An `ahead` stage starts before all others. `beside` stages are CPU-bound and run one after another in
- * the background at idle priority, starting with the first stage that mostly waits. The results of both kinds are still
+ * in sequence. An `early` stage starts before all others. `background` stages are CPU-bound and run one after another
+ * at idle priority, starting with the first stage that mostly waits. The results of both kinds are still
  * reported in sequence.
  */
 export type TestStage = Readonly<{
   name: string
   counting: CountingMode
   commands: readonly (readonly string[])[]
-  start?: 'ahead' | 'beside'
+  start?: 'early' | 'background'
   /** `quick` stages are part of `make check`. `long` stages run only in `make test-all`. */
   length?: 'quick' | 'long'
 }>
@@ -24,52 +24,52 @@ const ROOT = join(import.meta.dirname, '..')
 const TEST_TIMEOUT_MS = 300_000
 /** Tests that run one file at a time, because they measure latency or CPU time, or need much CPU. */
 const SERIAL_TESTS = {
-  contract: 'bfd-reflex|bfd-router|bfd-watches|net|strangers',
-  lab: 'attacks|clusters|demo|health|native',
+  contract: 'arp-ndp|bfd-fast-path|bfd-mesh|bfd-router|unauthenticated-flood',
+  netns: 'attacks|demo|health|multi-cluster-bgp|native-addon-stress',
 }
 
 export const TEST_STAGES: readonly TestStage[] = [
   markQuick(defineCheckStage('types', 'tsc')),
   // The web UI is checked against browser types instead of Node's.
-  markQuick(defineCheckStage('page', 'tsc', '--project', 'src/ui')),
+  markQuick(defineCheckStage('ui', 'tsc', '--project', 'src/ui')),
   markQuick(defineCheckStage('lint', 'oxlint', '--type-aware', '--deny-warnings')),
   markQuick(defineCheckStage('format', 'biome', 'check', '--error-on-warnings')),
   markQuick(defineCheckStage('generated', process.execPath, 'tools/generate.ts', '--check')),
-  markQuick(defineTestStage('rules', 2, 'test/conventions/**/*.test.ts')),
+  markQuick(defineTestStage('conventions', 2, 'test/conventions/**/*.test.ts')),
   markQuick({ name: 'unit', counting: 'tests', commands: groupUnitTests().map(buildSingleProcessCommand) }),
   defineTestStage(
-    'alone',
+    'serial',
     1,
     `test/integration/contract/@(${SERIAL_TESTS.contract}).test.ts`,
-    `test/integration/netns/@(${SERIAL_TESTS.lab}).test.ts`,
+    `test/integration/netns/@(${SERIAL_TESTS.netns}).test.ts`,
   ),
   defineTestStage('contract', 2, `test/integration/contract/!(${SERIAL_TESTS.contract}|*.long).test.ts`),
   defineTestStage(
-    'lab',
+    'netns',
     2,
-    `test/integration/netns/!(${SERIAL_TESTS.lab}|*.long).test.ts`,
-    'test/framework/netns/**/*.test.ts',
+    `test/integration/netns/!(${SERIAL_TESTS.netns}|*.long).test.ts`,
+    'test/framework/{cluster,netns,routers}/**/*.test.ts',
   ),
-  { ...defineCheckStage('coredns', 'tools/build-coredns'), start: 'beside' },
+  { ...defineCheckStage('coredns', 'tools/build-coredns'), start: 'background' },
   defineTestStage('interop', 2, 'test/integration/interop/!(*.long).test.ts'),
   // Takes minutes if the Kubernetes binaries are not cached, and no time otherwise.
-  { ...defineCheckStage('kubernetes', 'tools/build-kubernetes', 'node'), start: 'ahead' },
-  { ...defineCheckStage('helm', 'tools/build-helm'), start: 'ahead' },
-  { ...defineCheckStage('external-dns', 'tools/build-external-dns'), start: 'beside' },
-  defineTestStage('cluster', 2, 'test/integration/apiserver/!(*.long).test.ts'),
-  defineTestStage('build', 1, 'test/packaging/!(*.long).test.ts'),
-  defineTestStage('whole', 1, 'test/e2e/!(*.long).test.ts'),
-  { ...defineTestStage('worlds', 2, 'test/golden/**/*.test.ts'), start: 'beside' },
-  { ...defineTestStage('scenarios', 2, 'test/simulation/**/*.test.ts'), start: 'beside' },
-  { ...defineTestStage('fuzz', 2, 'test/fuzz/**/*.test.ts'), start: 'beside' },
-  markLong(defineTestStage('lab-long', 1, 'test/{contract,lab,interop}/*.long.test.ts')),
-  markLong(defineTestStage('cluster-long', 2, 'test/integration/apiserver/*.long.test.ts')),
-  markLong(defineTestStage('build-long', 1, 'test/packaging/*.long.test.ts')),
-  markLong(defineTestStage('whole-long', 1, 'test/e2e/*.long.test.ts')),
-  markLong(defineTestStage('failures', 1, 'test/e2e/disruption/**/*.test.ts')),
+  { ...defineCheckStage('kubernetes', 'tools/build-kubernetes', 'node'), start: 'early' },
+  { ...defineCheckStage('helm', 'tools/build-helm'), start: 'early' },
+  { ...defineCheckStage('external-dns', 'tools/build-external-dns'), start: 'background' },
+  defineTestStage('apiserver', 2, 'test/integration/apiserver/!(*.long).test.ts'),
+  defineTestStage('packaging', 1, 'test/packaging/!(*.long).test.ts'),
+  defineTestStage('e2e', 1, 'test/e2e/!(*.long).test.ts'),
+  { ...defineTestStage('golden', 2, 'test/golden/**/*.test.ts'), start: 'background' },
+  { ...defineTestStage('simulation', 2, 'test/simulation/**/*.test.ts'), start: 'background' },
+  { ...defineTestStage('fuzz', 2, 'test/fuzz/**/*.test.ts'), start: 'background' },
+  markLong(defineTestStage('netns-long', 1, 'test/integration/{contract,netns,interop}/*.long.test.ts')),
+  markLong(defineTestStage('apiserver-long', 2, 'test/integration/apiserver/*.long.test.ts')),
+  markLong(defineTestStage('packaging-long', 1, 'test/packaging/*.long.test.ts')),
+  markLong(defineTestStage('e2e-long', 1, 'test/e2e/*.long.test.ts')),
+  markLong(defineTestStage('disruption', 1, 'test/e2e/disruption/**/*.test.ts')),
   markLong({
     name: 'bench',
-    counting: 'figures',
+    counting: 'benchmarks',
     // To tolerate a busy machine, only twice the threshold is a failure here, which also allows shorter measurements.
     commands: [[process.execPath, 'test/bench/run.ts', '--tolerance', '2', '--brief']],
   }),
@@ -98,13 +98,13 @@ function markLong(stage: TestStage): TestStage {
 
 /** Returns the unit test files grouped by source directory, largest group first. */
 function groupUnitTests(): readonly (readonly string[])[] {
-  const globs = ['src/**/*.test.ts', 'tools/**/*.test.ts', 'test/{sim,bench,bench-cluster}/**/*.test.ts']
+  const globs = ['src/**/*.test.ts', 'tools/**/*.test.ts', 'test/{bench,framework/fake}/**/*.test.ts']
   const files = globSync(globs, { cwd: ROOT }).toSorted()
   return [...Map.groupBy(files, getTestGroup).values()].toSorted((a, b) => b.length - a.length)
 }
 
 function getTestGroup(file: string): string {
-  return /^(?:src\/programs\/[^/]+|src\/[^/]+)(?=\/)/.exec(file)?.[0] ?? dirname(file)
+  return /^src\/[^/]+(?=\/)/.exec(file)?.[0] ?? dirname(file)
 }
 
 /** Returns a command that runs the files in one process, because process startup takes longer than most unit tests. */
