@@ -112,7 +112,7 @@ async function runWhileBusy<T>(work: Promise<T>): Promise<T> {
 
 function findResponderThread(): string | undefined {
   return readdirSync('/proc/self/task').find(
-    (id) => readFileSync(`/proc/self/task/${id}/comm`, 'utf8').trim() === 'neighbor-reflex',
+    (id) => readFileSync(`/proc/self/task/${id}/comm`, 'utf8').trim() === 'l2-fast-path',
   )
 }
 

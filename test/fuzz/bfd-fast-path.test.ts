@@ -5,7 +5,7 @@ import { defineFastPathFuzzTests } from './fast-path-harness.ts'
 const ADDRESSES = [1, 2, 3, 4, 5, 6, 7, 8].map((host) => `addr add fd00::${host}/128 dev lo nodad`)
 
 defineFastPathFuzzTests({
-  name: 'bfd-reflex',
+  name: 'bfd-fast-path',
   files: /^(bfd.*|packet-socket|heartbeat|siphash|thread|time-slice)\./,
   network: ['link set lo up', ...ADDRESSES],
 })

@@ -16,7 +16,7 @@ const buildSeed = (...records: readonly Buffer[]) => Buffer.concat([encodeComman
 const COMMIT = encodeCommand('commit')
 
 defineParserFuzzTests(
-  'connections',
+  'conn-forwarding',
   [
     [
       'an entry that is added and deleted',
@@ -43,7 +43,7 @@ defineParserFuzzTests(
   ],
   {
     sources: [
-      '-DMOST_ENTRIES=3',
+      '-DMAX_ENTRIES=3',
       ...['conntrack', 'list', 'nftables'].map((name) => `src/conn-forwarding/native/${name}.c`),
     ],
     maxBytes: 1024,

@@ -8,7 +8,7 @@ const VETH_COMMANDS = [0, 1].flatMap((index) => [
 ])
 
 defineFastPathFuzzTests({
-  name: 'neighbor-reflex',
+  name: 'neighbor-fast-path',
   files: /^(neighbor.*|arp|ndp|packet-socket|heartbeat|thread|time-slice)\./,
   network: VETH_COMMANDS,
 })

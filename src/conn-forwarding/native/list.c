@@ -29,7 +29,7 @@ struct list_entry *list_touch(struct list *list, const struct key *key) {
   struct list_entry **found = tfind(key, &list->tree, compare);
   struct list_entry *entry = found ? *found : NULL;
   if (!entry) {
-    if (list->count == MOST_ENTRIES || !(entry = calloc(1, sizeof *entry))) return NULL;
+    if (list->count == MAX_ENTRIES || !(entry = calloc(1, sizeof *entry))) return NULL;
     entry->key = *key;
     if (!tsearch(entry, &list->tree, compare)) {
       free(entry);

@@ -14,8 +14,8 @@
 /* Three hops look for the connection, and the fourth returns the packet to the node at which it arrived. */
 #define MOST_PASSES 4
 /* In each family. While a whole list replaces another, the entries of both count. */
-#ifndef MOST_ENTRIES
-#define MOST_ENTRIES 131072
+#ifndef MAX_ENTRIES
+#define MAX_ENTRIES 131072
 #endif
 
 enum { IPV4, IPV6, FAMILIES };

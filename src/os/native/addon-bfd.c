@@ -55,7 +55,7 @@ static void close_reflex(void *reflex) {
 
 /* The queue has no limit of its own, because the reflex limits how many events are waiting. */
 static const struct addon_reflex_kind KIND = {
-    .name = "bfd-reflex", .open = open_handle, .beat = beat, .close = close_reflex, .read = read_event};
+    .name = "bfd-fast-path", .open = open_handle, .beat = beat, .close = close_reflex, .read = read_event};
 
 /* bfdOpen(lateMs, listener): handle | -errno */
 static napi_value open_reflex(napi_env env, napi_callback_info info) {

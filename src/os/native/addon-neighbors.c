@@ -38,7 +38,7 @@ static void close_reflex(void *reflex) {
   reflex_close(reflex);
 }
 
-static const struct addon_reflex_kind KIND = {.name = "neighbor-reflex",
+static const struct addon_reflex_kind KIND = {.name = "l2-fast-path",
                                               .events_queued = EVENTS_QUEUED,
                                               .open = open_handle,
                                               .beat = beat,

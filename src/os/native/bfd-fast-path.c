@@ -99,7 +99,7 @@ int bfd_open(struct bfd_reflex **out, uint32_t late_ms, bfd_report report, void 
   if (error == 0) error = watch(reflex, reflex->wake, BFD_WAKE);
   if (error == 0) error = watch(reflex, reflex->timer, BFD_TIMER);
   if (error == 0) error = seed(reflex);
-  if (error == 0) error = thread_start(&reflex->thread, "bfd-reflex", bfd_run, reflex);
+  if (error == 0) error = thread_start(&reflex->thread, "bfd-fast-path", bfd_run, reflex);
   if (error == 0)
     *out = reflex;
   else

@@ -48,7 +48,7 @@ int reflex_open(struct reflex **out, uint32_t pause_ms, reflex_report report, vo
   if (reflex->epoll < 0 || reflex->wake < 0 || epoll_ctl(reflex->epoll, EPOLL_CTL_ADD, reflex->wake, &event) != 0)
     error = -errno;
   if (error == 0) error = packet_permitted();
-  if (error == 0) error = thread_start(&reflex->thread, "neighbor-reflex", reflex_run, reflex);
+  if (error == 0) error = thread_start(&reflex->thread, "l2-fast-path", reflex_run, reflex);
   if (error == 0)
     *out = reflex;
   else

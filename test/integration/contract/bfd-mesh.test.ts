@@ -236,19 +236,19 @@ defineTest('a process exits cleanly while its BFD mesh is open', async (fixture)
 test('terminating a worker with an open BFD mesh stops the native thread', async () => {
   for (let times = 0; times < 3; times++) {
     const worker = new Worker(PEER_SCRIPT, { argv: [allocateAddress(), allocateAddress(), KEY] })
-    await waitUntil(() => listThreads('bfd-reflex').length === 1, 'the native thread runs')
+    await waitUntil(() => listThreads('bfd-fast-path').length === 1, 'the native thread runs')
     await worker.terminate()
-    await waitUntil(() => listThreads('bfd-reflex').length === 0, 'the native thread has exited')
+    await waitUntil(() => listThreads('bfd-fast-path').length === 0, 'the native thread has exited')
   }
 })
 
 test('BFD fast path thread does not wake up while idle and exits on close()', async () => {
   for (let times = 0; times < 20; times++) {
     const fastPath = startBfdFastPath()
-    assert.equal(listThreads('bfd-reflex').length, 1)
+    assert.equal(listThreads('bfd-fast-path').length, 1)
     fastPath.close()
     // The thread may remain in /proc for a moment after it has been joined.
-    await waitUntil(() => listThreads('bfd-reflex').length === 0, 'the native thread has exited')
+    await waitUntil(() => listThreads('bfd-fast-path').length === 0, 'the native thread has exited')
   }
   const fastPath = startBfdFastPath()
   fastPath.openSocket({ address: allocateAddress(), port: 7947 }, { ttl: 255 })
@@ -262,7 +262,7 @@ test('BFD fast path thread does not wake up while idle and exits on close()', as
 test('BFD fast path thread uses real-time scheduling if the process is permitted to', async () => {
   const fastPath = startBfdFastPath()
   await sleep(100)
-  const [thread = ''] = listThreads('bfd-reflex')
+  const [thread = ''] = listThreads('bfd-fast-path')
   const canUseRealTime = spawnSync('chrt', ['-f', '1', 'true']).status === 0
   const policy = readFileSync(`${thread}/stat`, 'utf8').split(') ')[1]?.split(' ')[38]
   assert.equal(policy, canUseRealTime ? '1' : '0') // SCHED_FIFO, SCHED_OTHER
@@ -271,7 +271,7 @@ test('BFD fast path thread uses real-time scheduling if the process is permitted
 
 /** Returns the number of voluntary context switches of each fast path thread. */
 function readContextSwitches(): string[] {
-  return listThreads('bfd-reflex').map((thread) => readStatusField(thread, 'voluntary_ctxt_switches'))
+  return listThreads('bfd-fast-path').map((thread) => readStatusField(thread, 'voluntary_ctxt_switches'))
 }
 
 /** Returns the /proc directories of this process's threads with the given name. */

@@ -225,7 +225,7 @@ for (const exitMode of ['exit', 'worker', 'abandon', 'close'] as const) {
 test('the fast path thread requests a short scheduler slice, so that it runs promptly on a busy core', async () => {
   setUpFastPath()
   const threads = readdirSync('/proc/self/task').map((id) => `/proc/self/task/${id}`)
-  const fastPath = threads.find((thread) => readFileSync(`${thread}/comm`, 'utf8') === 'neighbor-reflex\n')
+  const fastPath = threads.find((thread) => readFileSync(`${thread}/comm`, 'utf8') === 'l2-fast-path\n')
   assert.ok(fastPath)
   const [major = 0, minor = 0] = release().split('.').map(Number)
   if (major < 6 || (major === 6 && minor < 12)) return // Older kernels ignore the request.

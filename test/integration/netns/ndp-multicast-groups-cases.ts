@@ -141,7 +141,7 @@ test('with a small optmem_max, 2,000 addresses join every group, get replies and
   await waitUntil(() => readdirSync('/proc/self/fd').length === before, 'detached sockets to be closed')
 })
 
-const isFastPathThread = (id: string) => readFileSync(`/proc/self/task/${id}/comm`, 'utf8').trim() === 'neighbor-reflex'
+const isFastPathThread = (id: string) => readFileSync(`/proc/self/task/${id}/comm`, 'utf8').trim() === 'l2-fast-path'
 
 /** Returns how often this process's fast path thread has been scheduled. */
 function countFastPathWakeups(): number {

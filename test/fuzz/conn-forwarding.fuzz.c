@@ -9,7 +9,7 @@
 
 /* As table.c does after a commit. */
 static void settle(struct list *list, size_t address_bytes) {
-  assert(list->count <= MOST_ENTRIES);
+  assert(list->count <= MAX_ENTRIES);
   list_forget_written(list);
   size_t listed = 0;
   for (; list->touched; list_settle_first(list)) {
