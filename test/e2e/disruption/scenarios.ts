@@ -134,7 +134,7 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   { title: 'A cable loses packets', help: MAINTENANCE, limits: limitBothModes('', null), run: injectPacketLoss },
   {
     title: 'A switch forgets MAC addresses',
-    help: '[Repeat the announcement](../../guides/layer2.md#switches-that-forget)',
+    help: '[Repeat the announcement](../../guides/layer2.md#mac-table-ageing)',
     limits: NO_IMPACT,
     run: flushMacTables,
   },
