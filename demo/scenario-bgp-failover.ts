@@ -55,8 +55,8 @@ export async function killRouter(fixture: DemoFixture, log: DemoLogger): Promise
   const peerStates = await Promise.all(
     nodes.map(({ name }) => waitForPeerState(fixture, [name, first.name], isPeerDown)),
   )
-  for (const [index, { state, bfd, why }] of peerStates.entries())
-    log(`${nodes[index]?.name}: ${first.name} is ${state}, BFD ${bfd}; ${why}`)
+  for (const [index, { state, bfd, reason }] of peerStates.entries())
+    log(`${nodes[index]?.name}: ${first.name} is ${state}, BFD ${bfd}; ${reason}`)
   return `failed over to ${second.name}; longest interruption ${stats.maxGapMs} ms`
 }
 

@@ -50,6 +50,6 @@ const CASES: readonly (readonly [BfdStateVariables, BfdEvent, string])[] = [
     'the peer has disabled BFD (Administratively Down)',
   ],
 ]
-for (const [before, event, why] of CASES) {
-  test(why, () => assert.equal(describeDownReason(before, stepBfdSession(before, event)[0]), why))
+for (const [before, event, reason] of CASES) {
+  test(reason, () => assert.equal(describeDownReason(before, stepBfdSession(before, event)[0]), reason))
 }

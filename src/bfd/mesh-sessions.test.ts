@@ -311,8 +311,8 @@ for (const [name, overridesA, overridesB] of KEY_MISMATCH_CASES) {
     const { clock, a, b } = await startPair(overridesA, overridesB)
     await clock.advance(5000)
     assert.deepEqual([a.isUp(B), b.isUp(A), a.reports, b.reports], [false, false, [], []])
-    const { reported, unproven } = a.mesh.counters()
-    assert.ok(reported === 0 && unproven > 0)
+    const { reported, authFailed } = a.mesh.counters()
+    assert.ok(reported === 0 && authFailed > 0)
   })
 }
 
@@ -402,13 +402,13 @@ test('BFD mesh rejects forged packets with a missing or wrong authentication tag
   const last = decodeDatagram(b.sentDatagrams.at(-1) ?? new Uint8Array())
   const forged = encodeControlPacket({ ...last, state: 'Down', diag: 'none' })
   const seal = new SimBfdAuth(deriveBfdAuthKeys(Uint8Array.of(9), instanceIds.get(B) ?? '', instanceIds.get(A) ?? ''))
-  const before = a.mesh.counters().unproven
+  const before = a.mesh.counters().authFailed
   for (const bytes of [forged, seal.sign(forged, 2 ** 50), forged.subarray(0, 12)]) {
     b.socket?.send({ address: A, port: PORT }, Uint8Array.of(255, ...bytes))
   }
   await clock.advance(5000)
   assert.deepEqual([a.reports, a.isUp(B)], [[`up ${B}`], true])
-  assert.equal(a.mesh.counters().unproven - before, 3)
+  assert.equal(a.mesh.counters().authFailed - before, 3)
 })
 
 test('BFD mesh completes the poll sequence despite packet loss', async () => {
@@ -440,7 +440,7 @@ test('BFD mesh does not mistake a UDP echo server for a speaker', async () => {
   a.setPeers(B)
   await clock.advance(5000)
   assert.deepEqual([a.isUp(B), a.reports], [false, []])
-  assert.ok(a.mesh.counters().unproven >= 4)
+  assert.ok(a.mesh.counters().authFailed >= 4)
 })
 
 test('BFD mesh allocates unique non-zero discriminators even if the random source is constant', async () => {

@@ -81,7 +81,7 @@ class FakeBfdFastPath implements BfdFastPath {
       sendErrors: 0,
       accepted: 0,
       reported: 0,
-      unproven: 0,
+      authFailed: 0,
       dropped: { ttl: 7, flood: 0, oversized: 0, interface: 0 },
     }
   }
@@ -98,8 +98,8 @@ class FakeBfdFastPath implements BfdFastPath {
     return [...this.sessions.values()].filter(({ closed }) => !closed)
   }
   #throwIfFailing(operation: 'socket' | 'session' | 'echo'): void {
-    const why = this.failures[operation]
-    if (why !== undefined) throw new OperationalError({ code: 'addressInUse' }, why)
+    const reason = this.failures[operation]
+    if (reason !== undefined) throw new OperationalError({ code: 'addressInUse' }, reason)
   }
 }
 
@@ -118,7 +118,7 @@ class Fixture {
       random: () => (randomValue = (randomValue + 0.1) % 1),
       log: createLog('all', (line) => this.lines.push(line)),
       onUp: (names) => this.reports.push(`up ${names.join(' ')}`),
-      onDown: (names, why, { diag }) => this.reports.push(`${diag} ${names.join(' ')}: ${why}`),
+      onDown: (names, reason, { diag }) => this.reports.push(`${diag} ${names.join(' ')}: ${reason}`),
     })
     this.sessions.configure(configs)
   }
@@ -250,10 +250,10 @@ for (const operation of ['socket', 'session'] as const) {
       /cannot open the BFD session with 192\.0\.2\.2 by eth0: the port is taken; .* every 5 s/,
     )
     const [view] = [...sessions.listStatuses()]
-    assert.deepEqual([view?.state, view?.fault, view?.counters.controlIn], ['Down', 'the port is taken', 0])
+    assert.deepEqual([view?.state, view?.error, view?.counters.controlIn], ['Down', 'the port is taken', 0])
     fastPath.failures = {}
     await clock.advance(1000)
-    assert.deepEqual([fastPath.open.length, [...sessions.listStatuses()][0]?.fault], [1, null])
+    assert.deepEqual([fastPath.open.length, [...sessions.listStatuses()][0]?.error], [1, null])
     assert.equal(lines.length, 2)
   })
 }
@@ -368,7 +368,7 @@ test('BfdSessionManager demultiplexes packets without Your Discriminator between
     ['Up', 77],
     ['Up', 88],
   ])
-  assert.equal(fixture.sessions.getDropCounts()['unproven'], 2)
+  assert.equal(fixture.sessions.getDropCounts()['authFailed'], 2)
 })
 
 test('BfdSessionManager keeps the session and its old minimum TTL if changing the TTL fails', () => {

@@ -45,7 +45,11 @@ export type BfdSessionManagerOptions = Readonly<{
    * Called once each time a session leaves Up, unless the peer disabled BFD or no BGPPeer needs the session any longer.
    * `peerIndependent` is true if the peer's forwarding continues when its BFD and BGP daemon stops (RFC 5882 §4.3).
    */
-  onDown(names: readonly string[], why: string, how: Readonly<{ diag: BfdDiagnostic; peerIndependent: boolean }>): void
+  onDown(
+    names: readonly string[],
+    reason: string,
+    how: Readonly<{ diag: BfdDiagnostic; peerIndependent: boolean }>,
+  ): void
   /**
    * Called when a session went down but the peer may only have restarted BFD. The callee invokes `onBroken` if it finds
    * by other means that the path has failed.
@@ -54,9 +58,9 @@ export type BfdSessionManagerOptions = Readonly<{
 }>
 
 /**
- * Reason why a received BFD packet was dropped: it is malformed, matches no session, or may be spoofed (`unproven`).
+ * Reason why a received BFD packet was dropped: it is malformed, matches no session, or may be spoofed (`authFailed`).
  */
-export type BfdDropReason = MalformedPacketReason | 'unknownSession' | 'unproven'
+export type BfdDropReason = MalformedPacketReason | 'unknownSession' | 'authFailed'
 
 const RETRY_MS = 5000
 /**
@@ -159,7 +163,7 @@ export class BfdSessionManager {
 
   /** Returns the number of dropped BFD packets since startup by reason, including those dropped by the fast path. */
   getDropCounts(): Readonly<Record<string, number>> {
-    const reasons: readonly BfdDropReason[] = [...MALFORMED_PACKET_REASONS, 'unknownSession', 'unproven']
+    const reasons: readonly BfdDropReason[] = [...MALFORMED_PACKET_REASONS, 'unknownSession', 'authFailed']
     const counts = Object.fromEntries(reasons.map((drop) => [drop, this.#drops.get(drop) ?? 0]))
     return { ...counts, ...this.#options.fastPath.counters().dropped }
   }
@@ -187,8 +191,8 @@ export class BfdSessionManager {
     const { fastPath, clock, log, random } = this.#options
     const inUse = new Set([...this.#sessionsByKey.values(), ...this.#closing.keys()].map(({ localId }) => localId))
     const localId = allocateDiscriminator(random(), inUse)
-    const onEchoUnavailable = (why: string) => {
-      const message = `BFD echo with ${describeBfdPeer(shared.config)} is disabled: ${why}; using control packets for failure detection`
+    const onEchoUnavailable = (reason: string) => {
+      const message = `BFD echo with ${describeBfdPeer(shared.config)} is disabled: ${reason}; using control packets for failure detection`
       log.warn(message, { event: 'bfdNoEcho', bgpPeers: shared.names })
     }
     return new SharedBfdSession({ fastPath, clock, localId, shared, onEchoUnavailable })
@@ -298,7 +302,7 @@ export class BfdSessionManager {
     const peer = this.#resolveSession(matched, packet)
     if (!isPacketFromPeer(peer.session, packet)) {
       if (packet.state !== 'AdminDown' && packet.diag === 'none') peer.onLivenessHint()
-      return this.#drop('unproven')
+      return this.#drop('authFailed')
     }
     this.#reportTransition(peer, peer.onPacket(packet, bytes))
   }
@@ -333,10 +337,10 @@ export class BfdSessionManager {
       return
     }
     this.#scheduleRetry()
-    const { why, diag, isAdminDown, isRestart, peerIndependent } = transition
+    const { reason, diag, isAdminDown, isRestart, peerIndependent } = transition
     // Debug level is enough: a BGP session that ends as a result is logged separately.
-    log.debug?.(`BFD with ${peerLabel} is down: ${why}`, { event: 'bfdDown', bgpPeers: names })
-    const reportDown = (peerNames: readonly string[]) => onDown(peerNames, `BFD: ${why}`, { diag, peerIndependent })
+    log.debug?.(`BFD with ${peerLabel} is down: ${reason}`, { event: 'bfdDown', bgpPeers: names })
+    const reportDown = (peerNames: readonly string[]) => onDown(peerNames, `BFD: ${reason}`, { diag, peerIndependent })
     if (isRestart) for (const name of names) this.#startRestartGrace(name, config, () => reportDown([name]))
     else if (!isAdminDown) reportDown(names)
   }

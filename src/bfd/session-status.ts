@@ -40,7 +40,7 @@ export type BfdSessionStatus = Readonly<BfdSessionHistory> &
     /** Interval and detection time of the local echo function, or null if it is inactive. */
     echo: Readonly<{ intervalMs: number; detectMs: number }> | null
     /** Error that prevented opening or reconfiguring the session, or null. */
-    fault: string | null
+    error: string | null
     /** Description and remediation of a single-hop/multihop port mismatch with the peer, or null if there is none. */
     portMismatch: string | null
     counters: BfdSessionCounters
@@ -79,7 +79,7 @@ export function buildBfdSessionStatus(peer: SharedBfdSession, portMismatch: stri
     remoteDemand: remote?.demand ?? false,
     echo: echo && { intervalMs: echo.intervalUs / 1000, detectMs: echo.detectUs / 1000 },
     ...peer.history,
-    fault: peer.lastError,
+    error: peer.lastError,
     portMismatch,
     counters: peer.counters,
   }

@@ -22,7 +22,7 @@ type RunnerOptions = Readonly<{
   peer: BfdFastPathPeer
   initial: BfdStateVariables
   /** Called when the echo function cannot be started. The session runs without it until it next comes Up. */
-  onEchoUnavailable?(why: string): void
+  onEchoUnavailable?(reason: string): void
 }>
 
 const NO_BYTES = new Uint8Array(0)

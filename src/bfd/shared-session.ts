@@ -19,7 +19,7 @@ export type BfdSessionTransition =
   | Readonly<{ type: 'up' }>
   | Readonly<{
       type: 'down'
-      why: string
+      reason: string
       diag: BfdDiagnostic
       /** True if the peer signaled AdminDown, which does not indicate a path failure (RFC 5882 §3.2). */
       isAdminDown: boolean
@@ -43,7 +43,7 @@ export type BfdSessionHistory = {
   upEvents: number
   downEvents: number
   /** Reason and time of the most recent transition out of Up, or null if there was none. */
-  lastDown: Readonly<{ why: string; atMs: number }> | null
+  lastDown: Readonly<{ reason: string; atMs: number }> | null
 }
 
 type SharedSessionOptions = Readonly<{
@@ -54,7 +54,7 @@ type SharedSessionOptions = Readonly<{
   /**
    * Called when the echo function is configured but does not work, so that detection relies on control packets only.
    */
-  onEchoUnavailable(why: string): void
+  onEchoUnavailable(reason: string): void
 }>
 
 /**
@@ -215,8 +215,8 @@ export class SharedBfdSession {
 
   #recordDown(before: BfdStateVariables, after: BfdStateVariables): BfdSessionTransition {
     this.history.downEvents++
-    const why = describeDownReason(before, after)
-    this.history.lastDown = { why, atMs: this.history.sinceMs }
+    const reason = describeDownReason(before, after)
+    this.history.lastDown = { reason, atMs: this.history.sinceMs }
     const peerIndependent = before.remote?.controlPlaneIndependent ?? false
     const isAdminDown = after.diag === 'neighborDown' && after.remoteState === 'AdminDown'
     const isSignaled = after.diag === 'neighborDown'
@@ -225,7 +225,7 @@ export class SharedBfdSession {
     const isUnsolicitedDown = isSignaled && after.remoteState === 'Down' && after.remote?.diag === 'neighborDown'
     const isReplaced = this.#packetsAtLivenessHint === this.counters.controlIn - (isSignaled ? 1 : 0)
     const isRestart = isUnsolicitedDown || isReplaced
-    return { type: 'down', why, diag: after.diag, isAdminDown, isRestart, peerIndependent }
+    return { type: 'down', reason, diag: after.diag, isAdminDown, isRestart, peerIndependent }
   }
 }
 

@@ -133,10 +133,10 @@ class BgpConnection {
     }
   }
 
-  #onLost(why: string): void {
+  #onLost(reason: string): void {
     if (this.#isClosed) return
     this.close(false)
-    this.#deps.dispatch({ type: 'closed', id: this.id, why })
+    this.#deps.dispatch({ type: 'closed', id: this.id, reason })
   }
 }
 

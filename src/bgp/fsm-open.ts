@@ -59,12 +59,12 @@ export function onConnected(session: BgpFsmSession, id: number): BgpFsmStep {
 }
 
 /** Handles a failed outbound TCP connection attempt to the BGP peer. */
-export function onConnectFailed(session: BgpFsmSession, id: number, why: string): BgpFsmStep {
+export function onConnectFailed(session: BgpFsmSession, id: number, reason: string): BgpFsmStep {
   if (session.dialling !== id) return [session, []]
   // The inbound connection from the peer continues.
   if (session.state !== 'Connect') return [{ ...session, dialling: null }, []]
   const [waiting, actions] = transitionToActive({ ...session, dialling: null, attempts: session.attempts + 1 })
-  return [waiting, [{ type: 'failed', why }, ...actions]]
+  return [waiting, [{ type: 'failed', reason }, ...actions]]
 }
 
 /** Handles an inbound TCP connection from the BGP peer by adopting or rejecting it. */
@@ -126,7 +126,7 @@ function onOpen(session: BgpFsmSession, connection: BgpConnectionRef, open: Open
   const result = negotiateOpen(session.config, buildLocalOpen(session.config, session), open)
   if (!result.ok) {
     return transitionToIdle(session, {
-      why: result.why,
+      reason: result.reason,
       notification: buildNotification(NOTIFICATION_ERROR_CODES.open, result.subcode, result.data),
     })
   }
@@ -159,10 +159,10 @@ function retryWithMoreCapabilities(session: BgpFsmSession, negotiated: Negotiate
   )
   const fallback = restorePeerCapabilities(session.fallback, missed)
   if (fallback === null) return null
-  const why = `the peer supports ${missed.join(', ')}, which our OPEN omitted; retrying with more capabilities`
+  const reason = `the peer supports ${missed.join(', ')}, which our OPEN omitted; retrying with more capabilities`
   return transitionToIdle(
     { ...session, fallback, attempts: 1 },
-    { why, notification: buildNotification(CEASE.code, CEASE.otherChange) },
+    { reason, notification: buildNotification(CEASE.code, CEASE.otherChange) },
   )
 }
 

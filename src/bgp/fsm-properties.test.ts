@@ -113,7 +113,7 @@ function generateEvent(env: FsmEnvironment, random: () => number): BgpFsmEvent {
     () => ({ type: 'start' }),
     () =>
       random() < 0.2 ? { type: 'stop', reason: { kind: pick(['drain', 'handover', 'removed']), text: 'x' } } : null,
-    () => (random() < 0.2 ? { type: 'peerDown', why: 'BFD', independent: random() < 0.3 } : null),
+    () => (random() < 0.2 ? { type: 'peerDown', reason: 'BFD', independent: random() < 0.3 } : null),
     () => (random() < 0.2 ? { type: 'peerUp' } : null),
     () => {
       const intervals = { keepaliveMs: pick([null, 1000, 60_000]), connectMs: pick([null, 1000, 20_000]) }
@@ -121,13 +121,13 @@ function generateEvent(env: FsmEnvironment, random: () => number): BgpFsmEvent {
     },
     () => ({ type: 'accepted' }),
     () => (dials.size > 0 ? { type: 'connected', id: pick([...dials]) } : null),
-    () => (dials.size > 0 ? { type: 'connectFailed', id: pick([...dials]), why: 'x' } : null),
-    () => (ids.size > 0 && random() < 0.3 ? { type: 'closed', id: pick([...ids]), why: 'x' } : null),
+    () => (dials.size > 0 ? { type: 'connectFailed', id: pick([...dials]), reason: 'x' } : null),
+    () => (ids.size > 0 && random() < 0.3 ? { type: 'closed', id: pick([...ids]), reason: 'x' } : null),
     ...Array.from({ length: 5 }, () => () => {
       return ids.size > 0 ? ({ type: 'message', id: pick([...ids]), message: pick(MESSAGES) } as const) : null
     }),
     () => {
-      const malformed = { code: 1, subcode: 1, data: NO_BYTES, why: 'x' }
+      const malformed = { code: 1, subcode: 1, data: NO_BYTES, reason: 'x' }
       return ids.size > 0 && random() < 0.3 ? { type: 'malformed', id: pick([...ids]), malformed } : null
     },
     () => (armed.size > 0 ? { type: 'expired', timer: pick([...armed]) } : null),

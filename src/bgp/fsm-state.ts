@@ -80,7 +80,7 @@ export type BgpFsmEvent =
    * BFD reports that forwarding to the peer has failed. If `independent` is true (C bit, RFC 5882 §4.3), a restart of
    * the peer's BGP speaker cannot be the cause.
    */
-  | Readonly<{ type: 'peerDown'; why: string; independent: boolean }>
+  | Readonly<{ type: 'peerDown'; reason: string; independent: boolean }>
   /** BFD reports that forwarding to the peer works again. A session in backoff retries immediately. */
   | Readonly<{ type: 'peerUp' }>
   /** This node has lost the local address of the primary connection. */
@@ -92,10 +92,10 @@ export type BgpFsmEvent =
   /** The runtime settings have changed. All other settings affect the OPEN and require a new session. */
   | Readonly<{ type: 'configure'; intervals: BgpRuntimeSettings }>
   | Readonly<{ type: 'connected'; id: number }>
-  | Readonly<{ type: 'connectFailed'; id: number; why: string }>
+  | Readonly<{ type: 'connectFailed'; id: number; reason: string }>
   /** The peer has opened an inbound connection. The state machine responds with `adopt` or `refuse`. */
   | Readonly<{ type: 'accepted' }>
-  | Readonly<{ type: 'closed'; id: number; why: string }>
+  | Readonly<{ type: 'closed'; id: number; reason: string }>
   | Readonly<{ type: 'message'; id: number; message: BgpMessage }>
   | Readonly<{ type: 'malformed'; id: number; malformed: MalformedMessage['malformed'] }>
   | Readonly<{ type: 'expired'; timer: BgpTimerName }>
@@ -114,9 +114,9 @@ export type BgpFsmAction =
   | Readonly<{ type: 'disarm'; timers: readonly BgpTimerName[] }>
   | Readonly<{ type: 'established'; negotiated: NegotiatedSession }>
   /** An Established session has ended. */
-  | Readonly<{ type: 'down'; why: string }>
+  | Readonly<{ type: 'down'; reason: string }>
   /** A connection attempt has failed before reaching Established. */
-  | Readonly<{ type: 'failed'; why: string }>
+  | Readonly<{ type: 'failed'; reason: string }>
   | Readonly<{ type: 'deliver'; message: UpdateMessage | RouteRefreshMessage }>
 
 /** Result of one BGP state transition: the next state and the actions to execute in order. */

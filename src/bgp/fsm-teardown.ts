@@ -47,7 +47,7 @@ const CONNECTION_TIMERS = BGP_TIMER_NAMES.filter((timer) => timer !== 'stale')
 
 /** Describes why and how a BGP session is closed. */
 export type CloseReason = Readonly<{
-  why: string
+  reason: string
   /** NOTIFICATION to send before closing, or null to send none. */
   notification: NotificationMessage | null
   /** If true, unsent data is discarded. */
@@ -71,10 +71,10 @@ export function transitionToIdle(session: BgpFsmSession, closeReason: CloseReaso
 }
 
 /** Closes the BGP session and keeps it in Idle until it is started again. */
-export function onStop(session: BgpFsmSession, reason: BgpStopReason): BgpFsmStep {
-  const outgoing = session.primary === null ? null : buildStopNotification(session, reason)
-  const why = reason.text === '' ? STOP_MESSAGES[reason.kind] : `${STOP_MESSAGES[reason.kind]}: ${reason.text}`
-  const [ended, actions] = closeAllConnections(session, { why, notification: outgoing, isFinal: true })
+export function onStop(session: BgpFsmSession, stop: BgpStopReason): BgpFsmStep {
+  const outgoing = session.primary === null ? null : buildStopNotification(session, stop)
+  const reason = stop.text === '' ? STOP_MESSAGES[stop.kind] : `${STOP_MESSAGES[stop.kind]}: ${stop.text}`
+  const [ended, actions] = closeAllConnections(session, { reason, notification: outgoing, isFinal: true })
   return [{ ...ended, enabled: false, attempts: 0, flaps: 0 }, actions]
 }
 
@@ -92,12 +92,12 @@ const STOP_MESSAGES: Readonly<Record<BgpStopReason['kind'], string>> = {
  */
 export function onPeerDown(
   session: BgpFsmSession,
-  { why, independent }: Readonly<{ why: string; independent: boolean }>,
+  { reason, independent }: Readonly<{ reason: string; independent: boolean }>,
 ): BgpFsmStep {
-  if (session.stale.length === 0) return closeOnBfdDown(session, why)
+  if (session.stale.length === 0) return closeOnBfdDown(session, reason)
   const hasBfdRecovered = session.state === 'Established' && session.bfd === 'back'
-  if (!independent && !hasBfdRecovered) return onBfdDownDuringRestart(session, why)
-  const [lost, actions] = closeOnBfdDown({ ...session, stale: [] }, why)
+  if (!independent && !hasBfdRecovered) return onBfdDownDuringRestart(session, reason)
+  const [lost, actions] = closeOnBfdDown({ ...session, stale: [] }, reason)
   return [lost, [disarmTimers('stale'), ...actions]]
 }
 
@@ -107,15 +107,15 @@ export function onPeerDown(
  */
 export function onAddressLost(session: BgpFsmSession, address: string): BgpFsmStep {
   return transitionToIdle(session, {
-    why: `this node no longer has the address ${address}`,
+    reason: `this node no longer has the address ${address}`,
     notification: buildAddressLostNotification(session),
   })
 }
 
-function closeOnBfdDown(session: BgpFsmSession, why: string): BgpFsmStep {
+function closeOnBfdDown(session: BgpFsmSession, reason: string): BgpFsmStep {
   return session.primary === null
     ? [session, []]
-    : transitionToIdle(session, { why, notification: buildBfdDownNotification(session) })
+    : transitionToIdle(session, { reason, notification: buildBfdDownNotification(session) })
 }
 
 /**
@@ -123,9 +123,9 @@ function closeOnBfdDown(session: BgpFsmSession, why: string): BgpFsmStep {
  * BGP is Established again, BFD gets a grace period to recover. A session that came up without BFD continues without
  * it, as usual.
  */
-function onBfdDownDuringRestart(session: BgpFsmSession, why: string): BgpFsmStep {
+function onBfdDownDuringRestart(session: BgpFsmSession, reason: string): BgpFsmStep {
   if (session.state !== 'Established' || session.bfd !== 'unheard') return [session, []]
-  return [{ ...session, bfd: { silent: why } }, [armTimer('stale', BFD_RECOVERY_TIMEOUT_MS)]]
+  return [{ ...session, bfd: { silent: reason } }, [armTimer('stale', BFD_RECOVERY_TIMEOUT_MS)]]
 }
 
 /**
@@ -139,7 +139,7 @@ export function finishPeerRestart(session: BgpFsmSession): BgpFsmStep {
 
 function closeAllConnections(
   session: BgpFsmSession,
-  { why, notification: outgoing, abort = false, keepsRoutes = false, isFinal = false }: CloseReason,
+  { reason, notification: outgoing, abort = false, keepsRoutes = false, isFinal = false }: CloseReason,
 ): BgpFsmStep {
   const { primary: connection, colliding, dialling } = session
   const wasUp = session.state === 'Established'
@@ -153,7 +153,7 @@ function closeAllConnections(
     disarmTimers(...CONNECTION_TIMERS),
     ...(isNewlyStale ? [armTimer('stale', 1000 * (session.negotiated?.peerRestart?.restartSeconds ?? 0))] : []),
     ...(stale.length === 0 && session.stale.length > 0 ? [disarmTimers('stale')] : []),
-    ...(wasUp ? [{ type: 'down', why } as const] : isFinal ? [] : [{ type: 'failed', why } as const]),
+    ...(wasUp ? [{ type: 'down', reason } as const] : isFinal ? [] : [{ type: 'failed', reason } as const]),
   ]
   const cleared = { primary: null, negotiated: null, colliding: null, dialling: null } as const
   // Reset the BFD state, because BFD has reported nothing about the next restart yet.
@@ -170,28 +170,28 @@ function getRestartFamilies({ negotiated }: BgpFsmSession): BgpFsmSession['stale
 }
 
 /** Handles a BGP connection that closed without a NOTIFICATION. */
-export function onClosed(session: BgpFsmSession, id: number, why: string): BgpFsmStep {
+export function onClosed(session: BgpFsmSession, id: number, reason: string): BgpFsmStep {
   const { primary: connection, colliding, state } = session
   if (id === colliding?.id) return [{ ...session, colliding: null }, [disarmTimers('collisionHold')]]
   if (id !== connection?.id) return [session, []]
   // Record an OPEN rejection only if there is no collision. In a collision the peer closes one connection regardless of
   // our OPEN (RFC 4271 §6.8).
   if (state === 'OpenSent' && colliding === null)
-    return onPrimaryConnectionLost(recordOpenRejection(session, null), why)
-  if (state !== 'Established') return onPrimaryConnectionLost(session, why)
+    return onPrimaryConnectionLost(recordOpenRejection(session, null), reason)
+  if (state !== 'Established') return onPrimaryConnectionLost(session, reason)
   return colliding === null
-    ? transitionToIdle(session, { why, notification: null, keepsRoutes: true })
-    : replaceConnection(session, colliding, why)
+    ? transitionToIdle(session, { reason, notification: null, keepsRoutes: true })
+    : replaceConnection(session, colliding, reason)
 }
 
 /**
  * Replaces the established connection with a new one from a peer that has restarted (RFC 4724 §4.2). Nothing is sent on
  * the old connection.
  */
-export function replaceConnection(session: BgpFsmSession, replacement: BgpConnectionRef, why: string): BgpFsmStep {
+export function replaceConnection(session: BgpFsmSession, replacement: BgpConnectionRef, reason: string): BgpFsmStep {
   const [idle, actions] = transitionToIdle(
     { ...session, colliding: null },
-    { why, notification: null, keepsRoutes: true },
+    { reason, notification: null, keepsRoutes: true },
   )
   const next: BgpFsmSession = { ...idle, state: 'OpenSent', primary: replacement }
   return [next, [...actions, disarmTimers('idleHold'), armTimer('hold', OPEN_TIMEOUT_MS)]]
@@ -202,13 +202,13 @@ export function replaceConnection(session: BgpFsmSession, replacement: BgpConnec
  * `hasOtherSession` means that the peer has a session with another process on this node, such as the previous speaker,
  * which may end at any moment.
  */
-export function onPrimaryConnectionLost(session: BgpFsmSession, why: string, hasOtherSession = false): BgpFsmStep {
+export function onPrimaryConnectionLost(session: BgpFsmSession, reason: string, hasOtherSession = false): BgpFsmStep {
   const { primary: connection, colliding, state } = session
   const teardown = [
     ...(connection === null ? [] : [closeConnection(connection.id)]),
     disarmTimers('hold', 'keepalive', 'collisionHold'),
   ]
-  const failed = { type: 'failed', why } as const
+  const failed = { type: 'failed', reason } as const
   const disconnected: BgpFsmSession = { ...session, negotiated: null, primary: null, colliding: null }
   if (colliding !== null) {
     return [
@@ -219,7 +219,7 @@ export function onPrimaryConnectionLost(session: BgpFsmSession, why: string, has
   if (session.dialling !== null)
     return [{ ...disconnected, state: 'Connect' }, [...teardown, failed, armConnectRetry(session)]]
   // RFC 4271 §8.2.2, event 18: only OpenSent goes to Active without passing through Idle.
-  if (state !== 'OpenSent' && !hasOtherSession) return transitionToIdle(session, { why, notification: null })
+  if (state !== 'OpenSent' && !hasOtherSession) return transitionToIdle(session, { reason, notification: null })
   const [waiting, actions] = transitionToActive({ ...disconnected, attempts: session.attempts + 1 })
   return [waiting, [...teardown, failed, ...actions]]
 }
@@ -248,12 +248,15 @@ export function closeCollidingConnection(session: BgpFsmSession, outgoing: Notif
 export function onHoldExpired(session: BgpFsmSession): BgpFsmStep {
   const outgoing = buildNotification(HOLD_TIMER_EXPIRED_CODE, 0)
   if (session.state === 'OpenSent')
-    return transitionToIdle(session, { why: `no OPEN within ${OPEN_TIMEOUT_MS / 1000} s`, notification: outgoing })
+    return transitionToIdle(session, { reason: `no OPEN within ${OPEN_TIMEOUT_MS / 1000} s`, notification: outgoing })
   const { holdMs = 0, notificationRestart = false } = session.negotiated ?? {}
   if (holdMs === 0)
-    return transitionToIdle(session, { why: `no KEEPALIVE within ${OPEN_TIMEOUT_MS / 1000} s`, notification: outgoing })
-  const why = `hold time expired: no message received from the peer for ${holdMs / 1000} s`
-  return transitionToIdle(session, { why, notification: outgoing, keepsRoutes: notificationRestart })
+    return transitionToIdle(session, {
+      reason: `no KEEPALIVE within ${OPEN_TIMEOUT_MS / 1000} s`,
+      notification: outgoing,
+    })
+  const reason = `hold time expired: no message received from the peer for ${holdMs / 1000} s`
+  return transitionToIdle(session, { reason, notification: outgoing, keepsRoutes: notificationRestart })
 }
 
 /**
@@ -263,8 +266,8 @@ export function onUnexpected(
   session: BgpFsmSession,
   type: Parameters<typeof buildFsmErrorNotification>[1],
 ): BgpFsmStep {
-  const why = `the peer sent ${BGP_MESSAGE_NAMES[type]} in state ${session.state}`
-  return transitionToIdle(session, { why, notification: buildFsmErrorNotification(session.state, type) })
+  const reason = `the peer sent ${BGP_MESSAGE_NAMES[type]} in state ${session.state}`
+  return transitionToIdle(session, { reason, notification: buildFsmErrorNotification(session.state, type) })
 }
 
 /**
@@ -277,18 +280,18 @@ export function onNotification(session: BgpFsmSession, message: NotificationMess
   const localAsHint = isBadPeerAs
     ? `; this node is AS ${session.config.localAsn}: correct spec.myASN, or the AS that the router expects`
     : ''
-  const why = `received NOTIFICATION: ${formatNotification(message)}${localAsHint}`
+  const reason = `received NOTIFICATION: ${formatNotification(message)}${localAsHint}`
   const isOpening = session.state !== 'Established'
   if (isOpening && code === CEASE.code && subcode === CEASE.collision)
-    return onPrimaryConnectionLost(session, why, true)
+    return onPrimaryConnectionLost(session, reason, true)
   // The peer is in Idle, so skip Idle here. If both sides alternated in Idle and rejected each other, they would never
   // connect.
   if (session.state === 'OpenSent' && code === CEASE.code && subcode === CEASE.rejected)
-    return onPrimaryConnectionLost(session, why)
+    return onPrimaryConnectionLost(session, reason)
   if (isOpening && mayBeCapabilityRejection(message))
-    return transitionToIdle(recordOpenRejection(session, message), { why, notification: null })
+    return transitionToIdle(recordOpenRejection(session, message), { reason, notification: null })
   const keepsRoutes = session.negotiated?.notificationRestart === true && !isHardReset(message)
-  return transitionToIdle(session, { why, notification: null, keepsRoutes })
+  return transitionToIdle(session, { reason, notification: null, keepsRoutes })
 }
 
 /**

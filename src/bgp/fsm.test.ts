@@ -87,7 +87,7 @@ const makeRefresh = (fields: object = {}): BgpMessage => ({
 const malformed: BgpFsmEvent = {
   type: 'malformed',
   id: 2,
-  malformed: { code: 3, subcode: 1, data: NO_BYTES, why: 'x' },
+  malformed: { code: 3, subcode: 1, data: NO_BYTES, reason: 'x' },
 }
 const makeStopEvent = (kind: 'drain' | 'removed' | 'reconfigured' | 'handover', text = ''): BgpFsmEvent => ({
   type: 'stop',
@@ -99,13 +99,13 @@ const EVENTS = {
   'stop (removed)': makeStopEvent('removed'),
   'stop (reconfigured)': makeStopEvent('reconfigured'),
   'stop (handover)': makeStopEvent('handover'),
-  'peer down (BFD)': { type: 'peerDown', why: 'BFD', independent: false },
+  'peer down (BFD)': { type: 'peerDown', reason: 'BFD', independent: false },
   'peer up (BFD)': { type: 'peerUp' },
   'other intervals': { type: 'configure', intervals: { keepaliveMs: 10_000, connectMs: 20_000 } },
   connected: { type: 'connected', id: 1 },
-  'connect failed': { type: 'connectFailed', id: 1, why: 'refused' },
+  'connect failed': { type: 'connectFailed', id: 1, reason: 'refused' },
   accepted: { type: 'accepted' },
-  closed: { type: 'closed', id: 2, why: 'gone' },
+  closed: { type: 'closed', id: 2, reason: 'gone' },
   OPEN: makeMessageEvent(makePeerOpen()),
   'OPEN of another AS': makeMessageEvent(makePeerOpen({ localAsn: 64_999 })),
   KEEPALIVE: makeMessageEvent({ type: 'keepalive' }),
@@ -144,7 +144,7 @@ function formatAction(action: BgpFsmAction): string {
       return action.timers.length === BGP_TIMER_NAMES.length - 1 ? 'disarm all' : `disarm ${action.timers.join(' ')}`
     case 'down':
     case 'failed':
-      return `${action.type}: ${action.why}`
+      return `${action.type}: ${action.reason}`
     case 'connect':
     case 'adopt':
       return `${action.type} #${action.id}`
@@ -512,13 +512,13 @@ const COLLISIONS: [string, Partial<BgpSessionConfig>, BgpFsmEvent[], string[]][]
   [
     'inbound continues if outbound closes without a NOTIFICATION',
     {},
-    [{ type: 'closed', id: 2, why: 'gone' }],
+    [{ type: 'closed', id: 2, reason: 'gone' }],
     ['OpenSent, close #2, disarm hold keepalive collisionHold, hold 60 s'],
   ],
   [
     'outbound continues if inbound closes',
     {},
-    [{ type: 'closed', id: 3, why: 'gone' }],
+    [{ type: 'closed', id: 3, reason: 'gone' }],
     ['OpenSent, disarm collisionHold'],
   ],
   [
@@ -631,7 +631,7 @@ test('BGP FSM keeps a pending dial when the peer connects, and resolves the resu
 })
 
 test('BGP FSM ignores a failed dial while an inbound connection is being opened', () => {
-  const { session, outcomes } = run(S.connect, accepted, { type: 'connectFailed', id: 1, why: 'refused' })
+  const { session, outcomes } = run(S.connect, accepted, { type: 'connectFailed', id: 1, reason: 'refused' })
   assert.deepEqual([outcomes[1], session.dialling], ['OpenSent', null])
 })
 
@@ -642,7 +642,7 @@ test('BGP FSM cancels a pending dial when the inbound connection becomes Establi
 })
 
 test('BGP FSM returns to Connect if the inbound connection is lost while a dial is pending', () => {
-  const { outcomes } = run(S.connect, accepted, { type: 'closed', id: 3, why: 'gone' })
+  const { outcomes } = run(S.connect, accepted, { type: 'closed', id: 3, reason: 'gone' })
   assert.equal(outcomes[1], 'Connect, close #3, disarm hold keepalive collisionHold, failed: gone, connectRetry 10 s')
 })
 
@@ -678,7 +678,7 @@ test("BGP FSM continues on the peer's new connection when the established one is
   const { session, outcomes } = run(makeEstablished(restartable, makeRestartCapableOpen(['ipv4'])), accepted, {
     type: 'closed',
     id: 2,
-    why: 'reset',
+    reason: 'reset',
   })
   assert.equal(
     outcomes[1],
@@ -688,19 +688,19 @@ test("BGP FSM continues on the peer's new connection when the established one is
 })
 
 const STALE_ROUTE_CASES: [string, BgpSessionConfig, OpenMessage, BgpFsmEvent, string][] = [
-  ['connection loss', restartable, makeRestartCapableOpen(['ipv4']), { type: 'closed', id: 2, why: '' }, 'ipv4'],
+  ['connection loss', restartable, makeRestartCapableOpen(['ipv4']), { type: 'closed', id: 2, reason: '' }, 'ipv4'],
   [
     'connection loss without preserved families',
     restartable,
     makeRestartCapableOpen([]),
-    { type: 'closed', id: 2, why: '' },
+    { type: 'closed', id: 2, reason: '' },
     '',
   ],
   [
     'connection loss without the graceful restart capability',
     restartable,
     { ...makePeerOpen(), capabilities: [] },
-    { type: 'closed', id: 2, why: '' },
+    { type: 'closed', id: 2, reason: '' },
     '',
   ],
   [
@@ -726,7 +726,7 @@ const STALE_ROUTE_CASES: [string, BgpSessionConfig, OpenMessage, BgpFsmEvent, st
   ],
   ['a Hard Reset', restartable, makeRestartCapableOpen(['ipv4']), makeMessageEvent(makeNotification(6, 9)), ''],
   ['hold timer expiry with the N bit', restartable, makeRestartCapableOpen(['ipv4']), makeExpiredEvent('hold'), 'ipv4'],
-  ['BFD', restartable, makeRestartCapableOpen(['ipv4']), { type: 'peerDown', why: '', independent: false }, ''],
+  ['BFD', restartable, makeRestartCapableOpen(['ipv4']), { type: 'peerDown', reason: '', independent: false }, ''],
   ['a local stop', restartable, makeRestartCapableOpen(['ipv4']), makeStopEvent('drain'), ''],
 ]
 for (const [name, localConfig, open, event, expected] of STALE_ROUTE_CASES) {
@@ -744,7 +744,7 @@ for (const [name, independent, isBack, expected, isUp] of BFD) {
   test(`on BFD down, the peer's graceful restart ${name} (RFC 5882 §4.3)`, () => {
     const before = { ...makeEstablished(restartable, makeRestartCapableOpen(['ipv4'])), stale: ['ipv4'] as const }
     const session = isBack ? before : { ...before, state: 'Idle' as const, primary: null }
-    const [after, actions] = stepBgpSession(session, { type: 'peerDown', why: 'BFD', independent })
+    const [after, actions] = stepBgpSession(session, { type: 'peerDown', reason: 'BFD', independent })
     assert.deepEqual([formatStaleFamilies(after), after.state === 'Established'], [expected, isUp])
     assert.equal(
       actions.some(({ type }) => type === 'disarm'),
@@ -753,10 +753,10 @@ for (const [name, independent, isBack, expected, isUp] of BFD) {
   })
 }
 
-const bfdDown: BgpFsmEvent = { type: 'peerDown', why: 'BFD', independent: false }
+const bfdDown: BgpFsmEvent = { type: 'peerDown', reason: 'BFD', independent: false }
 const bfdUp: BgpFsmEvent = { type: 'peerUp' }
 const endOfRib = receiveOn(3, { ...update, endOfRib: 'ipv4' })
-const lost: BgpFsmEvent = { type: 'closed', id: 3, why: 'gone' }
+const lost: BgpFsmEvent = { type: 'closed', id: 3, reason: 'gone' }
 /**
  * Returns a session that is Established again after the peer's restart and awaits End-of-RIB. The `meanwhile` events
  * are applied before it becomes Established.
@@ -849,7 +849,7 @@ test('BGP FSM does not carry BFD status from one graceful restart over to the ne
 test('BGP FSM clears stale families when the stale timer expires', () => {
   const { session } = run(
     makeEstablished(restartable, makeRestartCapableOpen(['ipv4'])),
-    { type: 'closed', id: 2, why: '' },
+    { type: 'closed', id: 2, reason: '' },
     makeExpiredEvent('stale'),
   )
   assert.equal(formatStaleFamilies(session), '')
@@ -865,7 +865,7 @@ test('BGP FSM wraps the Cease in a Hard Reset for drain, removal and BFD down, b
   assert.deepEqual(bytes(makeStopEvent('drain', 'é')), [9, 6, 2, 2, 0xc3, 0xa9])
   assert.deepEqual(bytes(makeStopEvent('removed', 'x')), [9, 6, 3])
   assert.deepEqual(bytes(makeStopEvent('reconfigured')), [6])
-  assert.deepEqual(bytes({ type: 'peerDown', why: 'BFD', independent: false }), [9, 6, 10])
+  assert.deepEqual(bytes({ type: 'peerDown', reason: 'BFD', independent: false }), [9, 6, 10])
   assert.equal(bytes(makeStopEvent('drain', 'é'.repeat(200))).length, 3 + 1 + 254)
 })
 
@@ -886,7 +886,7 @@ test('BGP FSM sets the Restart bit in every OPEN until the session is Establishe
     false,
     'the bit must be clear without graceful restart',
   )
-  assert.equal(hasRestartBit(run(fresh, { type: 'closed', id: 2, why: '' }).session), true)
+  assert.equal(hasRestartBit(run(fresh, { type: 'closed', id: 2, reason: '' }).session), true)
   assert.equal(hasRestartBit(run(fresh, makeMessageEvent(keepalive)).session), false)
 })
 
@@ -915,7 +915,7 @@ test('BGP FSM backs off after failed attempts and resets the attempt counter on 
   const { session } = run({ ...S.openConfirm, attempts: 9 }, makeMessageEvent(keepalive), {
     type: 'closed',
     id: 2,
-    why: '',
+    reason: '',
   })
   assert.deepEqual([session.attempts, session.flaps], [0, 1])
 })
@@ -929,7 +929,7 @@ test('BGP FSM resets the flap counter once a session has been stable', () => {
 const collectRetryDelays = (localConfig: BgpSessionConfig): string[] => {
   let session: BgpFsmSession = { ...S.connect, config: localConfig }
   return Array.from({ length: 7 }, () => {
-    const failed = run(session, { type: 'connectFailed', id: session.dialling ?? 0, why: 'x' })
+    const failed = run(session, { type: 'connectFailed', id: session.dialling ?? 0, reason: 'x' })
     session = run(failed.session, makeExpiredEvent('connectRetry')).session
     return failed.outcomes[0]?.split(', ').at(-1) ?? ''
   })
@@ -960,7 +960,7 @@ test('BGP FSM retries within 10 s while another process on this node holds the s
 
 test('BGP FSM never dials in passive mode', () => {
   const passive: BgpFsmSession = { ...S.stopped, config: { ...config, passive: true } }
-  const { outcomes } = run(passive, { type: 'start' }, accepted, { type: 'closed', id: 1, why: 'x' }, accepted, {
+  const { outcomes } = run(passive, { type: 'start' }, accepted, { type: 'closed', id: 1, reason: 'x' }, accepted, {
     ...malformed,
     id: 2,
   })
@@ -1015,7 +1015,11 @@ for (const [name, open, fields, isDelivered] of REFRESHES) {
 }
 
 test('BGP FSM ignores events from connections that are already closed', () => {
-  for (const event of [receiveOn(7, keepalive), { ...malformed, id: 7 }, { type: 'closed', id: 7, why: '' }] as const) {
+  for (const event of [
+    receiveOn(7, keepalive),
+    { ...malformed, id: 7 },
+    { type: 'closed', id: 7, reason: '' },
+  ] as const) {
     assert.deepEqual(stepBgpSession(S.established, event), [S.established, []])
   }
 })

@@ -87,11 +87,11 @@ export function stepBgpSession(session: BgpFsmSession, event: BgpFsmEvent): BgpF
     case 'connected':
       return onConnected(session, event.id)
     case 'connectFailed':
-      return onConnectFailed(session, event.id, event.why)
+      return onConnectFailed(session, event.id, event.reason)
     case 'accepted':
       return onAccepted(session)
     case 'closed':
-      return onClosed(session, event.id, event.why)
+      return onClosed(session, event.id, event.reason)
     case 'message':
       return onMessage(session, event.id, event.message)
     case 'malformed':
@@ -163,13 +163,13 @@ function onMalformed(
   id: number,
   malformed: Extract<BgpFsmEvent, { type: 'malformed' }>['malformed'],
 ): BgpFsmStep {
-  const { code, subcode, data, why } = malformed
+  const { code, subcode, data, reason } = malformed
   const outgoing = buildNotification(code, subcode, data)
   if (id === session.colliding?.id) return closeCollidingConnection(session, outgoing)
   if (id !== session.primary?.id) return [session, []]
   const keepsRoutes = session.negotiated?.notificationRestart === true
   return transitionToIdle(session, {
-    why: `received a malformed message: ${why}`,
+    reason: `received a malformed message: ${reason}`,
     notification: outgoing,
     keepsRoutes,
   })
@@ -217,7 +217,7 @@ function sendKeepalive({ negotiated }: BgpFsmSession, connection: BgpConnectionR
 function onSendHoldExpired(session: BgpFsmSession): BgpFsmStep {
   const seconds = computeSendHoldMs(session.negotiated?.holdMs ?? 0) / 1000
   return transitionToIdle(session, {
-    why: `send hold timer expired: the peer has read nothing for ${seconds} s`,
+    reason: `send hold timer expired: the peer has read nothing for ${seconds} s`,
     notification: null,
     abort: true,
   })

@@ -172,10 +172,10 @@ export class BgpListener {
     const bytes = Buffer.byteLength(md5)
     if (bytes <= MAX_PASSWORD_BYTES) return true
     if (this.#local === null) return false // When not listening, the outbound dial reports the error.
-    const why = `its password is ${bytes} bytes long, but TCP MD5 allows at most ${MAX_PASSWORD_BYTES}`
+    const reason = `its password is ${bytes} bytes long, but TCP MD5 allows at most ${MAX_PASSWORD_BYTES}`
     this.#reportOnce(
       `peer ${peer}`,
-      new OperationalError({ code: 'badPassword' }, `cannot accept connections from BGPPeer ${peer}: ${why}`),
+      new OperationalError({ code: 'badPassword' }, `cannot accept connections from BGPPeer ${peer}: ${reason}`),
     )
     return false
   }

@@ -85,7 +85,7 @@ export type NegotiatedSession = Readonly<{
   received: OpenMessage
 }>
 
-type OpenRejection = Readonly<{ ok: false; subcode: number; data: Uint8Array; why: string }>
+type OpenRejection = Readonly<{ ok: false; subcode: number; data: Uint8Array; reason: string }>
 type NegotiationResult = Readonly<{ ok: true; negotiated: NegotiatedSession }> | OpenRejection
 
 const MAX_UINT16 = 65_535
@@ -289,6 +289,6 @@ function encodeRequiredCapabilities({ families }: BgpSessionConfig): Uint8Array 
   return Uint8Array.from(families.flatMap((family) => [1, 4, 0, family === 'ipv4' ? 1 : 2, 0, 1]))
 }
 
-function rejectOpen(subcode: keyof typeof OPEN_ERROR_SUBCODES, why: string): OpenRejection {
-  return { ok: false, subcode: OPEN_ERROR_SUBCODES[subcode], data: NO_BYTES, why }
+function rejectOpen(subcode: keyof typeof OPEN_ERROR_SUBCODES, reason: string): OpenRejection {
+  return { ok: false, subcode: OPEN_ERROR_SUBCODES[subcode], data: NO_BYTES, reason }
 }

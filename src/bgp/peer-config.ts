@@ -31,9 +31,12 @@ const PERSISTENT_BLOCKERS: ReadonlySet<BgpDialBlocker['reason']> = new Set([
  * Returns why this node cannot establish a session with the BGP peer until an administrator changes the node, or null
  * if nothing of that kind blocks it.
  */
-export function findSessionBlocker({ withheld, session }: Pick<BgpPeerStatus, 'withheld' | 'session'>): string | null {
-  return withheld && PERSISTENT_BLOCKERS.has(withheld.reason) && session.state !== 'Established'
-    ? withheld.message
+export function findSessionBlocker({
+  dialBlocker,
+  session,
+}: Pick<BgpPeerStatus, 'dialBlocker' | 'session'>): string | null {
+  return dialBlocker && PERSISTENT_BLOCKERS.has(dialBlocker.reason) && session.state !== 'Established'
+    ? dialBlocker.message
     : null
 }
 
@@ -41,18 +44,18 @@ export type BgpDialOptions = Omit<PeerDial, 'timeoutMs'>
 
 /** Address and socket options for dialing a BGP peer, or the reason why it cannot be dialed. */
 export type BgpPeerTransport =
-  | Readonly<{ dial: BgpDialOptions; withheld: null }>
-  | Readonly<{ dial: null; withheld: BgpDialBlocker }>
+  | Readonly<{ dial: BgpDialOptions; dialBlocker: null }>
+  | Readonly<{ dial: null; dialBlocker: BgpDialBlocker }>
 
 /** Desired configuration of one BGP peer: its name, session parameters and transport. */
 export type BgpPeerConfig = Readonly<{ name: string; config: BgpSessionConfig; transport: BgpPeerTransport }>
 
-/** Status of a BGP peer. `withheld` is null if the peer is being dialed or may connect to us. */
+/** Status of a BGP peer. `dialBlocker` is null if the peer is being dialed or may connect to us. */
 export type BgpPeerStatus = Readonly<{
   name: string
   /** Socket address of the peer, or null if unknown. */
   to: SocketAddress | null
-  withheld: BgpDialBlocker | null
+  dialBlocker: BgpDialBlocker | null
   session: BgpSessionStatus
   routes: PeerRouteCounts
   /** Number of prefixes in UPDATEs received since the session came up. Received routes are never used. */
@@ -63,9 +66,9 @@ export type BgpPeerEvent =
   /** The session is Established. `warning` is set if it lacks a capability that the configuration requests. */
   | Readonly<{ type: 'up'; peer: string; local: SocketAddress | null; warning?: string }>
   /** An Established session has ended. */
-  | Readonly<{ type: 'down'; peer: string; why: string }>
+  | Readonly<{ type: 'down'; peer: string; reason: string }>
   /** A connection attempt has failed before reaching Established, and will be retried. */
-  | Readonly<{ type: 'failed'; peer: string; why: string }>
+  | Readonly<{ type: 'failed'; peer: string; reason: string }>
 
 /** Returns the local next hop addresses for a BGP peer. `local` is the local end of the connection. */
 export type NextHopResolver = (peer: string, local: SocketAddress) => NextHopAddresses

@@ -121,8 +121,8 @@ export class BgpPeerRunner {
     this.#session.accept(stream)
   }
 
-  peerDown(why: string, independent: boolean): void {
-    this.#session.peerDown(why, independent)
+  peerDown(reason: string, independent: boolean): void {
+    this.#session.peerDown(reason, independent)
   }
 
   probe(onUnanswered: () => void): void {
@@ -161,7 +161,7 @@ export class BgpPeerRunner {
     return {
       name,
       to: this.#dial?.to ?? null,
-      withheld: this.#peerConfig.transport.withheld,
+      dialBlocker: this.#peerConfig.transport.dialBlocker,
       session: this.#session.getStatus(),
       routes: this.#deps.rib.getCounts(this.key),
       received: { ...this.#received },
@@ -180,8 +180,8 @@ export class BgpPeerRunner {
       random,
       connect: () => this.#connect(),
       onEstablished: (negotiated, send, local) => this.#onUp(negotiated, send, local),
-      onDown: (why) => this.#onDown(why),
-      onFailed: (why) => this.#onFailed(why),
+      onDown: (reason) => this.#onDown(reason),
+      onFailed: (reason) => this.#onFailed(reason),
       onUpdate: (update) => this.#countReceived(update),
       onRefresh: (family) => {
         this.#deps.rib.refresh(this.key, family)
@@ -223,8 +223,8 @@ export class BgpPeerRunner {
   }
 
   async #connect(): Promise<BgpStream> {
-    const { dial, withheld } = this.#peerConfig.transport
-    if (dial === null) throw new OperationalError({ code: withheld.reason }, withheld.message)
+    const { dial, dialBlocker } = this.#peerConfig.transport
+    if (dial === null) throw new OperationalError({ code: dialBlocker.reason }, dialBlocker.message)
     return this.#deps.sockets.dial({ ...dial, timeoutMs: DIAL_TIMEOUT_MS })
   }
 
@@ -252,16 +252,16 @@ export class BgpPeerRunner {
     onEvent({ type: 'up', peer: this.name, local, ...buildCapabilityWarning(session.getStatus()) })
   }
 
-  #onDown(why: string): void {
+  #onDown(reason: string): void {
     this.#deps.rib.close(this.key)
     this.#established?.updateSender.close()
     this.#established = null
-    this.#deps.onEvent({ type: 'down', peer: this.name, why })
+    this.#deps.onEvent({ type: 'down', peer: this.name, reason })
     this.#syncDialing()
   }
 
-  #onFailed(why: string): void {
-    if (this.#peerConfig.transport.dial !== null) this.#deps.onEvent({ type: 'failed', peer: this.name, why })
+  #onFailed(reason: string): void {
+    if (this.#peerConfig.transport.dial !== null) this.#deps.onEvent({ type: 'failed', peer: this.name, reason })
     if (this.#session.fallback.series && !this.#hasQueriedSpeakers)
       runInBackground('querying other speakers about a BGP peer', this.#queryOtherSpeakers())
     this.#syncDialing()

@@ -218,7 +218,8 @@ test('Rib lists suppressed routes with their reasons', () => {
     's',
     routesForPeers(['p'], buildRoute(A), buildRoute(IPV6_PREFIX), buildRoute(B, { largeCommunities: large })),
   )
-  const listSuppressed = () => [...rib.listSuppressed('p')].map(({ prefix, why }) => `${formatCidr(prefix)} ${why}`)
+  const listSuppressed = () =>
+    [...rib.listSuppressed('p')].map(({ prefix, reason }) => `${formatCidr(prefix)} ${reason}`)
   assert.deepEqual(listSuppressed(), [`${A} notEstablished`, `${IPV6_PREFIX} notEstablished`, `${B} notEstablished`])
   rib.establish('p', { ...EGRESS, codecOptions: INITIAL_CODEC_OPTIONS })
   const peer = new FakeRibPeer(INITIAL_CODEC_OPTIONS)

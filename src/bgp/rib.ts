@@ -17,7 +17,7 @@ import { bgpPeerOf } from './rib-peer-keys.ts'
 /** A route with the attributes that were advertised to a BGP peer. */
 export type AdvertisedRoute = Readonly<{ prefix: Cidr; outgoing: OutboundAttributes }>
 /** A route that is intended for a BGP peer but cannot be advertised, with the reason. */
-export type SuppressedRoute = Readonly<{ prefix: Cidr; why: RouteSuppressionReason }>
+export type SuppressedRoute = Readonly<{ prefix: Cidr; reason: RouteSuppressionReason }>
 
 /**
  * Route counts for one BGP peer: advertised routes, prefixes awaiting evaluation (initially all), and distinct
@@ -151,8 +151,8 @@ export class Rib {
     for (const entry of this.#originated.entries()) {
       const path = getMergedPath(entry, bgpPeer)
       if (!path) continue
-      const why = out ? out.getOutboundAttributes(path, entry.prefix.family) : 'notEstablished'
-      if (typeof why === 'string') yield { prefix: entry.prefix, why }
+      const reason = out ? out.getOutboundAttributes(path, entry.prefix.family) : 'notEstablished'
+      if (typeof reason === 'string') yield { prefix: entry.prefix, reason }
     }
   }
 

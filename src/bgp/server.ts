@@ -178,8 +178,8 @@ export class BgpServer {
    * Handles BFD reporting a peer as unreachable. Its session closes immediately and reconnects, unless the peer is in
    * graceful restart and its BFD is not control plane `independent` (C bit).
    */
-  peerDown(name: string, why: string, independent = false): void {
-    this.#peers.get(name)?.peerDown(why, independent)
+  peerDown(name: string, reason: string, independent = false): void {
+    this.#peers.get(name)?.peerDown(reason, independent)
   }
 
   /** Handles BFD reporting a peer as reachable: a session in backoff dials immediately. */

@@ -7,7 +7,7 @@ import { type BgpMessageObserver, BgpSessionCounters } from './session-counters.
 
 const KEEPALIVE = { type: 'keepalive' } as const
 const BYTES = encodeBgpMessage(KEEPALIVE, INITIAL_CODEC_OPTIONS)
-const MALFORMED = { malformed: { code: 1, subcode: 2, data: new Uint8Array(0), why: 'too short' } }
+const MALFORMED = { malformed: { code: 1, subcode: 2, data: new Uint8Array(0), reason: 'too short' } }
 
 test('BgpSessionCounters counts messages by type and direction, and malformed messages separately', () => {
   const counters = new BgpSessionCounters()
@@ -21,8 +21,8 @@ test('BgpSessionCounters counts messages by type and direction, and malformed me
 test('BgpSessionCounters keeps the reason for the last session loss despite later failed attempts', () => {
   const counters = new BgpSessionCounters()
   const [lost, refused] = [
-    { why: 'maximum number of prefixes reached', atMs: 1 },
-    { why: 'connection refused', atMs: 2 },
+    { reason: 'maximum number of prefixes reached', atMs: 1 },
+    { reason: 'connection refused', atMs: 2 },
   ]
   counters.recordEnd('failed', refused)
   assert.deepEqual([counters.lastDown, counters.lastError], [null, refused])

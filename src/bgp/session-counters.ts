@@ -31,7 +31,7 @@ export class BgpSessionCounters {
     downs: 0,
     failures: 0,
     malformed: 0,
-    flaws: 0,
+    updateErrors: 0,
   }
 
   lastError: TimestampedError | null = null
@@ -56,7 +56,7 @@ export class BgpSessionCounters {
   received(message: BgpMessage | MalformedMessage): void {
     if ('malformed' in message) this.counters.malformed++
     else this.counters.received[message.type]++
-    if ('updateError' in message && message.updateError !== null) this.counters.flaws++
+    if ('updateError' in message && message.updateError !== null) this.counters.updateErrors++
     this.#onMessage?.('received', message)
   }
 

@@ -23,11 +23,11 @@ export type BgpSessionCounts = Readonly<{
    * session (RFC 7606).
    */
   malformed: number
-  flaws: number
+  updateErrors: number
 }>
 
 /** An error message and its time in milliseconds since the Unix epoch. */
-export type TimestampedError = Readonly<{ why: string; atMs: number }>
+export type TimestampedError = Readonly<{ reason: string; atMs: number }>
 
 export type BgpSessionStatus = Readonly<{
   state: BgpState

@@ -43,9 +43,9 @@ export type BgpSessionOptions = Readonly<{
   /** Called when the session becomes Established. `local` is the local end of the connection, or null if unknown. */
   onEstablished(negotiated: NegotiatedSession, send: SendMessageFn, local: SocketAddress | null): void
   /** Called when an Established session ends. */
-  onDown(why: string): void
+  onDown(reason: string): void
   /** Called when a connection attempt fails. The session retries automatically. */
-  onFailed(why: string): void
+  onFailed(reason: string): void
   onUpdate(update: UpdateMessage): void
   /** Called when the peer requests all routes of a family again with a ROUTE-REFRESH. */
   onRefresh(family: AddressFamily): void
@@ -94,8 +94,8 @@ export class BgpSession {
   }
 
   /** Handles BFD reporting the peer as unreachable: the BGP session is closed and reconnects. */
-  peerDown(why: string, independent: boolean): void {
-    this.#dispatch({ type: 'peerDown', why, independent })
+  peerDown(reason: string, independent: boolean): void {
+    this.#dispatch({ type: 'peerDown', reason, independent })
   }
 
   /** Handles BFD reporting the peer as reachable: a session in backoff dials immediately. */
@@ -221,9 +221,9 @@ export class BgpSession {
       if (message.type === 'update') onUpdate(message)
       else if (message.family !== null) onRefresh(message.family)
     } else {
-      this.#counters.recordEnd(action.type, { why: action.why, atMs: clock.wallMs() })
-      if (action.type === 'down') onDown(action.why)
-      else onFailed(action.why)
+      this.#counters.recordEnd(action.type, { reason: action.reason, atMs: clock.wallMs() })
+      if (action.type === 'down') onDown(action.reason)
+      else onFailed(action.reason)
     }
   }
 
@@ -233,7 +233,7 @@ export class BgpSession {
       stream = await this.#options.connect()
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
-      return this.#dispatch({ type: 'connectFailed', id, why: error.message })
+      return this.#dispatch({ type: 'connectFailed', id, reason: error.message })
     }
     this.#connections.add(id, stream)
     this.#dispatch({ type: 'connected', id })

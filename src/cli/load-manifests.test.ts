@@ -114,7 +114,7 @@ test('loadManifests uses the last definition of a duplicate object and reports b
       const [problem, ...others] = read.problems
       assert.deepEqual(others, [])
       assert.equal(problem?.code, 'duplicateObject')
-      assert.deepEqual([problem.file, problem.getLine], [a, 1])
+      assert.deepEqual([problem.file, problem.line], [a, 1])
       assert.match(problem.message, new RegExp(`${b}:2 and ${a}:1`))
     },
   ))
@@ -160,8 +160,8 @@ test('loaded manifests resolve a problem to the file, line and column of its fie
         message: '',
         transient: false,
       } as const
-      const { file: found, getLine, column } = read.locate(unlocated)
-      assert.deepEqual([found, getLine, column], [file, 6, 3])
+      const { file: found, line, column } = read.locate(unlocated)
+      assert.deepEqual([found, line, column], [file, 6, 3])
       assert.equal(read.getLine(file, 6), '  ports: []')
       assert.equal(read.getLine(file, 9), undefined)
       const unknownObjectProblem = { ...unlocated, object: { ...object, name: 'other' } }

@@ -16,7 +16,7 @@ const buildProblem = (message: string, fields: Partial<Problem> = {}): Problem =
   ...fields,
 })
 const buildFileProblem = (file: string, line: number): Problem =>
-  buildProblem('kind is missing', { object: NO_OBJECT, field: 'kind', code: 'notAnObject', file, getLine: line })
+  buildProblem('kind is missing', { object: NO_OBJECT, field: 'kind', code: 'notAnObject', file, line })
 
 /** Each case has successive problem lists and the complete log that they should produce. */
 const CASES: [name: string, lists: Problem[][], said: string[]][] = [
@@ -48,7 +48,7 @@ const CASES: [name: string, lists: Problem[][], said: string[]][] = [
   ],
   [
     'a problem whose object moves to another line',
-    [[buildProblem('x', { file: 'a.yaml', getLine: 1 })], [buildProblem('x', { file: 'a.yaml', getLine: 7 })]],
+    [[buildProblem('x', { file: 'a.yaml', line: 1 })], [buildProblem('x', { file: 'a.yaml', line: 7 })]],
     ['x'],
   ],
 ]

@@ -53,14 +53,14 @@ export class ProblemLogger {
 }
 
 function buildLogFields(problem: Problem): LogFields {
-  const { code, field, file, getLine } = problem
+  const { code, field, file, line } = problem
   const object = formatObjectName(problem)
   return {
     code,
     ...(object && { object }),
     ...(field && { field }),
     ...(file && { file }),
-    ...(getLine && { line: getLine }),
+    ...(line && { line }),
   }
 }
 

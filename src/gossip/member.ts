@@ -29,7 +29,7 @@ export type Member = {
  * pings. `relay`: it acks only indirect pings sent through the member `by`. `watch`: only its BFD session is up, so no
  * gossip reaches it.
  */
-export type ReachableVia = Readonly<{ way: 'tcp' | 'watch' }> | Readonly<{ way: 'relay'; by: string }>
+export type ReachableVia = Readonly<{ way: 'tcp' | 'bfd' }> | Readonly<{ way: 'relay'; by: string }>
 
 /** Read-only snapshot of a memberlist member for other components, with the address as text. */
 export type MemberView = Readonly<Omit<Member, 'address' | 'versions'> & { address: string }>

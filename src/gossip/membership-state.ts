@@ -174,7 +174,7 @@ export class SwimMembership {
         effects.push(this.#broadcastSuspect(member))
       else if (this.#config.hasFreshProof(member)) {
         suspicion.restartGrace(nowMs)
-        effects.push(this.#broadcastSuspect(member), ...this.setReachableVia(member, { way: 'watch' }))
+        effects.push(this.#broadcastSuspect(member), ...this.setReachableVia(member, { way: 'bfd' }))
       } else effects.push(...this.#markDead(member, this.#buildDeadMessage(member), nowMs))
     }
     return effects
@@ -203,7 +203,7 @@ export class SwimMembership {
   findMostUrgentSuspect(): string | undefined {
     let next: readonly [string, number] | undefined
     for (const [name, { deadlineMs, hasAcked }] of this.#suspicions) {
-      const isSafe = hasAcked || this.members.get(name)?.reachableVia?.way === 'watch'
+      const isSafe = hasAcked || this.members.get(name)?.reachableVia?.way === 'bfd'
       if (!isSafe && (!next || deadlineMs < next[1])) next = [name, deadlineMs]
     }
     return next?.[0]

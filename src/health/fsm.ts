@@ -35,7 +35,7 @@ export const INITIAL_HEALTH_CHECK_STATE: HealthCheckState = { state: 'unknown', 
 export function applyProbeResult(
   { state, streak }: HealthCheckState,
   result: HealthProbeResult,
-): [HealthCheckState, why: string | null] {
+): [HealthCheckState, reason: string | null] {
   const next = result.ok
     ? Math.min(Math.max(streak, 0) + 1, SUCCESS_THRESHOLD)
     : Math.max(Math.min(streak, 0) - 1, -FAILURE_THRESHOLD)

@@ -64,7 +64,10 @@ const IN_CLUSTER_ERROR_CASES: [string, Record<string, string>, Record<string, st
 ]
 for (const [name, files, env, message] of IN_CLUSTER_ERROR_CASES) {
   test(`loadInClusterConfig throws a descriptive error for ${name}`, () => {
-    assert.throws(() => loadInClusterConfig({ root: writeTempFiles(files), env }), { name: 'Fault', message })
+    assert.throws(() => loadInClusterConfig({ root: writeTempFiles(files), env }), {
+      name: 'OperationalError',
+      message,
+    })
   })
 }
 

@@ -9,7 +9,7 @@ export class OperationalError<K extends { code: string }> extends Error {
 
   constructor(kind: K, message: string, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause })
-    this.name = 'Fault'
+    this.name = 'OperationalError'
     this.kind = kind
   }
 }

@@ -20,7 +20,7 @@ export type Problem = Diagnostic &
     transient: boolean
     /** Position of the field, for objects loaded from files. `line` and `column` are 1-based. */
     file?: string
-    getLine?: number
+    line?: number
     column?: number
   }>
 
@@ -49,6 +49,6 @@ export function formatProblem(problem: Problem): string {
 }
 
 /** Formats the position of a problem as `file:line`. Returns '' if the problem is not from a file. */
-export function formatFileLine({ file = '', getLine }: Problem): string {
-  return getLine === undefined ? file : `${file}:${getLine}`
+export function formatFileLine({ file = '', line }: Problem): string {
+  return line === undefined ? file : `${file}:${line}`
 }

@@ -91,7 +91,7 @@ function createDuplicateProblem(
   object: ObjectRef,
   positions: readonly (Readonly<{ file: string }> & Partial<SourcePosition>)[],
 ): Problem {
-  const locations = positions.map(({ file, getLine }) => (getLine === undefined ? file : `${file}:${getLine}`))
+  const locations = positions.map(({ file, line }) => (line === undefined ? file : `${file}:${line}`))
   const name = [object.kind, object.namespace, object.name].filter((part) => part !== '').join('/')
   const message = `${name} is defined at ${locations.join(' and ')}; the last definition wins, so remove the others`
   return {

@@ -233,7 +233,7 @@ for (const [name, text, found, problems, broken] of PROBLEM_CASES) {
     const parsed = parseText(text)
     assert.deepEqual(listKeys(parsed), found)
     assert.deepEqual(
-      parsed.problems.map(({ code, field, getLine }) => [code, field, getLine]),
+      parsed.problems.map(({ code, field, line }) => [code, field, line]),
       problems,
     )
     assert.equal(parsed.broken, broken)

@@ -9,7 +9,7 @@ import type { FieldPath } from './prune-and-default.ts'
 import { getNodeOffset } from './yaml-to-json.ts'
 
 /** A position in a text file. `line` and `column` are 1-based. */
-export type SourcePosition = Readonly<{ getLine: number; column: number }>
+export type SourcePosition = Readonly<{ line: number; column: number }>
 
 /**
  * Location of an object in a manifest file: its document spans the character offsets `start` to `end`, and the object
@@ -40,7 +40,7 @@ export class ManifestText {
       if ((this.#lineStarts[middle] ?? 0) <= offset) low = middle
       else high = middle
     }
-    return { getLine: low + 1, column: offset - (this.#lineStarts[low] ?? 0) + 1 }
+    return { line: low + 1, column: offset - (this.#lineStarts[low] ?? 0) + 1 }
   }
 
   /** Returns the line with the given 1-based number without its line break, or undefined if there is none. */

@@ -21,7 +21,7 @@ export type BfdFastPathCounters = Readonly<{
   accepted: number
   reported: number
   /** Packets dropped because their authentication tag was missing or wrong, or because they were replayed. */
-  unproven: number
+  authFailed: number
   /**
    * Received packets that were dropped, by reason: TTL too low, rate limit for reports and echoes exceeded, longer than
    * any valid packet, or received on an interface other than the session's.

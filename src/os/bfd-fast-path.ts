@@ -154,14 +154,14 @@ class LinuxBfdFastPath implements BfdFastPath {
     if (this.#finalCounters) return this.#finalCounters
     const counts = new BigUint64Array(COUNTER_COUNT)
     this.#native.bfdRead(this.#handle, asByteView(counts))
-    const [sent = 0, unsent = 0, accepted = 0, delivered = 0, unproven = 0, ...dropped] = Array.from(counts, Number)
+    const [sent = 0, unsent = 0, accepted = 0, delivered = 0, authFailed = 0, ...dropped] = Array.from(counts, Number)
     const [ttl = 0, flood = 0, oversized = 0, byInterface = 0] = dropped
     return {
       sent,
       sendErrors: unsent,
       accepted,
       reported: delivered,
-      unproven,
+      authFailed,
       dropped: { ttl, flood, oversized, interface: byInterface },
     }
   }

@@ -55,6 +55,6 @@ const INVALID_CASES: readonly (readonly [string, BgpPeerSecurity, RegExp])[] = [
 ]
 for (const [address, peer, message] of INVALID_CASES) {
   test(`parsePeerRules rejects an invalid peer with the error ${message.source}`, () => {
-    assert.throws(() => parsePeerRules(new Map([[address, peer]])), { name: 'Fault', message })
+    assert.throws(() => parsePeerRules(new Map([[address, peer]])), { name: 'OperationalError', message })
   })
 }

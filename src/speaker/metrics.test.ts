@@ -78,7 +78,7 @@ test('the memberlist metrics count live and missing speakers, and report a BFD-o
   registerMemberlistMetrics(metrics, 'iris1', { members: () => members, listMissing: () => ['192.0.2.3'] })
   assert.match(metrics.render(), /^metallb_speaker_memberlist_members\{node="iris1"\} 2$/m)
   assert.match(metrics.render(), /^metallb_speaker_memberlist_missing_members\{node="iris1"\} 1$/m)
-  Object.assign(members[1] ?? {}, { detour: { way: 'watch' } })
+  Object.assign(members[1] ?? {}, { detour: { way: 'bfd' } })
   assert.match(metrics.render(), /^metallb_speaker_memberlist_members\{node="iris1"\} 1$/m)
   assert.match(metrics.render(), /^metallb_speaker_memberlist_missing_members\{node="iris1"\} 2$/m)
 })

@@ -36,7 +36,7 @@ export function registerMemberlistMetrics(
 ): void {
   // A member that is reachable only over BFD keeps its addresses but exchanges no gossip, so it is reported as missing.
   const listLiveMembers = () => speakerList.members().filter(isLiveMember)
-  const countBfdOnlyMembers = () => listLiveMembers().filter(({ reachableVia }) => reachableVia?.way === 'watch').length
+  const countBfdOnlyMembers = () => listLiveMembers().filter(({ reachableVia }) => reachableVia?.way === 'bfd').length
   metrics
     .gauge(
       'metallb_speaker_memberlist_members',

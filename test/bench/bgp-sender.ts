@@ -63,7 +63,7 @@ function buildPeerConfig({ name, to, localAsn, remoteAs, routerId }: BgpSenderPe
     gracefulRestart: null,
     hostname: null,
   } as const
-  return { name, config, transport: { dial: { to }, withheld: null } }
+  return { name, config, transport: { dial: { to }, dialBlocker: null } }
 }
 
 function routeToAllPeers(...selected: readonly BgpRoute[]): PeerRoute[] {

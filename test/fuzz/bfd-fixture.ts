@@ -95,7 +95,7 @@ export class RecordingBfdFastPath implements BfdFastPath {
       sendErrors: 0,
       accepted: 0,
       reported: 0,
-      unproven: 0,
+      authFailed: 0,
       dropped: { ttl: 0, flood: 0, oversized: 0, interface: 0 },
     }
   }

@@ -130,8 +130,8 @@ function frameWithCorruption(type: number, body: Uint8Array, random: () => numbe
 /** Checks every invariant of a decode result on which a session relies, and returns a label for the outcome. */
 function checkDecodeResult(result: BgpMessage | MalformedMessage, options: CodecOptions): string {
   if ('malformed' in result) {
-    const { code, subcode, data, why } = result.malformed
-    assert([1, 2, 3, 7].includes(code) && subcode <= 11 && why !== '')
+    const { code, subcode, data, reason } = result.malformed
+    assert([1, 2, 3, 7].includes(code) && subcode <= 11 && reason !== '')
     const reply = encodeBgpMessage({ type: 'notification', code, subcode, data, reason: '' }, options)
     assert(!('malformed' in decodeBgpMessage(reply, options)), 'the NOTIFICATION for the peer must be a valid message')
     return `${code}/${subcode}`
@@ -189,7 +189,7 @@ function frameInChunks(bytes: Uint8Array, maxBytes: number, random: () => number
     framer.push(bytes.slice(offset, end))
     offset = end
     for (let next = framer.next(maxBytes); next !== null; next = framer.next(maxBytes)) {
-      if (!(next instanceof Uint8Array)) return [...frames, next.malformed.why]
+      if (!(next instanceof Uint8Array)) return [...frames, next.malformed.reason]
       frames.push(Buffer.from(next).toString('hex'))
     }
   }

@@ -31,9 +31,9 @@ function assertValidResult({ entries, problems, broken }: ManifestFile): void {
     assert.doesNotMatch(ref.namespace + ref.name, /\/|^\.+$/, 'object names must be safe to use as file names')
     if (object) JSON.stringify(object)
   }
-  for (const { message, code, getLine, column, severity } of problems) {
+  for (const { message, code, line, column, severity } of problems) {
     assert(
-      message !== '' && code !== '' && (getLine ?? 0) >= 1 && (column ?? 0) >= 1,
+      message !== '' && code !== '' && (line ?? 0) >= 1 && (column ?? 0) >= 1,
       'a problem must have a message, a code and a position',
     )
     assert.doesNotMatch(

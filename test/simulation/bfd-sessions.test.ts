@@ -68,7 +68,7 @@ test('BFD reports a dead peer once, within the detection time', async () => {
     [state, diag, remoteDiscriminator, detectMs, upEvents, downEvents],
     ['Down', 'timeExpired', 0, 0, 1, 1],
   )
-  assert.deepEqual(lastDown, { why: DETECTION_EXPIRED.slice('down peer: BFD: '.length), atMs: stateSinceMs })
+  assert.deepEqual(lastDown, { reason: DETECTION_EXPIRED.slice('down peer: BFD: '.length), atMs: stateSinceMs })
 })
 
 test('one-way packet loss takes both BFD sides Down within two detection times, and both recover', async () => {
@@ -175,7 +175,7 @@ test('BFD reports no failure to BGP when the peer signals AdminDown, even if it 
     killRouter({ clock, network }, b)
     await clock.advance(5000)
     assert.deepEqual([a.reports, b.reports], [['up peer'], ['up peer']], end)
-    assert.match(a.view.lastDown?.why ?? '', /has switched BFD off/)
+    assert.match(a.view.lastDown?.reason ?? '', /has switched BFD off/)
     assert.equal(a.view.downEvents, 1)
   }
 })

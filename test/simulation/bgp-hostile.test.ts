@@ -197,7 +197,7 @@ test('a BGP session backs off and counts flaps when the peer sends a malformed U
   const view = near.session.getStatus()
   assert.ok(view.flaps > 20, `${view.flaps}`)
   assert.equal(view.counters.downs, view.counters.malformed)
-  assert.match(view.lastError?.why ?? '', /^received a malformed message: /)
+  assert.match(view.lastError?.reason ?? '', /^received a malformed message: /)
   const retryDelays = near.dials.slice(1).map((at, before) => at - (near.dials[before] ?? 0))
   for (const [at, wait] of retryDelays.entries()) {
     const maxWait = at === 0 ? 0 : Math.min(2 ** (at - 1), 120)

@@ -61,7 +61,7 @@ test("the looking glass shows a peer's state, routes, metrics and messages from 
   speaker.markPlanned()
   speaker.configure([buildPeerConfig('tor', TOR)])
   assert.deepEqual(getNestedField(getResponse(), 'held'), [
-    { peer: 'tor', prefix: '192.0.2.1/32', why: 'notEstablished' },
+    { peer: 'tor', prefix: '192.0.2.1/32', reason: 'notEstablished' },
   ])
   assert.deepEqual(debug.debugBgp(TOR, true), ['tor'])
   await sim.waitUntil(() => getNestedList(getResponse(), 'routes').length > 0, 60_000, 'the route is advertised')
@@ -98,7 +98,7 @@ test('the looking glass shows why a BGP session closed and reports it as down in
   router.getSession(NODE).session.stop({ kind: 'drain', text: 'moved to rack 4' })
   await sim.waitUntil(() => state() !== 'Established', 10_000, 'the session is down')
   const [peer] = getNestedList(getResponse(), 'peers')
-  assert.match(String(getNestedField(peer, 'lastError', 'why')), /moved to rack 4/)
+  assert.match(String(getNestedField(peer, 'lastError', 'reason')), /moved to rack 4/)
   assert.match(
     lines.join(''),
     /"type":"notification","says":"Cease: administrative shutdown \(\\"moved to rack 4\\"\)"/,

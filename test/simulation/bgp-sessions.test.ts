@@ -143,7 +143,10 @@ test('a BGP session detects an unresponsive peer at hold timer expiry and reconn
   const noticedAfter = sim.nowSeconds() - lostAt
   assert.ok(noticedAfter > 60 && noticedAfter <= 90, `${noticedAfter} s`)
   assert.equal(near.log[1], 'down: hold time expired: no message received from the peer for 90 s')
-  assert.equal(near.session.getStatus().lastError?.why, 'hold time expired: no message received from the peer for 90 s')
+  assert.equal(
+    near.session.getStatus().lastError?.reason,
+    'hold time expired: no message received from the peer for 90 s',
+  )
   await sim.clock.advance(30 * MINUTE_MS)
   const restarted = await BgpSessionHost.create(sim, {
     address: PEER_ADDRESS,
@@ -327,6 +330,6 @@ test('a BGP session retries a refused connection with exponential backoff from 1
     const maxWait = Math.min(2 ** at, 10)
     assert.ok(wait >= 0.75 * maxWait && wait <= maxWait + 0.1, `wait ${at}: ${wait} s`)
   }
-  assert.match(near.session.getStatus().lastError?.why ?? '', /nobody listens/)
+  assert.match(near.session.getStatus().lastError?.reason ?? '', /nobody listens/)
   assert.deepEqual([near.session.getStatus().attempts, near.session.getStatus().flaps], [near.dials.length, 0])
 })

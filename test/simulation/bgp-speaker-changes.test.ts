@@ -77,7 +77,7 @@ const RESETTING_CHANGES: readonly (readonly [string, BgpPeerConfig])[] = [
 
 function buildDialConfig(fields: object): BgpPeerConfig {
   const dial = { to: { address: ADDRESSES[1], port: BGP_PORT }, ...fields }
-  return { ...buildPeerConfig('tor1', ADDRESSES[1]), transport: { dial, withheld: null } }
+  return { ...buildPeerConfig('tor1', ADDRESSES[1]), transport: { dial, dialBlocker: null } }
 }
 
 for (const [field, peerConfig] of RESETTING_CHANGES) {
@@ -126,7 +126,7 @@ test('BgpSpeaker sends Cease only to a removed peer, and reconnects a re-added p
   )
   assert.deepEqual([received[0]?.receivedMessageCount, received[2]?.receivedMessageCount], [before[0], before[2]])
   assert.deepEqual(
-    [...node.speaker.listSuppressed('tor1')].map(({ why }) => why),
+    [...node.speaker.listSuppressed('tor1')].map(({ reason }) => reason),
     ['notEstablished'],
   )
 })
@@ -163,7 +163,7 @@ test('BgpSpeaker keeps an established session when dialing its peer is blocked, 
   )
   node.speaker.configure(withBlocked)
   await sim.clock.advance(10 * MINUTE_MS)
-  assert.deepEqual([node.isUp('tor1'), node.getPeerStatus('tor1').withheld?.reason], [true, 'waitsForBfd'])
+  assert.deepEqual([node.isUp('tor1'), node.getPeerStatus('tor1').dialBlocker?.reason], [true, 'waitsForBfd'])
   assert.equal(node.getPeerStatus('tor1').to?.address, ADDRESSES[1])
   received[1]?.session.stop({ kind: 'drain', text: '' })
   received[1]?.session.start()
@@ -193,12 +193,15 @@ test('BgpSpeaker lists a peer that cannot be dialled, with the reason', async ()
   const { sim, node } = await startWithThreeRouters()
   const peerConfig: BgpPeerConfig = {
     ...buildPeerConfig('spine', '10.0.9.9'),
-    transport: { dial: null, withheld: { reason: 'noNeighbour', message: 'nobody on eth1 says that it is a router' } },
+    transport: {
+      dial: null,
+      dialBlocker: { reason: 'noNeighbour', message: 'nobody on eth1 says that it is a router' },
+    },
   }
   node.speaker.configure([...buildPeerConfigs(), peerConfig])
   await sim.clock.advance(MINUTE_MS)
-  const { to, withheld, session } = node.getPeerStatus('spine')
-  assert.deepEqual([to, withheld?.reason, session.state], [null, 'noNeighbour', 'Idle'])
+  const { to, dialBlocker, session } = node.getPeerStatus('spine')
+  assert.deepEqual([to, dialBlocker?.reason, session.state], [null, 'noNeighbour', 'Idle'])
   assert.equal(node.sockets.dials.length, 3)
 })
 

@@ -106,7 +106,7 @@ export class SimBgpNode {
   listPeerEvents(name: string): string[] {
     return this.events
       .filter(({ peer }) => peer === name)
-      .map((one) => ('why' in one ? `${one.type}: ${one.why}` : one.type))
+      .map((one) => ('reason' in one ? `${one.type}: ${one.reason}` : one.type))
   }
 }
 
@@ -127,13 +127,13 @@ export const NODE_SESSION_CONFIG: BgpSessionConfig = {
 /** Builds the configuration of a BGP peer that the node dials at the given address. */
 export function buildPeerConfig(name: string, address: string, config: Partial<BgpSessionConfig> = {}): BgpPeerConfig {
   const dial = { to: { address, port: BGP_PORT } }
-  return { name, config: { ...NODE_SESSION_CONFIG, ...config }, transport: { dial, withheld: null } }
+  return { name, config: { ...NODE_SESSION_CONFIG, ...config }, transport: { dial, dialBlocker: null } }
 }
 
 /** Returns a copy of a BGP peer configuration in which dialing is blocked because BFD is not up. */
 export function withDialBlocked(peerConfig: BgpPeerConfig): BgpPeerConfig {
-  const withheld = { reason: 'waitsForBfd', message: 'BFD is not up' } as const
-  return { ...peerConfig, transport: { dial: null, withheld } }
+  const dialBlocker = { reason: 'waitsForBfd', message: 'BFD is not up' } as const
+  return { ...peerConfig, transport: { dial: null, dialBlocker } }
 }
 
 /** A simulated BGP router with one passive session per node, each with its table of received routes. */

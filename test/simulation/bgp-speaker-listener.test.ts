@@ -32,7 +32,7 @@ function createPeeredNodes() {
 
 function withDialOptions(peerConfig: BgpPeerConfig, fields: object): BgpPeerConfig {
   const { dial } = peerConfig.transport
-  return dial === null ? peerConfig : { ...peerConfig, transport: { dial: { ...dial, ...fields }, withheld: null } }
+  return dial === null ? peerConfig : { ...peerConfig, transport: { dial: { ...dial, ...fields }, dialBlocker: null } }
 }
 
 test('BgpSpeaker never dials a passive peer, accepts its connection and advertises all routes', async () => {

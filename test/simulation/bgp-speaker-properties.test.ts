@@ -69,7 +69,7 @@ class RandomSpeakerFixture {
         () => this.#configure(at, buildPeerConfig(name, `10.0.1.${at + 1}`, { hostname: `h${this.randomBelow(9)}` })),
       ],
       ['intervals', 1, () => this.#configure(at, buildPeerConfig(name, `10.0.1.${at + 1}`, { connectMs: 1000 }))],
-      ['withheld', 1, () => this.#configure(at, withDialBlocked(buildPeerConfig(name, `10.0.1.${at + 1}`)))],
+      ['dialBlocker', 1, () => this.#configure(at, withDialBlocked(buildPeerConfig(name, `10.0.1.${at + 1}`)))],
       ['removed', 1, () => speaker.configure(this.peerConfigs.filter((setup) => setup.name !== name))],
       ['configured', 2, () => speaker.configure(this.peerConfigs)],
       ['drain', 1, () => speaker.drain(true)],

@@ -165,7 +165,7 @@ test('BgpSpeaker accepts and counts reflected routes with ORIGINATOR_ID and CLUS
   })
   await sim.clock.advance(50)
   const { received, session } = node.getPeerStatus('tor')
-  assert.deepEqual([received, session.counters.flaws], [{ announced: 1, withdrawn: 0 }, 0])
+  assert.deepEqual([received, session.counters.updateErrors], [{ announced: 1, withdrawn: 0 }, 0])
   assert.deepEqual(node.listPeerEvents('tor'), ['up'])
 })
 
@@ -185,7 +185,7 @@ test("BgpSpeaker updates next hops when the node's addresses change, and sends n
   await sim.clock.advance(50)
   assert.deepEqual(routerSession.prefixes, [])
   assert.deepEqual(
-    [...node.speaker.listSuppressed('tor')].map(({ why: reason }) => reason),
+    [...node.speaker.listSuppressed('tor')].map(({ reason }) => reason),
     ['noNextHop'],
   )
 })

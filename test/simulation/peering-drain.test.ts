@@ -82,7 +82,7 @@ for (const [name, object] of LEAVING_CASES) {
     await sim.advance(120_000)
     assert.equal(tor.log.length, 2, 'the speaker must not dial again')
     assert.deepEqual(
-      [...node.peering.stats.peers()].map(({ withheld }) => withheld?.reason),
+      [...node.peering.stats.peers()].map(({ dialBlocker }) => dialBlocker?.reason),
       ['nodeLeaving'],
     )
     assert.ok((await node.stop()) < 10, 'stopping must not wait for another drain')

@@ -191,7 +191,7 @@ export class PeeringNode {
     })
     this.peering.onSession((event) => {
       if (event.type !== 'conflictsChanged')
-        this.sessionEvents.push(`${event.type} ${event.peer}${'why' in event ? `: ${event.why}` : ''}`)
+        this.sessionEvents.push(`${event.type} ${event.peer}${'reason' in event ? `: ${event.reason}` : ''}`)
     })
     this.speaker = this.#createSpeaker(options.ignoreExcludeLabel ?? false)
     registerPeerMetrics(this.metrics, this.peering.stats)
@@ -220,7 +220,7 @@ export class PeeringNode {
 
   getPeerState(name = 'tor'): string {
     const view = [...this.peering.stats.peers()].find((one) => one.name === name)
-    return view ? (view.withheld?.reason ?? view.session.state) : 'none'
+    return view ? (view.dialBlocker?.reason ?? view.session.state) : 'none'
   }
 
   isUp(name = 'tor'): boolean {

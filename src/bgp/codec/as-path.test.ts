@@ -31,7 +31,9 @@ function encodeAttribute(head: string, value: Uint8Array): string {
 function decodeAttributes(more: string): PathAttributes | string {
   const result = decodeBgpMessage(buildUpdateFromHex(`${ORIGIN} ${NEXT_HOP} ${more}`, NET), TWO_OCTET_AS_OPTIONS)
   assert(!('malformed' in result) && result.type === 'update')
-  return result.updateError === null ? result.attributes : `${result.updateError.treatment} ${result.updateError.why}`
+  return result.updateError === null
+    ? result.attributes
+    : `${result.updateError.treatment} ${result.updateError.reason}`
 }
 
 /** Each case has a name, AS_PATH, AS4_PATH and the expected merged path (RFC 6793 §4.2.3). */

@@ -68,8 +68,8 @@ function* splitAttributes(bytes: Uint8Array, errors: UpdateErrorCollector): Gene
     const end = start + (extended ? (high << 8) | low : high)
     if (end > bytes.length) {
       const data = bytes.subarray(at)
-      const why = `attribute ${code} overruns the attributes field`
-      errors.add({ treatment: 'treatAsWithdraw', subcode: UPDATE_ERROR_SUBCODES.malformedList, data, why })
+      const reason = `attribute ${code} overruns the attributes field`
+      errors.add({ treatment: 'treatAsWithdraw', subcode: UPDATE_ERROR_SUBCODES.malformedList, data, reason })
       return
     }
     yield { flags, code, value: bytes.subarray(start, end), whole: bytes.subarray(at, end) }
@@ -84,7 +84,7 @@ function* splitAttributes(bytes: Uint8Array, errors: UpdateErrorCollector): Gene
 function buildDuplicateError({ code, whole }: RawAttribute): UpdateError {
   const prefixes = code === ATTRIBUTE_TYPE_CODES.mpReach || code === ATTRIBUTE_TYPE_CODES.mpUnreach
   const treatment = prefixes ? 'reset' : 'attributeDiscard'
-  return { treatment, subcode: UPDATE_ERROR_SUBCODES.malformedList, data: whole, why: `duplicate attribute ${code}` }
+  return { treatment, subcode: UPDATE_ERROR_SUBCODES.malformedList, data: whole, reason: `duplicate attribute ${code}` }
 }
 
 function handleUnknownAttribute(
@@ -93,8 +93,8 @@ function handleUnknownAttribute(
   errors: UpdateErrorCollector,
 ): void {
   if ((flags & ATTRIBUTE_FLAGS.optional) === 0) {
-    const why = `unrecognized well-known attribute ${code}`
-    errors.add({ treatment: 'reset', subcode: UPDATE_ERROR_SUBCODES.unrecognizedWellKnown, data: whole, why })
+    const reason = `unrecognized well-known attribute ${code}`
+    errors.add({ treatment: 'reset', subcode: UPDATE_ERROR_SUBCODES.unrecognizedWellKnown, data: whole, reason })
   } else if ((flags & ATTRIBUTE_FLAGS.transitive) !== 0) unknown.push({ flags, code, value: value.slice() })
 }
 
@@ -113,8 +113,8 @@ function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, contex
   const isAs4Attribute = name === 'as4Path' || name === 'as4Aggregator'
   if (isAs4Attribute && codecOptions.fourOctetAs)
     return errors.add(buildDiscardError(`${name} from a 4-octet AS speaker`))
-  const reportError = (subcode: number, why: string, treatment: UpdateErrorTreatment = rule.treatment): void =>
-    errors.add({ treatment, subcode, data: raw.whole, why: `${name}: ${why}` })
+  const reportError = (subcode: number, reason: string, treatment: UpdateErrorTreatment = rule.treatment): void =>
+    errors.add({ treatment, subcode, data: raw.whole, reason: `${name}: ${reason}` })
   // RFC 7606 §3 c: wrong flags always cause treat-as-withdraw. The prefixes are still decoded so that they can be
   // withdrawn.
   const flagsWrong = (raw.flags & ATTRIBUTE_CATEGORY_MASK) !== rule.flags
@@ -138,7 +138,7 @@ function handleMultiprotocolAttribute(
   const errorFields = { subcode: UPDATE_ERROR_SUBCODES.optional, data: raw.whole }
   const reportUndecoded = (undecoded: UndecodedNlri): void => {
     if ('ignored' in undecoded) errors.add(buildDiscardError(`${name}: ${undecoded.ignored}`))
-    else errors.add({ treatment: 'reset', ...errorFields, why: `${name}: ${undecoded.unreadable}` })
+    else errors.add({ treatment: 'reset', ...errorFields, reason: `${name}: ${undecoded.unreadable}` })
   }
   if (name === 'mpUnreach') {
     const unreach = decodeMpUnreachNlri(raw.value, codecOptions)
@@ -153,7 +153,7 @@ function handleMultiprotocolAttribute(
   errors.add({
     treatment: 'treatAsWithdraw',
     ...errorFields,
-    why: `${name}: the next hop is not a unicast host address`,
+    reason: `${name}: the next hop is not a unicast host address`,
   })
 }
 

@@ -344,7 +344,7 @@ for (const [name, hex, expected, data] of MALFORMED) {
     assert.equal(`${code}/${subcode}`, expected)
     // RFC 7313 §5: the error data is the complete message.
     assert.equal(toHex(result.malformed.data), toHex(code === 7 ? fromHex(hex) : fromHex(data)))
-    assert.notEqual(result.malformed.why, '')
+    assert.notEqual(result.malformed.reason, '')
   })
 }
 

@@ -23,15 +23,15 @@ const BAD_TYPE = 3
 type NotificationFields = Readonly<{ code: number; subcode: number; data?: Uint8Array }>
 
 /** Builds the decode result for a malformed BGP message, which resets the session. `data` is copied. */
-export function buildMalformedResult({ code, subcode, data }: NotificationFields, why: string): MalformedMessage {
-  return { malformed: { code, subcode, data: data?.slice() ?? new Uint8Array(0), why } }
+export function buildMalformedResult({ code, subcode, data }: NotificationFields, reason: string): MalformedMessage {
+  return { malformed: { code, subcode, data: data?.slice() ?? new Uint8Array(0), reason } }
 }
 
 /** Builds a Bad Message Length error, whose data is the length field of the header. */
-export function buildBadLengthError(bytes: Uint8Array, why: string): MalformedMessage {
+export function buildBadLengthError(bytes: Uint8Array, reason: string): MalformedMessage {
   return buildMalformedResult(
     { code: NOTIFICATION_ERROR_CODES.header, subcode: BAD_LENGTH, data: bytes.subarray(16, 18) },
-    why,
+    reason,
   )
 }
 

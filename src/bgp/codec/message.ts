@@ -94,7 +94,7 @@ export type UpdateMessage = Readonly<{
    * Most severe error that does not reset the session (RFC 7606), or null. Its treatment is already applied: with
    * `treatAsWithdraw` all prefixes are in `unreach`, and discarded attributes are absent.
    */
-  updateError: Readonly<{ treatment: 'treatAsWithdraw' | 'attributeDiscard'; why: string }> | null
+  updateError: Readonly<{ treatment: 'treatAsWithdraw' | 'attributeDiscard'; reason: string }> | null
 }>
 
 /**
@@ -126,7 +126,7 @@ export type BgpMessage = OpenMessage | UpdateMessage | NotificationMessage | Kee
  * to send.
  */
 export type MalformedMessage = Readonly<{
-  malformed: Readonly<{ code: number; subcode: number; data: Uint8Array; why: string }>
+  malformed: Readonly<{ code: number; subcode: number; data: Uint8Array; reason: string }>
 }>
 
 /** Negotiated capabilities that affect how BGP messages are encoded and decoded. */

@@ -36,10 +36,14 @@ export const OPEN_ERROR_SUBCODES = {
   capability: 7,
 } as const
 
-function buildOpenError(subcode: keyof typeof OPEN_ERROR_SUBCODES, why: string, data?: Uint8Array): MalformedMessage {
+function buildOpenError(
+  subcode: keyof typeof OPEN_ERROR_SUBCODES,
+  reason: string,
+  data?: Uint8Array,
+): MalformedMessage {
   return buildMalformedResult(
     { code: NOTIFICATION_ERROR_CODES.open, subcode: OPEN_ERROR_SUBCODES[subcode], ...(data && { data }) },
-    why,
+    reason,
   )
 }
 

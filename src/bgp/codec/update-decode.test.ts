@@ -330,11 +330,11 @@ test('decodeUpdate reports the first of the most severe errors', () => {
   const withdraw = '80 04 00'
   assert.deepEqual(decodeUpdateError(`${discard} ${withdraw} c0 08 00 ${BASE}`), {
     treatment: 'treatAsWithdraw',
-    why: 'med: 0 bytes',
+    reason: 'med: 0 bytes',
   })
   assert.deepEqual(decodeUpdateError(`${discard} ${BASE} ${ORIGIN}`), {
     treatment: 'attributeDiscard',
-    why: 'atomicAggregate: 1 bytes',
+    reason: 'atomicAggregate: 1 bytes',
   })
 })
 

@@ -71,8 +71,11 @@ function splitUpdate(body: Uint8Array): UpdateFields | MalformedMessage {
   const announced = decodeNlriPrefixes(body.subarray(attributesEnd), 'ipv4')
   // RFC 7606 §5.3: prefixes that cannot be parsed cannot be withdrawn, so the session is reset.
   if (withdrawn === null || announced === null) {
-    const why = 'invalid IPv4 prefix length or truncated prefix'
-    return buildMalformedResult({ code: NOTIFICATION_ERROR_CODES.update, subcode: UPDATE_ERROR_SUBCODES.network }, why)
+    const reason = 'invalid IPv4 prefix length or truncated prefix'
+    return buildMalformedResult(
+      { code: NOTIFICATION_ERROR_CODES.update, subcode: UPDATE_ERROR_SUBCODES.network },
+      reason,
+    )
   }
   return { withdrawn, attributes: body.subarray(attributesStart, attributesEnd), announced }
 }
@@ -91,7 +94,7 @@ function findMissingAttribute({ announced }: UpdateFields, { draft, present }: D
     treatment: 'treatAsWithdraw',
     subcode: UPDATE_ERROR_SUBCODES.missingWellKnown,
     data,
-    why: `${missing} is missing`,
+    reason: `${missing} is missing`,
   }
 }
 
@@ -139,7 +142,7 @@ function assembleUpdate(
     updateError:
       updateError === null || updateError.treatment === 'reset'
         ? null
-        : { treatment: updateError.treatment, why: updateError.why },
+        : { treatment: updateError.treatment, reason: updateError.reason },
   }
 }
 

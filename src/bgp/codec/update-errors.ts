@@ -14,7 +14,7 @@ export type UpdateError = Readonly<{
   treatment: UpdateErrorTreatment | 'reset'
   subcode: number
   data: Uint8Array
-  why: string
+  reason: string
 }>
 
 const SEVERITY = { attributeDiscard: 1, treatAsWithdraw: 2, reset: 3 } as const
@@ -34,11 +34,11 @@ export class UpdateErrorCollector {
 }
 
 /** Builds an UPDATE error that is handled by discarding the attribute (RFC 7606). */
-export function buildDiscardError(why: string): UpdateError {
-  return { treatment: 'attributeDiscard', subcode: UPDATE_ERROR_SUBCODES.optional, data: new Uint8Array(0), why }
+export function buildDiscardError(reason: string): UpdateError {
+  return { treatment: 'attributeDiscard', subcode: UPDATE_ERROR_SUBCODES.optional, data: new Uint8Array(0), reason }
 }
 
 /** Converts an UPDATE error to a malformed-message result, which resets the BGP session. */
-export function toSessionResetError({ subcode, data, why }: UpdateError): MalformedMessage {
-  return buildMalformedResult({ code: NOTIFICATION_ERROR_CODES.update, subcode, data }, why)
+export function toSessionResetError({ subcode, data, reason }: UpdateError): MalformedMessage {
+  return buildMalformedResult({ code: NOTIFICATION_ERROR_CODES.update, subcode, data }, reason)
 }

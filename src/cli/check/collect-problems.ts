@@ -141,8 +141,8 @@ function truncateSimilar(problems: readonly Problem[]): Problem[] {
 function deduplicate(problems: readonly Problem[]): Problem[] {
   const byIdentity = new Map(
     problems.map((problem) => {
-      const { object, file, getLine, column, field, code, message } = problem
-      return [JSON.stringify([getRefKey(object), file, getLine, column, field, code, message]), problem]
+      const { object, file, line, column, field, code, message } = problem
+      return [JSON.stringify([getRefKey(object), file, line, column, field, code, message]), problem]
     }),
   )
   return [...byIdentity.values()]
@@ -150,7 +150,5 @@ function deduplicate(problems: readonly Problem[]): Problem[] {
 
 /** Compares two problems by file, line and column, which is the order in which they are displayed. */
 export function compareByPosition(a: Problem, b: Problem): number {
-  return (
-    comparePaths(a.file ?? '', b.file ?? '') || (a.getLine ?? 0) - (b.getLine ?? 0) || (a.column ?? 0) - (b.column ?? 0)
-  )
+  return comparePaths(a.file ?? '', b.file ?? '') || (a.line ?? 0) - (b.line ?? 0) || (a.column ?? 0) - (b.column ?? 0)
 }

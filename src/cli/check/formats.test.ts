@@ -18,7 +18,7 @@ const OVERLAP: Problem = {
   message: '100% of it, twice',
   transient: false,
   file: 'a b/pools,1.yaml',
-  getLine: 7,
+  line: 7,
   column: 5,
 }
 const SYNTAX: Problem = {
@@ -29,7 +29,7 @@ const SYNTAX: Problem = {
   message: 'the key a stands here again',
   transient: false,
   file: '-',
-  getLine: 12,
+  line: 12,
   column: 1,
 }
 const REPORT: CheckReport = {
@@ -180,7 +180,7 @@ function getPhysicalLocations({ results }: SarifRun): PhysicalLocation[] {
   return results.flatMap(({ locations }) => locations.map(({ physicalLocation }) => physicalLocation))
 }
 
-const { file: _file, getLine: _line, column: _column, ...WITHOUT_POSITION } = OVERLAP
+const { file: _file, line: _line, column: _column, ...WITHOUT_POSITION } = OVERLAP
 const WHOLE_FILE: Problem = { ...WITHOUT_POSITION, file: 'a.yaml' }
 const SARIF_LOGS: Record<string, CheckReport> = {
   'with problems': { ...REPORT, problems: [OVERLAP, SYNTAX, OVERLAP, WITHOUT_POSITION, WHOLE_FILE] },

@@ -35,20 +35,20 @@ function formatText({ problems, objects, skippedDocuments, getSourceLine }: Chec
 }
 
 function formatHeadline(problem: Problem): string {
-  const { file, getLine, column, severity, code } = problem
-  const position = [file ?? '', getLine, column].filter((part) => part !== undefined && part !== '').join(':')
+  const { file, line, column, severity, code } = problem
+  const position = [file ?? '', line, column].filter((part) => part !== undefined && part !== '').join(':')
   return `${position === '' ? '' : `${sanitizeForTerminal(position)}: `}${severity}: ${formatProblemLine(problem)} [${code}]`
 }
 
-function formatExcerpt({ object, file, getLine, column = 1 }: Problem, lineOf: CheckReport['getSourceLine']): string {
+function formatExcerpt({ object, file, line, column = 1 }: Problem, lineOf: CheckReport['getSourceLine']): string {
   const sourceLine =
-    file === undefined || getLine === undefined || object.kind === 'Secret' ? undefined : lineOf(file, getLine)
+    file === undefined || line === undefined || object.kind === 'Secret' ? undefined : lineOf(file, line)
   if (sourceLine === undefined) return ''
   const text = redactPasswords(sourceLine)
   const start = text.length <= MAX_EXCERPT_COLUMNS ? 0 : Math.max(0, column - 1 - EXCERPT_LEADING_COLUMNS)
   const ellipsis = start > 0 ? '…' : ''
   const shown = `${ellipsis}${sanitizeForTerminal(text.slice(start, start + MAX_EXCERPT_COLUMNS))}${start + MAX_EXCERPT_COLUMNS < text.length ? '…' : ''}`
-  const margin = String(getLine)
+  const margin = String(line)
   const mark = ' '.repeat(ellipsis.length + column - 1 - start)
   return `  ${margin} | ${shown}\n  ${' '.repeat(margin.length)} | ${mark}^\n`
 }
@@ -77,8 +77,8 @@ function formatSkippedCount(others: number): string {
  * are 0.
  */
 function formatJson({ problems }: CheckReport): string {
-  const rows = problems.map(({ severity, object, field, code, message, file = '', getLine = 0, column = 0 }) => {
-    return { severity, ...object, field, code, message, file, line: getLine, column }
+  const rows = problems.map(({ severity, object, field, code, message, file = '', line = 0, column = 0 }) => {
+    return { severity, ...object, field, code, message, file, line, column }
   })
   return formatJsonOutput({ problems: rows, ...countBySeverity(problems) })
 }
@@ -110,8 +110,8 @@ function toSarifRule(code: string): object {
 }
 
 function toSarifResult(problem: Problem, ruleIndex: number): object {
-  const { code, severity, file, getLine, column } = problem
-  const region = getLine === undefined ? {} : { region: { startLine: getLine, startColumn: column ?? 1 } }
+  const { code, severity, file, line, column } = problem
+  const region = line === undefined ? {} : { region: { startLine: line, startColumn: column ?? 1 } }
   const physicalLocation = { artifactLocation: { uri: toSarifUri(file ?? '') }, ...region }
   return {
     ruleId: code,
@@ -141,8 +141,8 @@ function formatGithub({ problems }: CheckReport): string {
 }
 
 function formatWorkflowCommand(problem: Problem): string {
-  const { severity, file, getLine, column, code } = problem
-  const properties = Object.entries({ file, line: getLine, col: column, title: code })
+  const { severity, file, line, column, code } = problem
+  const properties = Object.entries({ file, line, col: column, title: code })
   const pairs = properties.flatMap(([key, value]) =>
     value === undefined ? [] : `${key}=${escapeWorkflowProperty(String(value))}`,
   )

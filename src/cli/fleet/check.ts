@@ -102,7 +102,7 @@ function collectFleetProblems(clusters: readonly Cluster[]): readonly Problem[] 
 
 function locateProblem(problem: Problem, { name, objects, isLive }: Cluster): Problem {
   if (!isLive) return objects.locate(problem)
-  const { getLine: _line, column: _column, ...rest } = problem
+  const { line: _line, column: _column, ...rest } = problem
   return { ...rest, file: name }
 }
 

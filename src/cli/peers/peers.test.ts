@@ -52,13 +52,13 @@ const LOST_SESSION_CASES: readonly (readonly [string, object, string, RegExp])[]
   ],
   [
     'reconnecting is blocked by BFD',
-    { withheld: { reason: 'waitsForBfd', message: 'BFD is not up yet' } },
+    { dialBlocker: { reason: 'waitsForBfd', message: 'BFD is not up yet' } },
     'maximum number of prefixes reached; now: BFD is not up yet',
     /not dialled +BFD is not up yet/,
   ],
   [
     'no reconnect has been attempted yet',
-    { lastError: { why: 'maximum number of prefixes reached', at: '2026-01-01T23:58:55.000Z' } },
+    { lastError: { reason: 'maximum number of prefixes reached', at: '2026-01-01T23:58:55.000Z' } },
     'maximum number of prefixes reached',
     /(?<!session lost.*\n)  last error +maximum number of prefixes reached/,
   ],
@@ -66,7 +66,7 @@ const LOST_SESSION_CASES: readonly (readonly [string, object, string, RegExp])[]
 for (const [name, fields, rowSuffix, details] of LOST_SESSION_CASES) {
   test(`metallb peers keeps showing why a session was lost when ${name}`, () => {
     const at = new Date(NOW_MS - 65_000).toISOString()
-    const lastDown = { why: 'maximum number of prefixes reached', at }
+    const lastDown = { reason: 'maximum number of prefixes reached', at }
     const response = { peers: [{ ...asRecord(getNestedList(RESPONSE, 'peers')[1]), lastDown, ...fields }] }
     assert.ok(renderPeersTable(response, NOW_MS).endsWith(` ${rowSuffix}\n\n`))
     assert.match(renderPeerDetails(response, NOW_MS), details)

@@ -88,8 +88,8 @@ function buildSessionRows(peer: unknown, nowMs: number): DetailRow[] {
 }
 
 function formatDialBlocker(peer: unknown): string {
-  const reason = getNestedString(peer, 'withheld', 'reason')
-  return reason && `${getNestedString(peer, 'withheld', 'message')} (${reason})`
+  const reason = getNestedString(peer, 'dialBlocker', 'reason')
+  return reason && `${getNestedString(peer, 'dialBlocker', 'message')} (${reason})`
 }
 
 function formatConnection(peer: unknown): string {
@@ -151,7 +151,7 @@ function buildMessageRows(peer: unknown): TableRow[] {
   return [
     ...MESSAGE_TYPES.map(([label, type]) => [label, formatCounter('sent', type), formatCounter('received', type)]),
     ['malformed', '', formatCounter('malformed')],
-    ['UPDATE errors', '', formatCounter('flaws')],
+    ['UPDATE errors', '', formatCounter('updateErrors')],
   ]
 }
 
@@ -174,7 +174,7 @@ function buildBfdRows(session: unknown, nowMs: number): DetailRow[] {
     ['echo', `${getCounter('echoOut')} packets sent, ${getCounter('echoIn')} received`],
     ['last down', formatLastError(session, 'lastDown', nowMs)],
     ['port mismatch', getNestedString(session, 'portMismatch')],
-    ['open error', getNestedString(session, 'fault')],
+    ['open error', getNestedString(session, 'error')],
     ['transitions', `${getNumberOrZero(session, 'upEvents')} up, ${getNumberOrZero(session, 'downEvents')} down`],
   ]
 }
@@ -184,7 +184,7 @@ function buildBfdRows(session: unknown, nowMs: number): DetailRow[] {
  * there is none.
  */
 function formatLastError(session: unknown, field: 'lastDown' | 'lastError', nowMs: number): string {
-  const reason = getNestedString(session, field, 'why')
+  const reason = getNestedString(session, field, 'reason')
   return reason && `${reason} (${formatUptimeSince(getNestedString(session, field, 'at'), nowMs)} ago)`
 }
 
@@ -210,7 +210,7 @@ const SUPPRESSION_MESSAGES: Readonly<Record<string, string>> = {
 
 function buildSuppressedRows(response: unknown): TableRow[] {
   return getNestedList(response, 'held').map((route) => {
-    const reason = getNestedString(route, 'why')
+    const reason = getNestedString(route, 'reason')
     return [
       getNestedString(route, 'prefix'),
       Object.hasOwn(SUPPRESSION_MESSAGES, reason) ? `${SUPPRESSION_MESSAGES[reason]} (${reason})` : reason,

@@ -47,7 +47,7 @@ function buildPeerRow(peer: unknown, nowMs: number): TableRow {
     getNestedString(peer, 'name'),
     formatPeerEndpoint(peer),
     getPeerAsn(peer),
-    getNestedString(peer, 'withheld', 'reason') || getNestedString(peer, 'state'),
+    getNestedString(peer, 'dialBlocker', 'reason') || getNestedString(peer, 'state'),
     formatUptimeSince(getNestedString(peer, 'since'), nowMs),
     up ? getScalarText(peer, 'routes', 'sent') : '-',
     formatBfdState(peer),
@@ -57,8 +57,8 @@ function buildPeerRow(peer: unknown, nowMs: number): TableRow {
 
 /** Formats why a BGP session was lost, followed by the current error. The original cause is usually the one to fix. */
 export function formatSessionError(peer: unknown): string {
-  const lastDown = getNestedString(peer, 'lastDown', 'why')
-  const current = getNestedString(peer, 'withheld', 'message') || getNestedString(peer, 'lastError', 'why')
+  const lastDown = getNestedString(peer, 'lastDown', 'reason')
+  const current = getNestedString(peer, 'dialBlocker', 'message') || getNestedString(peer, 'lastError', 'reason')
   return lastDown === '' || lastDown === current ? current : `${lastDown}; now: ${current}`
 }
 

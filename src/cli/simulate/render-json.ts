@@ -45,9 +45,9 @@ function* streamArray<T>(items: Iterable<T>, toJson: (item: T) => object): Gener
   yield separator === '[' ? '[]' : '\n]'
 }
 
-function problemToJson({ severity, object, field, code, message, file = '', getLine = 0 }: Problem): object {
+function problemToJson({ severity, object, field, code, message, file = '', line = 0 }: Problem): object {
   const { kind, namespace, name } = object
-  return { severity, kind, namespace, name, field, code, message, file, line: getLine }
+  return { severity, kind, namespace, name, field, code, message, file, line }
 }
 
 function serviceToJson(assigned: SimulatedService, { announcements }: StepSnapshot): object {

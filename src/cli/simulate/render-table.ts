@@ -128,8 +128,8 @@ function formatNodeList(names: readonly string[]): string {
   return `${names.slice(0, MAX_NODES_PER_CELL).join(', ')} and ${names.length - MAX_NODES_PER_CELL} more`
 }
 
-function formatProblem({ severity, object, field, code, message, file = '', getLine }: Problem): string {
-  const where = getLine === undefined ? file : `${file}:${getLine}`
+function formatProblem({ severity, object, field, code, message, file = '', line }: Problem): string {
+  const where = line === undefined ? file : `${file}:${line}`
   const what = [object.kind, object.name, field].filter((word) => word !== '').join(' ')
   return `  ${severity} ${sanitizeForTerminal([where, what].filter((word) => word !== '').join(' '))}: ${sanitizeForTerminal(message)} (${code})\n`
 }

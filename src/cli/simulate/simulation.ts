@@ -210,9 +210,9 @@ function collectProblems(cluster: SimulatedCluster, modelProblems: readonly Prob
   return keyed.filter(({ key }, at) => key !== keyed[at - 1]?.key).map(({ problem }) => problem)
 }
 
-function getSortKey({ object, field, code, message, file = '', getLine = 0 }: Problem): string {
+function getSortKey({ object, field, code, message, file = '', line = 0 }: Problem): string {
   const { kind, namespace, name } = object
-  return [kind, namespace, name, field, code, file, String(getLine).padStart(9, '0'), message].join('\0')
+  return [kind, namespace, name, field, code, file, String(line).padStart(9, '0'), message].join('\0')
 }
 
 /** Throws a usage error if a flag names an unknown Node, which would otherwise silently change the result. */

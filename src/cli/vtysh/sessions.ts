@@ -29,7 +29,7 @@ export function renderBgpSummary(response: unknown, family: AddressFamilyName | 
     MsgSent: (peer) => String(countMessages(peer, 'sent')),
     'Up/Down': (peer) => formatUpDown(peer, nowMs),
     'State/PfxRcd': (peer) =>
-      isEstablished(peer) ? '0' : getNestedString(peer, 'withheld', 'reason') || getNestedString(peer, 'state'),
+      isEstablished(peer) ? '0' : getNestedString(peer, 'dialBlocker', 'reason') || getNestedString(peer, 'state'),
     PfxSnt: (peer) => String(isEstablished(peer) ? getNumberOrZero(peer, 'routes', 'sent') : 0),
     Peer: (peer) => getNestedString(peer, 'name'),
   })

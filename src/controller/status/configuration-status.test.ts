@@ -43,7 +43,7 @@ const SUMMARIES: [name: string, problems: Problem[], summary: string][] = [
   ['names only the object if there is no field', [buildProblem({ field: '' })], 'IPAddressPool a: wrong'],
   [
     'names the file and line if there is no object',
-    [buildProblem({ object: NO_OBJECT, field: '', file: 'a.yaml', getLine: 7 })],
+    [buildProblem({ object: NO_OBJECT, field: '', file: 'a.yaml', line: 7 })],
     'a.yaml:7: wrong',
   ],
   [

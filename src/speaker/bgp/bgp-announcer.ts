@@ -11,7 +11,7 @@ import type { PeerRoute } from '../../plan/bgp.ts'
  */
 export type BgpSessionEvent =
   | BgpPeerEvent
-  | Readonly<{ type: 'impossible'; peer: string; why: string }>
+  | Readonly<{ type: 'impossible'; peer: string; reason: string }>
   | Readonly<{ type: 'renamed'; peer: string }>
   | Readonly<{ type: 'conflictsChanged' }>
 

@@ -117,7 +117,7 @@ const MESSAGE_CASES: readonly (readonly [string, Parameters<BgpDebugLog['message
   ['an End-of-RIB marker', { ...makeUpdate(0), reach: [], endOfRib: 'ipv6' }, { type: 'update', endOfRib: 'ipv6' }],
   [
     'the attribute error of an UPDATE',
-    { ...makeUpdate(0), reach: [], updateError: { treatment: 'attributeDiscard', why: 'odd' } },
+    { ...makeUpdate(0), reach: [], updateError: { treatment: 'attributeDiscard', reason: 'odd' } },
     { type: 'update', flaw: 'odd' },
   ],
   [
@@ -132,10 +132,14 @@ const MESSAGE_CASES: readonly (readonly [string, Parameters<BgpDebugLog['message
   ],
   [
     'a malformed message',
-    { malformed: { code: 1, subcode: 2, data: new Uint8Array(0), why: 'too short' } },
-    { type: 'malformed', why: 'too short' },
+    { malformed: { code: 1, subcode: 2, data: new Uint8Array(0), reason: 'too short' } },
+    { type: 'malformed', reason: 'too short' },
   ],
-  ['undecodable bytes as a malformed message', new Uint8Array(3), { type: 'malformed', why: 'a message of 3 bytes' }],
+  [
+    'undecodable bytes as a malformed message',
+    new Uint8Array(3),
+    { type: 'malformed', reason: 'a message of 3 bytes' },
+  ],
 ]
 for (const [name, message, expected] of MESSAGE_CASES) {
   test(`BgpDebugLog logs ${name}`, () => assert.deepEqual(logMessage('received', message), expected))

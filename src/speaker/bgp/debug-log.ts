@@ -91,7 +91,7 @@ function decodeSent(bytes: Uint8Array): BgpMessage | MalformedMessage {
 
 /** Converts a decoded BGP message to structured log fields. */
 export function toLogFields(message: BgpMessage | MalformedMessage): UnstructuredObject {
-  if ('malformed' in message) return { type: 'malformed', why: message.malformed.why }
+  if ('malformed' in message) return { type: 'malformed', reason: message.malformed.reason }
   const { type } = message
   switch (message.type) {
     case 'open': {
@@ -137,7 +137,7 @@ function toUpdateLogFields({
   return {
     ...(announced.length > 0 && announcement),
     ...(withdrawn.length > 0 && toPrefixFields('withdrawn', withdrawn)),
-    ...(error !== null && { flaw: error.why }),
+    ...(error !== null && { flaw: error.reason }),
   }
 }
 

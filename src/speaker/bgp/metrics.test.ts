@@ -113,16 +113,16 @@ test('BGP and BFD metrics merge sessions with equal labels: counters are summed,
 const scrapeBgp = (view: BgpPeerStatus) => scrape({ peers: () => [view] }).filter((line) => line.includes('bgp_'))
 
 test('BGP metrics omit a peer whose sourceAddress the node never had, but include it if the address was lost', () => {
-  const withheld = { reason: 'sourceAddressMissing', message: '' } as const
+  const dialBlocker = { reason: 'sourceAddressMissing', message: '' } as const
   const session = { ...tor.session, state: 'Idle' as const }
   const neverUp: BgpPeerStatus = {
     ...tor,
-    withheld,
+    dialBlocker,
     session: { ...session, counters: { ...session.counters, ups: 0 } },
   }
   assert.deepEqual(scrapeBgp(neverUp), [])
-  assert.ok(scrapeBgp({ ...tor, withheld, session }).includes('metallb_bgp_session_up{peer="10.0.0.1:179"} 0'))
-  const waitingForBfd: BgpPeerStatus = { ...neverUp, withheld: { reason: 'waitsForBfd', message: '' } }
+  assert.ok(scrapeBgp({ ...tor, dialBlocker, session }).includes('metallb_bgp_session_up{peer="10.0.0.1:179"} 0'))
+  const waitingForBfd: BgpPeerStatus = { ...neverUp, dialBlocker: { reason: 'waitsForBfd', message: '' } }
   assert.ok(scrapeBgp(waitingForBfd).includes('metallb_bgp_session_up{peer="10.0.0.1:179"} 0'))
 })
 

@@ -92,7 +92,7 @@ const COUNTERS: readonly MetricDefinition<BgpSessionCounts>[] = [
   [
     'metallb_bgp_update_errors_total',
     'UPDATEs received with an error that does not reset the session (RFC 7606).',
-    ({ flaws: updateErrors }) => updateErrors,
+    ({ updateErrors }) => updateErrors,
   ],
   ['metallb_bgp_session_up_events', 'How often the session was established.', ({ ups }) => ups],
   ['metallb_bgp_session_down_events', 'How often an established session has ended.', ({ downs }) => downs],
@@ -117,7 +117,7 @@ const BFD_COUNTERS: readonly MetricDefinition<BfdSessionStatus>[] = [
  * that address, even if it selects all nodes, so the other nodes must not report a down session. A node that had the
  * session and then lost the address must report it.
  */
-function appliesToThisNode({ withheld: dialBlocker, session }: BgpPeerStatus): boolean {
+function appliesToThisNode({ dialBlocker, session }: BgpPeerStatus): boolean {
   return dialBlocker?.reason !== 'sourceAddressMissing' || isEstablished({ session }) || session.counters.ups > 0
 }
 

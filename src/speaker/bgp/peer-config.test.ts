@@ -39,7 +39,7 @@ test("buildBgpPeerConfig defaults to MetalLB's hold time and the peer's address 
       gracefulRestart: null,
       hostname: 'n1',
     },
-    transport: { dial: { to: { address: '192.168.1.1', port: 179 } }, withheld: null },
+    transport: { dial: { to: { address: '192.168.1.1', port: 179 } }, dialBlocker: null },
   })
 })
 
@@ -121,8 +121,8 @@ const BLOCKED_CASES: [string, Partial<Peer>, Partial<BgpPeerContext>, string, Re
 ]
 for (const [name, fields, context, reason, message] of BLOCKED_CASES) {
   test(`buildBgpPeerConfig blocks dialing because of ${name}`, () => {
-    const { withheld } = buildConfig(fields, context).transport
-    assert.equal(withheld?.reason, reason)
-    assert.match(withheld?.message ?? '', message)
+    const { dialBlocker } = buildConfig(fields, context).transport
+    assert.equal(dialBlocker?.reason, reason)
+    assert.match(dialBlocker?.message ?? '', message)
   })
 }

@@ -81,7 +81,7 @@ function buildTransport(peer: Peer, context: BgpPeerContext): BgpPeerTransport {
   if (context.strictStart && context.bfdUp === false)
     return blockDial('waitsForBfd', `its BFD profile ${peer.bfdProfile} has strictStart, and BFD is not up yet`)
   const address = resolvePeerAddress(peer, context)
-  if (typeof address !== 'string') return { dial: null, withheld: address }
+  if (typeof address !== 'string') return { dial: null, dialBlocker: address }
   const dial = {
     to: { address, port: peer.port },
     ...(sourceAddress && { from: formatIp(sourceAddress) }),
@@ -89,7 +89,7 @@ function buildTransport(peer: Peer, context: BgpPeerContext): BgpPeerTransport {
     ...(password !== null && { md5: password }),
     ...(ttlSecurityHops !== null && { minTtl: GTSM_TTL_BASE - ttlSecurityHops }),
   }
-  return { dial, withheld: null }
+  return { dial, dialBlocker: null }
 }
 
 /**
@@ -113,5 +113,5 @@ function describeMissingSource({ sourceAddress }: Peer, { node }: BgpPeerContext
 }
 
 function blockDial(reason: BgpDialBlocker['reason'], message: string): BgpPeerTransport {
-  return { dial: null, withheld: { reason, message } }
+  return { dial: null, dialBlocker: { reason, message } }
 }

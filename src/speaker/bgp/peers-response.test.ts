@@ -25,7 +25,7 @@ test('buildPeersResponse includes all fields of an established session', () => {
     state: 'Established',
     since: '2026-01-01T22:57:57.000Z',
     enabled: true,
-    withheld: null,
+    dialBlocker: null,
     conflict: null,
     local: { address: '10.0.0.11', port: 40_000 },
     remote: { address: '10.0.0.1', port: 179 },
@@ -50,8 +50,8 @@ test('buildPeersResponse includes all fields of an established session', () => {
       sent: ['multiprotocol ipv4 unicast', 'route refresh', '4-octet AS 4200000000'],
       received: ['multiprotocol ipv4 unicast', 'route refresh', 'hostname tor.example', 'unknown 200'],
     },
-    lastError: { why: 'the hold timer expired', at: '2026-01-01T22:00:00.000Z' },
-    lastDown: { why: 'the hold timer expired', at: '2026-01-01T22:00:00.000Z' },
+    lastError: { reason: 'the hold timer expired', at: '2026-01-01T22:00:00.000Z' },
+    lastDown: { reason: 'the hold timer expired', at: '2026-01-01T22:00:00.000Z' },
     attempts: 0,
     flaps: 0,
     waitingBytes: 0,
@@ -62,7 +62,7 @@ test('buildPeersResponse includes all fields of an established session', () => {
       downs: 1,
       failures: 4,
       malformed: 1,
-      flaws: 2,
+      updateErrors: 2,
     },
     routes: { sent: 2, pending: 1, attributeSets: 2 },
     received: { announced: 5, withdrawn: 1 },
@@ -83,8 +83,8 @@ test('buildPeersResponse includes all fields of an established session', () => {
       remoteControlPlaneIndependent: true,
       remoteDemand: false,
       echo: null,
-      lastDown: { why: 'the detection time has expired', at: '2026-01-01T22:00:00.000Z' },
-      fault: null,
+      lastDown: { reason: 'the detection time has expired', at: '2026-01-01T22:00:00.000Z' },
+      error: null,
       portMismatch: null,
       since: '2026-01-01T22:57:57.000Z',
       localDiscriminator: 7,
@@ -103,7 +103,7 @@ test('buildPeersResponse reports null fields and the blocking reason for session
     ['Active', null, null, null, 7, null, 'red', 'external'],
   )
   assert.equal(getNestedField(down, 'capabilities', 'received'), null)
-  assert.deepEqual(getNestedField(idle, 'withheld'), {
+  assert.deepEqual(getNestedField(idle, 'dialBlocker'), {
     reason: 'noNeighbour',
     message: 'no router has been heard on eth1',
   })
@@ -137,7 +137,7 @@ test('buildPeersResponse lists sent routes with their path attributes', () => {
 
 test('buildPeersResponse lists suppressed routes with their reason', () => {
   assert.deepEqual(getNestedList(response, 'held'), [
-    { peer: 'tor-a', prefix: '2001:db8::1/128', why: 'familyNotNegotiated' },
+    { peer: 'tor-a', prefix: '2001:db8::1/128', reason: 'familyNotNegotiated' },
   ])
 })
 

@@ -57,13 +57,13 @@ function toIdentityFields({ name, to }: BgpPeerStatus, peer: BgpPeerDisplayConfi
   }
 }
 
-function toSessionFields({ session, withheld, routes, received }: BgpPeerStatus): UnstructuredObject {
+function toSessionFields({ session, dialBlocker, routes, received }: BgpPeerStatus): UnstructuredObject {
   const { state, sinceMs, enabled, local, remote, isAccepted, sent, peerAsn, lastError, lastDown } = session
   return {
     state,
     since: formatTimestamp(sinceMs),
     enabled,
-    withheld,
+    dialBlocker,
     limits: describeCapabilityLimits(session),
     local,
     remote,
@@ -115,7 +115,7 @@ function toBfdFields(session: BfdSessionStatus): UnstructuredObject {
 }
 
 function toErrorFields(error: TimestampedError | null): UnstructuredObject | null {
-  return error && { why: error.why, at: formatTimestamp(error.atMs) }
+  return error && { reason: error.reason, at: formatTimestamp(error.atMs) }
 }
 
 function* listSentRoutes({ peers, sent }: BgpPeerStats): Generator<UnstructuredObject> {
@@ -140,7 +140,7 @@ function toRouteFields({ prefix, outgoing: { attributes, nextHops } }: Advertise
 
 function* listSuppressedRoutes({ peers, suppressed }: BgpPeerStats): Generator<UnstructuredObject> {
   for (const { name } of peers()) {
-    for (const { prefix, why } of suppressed(name)) yield { peer: name, prefix: formatCidr(prefix), why }
+    for (const { prefix, reason } of suppressed(name)) yield { peer: name, prefix: formatCidr(prefix), reason }
   }
 }
 

@@ -15,7 +15,7 @@ const FIRST_SESSION_TIMEOUT_MS = 10_000
  * the time since the BGPPeers were loaded.
  */
 export function checkFirstSessions(
-  peers: Iterable<Pick<BgpPeerStatus, 'name' | 'withheld' | 'session'>>,
+  peers: Iterable<Pick<BgpPeerStatus, 'name' | 'dialBlocker' | 'session'>>,
   elapsedMs: number,
 ): string | null {
   if (elapsedMs >= FIRST_SESSION_TIMEOUT_MS) return null
@@ -27,7 +27,7 @@ export function checkFirstSessions(
  * Returns whether readiness waits for the peer. This includes a session conflict: during a migration, MetalLB's FRR
  * holds the session until the controller removes it from this node.
  */
-function isExpected({ withheld: dialBlocker }: Pick<BgpPeerStatus, 'withheld'>): boolean {
+function isExpected({ dialBlocker }: Pick<BgpPeerStatus, 'dialBlocker'>): boolean {
   return dialBlocker === null || dialBlocker.reason === 'bgpSessionConflict'
 }
 

@@ -30,13 +30,13 @@ export class BgpSessionLogger {
       this.#log.info('session up', { event: 'sessionUp', ...fields })
       if (event.warning) this.#log.warn(event.warning, { event: 'sessionLimited', ...fields })
     } else if (event.type === 'down') {
-      this.#lastLogged.set(event.peer, event.why)
-      this.#log.warn(`session down: ${event.why}`, { event: 'sessionDown', ...fields })
-    } else if (this.#lastLogged.get(event.peer) === event.why) {
-      this.#log.debug?.(`session not up: ${event.why}`, { event: 'sessionFailed', ...fields })
+      this.#lastLogged.set(event.peer, event.reason)
+      this.#log.warn(`session down: ${event.reason}`, { event: 'sessionDown', ...fields })
+    } else if (this.#lastLogged.get(event.peer) === event.reason) {
+      this.#log.debug?.(`session not up: ${event.reason}`, { event: 'sessionFailed', ...fields })
     } else {
-      this.#lastLogged.set(event.peer, event.why)
-      this.#log.warn(`session not up: ${event.why}`, { event: 'sessionFailed', ...fields })
+      this.#lastLogged.set(event.peer, event.reason)
+      this.#log.warn(`session not up: ${event.reason}`, { event: 'sessionFailed', ...fields })
     }
   }
 

@@ -324,7 +324,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
       blockIfConflicting(this.#buildPeerConfig(peer, neighbour), blocked),
     )
     // A session survives the loss of its path, but not a reconfiguration to a path that does not exist yet.
-    const ended = peerConfigs.filter(({ name, transport }) => transport.withheld && moved.has(bgpPeerOf(name)))
+    const ended = peerConfigs.filter(({ name, transport }) => transport.dialBlocker && moved.has(bgpPeerOf(name)))
     if (ended.length > 0) this.#bgp.configure(peerConfigs.filter((config) => !ended.includes(config)))
     this.#bgp.configure(peerConfigs)
     this.#reportBlockedPeers(peerConfigs)
@@ -370,9 +370,9 @@ export class BgpSessionReconciler implements BgpAnnouncer {
     this.#sessionLog.forget((name) => names.has(name))
     this.#routerIds.retainOnly(names)
     for (const { name, transport } of peerConfigs) {
-      const isNew = transport.withheld && this.#sessionLog.logBlocked(name, transport.withheld)
-      const type = isNew && DIAL_BLOCKER_EVENT_TYPES[transport.withheld.reason]
-      if (type) this.#notifySession({ type, peer: bgpPeerOf(name), why: transport.withheld.message })
+      const isNew = transport.dialBlocker && this.#sessionLog.logBlocked(name, transport.dialBlocker)
+      const type = isNew && DIAL_BLOCKER_EVENT_TYPES[transport.dialBlocker.reason]
+      if (type) this.#notifySession({ type, peer: bgpPeerOf(name), reason: transport.dialBlocker.message })
     }
   }
 

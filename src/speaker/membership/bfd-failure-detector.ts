@@ -180,7 +180,7 @@ export class BfdFailureDetector {
   #listBfdOnlyMembers(): readonly string[] {
     const members = this.#options.getGossip().members()
     return members.flatMap(({ name, state, reachableVia }) =>
-      state === 'suspect' && reachableVia?.way === 'watch' ? name : [],
+      state === 'suspect' && reachableVia?.way === 'bfd' ? name : [],
     )
   }
 

@@ -9,7 +9,7 @@ const relayedMember = (name: string): MemberReachability => ({
   state: 'alive',
   reachableVia: { way: 'relay', by: 'n3' },
 })
-const bfdOnlyMember = (name: string): MemberReachability => ({ name, state: 'suspect', reachableVia: { way: 'watch' } })
+const bfdOnlyMember = (name: string): MemberReachability => ({ name, state: 'suspect', reachableVia: { way: 'bfd' } })
 const PORT_BLOCKED =
   'error gossipPortBlocked: n1 and n2 reach each other only by BFD, so a restart or a drain gives addresses two owners'
 

@@ -100,14 +100,14 @@ function readTimers({ session }: BgpPeerStatus, bfd: BfdSessionStatus | undefine
  * Returns the `bgpStatus` value. A session in retry backoff is reported as Active, so that a failing session does not
  * change its status constantly.
  */
-function getBgpStatus({ session, withheld: dialBlocker }: BgpPeerStatus): string {
+function getBgpStatus({ session, dialBlocker }: BgpPeerStatus): string {
   if (session.state === 'Established') return 'Established'
   return dialBlocker ? 'Idle' : 'Active'
 }
 
-function getStatusMessage({ session, withheld: dialBlocker }: BgpPeerStatus): string {
+function getStatusMessage({ session, dialBlocker }: BgpPeerStatus): string {
   if (session.state === 'Established') return describeCapabilityLimits(session)
-  return dialBlocker?.message ?? session.lastError?.why ?? ''
+  return dialBlocker?.message ?? session.lastError?.reason ?? ''
 }
 
 /** Formats a BGPPeer's address or interface for the label metallb.io/peer and the field `peer`. */

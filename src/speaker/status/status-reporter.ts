@@ -314,7 +314,7 @@ export class SpeakerStatusReporter {
     if (event.type === 'conflictsChanged') return
     this.#announcements.onSessionChange(event.peer, event.type === 'up')
     if (event.type === 'up') this.#sessions.up(event.peer, event.warning)
-    else if (event.type !== 'renamed') this.#sessions[event.type](event.peer, event.why)
+    else if (event.type !== 'renamed') this.#sessions[event.type](event.peer, event.reason)
   }
 
   /** Must be called when the other speakers or their published metadata change. */

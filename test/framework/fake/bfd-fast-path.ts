@@ -88,7 +88,7 @@ export class SimBfdFastPath implements BfdFastPath {
     unsent: 0,
     accepted: 0,
     told: 0,
-    unproven: 0,
+    authFailed: 0,
     ttl: 0,
     flood: 0,
     oversized: 0,
@@ -222,8 +222,8 @@ export class SimBfdFastPath implements BfdFastPath {
   }
 
   counters(): BfdFastPathCounters {
-    const { sent, unsent, accepted, told, unproven, ...dropped } = this.#counts
-    return { sent, sendErrors: unsent, accepted, reported: told, unproven, dropped }
+    const { sent, unsent, accepted, told, authFailed, ...dropped } = this.#counts
+    return { sent, sendErrors: unsent, accepted, reported: told, authFailed, dropped }
   }
 
   close(): void {
@@ -256,7 +256,7 @@ export class SimBfdFastPath implements BfdFastPath {
     const onDevice = all.filter(([, { peer }]) => this.#arrivedOnDevice(peer, from.address))
     if (onDevice.length > 0) this.#authenticateAndHandle(onDevice, arrival)
     else if (all.length > 0) this.#counts.interface++
-    else if (this.#requiresAuth(socket)) this.#counts.unproven++
+    else if (this.#requiresAuth(socket)) this.#counts.authFailed++
     else this.#deliverToListener({ ...arrival, session: null }, this.#unknownSourceLimit)
     this.#scheduleWakeup()
   }
@@ -270,7 +270,7 @@ export class SimBfdFastPath implements BfdFastPath {
       const bytes = auth ? auth.verify(arrival.bytes) : arrival.bytes
       if (bytes) return this.#handlePacket(session, { ...arrival, bytes })
     }
-    this.#counts.unproven++
+    this.#counts.authFailed++
   }
 
   #requiresAuth(id: FastPathId): boolean {

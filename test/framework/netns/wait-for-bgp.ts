@@ -18,7 +18,7 @@ const TIMEOUT_MS = 10_000
 const POLL_INTERVAL_MS = 50
 
 /** BGP and BFD state of a peer as reported by a speaker, with the last error. */
-export type SpeakerPeerState = Readonly<{ state: string; bfd: string; why: string }>
+export type SpeakerPeerState = Readonly<{ state: string; bfd: string; reason: string }>
 
 /** Waits until the router has an established BGP session and a BFD session with every node. */
 export async function waitForSessionsUp({ nodes, speakers }: DemoFixture, uplink: UplinkRouter): Promise<void> {
@@ -104,10 +104,10 @@ export async function waitForPeerState(
 }
 
 function parsePeerState(text: string): SpeakerPeerState | undefined {
-  type Peer = { state: string; bfd: { state: string } | null; lastError: { why: string } | null }
+  type Peer = { state: string; bfd: { state: string } | null; lastError: { reason: string } | null }
   const { peers = [] }: { peers?: Peer[] } = JSON.parse(text)
   const [peer] = peers
-  return peer && { state: peer.state, bfd: peer.bfd?.state ?? 'none', why: peer.lastError?.why ?? '' }
+  return peer && { state: peer.state, bfd: peer.bfd?.state ?? 'none', reason: peer.lastError?.reason ?? '' }
 }
 
 /**

@@ -74,7 +74,9 @@ test('4.5: only the node that has the source address establishes a session, with
   const [session] = await waitForBfdSessions(fixture, 'router-1', ['node-1'])
   assert.deepEqual([session?.['remote-detect-multiplier'], session?.['remote-transmit-interval']], [3, 150])
   for (const node of ['node-2', 'node-3'] as const) {
-    const blockers = (await fixture.getPeers(node)).map(({ withheld, attempts }) => `${withheld?.reason} ${attempts}`)
+    const blockers = (await fixture.getPeers(node)).map(
+      ({ dialBlocker, attempts }) => `${dialBlocker?.reason} ${attempts}`,
+    )
     assert.deepEqual(blockers, ['sourceAddressMissing 0'])
     await guideSetup.waitForValidSpeakerConfig(node)
   }

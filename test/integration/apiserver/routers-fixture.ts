@@ -243,7 +243,7 @@ export class RoutersFixture {
 export type PeerSummary = Readonly<{
   name: string
   state: string
-  withheld: Readonly<{ reason: string }> | null
+  dialBlocker: Readonly<{ reason: string }> | null
   attempts: number
   routerId: string
 }>

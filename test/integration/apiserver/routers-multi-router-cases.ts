@@ -56,7 +56,7 @@ test('2.6: only the node that has the source address connects to the three route
   await waitForBgpSessions(fixture, firstNodeOnly)
   for (const node of ['node-2', 'node-3'] as const) {
     const peers = await fixture.getPeers(node)
-    const blockers = peers.map(({ name, withheld, attempts }) => `${name} ${withheld?.reason} ${attempts}`)
+    const blockers = peers.map(({ name, dialBlocker, attempts }) => `${name} ${dialBlocker?.reason} ${attempts}`)
     assert.deepEqual(
       blockers.toSorted(),
       [1, 2, 3].map((at) => `router-${at} sourceAddressMissing 0`),

@@ -260,7 +260,7 @@ export function defineBfdFastPathTests(name: string, createFixture: () => Promis
       const changed = eighth.map((byte, index) => (index === 4 ? byte ^ 1 : byte))
       for (const bytes of [changed, buildPacket(9), eighth, eighth, seventh, seventh.subarray(0, 16)])
         far.send(plain, bytes)
-      assert.ok(await fixture.waitUntil(() => near.counters().unproven === 5))
+      assert.ok(await fixture.waitUntil(() => near.counters().authFailed === 5))
       far.send(authenticated, buildPacket(9))
       assert.ok(await fixture.waitUntil(() => received.length === 2))
       assert.deepEqual(toHexPackets(received), [buildPacket(8), buildPacket(9)].map(toHex))
@@ -286,11 +286,11 @@ export function defineBfdFastPathTests(name: string, createFixture: () => Promis
         true,
       )
       assert.ok(await fixture.waitUntil(() => near.counters().accepted > 5 && far.counters().accepted > 5))
-      assert.deepEqual([received, near.counters().unproven, far.counters().unproven], [[], 0, 0])
+      assert.deepEqual([received, near.counters().authFailed, far.counters().authFailed], [[], 0, 0])
       far.send(authenticated, new Uint8Array(241))
       await fixture.advance(50)
       assert.equal(
-        near.counters().unproven,
+        near.counters().authFailed,
         0,
         'a packet that would exceed the size limit with its auth tag is not sent',
       )

@@ -179,7 +179,7 @@ defineTest('BFD mesh does not report a peer that shuts down gracefully as lost',
 defineTest(
   'BFD mesh never comes Up with a peer that has another key, and counts its packets',
   async ({ mesh, reports, other }) => {
-    await waitUntil(() => mesh.counters().unproven > 0, 'unauthenticated packets arrive')
+    await waitUntil(() => mesh.counters().authFailed > 0, 'unauthenticated packets arrive')
     await sleep(300)
     assert.deepEqual([mesh.isUp('other'), reports, other.reports], [false, [], []])
   },
@@ -194,7 +194,7 @@ defineTest('BFD mesh accepts a restarted peer once its new instance ID is known'
   const restarted = new PeerProcess(fixture.peerAddress, fixture.localAddress, KEY, start)
   try {
     await waitUntil(
-      () => fixture.mesh.counters().unproven > 0 && !fixture.mesh.isUp('other'),
+      () => fixture.mesh.counters().authFailed > 0 && !fixture.mesh.isUp('other'),
       "the restarted peer's packets are rejected",
     )
     fixture.mesh.set([{ name: 'other', address: fixture.peerAddress, port: 7947, start }])

@@ -83,7 +83,7 @@ const getPort = ({ recorder }: OpenedSource, name: string): unknown =>
   getNestedField(recorder.getLatest(name), 'spec', 'ports', 0, 'port')
 
 const listProblems = ({ recorder }: OpenedSource): unknown[] =>
-  recorder.problems.map(({ code, file, getLine }) => [code, file?.split('/').at(-1), getLine])
+  recorder.problems.map(({ code, file, line }) => [code, file?.split('/').at(-1), line])
 
 const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<void>])[] = [
   [
@@ -336,12 +336,12 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       const object = { kind: 'IPAddressPool', namespace: 'metallb-system', name: 'pool' }
       const problem = { severity: 'error', object, code: 'poolOverlap', message: '', transient: false } as const
       const locateField = (field: string) => directory.locate({ ...problem, field })
-      assert.deepEqual([locateField('spec.addresses[1]').getLine, locateField('spec.addresses[1]').column], [10, 5])
-      assert.equal(locateField('spec.serviceAllocation.priority').getLine, 7)
-      assert.equal(locateField('').getLine, 3)
+      assert.deepEqual([locateField('spec.addresses[1]').line, locateField('spec.addresses[1]').column], [10, 5])
+      assert.equal(locateField('spec.serviceAllocation.priority').line, 7)
+      assert.equal(locateField('').line, 3)
       assert.equal(locateField('').file, fixture.path('a.yaml'))
       const web = { kind: 'Service', namespace: 'default', name: 'web' }
-      assert.equal(directory.locate({ ...problem, object: web, field: 'spec.type' }).getLine, 24)
+      assert.equal(directory.locate({ ...problem, object: web, field: 'spec.type' }).line, 24)
       const missing = { kind: 'Service', namespace: 'default', name: 'nobody' }
       assert.equal(directory.locate({ ...problem, object: missing, field: '' }).file, undefined)
     },

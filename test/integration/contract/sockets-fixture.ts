@@ -71,7 +71,7 @@ export async function assertNetworkError(
   await assert.rejects(
     fixture.waitForPromise(promise),
     (thrown: { name: string; kind: { code: string }; message: string }) => {
-      assert.equal(thrown.name, 'Fault')
+      assert.equal(thrown.name, 'OperationalError')
       assert.equal(thrown.kind.code, code, thrown.message)
       assert.match(thrown.message, /^(?:cannot .+: .+|'.*' is no IP address)$/)
       return true

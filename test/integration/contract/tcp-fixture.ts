@@ -93,7 +93,7 @@ export async function assertReset(
 
 export async function assertRejectsWithCode(promise: Promise<unknown>, code: string, message: RegExp): Promise<void> {
   await assert.rejects(promise, (thrown: { name: string; kind: { code: string }; message: string }) => {
-    assert.deepEqual([thrown.name, thrown.kind.code], ['Fault', code], thrown.message)
+    assert.deepEqual([thrown.name, thrown.kind.code], ['OperationalError', code], thrown.message)
     assert.match(thrown.message, message)
     return true
   })

@@ -218,7 +218,7 @@ test('a BGP TCP socket that is bound to a device neither accepts nor connects th
   closeTcpServer(server)
   const inside = await startTcpServer({ peers, device: 'lo' }, '127.0.0.1')
   await assertConnects(inside, { address: '127.0.0.1', device: 'lo' })
-  await assert.rejects(dialServer(inside, { address: '127.0.0.1', device: 'near' }, 250), { name: 'Fault' })
+  await assert.rejects(dialServer(inside, { address: '127.0.0.1', device: 'near' }, 250), { name: 'OperationalError' })
   assert.equal(inside.accepted.length, 1)
   closeTcpServer(inside)
 })
@@ -267,7 +267,7 @@ test('setPeers reports when TCP MD5 keys exhaust socket memory, and rejects peer
   const last = ['127.0.0.8', { md5: 'last' }] as const
   const setMany = () => server.listener.setPeers(new Map([['127.0.0.9', { md5: 'first' }], ...many, last]))
   const message = /keys is full; raise the sysctl net\.core\.optmem_max$/
-  assert.throws(setMany, { name: 'Fault', message })
+  assert.throws(setMany, { name: 'OperationalError', message })
   await assertReset(server, { address: '127.0.0.1', from: '127.0.0.8' })
   await assertDropped(server, { address: '127.0.0.1', from: '127.0.0.8', md5: 'last' })
   await assertConnects(server, { address: '127.0.0.1', from: '127.0.0.9', md5: 'first' })

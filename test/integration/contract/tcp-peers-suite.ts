@@ -85,7 +85,7 @@ async function assertConnects(context: DialContext, options: Parameters<typeof d
 
 async function assertRejectsWithCode(promise: Promise<unknown>, code: string): Promise<void> {
   await assert.rejects(promise, (thrown: { name: string; kind: { code: string }; message: string }) => {
-    assert.deepEqual([thrown.name, thrown.kind.code], ['Fault', code], thrown.message)
+    assert.deepEqual([thrown.name, thrown.kind.code], ['OperationalError', code], thrown.message)
     return true
   })
 }

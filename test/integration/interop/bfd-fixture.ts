@@ -20,7 +20,7 @@ export type SpeakerPeerStatus = Readonly<{
   name: string
   address: string | null
   state: string
-  withheld: Readonly<{ reason: string }> | null
+  dialBlocker: Readonly<{ reason: string }> | null
   conflict: string | null
   flaps: number
   bfd: SpeakerBfdStatus | null
@@ -36,7 +36,7 @@ export type SpeakerBfdStatus = Readonly<{
   upEvents: number
   downEvents: number
   echo: Readonly<{ intervalMs: number; detectMs: number }> | null
-  lastDown: Readonly<{ why: string }> | null
+  lastDown: Readonly<{ reason: string }> | null
   counters: Readonly<{ controlIn: number; controlOut: number; echoIn: number; echoOut: number; looped: number }>
 }>
 

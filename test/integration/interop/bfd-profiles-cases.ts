@@ -234,7 +234,10 @@ await suite('BFDProfile options', { concurrency: 4 }, () => {
   })
 
   test('strictStart delays BGP until BFD is up, then connects immediately', async () => {
-    await waitForPeer('strict', ({ state, withheld }) => state !== 'Established' && withheld?.reason === 'waitsForBfd')
+    await waitForPeer(
+      'strict',
+      ({ state, dialBlocker }) => state !== 'Established' && dialBlocker?.reason === 'waitsForBfd',
+    )
     const router = getRouter('strict')
     assert.ok(router instanceof FrrRouter)
     const profile = formatBfdProfileName(nodeAddress)

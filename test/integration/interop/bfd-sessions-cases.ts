@@ -217,7 +217,7 @@ async function waitUntilStable(testCase: FailureCase, router: TestRouter): Promi
 }
 
 async function countIgnoredPackets(): Promise<number> {
-  return (await fetchSpeakerPeers('node')).bfdDropped['unproven'] ?? 0
+  return (await fetchSpeakerPeers('node')).bfdDropped['authFailed'] ?? 0
 }
 
 async function countDownEvents({ name }: FailureCase): Promise<number> {

@@ -112,7 +112,7 @@ async function findAddress(host: string, family: Variant['family']): Promise<str
   return await pollUntilDefined(read, () => `${host} has no link-local address`)
 }
 
-const isHeldDown = ({ withheld }: SpeakerPeerStatus) => withheld?.reason === 'bgpSessionConflict'
+const isHeldDown = ({ dialBlocker }: SpeakerPeerStatus) => dialBlocker?.reason === 'bgpSessionConflict'
 const isEstablished = ({ state }: SpeakerPeerStatus) => state === 'Established'
 const formatRouterSession = (neighbor: string) =>
   `local as ${ROUTER_ASN}; neighbor ${neighbor} as ${NODE_ASN}; passive on;`
@@ -188,7 +188,7 @@ await suite('a second BGP daemon on the node', { concurrency: 3 }, () => {
     await waitFor(isEstablished)
     const daemon = await startDaemon('later', `${formatDaemonSession('later')} passive on;`)
     const warned = await waitFor(({ conflict }) => typeof conflict === 'string')
-    assert.deepEqual([warned.state, warned.withheld, warned.flaps], ['Established', null, 0])
+    assert.deepEqual([warned.state, warned.dialBlocker, warned.flaps], ['Established', null, 0])
     assert(readPeerLogEntries(fixture, speaker, 'tor').some(({ event }) => event === 'bgpSessionConflict'))
     await daemon.stop()
     await waitFor(({ conflict }) => conflict === null)

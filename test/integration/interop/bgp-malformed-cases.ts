@@ -85,7 +85,7 @@ type PeerStatus = Readonly<{
   name: string
   state: string
   received: Readonly<{ announced: number; withdrawn: number }>
-  counters: Readonly<{ flaws: number }>
+  counters: Readonly<{ updateErrors: number }>
   capabilities: Readonly<{ sent: readonly string[]; received: readonly string[] | null }>
 }>
 
@@ -146,7 +146,11 @@ await suite('BGP speaker with a peer that sends malformed messages', () => {
     for (const [index, [name, sent]] of MALFORMED_MESSAGE_CASES.entries()) {
       if (!/prefixes without|^no (?:attributes|ORIGIN)/.test(name)) continue
       const status = await fetchPeerStatus(index)
-      assert.deepEqual([status.state, status.received.announced, status.counters.flaws], ['Established', 0, 1], name)
+      assert.deepEqual(
+        [status.state, status.received.announced, status.counters.updateErrors],
+        ['Established', 0, 1],
+        name,
+      )
       const restart = isGraceful(sent) ? /^graceful restart \(120 s, ipv4 preserved/ : /^graceful restart \(as helper\)/
       for (const side of [status.capabilities.sent, status.capabilities.received ?? []])
         assert.ok(

@@ -113,7 +113,7 @@ function buildCodecOptions(common: readonly string[]): CodecOptions {
 
 function readUpdate(bytes: Uint8Array, codecOptions: CodecOptions): QuirkyRouterEvent {
   const update = decodeBgpMessage(bytes, codecOptions)
-  if ('malformed' in update) return { type: 'complaint', text: update.malformed.why }
+  if ('malformed' in update) return { type: 'complaint', text: update.malformed.reason }
   if (update.type === 'update' && update.updateError === null) return { type: 'update', update }
   return { type: 'complaint', text: 'an UPDATE with an attribute error' }
 }

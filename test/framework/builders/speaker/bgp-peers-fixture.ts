@@ -63,10 +63,10 @@ const UP: BgpSessionStatus = {
     downs: 1,
     failures: 4,
     malformed: 1,
-    flaws: 2,
+    updateErrors: 2,
   },
-  lastError: { why: 'the hold timer expired', atMs: NOW_MS - 7_200_000 },
-  lastDown: { why: 'the hold timer expired', atMs: NOW_MS - 7_200_000 },
+  lastError: { reason: 'the hold timer expired', atMs: NOW_MS - 7_200_000 },
+  lastDown: { reason: 'the hold timer expired', atMs: NOW_MS - 7_200_000 },
   attempts: 0,
   flaps: 0,
   stale: [],
@@ -83,8 +83,8 @@ const DOWN: BgpSessionStatus = {
   holdMs: null,
   keepaliveMs: null,
   timersMs: { connectRetry: 4000 },
-  counters: { sent: NO_MESSAGES, received: NO_MESSAGES, ups: 0, downs: 0, failures: 7, malformed: 0, flaws: 0 },
-  lastError: { why: 'cannot connect to fd00::2: connection refused', atMs: NOW_MS - 5000 },
+  counters: { sent: NO_MESSAGES, received: NO_MESSAGES, ups: 0, downs: 0, failures: 7, malformed: 0, updateErrors: 0 },
+  lastError: { reason: 'cannot connect to fd00::2: connection refused', atMs: NOW_MS - 5000 },
   lastDown: null,
   attempts: 7,
 }
@@ -97,7 +97,7 @@ export const SAMPLE_PEERS: readonly BgpPeerStatus[] = [
   {
     name: 'tor-a',
     to: { address: '10.0.0.1', port: 179 },
-    withheld: null,
+    dialBlocker: null,
     session: UP,
     routes: { sent: 2, pending: 1, attributeSets: 2 },
     received: { announced: 5, withdrawn: 1 },
@@ -105,7 +105,7 @@ export const SAMPLE_PEERS: readonly BgpPeerStatus[] = [
   {
     name: 'tor-b',
     to: { address: 'fd00::2', port: 1790 },
-    withheld: null,
+    dialBlocker: null,
     session: DOWN,
     routes: NO_SENT_ROUTES,
     received: NO_RECEIVED_ROUTES,
@@ -113,7 +113,7 @@ export const SAMPLE_PEERS: readonly BgpPeerStatus[] = [
   {
     name: 'uplink',
     to: null,
-    withheld: { reason: 'noNeighbour', message: 'no router has been heard on eth1' },
+    dialBlocker: { reason: 'noNeighbour', message: 'no router has been heard on eth1' },
     session: IDLE,
     routes: NO_SENT_ROUTES,
     received: NO_RECEIVED_ROUTES,
@@ -161,8 +161,8 @@ export const SAMPLE_BFD_SESSION: BfdSessionStatus = {
   echo: null,
   upEvents: 2,
   downEvents: 1,
-  lastDown: { why: 'the detection time has expired', atMs: NOW_MS - 7_200_000 },
-  fault: null,
+  lastDown: { reason: 'the detection time has expired', atMs: NOW_MS - 7_200_000 },
+  error: null,
   portMismatch: null,
   counters: { controlIn: 100, controlOut: 101, echoIn: 3, echoOut: 4, looped: 5 },
 }
@@ -179,7 +179,7 @@ const SENT: readonly AdvertisedRoute[] = [
   buildSentRoute('192.0.2.128/25', { origin: 'igp', asPath: [], localPref: 200 }),
 ]
 const SUPPRESSED: readonly SuppressedRoute[] = [
-  { prefix: mustParseCidr('2001:db8::1/128'), why: 'familyNotNegotiated' },
+  { prefix: mustParseCidr('2001:db8::1/128'), reason: 'familyNotNegotiated' },
 ]
 
 export const SAMPLE_PEER_STATS: BgpPeerStats = {
