@@ -12,7 +12,7 @@ function runMetallb(line: string) {
   return spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8' })
 }
 
-const USAGE_ERRORS: readonly (readonly [line: string, sentence: string])[] = [
+const USAGE_ERRORS: readonly (readonly [line: string, message: string])[] = [
   ['', 'metallb: name a command'],
   ['chek x.yaml', 'metallb: there is no command "chek"; did you mean check?'],
   ['fleet stats', 'metallb fleet: there is no command "stats"; did you mean status?'],

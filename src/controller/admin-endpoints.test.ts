@@ -83,7 +83,7 @@ test('admin endpoint "state" returns the pools, Service allocations and failures
   assert.match(String(version), /^\d+\.\d+/)
   assert.deepEqual(rest, {
     program: 'controller',
-    leads: true,
+    isLeader: true,
     leader: 'controller-1',
     configured: true,
     pools: [{ name: 'a', assignedIPv4: 1, availableIPv4: 0, assignedIPv6: 0, availableIPv6: 0 }],

@@ -32,7 +32,7 @@ export function createControllerAdminEndpoints(sources: AdminEndpointDeps): Admi
     state: () => ({
       program: 'controller',
       version: VERSION,
-      leads: view.isLeader(),
+      isLeader: view.isLeader(),
       leader: leader(),
       configured: configuration.model !== null,
       problems: configuration.problems,

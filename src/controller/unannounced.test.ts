@@ -37,10 +37,10 @@ const REASON = { reason: 'noEndpoints', message: 'default/web has no endpoint th
 /** Starts a leading controller. No speaker announces anything until `announce` is called. */
 async function startLeader(api: MemoryApiServer, clock = createInstantClock()) {
   const lines: string[] = []
-  const speakerState: { hooks: AnnouncementHooks | null; isAnnounced: boolean; why: NotAnnouncedStatus | null } = {
+  const speakerState: { hooks: AnnouncementHooks | null; isAnnounced: boolean; reason: NotAnnouncedStatus | null } = {
     hooks: null,
     isAnnounced: false,
-    why: REASON,
+    reason: REASON,
   }
   const client = api.createClient()
   const controller = new Controller({
@@ -65,7 +65,7 @@ async function startLeader(api: MemoryApiServer, clock = createInstantClock()) {
           stop: () => {},
         }
       },
-      diagnose: async (_, __, reports) => speakerState.why ?? reports.getReportedReason(() => true),
+      diagnose: async (_, __, reports) => speakerState.reason ?? reports.getReportedReason(() => true),
     },
   })
   await controller.start()
@@ -127,7 +127,7 @@ test('Controller does not report a Service that other clusters serve as unhealth
   api.apply(buildPoolObject('a', ['192.0.2.0/24']), web)
   const { controller, announce, readSeries, speakerState } = await startLeader(api)
   announce(true)
-  speakerState.why = { reason: 'clusterWithdrawn', message: 'other clusters serve it' }
+  speakerState.reason = { reason: 'clusterWithdrawn', message: 'other clusters serve it' }
   announce(false)
   await until(() => getAnnouncedCondition(api)?.reason === 'clusterWithdrawn')
   await controller.idle()
@@ -148,7 +148,7 @@ test('Controller updates the reason of the Announced condition after a configura
   api.apply(buildPoolObject('a', ['192.0.2.0/24']), web)
   const { controller, speakerState } = await startLeader(api, { ...clock, after })
   await until(() => getAnnouncedCondition(api)?.reason === REASON.reason)
-  speakerState.why = { reason: 'announceFailed', message: 'no node has interface eth9' }
+  speakerState.reason = { reason: 'announceFailed', message: 'no node has interface eth9' }
   api.apply(buildL2Advertisement('lan', { interfaces: ['eth9'] }))
   await until(() => getAnnouncedCondition(api)?.reason === 'announceFailed')
   await controller.stop()
@@ -168,7 +168,7 @@ test("Controller copies the reason that a Node's speaker reports, but reports a 
   const node = { apiVersion: 'v1', kind: 'Node', metadata: { ...metadata, name: 'a', namespace: '' } }
   api.apply(buildPoolObject('a', ['192.0.2.0/24']), web, node)
   const { controller, speakerState, readSeries } = await startLeader(api)
-  speakerState.why = null
+  speakerState.reason = null
   api.apply(
     buildState('a', {
       l2Probe: { failures: [{ code: 'addressUnresponsive', message: 'nobody answers', addresses: ['192.0.2.0'] }] },

@@ -128,12 +128,12 @@ export function addPodDiagnosis(
       ? diagnoseUnreadyPods(backends, nodes)
       : null
   if (!diagnosis || diagnosis.message === '') return row
-  const remedy = { ...diagnosis, message: `${row.cause ?? row.message}; ${diagnosis.message}` }
-  return { ...row, message: formatRemediation(remedy), ...(remedy.fix !== '' && { remedy }) }
+  const remediation = { ...diagnosis, message: `${row.cause ?? row.message}; ${diagnosis.message}` }
+  return { ...row, message: formatRemediation(remediation), ...(remediation.fix !== '' && { remediation }) }
 }
 
-function buildFact(holds: boolean | null, text: string): ExplainFact {
-  return { holds, about: '', text }
+function buildFact(ok: boolean | null, text: string): ExplainFact {
+  return { ok, subject: '', text }
 }
 
 function buildPortFact({ target, result, openPort }: TargetPortProbe): ExplainFact {
@@ -152,9 +152,9 @@ function buildPortFact({ target, result, openPort }: TargetPortProbe): ExplainFa
 
 /** Returns a finding for each targetPort of a Service on which definitely no Pod accepts connections. */
 export function findClosedTargetPorts(service: string, { ports }: ServiceBackends): readonly Finding[] {
-  return ports.map(buildPortFact).flatMap(({ holds, text: message }) => {
+  return ports.map(buildPortFact).flatMap(({ ok, text: message }) => {
     const concerns = [`Service ${service}`]
-    return holds === false ? { code: 'targetPortClosed', severity: 'error', message, fix: '', concerns } : []
+    return ok === false ? { code: 'targetPortClosed', severity: 'error', message, fix: '', concerns } : []
   })
 }
 

@@ -36,7 +36,7 @@ const WEB: ServiceStatusRow = {
   since: null,
   announcers: null,
 }
-const OVERVIEW_DEFAULTS = { at: '', version: '', leads: true, leader: null, configured: true, globalServices: [] }
+const OVERVIEW_DEFAULTS = { at: '', version: '', isLeader: true, leader: null, configured: true, globalServices: [] }
 
 type SnapshotOverrides = Partial<ClusterSnapshot & Pick<ClusterOverview, 'services'>>
 
@@ -108,7 +108,7 @@ const CASES: readonly Case[] = [
       speakerCreationError: () => ({
         reason: 'speakersForbidden',
         message: '',
-        remedy: { message: 'Pod Security forbids them', fix: LABEL },
+        remediation: { message: 'Pod Security forbids them', fix: LABEL },
       }),
     },
     [['speakersForbidden', '', new RegExp(`^${LABEL}$`)]],

@@ -29,7 +29,7 @@ export type DeferredResult<T> = () => T
 /** Installation state that the doctor checks read from the API server. */
 export type InstallationState = Readonly<{
   /** Reason why Kubernetes cannot create speaker Pods, or null if a speaker Pod exists. */
-  speakerCreationError: DeferredResult<Readonly<{ reason: string; message: string; remedy?: Remediation }> | null>
+  speakerCreationError: DeferredResult<Readonly<{ reason: string; message: string; remediation?: Remediation }> | null>
   /** The kube-proxy configuration (YAML), or '' if it is not stored in the cluster. */
   kubeProxy: DeferredResult<string>
   /** Remediations for obsolete resource kinds that earlier installations left behind. */
@@ -86,8 +86,8 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     find({ speakerCreationError }) {
       const creationError = speakerCreationError()
       if (!creationError) return []
-      const { reason: code, message, remedy } = creationError
-      return [{ code, severity: 'error', message, fix: '', ...remedy }]
+      const { reason: code, message, remediation } = creationError
+      return [{ code, severity: 'error', message, fix: '', ...remediation }]
     },
   },
   createSpeakerCheck('speakers', 'all speakers reach each other', 'speakerUnreachable', ...GOSSIP_BLOCKED_CODES),
@@ -106,7 +106,7 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     group: 'cluster',
     title: 'no obsolete resource kind of an earlier installation remains',
     find: ({ obsoleteKinds }) =>
-      obsoleteKinds().map((remedy) => ({ ...remedy, code: 'obsoleteKind', severity: 'warning' })),
+      obsoleteKinds().map((remediation) => ({ ...remediation, code: 'obsoleteKind', severity: 'warning' })),
   },
   { group: 'cluster', title: 'no speaker reports an outdated CRD', find: findOutdatedCrd },
   {
@@ -146,7 +146,7 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     title: 'no node is missing the connection forwarding agent',
     find: (snapshot) => [
       ...createSpeakerCheck('nodes', '', 'forwardingAgentMissing').find(snapshot),
-      ...findSpeakersWithoutForwarding(snapshot.overview.connections),
+      ...findSpeakersWithoutForwarding(snapshot.overview.connectionForwarding),
     ],
   },
   { group: 'bgp sessions', title: 'all BGP sessions are established', find: findSessionsDown },
@@ -302,8 +302,8 @@ function createLintCheck(title: string, rule: LintRule): DoctorCheck {
   }
 }
 
-function findInvalidReservations({ overview: { promised: reservations = [] } }: ClusterSnapshot): readonly Finding[] {
-  return reservations.flatMap(({ name, refusal: error }) => {
+function findInvalidReservations({ overview: { reservations = [] } }: ClusterSnapshot): readonly Finding[] {
+  return reservations.flatMap(({ name, error }) => {
     const base = { code: 'invalidReservation', severity: 'error', concerns: [`AddressReservation ${name}`] } as const
     return error === '' ? [] : { ...base, message: error, fix: '' }
   })

@@ -50,14 +50,14 @@ test('summarizeConnectionForwarding treats a node whose firewall drops forwarded
     [{ ...count, status: { ...count.status, ...off.status } }],
     ROWS.slice(0, 1),
   )
-  assert.deepEqual(summary, { found: 6, searching: 0, without: ['a'], unaware: [] })
+  assert.deepEqual(summary, { forwarded: 6, enabledNodes: 0, disabledNodes: ['a'], unconfiguredNodes: [] })
 })
 
 test('summarizeConnectionForwarding returns null if no speaker reports a numeric count', () => {
   assert.equal(summarizeConnectionForwarding([buildCounterState('a', '6')], ROWS), null)
 })
 
-const ALL: ConnectionForwardingSummary = { found: 0, searching: 5, without: [], unaware: [] }
+const ALL: ConnectionForwardingSummary = { forwarded: 0, enabledNodes: 5, disabledNodes: [], unconfiguredNodes: [] }
 const UDP = { protocol: 'UDP', port: 443 }
 const MANY = Array.from({ length: 102 }, (_, at) => ({ protocol: 'TCP', port: at + 1 }))
 const [IPV4, IPV6] = [{ ip: '10.0.0.1' }, { ip: '2001:db8::1' }]
@@ -69,8 +69,8 @@ const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionForwa
   ['l2', { ports: MANY }, ALL, /^kept for TCP.*;not kept on 101\/TCP and 102\/TCP: only the first 100 /],
   ['l2', { ingress: [IPV4, IPV6] }, ALL, /^kept for TCP.*;not kept for 2001:db8::1 .* no InternalIP of IPv6$/],
   ['l2', { ingress: [IPV6] }, ALL, /^not kept for 2001:db8::1 if they reach a, b, c and 2 more, /],
-  ['l2', {}, { ...ALL, without: ['b'] }, /^kept for TCP.*;not kept if they reach b,/],
-  ['l2', { externalTrafficPolicy: 'Local' }, { ...ALL, without: ['b'] }, /^kept for TCP[^;]*$/],
+  ['l2', {}, { ...ALL, disabledNodes: ['b'] }, /^kept for TCP.*;not kept if they reach b,/],
+  ['l2', { externalTrafficPolicy: 'Local' }, { ...ALL, disabledNodes: ['b'] }, /^kept for TCP[^;]*$/],
   ['bgp', { externalTrafficPolicy: 'Local' }, ALL, /^kept for TCP: a node asks the others that announce/],
   ['bgp', {}, ALL, /^kept only in part: 5 nodes announce/],
 ]

@@ -33,24 +33,24 @@ export function summarizeConnectionForwarding(
     const state = byName.get(`speaker-${name}`)
     const has = (code: string) => findCondition(state, CONDITION_TYPE_PREFIX + code)['status'] === 'True'
     const count = getNestedField(state, 'status', 'forwardedConnections')
-    const found = typeof count === 'number' && Number.isSafeInteger(count) && count >= 0 ? count : undefined
+    const forwarded = typeof count === 'number' && Number.isSafeInteger(count) && count >= 0 ? count : undefined
     return ready && speaker !== false
       ? {
           name,
-          found,
+          forwarded,
           isOff: has(DISABLED_CODE),
           isAgentMissing: has(AGENT_MISSING_CODE),
           isPruned: hasOutdatedCrd(state),
         }
       : []
   })
-  if (reports.every(({ found, isOff }) => found === undefined && !isOff)) return null
-  const without = reports.filter(({ found, isOff }) => found === undefined || isOff)
+  if (reports.every(({ forwarded, isOff }) => forwarded === undefined && !isOff)) return null
+  const disabledNodes = reports.filter(({ forwarded, isOff }) => forwarded === undefined || isOff)
   return {
-    found: reports.reduce((sum, { found = 0 }) => sum + found, 0),
-    searching: reports.length - without.length,
-    without: without.map(({ name }) => name),
-    unaware: without.flatMap(({ name, isOff, isAgentMissing, isPruned }) =>
+    forwarded: reports.reduce((sum, { forwarded = 0 }) => sum + forwarded, 0),
+    enabledNodes: reports.length - disabledNodes.length,
+    disabledNodes: disabledNodes.map(({ name }) => name),
+    unconfiguredNodes: disabledNodes.flatMap(({ name, isOff, isAgentMissing, isPruned }) =>
       isOff || isAgentMissing || isPruned ? [] : name,
     ),
   }
@@ -63,7 +63,7 @@ export function summarizeConnectionForwarding(
 export function findSpeakersWithoutForwarding(summary: ConnectionForwardingSummary | undefined): readonly Finding[] {
   const message =
     'the speaker runs without the connection forwarding agent, which other speakers have; finish the rollout of the speakers'
-  return (summary?.unaware ?? []).map((node) => {
+  return (summary?.unconfiguredNodes ?? []).map((node) => {
     return { code: AGENT_MISSING_CODE, severity: 'warning', message, fix: '', concerns: [`Node ${node}`] }
   })
 }
@@ -93,8 +93,8 @@ export function explainConnectionForwarding(
   const eligibleNodes = [...clusterState.speakers].filter(
     (node) => [...l2, ...bgp].some(({ nodes }) => nodes.has(node)) && hasPods(node),
   )
-  const without = eligibleNodes.filter((node) => summary.without.includes(node))
-  const forwardingNodes = eligibleNodes.filter((node) => !without.includes(node))
+  const disabledNodes = eligibleNodes.filter((node) => summary.disabledNodes.includes(node))
+  const forwardingNodes = eligibleNodes.filter((node) => !disabledNodes.includes(node))
   const addresses = [...assigned.ips].map(([text, { family }]) => {
     const isMissingFamily = (node: string) =>
       clusterState.model.nodes.get(node)?.addresses.every((ip) => ip.family !== family)
@@ -112,8 +112,8 @@ export function explainConnectionForwarding(
     tcp.length > 0 && addresses.some(({ nodesWithoutFamily }) => nodesWithoutFamily.length < forwardingNodes.length)
   return [
     ...(isForwarded ? [describeForwarding(bgp.length > 0 ? eligibleNodes.length : null)] : []),
-    ...(without.length > 0
-      ? [buildInfoFact(`not kept if they reach ${formatList(without)}, where connection forwarding is off`)]
+    ...(disabledNodes.length > 0
+      ? [buildInfoFact(`not kept if they reach ${formatList(disabledNodes)}, where connection forwarding is off`)]
       : []),
     ...addresses.flatMap(({ text, family, nodesWithoutFamily }) => {
       const where = `if they reach ${formatList(nodesWithoutFamily)}, where the Node has no InternalIP of ${family}`
@@ -146,12 +146,12 @@ function describeForwarding(routes: number | null): ExplainFact {
   }
   const targets = routes === null ? 'the former owners of the address' : 'the other announcing nodes'
   return {
-    holds: true,
-    about: '',
+    ok: true,
+    subject: '',
     text: `kept for TCP: a node forwards unknown connections to ${targets}, within its own network`,
   }
 }
 
 function buildInfoFact(text: string): ExplainFact {
-  return { holds: null, about: '', text }
+  return { ok: null, subject: '', text }
 }

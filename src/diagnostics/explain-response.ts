@@ -16,10 +16,10 @@ export type ExplainResponse = Readonly<{
   kind: ExplainedKind
   /** Name of the object as given in the query; `namespace/name` for a Service. */
   name: string
-  /** Whether the object exists. If it does not, `answer` suggests a similar name. */
+  /** Whether the object exists. If it does not, `summary` suggests a similar name. */
   found: boolean
   /** One-line summary of the explanation. */
-  answer: string
+  summary: string
   /** Whether any finding applies to the object. */
   isUnhealthy: boolean
   /** The findings of the status response that apply to the object. */
@@ -36,7 +36,7 @@ export type ExplainResponse = Readonly<{
    * The smallest change that fixed the problem in an in-memory dry run, or null if none is needed or none was found.
    * `addresses` are the Service's addresses after the change.
    */
-  remedy: (Remediation & Readonly<{ addresses: readonly string[] }>) | null
+  remediation: (Remediation & Readonly<{ addresses: readonly string[] }>) | null
 }>
 
 /** One titled section in the output of `metallb explain`. */
@@ -45,8 +45,8 @@ export type ExplainStep = Readonly<{ title: string; facts: readonly ExplainFact[
 /** One line of a `metallb explain` section, marked as good, bad or neutral. */
 export type ExplainFact = Readonly<{
   /** True if the fact is as expected or favorable, false if it is a problem, and null if it is neutral. */
-  holds: boolean | null
+  ok: boolean | null
   /** Subject of the fact, such as a pool name or node names, or '' for the queried object itself. */
-  about: string
+  subject: string
   text: string
 }>

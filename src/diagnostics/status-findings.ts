@@ -11,9 +11,14 @@ import {
 } from './status-response.ts'
 
 /** Builds the finding for an unhealthy Service. The code and message are those of the Service's condition. */
-export function buildServiceFinding({ service, code, message, remedy }: ServiceStatusRow): Finding {
+export function buildServiceFinding({ service, code, message, remediation }: ServiceStatusRow): Finding {
   const base = { code: code ?? 'noIPAllocated', severity: 'error', concerns: [`Service ${service}`] } as const
-  return { ...base, message: message || 'the leading controller has not given it an address yet', fix: '', ...remedy }
+  return {
+    ...base,
+    message: message || 'the leading controller has not given it an address yet',
+    fix: '',
+    ...remediation,
+  }
 }
 
 /**

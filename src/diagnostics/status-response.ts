@@ -29,7 +29,7 @@ export type ClusterOverview = Readonly<{
    * Whether the controller that served the request is the leader. Other replicas do not know which nodes announce which
    * Services.
    */
-  leads: boolean
+  isLeader: boolean
   /**
    * Pod name or host name of the leading controller. It is null if there is no leader, or when running without
    * Kubernetes.
@@ -44,7 +44,7 @@ export type ClusterOverview = Readonly<{
   nodes: readonly NodeStatusRow[]
   pools: readonly PoolStatusRow[]
   /** Reserved addresses followed by retained addresses; absent if there are none. */
-  promised?: readonly ReservationStatusRow[]
+  reservations?: readonly ReservationStatusRow[]
   /** All Services of type LoadBalancer that this load balancer handles. */
   services: readonly ServiceStatusRow[]
   /** BGP sessions, as the speakers report them. */
@@ -52,9 +52,9 @@ export type ClusterOverview = Readonly<{
   /** Addresses that a host outside the cluster has also claimed in the last few minutes. */
   conflicts: readonly AddressConflictRow[] | null
   /** Results of the speakers' ARP/NDP probes; absent if no address is announced on Layer 2. */
-  look?: L2ProbeSummary
+  l2Probe?: L2ProbeSummary
   /** Connection forwarding status; absent if the feature is disabled. */
-  connections?: ConnectionForwardingSummary
+  connectionForwarding?: ConnectionForwardingSummary
   /** Services that span several clusters; empty if no Service in this cluster does. */
   globalServices: readonly GlobalServiceStatusRow[] | null
 }>
@@ -101,18 +101,22 @@ export type ConnectionForwardingSummary = Readonly<{
    * Number of connections forwarded to another node since the nodes installed their rules. It may be up to ten seconds
    * old.
    */
-  found: number
+  forwarded: number
   /** Number of nodes with connection forwarding enabled. */
-  searching: number
+  enabledNodes: number
   /** Nodes that run a speaker but do not forward connections. */
-  without: readonly string[]
-  /** The subset of `without` whose speaker is not configured for connection forwarding. */
-  unaware: readonly string[]
+  disabledNodes: readonly string[]
+  /** The subset of `disabledNodes` whose speaker is not configured for connection forwarding. */
+  unconfiguredNodes: readonly string[]
 }>
 
 /** Formats the connection forwarding summary, such as `kept on 3 of 3 nodes, 12 found on another node`. */
-export function formatForwardingSummary({ found, searching, without }: ConnectionForwardingSummary): string {
-  return `kept on ${searching} of ${searching + without.length} nodes, ${found} found on another node`
+export function formatForwardingSummary({
+  forwarded,
+  enabledNodes,
+  disabledNodes,
+}: ConnectionForwardingSummary): string {
+  return `kept on ${enabledNodes} of ${enabledNodes + disabledNodes.length} nodes, ${forwarded} found on another node`
 }
 
 export type StaleConfigSection = Readonly<{
@@ -175,7 +179,7 @@ export type ReservationStatusRow = Readonly<{
   /** Describes which Service the addresses are held for, and until when. */
   description: string
   /** Why the reservation cannot be used, or '' if it is valid. */
-  refusal: string
+  error: string
 }>
 
 export type PoolUtilization = Readonly<{
@@ -233,7 +237,7 @@ export type ServiceStatusRow = Readonly<{
   /** `message` without the remediation hint. Present if a speaker reported the problem. */
   cause?: string
   /** `message` split into text and fix command; absent if it contains no command. */
-  remedy?: Remediation
+  remediation?: Remediation
   /** Time at which the Service entered this state, if its conditions record it. */
   since: string | null
   /** Informational notes about settings that block clients but may be intentional; absent if there are none. */

@@ -40,7 +40,7 @@ const CASES: [string, Partial<WhoHasResult>, Parameters<typeof explainWhoHasResu
 for (const [name, overrides, users, expected] of CASES) {
   test(`explainWhoHasResult ${name}`, () => {
     const last = explainWhoHasResult({ ...BASE_RESULT, ...overrides }, users).facts.at(-1)
-    assert.equal(`${last?.holds} ${last?.about} ${last?.text}`, expected)
+    assert.equal(`${last?.ok} ${last?.subject} ${last?.text}`, expected)
   })
 }
 

@@ -82,6 +82,6 @@ export function explainWhoHasResult(
   }
 }
 
-function buildFact(holds: boolean | null, about: string, text: string): ExplainFact {
-  return { holds, about, text }
+function buildFact(ok: boolean | null, subject: string, text: string): ExplainFact {
+  return { ok, subject, text }
 }

@@ -48,7 +48,7 @@ export type FleetAdminSources = Readonly<{
 export function createFleetAdminEndpoints(sources: FleetAdminSources): AdminApiHandlers {
   const { history, isLeader, leader } = sources
   return {
-    state: () => ({ program: 'fleet', version: VERSION, leads: isLeader(), leader: leader() }),
+    state: () => ({ program: 'fleet', version: VERSION, isLeader: isLeader(), leader: leader() }),
     plan: () => ({ writes: [] }),
     peers: () => ({ planned: false, peers: [], routes: [] }),
     members: () => ({ members: [] }),
@@ -70,13 +70,13 @@ function buildFleetStatusResponse({
 }: FleetAdminSources): FleetStatusResponse {
   const localCluster = {
     name: self,
-    isReached: true,
+    isReachable: true,
     sinceMs: startedMs,
     problem: '',
     pools: [...local.pools.values()].map(formatPoolRanges),
   }
-  const remoteClusters = [...states.all].map(([name, { isReached, sinceMs, problem }]): FleetClusterSummary => {
-    return { name, isReached, sinceMs, problem, pools: (remotes.get(name)?.pools ?? []).map(formatPoolRanges) }
+  const remoteClusters = [...states.all].map(([name, { isReachable, sinceMs, problem }]): FleetClusterSummary => {
+    return { name, isReachable, sinceMs, problem, pools: (remotes.get(name)?.pools ?? []).map(formatPoolRanges) }
   })
   const clusters = [localCluster, ...remoteClusters].toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const services = [...fleet.evaluations]
@@ -84,7 +84,7 @@ function buildFleetStatusResponse({
     .map(([key, evaluation]) => ({ ...buildServiceStatus(evaluation), ...findStaleStatus(local, key) }))
   return {
     cluster: self,
-    witness: witness && { address: witnessAddress, isReached: witness.isReached },
+    witness: witness && { address: witnessAddress, isReachable: witness.isReachable },
     clusters,
     services,
     dns: dns ? dns.zones.map((zone) => buildZoneStatus(dns, zone, self)) : [],
@@ -133,7 +133,7 @@ function buildServiceStatus({
         cluster,
         health: observed?.health ?? 'unknown',
         sinceMs: observed?.sinceMs ?? 0,
-        flaw: impairment,
+        impairment,
         announces: memberReport !== undefined && memberReport.rank !== null,
         addresses: address ? [] : (addresses.get(cluster) ?? []).map(formatIp),
         endpoints: memberReport?.endpoints ?? null,

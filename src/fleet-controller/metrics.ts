@@ -15,7 +15,7 @@ export type FleetMetricSources = Readonly<{
   isLeader(): boolean
   fleet: Readonly<{ evaluations: ReadonlyMap<string, GlobalServiceEvaluation> }>
   /** Connectivity of the remote clusters. */
-  states: Readonly<{ all: ReadonlyMap<string, Readonly<{ isReached: boolean }>> }>
+  states: Readonly<{ all: ReadonlyMap<string, Readonly<{ isReachable: boolean }>> }>
   /** Problems of the local pools. */
   pools: Readonly<{ problems: readonly Problem[] }>
   publishers: readonly Pick<TrafficPublisher, 'getProblem'>[]
@@ -46,7 +46,9 @@ export function registerFleetMetrics(
       'cluster',
     ])
     .setCollector(() =>
-      isLeader() ? [...states.all].map(([cluster, { isReached }]) => [{ cluster }, Number(isReached)] as const) : [],
+      isLeader()
+        ? [...states.all].map(([cluster, { isReachable }]) => [{ cluster }, Number(isReachable)] as const)
+        : [],
     )
   metrics
     .gauge('metallb_fleet_member_up', '1 for each cluster of a GlobalService that can serve, else 0.', MEMBER_LABELS)

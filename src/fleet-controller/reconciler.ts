@@ -54,7 +54,7 @@ export type GlobalServiceReconcilerOptions = Readonly<{
   poolChecker: PoolOverlapChecker
   prober: Pick<MemberHealthProber, 'set' | 'getHistory'>
   /** The witness probe, or null if no witness is configured. */
-  witness: Readonly<{ isReached: boolean }> | null
+  witness: Readonly<{ isReachable: boolean }> | null
   singleActive: Pick<SingleActiveCoordinator, 'getQuorumState' | 'setIntent' | 'forget'>
   statusWriter: GlobalServiceStatusWriter
   publishers: readonly TrafficPublisher[]
@@ -329,7 +329,7 @@ export class GlobalServiceReconciler {
         }),
       ),
       addresses: new Map([...addresses, [self, member?.ips ?? []] as const]),
-      isConnected: (witness?.isReached ?? false) || remoteMembers.some((name) => this.#isReachable(key, name)),
+      isConnected: (witness?.isReachable ?? false) || remoteMembers.some((name) => this.#isReachable(key, name)),
       hasWitness: witness !== null,
       previous: (isLeader() ? evaluation?.decision : null) ?? restoreRouteState(service, local.service(key), object),
       nowMs: clock.monotonicMs(),

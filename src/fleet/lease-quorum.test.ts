@@ -28,7 +28,7 @@ function parseLeases(text: string): ObservedLease[] {
   })
 }
 
-const WRITES: readonly [name: string, wish: LeaseIntent, found: string, written: readonly number[]][] = [
+const WRITES: readonly [name: string, intent: LeaseIntent, found: string, written: readonly number[]][] = [
   ['creates missing Leases', 'take', '- - -', [0, 1, 2]],
   ['does not acquire newly created Leases', 'take', '_ _ _', []],
   ['acquires Leases without a holder once they have expired', 'take', '_! _!', [0, 1]],

@@ -15,7 +15,7 @@ const MANUAL: Policy = { policy: 'failover', failbackMs: 'manual' }
  * A failover scenario. Steps use the notation of the fleet simulation in test/; `>ab` asserts that clients now reach
  * clusters a and b.
  */
-type Case = readonly [name: string, service: Policy, story: string]
+type Case = readonly [name: string, service: Policy, steps: string]
 
 const CASES: readonly Case[] = [
   ['anycast: all healthy clusters serve', ANYCAST, '>abc'],

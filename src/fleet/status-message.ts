@@ -74,10 +74,10 @@ const UNREACHABLE_CLAUSE: Clause = ['cannot be reached', 'cannot be reached']
 /** Extends the clause of a non-serving cluster to state that it still receives traffic, or may. */
 function addTrafficQualifier(
   clause: Clause,
-  isReached: boolean,
+  isReachable: boolean,
   { address, isStrict }: Pick<GlobalService, 'address' | 'isStrict'>,
 ): Clause {
-  if (isReached) return [`gets traffic, but ${clause[0]}`, `get traffic, but ${clause[1]}`]
+  if (isReachable) return [`gets traffic, but ${clause[0]}`, `get traffic, but ${clause[1]}`]
   if (clause !== UNREACHABLE_CLAUSE || isStrict) return clause
   // Its routes may still be announced, and its DNS server may still return its address.
   const qualified = `${clause[0]} and ${address ? 'may still announce' : 'may serve, too'}`

@@ -9,7 +9,7 @@ export type FleetStatusResponse = Readonly<{
   /** Name of the local cluster. */
   cluster: string
   /** Address and reachability of the witness, or null if there is none. */
-  witness: Readonly<{ address: string; isReached: boolean }> | null
+  witness: Readonly<{ address: string; isReachable: boolean }> | null
   clusters: readonly FleetClusterSummary[]
   services: readonly GlobalServiceSummary[]
   /** Zones that the clusters' DNS servers serve. Empty if there are no DNS servers. */
@@ -26,7 +26,7 @@ export type DnsZoneSummary = Readonly<{
 
 export type FleetClusterSummary = Readonly<{
   name: string
-  isReached: boolean
+  isReachable: boolean
   sinceMs: number
   /** Why the cluster is unreadable, or '' if it has no problem. */
   problem: string
@@ -58,7 +58,7 @@ export type FleetMemberSummary = Readonly<{
   cluster: string
   health: MemberHealth
   sinceMs: number
-  flaw: MemberImpairment
+  impairment: MemberImpairment
   announces: boolean
   /** The member's addresses. Empty if all clusters share one address. */
   addresses: readonly string[]

@@ -25,20 +25,22 @@ const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
  * history.
  */
 export function renderExplanationPanel(response: ExplainResponse): readonly DomChild[] {
-  const { answer, isUnhealthy, code, since, steps, remedy, history } = response
+  const { summary, isUnhealthy, code, since, steps, remediation, history } = response
   const facts = [code, since === null ? null : `since ${formatTimeOfDay(since)}`].filter((text) => text !== null)
   const historyFacts = history.map(
-    ({ at, message }): ExplainFact => ({ holds: null, about: formatTimeOfDay(at), text: message }),
+    ({ at, message }): ExplainFact => ({ ok: null, subject: formatTimeOfDay(at), text: message }),
   )
   return [
-    createElement('p', { class: isUnhealthy ? 'verdict bad' : 'verdict' }, capitalize(answer), '.'),
+    createElement('p', { class: isUnhealthy ? 'verdict bad' : 'verdict' }, capitalize(summary), '.'),
     ...(facts.length > 0 ? [createMutedParagraph(facts.join(', '))] : []),
-    ...renderFindings(response.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remedy))),
-    ...(remedy
+    ...renderFindings(
+      response.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remediation)),
+    ),
+    ...(remediation
       ? [
           createElement('h3', {}, 'Suggested fix'),
-          createElement('pre', { tabindex: '0' }, remedy.fix),
-          createMutedParagraph(remedy.message),
+          createElement('pre', { tabindex: '0' }, remediation.fix),
+          createMutedParagraph(remediation.message),
         ]
       : []),
     ...steps.flatMap(renderStep),
@@ -47,9 +49,9 @@ export function renderExplanationPanel(response: ExplainResponse): readonly DomC
 }
 
 function renderStep({ title, facts }: ExplainStep): readonly DomChild[] {
-  const items = facts.map(({ holds, about, text }) => {
-    const tone = holds === null ? 'plain' : holds ? 'good' : 'bad'
-    const name = about === '' ? [] : [createElement('b', {}, about), ' ']
+  const items = facts.map(({ ok, subject, text }) => {
+    const tone = ok === null ? 'plain' : ok ? 'good' : 'bad'
+    const name = subject === '' ? [] : [createElement('b', {}, subject), ' ']
     return createElement(
       'li',
       { class: tone },
@@ -65,10 +67,20 @@ function renderStep({ title, facts }: ExplainStep): readonly DomChild[] {
  * that is not applied.
  */
 export function renderClusterPanel(status: StatusResponse): readonly DomChild[] {
-  const { findings, unchecked, staleConfig, look, connections, globalServices, configured, leader, version } = status
+  const {
+    findings,
+    unchecked,
+    staleConfig,
+    l2Probe,
+    connectionForwarding,
+    globalServices,
+    configured,
+    leader,
+    version,
+  } = status
   const globalServiceFacts = (globalServices ?? []).map(({ service, traffic, message }): ExplainFact => {
     const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
-    return { holds: null, about: service, text: [servedBy, message].filter(Boolean).join(': ') }
+    return { ok: null, subject: service, text: [servedBy, message].filter(Boolean).join(': ') }
   })
   return [
     ...(configured
@@ -80,13 +92,13 @@ export function renderClusterPanel(status: StatusResponse): readonly DomChild[] 
       : renderFindings(findings)),
     ...formatServiceRemarks(status.services).map((remark) => createMutedParagraph(`${remark}.`)),
     ...unchecked.map((reason) => createMutedParagraph(`Not checked: ${reason}.`)),
-    ...(look
-      ? renderStep({ title: 'Layer 2', facts: [{ holds: null, about: '', text: formatL2ProbeSummary(look) }] })
+    ...(l2Probe
+      ? renderStep({ title: 'Layer 2', facts: [{ ok: null, subject: '', text: formatL2ProbeSummary(l2Probe) }] })
       : []),
-    ...(connections
+    ...(connectionForwarding
       ? renderStep({
           title: 'Open connections',
-          facts: [{ holds: null, about: '', text: formatForwardingSummary(connections) }],
+          facts: [{ ok: null, subject: '', text: formatForwardingSummary(connectionForwarding) }],
         })
       : []),
     ...(globalServiceFacts.length > 0 ? renderStep({ title: 'Shared by clusters', facts: globalServiceFacts }) : []),

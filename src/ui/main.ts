@@ -61,7 +61,7 @@ function draw(): void {
   const selection = getCurrentSelection()
   const query = search instanceof HTMLInputElement ? search.value : ''
   const rows = filterServices(currentStatus.services, query)
-  const { pools, services, conflicts, promised } = currentStatus
+  const { pools, services, conflicts, reservations } = currentStatus
   redrawIfChanged(requireElementById('summary'), formatSummary(currentStatus), () => [formatSummary(currentStatus)])
   redrawIfChanged(requireElementById('found'), [query, rows.length], () => [
     query === '' ? '' : `${formatCount(rows.length, 'Service')} found`,
@@ -69,7 +69,7 @@ function draw(): void {
   redrawIfChanged(requireElementById('service-list'), rows, () => renderServiceList(rows))
   const map = buildTopology(currentStatus, selection)
   redrawIfChanged(requireElementById('map-drawing'), map, () => renderTopology(map))
-  redrawIfChanged(requireElementById('pool-list'), [pools, services, conflicts, promised], () =>
+  redrawIfChanged(requireElementById('pool-list'), [pools, services, conflicts, reservations], () =>
     renderPoolGrids(currentStatus),
   )
   redrawIfChanged(requireElementById('move-list'), [moves, selection], () =>
@@ -105,8 +105,8 @@ function pickClusterPanelData({
   findings,
   unchecked,
   staleConfig,
-  look: probeSummary,
-  connections,
+  l2Probe: probeSummary,
+  connectionForwarding,
   leader,
   configured,
   services,
@@ -117,7 +117,7 @@ function pickClusterPanelData({
     unchecked,
     staleConfig,
     heard: probeSummary,
-    connections,
+    connectionForwarding,
     leader,
     configured,
   }
@@ -161,7 +161,7 @@ async function fetchExplanation({ kind, name }: UiSelection): Promise<ExplainRes
 async function refreshStatus(): Promise<void> {
   const latest = await (snapshot?.status ?? fetchApi<StatusResponse>('status'))
   const freshness = requireElementById('freshness')
-  freshness.classList.toggle('bad', !latest || (!latest.leads && latest.leader !== null))
+  freshness.classList.toggle('bad', !latest || (!latest.isLeader && latest.leader !== null))
   if (!latest) {
     const since = status ? ` since ${formatTimeOfDay(status.at)}` : ''
     freshness.textContent = `✕ No response${since}. If this persists, run kubectl metallb ui again.`
@@ -173,9 +173,9 @@ async function refreshStatus(): Promise<void> {
   if (performance.now() - lastDetailsPollMs >= DETAILS_POLL_INTERVAL_MS) await refreshDetails()
 }
 
-function formatFreshness({ at, leads, leader }: StatusResponse): string {
+function formatFreshness({ at, isLeader, leader }: StatusResponse): string {
   if (snapshot) return `Snapshot taken ${new Date(at).toLocaleString('en-GB')}`
-  const isFollower = !leads && leader !== null
+  const isFollower = !isLeader && leader !== null
   return `live, ${formatTimeOfDay(at)}${isFollower ? ' · this controller is not the leader: run kubectl metallb ui again' : ''}`
 }
 

@@ -34,9 +34,9 @@ const CASES: [string, Partial<PoolStatusRow>, string][] = [
   [
     'draws one cell per address of a range',
     { addresses: ['192.0.2.0-192.0.2.5'] },
-    'free used shared trouble conflict free',
+    'free used shared unhealthy conflict free',
   ],
-  ['draws one cell per address of a CIDR', { addresses: ['192.0.2.2/31'] }, 'shared trouble'],
+  ['draws one cell per address of a CIDR', { addresses: ['192.0.2.2/31'] }, 'shared unhealthy'],
   [
     'marks the addresses that avoidBuggyIPs excludes',
     { addresses: ['192.0.2.0/31'], avoidBuggyIps: true },

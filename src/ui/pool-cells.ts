@@ -15,7 +15,7 @@ import { formatIp, type IpFamily, parseIp } from '../net/ip.ts'
 import { cidrToRange, type IpRange, parseCidr } from '../net/prefix.ts'
 import { buildSelectionHref } from './selection.ts'
 
-export type PoolCellState = 'free' | 'used' | 'shared' | 'trouble' | 'conflict' | 'never' | 'promised'
+export type PoolCellState = 'free' | 'used' | 'shared' | 'unhealthy' | 'conflict' | 'never' | 'reserved'
 
 export type PoolCell = Readonly<{
   state: PoolCellState
@@ -111,7 +111,7 @@ function buildCells(range: IpRange, { used, pool }: BlockContext): readonly Pool
 
 function buildAddressCell({ ip, services, hasConflict, reservation }: UsedAddress): PoolCell {
   if (reservation)
-    return { state: 'promised', title: `${ip}: ${reservation}`, href: buildSelectionHref('address', ip), fill: 1 }
+    return { state: 'reserved', title: `${ip}: ${reservation}`, href: buildSelectionHref('address', ip), fill: 1 }
   const names = services.map(({ service }) => service).join(', ')
   const [first] = services
   const href =
@@ -123,7 +123,7 @@ function buildAddressCell({ ip, services, hasConflict, reservation }: UsedAddres
       href: buildSelectionHref('address', ip),
       fill: 1,
     }
-  if (services.some(isUnhealthy)) return { state: 'trouble', title: `${ip}: ${names}, unhealthy`, href, fill: 1 }
+  if (services.some(isUnhealthy)) return { state: 'unhealthy', title: `${ip}: ${names}, unhealthy`, href, fill: 1 }
   return { state: services.length > 1 ? 'shared' : 'used', title: `${ip}: ${names}`, href, fill: 1 }
 }
 
@@ -148,7 +148,7 @@ function buildRangeCells({ family, first, last }: IpRange, used: readonly UsedAd
 
 function getRangeState(used: readonly UsedAddress[]): PoolCellState {
   if (used.some(({ hasConflict }) => hasConflict)) return 'conflict'
-  if (used.some(({ services }) => services.some(isUnhealthy))) return 'trouble'
+  if (used.some(({ services }) => services.some(isUnhealthy))) return 'unhealthy'
   return used.length > 0 ? 'used' : 'free'
 }
 

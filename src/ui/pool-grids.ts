@@ -20,24 +20,24 @@ const CELL_SYMBOLS: Readonly<Record<PoolCellState, string>> = {
   free: '',
   used: '',
   shared: '+',
-  trouble: '✕',
+  unhealthy: '✕',
   conflict: '!',
   never: '',
-  promised: '·',
+  reserved: '·',
 }
 const LEGEND: readonly (readonly [PoolCellState, string])[] = [
   ['free', 'free'],
   ['used', 'in use'],
   ['shared', 'shared'],
-  ['promised', 'reserved or retained'],
-  ['trouble', 'not announced or rejected'],
+  ['reserved', 'reserved or retained'],
+  ['unhealthy', 'not announced or rejected'],
   ['conflict', 'in conflict'],
 ]
 
 /** Renders the address usage grid of every IPAddressPool, preceded by a legend. */
-export function renderPoolGrids({ pools, services, conflicts, promised }: StatusResponse): readonly DomChild[] {
+export function renderPoolGrids({ pools, services, conflicts, reservations }: StatusResponse): readonly DomChild[] {
   if (pools.length === 0) return [createMutedParagraph('There is no IPAddressPool in use.')]
-  const used = indexUsedAddresses(services, conflicts, promised)
+  const used = indexUsedAddresses(services, conflicts, reservations)
   const legend = LEGEND.map(([state, label]) =>
     createElement('li', {}, renderCell({ state, title: '', href: null, fill: 1 }), label),
   )

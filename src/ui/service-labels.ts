@@ -6,16 +6,16 @@ export type StatusTone = 'bad' | 'warn' | 'quiet' | 'fine'
 
 /** Label, symbol and color tone of each Service state. The symbols differ in shape as well as color. */
 export const SERVICE_STATE_LABELS: Readonly<
-  Record<ServiceState, Readonly<{ word: string; mark: string; tone: StatusTone }>>
+  Record<ServiceState, Readonly<{ label: string; mark: string; tone: StatusTone }>>
 > = {
-  pending: { word: 'no address', mark: '✕', tone: 'bad' },
-  taken: { word: 'address in use elsewhere', mark: '✕', tone: 'bad' },
-  silent: { word: 'not announced', mark: '✕', tone: 'bad' },
-  disputed: { word: 'address conflict', mark: '✕', tone: 'bad' },
-  elsewhere: { word: 'served by other clusters', mark: '○', tone: 'quiet' },
-  refused: { word: 'change rejected', mark: '!', tone: 'warn' },
-  assigned: { word: 'has an address', mark: '○', tone: 'quiet' },
-  announced: { word: 'announced', mark: '●', tone: 'fine' },
+  pending: { label: 'no address', mark: '✕', tone: 'bad' },
+  taken: { label: 'address in use elsewhere', mark: '✕', tone: 'bad' },
+  silent: { label: 'not announced', mark: '✕', tone: 'bad' },
+  disputed: { label: 'address conflict', mark: '✕', tone: 'bad' },
+  elsewhere: { label: 'served by other clusters', mark: '○', tone: 'quiet' },
+  refused: { label: 'change rejected', mark: '!', tone: 'warn' },
+  assigned: { label: 'has an address', mark: '○', tone: 'quiet' },
+  announced: { label: 'announced', mark: '●', tone: 'fine' },
 }
 
 /** Returns the Services that match every whitespace-separated search term, in their original order. */
@@ -25,7 +25,9 @@ export function filterServices(services: readonly ServiceStatusRow[], search: st
   return services.filter((row) => {
     const { service, addresses, pool, code, state, announcers } = row
     const nodes = announcers?.map(({ node }) => node) ?? []
-    const text = [service, ...addresses, pool, code, SERVICE_STATE_LABELS[state].word, ...nodes].join(' ').toLowerCase()
+    const text = [service, ...addresses, pool, code, SERVICE_STATE_LABELS[state].label, ...nodes]
+      .join(' ')
+      .toLowerCase()
     return terms.every((term) => text.includes(term))
   })
 }

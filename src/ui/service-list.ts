@@ -15,8 +15,8 @@ export function renderServiceList(rows: readonly ServiceStatusRow[]): readonly D
 function renderServiceLink(row: ServiceStatusRow): DomChild {
   const { service, state, addresses, announcers, code, check } = row
   const isUnverified = state === 'announced' && check !== undefined && check !== 'seen'
-  const { word, mark, tone } = isUnverified
-    ? { ...SERVICE_STATE_LABELS.assigned, word: PROBE_RESULT_LABELS[check] }
+  const { label, mark, tone } = isUnverified
+    ? { ...SERVICE_STATE_LABELS.assigned, label: PROBE_RESULT_LABELS[check] }
     : SERVICE_STATE_LABELS[state]
   const slash = service.indexOf('/') + 1
   const nodes = [...new Set(announcers?.map(({ node }) => node))]
@@ -37,10 +37,10 @@ function renderServiceLink(row: ServiceStatusRow): DomChild {
       'span',
       { class: isBad ? 'why' : 'who' },
       isBad
-        ? `${word}${code === null ? '' : ` (${code})`}`
+        ? `${label}${code === null ? '' : ` (${code})`}`
         : isUnverified
-          ? `${announcerText}, ${word}`
-          : announcerText || word,
+          ? `${announcerText}, ${label}`
+          : announcerText || label,
     ),
   )
 }

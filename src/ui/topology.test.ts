@@ -31,7 +31,7 @@ const buildSessionRow = (name: string, state: string): BgpSessionStatusRow => {
 const STATUS: StatusResponse = {
   at: '',
   version: '',
-  leads: true,
+  isLeader: true,
   leader: null,
   configured: true,
   staleConfig: [],

@@ -45,7 +45,7 @@ const CASES: readonly (readonly [string, string, string, 0 | 1])[] = [
     'announcing.yaml --interfaces n1=wlan0 --interfaces n2=wlan0',
     0,
   ],
-  ['merges the routes of all Services that share a prefix into one row per session', 'united', 'united.yaml', 0],
+  ['merges the routes of all Services that share a prefix into one row per session', 'merged', 'merged.yaml', 0],
   [
     'carries addresses over to a --then step and reports no changes for unchanged Services',
     'carried-over',
@@ -97,7 +97,7 @@ const CASES: readonly (readonly [string, string, string, 0 | 1])[] = [
   ],
   [
     'drops the errors of an object that a later step replaces or deletes',
-    'cured',
+    'fixed',
     'steps.yaml --then invalid.yaml --then --delete IPAddressPool/metallb-system/b --delete BGPPeer/metallb-system/tor',
     1,
   ],

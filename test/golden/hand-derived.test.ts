@@ -134,7 +134,7 @@ const CASES: readonly HandDerivedCase[] = [
     { changes: [{ name: 'u', before: null, after: ['192.0.2.2'] }] },
   ],
   [
-    'speakers-all silent',
+    'speakers-all not-announced',
     [POOL + formatL2AdYaml() + formatNodeYaml('n1') + formatNodeYaml('n2') + SERVICE],
     0,
     expectServices({
@@ -270,7 +270,7 @@ const CASES: readonly HandDerivedCase[] = [
     { problems: [expectError('unknownCommunity')], configured: false },
   ],
   [
-    'keeps-held silent',
+    'keeps-held not-announced',
     [
       INVALID_POOL +
         formatL2AdYaml() +
@@ -436,7 +436,7 @@ const CASES: readonly HandDerivedCase[] = [
     expectServices({ ips: ['203.0.113.1'], pool: null }),
   ],
   [
-    'refusal-invalid error-exits-1',
+    'error-invalid error-exits-1',
     [POOL + formatAssignedServiceYaml('s', ['192.0.2.1'], ', loadBalancerIP: nope')],
     1,
     expectServices({
@@ -514,7 +514,7 @@ const CASES: readonly HandDerivedCase[] = [
     expectServices({ notAnnounced: [{ reason: 'noPeer' }, {}] }),
   ],
   [
-    'silent',
+    'not-announced',
     [POOL + BGP_CONFIG + formatL2AdYaml() + SERVICE],
     0,
     expectServices({

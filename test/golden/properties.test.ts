@@ -10,7 +10,7 @@ import { parseDocument } from 'yaml'
 import { parseJsonLossless, runSimulate } from './run-simulate.ts'
 
 const CONTRACT = join(import.meta.dirname, 'contract')
-const scratch = mkdtempSync(join(tmpdir(), 'metallb-worlds-'))
+const scratch = mkdtempSync(join(tmpdir(), 'metallb-golden-'))
 after(() => rmSync(scratch, { recursive: true }))
 
 /** Excludes the case with duplicate objects, where the order is significant. */

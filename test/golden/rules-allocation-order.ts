@@ -10,7 +10,7 @@ const AREA = 'allocation'
 export const ORDER_RULES = [
   ...defineRules(`${AREA}-order`, 'src/ipam/converge-all.ts', [
     [
-      'keepers-first',
+      'unchanged-first',
       'a Service that can keep its address is never displaced by one that must move',
       '} else others.push(service)',
       '} else yield [service, convergeService(table, service)]',

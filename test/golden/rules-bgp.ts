@@ -148,7 +148,7 @@ export const BGP_RULES = [
       'localPref: null',
     ],
     [
-      'communities-united',
+      'communities-merged',
       'a route has the communities of all BGPAdvertisements that produce its prefix',
       'mergeCommunities(ads.flatMap(({ communities }) => communities))',
       'mergeCommunities(ads[0]?.communities ?? [])',
@@ -216,31 +216,31 @@ export const BGP_RULES = [
   ]),
   ...defineRules('ext', 'src/bgp/route.ts', [
     [
-      'unite-communities',
+      'merge-communities',
       'a prefix shared by several Services has the communities of all',
       'for (const value of path.communities) communities.add(value)',
       '',
     ],
     [
-      'unite-large',
+      'merge-large',
       'a prefix shared by several Services has the large communities of all',
       'for (const value of path.largeCommunities) largeCommunities.add(value)',
       '',
     ],
     [
-      'unite-local-pref',
+      'merge-local-pref',
       'a prefix shared by several Services has the highest localPref',
       'pickNonNull(localPref, path.localPref, Math.max)',
       'pickNonNull(localPref, path.localPref, Math.min)',
     ],
     [
-      'unite-med',
+      'merge-med',
       'a prefix shared by several Services has the lowest MED',
       'pickNonNull(med, path.med, Math.min)',
       'pickNonNull(med, path.med, Math.max)',
     ],
     [
-      'unite-prepend',
+      'merge-prepend',
       'a prefix shared by several Services has the longest prepend',
       'return a.length > b.length ? a : b',
       'return a.length > b.length ? b : a',

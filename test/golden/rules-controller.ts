@@ -126,7 +126,7 @@ export const CONTROLLER_RULES = [
       '',
     ],
     [
-      '8-admitted-anew',
+      '8-revalidated',
       'a Service keeps its address only while the sharing rules allow it',
       'const found = validated.ok ? checkAddressConflicts(table, request, validated.candidate) : validated',
       'const found = validated',

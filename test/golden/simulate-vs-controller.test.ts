@@ -17,7 +17,7 @@ import { createLog } from '../../src/lib/log.ts'
 import { MemoryApiServer } from '../framework/fake/memory-api-server.ts'
 import { runSimulate } from './run-simulate.ts'
 
-const scratch = mkdtempSync(join(tmpdir(), 'metallb-worlds-'))
+const scratch = mkdtempSync(join(tmpdir(), 'metallb-golden-'))
 after(() => rmSync(scratch, { recursive: true }))
 
 const buildPool = (name: string, first: number, last: number): KubeObject => ({

@@ -48,7 +48,7 @@ export async function main(
     name,
     ...(heard !== '' && { heard }),
   })
-  if (!response.found) throw createUsageError(response.answer)
+  if (!response.found) throw createUsageError(response.summary)
   const section = response.code === null ? [] : (loadErrorReference().get(response.code) ?? [])
   const text = output === 'json' ? formatJsonOutput(response) : renderExplanation(response, section, layout)
   printStyledOutput({ text, status: response.isUnhealthy ? EXIT_CODE.problemsFound : EXIT_CODE.ok })

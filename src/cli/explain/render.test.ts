@@ -11,7 +11,7 @@ const POOL_FULL_RESPONSE: ExplainResponse = {
   kind: 'service',
   name: 'default/web',
   found: true,
-  answer: 'it has no address: no available IPs: pool lan is full: 2 of 2 in use',
+  summary: 'it has no address: no available IPs: pool lan is full: 2 of 2 in use',
   isUnhealthy: true,
   findings: [],
   code: 'poolExhausted',
@@ -20,13 +20,13 @@ const POOL_FULL_RESPONSE: ExplainResponse = {
     {
       title: 'Pools',
       facts: [
-        { holds: false, about: 'lan', text: 'pool lan is full' },
-        { holds: null, about: '', text: 'and 3 more' },
+        { ok: false, subject: 'lan', text: 'pool lan is full' },
+        { ok: null, subject: '', text: 'and 3 more' },
       ],
     },
   ],
   history: [{ at: '2026-12-21T11:50:00.123Z', message: 'Failed to allocate IP' }],
-  remedy: {
+  remediation: {
     fix: "kubectl apply -f - <<'END'\nkind: IPAddressPool\nEND",
     message: 'Check the range first.\nVerified in a dry run: the Service then has 192.0.2.3, and node-1 announces it.',
     addresses: ['192.0.2.3'],

@@ -20,18 +20,18 @@ export function renderExplanation(
   section: readonly string[],
   layout: TerminalLayout,
 ): string {
-  const { kind, name, answer, isUnhealthy, code, since, at, steps, history, remedy } = response
+  const { kind, name, summary, isUnhealthy, code, since, at, steps, history, remediation } = response
   const { width, paint } = layout
   const duration = since === null ? '' : ` (for ${formatApproximateAge(since, Date.parse(at))})`
-  const headline = wrapText(`${kind} ${name}: ${sanitizeForTerminal(answer)}${duration}`, { width, indent: 0 })
+  const headline = wrapText(`${kind} ${name}: ${sanitizeForTerminal(summary)}${duration}`, { width, indent: 0 })
   // The headline already contains the message of the finding with this code, but not its command.
-  const others = response.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remedy))
+  const others = response.findings.filter((finding) => finding.code !== code || (finding.fix !== '' && !remediation))
   const parts = [
     headline.map((line) => paint(isUnhealthy ? 'bad' : 'good', line)),
     ...(others.length === 0
       ? []
       : [[paint('title', 'PROBLEMS'), ...renderProblemItems(others.map(toProblemItem), layout)]]),
-    ...(remedy ? [renderRemediation(remedy, layout)] : []),
+    ...(remediation ? [renderRemediation(remediation, layout)] : []),
     ...steps.map((step) => renderStep(step, layout)),
     ...(history.length === 0 ? [] : [renderHistory(response, layout)]),
   ]
@@ -83,9 +83,9 @@ function renderStep({ title, facts }: ExplainStep, layout: TerminalLayout): read
   return [layout.paint('title', title.toUpperCase()), ...facts.flatMap((fact) => renderFact(fact, layout))]
 }
 
-function renderFact({ holds, about, text }: ExplainFact, { width, paint }: TerminalLayout): readonly string[] {
-  const mark = holds === null ? ' ' : paint(holds ? 'good' : 'bad', holds ? '✓' : '✗')
-  const content = sanitizeForTerminal(about === '' ? text : `${about}: ${text}`)
+function renderFact({ ok, subject, text }: ExplainFact, { width, paint }: TerminalLayout): readonly string[] {
+  const mark = ok === null ? ' ' : paint(ok ? 'good' : 'bad', ok ? '✓' : '✗')
+  const content = sanitizeForTerminal(subject === '' ? text : `${subject}: ${text}`)
   return wrapText(content, { width, indent: 4 }).map((line, at) => (at === 0 ? `  ${mark} ${line.trimStart()}` : line))
 }
 

@@ -11,7 +11,7 @@ const buildMember = (cluster: string, changes: Partial<FleetMemberSummary> = {})
   cluster,
   health: 'up',
   sinceMs: NOW_MS - 3 * DAY_MS,
-  flaw: null,
+  impairment: null,
   announces: true,
   addresses: [],
   endpoints: 3,
@@ -30,21 +30,21 @@ const SHOP: GlobalServiceSummary = {
 }
 const buildCluster = (name: string, pools: readonly string[]) => ({
   name,
-  isReached: true,
+  isReachable: true,
   sinceMs: NOW_MS - 9 * DAY_MS,
   problem: '',
   pools,
 })
 const HEALTHY_FLEET: FleetStatusResponse = {
   cluster: 'a',
-  witness: { address: '192.0.2.1', isReached: true },
+  witness: { address: '192.0.2.1', isReachable: true },
   clusters: [buildCluster('a', ['lan: 10.1.0.0/24', 'any: 203.0.113.10/32']), buildCluster('b', ['lan: 10.2.0.0/24'])],
   services: [SHOP],
   dns: [],
 }
 const UNREACHABLE_CLUSTER = {
   ...buildCluster('b', []),
-  isReached: false,
+  isReachable: false,
   sinceMs: NOW_MS - 240_000,
   problem: 'cluster b cannot be reached: connect ETIMEDOUT 198.51.100.7:6443',
 }
@@ -75,7 +75,10 @@ RESERVE
         {
           ...SHOP,
           message: 'a serves; b cannot be reached',
-          members: [buildMember('a'), buildMember('b', { ...DOWN, flaw: 'failing', problem: 'connect ETIMEDOUT' })],
+          members: [
+            buildMember('a'),
+            buildMember('b', { ...DOWN, impairment: 'failing', problem: 'connect ETIMEDOUT' }),
+          ],
         },
         {
           ...SHOP,
@@ -93,7 +96,7 @@ RESERVE
           address: '',
           serving: [],
           message: 'no cluster serves; a has no endpoints',
-          members: [buildMember('a', { flaw: 'withoutEndpoints', endpoints: 0 })],
+          members: [buildMember('a', { impairment: 'withoutEndpoints', endpoints: 0 })],
         },
         {
           ...SHOP,
@@ -144,7 +147,7 @@ RESERVE
           ...SHOP,
           name: 'wiki',
           serving: ['b'],
-          members: [buildMember('a', { flaw: 'drained', announces: false }), buildMember('b')],
+          members: [buildMember('a', { impairment: 'drained', announces: false }), buildMember('b')],
           message: 'b serves; a is drained',
         },
       ],
@@ -183,8 +186,8 @@ for (const [name, changes, expected] of CASES) {
 
 test('renderFleetStatus shows that an unreachable cluster may still announce, and lists warnings under the witness', () => {
   const members = [
-    buildMember('a', { ...DOWN, health: 'unknown', flaw: 'unknown' }),
-    buildMember('b', { flaw: 'failing' }),
+    buildMember('a', { ...DOWN, health: 'unknown', impairment: 'unknown' }),
+    buildMember('b', { impairment: 'failing' }),
   ]
   const services = [{ ...SHOP, serving: ['b'], members, warnings: ['give both a witness'] }]
   const { text } = renderFleetStatus({ ...HEALTHY_FLEET, witness: null, services }, NOW_MS, plain)
@@ -197,7 +200,10 @@ function renderStrictService(...members: readonly FleetMemberSummary[]): string 
 }
 
 test('renderFleetStatus shows an unreachable cluster as not serving a strict GlobalService that another cluster serves', () => {
-  const text = renderStrictService(buildMember('a'), buildMember('b', { ...DOWN, health: 'unknown', flaw: 'unknown' }))
+  const text = renderStrictService(
+    buildMember('a'),
+    buildMember('b', { ...DOWN, health: 'unknown', impairment: 'unknown' }),
+  )
   assert.match(text, /^ +b does not serve$/m)
 })
 

@@ -91,23 +91,23 @@ function isUnhealthy({ serving, members }: GlobalServiceSummary): boolean {
   return serving.length === 0 || members.some(isMemberUnhealthy)
 }
 
-function isMemberUnhealthy({ flaw, health, problem }: FleetMemberSummary): boolean {
-  return health === 'down' || problem !== '' || (flaw !== null && flaw !== 'drained')
+function isMemberUnhealthy({ impairment, health, problem }: FleetMemberSummary): boolean {
+  return health === 'down' || problem !== '' || (impairment !== null && impairment !== 'drained')
 }
 
 /** Formats the state of one member cluster, such as `a serves with 3 endpoints, up for 3 d`. */
 function formatMember(service: GlobalServiceSummary, member: FleetMemberSummary, nowMs: number): string {
   const { serving } = service
-  const { cluster, health, sinceMs, flaw, announces, addresses, endpoints, problem } = member
+  const { cluster, health, sinceMs, impairment, announces, addresses, endpoints, problem } = member
   const at = addresses.length === 0 ? '' : ` at ${formatList(addresses)}`
   const idle = isMemberUnhealthy(member) ? 'does not serve' : announces ? 'is on standby' : 'does not announce'
-  const servingText = flaw === 'failing' || flaw === 'unknown' ? 'receives traffic' : 'serves'
-  const activity = `${serving.includes(cluster) ? servingText : flaw === 'unknown' ? describeUnreachableMember(service) : idle}${at}`
+  const servingText = impairment === 'failing' || impairment === 'unknown' ? 'receives traffic' : 'serves'
+  const activity = `${serving.includes(cluster) ? servingText : impairment === 'unknown' ? describeUnreachableMember(service) : idle}${at}`
   const endpointsText = endpoints === null ? '' : ` with ${formatCount(endpoints, 'endpoint')}`
   const facts = [
-    `${cluster} ${flaw === 'withoutEndpoints' ? 'has no endpoints' : activity + endpointsText}`,
+    `${cluster} ${impairment === 'withoutEndpoints' ? 'has no endpoints' : activity + endpointsText}`,
     ...(health === 'unknown' ? [] : [`${health} for ${formatAge(sinceMs, nowMs)}`]),
-    ...(flaw === 'drained' ? ['drained'] : []),
+    ...(impairment === 'drained' ? ['drained'] : []),
   ]
   return `${facts.join(', ')}${problem && `: ${problem}`}`
 }
@@ -119,11 +119,11 @@ function describeUnreachableMember({ serving, address, isStrict }: GlobalService
 }
 
 function buildClustersSection({ clusters: rows }: FleetStatusResponse, nowMs: number): StatusSection {
-  const unreachableCount = rows.filter(({ isReached }) => !isReached).length
+  const unreachableCount = rows.filter(({ isReachable }) => !isReachable).length
   const width = Math.max(0, ...rows.map(({ name }) => name.length))
-  const items = rows.flatMap(({ name, isReached, sinceMs, problem }) => {
-    if (isReached && problem === '') return []
-    const state = isReached ? 'has a problem' : `is unreachable for ${formatAge(sinceMs, nowMs)}`
+  const items = rows.flatMap(({ name, isReachable, sinceMs, problem }) => {
+    if (isReachable && problem === '') return []
+    const state = isReachable ? 'has a problem' : `is unreachable for ${formatAge(sinceMs, nowMs)}`
     return { headline: `${name} ${state}`, messages: problem === '' ? [] : [problem] }
   })
   const summary =
@@ -134,8 +134,8 @@ function buildClustersSection({ clusters: rows }: FleetStatusResponse, nowMs: nu
     title: 'CLUSTERS',
     summary: rows.length < 2 ? 'no remote clusters: add one with `kubectl metallb fleet join`' : summary,
     items,
-    rest: rows.flatMap(({ name, isReached, pools }) => {
-      return isReached ? `${name.padEnd(width)}  ${pools.join('; ') || 'no pools'}` : []
+    rest: rows.flatMap(({ name, isReachable, pools }) => {
+      return isReachable ? `${name.padEnd(width)}  ${pools.join('; ') || 'no pools'}` : []
     }),
   }
 }
@@ -153,7 +153,7 @@ function buildWitnessSection({
     )
     return { title, summary: risk, items: [], rest: rest.slice(0, MAX_HEALTHY_ROWS) }
   }
-  if (witnessStatus.isReached) return { title, summary: `${witnessStatus.address} is reachable`, items: [] }
+  if (witnessStatus.isReachable) return { title, summary: `${witnessStatus.address} is reachable`, items: [] }
   const messages = [
     'If other clusters can reach the witness, this cluster is partitioned and its view of them is ignored.',
   ]
@@ -164,8 +164,8 @@ function buildWitnessSection({
  * Builds the section that shows the impact of losing each cluster. It is hypothetical, so it never reports a problem.
  */
 function buildFailoverSection(response: FleetStatusResponse): StatusSection {
-  const rest = response.clusters.flatMap(({ name, isReached }) => {
-    return isReached ? `without ${name}: ${formatLossImpact(computeLossImpact(response, name))}` : []
+  const rest = response.clusters.flatMap(({ name, isReachable }) => {
+    return isReachable ? `without ${name}: ${formatLossImpact(computeLossImpact(response, name))}` : []
   })
   return { title: 'RESERVE', summary: '', items: [], rest }
 }
@@ -205,7 +205,7 @@ function countServingEndpoints({ serving, members }: GlobalServiceSummary): numb
 
 function countRemainingEndpoints({ policy, members }: GlobalServiceSummary, cluster: string): number {
   const others = members.filter((member) => member.cluster !== cluster && canServe(member))
-  const next = others.find(({ flaw }) => flaw === null) ?? others[0]
+  const next = others.find(({ impairment }) => impairment === null) ?? others[0]
   return sumEndpoints(policy === 'failover' && next ? [next] : others)
 }
 
@@ -213,8 +213,8 @@ function countRemainingEndpoints({ policy, members }: GlobalServiceSummary, clus
  * Returns true if the member could take over the GlobalService. A drained cluster qualifies, because it serves if no
  * other cluster can.
  */
-function canServe({ flaw, endpoints, code }: FleetMemberSummary): boolean {
-  return (flaw === null || flaw === 'drained') && (endpoints ?? 0) > 0 && !FAILOVER_BLOCKING_CODES.has(code)
+function canServe({ impairment, endpoints, code }: FleetMemberSummary): boolean {
+  return (impairment === null || impairment === 'drained') && (endpoints ?? 0) > 0 && !FAILOVER_BLOCKING_CODES.has(code)
 }
 
 function sumEndpoints(members: readonly FleetMemberSummary[]): number {

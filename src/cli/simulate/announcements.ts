@@ -34,10 +34,10 @@ export type NotAnnouncedRow = Readonly<{ node: string; protocol: 'layer2' | 'bgp
 export type ServiceAnnouncements = Readonly<{
   l2: readonly L2AnnouncementRow[]
   bgp: readonly BgpRouteRow[]
-  silent: readonly NotAnnouncedRow[]
+  notAnnounced: readonly NotAnnouncedRow[]
 }>
 
-const NO_ANNOUNCEMENTS: ServiceAnnouncements = { l2: [], bgp: [], silent: [] }
+const NO_ANNOUNCEMENTS: ServiceAnnouncements = { l2: [], bgp: [], notAnnounced: [] }
 
 /**
  * Input of the simulated speakers. `state` is null if there is no valid configuration, in which case nothing is
@@ -72,12 +72,12 @@ export class AnnouncementSimulator {
    */
   getAnnouncements(assigned: SimulatedService): ServiceAnnouncements {
     if (!isAnnounced(assigned)) return NO_ANNOUNCEMENTS
-    if (!this.#state) return { ...NO_ANNOUNCEMENTS, silent: this.#speakers.flatMap(buildUnconfiguredRows) }
+    if (!this.#state) return { ...NO_ANNOUNCEMENTS, notAnnounced: this.#speakers.flatMap(buildUnconfiguredRows) }
     const service = assigned.announced ?? assigned.service
     const survey = planL2ForAllNodes(service, this.#getEndpoints(assigned), this.#state)
     const plans = this.#planBgpByNode(assigned)
     const { announcer } = survey
-    const silent = this.#speakers.flatMap((node): NotAnnouncedRow[] => {
+    const notAnnounced = this.#speakers.flatMap((node): NotAnnouncedRow[] => {
       const plan = plans.get(node)
       const isSkipped = plan && !plan.announce
       return [
@@ -89,7 +89,7 @@ export class AnnouncementSimulator {
     })
     const l2 = (announcer?.claims ?? []).map(({ ip, interfaces }) => ({ ip, node: announcer?.node ?? '', interfaces }))
     const bgp = this.#speakers.flatMap((node) => this.#buildBgpRows(node, plans.get(node)))
-    return { l2: l2.toSorted((a, b) => compareStrings(a.ip, b.ip)), bgp, silent }
+    return { l2: l2.toSorted((a, b) => compareStrings(a.ip, b.ip)), bgp, notAnnounced }
   }
 
   /**

@@ -52,9 +52,9 @@ function problemToJson({ severity, object, field, code, message, file = '', line
 
 function serviceToJson(assigned: SimulatedService, { announcements }: StepSnapshot): object {
   const { service, handled, ips, pool, error, events } = assigned
-  const { l2, bgp, silent } = announcements.getAnnouncements(assigned)
+  const { l2, bgp, notAnnounced } = announcements.getAnnouncements(assigned)
   const eventsJson = events.map(({ type, reason, message }) => ({ type, reason, message }))
   const errorJson = error && { code: error.code, message: error.message }
   const { namespace, name } = service
-  return { namespace, name, handled, ips, pool, refusal: errorJson, events: eventsJson, l2, bgp, silent }
+  return { namespace, name, handled, ips, pool, error: errorJson, events: eventsJson, l2, bgp, notAnnounced }
 }

@@ -95,7 +95,7 @@ function describeGlobalAddress({ service, ips }: SimulatedService): readonly str
 }
 
 function describeAnnouncements(assigned: SimulatedService, announcements: AnnouncementSimulator): string[] {
-  const { l2, bgp, silent } = announcements.getAnnouncements(assigned)
+  const { l2, bgp, notAnnounced } = announcements.getAnnouncements(assigned)
   const owners = new Map(l2.map((row) => [row.node, row.interfaces]))
   const l2Lines = [...owners].map(([node, names]) => {
     return `layer 2: ${node}${names === 'all' ? '' : ` on ${names.join(', ')}`}`
@@ -104,7 +104,9 @@ function describeAnnouncements(assigned: SimulatedService, announcements: Announ
   const announcementLines = [...l2Lines, ...routes]
   if (announcementLines.length > 0) return announcementLines
   if (announcements.isAnnouncerUnknown(assigned)) return ['unknown (no EndpointSlices in these files)']
-  return [`not announced: ${[...new Set(silent.map(({ protocol, reason }) => `${protocol} ${reason}`))].join(', ')}`]
+  return [
+    `not announced: ${[...new Set(notAnnounced.map(({ protocol, reason }) => `${protocol} ${reason}`))].join(', ')}`,
+  ]
 }
 
 function formatRoutes(rows: readonly BgpRouteRow[]): string {

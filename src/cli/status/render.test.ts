@@ -44,7 +44,7 @@ const TOR: BgpSessionStatusRow = {
 const HEALTHY_STATUS: StatusResponse = {
   at: '2026-12-21T12:00:00.000Z',
   version: '1.0.0',
-  leads: true,
+  isLeader: true,
   leader: 'controller-a',
   configured: true,
   staleConfig: [],

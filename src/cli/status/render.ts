@@ -57,7 +57,7 @@ export function renderClusterStatus(response: StatusResponse, layout: TerminalLa
     return { title, summary, items, rest: rest.flatMap(fitLine) }
   })
   return renderSections(
-    wrapText(formatHeadline(response), { width, indent: 0 }).join('\n') + (response.leads ? '' : NOT_LEADER_NOTICE),
+    wrapText(formatHeadline(response), { width, indent: 0 }).join('\n') + (response.isLeader ? '' : NOT_LEADER_NOTICE),
     sections,
     layout,
   )
@@ -115,11 +115,11 @@ function summarizeGlobalServices({ globalServices: rows }: StatusResponse): Sect
   return { title: 'CLUSTERS', summary: `share ${formatCount(rows.length, 'Service')}`, rest }
 }
 
-function summarizeLayer2({ look: probeSummary }: StatusResponse): SectionSummary | null {
+function summarizeLayer2({ l2Probe: probeSummary }: StatusResponse): SectionSummary | null {
   return probeSummary ? { title: 'LAYER 2', summary: formatL2ProbeSummary(probeSummary) } : null
 }
 
-function summarizeForwarding({ connections: summary }: StatusResponse): SectionSummary | null {
+function summarizeForwarding({ connectionForwarding: summary }: StatusResponse): SectionSummary | null {
   return summary ? { title: 'CONNECTIONS', summary: formatForwardingSummary(summary) } : null
 }
 
@@ -146,7 +146,7 @@ function summarizePools({ pools: rows }: StatusResponse): SectionSummary {
   return { title: 'POOLS', summary: rows.length === 0 ? 'none: create an IPAddressPool' : '', rest }
 }
 
-function summarizeReservations({ promised: rows }: StatusResponse): SectionSummary | null {
+function summarizeReservations({ reservations: rows }: StatusResponse): SectionSummary | null {
   if (!rows) return null
   const lines = rows
     .slice(0, MAX_LISTED_ROWS)

@@ -12,12 +12,12 @@ import { buildClusterState, DryRun } from './dry-run.ts'
 import { assumeEndpointsOnAllNodes, buildNodeSteps } from './explain-service.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
 
-const EMPTY_EXPLANATION = { code: null, since: null, steps: [], history: [], remedy: null } as const
+const EMPTY_EXPLANATION = { code: null, since: null, steps: [], history: [], remediation: null } as const
 
 /** Returns the explanation for a Service whose type is not LoadBalancer. */
 export function explainNonLoadBalancer({ key, type }: Service): Explanation {
-  const answer = `it is of type ${type}, and only Services of type LoadBalancer get an address`
-  return { ...EMPTY_EXPLANATION, answer, concerns: [`Service ${key}`] }
+  const summary = `it is of type ${type}, and only Services of type LoadBalancer get an address`
+  return { ...EMPTY_EXPLANATION, summary, concerns: [`Service ${key}`] }
 }
 
 /** Returns the explanation for a LoadBalancer Service whose class this controller does not handle. */
@@ -26,15 +26,15 @@ export async function explainForeignService(
   { view, cluster, status }: ExplainContext,
 ): Promise<Explanation> {
   const { model } = view.configuration
-  const answer = `it has ${describeLoadBalancerClass(service)}, so another controller assigns its address`
-  const common = { ...EMPTY_EXPLANATION, answer, concerns: [`Service ${service.key}`] }
+  const summary = `it has ${describeLoadBalancerClass(service)}, so another controller assigns its address`
+  const common = { ...EMPTY_EXPLANATION, summary, concerns: [`Service ${service.key}`] }
   if (!model) return common
   const table = await new DryRun({ view, key: service.key, endpoints: [], speakers: null }).buildAllocationTable(model)
   const problem = checkForeignClassService(service, model)
-  if (problem) return { ...common, answer: problem.message, code: 'otherClass' }
-  if (service.ingress.length === 0) return { ...common, answer: explainForeignClassPending(service) }
+  if (problem) return { ...common, summary: problem.message, code: 'otherClass' }
+  if (service.ingress.length === 0) return { ...common, summary: explainForeignClassPending(service) }
   const notOwned = checkStatusOwnership(table, service)
-  if (notOwned !== null) return { ...common, answer: notOwned, code: 'addressNotOwned' }
+  if (notOwned !== null) return { ...common, summary: notOwned, code: 'addressNotOwned' }
   const listed = selectAnnouncedAddresses(service, model.poolIndex, (address) =>
     isUnannounceable(table, service.key, address),
   )
@@ -54,7 +54,7 @@ export async function explainForeignService(
   const announcement = nodes.length === 0 ? 'may be announced' : `is announced by ${formatList(nodes)}`
   return {
     ...common,
-    answer: `${answer}; pool ${row.pool} lists the class, so ${formatList(getStatusAddresses(listed))} ${announcement}`,
+    summary: `${summary}; pool ${row.pool} lists the class, so ${formatList(getStatusAddresses(listed))} ${announcement}`,
     steps: buildNodeSteps(listed, context),
   }
 }

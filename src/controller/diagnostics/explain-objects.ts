@@ -22,7 +22,7 @@ import { describeLoadBalancerClass } from '../../model/service.ts'
 import { compareIp, formatIp, parseIp } from '../../net/ip.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
 
-const EMPTY_EXPLANATION = { concerns: [], code: null, since: null, history: [], remedy: null } as const
+const EMPTY_EXPLANATION = { concerns: [], code: null, since: null, history: [], remediation: null } as const
 /** Maximum number of Services that an explanation lists individually. */
 const MAX_LISTED_SERVICES = 10
 const MAX_LISTED_ADDRESSES = 32
@@ -34,18 +34,18 @@ export function explainAddress(ip: string, { view, status, probeReplies }: Expla
   const pool = parsed && model?.poolIndex.find(parsed)
   const users = status.services.filter(({ addresses }) => addresses.includes(ip))
   const excluded = view.getExcludedAddresses().get(ip)
-  const reservations = status.promised?.filter(({ addresses }) => addresses.includes(ip)) ?? []
+  const reservations = status.reservations?.filter(({ addresses }) => addresses.includes(ip)) ?? []
   const extraClauses = [...(excluded ? [excluded] : []), ...reservations.slice(0, MAX_LISTED_SERVICES)].map(
     ({ description }) => `; it is ${description}`,
   )
   const poolClause = pool ? `of pool ${pool.name}` : 'in no pool'
   const foreign = buildForeignServiceFacts(view, (address) => address === ip)
-  const holders = [...users.map(({ service }) => service), ...foreign.map(({ about }) => about)]
+  const holders = [...users.map(({ service }) => service), ...foreign.map(({ subject }) => subject)]
   const holderClause =
     holders.length === 0 ? 'no Service has it' : `${formatList(holders)} ${holders.length === 1 ? 'has' : 'have'} it`
   return {
     ...EMPTY_EXPLANATION,
-    answer: `it is ${poolClause}, and ${holderClause}${extraClauses.join('')}`,
+    summary: `it is ${poolClause}, and ${holderClause}${extraClauses.join('')}`,
     concerns: [
       ...holders.map((key) => `Service ${key}`),
       ...reservations.map(({ name }) => `AddressReservation ${name}`),
@@ -80,14 +80,14 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
   ]
   const announced = ads.map(({ kind, name, nodes }): ExplainFact => {
     return {
-      holds: nodes.size > 0,
-      about: `${kind} ${name}`,
+      ok: nodes.size > 0,
+      subject: `${kind} ${name}`,
       text: `selects ${nodes.size === 1 ? '1 node' : `${nodes.size} nodes`}`,
     }
   })
   const noAdvertisement: ExplainFact = {
-    holds: false,
-    about: '',
+    ok: false,
+    subject: '',
     text: 'no L2Advertisement or BGPAdvertisement selects this pool',
   }
   if (pool.blocks.length === 0 && pool.overlapsWith) return explainReplaced(pool.overlapsWith, 'addresses')
@@ -104,7 +104,7 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
   ]
   return {
     ...EMPTY_EXPLANATION,
-    answer: clauses.filter(Boolean).join('; '),
+    summary: clauses.filter(Boolean).join('; '),
     concerns: [`IPAddressPool ${pool.name}`, ...waiting.map(({ service }) => `Service ${service}`)],
     network: { pool: pool.name },
     steps: [
@@ -123,10 +123,10 @@ function describeInUse(inUse: readonly ExcludedAddress[]): readonly ExplainFact[
   const facts = inUse.slice(0, MAX_LISTED_ADDRESSES).map(({ ip, kind, description }): ExplainFact => {
     const rule =
       kind === 'hint' ? 'allocated only if no other address of the pool is free' : 'allocated only on request'
-    return { holds: null, about: formatIp(ip), text: `${description}; ${rule}` }
+    return { ok: null, subject: formatIp(ip), text: `${description}; ${rule}` }
   })
   const omitted = inUse.length - facts.length
-  return omitted > 0 ? [...facts, { holds: null, about: '', text: `and ${omitted} more` }] : facts
+  return omitted > 0 ? [...facts, { ok: null, subject: '', text: `and ${omitted} more` }] : facts
 }
 
 /** Explains a BGPPeer with the session states that the speakers report. */
@@ -140,21 +140,21 @@ export function explainPeer({ name, nodes, overlapsWith }: Peer, { status }: Exp
     : 'the state of its sessions is not known here'
   return {
     ...EMPTY_EXPLANATION,
-    answer: nodes.size === 0 ? 'it selects no node' : summary,
+    summary: nodes.size === 0 ? 'it selects no node' : summary,
     concerns: [`BGPPeer ${name}`, ...Array.from(unreported, (node) => `Node ${node}`)],
     steps: sessions?.length ? [{ title: 'Sessions', facts: sessions.map(buildSessionFact) }] : [],
   }
 }
 
 function explainReplaced(by: readonly string[], what: string): Explanation {
-  return { ...EMPTY_EXPLANATION, answer: `${formatList(by)} replaced it, and took over all its ${what}`, steps: [] }
+  return { ...EMPTY_EXPLANATION, summary: `${formatList(by)} replaced it, and took over all its ${what}`, steps: [] }
 }
 
 function buildSessionFact({ node, state, message }: BgpSessionStatusRow): ExplainFact {
   const isLimited = state === 'Established' && message !== ''
   return {
-    holds: isLimited ? null : state === 'Established',
-    about: node,
+    ok: isLimited ? null : state === 'Established',
+    subject: node,
     text: message === '' ? state : `${state}: ${message}`,
   }
 }
@@ -170,7 +170,7 @@ export function explainNode({ name }: Node, { status }: ExplainContext): Explana
     : ''
   return {
     ...EMPTY_EXPLANATION,
-    answer:
+    summary:
       row && canNodeAnnounce(row) ? `it can announce${announcesClause}` : `nothing new is announced from it${reason}`,
     concerns: [`Node ${name}`],
     steps: services.length === 0 ? [] : [{ title: 'Services', facts: buildServiceFacts(services) }],
@@ -186,14 +186,14 @@ function buildServiceFacts(
     .map(stripFixCommand)
     .map(({ service, state, addresses, message }): ExplainFact => {
       return {
-        holds: message === '',
-        about: service,
+        ok: message === '',
+        subject: service,
         text: [addresses.join(' '), state, message].filter(Boolean).join(', '),
       }
     })
   const facts = [...handled, ...foreign].slice(0, MAX_LISTED_SERVICES)
   const omitted = rows.length + foreign.length - MAX_LISTED_SERVICES
-  return omitted > 0 ? [...facts, { holds: null, about: '', text: `and ${omitted} more` }] : facts
+  return omitted > 0 ? [...facts, { ok: null, subject: '', text: `and ${omitted} more` }] : facts
 }
 
 /** Returns a fact for each Service of another class whose status has an address that satisfies `matches`. */
@@ -204,7 +204,7 @@ function buildForeignServiceFacts(
   return [...services.foreign.values()].flatMap(({ service }) => {
     const addresses = getStatusAddresses(service).filter(matches)
     const text = `${addresses.join(' ')}, from another controller (${describeLoadBalancerClass(service)})`
-    return addresses.length === 0 ? [] : { holds: null, about: service.key, text }
+    return addresses.length === 0 ? [] : { ok: null, subject: service.key, text }
   })
 }
 

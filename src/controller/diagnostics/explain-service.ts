@@ -84,11 +84,11 @@ export async function explainService(
     ? explainConnectionForwarding(service, {
         endpoints,
         clusterState: buildClusterState(model, speakers),
-        summary: status.connections,
+        summary: status.connectionForwarding,
       })
     : []
   return {
-    answer: [formatSummary(stripFixCommand(row)), ...(row.remarks ?? [])].join('; '),
+    summary: [formatSummary(stripFixCommand(row)), ...(row.remarks ?? [])].join('; '),
     concerns: [`Service ${service.key}`, ...(networkSteps.length > 0 ? [`IPAddressPool ${row.pool}`] : [])],
     network: row,
     code: row.code,
@@ -116,7 +116,7 @@ export async function explainService(
         : []),
     ],
     history: listRecentDecisions(service.key, history),
-    remedy: networkSteps.length === 0 ? remediation : null,
+    remediation: networkSteps.length === 0 ? remediation : null,
   }
 }
 
@@ -207,8 +207,8 @@ function buildRequestStep(service: Service): ExplainStep {
   return { title: 'Request', facts }
 }
 
-function buildFact(holds: boolean | null, text: string, about = ''): ExplainFact {
-  return { holds, about, text }
+function buildFact(ok: boolean | null, text: string, subject = ''): ExplainFact {
+  return { ok, subject, text }
 }
 
 /**
@@ -354,9 +354,7 @@ export function buildNodeSteps(service: Service, context: NodeStepContext): read
     const hasProblem = !plan.announce && plan.outrankedBy === undefined && needsAttention(plan)
     if (!plan.announce) return skipped.get(node) ?? buildFact(hasProblem ? false : null, plan.message, node)
     const planned = buildAnnouncingFact(node, 'answer ARP and NDP requests', isReported('layer2', node))
-    return planned.holds === false
-      ? { ...planned, text: planned.text + formatSpeakerFindings(node, speakers) }
-      : planned
+    return planned.ok === false ? { ...planned, text: planned.text + formatSpeakerFindings(node, speakers) } : planned
   })
   const bgp = nodes.map((node): ExplainFact => {
     const plan = planBgp(service, endpoints, { clusterState, node })
@@ -398,9 +396,9 @@ function buildAnnouncingFact(node: string, what: string, isReported: boolean | n
 
 /** Merges identical facts about several nodes into one fact that lists the nodes. */
 function mergeEqualFacts(facts: readonly ExplainFact[]): readonly ExplainFact[] {
-  const groups = Map.groupBy(facts, ({ holds, text }) => `${holds} ${text}`)
+  const groups = Map.groupBy(facts, ({ ok, text }) => `${ok} ${text}`)
   return [...groups.values()].flatMap((group) => {
     const [first] = group
-    return first ? { ...first, about: formatList(group.map(({ about }) => about)) } : []
+    return first ? { ...first, subject: formatList(group.map(({ subject }) => subject)) } : []
   })
 }

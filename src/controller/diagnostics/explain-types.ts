@@ -22,7 +22,7 @@ export type ExplainContext = ExplainInputs & Readonly<{ status: StatusResponse }
  * reports a problem only if there are findings. `network` also includes the findings of speakers about the network of
  * that pool, restricted to `announcers` if they are given.
  */
-export type Explanation = Pick<ExplainResponse, 'answer' | 'code' | 'since' | 'steps' | 'history' | 'remedy'> &
+export type Explanation = Pick<ExplainResponse, 'summary' | 'code' | 'since' | 'steps' | 'history' | 'remediation'> &
   Readonly<{ concerns: readonly string[]; network?: PoolInUse | undefined }>
 
 /** The pool of the explained object and, optionally, the nodes that announce its addresses. */

@@ -79,16 +79,16 @@ const SUMMARY_CASES: [string, string, boolean, RegExp][] = [
   ['node', 'node-1', true, /^it can announce$/],
   ['node', 'node-2', true, /^nothing new is announced from it: it is excluded by its label/],
 ]
-for (const [kind, name, found, answer] of SUMMARY_CASES) {
+for (const [kind, name, found, summary] of SUMMARY_CASES) {
   test(`explain returns the expected summary for ${kind} ${name}`, async () => {
     const response = await runExplain(kind, name)
     assert.equal(response.found, found)
-    assert.match(response.answer, answer)
+    assert.match(response.summary, summary)
   })
 }
 
 const listFacts = ({ steps }: ExplainResponse) =>
-  steps.map(({ title, facts }) => [title, facts.map(({ holds, about, text }) => `${holds} ${about}: ${text}`)])
+  steps.map(({ title, facts }) => [title, facts.map(({ ok, subject, text }) => `${ok} ${subject}: ${text}`)])
 
 test('explain lists why each pool was skipped for a Service without an address', async () => {
   const response = await runExplain('service', 'shop/b')
@@ -249,7 +249,7 @@ const UNHANDLED_CASES: [
   name: string,
   spec: object,
   annotations: Record<string, string>,
-  answer: RegExp,
+  summary: RegExp,
   codes: string[],
 ][] = [
   [
@@ -270,12 +270,12 @@ const UNHANDLED_CASES: [
     [],
   ],
 ]
-for (const [name, spec, annotations, answer, codes] of UNHANDLED_CASES) {
+for (const [name, spec, annotations, summary, codes] of UNHANDLED_CASES) {
   test(`explain describes ${name}`, async () => {
     const sections = { spec: { ports: [{ port: 80 }], ...spec } }
     const objects = [...OBJECTS, buildCoreObject('Service', 'c', sections, { namespace: 'shop', annotations })]
     const response = await runExplain('service', 'c', { objects })
-    assert.match(response.answer, answer)
+    assert.match(response.summary, summary)
     assert.deepEqual(
       response.findings.map(({ code }) => code),
       codes,
@@ -288,7 +288,7 @@ test('explain lists the reservation annotation among the requests of a Service',
   assert.match(String(listFacts(await runExplain('service', 'c', { objects }))[0]), /asks for \S+reservation: door/)
 })
 
-const OUTSIDE: [kind: string, name: string, pools: string, announcer: string, isTold: boolean][] = [
+const OUTSIDE: [kind: string, name: string, pools: string, announcer: string, isReported: boolean][] = [
   ['service', 'a', 'lan', 'node-1', true],
   ['service', 'a', 'far and lan', 'node-1', true],
   ['service', 'a', 'lan-2', 'node-1', false],
@@ -332,5 +332,5 @@ test('explain names the holder of an address in another namespace but does not s
   const foreign = JSON.stringify(await explainWithHolderIn('bank'))
   assert.match(foreign, /in use by bank\/a/)
   assert.doesNotMatch(foreign, /secret/)
-  assert.match((await explainWithHolderIn('shop')).remedy?.fix ?? '', /secret/)
+  assert.match((await explainWithHolderIn('shop')).remediation?.fix ?? '', /secret/)
 })

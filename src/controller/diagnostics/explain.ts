@@ -26,7 +26,7 @@ export async function explain(inputs: ExplainInputs, { kind, name, nowMs }: Expl
   const status = await buildStatusResponse({ ...inputs, leader: () => null, nowMs, focus })
   const explanation = await buildExplanation({ ...inputs, status }, explainedKind, name)
   const common = { at: status.at, version: status.version, kind: explainedKind, name }
-  if (typeof explanation === 'string') return { ...common, found: false, ...EMPTY_RESPONSE, answer: explanation }
+  if (typeof explanation === 'string') return { ...common, found: false, ...EMPTY_RESPONSE, summary: explanation }
   const { concerns, network, ...rest } = explanation
   const concernedObjects = new Set(concerns)
   const findings = status.findings.filter(
@@ -53,7 +53,7 @@ const EMPTY_RESPONSE = {
   since: null,
   steps: [],
   history: [],
-  remedy: null,
+  remediation: null,
 }
 
 /** Returns the explanation of an object, or an error message if it does not exist. */

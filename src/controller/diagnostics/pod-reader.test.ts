@@ -38,7 +38,7 @@ const buildService = (name: string, port: object = {}, namespace = 'shop') => {
 }
 const createApi = (stream: KubeApi['stream']): KubeApi => ({ stream, request: () => assert.fail(), close() {} })
 
-const CASES: [name: string, pods: readonly object[], port: object, said: RegExp][] = [
+const CASES: [name: string, pods: readonly object[], port: object, expected: RegExp][] = [
   [
     'Pod check reports ready Pods and an open target port',
     [buildReadyPod(), buildPod({})],
@@ -107,7 +107,7 @@ for (const [name, items, port, expected] of CASES) {
     assert.ok(backends)
     assert.match(
       explainBackendPods(backends, NODES)
-        .map(({ holds, text }) => `${holds} ${text}`)
+        .map(({ ok, text }) => `${ok} ${text}`)
         .join(),
       expected,
     )

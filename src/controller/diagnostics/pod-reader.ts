@@ -216,9 +216,9 @@ async function probePort(servicePort: unknown, pods: readonly PodSummary[]): Pro
   let refusing: PodSummary | undefined
   for (const pod of pods) {
     const port = typeof target === 'number' ? target : pod.ports.find(({ name }) => name === target)?.port
-    const answer = port === undefined ? null : await probeTcpPort(pod.address, port)
-    if (answer === 'open' || answer === 'silent') return { target, result: answer }
-    if (answer) refusing = pod
+    const outcome = port === undefined ? null : await probeTcpPort(pod.address, port)
+    if (outcome === 'open' || outcome === 'silent') return { target, result: outcome }
+    if (outcome) refusing = pod
   }
   if (!refusing) return { target, result: 'undeclared' }
   // Some CNI plugins refuse connections to enforce a NetworkPolicy. Another open port on the same Pod rules that out.
@@ -232,9 +232,9 @@ async function probePort(servicePort: unknown, pods: readonly PodSummary[]): Pro
 function probeTcpPort(host: string, port: number): Promise<ConnectResult> {
   if (!(port >= 1 && port <= 65_535)) return Promise.resolve('silent')
   return new Promise((resolve) => {
-    const finish = (answer: ConnectResult) => {
+    const finish = (outcome: ConnectResult) => {
       socket.destroy()
-      resolve(answer)
+      resolve(outcome)
     }
     const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS }, () => finish('open'))
     socket.on('timeout', () => finish('silent'))

@@ -49,11 +49,11 @@ test('status, explain address and the UI show retained addresses, reserved addre
     'AddressReservation astray',
   ])
   assert.equal(
-    explainAddress('192.0.2.1', { ...sources, status, history: { findEntries: () => [] } }).answer,
+    explainAddress('192.0.2.1', { ...sources, status, history: { findEntries: () => [] } }).summary,
     `it is of pool p, and no Service has it; it is ${retained}`,
   )
   const cells = status.pools
-    .flatMap((row) => buildPoolBlocks(row, indexUsedAddresses(status.services, null, status.promised)))
+    .flatMap((row) => buildPoolBlocks(row, indexUsedAddresses(status.services, null, status.reservations)))
     .flatMap((block) => block.cells)
   assert.deepEqual(
     cells.map(({ title }) => title),

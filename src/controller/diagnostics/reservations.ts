@@ -18,7 +18,7 @@ export function buildReservationRows({
     const use =
       holder === '' ? '' : `; ${holder} has had it since ${getNestedString(status, 'since').replace(/\.\d+/, '')}`
     const what = `reserved for ${owner} by AddressReservation ${name}${use}`
-    return { name, addresses, description: what, refusal: getNestedString(status, 'message') }
+    return { name, addresses, description: what, error: getNestedString(status, 'message') }
   })
   const retained = [...retentionRecords.values()]
     .flatMap((record) => (record?.state === 'Kept' ? record : []))
@@ -29,7 +29,7 @@ export function buildReservationRows({
         name: getRetentionRecordName(service),
         addresses,
         description: `retained for ${service} until ${formatRetentionExpiry(record)}`,
-        refusal: '',
+        error: '',
       }
     })
   return [...reserved, ...retained]

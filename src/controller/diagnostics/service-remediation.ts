@@ -46,12 +46,12 @@ export function createRemediationResolver({
     const service = services.get(row.service)?.service
     if (row.state !== 'silent' || !service) return row
     if (installationFix && formatRemediation(installationFix) === row.message)
-      return { ...row, remedy: installationFix }
+      return { ...row, remediation: installationFix }
     for (const entry of entries.get(row.service) ?? []) {
       const reason = expandNotAnnouncedEntry(entry, service)
-      const remedy = reason && buildRemediation(reason)
-      if (reason && remedy && formatRemediation(remedy) === row.message)
-        return { ...row, cause: reason.message, ...(remedy.fix !== '' && { remedy }) }
+      const remediation = reason && buildRemediation(reason)
+      if (reason && remediation && formatRemediation(remediation) === row.message)
+        return { ...row, cause: reason.message, ...(remediation.fix !== '' && { remediation }) }
     }
     return row
   }
@@ -61,7 +61,7 @@ function readInstallationRemediation(
   getCreationFailure: InstallationState['speakerCreationError'],
 ): Remediation | undefined {
   try {
-    return getCreationFailure()?.remedy
+    return getCreationFailure()?.remediation
   } catch (error) {
     // The installation check reports this error.
     if (error instanceof OperationalError) return undefined

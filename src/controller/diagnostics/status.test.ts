@@ -130,8 +130,8 @@ test('status reads GlobalServices only if a local Service belongs to one', async
 })
 
 test('status on a follower names the leader and is built from the cached objects', async () => {
-  const { leads, leader, services, pools } = await buildStatus([LAN, buildService('a')], {}, true)
-  assert.deepEqual([leads, leader, services.length, services[0]?.state], [false, 'controller-1', 1, 'pending'])
+  const { isLeader, leader, services, pools } = await buildStatus([LAN, buildService('a')], {}, true)
+  assert.deepEqual([isLeader, leader, services.length, services[0]?.state], [false, 'controller-1', 1, 'pending'])
   assert.deepEqual(pools[0]?.name, 'lan')
 })
 

@@ -163,11 +163,11 @@ async function buildOverview(
   const reservationRows = buildReservationRows(view.reservationStore)
   const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
   const nodes = buildNodeRows(view, { speakers, stalled, announcers })
-  const connections = states && summarizeConnectionForwarding(states, nodes)
+  const connectionForwarding = states && summarizeConnectionForwarding(states, nodes)
   return {
     at: new Date(nowMs).toISOString(),
     version: VERSION,
-    leads: view.isLeader(),
+    isLeader: view.isLeader(),
     leader: getLeaderPodName(leader()),
     configured: configuration.model !== null,
     staleConfig: staleParts,
@@ -179,9 +179,9 @@ async function buildOverview(
     services,
     sessions: sessions && markStaleSessions(sessions, nodes, states ?? []),
     conflicts: conflicts && filterCurrentConflicts(conflicts, services),
-    ...(l2Probe && { look: l2Probe }),
-    ...(reservationRows.length > 0 && { promised: reservationRows }),
-    ...(connections && { connections }),
+    ...(l2Probe && { l2Probe }),
+    ...(reservationRows.length > 0 && { reservations: reservationRows }),
+    ...(connectionForwarding && { connectionForwarding }),
     globalServices: globalServices?.toSorted((a, b) => compareStrings(a.service, b.service)) ?? null,
   }
 }
@@ -314,7 +314,7 @@ function buildCheckedServiceRow(
         state: 'taken',
         code: INFRASTRUCTURE_ADDRESS_CODE,
         message: formatRemediation(problem),
-        ...(problem.fix !== '' && { remedy: problem }),
+        ...(problem.fix !== '' && { remediation: problem }),
         since: null,
       }
     : row

@@ -30,7 +30,7 @@ export async function suggestFix(
   { services, configuration }: Pick<ControllerView, 'configuration' | 'services'>,
   key: string,
   dryRun: Pick<DryRun, 'evaluate'>,
-): Promise<ExplainResponse['remedy']> {
+): Promise<ExplainResponse['remediation']> {
   const entry = services.get(key)
   let current = await dryRun.evaluate([])
   if (!entry || !current) return null
@@ -51,7 +51,10 @@ export async function suggestFix(
   return chosen.length === 0 ? null : formatFix(chosen, current)
 }
 
-function formatFix(chosen: readonly FixCandidate[], { service, announcer }: DryRunResult): ExplainResponse['remedy'] {
+function formatFix(
+  chosen: readonly FixCandidate[],
+  { service, announcer }: DryRunResult,
+): ExplainResponse['remediation'] {
   const addresses = service.ingress.map(({ ip }) => ip)
   const announcerClause = announcer === null ? '' : `, and ${announcer} announces it`
   const outcome = `Verified in a dry run: the Service then has ${addresses.join(' and ')}${announcerClause}.`

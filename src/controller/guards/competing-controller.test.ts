@@ -36,7 +36,7 @@ const YIELDED = [
 ]
 
 /** In the steps of a case, `c` is an overwrite by another writer and a number is a pause in seconds. */
-const CASES: readonly (readonly [name: string, story: readonly ('c' | number)[], happened: readonly string[]])[] = [
+const CASES: readonly (readonly [name: string, steps: readonly ('c' | number)[], happened: readonly string[]])[] = [
   ['keeps reconciling after two overwrites', ['c', 'c', 1000], []],
   ['yields the Service after the third overwrite', ['c', 'c', 'c', 2], YIELDED],
   ['counts overwrites that are up to an hour apart', ['c', 3600, 'c', 3600, 'c', 2], YIELDED],

@@ -8,7 +8,7 @@ import { getNestedField, getNestedList, getNestedString } from '../../lib/unstru
 /** This controller's field manager name, which the API server derives from the User-Agent. */
 const FIELD_MANAGER = 'metallb-controller'
 
-const REMEDIATIONS: readonly (readonly [manager: RegExp, cure: string])[] = [
+const REMEDIATIONS: readonly (readonly [manager: RegExp, remediation: string])[] = [
   [/^k3s/, 'start the servers of k3s with --disable=servicelb'],
   [/^rke2/, 'start the servers of RKE2 without --enable-servicelb'],
   [/^cilium/, 'set defaultLBServiceIPAM=none in the Helm values of Cilium'],

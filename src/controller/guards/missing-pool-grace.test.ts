@@ -35,7 +35,7 @@ async function createFixture(...objects: readonly KubeObject[]) {
   api.apply(...objects)
   const client = api.createClient()
   const clock = new SimClock()
-  const crdState: { why: string | null } = { why: null }
+  const crdState: { reason: string | null } = { reason: null }
   const controller = new Controller({
     source: client,
     sink: client,
@@ -46,8 +46,8 @@ async function createFixture(...objects: readonly KubeObject[]) {
     fillDefaults: true,
     installation: {
       check: async () => {
-        const { why } = crdState
-        return () => why
+        const { reason } = crdState
+        return () => reason
       },
     },
   })
@@ -90,9 +90,9 @@ test('MissingPoolGrace reallocates after 10 s if the pool is still missing, and 
 
 test('MissingPoolGrace keeps addresses while the IPAddressPool CRD is missing or being deleted', async () => {
   const { crdState, after } = await createFixture(A, buildAssignedService('db', '198.51.100.1'))
-  crdState.why = 'the definition is being deleted'
+  crdState.reason = 'the definition is being deleted'
   assert.equal(await after(60_000), 'db 198.51.100.1')
-  crdState.why = null
+  crdState.reason = null
   assert.equal(await after(10_000), 'db 192.0.2.1')
 })
 

@@ -17,15 +17,21 @@ const encode = (value: unknown) => Buffer.from(JSON.stringify(value)).toString('
 const encodePassword = (password: string) => encode({ type: 'Opaque', data: { password } })
 const NONE = encode(null)
 
-async function createFixture({ leads = true, objects = [] }: { leads?: boolean; objects?: readonly KubeObject[] }) {
+async function createFixture({
+  isLeader = true,
+  objects = [],
+}: {
+  isLeader?: boolean
+  objects?: readonly KubeObject[]
+}) {
   const store = new MemoryApiServer({ versioned: true })
   for (const object of objects) store.put(object)
   const [api, clock, lines] = [new ScriptedKubeApi(), new SimClock(), [] as string[]]
-  const state = { leads }
+  const state = { isLeader }
   const copier = new BgpPasswordCopier(store.createClient(), {
     api,
     namespace: 'metallb-system',
-    mayWrite: () => state.leads,
+    mayWrite: () => state.isLeader,
     clock,
     log: createLog('info', (line) => lines.push(line)),
   })
@@ -71,9 +77,9 @@ test('BgpPasswordCopier recreates the password Secret when it is deleted', async
 })
 
 test('BgpPasswordCopier writes nothing as a follower and catches up as the leader', async () => {
-  const { state, clock, copier, takeWrites } = await createFixture({ leads: false, objects: [buildPeer('a')] })
+  const { state, clock, copier, takeWrites } = await createFixture({ isLeader: false, objects: [buildPeer('a')] })
   assert.deepEqual(takeWrites(), [])
-  state.leads = true
+  state.isLeader = true
   copier.trigger()
   await clock.advance(0)
   assert.deepEqual(takeWrites(), [['POST', { a: NONE }]])

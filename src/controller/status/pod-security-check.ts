@@ -29,7 +29,7 @@ export type PodSecurityCheckOptions = Readonly<{
   log: Log
 }>
 
-type PodCreationFailure = NotAnnouncedStatus & Readonly<{ remedy?: Remediation; daemonSet: string; uid: string }>
+type PodCreationFailure = NotAnnouncedStatus & Readonly<{ remediation?: Remediation; daemonSet: string; uid: string }>
 
 type EventReporter = Readonly<{ mayWrite(): boolean; writeEvent(event: EventWrite): Promise<void> }>
 
@@ -122,7 +122,7 @@ export function findSpeakerCreationFailure(events: readonly unknown[], namespace
   return {
     reason: 'speakersForbidden',
     message,
-    ...(isPodSecurity && { remedy: remediation }),
+    ...(isPodSecurity && { remediation }),
     daemonSet,
     uid: getNestedString(event, 'involvedObject', 'uid'),
   }

@@ -7,7 +7,7 @@ export type WitnessProbeOptions = Readonly<{
   address: string
   port: number
   clock: Clock
-  /** Called when `isReached` changes. */
+  /** Called when `isReachable` changes. */
   onChange(): void
 }>
 
@@ -30,7 +30,7 @@ export class WitnessProbe {
     this.#timer = options.clock.after(0, () => this.#probe())
   }
 
-  get isReached(): boolean {
+  get isReachable(): boolean {
     return this.#failures < FAILURE_THRESHOLD
   }
 
@@ -44,9 +44,9 @@ export class WitnessProbe {
     this.#timer = clock.after(INTERVAL_MS, () => this.#probe())
     probeServer({ host: address, port, path: null, timeoutMs: INTERVAL_MS }, (reason) => {
       if (this.#timer === null) return
-      const wasReached = this.isReached
+      const wasReachable = this.isReachable
       this.#failures = reason === '' || reason === CONNECTION_REFUSED_REASON ? 0 : this.#failures + 1
-      if (this.isReached !== wasReached) this.#options.onChange()
+      if (this.isReachable !== wasReachable) this.#options.onChange()
     })
   }
 }

@@ -28,7 +28,7 @@ function createFixture(...initialPods: readonly Pod[]) {
 }
 
 const NONE = 'none of its Pods runs'
-const CASES: readonly (readonly [name: string, complaint: string, ...pods: Pod[]])[] = [
+const CASES: readonly (readonly [name: string, warning: string, ...pods: Pod[]])[] = [
   ['reports no failure if all Pods work', '', [READY, ''], [UNREADY, '']],
   ['reports the failure of a ready Pod', 'Pod p1 (10.0.0.1): no', [READY, ''], [READY, 'no']],
   ['ignores the failure of an unready Pod while another Pod works', '', [READY, ''], [UNREADY, 'no']],

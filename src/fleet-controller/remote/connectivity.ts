@@ -4,7 +4,7 @@ import type { Log } from '../../lib/log.ts'
 import type { RemoteClusterReader } from './remote-cluster-manager.ts'
 
 /** Whether a remote cluster is readable, and since when. `problem` is '' if it is readable. */
-type ClusterConnectivity = Readonly<{ isReached: boolean; sinceMs: number; problem: string; code: string }>
+type ClusterConnectivity = Readonly<{ isReachable: boolean; sinceMs: number; problem: string; code: string }>
 
 /** Tracks since when each remote cluster has been readable or unreadable, and logs each transition once. */
 export class ClusterConnectivityTracker {
@@ -28,16 +28,16 @@ export class ClusterConnectivityTracker {
     for (const name of this.#states.keys()) if (!names.includes(name)) this.#states.delete(name)
     for (const name of names) {
       const problem = remotes.getProblem(name)
-      const isReached = remotes.get(name)?.isAlive ?? false
-      if (!problem && !isReached) continue // The cluster's state is not known yet.
-      this.#set(name, { isReached, problem: problem?.message ?? '', code: problem?.code ?? '' })
+      const isReachable = remotes.get(name)?.isAlive ?? false
+      if (!problem && !isReachable) continue // The cluster's state is not known yet.
+      this.#set(name, { isReachable, problem: problem?.message ?? '', code: problem?.code ?? '' })
     }
   }
 
   #set(cluster: string, state: Omit<ClusterConnectivity, 'sinceMs'>): void {
     const previous = this.#states.get(cluster)
     const nowMs = this.#clock.wallMs()
-    const sinceMs = previous?.isReached === state.isReached ? previous.sinceMs : nowMs
+    const sinceMs = previous?.isReachable === state.isReachable ? previous.sinceMs : nowMs
     this.#states.set(cluster, { ...state, sinceMs })
     if (previous?.code === state.code) return
     if (state.code !== '') this.#log.warn(state.problem, { code: state.code, details: { cluster } })

@@ -126,7 +126,7 @@ test('RemoteClusterManager does not block reconciling on a cluster whose Lease i
       await waitUntil(() => remotes.hasSynced)
       connectivity.update(remotes)
       assert.equal(remotes.getProblem('b')?.code, code)
-      assert.deepEqual([remotes.get('b')?.isAlive, connectivity.all.get('b')?.isReached], [false, false])
+      assert.deepEqual([remotes.get('b')?.isAlive, connectivity.all.get('b')?.isReachable], [false, false])
       broken.handler = sendEmptyList
       await waitUntil(() => remotes.get('b')?.isAlive === true && remotes.getProblem('b') === null)
     } finally {

@@ -196,9 +196,10 @@ export class FleetModel {
     const { endpoints = 0, isDrained = false } = this.members.get(cluster) ?? {}
     const route = this.#routes.get(cluster)
     const observations = names.map((name) => {
-      const isReached = name === cluster || (this.#canReach(cluster, name) && this.members.get(name)?.isLost === false)
-      const health = this.#isHealthy(name) && isReached ? ('up' as const) : ('down' as const)
-      const probed = { ...createProbeHistory(0), health, isUnresponsive: !isReached }
+      const isReachable =
+        name === cluster || (this.#canReach(cluster, name) && this.members.get(name)?.isLost === false)
+      const health = this.#isHealthy(name) && isReachable ? ('up' as const) : ('down' as const)
+      const probed = { ...createProbeHistory(0), health, isUnresponsive: !isReachable }
       return [
         name,
         observeMemberHealth({

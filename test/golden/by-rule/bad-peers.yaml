@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Each BGPPeer has the flaw that its name says.
+# Each BGPPeer has the error that it is named after.
 # rules: peer-my-asn peer-asn-missing peer-asn-twice peer-multihop-internal peer-place-missing peer-place-twice peer-address peer-source-address peer-router-id peer-bfd-profile
 # rules: peer-hold-short peer-hold-from-keepalive peer-keepalive-long peer-connect-time ext-peer-restart-time ext-peer-restart-contradiction
 # rules: peer-password-twice peer-secret-missing peer-secret-type peer-secret-key peer-same-place ext-peer-bfd-profiles

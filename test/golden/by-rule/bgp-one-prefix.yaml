@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Several Services on one aggregate, each with advertisements of its own pool: one route, united.
-# rules: ext-unite-communities ext-unite-large ext-unite-local-pref ext-unite-med ext-unite-prepend
+# Several Services on one aggregate, each with advertisements of its own pool: one route, merged.
+# rules: ext-merge-communities ext-merge-large ext-merge-local-pref ext-merge-med ext-merge-prepend
 apiVersion: v1
 kind: List
 items:

@@ -2,7 +2,7 @@
 # Services that hold something already, each with its own reason to keep it or to lose it.
 # rules: controller-row-1-other-type controller-row-5-require-dual controller-row-5-event
 # rules: controller-row-7-family-changed controller-row-7-unreadable-status controller-row-7-headless-keeps controller-row-7-headless-warning
-# rules: controller-row-8-admitted-anew controller-row-8-event controller-row-9-other-pool-asked
+# rules: controller-row-8-revalidated controller-row-8-event controller-row-9-other-pool-asked
 # rules: controller-row-10-invalid-request-keeps controller-row-10-event
 # rules: controller-row-11-other-addresses-asked controller-row-11-as-a-set controller-row-deprecated-quiet
 apiVersion: v1

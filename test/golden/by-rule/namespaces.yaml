@@ -5,6 +5,6 @@
 apiVersion: v1
 kind: List
 items:
-  - {apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: unsaid}, spec: {addresses: [192.0.2.0/28]}}
-  - {apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: said, namespace: lb}, spec: {addresses: [192.0.2.16/28]}}
+  - {apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: implicit}, spec: {addresses: [192.0.2.0/28]}}
+  - {apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: explicit, namespace: lb}, spec: {addresses: [192.0.2.16/28]}}
   - {apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: elsewhere, namespace: metallb-system}, spec: {addresses: [192.0.2.32/28]}}

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # After a restart: four addresses, more who want one.
-# rules: allocation-order-keepers-first allocation-order-movers-before-new allocation-order-more-addresses-first
+# rules: allocation-order-unchanged-first allocation-order-movers-before-new allocation-order-more-addresses-first
 # rules: allocation-order-older-first allocation-order-then-by-name
 apiVersion: v1
 kind: List

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# PreferDualStack with one address: the second comes from the same pool, once there is room.
+# PreferDualStack with one address: the second comes from the same pool, once one is free.
 # rules: controller-row-7-prefer-dual-keeps-one controller-row-12-second-address controller-row-12-first-stays-first
 # rules: controller-row-12-same-pool controller-row-12-event-added controller-row-12-event-failed ext-no-flip-flop
 apiVersion: v1

@@ -97,10 +97,10 @@ for (const [name, pending, expectedReason] of PENDING_SERVICE_CASES) {
     const { status, out, err } = await run(PLUGIN_PATH, ...explainArgs)
     assert.match(out.replaceAll(/\s+/g, ' '), expectedReason, err)
     assert.equal(status, 1)
-    const { remedy } = JSON.parse((await run(PLUGIN_PATH, ...explainArgs, '-o', 'json')).out)
+    const { remediation } = JSON.parse((await run(PLUGIN_PATH, ...explainArgs, '-o', 'json')).out)
     const [, copied = ''] = /^WHAT HELPS\n([\s\S]*?)^ {2}[A-Z]/m.exec(out) ?? []
     assert.deepEqual((await run('sh', '-c', copied)).err, '')
-    assert.deepEqual([await waitForAddress(server, pending.metadata.name)], remedy.addresses)
+    assert.deepEqual([await waitForAddress(server, pending.metadata.name)], remediation.addresses)
   })
 }
 
