@@ -7,6 +7,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { StatusWriteQueue } from '../daemon/write-queue.ts'
 import type { Allocator } from '../ipam/allocator.ts'
+import type { ReservationChange, ReservationStore } from '../ipam/reservation-store.ts'
 import { createWarningEvent } from '../ipam/validate-existing.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import { isRetentionRecord, type ObjectSink, RESERVATION_KIND } from '../lib/kube-object.ts'
@@ -18,7 +19,6 @@ import {
   parseRetentionRecordName,
   type RetentionRecord,
 } from '../model/reservation.ts'
-import type { ReservationChange, ReservationStore } from './reservation-store.ts'
 import type { CachedService, ServiceCache } from './service-cache.ts'
 
 export type ReservationReconcilerOptions = Readonly<{

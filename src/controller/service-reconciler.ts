@@ -12,6 +12,7 @@ import type { PoolCounters } from '../ipam/allocation-table.ts'
 import { type AllocationDecision, Allocator, type ConflictWarning } from '../ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION, type ConvergeResult } from '../ipam/converge.ts'
 import type { ExcludedAddresses } from '../ipam/excluded-addresses.ts'
+import type { ReservationChange, ReservationStore } from '../ipam/reservation-store.ts'
 import {
   buildDesiredStatus,
   parseServiceStatus,
@@ -32,7 +33,6 @@ import { MissingPoolGrace } from './guards/missing-pool-grace.ts'
 import { PoolChangeGrace } from './guards/pool-change-grace.ts'
 import type { ControllerOptions } from './options.ts'
 import { ReservationReconciler } from './reservation-reconciler.ts'
-import type { ReservationChange, ReservationStore } from './reservation-store.ts'
 import type { CachedService, ForeignService, ServiceCache, ServiceChange } from './service-cache.ts'
 import { ConfigErrorEventRecorder } from './status/config-error-events.ts'
 import { writeConfigurationState } from './status/configuration-status.ts'

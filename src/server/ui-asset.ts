@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 const MODULE_DIRECTORY = import.meta.dirname
-const CANDIDATE_PATHS = [join(MODULE_DIRECTORY, 'page.html'), join(MODULE_DIRECTORY, '../../../build/page.html')]
+const CANDIDATE_PATHS = [join(MODULE_DIRECTORY, 'page.html'), join(MODULE_DIRECTORY, '../../build/page.html')]
 
 export const UI_MISSING_MESSAGE =
   'the web UI file page.html was not found next to the bundle; in a checkout, run: make build'

@@ -60,21 +60,21 @@ const CASES: [string, string, RegExp | null][] = [
   ['a make target with a variable', 'make demo DEMO=--keep', null],
   ['an unknown make target', 'make coffee', /no target coffee/],
   ['a metallb subcommand', 'bin/metallb controller --manifests DIR', null],
-  ['an unknown metallb subcommand', 'bin/metallb fly', /no program fly/],
+  ['an unknown metallb subcommand', 'bin/metallb fly', /no subcommand fly/],
   ['an unknown subcommand flag', 'bin/metallb controller --manifest DIR --fast', /no flag --fast/],
   ['a top-level flag that the help text does not list', 'metallb --version', /no flag --version/],
   ['an environment variable before the command', 'CI=true make test', null],
   ['an existing file argument', 'cat examples/basics', null],
   ['a missing file argument', 'cat examples/bassics', /no examples\/bassics/],
   ['a system command', 'sudo ip link', null],
-  ['an unknown command', 'frobnicate now', /frobnicate is no command/],
+  ['an unknown command', 'frobnicate now', /frobnicate is not a known command/],
   ['an error in the second command of a list', 'cd x && make coffee', /no target coffee/],
-  ['an unknown command at the end of a pipeline', 'make test | frobnicate', /frobnicate is no command/],
+  ['an unknown command at the end of a pipeline', 'make test | frobnicate', /frobnicate is not a known command/],
   ['the header of a for loop', 'for node in a b; do', null],
   ['an unknown make target inside a comment', 'make test # or make coffee', null],
 ]
 for (const [name, line, expected] of CASES) {
-  test(`checkCommandLine ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
+  test(`checkCommandLine ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkCommandLine(line, CATALOG)
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)

@@ -31,7 +31,7 @@ const CASES: [name: string, text: string, expected: string[]][] = [
   ['a broken link inside a code block', '```md\n[d](d.md)\n```\n', []],
 ]
 for (const [name, text, expected] of CASES) {
-  test(`checkLinks ${expected.length === 0 ? 'right' : 'wrong'} ${name}`, () => {
+  test(`checkLinks ${expected.length === 0 ? 'accepts' : 'rejects'} ${name}`, () => {
     assert.deepEqual(checkLinks('docs/a.md', text, FAKE_REPO), expected)
   })
 }

@@ -58,10 +58,10 @@ const CASES: [string, string, string, string, boolean][] = [
     "import { add } from './a.ts'",
     true,
   ],
-  ['private', 'function add() {}', 'src/l2/b.ts', CROSS_DIRECTORY_IMPORT, true],
+  ['an undocumented function that is not exported', 'function add() {}', 'src/l2/b.ts', CROSS_DIRECTORY_IMPORT, true],
 ]
 for (const [name, source, importer, imports, isValid] of CASES) {
-  test(`the docstring check ${isValid ? 'right' : 'wrong'} ${name}`, () => {
+  test(`the docstring check ${isValid ? 'accepts' : 'rejects'} ${name}`, () => {
     const sources = new Map([
       ['src/lib/a.ts', source],
       [importer, imports],

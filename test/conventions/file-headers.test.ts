@@ -6,7 +6,7 @@ import { findViolations, readRepoFile } from './repo-files.ts'
 
 const isCode = (path: string) =>
   /\.(?:ts|c|h|cjs|mjs|js|sh)$/.test(path) || /^(?:bin|tools|\.ci)\/[a-z-]+$/.test(path) || path === 'Makefile'
-const isText = (path: string) => !/\.png$|^test\/rules\/headers\.test\.ts$/.test(path)
+const isText = (path: string) => !/\.png$|^test\/conventions\/file-headers\.test\.ts$/.test(path)
 
 test('every source file has the SPDX license header', () => {
   assert.deepEqual(findViolations(checkLicenseHeader, isCode), [])
@@ -34,10 +34,10 @@ const HEADER_CASES: [string, string, boolean][] = [
   ['after the shebang', '#!/bin/sh\n# SPDX-License-Identifier: Apache-2.0\n', true],
   ['after the first line of code', 'const x = 1\n// SPDX-License-Identifier: Apache-2.0', false],
   ['for another license', '// SPDX-License-Identifier: MIT', false],
-  ['none', '', false],
+  ['that is missing', '', false],
 ]
 for (const [name, source, isValid] of HEADER_CASES) {
-  test(`checkLicenseHeader ${isValid ? 'right' : 'wrong'} a header ${name}`, () => {
+  test(`checkLicenseHeader ${isValid ? 'accepts' : 'rejects'} a header ${name}`, () => {
     assert.equal(checkLicenseHeader('src/a.ts', source).length, isValid ? 0 : 1)
   })
 }
@@ -53,7 +53,7 @@ const PATH_CASES: [string, string, boolean][] = [
   ['a documentation URL', 'https://kubernetes.io/docs', true],
 ]
 for (const [name, source, isValid] of PATH_CASES) {
-  test(`checkMachineSpecificPaths ${isValid ? 'right' : 'wrong'} ${name}`, () => {
+  test(`checkMachineSpecificPaths ${isValid ? 'accepts' : 'rejects'} ${name}`, () => {
     assert.equal(checkMachineSpecificPaths('a.md', source).length, isValid ? 0 : 1)
   })
 }

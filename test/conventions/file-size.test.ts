@@ -18,7 +18,7 @@ const CASES: [string, string, number, boolean][] = [
   ['a C file of 401 lines', 'src/os/native/a.c', 401, false],
 ]
 for (const [name, path, lines, isValid] of CASES) {
-  test(`checkFileLength ${isValid ? 'right' : 'wrong'} ${name}`, () => {
+  test(`checkFileLength ${isValid ? 'accepts' : 'rejects'} ${name}`, () => {
     assert.equal(checkFileLength(path, 'x\n'.repeat(lines)).length, isValid ? 0 : 1)
   })
 }

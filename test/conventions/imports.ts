@@ -5,33 +5,30 @@ import manifest from '../../package.json' with { type: 'json' }
 
 export type Import = Readonly<{ specifier: string; typeOnly: boolean }>
 
-const PROTOCOLS = ['l2', 'bgp', 'bfd', 'gossip', 'health', 'connections']
+const BASE = ['lib', 'net']
+const POLICY = ['diagnostics', 'plan', 'ipam', 'fleet', 'model']
+const PROTOCOLS = ['l2', 'bgp', 'bfd', 'gossip', 'health', 'conn-forwarding']
 const IO_LAYERS = [...PROTOCOLS, 'kube', 'manifests', 'os']
+const LIBRARIES = [...POLICY, ...IO_LAYERS, ...BASE]
+/** Code that components share. Each directory may import those that follow it in this list. */
+const SHARED = ['admission', 'daemon', 'server', 'flags']
+/** Components never import each other. Only commands.ts imports them. */
+const COMPONENTS = ['controller', 'speaker', 'fleet-controller', 'cli', 'ui']
 
 /** Maps each directory of src/ to the other directories whose values and types it may import. */
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
-  lib: [],
-  model: ['lib'],
-  plan: ['model', 'lib'],
-  ipam: ['model', 'lib'],
-  fleet: ['model', 'lib'],
-  advice: ['plan', 'ipam', 'fleet', 'model', 'lib'],
-  ...Object.fromEntries(IO_LAYERS.map((layer) => [layer, ['lib']])),
-  programs: ['advice', 'plan', 'ipam', 'fleet', 'model', 'lib', ...IO_LAYERS],
-  'main.ts': ['programs', 'lib'],
-}
-
-/**
- * Maps each component directory to the other component directories that it may import. Code that daemons share belongs
- * in daemon/.
- */
-const COMPONENT_MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
-  flags: [],
-  listeners: ['flags'],
-  daemon: ['flags', 'listeners'],
-  controller: ['daemon', 'flags', 'listeners'],
-  speaker: ['daemon', 'flags', 'listeners'],
-  fleet: ['daemon', 'flags', 'listeners'],
+  net: [],
+  lib: ['net'],
+  model: BASE,
+  plan: ['model', ...BASE],
+  ipam: ['model', ...BASE],
+  fleet: ['model', ...BASE],
+  diagnostics: ['plan', 'ipam', 'fleet', 'model', ...BASE],
+  ...Object.fromEntries(IO_LAYERS.map((layer) => [layer, BASE])),
+  ...Object.fromEntries(SHARED.map((name, index) => [name, [...SHARED.slice(index + 1), ...LIBRARIES]])),
+  ...Object.fromEntries(COMPONENTS.map((name) => [name, [...SHARED, ...LIBRARIES]])),
+  'commands.ts': [...COMPONENTS, 'flags', 'lib'],
+  'main.ts': ['commands.ts'],
 }
 
 /** Maps a directory of src/ to additional directories from which it may import only types. */
@@ -80,7 +77,7 @@ function checkImport(path: string, { specifier, typeOnly }: Import): string | un
   const target = posix.join(posix.dirname(path), specifier)
   const to = getTopLevelDir(target)
   if (from === undefined) {
-    return to === 'programs'
+    return [...COMPONENTS, ...SHARED].includes(to ?? '')
       ? `imports ${target}, but components must be started as processes, not imported`
       : undefined
   }
@@ -89,18 +86,10 @@ function checkImport(path: string, { specifier, typeOnly }: Import): string | un
   }
   const allowed = MAY_IMPORT[from]
   if (allowed === undefined) return `src/${from} is not a directory listed in ARCHITECTURE.md`
-  if (from === 'programs' && to === from) return checkComponentImport(path, target)
   if (to === from || allowed.includes(to)) return undefined
   if (typeOnly && MAY_IMPORT_TYPES[from]?.includes(to)) return undefined
   const allowedList = allowed.length === 0 ? 'nothing' : allowed.join(', ')
   return `imports ${target}, but src/${from} may import from: ${allowedList}`
-}
-
-function checkComponentImport(path: string, target: string): string | undefined {
-  const [from = '', to = ''] = [path, target].map((file) => file.split('/')[2])
-  const allowed = COMPONENT_MAY_IMPORT[from]
-  if (allowed === undefined || to === from || allowed.includes(to)) return undefined
-  return `imports ${target}, but the only components that src/${from} shares code with are: ${allowed.join(', ') || 'itself'}`
 }
 
 function checkPackageImport(specifier: string): string | undefined {

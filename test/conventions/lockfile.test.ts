@@ -19,7 +19,7 @@ test('.npmrc omits registry URLs from the lockfile and sets no registry', () => 
 const yaml = { version: '2.0.0', integrity: 'sha512-abc' }
 const CASES: [string, PackageJson, Lockfile['packages'], RegExp | null][] = [
   [
-    'pinned',
+    'a pinned package',
     { dependencies: { yaml: '2.0.0' } },
     { '': { dependencies: { yaml: '2.0.0' } }, 'node_modules/yaml': yaml },
     null,
@@ -35,13 +35,13 @@ const CASES: [string, PackageJson, Lockfile['packages'], RegExp | null][] = [
     'a package with a registry URL',
     {},
     { '': {}, 'node_modules/yaml': { ...yaml, resolved: 'https://r.example/y.tgz' } },
-    /where it came from/,
+    /resolved registry URL/,
   ],
   [
     'a version range',
     { dependencies: { yaml: '^2.0.0' } },
     { '': { dependencies: { yaml: '^2.0.0' } }, 'node_modules/yaml': yaml },
-    /no exact version/,
+    /not an exact version/,
   ],
   [
     'a locked version that differs from package.json',
@@ -63,7 +63,7 @@ const CASES: [string, PackageJson, Lockfile['packages'], RegExp | null][] = [
   ],
 ]
 for (const [name, manifest, packages, expected] of CASES) {
-  test(`checkLockfile ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
+  test(`checkLockfile ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkLockfile(manifest, { packages })
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)

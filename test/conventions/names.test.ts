@@ -45,7 +45,7 @@ const PATH_CASES: [string, boolean][] = [
   ['src/Plan/l2.ts', false],
 ]
 for (const [path, isValid] of PATH_CASES) {
-  test(`checkPathNames ${isValid ? 'right' : 'wrong'} ${path}`, () =>
+  test(`checkPathNames ${isValid ? 'accepts' : 'rejects'} ${path}`, () =>
     assert.equal(checkPathNames(path).length === 0, isValid))
 }
 
@@ -66,12 +66,12 @@ const SYNTAX_CASES: [string, string, RegExp | null][] = [
   ['a #private member', 'class A { #x = 1 }', null],
   ['a member with an underscore prefix', 'class A { f() { return this._x } }', /#name/],
   ['a member with the private keyword', 'class A {\n  private x = 1\n}', /#name/],
-  ['a suppressed type error', '// @ts-expect-error\nf(1)', /silenced/],
-  ['a TODO comment', '// TODO: tomorrow', /says TODO/],
-  ['a FIXME comment', '# FIXME', /says FIXME/],
+  ['a suppressed type error', '// @ts-expect-error\nf(1)', /suppressed/],
+  ['a TODO comment', '// TODO: tomorrow', /contains TODO/],
+  ['a FIXME comment', '# FIXME', /contains FIXME/],
 ]
 for (const [name, source, expected] of SYNTAX_CASES) {
-  test(`checkForbiddenSyntax ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
+  test(`checkForbiddenSyntax ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkForbiddenSyntax('src/l2/a.ts', source)
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)

@@ -17,12 +17,12 @@ const CASES: [string, string, RegExp | null][] = [
   ['Date.now()', 'const at = Date.now()', /uses Date\.now/],
   ['new Date() without an argument', 'const at = new Date().getTime()', /uses new Date/],
   ['a timer', 'setTimeout(fire, 5)', /uses setTimeout/],
-  ['chance', 'const port = Math.random()', /uses Math\.random/],
+  ['Math.random()', 'const port = Math.random()', /uses Math\.random/],
   ['access to process.env', "const node = process.env['NODE']", /uses process\./],
   ['impure calls mentioned in comments', '// unlike Date.now() this is given\n/* Math.random */', null],
 ]
 for (const [name, source, expected] of CASES) {
-  test(`checkPurity ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
+  test(`checkPurity ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkPurity('src/plan/a.ts', source)
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)
@@ -30,7 +30,7 @@ for (const [name, source, expected] of CASES) {
 }
 
 test('isPure excludes tests, I/O modules, Markdown and files outside src/', () => {
-  const exempt = ['src/plan/l2.test.ts', 'src/l2/responder.ts', 'src/bgp/README.md', 'lab/arp.ts']
+  const exempt = ['src/plan/l2.test.ts', 'src/l2/responder.ts', 'src/bgp/README.md', 'demo/arp.ts']
   const paths = ['src/plan/l2.ts', 'src/l2/arp.ts', ...exempt]
   assert.deepEqual(paths.filter(isPure), ['src/plan/l2.ts', 'src/l2/arp.ts'])
 })

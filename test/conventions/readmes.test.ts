@@ -25,10 +25,10 @@ const DIRECTORY_CASES: [string, string[], string[]][] = [
     ['src/a'],
   ],
   ['two source files without a README', ['src/a/b.ts', 'src/a/c.ts', 'src/a/d/e.ts'], []],
-  ['a directory outside src/ without a README', ['lab/b.ts', 'lab/c.ts', 'lab/d.ts'], []],
+  ['a directory outside src/ without a README', ['demo/b.ts', 'demo/c.ts', 'demo/d.ts'], []],
 ]
 for (const [name, paths, expected] of DIRECTORY_CASES) {
-  test(`findDirsWithoutReadme ${expected.length === 0 ? 'right' : 'wrong'} ${name}`, () => {
+  test(`findDirsWithoutReadme ${expected.length === 0 ? 'accepts' : 'rejects'} ${name}`, () => {
     assert.deepEqual(findDirsWithoutReadme(paths), expected)
   })
 }
@@ -42,7 +42,7 @@ const README_CASES: [string, string, RegExp | null][] = [
 ]
 const EXISTING_FILES = new Set(['src/a/b.ts', 'src/a/c/d.h', 'src/e/f.c'])
 for (const [name, text, expected] of README_CASES) {
-  test(`checkReadmeReferences ${expected === null ? 'right' : 'wrong'} ${name}`, () => {
+  test(`checkReadmeReferences ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkReadmeReferences('src/a/README.md', text, (path) => EXISTING_FILES.has(path))
     assert.equal(problems.length, expected === null ? 0 : 1)
     if (expected) assert.match(problems[0] ?? '', expected)

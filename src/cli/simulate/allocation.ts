@@ -4,13 +4,13 @@
  * controller, one allocator is used for all steps. Each step passes it the current Services and reconciles all of them.
  */
 
-import { ReservationStore } from '../../controller/reservation-store.ts'
 import type { AllocationError } from '../../ipam/allocation-error.ts'
 import type { AllocationTable, PoolCounters } from '../../ipam/allocation-table.ts'
 import { Allocator, type ServiceEntry } from '../../ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION, withAssignedAddresses } from '../../ipam/converge.ts'
 import { buildExcludedAddresses, type NodeNetwork } from '../../ipam/excluded-addresses.ts'
 import { isUnannounceable } from '../../ipam/reservation-policy.ts'
+import { ReservationStore } from '../../ipam/reservation-store.ts'
 import { buildPlaceholderService, parseServiceStatus } from '../../ipam/service-status.ts'
 import type { ServiceEvent } from '../../ipam/validate-existing.ts'
 import { type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'

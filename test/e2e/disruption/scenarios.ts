@@ -66,9 +66,9 @@ const HOLD_TIME_LIMIT = { BGP: { guide: 'after the hold time', maxMs: 3000 } }
 /** Limit for a router failure. Up to one second of it passes before the client's kernel uses its other link. */
 const REROUTE_LIMIT = { BGP: { guide: 'traffic moves to other routers', maxMs: 2000 } }
 
-const MAINTENANCE = '[Drain the node](../../guides/maintenance.md)'
+const MAINTENANCE = '[Drain the node](../guides/maintenance.md)'
 /** Formats a Markdown link to the runbook of an alert. */
-const formatRunbookLink = (alert: string) => `[${alert}](../../runbooks${alert}.md)`
+const formatRunbookLink = (alert: string) => `[${alert}](../runbooks/${alert}.md)`
 
 export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   { title: 'A speaker stops', help: MAINTENANCE, limits: FAILOVER, run: restartSpeaker },
@@ -81,13 +81,13 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   },
   {
     title: 'All speakers are upgraded',
-    help: '[Upgrade](../../guides/upgrade.md)',
+    help: '[Upgrade](../guides/upgrade.md)',
     limits: limitBothModes('addresses stay available', 0),
     run: upgradeAllSpeakers,
   },
   {
     title: 'All nodes are upgraded',
-    help: '[Maintenance](../../guides/maintenance.md)',
+    help: '[Maintenance](../guides/maintenance.md)',
     limits: limitBothModes('addresses stay available', 0),
     run: upgradeAllNodes,
   },
@@ -106,7 +106,7 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   { title: 'A node dies', help: formatRunbookLink('MetalLBSpeakerDown'), limits: FAILOVER, run: powerOffNode },
   {
     title: 'A node dies, without BFD',
-    help: '[BFD](../../guides/bgp.md#fast-failure-detection)',
+    help: '[BFD](../guides/bgp.md#fast-failure-detection)',
     limits: HOLD_TIME_LIMIT,
     run: powerOffNode,
     wrap: withoutBfd,
@@ -134,7 +134,7 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   { title: 'A cable loses packets', help: MAINTENANCE, limits: limitBothModes('', null), run: injectPacketLoss },
   {
     title: 'A switch forgets MAC addresses',
-    help: '[Repeat the announcement](../../guides/layer2.md#mac-table-ageing)',
+    help: '[Repeat the announcement](../guides/layer2.md#mac-table-ageing)',
     limits: NO_IMPACT,
     run: flushMacTables,
   },

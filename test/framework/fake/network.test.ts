@@ -104,7 +104,7 @@ test('SimNetwork.kill stops all traffic of a host and lets a new host reuse its 
   a.send(B, 3)
   await clock.advance(5)
   assert.deepEqual([restarted.received, b.received], [[3], []])
-  assert.throws(() => network.addHost(B), /lives/)
+  assert.throws(() => network.addHost(B), /still alive/)
 })
 
 test('SimNetwork.suspend drops outgoing datagrams and delivers 256 queued ones in order on resume', async () => {

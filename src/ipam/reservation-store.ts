@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Cache of the AddressReservation objects. Every replica maintains it, and the leader reconciles them
- * (reservation-reconciler.ts).
+ * (controller/reservation-reconciler.ts).
  */
-import type { AllocationTable } from '../ipam/allocation-table.ts'
+
 import {
   isRetentionRecord,
   type KubeObject,
@@ -22,6 +22,7 @@ import {
   type RetentionRecord,
   validateReservationObject,
 } from '../model/reservation.ts'
+import type { AllocationTable } from './allocation-table.ts'
 
 export type StoredReservation = Readonly<{
   reservation: Reservation
