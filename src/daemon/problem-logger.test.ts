@@ -19,8 +19,8 @@ const buildFileProblem = (file: string, line: number): Problem =>
   buildProblem('kind is missing', { object: NO_OBJECT, field: 'kind', code: 'notAnObject', file, line })
 
 /** Each case has successive problem lists and the complete log that they should produce. */
-const CASES: [name: string, lists: Problem[][], said: string[]][] = [
-  ['nothing', [[]], []],
+const CASES: [name: string, lists: Problem[][], expected: string[]][] = [
+  ['an empty list', [[]], []],
   ['a new problem', [[buildProblem('x')]], ['x']],
   ['the same list twice', [[buildProblem('x')], [buildProblem('x')]], ['x']],
   ['two problems in the same field', [[buildProblem('x'), buildProblem('y')]], ['x', 'y']],

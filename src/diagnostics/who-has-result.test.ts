@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { explainWhoHasResult, parseWhoHasResult, type WhoHasResult } from './who-has-result.ts'
 
-const BASE_RESULT: WhoHasResult = { node: 'b', link: 'eth0', isOwner: false, nodes: [], strangers: [] }
+const BASE_RESULT: WhoHasResult = { node: 'b', link: 'eth0', isOwner: false, nodes: [], externalHosts: [] }
 const WEB = [{ announcers: [{ node: 'a', protocol: 'layer2' }] }] as const
 const MAC = '02:00:00:00:00:03'
 
@@ -12,13 +12,13 @@ const CASES: [string, Partial<WhoHasResult>, Parameters<typeof explainWhoHasResu
   ['flags a reply from a node that is not the owner', { nodes: ['c'] }, WEB, 'false c answers, and is not the owner'],
   [
     "flags an external host that replies for a Service's address",
-    { strangers: [MAC] },
+    { externalHosts: [MAC] },
     WEB,
     `false ${MAC} answers, and is no Node`,
   ],
   [
     'lists an external host that replies for an unallocated address',
-    { strangers: [MAC] },
+    { externalHosts: [MAC] },
     [],
     `null ${MAC} answers, and is no Node`,
   ],

@@ -19,7 +19,7 @@ export type WhoHasResult = Readonly<{
   isSkipped?: boolean
   nodes: readonly string[]
   /** MAC addresses of responders that are not cluster nodes. */
-  strangers: readonly string[]
+  externalHosts: readonly string[]
 }>
 
 const NAME_PATTERN = /^[\w.:@-]{1,253}$/
@@ -44,7 +44,7 @@ export function parseWhoHasResult(json: string): WhoHasResult | null {
   if (!NAME_PATTERN.test(node) || (link !== '' && !NAME_PATTERN.test(link))) return null
   const isOwner = getNestedField(parsed, 'isOwner') === true
   const skipped = getNestedField(parsed, 'isSkipped') === true && { isSkipped: true }
-  return { node, link, isOwner, ...skipped, nodes: readNames('nodes'), strangers: readNames('strangers') }
+  return { node, link, isOwner, ...skipped, nodes: readNames('nodes'), externalHosts: readNames('externalHosts') }
 }
 
 /**
@@ -55,7 +55,7 @@ export function explainWhoHasResult(
   result: WhoHasResult,
   users: readonly Pick<ServiceStatusRow, 'announcers'>[],
 ): ExplainStep {
-  const { node, link, isOwner, nodes, strangers } = result
+  const { node, link, isOwner, nodes, externalHosts } = result
   const title = 'On the network, just now'
   if (link === '')
     return { title, facts: [buildFact(null, '', 'no speaker is in the network of the address, so no probe was sent')] }
@@ -72,7 +72,7 @@ export function explainWhoHasResult(
         ? buildFact(true, name, 'answers')
         : buildFact(false, name, 'answers, and is not the owner')
     }),
-    ...strangers.map((mac) => buildFact(users.length === 0 ? null : false, mac, 'answers, and is no Node')),
+    ...externalHosts.map((mac) => buildFact(users.length === 0 ? null : false, mac, 'answers, and is no Node')),
   ]
   const none = isOwner ? 'no other host answers' : 'no host answers'
   const probeText = `sent a probe on interface ${link}${isOwner ? ', and does not receive its own reply' : ''}`

@@ -37,7 +37,7 @@ const formatIgnoredWarning = (name: string) => `ignoring unknown flag --${name}`
 
 type ParseCase = [string, readonly string[], Readonly<Record<string, string>>, object, readonly string[]]
 const PARSE_CASES: readonly ParseCase[] = [
-  ['nothing', [], {}, {}, []],
+  ['no arguments', [], {}, {}, []],
   ['--flag=value', ['--name=x'], {}, { name: 'x' }, []],
   ['-flag=value', ['-name=x'], {}, { name: 'x' }, []],
   ['a value in the next argument', ['--name', 'x', '-count', '7'], {}, { name: 'x', count: 7 }, []],
@@ -204,8 +204,8 @@ test('parseFlags lists the accepted formats when --bgp-listen is invalid', () =>
 })
 
 test('formatHelp shows defaults and environment variables, and marks flags that have no effect', () => {
-  const help = formatHelp('teller', { description: 'Tells.', flags: FLAGS })
-  assert.match(help, /^Usage: metallb teller \[flags\]\n/)
+  const help = formatHelp('greet', { description: 'Greets.', flags: FLAGS })
+  assert.match(help, /^Usage: metallb greet \[flags\]\n/)
   assert.match(help, /--count VALUE {2,}how many \(default 3, env COUNT\)\n/)
   assert.match(help, /--pause VALUE {2,}how long \(default 1\.5s, env PAUSE\)\n/)
   assert.match(help, /--old VALUE {2,}of old \(no effect here, env OLD\)\n/)

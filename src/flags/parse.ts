@@ -28,7 +28,7 @@ export type ParsedArguments<F extends FlagSet> = Readonly<{
 /**
  * Parses flags from `argv` (without the command name) and `env`, modifying neither. `argsUsage` describes the
  * positional arguments of a CLI command, such as `KIND [NAME]` or `PATH...`, and is null for a daemon. Throws an
- * OperationalError with code `createFlagError` for invalid arguments.
+ * OperationalError with code `badFlag` for invalid arguments.
  */
 export function parseFlags<F extends FlagSet>(
   flags: F,

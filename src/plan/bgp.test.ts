@@ -107,7 +107,7 @@ const LEAVING_CASES: [string, Case, readonly string[]][] = [
   ['n1 fails the health check', { service: healthChecked, fields: failedHere }, ['n2']],
 ]
 for (const [name, testCase, announcers] of LEAVING_CASES) {
-  test(`planBgp when n1 is being deleted and ${name}: ${announcers.join(' and ') || 'nobody'} announces`, () => {
+  test(`planBgp when n1 is being deleted and ${name}: ${announcers.join(' and ') || 'no node'} announces`, () => {
     const { spec, fields, endpoints = [buildReadyEndpoint('n2')], service: svc = buildService() } = testCase
     const nodes = [buildNode('n1', { leaving: 'deleted' }), buildNode('n2')]
     const clusterState = buildClusterState({ nodes, bgp: [buildBgpAdvertisement(BOTH)], peers: [tor], ...spec }, fields)
@@ -342,7 +342,7 @@ const ROUTE_CASES: [string, Case, string[]][] = [
   ],
   // Route aggregation.
   [
-    'aggregates',
+    'aggregates an IPv4 address to aggregationLength',
     {
       service: buildService({ ips: ['10.0.5.77'] }),
       spec: { bgp: [buildBgpAdvertisement(N1, { aggregationLength: 26 })] },

@@ -47,11 +47,11 @@ const QUERIES: Readonly<Record<string, (cached: CachedService, context: PlanCont
     return plan.announce ? plan : plan.reason
   },
   bgp: ({ service: target, endpoints }, context) => planBgp(target, endpoints, context),
-  duties: ({ service: target, endpoints }, context) => assignProbeTargets(target, endpoints, context),
+  probeTargets: ({ service: target, endpoints }, context) => assignProbeTargets(target, endpoints, context),
   reports: ({ service: target, endpoints }, context) => isBgpStatusReporter(target, endpoints, context),
-  silence: ({ service: target, endpoints }, context) =>
+  skipReason: ({ service: target, endpoints }, context) =>
     createNotAnnouncedQuery({ interfaces: new Set(), arpInterfaces: [] })(target, endpoints, context),
-  search({ service: target, endpoints }, context) {
+  forwarding({ service: target, endpoints }, context) {
     const [answers, segment] = [planL2(target, endpoints, context).announce, getSegment(context.clusterState)]
     return planConnectionForwarding(target, endpoints, {
       ...context,
@@ -186,7 +186,7 @@ for (const [name, query] of Object.entries(QUERIES)) {
   test(`PlanDependencyIndex gives the same results as a full replan after any membership changes (query: ${name})`, () => {
     // Connection forwarding has a shortcut above 64 nodes, which looks for eight nodes that outrank the local one.
     const [names, varyingNodes] =
-      name === 'search' ? [buildNodeNames(78), buildNodeNames(13)] : [buildNodeNames(23), buildNodeNames(6)]
+      name === 'forwarding' ? [buildNodeNames(78), buildNodeNames(13)] : [buildNodeNames(23), buildNodeNames(6)]
     const services = buildServices(names, 18)
     for (const group of STATE_GROUPS) {
       const property = fc.property(fc.noBias(generateHistories(names, varyingNodes, group)), (history) => {
@@ -207,7 +207,7 @@ for (const [name, query] of Object.entries(QUERIES)) {
           assert.deepEqual(results, planFromScratch())
         }
       })
-      fc.assert(property, { numRuns: name === 'layer2' ? 20 : name === 'search' ? 3 : 6 })
+      fc.assert(property, { numRuns: name === 'layer2' ? 20 : name === 'forwarding' ? 3 : 6 })
     }
   })
 

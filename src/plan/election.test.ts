@@ -30,7 +30,7 @@ const VECTORS: [string, Record<string, number>, string, string[]][] = [
   ['two nodes', { iris1: 0, iris2: 0 }, '10.20.30.1', ['iris2', 'iris1']],
   ['two nodes and the next address', { iris1: 0, iris2: 0 }, '10.20.30.2', ['iris1', 'iris2']],
   ['a single node', { only: 0 }, '10.20.30.1', ['only']],
-  ['nobody', {}, '10.20.30.1', []],
+  ['no candidates', {}, '10.20.30.1', []],
 ]
 for (const [name, scores, ip, order] of VECTORS) {
   test(`rankCandidates matches MetalLB's order for ${name}`, () => {

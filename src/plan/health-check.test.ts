@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { formatHealthCheckKey, type NodeHealthCheck, parseServiceHealthCheck } from './health-check.ts'
 
 const CASES: [string, Record<string, string>, number | null, NodeHealthCheck | null][] = [
-  ['none', {}, null, null],
+  ['returns null without the annotation', {}, null, null],
   ['returns the annotated port', { 'metallb.io/healthCheckNodePort': '8080' }, null, { port: 8080, path: '/' }],
   [
     'accepts MetalLB’s legacy annotation prefix',

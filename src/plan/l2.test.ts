@@ -33,15 +33,16 @@ type Case = {
   /** The node to plan for; node-b by default. */
   node?: string
 }
-const worldOf = ({ spec = {}, fields = {} }: Case) => buildClusterState({ nodes, l2: [everywhere], ...spec }, fields)
+const buildCaseState = ({ spec = {}, fields = {} }: Case) =>
+  buildClusterState({ nodes, l2: [everywhere], ...spec }, fields)
 const getEndpoints = ({ endpoints = [buildReadyEndpoint('node-c')] }: Case) => endpoints
 const planCase = (testCase: Case) =>
   planL2(testCase.service ?? buildService(), getEndpoints(testCase), {
-    clusterState: worldOf(testCase),
+    clusterState: buildCaseState(testCase),
     node: testCase.node ?? 'node-b',
   })
 const electOwner = (testCase: Case) =>
-  electL2(testCase.service ?? buildService(), getEndpoints(testCase), worldOf(testCase)).owner
+  electL2(testCase.service ?? buildService(), getEndpoints(testCase), buildCaseState(testCase)).owner
 
 const selective = buildL2Advertisement(NODES, {
   name: 'selective',
@@ -247,7 +248,11 @@ const OWNER_CASES: [string, Case, string | null][] = [
     'node-b',
   ],
   ['hashes the canonical form of an IPv6 address', { service: buildService({ ips: ['2001:DB8::0004'] }) }, 'node-c'],
-  ['NetworkUnavailable', { spec: { nodes: withNodeState('node-b', { networkUnavailable: true }) } }, 'node-a'],
+  [
+    'skips a node with NetworkUnavailable',
+    { spec: { nodes: withNodeState('node-b', { networkUnavailable: true }) } },
+    'node-a',
+  ],
   ['skips a node with the exclude label', { spec: { nodes: withNodeState('node-b', { excluded: true }) } }, 'node-a'],
   [
     'ignores the exclude label with --ignore-exclude-lb',
@@ -315,7 +320,11 @@ const OWNER_CASES: [string, Case, string | null][] = [
   ],
   ['skips a node whose speaker is dead', { fields: { speakers: new Set(['node-a', 'node-c']) } }, 'node-a'],
   ['ignores a speaker without a Node object', { fields: { speakers: new Set([...NODES, 'stray']) } }, 'node-b'],
-  ['nodeSelectors', { spec: { l2: [buildL2Advertisement(['node-a', 'node-c'])] } }, 'node-a'],
+  [
+    'skips a node that nodeSelectors do not match',
+    { spec: { l2: [buildL2Advertisement(['node-a', 'node-c'])] } },
+    'node-a',
+  ],
   [
     'considers the nodes of all advertisements',
     { spec: { l2: [buildL2Advertisement(['node-c']), buildL2Advertisement(['node-a'])] } },

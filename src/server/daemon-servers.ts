@@ -76,7 +76,7 @@ const DEFAULT_HEALTH_PORT = 17_472
 
 /**
  * Starts the health, metrics and local admin servers that the flags enable. On failure, closes the servers already
- * started and throws an OperationalError with code `createFlagError`, or `taken` if a port is in use. A speaker instead starts
+ * started and throws an OperationalError with code `badFlag`, or `addressInUse` if a port is in use. A speaker instead starts
  * without a port that is in use and binds it later.
  */
 export async function startDaemonServers(options: DaemonServersOptions): Promise<DaemonServers> {
@@ -124,7 +124,7 @@ export async function startDaemonServers(options: DaemonServersOptions): Promise
 
 /**
  * Returns the TLS settings that the --tls-* flags specify for all servers of a daemon. Throws an OperationalError with
- * code `createFlagError` if they are invalid.
+ * code `badFlag` if they are invalid.
  */
 export function getTlsSettings(flags: ServerFlags): TlsSettings {
   const result = parseTlsFlags({

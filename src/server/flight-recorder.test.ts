@@ -30,7 +30,11 @@ after(() => rmSync(scratch, { recursive: true }))
 const createRecorder = (path: string) =>
   new FlightRecorder({ component: 'controller', directory: prepareRunDirectory(path), clock: systemClock })
 
-type HistoryResponse = Readonly<{ storedIn: string; why?: string; entries: readonly { msg: string; level: string }[] }>
+type HistoryResponse = Readonly<{
+  storedIn: string
+  reason?: string
+  entries: readonly { msg: string; level: string }[]
+}>
 function read(recorder: FlightRecorder): HistoryResponse {
   const response: HistoryResponse = JSON.parse([...streamJsonObject(recorder.buildResponse())].join(''))
   return response
@@ -63,7 +67,7 @@ test('FlightRecorder entries survive a restart if the run directory is writable'
 })
 
 test('FlightRecorder starts a new line after an entry that a crash truncated', async () => {
-  const path = join(scratch, 'torn')
+  const path = join(scratch, 'truncated')
   const first = createRecorder(path)
   first.wrapLog(createLog('none')).info('before')
   await first.close()
@@ -96,9 +100,9 @@ test('FlightRecorder keeps entries in memory and reports the reason if the run d
   const recorder = createRecorder('/proc/metallb')
   recorder.wrapLog(createLog('none')).info('given')
   await recorder.close()
-  const { storedIn, why, entries } = read(recorder)
+  const { storedIn, reason, entries } = read(recorder)
   assert.equal(storedIn, 'memory')
-  assert.match(why ?? '', /^\/proc\/metallb cannot be written \(ENOENT/)
+  assert.match(reason ?? '', /^\/proc\/metallb cannot be written \(ENOENT/)
   assert.equal(entries.length, 1)
 })
 
@@ -112,7 +116,7 @@ test('FlightRecorder reports a failed file write and keeps recording in memory',
   log.info('two')
   await recorder.close()
   assert.deepEqual(listMessages(recorder), ['one', 'two'])
-  assert.match(read(recorder).why ?? '', /cannot be written \(ENOENT/)
+  assert.match(read(recorder).reason ?? '', /cannot be written \(ENOENT/)
 })
 
 /**
@@ -122,7 +126,7 @@ test('FlightRecorder reports a failed file write and keeps recording in memory',
 const UNSAFE_FILE_CASES: readonly (readonly [
   name: string,
   set: (path: string, target: string) => void,
-  why: RegExp,
+  reason: RegExp,
 ])[] = [
   ['a symbolic link', (path, target) => symlinkSync(target, path), /ELOOP/],
   ['a hard link to another file', (path, target) => linkSync(target, path), /has another name elsewhere/],
@@ -137,19 +141,19 @@ const UNSAFE_FILE_CASES: readonly (readonly [
     /can be written by other users/,
   ],
 ]
-for (const [index, [name, plant, why]] of UNSAFE_FILE_CASES.entries()) {
+for (const [index, [name, plant, reason]] of UNSAFE_FILE_CASES.entries()) {
   test(`FlightRecorder falls back to memory if its file path is ${name}`, async () => {
     const [directory, target] = [join(scratch, `trap-${index}`), join(scratch, `target-${index}`)]
     mkdirSync(directory)
     writeFileSync(target, 'precious')
     plant(join(directory, 'controller-history.jsonl'), target)
     const recorder = createRecorder(directory)
-    recorder.wrapLog(createLog('none')).info('said')
+    recorder.wrapLog(createLog('none')).info('logged')
     await recorder.close()
     assert.equal(readFileSync(target, 'utf8'), 'precious')
     const response = read(recorder)
     assert.deepEqual([response.storedIn, response.entries.length], ['memory', 1])
-    assert.match(response.why ?? '', why)
+    assert.match(response.reason ?? '', reason)
   })
 }
 

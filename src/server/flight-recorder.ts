@@ -72,7 +72,9 @@ export class FlightRecorder {
   /** Builds the response of /api/v1/history: where the entries are stored, and the entries themselves, oldest first. */
   buildResponse(): Readonly<Record<string, unknown>> {
     const storage =
-      this.#memoryOnlyReason === null ? { storedIn: this.#path } : { storedIn: 'memory', why: this.#memoryOnlyReason }
+      this.#memoryOnlyReason === null
+        ? { storedIn: this.#path }
+        : { storedIn: 'memory', reason: this.#memoryOnlyReason }
     return { ...storage, entries: this.#entries() }
   }
 

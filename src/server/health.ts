@@ -10,7 +10,7 @@ import { type BindPort, bindPortOnce } from './retrying-binder.ts'
 
 /**
  * Starts the server for /healthz and /readyz on `host`, or on all interfaces if `host` is undefined. Throws an
- * OperationalError with code `taken` if the port is in use.
+ * OperationalError with code `addressInUse` if the port is in use.
  */
 export async function startHealthServer(
   readiness: ReadinessChecks,

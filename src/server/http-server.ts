@@ -7,7 +7,7 @@ import { getErrorCode, getErrorMessage, OperationalError } from '../lib/errors.t
 import { HttpConnectionLimiter } from '../lib/http-connection-limiter.ts'
 import { limitAcceptRate } from '../os/accept-rate-limit.ts'
 
-export type ListenErrorDetails = Readonly<{ code: 'badCertificate' | 'badFlag' | 'taken' | 'system' }>
+export type ListenErrorDetails = Readonly<{ code: 'badCertificate' | 'badFlag' | 'addressInUse' | 'system' }>
 
 /**
  * Maximum number of connections per HTTP server. A metrics scraper needs only one, and excess connections must not
@@ -52,7 +52,7 @@ function applyConnectionLimits<S extends Server | SecureServer>(server: S): S {
 export type ListeningServer = Readonly<{ port: number; close(): Promise<void> }>
 
 /**
- * Starts a server and resolves once it is listening. Throws an OperationalError with code `taken` if the address is in
+ * Starts a server and resolves once it is listening. Throws an OperationalError with code `addressInUse` if the address is in
  * use, and `system` otherwise. `name` identifies the server in the error message.
  */
 export async function listen(
@@ -69,7 +69,7 @@ export async function listen(
     const message = isInUse
       ? `${name}: another process is already listening on it`
       : `${name}: ${getErrorMessage(error)}`
-    throw new OperationalError<ListenErrorDetails>({ code: isInUse ? 'taken' : 'system' }, message, error)
+    throw new OperationalError<ListenErrorDetails>({ code: isInUse ? 'addressInUse' : 'system' }, message, error)
   } finally {
     server.off('listening', resolve).off('error', reject)
   }

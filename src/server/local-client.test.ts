@@ -18,7 +18,7 @@ after(() => rmSync(scratch, { recursive: true }))
 const log = createLog('none')
 const returnEmpty = () => ({})
 const HANDLERS: AdminApiHandlers = {
-  state: () => ({ answer: 42, question: null }),
+  state: () => ({ count: 42, other: null }),
   plan: returnEmpty,
   peers: returnEmpty,
   members: returnEmpty,
@@ -42,8 +42,8 @@ for (const [name, directory] of SOCKET_LOCATIONS) {
     const sources = { metrics: new MetricRegistry(), adminHandlers: () => HANDLERS }
     const socket = await openLocalSocket({ component, directory }, createLocalAdminHandler(sources), log)
     const text = await queryLocalDaemon({ component, runDirectory: directory.path }, 'state')
-    assert.deepEqual(JSON.parse(text), { answer: 42, question: null })
-    const part = await queryLocalDaemon({ component, runDirectory: directory.path }, 'state', { only: 'answer,of' })
+    assert.deepEqual(JSON.parse(text), { count: 42, other: null })
+    const part = await queryLocalDaemon({ component, runDirectory: directory.path }, 'state', { only: 'count,of' })
     assert.deepEqual(JSON.parse(part), { answer: 42 })
     await socket?.close()
   })

@@ -20,7 +20,7 @@ export type PortRequest = Readonly<{
 }>
 
 /**
- * Starts a server on a TCP port. Throws an OperationalError with code `taken` if the port is in use, or `system` for
+ * Starts a server on a TCP port. Throws an OperationalError with code `addressInUse` if the port is in use, or `system` for
  * other errors.
  */
 export type BindPort = (server: Server, request: PortRequest) => Promise<ListeningServer>
@@ -44,7 +44,7 @@ const PORT_PURPOSES = {
 } as const
 
 /**
- * Binds a server to a TCP port without retrying. Throws an OperationalError with code `taken` if the port is in use.
+ * Binds a server to a TCP port without retrying. Throws an OperationalError with code `addressInUse` if the port is in use.
  */
 export async function bindPortOnce(server: Server, { port, host, flag }: PortRequest): Promise<ListeningServer> {
   return await listen(
@@ -81,7 +81,7 @@ export class RetryingPortBinder {
     try {
       return await bindPortOnce(server, request)
     } catch (error) {
-      if (!(error instanceof OperationalError) || error.kind.code !== 'taken') throw error
+      if (!(error instanceof OperationalError) || error.kind.code !== 'addressInUse') throw error
     }
     const { port, flag } = request
     const { name, effect, chartValue } = PORT_PURPOSES[flag]

@@ -8,7 +8,7 @@ const DEFAULT_FLAGS: TlsFlags = { minVersion: '', cipherSuites: [], curves: [] }
 const TLS13 = 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256'
 
 const VALID_CASES: [string, Partial<TlsFlags>, TlsSettings][] = [
-  ['nothing', {}, { minVersion: 'TLSv1.3' }],
+  ['parseTlsFlags defaults to TLS 1.3', {}, { minVersion: 'TLSv1.3' }],
   ['parseTlsFlags accepts VersionTLS13', { minVersion: 'VersionTLS13' }, { minVersion: 'TLSv1.3' }],
   ['parseTlsFlags accepts VersionTLS12', { minVersion: 'VersionTLS12' }, { minVersion: 'TLSv1.2' }],
   [

@@ -47,9 +47,9 @@ function* listAnnouncedAddresses({ counters }: SpeakerSnapshot): Generator<Unstr
 
 function* listServiceDecisions({ decisions }: SpeakerSnapshot): Generator<UnstructuredObject> {
   for (const protocol of ANNOUNCE_PROTOCOLS) {
-    for (const [service, { ips, why }] of decisions(protocol)) {
+    for (const [service, { ips, skipReason }] of decisions(protocol)) {
       if (ips.length > 0) yield { service, protocol, announce: true, ips }
-      else yield { service, protocol, announce: false, ...why }
+      else yield { service, protocol, announce: false, ...skipReason }
     }
   }
 }

@@ -22,7 +22,7 @@ export type AnnounceProtocol = (typeof ANNOUNCE_PROTOCOLS)[number]
 export type AnnounceDecision = Readonly<{
   fingerprint: string
   ips: readonly string[]
-  why: Readonly<Record<string, string>>
+  skipReason: Readonly<Record<string, string>>
   higherRanked?: string | undefined
 }>
 
@@ -92,7 +92,7 @@ export class DecisionLog {
       this.#log.info(msg, { event: 'serviceAnnounced', service, ips: now.ips, protocol })
       return
     }
-    const { reason: code = '', message = '' } = now.why
+    const { reason: code = '', message = '' } = now.skipReason
     if (before && before.ips.length > 0) {
       const fields = { event: 'serviceWithdrawn', service, ips: before.ips, protocol, code }
       this.#log.info(`withdrawn ${origin}: ${message}`, fields)
@@ -120,7 +120,7 @@ function formatLeaderMessage(ips: readonly string[], previousLeader: string | un
 function buildDecision(input: DecisionInput): AnnounceDecision {
   if (!input.announce) {
     const { reason, message, outrankedBy } = input
-    return { fingerprint: reason, ips: [], why: { reason, message }, higherRanked: outrankedBy ?? undefined }
+    return { fingerprint: reason, ips: [], skipReason: { reason, message }, higherRanked: outrankedBy ?? undefined }
   }
-  return { fingerprint: input.ips.join(), ips: input.ips, why: {} }
+  return { fingerprint: input.ips.join(), ips: input.ips, skipReason: {} }
 }

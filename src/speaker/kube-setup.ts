@@ -196,7 +196,7 @@ function createStatusReporter(
   conflicts.onEvent((event) => reporter.event(event))
   components.l2Prober.listen({
     probeReport: (probeReport) =>
-      reporter.setFindings(buildL2ProbeFindings(probeReport), 'look', { l2Probe: buildL2ProbeStatus(probeReport) }),
+      reporter.setFindings(buildL2ProbeFindings(probeReport), 'l2Probe', { l2Probe: buildL2ProbeStatus(probeReport) }),
     event: (event) => reporter.event(event),
   })
   components.membership?.onFindings((findings) => reporter.setFindings(findings, 'health'))

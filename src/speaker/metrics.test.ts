@@ -34,9 +34,9 @@ const VIEW: SpeakerSnapshot = {
   configuration: { model: null, problems: [], listReportedProblems: () => [], updates: 3 },
   decisions: (protocol) =>
     protocol === 'bgp'
-      ? new Map([['default/web', { fingerprint: '', ips: ['192.0.2.1'], why: {} }]])
+      ? new Map([['default/web', { fingerprint: '', ips: ['192.0.2.1'], skipReason: {} }]])
       : new Map([
-          ['default/web', { fingerprint: '', ips: ['192.0.2.1', '2001:db8::1'], why: {} }],
+          ['default/web', { fingerprint: '', ips: ['192.0.2.1', '2001:db8::1'], skipReason: {} }],
           ['default/api', { fingerprint: '', ips: [], why: { reason: 'notOwner', message: 'node iris2 answers' } }],
         ]),
   leaders: () => [],
@@ -124,7 +124,7 @@ const RESPONSES: [DaemonAdminEndpoint, object][] = [
   [
     'members',
     {
-      ring: false,
+      memberlistEnabled: false,
       settings: null,
       members: ['iris1', 'iris2'].map((name) => ({
         name,
@@ -133,12 +133,12 @@ const RESPONSES: [DaemonAdminEndpoint, object][] = [
         state: '-',
         incarnation: 0,
         speaker: '',
-        watch: '',
+        bfd: '',
       })),
       leaders: [],
     },
   ],
-  ['peers', { node: 'iris1', peers: [], bfd: [], routes: [], held: [] }],
+  ['peers', { node: 'iris1', peers: [], bfd: [], routes: [], suppressedRoutes: [] }],
 ]
 for (const [name, expected] of RESPONSES) {
   test(`the speaker's admin API returns the expected JSON for the ${name} endpoint`, () => {

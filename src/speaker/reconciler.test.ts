@@ -84,7 +84,7 @@ test('Speaker replies for an address on the elected node and not on the other no
 const moveAddressOutOfPool = (api: MemoryApiServer) => api.apply({ ...POOL, spec: { addresses: ['10.20.31.0/24'] } })
 
 const CHANGES: [string, (api: MemoryApiServer) => void, readonly number[]][] = [
-  ['nothing', () => {}, [1]],
+  ['no change', () => {}, [1]],
   ['the Service is deleted', (api) => api.delete('Service', 'default', 'web'), []],
   ['the Service gets an address that the other node wins', (api) => api.apply(buildService('10.20.30.2')), []],
   ['the last endpoint is removed', (api) => api.apply(buildSlice()), []],

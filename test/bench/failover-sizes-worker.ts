@@ -53,7 +53,7 @@ async function waitForFullMembership(node: string): Promise<void> {
       'members',
     )
     const { announcing = [], members }: MembersResponse = JSON.parse(response)
-    const up = [...members].filter(({ name, watch }) => watch === 'up' && bfdPeers.includes(name))
+    const up = [...members].filter(({ name, bfd }) => bfd === 'up' && bfdPeers.includes(name))
     return (announcing.length === running.size && up.length === bfdPeers.length) || undefined
   }
   await pollUntil(

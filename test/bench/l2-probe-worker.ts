@@ -92,7 +92,7 @@ const prober = new L2Prober({
   ...common,
   macResolver,
   isEnabled: true,
-  memberlist: { port: 7946, getSpeakerState: () => 'ours' },
+  memberlist: { port: 7946, getSpeakerState: () => 'native' },
   listTargets: (address) => [{ ip: address, owner: 'node-2', interfaces: 'all' }],
   findLink: (probeTarget) => macResolver.findLink(probeTarget.ip),
   doesKernelReply: () => false,

@@ -60,7 +60,7 @@ test("the looking glass shows a peer's state, routes, metrics and messages from 
   speaker.set('default/web', [{ peer: 'tor', route: { prefix: PREFIX, ...path } }])
   speaker.markPlanned()
   speaker.configure([buildPeerConfig('tor', TOR)])
-  assert.deepEqual(getNestedField(getResponse(), 'held'), [
+  assert.deepEqual(getNestedField(getResponse(), 'suppressedRoutes'), [
     { peer: 'tor', prefix: '192.0.2.1/32', reason: 'notEstablished' },
   ])
   assert.deepEqual(debug.debugBgp(TOR, true), ['tor'])
@@ -68,7 +68,7 @@ test("the looking glass shows a peer's state, routes, metrics and messages from 
 
   const response = getResponse()
   assert.equal(getNestedField(getNestedList(response, 'peers')[0], 'state'), 'Established')
-  assert.deepEqual(getNestedField(response, 'held'), [])
+  assert.deepEqual(getNestedField(response, 'suppressedRoutes'), [])
   const [route] = getNestedList(response, 'routes')
   const fields = ['peer', 'prefix', 'nextHops', 'asPath', 'med', 'communities']
   assert.deepEqual(

@@ -62,7 +62,11 @@ for (const downtimeMs of [200, 1_000, 40_000]) {
     await cluster.advance(20_000)
     // Each of the two other nodes declares only the crashed node dead.
     assert.deepEqual(
-      [cluster.countLogEvents('speakerLost'), cluster.countLogEvents('accused'), cluster.findOwnershipViolations()],
+      [
+        cluster.countLogEvents('speakerLost'),
+        cluster.countLogEvents('deathRefuted'),
+        cluster.findOwnershipViolations(),
+      ],
       [2, 0, []],
     )
     const members = cluster.getNode(0).membership.speakerList.members()

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** --l2-failback with whole speakers, in simulated time. */
+/** Tests --l2-failback with complete speakers in simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { rankCandidates } from '../../src/plan/election.ts'

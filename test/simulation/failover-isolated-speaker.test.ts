@@ -29,7 +29,7 @@ test('an isolated speaker defers for 10 s to peers that reply to ARP probes, the
   await cluster.advance(9000)
   assert.deepEqual(listIsolatedNodeIps(), [])
   await cluster.advance(1000)
-  assert.deepEqual([listIsolatedNodeIps(), cluster.countLogEvents('claimedAnyway')], [cluster.ips, 1])
+  assert.deepEqual([listIsolatedNodeIps(), cluster.countLogEvents('splitBrainGuardExpired')], [cluster.ips, 1])
 })
 
 test('an isolated speaker claims all addresses within 2 s after the peers that replied to its probes crash', async () => {

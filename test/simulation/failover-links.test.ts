@@ -83,7 +83,7 @@ const INELIGIBILITY_CASES: [string, string[], (cluster: SimSpeakerCluster) => vo
   ['is out of service', [], (cluster) => cluster.putOutOfService(0)],
 ]
 for (const [condition, interfaces, makeIneligible] of INELIGIBILITY_CASES) {
-  test(`a node ${condition}: the election is MetalLB's until the speaker of MetalLB has left`, async () => {
+  test(`with a node ${condition}, MetalLB's election applies until the MetalLB speaker leaves`, async () => {
     const cluster = new SimSpeakerCluster({ nodes: 3, services: 12, interfaces })
     await cluster.start([{ links: buildLinks() }, { links: buildLinks() }])
     const legacy = await SimUpstreamSpeaker.join(cluster, 2)

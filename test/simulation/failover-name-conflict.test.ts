@@ -21,7 +21,7 @@ test('a cloned node logs the name conflict and announces nothing until the origi
   await cluster.advance(60_000)
   assert.deepEqual([cluster.listOwnedAddresses(clone), hasStarted], [[], false])
   assert.deepEqual(
-    [record.stop().changeCount, cluster.countLogEvents('accused'), cluster.countLogEvents('speakerLost')],
+    [record.stop().changeCount, cluster.countLogEvents('deathRefuted'), cluster.countLogEvents('speakerLost')],
     [0, 0, 0],
   )
   const logEntry = clone.log.find(({ event }) => event === 'nameInUse')

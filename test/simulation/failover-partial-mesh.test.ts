@@ -20,7 +20,7 @@ test('when a node crashes together with all its BFD mesh peers, failover takes a
   await cluster.advance(2_500)
   assert.ok(lost.stop().maxUnansweredMs <= 2_000, `${lost.maxUnansweredMs} ms`)
   assert.deepEqual(
-    [dying.length, lost.maxDuplicateMs, unaffected.stop().changeCount, cluster.countLogEvents('accused')],
+    [dying.length, lost.maxDuplicateMs, unaffected.stop().changeCount, cluster.countLogEvents('deathRefuted')],
     [7, 0, 0, 0],
   )
   assert.ok(cluster.hasUniqueOwners())

@@ -35,7 +35,7 @@ type StatusSnapshot = readonly string[]
 
 const formatSnapshot = (snapshot: StatusSnapshot) => snapshot.map((each) => `layer2 ${each}\n`).join('')
 
-/** `counts`: the successive answers about open connections, each as `forwardedConnections/openConnections`. */
+/** `counts` holds the successive connection counts that the plugin reads, each as `forwardedConnections/openConnections`. */
 type DrainSetup = Readonly<{
   says: string
   /** `status.drain.id`, if it is not the value of the annotation. */

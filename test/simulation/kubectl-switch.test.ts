@@ -89,7 +89,12 @@ const withMemberState = (b: string): GlobalServiceStub => ({ in: { c: { members:
 /** Case name, arguments, the GlobalService, the expected start of the output, and an optional unreachable cluster. */
 const PREVIEWS: readonly (readonly [string, string, GlobalServiceStub, string, string?])[] = [
   ['shows a move to the target cluster', '--to b', {}, 'move   d/shop: from a to b\n'],
-  ['strict', '--to b', { strict: 'true' }, 'move   d/shop: from a to b; no cluster serves in between'],
+  [
+    'warns of the gap for a strict GlobalService',
+    '--to b',
+    { strict: 'true' },
+    'move   d/shop: from a to b; no cluster serves in between',
+  ],
   [
     'skips a GlobalService that is already switched to the target',
     '--to b',
@@ -110,7 +115,12 @@ const PREVIEWS: readonly (readonly [string, string, GlobalServiceStub, string, s
     'move   d/shop: from b to all its clusters',
   ],
   ['skips a GlobalService that is not switched with --back', '--back', {}, 'stays  d/shop: it is not switched'],
-  ['never', '--to b', { order: 'never' }, 'stays  d/shop: its switch-order is never'],
+  [
+    'skips a GlobalService whose switch-order is never',
+    '--to b',
+    { order: 'never' },
+    'stays  d/shop: its switch-order is never',
+  ],
   [
     'moves a GlobalService whose switch-order is never if it is named',
     '--to b d/shop',

@@ -123,9 +123,9 @@ test('a node announces a Service only while it has the sourceAddress of a BGPPee
   const tor = (await sim.startRouter(TOR_ADDRESS)).getSession(NODE_IPV4)
   const node = await new PeeringNode(sim, { links: [LINK_WITHOUT_ADDRESSES] }).start()
   assert.deepEqual(getAnnouncementState(node), ['none', []])
-  const [[, { why }] = ['', { why: {} }]] = node.speaker.view.decisions('bgp')
+  const [[, { skipReason }] = ['', { skipReason: {} }]] = node.speaker.view.decisions('bgp')
   const message = 'BGPPeer tor receives no routes from this node: node iris1 does not have the sourceAddress 10.0.0.11'
-  assert.deepEqual(why, { reason: 'noPeer', message })
+  assert.deepEqual(skipReason, { reason: 'noPeer', message })
   node.links.replace([ETH0])
   await sim.waitUntil(() => tor.prefixes.includes(SERVICE_PREFIX), 10_000, 'the router has the route')
   assert.deepEqual(getAnnouncementState(node), [['tor'], ['serviceAnnounced']])

@@ -66,7 +66,7 @@ const PEER_FIELDS: readonly (readonly [
   object,
   Observer | typeof TESTED_SEPARATELY,
   unknown,
-  'reset' | 'stays',
+  'reset' | 'keep',
 ])[] = [
   ['myASN', { myASN: 64_999 }, { remoteAs: 64_999 }, observeOpenField('asn'), 64_999, 'reset'],
   ['localASN', { localASN: 64_998 }, { remoteAs: 64_998 }, observeOpenField('asn'), 64_998, 'reset'],
@@ -86,9 +86,9 @@ const PEER_FIELDS: readonly (readonly [
     {},
     (_, node) => getTorStatus(node)?.session.keepaliveMs,
     7000,
-    'stays',
+    'keep',
   ],
-  ['connectTime', { connectTime: '5s' }, {}, TESTED_SEPARATELY, null, 'stays'],
+  ['connectTime', { connectTime: '5s' }, {}, TESTED_SEPARATELY, null, 'keep'],
   ['routerID', { routerID: '192.0.2.99' }, {}, observeOpenField('routerId'), 0xc0_00_02_63, 'reset'],
   ['sourceAddress', { sourceAddress: NODE_IPV4 }, {}, observeDialOption('from'), NODE_IPV4, 'reset'],
   ['password', { password: 'secret' }, {}, TESTED_SEPARATELY, null, 'reset'],
@@ -118,15 +118,15 @@ const PEER_FIELDS: readonly (readonly [
     2,
     'reset',
   ],
-  ['nodeSelectors', { nodeSelectors: [buildHostnameSelector('iris1')] }, {}, TESTED_SEPARATELY, null, 'stays'],
-  ['ebgpMultiHop', { ebgpMultiHop: true }, {}, TESTED_SEPARATELY, null, 'stays'],
+  ['nodeSelectors', { nodeSelectors: [buildHostnameSelector('iris1')] }, {}, TESTED_SEPARATELY, null, 'keep'],
+  ['ebgpMultiHop', { ebgpMultiHop: true }, {}, TESTED_SEPARATELY, null, 'keep'],
   [
     'disableMP',
     { disableMP: true },
     {},
     observeCapability('multiprotocol'),
     [{ type: 'multiprotocol', family: 'ipv4' }],
-    'stays',
+    'keep',
   ],
 ]
 
@@ -141,7 +141,7 @@ for (const [name, spec, config, observe, expected, effect] of PEER_FIELDS) {
     })
   }
 
-  test(`editing BGPPeer ${name} ${effect === 'reset' ? 'resets the session' : 'stays'}`, async () => {
+  test(`editing BGPPeer ${name} ${effect === 'reset' ? 'resets the session' : 'keeps the session'}`, async () => {
     const { sim, node, tor } = await startConnectedNode()
     sim.api.apply(buildTorPeer(spec))
     await sim.advance(100)

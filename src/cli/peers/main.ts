@@ -22,7 +22,7 @@ export async function main(
   const { output, 'run-dir': runDirectory } = flags
   const isTable = name === undefined && output === 'table'
   const daemon = { component: 'speaker', runDirectory }
-  const response = await queryPeers(daemon, isTable ? ['node', 'peers', 'held'] : [])
+  const response = await queryPeers(daemon, isTable ? ['node', 'peers', 'suppressedRoutes'] : [])
   const selected = name === undefined ? response : filterResponseByPeer(response, name)
   if (selected === null) {
     writeEscaped(`metallb peers: ${formatUnknownPeerError(response, name ?? '')}\n`, process.stderr)

@@ -95,7 +95,7 @@ function formatDialBlocker(peer: unknown): string {
 function formatConnection(peer: unknown): string {
   const [local, remote] = ['local', 'remote'].map((side) => formatEndpoint(getNestedField(peer, side)))
   if (!local || !remote) return ''
-  return `${local} to ${remote}, initiated by ${getNestedString(peer, 'dialledBy')}`
+  return `${local} to ${remote}, initiated by ${getNestedString(peer, 'initiatedBy')}`
 }
 
 function formatEndpoint(socket: unknown): string {
@@ -133,8 +133,8 @@ function buildCapabilityRows(peer: unknown): DetailRow[] {
   return [
     ['ours', joinListField(peer, 'capabilities', 'sent')],
     ['received', joinListField(peer, 'capabilities', 'received')],
-    ['omitted', joinListField(peer, 'capabilities', 'leftOut')],
-    ['lacking', joinListField(peer, 'capabilities', 'lacking')],
+    ['omitted', joinListField(peer, 'capabilities', 'omitted')],
+    ['lacking', joinListField(peer, 'capabilities', 'missing')],
   ]
 }
 
@@ -209,7 +209,7 @@ const SUPPRESSION_MESSAGES: Readonly<Record<string, string>> = {
 }
 
 function buildSuppressedRows(response: unknown): TableRow[] {
-  return getNestedList(response, 'held').map((route) => {
+  return getNestedList(response, 'suppressedRoutes').map((route) => {
     const reason = getNestedString(route, 'reason')
     return [
       getNestedString(route, 'prefix'),

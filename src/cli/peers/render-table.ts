@@ -21,7 +21,7 @@ export function renderPeersTable(response: unknown, nowMs: number): string {
     formatTableSection(title, HEADERS, rows) +
     peers.map(formatWarnings).join('') +
     formatLine(getNestedString(response, 'conflictCheckFailure'))
-  const suppressedCount = getNestedList(response, 'held').length
+  const suppressedCount = getNestedList(response, 'suppressedRoutes').length
   if (suppressedCount === 0) return table
   const subject = suppressedCount === 1 ? '1 route is' : `${suppressedCount} routes are`
   return `${table}${subject} suppressed; run "metallb peers NAME" for details.\n`

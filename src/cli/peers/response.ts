@@ -59,5 +59,5 @@ export function filterResponseByPeer(response: unknown, name: string): Readonly<
   const filterList = (list: string) =>
     getNestedList(response, list).filter((item) => getNestedString(item, 'peer') === name)
   const bfd = getNestedList(response, 'bfd').filter((session) => getNestedList(session, 'peers').includes(name))
-  return { ...response, peers, bfd, routes: filterList('routes'), held: filterList('held') }
+  return { ...response, peers, bfd, routes: filterList('routes'), suppressedRoutes: filterList('suppressedRoutes') }
 }

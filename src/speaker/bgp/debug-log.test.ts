@@ -118,12 +118,12 @@ const MESSAGE_CASES: readonly (readonly [string, Parameters<BgpDebugLog['message
   [
     'the attribute error of an UPDATE',
     { ...makeUpdate(0), reach: [], updateError: { treatment: 'attributeDiscard', reason: 'odd' } },
-    { type: 'update', flaw: 'odd' },
+    { type: 'update', error: 'odd' },
   ],
   [
     'a NOTIFICATION',
     { type: 'notification', code: 6, subcode: 2, data: new Uint8Array(0), reason: 'bye' },
-    { type: 'notification', says: 'Cease: administrative shutdown ("bye")' },
+    { type: 'notification', reason: 'Cease: administrative shutdown ("bye")' },
   ],
   [
     'a ROUTE-REFRESH',

@@ -107,7 +107,7 @@ export function toLogFields(message: BgpMessage | MalformedMessage): Unstructure
     case 'update':
       return { type, ...toUpdateLogFields(message) }
     case 'notification':
-      return { type, says: formatNotification(message) }
+      return { type, reason: formatNotification(message) }
     case 'keepalive':
       return { type }
     case 'routeRefresh':
@@ -137,7 +137,7 @@ function toUpdateLogFields({
   return {
     ...(announced.length > 0 && announcement),
     ...(withdrawn.length > 0 && toPrefixFields('withdrawn', withdrawn)),
-    ...(error !== null && { flaw: error.reason }),
+    ...(error !== null && { error: error.reason }),
   }
 }
 

@@ -24,7 +24,7 @@ const IGNORE_LABEL = { ...DEFAULTS, ignoreExcludeLabel: true }
 const DAEMON_SET_DELETED = { ...DEFAULTS, daemonSetDeleted: true }
 
 const REASONS: readonly (readonly [string, Node | undefined, typeof DEFAULTS, NodeDrainReason['code'] | null])[] = [
-  ['nothing', makeNode(), DEFAULTS, null],
+  ['an ordinary node', makeNode(), DEFAULTS, null],
   ['null for an unknown Node', undefined, DEFAULTS, null],
   ['null for a Node whose network is unavailable', makeNode({ networkUnavailable: true }), DEFAULTS, null],
   ['nodeBeingDeleted for a Node that is being deleted', makeNode({ leaving: 'deleted' }), DEFAULTS, 'nodeBeingDeleted'],
@@ -90,7 +90,7 @@ test('BgpDrainController drains a leaving node and withdraws its routes after th
   const { clock, transitions, drain } = start(3000)
   drain.update(null)
   await clock.advance(1000)
-  assert.deepEqual([drain.state, drain.remainingMs], [{ phase: 'stays' }, null])
+  assert.deepEqual([drain.state, drain.remainingMs], [{ phase: 'serving' }, null])
   drain.update(NODE_DELETED)
   assert.deepEqual(drain.state, { phase: 'draining', leaving: NODE_DELETED, sinceMs: 1000 })
   await clock.advance(2999)
@@ -165,5 +165,5 @@ test('BgpDrainController allows onChange to call update re-entrantly', async () 
   })
   drain.update(NODE_DELETED)
   await clock.advance(5000)
-  assert.deepEqual([transitions, drain.state.phase, clock.pendingTimerCount], [['draining', 'stays'], 'stays', 0])
+  assert.deepEqual([transitions, drain.state.phase, clock.pendingTimerCount], [['draining', 'serving'], 'serving', 0])
 })

@@ -39,7 +39,7 @@ export function getNodeDrainReason(node: Node | undefined, settings: DrainSettin
  * are withdrawn. `announced` is false if the node never had routes because it was excluded from the start.
  */
 export type BgpDrainState =
-  | Readonly<{ phase: 'stays' }>
+  | Readonly<{ phase: 'serving' }>
   | Readonly<{ phase: 'draining'; leaving: NodeDrainReason; sinceMs: number }>
   | Readonly<{ phase: 'left'; leaving: NodeDrainReason; announced: boolean }>
 
@@ -58,7 +58,7 @@ export type BgpDrainControllerOptions = Readonly<{
  */
 export class BgpDrainController {
   readonly #options: BgpDrainControllerOptions
-  #state: BgpDrainState = { phase: 'stays' }
+  #state: BgpDrainState = { phase: 'serving' }
   #timer: Timer | undefined
 
   constructor(options: BgpDrainControllerOptions) {
@@ -84,8 +84,8 @@ export class BgpDrainController {
   update(leaving: NodeDrainReason | null, { announced = true }: Readonly<{ announced?: boolean }> = {}): void {
     const state = this.#state
     if (leaving === null) {
-      if (state.phase !== 'stays') this.#enter({ phase: 'stays' })
-    } else if (state.phase !== 'stays') {
+      if (state.phase !== 'serving') this.#enter({ phase: 'serving' })
+    } else if (state.phase !== 'serving') {
       this.#state = { ...state, leaving }
     } else if (announced && this.#options.drainMs > 0) {
       this.#enter({ phase: 'draining', leaving, sinceMs: this.#options.clock.monotonicMs() })

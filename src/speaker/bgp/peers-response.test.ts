@@ -29,7 +29,7 @@ test('buildPeersResponse includes all fields of an established session', () => {
     conflict: null,
     local: { address: '10.0.0.11', port: 40_000 },
     remote: { address: '10.0.0.1', port: 179 },
-    dialledBy: 'us',
+    initiatedBy: 'us',
     localAsn: 4_200_000_000,
     peerAsn: 64_501,
     routerId: '10.0.0.11',
@@ -45,8 +45,8 @@ test('buildPeersResponse includes all fields of an established session', () => {
     },
     limits: '',
     capabilities: {
-      leftOut: [],
-      lacking: [],
+      omitted: [],
+      missing: [],
       sent: ['multiprotocol ipv4 unicast', 'route refresh', '4-octet AS 4200000000'],
       received: ['multiprotocol ipv4 unicast', 'route refresh', 'hostname tor.example', 'unknown 200'],
     },
@@ -97,7 +97,7 @@ test('buildPeersResponse includes all fields of an established session', () => {
 })
 
 test('buildPeersResponse reports null fields and the blocking reason for sessions that are down', () => {
-  const fields = ['state', 'peerAsn', 'remote', 'dialledBy', 'attempts', 'bfd', 'vrf', 'expectedAsn']
+  const fields = ['state', 'peerAsn', 'remote', 'initiatedBy', 'attempts', 'bfd', 'vrf', 'expectedAsn']
   assert.deepEqual(
     fields.map((field) => getNestedField(down, field)),
     ['Active', null, null, null, 7, null, 'red', 'external'],
@@ -136,7 +136,7 @@ test('buildPeersResponse lists sent routes with their path attributes', () => {
 })
 
 test('buildPeersResponse lists suppressed routes with their reason', () => {
-  assert.deepEqual(getNestedList(response, 'held'), [
+  assert.deepEqual(getNestedList(response, 'suppressedRoutes'), [
     { peer: 'tor-a', prefix: '2001:db8::1/128', reason: 'familyNotNegotiated' },
   ])
 })

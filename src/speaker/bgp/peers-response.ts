@@ -24,7 +24,7 @@ export function buildPeersResponse(stats: BgpPeerStats): UnstructuredObject {
     bfd: listBfdSessions(stats),
     ...(stats.bfdDropped && { bfdDropped: stats.bfdDropped() }),
     routes: listSentRoutes(stats),
-    held: listSuppressedRoutes(stats),
+    suppressedRoutes: listSuppressedRoutes(stats),
   }
 }
 
@@ -67,7 +67,7 @@ function toSessionFields({ session, dialBlocker, routes, received }: BgpPeerStat
     limits: describeCapabilityLimits(session),
     local,
     remote,
-    dialledBy: remote === null ? null : isAccepted ? 'peer' : 'us',
+    initiatedBy: remote === null ? null : isAccepted ? 'peer' : 'us',
     localAsn: getSenderAsn(sent),
     peerAsn,
     routerId: formatRouterId(sent.routerId),
@@ -99,8 +99,8 @@ function toNegotiatedFields({ sent, received, families, stale, ...session }: Bgp
     capabilities: {
       sent: sent.capabilities.map(formatCapability),
       received: received === null ? null : received.capabilities.map(formatCapability),
-      leftOut: session.leftOut,
-      lacking: session.missingCapabilities,
+      omitted: session.leftOut,
+      missing: session.missingCapabilities,
     },
   }
 }

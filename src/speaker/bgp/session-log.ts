@@ -6,7 +6,7 @@ import type { Log } from '../../lib/log.ts'
 import type { BgpDrainState } from './graceful-shutdown.ts'
 
 const DRAIN_MESSAGES = {
-  stays: 'this node is no longer draining and announces its routes normally',
+  serving: 'this node is no longer draining and announces its routes normally',
   draining: 'this node is draining: routers are asked to prefer other nodes',
   left: 'this node is drained: it now announces only what no other node can',
 } as const
@@ -60,9 +60,9 @@ export class BgpSessionLogger {
    */
   logDrain(state: BgpDrainState): void {
     const wasLeaving = this.#isLeaving
-    this.#isLeaving = state.phase !== 'stays'
-    const why = state.phase === 'stays' ? '' : `: ${state.leaving.message}`
-    const isDetail = state.phase !== 'stays' && (wasLeaving || state.leaving.code === 'nodeDrained')
+    this.#isLeaving = state.phase !== 'serving'
+    const why = state.phase === 'serving' ? '' : `: ${state.leaving.message}`
+    const isDetail = state.phase !== 'serving' && (wasLeaving || state.leaving.code === 'nodeDrained')
     const write = isDetail ? this.#log.debug : this.#log.info
     write?.(`${DRAIN_MESSAGES[state.phase]}${why}`, { event: 'drain' })
   }

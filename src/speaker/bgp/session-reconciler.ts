@@ -413,8 +413,8 @@ export class BgpSessionReconciler implements BgpAnnouncer {
   #onDrainChange(state: BgpDrainState): void {
     this.#sessionLog.logDrain(state)
     // Routes keep the GRACEFUL_SHUTDOWN marking until they are withdrawn.
-    this.#bgp.drain(state.phase !== 'stays')
-    if (state.phase === 'stays') this.#resumeSessions()
+    this.#bgp.drain(state.phase !== 'serving')
+    if (state.phase === 'serving') this.#resumeSessions()
     this.#notifyChange()
   }
 

@@ -57,7 +57,7 @@ function readValues(path: string): readonly unknown[] {
 }
 
 const HISTORIES: [string, readonly (readonly ObjectEvent[])[], readonly unknown[]][] = [
-  ['nothing', [], []],
+  ['no objects', [], []],
   ['the objects of the first write', [[applyEvent('a', 1), applyEvent('b', 2)]], [1, 2]],
   ['an object added by a later write', [[applyEvent('a', 1)], [applyEvent('b', 2)]], [1, 2]],
   ['the latest version of a changed object', [[applyEvent('a', 1), applyEvent('b', 2)], [applyEvent('a', 3)]], [3, 2]],

@@ -12,7 +12,7 @@ import { getObjectKey, type KubeObject, type ObjectEvent } from '../../lib/kube-
 import { checkFileSafety, SAFE_OPEN_FLAGS } from '../../server/run-directory.ts'
 import { CheckpointQuota } from './checkpoint-quota.ts'
 
-export type CheckpointErrorKind = Readonly<{ code: 'lastState' }>
+export type CheckpointErrorKind = Readonly<{ code: 'checkpoint' }>
 
 /**
  * Initializes the database. The page cache is 100 kB instead of the default 2 MB, because it uses memory on every node.
@@ -160,7 +160,7 @@ export class CheckpointFile {
 
   #createError(verb: string, thrown: unknown): OperationalError<CheckpointErrorKind> {
     return new OperationalError(
-      { code: 'lastState' },
+      { code: 'checkpoint' },
       `cannot ${verb} ${this.#path}: ${getErrorMessage(thrown)}`,
       thrown,
     )

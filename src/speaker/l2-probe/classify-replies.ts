@@ -7,13 +7,13 @@ import type { ArpProxy, ProbeResponders } from './mac-resolver.ts'
 
 /**
  * State of another node's speaker as seen by the probing node.
- * - `ours`, `metallb`: a metallb-ts or upstream MetalLB speaker that is in the memberlist.
+ * - `native`, `metallb`: a metallb-ts or upstream MetalLB speaker that is in the memberlist.
  * - `changing`: starting or leaving.
- * - `unreached`: its Pod exists in Kubernetes, but it is not in the memberlist.
+ * - `unreachable`: its Pod exists in Kubernetes, but it is not in the memberlist.
  * - `otherKey`: not in the memberlist, and gossip messages arrive that cannot be decrypted.
  * - `none`: there is no speaker, or the memberlist is disabled.
  */
-export type PeerSpeakerState = 'ours' | 'metallb' | 'changing' | 'unreached' | 'otherKey' | 'none'
+export type PeerSpeakerState = 'native' | 'metallb' | 'changing' | 'unreachable' | 'otherKey' | 'none'
 
 /**
  * The replies to one probe that `node` sent on the interface `link`. `hasLocalKernelReply` is true if that node's
@@ -43,7 +43,7 @@ const KERNEL_REPLY_HINT = `set strictARP: true if kube-proxy runs in IPVS mode; 
  * if the probing node can reach the owner's node at all, which the caller must check.
  */
 export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMemberlistView): L2ProbeOutcome {
-  const { node, link, owner, nodes, strangers: externalHosts } = replies
+  const { node, link, owner, nodes, externalHosts } = replies
   const others = nodes.filter((name) => name !== owner && name !== node)
   const other = others.find((name) => memberlist.getSpeakerState(name) !== 'changing')
   const hasOwnerReplied = owner === node || nodes.includes(owner)
@@ -78,13 +78,13 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
 
 function explainDuplicateResponder(other: string, memberlist: ProberMemberlistView): string {
   switch (memberlist.getSpeakerState(other)) {
-    case 'unreached':
+    case 'unreachable':
       return `its speaker is in a separate memberlist; open port ${memberlist.port} (TCP and UDP) between the nodes, and give all speakers the same key`
     case 'otherKey':
       return 'its speaker is in a separate memberlist with a different key; restart the speakers that have the old key'
     case 'metallb':
       return `MetalLB's speaker runs there, and elects by its own rule; finish the switch to metallb-ts, or ${KERNEL_REPLY_HINT}`
-    case 'ours':
+    case 'native':
     case 'changing':
     case 'none':
       return `probably its kernel does; ${KERNEL_REPLY_HINT}`

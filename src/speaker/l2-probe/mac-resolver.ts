@@ -30,7 +30,7 @@ export type MacResolverOptions = Readonly<{
  * The hosts that replied to one ARP/NDP probe: the names of other Nodes and the MAC addresses of external hosts, both
  * sorted.
  */
-export type ProbeResponders = Readonly<{ nodes: readonly string[]; strangers: readonly string[] }>
+export type ProbeResponders = Readonly<{ nodes: readonly string[]; externalHosts: readonly string[] }>
 
 type ResolveOptions = Readonly<{
   /**
@@ -115,7 +115,7 @@ export class MacResolver {
   async whoHas(ip: string, link: Link, options: ResolveOptions = {}): Promise<ProbeResponders> {
     const macs = await this.probe(ip, link, options)
     const nodes = new Set(macs.flatMap((mac) => this.#resolveNode(mac) ?? []))
-    return { nodes: [...nodes].toSorted(), strangers: macs.filter((mac) => !this.isNodeOrProxy(mac)) }
+    return { nodes: [...nodes].toSorted(), externalHosts: macs.filter((mac) => !this.isNodeOrProxy(mac)) }
   }
 
   /**

@@ -3,7 +3,7 @@
 import { FairQueue } from '../../lib/fair-share.ts'
 
 /** Interval between two probes of an address, by its last result. The rate limit may lengthen it. */
-const REPROBE_INTERVAL_MS = { wrong: 10_000, healthy: 30_000 } as const
+const REPROBE_INTERVAL_MS = { failed: 10_000, healthy: 30_000 } as const
 /**
  * Maximum number of consecutive probes of new addresses before a periodic probe runs, so that one tenant's churn cannot
  * starve the periodic probes.
@@ -15,7 +15,7 @@ type Lane = keyof typeof REPROBE_INTERVAL_MS
 /** Decides which address the L2 prober probes next. */
 export class ProbeOrder {
   /** Due time by address. All addresses of a lane have the same interval, so insertion order is due order. */
-  readonly #lanes = { wrong: new Map<string, number>(), healthy: new Map<string, number>() }
+  readonly #lanes = { failed: new Map<string, number>(), healthy: new Map<string, number>() }
   /** New and moved addresses, which are due immediately. Their namespaces are served round-robin. */
   readonly #newTargets = new FairQueue<string>()
   /** Namespace of each address in `#newTargets`. */
@@ -56,11 +56,11 @@ export class ProbeOrder {
   }
 
   #takeDue(nowMs: number, includeHealthy: boolean): string | null {
-    for (const lane of this.#lastWasFailed ? (['healthy', 'wrong'] as const) : (['wrong', 'healthy'] as const)) {
+    for (const lane of this.#lastWasFailed ? (['healthy', 'failed'] as const) : (['failed', 'healthy'] as const)) {
       const [first] = this.#lanes[lane].keys()
       if (first === undefined || this.#getDueMs(lane) > nowMs || (lane === 'healthy' && !includeHealthy)) continue
       this.#lanes[lane].delete(first)
-      this.#lastWasFailed = lane === 'wrong'
+      this.#lastWasFailed = lane === 'failed'
       return first
     }
     return null
@@ -68,7 +68,7 @@ export class ProbeOrder {
 
   /** The time at which the next address is due for a probe; infinity if the queue is empty. */
   get dueMs(): number {
-    return this.#newTargets.isEmpty ? Math.min(this.#getDueMs('wrong'), this.#getDueMs('healthy')) : 0
+    return this.#newTargets.isEmpty ? Math.min(this.#getDueMs('failed'), this.#getDueMs('healthy')) : 0
   }
 
   #getDueMs(lane: Lane): number {

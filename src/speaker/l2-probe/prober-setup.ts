@@ -42,9 +42,9 @@ export function createL2Prober({
     const member = memberlist.members().find((one) => one.name === name)
     const metadata = member && decodeSpeakerMetadata(member.meta)
     if (member?.state === 'left') return 'changing'
-    if (member && isLiveMember(member)) return !metadata ? 'metallb' : metadata.announces ? 'ours' : 'changing'
+    if (member && isLiveMember(member)) return !metadata ? 'metallb' : metadata.announces ? 'native' : 'changing'
     if (!memberlist.listMissing().some((address) => listNodeAddresses(name).includes(address))) return 'none'
-    return memberlist.hasKeyMismatch ? 'otherKey' : 'unreached'
+    return memberlist.hasKeyMismatch ? 'otherKey' : 'unreachable'
   }
   // An address outside this node's networks is probed on the interface that announces it, or else on the interface of
   // the Node's address.

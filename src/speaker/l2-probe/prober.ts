@@ -74,7 +74,7 @@ export class L2Prober {
   readonly #probeOrder = new ProbeOrder()
   /** UIDs of the Services that were planned since their probe targets were last synced, by Service key. */
   readonly #planned = new Map<string, string>()
-  readonly #timers = new Map<'sort' | 'ask' | 'report' | 'progress', Timer>()
+  readonly #timers = new Map<'sync' | 'probe' | 'report' | 'progress', Timer>()
   #listener: L2ProbeListener | null = null
   #lastReport: Pick<L2ProbeReport, 'failures' | 'proxyArpMessage' | 'skipped'> = {
     failures: new Map(),
@@ -105,13 +105,13 @@ export class L2Prober {
    */
   onServicePlanned({ key, uid }: Pick<PlannedService, 'key' | 'uid'>): void {
     this.#planned.set(key, uid)
-    this.#schedule('sort', FIRST_PROBE_DELAY_MS, () => this.#syncTargets())
+    this.#schedule('sync', FIRST_PROBE_DELAY_MS, () => this.#syncTargets())
   }
 
   /** Starts probing. Must be called once the speaker announces its addresses. */
   start(): void {
     this.#isRunning = true
-    this.#schedule('sort', FIRST_PROBE_DELAY_MS, () => this.#syncTargets())
+    this.#schedule('sync', FIRST_PROBE_DELAY_MS, () => this.#syncTargets())
     this.#scheduleProgressReport()
   }
 
@@ -144,7 +144,7 @@ export class L2Prober {
   }
 
   /** Starts the named timer unless it is already pending. */
-  #schedule(name: 'sort' | 'ask' | 'report' | 'progress', delayMs: number, work: () => void): void {
+  #schedule(name: 'sync' | 'probe' | 'report' | 'progress', delayMs: number, work: () => void): void {
     if (!this.#isRunning || this.#timers.has(name)) return
     const timer = this.#options.clock.after(delayMs, () => {
       this.#timers.delete(name)
@@ -155,7 +155,7 @@ export class L2Prober {
 
   #syncTargets(): void {
     for (const key of this.#planned.keys().take(SERVICES_PER_TICK)) this.#syncService(key)
-    if (this.#planned.size > 0) this.#schedule('sort', 0, () => this.#syncTargets())
+    if (this.#planned.size > 0) this.#schedule('sync', 0, () => this.#syncTargets())
     this.#probeNext()
   }
 
@@ -177,8 +177,8 @@ export class L2Prober {
    */
   #probeNext(): void {
     const nowMs = this.#options.clock.monotonicMs()
-    this.#timers.get('ask')?.cancel()
-    this.#timers.delete('ask')
+    this.#timers.get('probe')?.cancel()
+    this.#timers.delete('probe')
     while (this.#isRunning && this.#probesInFlight < PROXY_ARP_THRESHOLD) {
       const ip = this.#probeOrder.take(nowMs, !this.#isRoutineProbeRunning)
       if (ip === null) {
@@ -186,7 +186,7 @@ export class L2Prober {
         // A finishing probe calls this method again, so set a timer only when none is running: a timer costs as much as
         // a probe.
         if (this.#probesInFlight === 0 && Number.isFinite(dueMs))
-          this.#schedule('ask', Math.ceil(dueMs - nowMs), () => this.#probeNext())
+          this.#schedule('probe', Math.ceil(dueMs - nowMs), () => this.#probeNext())
         return
       }
       const address = this.#targets.get(ip)
@@ -244,7 +244,7 @@ export class L2Prober {
     const { ip, result: before } = address
     const nowMs = clock.monotonicMs()
     address.result = result
-    this.#probeOrder.add(ip, isFailure(result) || result === 'unchecked' ? 'wrong' : 'healthy', nowMs)
+    this.#probeOrder.add(ip, isFailure(result) || result === 'unchecked' ? 'failed' : 'healthy', nowMs)
     if (
       isFailure(result) &&
       (!isFailure(before) || before.code !== result.code || nowMs - address.lastEventMs >= EVENT_REPEAT_INTERVAL_MS)

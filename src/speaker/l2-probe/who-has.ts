@@ -38,8 +38,8 @@ export async function whoHas(
   // The owner of the address delegates the query, unless it is the only speaker on that network.
   const canProbe = link !== null && macResolver.canProbe(ip, link)
   if (instead !== undefined && (!link || isOwner)) return { instead }
-  if (!link) return { node, link: '', isOwner, nodes: [], strangers: [] }
-  if (!canProbe) return { node, link: link.name, isOwner, isSkipped: true, nodes: [], strangers: [] }
+  if (!link) return { node, link: '', isOwner, nodes: [], externalHosts: [] }
+  if (!canProbe) return { node, link: link.name, isOwner, isSkipped: true, nodes: [], externalHosts: [] }
   const responders = await withTimeout(clock, PROBE_TIMEOUT_MS, macResolver.whoHas(ip, link))
   return responders ? { node, link: link.name, isOwner, ...responders } : null
 }

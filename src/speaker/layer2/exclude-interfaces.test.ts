@@ -61,7 +61,7 @@ const FILES: [string, string, readonly string[]][] = [
   ['an empty list', 'announcedInterfacesToExclude: []\n', NAMES],
   ['a null list', 'announcedInterfacesToExclude:\n', NAMES],
   ['only an unrelated key', 'other: [a]\n', NAMES],
-  ['nothing', '', NAMES],
+  ['an empty file', '', NAMES],
 ]
 for (const [name, text, expected] of FILES) {
   test(`readExcludedInterfaces parses an excludel2.yaml that contains ${name}`, async () => {

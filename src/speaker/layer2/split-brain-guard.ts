@@ -176,7 +176,7 @@ export class SplitBrainGuard {
     this.close()
     if (this.#deferred.size > 0) {
       const message = 'peer speakers are still unreachable; announcing their addresses from this node as well'
-      this.#options.log.warn(message, { event: 'claimedAnyway' })
+      this.#options.log.warn(message, { event: 'splitBrainGuardExpired' })
     }
     this.#releaseUncontested()
   }

@@ -392,15 +392,15 @@ test('formatMemberlistSettings lists the settings without the encryption key', a
   assert.ok(config)
   const timers = { tcpTimeout: '10s', pushPullInterval: '30s', gossipInterval: '200ms', suspicionMult: 4 }
   const probes = { probeInterval: '1s', probeTimeout: '500ms' }
-  const watch = { bfdInterval: '100ms', bfdPort: 7947 }
-  const expected = { bind: '192.0.2.1:7946', encryption: 'AES-GCM', ...timers, ...probes, ...watch }
+  const bfd = { bfdInterval: '100ms', bfdPort: 7947 }
+  const expected = { bind: '192.0.2.1:7946', encryption: 'AES-GCM', ...timers, ...probes, ...bfd }
   assert.deepEqual(formatMemberlistSettings(config), expected)
   const off = formatMemberlistSettings({ ...config, key: null, bfd: null, bind: { address: '2001:db8::1', port: 1 } })
   const { bind, encryption, bfdInterval, bfdPort } = off
   assert.deepEqual([bind, encryption, bfdInterval, bfdPort], ['[2001:db8::1]:1', 'none', 'off', 'off'])
 })
 
-const scratch = mkdtempSync(join(tmpdir(), 'metallb-ring-'))
+const scratch = mkdtempSync(join(tmpdir(), 'metallb-memberlist-'))
 after(() => rmSync(scratch, { recursive: true }))
 
 /**

@@ -88,7 +88,7 @@ const LISTS: readonly [string, readonly unknown[], typeof LOCAL, readonly string
     { ...LOCAL, node: 'other' },
     ['192.0.2.2 7946', '192.0.2.3 7946'],
   ],
-  ['nobody', [], LOCAL, []],
+  ['no Pods', [], LOCAL, []],
   [
     'returns only addresses of the local IP family',
     RUNNING,

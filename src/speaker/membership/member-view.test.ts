@@ -106,7 +106,7 @@ const HEALTH_CHECK_CASES: [string, readonly LiveMember[], readonly string[] | nu
     [pending('a', '80/'), buildStartingMember('b')],
     null,
   ],
-  ['nobody', [], null],
+  ['no members', [], null],
 ]
 for (const [name, members, expected] of HEALTH_CHECK_CASES) {
   test(`a health check in the membership view: ${name}`, () => {

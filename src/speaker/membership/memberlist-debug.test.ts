@@ -16,10 +16,10 @@ import { createLocalAdminHandler } from '../../server/read-handlers.ts'
 import { formatMemberTables, type MembersResponse, printMembers } from './memberlist-debug.ts'
 
 const RESPONSE: MembersResponse = {
-  ring: true,
+  memberlistEnabled: true,
   settings: { bind: '192.0.2.1:7946', suspicionMult: 4 },
   members: [
-    { ...buildMember('node-2', '2001:db8::2'), state: 'suspect', speaker: 'memberlist', watch: '' },
+    { ...buildMember('node-2', '2001:db8::2'), state: 'suspect', speaker: 'memberlist', bfd: '' },
     { ...buildMember('node-1', '192.0.2.1'), incarnation: 12 },
   ],
   leaders: [
@@ -38,7 +38,7 @@ function buildMember(name: string, address: string) {
     state: 'alive',
     incarnation: 1,
     speaker: 'metallb-ts 0.1.0',
-    watch: 'up',
+    bfd: 'up',
   } as const
 }
 
@@ -48,7 +48,7 @@ const PRINTED = `SETTINGS
   suspicionMult  4
 
 MEMBERS
-  NAME    ADDRESS             STATE    INCARNATION  WATCH  SPEAKER
+  NAME    ADDRESS             STATE    INCARNATION  BFD  SPEAKER
   node-1  192.0.2.1:7946      alive    12           up     metallb-ts 0.1.0
   node-2  [2001:db8::2]:7946  suspect  1                   memberlist
 
@@ -57,11 +57,11 @@ LEADERS
   192.0.2.11   default/api   node-1
   192.0.2.11   default/blog  node-1
   192.0.2.100  default/web   node-2
-  2001:db8::9  default/six   nobody
+  2001:db8::9  default/six   <none>
 
 `
 const DISABLED_NOTICE = 'There is no member list: all nodes are assumed to run a speaker.\n\n'
-const MEMBER_HEADER = '  NAME    ADDRESS    STATE  INCARNATION  WATCH  SPEAKER\n'
+const MEMBER_HEADER = '  NAME    ADDRESS    STATE  INCARNATION  BFD  SPEAKER\n'
 const EMPTY_TABLES = 'MEMBERS\n  none\n\nLEADERS\n  none\n\n'
 
 const CASES: readonly [string, unknown, string][] = [
@@ -69,22 +69,22 @@ const CASES: readonly [string, unknown, string][] = [
   [
     'a response without a memberlist, listing the Nodes',
     {
-      ring: false,
+      memberlistEnabled: false,
       settings: null,
       members: [
-        { ...buildMember('node-2', ''), port: 0, state: '-', incarnation: 0, speaker: '', watch: '' },
-        { ...buildMember('node-1', '192.0.2.1'), port: 0, state: '-', incarnation: 0, speaker: '', watch: '' },
+        { ...buildMember('node-2', ''), port: 0, state: '-', incarnation: 0, speaker: '', bfd: '' },
+        { ...buildMember('node-1', '192.0.2.1'), port: 0, state: '-', incarnation: 0, speaker: '', bfd: '' },
       ],
       leaders: [],
     },
     `${DISABLED_NOTICE}MEMBERS\n${MEMBER_HEADER}  node-1  192.0.2.1  -\n  node-2             -\n\nLEADERS\n  none\n\n`,
   ],
-  ['a response with fields of the wrong type', { ring: true, members: 'x', leaders: 3 }, EMPTY_TABLES],
+  ['a response with fields of the wrong type', { memberlistEnabled: true, members: 'x', leaders: 3 }, EMPTY_TABLES],
   ['a null response', null, DISABLED_NOTICE + EMPTY_TABLES],
   [
     'a response with malformed rows',
-    { ring: true, members: [7], leaders: [null, { ip: 'x' }] },
-    'MEMBERS\n  NAME  ADDRESS  STATE  INCARNATION  WATCH  SPEAKER\n\n\nLEADERS\n  ADDRESS  SERVICE  LEADER\n                    nobody\n  x                 nobody\n\n',
+    { memberlistEnabled: true, members: [7], leaders: [null, { ip: 'x' }] },
+    'MEMBERS\n  NAME  ADDRESS  STATE  INCARNATION  BFD  SPEAKER\n\n\nLEADERS\n  ADDRESS  SERVICE  LEADER\n                    <none>\n  x                 <none>\n\n',
   ],
 ]
 for (const [name, response, expected] of CASES) {
@@ -93,14 +93,23 @@ for (const [name, response, expected] of CASES) {
 }
 
 test('formatMemberTables replaces terminal escape sequences in member names', () => {
-  const text = formatMemberTables({ ring: true, members: [buildMember('\u001b[2Jnode', '192.0.2.1')], leaders: [] })
+  const text = formatMemberTables({
+    memberlistEnabled: true,
+    members: [buildMember('\u001b[2Jnode', '192.0.2.1')],
+    leaders: [],
+  })
   assert.ok(text.includes('\u{fffd}[2Jnode'))
   assert.ok(!text.includes('\u001b'))
 })
 
 test('formatMemberTables renders both tables for any JSON value', () => {
   const list = fc.array(fc.oneof(fc.jsonValue(), fc.record({ name: fc.string(), ip: fc.string(), port: fc.double() })))
-  const response = fc.record({ ring: fc.jsonValue(), settings: fc.jsonValue(), members: list, leaders: list })
+  const response = fc.record({
+    memberlistEnabled: fc.jsonValue(),
+    settings: fc.jsonValue(),
+    members: list,
+    leaders: list,
+  })
   fc.assert(
     fc.property(fc.oneof(response, fc.jsonValue()), (value) => {
       const text = formatMemberTables(value)
@@ -116,7 +125,7 @@ after(() => rmSync(scratch, { recursive: true }))
 const respondEmpty = () => ({})
 
 /** Runs `work` while a fake speaker serves this `members` response on the local admin socket. */
-async function withFakeSpeaker<T>(response: MembersResponse, program: string, work: () => Promise<T>): Promise<T> {
+async function withFakeSpeaker<T>(response: MembersResponse, component: string, work: () => Promise<T>): Promise<T> {
   const endpoints: AdminApiHandlers = {
     state: respondEmpty,
     plan: respondEmpty,
@@ -125,7 +134,7 @@ async function withFakeSpeaker<T>(response: MembersResponse, program: string, wo
     members: () => response,
   }
   const readable = { metrics: new MetricRegistry(), adminHandlers: () => endpoints }
-  const location = { component: program, directory: { usable: true, path: scratch } } as const
+  const location = { component: component, directory: { usable: true, path: scratch } } as const
   const socket = await openLocalSocket(location, createLocalAdminHandler(readable), createLog('none'))
   try {
     return await work()
@@ -135,15 +144,15 @@ async function withFakeSpeaker<T>(response: MembersResponse, program: string, wo
 }
 
 test('printMembers prints the members of the local speaker, and fails if no speaker is running', async () => {
-  const program = `test-${process.pid}`
+  const component = `test-${process.pid}`
   let text = ''
-  await withFakeSpeaker(RESPONSE, program, () =>
-    printMembers({ component: program, runDirectory: scratch }, (more) => (text += more)),
+  await withFakeSpeaker(RESPONSE, component, () =>
+    printMembers({ component: component, runDirectory: scratch }, (more) => (text += more)),
   )
   assert.equal(text, PRINTED)
-  await assert.rejects(printMembers({ component: program, runDirectory: scratch }), (thrown) => {
+  await assert.rejects(printMembers({ component: component, runDirectory: scratch }), (thrown) => {
     assert.ok(thrown instanceof OperationalError)
-    assert.match(thrown.message, new RegExp(`^cannot reach a ${program} on this machine: `))
+    assert.match(thrown.message, new RegExp(`^cannot reach a ${component} on this machine: `))
     return true
   })
 })

@@ -13,7 +13,7 @@ import { queryLocalDaemon } from '../../server/local-client.ts'
 /** Response of the speaker's `members` admin API endpoint. */
 export type MembersResponse = Readonly<{
   /** Whether the memberlist is enabled. If it is not, `members` lists the Nodes with state `-`. */
-  ring: boolean
+  memberlistEnabled: boolean
   /** The memberlist settings formatted for display, or null if the memberlist is disabled. */
   settings: Readonly<Record<string, string | number>> | null
   members: readonly MemberRow[] | Generator<MemberRow>
@@ -31,7 +31,7 @@ export type MemberRow = Readonly<{
   /** `metallb-ts` and its version, or `memberlist` for another implementation, such as MetalLB's speaker. */
   speaker: string
   /** State of the local BFD session with the member, or '' if no session is expected. */
-  watch: 'up' | 'down' | 'off' | ''
+  bfd: 'up' | 'down' | 'off' | ''
 }>
 
 /** The Layer 2 leader of one Service address. `leader` is null if no node announces the address. */
@@ -65,7 +65,7 @@ export function formatMemberTables(response: unknown): string {
     formatSettingsSection(response),
     formatTableSection(
       'MEMBERS',
-      ['NAME', 'ADDRESS', 'STATE', 'INCARNATION', 'WATCH', 'SPEAKER'],
+      ['NAME', 'ADDRESS', 'STATE', 'INCARNATION', 'BFD', 'SPEAKER'],
       members.toSorted(compareByName),
     ),
     formatTableSection('LEADERS', ['ADDRESS', 'SERVICE', 'LEADER'], leaders),
@@ -73,7 +73,7 @@ export function formatMemberTables(response: unknown): string {
 }
 
 function formatSettingsSection(response: unknown): string {
-  if (getNestedField(response, 'ring') !== true)
+  if (getNestedField(response, 'memberlistEnabled') !== true)
     return 'The memberlist is disabled: all nodes are assumed to run a speaker.\n\n'
   const settings = getNestedField(response, 'settings')
   if (!isRecord(settings)) return ''
@@ -88,7 +88,7 @@ function formatMemberRow(member: unknown): TableRow {
   const [address, port] = [getNestedString(member, 'address'), formatNumberField(member, 'port')]
   const host = address.includes(':') && port !== '' ? `[${address}]` : address
   const endpoint = [host, port].filter((part) => part !== '').join(':')
-  const columns = ['watch', 'speaker'].map((field) => getNestedString(member, field))
+  const columns = ['bfd', 'speaker'].map((field) => getNestedString(member, field))
   return [
     getNestedString(member, 'name'),
     endpoint,
@@ -102,7 +102,7 @@ function formatLeaderRow(leader: unknown): TableRow {
   return [
     getNestedString(leader, 'ip'),
     getNestedString(leader, 'service'),
-    getNestedString(leader, 'leader') || 'nobody',
+    getNestedString(leader, 'leader') || '<none>',
   ]
 }
 

@@ -20,21 +20,21 @@ export function buildMembersResponse(
 ): MembersResponse {
   const leaders = [...view.leaders()]
   if (!membership) {
-    const emptyFields = { address: '', port: 0, state: '-', incarnation: 0, speaker: '', watch: '' } as const
+    const emptyFields = { address: '', port: 0, state: '-', incarnation: 0, speaker: '', bfd: '' } as const
     const members = [...view.members()].toSorted().map((name) => ({ name, ...emptyFields }))
-    return { ring: false, settings: null, members, leaders }
+    return { memberlistEnabled: false, settings: null, members, leaders }
   }
   const { speakerList, config } = membership
   const members = speakerList.members().map((member): MemberRow => {
     const { name, address, port, state, incarnation } = member
     const metadata = decodeSpeakerMetadata(member.meta)
     const speaker = metadata ? `metallb-ts ${metadata.version}` : 'memberlist'
-    const watch = name === view.node || !metadata ? '' : formatBfdState(speakerList.getBfdState(name))
-    return { name, address, port, state, incarnation, speaker, watch }
+    const bfd = name === view.node || !metadata ? '' : formatBfdState(speakerList.getBfdState(name))
+    return { name, address, port, state, incarnation, speaker, bfd }
   })
   const byName = members.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   return {
-    ring: true,
+    memberlistEnabled: true,
     settings: formatMemberlistSettings(config),
     members: byName,
     announcing: [...view.members()],
@@ -43,7 +43,7 @@ export function buildMembersResponse(
 }
 
 /** Maps a BFD session state (RFC 5880) to `up` or `down`, or to `off` if there is no session. */
-function formatBfdState(state: string | null): MemberRow['watch'] {
+function formatBfdState(state: string | null): MemberRow['bfd'] {
   if (state === null) return 'off'
   return state === 'Up' ? 'up' : 'down'
 }

@@ -40,7 +40,7 @@ const VECTORS: [string, Partial<SpeakerMetadata>, string][] = [
   ['a version', { version: '0.2.0' }, '4d6201 01 0001 00 02 0005 302e322e30 03 0002 0000'],
   ['a BFD port', { bfdPort: 7947 }, '4d6201 01 0001 00 03 0002 1f0b'],
   ['an instance ID', { instanceId: '0123456789abcdef' }, '4d6201 01 0001 00 03 0002 0000 08 0008 0123456789abcdef'],
-  ['gates', { healthChecks: HEALTH_CHECKS }, '4d6201 01 0001 00 03 0002 0000 04 0004 c0fc01 03'],
+  ['health check results', { healthChecks: HEALTH_CHECKS }, '4d6201 01 0001 00 03 0002 0000 04 0004 c0fc01 03'],
   [
     'interfaces',
     { missingInterfaces: new Set(['eth1', 'b']) },

@@ -17,12 +17,13 @@
  *   8 instanceId          8 random bytes, new for each process
  *   9 mtu                 u16 MTU of the memberlist's link
  *  10 noCarrierInterfaces advertised interfaces without a carrier, encoded like field 5
- *  11 networks each: u8 prefix length, plus 128 for IPv6 · the bytes that the prefix covers
- *  13 failback u8 1 during hold-down · u32 epoch; only with --l2-failback
- *  20 unusable each: u8 index in UNUSABLE_REASONS, plus 128 for NDP, plus 64 if no interface is usable ·
+ *  11 networks            each: u8 prefix length, plus 128 for IPv6 · the bytes that the prefix covers
+ *  13 failback            u8 1 during hold-down · u32 epoch; only with --l2-failback
+ *  20 unusable            each: u8 index in UNUSABLE_INTERFACE_REASONS, plus 128 for NDP,
+ *                         plus 64 if no interface is usable ·
  *                         the names of the interface, its master and its replacement, each followed by 00
- *  21 prefersReady u8 1; absent with --prefer-ready-endpoints=false
- *  24 forwarding as in forwarding-metadata.ts; only with connection forwarding enabled
+ *  21 prefersReady        u8 1; absent with --prefer-ready-endpoints=false
+ *  24 forwarding          as in forwarding-metadata.ts; only with connection forwarding enabled
  */
 
 import { UNUSABLE_INTERFACE_REASONS, type UnusableInterface } from '../../lib/unusable-interface.ts'
@@ -111,15 +112,15 @@ const HEADER = [0x4d, 0x62, 1]
 const FIELD_TYPES = {
   flags: 1,
   version: 2,
-  watch: 3,
-  gates: 4,
-  lacking: 5,
+  bfdPort: 3,
+  healthChecks: 4,
+  missingInterfaces: 5,
   macs: 6,
-  start: 8,
+  instanceId: 8,
   mtu: 9,
-  unplugged: 10,
+  noCarrierInterfaces: 10,
   networks: 11,
-  seniority: 13,
+  failback: 13,
   unusable: 20,
   prefersReady: 21,
   forwarding: 24,
@@ -169,21 +170,21 @@ export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
   }
   appendField(FIELD_TYPES.flags, [[flags | (metadata.forwardsConnections ? FLAG_FORWARDS_CONNECTIONS : 0)]])
   appendField(FIELD_TYPES.version, [[...new TextEncoder().encode(version).subarray(0, 64)]])
-  appendField(FIELD_TYPES.watch, [[bfdPort >> 8, bfdPort & 0xff]])
-  appendField(FIELD_TYPES.start, [[...fromHex(instanceId)]])
+  appendField(FIELD_TYPES.bfdPort, [[bfdPort >> 8, bfdPort & 0xff]])
+  appendField(FIELD_TYPES.instanceId, [[...fromHex(instanceId)]])
   if (mtu > 0) appendField(FIELD_TYPES.mtu, [[(mtu >> 8) & 0xff, mtu & 0xff]])
-  if (failback) appendField(FIELD_TYPES.seniority, [encodeFailbackState(failback)])
+  if (failback) appendField(FIELD_TYPES.failback, [encodeFailbackState(failback)])
   if (metadata.prefersReady) appendField(FIELD_TYPES.prefersReady, [[1]])
   appendField(FIELD_TYPES.networks, networks.map(encodeNetwork), MAX_NETWORK_BYTES)
-  appendField(FIELD_TYPES.unplugged, encodeNames(noCarrierInterfaces))
-  appendField(FIELD_TYPES.lacking, encodeNames(missingInterfaces))
+  appendField(FIELD_TYPES.noCarrierInterfaces, encodeNames(noCarrierInterfaces))
+  appendField(FIELD_TYPES.missingInterfaces, encodeNames(missingInterfaces))
   appendField(FIELD_TYPES.unusable, (metadata.unusable ?? []).map(encodeUnusable))
   if (metadata.forwarding)
     appendField(FIELD_TYPES.forwarding, encodeForwardingMetadata(metadata.forwarding), MAX_FORWARDING_BYTES)
   const macBytes = 3 + 6 * Math.min(macs.length, MIN_MACS)
   const availableBytes = Math.min(MAX_HEALTH_CHECK_BYTES, MAX_METADATA_BYTES - out.length - 3 - macBytes)
   const included = selectHealthChecksThatFit([...healthChecks.keys()], availableBytes)
-  appendField(FIELD_TYPES.gates, [
+  appendField(FIELD_TYPES.healthChecks, [
     encodeHealthCheckResults(new Map(included.map((check) => [check, healthChecks.get(check) ?? 'pending']))),
   ])
   appendField(
@@ -227,16 +228,16 @@ function parseFields(bytes: Uint8Array): SpeakerMetadata | null {
     ...((flags & FLAG_FORWARDS_CONNECTIONS) !== 0 && { forwardsConnections: true }),
     ...(getField('forwarding').length > 0 && { forwarding: decodeForwardingMetadata(getField('forwarding')) }),
     version: decodeText(getField('version')).replaceAll(/[^\w.+-]/g, ''),
-    bfdPort: getField('watch').length < 2 ? 0 : readUint16(getField('watch'), 0),
-    instanceId: toHex(getField('start')),
-    healthChecks: decodeHealthCheckResults(getField('gates')),
-    missingInterfaces: decodeNames(getField('lacking')),
-    noCarrierInterfaces: decodeNames(getField('unplugged')),
+    bfdPort: getField('bfdPort').length < 2 ? 0 : readUint16(getField('bfdPort'), 0),
+    instanceId: toHex(getField('instanceId')),
+    healthChecks: decodeHealthCheckResults(getField('healthChecks')),
+    missingInterfaces: decodeNames(getField('missingInterfaces')),
+    noCarrierInterfaces: decodeNames(getField('noCarrierInterfaces')),
     ...(getField('unusable').length > 0 && { unusable: decodeUnusable(getField('unusable')) }),
     networks: decodeNetworks(getField('networks').subarray(0, MAX_NETWORK_BYTES)),
     macs: splitIntoChunks(getField('macs'), 6).map(formatMac),
     mtu: getField('mtu').length < 2 ? 0 : readUint16(getField('mtu'), 0),
-    ...(getField('seniority').length >= 5 && { failback: decodeFailbackState(getField('seniority')) }),
+    ...(getField('failback').length >= 5 && { failback: decodeFailbackState(getField('failback')) }),
     ...(getField('prefersReady')[0] === 1 && { prefersReady: true }),
   }
 }

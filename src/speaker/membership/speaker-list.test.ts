@@ -65,7 +65,7 @@ async function createFixture({ watched = true } = {}) {
     hasNameConflict: false,
   }
   const record = (text: string) => calls.push(`${clock.monotonicMs()} ${text}`)
-  const hooks: { gossip?: MemberlistListener; watch?: BfdMeshCallbacks } = {}
+  const hooks: { gossip?: MemberlistListener; bfd?: BfdMeshCallbacks } = {}
   const gossip: Memberlist = {
     local: buildAddress(1),
     isHidden: false,
@@ -101,7 +101,7 @@ async function createFixture({ watched = true } = {}) {
     instanceId: 'fedcba9876543210',
     openGossip: async () => gossip,
     createSessions: (callbacks) => {
-      hooks.watch = callbacks
+      hooks.bfd = callbacks
       return watched ? sessions : null
     },
     discovery: { listPeers: async () => state.peers },
@@ -301,7 +301,7 @@ test('SpeakerList.hasMac recognizes a MetalLB speaker through the neighbor table
 
 test('SpeakerList declares a member dead when its BFD session is lost', async () => {
   const { hooks, takeCalls, lines } = await createFixture()
-  hooks.watch?.onLost('b')
+  hooks.bfd?.onLost('b')
   assert.deepEqual(takeCalls(), ['0 dead b'])
   assert.match(lines.at(-1) ?? '', /node b has fallen silent/)
 })
@@ -314,7 +314,7 @@ test('SpeakerList retries joining a dead member whose BFD session comes up until
   takeCalls()
   state.joining = Promise.resolve(0)
   up.add('b')
-  hooks.watch?.onUp('b')
+  hooks.bfd?.onUp('b')
   await clock.advance(1_500)
   state.joining = Promise.resolve(1)
   await clock.advance(5_000)
@@ -330,7 +330,7 @@ test('SpeakerList does not rejoin a live member whose BFD session comes up', asy
   await clock.advance(0)
   takeCalls()
   up.add('b')
-  hooks.watch?.onUp('b')
+  hooks.bfd?.onUp('b')
   await clock.advance(5_000)
   assert.deepEqual(takeCalls(), [])
 })

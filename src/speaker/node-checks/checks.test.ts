@@ -59,7 +59,7 @@ const FAR = buildPoolObject('far', ['203.0.113.0/28'])
  */
 type Case = readonly [string, Partial<NodeCheckInput>, readonly KubeObject[], Readonly<Record<string, RegExp>>]
 const CASES: readonly Case[] = [
-  ['nothing', {}, [LAN, buildL2Advertisement('lan')], {}],
+  ['a healthy node', {}, [LAN, buildL2Advertisement('lan')], {}],
   [
     "noCarrier if the link to a pool's network has no carrier",
     { links: [{ ...ETH0, carrier: false }, ETH1] },

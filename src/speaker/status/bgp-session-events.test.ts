@@ -68,7 +68,7 @@ test('BgpSessionEventRecorder emits BGPSessionDown if the configuration allows n
 const ATTEMPTS: [
   name: string,
   happens: readonly [number, 'up' | 'down' | 'failed', string][],
-  said: readonly string[],
+  expected: readonly string[],
 ][] = [
   [
     'ignores a failure if the second attempt succeeds',
@@ -132,7 +132,7 @@ for (const [name, timeline, expected] of ATTEMPTS) {
 }
 
 /** Cases of session transitions: the timeline and the expected Events, with times in seconds. */
-const FLAP_CASES: [name: string, happens: readonly [number, 'up' | 'down'][], said: readonly string[]][] = [
+const FLAP_CASES: [name: string, happens: readonly [number, 'up' | 'down'][], expected: readonly string[]][] = [
   ['reports a stable session once', [[0, 'up']], ['0 Up']],
   [
     'ignores a duplicate up notification',

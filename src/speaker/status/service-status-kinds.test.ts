@@ -28,7 +28,7 @@ const makePlan = (...peers: readonly string[]): BgpPlan => ({ announce: true, ro
 
 const ROWS: [string, BgpPlan | null, readonly string[] | null][] = [
   ['no plan', null, null],
-  ['silence', { announce: false, reason: 'noPeer', message: '' }, null],
+  ['a plan that does not announce', { announce: false, reason: 'noPeer', message: '' }, null],
   ['no routes', makePlan(), null],
   ['one peer', makePlan('tor'), ['tor']],
   ['unsorted peers', makePlan('tor-b', 'tor-a', 'spine'), ['spine', 'tor-a', 'tor-b']],

@@ -284,7 +284,7 @@ export class SpeakerStatusReporter {
     )
     if (added.length === 0 && findings.length === this.#gossipFindings.length) return
     this.#gossipFindings = findings
-    this.#state.setFindings(findings, 'ring')
+    this.#state.setFindings(findings, 'memberlist')
     const object = { kind: 'Node', namespace: '', name: this.#node }
     for (const { code: reason, message } of added) {
       this.#writer.enqueueEvent({ object, uid: this.#node, type: 'Warning', reason, message })

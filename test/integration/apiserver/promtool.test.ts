@@ -44,7 +44,7 @@ function renderAllMetrics(): string {
     findNotAnnouncedReason: () => null,
     members: () => new Set(),
     conflicts: { active: () => [], counts: () => [['192.0.2.1', 1]] },
-    decisions: () => [[SERVICE, { fingerprint: '', ips: ['192.0.2.1'], why: {} }]],
+    decisions: () => [[SERVICE, { fingerprint: '', ips: ['192.0.2.1'], skipReason: {} }]],
     counters: () => ({
       addresses: [{ ip: '192.0.2.1', sinceMs: 1, requests: 1, replies: 1, gratuitous: 2 }],
       drops: { arp: DROPS, ndp: { ...DROPS, hopLimit: 1, checksum: 0, option: 0, source: 0 } },

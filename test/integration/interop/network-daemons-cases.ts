@@ -181,7 +181,7 @@ test('the speaker reports a Linux router with proxy ARP and its default delay as
   await speaker.waitForLog('"event":"proxyArp"', TIMEOUT_MS)
   // Each of these takes as long as a probe that could still confirm a conflict.
   for (const address of generateServiceAddresses(3))
-    assert.deepEqual((await probeFrom(fixture, NODE, address)).strangers, [])
+    assert.deepEqual((await probeFrom(fixture, NODE, address)).externalHosts, [])
   assert.match(
     listProbeWarnings(fixture, NODE).join('\n'),
     new RegExp(`^proxyArp station ${fixture.getMac('visitor')} [^\n]+$`),

@@ -128,7 +128,7 @@ for (const { name, title, missing = [] } of EMULATED_ROUTERS) {
 type PeerStatus = Readonly<{
   name: string
   timers: { holdMs: number }
-  capabilities: { leftOut: string[]; lacking: string[] }
+  capabilities: { omitted: string[]; missing: string[] }
 }>
 
 test("`peers` shows each router's hold time and the omitted and missing capabilities", async () => {
@@ -141,7 +141,7 @@ test("`peers` shows each router's hold time and the omitted and missing capabili
   for (const { name, quirks, omitted = [], missing = [] } of EMULATED_ROUTERS) {
     const { timers, capabilities } = response.peers.find((shown) => shown.name === name) ?? assert.fail(name)
     assert.deepEqual(
-      [name, timers.holdMs, capabilities.leftOut, capabilities.lacking],
+      [name, timers.holdMs, capabilities.omitted, capabilities.missing],
       [name, quirks.holdS * 1000, omitted, missing],
     )
   }
