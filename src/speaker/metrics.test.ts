@@ -37,7 +37,10 @@ const VIEW: SpeakerSnapshot = {
       ? new Map([['default/web', { fingerprint: '', ips: ['192.0.2.1'], skipReason: {} }]])
       : new Map([
           ['default/web', { fingerprint: '', ips: ['192.0.2.1', '2001:db8::1'], skipReason: {} }],
-          ['default/api', { fingerprint: '', ips: [], why: { reason: 'notOwner', message: 'node iris2 answers' } }],
+          [
+            'default/api',
+            { fingerprint: '', ips: [], skipReason: { reason: 'notOwner', message: 'node iris2 answers' } },
+          ],
         ]),
   leaders: () => [],
   reportsBgp: () => false,

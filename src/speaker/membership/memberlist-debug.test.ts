@@ -49,8 +49,8 @@ const PRINTED = `SETTINGS
 
 MEMBERS
   NAME    ADDRESS             STATE    INCARNATION  BFD  SPEAKER
-  node-1  192.0.2.1:7946      alive    12           up     metallb-ts 0.1.0
-  node-2  [2001:db8::2]:7946  suspect  1                   memberlist
+  node-1  192.0.2.1:7946      alive    12           up   metallb-ts 0.1.0
+  node-2  [2001:db8::2]:7946  suspect  1                 memberlist
 
 LEADERS
   ADDRESS      SERVICE       LEADER
