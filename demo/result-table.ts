@@ -4,7 +4,7 @@ export type StepResult = Readonly<{
   name: string
   observed: string
   ms: number
-  outcome: 'ok' | 'FAILED' | 'not tried'
+  outcome: 'ok' | 'FAILED' | 'skipped'
 }>
 
 /** Formats step results as a table with aligned columns. */

@@ -21,9 +21,7 @@ export async function runSteps<Fixture>(
   const rows: StepResult[] = []
   for (const step of steps) {
     const failed = rows.some(({ outcome }) => outcome !== 'ok')
-    rows.push(
-      failed ? { name: step.name, observed: '', ms: 0, outcome: 'not tried' } : await runStep(step, fixture, log),
-    )
+    rows.push(failed ? { name: step.name, observed: '', ms: 0, outcome: 'skipped' } : await runStep(step, fixture, log))
   }
   return rows
 }

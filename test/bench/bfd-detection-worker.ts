@@ -121,8 +121,8 @@ const LINK_FAILURES: Readonly<Record<keyof BfdDetectionResult, LinkFailure>> = {
     reconnect: (name) => testbed.setLinkState([name], 'up'),
   },
   silence: {
-    disconnect: (name) => testbed.setBridgePortState(name, 'silent'),
-    reconnect: (name) => testbed.setBridgePortState(name, 'heard'),
+    disconnect: (name) => testbed.setBridgePortState(name, 'disabled'),
+    reconnect: (name) => testbed.setBridgePortState(name, 'forwarding'),
   },
 }
 

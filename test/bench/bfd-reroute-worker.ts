@@ -106,7 +106,7 @@ const outagesMs: number[] = []
 for (let round = 0; round < rounds; round++) {
   await waitForEcmpRoutes()
   const client = fixture.start('client', `client-${round}`, [...command, String(REQUEST_INTERVAL_MS)])
-  await client.waitForLog('asking', 20_000)
+  await client.waitForLog('started', 20_000)
   await sleep(500)
   const name = NODES[round % NODES.length] ?? NODES[0]
   const atMs = testbed.setLinkState([name], 'down')

@@ -2,7 +2,7 @@
 /**
  * Runs one speaker with many BFD sessions to one FRR, each in a separate subnet on one of two links. Measures the
  * speaker's CPU time and the intervals at which its packets reach the router. Its argument is a `BfdScaleOptions` and it
- * prints a `Crowd`, both as JSON.
+ * prints a `BfdScaleResult`, both as JSON.
  */
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'

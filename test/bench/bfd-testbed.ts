@@ -22,7 +22,7 @@ const CAPABILITIES = { plain: '-all,+net_raw', realTime: '-all,+net_raw,+sys_nic
  * Bridge port states of bridge(8). State 0 drops all frames in both directions while the link stays up, and state 3
  * forwards them.
  */
-const BRIDGE_PORT_STATES = { silent: 0, heard: 3 }
+const BRIDGE_PORT_STATES = { disabled: 0, forwarding: 3 }
 
 export type BfdSpeakerOptions = Readonly<{
   launcher: string

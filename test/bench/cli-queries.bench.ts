@@ -18,7 +18,7 @@ const THRESHOLD_MS = 300
 /** The last Service gets no address, so that `explain` has to search for a remediation. */
 export async function bench(): Promise<readonly Measurement[]> {
   await buildBundle()
-  const directory = mkdtempSync(join(tmpdir(), 'metallb-questions-'))
+  const directory = mkdtempSync(join(tmpdir(), 'metallb-cli-queries-'))
   const [manifests, runDirectory] = [join(directory, 'manifests'), join(directory, 'run')]
   for (const folder of [manifests, runDirectory]) mkdirSync(folder, { mode: 0o700 })
   writeFileSync(join(manifests, 'all.json'), JSON.stringify({ apiVersion: 'v1', kind: 'List', items: buildObjects() }))

@@ -57,7 +57,7 @@ assert(speakerNode)
 const memberAddresses = others.map(({ address }) => address)
 const [speakerHost, membersHost] = await buildNetwork([
   buildHostConfig(speakerNode.name, 11, []),
-  buildHostConfig('crowd', 200, memberAddresses),
+  buildHostConfig('members', 200, memberAddresses),
 ])
 assert(speakerHost && membersHost)
 const manifests = join(directory, 'manifests')
@@ -71,7 +71,7 @@ const command = [LAUNCHER, 'speaker', ...flags, '--ml-bindaddr', speakerNode.add
 const speaker = new LoggedProcess({ name: 'speaker', getHost: speakerHost, command }, directory)
 await speaker.waitForLog('"msg":"ready"')
 const script = [process.execPath, join(import.meta.dirname, 'gossip-members-worker.ts'), JSON.stringify(nodes)]
-const members = new LoggedProcess({ name: 'crowd', getHost: membersHost, command: script }, directory)
+const members = new LoggedProcess({ name: 'members', getHost: membersHost, command: script }, directory)
 await members.waitForLog('complete', 60_000)
 await sleep(WARM_UP_MS)
 const before = sampleUsage(speaker.pid)

@@ -23,4 +23,4 @@ function sendRequest(): void {
 }
 
 setInterval(sendRequest, Number(intervalMs))
-process.stdout.write('asking\n')
+process.stdout.write('started\n')

@@ -23,9 +23,9 @@ const MEMORY: GrowthAllowance = { perHour: 3, oscillation: { amplitude: 2, hours
 
 /** Each case has a name, a duration in seconds, the value at each second, and whether growth is detected. */
 const CASES: [string, number, (second: number) => number, boolean][] = [
-  ['flat', HOUR_S, () => 70, false],
+  ['ignores a constant value', HOUR_S, () => 70, false],
   ['ignores noise around a constant value', HOUR_S, (s) => 70 + 2 * noise(s), false],
-  ['falling', HOUR_S, (s) => 70 - (10 * s) / HOUR_S, false],
+  ['ignores a decreasing value', HOUR_S, (s) => 70 - (10 * s) / HOUR_S, false],
   ['detects growth of 10 MB per hour', HOUR_S, (s) => 70 + (10 * s) / HOUR_S, true],
   ['detects noisy growth of 10 MB per hour', HOUR_S, (s) => 70 + (10 * s) / HOUR_S + 2 * noise(s), true],
   ['ignores growth of 2 MB per hour, which is below the allowance', HOUR_S, (s) => 70 + (2 * s) / HOUR_S, false],

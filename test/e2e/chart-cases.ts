@@ -116,7 +116,7 @@ async function runPlugin(...args: readonly string[]): Promise<string> {
 test('kubectl metallb status and explain query the leading controller', async () => {
   const status = await runPlugin('status')
   process.stdout.write(status)
-  assert.match(status, /, led by metallb-controller-\S+, /)
+  assert.match(status, /, leader metallb-controller-\S+, /)
   assert.match(status, /^SERVICES +1 announced$/m)
   assert.match(status, /^NODES +3 of 3 can announce$/m)
   const explanation = await runPlugin('explain', 'service', 'default/shop')
@@ -158,7 +158,7 @@ test('helm upgrade and helm rollback keep the pool and the address', async () =>
   await assertPoolAndAddressKept()
   assert.match(
     await runPlugin('fleet', 'status'),
-    /^As cluster a sees it, .+\n\nSERVICES +none: create a GlobalService\n/,
+    /^Fleet status from cluster a, .+\n\nSERVICES +none: create a GlobalService\n/,
   )
   await runHelm('rollback', 'metallb', '1', '--wait')
   await assertPoolAndAddressKept()

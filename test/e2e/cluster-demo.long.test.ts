@@ -14,9 +14,9 @@ test('the cluster demo cleans up after a killed run, and with --keep its printed
   await killed.waitForExit()
   await eventually('all processes of the killed demo have exited', () => killed.listProcesses().length === 0)
   const next = new ClusterDemoProcess('--keep')
-  await next.waitForOutput('the images are on all nodes')
+  await next.waitForOutput('images are loaded on all nodes')
   killed.assertCleanedUp()
-  await next.waitForOutput('It keeps running until Ctrl-C')
+  await next.waitForOutput('The demo keeps running until Ctrl-C')
   const hints = next.output.split('\n').filter((line) => line.startsWith('  test/framework/netns/enter '))
   const [pods = '', response = ''] = hints.map((hint) =>
     execFileSync('sh', ['-c', hint], { cwd: ROOT, encoding: 'utf8' }),

@@ -70,7 +70,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
     {
       name: 'the webhook denies a range that ends with a bare number',
       inject: (admin) => admin.apply(buildPool('short', '192.168.1.20-29')),
-      expectedOutput: /denied .*"29" .* is no IP address; write a range as/,
+      expectedOutput: /denied .*"29" .* is not an IP address; write a range as/,
     },
     {
       name: 'the webhook denies a pool in the wrong namespace',
@@ -155,8 +155,8 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
       name: 'kubectl describe reports a requested address outside all pools',
       inject: (admin) => admin.apply(buildService('outside', { [IPS_ANNOTATION]: '192.168.2.240' })),
       diagnoseCommand: 'kubectl describe service outside',
-      expectedOutput: /no pool holds 192\.168\.2\.240; ask for an address of a pool/,
-      expectedFinding: /no pool holds 192\.168\.2\.240/,
+      expectedOutput: /no pool contains 192\.168\.2\.240; request an address from a pool/,
+      expectedFinding: /no pool contains 192\.168\.2\.240/,
       service: 'outside',
       fix: createCleanup('outside'),
     },
@@ -213,11 +213,11 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
     },
     {
       name: 'status reports a targetPort on which no Pod listens',
-      inject: (admin) => admin.apply(buildService('deaf', {}, { ports: [{ port: 80, targetPort: 80 }] })),
+      inject: (admin) => admin.apply(buildService('wrong-port', {}, { ports: [{ port: 80, targetPort: 80 }] })),
       diagnoseCommand: STATUS_COMMAND,
       expectedOutput: /no Pod answers on port 80, but on port 8080: correct the targetPort/,
-      service: 'deaf',
-      fix: createCleanup('deaf'),
+      service: 'wrong-port',
+      fix: createCleanup('wrong-port'),
     },
     {
       name: 'status reports a Local Service whose only Pod is pinned to a cordoned node',
@@ -245,14 +245,14 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
     {
       name: 'kubectl delete warns when a Service loses its last advertisement',
       inject: (admin) =>
-        applyPoolWithServices(admin, 'mute', formatLanRange(60, 61)).then(() =>
-          admin.mustRun(`${KUBECTL_METALLB_SYSTEM} delete l2advertisement mute`),
+        applyPoolWithServices(admin, 'unadvertised', formatLanRange(60, 61)).then(() =>
+          admin.mustRun(`${KUBECTL_METALLB_SYSTEM} delete l2advertisement unadvertised`),
         ),
       expectedOutput:
-        /Warning: 1 Service loses its last advertisement with L2Advertisement mute: default\/mute-1; create/,
-      expectedFinding: /nothing advertises pool mute.*add an L2Advertisement/,
-      service: 'mute-1',
-      fix: createCleanup('mute-1', 'ipaddresspool/mute'),
+        /Warning: 1 Service loses its last advertisement with L2Advertisement unadvertised: default\/unadvertised-1; create/,
+      expectedFinding: /nothing advertises pool unadvertised.*add an L2Advertisement/,
+      service: 'unadvertised-1',
+      fix: createCleanup('unadvertised-1', 'ipaddresspool/unadvertised'),
     },
   ],
 }

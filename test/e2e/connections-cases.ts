@@ -119,7 +119,12 @@ for (const [index, mode] of (['nftables', 'iptables'] as const).entries()) {
 
 test('status counts the forwarded connections, and explain describes the forwarding', async () => {
   await waitForPluginOutput(/^CONNECTIONS +kept on 3 of 3 nodes, [1-9]\d* found on another node$/m, 'status')
-  await waitForPluginOutput(/kept for TCP: a node asks the former owners/, 'explain', 'service', 'default/lan-local')
+  await waitForPluginOutput(
+    /kept for TCP: a node forwards unknown connections to the former owners/,
+    'explain',
+    'service',
+    'default/lan-local',
+  )
 })
 
 test('no connection breaks when an upgrade replaces all speakers', async (t) => {

@@ -47,9 +47,9 @@ test('the fleet demo passes, and the commands that it prints with --keep work', 
     demo.output,
   )
   assert.ok(performance.now() - startMs < 120_000 * TOLERANCE)
-  const [status = '', preview = ''] = demo.output.match(/lab\/enter .* metallb .*/g) ?? []
-  await assertCommandOutput(status, /SERVICES +3 fine[^]*3 of 3 can be read/)
-  await assertCommandOutput(`${status} --context c`, /^As cluster c sees it/)
+  const [status = '', preview = ''] = demo.output.match(/test\/framework\/netns\/enter .* metallb .*/g) ?? []
+  await assertCommandOutput(status, /SERVICES +3 healthy[^]*3 of 3 reachable/)
+  await assertCommandOutput(`${status} --context c`, /^Fleet status from cluster c,/)
   await assertCommandOutput(preview, /^move +default\/site: from a,b,c to b$/m)
   demo.child.kill('SIGINT')
   assert.equal(await demo.waitForExit(), 0, demo.output)

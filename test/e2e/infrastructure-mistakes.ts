@@ -170,16 +170,16 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
           await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} get secret memberlist -o 'jsonpath={.data.secretkey}'`)
         ).trim()
         await admin.mustRun(
-          `${KUBECTL_METALLB_SYSTEM} patch secret memberlist -p '{"stringData": {"secretkey": "another key of the ring"}}'`,
+          `${KUBECTL_METALLB_SYSTEM} patch secret memberlist -p '{"stringData": {"secretkey": "another memberlist key"}}'`,
         )
         await restartSpeaker(admin, 'node-2')
         await waitForSpeaker(admin, 'node-2')
       },
       diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /another ring, with another key. restart the speakers that have the former key/,
+      expectedOutput: /(?:with a different key;|with another key arrive:) restart the speakers that have the old key/,
       // The new speaker defers to the other speakers for ten seconds.
       verify: (admin) =>
-        admin.waitForOutput('kubectl metallb explain svc web', /answers, too: its speaker is in another ring/),
+        admin.waitForOutput('kubectl metallb explain svc web', /answers, too: its speaker is in a separate memberlist/),
       async fix(admin) {
         await admin.mustRun(
           `${KUBECTL_METALLB_SYSTEM} patch secret memberlist -p '{"data": {"secretkey": "${saved.key}"}}'`,
@@ -224,7 +224,7 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
       name: 'status reports the blocked port 7946 after the relaying node dies',
       inject: async (admin) => await admin.getNode((await pickEndpointsAndRelay(admin))[2] ?? '').powerOff(),
       diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /node-1 and node-\d reach each other only by the watch.*open port 7946/,
+      expectedOutput: /node-1 and node-\d reach each other only by BFD.*open port 7946/,
       async verify(admin) {
         await admin.waitForOutput('kubectl metallb explain svc web', /announced by node-\d(?! and)/)
         assert.match(

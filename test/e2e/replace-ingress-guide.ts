@@ -115,7 +115,7 @@ export async function runReplaceIngressGuide(fixture: E2eFixture): Promise<void>
   )
   await assert.rejects(
     applyYaml(fixture, listCodeBlocks('yaml').join().replace('1.250', '1.250/32')),
-    /is no IP address/,
+    /is not an IP address/,
   )
   await runKubectl(fixture, 'delete', 'services,deployments', '--all', '-n', 'edge')
   await runKubectl(fixture, 'delete', 'addressreservations', '--all', ...METALLB_NAMESPACE_ARGS)

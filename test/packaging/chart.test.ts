@@ -101,7 +101,7 @@ const ALERTS: [values: string, missing: readonly string[]][] = [
   ['prometheus: {prometheusRule: {enabled: true, bfdSessionDown: {enabled: false}}}', ['BFDSessionDown']],
   [
     '{prometheus: {prometheusRule: {enabled: true}}, speaker: {enabled: false}}',
-    ['ServiceNotAnnounced', 'SpeakerDown', 'SpeakerNotInRing'],
+    ['ServiceNotAnnounced', 'SpeakerDown', 'SpeakerNotInMemberlist'],
   ],
 ]
 for (const [values, missing] of ALERTS) {

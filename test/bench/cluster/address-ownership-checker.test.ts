@@ -36,8 +36,16 @@ const CASES: [string, WatchEvent[], string[]][] = [
     [buildEvent('ADDED', 'a', '1'), buildEvent('ADDED', 'b', '1')],
     ['1 went to b while a held it'],
   ],
-  ['lost', [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a')], ['a lost 1']],
-  ['moved', [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a', '2')], ['a lost 1 and got 2']],
+  [
+    'reports a Service that loses its address',
+    [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a')],
+    ['a lost 1'],
+  ],
+  [
+    'reports a Service whose address changes',
+    [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a', '2')],
+    ['a lost 1 and got 2'],
+  ],
   [
     'keeps tracking a duplicate address after its first holder is deleted',
     [

@@ -26,7 +26,7 @@ export const SOAK_METRICS = {
     allowance: { perHour: 3, oscillation: { amplitude: 12, hours: 1 / 30 } },
   },
   files: { name: 'open files', unit: '', allowance: { perHour: 1, oscillation: { amplitude: 12, hours: 1 / 30 } } },
-  turn: {
+  loopIteration: {
     name: 'mean event loop iteration',
     unit: 'ms',
     allowance: { perHour: 1, oscillation: { amplitude: 5, hours: 1 / 30 } },
@@ -34,7 +34,11 @@ export const SOAK_METRICS = {
 } as const satisfies Record<string, SoakMetric>
 
 export class ResourceUsageRecorder {
-  readonly samples: Readonly<Record<keyof typeof SOAK_METRICS, TimedSample[]>> = { workingSet: [], files: [], turn: [] }
+  readonly samples: Readonly<Record<keyof typeof SOAK_METRICS, TimedSample[]>> = {
+    workingSet: [],
+    files: [],
+    loopIteration: [],
+  }
   readonly #program: MetallbProcess
   readonly #socketPath: string
   #loopStats: EventLoopStats
@@ -79,7 +83,7 @@ export class ResourceUsageRecorder {
     }
     this.samples.workingSet.push({ atMs, value: this.#program.workingSetMb() })
     this.samples.files.push({ atMs, value: files })
-    if (count > 0) this.samples.turn.push({ atMs, value: (1000 * seconds) / count })
+    if (count > 0) this.samples.loopIteration.push({ atMs, value: (1000 * seconds) / count })
     this.#loopStats = loopStats
   }
 }

@@ -84,7 +84,7 @@ async function measureGrowth(fixture: BenchClusterFixture, programs: Daemons): P
 /** Prints the trend of each metric, and returns a message for each one that grows or exceeds its limit. */
 function checkGrowth(component: string, { samples }: ResourceUsageRecorder): string[] {
   const failures: string[] = []
-  for (const key of ['workingSet', 'files', 'turn'] as const) {
+  for (const key of ['workingSet', 'files', 'loopIteration'] as const) {
     const { name, unit, allowance } = SOAK_METRICS[key]
     const slope = computeSlope(samples[key])
     const [first, last] = [samples[key][0]?.value ?? Number.NaN, samples[key].at(-1)?.value ?? Number.NaN]

@@ -92,13 +92,13 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
     run: upgradeAllNodes,
   },
   {
-    title: 'A speaker stands still',
+    title: 'A speaker is suspended',
     help: formatRunbookLink('MetalLBSpeakerDown'),
     limits: buildFailoverLimits('', ''),
     run: suspendSpeaker,
   },
   {
-    title: 'A speaker gets little processor time',
+    title: 'A speaker is CPU-throttled',
     help: '–',
     limits: NO_IMPACT,
     run: throttleSpeaker,
@@ -120,7 +120,7 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
     wrap: withoutBfd,
   },
   {
-    title: 'The network is cut in two',
+    title: 'The network is partitioned',
     help: formatRunbookLink('MetalLBSpeakerDown'),
     limits: SPLIT,
     run: partitionNetwork,
@@ -133,7 +133,7 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   },
   { title: 'A cable loses packets', help: MAINTENANCE, limits: limitBothModes('', null), run: injectPacketLoss },
   {
-    title: 'A switch forgets MAC addresses',
+    title: 'A switch flushes its MAC table',
     help: '[Repeat the announcement](../guides/layer2.md#mac-table-ageing)',
     limits: NO_IMPACT,
     run: flushMacTables,
@@ -152,7 +152,7 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
     wrap: withEtcdBackup,
   },
   {
-    title: 'The API server is away',
+    title: 'The API server is unavailable',
     help: formatRunbookLink('MetalLBControllerDown'),
     limits: NO_IMPACT,
     run: interruptApiServer,

@@ -111,7 +111,7 @@ export class SimHost implements SocketFactory {
     const timer = this.clock.after(timeoutMs, () =>
       settle(() => reject(createConnectError('timeout', to, `no answer within ${timeoutMs} ms`))),
     )
-    const refuse = () => settle(() => reject(createConnectError('refused', to, 'nobody listens there')))
+    const refuse = () => settle(() => reject(createConnectError('refused', to, 'connection refused')))
     this.#dial(attempt, { accept: (stream) => settle(() => resolve(stream)), refuse })
     return promise
   }
@@ -241,5 +241,5 @@ function createConnectError(
 }
 
 function createInvalidAddressError({ address }: SocketAddress): OperationalError<NetworkErrorDetails> {
-  return new OperationalError({ code: 'noAddress' }, `'${address}' is no IP address`)
+  return new OperationalError({ code: 'noAddress' }, `'${address}' is not an IP address`)
 }

@@ -217,11 +217,11 @@ test('kubectl metallb move changes nothing when denied, and moves a reserved add
     /^0 .* AddressReservation door holds it there/,
   )
   assert.equal(await waitForAddress(server, 'next'), door)
-  await createAndAwaitAddress('heir')
+  await createAndAwaitAddress('successor')
   await server.client.delete(buildService('plain'))
   await waitForRetentionState('plain', 'Kept')
-  assert.match(await runShell('kubectl metallb move default/plain default/heir'), /^0 /)
-  assert.equal(await waitForAddress(server, 'heir'), plain)
+  assert.match(await runShell('kubectl metallb move default/plain default/successor'), /^0 /)
+  assert.equal(await waitForAddress(server, 'successor'), plain)
 })
 
 test('a completed address move that another controller has reverted is not repeated until the user requests it again', async () => {

@@ -118,7 +118,7 @@ test('the controller skips the addresses of a live host and a BGPPeer for Servic
     buildServiceInPool('late', 'new'),
   ])
   assert.deepEqual([await waitForAddress('early'), await waitForAddress('late')], ['192.168.1.26', '192.168.1.28'])
-  assert.match(await waitForExplanation('new', /the address of BGPPeer tor/), /the machine 02:00:00:00:00:c8/)
+  assert.match(await waitForExplanation('new', /the address of BGPPeer tor/), /host 02:00:00:00:00:c8/)
 })
 
 test('the controller skips an address in a new IPv6 pool that a host responds for', async () => {

@@ -157,8 +157,8 @@ function buildServiceFailures(fixture: AlertsFixture): Readonly<Record<string, F
     'alerts when a BGPPeer references a missing BFD profile': {
       inject: async () => {
         const peer = { myASN: 64_512, peerASN: 64_501, peerAddress: '192.168.1.3', bfdProfile: 'missing' }
-        await cluster.client.apply(buildMetallbObject('BGPPeer', 'held-back', peer, 'v1beta2'))
-        return async () => await cluster.kubectl('delete', 'bgppeer', 'held-back', '-n', 'metallb-system')
+        await cluster.client.apply(buildMetallbObject('BGPPeer', 'invalid', peer, 'v1beta2'))
+        return async () => await cluster.kubectl('delete', 'bgppeer', 'invalid', '-n', 'metallb-system')
       },
       observedExpr: 'sum(metallb_k8s_client_config_stale_bool) == 4',
       minutes: 2,

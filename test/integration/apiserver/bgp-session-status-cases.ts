@@ -158,7 +158,7 @@ test('a wrong peer ASN is reported in a BGPPeer event, the BGPSessionState and t
   await client.delete(buildPeer('password', {}))
   await waitForSessionCount(0) // Otherwise the speaker may receive the correct password first and establish the old session.
   await applyManifests(client, [buildPasswordSecret('right'), buildPeer('asn', { peerASN: 64999 })])
-  const expected = /the peer says it is AS 64501, expected 64999/
+  const expected = /the peer's OPEN has AS 64501, expected 64999/
   await waitForSessionState('asn', expected)
   await waitForPeerEvent('asn', expected)
   assert.match(await kubectl('-n', 'metallb-system', 'describe', 'bgppeer', 'asn'), expected)

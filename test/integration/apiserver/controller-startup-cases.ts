@@ -138,7 +138,7 @@ test('the controller becomes ready and leads without permission to create the me
     await client.apply({ ...role, rules: rules.map(narrow) })
   }
   const pod = await startControllerPod('--ml-secret-name=memberlist', '--deployment=renamed')
-  await pod.program.waitForLog('the memberlist Secret could not be made, will be retried')
+  await pod.program.waitForLog('failed to create the memberlist Secret, will be retried')
   await waitForReadyAndRoute(pod)
   await pod.program.waitForLog('leading')
   await applyManifests(client, narrowed)

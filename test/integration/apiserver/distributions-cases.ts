@@ -133,11 +133,11 @@ async function runCompetingController(name: string, signal: AbortSignal): Promis
 
 test('the controller stops writing a Service that another load balancer has overwritten three times, and reports why', async () => {
   const stopCompetitor = new AbortController()
-  await client.create(buildService('torn'))
-  const competitor = runCompetingController('torn', stopCompetitor.signal)
+  await client.create(buildService('contended'))
+  const competitor = runCompetingController('contended', stopCompetitor.signal)
   const contested = await waitForObject(
     client,
-    { path: SERVICES_PATH, name: 'torn' },
+    { path: SERVICES_PATH, name: 'contended' },
     reportsOtherLoadBalancer,
     'the Service reports otherLoadBalancer',
   )
@@ -146,7 +146,7 @@ test('the controller stops writing a Service that another load balancer has over
     JSON.stringify(getNestedField(contested, 'status', 'conditions')),
     /k3s-cloud-controller-manager keeps .* --disable=/,
   )
-  const patches = listControllerWrites(server, 0).filter((write) => write === 'patch services torn')
+  const patches = listControllerWrites(server, 0).filter((write) => write === 'patch services contended')
   assert.equal(patches.length, 4, 'three address writes and one for the condition')
   const since = server.readAuditEvents().length
   await sleep(QUIET_MS)
@@ -162,7 +162,7 @@ test('the controller stops writing a Service that another load balancer has over
   controller = await startPod(server, { program: 'controller', name: 'controller-2', port: CONTROLLER_PORT })
   await waitForObject(
     client,
-    { path: SERVICES_PATH, name: 'torn' },
+    { path: SERVICES_PATH, name: 'contended' },
     isAssigned,
     'the Service gets an address once the other load balancer is gone',
   )

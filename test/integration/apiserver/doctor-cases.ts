@@ -235,8 +235,8 @@ test('doctor detects a Service with externalTrafficPolicy Local and no local end
 })
 
 test('doctor detects another load balancer that writes the same Services', async () => {
-  const [stopCompetitor, path] = [new AbortController(), `${SERVICES_PATH}/torn`]
-  await client.create(buildService('torn'))
+  const [stopCompetitor, path] = [new AbortController(), `${SERVICES_PATH}/contended`]
+  await client.create(buildService('contended'))
   const competitor = (async () => {
     const body = { status: { loadBalancer: { ingress: [{ ip: '10.0.0.1' }] } } }
     for (; !stopCompetitor.signal.aborted; await sleep(20)) {
@@ -253,7 +253,7 @@ test('doctor detects another load balancer that writes the same Services', async
   pod = await startController()
   await setWebhookEndpoints(client, [pod])
   await waitForFindings('otherLoadBalancer', false)
-  await client.delete(buildService('torn'))
+  await client.delete(buildService('contended'))
 })
 
 test('doctor detects an externally managed webhook certificate that expires soon', async () => {

@@ -87,7 +87,7 @@ const PENDING_SERVICE_CASES: [string, Manifest, RegExp][] = [
   [
     'the requested address is in no pool',
     buildAnnotatedService('third', { 'metallb.io/loadBalancerIPs': '203.0.113.7' }),
-    /no pool holds 203\.0\.113\.7/,
+    /no pool contains 203\.0\.113\.7/,
   ],
 ]
 for (const [name, pending, expectedReason] of PENDING_SERVICE_CASES) {
@@ -98,7 +98,7 @@ for (const [name, pending, expectedReason] of PENDING_SERVICE_CASES) {
     assert.match(out.replaceAll(/\s+/g, ' '), expectedReason, err)
     assert.equal(status, 1)
     const { remediation } = JSON.parse((await run(PLUGIN_PATH, ...explainArgs, '-o', 'json')).out)
-    const [, copied = ''] = /^WHAT HELPS\n([\s\S]*?)^ {2}[A-Z]/m.exec(out) ?? []
+    const [, copied = ''] = /^SUGGESTED FIX\n([\s\S]*?)^ {2}[A-Z]/m.exec(out) ?? []
     assert.deepEqual((await run('sh', '-c', copied)).err, '')
     assert.deepEqual([await waitForAddress(server, pending.metadata.name)], remediation.addresses)
   })
@@ -111,7 +111,7 @@ test("explain accepts kubectl's ways of naming a Service, and the version and pe
   }
   assert.match((await run(PLUGIN_PATH, 'explain', 'svc', 'first', '-n', 'shop')).err, /no Service .* "shop\/first"/)
   assert.match((await run(PLUGIN_PATH, 'version')).out, /^plugin (\S+)\ncontroller \1\n$/)
-  assert.match((await run(PLUGIN_PATH, 'peers')).out, /^No node has a BGP session/)
+  assert.match((await run(PLUGIN_PATH, 'peers')).out, /^No BGP sessions found/)
 })
 
 test('check validates a manifest file against the live cluster', async () => {
@@ -127,7 +127,7 @@ test('check validates a manifest file against the live cluster', async () => {
     /^1 .*poolOverlap\b/s,
   )
   const twice = await runCheck(buildAnnotatedService('a', { 'metallb.io/loadBalancerIPs': address }))
-  assert.match(twice, /change\.json:1:.* is asked for by default\/first too/s)
+  assert.match(twice, /change\.json:1:.* is also requested by default\/first/s)
   const moved = await runCheck(buildMetallbObject('IPAddressPool', 'first', { addresses: ['198.51.100.0/28'] }))
   assert.match(moved, /Services lose their addresses with this change of IPAddressPool first: default\/first/)
   assert.match(
@@ -155,7 +155,7 @@ test('status shows the leader, pool usage and configuration errors', async () =>
   const startMs = performance.now()
   const { status, out } = await run(PLUGIN_PATH, 'status', '-n', 'metallb-system')
   assert.ok(performance.now() - startMs < MAX_STATUS_MS)
-  assert.match(out, /^metallb-ts \S+, led by \S+, /)
+  assert.match(out, /^metallb-ts \S+, leader \S+, /)
   assert.match(out, /the last valid pools stay in use/)
   assert.match(out, /\n {2}first +\[#+\.+\] {2}3 of 11 IPv4 addresses in use\n/)
   assert.equal(status, 1)

@@ -251,13 +251,13 @@ test('the GlobalService status reports duplicate and ignored hostname annotation
   await annotate({ 'external-dns.kubernetes.io/hostname': NAME })
   assert.match(
     await waitForReadyReason(first, 'duplicateDnsRecord'),
-    /^the annotation .+ of Service default\/shop has the name/,
+    /^annotation .+ of Service default\/shop also lists the hostname/,
   )
   await annotate({
     'external-dns.kubernetes.io/hostname': null,
     'external-dns.alpha.kubernetes.io/hostname': 'old.example.com',
   })
-  assert.match(await waitForReadyReason(first, 'hostnameIgnored'), /nobody writes the name old\.example\.com/)
+  assert.match(await waitForReadyReason(first, 'hostnameIgnored'), /the hostname old\.example\.com is not published/)
   await annotate({ 'external-dns.alpha.kubernetes.io/hostname': null })
   await waitForReadyReason(first, 'Ready')
   const crd = { path: CRDS_PATH, name: 'dnsendpoints.externaldns.k8s.io' }
@@ -266,7 +266,7 @@ test('the GlobalService status reports duplicate and ignored hostname annotation
   await second.client.apply(globalService([NAME]))
   assert.match(
     await waitForReadyReason(second, 'dnsEndpointNotWritten'),
-    /there is no definition dnsendpoints\.externaldns\.k8s\.io/,
+    /the CRD dnsendpoints\.externaldns\.k8s\.io does not exist/,
   )
 })
 

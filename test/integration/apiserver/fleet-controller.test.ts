@@ -233,7 +233,7 @@ test("each fleet controller reports the fleet's state and publishes the rank of 
 
 test('the order of spec.clusters determines the ranks, and clusters with different specs report the mismatch', async () => {
   await getCluster('a').server.client.apply(buildFailoverService('b', 'a'))
-  assert.match(await waitForReadyReason('a', 'specMismatch'), /^cluster b has another spec\.clusters in /)
+  assert.match(await waitForReadyReason('a', 'specMismatch'), /^cluster b has a different spec\.clusters in /)
   const { spec, ...object } = buildFailoverService('b', 'a')
   // This is the default value.
   await getCluster('b').server.client.apply({ ...object, spec: { ...Object(spec), ttl: '10s' } })
@@ -251,7 +251,7 @@ test('a drained cluster gets a worse rank and keeps it when another fleet contro
   await waitForRank('a', '5')
   const one = getCluster('a')
   const standby = startFleetController('a', one.server)
-  await standby.waitForLog('another fleet controller leads')
+  await standby.waitForLog('another fleet controller is the leader')
   const { resourceVersion } = (await one.server.client.get(`${SERVICES}/demo`)).metadata
   assert.equal(await one.program.stop(), 0)
   one.program = standby
@@ -435,9 +435,9 @@ test('the fleet controller reports an unusable kubeconfig until it is replaced, 
   const { server, program } = getCluster('b')
   const good = buildClusterSecret(getCluster('a'))
   await server.client.apply(buildClusterSecret(getCluster('a'), 'expired-token'))
-  assert.match(await waitForReadyReason('b', 'credentialsRefused'), /^cluster a refuses our credentials: /)
+  assert.match(await waitForReadyReason('b', 'credentialsRefused'), /^cluster a rejected the credentials: /)
   await server.client.apply({ ...good, stringData: { kubeconfig: '{"token": "half-a-token' } })
-  assert.match(await waitForReadyReason('b', 'badKubeconfig'), /^Secret cluster-a: this is no kubeconfig/)
+  assert.match(await waitForReadyReason('b', 'badKubeconfig'), /^Secret cluster-a: invalid kubeconfig/)
   await server.client.apply(good)
   await waitForStatusMessage('b', 'a serves; b stands by')
   const logText = JSON.stringify(program.lines)

@@ -194,7 +194,7 @@ test('a duplicate hostname or one outside all zones is reported only on the offe
     await waitForReadyReason('too-late', 'hostnameConflict'),
     /^GlobalService default\/shop is older and has shop\.lb\.example\.com/,
   )
-  assert.match(await waitForReadyReason('out', 'hostnameInNoZone'), /^shop\.example\.org is in no zone/)
+  assert.match(await waitForReadyReason('out', 'hostnameInNoZone'), /^shop\.example\.org is not in any zone/)
   const shop = await server.client.get(`${GLOBAL}/shop`)
   assert.doesNotMatch(JSON.stringify(getNestedField(shop, 'status', 'conditions')), /hostname/)
 })
@@ -290,7 +290,7 @@ test("helm upgrade leaves PowerDNS, HAProxy, their keys and the balancer's Globa
 })
 
 const mentionsHaproxy = (one: Manifest | undefined) =>
-  /\nHAProxy takes no orders.*: Pod balancer-/.test(String(getNestedField(getReadyCondition(one), 'message')))
+  /\ncannot update HAProxy.*: Pod balancer-/.test(String(getNestedField(getReadyCondition(one), 'message')))
 
 test('GlobalServices report an undelegated zone and unreachable HAProxy and PowerDNS Pods', async () => {
   balancer.signal('SIGKILL')

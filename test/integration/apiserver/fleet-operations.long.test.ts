@@ -66,7 +66,7 @@ async function followRunbook(runbook: string, cause: RegExp, alert: string = run
 
 async function assertHealthy(): Promise<void> {
   await waitForOutput('kubectl --context b get globalservices', /shop 203\.0\.113\.10 a a serves; b stands by/)
-  await waitForOutput('kubectl metallb fleet status', /SERVICES 1 fine .* 2 of 2 can be read/)
+  await waitForOutput('kubectl metallb fleet status', /SERVICES 1 healthy .* 2 of 2 reachable/)
   phases.push({ series: await fixture.b.scrape(), alerts: [] })
 }
 
@@ -204,7 +204,7 @@ test('the MetalLBGlobalServiceNotServed runbook finds a cluster whose Pods do no
 
 test('the runbook, fleet drain and fleet switch each report clusters without endpoints', async () => {
   for (const cluster of [fixture.a, fixture.b]) await cluster.setEndpoints(false)
-  await followRunbook('MetalLBGlobalServiceNotServed', /1 served by nobody .* a has no endpoints.* b has no endpoints/)
+  await followRunbook('MetalLBGlobalServiceNotServed', /1 unavailable .* a has no endpoints.* b has no endpoints/)
   await fixture.a.setEndpoints(true)
   await waitForOutput('kubectl --context a get globalservices', /a serves; b has no endpoints/)
   const { status, out } = await fixture.run('kubectl metallb fleet drain a --context a')
@@ -231,7 +231,7 @@ test('the MetalLBFleetClusterDown runbook finds a lost cluster', async () => {
   await fixture.a.server.kill()
   await followRunbook(
     'MetalLBFleetClusterDown',
-    /1 of 2 cannot be read a cannot be read for \d+ s cluster a cannot be reached/,
+    /1 of 2 unreachable a is unreachable for \d+ s cluster a cannot be reached/,
   )
   await fixture.a.server.start()
   await fixture.a.setBackendUp(true)
@@ -274,7 +274,7 @@ function findRbacMismatches({ server }: FleetGuideCluster, name: string): readon
 test('the fleet controller and the remote reader account have exactly the RBAC permissions that they use', async () => {
   const { b } = fixture
   const standby = await b.startFleetController('fleet-standby', b.metricsPort + 10)
-  await standby.waitForLog('another fleet controller leads')
+  await standby.waitForLog('another fleet controller is the leader')
   await standby.stop()
   // Deleting an object makes the fleet controller read its CRD.
   const advertisement = buildMetallbObject('BGPAdvertisement', 'short-lived', {})

@@ -130,7 +130,7 @@ test('events, doctor and status name the nodes and the port when two speakers re
 })
 
 test('when only BFD connects two speakers, the blocked gossip port is reported as an error and each address keeps one owner', async (context) => {
-  const message = 'node-1 and node-2 reach each other only by the watch'
+  const message = 'node-1 and node-2 reach each other only by BFD'
   await fixture.speaker('node-3').kill()
   const diedMs = monotonicMs()
   await waitForNodeWarnings('gossipPortBlocked', message)

@@ -63,12 +63,12 @@ test('the informer resyncs after the API server is killed and restarted, and log
     await server.client.delete(buildService('web-2-1'))
     await waitForInformerSync(server, listener)
     // A starting API server may respond and then fail again. Each transition must be logged exactly once.
-    const transitions = log.flatMap((line) => /the API server (answers|does not answer)/.exec(line)?.[1] ?? [])
+    const transitions = log.flatMap((line) => /the API server is (reachable|unreachable)/.exec(line)?.[1] ?? [])
     assert.deepEqual(
       transitions,
-      transitions.map((_, index) => (index % 2 === 0 ? 'does not answer' : 'answers')),
+      transitions.map((_, index) => (index % 2 === 0 ? 'unreachable' : 'reachable')),
     )
-    assert(transitions.length >= 2 && transitions.at(-1) === 'answers')
+    assert(transitions.length >= 2 && transitions.at(-1) === 'reachable')
   })
 })
 
@@ -174,7 +174,7 @@ const captureRequestError = async (config: KubeConfig): Promise<KubeError> => {
 test('the API client reports a certificate from an unknown CA as unavailable', async () => {
   const { kind, message } = await captureRequestError(buildKubeConfig(server.url, server.adminToken, null))
   assert.equal(kind.code, 'unavailable')
-  assert.match(message, /^GET \/api\/v1\/services: no answer from 127\.[\d.]+:\d+: its certificate /)
+  assert.match(message, /^GET \/api\/v1\/services: no response from 127\.[\d.]+:\d+: (?:the server )?certificate /)
 })
 
 test('the API client reports an unknown token as unauthorized', async () => {
@@ -201,7 +201,9 @@ test('the informer logs a missing RBAC permission with verb and resource, and an
   await source.stop()
   api.close()
   assert.equal(listener.batches, 1)
-  const logged = log.filter((line) => line.includes('cannot list services: our service account lacks a right'))
+  const logged = log.filter((line) =>
+    line.includes('cannot list services: the service account is missing an RBAC permission'),
+  )
   assert.equal(logged.length, 1)
   assert.match(logged[0] ?? '', /system:serviceaccount:metallb-system:speaker.*cannot list resource \\"services\\"/)
 })

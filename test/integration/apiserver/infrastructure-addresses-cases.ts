@@ -150,7 +150,7 @@ test('the webhook warns about a pool that covers the whole node network and sugg
 
 test('duplicate address detection finds an idle external host, and the next Service skips its address', async () => {
   await waitForSpeakerStatus('node-1', 'externalHosts', [PRINTER])
-  await waitForOutput(buildCliCommand(`explain address ${PRINTER.address}`), /in use by the machine 02:00:00:00:00:03/)
+  await waitForOutput(buildCliCommand(`explain address ${PRINTER.address}`), /in use by host 02:00:00:00:00:03/)
   assert.equal(await createAndAwaitAddress('web', 'lan'), '192.168.1.4')
 })
 

@@ -129,7 +129,7 @@ test('the speaker applies new BGP configuration although a BGPPeer for another n
 
 test('an invalid BGPPeer for this node freezes its BGP configuration, while new pools, Services and layer 2 keep working', async () => {
   await applyManifests(client, [buildPeer('spine', '10.0.0.3', NODE_NAME, { bfdProfile: 'none' })])
-  await waitForErrorSummary(`speaker-${NODE_NAME}`, /^BGP stays as it was/)
+  await waitForErrorSummary(`speaker-${NODE_NAME}`, /^the last valid BGP configuration stays in use/)
   await controller.waitForLog((line) => isUnknownProfileLine(line) && String(line['object']).endsWith('/spine'))
   await waitForErrorSummary('controller', /^$/)
   await applyManifests(client, [buildPool('more', '198.51.100.0/24')])
@@ -164,7 +164,7 @@ test('the stored last valid configuration has no passwords, and after a restart 
   ])
   await waitForErrorSummary(`speaker-${NODE_NAME}`, /^$/)
   await client.delete(SECRET)
-  await waitForErrorSummary(`speaker-${NODE_NAME}`, /BGP on node-1 stays as it was/)
+  await waitForErrorSummary(`speaker-${NODE_NAME}`, /the last valid BGP configuration on node-1 stays in use/)
   await restartBoth()
   await speaker.waitForLog('ready')
   const address = await waitForAddress(server, 'held')
@@ -179,7 +179,7 @@ test('components that start with invalid pools use the last valid pools', async 
     kind: 'ValidatingWebhookConfiguration',
     metadata: { name: 'metallb-webhook-configuration' },
   })
-  await applyManifests(client, [buildPool('clash', '192.0.2.128/25')])
+  await applyManifests(client, [buildPool('overlap', '192.0.2.128/25')])
   await waitForErrorSummary('controller', /the last valid pools stay in use/)
   await restartBoth()
   await speaker.waitForLog('ready')
@@ -199,7 +199,7 @@ test('without a last valid configuration, a new Service reports why it is pendin
   const target = { path: SERVICES_PATH, name: 'waits' }
   const pending = await waitForObject(client, target, isNotConfigured, 'the condition has the reason notConfigured')
   assert.match(String(getNestedField(pending, 'status', 'conditions', 0, 'message')), /IPAddressPool lan/)
-  await client.delete(buildPool('clash'))
+  await client.delete(buildPool('overlap'))
   await waitForAddress(server, 'waits')
   await applyManifests(client, [SECRET])
   await speaker.waitForLog('ready')

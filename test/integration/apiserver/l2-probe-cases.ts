@@ -59,13 +59,13 @@ test("status, explain and doctor report an external host that responds for a Ser
     what: 'an addressConflict event exists',
     deadlineMs: TIMEOUT_MS,
   })
-  const message = `${address}: station ${fixture.client.config.mac} answers for the address on interface eth0 of node-2`
+  const message = `${address}: host ${fixture.client.config.mac} answers for the address on interface eth0 of node-2`
   assert.equal(
     await waitForCliOutput(new RegExp(`default/web ${address} disputed ${message}.* LAYER 2 1 wrong`), 'status'),
     1,
   )
   assert.equal(await waitForCliOutput(new RegExp(message), 'explain', 'service', 'default/web'), 1)
-  assert.equal(await waitForCliOutput(new RegExp(`✗ no speaker hears wrong answers .*${message}`), 'doctor'), 1)
+  assert.equal(await waitForCliOutput(new RegExp(`✗ no speaker gets unexpected replies .*${message}`), 'doctor'), 1)
   const runWhoHas = (node: NodeName) =>
     execFileSync(LAUNCHER, ['who-has', address, '--run-dir', fixture.getRunDirectory(node)], { encoding: 'utf8' })
   assert.equal(runWhoHas('node-1'), '{"instead":"node-2"}\n', 'the owner cannot receive its own reply')

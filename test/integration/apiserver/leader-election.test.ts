@@ -153,7 +153,7 @@ test('a crashed leader that restarts in the same Pod reacquires the Lease ahead 
 
 /** Returns the leader's Pod name from each log line in which this controller reports another leader. */
 const getObservedLeaders = ({ lines }: MetallbProcess) =>
-  lines.flatMap((line) => (line.msg.startsWith('another controller leads') ? [line['leader']] : []))
+  lines.flatMap((line) => (line.msg.startsWith('another controller is the leader') ? [line['leader']] : []))
 const hasLed = ({ lines }: MetallbProcess) => lines.some(({ msg }) => msg === 'leading')
 const isListOfServices = ({ verb, objectRef, user, stage }: AuditEvent) =>
   verb === 'list' &&

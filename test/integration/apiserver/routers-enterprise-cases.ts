@@ -103,7 +103,7 @@ test("4.17, 4.18: vtysh shows the summary and enables message logging, and nc pr
   assert.match(ownPort.stderr, /refused/)
   const debugging = await fixture.execInPod('node-1', 'vtysh', '-c', 'debug bgp neighbor 10.0.1.1')
   assert.deepEqual([debugging.status, debugging.stderr], [0, ''])
-  assert.match(debugging.stdout, /^debug logging for BGP peer router-1 is in the log/)
+  assert.match(debugging.stdout, /^debug logging for BGP peer router-1 is now enabled/)
   const speaker = fixture.speaker('node-1')
   const from = speaker.lines.length
   await fixture.router('router-1').refresh('10.0.2.10')

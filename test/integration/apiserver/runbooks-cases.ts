@@ -134,13 +134,13 @@ test('the runbooks find the causes of an exhausted pool, a pending Service and a
   const third = { placeholders: { 'NAMESPACE/SERVICE': 'default/third' } }
   await assertRunbookFindsCause(
     'MetalLBAllocationFailure',
-    /default\/third pending .* pool small is full:.* WHAT HELPS kubectl /,
+    /default\/third pending .* pool small is full:.* SUGGESTED FIX kubectl /,
     third,
   )
   const unannounced = { placeholders: { 'NAMESPACE/SERVICE': 'default/silent' } }
   await assertRunbookFindsCause(
     'MetalLBServiceNotAnnounced',
-    /silent .* no L2Advertisement .* WHAT HELPS kubectl /,
+    /silent .* no L2Advertisement .* SUGGESTED FIX kubectl /,
     unannounced,
   )
 })
@@ -148,7 +148,7 @@ test('the runbooks find the causes of an exhausted pool, a pending Service and a
 test('the runbooks find the causes of a down BGP session, a down BFD session and a flapping session', async () => {
   await assertRunbookFindsCause(
     'MetalLBBGPSessionDown',
-    /node-1, node-2; BGPPeer tor-1 .* 10\.0\.0\.1 .* nobody listens there/,
+    /node-1, node-2; BGPPeer tor-1 .* 10\.0\.0\.1 .* connection refused/,
     {
       isWithoutPlugin: true,
     },
@@ -170,7 +170,7 @@ test("the address conflict runbook finds the external host that uses a Service's
   client.spawn(['arping', '-U', '-c', '10', '-I', 'eth0', '-S', CONFLICTING_ADDRESS, CONFLICTING_ADDRESS], 'pipe')
   await assertRunbookFindsCause(
     'MetalLBAddressConflict',
-    /default\/first 10\.0\.0\.100 disputed .*station 02:00:\S+ .*on interface eth0 .* \(addressConflict\)/,
+    /default\/first 10\.0\.0\.100 disputed .*host 02:00:\S+ .*on interface eth0 .* \(addressConflict\)/,
   )
 })
 
@@ -179,7 +179,7 @@ test('the runbooks find a firewall that blocks the memberlist port, and then a d
   await fixture.speaker('node-2').kill()
   const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-2' } }
   await cluster.client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown' }] })
-  await assertRunbookFindsCause('MetalLBSpeakerDown', /node-2; [^(]* Kubernetes does not hear from the node/, {
+  await assertRunbookFindsCause('MetalLBSpeakerDown', /node-2; [^(]* the node does not report to Kubernetes/, {
     placeholders: { POD: 'speaker-node-2' },
   })
 })
@@ -187,12 +187,12 @@ test('the runbooks find a firewall that blocks the memberlist port, and then a d
 test('the runbooks find an expiring webhook certificate and an invalid object that the API server accepted', async () => {
   await assertRunbookFindsCause(
     'MetalLBCertificateExpiring',
-    /the certificate of the webhooks ends on .* renew the files in --cert-dir/,
+    /the webhook certificate expires on .* renew the files in --cert-dir/,
   )
   await applyManifests(cluster.client, [buildMetallbObject('BGPAdvertisement', 'tagged', { communities: ['nowhere'] })])
   await assertRunbookFindsCause(
     'MetalLBStaleConfig',
-    /held back by errors .* BGPAdvertisement tagged spec\.communities\[0\]: "nowhere".*"kind":"IPAddressPool"/,
+    /not applied because of errors .* BGPAdvertisement tagged spec\.communities\[0\]: "nowhere".*"kind":"IPAddressPool"/,
   )
 })
 

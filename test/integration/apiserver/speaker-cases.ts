@@ -313,7 +313,7 @@ test('the speaker ignores the exclusion label when every Node is an excluded con
     await server.client.request('PATCH', `/api/v1/nodes/${NODE}`, request)
   }
   await labelNode(labels)
-  const web = await createAssignedService('lonely', '192.0.2.9')
+  const web = await createAssignedService('single', '192.0.2.9')
   await startSpeaker()
   await waitForArpReplies('192.0.2.9', true)
   const selector = encodeURIComponent(`involvedObject.kind=Node,reason=excludeLabelIgnored`)
@@ -324,7 +324,7 @@ test('the speaker ignores the exclusion label when every Node is an excluded con
   })
   await labelNode(Object.fromEntries(Object.keys(labels).map((key) => [key, null])))
   await server.client.delete(web)
-  await waitForNoL2Status('lonely')
+  await waitForNoL2Status('single')
 })
 
 const getStateResult = (object: Manifest | undefined) => getNestedField(object, 'status', 'result')
@@ -391,7 +391,7 @@ function listsAdvertisements({ user, verb, objectRef, responseStatus }: AuditEve
 
 test('the speaker keeps announcing when the CRDs are deleted, but withdraws when an advertisement is deleted', async () => {
   const speaker = await startSpeaker()
-  const web = await createAssignedService('lasting', '192.0.2.10')
+  const web = await createAssignedService('persistent', '192.0.2.10')
   await waitForArpReplies('192.0.2.10', true)
   await removeCrds(server.client)
   await speaker.waitForLog(

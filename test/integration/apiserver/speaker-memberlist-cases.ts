@@ -105,7 +105,7 @@ test('without the API server, failover works and a restarted speaker rejoins the
   await fixture.getSpeaker('node-2').waitForLog('the API server is unreachable; continuing with the cached objects')
   await killAndAssertFailover('node-1')
   const again = await fixture.startSpeaker('node-1')
-  await again.waitForLog(({ msg }) => msg.startsWith('cannot list speaker Pods; the addresses of the Nodes'))
+  await again.waitForLog(({ msg }) => msg.startsWith('cannot list speaker Pods; falling back to the Node addresses'))
   const { nodes } = await again.waitForLog('joined the memberlist')
   assert.deepEqual(nodes, ['node-2'])
   await prober.waitForSoleOwner(fixture.getMac('node-1'))
@@ -132,7 +132,7 @@ test('the speaker records an addressConflict event with the MAC of an external h
     const [event] = events.values()
     assert.match(
       String(getNestedField(event, 'message')),
-      new RegExp(`^station ${EXTERNAL_HOST_MAC} on interface eth0 of node "node-1"`),
+      new RegExp(`^host ${EXTERNAL_HOST_MAC} on interface eth0 of node "node-1"`),
     )
     assert.equal(getNestedField(event, 'type'), 'Warning')
     const { metadata } = await fixture.server.client.get('/api/v1/namespaces/default/services/web')

@@ -147,7 +147,7 @@ async function createSessionState(client: ApiClient, node: string, peer: string)
 export async function writeSpeakerConditions(
   client: ApiClient,
   node: string,
-  { said: messages, fields }: Readonly<{ said: Readonly<Record<string, string>>; fields: object }>,
+  { messages, fields }: Readonly<{ messages: Readonly<Record<string, string>>; fields: object }>,
 ): Promise<void> {
   const object = buildMetallbObject('ConfigurationState', `speaker-${node}`, {})
   await client.create(object)

@@ -72,7 +72,7 @@ test('the UI lists unhealthy Services first, and a click shows the cause and a s
     .getByRole('link', { name: /default\/late/ })
     .first()
     .click()
-  await page.getByRole('heading', { name: 'What would help' }).waitFor()
+  await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
   assert.match(await page.locator('#answer').innerText(), /has no address.*edge[\s\S]*kubectl/)
   await page.close()
 })
@@ -105,7 +105,7 @@ test('the UI shows L2 probe results, indirectly reachable speakers and the numbe
   const relayed = 'worker-1 and worker-2 reach each other only through worker-3: open port 7946'
   const results = [{ result: 'OK', node: 'worker-1', addresses: [await waitForAddress(server, 'web')] }]
   await writeSpeakerConditions(server.client, 'worker-2', {
-    said: { speakerIndirectOnly: relayed },
+    messages: { speakerIndirectOnly: relayed },
     fields: { l2Probe: { ok: 1, results }, forwardedConnections: 12 },
   })
   const page = await openPage(UI_URL)
@@ -162,7 +162,7 @@ test('the UI lets the keyboard select a Service and keeps the focus when the dat
 for (const viewport of VIEWPORTS) {
   test(`the UI has no horizontal overflow and no axe accessibility violations in the ${viewport.name} viewport`, async () => {
     const page = await openPage(`${UI_URL}#service/default/late`, viewport)
-    await page.getByRole('heading', { name: 'What would help' }).waitFor()
+    await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
     if (viewport.name === 'wall')
       await page
         .getByRole('link', { name: /default\/api/ })
@@ -218,8 +218,8 @@ test('the UI exports to a standalone HTML file that renders 2,000 Services withi
   execFileSync(LAUNCHER, ['page', '-o', path, '--run-dir', dirname(String(listening?.['socket']))])
   const html = readFileSync(path, 'utf8')
   const page = await openPage(`${pathToFileURL(path).href}#service/default/late`)
-  await page.getByRole('heading', { name: 'What would help' }).waitFor()
-  assert.match(await page.locator('#freshness').innerText(), /^Written /)
+  await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
+  assert.match(await page.locator('#freshness').innerText(), /^Snapshot taken /)
   await page.close()
 
   const [, json = ''] = /id="data">(.*?)<\/script>/.exec(html) ?? []
@@ -258,7 +258,7 @@ test('the UI reports that the controller is unreachable and how to reconnect', a
   await page.goto(UI_URL)
   await page.locator('#service-list a').first().waitFor()
   await controller?.stop()
-  await page.locator('#freshness', { hasText: 'run kubectl metallb page again' }).waitFor()
+  await page.locator('#freshness', { hasText: 'run kubectl metallb ui again' }).waitFor()
   assert.ok((await page.locator('#service-list a').count()) > 0)
   await page.close()
 })

@@ -62,7 +62,7 @@ export const ADMISSION_STEPS: readonly AdmissionStep[] = [
   create(
     'is denied in another namespace',
     inWrongNamespace(buildPool('c', '10.3.0.0/24')),
-    'only counts in metallb-system',
+    'only takes effect in metallb-system',
   ),
 
   create(

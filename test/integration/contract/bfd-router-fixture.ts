@@ -133,7 +133,7 @@ function areLinksUp(pid: string): boolean {
  */
 async function startPeerProcess(): Promise<PeerProcess> {
   const peer = new PeerProcess()
-  await peer.call('told')
+  await peer.call('listReceived')
   return peer
 }
 
@@ -160,7 +160,7 @@ export async function createKernelBfdFixture(at: Readonly<Record<'near' | 'far',
       createVethPairs(peer, [''])
       await waitForLinksUp(String(peer.process.pid))
     },
-    sendRaw: async (spec) => void (await peer.call('strange', spec)),
+    sendRaw: async (spec) => void (await peer.call('sendRaw', spec)),
     nowMs: () => performance.now(),
     advance: (ms) => sleep(ms),
     async waitUntil(condition) {

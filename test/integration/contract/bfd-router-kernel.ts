@@ -101,8 +101,8 @@ defineTest('treats the same link-local address on two interfaces as two peers', 
   await far.send(first.farSession, buildPacket(4, NEAR_DISCRIMINATOR + 1))
   assert.ok(await fixture.waitUntil(() => near.counters().dropped.interface === 1))
   near.send(second.nearSession, buildPacket(5, FAR_DISCRIMINATOR + 1))
-  assert.ok(await fixture.waitUntil(async () => (await far.told()).length === 1))
-  assert.equal((await far.told())[0]?.session, second.farSession)
+  assert.ok(await fixture.waitUntil(async () => (await far.listReceived()).length === 1))
+  assert.equal((await far.listReceived())[0]?.session, second.farSession)
   near.setEcho(second.nearSession, { intervalUs: 20_000, detectUs: 400_000 })
   assert.ok(await fixture.waitUntil(() => near.sessionCounters(second.nearSession).echoIn >= 5))
   assert.ok((await far.sessionCounters(second.farSession)).looped >= 5)
@@ -133,9 +133,9 @@ for (const [family, at] of FAMILIES) {
       assert.ok(await fixture.waitUntil(() => received.length === 1))
       assert.equal(received[0]?.session, here)
       near.send(here, buildPacket(2, FAR_DISCRIMINATOR))
-      assert.ok(await fixture.waitUntil(async () => (await far.told()).length > 0))
+      assert.ok(await fixture.waitUntil(async () => (await far.listReceived()).length > 0))
       assert.deepEqual(
-        (await far.told()).map(({ bytes }) => bytes[7]),
+        (await far.listReceived()).map(({ bytes }) => bytes[7]),
         [2],
       )
     },
@@ -165,9 +165,9 @@ for (const [family, at] of FAMILIES) {
       )
       near.send(wrong ?? 0, buildPacket(1, FAR_DISCRIMINATOR))
       near.send(right ?? 0, buildPacket(2, FAR_DISCRIMINATOR))
-      assert.ok(await fixture.waitUntil(async () => (await far.told()).length > 0))
+      assert.ok(await fixture.waitUntil(async () => (await far.listReceived()).length > 0))
       assert.deepEqual(
-        (await far.told()).map(({ bytes }) => bytes[7]),
+        (await far.listReceived()).map(({ bytes }) => bytes[7]),
         [2],
       )
     },
@@ -248,7 +248,7 @@ for (const [family, at] of FAMILIES) {
     await fixture.sendRaw({ to: at[0], port: 3785, from: other, ttl: 255, bytes: Buffer.alloc(24), times: 20 })
     await fixture.sendRaw({ to: at[0], port: 3785, from: at[1], ttl: 255, bytes: Buffer.alloc(24), times: 1 })
     assert.ok(await fixture.waitUntil(() => near.sessionCounters(nearSession).looped === 1))
-    assert.deepEqual(await far.told(), [])
+    assert.deepEqual(await far.listReceived(), [])
   })
 }
 

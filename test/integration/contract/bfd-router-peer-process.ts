@@ -38,7 +38,10 @@ async function sendRawDatagrams({ to, port, from, ttl, bytes, times }: RawDatagr
   socket.close()
 }
 
-const extraMethods: Record<string, (...args: never[]) => unknown> = { strange: sendRawDatagrams, told: () => received }
+const extraMethods: Record<string, (...args: never[]) => unknown> = {
+  sendRaw: sendRawDatagrams,
+  listReceived: () => received,
+}
 
 for await (const line of createInterface({ input: process.stdin })) {
   const [method, ...args] = JSON.parse(line, (_, value) =>

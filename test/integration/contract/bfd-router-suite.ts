@@ -22,7 +22,7 @@ type RemoteMethods = Pick<
 /** Asynchronous interface to the far BFD fast path, which may run in another process. */
 export type RemoteBfdFastPath = {
   [Name in keyof RemoteMethods]: (...args: Parameters<RemoteMethods[Name]>) => Promise<ReturnType<RemoteMethods[Name]>>
-} & Readonly<{ told(): Promise<readonly BfdReceivedPacket[]> }>
+} & Readonly<{ listReceived(): Promise<readonly BfdReceivedPacket[]> }>
 
 export type BfdRouterFixture = Readonly<{
   near: BfdFastPath
@@ -112,7 +112,7 @@ export async function exchangeFirstPackets(
   fixture.near.send(nearSession, buildPacket(1, 0))
   await fixture.far.send(farSession, buildPacket(1, 0))
   assert.ok(
-    await fixture.waitUntil(async () => received.length > 0 && (await fixture.far.told()).length > 0),
+    await fixture.waitUntil(async () => received.length > 0 && (await fixture.far.listReceived()).length > 0),
     'both ends receive a packet',
   )
   fixture.near.setSession(nearSession, IDLE_SESSION, false)
@@ -147,8 +147,8 @@ export function defineBfdRouterTests(name: string, createFixture: () => Promise<
       for (let i = 1; i < 5; i++)
         sessions.push(near.openSession(nearSocket, buildBfdPeer(addresses.far, addresses.near, NEAR_DISCRIMINATOR + i)))
       for (const session of sessions) near.send(session, buildPacket(session, FAR_DISCRIMINATOR))
-      assert.ok(await fixture.waitUntil(async () => (await far.told()).length === sessions.length))
-      const arrivals = await far.told()
+      assert.ok(await fixture.waitUntil(async () => (await far.listReceived()).length === sessions.length))
+      const arrivals = await far.listReceived()
       assert.deepEqual(new Set(arrivals.map(({ from }) => from.address)), new Set([addresses.near]))
       assert.deepEqual(new Set(arrivals.map(({ ttl, session }) => `${ttl} ${session}`)), new Set([`255 ${farSession}`]))
       const ports = arrivals.map(({ from }) => from.port)

@@ -38,7 +38,7 @@ function createSimulatedFactory(at: Readonly<Record<'near' | 'far', string>>): (
 
 /** Wraps a simulated fast path in the asynchronous interface of one that runs in another process. */
 function wrapAsRemote(fastPath: SimBfdFastPath): RemoteBfdFastPath {
-  const received: Awaited<ReturnType<RemoteBfdFastPath['told']>>[number][] = []
+  const received: Awaited<ReturnType<RemoteBfdFastPath['listReceived']>>[number][] = []
   fastPath.listen({
     onPacket: (arrival) => received.push(arrival),
     onDetectionTimeout: () => undefined,
@@ -53,7 +53,7 @@ function wrapAsRemote(fastPath: SimBfdFastPath): RemoteBfdFastPath {
     setEcho: async (...args) => fastPath.setEcho(...args),
     sessionCounters: async (...args) => fastPath.sessionCounters(...args),
     closeSession: async (...args) => fastPath.closeSession(...args),
-    told: async () => [...received],
+    listReceived: async () => [...received],
   }
 }
 

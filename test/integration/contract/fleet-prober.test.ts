@@ -82,10 +82,10 @@ const CASES: readonly (readonly [string, HealthCheckConfig, ((socket: Socket) =>
   ['an HTTP server that returns 200', HTTP, respondWith('200 OK'), ''],
   ['an HTTP server that returns 500', HTTP, respondWith('500 Internal Server Error'), 'HTTP status 500'],
   ['an HTTP server that redirects', HTTP, respondWith('302 Found\r\nLocation: /'), 'HTTP status 302'],
-  ['an HTTP server that never responds', { ...HTTP, timeoutMs: 300 }, neverRespond, 'no answer within 300 ms'],
-  ['a closed HTTP port', HTTP, null, 'nobody listens there'],
+  ['an HTTP server that never responds', { ...HTTP, timeoutMs: 300 }, neverRespond, 'no response within 300 ms'],
+  ['a closed HTTP port', HTTP, null, 'connection refused'],
   ['a TCP port that accepts connections', TCP, neverRespond, ''],
-  ['a closed TCP port', TCP, null, 'nobody listens there'],
+  ['a closed TCP port', TCP, null, 'connection refused'],
 ]
 
 for (const [name, check, onConnection, why] of CASES) {
@@ -137,7 +137,7 @@ test('Prober caps concurrent probes of 600 unresponsive members at 500 without d
   const members = Object.fromEntries(Array.from({ length: 600 }, (_, at) => [`slow-${at}`, slow]))
   const prober = createProber(context, { ...members, good: { check: HTTP, probeAddresses: [healthy], tenant: '' } })
   const listReasons = () => Object.keys(members).map((key) => prober.getHistory(key)?.reason)
-  await waitUntil(() => listReasons().every((why) => why === 'no answer within 3000 ms'))
+  await waitUntil(() => listReasons().every((why) => why === 'no response within 3000 ms'))
   maxHanging = 0
   let before = { good, ended }
   // Wait for three probes of the healthy member while the slow members occupy all their slots and none is released.

@@ -16,7 +16,7 @@ type Responder = (socket: Socket) => void
 const OK_RESPONSE = 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok'
 const HEADER_BYTES = OK_RESPONSE.length - 2
 const CLOSED = 'the connection was closed without a response'
-const NO_RESPONSE = `no answer within ${HEALTH_PROBE_TIMEOUT_MS} ms`
+const NO_RESPONSE = `no response within ${HEALTH_PROBE_TIMEOUT_MS} ms`
 const TOO_LARGE = 'the response headers are too large'
 const NOT_HTTP = 'the response is not HTTP'
 
@@ -154,10 +154,10 @@ test('HTTP probe escapes line breaks in the path to prevent header injection', a
 test('HTTP probe fails on a closed port or an unknown node address, and does not resolve host names', async (context) => {
   const { port, close } = await serve(context, sendAndClose(OK_RESPONSE))
   close()
-  assert.deepEqual(await probePort(port), { ok: false, reason: 'nobody listens there' })
+  assert.deepEqual(await probePort(port), { ok: false, reason: 'connection refused' })
   const unknown = { ok: false, reason: 'the address of this node is not known yet' }
   assert.deepEqual(await probePort(port, '/', null), unknown)
-  assert.deepEqual(await probePort(port, '/', 'localhost'), { ok: false, reason: "'localhost' is no IP address" })
+  assert.deepEqual(await probePort(port, '/', 'localhost'), { ok: false, reason: "'localhost' is not an IP address" })
 })
 
 test('HTTP probe accepts a truncated response exactly when its headers are complete', async (context) => {
@@ -186,7 +186,7 @@ test('HTTP probe returns a result for randomly corrupted responses', async (cont
     for (let times = 1 + randomInt(3); times > 0; times--) bytes[randomInt(bytes.length)] = randomInt(256)
     const result = await probePort(port)
     if (result.ok) good++
-    else assert.match(result.reason, /^(?:the answer |the connection |the head )/, bytes.toString('latin1'))
+    else assert.match(result.reason, /^(?:HTTP status |the response |the connection )/, bytes.toString('latin1'))
   }
   assert.ok(good > 50 && good < 350, `${good} of 400 probes passed, so the mutations do not exercise both outcomes`)
 })
@@ -195,10 +195,10 @@ test('HTTP probe in progress does not keep the process alive', async (context) =
   const { port } = await serve(context, () => undefined)
   const module = join(import.meta.dirname, '../../../src/health/probe.ts')
   const script = `
-    const { openHttpProbe } = await import(${JSON.stringify(module)})
+    const { createHttpProbe } = await import(${JSON.stringify(module)})
     const startMs = performance.now()
     process.on('exit', () => console.log(performance.now() - startMs))
-    openHttpProbe({ address: () => '127.0.0.1' })({ port: ${port}, path: '/' })
+    createHttpProbe({ address: () => '127.0.0.1' })({ port: ${port}, path: '/' })
   `
   const child = spawnSync(process.execPath, ['--input-type=module', '-e', script], {
     encoding: 'utf8',
@@ -239,6 +239,6 @@ test('health checks with the real HTTP probe track a server that starts, stops a
   await waitForChange()
   await serve(context, sendAndClose(OK_RESPONSE), ['127.0.0.1', port])
   await waitForChange()
-  const passing = 'passing: 2 good answers in a row'
-  assert.deepEqual(changes, [passing, 'failing: nobody listens there', passing])
+  const passing = 'passing: 2 consecutive successful probes'
+  assert.deepEqual(changes, [passing, 'failing: connection refused', passing])
 })

@@ -169,15 +169,15 @@ const BROKEN_RESPONSES: [string, Handler, KubeError['kind']['code'], RegExp][] =
     'unavailable',
     /larger than 8 MiB/,
   ],
-  ['a server that never responds', () => {}, 'timeout', /nothing came for 0\.2 s/],
-  ['a response that stalls halfway', (_, response) => response.write('{"a":'), 'timeout', /nothing came/],
+  ['a server that never responds', () => {}, 'timeout', /no data received for 0\.2 s/],
+  ['a response that stalls halfway', (_, response) => response.write('{"a":'), 'timeout', /no data received/],
   [
     'a response that is cut off halfway',
     (_, response) => void response.write('{"a":', () => response.destroy()),
     'unavailable',
-    /no answer from 127\.0\.0\.1:\d+: the connection was cut/,
+    /no response from 127\.0\.0\.1:\d+: connection reset/,
   ],
-  ['a connection closed without a response', (request) => request.destroy(), 'unavailable', /the connection was cut/],
+  ['a connection closed without a response', (request) => request.destroy(), 'unavailable', /connection reset/],
 ]
 for (const [name, handler, code, message] of BROKEN_RESPONSES) {
   test(`Kubernetes client throws a typed error for ${name}`, async (context) => {
@@ -190,7 +190,7 @@ for (const [name, handler, code, message] of BROKEN_RESPONSES) {
 test('Kubernetes client reports a refused connection as unavailable', async () => {
   const api = createKubeClient(buildConfig(9), { userAgent: 'test/1' })
   const { message, kind } = await captureError(api.request(GET))
-  assert.match(message, /no answer from 127\.0\.0\.1:9: the connection is refused/)
+  assert.match(message, /no response from 127\.0\.0\.1:9: connection refused/)
   assert.equal(kind.code, 'unavailable')
   api.close()
 })

@@ -313,7 +313,7 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       assert.equal(errors.length, 1)
       assert.match(
         errors[0]?.msg ?? '',
-        /^cannot list services: our service account lacks a right; check the ClusterRole/,
+        /^cannot list services: the service account is missing an RBAC permission; check the ClusterRole/,
       )
       assert.match(errors[0]?.error ?? '', /User "x" cannot list resource "services"/)
       assert.deepEqual(fixture.recorder.drainEvents(), ['applied a'])
@@ -346,7 +346,7 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       }
       const messages = fixture.log.filter(({ msg }) => / services|services /.test(msg)).map(({ msg }) => msg)
       const [failure] = messages
-      assert.match(failure ?? '', /^cannot watch services: our service account lacks a right/)
+      assert.match(failure ?? '', /^cannot watch services: the service account is missing an RBAC permission/)
       assert.deepEqual(messages, [failure, 'services can be read now', failure, 'services can be read now'])
     },
   ],
@@ -384,7 +384,7 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       const start = fixture.createSource({ optional: 'ifUndefined' }).start(fixture.recorder)
       const started = start.then(() => (isStarted = true))
       await fixture.waitUntil('the missing permission is logged', () =>
-        fixture.log.some(({ msg }) => msg.includes('lacks a right')),
+        fixture.log.some(({ msg }) => msg.includes('is missing an RBAC permission')),
       )
       assert.equal(isStarted, false)
       status = 404
@@ -479,7 +479,7 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       const messages = fixture.log.filter(({ msg }) => msg.startsWith('the API server'))
       assert.deepEqual(
         messages.map(({ msg }) => msg),
-        ['the API server is unreachable; continuing with the cached objects', 'the API server answers'],
+        ['the API server is unreachable; continuing with the cached objects', 'the API server is reachable again'],
       )
       assert.match(messages[0]?.error ?? '', /etcd is away/)
     },

@@ -73,7 +73,7 @@ export async function assertNetworkError(
     (thrown: { name: string; kind: { code: string }; message: string }) => {
       assert.equal(thrown.name, 'OperationalError')
       assert.equal(thrown.kind.code, code, thrown.message)
-      assert.match(thrown.message, /^(?:cannot .+: .+|'.*' is no IP address)$/)
+      assert.match(thrown.message, /^(?:cannot .+: .+|'.*' is not an IP address)$/)
       return true
     },
   )

@@ -85,13 +85,13 @@ export function defineCloseTests(defineTest: DefineSocketsTest): void {
     'a half-closed stream keeps receiving, and closes without an error once both sides end',
     async (fixture) => {
       const { near, far, server } = await connectRecordedPair(fixture)
-      near.stream.write(toLatin1Bytes('last words'))
+      near.stream.write(toLatin1Bytes('final data'))
       near.stream.end()
       near.stream.end()
       await fixture.waitUntil(() => far.log.includes('end'), 'the far side receives the end')
       assert.equal(near.stream.write(toLatin1Bytes('after the end')), false)
       await fixture.waitForDelivery()
-      assert.deepEqual([far.log, far.text, near.log], [['data', 'end'], 'last words', []])
+      assert.deepEqual([far.log, far.text, near.log], [['data', 'end'], 'final data', []])
       far.stream.write(Buffer.alloc(100_000, 'y'))
       far.stream.end()
       await fixture.waitUntil(() => near.closed && far.closed, 'both are closed')

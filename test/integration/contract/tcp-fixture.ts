@@ -83,10 +83,10 @@ export async function assertReset(
   const dialled = dialServer(server, options).then((stream) => new StreamRecorder(stream), getErrorMessage)
   await meanwhile?.()
   const outcome = await dialled
-  if (typeof outcome === 'string') assert.match(outcome, /broke the connection/)
+  if (typeof outcome === 'string') assert.match(outcome, /connection reset by peer/)
   else {
     await waitUntil(() => outcome.closed, 'the connection to close', TIMEOUT_MS)
-    assert.match(outcome.error?.message ?? '', /broke the connection/)
+    assert.match(outcome.error?.message ?? '', /connection reset by peer/)
   }
   assert.equal(server.accepted.length, before)
 }

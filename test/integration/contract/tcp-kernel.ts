@@ -96,7 +96,7 @@ const DIAL_ERRORS: readonly (readonly [string, Parameters<typeof dialTcp>[0], st
     'a closed port',
     { to: CLOSED_IPV4, timeoutMs: TIMEOUT_MS },
     'refused',
-    /^cannot connect to 127\.0\.0\.1 port 9: nobody listens there$/,
+    /^cannot connect to 127\.0\.0\.1 port 9: connection refused$/,
   ],
   [
     'a non-local IPv4 source address',
@@ -114,13 +114,13 @@ const DIAL_ERRORS: readonly (readonly [string, Parameters<typeof dialTcp>[0], st
     'a source address of the other IP family',
     { to: CLOSED_IPV4, from: 'fd00::1', timeoutMs: TIMEOUT_MS },
     'noAddress',
-    /one is IPv4, the other IPv6$/,
+    /the source and destination are in different IP families$/,
   ],
   [
     'a link-local source without an interface',
     { to: CLOSED_IPV6, from: 'fe80::1', timeoutMs: TIMEOUT_MS },
     'noAddress',
-    /fe80::1 needs its interface, as in fe80::1%eth0$/,
+    /the link-local address fe80::1 needs an interface, as in fe80::1%eth0$/,
   ],
   [
     'a link-local source on a missing interface',
@@ -132,7 +132,7 @@ const DIAL_ERRORS: readonly (readonly [string, Parameters<typeof dialTcp>[0], st
     'a missing device',
     { to: CLOSED_IPV4, device: 'absent', timeoutMs: TIMEOUT_MS },
     'noLink',
-    /for the interface absent: there is no such interface$/,
+    /on interface absent: there is no such interface$/,
   ],
   [
     'an overlong device name',
@@ -144,20 +144,20 @@ const DIAL_ERRORS: readonly (readonly [string, Parameters<typeof dialTcp>[0], st
     'a host name instead of an address',
     { to: { address: 'router', port: 9 }, timeoutMs: TIMEOUT_MS },
     'noAddress',
-    /^'router' is no IP address$/,
+    /^'router' is not an IP address$/,
   ],
   [
     'an overlong password',
     { to: CLOSED_IPV4, md5: 'x'.repeat(81), timeoutMs: TIMEOUT_MS },
     'badPassword',
-    /has 81 bytes, and TCP MD5 takes 80 at most$/,
+    /has 81 bytes, and TCP MD5 allows at most 80$/,
   ],
   ['an empty password', { to: CLOSED_IPV4, md5: '', timeoutMs: TIMEOUT_MS }, 'badPassword', /it is empty$/],
   [
     'a link-local peer without an interface',
     { to: { address: 'fe80::1', port: 9 }, timeoutMs: TIMEOUT_MS },
     'noAddress',
-    /fe80::1 port 9: it needs its interface, as in fe80::1%eth0$/,
+    /fe80::1 port 9: a link-local address needs an interface, as in fe80::1%eth0$/,
   ],
   [
     'a destination without a route',
@@ -214,7 +214,7 @@ test('a BGP TCP socket that is bound to a device neither accepts nor connects th
   const server = await startTcpServer({ peers, device: 'far' }, '::')
   await assertConnects(server, { address: far, device: 'near', md5: MD5_PASSWORD })
   assert.equal(server.accepted[0]?.remote.address, `${near}%far`)
-  await assertRejectsWithCode(dialServer(server, { address: '127.0.0.1' }), 'refused', /nobody listens there$/)
+  await assertRejectsWithCode(dialServer(server, { address: '127.0.0.1' }), 'refused', /connection refused$/)
   closeTcpServer(server)
   const inside = await startTcpServer({ peers, device: 'lo' }, '127.0.0.1')
   await assertConnects(inside, { address: '127.0.0.1', device: 'lo' })
@@ -245,13 +245,13 @@ test('listenTcp explains address, device and password errors', async () => {
   await assertRejectsWithCode(
     startListener('127.0.0.1', port),
     'addressInUse',
-    /^cannot listen on TCP 127\.0\.0\.1 port \d+: something else/,
+    /^cannot listen on TCP 127\.0\.0\.1 port \d+: address already in use/,
   )
   first.close()
   const second = await startListener('127.0.0.1', port)
   second.close()
   await assertRejectsWithCode(startListener('192.0.2.77', 0), 'noAddress', /this machine has no such address$/)
-  await assertRejectsWithCode(startListener('router', 0), 'noAddress', /is no IP address$/)
+  await assertRejectsWithCode(startListener('router', 0), 'noAddress', /is not an IP address$/)
   await assertRejectsWithCode(
     startListener('127.0.0.1', 0, { device: 'absent' }),
     'noLink',
@@ -266,7 +266,7 @@ test('setPeers reports when TCP MD5 keys exhaust socket memory, and rejects peer
   const many = Array.from({ length: 4000 }, (_, i) => [`10.0.${i >> 8}.${i & 255}`, { md5: 'x' }] as const)
   const last = ['127.0.0.8', { md5: 'last' }] as const
   const setMany = () => server.listener.setPeers(new Map([['127.0.0.9', { md5: 'first' }], ...many, last]))
-  const message = /keys is full; raise the sysctl net\.core\.optmem_max$/
+  const message = /no memory for more keys; raise the sysctl net\.core\.optmem_max$/
   assert.throws(setMany, { name: 'OperationalError', message })
   await assertReset(server, { address: '127.0.0.1', from: '127.0.0.8' })
   await assertDropped(server, { address: '127.0.0.1', from: '127.0.0.8', md5: 'last' })

@@ -147,7 +147,7 @@ test('HAProxy keeps an open connection when its cluster stops being a target', a
 })
 
 test('Balancer logs a port without a GlobalService once', () => {
-  const matches = lines.filter((line) => line.includes('port 8080 of the balancer leads to'))
+  const matches = lines.filter((line) => line.includes('port 8080 of the balancer refers to'))
   assert.equal(matches.length, 1)
 })
 
@@ -168,7 +168,10 @@ test('Balancer reports an unreachable HAProxy and resynchronizes it after a rest
     () => balancer.getProblem(SHOP) ?? undefined,
     () => 'HAProxy is not reported as unreachable',
   )
-  assert.match(balancer.getProblem(SHOP)?.message ?? '', /takes no orders, and goes on .*: connect ECONNREFUSED/)
+  assert.match(
+    balancer.getProblem(SHOP)?.message ?? '',
+    /cannot update HAProxy, which keeps its previous backends.*: connect ECONNREFUSED/,
+  )
   assert.equal(balancer.getProblem('default/other'), null)
   haproxy = await startBalancer(plan)
   await waitForCluster('b')

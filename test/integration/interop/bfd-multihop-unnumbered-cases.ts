@@ -38,7 +38,7 @@ import {
 } from './bgp-manifest-builders.ts'
 
 const MULTIHOP = 'udp dport 4784'
-const DETECTION_TIMEOUT_MESSAGE = /nothing was heard for 600 ms/
+const DETECTION_TIMEOUT_MESSAGE = /no packet received for 600 ms/
 /** Four times the routers' detection time. */
 const HUNG_MS = 2400
 

@@ -210,7 +210,7 @@ await suite('BFDProfile options', { concurrency: 4 }, () => {
       const down = await waitForLogEvent(createLogReader(name), 'bfdDown', sinceMs)
       assert.match(
         down.msg,
-        /no echo came back for 300 ms \(Echo Function Failed\)|peer says it is down \(Echo Function/,
+        /no echo packet returned for 300 ms \(Echo Function Failed\)|peer signaled Down \(Echo Function/,
       )
       await removeDropRules(getRouter(name))
       await waitForPeer(name, (entry) => isBgpAndBfdUp(entry) && (entry.bfd?.echo ?? null) !== null)

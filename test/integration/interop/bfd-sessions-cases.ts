@@ -46,10 +46,9 @@ const INTERVAL_MS = 200
  * timer.
  */
 const DETECTION_LIMIT_MS = 3 * INTERVAL_MS + 4000
-const DETECTION_TIMEOUT_MESSAGE = /nothing was heard for 600 ms \(Control Detection Time Expired\)/
+const DETECTION_TIMEOUT_MESSAGE = /no packet received for 600 ms \(Control Detection Time Expired\)/
 /** On a graceful stop, FRR signals the end of the BFD session, whereas BIRD just stops sending. */
-const SHUTDOWN_MESSAGE =
-  kind === 'frr' ? /the peer (?:says it is down|has switched BFD off)/ : DETECTION_TIMEOUT_MESSAGE
+const SHUTDOWN_MESSAGE = kind === 'frr' ? /the peer (?:signaled Down|has disabled BFD)/ : DETECTION_TIMEOUT_MESSAGE
 const BFD_UDP = 'udp dport 3784'
 
 const FORGED_PACKET_COUNT = 10
@@ -89,7 +88,7 @@ const CASES: readonly FailureCase[] = [
     injectFailure: async (router) => router.signal('SIGKILL'),
     bfd: DETECTION_TIMEOUT_MESSAGE,
     // The router's kernel closes the TCP connection, so BGP may notice before BFD.
-    bgp: /BFD: nothing was heard|closed|reset|connection/i,
+    bgp: /BFD: no packet received|closed|reset|connection/i,
     recover: async (router) => {
       await router.stop()
       await startRouter(router)
@@ -118,7 +117,7 @@ const CASES: readonly FailureCase[] = [
     recover: async ({ host }) => setHostLinkState(host.name, 'up'),
   },
   {
-    name: 'unheard',
+    name: 'no-rx',
     title: "BFD times out when the router stops receiving and no longer sends the speaker's discriminator",
     injectFailure: async (router) => addDropRules(router, `input ${BFD_UDP}`),
     bfd: DETECTION_TIMEOUT_MESSAGE,
@@ -126,7 +125,7 @@ const CASES: readonly FailureCase[] = [
     recover: removeDropRules,
   },
   {
-    name: 'mute',
+    name: 'no-tx',
     title: "BFD detects the loss of the router's packets and recovers",
     injectFailure: async (router) => addDropRules(router, `output ${BFD_UDP}`),
     bfd: DETECTION_TIMEOUT_MESSAGE,
@@ -143,7 +142,7 @@ const CASES: readonly FailureCase[] = [
   {
     name: 'cease',
     title: 'a BFD-only failure sends Cease/BFD Down immediately, and BGP reconnects as soon as BFD is up',
-    profile: 'patient',
+    profile: 'tolerant',
     injectFailure: async (router) => addDropRules(router, `input ${BFD_UDP}`, `output ${BFD_UDP}`),
     bfd: DETECTION_TIMEOUT_MESSAGE,
     recover: removeDropRules,
@@ -184,7 +183,7 @@ fixture.write('base', [
   ...buildServiceWithEndpoint('both', ['198.51.100.7', 'fd11::7']),
   buildBfdProfile('quick', buildBfdTimers(INTERVAL_MS)),
   // The router's detection time is 30 s, so it can only learn of the failure from the speaker's BGP NOTIFICATION.
-  buildBfdProfile('patient', { ...buildBfdTimers(INTERVAL_MS, 150), strictStart: true }),
+  buildBfdProfile('tolerant', { ...buildBfdTimers(INTERVAL_MS, 150), strictStart: true }),
   ...(await Promise.all(CASES.map(buildBgpPeer))),
 ])
 for (const { name } of CASES) routers.set(name, fixture.createRouter(kind, name, ['zebra', 'bfdd']))
@@ -280,8 +279,8 @@ await suite(`BFD with ${kind}`, () => {
   })
 
   test('after SIGSTOP and SIGCONT of the speaker, BFD recovers without blaming peers for the pause', async () => {
-    const testCase = CASES.find(({ name }) => name === 'mute')
-    const router = routers.get('mute')
+    const testCase = CASES.find(({ name }) => name === 'no-tx')
+    const router = routers.get('no-tx')
     assert(testCase && router)
     const { address } = getAddresses(testCase)
     await suspendProcess(speaker.pid)
@@ -292,14 +291,14 @@ await suite(`BFD with ${kind}`, () => {
     const sinceMs = Date.now()
     speaker.signal('SIGCONT')
     await waitForBothUp(testCase, router)
-    const ended = createLogReader('mute')().filter(({ atMs, event }) => atMs >= sinceMs && event === 'sessionDown')
+    const ended = createLogReader('no-tx')().filter(({ atMs, event }) => atMs >= sinceMs && event === 'sessionDown')
     const timeouts = ended.filter(({ msg }) => DETECTION_TIMEOUT_MESSAGE.test(msg))
     assert.deepEqual(timeouts, [], "the speaker's own pause is not reported as a peer timeout")
   })
 
   test('BFD ignores forged Down packets that lack the local discriminator', async () => {
-    const testCase = CASES.find(({ name }) => name === 'mute')
-    const router = routers.get('mute')
+    const testCase = CASES.find(({ name }) => name === 'no-tx')
+    const router = routers.get('no-tx')
     assert(testCase && router)
     await waitUntilStable(testCase, router)
     const [sinceMs, before] = [Date.now(), await countIgnoredPackets()]
@@ -313,10 +312,10 @@ await suite(`BFD with ${kind}`, () => {
     await pollUntilDefined(
       async () => ((await countIgnoredPackets()) >= before + FORGED_PACKET_COUNT ? true : undefined),
       async () =>
-        `${(await countIgnoredPackets()) - before} packets were ignored. ${JSON.stringify(createLogReader('mute')(), null, 1)}`,
+        `${(await countIgnoredPackets()) - before} packets were ignored. ${JSON.stringify(createLogReader('no-tx')(), null, 1)}`,
     )
-    const ended = createLogReader('mute')().filter(
-      ({ atMs, msg }) => atMs >= sinceMs && msg.includes('gives no reason'),
+    const ended = createLogReader('no-tx')().filter(
+      ({ atMs, msg }) => atMs >= sinceMs && msg.includes('without a diagnostic'),
     )
     assert.deepEqual(ended, [])
   })
@@ -332,10 +331,10 @@ await suite(`BFD with ${kind}`, () => {
       return Number(/ (\S+)$/.exec(line ?? '')?.[1])
     }
     for (const { name } of CASES) assert.equal(readMetric('metallb_bfd_session_up', name), 1, name)
-    assert.ok(readMetric('metallb_bfd_session_up_events', 'mute') >= 2)
-    assert.ok(readMetric('metallb_bfd_session_down_events', 'mute') >= 1)
-    assert.ok(readMetric('metallb_bfd_control_packet_input', 'mute') > 10)
-    assert.ok(readMetric('metallb_bfd_control_packet_output', 'mute') > 10)
-    assert.equal(readMetric('metallb_bfd_echo_packet_output', 'mute'), 0)
+    assert.ok(readMetric('metallb_bfd_session_up_events', 'no-tx') >= 2)
+    assert.ok(readMetric('metallb_bfd_session_down_events', 'no-tx') >= 1)
+    assert.ok(readMetric('metallb_bfd_control_packet_input', 'no-tx') > 10)
+    assert.ok(readMetric('metallb_bfd_control_packet_output', 'no-tx') > 10)
+    assert.equal(readMetric('metallb_bfd_echo_packet_output', 'no-tx'), 0)
   })
 })

@@ -36,12 +36,12 @@ type Variant = Readonly<{
 }>
 
 const ALL_VARIANTS: readonly Variant[] = [
-  { title: 'BIRD has dialled the router' },
-  { title: 'the router has dialled BIRD over IPv6', family: 'ipv6', isDialledByRouter: true },
-  { title: 'BIRD has dialled a link-local address', family: 'link-local' },
-  { title: 'BIRD has dialled a router on port 1179', routerPort: 1179 },
-  { title: 'the router has dialled BIRD on port 2345', isDialledByRouter: true, daemonPort: 2345 },
-  { title: 'the router has dialled GoBGP', isDialledByRouter: true, daemon: 'gobgp' },
+  { title: 'BIRD has connected to the router' },
+  { title: 'the router has connected to BIRD over IPv6', family: 'ipv6', isDialledByRouter: true },
+  { title: 'BIRD has connected to a link-local address', family: 'link-local' },
+  { title: 'BIRD has connected to a router on port 1179', routerPort: 1179 },
+  { title: 'the router has connected to BIRD on port 2345', isDialledByRouter: true, daemonPort: 2345 },
+  { title: 'the router has connected to GoBGP', isDialledByRouter: true, daemon: 'gobgp' },
 ]
 const isAll = process.argv.includes('all')
 const VARIANTS = isAll ? ALL_VARIANTS.slice(1) : ALL_VARIANTS.slice(0, 1)

@@ -107,8 +107,8 @@ function listOutcomes(name: string): readonly MalformedPeerOutcome[] {
 /** Returns the result of a case's first connection, or undefined if there is none yet. */
 function findFirstResult(name: string): ExpectedSessionResult | undefined {
   for (const outcome of listOutcomes(name)) {
-    if (outcome.type === 'answered') return 'kept'
-    if (outcome.type === 'told') return [outcome.code, outcome.subcode]
+    if (outcome.type === 'refreshed') return 'kept'
+    if (outcome.type === 'notification') return [outcome.code, outcome.subcode]
   }
   return undefined
 }

@@ -20,12 +20,12 @@ export type MalformedPeerScript = Readonly<{
 
 /**
  * Event on a scripted connection. Type `answered` means that the session survived and the speaker resent its routes.
- * Type `told` means that a NOTIFICATION arrived.
+ * Type `notification` means that a NOTIFICATION arrived.
  */
 export type MalformedPeerOutcome = Readonly<{ name: string; atMs: number }> &
   (
-    | Readonly<{ type: 'connected' | 'established' | 'answered' | 'closed' }>
-    | Readonly<{ type: 'told'; code: number; subcode: number }>
+    | Readonly<{ type: 'connected' | 'established' | 'refreshed' | 'closed' }>
+    | Readonly<{ type: 'notification'; code: number; subcode: number }>
   )
 
 const [OPEN, UPDATE, NOTIFICATION, KEEPALIVE] = [1, 2, 3, 4]
@@ -67,11 +67,11 @@ class ScriptedConnection {
     const type = message[18]
     if (type === OPEN) this.#socket.write(KEEPALIVE_MESSAGE)
     else if (type === NOTIFICATION) {
-      printOutcome(this.#script, { type: 'told', code: message[19] ?? 0, subcode: message[20] ?? 0 })
+      printOutcome(this.#script, { type: 'notification', code: message[19] ?? 0, subcode: message[20] ?? 0 })
     } else if (type === KEEPALIVE && this.#phase === 'opening') {
       this.#phase = 'receiving'
       printOutcome(this.#script, { type: 'established' })
-    } else if (type === UPDATE && this.#phase === 'asked') printOutcome(this.#script, { type: 'answered' })
+    } else if (type === UPDATE && this.#phase === 'asked') printOutcome(this.#script, { type: 'refreshed' })
     else if (type === UPDATE && message.length === END_OF_RIB_BYTES) void this.#sendPayload()
   }
 

@@ -234,7 +234,7 @@ export const BGP_SESSION_CASES: readonly BgpSessionCase[] = [
     asn: 64_522,
     peer: ({ routerIpv4 }) => ({ myASN: 64_500, peerASN: 64_599, peerAddress: routerIpv4 }),
     neighbor: () => ({ remoteAs: 64_500 }),
-    refused: /the peer says it is AS 64522, expected 64599/,
+    refused: /the peer's OPEN has AS 64522, expected 64599/,
   },
   {
     name: 'far-away',

@@ -283,7 +283,7 @@ test('the PowerDNS control port rejects every client except the fleet controller
   await assertControlPortRequiresFleetKey(fixture, request, /^HTTP\/1\.1 200/)
 })
 
-const OTHER_KEYS = /the Pod has other keys than the fleet controller/
+const OTHER_KEYS = /the keys of the Pod do not match those of the fleet controller/
 for (const [name, file, expected] of [
   ['another server has the address of the Pod', 'server.crt', OTHER_KEYS],
   ["the Pod does not trust the controller's certificate", 'fleet.pem', OTHER_KEYS],

@@ -35,7 +35,7 @@ export const CLUSTER_ADDRESSES: Readonly<Record<string, readonly [string, string
 
 function mustParseIp(text: string): Ip {
   const found = parseIp(text)
-  if (!found) throw new Error(`${text} is no IP address`)
+  if (!found) throw new Error(`${text} is not an IP address`)
   return found
 }
 

@@ -27,17 +27,17 @@ const MAX_FALSE_DEATH_MS = 5000
 async function addInputRule(host: NetnsHost, rule: string): Promise<void> {
   await host.run(
     ['nft', '-f', '-'],
-    `table inet trouble { chain input { type filter hook input priority 0; ${rule}; }\n }`,
+    `table inet faults { chain input { type filter hook input priority 0; ${rule}; }\n }`,
   )
 }
 
 async function removeRules(host: NetnsHost): Promise<void> {
-  await host.run(['nft', 'delete', 'table', 'inet', 'trouble'])
+  await host.run(['nft', 'delete', 'table', 'inet', 'faults'])
 }
 
 /** Returns the number of packets that matched the host's rule. */
 async function readPacketCount(host: NetnsHost): Promise<number> {
-  const listed = await host.run(['nft', 'list', 'table', 'inet', 'trouble'])
+  const listed = await host.run(['nft', 'list', 'table', 'inet', 'faults'])
   return Number(/counter packets (\d+)/.exec(listed)?.[1] ?? 0)
 }
 

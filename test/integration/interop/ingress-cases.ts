@@ -77,9 +77,14 @@ const CASES: readonly (readonly [name: string, http: object, place: string, why:
     '127.0.0.1:8443',
     'HTTP status 404',
   ],
-  ['an HTTPS health check fails on a plain HTTP port', { ...HTTPS, ...SHOP }, '127.0.0.1:80', 'the answer is not TLS'],
+  [
+    'an HTTPS health check fails on a plain HTTP port',
+    { ...HTTPS, ...SHOP },
+    '127.0.0.1:80',
+    'the response is not TLS',
+  ],
   ['an HTTP health check fails on an HTTPS port', SHOP, '127.0.0.1:443', 'HTTP status 400'],
-  ['an HTTPS health check fails on a closed port', HTTPS, '127.0.0.1:444', 'nobody listens there'],
+  ['an HTTPS health check fails on a closed port', HTTPS, '127.0.0.1:444', 'connection refused'],
 ]
 for (const [name, http, endpoint, why] of CASES) {
   test(name, async (context) => {

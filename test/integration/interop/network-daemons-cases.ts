@@ -128,7 +128,7 @@ test("the speaker's probes and announcements cost no host an address, route or V
   const launcher = ['env', `METALLB_ML_BIND_ADDR=${NODE_ADDRESS}`, join(import.meta.dirname, '../../../bin/metallb')]
   await assert.rejects(
     fixture.host(NODE).run([...launcher, 'probe-address', `${DHCPCD_ADDRESS}:80`, '--for', '1']),
-    /accepts no connection/,
+    /all connection attempts to .+ failed/,
   )
   assert.deepEqual([master.log, backup.log].map(listTransitions), [masterLog, backupLog].map(listTransitions))
   const packets = capture.log
@@ -184,6 +184,6 @@ test('the speaker reports a Linux router with proxy ARP and its default delay as
     assert.deepEqual((await probeFrom(fixture, NODE, address)).externalHosts, [])
   assert.match(
     listProbeWarnings(fixture, NODE).join('\n'),
-    new RegExp(`^proxyArp station ${fixture.getMac('visitor')} [^\n]+$`),
+    new RegExp(`^proxyArp host ${fixture.getMac('visitor')} [^\n]+$`),
   )
 })

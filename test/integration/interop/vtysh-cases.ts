@@ -167,6 +167,6 @@ test("the vtysh shim's `debug bgp neighbor` toggles message logging in a running
   )
   assert.match(
     await runVtyshShim(`no debug bgp neighbor ${routerAddress}`),
-    /^debug logging for BGP peer router is no longer in the log/,
+    /^debug logging for BGP peer router is now disabled/,
   )
 })

@@ -33,7 +33,7 @@ type Attack = Readonly<{ mode: 'idle' | 'frames'; count: number; from?: string }
 async function startAttack(fixture: FailoverFixture, { mode, count, from = 'visitor' }: Attack): Promise<void> {
   const script = [process.execPath, join(import.meta.dirname, 'gossip-attacker-process.ts')]
   const targets = fixture.nodes.filter((node) => node !== from).map((node) => fixture.host(node).config.address)
-  const attacker = fixture.startProcess(from, `stranger-${mode}`, [...script, mode, String(count), PORT, ...targets])
+  const attacker = fixture.startProcess(from, `attacker-${mode}`, [...script, mode, String(count), PORT, ...targets])
   await attacker.waitForLog('attacking')
 }
 

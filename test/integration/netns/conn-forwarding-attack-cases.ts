@@ -43,12 +43,12 @@ const NODE = ['10.0.0.2', 'fd00::2']
 const agents = await buildForwardingNetwork()
 const [, second] = agents
 after(stopForwardingFixture)
-await run(['ip', 'netns', 'add', 'stranger'])
+await run(['ip', 'netns', 'add', 'outsider'])
 await runIpBatch('node-2', [
-  'link add side type veth peer name eth0 netns stranger',
+  'link add side type veth peer name eth0 netns outsider',
   ...buildAddressCommands('side', '10.8.0.2/24', 'fd08::2'),
 ])
-await runIpBatch('stranger', [
+await runIpBatch('outsider', [
   ...buildAddressCommands('eth0', '10.8.0.9/24', 'fd08::9'),
   'route add default via 10.8.0.2',
   'route add ::/0 via fd08::2',
@@ -130,19 +130,19 @@ test('connection forwarding applies a reverse path check on the announced interf
 })
 
 test('connection forwarding ignores packets from another interface or a Pod, whatever their source and TTL', async () => {
-  for (const host of ['stranger', 'pod-2']) {
+  for (const host of ['outsider', 'pod-2']) {
     assert.equal(await countCopies(host, buildProbes([...CLIENT, ...ATTACKER, ...POD], ALL_TTLS)), 0, host)
   }
 })
 
 test('a transit interface accepts only forwarded packets, and an asymmetric interface accepts any routable source', async () => {
   await updateSecondAgent({ links: [UPLINK, { name: 'side', role: 'transit' }] })
-  assert.equal(await countCopies('stranger', buildProbes([...CLIENT, ...ATTACKER], [64, 10])), 0)
-  assert.equal(await countCopies('stranger', buildProbes(CLIENT, [9, 8])), 16)
-  assert.equal(await countCopies('stranger', buildProbes(NODE, ALL_TTLS)), 0)
+  assert.equal(await countCopies('outsider', buildProbes([...CLIENT, ...ATTACKER], [64, 10])), 0)
+  assert.equal(await countCopies('outsider', buildProbes(CLIENT, [9, 8])), 16)
+  assert.equal(await countCopies('outsider', buildProbes(NODE, ALL_TTLS)), 0)
   await updateSecondAgent({ links: [{ name: 'side', role: 'asymmetric' }] })
-  assert.equal(await countCopies('stranger', buildProbes(CLIENT, [64])), 8)
-  assert.equal(await countCopies('stranger', buildProbes(NODE, ALL_TTLS)), 0)
+  assert.equal(await countCopies('outsider', buildProbes(CLIENT, [64])), 8)
+  assert.equal(await countCopies('outsider', buildProbes(NODE, ALL_TTLS)), 0)
   assert.equal(await countCopies('router', buildProbes(CLIENT, ALL_TTLS)), 0)
 })
 
@@ -162,7 +162,7 @@ test("connection forwarding enforces each port's source ranges for TCP but accep
   const denied = ['198.51.100.15', '198.51.100.32', '203.0.113.8', '80.0.0.1', 'fd01:0:0:20::', 'fd03::8']
   assert.equal(await countCopies('router', buildSegments(allowed, 80, FORWARDED_TTLS)), 24)
   assert.equal(await countCopies('router', buildSegments(denied, 80, ALL_TTLS)), 0)
-  assert.equal(await countCopies('stranger', buildSegments(allowed, 80, ALL_TTLS)), 0)
+  assert.equal(await countCopies('outsider', buildSegments(allowed, 80, ALL_TTLS)), 0)
   assert.equal(await countCopies('router', buildSegments(denied, 81, [64])), 6)
   assert.equal(
     await countCopies(
@@ -172,8 +172,8 @@ test("connection forwarding enforces each port's source ranges for TCP but accep
     6,
   )
   for (const family of ['ip', 'ip6'])
-    await applyNftScript('stranger', await listNftObjects('node-2', 'table', family, 'metallb'))
-  await applyNftScript('stranger', 'flush ruleset')
+    await applyNftScript('outsider', await listNftObjects('node-2', 'table', family, 'metallb'))
+  await applyNftScript('outsider', 'flush ruleset')
 })
 
 /** Returns the elements of all nftables sets and maps that the agent manages, each with its family and set name. */

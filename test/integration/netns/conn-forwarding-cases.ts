@@ -60,7 +60,7 @@ const connectFromPorts = (ports: readonly number[]) =>
 
 /** Makes node-3's Pod drop packets until its ruleset is flushed. */
 const addPodDropRules = (rules: string) =>
-  applyNftScript('pod-3', `table inet deaf { chain in { type filter hook input priority 0; ${rules} }; }`)
+  applyNftScript('pod-3', `table inet blackhole { chain in { type filter hook input priority 0; ${rules} }; }`)
 
 /**
  * Returns whether the host can connect to port 81, which node-4's Pod serves. The fixture has no hairpin rule that

@@ -101,7 +101,7 @@ export function parseStepResults<Fixture>(
   const lines = output.split('\n')
   return scenario.map(({ name }) => [
     name,
-    /(ok|FAILED|not tried)$/.exec(lines.find((line) => line.startsWith(name)) ?? '')?.[1],
+    /(ok|FAILED|skipped)$/.exec(lines.find((line) => line.startsWith(name)) ?? '')?.[1],
   ])
 }
 
@@ -119,7 +119,7 @@ export async function assertDemoFailsAtStep<Fixture>(
   assert.equal(await demo.waitForExit(), 1, demo.output)
   assert.match(demo.output, message)
   const at = scenario.findIndex(({ name }) => name === step)
-  const outcomes = scenario.map(({ name }, index) => [name, index < at ? 'ok' : index === at ? 'FAILED' : 'not tried'])
+  const outcomes = scenario.map(({ name }, index) => [name, index < at ? 'ok' : index === at ? 'FAILED' : 'skipped'])
   assert.deepEqual(parseStepResults(scenario, demo.output), outcomes)
   demo.assertCleanedUp()
 }

@@ -11,22 +11,22 @@ const DISABLED_COMPONENTS: [string, string, RegExp][] = [
   [
     'controller',
     'a Service gets an address',
-    /nginx-service got no address in 5 s\. Look at the controller: controller is stopped/,
+    /nginx-service was not assigned an address within 5 s\. Check the controller: controller is stopped/,
   ],
   [
     'responder',
     'a Service gets an address',
-    /No gratuitous announcement of 192\.168\.1\.240 [^]*Look at the responder[^]*speaker-node-1 is stopped/,
+    /The client received no gratuitous ARP for 192\.168\.1\.240 [^]*Check the ARP responder[^]*speaker-node-1 is stopped/,
   ],
   [
     'forwarding',
     'a request reaches the Pods',
-    /node-\d answers ARP and reaches every Pod\. Look at forwarding .* is not loaded/,
+    /node-\d replies to ARP and reaches every Pod\. Check forwarding .* is not loaded/,
   ],
   [
     'sessions',
-    'routers get sessions',
-    /router-\d should have sessions with all nodes, and shows: node-1 \w+, [^]*Look at/,
+    'BGP sessions are established',
+    /router-\d: expected sessions with all nodes, got: node-1 \w+, [^]*Check:/,
   ],
 ]
 for (const [component, step, message] of DISABLED_COMPONENTS) {

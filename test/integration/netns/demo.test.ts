@@ -27,7 +27,7 @@ const DISABLE_USER_NAMESPACES = [
   'sh',
 ]
 
-type Launch = [args: readonly string[], surroundings?: DemoLaunchOptions]
+type Launch = [args: readonly string[], options?: DemoLaunchOptions]
 const startDemo = (...launch: Launch) => new DemoProcess('demo/demo.ts', ...launch)
 const parseResults = (output: string) => parseStepResults(DEMO_STEPS, output)
 const ALL_OK = DEMO_STEPS.map(({ name }) => [name, 'ok'])
@@ -35,7 +35,7 @@ const ALL_OK = DEMO_STEPS.map(({ name }) => [name, 'ok'])
 test('the demo passes, stays up for inspection with --keep, and exits with 0 on Ctrl-C', async () => {
   const startMs = performance.now()
   const demo = startDemo(['--keep'])
-  await demo.waitForOutput('It keeps running until Ctrl-C')
+  await demo.waitForOutput('The demo keeps running until Ctrl-C')
   assert.deepEqual(parseResults(demo.output), ALL_OK)
   assert.ok(performance.now() - startMs < 30_000)
   const enter = [join(ROOT, 'test/framework/netns/enter'), `metallb-lab-${demo.child.pid}`, 'client']
@@ -53,7 +53,7 @@ test('the demo passes without root privileges, in a user namespace with BIRD as 
     parseStepResults(ROOTLESS_DEMO_STEPS, demo.output),
     ROOTLESS_DEMO_STEPS.map(({ name }) => [name, 'ok']),
   )
-  assert.match(demo.output, /left out: two downloads/)
+  assert.match(demo.output, /skipping two connection forwarding steps/)
   assert.match(demo.output, /router-1: BIRD /)
   demo.assertCleanedUp()
 })
@@ -78,7 +78,7 @@ const STARTUP_ERRORS: [string, Launch, number, RegExp][] = [
     'the demo explains what to do if it cannot create namespaces',
     [[], { wrapper: [...DISABLE_USER_NAMESPACES, ...DROP_CAPABILITIES] }],
     1,
-    /lets us make none\. Run it as root/,
+    /Cannot create namespaces on this machine\. Run as root/,
   ],
   [
     'the demo names the packages of missing tools',

@@ -71,7 +71,9 @@ suite('health checks of two Services', { concurrency: 2 }, () => {
     const fromMs = monotonicMs()
     await fixture.getSpeaker(owner).waitForLog(NEVER_PASSED_EVENT, FAIL_BOUNDS.latestMs)
     for (const node of others)
-      await fixture.getSpeaker(node).waitForLog('health check on port 8080 fails here', FAIL_BOUNDS.latestMs)
+      await fixture
+        .getSpeaker(node)
+        .waitForLog('health check on port 8080 is failing on this node', FAIL_BOUNDS.latestMs)
     await Promise.all(fixture.cluster.nodes.map((node) => fixture.startResponder(node, PORT)))
     for (const node of fixture.cluster.nodes) {
       await fixture.getSpeaker(node).waitForLog('health check on port 8080 is passing', PASS_BOUNDS.latestMs)
@@ -122,7 +124,9 @@ suite('health checks of two Services', { concurrency: 2 }, () => {
     await Promise.all([next, last, owner].map((node) => fixture.stopResponder(node, OTHER_PORT)))
     const stoppedMs = monotonicMs()
     for (const node of [next, last]) {
-      await fixture.getSpeaker(node).waitForLog('health check on port 8081 fails here', FAIL_BOUNDS.latestMs)
+      await fixture
+        .getSpeaker(node)
+        .waitForLog('health check on port 8081 is failing on this node', FAIL_BOUNDS.latestMs)
     }
     await prober.waitForSoleOwner(owner.config.mac)
     await assertNoReplyGap(prober, fromMs)

@@ -76,9 +76,9 @@ export class HealthCheckFixture {
    * Starts a health check responder on the node's address, on `count` consecutive ports from `port`, and waits until it
    * listens. Optionally it accepts connections without ever responding.
    */
-  async startResponder(node: NetnsHost, port: number, { count = 1, mute: hang = false } = {}): Promise<void> {
+  async startResponder(node: NetnsHost, port: number, { count = 1, hang = false } = {}): Promise<void> {
     const name = `responder-${port}-${node.name}`
-    const args = [String(port), String(count), ...(hang ? ['mute'] : [])]
+    const args = [String(port), String(count), ...(hang ? ['hang'] : [])]
     const command = [process.execPath, RESPONDER, node.config.address, ...args]
     const responder = new LoggedProcess({ name, getHost: node, command }, this.cluster.directory)
     this.#responders.set(name, responder)

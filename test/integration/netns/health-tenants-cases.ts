@@ -38,7 +38,7 @@ test("330 health checks in one namespace neither move another namespace's addres
   const fromMs = monotonicMs()
   await fixture.startResponder(owner, FIRST_PORT, { count: RESPONDING })
   await Promise.all(
-    nodes.map((node) => fixture.startResponder(node, FIRST_PORT + RESPONDING, { count: HANGING, mute: true })),
+    nodes.map((node) => fixture.startResponder(node, FIRST_PORT + RESPONDING, { count: HANGING, hang: true })),
   )
   fixture.applyTenantServices(
     'greedy',
@@ -46,7 +46,7 @@ test("330 health checks in one namespace neither move another namespace's addres
   )
   const last = `health check on port ${FIRST_PORT + RESPONDING - 1}`
   await fixture.getSpeaker(owner).waitForLog(`${last} is passing`, 2 * FAIL_TIMEOUT_MS)
-  await fixture.getSpeaker(next).waitForLog(`${last} fails here`, 2 * FAIL_TIMEOUT_MS)
+  await fixture.getSpeaker(next).waitForLog(`${last} is failing on this node`, 2 * FAIL_TIMEOUT_MS)
   await prober.flush()
   const claimants = prober.record.listClaimants(ip, { fromMs, toMs: monotonicMs() })
   assert.deepEqual([...claimants], [owner.config.mac], "the healthy Service's address did not move")

@@ -16,7 +16,7 @@ test('both speakers log that they reach each other only through a third node, an
     chain out { type filter hook output priority 0; ip daddr ${other} meta l4proto { tcp, udp } th dport 7946 drop; }
   }`
   await fixture.host('node-1').run(['nft', '-f', '-'], firewall)
-  await fixture.speaker('node-1').waitForLog('node node-2 answers only through node-3', TIMEOUT_MS)
-  await fixture.speaker('node-2').waitForLog('node node-1 answers only through node-3', TIMEOUT_MS)
+  await fixture.speaker('node-1').waitForLog('node node-2 is reachable only through node-3', TIMEOUT_MS)
+  await fixture.speaker('node-2').waitForLog('node node-1 is reachable only through node-3', TIMEOUT_MS)
   await prober.waitForSoleOwner(owner)
 })

@@ -32,13 +32,13 @@ test('L2 probes distinguish a conflicting host, a switch filter, kube-proxy with
     await fixture.speaker('node-2').waitForLog(`"event":"${event}"`, LOG_TIMEOUT_MS)
   assert.match(
     listProbeWarnings(fixture, 'node-1').join('\n'),
-    new RegExp(`^proxyArp station ${fixture.getMac('client')} [^\n]+$`),
+    new RegExp(`^proxyArp host ${fixture.getMac('client')} [^\n]+$`),
   )
   assert.deepEqual(
     listProbeWarnings(fixture, 'node-2').map((line) => line.split(';')[0]),
     [
-      `addressConflict ${conflicting}: station ${fixture.getMac('visitor')} answers for the address on interface eth0 of node-2`,
-      `addressUnresponsive ${unresponsive}: node-1 should answer, but node-2 hears only the node's own address on interface eth0`,
+      `addressConflict ${conflicting}: host ${fixture.getMac('visitor')} answers for the address on interface eth0 of node-2`,
+      `addressUnresponsive ${unresponsive}: node-1 should answer, but node-2 gets replies only for that node's own address on interface eth0`,
       `duplicateResponder ${bound}: node-1 answers, and node-2 answers, too: its kernel does`,
     ],
   )

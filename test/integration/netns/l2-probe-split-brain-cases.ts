@@ -29,7 +29,7 @@ test('with the gossip port blocked between two speakers, L2 probes name the port
   for (const node of nodes) await fixture.host(node).run(['nft', '-f', '-'], firewall)
   await fixture
     .speaker('node-2')
-    .waitForLog('node-1 answers, too: its speaker is in another ring; open port 7946', LOG_TIMEOUT_MS)
+    .waitForLog('node-1 answers, too: its speaker is in a separate memberlist; open port 7946', LOG_TIMEOUT_MS)
 })
 
 test('L2 probes report a MetalLB speaker that disagrees on ownership, and an IPv6 address conflict', async () => {
@@ -55,7 +55,7 @@ test('L2 probes report a MetalLB speaker that disagrees on ownership, and an IPv
   await fixture
     .speaker('node-2')
     .waitForLog(`${duplicated}: node-1 answers, and node-3 answers, too: MetalLB's speaker`, LOG_TIMEOUT_MS)
-  await fixture.speaker('node-2').waitForLog(`${ipv6}: station ${fixture.getMac('visitor')} answers`, LOG_TIMEOUT_MS)
+  await fixture.speaker('node-2').waitForLog(`${ipv6}: host ${fixture.getMac('visitor')} answers`, LOG_TIMEOUT_MS)
   const others = nodes
     .flatMap((node) => listProbeWarnings(fixture, node))
     .filter((line) => line.includes(` ${agreed}:`))

@@ -137,8 +137,8 @@ test('persistent claims by external hosts raise one event per address and are al
   )
   const summaries = events.map((event) => event.replace(/ near of node.* claims the address (\S+) .*$/, ' $1'))
   assert.deepEqual(summaries, [
-    `addressConflict a/web: station 02:00:00:00:03:f0 on interface ${VIP}`,
-    `addressConflict a/web: station 02:00:00:00:03:f4 on interface ${VIP6}`,
+    `addressConflict a/web: host 02:00:00:00:03:f0 on interface ${VIP}`,
+    `addressConflict a/web: host 02:00:00:00:03:f4 on interface ${VIP6}`,
   ])
 })
 

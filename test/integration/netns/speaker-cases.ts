@@ -146,7 +146,7 @@ test('a resumed speaker never claims the address of a Service that was deleted w
   const requestTimer = setInterval(() => tap.send(REQUEST), 2)
   cleanUps.push(() => clearInterval(requestTimer))
   speaker.process.kill('SIGCONT')
-  await speaker.waitForLog('did not run for a while')
+  await speaker.waitForLog('main thread was paused')
   await sleep(1500)
   assert.deepEqual(filterClaims(tap.drainFrames()), [])
   await speaker.waitForLog('serviceWithdrawn')
@@ -158,7 +158,7 @@ test('a resumed speaker announces an unchanged address again after it has resync
   speaker.process.kill('SIGSTOP')
   await sleep(1500)
   speaker.process.kill('SIGCONT')
-  await speaker.waitForLog('did not run for a while')
+  await speaker.waitForLog('main thread was paused')
   assert.ok(filterClaims(await tap.waitForFrames(2)).length >= 2)
   assert.equal(await getsArpReply(tap), true)
 })
@@ -225,7 +225,7 @@ test('without CAP_NET_RAW, the speaker logs one warning, becomes ready and annou
   assert.equal(matches.length, 1, matches.join('\n'))
   assert.match(
     matches.join(),
-    /"level":"warn".* announces by BGP alone, .*: this process lacks CAP_NET_RAW; run it as root/,
+    /"level":"warn".* announces only over BGP: .*this process lacks CAP_NET_RAW; run it as root/,
   )
   assert.deepEqual(
     unprivileged.lines.filter((line) => line.includes('serviceAnnounced')),
@@ -239,5 +239,5 @@ test('without the native addon, the speaker prints how to build it and exits wit
   const hidden = ['--mount', 'sh', '-c', 'mount -t tmpfs none "$1/build" && shift && exec "$@"', 'sh', ROOT, METALLB]
   const { status, stderr } = spawnSync('unshare', [...hidden, ...args], { encoding: 'utf8' })
   assert.equal(status, 1)
-  assert.match(stderr, /^.*the native part is missing at .*: run 'make setup' in the checkout\n$/)
+  assert.match(stderr, /^.*the native addon is missing at .*: run 'make setup' in the checkout\n$/)
 })
