@@ -21,7 +21,7 @@ const MAX_AFFECTED_SERVICES = 3
  */
 const ALLOWED_COMMANDS: Readonly<Partial<Record<SpeakerFindingCode, RegExp>>> = {
   mtuMismatch: /^ip link set dev [\w.@-]+ mtu \d+$/,
-  failbackPending: /^kubectl metallb settle \w[\w.-]*$/,
+  failbackPending: /^kubectl metallb failback \w[\w.-]*$/,
   reversePathFilter: /^sysctl -w( net\.ipv4\.conf\.[\w/@-]+\.rp_filter=2)+$/,
 }
 

@@ -49,7 +49,7 @@ export type Node = Readonly<{
  */
 export const DRAIN_ANNOTATION = 'metallb.io/drain'
 
-const FAILBACK_ANNOTATION = 'metallb.io/settle'
+const FAILBACK_ANNOTATION = 'metallb.io/failback'
 
 /** Node label that prevents the node from announcing any address. */
 export const EXCLUDE_FROM_LB_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers'

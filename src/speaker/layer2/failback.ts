@@ -59,7 +59,7 @@ export class FailbackController {
   #isAlone = true
   /** Whether a plan has assigned an address to another node. */
   #hasOtherOwner = false
-  /** Last value of the annotation metallb.io/settle, or undefined until the local Node is known. */
+  /** Last value of the annotation metallb.io/failback, or undefined until the local Node is known. */
   #lastRequest: string | null | undefined
   #timer: Timer | undefined
   #listener: (findings: readonly Finding[]) => void = () => {}
@@ -127,7 +127,7 @@ export class FailbackController {
     this.#setState({ epoch: Math.min(epoch, MAX_EPOCH), holdDown: true })
   }
 
-  /** Handles the current value of the local Node's metallb.io/settle annotation. Each new value ends the hold-down. */
+  /** Handles the current value of the local Node's metallb.io/failback annotation. Each new value ends the hold-down. */
   handleFailbackRequest(request: string | null): void {
     const isNew = this.#lastRequest !== undefined && request !== null && request !== this.#lastRequest
     this.#lastRequest = request
@@ -161,6 +161,6 @@ export class FailbackController {
     const { node, failback } = this.#options
     const until = failback === 'manual' ? 'until a manual failback' : `for ${Math.round(failback / 1000)} s`
     const message = `node ${node} has rejoined and leaves its Layer 2 addresses on other nodes ${until} (--l2-failback)`
-    return { code: 'failbackPending', severity: 'warning', message, fix: `kubectl metallb settle ${node}` }
+    return { code: 'failbackPending', severity: 'warning', message, fix: `kubectl metallb failback ${node}` }
   }
 }

@@ -162,7 +162,7 @@ export class SimSpeakerCluster {
   /** Requests an immediate failback by setting the node's annotation to a new value. */
   requestFailback(number: number): void {
     const { metadata, ...node } = buildNodeObject(number)
-    const annotations = { 'metallb.io/settle': String(this.clock.monotonicMs()) }
+    const annotations = { 'metallb.io/failback': String(this.clock.monotonicMs()) }
     this.api.put({ ...node, metadata: { ...metadata, annotations } })
   }
 

@@ -82,7 +82,7 @@ exec ip netns exec client ${METALLB} "$@"
 }
 
 async function runPlugin(...args: readonly string[]): Promise<{ status: number | null; out: string; err: string }> {
-  const path = `${createKubectlWrapper(args[0] === 'settle')}:${process.env['PATH']}`
+  const path = `${createKubectlWrapper(args[0] === 'failback')}:${process.env['PATH']}`
   const env = { ...process.env, PATH: path, KUBECONFIG: fixture.server.kubeconfig }
   const child = spawn(PLUGIN_PATH, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
   const ended = once(child, 'close')
@@ -109,7 +109,7 @@ test('undrain moves the address back to the node without an outage', async () =>
   assert.ok(gapMs <= MAX_GAP_MS, `no node replied for ${gapMs} ms`)
 })
 
-const isFailbackPending = (state: unknown) => JSON.stringify(state ?? {}).includes('kubectl metallb settle node-1')
+const isFailbackPending = (state: unknown) => JSON.stringify(state ?? {}).includes('kubectl metallb failback node-1')
 
 test('with manual failback, a restarted node takes its address back only after the failback command', async () => {
   await fixture.getSpeaker('node-1').kill()
@@ -122,9 +122,9 @@ test('with manual failback, a restarted node takes its address back only after t
     'node-1 reports a pending failback',
   )
   await prober.waitForSoleOwner(fixture.getMac('node-2'))
-  const { status, out, err } = await runPlugin('settle', 'node-1')
-  assert.deepEqual([status, out], [0, 'node-1 is settled, and answers for its own addresses\n'], err)
-  assert.equal((await runPlugin('settle', '--all')).out, 'nothing to do: no speaker says that it waits\n')
+  const { status, out, err } = await runPlugin('failback', 'node-1')
+  assert.deepEqual([status, out], [0, 'node-1 has failed back and announces its own addresses\n'], err)
+  assert.equal((await runPlugin('failback', '--all')).out, 'nothing to do: no speaker says that it waits\n')
   await prober.waitForSoleOwner(fixture.getMac('node-1'))
   await fixture.waitForL2Status('web', 'node-1')
 })
