@@ -28,7 +28,7 @@ case "$*" in
     done ;;
   *servicebgpstatuses*) echo 'to a b down' ;;
   *bgpsessionstates*) printf '%s\\n' 'Established a' 'Established b' 'Established unused' 'Active down' ;;
-  annotate*) echo "$*" | sed -n 's/.*hand-back=//p' >waiting ;;
+  annotate*) echo "$*" | sed -n 's/.*revert-to-metallb=//p' >waiting ;;
   delete*) echo "delete $3" >>done ;;
   exec*) cat summary ;;
 esac
@@ -53,14 +53,14 @@ Neighbor  V    AS MsgRcvd MsgSent TblVer InQ OutQ  Up/Down State/PfxRcd PfxSnt D
 }
 
 test('revert-to-metallb stops at a node that has not sent routes to every router, and resumes once it has', () => {
-  const directory = createScratchDirectory('kubectl-hand-back')
+  const directory = createScratchDirectory('kubectl-revert-to-metallb')
   for (const [name, text] of Object.entries({ kubectl: KUBECTL, helm: HELM, done: '', waiting: '' })) {
     writeFileSync(join(directory, name), text, { mode: 0o755 })
   }
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` }
   const runRevert = (routerState: string) => {
     writeFileSync(join(directory, 'summary'), formatFrrSummary(routerState))
-    return spawnSync(PLUGIN, 'hand-back lb chart -f old --within 0'.split(' '), { env, encoding: 'utf8' })
+    return spawnSync(PLUGIN, 'revert-to-metallb lb chart -f old --within 0'.split(' '), { env, encoding: 'utf8' })
   }
   for (const routerState of ['Active 0', '0 0']) {
     const { status, stderr } = runRevert(routerState)
@@ -80,7 +80,7 @@ for (const [args, expectedError] of [
   ['--within', /--within needs a whole number/],
 ] as const) {
   test(`revert-to-metallb rejects the arguments ${args}`, () => {
-    const { status, stderr } = spawnSync(PLUGIN, ['hand-back', ...args.split(' ')], { encoding: 'utf8' })
+    const { status, stderr } = spawnSync(PLUGIN, ['revert-to-metallb', ...args.split(' ')], { encoding: 'utf8' })
     assert.match(stderr, expectedError)
     assert.equal(status, 2)
   })

@@ -95,7 +95,7 @@ test('the Helm notes suggest a pool only if none exists, and warn when metrics s
 })
 
 test('the plugin reverts to the MetalLB 0.14 chart, which sets a caBundle field that a controller manages', async () => {
-  const admin = { server, directory: createScratchDirectory('hand-back') }
+  const admin = { server, directory: createScratchDirectory('revert-to-metallb') }
   const caBundle = readFileSync(server.caFile, 'base64')
   const patch = JSON.stringify({ spec: { conversion: { webhook: { clientConfig: { caBundle } } } } })
   kubectl(['patch', 'crd', 'bgppeers.metallb.io', '--field-manager=MetalLB', '--type=merge', '--patch', patch])
