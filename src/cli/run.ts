@@ -167,7 +167,7 @@ const COMMANDS: CommandTable = {
     flags: TERMINAL_FLAGS,
     run: async ({ values }) => await (await import('./doctor.ts')).main(values),
   }),
-  page: defineCommand({
+  ui: defineCommand({
     description:
       'Export the web UI as a self-contained HTML snapshot, for example to attach to a ticket (queries the local controller)',
     argsUsage: '',

@@ -207,7 +207,7 @@ test("the plugin's UI command forwards a port to the leader Pod and prints the U
   const forwards = `[ "$1" != port-forward ] || { echo "$@" >&2; echo "Forwarding from 127.0.0.1:${PORT} -> 7480"; exit; }`
   writeFileSync(kubectl, `#!/bin/sh\n${forwards}\nexec ${server.kubectl} "$@"\n`, { mode: 0o755 })
   const env = { HOME: home, PATH: `${home}:${process.env['PATH']}`, KUBECONFIG: server.kubeconfig }
-  const { stdout, stderr } = spawnSync(PLUGIN_PATH, ['page'], { env, encoding: 'utf8' })
+  const { stdout, stderr } = spawnSync(PLUGIN_PATH, ['ui'], { env, encoding: 'utf8' })
   assert.match(stderr, /^port-forward --namespace metallb-system pod\/[\w.-]+ :7480\n$/)
   assert.equal(stdout, `${UI_URL} shows the cluster until you press ctrl-C\n`)
 })
@@ -215,7 +215,7 @@ test("the plugin's UI command forwards a port to the leader Pod and prints the U
 test('the UI exports to a standalone HTML file that renders 2,000 Services within a second', async () => {
   const listening = await controller?.waitForLog('listening')
   const path = join(dirname(server.kubeconfig), 'page.html')
-  execFileSync(LAUNCHER, ['page', '-o', path, '--run-dir', dirname(String(listening?.['socket']))])
+  execFileSync(LAUNCHER, ['ui', '-o', path, '--run-dir', dirname(String(listening?.['socket']))])
   const html = readFileSync(path, 'utf8')
   const page = await openPage(`${pathToFileURL(path).href}#service/default/late`)
   await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
