@@ -144,7 +144,7 @@ const COMMANDS: CommandTable = {
     flags: {
       ...TERMINAL_FLAGS,
       namespace: defineStringFlag({ help: 'namespace of the Service', defaultValue: '', shorthand: 'n' }),
-      heard: defineStringFlag({
+      'who-has-result': defineStringFlag({
         help: 'JSON output of who-has from a node, to include when explaining an address',
         defaultValue: '',
       }),

@@ -46,7 +46,7 @@ export function createControllerAdminEndpoints(sources: AdminEndpointDeps): Admi
     explain: (query) => {
       const [kind, name] = [query.get('kind') ?? '', query.get('name') ?? '']
       return explain(
-        { ...sources, probeReplies: parseWhoHasResult(query.get('heard') ?? '') },
+        { ...sources, probeReplies: parseWhoHasResult(query.get('whoHasResult') ?? '') },
         { kind, name, nowMs: clock.wallMs() },
       )
     },

@@ -198,5 +198,5 @@ test('kubectl metallb explain address probes through a speaker, follows its redi
     'speaker-3 .*who-has': '{"node":"n3"}\\n',
   })
   assert.deepEqual([status, calls.match(/speaker-\d/g)], [0, ['speaker-1', 'speaker-3']])
-  assert.match(calls, /controller-1 .* explain address 192\.0\.2\.1 --heard=\{"node":"n3"\}\n$/)
+  assert.match(calls, /controller-1 .* explain address 192\.0\.2\.1 --who-has-result=\{"node":"n3"\}\n$/)
 })

@@ -26,9 +26,9 @@ export async function main(
     output,
     'run-dir': runDir,
     namespace,
-    heard,
+    'who-has-result': whoHasResult,
     ...flags
-  }: TerminalFlags & Readonly<{ namespace: string; heard: string }>,
+  }: TerminalFlags & Readonly<{ namespace: string; 'who-has-result': string }>,
 ): Promise<void> {
   const { kind, name } = parseExplainTarget(args, namespace)
   const layout = detectTerminalLayout(flags)
@@ -46,7 +46,7 @@ export async function main(
   const response = await queryController<ExplainResponse>(runDir, 'explain', {
     kind,
     name,
-    ...(heard !== '' && { heard }),
+    ...(whoHasResult !== '' && { whoHasResult }),
   })
   if (!response.found) throw createUsageError(response.summary)
   const section = response.code === null ? [] : (loadErrorReference().get(response.code) ?? [])
