@@ -28,7 +28,7 @@ const DAY_MS = 86_400_000
 
 const WEB: ServiceStatusRow = {
   service: 'default/web',
-  state: 'announced',
+  state: 'Announced',
   addresses: ['192.168.1.100'],
   pool: 'lan',
   code: null,
@@ -164,25 +164,25 @@ const CASES: readonly Case[] = [
   [
     'does not suggest a command that a tenant embedded in a pool name',
     HEALTHY,
-    withServiceState('pending', 'unknownPool', `there is no pool "x: run ${LABEL}`),
+    withServiceState('Pending', 'unknownPool', `there is no pool "x: run ${LABEL}`),
     [['unknownPool', 'Service default/web', /^there is no pool "x: run /]],
   ],
   [
     'reports another load balancer that writes the same Services',
     HEALTHY,
-    withServiceState('refused', 'otherLoadBalancer', 'k3s keeps changing it; start k3s otherwise'),
+    withServiceState('RequestRejected', 'otherLoadBalancer', 'k3s keeps changing it; start k3s otherwise'),
     [['otherLoadBalancer', 'Service default/web', /start k3s otherwise$/]],
   ],
   [
     'reports a Service whose allocation failed',
     HEALTHY,
-    withServiceState('pending', 'poolExhausted', 'pool lan is full'),
+    withServiceState('Pending', 'poolExhausted', 'pool lan is full'),
     [['poolExhausted', 'Service default/web', /full/]],
   ],
   [
     'reports externalTrafficPolicy Local without local endpoints',
     HEALTHY,
-    withServiceState('silent', 'noLocalEndpoints', 'no endpoint is on n1'),
+    withServiceState('NotAnnounced', 'noLocalEndpoints', 'no endpoint is on n1'),
     [['noLocalEndpoints', 'Service default/web', /on n1/]],
   ],
   [
@@ -313,7 +313,7 @@ test('runChecks merges 2,000 Services with the same cause into one finding with 
   const services = Array.from({ length: 2000 }, (_, index): ServiceStatusRow => {
     const [key, ip] = [`default/s${index}`, `2001:db8::${index}`]
     const message = `n1 should answer for ${ip} of ${key}: it does not`
-    return { ...WEB, service: key, addresses: [ip], state: 'silent', code: 'noSpeakerOnEligibleNodes', message }
+    return { ...WEB, service: key, addresses: [ip], state: 'NotAnnounced', code: 'noSpeakerOnEligibleNodes', message }
   })
   assert.deepEqual(
     runChecks(buildSnapshot(HEALTHY, { services })).findings.map(({ message, concerns }) => [

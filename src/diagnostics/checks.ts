@@ -167,20 +167,20 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     ({ code }) => code === OTHER_LOAD_BALANCER_REASON,
   ),
   createServiceCheck('all Services have the address that they request', ({ state, code }) => {
-    return (state === 'pending' || state === 'refused') && code !== OTHER_LOAD_BALANCER_REASON
+    return (state === 'Pending' || state === 'RequestRejected') && code !== OTHER_LOAD_BALANCER_REASON
   }),
   {
     group: 'services',
     title: 'no annotation of a Service is misspelt',
     find: ({ unknownAnnotations }) => unknownAnnotations,
   },
-  createServiceCheck('no Service has the address of a node or a gateway', ({ state }) => state === 'taken'),
+  createServiceCheck('no Service has the address of a node or a gateway', ({ state }) => state === 'AddressInUse'),
   {
     group: 'services',
     title: 'Services use addresses of the pools only as permitted',
     find: ({ addressConflicts }) => addressConflicts,
   },
-  createServiceCheck(formatAnnouncedTitle, ({ state }) => state === 'silent'),
+  createServiceCheck(formatAnnouncedTitle, ({ state }) => state === 'NotAnnounced'),
   {
     group: 'services',
     title: 'no Pod that was probed refuses the targetPort of its Service',
@@ -193,7 +193,7 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
         'no speaker gets unexpected replies to its ARP/NDP probes',
         'no unexpected probe reply is known',
       ),
-      ({ state }) => state === 'disputed',
+      ({ state }) => state === 'Conflict',
     ),
   ),
   { group: 'services', title: 'no other machine claims an address', find: findConflicts },
@@ -263,7 +263,7 @@ function requireCurrentCrd(check: DoctorCheck): DoctorCheck {
  * absence of findings does not prove that all are announced.
  */
 function formatAnnouncedTitle({ overview: { services } }: ClusterSnapshot): string {
-  const unconfirmed = services.filter(({ state, check }) => state === 'assigned' || check === 'unchecked').length
+  const unconfirmed = services.filter(({ state, check }) => state === 'Assigned' || check === 'unchecked').length
   if (unconfirmed === 0) return 'all addresses are announced'
   return `no Service is known to be unannounced; ${unconfirmed} ${unconfirmed === 1 ? 'is' : 'are'} not confirmed yet`
 }

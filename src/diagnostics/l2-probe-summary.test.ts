@@ -5,7 +5,7 @@ import type { L2ProbeFailure, L2ProbeResult } from './l2-probe-report.ts'
 import { createProbeResultMerger, type L2ProbeReportsByNode, summarizeL2Probes } from './l2-probe-summary.ts'
 import type { ServiceState, ServiceStatusRow } from './status-response.ts'
 
-const buildServiceRow = (ip: string, state: ServiceState = 'announced'): ServiceStatusRow => {
+const buildServiceRow = (ip: string, state: ServiceState = 'Announced'): ServiceStatusRow => {
   const announcers = [{ node: 'a', protocol: 'layer2' }] as const
   return { service: `a/${ip}`, state, addresses: [ip], pool: 'a', code: null, message: '', since: null, announcers }
 }
@@ -30,20 +30,20 @@ const CASES: [name: string, L2ProbeReportsByNode, ServiceStatusRow, expected: st
     'marks a Service as not announced if no node replies',
     buildReports('addressUnresponsive'),
     buildServiceRow('::1'),
-    'silent addressUnresponsive',
+    'NotAnnounced addressUnresponsive',
   ],
   [
     'uses the more severe of two probe failures',
     buildReports('duplicateResponder', 'addressUnresponsive'),
     buildServiceRow('::1'),
-    'disputed duplicateResponder',
+    'Conflict duplicateResponder',
   ],
-  ['ignores a failure of another address', buildReports('addressConflict'), buildServiceRow('::2'), 'announced null'],
+  ['ignores a failure of another address', buildReports('addressConflict'), buildServiceRow('::2'), 'Announced null'],
   [
     'keeps an existing reason why the Service is not announced',
     buildReports('addressUnresponsive'),
-    buildServiceRow('::1', 'silent'),
-    'silent null',
+    buildServiceRow('::1', 'NotAnnounced'),
+    'NotAnnounced null',
   ],
 ]
 

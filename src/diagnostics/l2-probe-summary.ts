@@ -62,8 +62,8 @@ export function createProbeResultMerger(reports: L2ProbeReportsByNode): (row: Se
     const ip = row.addresses.find((item) => failures.has(item))
     const failure = failures.get(ip ?? '')
     if (!failure) return { ...row, ...getProbeResult(row) }
-    if (row.state !== 'announced' && row.state !== 'assigned' && row.state !== 'refused') return row
-    const state = failure.code === 'addressUnresponsive' ? 'silent' : 'disputed'
+    if (row.state !== 'Announced' && row.state !== 'Assigned' && row.state !== 'RequestRejected') return row
+    const state = failure.code === 'addressUnresponsive' ? 'NotAnnounced' : 'Conflict'
     return { ...row, state, code: failure.code, message: `${ip}: ${failure.message}`, since: null }
   }
 }

@@ -201,26 +201,26 @@ export function formatNextFreeAddresses({ next = [] }: Pick<PoolStatusRow, 'next
 
 /** The states of a Service in the status response, unhealthy states first. */
 export const SERVICE_STATES = [
-  'pending',
-  'taken',
-  'silent',
-  'disputed',
-  'refused',
-  'elsewhere',
-  'assigned',
-  'announced',
+  'Pending',
+  'AddressInUse',
+  'NotAnnounced',
+  'Conflict',
+  'RequestRejected',
+  'Standby',
+  'Assigned',
+  'Announced',
 ] as const
 
 /**
  * State of a Service in the status response.
- * - `pending`: it has no address.
- * - `taken`: its address belongs to a node, a gateway, a name server or a network.
- * - `silent`: it has an address, but no node announces it.
- * - `disputed`: another node or an external host replies for its address on Layer 2.
- * - `elsewhere`: it has an address, but this cluster has withdrawn its routes because other clusters serve it.
- * - `refused`: it keeps its address, but its current request was rejected.
- * - `assigned`: it has an address, and it is not known (yet) whether a node announces it.
- * - `announced`: at least one node announces it.
+ * - `Pending`: it has no address.
+ * - `AddressInUse`: its address belongs to a node, a gateway, a name server or a network.
+ * - `NotAnnounced`: it has an address, but no node announces it.
+ * - `Conflict`: another node or an external host replies for its address on Layer 2.
+ * - `Standby`: it has an address, but this cluster has withdrawn its routes because other clusters serve it.
+ * - `RequestRejected`: it keeps its address, but its current request was rejected.
+ * - `Assigned`: it has an address, and it is not known (yet) whether a node announces it.
+ * - `Announced`: at least one node announces it.
  */
 export type ServiceState = (typeof SERVICE_STATES)[number]
 
@@ -269,7 +269,7 @@ export function formatServiceRemarks(rows: readonly ServiceStatusRow[]): readonl
 
 /** Reports whether a Service is in a state that requires user action. */
 export function isUnhealthy({ state }: Pick<ServiceStatusRow, 'state'>): boolean {
-  return ['pending', 'taken', 'silent', 'disputed', 'refused'].includes(state)
+  return ['Pending', 'AddressInUse', 'NotAnnounced', 'Conflict', 'RequestRejected'].includes(state)
 }
 
 /** Status row for a GlobalService, as seen by this cluster's fleet controller. */

@@ -7,7 +7,7 @@ import { buildPoolBlocks, findServicesInRange, indexUsedAddresses } from './pool
 const buildServiceRow = (
   service: string,
   ip: string,
-  state: ServiceStatusRow['state'] = 'announced',
+  state: ServiceStatusRow['state'] = 'Announced',
 ): ServiceStatusRow => {
   return { service, state, addresses: [ip], pool: 'lan', code: null, message: '', since: null, announcers: [] }
 }
@@ -15,7 +15,7 @@ const SERVICES = [
   buildServiceRow('a/web', '192.0.2.1'),
   buildServiceRow('a/dns', '192.0.2.2'),
   buildServiceRow('a/dns-tcp', '192.0.2.2'),
-  buildServiceRow('a/silent', '192.0.2.3', 'silent'),
+  buildServiceRow('a/silent', '192.0.2.3', 'NotAnnounced'),
   buildServiceRow('a/disputed', '192.0.2.4'),
   buildServiceRow('a/six', '2001:db8::5'),
 ]

@@ -8,14 +8,14 @@ export type StatusTone = 'bad' | 'warn' | 'quiet' | 'fine'
 export const SERVICE_STATE_LABELS: Readonly<
   Record<ServiceState, Readonly<{ label: string; mark: string; tone: StatusTone }>>
 > = {
-  pending: { label: 'no address', mark: '✕', tone: 'bad' },
-  taken: { label: 'address in use elsewhere', mark: '✕', tone: 'bad' },
-  silent: { label: 'not announced', mark: '✕', tone: 'bad' },
-  disputed: { label: 'address conflict', mark: '✕', tone: 'bad' },
-  elsewhere: { label: 'served by other clusters', mark: '○', tone: 'quiet' },
-  refused: { label: 'change rejected', mark: '!', tone: 'warn' },
-  assigned: { label: 'has an address', mark: '○', tone: 'quiet' },
-  announced: { label: 'announced', mark: '●', tone: 'fine' },
+  Pending: { label: 'no address', mark: '✕', tone: 'bad' },
+  AddressInUse: { label: 'address in use elsewhere', mark: '✕', tone: 'bad' },
+  NotAnnounced: { label: 'not announced', mark: '✕', tone: 'bad' },
+  Conflict: { label: 'address conflict', mark: '✕', tone: 'bad' },
+  Standby: { label: 'served by other clusters', mark: '○', tone: 'quiet' },
+  RequestRejected: { label: 'change rejected', mark: '!', tone: 'warn' },
+  Assigned: { label: 'has an address', mark: '○', tone: 'quiet' },
+  Announced: { label: 'announced', mark: '●', tone: 'fine' },
 }
 
 /** Returns the Services that match every whitespace-separated search term, in their original order. */

@@ -22,7 +22,7 @@ const buildNodeRow = (name: string, fields: Partial<NodeStatusRow> = {}): NodeSt
   ...fields,
 })
 const buildServiceRow = (service: string, ip: string, announcers: ServiceStatusRow['announcers']): ServiceStatusRow => {
-  const state = 'announced'
+  const state = 'Announced'
   return { service, state, addresses: [ip], pool: 'lan', code: null, message: '', since: null, announcers }
 }
 const buildSessionRow = (name: string, state: string): BgpSessionStatusRow => {

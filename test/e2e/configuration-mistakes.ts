@@ -38,7 +38,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
       verify: async (admin) => assert.deepEqual(await admin.waitForAddresses('web'), ['192.168.1.1']),
       async fix(admin) {
         await admin.apply(buildPool('lan', formatLanRange(220, 250), true), buildL2Advertisement('lan'))
-        await admin.waitForOutput(STATUS_COMMAND, /SERVICES 1 announced/)
+        await admin.waitForOutput(STATUS_COMMAND, /SERVICES 1 Announced/)
         assert.match(await admin.mustRun('kubectl metallb explain pool lan'), /next free .*192\.168\.1\.221/)
       },
     },

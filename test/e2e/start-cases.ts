@@ -46,14 +46,14 @@ test('the commands of docs/start.md result in a reachable Service address', asyn
   }
   assert.match(
     await pollUntil(getPluginStatus, () => 'kubectl metallb status does not report a healthy cluster', E2E_TIMEOUT_MS),
-    /1 announced/,
+    /1 Announced/,
   )
 })
 
 test('the first command of docs/help.md works without the kubectl plugin', async () => {
   rmSync(join(bin, 'kubectl-metallb'))
   const [first = ''] = extractCommands(HELP)
-  assert.match(await runInShell(first), /1 announced/)
+  assert.match(await runInShell(first), /1 Announced/)
 })
 
 test('docs/help.md restores the pool after the CRDs are deleted, and the Service keeps its address', async () => {

@@ -24,7 +24,7 @@ const NODE: NodeStatusRow = {
 }
 const WEB: ServiceStatusRow = {
   service: 'default/web',
-  state: 'announced',
+  state: 'Announced',
   addresses: ['192.0.2.1'],
   pool: 'lan',
   code: null,
@@ -63,7 +63,7 @@ const HEALTHY_STATUS: StatusResponse = {
 const DB: ServiceStatusRow = {
   ...WEB,
   service: 'default/db',
-  state: 'pending',
+  state: 'Pending',
   addresses: [],
   code: 'poolExhausted',
   message: 'no available IPs',
@@ -75,7 +75,7 @@ const CASES: [string, Partial<StatusResponse>, string][] = [
     {},
     `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
 
-SERVICES       1 announced
+SERVICES       1 Announced
 BGP SESSIONS   1 of 1 established
 NODES          1 of 1 can announce
 POOLS
@@ -113,8 +113,8 @@ CLUSTER        1 thing to mend
       a kind is left (obsoleteKind)
       run:
         kubectl delete crd x
-SERVICES       1 pending, 1 announced
-  default/db pending for 60 min
+SERVICES       1 Pending, 1 Announced
+  default/db Pending for 60 min
       no available IPs (poolExhausted)
 BGP SESSIONS   0 of 1 established
   node-1; BGPPeer tor; 2 Services: a/b, a/c
@@ -129,7 +129,7 @@ POOLS
   [
     'renderClusterStatus shows which clusters serve each GlobalService',
     {
-      services: [{ ...WEB, state: 'elsewhere' }],
+      services: [{ ...WEB, state: 'Standby' }],
       globalServices: [
         { service: 'default/web', address: '192.0.2.1', traffic: 'b,c', message: 'a is drained' },
         { service: 'default/x', address: '', traffic: '', message: '' },
@@ -137,7 +137,7 @@ POOLS
     },
     `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
 
-SERVICES       1 elsewhere
+SERVICES       1 Standby
 CLUSTERS       share 2 Services
   default/web 192.0.2.1 served by b,c: a is drained
   default/x no cluster is known to serve it
@@ -152,7 +152,7 @@ POOLS
     { unchecked: ['the events of the cluster could not be read'], sessions: [] },
     `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
 
-SERVICES       1 announced
+SERVICES       1 Announced
 NODES          1 of 1 can announce
 POOLS
   lan  [#...................]  1 of 40 IPv4 addresses in use

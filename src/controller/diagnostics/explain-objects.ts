@@ -214,7 +214,7 @@ function isWaitingForPool(
   pool: Pool,
   view: ExplainContext['view'],
 ): boolean {
-  const service = state === 'pending' ? view.services.get(key)?.service : undefined
+  const service = state === 'Pending' ? view.services.get(key)?.service : undefined
   const { model } = view.configuration
   if (!service || !model) return false
   const { pool: requested, requested: wanted } = parseAllocationRequest(service, {

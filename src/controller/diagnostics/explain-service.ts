@@ -74,7 +74,7 @@ export async function explainService(
   const input = { view, key: service.key, endpoints: isServed ? endpoints : everywhere, speakers }
   const dryRun = new DryRun(input)
   const mayChange =
-    model !== null && (isServed || row.state === 'pending') && !['elsewhere', 'taken'].includes(row.state)
+    model !== null && (isServed || row.state === 'Pending') && !['Standby', 'AddressInUse'].includes(row.state)
   const table = model && (await dryRun.buildAllocationTable(model))
   const remediation = mayChange ? await suggestFix(view, service.key, dryRun) : null
   const backends = backendsByService.get(service.key)
@@ -111,7 +111,7 @@ export async function explainService(
       ...(hasOtherEndpoints || !backends
         ? []
         : [{ title: 'Pods', facts: explainBackendPods(backends, model?.nodes.values() ?? []) }]),
-      ...(row.state === 'announced' && forwardingFacts.length > 0
+      ...(row.state === 'Announced' && forwardingFacts.length > 0
         ? [{ title: 'Open connections', facts: forwardingFacts }]
         : []),
     ],
@@ -158,21 +158,21 @@ export function assumeEndpointsOnAllNodes(model: ConfigModel | null): readonly E
 function formatSummary({ state, addresses, pool, message, announcers, check }: ServiceStatusRow): string {
   const assigned = `${formatList(addresses)}${pool === null ? '' : ` from pool ${pool}`}`
   switch (state) {
-    case 'pending':
+    case 'Pending':
       return `it has no address${message === '' ? ' yet' : `: ${message}`}`
-    case 'taken':
+    case 'AddressInUse':
       return `it has ${assigned}, but ${message}`
-    case 'silent':
+    case 'NotAnnounced':
       return `it has ${assigned}, and no node announces it: ${message}`
-    case 'disputed':
+    case 'Conflict':
       return `it has ${assigned}, and clients may reach another machine: ${message}`
-    case 'elsewhere':
+    case 'Standby':
       return `it has ${assigned}, and other clusters serve it: ${message}`
-    case 'refused':
+    case 'RequestRejected':
       return `it keeps ${assigned}, and its current request was rejected: ${message}`
-    case 'assigned':
+    case 'Assigned':
       return `it has ${assigned}; ${announcers ? 'no speaker has reported announcing it yet' : 'the announcing node is not known here'}`
-    case 'announced':
+    case 'Announced':
       return `it has ${assigned}, announced by ${formatList([...new Set(announcers?.map(({ node }) => node))])}${check ? `, ${PROBE_RESULT_LABELS[check]}` : ''}`
   }
 }

@@ -44,7 +44,7 @@ export function createRemediationResolver({
   const installationFix = readInstallationRemediation(getCreationFailure)
   return (row) => {
     const service = services.get(row.service)?.service
-    if (row.state !== 'silent' || !service) return row
+    if (row.state !== 'NotAnnounced' || !service) return row
     if (installationFix && formatRemediation(installationFix) === row.message)
       return { ...row, remediation: installationFix }
     for (const entry of entries.get(row.service) ?? []) {

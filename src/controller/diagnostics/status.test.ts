@@ -65,8 +65,8 @@ const CASES: [string, readonly KubeObject[], (document: StatusResponse) => unkno
     [LAN, buildService('a'), buildService('b')],
     ({ services }) => services.map(({ service: name, state, code, message }) => [name, state, code, message]),
     [
-      ['default/b', 'pending', 'poolExhausted', 'no available IPs: pool lan is full: 1 of 1 in use'],
-      ['default/a', 'assigned', null, ''],
+      ['default/b', 'Pending', 'poolExhausted', 'no available IPs: pool lan is full: 1 of 1 in use'],
+      ['default/a', 'Assigned', null, ''],
     ],
   ],
   [
@@ -131,7 +131,7 @@ test('status reads GlobalServices only if a local Service belongs to one', async
 
 test('status on a follower names the leader and is built from the cached objects', async () => {
   const { isLeader, leader, services, pools } = await buildStatus([LAN, buildService('a')], {}, true)
-  assert.deepEqual([isLeader, leader, services.length, services[0]?.state], [false, 'controller-1', 1, 'pending'])
+  assert.deepEqual([isLeader, leader, services.length, services[0]?.state], [false, 'controller-1', 1, 'Pending'])
   assert.deepEqual(pools[0]?.name, 'lan')
 })
 
@@ -189,13 +189,13 @@ const WITH_ADDRESS = { ips: ['192.0.2.1'], pool: 'lan', condition: null, announc
 const NOT_ANNOUNCED = { status: 'False', reason: 'notOwner', message: 'no endpoint' } as const
 const REJECTED = { status: 'True', reason: 'invalidRequest', message: 'no IP address' } as const
 const STATE_CASES: [string, object, readonly { node: string; protocol: 'layer2' }[] | null, string][] = [
-  ['a node reports announcing it', {}, [{ node: 'a', protocol: 'layer2' }], 'announced'],
-  ['no node has reported announcing it yet', {}, [], 'assigned'],
-  ['the announcing nodes are unknown', {}, null, 'assigned'],
-  ['its Announced condition is False', { announced: NOT_ANNOUNCED }, [], 'silent'],
-  ['other clusters serve it', { announced: { ...NOT_ANNOUNCED, reason: 'clusterWithdrawn' } }, [], 'elsewhere'],
-  ['it keeps its address after a rejected request', { condition: REJECTED }, null, 'refused'],
-  ['it has no address', { ips: [], condition: REJECTED }, null, 'pending'],
+  ['a node reports announcing it', {}, [{ node: 'a', protocol: 'layer2' }], 'Announced'],
+  ['no node has reported announcing it yet', {}, [], 'Assigned'],
+  ['the announcing nodes are unknown', {}, null, 'Assigned'],
+  ['its Announced condition is False', { announced: NOT_ANNOUNCED }, [], 'NotAnnounced'],
+  ['other clusters serve it', { announced: { ...NOT_ANNOUNCED, reason: 'clusterWithdrawn' } }, [], 'Standby'],
+  ['it keeps its address after a rejected request', { condition: REJECTED }, null, 'RequestRejected'],
+  ['it has no address', { ips: [], condition: REJECTED }, null, 'Pending'],
 ]
 for (const [name, statusFields, announcers, state] of STATE_CASES) {
   test(`buildServiceRow gives a Service the state ${state} if ${name}`, () => {

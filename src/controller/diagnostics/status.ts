@@ -305,13 +305,13 @@ function buildCheckedServiceRow(
 ): ServiceStatusRow {
   const row = buildServiceRow(entry, announcers)
   const problem =
-    row.state === 'pending'
+    row.state === 'Pending'
       ? null
       : checkExcludedAddress(entry.service, view.getExcludedAddresses(), view.configuration.model)
   return problem
     ? {
         ...row,
-        state: 'taken',
+        state: 'AddressInUse',
         code: INFRASTRUCTURE_ADDRESS_CODE,
         message: formatRemediation(problem),
         ...(problem.fix !== '' && { remediation: problem }),
@@ -332,10 +332,10 @@ export function buildServiceRow(
   const failure = condition && condition.reason !== 'Assigned' ? condition : null
   if (current.ips.length === 0) {
     const [code, message] = [failure?.reason ?? null, failure?.message ?? '']
-    return { ...common, state: 'pending', code, message, since: getTransitionTime(ADDRESS_ASSIGNED_CONDITION) }
+    return { ...common, state: 'Pending', code, message, since: getTransitionTime(ADDRESS_ASSIGNED_CONDITION) }
   }
   if (announced?.status === 'False' && failure?.reason !== OTHER_LOAD_BALANCER_REASON) {
-    const state = isIntentionallyNotAnnounced(announced.reason) ? 'elsewhere' : 'silent'
+    const state = isIntentionallyNotAnnounced(announced.reason) ? 'Standby' : 'NotAnnounced'
     return {
       ...common,
       state,
@@ -347,12 +347,12 @@ export function buildServiceRow(
   if (failure) {
     return {
       ...common,
-      state: 'refused',
+      state: 'RequestRejected',
       code: failure.reason,
       message: failure.message,
       since: getTransitionTime(ADDRESS_ASSIGNED_CONDITION),
     }
   }
-  const state = announcements && announcements.length > 0 ? 'announced' : 'assigned'
+  const state = announcements && announcements.length > 0 ? 'Announced' : 'Assigned'
   return { ...common, state, code: null, message: '', since: getTransitionTime(ADDRESS_ASSIGNED_CONDITION) }
 }

@@ -158,7 +158,7 @@ test("a Service keeps an address that is the gateway's, and the command that sta
   await fixture.server.client.patchStatus(buildService('web'), { loadBalancer: { ingress: [{ ip: GATEWAY }] } })
   await waitForOutput(buildCliCommand('status'), /addressUsedByInfrastructure/)
   const [row] = getNestedList(queryCli('status'), 'services')
-  assert.deepEqual([getNestedString(row, 'state'), getNestedList(row, 'addresses')], ['taken', [GATEWAY]])
+  assert.deepEqual([getNestedString(row, 'state'), getNestedList(row, 'addresses')], ['AddressInUse', [GATEWAY]])
   const [, command = ''] = getNestedString(row, 'message').split(': run ')
   const [copied = ''] =
     /^ +kubectl .* patch service (?:.*\\\n)*.*/m.exec(runShell(`${LAUNCHER} status --run-dir ${RUN_DIRECTORY}`)) ?? []

@@ -61,7 +61,7 @@ test("status, explain and doctor report an external host that responds for a Ser
   })
   const message = `${address}: host ${fixture.client.config.mac} answers for the address on interface eth0 of node-2`
   assert.equal(
-    await waitForCliOutput(new RegExp(`default/web ${address} disputed ${message}.* LAYER 2 1 wrong`), 'status'),
+    await waitForCliOutput(new RegExp(`default/web ${address} Conflict ${message}.* LAYER 2 1 wrong`), 'status'),
     1,
   )
   assert.equal(await waitForCliOutput(new RegExp(message), 'explain', 'service', 'default/web'), 1)
@@ -70,9 +70,15 @@ test("status, explain and doctor report an external host that responds for a Ser
     execFileSync(LAUNCHER, ['who-has', address, '--run-dir', fixture.getRunDirectory(node)], { encoding: 'utf8' })
   assert.equal(runWhoHas('node-1'), '{"instead":"node-2"}\n', 'the owner cannot receive its own reply')
   const expectedProbe = `node-2:? sent a probe on interface eth0 ✓ node-1:? answers ✗ ${fixture.client.config.mac}:? answers, and is no Node`
-  await waitForCliOutput(new RegExp(expectedProbe), 'explain', 'address', address, `--heard=${runWhoHas('node-2')}`)
+  await waitForCliOutput(
+    new RegExp(expectedProbe),
+    'explain',
+    'address',
+    address,
+    `--who-has-result=${runWhoHas('node-2')}`,
+  )
   await fixture.client.run(['ip', 'address', 'del', `${address}/32`, 'dev', 'lo'])
-  await waitForCliOutput(/SERVICES 1 announced LAYER 2 1 seen from outside/, 'status')
+  await waitForCliOutput(/SERVICES 1 Announced LAYER 2 1 seen from outside/, 'status')
   await waitForCliOutput(/announced by node-1, seen from outside/, 'explain', 'service', 'default/web')
 })
 

@@ -134,13 +134,13 @@ test('the runbooks find the causes of an exhausted pool, a pending Service and a
   const third = { placeholders: { 'NAMESPACE/SERVICE': 'default/third' } }
   await assertRunbookFindsCause(
     'MetalLBAllocationFailure',
-    /default\/third pending .* pool small is full:.* SUGGESTED FIX kubectl /,
+    /default\/third Pending .* pool small is full:.* SUGGESTED FIX kubectl /,
     third,
   )
   const unannounced = { placeholders: { 'NAMESPACE/SERVICE': 'default/silent' } }
   await assertRunbookFindsCause(
     'MetalLBServiceNotAnnounced',
-    /silent .* no L2Advertisement .* SUGGESTED FIX kubectl /,
+    /NotAnnounced .* no L2Advertisement .* SUGGESTED FIX kubectl /,
     unannounced,
   )
 })
@@ -170,7 +170,7 @@ test("the address conflict runbook finds the external host that uses a Service's
   client.spawn(['arping', '-U', '-c', '10', '-I', 'eth0', '-S', CONFLICTING_ADDRESS, CONFLICTING_ADDRESS], 'pipe')
   await assertRunbookFindsCause(
     'MetalLBAddressConflict',
-    /default\/first 10\.0\.0\.100 disputed .*host 02:00:\S+ .*on interface eth0 .* \(addressConflict\)/,
+    /default\/first 10\.0\.0\.100 Conflict .*host 02:00:\S+ .*on interface eth0 .* \(addressConflict\)/,
   )
 })
 
