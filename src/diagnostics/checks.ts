@@ -263,7 +263,7 @@ function requireCurrentCrd(check: DoctorCheck): DoctorCheck {
  * absence of findings does not prove that all are announced.
  */
 function formatAnnouncedTitle({ overview: { services } }: ClusterSnapshot): string {
-  const unconfirmed = services.filter(({ state, check }) => state === 'Assigned' || check === 'unchecked').length
+  const unconfirmed = services.filter(({ state, check }) => state === 'Assigned' || check === 'pending').length
   if (unconfirmed === 0) return 'all addresses are announced'
   return `no Service is known to be unannounced; ${unconfirmed} ${unconfirmed === 1 ? 'is' : 'are'} not confirmed yet`
 }

@@ -10,7 +10,7 @@ import {
   parseL2ProbeReport,
 } from './l2-probe-report.ts'
 
-const progress = { seen: 12, wrong: 3, unchecked: 2, inside: 1 }
+const progress = { ok: 12, failed: 3, pending: 2, unverified: 1 }
 const UNRESPONSIVE: L2ProbeFailure = { code: 'addressUnresponsive', message: 'a: b' }
 
 function buildConfigurationState(report: L2ProbeReport): unknown {

@@ -20,10 +20,10 @@ export const PROBE_FAILURE_CODES = [
 export type L2ProbeFailure = Readonly<{ code: (typeof PROBE_FAILURE_CODES)[number]; message: string }>
 
 /**
- * Number of addresses per L2 probe result. `inside` means unverified: only the owner sent a probe, or the probing node
+ * Number of addresses per L2 probe result. `unverified` means that only the owner sent a probe, or the probing node
  * gets no replies from the owner's node.
  */
-export type L2ProbeCounts = Readonly<Record<'seen' | 'wrong' | 'unchecked' | 'inside', number>>
+export type L2ProbeCounts = Readonly<Record<'ok' | 'failed' | 'pending' | 'unverified', number>>
 
 export type L2ProbeReport = Readonly<{
   progress: L2ProbeCounts
@@ -34,7 +34,7 @@ export type L2ProbeReport = Readonly<{
   /** Message about hosts that reply for many addresses (proxy ARP), or '' if there are none. */
   proxyArpMessage: string
   /**
-   * Reason why some addresses were not probed; absent if all were. These addresses are included in the `inside` count.
+   * Reason why some addresses were not probed; absent if all were. These addresses are included in the `unverified` count.
    */
   skipped?: string
 }>
@@ -78,7 +78,7 @@ export function buildL2ProbeStatus({ progress, failures, checked }: L2ProbeRepor
       addresses: all.map(([ip]) => ip),
     }))
   })
-  const { seen: ok, wrong: failed, unchecked: pending, inside: unverified } = progress
+  const { ok, failed, pending, unverified } = progress
   return { ok, failed, pending, unverified, failureGroups, results: groupNames(checked, 'addresses') }
 }
 
@@ -98,10 +98,10 @@ export function parseL2ProbeReport(state: unknown): L2ProbeReport {
   })
   return {
     progress: {
-      seen: readCount('ok'),
-      wrong: readCount('failed'),
-      unchecked: readCount('pending'),
-      inside: readCount('unverified'),
+      ok: readCount('ok'),
+      failed: readCount('failed'),
+      pending: readCount('pending'),
+      unverified: readCount('unverified'),
     },
     failures: parseFailures(getNestedList(probe, 'failures')),
     checked,

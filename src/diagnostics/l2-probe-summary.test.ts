@@ -16,7 +16,7 @@ function buildReports(...codes: readonly L2ProbeFailure['code'][]): L2ProbeRepor
     ['::3', { result: 'Unverified', node: 'a' }],
     ['::4', { result: 'OK', node: 'b' }],
   ])
-  const progress = { seen: 5, wrong: 1, unchecked: 0, inside: 1 }
+  const progress = { ok: 5, failed: 1, pending: 0, unverified: 1 }
   return new Map(
     codes.map((code) => [
       code,
@@ -61,7 +61,7 @@ test('createProbeResultMerger marks an address as verified only if its current o
     .map(createProbeResultMerger(reports))
   assert.deepEqual(
     rows.map(({ check }) => check),
-    [undefined, 'seen', 'inside', 'unchecked', 'unchecked'],
+    [undefined, 'ok', 'unverified', 'pending', 'pending'],
   )
-  assert.deepEqual(summarizeL2Probes(reports, rows), { seen: 1, wrong: 1, inside: 1, unchecked: 2, warnings: [] })
+  assert.deepEqual(summarizeL2Probes(reports, rows), { ok: 1, failed: 1, unverified: 1, pending: 2, warnings: [] })
 })

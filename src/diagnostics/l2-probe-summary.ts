@@ -5,7 +5,7 @@ import type { ConfigModel } from '../model/config-model.ts'
 import { type L2ProbeFailure, type L2ProbeReport, PROBE_FAILURE_CODES, parseL2ProbeReport } from './l2-probe-report.ts'
 import type { L2ProbeSummary, ServiceStatusRow } from './status-response.ts'
 
-const RESULTS_BY_SEVERITY = ['unchecked', 'inside'] as const
+const RESULTS_BY_SEVERITY = ['pending', 'unverified'] as const
 
 /** L2 probe reports, keyed by the name of the reporting node. */
 export type L2ProbeReportsByNode = ReadonlyMap<string, L2ProbeReport>
@@ -52,11 +52,11 @@ export function createProbeResultMerger(reports: L2ProbeReportsByNode): (row: Se
     if (owner === undefined) return {}
     const all = new Set(
       addresses.map((ip) => {
-        if (results.has(`${ip} OK ${owner}`)) return 'seen'
-        return results.has(`${ip} Unverified ${owner}`) ? 'inside' : 'unchecked'
+        if (results.has(`${ip} OK ${owner}`)) return 'ok'
+        return results.has(`${ip} Unverified ${owner}`) ? 'unverified' : 'pending'
       }),
     )
-    return { check: RESULTS_BY_SEVERITY.find((result) => all.has(result)) ?? 'seen' }
+    return { check: RESULTS_BY_SEVERITY.find((result) => all.has(result)) ?? 'ok' }
   }
   return (row) => {
     const ip = row.addresses.find((item) => failures.has(item))
@@ -83,8 +83,8 @@ export function summarizeL2Probes(
   const onLayer2 = services.filter(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'layer2'))
   const checks = new Map(onLayer2.flatMap(({ addresses, check }) => addresses.map((ip) => [ip, check] as const)))
   if (checks.size === 0) return null
-  const counts = { seen: 0, wrong: 0, inside: 0, unchecked: 0 }
-  for (const check of checks.values()) counts[check ?? 'wrong']++
+  const counts = { ok: 0, failed: 0, unverified: 0, pending: 0 }
+  for (const check of checks.values()) counts[check ?? 'failed']++
   const all = [...reports.values()]
   const warnings = [...new Set(all.map(({ proxyArpMessage }) => proxyArpMessage))].filter((message) => message !== '')
   return { ...counts, warnings }

@@ -65,31 +65,31 @@ export type ClusterOverview = Readonly<{
  */
 export type L2ProbeSummary = Readonly<{
   /** Addresses for which another node received a reply from the owner and from no other host. */
-  seen: number
-  wrong: number
-  unchecked: number
+  ok: number
+  failed: number
+  pending: number
   /**
    * Addresses whose owner's node no other speaker receives replies from, so the probe only checked for external hosts.
    */
-  inside: number
+  unverified: number
   /** Messages about hosts that reply for many addresses (proxy ARP). */
   warnings: readonly string[]
 }>
 
 /** Human-readable labels of the L2 probe results. */
 export const PROBE_RESULT_LABELS = {
-  seen: 'seen from outside',
-  unchecked: 'not checked yet',
-  inside: 'not checked from outside',
+  ok: 'seen from outside',
+  pending: 'not checked yet',
+  unverified: 'not checked from outside',
 } as const
 
 /** Formats the L2 probe counts, such as `3 seen from outside, 1 not checked yet`. */
-export function formatL2ProbeSummary({ seen, wrong, unchecked, inside }: L2ProbeSummary): string {
+export function formatL2ProbeSummary({ ok, failed, pending, unverified }: L2ProbeSummary): string {
   const parts = {
-    [PROBE_RESULT_LABELS.seen]: seen,
-    wrong,
-    [PROBE_RESULT_LABELS.unchecked]: unchecked,
-    [PROBE_RESULT_LABELS.inside]: inside,
+    [PROBE_RESULT_LABELS.ok]: ok,
+    failed,
+    [PROBE_RESULT_LABELS.pending]: pending,
+    [PROBE_RESULT_LABELS.unverified]: unverified,
   }
   return Object.entries(parts)
     .flatMap(([label, count]) => (count === 0 ? [] : `${count} ${label}`))
@@ -243,7 +243,7 @@ export type ServiceStatusRow = Readonly<{
   /** Informational notes about settings that block clients but may be intentional; absent if there are none. */
   remarks?: readonly string[]
   /** L2 probe result of a Layer 2 Service (see L2ProbeSummary); absent if the probe failed. */
-  check?: 'seen' | 'unchecked' | 'inside'
+  check?: 'ok' | 'pending' | 'unverified'
   /** The speakers that announce the Service; empty if none does. */
   announcers: readonly ServiceAnnouncer[] | null
 }>

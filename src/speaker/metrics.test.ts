@@ -165,7 +165,7 @@ test("the speaker's admin API returns the version, addresses and conflicts for t
 test('the L2 probe metrics export the address counts by result and one series per failed address', () => {
   const metrics = new MetricRegistry()
   const failures = new Map([['192.0.2.1', { code: 'addressUnresponsive', message: '' } as const]])
-  const progress = { seen: 3, wrong: 1, unchecked: 2, inside: 0 }
+  const progress = { ok: 3, failed: 1, pending: 2, unverified: 0 }
   registerL2ProbeMetrics(metrics, { report: () => ({ progress, failures, checked: new Map(), proxyArpMessage: '' }) })
   assert.deepEqual(
     metrics
@@ -174,10 +174,10 @@ test('the L2 probe metrics export the address counts by result and one series pe
       ?.toSorted(),
     [
       'metallb_layer2_probe_failed{ip="192.0.2.1",code="addressUnresponsive"} 1',
-      'metallb_layer2_probed_addresses{result="inside"} 0',
-      'metallb_layer2_probed_addresses{result="seen"} 3',
-      'metallb_layer2_probed_addresses{result="unchecked"} 2',
-      'metallb_layer2_probed_addresses{result="wrong"} 1',
+      'metallb_layer2_probed_addresses{result="failed"} 1',
+      'metallb_layer2_probed_addresses{result="ok"} 3',
+      'metallb_layer2_probed_addresses{result="pending"} 2',
+      'metallb_layer2_probed_addresses{result="unverified"} 0',
     ],
   )
 })

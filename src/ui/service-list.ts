@@ -14,7 +14,7 @@ export function renderServiceList(rows: readonly ServiceStatusRow[]): readonly D
 
 function renderServiceLink(row: ServiceStatusRow): DomChild {
   const { service, state, addresses, announcers, code, check } = row
-  const isUnverified = state === 'Announced' && check !== undefined && check !== 'seen'
+  const isUnverified = state === 'Announced' && check !== undefined && check !== 'ok'
   const { label, mark, tone } = isUnverified
     ? { ...SERVICE_STATE_LABELS.assigned, label: PROBE_RESULT_LABELS[check] }
     : SERVICE_STATE_LABELS[state]

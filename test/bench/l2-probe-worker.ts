@@ -100,7 +100,7 @@ const prober = new L2Prober({
 for (let index = 0; index < ADDRESSES; index++)
   prober.onServicePlanned({ key: `198.18.${index >> 8}.${index & 255}`, uid: '' })
 prober.start()
-while (prober.report().progress.seen < ADDRESSES) await sleep(100)
+while (prober.report().progress.ok < ADDRESSES) await sleep(100)
 time.isFast = false
 
 /** Returns the median fraction of a core that this process uses over the next `WINDOWS` windows. */

@@ -112,7 +112,7 @@ test('in a healthy cluster, L2 probes verify every address at up to five per sec
   const fixture = await ProbeFixture.start([{}, {}], { services: 200 })
   const { cluster, probes } = fixture
   await cluster.advance(50_000)
-  assert.deepEqual([fixture.progress, fixture.reports], [{ seen: 200 }, []])
+  assert.deepEqual([fixture.progress, fixture.reports], [{ ok: 200 }, []])
   await cluster.advance(255_000)
   assert.deepEqual([fixture.reports.length, fixture.events], [2, []])
   assert.ok(probes.every(({ atMs }, at) => atMs - (probes[at - 5]?.atMs ?? Number.NEGATIVE_INFINITY) >= 1000))
@@ -155,14 +155,14 @@ test('L2 probes report no failure for a drain, a graceful leave or a crash', asy
   cluster.crash(cluster.getNode(2))
   await cluster.advance(60_000)
   probers.length = 2
-  assert.deepEqual([fixture.eventLines, fixture.progress], [[], { seen: 40 }])
+  assert.deepEqual([fixture.eventLines, fixture.progress], [[], { ok: 40 }])
 })
 
 test('a speaker probes an address that it is not eligible to announce', async () => {
   const fixture = await ProbeFixture.start([{}, {}], { services: 0 })
   for (const each of buildServiceObjects('10.20.0.7', {}, { isLocal: true })) fixture.cluster.api.put(each)
   await fixture.cluster.advance(5000)
-  assert.equal(fixture.probers[1]?.report().progress.seen, 1)
+  assert.equal(fixture.probers[1]?.report().progress.ok, 1)
 })
 
 test('L2 probes report an address as unresponsive after three attempts, and clear it when it replies again', async () => {
@@ -193,7 +193,7 @@ test('L2 probes report addresses as unverified if the switch drops all probes or
     const fixture = await ProbeFixture.start(settings)
     fixture.isDropped = () => true
     await fixture.cluster.advance(90_000)
-    assert.deepEqual([fixture.eventLines, fixture.progress], [[], { inside: 8 }])
+    assert.deepEqual([fixture.eventLines, fixture.progress], [[], { unverified: 8 }])
   }
 })
 
@@ -212,7 +212,7 @@ test("a host that replies for all addresses, including the Nodes', causes one pr
   fixture.externalHosts.set(EXTERNAL_MAC, () => true)
   await fixture.cluster.advance(90_000)
   const eventLines = fixture.events.map(({ reason, object }) => `${reason} ${object.name}`)
-  assert.deepEqual([eventLines.toSorted(), fixture.progress], [['proxyArp node0', 'proxyArp node1'], { seen: 20 }])
+  assert.deepEqual([eventLines.toSorted(), fixture.progress], [['proxyArp node0', 'proxyArp node1'], { ok: 20 }])
 })
 
 test("L2 probes name both nodes and suggest strictARP when a second node's kernel also replies", async () => {
@@ -234,7 +234,7 @@ test('L2 probes detect a split brain and report the other node and the cause, a 
     [port, /open port 7946/],
   ] as const) {
     await fixture.cluster.advance(45_000)
-    assert.deepEqual(fixture.progress, { wrong: 16 })
+    assert.deepEqual(fixture.progress, { failed: 16 })
     for (const line of fixture.eventLines)
       assert.match(line, /^duplicateResponder .*node. answers, too: its speaker is in another ring/)
     for (const line of fixture.eventLines) assert.match(line, reason)
@@ -250,7 +250,7 @@ test('L2 probes verify the addresses of a legacy MetalLB speaker and report one 
     (ip) => ip === legacy.address || (ip.startsWith('10.20.') && ip !== lost && legacy.repliesToArp(ip)),
   )
   await fixture.cluster.advance(20_000)
-  assert.deepEqual(fixture.progress, { seen: 11, wrong: 1 })
+  assert.deepEqual(fixture.progress, { ok: 11, failed: 1 })
   assert.match(
     fixture.eventLines.join('\n'),
     /^addressUnresponsive \S+ node2 should answer, .* MetalLB's speaker runs there[^\n]+$/,
@@ -263,7 +263,7 @@ test('L2 probes do not mistake a legacy MetalLB speaker that replies from anothe
   fixture.externalHosts.set(EXTERNAL_MAC, (ip) => ip.startsWith('10.20.') && legacy.repliesToArp(ip))
   await fixture.cluster.advance(60_000)
   const legacyCount = fixture.cluster.ips.filter((ip) => legacy.repliesToArp(ip)).length
-  assert.deepEqual([fixture.eventLines, fixture.progress], [[], { seen: 40 - legacyCount, inside: legacyCount }])
+  assert.deepEqual([fixture.eventLines, fixture.progress], [[], { ok: 40 - legacyCount, unverified: legacyCount }])
 })
 
 for (const { name, repliesTo, expected } of [
@@ -302,7 +302,7 @@ for (const { name, settings, reason } of [
   test(`a speaker ${name} sends no L2 probes and reports why they are skipped`, async () => {
     const fixture = await ProbeFixture.start([settings])
     await fixture.cluster.advance(5000)
-    assert.deepEqual([fixture.probes, fixture.progress], [[], { inside: 8 }])
+    assert.deepEqual([fixture.probes, fixture.progress], [[], { unverified: 8 }])
     assert.match(fixture.reports.at(-1)?.skipped ?? '', reason)
   })
 }

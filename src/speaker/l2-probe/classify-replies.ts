@@ -26,10 +26,10 @@ export type ProbeReplies = ProbeResponders &
 export type ProberMemberlistView = Readonly<{ port: number; getSpeakerState(node: string): PeerSpeakerState }>
 
 /**
- * Outcome of the L2 probe of an address. `seen`: only the owner replied. `inside`: no failure was observed, but this
+ * Outcome of the L2 probe of an address. `ok`: only the owner replied. `unverified`: no failure was observed, but this
  * node cannot verify the owner's reply. `skipped`: no probe could be sent.
  */
-export type L2ProbeOutcome = 'seen' | 'inside' | 'unchecked' | 'skipped' | L2ProbeFailure
+export type L2ProbeOutcome = 'ok' | 'unverified' | 'pending' | 'skipped' | L2ProbeFailure
 
 /**
  * Remediation for an address conflict. It never suggests removing the address from the other host, where it may be the
@@ -66,8 +66,8 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
       message: `${where}; ${RENUMBER_HINT}`,
     }
   }
-  if (others.length > 0) return 'unchecked'
-  if (hasOwnerReplied) return owner === node ? 'inside' : 'seen'
+  if (others.length > 0) return 'pending'
+  if (hasOwnerReplied) return owner === node ? 'unverified' : 'ok'
   const cause =
     memberlist.getSpeakerState(owner) === 'metallb'
       ? `MetalLB's speaker runs there, and may elect another node: read its log, or finish the switch to metallb-ts`

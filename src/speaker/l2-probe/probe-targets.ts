@@ -44,7 +44,7 @@ export class ProbeTargetTable {
       this.#addresses.set(target.ip, {
         ...target,
         services,
-        result: 'unchecked',
+        result: 'pending',
         lastEventMs: Number.NEGATIVE_INFINITY,
       })
       changed.push(target.ip)

@@ -123,16 +123,16 @@ export class L2Prober {
 
   /** Returns the current L2 probe results. Takes time linear in the number of probed addresses. */
   report(): L2ProbeReport {
-    const progress = { seen: 0, wrong: 0, unchecked: 0, inside: 0 }
+    const progress = { ok: 0, failed: 0, pending: 0, unverified: 0 }
     const failures = new Map<string, L2ProbeFailure>()
     const checked = new Map<string, L2ProbeResult>()
     let skipped = {}
     for (const { ip, owner, result: found } of this.#targets.values()) {
       if (found === 'skipped') skipped = { skipped: this.#options.isEnabled ? NO_SOURCE_MESSAGE : DISABLED_MESSAGE }
-      const result = found === 'skipped' ? 'inside' : found
-      progress[isFailure(result) ? 'wrong' : result]++
+      const result = found === 'skipped' ? 'unverified' : found
+      progress[isFailure(result) ? 'failed' : result]++
       if (isFailure(result)) failures.set(ip, result)
-      else if (result !== 'unchecked') checked.set(ip, { result: result === 'seen' ? 'OK' : 'Unverified', node: owner })
+      else if (result !== 'pending') checked.set(ip, { result: result === 'ok' ? 'OK' : 'Unverified', node: owner })
     }
     return {
       progress,
@@ -195,7 +195,7 @@ export class L2Prober {
   }
 
   async #probeTarget(address: ProbeTargetState): Promise<void> {
-    const isRoutine = address.result === 'seen' || address.result === 'inside'
+    const isRoutine = address.result === 'ok' || address.result === 'unverified'
     this.#probesInFlight++
     this.#isRoutineProbeRunning ||= isRoutine
     const result = await this.#runProbe(address, isRoutine)
@@ -219,7 +219,7 @@ export class L2Prober {
     // If the last result was unverified, one probe of the owner's Node address shows whether a missing reply is
     // meaningful now.
     const isOwnerUnreachable =
-      address.result === 'inside' && owner !== node && !(await macResolver.isNodeResponding(owner, link, family))
+      address.result === 'unverified' && owner !== node && !(await macResolver.isNodeResponding(owner, link, family))
     const isNewFailure = (one: L2ProbeOutcome) => isFailure(one) && !isDeepStrictEqual(one, address.result)
     const needsConfirmation = (one: L2ProbeOutcome) => isNewFailure(one) && !(isOwnerUnreachable && isUnresponsive(one))
     const isOwnerMacUnknown = memberlist.getSpeakerState(owner) === 'metallb'
@@ -235,7 +235,7 @@ export class L2Prober {
     const mayBeOwner = isFailure(result) && result.code === 'addressConflict' && isOwnerMacUnknown
     return (isUnresponsive(result) || mayBeOwner) &&
       (isOwnerUnreachable || !(await macResolver.isNodeResponding(owner, link, family)))
-      ? 'inside'
+      ? 'unverified'
       : result
   }
 
@@ -244,14 +244,14 @@ export class L2Prober {
     const { ip, result: before } = address
     const nowMs = clock.monotonicMs()
     address.result = result
-    this.#probeOrder.add(ip, isFailure(result) || result === 'unchecked' ? 'failed' : 'healthy', nowMs)
+    this.#probeOrder.add(ip, isFailure(result) || result === 'pending' ? 'failed' : 'healthy', nowMs)
     if (
       isFailure(result) &&
       (!isFailure(before) || before.code !== result.code || nowMs - address.lastEventMs >= EVENT_REPEAT_INTERVAL_MS)
     ) {
       address.lastEventMs = nowMs
       this.#emitFailure(address, result)
-    } else if (isFailure(before) && (result === 'seen' || result === 'inside')) {
+    } else if (isFailure(before) && (result === 'ok' || result === 'unverified')) {
       log.info(`${ip}: the ARP/NDP probe no longer fails`, { event: 'l2ProbeRecovered', ips: [ip] })
     }
     const hasChanged = (isFailure(result) || isFailure(before)) && !isDeepStrictEqual(result, before)

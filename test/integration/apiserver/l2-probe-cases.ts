@@ -61,7 +61,7 @@ test("status, explain and doctor report an external host that responds for a Ser
   })
   const message = `${address}: host ${fixture.client.config.mac} answers for the address on interface eth0 of node-2`
   assert.equal(
-    await waitForCliOutput(new RegExp(`default/web ${address} Conflict ${message}.* LAYER 2 1 wrong`), 'status'),
+    await waitForCliOutput(new RegExp(`default/web ${address} Conflict ${message}.* LAYER 2 1 failed`), 'status'),
     1,
   )
   assert.equal(await waitForCliOutput(new RegExp(message), 'explain', 'service', 'default/web'), 1)
