@@ -62,7 +62,7 @@ const UDP = { protocol: 'UDP', port: 443 }
 const MANY = Array.from({ length: 102 }, (_, at) => ({ protocol: 'TCP', port: at + 1 }))
 const [IPV4, IPV6] = [{ ip: '10.0.0.1' }, { ip: '2001:db8::1' }]
 const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionForwardingSummary | undefined, RegExp])[] = [
-  ['l2', {}, undefined, /^they break .* speaker\.connections=find/],
+  ['l2', {}, undefined, /^they break .* speaker\.connectionMode=forward/],
   ['l2', {}, ALL, /^kept for TCP: a node asks the former owners of the address[^;]*$/],
   ['l2', { ports: [{ protocol: 'TCP', port: 443 }, UDP] }, ALL, /^kept for TCP.*;not kept on 443\/UDP$/],
   ['l2', { ports: [UDP] }, ALL, /^not kept on 443\/UDP$/],

@@ -87,7 +87,9 @@ export function explainConnectionForwarding(
   const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, clusterState)
   if (l2.length + bgp.length === 0) return []
   if (!summary)
-    return [buildInfoFact('they break when they reach another node; speaker.connections=find in the chart keeps them')]
+    return [
+      buildInfoFact('they break when they reach another node; speaker.connectionMode=forward in the chart keeps them'),
+    ]
   const hasPods = (node: string) =>
     service.externalTrafficPolicy === 'Cluster' || endpoints.some(({ nodeName }) => nodeName === node)
   const eligibleNodes = [...clusterState.speakers].filter(

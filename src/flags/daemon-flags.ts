@@ -180,10 +180,10 @@ export const SPEAKER_FLAGS = {
     help: 'send ARP and NDP probes to check which hosts reply for pool addresses',
     defaultValue: true,
   }),
-  connections: defineEnumFlag({
-    help: 'mode of the connection forwarding agent: off, reject (reject packets for ports without a Service) or find (also forward established connections)',
+  'connection-mode': defineEnumFlag({
+    help: 'mode of the connection forwarding agent: off, reject (reject packets for ports without a Service) or forward (also forward established connections)',
     defaultValue: 'off',
-    choices: ['off', 'reject', 'find'],
+    choices: ['off', 'reject', 'forward'],
   }),
   'connections-socket': defineStringFlag({
     help: 'path of the Unix socket of the connection forwarding agent',

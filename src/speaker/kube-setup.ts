@@ -101,7 +101,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
     ...daemon,
     health,
     onFresh,
-    keepsPorts: flags.connections === 'find',
+    keepsPorts: flags['connection-mode'] === 'forward',
   })
   const stopping = new AbortController()
   const { signal } = stopping

@@ -136,7 +136,7 @@ test('no connection breaks when an upgrade replaces all speakers', async (t) => 
 test('disabling connection forwarding breaks no BGP connection and removes the nftables rules', async (t) => {
   await waitForNftTable(METALLB_TABLE, { isPresent: true })
   assertNoneBroken(
-    await collectBrokenConnections(t, () => rollOutHelmValue(fixture, 'speaker.connections=off'), {
+    await collectBrokenConnections(t, () => rollOutHelmValue(fixture, 'speaker.connectionMode=off'), {
       ips: fixture.ips.routed,
     }),
   )
@@ -158,7 +158,7 @@ test('without connection forwarding, a rolling update refuses no connection', as
 
 test('enabling connection forwarding breaks no BGP connection', async (t) => {
   assertNoneBroken(
-    await collectBrokenConnections(t, () => rollOutHelmValue(fixture, 'speaker.connections=find'), {
+    await collectBrokenConnections(t, () => rollOutHelmValue(fixture, 'speaker.connectionMode=forward'), {
       ips: fixture.ips.routed,
     }),
   )

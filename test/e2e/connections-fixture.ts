@@ -121,7 +121,7 @@ export async function createConnectionForwardingFixture(): Promise<ConnectionFor
     '--create-namespace',
     '--wait',
     '--set',
-    'speaker.connections=find',
+    'speaker.connectionMode=forward',
   )
   await retryUntilAccepted(() => applyYaml(fixture, CONFIGURATION))
   const getPoolIps = (pool: string) =>

@@ -24,7 +24,7 @@ test('with connection forwarding, rolling updates refuse and break no connection
 })
 
 test('without connection forwarding, rolling updates refuse no connection', async (t) => {
-  await rollOutHelmValue(fixture, 'speaker.connections=off')
+  await rollOutHelmValue(fixture, 'speaker.connectionMode=off')
   await assertRollingUpdates(t, fixture, { updates: UPDATES, keepsConnections: false })
 })
 

@@ -250,10 +250,10 @@ test("the chart prints a notice for each value that MetalLB ignores, except Helm
   assert.ok(text.replaceAll(notice, '') === renderChart(''))
 })
 
-test('speaker.connections adds a NET_ADMIN container while the speaker keeps NET_RAW, and `off` adds nothing', () => {
-  assert.ok(renderChart('speaker: {connections: off}') === renderChart(''))
+test('speaker.connectionMode adds a NET_ADMIN container while the speaker keeps NET_RAW, and `off` adds nothing', () => {
+  assert.ok(renderChart('speaker: {connectionMode: off}') === renderChart(''))
   assert.doesNotMatch(renderChart(''), /NET_ADMIN/)
-  for (const mode of ['reject', 'find']) {
+  for (const mode of ['reject', 'forward']) {
     const daemonSet = parseAllDocuments(renderChart(`speaker: {connections: ${mode}}`)).find(
       (item) => item.get('kind') === 'DaemonSet',
     )
@@ -263,7 +263,7 @@ test('speaker.connections adds a NET_ADMIN container while the speaker keeps NET
       ['NET_RAW', 'NET_ADMIN'].map((capability) => ({ drop: ['ALL'], add: [capability] })),
     )
     assert.partialDeepStrictEqual(containers, [
-      { args: [`--connections=${mode}`] },
+      { args: [`--connection-mode=${mode}`] },
       { image: 'localhost/metallb-ts/connections:v0.1.0', args: ['--packets-per-second=100000'] },
     ])
   }

@@ -175,7 +175,7 @@ const CONNECTION_CASES = [
     counts: ['/'],
     flags: WAIT,
     status: 2,
-    output: /needs speaker.connections=find/,
+    output: /needs speaker.connectionMode=forward/,
   },
 ]
 for (const { name, status, output, ...setup } of CONNECTION_CASES) {

@@ -265,12 +265,12 @@ speaker:
     # Send ARP and NDP requests to check who answers for the addresses of pools (docs/packets.md).
     # Unlike failback, this value takes effect on each speaker as soon as that speaker has it.
     probes: true
-  # `reject`: nodes reject packets for ports that no Service has. `find`: they also keep TCP connections open when an
+  # `reject`: nodes reject packets for ports that no Service has. `forward`: they also keep TCP connections open when an
   # address moves (docs/guides/connections.md). Both add a container with NET_ADMIN.
-  connections: "off"
+  connectionMode: "off"
   extraContainers: []
 
-# The container that `speaker.connections` adds to each speaker Pod.
+# The container that `speaker.connectionMode` adds to each speaker Pod.
 connections:
   # How many packets of unknown connections a node passes on; the byte limit is 1,500 times this. One client gets a quarter.
   packetsPerSecond: 100000

@@ -21,7 +21,7 @@ import type { ForwardingStatus } from './status.ts'
 
 export type ConnectionForwardingOptions = Readonly<{
   node: string
-  mode: 'reject' | 'find'
+  mode: 'reject' | 'forward'
   socketPath: string
   links: LinkMonitor
   excludeInterfaces: readonly InterfaceNamePattern[]
@@ -66,7 +66,7 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
   const getAgentError = () => ('reason' in rules.state ? rules.state.reason : null)
   let hasRules = false
   let isRemovingRules = false
-  const isForwarding = () => mode === 'find' && hasRules && !isRemovingRules && ruleSync.disabledReason === null
+  const isForwarding = () => mode === 'forward' && hasRules && !isRemovingRules && ruleSync.disabledReason === null
   const publishMetadata = () => {
     const { local } = ruleSync.topology
     membership?.speakerList.updateMetadata({ forwardsConnections: isForwarding(), ...(local && { forwarding: local }) })
@@ -94,7 +94,7 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
   })
   const ruleSync: ForwardingRuleSync = new ForwardingRuleSync({
     node,
-    isForwardingEnabled: mode === 'find',
+    isForwardingEnabled: mode === 'forward',
     rules,
     links,
     excludeInterfaces,
@@ -107,10 +107,11 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
     publishMetadata()
     if (membership) updateReachability(membership, { node, reachability, nodes: ruleSync.nodes })
   })
-  if (mode === 'find')
+  if (mode === 'forward')
     membership?.onChange(() => updateReachability(membership, { node, reachability, nodes: ruleSync.nodes }))
-  if (mode === 'find') membership?.onChange(() => ruleSync.topology.updateRemote(listPublished(membership)))
-  const refreshing = mode === 'find' ? refreshPeriodically(ruleSync, { log, rules, onRefresh: publishMetadata }) : null
+  if (mode === 'forward') membership?.onChange(() => ruleSync.topology.updateRemote(listPublished(membership)))
+  const refreshing =
+    mode === 'forward' ? refreshPeriodically(ruleSync, { log, rules, onRefresh: publishMetadata }) : null
   return {
     ruleSync,
     async countOpenConnections() {
@@ -119,7 +120,7 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
         : null
     },
     read: () => ({
-      isForwardingEnabled: mode === 'find',
+      isForwardingEnabled: mode === 'forward',
       disabledReason: ruleSync.disabledReason,
       limitation: rules.limitation ?? ruleSync.limitation,
       resetRisk: ruleSync.resetRisk,

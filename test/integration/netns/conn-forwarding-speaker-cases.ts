@@ -125,7 +125,14 @@ await Promise.all(
     )
     await agent.restart()
     const nodeFlags = ['--manifests', MANIFESTS, '--node-name', host, '--run-dir', join(DIRECTORY, `run-${node}`)]
-    const flags = ['--ml-bindaddr', `10.9.0.${node}`, '--connections', 'find', '--connections-socket', agent.socketPath]
+    const flags = [
+      '--ml-bindaddr',
+      `10.9.0.${node}`,
+      '--connection-mode',
+      'forward',
+      '--connections-socket',
+      agent.socketPath,
+    ]
     await startOnHost(host, [LAUNCHER, 'speaker', ...nodeFlags, ...flags], `speaker-${node}`).waitForLog(
       '"msg":"ready"',
       2 * TIMEOUT_MS,

@@ -144,7 +144,7 @@ export async function restartSpeaker(node: number): Promise<void> {
     `--node-name=node-${node}`,
     `--run-dir=${join(DIRECTORY, `run-${node}`)}`,
     `--ml-bindaddr=10.0.0.${node}`,
-    '--connections=find',
+    '--connection-mode=forward',
     `--connections-socket=${agents[node - 1]?.socketPath}`,
   ]
   const command = buildNetnsCommand(

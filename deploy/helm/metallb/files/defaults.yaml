@@ -240,7 +240,7 @@ speaker.ignoreExcludeLB: false
 speaker.preferReadyEndpoints: true
 speaker.layer2.failback: immediate
 speaker.layer2.probes: true
-speaker.connections: off
+speaker.connectionMode: off
 speaker.extraContainers: []
 connections.packetsPerSecond: 100000
 connections.image.repository: metallb-ts/connections

@@ -269,7 +269,7 @@ connections:
   resources:
 speaker:
   enabled:
-  connections:
+  connectionMode:
   logLevel:
   command:
   extraArgs:

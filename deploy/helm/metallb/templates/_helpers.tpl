@@ -138,9 +138,9 @@ have any name. So a repository is ours only if it has metallb-ts in its name, or
 {{- with $image.digest }}@{{ . }}{{ end }}
 {{- end }}
 
-{{/* `reject` or `find`; empty for `off`, which YAML reads as false unless it has quotes. */}}
-{{- define "metallb.connections" -}}
-{{- if has .Values.speaker.connections (list "reject" "find") }}{{ .Values.speaker.connections }}{{ end }}
+{{/* `reject` or `forward`; empty for `off`, which YAML reads as false unless it has quotes. */}}
+{{- define "metallb.connectionMode" -}}
+{{- if has .Values.speaker.connectionMode (list "reject" "forward") }}{{ .Values.speaker.connectionMode }}{{ end }}
 {{- end }}
 
 {{/* The name of the Secret with the key of the speakers' member list. */}}

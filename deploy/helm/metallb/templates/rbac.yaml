@@ -328,7 +328,7 @@ allowHostPID: false
 allowHostDirVolumePlugin: false
 allowPrivilegedContainer: false
 allowPrivilegeEscalation: false
-allowedCapabilities: [NET_RAW{{ if include "metallb.connections" . }}, NET_ADMIN{{ end }}]
+allowedCapabilities: [NET_RAW{{ if include "metallb.connectionMode" . }}, NET_ADMIN{{ end }}]
 requiredDropCapabilities: []
 readOnlyRootFilesystem: true
 runAsUser: {type: RunAsAny}

@@ -2,7 +2,7 @@
 {{- include "metallb.validatePorts" . }}
 {{- if .Values.speaker.enabled }}
 {{- $speaker := list . "speaker" }}
-{{- $connections := include "metallb.connections" . }}
+{{- $connections := include "metallb.connectionMode" . }}
 {{- with .Values.speaker }}
 {{- if and .nodeSelector (not .memberlist.enabled) }}
 {{- fail "speaker.nodeSelector needs speaker.memberlist.enabled: without it, every node counts as having a speaker" }}
@@ -77,7 +77,7 @@ spec:
             - --l2-probes=false
             {{- end }}
             {{- if $connections }}
-            - --connections={{ $connections }}
+            - --connection-mode={{ $connections }}
             {{- end }}
           env:
             - name: METALLB_NODE_NAME
