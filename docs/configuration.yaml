@@ -304,8 +304,8 @@ spec:
     http: {path: /health, port: 443, scheme: HTTPS, host: web.example.com}
     interval: 2s
     timeout: 500ms
-    passes: 3
-    fails: 2
+    successThreshold: 3
+    failureThreshold: 2
   failback: 5m
   strict: true
 ---

@@ -87,8 +87,8 @@ function buildObjects(address: string): fc.Arbitrary<{ key: string; spec: unknow
         http,
         interval: pickWithJunk('1s'),
         timeout: pickWithJunk('1m'),
-        passes: pickWithJunk(1),
-        fails: pickWithJunk(100),
+        successThreshold: pickWithJunk(1),
+        failureThreshold: pickWithJunk(100),
       }),
     ),
   }

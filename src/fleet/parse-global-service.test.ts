@@ -72,8 +72,8 @@ const VALID: readonly (readonly [name: string, spec: object, expected: Partial<G
         http: { path: '/health?a=1', port: 80 },
         interval: '1m30s',
         timeout: '.5s',
-        passes: 1,
-        fails: 100,
+        successThreshold: 1,
+        failureThreshold: 100,
       },
     },
     {
@@ -173,8 +173,16 @@ const INVALID: readonly (readonly [spec: unknown, field: string, problem: string
   [buildTcpSpec({ interval: '5' }), 'healthCheck.interval', formatStringError('5', 'a duration from 1s to 1h')],
   [buildTcpSpec({ interval: '999ms' }), 'healthCheck.interval', formatStringError('999ms', 'a duration from 1s to 1h')],
   [buildTcpSpec({ timeout: '61s' }), 'healthCheck.timeout', formatStringError('61s', 'a duration from 100ms to 1m')],
-  [buildTcpSpec({ passes: 0 }), 'healthCheck.passes', formatSchemaError('0', 'a whole number from 1 to 100')],
-  [buildTcpSpec({ fails: 1.5 }), 'healthCheck.fails', formatSchemaError('1.5', 'a whole number from 1 to 100')],
+  [
+    buildTcpSpec({ successThreshold: 0 }),
+    'healthCheck.successThreshold',
+    formatSchemaError('0', 'a whole number from 1 to 100'),
+  ],
+  [
+    buildTcpSpec({ failureThreshold: 1.5 }),
+    'healthCheck.failureThreshold',
+    formatSchemaError('1.5', 'a whole number from 1 to 100'),
+  ],
   [buildFailoverSpec('soon'), 'failback', formatStringError('soon', FAILBACK)],
   [buildFailoverSpec('-5m'), 'failback', formatStringError('-5m', FAILBACK)],
   [

@@ -149,8 +149,8 @@ function readHealthCheck(section: FieldReader, errors: FieldErrorCollector): Hea
       : { type: 'tcp', port: section.getSection('tcp').getPort('port') ?? null },
     intervalMs: readDuration(section, 'interval', { least: '1s', most: '1h' }) ?? 5000,
     timeoutMs: readDuration(section, 'timeout', { least: '100ms', most: '1m' }) ?? 1000,
-    successThreshold: section.getInteger('passes', THRESHOLD_RANGE) ?? 2,
-    failureThreshold: section.getInteger('fails', THRESHOLD_RANGE) ?? 3,
+    successThreshold: section.getInteger('successThreshold', THRESHOLD_RANGE) ?? 2,
+    failureThreshold: section.getInteger('failureThreshold', THRESHOLD_RANGE) ?? 3,
   }
 }
 

@@ -19,7 +19,12 @@ function fingerprintSpec(fields: object) {
 /** Each case has a name, the local spec fields, the remote spec fields, and the paths that are expected to differ. */
 const CASES: readonly (readonly [string, object, object, string])[] = [
   ['identical specs', {}, {}, ''],
-  ['explicit default values', {}, { ttl: '10s', failback: 'immediate', healthCheck: { tcp: {}, fails: 3 } }, ''],
+  [
+    'explicit default values',
+    {},
+    { ttl: '10s', failback: 'immediate', healthCheck: { tcp: {}, failureThreshold: 3 } },
+    '',
+  ],
   ['an explicit default weight', WEIGHTED, { ...WEIGHTED, clusters: [{ ...A, weight: 1 }, B] }, ''],
   [
     'different spellings of the same values',

@@ -14,7 +14,13 @@ import {
 
 export const ANYCAST_ADDRESS = '203.0.113.10'
 const APP = 'demo-app'
-const HEALTH_CHECK = { http: { path: '/health' }, interval: '1s', timeout: '1s', passes: 2, fails: 3 }
+const HEALTH_CHECK = {
+  http: { path: '/health' },
+  interval: '1s',
+  timeout: '1s',
+  successThreshold: 2,
+  failureThreshold: 3,
+}
 /**
  * Maximum time for which clients may still reach a member that fails its health checks: interval × failure threshold +
  * timeout + 1 s.

@@ -167,7 +167,7 @@ after(async () => {
 })
 
 function globalService(hostnames: readonly string[]): Manifest {
-  const healthCheck = { tcp: {}, interval: '1s', timeout: '1s', fails: 2, passes: 1 }
+  const healthCheck = { tcp: {}, interval: '1s', timeout: '1s', failureThreshold: 2, successThreshold: 1 }
   const spec = { hostnames, policy: 'failover', clusters: [{ name: 'a' }, { name: 'b' }], healthCheck }
   const metadata = { name: 'shop', namespace: 'default' }
   return { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec }

@@ -321,7 +321,7 @@ async function startNodePortBackend(name: string): Promise<{ status: number; ser
 test('traffic leaves a cluster that fails its health check, and returns according to the manual or timed failback policy', async () => {
   const apps = { a: await startNodePortBackend('a'), b: await startNodePortBackend('b') }
   try {
-    const healthCheck = { http: { path: '/health' }, interval: '1s', fails: 2 }
+    const healthCheck = { http: { path: '/health' }, interval: '1s', failureThreshold: 2 }
     const { spec, ...object } = buildFailoverService('a', 'b')
     await applyAll({ ...object, spec: { ...Object(spec), healthCheck, failback: 'manual' } })
     for (const { name } of clusters) await waitForAllHealthy(name)
@@ -354,7 +354,7 @@ test('when a cluster fails while its API server is unavailable, the next cluster
   const apps = { a: await startNodePortBackend('a'), b: await startNodePortBackend('b') }
   const { server } = getCluster('a')
   try {
-    const healthCheck = { http: { path: '/health' }, interval: '1s', fails: 2 }
+    const healthCheck = { http: { path: '/health' }, interval: '1s', failureThreshold: 2 }
     const { spec, ...object } = buildFailoverService('a', 'b')
     await applyAll({ ...object, spec: { ...Object(spec), healthCheck } })
     for (const { name } of clusters) await waitForAllHealthy(name)
@@ -404,7 +404,7 @@ async function arrive(expected: string): Promise<void> {
 
 test('the balancer sends clients to another cluster when one fails its health check', async () => {
   const webs = { a: await startWebBackend('a'), b: await startWebBackend('b') }
-  const healthCheck = { http: { path: '/' }, interval: '1s', timeout: '1s', fails: 2 }
+  const healthCheck = { http: { path: '/' }, interval: '1s', timeout: '1s', failureThreshold: 2 }
   const spec = { clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover', healthCheck }
   const metadata = { name: 'web', namespace: 'default' }
   const object = { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec }

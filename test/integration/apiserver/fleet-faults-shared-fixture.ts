@@ -28,7 +28,7 @@ export function buildGlobalServices(members: readonly FleetCluster[]): readonly 
   const order = members.map(({ name }) => ({ name }))
   return [buildAnycastGlobalService(members.map(({ config }) => config)), buildDnsGlobalService(order, 'failover')].map(
     ({ spec, ...object }) => {
-      const healthCheck = { ...Object(spec).healthCheck, timeout: '2s', passes: 1, fails: 2 }
+      const healthCheck = { ...Object(spec).healthCheck, timeout: '2s', successThreshold: 1, failureThreshold: 2 }
       return { ...object, spec: { ...Object(spec), healthCheck } }
     },
   )

@@ -88,7 +88,7 @@ const CASES: readonly (readonly [name: string, http: object, place: string, why:
 ]
 for (const [name, http, endpoint, why] of CASES) {
   test(name, async (context) => {
-    const healthCheck = { http: { path: '/health', ...http }, timeout: '10s', passes: 1, fails: 1 }
+    const healthCheck = { http: { path: '/health', ...http }, timeout: '10s', successThreshold: 1, failureThreshold: 1 }
     const parsed = parseGlobalService(buildGlobalService('shop', { healthCheck }))
     assert.ok(parsed.ok && parsed.service.healthCheck)
     const prober = new MemberHealthProber({ clock: systemClock, random: () => 0, onChange: () => {} })

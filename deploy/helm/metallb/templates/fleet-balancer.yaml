@@ -102,5 +102,5 @@ metadata:
   {{- end }}
 spec:
   address: {{ $balancer.address | quote }}
-  healthCheck: {tcp: {}, interval: 2s, fails: 2}
+  healthCheck: {tcp: {}, interval: 2s, failureThreshold: 2}
 {{- end }}

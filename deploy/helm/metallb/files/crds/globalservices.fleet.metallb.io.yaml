@@ -88,7 +88,7 @@ spec:
                   description: 'How the clusters probe each other. Default: a cluster can serve as long as its Service has endpoints.'
                   type: object
                   properties:
-                    fails:
+                    failureThreshold:
                       description: 'Number of bad answers in a row after which a cluster is down, from 1 to 100. Default: 3.'
                       type: integer
                       format: int32
@@ -129,7 +129,7 @@ spec:
                       x-kubernetes-validations:
                         - message: expected a duration from 1s to 1h
                           rule: duration(self) >= duration('1s') && duration(self) <= duration('1h')
-                    passes:
+                    successThreshold:
                       description: 'Number of good answers in a row after which a cluster is up again, from 1 to 100. Default: 2.'
                       type: integer
                       format: int32
