@@ -275,7 +275,7 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
     'status.availableIPv6!: int64',
     'status.free: string',
     'status.inUse: string',
-    'status.kept: string',
+    'status.retained: string',
   ],
   'L2Advertisement v1beta1': [
     'spec: object',
@@ -464,7 +464,7 @@ const COLUMNS: [plural: string, versions: string[], columns: string[], group?: s
       'Addresses .spec.addresses string',
       'In Use .status.inUse string',
       'Free .status.free string',
-      'Kept .status.kept string',
+      'Retained .status.retained string',
     ],
   ],
   [

@@ -126,7 +126,7 @@ class History {
   /** Returns the owning Service of each retained address, as recorded in the API server. */
   #readRetained(): ReadonlyMap<string, string> {
     const statuses = SERVICES.map((key) => this.#cluster.readStatus(`service.${key.replace('/', '.')}`))
-    const retained = statuses.filter(({ state }) => state === 'Kept')
+    const retained = statuses.filter(({ state }) => state === 'Retained')
     return new Map(retained.map(({ addresses, service }) => [String(addresses), String(service)]))
   }
 

@@ -82,7 +82,7 @@ test('Controller stops retaining an address that appears in the status of anothe
   assert.deepEqual([cluster.readAddress('bank/other'), isRetained(cluster)], [FIRST, false])
 })
 
-const isRetained = (cluster: ControllerFixture) => cluster.readStatus('service.bank.web')['state'] === 'Kept'
+const isRetained = (cluster: ControllerFixture) => cluster.readStatus('service.bank.web')['state'] === 'Retained'
 
 /** Wall clock jumps in hours: before the Service is deleted, after that, and after the optional controller restart. */
 const CLOCK_JUMPS = [

@@ -77,8 +77,8 @@ test('ReservationReconciler retains the address of a Service deleted while no co
   api.apply(buildService('other'))
   assert.deepEqual(await run(api.createClient()), { other: '192.0.2.2' })
   assert.deepEqual(
-    [getStatus(api, RETENTION_RECORD)['state'], getStatus(api, 'IPAddressPool/metallb-system/p')['kept']],
-    ['Kept', '1'],
+    [getStatus(api, RETENTION_RECORD)['state'], getStatus(api, 'IPAddressPool/metallb-system/p')['retained']],
+    ['Retained', '1'],
   )
   api.apply(buildService('web'))
   assert.deepEqual(await run(api.createClient()), { other: '192.0.2.2', web: '192.0.2.1' })
@@ -117,7 +117,7 @@ test('ReservationReconciler stores retention records once their CRD is installed
   )
   assert.deepEqual(
     [getStatus(api, RETENTION_RECORD.replace('web', 'a'))['state'], getStatus(api, RETENTION_RECORD)['state']],
-    ['InUse', 'Kept'],
+    ['InUse', 'Retained'],
   )
 })
 

@@ -98,7 +98,7 @@ function runHistory(
 
 function listRetained({ table }: AllocatorFixture, key: string): readonly string[] {
   const record = table.reservations.getRecord(key)
-  return record?.state === 'Kept' ? record.addresses : []
+  return record?.state === 'Retained' ? record.addresses : []
 }
 
 test("Allocator never changes a Service's pool or reassigns a retained address because of an in-use hint", () => {

@@ -114,7 +114,7 @@ export class PoolUsage {
    */
   getReassignmentCost(bits: bigint, namespace: string): number {
     const state = this.#states.get(bits)
-    if (state?.kind !== 'kept') return 0
+    if (state?.kind !== 'retained') return 0
     if (state.namespace === namespace) return 1
     return state.namespace.split(',').includes(namespace)
       ? 2
@@ -224,7 +224,7 @@ export class PoolUsage {
     const kind = state?.kind
     if (kind === undefined) this.#free.markUsed(position)
     else if (kind === 'hint') this.#hinted = removeEntry(this.#hinted, this.#getRank(bits))
-    else if (state?.kind === 'kept') this.#retained.delete(state.namespace, this.#getRank(bits))
+    else if (state?.kind === 'retained') this.#retained.delete(state.namespace, this.#getRank(bits))
     else this.#withheld = removeEntry(this.#withheld, position)
     if (this.#isReported(bits)) this.#reported = removeEntry(this.#reported, position)
     this.#assigned++
@@ -236,7 +236,7 @@ export class PoolUsage {
     const kind = state?.kind
     if (kind === undefined) this.#free.markFree(position)
     else if (kind === 'hint') this.#hinted = insertEntry(this.#hinted, this.#getRank(bits), null)
-    else if (state?.kind === 'kept') this.#retained.add(state.namespace, this.#getRank(bits))
+    else if (state?.kind === 'retained') this.#retained.add(state.namespace, this.#getRank(bits))
     else this.#withheld = insertEntry(this.#withheld, position, null)
     if (this.#isReported(bits)) this.#reported = insertEntry(this.#reported, position, null)
     this.#assigned--
@@ -244,7 +244,8 @@ export class PoolUsage {
 
   #getRank(bits: bigint): bigint {
     const state = this.#states.get(bits)
-    const rank = state?.kind === 'kept' ? Math.floor(state.sinceMs) : Number(state?.kind === 'hint' && !state.isWeak)
+    const rank =
+      state?.kind === 'retained' ? Math.floor(state.sinceMs) : Number(state?.kind === 'hint' && !state.isWeak)
     return (BigInt(rank) << POSITION_BITS) | this.#free.toPosition(bits)
   }
 

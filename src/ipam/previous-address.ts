@@ -72,7 +72,7 @@ function isAvoided(table: AllocationTable, request: AllocationRequest, ip: Ip): 
 export function isEntitledDespiteHint(table: AllocationTable, { service }: AllocationRequest, ip: Ip): boolean {
   const [record, excluded] = [table.reservations.getRecord(service.key), table.getExcluded(ip)]
   if (!record?.addresses.includes(formatIp(ip))) return false
-  return record.state === 'Kept' || (excluded !== undefined && isProvidedByService(excluded, service))
+  return record.state === 'Retained' || (excluded !== undefined && isProvidedByService(excluded, service))
 }
 
 /** Returns a warning event if the Service is assigned `ips` although a different address was retained for it. */
@@ -81,7 +81,7 @@ export function buildRetainedLostEvents(
   request: AllocationRequest,
   ips: readonly Ip[],
 ): readonly ServiceEvent[] {
-  if (table.reservations.getRecord(request.service.key)?.state !== 'Kept') return []
+  if (table.reservations.getRecord(request.service.key)?.state !== 'Retained') return []
   const lost = listPreviousIps(table, request).find((ip) => !ips.map(formatIp).includes(formatIp(ip)))
   if (!lost) return []
   const found = validatePreviousAddress(table, request, lost)
@@ -102,7 +102,7 @@ function listPreviousIps(table: AllocationTable, { service, requested, familySet
 
 function validatePreviousAddress(table: AllocationTable, request: AllocationRequest, ip: Ip): AllocateResult {
   const { service, sharing } = request
-  const isRetained = table.reservations.getRecord(service.key)?.state === 'Kept'
+  const isRetained = table.reservations.getRecord(service.key)?.state === 'Retained'
   const excluded = table.getExcluded(ip)
   if (excluded && !isProvidedByService(excluded, service) && !isUnauthenticated(excluded))
     return createAllocateFailure({ code: 'addressInUse', message: describeExcludedAddress(excluded) })

@@ -14,13 +14,13 @@ import { AddressIndex } from './address-index.ts'
 export type ReservedAddressState =
   | Readonly<{ kind: 'reservation'; description: string }>
   /** `namespace` is the namespace that retains the address, or a comma-separated list if several do. */
-  | Readonly<{ kind: 'kept'; description: string; sinceMs: number; namespace: string }>
+  | Readonly<{ kind: 'retained'; description: string; sinceMs: number; namespace: string }>
 
 /** Indexes AddressReservations and retention records by name, Service and address. */
 export class ReservationIndex {
   readonly #onAddressChanged: (address: string) => readonly string[]
   readonly #records = new Map<string, RetentionRecord>()
-  /** Addresses of the retention records in the state Kept, by Service. */
+  /** Addresses of the retention records in the state Retained, by Service. */
   readonly #retained = new AddressIndex()
   readonly #reservations = new Map<string, Reservation>()
   /** Addresses and spec.service of each reservation, by reservation name. */
@@ -68,7 +68,7 @@ export class ReservationIndex {
     const [newest] = records
     if (!newest) return undefined
     const namespace = [...new Set(records.map(({ service }) => parseNamespace(service)))].toSorted().join()
-    return { kind: 'kept', description: 'retained for another Service', sinceMs: newest.sinceMs, namespace }
+    return { kind: 'retained', description: 'retained for another Service', sinceMs: newest.sinceMs, namespace }
   }
 
   /** Reports all reserved and retained addresses as changed. Call it after the pools have changed. */
@@ -83,8 +83,8 @@ export class ReservationIndex {
     if (record) this.#records.set(service, record)
     else this.#records.delete(service)
     const [old, now] = [
-      before?.state === 'Kept' ? before.addresses : [],
-      record?.state === 'Kept' ? record.addresses : [],
+      before?.state === 'Retained' ? before.addresses : [],
+      record?.state === 'Retained' ? record.addresses : [],
     ]
     this.#retained.set(service, now)
     for (const address of now) this.#onAddressChanged(address)

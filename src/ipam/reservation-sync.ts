@@ -26,7 +26,7 @@ import {
 /** Status of an AddressReservation. `service` is the key of the Service that has the addresses, or '' if none does. */
 export type ReservationStatus = Readonly<{
   addresses: readonly string[]
-  state: 'InUse' | 'Reserved' | 'Refused'
+  state: 'InUse' | 'Reserved' | 'Rejected'
   service: string
   message: string
 }>
@@ -156,7 +156,7 @@ export class ReservationTracker {
     const service = isReservationBoundToOwner(this.#table, reservation) ? reservation.service : first
     const message =
       checkReservationUsable(this.#table, reservation) ?? this.#checkOwnerHasAddresses(reservation, service) ?? ''
-    return { addresses, service, message, state: message !== '' ? 'Refused' : service === '' ? 'Reserved' : 'InUse' }
+    return { addresses, service, message, state: message !== '' ? 'Rejected' : service === '' ? 'Reserved' : 'InUse' }
   }
 
   /**

@@ -80,7 +80,10 @@ for (const [title, recordedPorts, keeps] of AFTER_FAILOVER) {
       backendKey: '',
     } as const
     const holderRecords = recordedPorts ? [{ ...record, service: holder.key, ports: recordedPorts }] : []
-    allocator.retention.load([{ ...record, state: 'Kept', service: OWNER.key, ports: ['TCP/443'] }, ...holderRecords])
+    allocator.retention.load([
+      { ...record, state: 'Retained', service: OWNER.key, ports: ['TCP/443'] },
+      ...holderRecords,
+    ])
     allocator.configure({ pools: POOLS, pendingPools: [] }, '')
     Array.from(allocator.reconcile())
     assert.equal(allocator.table.isAllocated(ADDRESS), keeps)

@@ -193,7 +193,7 @@ test('address retention: a tenant that churns Services evicts only its own retai
     cluster.delete(`greedy/s${count}`)
   }
   assert.equal(cluster.table.getUsage('p', 'ipv4').retained, MAX_RETAINED.perNamespace + 1)
-  assert.equal(cluster.table.reservations.getRecord('shop/web')?.state, 'Kept')
+  assert.equal(cluster.table.reservations.getRecord('shop/web')?.state, 'Retained')
 })
 
 test('previous address: Services keep their addresses when a pool is deleted and recreated under another name', () => {
@@ -267,7 +267,7 @@ function retain(cluster: AllocatorFixture, keys: readonly string[]): void {
 }
 
 const isRetained = (cluster: AllocatorFixture, key: string) =>
-  cluster.table.reservations.getRecord(key)?.state === 'Kept'
+  cluster.table.reservations.getRecord(key)?.state === 'Retained'
 
 test('address retention: an exhausted pool reassigns from the same namespace first, then from the namespace that retains most', () => {
   const keys = ['bank/a', 'big/a', 'big/b', 'big/c', 'shop/a']

@@ -5,8 +5,8 @@
  *
  *   the Service                    in a pool with retainFor    in any other pool
  *   has addresses                  InUse                       no record
- *   loses them and gets no others  Kept (retained)             Remembered
- *   is deleted                     Kept (retained)             no record
+ *   loses them and gets no others  Retained                    Remembered
+ *   is deleted                     Retained                    no record
  *
  * A retained address is released when its retention period expires, when another Service gets it, or when its namespace
  * retains too many addresses. If the Service still exists at expiry or beyond the limit, the address is remembered as
@@ -128,7 +128,7 @@ export class RetentionTracker {
     const restarted: string[] = []
     for (const record of sorted) {
       const ageMs = this.#nowMs - record.sinceMs
-      const isImplausible = record.state === 'Kept' && (ageMs < 0 || ageMs >= record.retainMs)
+      const isImplausible = record.state === 'Retained' && (ageMs < 0 || ageMs >= record.retainMs)
       if (isImplausible) restarted.push(record.service)
       // Keep a timestamp that is in the future. If this clock is behind, an earlier timestamp would make the next
       // leader release the address too soon.
@@ -168,7 +168,7 @@ export class RetentionTracker {
   /** Removes the retention record of a Service, and reports its retained addresses to `onRelease`. */
   release(key: string, reason: string): void {
     const record = this.#table.reservations.getRecord(key)
-    if (record?.state === 'Kept') this.onRelease(key, record.addresses, reason)
+    if (record?.state === 'Retained') this.onRelease(key, record.addresses, reason)
     this.forget(key)
   }
 
@@ -258,7 +258,7 @@ export class RetentionTracker {
     for (const address of record.addresses)
       for (const other of this.#table.reservations.listRetainedRecords(address))
         if (!canShareWithRecord(other, record)) this.#releaseAddress(other, address, `last used by ${key}`)
-    this.#set(key, { ...record, state: retainMs > 0 ? 'Kept' : 'Remembered', sinceMs: this.#nowMs, retainMs })
+    this.#set(key, { ...record, state: retainMs > 0 ? 'Retained' : 'Remembered', sinceMs: this.#nowMs, retainMs })
     if (retainMs > 0) this.#enforceLimits(parseNamespace(key))
   }
 
@@ -299,14 +299,14 @@ export class RetentionTracker {
     this.#onFreed(this.#table.reservations.setRecord(key, record))
     const namespace = parseNamespace(key)
     const namespaceKeys = this.#retainedByNamespace.get(namespace) ?? new Set()
-    if (record?.state !== 'Kept') for (const keys of [this.#retained, namespaceKeys]) keys.delete(key)
+    if (record?.state !== 'Retained') for (const keys of [this.#retained, namespaceKeys]) keys.delete(key)
     else if (!this.#retained.has(key)) {
       this.#retained.set(key, { startMs: this.#monotonicMs, ageMs })
       namespaceKeys.add(key)
     }
     if (namespaceKeys.size === 0) this.#retainedByNamespace.delete(namespace)
     else this.#retainedByNamespace.set(namespace, namespaceKeys)
-    if (record?.state === 'Kept') this.#nextExpiryMs = Math.min(this.#nextExpiryMs, this.#computeExpiryMs(record))
+    if (record?.state === 'Retained') this.#nextExpiryMs = Math.min(this.#nextExpiryMs, this.#computeExpiryMs(record))
   }
 }
 

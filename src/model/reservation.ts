@@ -54,7 +54,7 @@ export type RetentionRecord = Readonly<{
    * `InUse` means that the Service has the addresses, `ConversionData` that they are retained for it, and `Remembered` that it
    * gets them again if they are still free.
    */
-  state: 'InUse' | 'Kept' | 'Remembered'
+  state: 'InUse' | 'Retained' | 'Remembered'
   /** Time at which the current state began, in milliseconds since the Unix epoch. */
   sinceMs: number
   retainMs: number
@@ -178,7 +178,7 @@ export function parseRetentionRecord(name: string, status: unknown): RetentionRe
     Date.parse(getNestedString(status, 'since')),
   ]
   const retainSeconds = getNestedField(status, 'retainSeconds')
-  if (state !== 'InUse' && state !== 'Kept' && state !== 'Remembered') return null
+  if (state !== 'InUse' && state !== 'Retained' && state !== 'Remembered') return null
   if (!SERVICE_KEY.test(service) || addresses.length === 0 || !(sinceMs >= 0 && sinceMs < MAX_TIME_MS)) return null
   return {
     service,
@@ -206,7 +206,7 @@ export function buildRetentionStatus(record: RetentionRecord): UnstructuredObjec
     service,
     state,
     since: new Date(sinceMs).toISOString(),
-    message: state === 'Kept' ? `until ${formatRetentionExpiry(record)}` : '',
+    message: state === 'Retained' ? `until ${formatRetentionExpiry(record)}` : '',
     retainSeconds: retainMs / 1000,
     sharingKey,
     backends: backendKey,

@@ -45,7 +45,7 @@ export type AddressReservationStatus = Readonly<{
   sharingKey?: string
   /** When the Service got or lost the address. */
   since?: string
-  /** InUse, Reserved, Refused, Kept, or Remembered (free for others). */
+  /** InUse, Reserved, Rejected, Retained, or Remembered (free for others). */
   state?: string
 }>
 

@@ -23,7 +23,7 @@ test('status, explain address and the UI show retained addresses, reserved addre
   api.apply(
     buildPoolObject('p', ['192.0.2.1-192.0.2.3'], { retainFor: '1h' }),
     buildReservation('service.shop.web', {
-      status: { addresses: ['192.0.2.1'], state: 'Kept', since: '2126-01-01T00:00:00Z', retainSeconds: 3600 },
+      status: { addresses: ['192.0.2.1'], state: 'Retained', since: '2126-01-01T00:00:00Z', retainSeconds: 3600 },
     }),
     buildReservation('door', { spec: { pool: 'p', namespaces: ['edge'] } }),
     buildReservation('astray', { spec: { addresses: ['203.0.113.1'] } }),

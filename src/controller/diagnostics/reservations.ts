@@ -21,7 +21,7 @@ export function buildReservationRows({
     return { name, addresses, description: what, error: getNestedString(status, 'message') }
   })
   const retained = [...retentionRecords.values()]
-    .flatMap((record) => (record?.state === 'Kept' ? record : []))
+    .flatMap((record) => (record?.state === 'Retained' ? record : []))
     .toSorted((a, b) => a.sinceMs + a.retainMs - b.sinceMs - b.retainMs)
     .map((record) => {
       const { service, addresses } = record

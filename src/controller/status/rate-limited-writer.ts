@@ -127,13 +127,13 @@ export function buildPoolStatuses(
     .map(buildPoolStatus)
     .map((status) => {
       const { kind, name, fields } = status
-      if (!table.pool(name)?.retainMs && statuses.get(kind, name)?.['kept'] === undefined) return status
+      if (!table.pool(name)?.retainMs && statuses.get(kind, name)?.['retained'] === undefined) return status
       return {
         kind,
         name,
         fields: {
           ...fields,
-          kept: String(table.getUsage(name, 'ipv4').retained + table.getUsage(name, 'ipv6').retained),
+          retained: String(table.getUsage(name, 'ipv4').retained + table.getUsage(name, 'ipv6').retained),
         },
       }
     })

@@ -112,17 +112,17 @@ test('a Service retains its address across helm uninstall and install and kubect
   const address = await waitForAddress(server, 'web')
   assert.match(await runShell(uninstall), /^0 /)
   assert.notEqual(await createAndAwaitAddress('greedy'), address)
-  await waitForRetentionState('web', 'Kept')
+  await waitForRetentionState('web', 'Retained')
   await waitForObject(
     server.client,
     { path: '/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools', name: 'a' },
-    (pool) => getNestedField(pool, 'status', 'kept') === '1',
+    (pool) => getNestedField(pool, 'status', 'retained') === '1',
     'the pool status counts the retained address',
   )
   assert.match(await runShell('kubectl get -A ipaddresspools'), / KEPT\n.* 1\n/)
   assert.match(
     await runShell('kubectl get -A addressreservations'),
-    /service.default.web +\["10.7.0.1"\] +Kept +default\/web +\d+s +until 20/,
+    /service.default.web +\["10.7.0.1"\] +Retained +default\/web +\d+s +until 20/,
   )
   assert.match(await runShell(install), /^0 /)
   assert.equal(await waitForAddress(server, 'web'), address)
@@ -139,7 +139,7 @@ test('a Service retains its address across helm uninstall and install and kubect
   // Make sure that the first free address differs from the address of the replaced Service.
   const second = await waitForAddress(server, 'greedy')
   await server.client.delete(buildService('web'))
-  await waitForRetentionState('web', 'Kept')
+  await waitForRetentionState('web', 'Retained')
   await server.client.send('DELETE', `${RESERVATIONS}/service.default.web`)
   writeFileSync(join(server.directory, 'greedy.json'), JSON.stringify(buildService('greedy')))
   assert.match(await runShell('kubectl replace --force -f greedy.json'), /^0 .*deleted.*\n.*replaced/)
@@ -219,7 +219,7 @@ test('kubectl metallb move changes nothing when denied, and moves a reserved add
   assert.equal(await waitForAddress(server, 'next'), door)
   await createAndAwaitAddress('successor')
   await server.client.delete(buildService('plain'))
-  await waitForRetentionState('plain', 'Kept')
+  await waitForRetentionState('plain', 'Retained')
   assert.match(await runShell('kubectl metallb move default/plain default/successor'), /^0 /)
   assert.equal(await waitForAddress(server, 'successor'), plain)
 })
@@ -247,7 +247,7 @@ test('a completed address move that another controller has reverted is not repea
     )
   }
   await runLeader()
-  await awaitStatus('state', 'Refused')
+  await awaitStatus('state', 'Rejected')
   assert.deepEqual(Object.fromEntries(await listAssignedAddresses(server)), { old: address, new: other })
   assert.match(await runShell(move), /^0 /)
   assert.equal(await waitForAddress(server, 'new'), address)

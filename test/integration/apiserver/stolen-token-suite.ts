@@ -236,7 +236,7 @@ const LEGITIMATE_REQUESTS: readonly ApiAttempt[] = [
     'controller',
     'POST',
     RESERVATIONS,
-    buildReservation('service.a.b', { status: { state: 'Kept' } }),
+    buildReservation('service.a.b', { status: { state: 'Retained' } }),
   ],
   ['deleting a retention record', 'controller', 'DELETE', `${RESERVATIONS}/service.a.b`, {}],
 ]

@@ -200,7 +200,7 @@ class History {
     )
     const isRetainedForOther = ({ service: key, state, addresses: retained }: RetentionRecord) =>
       GREEDY_SERVICES.includes(key) &&
-      state === 'Kept' &&
+      state === 'Retained' &&
       intersects(retained, fitting) &&
       !mayShare(this.#getManifest(key), target)
     return (
@@ -228,7 +228,7 @@ class History {
       this.#flushWrites(1)
     }
     const { state } = this.#leader?.allocator.reservations.getStatus(move.name) ?? {}
-    this.#expect(state === 'Refused', `the move is ${state}`)
+    this.#expect(state === 'Rejected', `the move is ${state}`)
     if (before) this.#reserve(before)
     else {
       this.#trace.push(`delete reservation ${move.name}`)
@@ -319,7 +319,7 @@ class History {
     for (const decision of allocator.reconcile()) {
       if (!decision) continue
       const { key, ingress } = decision.entry.service
-      if (/^address(Kept|Reserved)$/.test(decision.result.error?.code ?? '')) this.#coverage.refused++
+      if (/^address(Retained|Reserved)$/.test(decision.result.error?.code ?? '')) this.#coverage.refused++
       const [previous = [], has = []] = [decision.service.ingress, ingress].map((all) => all.map(({ ip }) => ip))
       if (has.join() !== previous.join())
         this.#checkDecision(

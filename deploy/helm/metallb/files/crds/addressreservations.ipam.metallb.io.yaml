@@ -112,7 +112,7 @@ spec:
                   description: When the Service got or lost the address.
                   type: string
                 state:
-                  description: InUse, Reserved, Refused, Kept, or Remembered (free for others).
+                  description: InUse, Reserved, Rejected, Retained, or Remembered (free for others).
                   type: string
       served: true
       storage: true

@@ -28,8 +28,8 @@ spec:
         - jsonPath: .status.free
           name: Free
           type: string
-        - jsonPath: .status.kept
-          name: Kept
+        - jsonPath: .status.retained
+          name: Retained
           type: string
       name: v1beta1
       schema:
@@ -197,7 +197,7 @@ spec:
                 inUse:
                   description: How many addresses are in use, for people.
                   type: string
-                kept:
+                retained:
                   description: How many of the free addresses are kept for deleted Services.
                   type: string
               required:
