@@ -33,7 +33,7 @@ export type InterfaceAddress = Readonly<{ address: string; interface: string }>
 /** Everything that one speaker reports about the networks and hosts to which its node is connected. */
 export type NodeNetworkInfo = Readonly<{
   networks: readonly ReportedNetwork[]
-  strangers: readonly ExternalHost[]
+  externalHosts: readonly ExternalHost[]
   interfaceAddresses: readonly InterfaceAddress[]
   /** Prefixes of the networks in which this speaker probes the first free addresses of each new Layer 2 pool. */
   probedNetworks: readonly string[]
@@ -43,7 +43,7 @@ export type NodeNetworkInfo = Readonly<{
 
 export const EMPTY_NODE_NETWORK_INFO: NodeNetworkInfo = {
   networks: [],
-  strangers: [],
+  externalHosts: [],
   interfaceAddresses: [],
   probedNetworks: [],
   probedPools: [],

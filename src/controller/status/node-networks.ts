@@ -42,7 +42,7 @@ export type ProbeProgress = Pick<NodeNetworkInfo, 'probedNetworks' | 'probedPool
 
 type Options = Readonly<{ namespace: string; clock: Clock; onChange(): void }>
 
-const EMPTY_REPORT: NetworkReport = { networks: [], strangers: [], probedNetworks: [], probedPools: [] }
+const EMPTY_REPORT: NetworkReport = { networks: [], externalHosts: [], probedNetworks: [], probedPools: [] }
 
 /** Caches the networks, gateways, external hosts and interface addresses that speakers report. */
 export class NodeNetworkIndex {
@@ -74,7 +74,7 @@ export class NodeNetworkIndex {
       type === 'applied'
         ? {
             networks: parseReportedNetworks(status),
-            strangers: parseExternalHosts(status),
+            externalHosts: parseExternalHosts(status),
             ...parseProbeProgress(status),
           }
         : EMPTY_REPORT
@@ -94,7 +94,7 @@ export class NodeNetworkIndex {
     if (this.#cached && this.#cached.model === model) return this.#cached.excluded
     const reports = [...this.#reports.values()]
     const networks = [...reports, ...this.#retained.values()].flatMap((one) => one.networks)
-    const answers = reports.flatMap((one) => one.strangers)
+    const answers = reports.flatMap((one) => one.externalHosts)
     const interfaces = this.#interfaces.entries().filter(([node]) => model?.nodes.has(node))
     this.#cached = { model, excluded: buildExcludedAddresses(model, networks, { replies: answers, interfaces }) }
     return this.#cached.excluded

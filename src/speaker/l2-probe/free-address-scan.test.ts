@@ -97,10 +97,10 @@ test('FreeAddressScanner reports an address that replies, probes one more in its
   const hosts = new Set(['192.0.2.3'])
   const { collectProbes, report } = createFixture({ reply: (ip) => (hosts.has(ip) ? [MAC] : []) })
   assert.deepEqual(new Set(await collectProbes(1000)), new Set(listAddresses(2, 9)))
-  assert.deepEqual(report.strangers, [{ address: '192.0.2.3', mac: MAC }])
+  assert.deepEqual(report.externalHosts, [{ address: '192.0.2.3', mac: MAC }])
   hosts.clear()
   await collectProbes(302_000)
-  assert.deepEqual(report.strangers, [])
+  assert.deepEqual(report.externalHosts, [])
 })
 
 test('FreeAddressScanner keeps reporting an address when one reply is lost', async () => {
@@ -109,13 +109,13 @@ test('FreeAddressScanner keeps reporting an address when one reply is lost', asy
     reply: (ip) => (ip === '192.0.2.3' && ++probes !== 2 ? [MAC] : []),
   })
   await collectProbes(1000)
-  assert.deepEqual([probes, report.strangers.length], [3, 1])
+  assert.deepEqual([probes, report.externalHosts.length], [3, 1])
 })
 
 test('FreeAddressScanner includes the node name when a cluster node replies for a free address', async () => {
   const { collectProbes, report } = createFixture({ reply: (ip) => (ip === '192.0.2.2' ? [NODE_MAC] : []) })
   await collectProbes(1000)
-  assert.deepEqual(report.strangers, [{ address: '192.0.2.2', mac: NODE_MAC, node: 'b' }])
+  assert.deepEqual(report.externalHosts, [{ address: '192.0.2.2', mac: NODE_MAC, node: 'b' }])
 })
 
 test("FreeAddressScanner ignores a node's late reply for the address of a deleted Service", async () => {
@@ -128,7 +128,7 @@ test("FreeAddressScanner ignores a node's late reply for the address of a delete
   lateReplies = 1
   allocate('192.0.2.2', [])
   assert.deepEqual(await collectProbes(1000), ['192.0.2.2', '192.0.2.2'])
-  assert.deepEqual(report.strangers, [])
+  assert.deepEqual(report.externalHosts, [])
 })
 
 const ALLOCATION_RACES = [
@@ -154,7 +154,7 @@ for (const { name, allocatedAtMs } of ALLOCATION_RACES) {
     configure(buildPoolObject('renamed', ['192.0.2.0/24']), buildL2Advertisement('all'))
     await collectProbes(400)
     assert.deepEqual(
-      report.strangers.filter(({ address }) => address === '192.0.2.2'),
+      report.externalHosts.filter(({ address }) => address === '192.0.2.2'),
       [],
     )
   })
@@ -164,8 +164,8 @@ test('FreeAddressScanner limits the reported replies of an ARP proxy and still r
   const printer = `192.0.2.${MAX_REPLIES_PER_MAC + 4}`
   const { collectProbes, report } = createFixture({ reply: (ip) => (ip === printer ? [MAC, PROXY_MAC] : [PROXY_MAC]) })
   await collectProbes(1000)
-  assert.equal(report.strangers.length, MAX_REPLIES_PER_MAC + 1)
-  assert.equal(report.strangers.find(({ address }) => address === printer)?.mac, MAC)
+  assert.equal(report.externalHosts.length, MAX_REPLIES_PER_MAC + 1)
+  assert.equal(report.externalHosts.find(({ address }) => address === printer)?.mac, MAC)
 })
 
 test('FreeAddressScanner limits the reported replies of a host that uses a new MAC address for each', async () => {
@@ -176,7 +176,7 @@ test('FreeAddressScanner limits the reported replies of a host that uses a new M
     reply: (ip) => [`mac of ${ip}`],
   })
   assert.equal((await collectProbes(10_000)).length, MAX_EXTERNAL_HOSTS + 8)
-  assert.equal(report.strangers.length, MAX_EXTERNAL_HOSTS)
+  assert.equal(report.externalHosts.length, MAX_EXTERNAL_HOSTS)
 })
 
 test('FreeAddressScanner probes two new pools in one burst during a rate-limited scan and reports them together', async () => {
@@ -196,13 +196,13 @@ test('FreeAddressScanner probes two new pools in one burst during a rate-limited
     buildL2Advertisement('all'),
   )
   await collectProbes(150)
-  assert.deepEqual([report.probedPools.length, report.strangers], [1, []])
+  assert.deepEqual([report.probedPools.length, report.externalHosts], [1, []])
   await collectProbes(100)
   assert.deepEqual(burst.toSorted(), [
     ...listAddresses(100, MAX_BURST_PROBES / 2),
     ...listAddresses(200, MAX_BURST_PROBES / 2),
   ])
-  assert.deepEqual([report.probedPools.length, report.strangers], [3, [{ address: '192.0.2.200', mac: MAC }]])
+  assert.deepEqual([report.probedPools.length, report.externalHosts], [3, [{ address: '192.0.2.200', mac: MAC }]])
 })
 
 test('FreeAddressScanner limits probe bursts when a pool changes repeatedly', async () => {

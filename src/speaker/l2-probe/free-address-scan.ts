@@ -344,7 +344,7 @@ export class FreeAddressScanner {
     if (!this.#isStarted) return
     this.#options.report({
       networks: this.#networks,
-      strangers: this.#listResponders().toSorted((a, b) => (a.address < b.address ? -1 : 1)),
+      externalHosts: this.#listResponders().toSorted((a, b) => (a.address < b.address ? -1 : 1)),
       interfaceAddresses: this.#interfaceAddresses,
       probedNetworks: this.#burstNetworks.map(formatCidr),
       probedPools: this.#bursts.probedPools,

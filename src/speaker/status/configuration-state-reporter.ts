@@ -113,7 +113,7 @@ export class ConfigurationStateReporter {
       fix: '',
     } as const
     const findings = [...this.#findings.values()].flat()
-    const { strangers: externalHosts, ...lists } = this.#networkInfo
+    const { externalHosts, ...lists } = this.#networkInfo
     const status = buildConfigurationStateStatus({
       type: 'configReconcilerValid',
       summary: this.#summary,

@@ -16,7 +16,7 @@ const MEMBERS = new Set(Array.from({ length: 300 }, (_, at) => `node-${at}`))
 const FINDING = { code: 'mtuMismatch', severity: 'warning', message: 'eth0 is larger', fix: '' } as const
 const PROBED = {
   ...EMPTY_NODE_NETWORK_INFO,
-  strangers: [{ address: '192.0.2.1', mac: '02:00:00:00:00:01' }],
+  externalHosts: [{ address: '192.0.2.1', mac: '02:00:00:00:00:01' }],
   probedPools: ['lan/5d41402a'],
 }
 
