@@ -165,10 +165,6 @@ spec:
                 items:
                   type: string
                 type: array
-              retainSeconds:
-                description: How long the address is kept for a deleted Service.
-                format: int64
-                type: integer
               message:
                 description: What is wrong, or until when the address is kept.
                 type: string
@@ -184,6 +180,10 @@ spec:
                 items:
                   type: string
                 type: array
+              retainSeconds:
+                description: How long the address is kept for a deleted Service.
+                format: int64
+                type: integer
               service:
                 description: The Service that has or had the address, as NAMESPACE/NAME.
                 type: string
@@ -194,8 +194,8 @@ spec:
                 description: When the Service got or lost the address.
                 type: string
               state:
-                description: InUse, Reserved, Refused, Kept, or Remembered (free for
-                  others).
+                description: InUse, Reserved, Rejected, Retained, or Remembered (free
+                  for others).
                 type: string
             type: object
         type: object
@@ -1638,7 +1638,7 @@ spec:
                 description: 'How the clusters probe each other. Default: a cluster
                   can serve as long as its Service has endpoints.'
                 properties:
-                  fails:
+                  failureThreshold:
                     description: 'Number of bad answers in a row after which a cluster
                       is down, from 1 to 100. Default: 3.'
                     format: int32
@@ -1690,7 +1690,7 @@ spec:
                     - message: expected a duration from 1s to 1h
                       rule: duration(self) >= duration('1s') && duration(self) <=
                         duration('1h')
-                  passes:
+                  successThreshold:
                     description: 'Number of good answers in a row after which a cluster
                       is up again, from 1 to 100. Default: 2.'
                     format: int32
@@ -1911,8 +1911,8 @@ spec:
     - jsonPath: .status.free
       name: Free
       type: string
-    - jsonPath: .status.kept
-      name: Kept
+    - jsonPath: .status.retained
+      name: Retained
       type: string
     name: v1beta1
     schema:
@@ -2103,7 +2103,7 @@ spec:
               inUse:
                 description: How many addresses are in use, for people.
                 type: string
-              kept:
+              retained:
                 description: How many of the free addresses are kept for deleted Services.
                 type: string
             required:

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Generated from the CRDs of the chart by tools/generate.ts: do not edit. Change the CRD and run `make generate`.
 
-import type { StructuralSchema } from './prune-and-default.ts'
+import type { Structural } from './structural.ts'
 
-const LABEL_SELECTOR: StructuralSchema = {"type":"object","properties":{"matchExpressions":{"type":"array","items":{"type":"object","properties":{"key":{"type":"string"},"operator":{"type":"string"},"values":{"type":"array","items":{"type":"string"}}},"required":["key","operator"]}},"matchLabels":{"type":"object","additionalProperties":{"type":"string"}}}}
+const LABEL_SELECTOR: Structural = {"type":"object","properties":{"matchExpressions":{"type":"array","items":{"type":"object","properties":{"key":{"type":"string"},"operator":{"type":"string"},"values":{"type":"array","items":{"type":"string"}}},"required":["key","operator"]}},"matchLabels":{"type":"object","additionalProperties":{"type":"string"}}}}
 
-type Versions = Readonly<Record<string, StructuralSchema>>
+type Versions = Readonly<Record<string, Structural>>
 
 /** Group → kind → version → schema. */
 export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versions>>>> = {
@@ -1071,7 +1071,7 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
           "inUse": {
            "type": "string"
           },
-          "kept": {
+          "retained": {
            "type": "string"
           }
          },
@@ -1287,7 +1287,7 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
           "healthCheck": {
            "type": "object",
            "properties": {
-            "fails": {
+            "failureThreshold": {
              "type": "integer",
              "format": "int32",
              "maximum": 100,
@@ -1322,7 +1322,7 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             "interval": {
              "type": "string"
             },
-            "passes": {
+            "successThreshold": {
              "type": "integer",
              "format": "int32",
              "maximum": 100,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Generated from the CRDs of the chart by tools/generate.ts: do not edit. Change the CRD and run `make generate`.
 
-/** Selects objects by their labels: matchLabels and matchExpressions all have to hold. Empty: everything. */
+/** Kubernetes label selector. All of matchLabels and matchExpressions must match. An empty selector matches everything. */
 export type LabelSelector = Readonly<{
   matchLabels?: Readonly<Record<string, string>>
   matchExpressions?: readonly Readonly<{ key: string; operator: string; values?: readonly string[] }>[]
@@ -397,7 +397,7 @@ export type GlobalServiceSpec = Readonly<{
   /** How the clusters probe each other. Default: a cluster can serve as long as its Service has endpoints. */
   healthCheck?: Readonly<{
     /** Number of bad answers in a row after which a cluster is down, from 1 to 100. Default: 3. */
-    fails?: number
+    failureThreshold?: number
     /** Sends HTTP or HTTPS requests. An answer with status 200 is good. Default: none, set either this or tcp. */
     http?: Readonly<{
       /** Name that the request asks for, in the Host header and by SNI, such as shop.example.com. An Ingress needs it. The request still goes to the address of the cluster. Default: that address. */
@@ -412,7 +412,7 @@ export type GlobalServiceSpec = Readonly<{
     /** Time between two probes, from 1s to 1h. Default: 5s. */
     interval?: string
     /** Number of good answers in a row after which a cluster is up again, from 1 to 100. Default: 2. */
-    passes?: number
+    successThreshold?: number
     /** Opens TCP connections. An accepted one is good. Default: none, set either this or http. */
     tcp?: Readonly<{
       /** Port of the Service. Default: its first port. */
@@ -527,7 +527,7 @@ export type IPAddressPoolStatus = Readonly<{
   /** How many addresses are in use, for people. */
   inUse?: string
   /** How many of the free addresses are kept for deleted Services. */
-  kept?: string
+  retained?: string
 }>
 
 /** Which addresses are announced, by which nodes, and for which Services. */

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Generated from deploy/helm/metallb and values.yaml: do not edit. Change those and run `make generate`.
 ---
-# Source: deploy/helm/metallb/templates/fleet-rbac.yaml
+# Source: metallb/templates/fleet-rbac.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -22,7 +22,7 @@ metadata:
     app: metallb
     app.kubernetes.io/name: metallb
 ---
-# Source: deploy/helm/metallb/templates/fleet-rbac.yaml
+# Source: metallb/templates/fleet-rbac.yaml
 # Kubernetes fills in a token, which is valid until this Secret is deleted.
 apiVersion: v1
 kind: Secret
@@ -35,7 +35,7 @@ metadata:
     app.kubernetes.io/name: metallb
   annotations: {kubernetes.io/service-account.name: metallb-fleet-reader}
 ---
-# Source: deploy/helm/metallb/templates/fleet-rbac.yaml
+# Source: metallb/templates/fleet-rbac.yaml
 # The rights of the fleet controller in its own cluster. rbac.yaml has its account and the bindings.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -78,7 +78,7 @@ rules:
     resources: [subjectaccessreviews]
     verbs: [create]
 ---
-# Source: deploy/helm/metallb/templates/fleet-rbac.yaml
+# Source: metallb/templates/fleet-rbac.yaml
 # What the fleet controllers of other clusters may do here. `kubectl metallb fleet join` gives them this account.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -92,7 +92,7 @@ rules:
     resources: [globalservices]
     verbs: [list, watch]
 ---
-# Source: deploy/helm/metallb/templates/fleet-rbac.yaml
+# Source: metallb/templates/fleet-rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
@@ -116,7 +116,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: metallb-
 subjects:
   - {kind: ServiceAccount, name: fleet, namespace: metallb-system}
 ---
-# Source: deploy/helm/metallb/templates/fleet-rbac.yaml
+# Source: metallb/templates/fleet-rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -171,7 +171,7 @@ rules:
     resources: [pods]
     verbs: [get, list, watch]
 ---
-# Source: deploy/helm/metallb/templates/fleet-rbac.yaml
+# Source: metallb/templates/fleet-rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -190,7 +190,7 @@ rules:
     resourceNames: [metallb-fleet]
     verbs: [get]
 ---
-# Source: deploy/helm/metallb/templates/fleet-rbac.yaml
+# Source: metallb/templates/fleet-rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
