@@ -11,7 +11,7 @@ export function emitCrdSchemas(crds: readonly CrdVersion[], banner: string): str
   const groups = Map.groupBy(crds, (crd) => crd.group)
   const entries = [...groups].map(([group, groupCrds]) => `  '${group}': {\n${renderKinds(groupCrds)}  },\n`)
   return `${banner}
-import type { Structural } from './structural.ts'
+import type { Structural } from './prune-and-default.ts'
 
 const ${SELECTOR}: Structural = ${selector}
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Generated from the CRDs of the chart by tools/generate.ts: do not edit. Change the CRD and run `make generate`.
 
-import type { Structural } from './structural.ts'
+import type { Structural } from './prune-and-default.ts'
 
 const LABEL_SELECTOR: Structural = {"type":"object","properties":{"matchExpressions":{"type":"array","items":{"type":"object","properties":{"key":{"type":"string"},"operator":{"type":"string"},"values":{"type":"array","items":{"type":"string"}}},"required":["key","operator"]}},"matchLabels":{"type":"object","additionalProperties":{"type":"string"}}}}
 
