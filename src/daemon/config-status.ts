@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import { isDeepStrictEqual } from 'node:util'
 import { type Finding, formatRemediation } from '../diagnostics/finding.ts'
 import { CONDITION_TYPE_PREFIX } from '../diagnostics/speaker-finding-codes.ts'
 import { buildFindingDetails } from '../diagnostics/speaker-findings.ts'
+import { formatApiReason } from '../lib/api-reason.ts'
 import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
 
 /**
@@ -62,5 +64,10 @@ function buildFindingCondition({
   code,
   ...finding
 }: Finding): Readonly<Record<'type' | 'status' | 'reason' | 'message', string>> {
-  return { type: `${CONDITION_TYPE_PREFIX}${code}`, status: 'True', reason: code, message: formatRemediation(finding) }
+  return {
+    type: `${CONDITION_TYPE_PREFIX}${code}`,
+    status: 'True',
+    reason: formatApiReason(code),
+    message: formatRemediation(finding),
+  }
 }

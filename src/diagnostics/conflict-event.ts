@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes and reads the Event `addressConflict`. Tenants can create Events about their Services, so the reader uses only
+ * Writes and reads the Event `AddressConflict`. Tenants can create Events about their Services, so the reader uses only
  * validated annotations and builds the message itself.
  */
 import { getNestedString } from '../lib/unstructured.ts'
@@ -17,7 +17,7 @@ export function formatConflict({ address, mac, interface: link, node }: Observed
   return `host ${mac} on interface ${link} of node "${node}" claims the address ${address} as well: take the address out of the pool, and give the Service another one`
 }
 
-/** Returns the annotations of an `addressConflict` Event, such as `metallb.io/conflict-mac`. */
+/** Returns the annotations of an `AddressConflict` Event, such as `metallb.io/conflict-mac`. */
 export function buildConflictAnnotations(conflict: ObservedConflict): Readonly<Record<string, string>> {
   return Object.fromEntries(Object.entries(conflict).map(([field, value]) => [`${ANNOTATION_PREFIX}${field}`, value]))
 }

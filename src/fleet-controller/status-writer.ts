@@ -10,6 +10,7 @@ import type { GlobalServiceEvaluation } from '../fleet/evaluation-types.ts'
 import type { GlobalServiceProblem } from '../fleet/global-service-problems.ts'
 import { findWorstClusterProblem, type MemberProblem } from '../fleet/member-problems.ts'
 import { serializeGlobalServiceStatus } from '../fleet/member-status.ts'
+import { formatApiReason } from '../lib/api-reason.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import { type KubeObject, type StatusWrite, toObjectRef } from '../lib/kube-object.ts'
 import type { Problem } from '../lib/problem.ts'
@@ -228,7 +229,7 @@ function buildCondition(
   return {
     type,
     status,
-    reason: problems[0]?.code ?? 'Ready',
+    reason: formatApiReason(problems[0]?.code ?? 'Ready'),
     message: problems.map((problem) => ('severity' in problem ? formatProblem(problem) : problem.message)).join('\n'),
     lastTransitionTime: since || formatTimestamp(wallMs),
   }

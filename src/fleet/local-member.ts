@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Summarizes the local Service of a GlobalService for the status that other clusters read. */
 
+import { parseConditionReason } from '../lib/api-reason.ts'
 import { findCondition, type KubeObject } from '../lib/kube-object.ts'
 import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
@@ -64,7 +65,10 @@ export function buildLocalMember({ service, endpoints, nodes, global }: LocalMem
 function findFalseCondition(service: KubeObject, type: string): LocalMember['allocationError'] {
   const condition = findCondition(service, type)
   if (getNestedString(condition, 'status') !== 'False') return null
-  return { code: getNestedString(condition, 'reason'), message: getNestedString(condition, 'message') }
+  return {
+    code: parseConditionReason(getNestedString(condition, 'reason')),
+    message: getNestedString(condition, 'message'),
+  }
 }
 
 /**

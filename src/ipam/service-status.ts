@@ -4,6 +4,7 @@
  * pool annotation and the metallb.io conditions.
  */
 
+import { formatApiReason, parseConditionReason } from '../lib/api-reason.ts'
 import { findCondition, type KubeObject, type StatusWrite, toObjectRef } from '../lib/kube-object.ts'
 import { findTruncatedField } from '../lib/object-limits.ts'
 import {
@@ -23,6 +24,7 @@ export const ADDRESS_ASSIGNED_CONDITION = 'metallb.io/AddressAssigned'
 /** Type of the Service condition that reports whether any node announces the Service (announced-condition.ts). */
 export const ANNOUNCED_CONDITION = 'metallb.io/Announced'
 
+/** A Service condition. `reason` holds the code, which is converted when the condition is read or written. */
 export type ServiceCondition = Readonly<{ status: 'True' | 'False'; reason: string; message: string }>
 
 /** The parts of a Service that the controller manages: ingress addresses, pool annotation and conditions. */
@@ -62,7 +64,11 @@ function readCondition(object: KubeObject, type: string): ServiceCondition | nul
   const found = findCondition(object, type)
   if (found['type'] === undefined) return null
   const status = found['status'] === 'True' ? 'True' : 'False'
-  return { status, reason: getNestedString(found, 'reason'), message: getNestedString(found, 'message') }
+  return {
+    status,
+    reason: parseConditionReason(getNestedString(found, 'reason')),
+    message: getNestedString(found, 'message'),
+  }
 }
 
 /**
@@ -126,7 +132,14 @@ export function buildStatusWrite(object: KubeObject, desired: ServiceStatusField
   ] as const
   const conditions = managed.flatMap(([type, condition]) =>
     condition
-      ? [{ type, ...condition, lastTransitionTime: getTransitionTime(findCondition(object, type), condition, now) }]
+      ? [
+          {
+            type,
+            ...condition,
+            reason: formatApiReason(condition.reason),
+            lastTransitionTime: getTransitionTime(findCondition(object, type), condition, now),
+          },
+        ]
       : [],
   )
   return {

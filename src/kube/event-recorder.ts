@@ -4,7 +4,9 @@
  * the existing Event, and a per-object token bucket rate limits Events. Requires the RBAC verbs `create` and `patch`,
  * as in MetalLB.
  */
+
 import { randomBytes } from 'node:crypto'
+import { formatApiReason } from '../lib/api-reason.ts'
 import { setBounded } from '../lib/bounded-map.ts'
 import type { Clock } from '../lib/clock.ts'
 import { type EventWrite, getRefKey } from '../lib/kube-object.ts'
@@ -111,7 +113,7 @@ export class EventRecorder {
         ...(event.uid === undefined ? {} : { uid: event.uid }),
       },
       type: event.type,
-      reason: event.reason.slice(0, MAX_REASON_LENGTH),
+      reason: formatApiReason(event.reason).slice(0, MAX_REASON_LENGTH),
       message: truncateMessage(event.message),
       count: 1,
       firstTimestamp: now,

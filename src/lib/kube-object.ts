@@ -126,6 +126,7 @@ export type WriteOutcome =
 export type EventWrite = Readonly<{
   object: ObjectRef
   type: 'Normal' | 'Warning'
+  /** The code or reason. The sink converts it with `formatApiReason`. */
   reason: string
   message: string
   /** UID of the involved object. Without it, `kubectl describe` does not show the Event. */

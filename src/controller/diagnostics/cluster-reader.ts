@@ -101,7 +101,7 @@ export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
       asked(
         listAll(buildResourcePath(BGP_SESSION_STATES, { namespace })).then((found) => found.flatMap(parseSessionRow)),
       ),
-    conflicts: () => asked(listEvents('addressConflict').then((found) => parseRecentConflicts(found, clock.wallMs()))),
+    conflicts: () => asked(listEvents('AddressConflict').then((found) => parseRecentConflicts(found, clock.wallMs()))),
     states: () => asked(listAll(buildResourcePath(CONFIGURATION_STATES, { namespace }))),
     notRunningSpeakers: () => asked(speakers.listNotRunning()),
     installation: createInstallationReader(deps),
@@ -122,7 +122,7 @@ export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
   }
 }
 
-/** Parses the `addressConflict` events of Services and returns the conflicts that were reported recently. */
+/** Parses the `AddressConflict` events of Services and returns the conflicts that were reported recently. */
 export function parseRecentConflicts(listEvents: readonly unknown[], nowMs: number): readonly AddressConflictRow[] {
   return listEvents.flatMap((event) => {
     const [name, namespace] = [

@@ -3,9 +3,11 @@
  * Stores Events as files in `.status/events/<namespace>.<name>.<hash>.json`, keeping the newest MAX_EVENT_FILES. As in
  * Kubernetes, repetitions of the same reason and message for one object are aggregated into one Event with a count.
  */
+
 import { hash } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { formatApiReason } from '../../lib/api-reason.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import { asRecord } from '../../lib/unstructured.ts'
 import { buildStatusFileName, type StatusFileStore } from './status-files.ts'
@@ -38,7 +40,7 @@ export class EventFileStore {
       metadata: { name: basename(path, '.json').slice(namespace.length + 1), namespace },
       involvedObject: { kind, namespace, name },
       type,
-      reason,
+      reason: formatApiReason(reason),
       message,
       count: typeof count === 'number' ? count + 1 : 1,
       firstTimestamp,

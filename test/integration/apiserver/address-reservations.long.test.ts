@@ -177,7 +177,7 @@ for (const unwritten of ['old', 'new']) {
     await waitForObject(
       server.client,
       { path: SERVICES_PATH, name: 'third' },
-      (one) => formatCondition(one) === 'False addressReserved',
+      (one) => formatCondition(one) === 'False AddressReserved',
       'third is denied the reserved address',
     )
     await waitForAddress(server, 'fourth')

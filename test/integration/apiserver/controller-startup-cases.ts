@@ -114,7 +114,7 @@ test('the controller picks up objects that were applied before it started, and r
     what: 'the conflicting pool has an event',
   })
   const [event] = events.values()
-  assert.deepEqual([events.size, getNestedField(event, 'reason')], [1, 'staleConfig'])
+  assert.deepEqual([events.size, getNestedField(event, 'reason')], [1, 'StaleConfig'])
   assert.match(
     String(getNestedField(event, 'message')),
     /^spec\.addresses\[0\]: .*overlaps.* of pool lan; .* \(poolOverlap\)$/,

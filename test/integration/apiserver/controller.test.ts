@@ -122,7 +122,7 @@ test('the controller reports poolExhausted on a pending Service and assigns it t
   await waitForObject(
     server.client,
     target,
-    (late) => formatCondition(late) === 'False poolExhausted',
+    (late) => formatCondition(late) === 'False PoolExhausted',
     'late reports poolExhausted',
   )
   await server.client.delete(buildService('b'))
@@ -190,7 +190,7 @@ test('the controller writes nothing after a restart', async () => {
   await waitForObject(
     server.client,
     target,
-    (seen) => formatCondition(seen) === 'False poolExhausted',
+    (seen) => formatCondition(seen) === 'False PoolExhausted',
     'e reports poolExhausted',
   )
   await sleep(QUIET_MS)

@@ -86,8 +86,8 @@ function buildFailedCreateEvent({ metadata: { name, namespace, uid } }: Manifest
 }
 
 const reportsSpeakersForbidden = (one: Manifest | undefined) =>
-  formatCondition(one, 'Announced') === 'False speakersForbidden'
-const reportsOtherLoadBalancer = (one: Manifest | undefined) => formatCondition(one) === 'False otherLoadBalancer'
+  formatCondition(one, 'Announced') === 'False SpeakersForbidden'
+const reportsOtherLoadBalancer = (one: Manifest | undefined) => formatCondition(one) === 'False OtherLoadBalancer'
 const isAssigned = (one: Manifest | undefined) => formatCondition(one) === 'True Assigned'
 
 test('when Pod Security forbids the speakers, the controller reports it in log, event and Service conditions with a command that fixes it', async () => {
@@ -98,7 +98,7 @@ test('when Pod Security forbids the speakers, the controller reports it in log, 
   await client.create(buildFailedCreateEvent(daemonSet, denial))
   controller = await startPod(server, { program: 'controller', name: 'controller-1', port: CONTROLLER_PORT })
   const { msg } = await controller.waitForLog(({ event }) => event === 'speakersForbidden')
-  const selector = encodeURIComponent(`involvedObject.uid=${daemonSet.metadata.uid},reason=speakersForbidden`)
+  const selector = encodeURIComponent(`involvedObject.uid=${daemonSet.metadata.uid},reason=SpeakersForbidden`)
   const events = await waitForObjects(client, `${NAMESPACE_PATH}/events?fieldSelector=${selector}`, {
     holds: (all) => all.size === 1,
     what: 'the DaemonSet has an event',
@@ -112,7 +112,7 @@ test('when Pod Security forbids the speakers, the controller reports it in log, 
     client,
     { path: SERVICES_PATH, name: 'silent' },
     reportsSpeakersForbidden,
-    'the Service reports speakersForbidden',
+    'the Service reports SpeakersForbidden',
   )
   const [, command = ''] = /: run (kubectl label namespace .+)$/.exec(msg) ?? []
   assert.equal(command, `kubectl label namespace metallb-system ${POD_SECURITY_LABEL}=privileged`)
@@ -139,7 +139,7 @@ test('the controller stops writing a Service that another load balancer has over
     client,
     { path: SERVICES_PATH, name: 'contended' },
     reportsOtherLoadBalancer,
-    'the Service reports otherLoadBalancer',
+    'the Service reports OtherLoadBalancer',
   )
   assert.deepEqual(getNestedField(contested, 'status', 'loadBalancer', 'ingress'), [{ ip: '10.0.0.1', ipMode: 'VIP' }])
   assert.match(

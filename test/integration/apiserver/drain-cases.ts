@@ -152,7 +152,7 @@ async function forgeEvents(node: string): Promise<void> {
       kind: 'Event',
       metadata: { name: `forged-${second}`, namespace: 'default' },
       involvedObject: { kind: 'Node', name: node, apiVersion: 'v1' },
-      reason: 'nodeDrained',
+      reason: 'NodeDrained',
       message: `node ${node} is drained (${lastTimestamp}) and announces nothing`,
       type: 'Normal',
       lastTimestamp,

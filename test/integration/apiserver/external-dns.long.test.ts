@@ -250,14 +250,14 @@ test('the GlobalService status reports duplicate and ignored hostname annotation
   }
   await annotate({ 'external-dns.kubernetes.io/hostname': NAME })
   assert.match(
-    await waitForReadyReason(first, 'duplicateDnsRecord'),
+    await waitForReadyReason(first, 'DuplicateDnsRecord'),
     /^annotation .+ of Service default\/shop also lists the hostname/,
   )
   await annotate({
     'external-dns.kubernetes.io/hostname': null,
     'external-dns.alpha.kubernetes.io/hostname': 'old.example.com',
   })
-  assert.match(await waitForReadyReason(first, 'hostnameIgnored'), /the hostname old\.example\.com is not published/)
+  assert.match(await waitForReadyReason(first, 'HostnameIgnored'), /the hostname old\.example\.com is not published/)
   await annotate({ 'external-dns.alpha.kubernetes.io/hostname': null })
   await waitForReadyReason(first, 'Ready')
   const crd = { path: CRDS_PATH, name: 'dnsendpoints.externaldns.k8s.io' }
@@ -265,7 +265,7 @@ test('the GlobalService status reports duplicate and ignored hostname annotation
   await waitForObject(second.client, crd, (found) => found === undefined, 'the CRD is deleted')
   await second.client.apply(globalService([NAME]))
   assert.match(
-    await waitForReadyReason(second, 'dnsEndpointNotWritten'),
+    await waitForReadyReason(second, 'DnsEndpointNotWritten'),
     /the CRD dnsendpoints\.externaldns\.k8s\.io does not exist/,
   )
 })

@@ -233,7 +233,7 @@ test("each fleet controller reports the fleet's state and publishes the rank of 
 
 test('the order of spec.clusters determines the ranks, and clusters with different specs report the mismatch', async () => {
   await getCluster('a').server.client.apply(buildFailoverService('b', 'a'))
-  assert.match(await waitForReadyReason('a', 'specMismatch'), /^cluster b has a different spec\.clusters in /)
+  assert.match(await waitForReadyReason('a', 'SpecMismatch'), /^cluster b has a different spec\.clusters in /)
   const { spec, ...object } = buildFailoverService('b', 'a')
   // This is the default value.
   await getCluster('b').server.client.apply({ ...object, spec: { ...Object(spec), ttl: '10s' } })
@@ -273,7 +273,7 @@ test('a cluster without endpoints does not serve, and the GlobalService is not R
   await client.delete(buildEndpointSlice('demo', []))
   await waitForStatusMessage('b', 'b serves; a has no endpoints')
   await getCluster('b').server.client.delete(buildEndpointSlice('demo', []))
-  assert.equal(await waitForReadyReason('b', 'noClusterServes'), 'no cluster serves; a and b have no endpoints')
+  assert.equal(await waitForReadyReason('b', 'NoClusterServes'), 'no cluster serves; a and b have no endpoints')
   await getCluster('b').server.client.create(buildEndpointSlice('demo', ['n1']))
   await client.create(buildEndpointSlice('demo', ['n1']))
   await waitForStatusMessage('b', 'a serves; b stands by')
@@ -283,7 +283,7 @@ test('a cluster with an unavailable API server is reported, and its status is tr
   const [one, { program }] = [getCluster('a'), getCluster('b')]
   const { server } = one
   await Promise.all([server.kill(), one.program.kill()])
-  assert.match(await waitForReadyReason('b', 'clusterUnreachable'), /^cluster a cannot be reached: /)
+  assert.match(await waitForReadyReason('b', 'ClusterUnreachable'), /^cluster a cannot be reached: /)
   await waitForStatusMessage('b', 'b serves; a cannot be reached and may still announce')
   const seen = program.lines.length
   await server.start()
@@ -326,7 +326,7 @@ test('traffic leaves a cluster that fails its health check, and returns accordin
     await applyAll({ ...object, spec: { ...Object(spec), healthCheck, failback: 'manual' } })
     for (const { name } of clusters) await waitForAllHealthy(name)
     const { status } = await getCluster('a').server.client.get(`${GLOBAL}/demo`)
-    assert.match(JSON.stringify(getNestedField(status, 'conditions')), /"reason":"failbackWithoutWitness"/)
+    assert.match(JSON.stringify(getNestedField(status, 'conditions')), /"reason":"FailbackWithoutWitness"/)
     apps.a.status = 500
     const beganMs = performance.now()
     await waitForRank('a', '7')
@@ -359,7 +359,7 @@ test('when a cluster fails while its API server is unavailable, the next cluster
     await applyAll({ ...object, spec: { ...Object(spec), healthCheck } })
     for (const { name } of clusters) await waitForAllHealthy(name)
     await server.kill()
-    await waitForReadyReason('b', 'clusterUnreachable')
+    await waitForReadyReason('b', 'ClusterUnreachable')
     await waitForStatusMessage('b', 'a serves; b stands by') // Cluster a still passes its health check, so it keeps its rank.
     apps.a.status = 500
     await waitForRank('b', '0')
@@ -435,9 +435,9 @@ test('the fleet controller reports an unusable kubeconfig until it is replaced, 
   const { server, program } = getCluster('b')
   const good = buildClusterSecret(getCluster('a'))
   await server.client.apply(buildClusterSecret(getCluster('a'), 'expired-token'))
-  assert.match(await waitForReadyReason('b', 'credentialsRefused'), /^cluster a rejected the credentials: /)
+  assert.match(await waitForReadyReason('b', 'CredentialsRefused'), /^cluster a rejected the credentials: /)
   await server.client.apply({ ...good, stringData: { kubeconfig: '{"token": "half-a-token' } })
-  assert.match(await waitForReadyReason('b', 'badKubeconfig'), /^Secret cluster-a: invalid kubeconfig/)
+  assert.match(await waitForReadyReason('b', 'BadKubeconfig'), /^Secret cluster-a: invalid kubeconfig/)
   await server.client.apply(good)
   await waitForStatusMessage('b', 'a serves; b stands by')
   const logText = JSON.stringify(program.lines)
@@ -480,7 +480,7 @@ test('a cluster that is removed from spec.clusters stays withdrawn, even without
   await waitForRank('b', 'withdrawn')
   await waitForStatusMessage('b', 'a serves; b is not one of its clusters')
   await client.delete(buildClusterSecret(getCluster('a')))
-  await waitForReadyReason('b', 'clusterUnreachable')
+  await waitForReadyReason('b', 'ClusterUnreachable')
   await client.delete(buildFailoverService())
   await sleep(1000) // The rank must not change in this time.
   await waitForRank('b', 'withdrawn')

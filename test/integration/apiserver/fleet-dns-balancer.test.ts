@@ -191,10 +191,10 @@ test('a duplicate hostname or one outside all zones is reported only on the offe
     buildGlobalService('out', 'shop.example.org'),
   ])
   assert.match(
-    await waitForReadyReason('too-late', 'hostnameConflict'),
+    await waitForReadyReason('too-late', 'HostnameConflict'),
     /^GlobalService default\/shop is older and has shop\.lb\.example\.com/,
   )
-  assert.match(await waitForReadyReason('out', 'hostnameInNoZone'), /^shop\.example\.org is not in any zone/)
+  assert.match(await waitForReadyReason('out', 'HostnameInNoZone'), /^shop\.example\.org is not in any zone/)
   const shop = await server.client.get(`${GLOBAL}/shop`)
   assert.doesNotMatch(JSON.stringify(getNestedField(shop, 'status', 'conditions')), /hostname/)
 })
@@ -294,7 +294,7 @@ const mentionsHaproxy = (one: Manifest | undefined) =>
 
 test('GlobalServices report an undelegated zone and unreachable HAProxy and PowerDNS Pods', async () => {
   balancer.signal('SIGKILL')
-  const message = await waitForReadyReason('shop', 'zoneNotDelegated')
+  const message = await waitForReadyReason('shop', 'ZoneNotDelegated')
   assert.match(message, /^clients cannot resolve lb\.example\.com: .* needs: lb\.example\.com\. 3600 IN NS /)
   await waitForObject(
     server.client,
@@ -303,5 +303,5 @@ test('GlobalServices report an undelegated zone and unreachable HAProxy and Powe
     'web reports the unreachable HAProxy',
   )
   nameServers[1]?.signal('SIGKILL')
-  assert.match(await waitForReadyReason('shop', 'dnsUnreachable'), /^cannot update the records of lb\.example\.com: /)
+  assert.match(await waitForReadyReason('shop', 'DnsUnreachable'), /^cannot update the records of lb\.example\.com: /)
 })

@@ -51,7 +51,7 @@ test('routes, DNS and balancers stay with the active cluster while its API serve
   await clients.waitForCluster(a)
   await clients.assertServedOnlyBy([a], async () => {
     await a.server.kill()
-    await waitForReadyReasonInB('clusterUnreachable')
+    await waitForReadyReasonInB('ClusterUnreachable')
     await sleep(SETTLE_MS)
     await waitForTrafficTarget(a)
   })

@@ -148,7 +148,7 @@ test('in strict mode no cluster serves without the Lease Secrets, and the status
   for (const cluster of [a, b]) for (const { name } of ROUTERS) await setBfdProfile(cluster, name, BFD_PROFILE)
   await applyToClusters([c], unreadyBalancer)
   await applyToClusters([a, b], strict)
-  await waitForReadyReason(b, 'noQuorum')
+  await waitForReadyReason(b, 'NoQuorum')
   await waitForGlobalServiceMessage(
     a,
     'no cluster serves; a and b cannot use two Leases; the Leases have no holder yet',
@@ -199,7 +199,7 @@ test('in strict mode the active cluster keeps serving when its API server and th
 test('in strict mode both clusters report slowWithdrawal and name the BGPPeer while a peer of the standby has no BFD', async () => {
   const peer = ROUTERS[0]?.name ?? ''
   await setBfdProfile(b, peer, null)
-  for (const cluster of [b, a]) await waitForReadyReason(cluster, 'slowWithdrawal')
+  for (const cluster of [b, a]) await waitForReadyReason(cluster, 'SlowWithdrawal')
   const described = await a.kubectl(['get', 'globalservice', 'site', '-o', 'jsonpath={.status.conditions[0].message}'])
   assert.match(
     described,
@@ -215,7 +215,7 @@ test('in strict mode the active cluster keeps serving and the standby stays pass
   await assertTrafficStays(a, async () => {
     await partitionClusters(a, b)
     await sleep(BEYOND_LEASE_MS)
-    await waitForReadyReason(a, 'clusterUnreachable')
+    await waitForReadyReason(a, 'ClusterUnreachable')
   })
 })
 
@@ -227,9 +227,9 @@ test('in strict mode the standby takes over only after the speakers and DNS serv
 
 test('in strict mode a recovered cluster waits for manual failback, and takes over when the active cluster is drained', async (t) => {
   await healPartitions()
-  await waitForNotAnnouncedInA('noSpeakerOnEligibleNodes')
+  await waitForNotAnnouncedInA('NoSpeakerOnEligibleNodes')
   await a.restartFleetController()
-  await waitForNotAnnouncedInA('clusterWithdrawn') // With the previous reason, cluster a would be treated as unable to serve.
+  await waitForNotAnnouncedInA('ClusterWithdrawn') // With the previous reason, cluster a would be treated as unable to serve.
   for (const name of ['demo-app', 'site'])
     await waitForGlobalServiceMessage(b, 'b serves; a can serve again and waits for its failback', name)
   await waitForTrafficTarget(b)

@@ -108,7 +108,7 @@ function runExplain(...args: readonly string[]): string {
 
 const buildServiceRequestingIp = (name: string, ip: string) =>
   buildService(name, {}, { annotations: { 'metallb.io/loadBalancerIPs': ip } })
-const isAddressInUse = (one: Manifest | undefined) => formatCondition(one) === 'False addressInUse'
+const isAddressInUse = (one: Manifest | undefined) => formatCondition(one) === 'False AddressInUse'
 
 test('a Gateway gets the address requested by the annotation in spec.infrastructure', async () => {
   await createGateway(ANNOTATED, 'annotated', { by: 'cilium', ip: '192.0.2.80' })
@@ -139,8 +139,8 @@ test("an Envoy Gateway's externalIPs are ignored by default, and both affected S
   await server.client.create(buildServiceRequestingIp('web', '192.0.2.84'))
   assert.equal(await waitForAddress(server, 'web'), '192.0.2.84')
   const remediation = /set spec\.allowExternalIPs: true in IPAddressPool gateways/
-  assert.match(await waitForWarning('envoy', 'externalIPIgnored'), remediation)
-  assert.match(await waitForWarning('web', 'duplicateAddress'), remediation)
+  assert.match(await waitForWarning('envoy', 'ExternalIPIgnored'), remediation)
+  assert.match(await waitForWarning('web', 'DuplicateAddress'), remediation)
   assert.match(runExplain('service', 'envoy'), remediation)
   await server.client.delete(buildService('web'))
 })
@@ -161,8 +161,8 @@ test("with the guide's pool, Envoy and NGINX Gateway addresses are announced, an
 
 test('a Gateway that requests the address of another Service does not displace it, and both get a warning event', async () => {
   await createGateway(ADDRESSED, 'late', { by: 'nginx', ip: '192.0.2.81' })
-  assert.match(await waitForWarning('late', 'duplicateAddress'), /^default\/istio has 192\.0\.2\.81 in its status/)
-  assert.match(await waitForWarning('istio', 'duplicateAddress'), /^default\/late has 192\.0\.2\.81 in its status/)
+  assert.match(await waitForWarning('late', 'DuplicateAddress'), /^default\/istio has 192\.0\.2\.81 in its status/)
+  assert.match(await waitForWarning('istio', 'DuplicateAddress'), /^default\/late has 192\.0\.2\.81 in its status/)
   await waitForAnnounced('istio', '192.0.2.81')
   await server.client.delete(buildService('late'))
 })

@@ -123,7 +123,7 @@ test('events, doctor and status name the nodes and the port when two speakers re
   const message = 'node-1 and node-2 reach each other only through node-3: open port 7946'
   await fixture.host('node-1').run(['nft', '-f', '-'], BLOCK_GOSSIP_RULESET)
   const closedMs = monotonicMs()
-  await waitForNodeWarnings('speakerIndirectOnly', message)
+  await waitForNodeWarnings('SpeakerIndirectOnly', message)
   context.diagnostic(`both events after ${Math.round(monotonicMs() - closedMs)} ms`)
   await waitForCliOutput('doctor', new RegExp(`! all speakers reach each other .*${message}`))
   await waitForCliOutput('status', new RegExp(`SPEAKERS .* node-1, node-2 ${message}`))
@@ -133,7 +133,7 @@ test('when only BFD connects two speakers, the blocked gossip port is reported a
   const message = 'node-1 and node-2 reach each other only by BFD'
   await fixture.speaker('node-3').kill()
   const diedMs = monotonicMs()
-  await waitForNodeWarnings('gossipPortBlocked', message)
+  await waitForNodeWarnings('GossipPortBlocked', message)
   context.diagnostic(`both events after ${Math.round(monotonicMs() - diedMs)} ms`)
   await waitForElectedOwners(BLOCKED_NODES)
   const fromMs = monotonicMs()

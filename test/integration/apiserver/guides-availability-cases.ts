@@ -343,7 +343,7 @@ test('1.22: the health check script runs as written, and reports a pending Servi
       'spec: { loadBalancerIP: 192.0.2.1,',
     ),
   )
-  await cluster.waitForAssignedCondition('waits', 'False addressInNoPool')
+  await cluster.waitForAssignedCondition('waits', 'False AddressInNoPool')
   const script = readGuideBlock('1.22-healthcheck.sh')
   const asWritten = await cluster.run(['bash', '-c', script])
   assert.equal(asWritten.status, 0)

@@ -97,7 +97,7 @@ test('0.15: a request for an address outside all pools fails, with an event and 
   await cluster.clear()
   await cluster.applyOrFail(buildPoolYaml(GUIDE_CLUSTERS[0]))
   await cluster.applyOrFail(readGuideBlock('0.15-global-lb.yaml'))
-  await cluster.waitForAssignedCondition('global-lb', 'False addressInNoPool', 'global-lb')
+  await cluster.waitForAssignedCondition('global-lb', 'False AddressInNoPool', 'global-lb')
   await cluster.waitForEvents('global-lb', ['Warning AllocationFailed 1'], 'global-lb')
 })
 

@@ -133,7 +133,7 @@ test("4.7: a Service's zone label selects its pool", async () => {
   )
   assert.equal(await cluster.waitForAddress('in-zone-a'), '10.0.3.100')
   assert.equal(await cluster.waitForAddress('in-zone-b'), '10.0.3.130')
-  await cluster.waitForAssignedCondition('nowhere', 'False noAvailablePool')
+  await cluster.waitForAssignedCondition('nowhere', 'False NoAvailablePool')
   await cluster.waitForEvents('nowhere', ['Warning AllocationFailed 1'])
 })
 
@@ -173,7 +173,7 @@ test("4.16: allocation fails for database Services without the pool's label, and
   await cluster.applyOrFail(`${readGuideBlock('4.8-classes.yaml')}---\n${L2_ADVERTISEMENT_FOR_ALL}`)
   await cluster.applyOrFail(readGuideBlock('4.16-databases.yaml'))
   for (const name of ['postgresql-primary-lb', 'postgresql-readonly-lb']) {
-    await cluster.waitForAssignedCondition(name, 'False poolNotForService')
+    await cluster.waitForAssignedCondition(name, 'False PoolNotForService')
     await cluster.waitForEvents(name, ['Warning AllocationFailed 1'])
   }
   const { items } = await cluster.client.list('/api/v1/namespaces/default/events')

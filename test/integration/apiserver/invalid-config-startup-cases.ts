@@ -116,7 +116,7 @@ async function waitForErrorSummary(name: string, pattern: RegExp): Promise<void>
   await waitForObject(client, target, matches, `${name} reports ${pattern}`)
 }
 
-const isNotConfigured = (object: Manifest | undefined) => formatCondition(object) === 'False notConfigured'
+const isNotConfigured = (object: Manifest | undefined) => formatCondition(object) === 'False NotConfigured'
 const isUnknownProfileLine = ({ code }: LogLine) => code === 'unknownBfdProfile'
 
 test('the speaker applies new BGP configuration although a BGPPeer for another node is invalid', async () => {
@@ -197,7 +197,7 @@ test('without a last valid configuration, a new Service reports why it is pendin
   assert.equal(await getsArpReply(tap, await waitForAddress(server, 'held')), false)
   await applyManifests(client, [buildService('waits')])
   const target = { path: SERVICES_PATH, name: 'waits' }
-  const pending = await waitForObject(client, target, isNotConfigured, 'the condition has the reason notConfigured')
+  const pending = await waitForObject(client, target, isNotConfigured, 'the condition has the reason NotConfigured')
   assert.match(String(getNestedField(pending, 'status', 'conditions', 0, 'message')), /IPAddressPool lan/)
   await client.delete(buildPool('overlap'))
   await waitForAddress(server, 'waits')

@@ -53,10 +53,10 @@ async function waitForCliOutput(expected: RegExp, ...command: readonly string[])
 test("status, explain and doctor report an external host that responds for a Service's address, until the conflict ends", async () => {
   const address = await fixture.createServiceOwnedBy('web', 'node-1')
   await fixture.client.run(['ip', 'address', 'add', `${address}/32`, 'dev', 'lo'])
-  const selector = encodeURIComponent('involvedObject.name=web,reason=addressConflict')
+  const selector = encodeURIComponent('involvedObject.name=web,reason=AddressConflict')
   await waitForObjects(fixture.server.client, `/api/v1/namespaces/default/events?fieldSelector=${selector}`, {
     holds: ({ size }) => size > 0,
-    what: 'an addressConflict event exists',
+    what: 'an AddressConflict event exists',
     deadlineMs: TIMEOUT_MS,
   })
   const message = `${address}: host ${fixture.client.config.mac} answers for the address on interface eth0 of node-2`

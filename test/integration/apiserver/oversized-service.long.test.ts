@@ -43,8 +43,8 @@ test('the controller rejects an oversized Service until it shrinks, and preserve
     await waitForObject(
       client,
       target,
-      (web) => formatCondition(web) === 'False objectTooLarge',
-      'the Service reports objectTooLarge',
+      (web) => formatCondition(web) === 'False ObjectTooLarge',
+      'the Service reports ObjectTooLarge',
     )
     await client.apply(buildService('web'))
     assert.equal(await waitForAddress(server, 'web'), '192.0.2.1')

@@ -286,7 +286,7 @@ test("the Announced condition becomes False when the only eligible node dies, de
     )
   }
   await client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown', reason: 'NodeStatusUnknown' }] })
-  await waitForCondition('False noSpeakerOnEligibleNodes') // The other node has no speaker.
+  await waitForCondition('False NoSpeakerOnEligibleNodes') // The other node has no speaker.
   await client.patchStatus(node, { conditions })
   await waitForCondition('True Announced')
   await client.delete({ ...node, metadata: { name: 'spare' } })

@@ -316,11 +316,11 @@ test('the speaker ignores the exclusion label when every Node is an excluded con
   const web = await createAssignedService('single', '192.0.2.9')
   await startSpeaker()
   await waitForArpReplies('192.0.2.9', true)
-  const selector = encodeURIComponent(`involvedObject.kind=Node,reason=excludeLabelIgnored`)
+  const selector = encodeURIComponent(`involvedObject.kind=Node,reason=ExcludeLabelIgnored`)
   await waitForObjects(server.client, `${EVENTS}?fieldSelector=${selector}`, {
     holds: (objects) =>
       [...objects.values()].some(({ involvedObject }) => getNestedField(involvedObject, 'name') === NODE),
-    what: 'the Node has an excludeLabelIgnored event',
+    what: 'the Node has an ExcludeLabelIgnored event',
   })
   await labelNode(Object.fromEntries(Object.keys(labels).map((key) => [key, null])))
   await server.client.delete(web)

@@ -123,11 +123,11 @@ test('the speaker records an addressConflict event with the MAC of an external h
     300,
   )
   try {
-    const selector = encodeURIComponent('involvedObject.name=web,reason=addressConflict')
+    const selector = encodeURIComponent('involvedObject.name=web,reason=AddressConflict')
     const events: ObjectsByName = await waitForObjects(
       fixture.server.client,
       `/api/v1/namespaces/default/events?fieldSelector=${selector}`,
-      { holds: ({ size }) => size > 0, what: 'an addressConflict event exists' },
+      { holds: ({ size }) => size > 0, what: 'an AddressConflict event exists' },
     )
     const [event] = events.values()
     assert.match(
