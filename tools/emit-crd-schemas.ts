@@ -11,11 +11,11 @@ export function emitCrdSchemas(crds: readonly CrdVersion[], banner: string): str
   const groups = Map.groupBy(crds, (crd) => crd.group)
   const entries = [...groups].map(([group, groupCrds]) => `  '${group}': {\n${renderKinds(groupCrds)}  },\n`)
   return `${banner}
-import type { Structural } from './prune-and-default.ts'
+import type { StructuralSchema } from './prune-and-default.ts'
 
-const ${SELECTOR}: Structural = ${selector}
+const ${SELECTOR}: StructuralSchema = ${selector}
 
-type Versions = Readonly<Record<string, Structural>>
+type Versions = Readonly<Record<string, StructuralSchema>>
 
 /** Group → kind → version → schema. */
 export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versions>>>> = {
