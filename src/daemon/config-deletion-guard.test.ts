@@ -88,7 +88,7 @@ test('ConfigDeletionGuard suppresses cascading deletions, warns once and forward
     buildPool('b'),
     buildService('web'),
   )
-  presence.cause = 'the definition is being deleted'
+  presence.cause = 'the CRD is being deleted'
   remove('a')
   assert.equal(await listNames(), 'a b web')
   remove('b')
@@ -96,7 +96,7 @@ test('ConfigDeletionGuard suppresses cascading deletions, warns once and forward
   api.delete('Service', 'default', 'web')
   assert.equal(await listNames(60_000), 'a b late')
   assert.equal(lines.length, 1)
-  assert.match(lines[0] ?? '', /stays in use as it was.*the definition is being deleted/)
+  assert.match(lines[0] ?? '', /the previous configuration stays in use.*the CRD is being deleted/)
 })
 
 test('ConfigDeletionGuard discards a deletion if the object is recreated before the check completes', async () => {
@@ -114,7 +114,7 @@ test('ConfigDeletionGuard discards a deletion if the object is recreated before 
 
 test('ConfigDeletionGuard drops objects that are still missing 10 s after the last object was recreated', async () => {
   const { api, remove, listNames, presence } = await createFixture(buildPool('a'), buildPool('b'), buildPool('c'))
-  presence.cause = 'the definition is gone'
+  presence.cause = 'the CRD is gone'
   remove('a', 'b', 'c')
   assert.equal(await listNames(3_600_000), 'a b c')
   presence.cause = null
@@ -130,7 +130,7 @@ test('ConfigDeletionGuard drops objects that are still missing 10 s after the la
 
 test('ConfigDeletionGuard keeps all objects if the CRD is deleted again while the configuration is being recreated', async () => {
   const { api, remove, listNames, presence } = await createFixture(buildPool('a'), buildPool('b'))
-  presence.cause = 'the definition is gone'
+  presence.cause = 'the CRD is gone'
   remove('a', 'b')
   await listNames()
   api.apply(buildPool('a'))

@@ -269,13 +269,13 @@ const STALE_PART_CASES: [name: string, wrong: KubeObject, stays: string, lacks: 
   [
     'BGPAdvertisement',
     buildBgpAdvertisement('z', invalidSelector),
-    'BGP stays as it was',
+    'the last valid BGP configuration stays in use',
     'nothing is announced by BGP',
   ],
   [
     'BGPPeer for one node',
     buildPeerObject('tor', { nodeSelectors: [buildHostnameSelector('n1')], bfdProfile: 'none' }),
-    'BGP on n1 stays as it was',
+    'the last valid BGP configuration on n1 stays in use',
     'nothing is announced by BGP on n1',
   ],
 ]

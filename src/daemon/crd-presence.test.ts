@@ -47,29 +47,25 @@ function createFixture(responses: Record<string, ScriptedResponse>) {
  */
 const CASES: readonly [name: string, change: Record<string, ScriptedResponse>, why: string | null][] = [
   ['the CRD and the namespace are intact', {}, null],
-  [
-    'its CRD is being deleted',
-    { [POOLS_CRD_PATH]: TERMINATING },
-    'the definition ipaddresspools.metallb.io is being deleted',
-  ],
-  ['its CRD no longer exists', { [POOLS_CRD_PATH]: 'notFound' }, 'the definition ipaddresspools.metallb.io is gone'],
+  ['its CRD is being deleted', { [POOLS_CRD_PATH]: TERMINATING }, 'the CRD ipaddresspools.metallb.io is being deleted'],
+  ['its CRD no longer exists', { [POOLS_CRD_PATH]: 'notFound' }, 'the CRD ipaddresspools.metallb.io no longer exists'],
   [
     'the RBAC permissions were removed',
     { [POOLS_CRD_PATH]: 'forbidden' },
-    'the definition ipaddresspools.metallb.io can no longer be read (access denied)',
+    'the CRD ipaddresspools.metallb.io can no longer be read (access denied)',
   ],
   [
     'the ServiceAccount was deleted',
     { [POOLS_CRD_PATH]: 'unauthorized' },
-    'the definition ipaddresspools.metallb.io can no longer be read (access denied)',
+    'the CRD ipaddresspools.metallb.io can no longer be read (access denied)',
   ],
   ['the namespace is being deleted', { [NAMESPACE]: TERMINATING }, 'the namespace metallb-system is being deleted'],
-  ['the namespace no longer exists', { [NAMESPACE]: 'notFound' }, 'the namespace metallb-system is gone'],
+  ['the namespace no longer exists', { [NAMESPACE]: 'notFound' }, 'the namespace metallb-system no longer exists'],
   ['the CRD of another kind is being deleted', { [buildCrdPath('communities')]: TERMINATING }, null],
   [
     'its CRD was recreated',
     { [POOLS_CRD_PATH]: { creationTimestamp: '2026-01-01T00:02:00Z' } },
-    'the definition ipaddresspools.metallb.io was made anew',
+    'the CRD ipaddresspools.metallb.io was recreated',
   ],
   [
     'its CRD appears newer only because of clock skew',

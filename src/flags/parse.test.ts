@@ -56,7 +56,7 @@ const PARSE_CASES: readonly ParseCase[] = [
     [],
     { COUNT: 'ten' },
     {},
-    ['COUNT is "ten", which is not a whole number from 1 to 9; using 3'],
+    ['invalid value "ten" for COUNT: expected an integer from 1 to 9; using 3'],
   ],
   ['a duration', ['--pause=0.02s'], {}, { pause: 20 }, []],
   ['a zero duration', ['--pause=0'], {}, { pause: 0 }, []],
@@ -66,7 +66,7 @@ const PARSE_CASES: readonly ParseCase[] = [
     [],
     { PAUSE: '100' },
     {},
-    ['PAUSE is "100", which is not 0 or a duration from 10ms to 1m, such as 1.5s; using 1.5s'],
+    ['invalid value "100" for PAUSE: expected 0 or a duration from 10ms to 1m, such as 1.5s; using 1.5s'],
   ],
   [
     'a flag that has no effect, with a warning',
@@ -115,30 +115,38 @@ for (const [name, argv, env, expected, warnings] of PARSE_CASES) {
 }
 
 const REJECTED_CASES: readonly [string, readonly string[], RegExp][] = [
-  ['a misspelled flag', ['--nane=x'], /^there is no flag --nane; did you mean --name\?$/],
+  ['a misspelled flag', ['--nane=x'], /^unknown flag --nane; did you mean --name\?$/],
   [
     'a misspelled flag that follows an unknown flag',
     ['--newer', '--clases', 'a'],
-    /^there is no flag --clases; did you mean --classes\?$/,
+    /^unknown flag --clases; did you mean --classes\?$/,
   ],
-  ['a positional argument for a daemon', ['name'], /^"name" is no flag/],
-  ['a lone dash', ['-'], /^"-" is no flag/],
-  ['the -- separator for a daemon', ['--', '--name=x'], /^"--" is no flag/],
-  ['a flag with three dashes', ['---name=x'], /is no flag/],
-  ['a positional argument after the value of an unknown flag', ['--newer=x', 'name'], /^"name" is no flag/],
-  ['a flag without its required value', ['--name'], /^--name needs a value: a text$/],
-  ['an integer out of range', ['--count=10'], /^--count is "10", which is not a whole number from 1 to 9$/],
-  ['a fractional number for an integer flag', ['--count=1.5'], /which is not a whole number/],
-  ['a duration without a unit', ['--pause=100'], /^--pause is "100", which is not 0 or a duration from 10ms to 1m/],
-  ['a duration below the minimum', ['--pause=9ms'], /which is not 0 or a duration/],
-  ['a duration above the maximum', ['--pause=61s'], /which is not 0 or a duration/],
-  ['a negative duration', ['--pause=-1s'], /which is not 0 or a duration/],
+  ['a positional argument for a daemon', ['name'], /^unexpected argument "name"; this command accepts only flags/],
+  ['a lone dash', ['-'], /^unexpected argument "-"; this command accepts only flags/],
+  ['the -- separator for a daemon', ['--', '--name=x'], /^unexpected argument "--"; this command accepts only flags/],
+  ['a flag with three dashes', ['---name=x'], /this command accepts only flags/],
+  [
+    'a positional argument after the value of an unknown flag',
+    ['--newer=x', 'name'],
+    /^unexpected argument "name"; this command accepts only flags/,
+  ],
+  ['a flag without its required value', ['--name'], /^--name needs a value: a string$/],
+  ['an integer out of range', ['--count=10'], /^invalid value "10" for --count: expected an integer from 1 to 9$/],
+  ['a fractional number for an integer flag', ['--count=1.5'], /expected an integer/],
+  [
+    'a duration without a unit',
+    ['--pause=100'],
+    /^invalid value "100" for --pause: expected 0 or a duration from 10ms to 1m/,
+  ],
+  ['a duration below the minimum', ['--pause=9ms'], /expected 0 or a duration/],
+  ['a duration above the maximum', ['--pause=61s'], /expected 0 or a duration/],
+  ['a negative duration', ['--pause=-1s'], /expected 0 or a duration/],
   [
     'port 0 for a listener that cannot be disabled',
     ['--door=0'],
-    /^--door is "0", which is not a whole number from 1 to 65535$/,
+    /^invalid value "0" for --door: expected an integer from 1 to 65535$/,
   ],
-  ['an invalid boolean', ['--loud=yes'], /^--loud is "yes", which is not true or false$/],
+  ['an invalid boolean', ['--loud=yes'], /^invalid value "yes" for --loud: expected true or false$/],
 ]
 for (const [name, argv, message] of REJECTED_CASES) {
   test(`parseFlags rejects ${name}`, () => {
@@ -198,7 +206,7 @@ for (const [value, expected] of REMOTE_ENDPOINT_CASES) {
 test('parseFlags lists the accepted formats when --bgp-listen is invalid', () => {
   assert.throws(() => parseFlags(SPEAKER_FLAGS, ['--bgp-listen=bgp'], {}), {
     message:
-      '--bgp-listen is "bgp", which is not a port, or an IP address and a port, such as :179, 192.0.2.1:179 or ' +
+      'invalid value "bgp" for --bgp-listen: expected a port, or an IP address and a port, such as :179, 192.0.2.1:179 or ' +
       '[2001:db8::1]:179',
   })
 })

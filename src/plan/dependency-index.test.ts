@@ -132,7 +132,7 @@ function createIncrementalPlanner(
 type MemberState = Partial<SpeakerMetadata> | 'dead' | 'metallb'
 
 const withHealthCheck = (state: 'passing' | 'failing') => ({ healthChecks: new Map([['8080/', state]] as const) })
-const withFailback = (at: number, waits: boolean) => ({ failback: { epoch: at, holdDown: waits } })
+const withFailback = (epoch: number, holdDown: boolean) => ({ failback: { epoch, holdDown } })
 
 /**
  * Groups of member states. Each group is small, so that states that interact are likely to occur together. The first

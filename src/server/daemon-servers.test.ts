@@ -243,7 +243,7 @@ test('a daemon that is still starting returns 503 over HTTPS and for the local a
   const { close, socketPath } = await startServers(overrides)
   const get503 = await get('/metrics', { secure: true, port, token: 'reader' })
   assert.equal(get503.status, 503)
-  assert.match(get503.body, /^this is still starting: \/readyz/)
+  assert.match(get503.body, /^the daemon is still starting: see \/readyz/)
   assert.equal((await get('/api/v1/state', { socketPath: socketPath ?? '' })).status, 503)
   assert.equal((await get('/metrics', { socketPath: socketPath ?? '' })).status, 200)
   holder.api = API
@@ -329,7 +329,9 @@ test('the HTTPS server reloads a changed certificate and keeps it if the next on
   writeFileSync(join(directory, 'v3/tls.crt'), 'no certificate')
   writeFileSync(join(directory, 'v3/tls.key'), 'no key')
   swapDataLink(directory, 'v3')
-  await waitUntil('the warning is logged', () => lines.some((line) => line.includes('the one before stays in use')))
+  await waitUntil('the warning is logged', () =>
+    lines.some((line) => line.includes('the previous certificate stays in use')),
+  )
   assert.equal((await performHandshake(port, {})).subject, second.subject)
   await close()
 })
@@ -360,7 +362,7 @@ test('the local socket file has mode 0600 and replaces a stale file left by a cr
   assert.equal(statSync(path).mode & 0o777, 0o600)
   assert.equal((await get('/api/v1/history', { socketPath: path })).status, 200)
   assert.equal((await get('/metrics', { socketPath: path })).status, 200)
-  assert.match((await get('/api/v2', { socketPath: path })).body, /there are \/metrics, \/api\/v1\/state, /)
+  assert.match((await get('/api/v2', { socketPath: path })).body, /available paths: \/metrics, \/api\/v1\/state, /)
   const second = await startServers({ directory, component: 'speaker' })
   assert.equal(second.socketPath, join(scratch, 'socket/speaker.sock'), 'each daemon has a separate socket')
   await Promise.all([first.close(), second.close()])

@@ -129,9 +129,9 @@ const UNSAFE_FILE_CASES: readonly (readonly [
   reason: RegExp,
 ])[] = [
   ['a symbolic link', (path, target) => symlinkSync(target, path), /ELOOP/],
-  ['a hard link to another file', (path, target) => linkSync(target, path), /has another name elsewhere/],
-  ['a named pipe', (path) => execFileSync('mkfifo', [path]), /is no file/],
-  ['a directory', (path) => mkdirSync(path), /is no file/],
+  ['a hard link to another file', (path, target) => linkSync(target, path), /has more than one hard link/],
+  ['a named pipe', (path) => execFileSync('mkfifo', [path]), /is not a regular file/],
+  ['a directory', (path) => mkdirSync(path), /is not a regular file/],
   [
     'a file that any user can write',
     (path) => {

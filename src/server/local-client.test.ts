@@ -44,7 +44,7 @@ for (const [name, directory] of SOCKET_LOCATIONS) {
     const text = await queryLocalDaemon({ component, runDirectory: directory.path }, 'state')
     assert.deepEqual(JSON.parse(text), { count: 42, other: null })
     const part = await queryLocalDaemon({ component, runDirectory: directory.path }, 'state', { only: 'count,of' })
-    assert.deepEqual(JSON.parse(part), { answer: 42 })
+    assert.deepEqual(JSON.parse(part), { count: 42 })
     await socket?.close()
   })
 }
@@ -90,6 +90,9 @@ test('queryLocalDaemon reports that the daemon is still starting', async () => {
   const directory = { usable: true, path: scratch } as const
   const sources = { metrics: new MetricRegistry(), adminHandlers: () => null }
   const socket = await openLocalSocket({ component, directory }, createLocalAdminHandler(sources), log)
-  await assert.rejects(queryLocalDaemon({ component, runDirectory: scratch }, 'plan'), /says: this is still starting/)
+  await assert.rejects(
+    queryLocalDaemon({ component, runDirectory: scratch }, 'plan'),
+    /says: the daemon is still starting/,
+  )
   await socket?.close()
 })

@@ -41,17 +41,17 @@ for (const [name, flags, settings] of VALID_CASES) {
 }
 
 const INVALID_CASES: [string, Partial<TlsFlags>, RegExp][] = [
-  ['TLS 1.1', { minVersion: 'VersionTLS11' }, /^--tls-min-version is "VersionTLS11", which is not/],
-  ['a version that does not use Go’s name', { minVersion: '1.2' }, /^--tls-min-version is "1\.2"/],
+  ['TLS 1.1', { minVersion: 'VersionTLS11' }, /^invalid value "VersionTLS11" for --tls-min-version: expected/],
+  ['a version that does not use Go’s name', { minVersion: '1.2' }, /^invalid value "1\.2" for --tls-min-version/],
   [
     'cipher suites without --tls-min-version=VersionTLS12',
     { cipherSuites: ['TLS_RSA_WITH_AES_128_CBC_SHA'] },
-    /^--tls-cipher-suites counts for TLS 1\.2 only: .*--tls-min-version=VersionTLS12$/,
+    /^--tls-cipher-suites applies to TLS 1\.2 only: .*--tls-min-version=VersionTLS12$/,
   ],
   [
     'cipher suites with TLS 1.3',
     { minVersion: 'VersionTLS13', cipherSuites: ['TLS_AES_128_GCM_SHA256'] },
-    /^--tls-cipher-suites counts for TLS 1\.2 only/,
+    /^--tls-cipher-suites applies to TLS 1\.2 only/,
   ],
   [
     'an OpenSSL cipher suite name',
@@ -61,7 +61,7 @@ const INVALID_CASES: [string, Partial<TlsFlags>, RegExp][] = [
   [
     'an insecure 3DES cipher suite',
     { minVersion: 'VersionTLS12', cipherSuites: ['TLS_RSA_WITH_3DES_EDE_CBC_SHA'] },
-    /^--tls-cipher-suites has TLS_RSA_WITH_3DES_EDE_CBC_SHA, which/,
+    /^--tls-cipher-suites has unsupported suites TLS_RSA_WITH_3DES_EDE_CBC_SHA; supported/,
   ],
   [
     'a curve name instead of an ID',

@@ -14,20 +14,28 @@ const CASES: [string, IncomingHttpHeaders, RegExp | null][] = [
     { host: 'localhost:1', origin: 'http://localhost:1', 'sec-fetch-site': 'same-origin' },
     null,
   ],
-  ['a request without a Host header', {}, /no other name/],
-  ['a DNS rebinding hostname', { host: 'rebound.example:7480' }, /no other name/],
-  ['a hostname that starts with localhost', { host: 'localhost.example' }, /no other name/],
-  ['a hostname that ends with localhost', { host: 'example.localhost' }, /no other name/],
-  ['the Pod IP as host', { host: '10.244.0.7:7480' }, /no other name/],
-  ['a Host header with localhost as userinfo', { host: 'localhost@example' }, /no other name/],
-  ['a cross-site request', { host: 'localhost:1', 'sec-fetch-site': 'cross-site' }, /another web page/],
+  ['a request without a Host header', {}, /invalid Host header/],
+  ['a DNS rebinding hostname', { host: 'rebound.example:7480' }, /invalid Host header/],
+  ['a hostname that starts with localhost', { host: 'localhost.example' }, /invalid Host header/],
+  ['a hostname that ends with localhost', { host: 'example.localhost' }, /invalid Host header/],
+  ['the Pod IP as host', { host: '10.244.0.7:7480' }, /invalid Host header/],
+  ['a Host header with localhost as userinfo', { host: 'localhost@example' }, /invalid Host header/],
+  [
+    'a cross-site request',
+    { host: 'localhost:1', 'sec-fetch-site': 'cross-site' },
+    /cross-origin requests are not allowed/,
+  ],
   [
     'a request from another port on localhost',
     { host: 'localhost:1', 'sec-fetch-site': 'same-site' },
-    /another web page/,
+    /cross-origin requests are not allowed/,
   ],
-  ['a different Origin header', { host: 'localhost:1', origin: 'http://localhost:2' }, /another web page/],
-  ['an opaque (null) Origin header', { host: 'localhost:1', origin: 'null' }, /another web page/],
+  [
+    'a different Origin header',
+    { host: 'localhost:1', origin: 'http://localhost:2' },
+    /cross-origin requests are not allowed/,
+  ],
+  ['an opaque (null) Origin header', { host: 'localhost:1', origin: 'null' }, /cross-origin requests are not allowed/],
 ]
 for (const [name, headers, expected] of CASES) {
   test(`the web UI origin check for ${name}: request is ${expected === null ? 'answered' : 'refused'}`, () => {

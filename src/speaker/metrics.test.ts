@@ -81,7 +81,7 @@ test('the memberlist metrics count live and missing speakers, and report a BFD-o
   registerMemberlistMetrics(metrics, 'iris1', { members: () => members, listMissing: () => ['192.0.2.3'] })
   assert.match(metrics.render(), /^metallb_speaker_memberlist_members\{node="iris1"\} 2$/m)
   assert.match(metrics.render(), /^metallb_speaker_memberlist_missing_members\{node="iris1"\} 1$/m)
-  Object.assign(members[1] ?? {}, { detour: { way: 'bfd' } })
+  Object.assign(members[1] ?? {}, { reachableVia: { way: 'bfd' } })
   assert.match(metrics.render(), /^metallb_speaker_memberlist_members\{node="iris1"\} 1$/m)
   assert.match(metrics.render(), /^metallb_speaker_memberlist_missing_members\{node="iris1"\} 2$/m)
 })
@@ -192,14 +192,14 @@ test('the connection forwarding metrics export the forwarded connections, packet
   assert.deepEqual(
     metrics
       .render()
-      .match(/^metallb_connections.*/gm)
+      .match(/^metallb_forward.*/gm)
       ?.toSorted(),
     [
       'metallb_forwarded_connections_total 12',
+      'metallb_forwarding_agent_up 1',
       'metallb_forwarding_packets_total{result="blocked"} 1',
       'metallb_forwarding_packets_total{result="limited"} 5',
       'metallb_forwarding_packets_total{result="passed"} 90',
-      'metallb_forwarding_agent_up 1',
     ],
   )
   error = 'it does not answer'

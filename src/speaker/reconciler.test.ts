@@ -223,7 +223,7 @@ test('Speaker does not report its Node as missing before the initial sync', asyn
   }
   const { speaker, lines } = await startSpeaker('iris1', api, slow)
   assert.deepEqual(
-    lines.filter((line) => line.includes('there is no Node')),
+    lines.filter((line) => line.includes('does not exist, so this speaker')),
     [],
   )
   await speaker.stop()
@@ -233,9 +233,9 @@ test('Speaker logs one warning that lists the known Nodes when its Node does not
   const { speaker, lines } = await createFixture('iris7', ...BASE_OBJECTS, buildService('10.20.30.1'))
   assert.match(
     lines.join(''),
-    /there is no Node \\"iris7\\", so nothing is announced from here; Nodes are: iris1 and iris2/,
+    /Node \\"iris7\\" does not exist, so this speaker announces nothing; known Nodes: iris1 and iris2/,
   )
-  assert.equal(lines.filter((line) => line.includes('there is no Node')).length, 1)
+  assert.equal(lines.filter((line) => line.includes('does not exist, so this speaker')).length, 1)
   await speaker.stop()
 })
 

@@ -175,7 +175,7 @@ test('BFD reports no failure to BGP when the peer signals AdminDown, even if it 
     killRouter({ clock, network }, b)
     await clock.advance(5000)
     assert.deepEqual([a.reports, b.reports], [['up peer'], ['up peer']], end)
-    assert.match(a.view.lastDown?.reason ?? '', /has switched BFD off/)
+    assert.match(a.view.lastDown?.reason ?? '', /has disabled BFD/)
     assert.equal(a.view.downEvents, 1)
   }
 })

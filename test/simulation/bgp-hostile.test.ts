@@ -170,7 +170,7 @@ test('a BGP session closes after 8 minutes if the peer sends but never reads (RF
   await sim.clock.advance(7 * MINUTE_MS)
   assert.deepEqual(near.log, ['up'])
   await sim.waitUntil(() => !near.isUp, 2 * MINUTE_MS, 'the session closes')
-  assert.equal(near.log[1], 'down: the peer has read nothing for 480 s')
+  assert.equal(near.log[1], 'down: send hold timer expired: the peer has read nothing for 480 s')
 })
 
 test('a BGP session stays up with a peer that never reads if there is nothing to send', async () => {

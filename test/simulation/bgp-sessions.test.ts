@@ -197,7 +197,7 @@ test('draining a BGP session sends the shutdown communication and stops reconnec
   const gone = near.session.waitForClose()
   await sim.clock.advance(100)
   await gone
-  const reason = 'the peer says: Cease: administrative shutdown ("node1 is being replaced")'
+  const reason = 'received NOTIFICATION: Cease: administrative shutdown ("node1 is being replaced")'
   assert.deepEqual(far.log, ['up', `down: ${reason}`])
   assert.deepEqual(near.log, ['up', 'down: drained by us: node1 is being replaced'])
   await sim.clock.advance(60 * MINUTE_MS)
@@ -228,7 +228,7 @@ test('a BGP session sends the matching Cease subcode for removal, reconfiguratio
     const { near, far } = await startEstablishedPair(sim)
     end(near)
     await sim.clock.advance(100)
-    assert.equal(far.log[1], `down: the peer says: Cease: ${subcode}`)
+    assert.equal(far.log[1], `down: received NOTIFICATION: Cease: ${subcode}`)
   }
 })
 
@@ -330,6 +330,6 @@ test('a BGP session retries a refused connection with exponential backoff from 1
     const maxWait = Math.min(2 ** at, 10)
     assert.ok(wait >= 0.75 * maxWait && wait <= maxWait + 0.1, `wait ${at}: ${wait} s`)
   }
-  assert.match(near.session.getStatus().lastError?.reason ?? '', /nobody listens/)
+  assert.match(near.session.getStatus().lastError?.reason ?? '', /connection refused/)
   assert.deepEqual([near.session.getStatus().attempts, near.session.getStatus().flaps], [near.dials.length, 0])
 })

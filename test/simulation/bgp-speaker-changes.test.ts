@@ -90,7 +90,7 @@ for (const [field, peerConfig] of RESETTING_CHANGES) {
       1000,
       'the session is up',
     )
-    assert.deepEqual(received[1]?.log, ['up', 'down: the peer says: Cease: other configuration change', 'up'])
+    assert.deepEqual(received[1]?.log, ['up', 'down: received NOTIFICATION: Cease: other configuration change', 'up'])
     assert.deepEqual([received[0]?.receivedMessageCount, received[2]?.receivedMessageCount], [before[0], before[2]])
     assert.deepEqual(node.listPeerEvents('tor1'), ['up', 'down: the peer configuration has changed', 'up'])
     assert.equal(node.sockets.dials.length, 4)
@@ -117,7 +117,7 @@ test('BgpSpeaker sends Cease only to a removed peer, and reconnects a re-added p
   node.speaker.configure([tor0, tor2])
   node.speaker.configure([tor0, tor1, tor2])
   await sim.waitUntil(isUp, 1000, 'all sessions are up')
-  assert.deepEqual(received[1]?.log, ['up', 'down: the peer says: Cease: peer de-configured', 'up'])
+  assert.deepEqual(received[1]?.log, ['up', 'down: received NOTIFICATION: Cease: peer de-configured', 'up'])
   node.speaker.configure([tor0, tor2])
   await sim.clock.advance(MINUTE_MS)
   assert.deepEqual(
@@ -153,7 +153,7 @@ test("BgpSpeaker closes the old session and dials the new address when a peer's 
     1000,
     'the router at the new address has the route',
   )
-  assert.deepEqual(received[2]?.log, ['up', 'down: the peer says: Cease: other configuration change'])
+  assert.deepEqual(received[2]?.log, ['up', 'down: received NOTIFICATION: Cease: other configuration change'])
 })
 
 test('BgpSpeaker keeps an established session when dialing its peer is blocked, but does not redial', async () => {
@@ -169,7 +169,7 @@ test('BgpSpeaker keeps an established session when dialing its peer is blocked, 
   received[1]?.session.start()
   await sim.clock.advance(10 * MINUTE_MS)
   assert.deepEqual([node.getPeerStatus('tor1').session.state, node.sockets.dials.length], ['Idle', 3])
-  assert.deepEqual(node.listPeerEvents('tor1'), ['up', 'down: the peer says: Cease: administrative shutdown'])
+  assert.deepEqual(node.listPeerEvents('tor1'), ['up', 'down: received NOTIFICATION: Cease: administrative shutdown'])
   node.speaker.configure(buildPeerConfigs())
   await sim.waitUntil(() => node.isUp('tor1'), 100, 'the peer is dialled immediately')
 })
@@ -211,7 +211,7 @@ test('BgpSpeaker sends Cease 6/10 (RFC 9384) and redials only the affected peer 
   node.speaker.peerDown('tor1', 'BFD says that the peer is down')
   node.speaker.peerDown('nobody', 'BFD')
   await sim.waitUntil(() => received[1]?.log.length === 3, 1000, 'the session is re-established')
-  assert.deepEqual(received[1]?.log, ['up', 'down: the peer says: Cease: BFD down', 'up'])
+  assert.deepEqual(received[1]?.log, ['up', 'down: received NOTIFICATION: Cease: BFD down', 'up'])
   assert.deepEqual(node.listPeerEvents('tor1').slice(0, 2), ['up', 'down: BFD says that the peer is down'])
   assert.deepEqual([received[0]?.receivedMessageCount, received[2]?.receivedMessageCount], [before[0], before[2]])
 })

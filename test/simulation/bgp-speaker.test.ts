@@ -224,7 +224,7 @@ test('BgpSpeaker.close sends the shutdown communication and leaves no timers or 
   const closing = node.speaker.close(() => ({ kind: 'drain', text: 'node1 is being replaced' }))
   await sim.clock.advance(2000)
   await closing
-  const reason = 'the peer says: Cease: administrative shutdown ("node1 is being replaced")'
+  const reason = 'received NOTIFICATION: Cease: administrative shutdown ("node1 is being replaced")'
   assert.deepEqual(routerSession.log, ['up', `down: ${reason}`])
   assert.deepEqual(node.listPeerEvents('tor'), ['up', 'down: drained by us: node1 is being replaced'])
   await node.speaker.waitForFlush()

@@ -171,7 +171,7 @@ test('L2 probes report an address as unresponsive after three attempts, and clea
   assert.ok(await fixture.cluster.runUntil(() => fixture.reports.length > 0, 15_000))
   assert.match(
     fixture.eventLines.join('\n'),
-    /^addressUnresponsive 10.20.0.3: node. should answer, but node. hears only [^\n]+$/,
+    /^addressUnresponsive 10.20.0.3: node. should answer, but node. gets replies only [^\n]+$/,
   )
   const times = fixture.probes.flatMap(({ ip, atMs }) => (ip === '10.20.0.3' ? atMs : []))
   assert.deepEqual(
@@ -202,7 +202,7 @@ test('L2 probes report an address conflict with an external host, even with one 
     const fixture = await ProbeFixture.start(settings)
     fixture.externalHosts.set(EXTERNAL_MAC, (ip) => ip === '10.20.0.3')
     await fixture.cluster.advance(15_000)
-    assert.match(fixture.eventLines.join('\n'), /^addressConflict 10.20.0.3: station 02:00:00:00:00:ff answers [^\n]+$/)
+    assert.match(fixture.eventLines.join('\n'), /^addressConflict 10.20.0.3: host 02:00:00:00:00:ff answers [^\n]+$/)
     assert.ok(fixture.cluster.hasUniqueOwners())
   }
 })
@@ -236,7 +236,7 @@ test('L2 probes detect a split brain and report the other node and the cause, a 
     await fixture.cluster.advance(45_000)
     assert.deepEqual(fixture.progress, { failed: 16 })
     for (const line of fixture.eventLines)
-      assert.match(line, /^duplicateResponder .*node. answers, too: its speaker is in another ring/)
+      assert.match(line, /^duplicateResponder .*node. answers, too: its speaker is in a separate memberlist/)
     for (const line of fixture.eventLines) assert.match(line, reason)
   }
 })

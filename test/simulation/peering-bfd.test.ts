@@ -84,7 +84,7 @@ test('a BFD failure closes the BGP session with Cease/BFD Down within the detect
   blockBfd(fixture)
   await sim.waitUntil(() => !node.isUp(), DETECT_MS + 50, 'the session is closed')
   await sim.advance(20)
-  assert.match(tor.log.join('\n'), /down: the peer says: Cease: BFD down/i)
+  assert.match(tor.log.join('\n'), /down: received NOTIFICATION: Cease: BFD down/i)
   assert.match(node.sessionEvents.join('\n'), /down tor: BFD: /)
   sim.datagrams.heal()
   await sim.waitUntil(
@@ -178,7 +178,7 @@ test('a path failure right after BGP is established closes the session within a 
   const fixture = await blockBfdAfterReconnect()
   blockAllTraffic(fixture)
   await fixture.sim.waitUntil(() => !fixture.node.isUp(), 1000, 'the session is closed')
-  assert.match(fixture.node.sessionEvents.at(-1) ?? '', /down tor: BFD: nothing was heard/)
+  assert.match(fixture.node.sessionEvents.at(-1) ?? '', /down tor: BFD: no packet received/)
   await fixture.node.stop()
 })
 
@@ -237,7 +237,7 @@ for (const [name, links] of [
     await sim.advance(2900)
     assert.equal(node.isUp(), true, 'the session must stay up during the grace period')
     await sim.waitUntil(() => !node.isUp(), 200, 'the session is closed')
-    assert.match(node.sessionEvents.join('\n'), /down tor: BFD: the peer says it is down/)
+    assert.match(node.sessionEvents.join('\n'), /down tor: BFD: the peer signaled Down/)
     await node.stop()
   })
 }

@@ -145,7 +145,7 @@ for (const [name, spec, config, observe, expected, effect] of PEER_FIELDS) {
     const { sim, node, tor } = await startConnectedNode()
     sim.api.apply(buildTorPeer(spec))
     await sim.advance(100)
-    const wasReset = tor.log.some((line) => line.startsWith('down: the peer says: Cease'))
+    const wasReset = tor.log.some((line) => line.startsWith('down: received NOTIFICATION: Cease'))
     assert.deepEqual(
       [wasReset, node.sessionEvents.some((line) => line.startsWith('down'))],
       [effect === 'reset', effect === 'reset'],
@@ -219,7 +219,7 @@ test('only the BGPPeer whose nodeSelectors match the node is dialled', async () 
     buildSpinePeer({ nodeSelectors: [buildHostnameSelector('iris1')] }),
   )
   await sim.waitUntil(() => spine.prefixes.includes(SERVICE_PREFIX), 60_000, 'the other router has the route')
-  assert.match(tor.log.at(-1) ?? '', /^down: the peer says: Cease/)
+  assert.match(tor.log.at(-1) ?? '', /^down: received NOTIFICATION: Cease/)
   assert.deepEqual([node.getPeerState('tor'), listDialledAddresses(node)], ['none', [TOR_ADDRESS, SPINE_ADDRESS]])
   await node.stop()
 })

@@ -138,7 +138,7 @@ const MESSAGE_CASES: readonly (readonly [string, Parameters<BgpDebugLog['message
   [
     'undecodable bytes as a malformed message',
     new Uint8Array(3),
-    { type: 'malformed', reason: 'a message of 3 bytes' },
+    { type: 'malformed', reason: 'invalid message length 3' },
   ],
 ]
 for (const [name, message, expected] of MESSAGE_CASES) {

@@ -119,12 +119,12 @@ test('BgpDrainController cancels the drain when the reason clears, before or aft
   await clock.advance(1000)
   drain.update(null)
   await clock.advance(10_000)
-  assert.deepEqual(transitions, ['0 draining', '1000 stays'])
+  assert.deepEqual(transitions, ['0 draining', '1000 serving'])
   drain.update(NODE_DELETED)
   await clock.advance(5000)
   drain.update(null)
   drain.update(null)
-  assert.deepEqual(transitions.slice(2), ['11000 draining', '14000 left', '16000 stays'])
+  assert.deepEqual(transitions.slice(2), ['11000 draining', '14000 left', '16000 serving'])
   assert.equal(clock.pendingTimerCount, 0)
 })
 
@@ -133,7 +133,7 @@ test('BgpDrainController withdraws immediately if the drain time is 0', () => {
   drain.update(NODE_DELETED)
   assert.deepEqual([drain.state, drain.remainingMs], [{ phase: 'left', leaving: NODE_DELETED, announced: true }, 0])
   drain.update(null)
-  assert.deepEqual(transitions, ['0 left', '0 stays'])
+  assert.deepEqual(transitions, ['0 left', '0 serving'])
   assert.equal(clock.pendingTimerCount, 0)
 })
 

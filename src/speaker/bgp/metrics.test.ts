@@ -43,7 +43,6 @@ test('BGP metrics export every counter and gauge of a session', () => {
     [
       'announced_prefixes_total 2',
       'failed_attempts 0',
-      'flawed_updates_total 2',
       'keepalives_received 41',
       'keepalives_sent 40',
       'malformed_total 1',
@@ -60,6 +59,7 @@ test('BGP metrics export every counter and gauge of a session', () => {
       'session_up_events 2',
       'total_received 44',
       'total_sent 46',
+      'update_errors_total 2',
       'updates_total 3',
       'updates_total_received 1',
     ],

@@ -24,7 +24,7 @@ afterEach(() => {
 })
 
 function createTempPath(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'metallb-last-state-'))
+  const directory = mkdtempSync(join(tmpdir(), 'metallb-checkpoint-'))
   cleanUps.push(() => rmSync(directory, { recursive: true, force: true }))
   return join(directory, 'speaker-state')
 }
@@ -116,9 +116,13 @@ const UNUSABLE_FILES: [string, (path: string) => void, RegExp][] = [
     /file is not a database$/,
   ],
   ['is writable by other users', (path) => chmodSync(path, 0o622), /can be written by other users$/],
-  ['is a directory', (path) => (rmSync(path), mkdirSync(path)), /is no file$/],
-  ['is a symlink', (path) => (rmSync(path), symlinkSync('/etc/passwd', path)), /is no file$/],
-  ['has a symlink as its journal', (path) => symlinkSync('/etc/passwd', `${path}-journal`), /-journal is no file$/],
+  ['is a directory', (path) => (rmSync(path), mkdirSync(path)), /is not a regular file$/],
+  ['is a symlink', (path) => (rmSync(path), symlinkSync('/etc/passwd', path)), /is not a regular file$/],
+  [
+    'has a symlink as its journal',
+    (path) => symlinkSync('/etc/passwd', `${path}-journal`),
+    /-journal is not a regular file$/,
+  ],
 ]
 for (const [name, damage, expected] of UNUSABLE_FILES) {
   test(`CheckpointFile fails to read a file that ${name} and replaces it on write`, async () => {
@@ -136,7 +140,7 @@ test('CheckpointFile names the path in the error if it is not writable', async (
   writeFileSync(file, '')
   await assert.rejects(
     writeCheckpoint(join(file, 'state'), [applyEvent('a', 1)]),
-    /^Fault: cannot write .*\/speaker-state\/state: /,
+    /^OperationalError: cannot write .*\/speaker-state\/state: /,
   )
 })
 
@@ -144,7 +148,7 @@ test('CheckpointFile is unreadable after a failed write until a later write succ
   const path = createTempPath()
   const checkpoint = new CheckpointFile(path)
   await checkpoint.write([applyEvent('a', 1), applyEvent('c', 3)])
-  await assert.rejects(checkpoint.write([deleteEvent('a'), UNSERIALIZABLE]), /^Fault: cannot write/)
+  await assert.rejects(checkpoint.write([deleteEvent('a'), UNSERIALIZABLE]), /^OperationalError: cannot write/)
   assert.throws(() => readValues(path), /it is out of date, because a write has failed$/)
   await checkpoint.write([deleteEvent('a'), applyEvent('b', 2)])
   checkpoint.close()
@@ -155,7 +159,7 @@ test("CheckpointFile deletes the previous process's file if the first write fail
   const path = createTempPath()
   await writeCheckpoint(path, [applyEvent('a', 1)])
   const checkpoint = new CheckpointFile(path)
-  await assert.rejects(checkpoint.write([UNSERIALIZABLE]), /^Fault: cannot write/)
+  await assert.rejects(checkpoint.write([UNSERIALIZABLE]), /^OperationalError: cannot write/)
   assert.equal(existsSync(path), false)
   await checkpoint.write([applyEvent('b', 2)])
   checkpoint.close()

@@ -80,7 +80,7 @@ function createFixture({ probesAnyPort = true } = {}) {
         const key = formatHealthCheckKey({ port: check.port, path: check.path === '/healthz' ? '/healthz' : '/' })
         seen.probes.push(`${address()} ${key}`)
         if (hanging.has(key)) await new Promise<void>((resolve) => void clock.after(1000, resolve))
-        return healthy.has(key) ? { ok: true } : { ok: false, reason: 'nobody listens there' }
+        return healthy.has(key) ? { ok: true } : { ok: false, reason: 'connection refused' }
       }
     },
   })
@@ -144,9 +144,9 @@ test('HealthCheckRunner publishes and logs each change of a health check result'
   assert.deepEqual(formatPublished(states), ['8080/ failing', '32100/healthz passing'])
   assert.deepEqual(lines, [
     'info 8080: the health check on port 8080 is passing',
-    'warn 32100: the health check on port 32100 fails here: nobody listens there',
+    'warn 32100: the health check on port 32100 is failing on this node: connection refused',
     'info 32100: the health check on port 32100 is passing',
-    'warn 8080: the health check on port 8080 fails here: nobody listens there',
+    'warn 8080: the health check on port 8080 is failing on this node: connection refused',
   ])
   runner.close()
 })

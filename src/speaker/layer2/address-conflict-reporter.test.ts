@@ -35,7 +35,7 @@ function createFixture() {
     isMember: (mac) => mac === MEMBER_MAC,
   })
   conflicts.onEvent(({ object, type, reason, uid, message }) => {
-    assert.match(message, /station 02:[0-9a-f:]+ on interface eth0 of node "n1" claims the address/)
+    assert.match(message, /host 02:[0-9a-f:]+ on interface eth0 of node "n1" claims the address/)
     events.push(`${type} ${reason} ${object.namespace}/${object.name} (${uid})`)
   })
   const injectConflict = (ms: number, fields: Partial<{ ip: string; mac: string }> = {}) => {

@@ -79,8 +79,12 @@ const INVALID_FILES: [string, string, RegExp][] = [
     'announcedInterfacesToExclude: ["("]',
     /the regular expression "\(" cannot be used: error parsing regexp: missing closing \): `\(`$/,
   ],
-  ['a number as an entry', 'announcedInterfacesToExclude:\n- 12\n', /has 12 in it; write a regular expression as text/],
-  ['true', 'announcedInterfacesToExclude:\n- true\n', /has true in it/],
+  [
+    'a number as an entry',
+    'announcedInterfacesToExclude:\n- 12\n',
+    /contains 12; each regular expression must be a string/,
+  ],
+  ['true', 'announcedInterfacesToExclude:\n- true\n', /contains true/],
   [
     'a string instead of a list',
     'announcedInterfacesToExclude: ^lo$\n',

@@ -191,7 +191,7 @@ for (const [name, text, rest] of VARIABLES) {
 
 test('readFlags warns about an invalid METALLB_ML_BIND_PORT and uses port 7946', async () => {
   const { values, warnings } = parseFlags(SPEAKER_FLAGS, [], { METALLB_ML_BIND_PORT: '0' })
-  const warning = 'METALLB_ML_BIND_PORT is "0", which is not a whole number from 1 to 65535; using 7946'
+  const warning = 'invalid value "0" for METALLB_ML_BIND_PORT: expected an integer from 1 to 65535; using 7946'
   assert.deepEqual([values['ml-bindport'], warnings], [7946, [warning]])
 })
 
@@ -200,26 +200,30 @@ const INVALID_CASES: readonly [string, ConfigInput, RegExp][] = [
   [
     'a bind address that is not an IP address',
     { argv: [...MEMBER, '--ml-bindaddr=node-1'] },
-    /^--ml-bindaddr .* is "node-1", which is no IP address$/,
+    /^--ml-bindaddr .* is "node-1", which is not an IP address$/,
   ],
   [
     'the unspecified IPv4 bind address',
     { argv: [...MEMBER, '--ml-bindaddr=0.0.0.0'] },
-    /0\.0\.0\.0, by which nobody reaches .* status\.podIP$/,
+    /0\.0\.0\.0, at which peers cannot reach .* status\.podIP\)$/,
   ],
-  ['the unspecified IPv6 bind address', { argv: [...MEMBER, '--ml-bindaddr=::'] }, /is ::, by which nobody/],
-  ['an IPv4 multicast bind address', { argv: [...MEMBER, '--ml-bindaddr=224.0.0.1'] }, /by which nobody/],
-  ['a link-local bind address', { argv: [...MEMBER, '--ml-bindaddr=fe80::1'] }, /by which nobody/],
-  ['an IPv6 multicast bind address', { argv: [...MEMBER, '--ml-bindaddr=ff02::1'] }, /by which nobody/],
+  [
+    'the unspecified IPv6 bind address',
+    { argv: [...MEMBER, '--ml-bindaddr=::'] },
+    /is ::, at which peers cannot reach/,
+  ],
+  ['an IPv4 multicast bind address', { argv: [...MEMBER, '--ml-bindaddr=224.0.0.1'] }, /at which peers cannot reach/],
+  ['a link-local bind address', { argv: [...MEMBER, '--ml-bindaddr=fe80::1'] }, /at which peers cannot reach/],
+  ['an IPv6 multicast bind address', { argv: [...MEMBER, '--ml-bindaddr=ff02::1'] }, /at which peers cannot reach/],
   [
     'the same port for gossip and BFD',
     { argv: [...MEMBER, '--l2-bfd-port=7946'] },
     /^--l2-bfd-port and --ml-bindport are both 7946/,
   ],
-  ['an empty config file', withRawFile(''), /config\.json is no JSON: /],
-  ['a truncated config file', withRawFile('{"TCPTimeout": '), /config\.json is no JSON: /],
-  ['a JSON array as the config file', withRawFile('[]'), /config\.json is no JSON object$/],
-  ['a deeply nested config file', withRawFile('['.repeat(60_000)), /config\.json is no JSON/],
+  ['an empty config file', withRawFile(''), /config\.json is not valid JSON: /],
+  ['a truncated config file', withRawFile('{"TCPTimeout": '), /config\.json is not valid JSON: /],
+  ['a JSON array as the config file', withRawFile('[]'), /config\.json is not a JSON object$/],
+  ['a deeply nested config file', withRawFile('['.repeat(60_000)), /config\.json is not valid JSON/],
   [
     'a config file with missing durations',
     withConfigFile(omitKeys('TCPTimeout', 'ProbeInterval')),
@@ -283,7 +287,7 @@ const INVALID_CASES: readonly [string, ConfigInput, RegExp][] = [
     { argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: new Error('EACCES') } },
     /^the memberlist key \/etc\/ml_secret_key\/secretkey cannot be read: EACCES$/,
   ],
-  ['an empty key file', { argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: '' } }, /secretkey, is empty$/],
+  ['an empty key file', { argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: '' } }, /secretkey is empty$/],
 ]
 for (const [name, input, message] of INVALID_CASES) {
   test(`readMemberlistConfig rejects ${name}`, async () => {
@@ -301,14 +305,22 @@ const OFF: readonly [string, readonly string[], string][] = [
   [
     'nothing',
     [],
-    `warn: no member list without --ml-bindaddr (METALLB_ML_BIND_ADDR) and --ml-labels (METALLB_ML_LABELS): ${ASSUMPTION}`,
+    `warn: memberlist is disabled without --ml-bindaddr (METALLB_ML_BIND_ADDR) and --ml-labels (METALLB_ML_LABELS): ${ASSUMPTION}`,
   ],
-  ['a bind address', MEMBER.slice(0, 1), `warn: no member list without --ml-labels (METALLB_ML_LABELS): ${ASSUMPTION}`],
-  ['labels', MEMBER.slice(1), `warn: no member list without --ml-bindaddr (METALLB_ML_BIND_ADDR): ${ASSUMPTION}`],
+  [
+    'a bind address',
+    MEMBER.slice(0, 1),
+    `warn: memberlist is disabled without --ml-labels (METALLB_ML_LABELS): ${ASSUMPTION}`,
+  ],
+  [
+    'labels',
+    MEMBER.slice(1),
+    `warn: memberlist is disabled without --ml-bindaddr (METALLB_ML_BIND_ADDR): ${ASSUMPTION}`,
+  ],
   [
     'a manifest directory',
     ['--manifests=x'],
-    `info: no member list without --ml-bindaddr (METALLB_ML_BIND_ADDR): ${ASSUMPTION}`,
+    `info: memberlist is disabled without --ml-bindaddr (METALLB_ML_BIND_ADDR): ${ASSUMPTION}`,
   ],
 ]
 for (const [name, argv, line] of OFF) {
@@ -425,7 +437,7 @@ test('readMemberlistConfig rejects a key path that is a directory, too large or 
   mkdirSync(getKeyPath('directory'), { recursive: true })
   mkdirSync(join(scratch, 'large'))
   writeFileSync(getKeyPath('large'), Buffer.alloc(65_537, 'x'))
-  await assert.rejects(readFromDisk(join(scratch, 'directory')), /directory\/secretkey, cannot be read: EISDIR/)
+  await assert.rejects(readFromDisk(join(scratch, 'directory')), /directory\/secretkey cannot be read: EISDIR/)
   await assert.rejects(readFromDisk(join(scratch, 'large')), /cannot be read: it is larger than 65536 bytes$/)
   await assert.rejects(readFromDisk(join(scratch, 'nowhere')), /nowhere\/secretkey$/)
 })

@@ -181,7 +181,7 @@ test('SpeakerPodDiscovery keeps the last Pod list while the API server is unavai
   assert.deepEqual(await formatPeers(discovery), ['192.0.2.2 7946'])
   await clock.advance(10_000)
   assert.deepEqual(await formatPeers(discovery), ALL_NODES)
-  const line = 'cannot list speaker Pods; those known before count'
+  const line = 'cannot list speaker Pods; using the previously listed Pods'
   assert.deepEqual(lines, [line, line, 'speaker Pods can be listed again'])
 })
 

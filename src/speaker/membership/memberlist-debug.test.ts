@@ -60,7 +60,7 @@ LEADERS
   2001:db8::9  default/six   <none>
 
 `
-const DISABLED_NOTICE = 'There is no member list: all nodes are assumed to run a speaker.\n\n'
+const DISABLED_NOTICE = 'The memberlist is disabled: all nodes are assumed to run a speaker.\n\n'
 const MEMBER_HEADER = '  NAME    ADDRESS    STATE  INCARNATION  BFD  SPEAKER\n'
 const EMPTY_TABLES = 'MEMBERS\n  none\n\nLEADERS\n  none\n\n'
 

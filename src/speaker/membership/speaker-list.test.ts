@@ -303,7 +303,7 @@ test('SpeakerList declares a member dead when its BFD session is lost', async ()
   const { hooks, takeCalls, lines } = await createFixture()
   hooks.bfd?.onLost('b')
   assert.deepEqual(takeCalls(), ['0 dead b'])
-  assert.match(lines.at(-1) ?? '', /node b has fallen silent/)
+  assert.match(lines.at(-1) ?? '', /node b is unresponsive/)
 })
 
 test('SpeakerList retries joining a dead member whose BFD session comes up until it responds', async () => {
@@ -401,7 +401,7 @@ test('SpeakerList.resync waits at most 2 s for a peer, and logs the timeout', as
   const resynced = speakerList.resync()
   await clock.advance(2_000)
   await resynced
-  assert.match(lines.at(-1) ?? '', /no other speaker answers/)
+  assert.match(lines.at(-1) ?? '', /no peer speaker responds/)
 })
 
 test('SpeakerList.resync returns immediately before the first join or without live peers', async () => {

@@ -98,7 +98,7 @@ const CASES: readonly Case[] = [
     'a key mismatch for a missing speaker if undecryptable gossip arrives',
     { memberlist: { ...withPeerSpeaker({}, ['192.168.1.12']).memberlist, hasKeyMismatch: true } },
     [],
-    { speakerUnreachable: /^no speaker answers on n2; .*another key: restart the speakers/ },
+    { speakerUnreachable: /^no speaker answers on n2; .*another key arrive: restart the speakers/ },
   ],
   [
     'nothing for a missing speaker whose Node has Ready=Unknown',

@@ -8,6 +8,7 @@ import { formatList, getNames, truncateName } from '../../model/message-format.t
 import { isLiveMember } from '../membership/join-loop.ts'
 
 export type MemberReachability = Pick<MemberView, 'name' | 'state' | 'reachableVia'>
+type Paths = readonly NonNullable<Member['reachableVia']>['way'][]
 
 /**
  * Returns the findings for members that are reachable only indirectly or only by BFD, at most one per code. Both ends
@@ -22,12 +23,9 @@ export function checkGossipPort(
   const others = members.filter((member) => member.name !== node && isLiveMember(member))
   const relays = getNames(others.filter(({ reachableVia }) => !reachableVia || reachableVia.way === 'tcp')).toSorted()
   // Without any relay, gossip is already blocked, although the memberlist needs seconds to detect that.
-  const [relayed, blocked] = [relays.length > 0 ? ['relay'] : [], relays.length > 0 ? ['watch'] : ['watch', 'relay']]
-  const buildFinding = (
-    code: (typeof GOSSIP_BLOCKED_CODES)[number],
-    paths: readonly string[],
-    how: string,
-  ): readonly Finding[] => {
+  const relayed: Paths = relays.length > 0 ? ['relay'] : []
+  const blocked: Paths = relays.length > 0 ? ['bfd'] : ['bfd', 'relay']
+  const buildFinding = (code: (typeof GOSSIP_BLOCKED_CODES)[number], paths: Paths, how: string): readonly Finding[] => {
     const names = getNames(
       others.filter(({ reachableVia }) => reachableVia && paths.includes(reachableVia.way)),
     ).toSorted()

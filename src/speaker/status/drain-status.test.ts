@@ -6,8 +6,8 @@ import { createLog } from '../../lib/log.ts'
 import { type AnnounceProtocol, DecisionLog } from '../decision-log.ts'
 import { DrainStatusTracker } from './drain-status.ts'
 
-const NO_SUCCESSOR = 'goes on announcing what no other node can'
-const UNDRAINED = 'Layer 2 is not drained without a member list'
+const NO_SUCCESSOR = 'still announces Services that no other node can take over'
+const UNDRAINED = 'Layer 2 cannot be drained without a memberlist'
 
 /**
  * Each case has a name, whether the memberlist is enabled, the Services that are still announced, and the end of the
@@ -26,13 +26,13 @@ const CASES: [string, boolean, Readonly<Partial<Record<AnnounceProtocol, readonl
     'remaining Layer 2 Services without a memberlist',
     false,
     { layer2: ['a/web'] },
-    `, but still announces a/web, as ${UNDRAINED}`,
+    `, but still announces a/web, because ${UNDRAINED}`,
   ],
   [
     'remaining Services on both protocols without a memberlist',
     false,
     { layer2: ['a/web'], bgp: ['a/db'] },
-    `, but still announces a/web, as ${UNDRAINED}, and Services that no other node can take over: a/db`,
+    `, but still announces a/web, because ${UNDRAINED}, and Services that no other node can take over: a/db`,
   ],
 ]
 for (const [name, hasMemberlist, announced, expected] of CASES) {
