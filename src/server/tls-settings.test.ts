@@ -71,7 +71,11 @@ const INVALID_CASES: [string, Partial<TlsFlags>, RegExp][] = [
   ['curve ID 0', { curves: ['0'] }, /^--tls-curve-preferences has "0"/],
   ['a curve ID above 16 bits', { curves: ['65536'] }, /^--tls-curve-preferences has "65536"/],
   ['a negative curve ID', { curves: ['-1'] }, /^--tls-curve-preferences has "-1"/],
-  ['an unsupported curve', { curves: ['30'] }, /^--tls-curve-preferences has 30, .*; it has 23 \(P-256\), /],
+  [
+    'an unsupported curve',
+    { curves: ['30'] },
+    /^--tls-curve-preferences has the unsupported curve 30; supported curves: 23 \(P-256\), /,
+  ],
   ['a duplicate curve', { curves: ['23', '29', '23'] }, /^--tls-curve-preferences has 23 \(P-256\) twice$/],
 ]
 for (const [name, flags, message] of INVALID_CASES) {

@@ -8,7 +8,7 @@ import { formatList, getNames, truncateName } from '../../model/message-format.t
 import { isLiveMember } from '../membership/join-loop.ts'
 
 export type MemberReachability = Pick<MemberView, 'name' | 'state' | 'reachableVia'>
-type Paths = readonly NonNullable<Member['reachableVia']>['way'][]
+type Paths = readonly NonNullable<MemberView['reachableVia']>['way'][]
 
 /**
  * Returns the findings for members that are reachable only indirectly or only by BFD, at most one per code. Both ends
