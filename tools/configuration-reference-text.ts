@@ -77,7 +77,7 @@ These fields of a Service also matter:
 
 | on a Node | meaning |
 |---|---|
-| annotation \`metallb.io/drain\` | The node [hands its addresses over](guides/maintenance.md) to other nodes. The value is the reason, for people. |
+| annotation \`metallb.io/drain\` | The node [hands its addresses over](guides/maintenance.md) to other nodes. The value is a human-readable reason. |
 | label \`node.kubernetes.io/exclude-from-external-load-balancers\` | The node announces nothing. [Some clusters ignore it](errors.md#excludelabelignored). |
 
 [Flags](flags.md) and the [values of the Helm chart](../deploy/helm/metallb/values.yaml) configure the programs themselves.

@@ -290,7 +290,7 @@ export const FLEET_FLAGS = {
     env: 'METALLB_POD_IP',
   }),
   'cluster-networks': defineNamedNetworkListFlag({
-    help: 'networks allowed for the Service addresses of other clusters, such as b=198.51.100.0/24; default: any except the networks of this cluster',
+    help: 'networks allowed for the Service addresses of other clusters, such as b=198.51.100.0/24; default: all except the networks of this cluster',
     defaultValue: [],
     env: 'METALLB_CLUSTER_NETWORKS',
   }),

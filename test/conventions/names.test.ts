@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { checkForbiddenSyntax, checkPathNames, checkTodoMarkers } from './names.ts'
 import { findViolations, isTypeScript, listRepoFiles } from './repo-files.ts'
 
-const isCode = (path: string) => /^(?:src|lab|tools|test)\/.*\.(?:ts|c|h)$/.test(path)
+const isCode = (path: string) => /^(?:src|demo|tools|test)\/.*\.(?:ts|c|h)$/.test(path)
 /** Excludes the naming check and its test, which contain the forbidden patterns as data. */
 const isChecked = (path: string) => !path.startsWith('test/conventions/names.')
 const isSource = (path: string) => isTypeScript(path) && isChecked(path)
@@ -30,7 +30,7 @@ const PATH_CASES: [string, boolean][] = [
   ['src/ipam/allocation-table.ts', true],
   ['src/ipam/converge-all.test.ts', true],
   ['src/model/resources.generated.ts', true],
-  ['src/os/native/arp-reflex.c', true],
+  ['src/os/native/neighbor-fast-path.c', true],
   ['test/integration/contract/object-source-kill.long.test.ts', true],
   ['src/ipam/Ledger.ts', false],
   ['src/ipam/converge_all.ts', false],

@@ -25,10 +25,7 @@ export function checkPathNames(path: string): string[] {
 const FORBIDDEN: readonly (readonly [RegExp, string])[] = [
   [/^export default\b/m, 'a default export: use a named export'],
   [/^\s*(?:export\s+)?(?:declare\s+)?(?:const\s+)?enum\s+\w/m, 'an enum: use a union of string literals'],
-  [
-    /(?:[:<|&]\s*|\bas\s+|,\s*(?=any\s*>)|\btype \w+ = )any\b/,
-    'the type any: unknown with a type check is the alternative',
-  ],
+  [/(?:[:<|&]\s*|\bas\s+|,\s*(?=any\s*>)|\btype \w+ = )any\b/, 'the type any: use unknown and narrow it'],
   [/\binterface\s+I[A-Z][a-z]/, 'an I before an interface name: remove the prefix'],
   [/\bthis\._\w|^\s*(?:private|protected)\s/m, 'an underscore, private or protected member: use #name'],
   [/@ts-(?:ignore|nocheck|expect-error)\b/, 'a suppressed type error: fix the type'],

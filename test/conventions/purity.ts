@@ -9,7 +9,11 @@ import { stripComments } from './strip-comments.ts'
 const PURE_DIRS = ['src/model/', 'src/plan/', 'src/ipam/', 'src/fleet/', 'src/diagnostics/']
 /** Protocol directories, which are pure except for their I/O modules. */
 const PROTOCOL_DIRS = ['src/bfd/', 'src/bgp/', 'src/gossip/']
-const IO_MODULE = /\/(?:session[^/]*|exchange|crypto)\.ts$/
+const IO_MODULES = [
+  /^src\/bfd\/session(?:-manager|-status)?\.ts$/,
+  /^src\/bgp\/(?:session|session-counters|connection)\.ts$/,
+  /^src\/gossip\/(?:memberlist|memberlist-options|crypto|dispatcher|probe-runner|push-pull|sender|stream-limiter|timers)\.ts$/,
+]
 const PURE_FILES = [
   'codec.ts',
   'fsm.ts',
@@ -20,6 +24,7 @@ const PURE_FILES = [
   'bfd-mesh.ts',
   'speaker/lifecycle.ts',
   'join-fsm.ts',
+  'sorted-map.ts',
 ]
 /**
  * Node.js modules that pure code may import. Hashes and checksums are pure; the random functions are rejected
@@ -32,7 +37,7 @@ const IMPURE =
 /** Reports whether a source file must be free of sockets, timers, clocks and randomness. */
 export function isPure(path: string): boolean {
   if (!/^src\/.*\.ts$/.test(path) || path.endsWith('.test.ts')) return false
-  if (PROTOCOL_DIRS.some((folder) => path.startsWith(folder))) return !IO_MODULE.test(path)
+  if (PROTOCOL_DIRS.some((folder) => path.startsWith(folder))) return !IO_MODULES.some((pattern) => pattern.test(path))
   return PURE_DIRS.some((folder) => path.startsWith(folder)) || PURE_FILES.some((name) => path.endsWith(`/${name}`))
 }
 

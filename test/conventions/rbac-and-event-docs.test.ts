@@ -47,12 +47,10 @@ test('the RBAC table in docs/components.md matches the permissions that the mani
   )
 })
 
-const EVENT_REASON = /(?:normal|warning)\('([^']+)'|type: '(?:Normal|Warning)', reason: '([^']+)'/g
+const EVENT_REASON = /create(?:Normal|Warning)Event\(\s*'([^']+)'|type: '(?:Normal|Warning)', reason: '([^']+)'/g
 
 test('docs/events.md lists exactly the Event reasons that the sources emit', () => {
-  const sources = listRepoFiles().filter(
-    (path) => /^src\/(?:ipam|programs)\/.*\.ts$/.test(path) && !path.endsWith('.test.ts'),
-  )
+  const sources = listRepoFiles().filter((path) => /^src\/.*\.ts$/.test(path) && !path.endsWith('.test.ts'))
   const emitted = sources.flatMap((path) =>
     [...readRepoFile(path).matchAll(EVENT_REASON)].map(([, one = '', other = '']) => one || other),
   )

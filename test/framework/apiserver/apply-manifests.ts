@@ -36,9 +36,9 @@ function readAll(path: string): string {
 /**
  * Returns the objects that `kubectl apply -k deploy/manifests` installs, optionally only the RBAC or webhook objects.
  */
-export function readInstallManifests(part?: 'rights' | 'webhooks'): Manifest[] {
+export function readInstallManifests(part?: 'rbac' | 'webhooks'): Manifest[] {
   const isPartOf = {
-    rights: ({ kind }: Manifest) => /^(?:ServiceAccount|(?:Cluster)?Role(?:Binding)?)$/.test(kind),
+    rbac: ({ kind }: Manifest) => /^(?:ServiceAccount|(?:Cluster)?Role(?:Binding)?)$/.test(kind),
     webhooks: ({ metadata }: Manifest) => metadata.name.startsWith('metallb-webhook-'),
   }
   return readManifests(INSTALL_MANIFEST).filter(part ? isPartOf[part] : () => true)

@@ -87,7 +87,7 @@ export class SimBfdFastPath implements BfdFastPath {
     sent: 0,
     unsent: 0,
     accepted: 0,
-    told: 0,
+    reported: 0,
     authFailed: 0,
     ttl: 0,
     flood: 0,
@@ -222,8 +222,8 @@ export class SimBfdFastPath implements BfdFastPath {
   }
 
   counters(): BfdFastPathCounters {
-    const { sent, unsent, accepted, told, authFailed, ...dropped } = this.#counts
-    return { sent, sendErrors: unsent, accepted, reported: told, authFailed, dropped }
+    const { sent, unsent, accepted, reported, authFailed, ...dropped } = this.#counts
+    return { sent, sendErrors: unsent, accepted, reported, authFailed, dropped }
   }
 
   close(): void {
@@ -301,7 +301,7 @@ export class SimBfdFastPath implements BfdFastPath {
       return
     }
     rateLimit.queued++
-    this.#counts.told++
+    this.#counts.reported++
     this.#post(() => {
       rateLimit.queued--
       if (arrival.session === null || this.#sessions.has(arrival.session)) this.#listener?.onPacket(arrival)

@@ -207,7 +207,7 @@ async function runHistory(random: () => number, createRounds: LeaseRoundsFactory
   await simulation.advance(20_000 + CONVERGENCE_MS)
   const unavailable = simulation.pick(SERVERS)
   for (const cluster of members) delays.set(`${cluster} ${unavailable}`, Infinity)
-  const [holder = 'nobody'] = await simulation.advance(2 * LEASE_DURATION_MS)
+  const [holder = 'none'] = await simulation.advance(2 * LEASE_DURATION_MS)
   assert.ok(
     candidates.includes(holder),
     `the continuously serving cluster is ${holder}, expected ${candidates.join(' or ')}`,

@@ -81,7 +81,7 @@ export class FailoverFixture {
     this.nodes = nodes
     this.addresses = addresses
     this.#hosts = new Map(hosts.map((host) => [host.name, host]))
-    this.#directory = mkdtempSync(join(options.directory, 'scene-'))
+    this.#directory = mkdtempSync(join(options.directory, 'fixture-'))
     mkdirSync(this.manifests)
     if (example !== undefined) {
       cpSync(example, this.manifests, { recursive: true })

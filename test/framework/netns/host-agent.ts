@@ -24,7 +24,7 @@ export type AgentRequest =
    */
   | { id: number; type: 'download'; url: string; moreBytes: number }
   /** Sends one UDP datagram to the discard port, only to make the kernel send an ARP request for the address. */
-  | { id: number; type: 'poke'; ip: string }
+  | { id: number; type: 'resolveNeighbor'; ip: string }
 
 const DISCARD_PORT = 9
 /** Node also reports ECONNRESET, with the message "socket hang up", if a proxy closes the connection without a response. */

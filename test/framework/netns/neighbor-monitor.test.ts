@@ -32,7 +32,7 @@ const CASES: [string, string, { ip: string; mac: string; state: string } | undef
     `192.0.2.1 dev eth0 lladdr ${MAC} router STALE`,
     { ip: '192.0.2.1', mac: MAC, state: 'STALE' },
   ],
-  ['IPv6', `fe80::1 dev eth0 lladdr ${MAC} REACHABLE`, undefined],
+  ['parseNeighborEvent ignores an IPv6 entry', `fe80::1 dev eth0 lladdr ${MAC} REACHABLE`, undefined],
   ['parseNeighborEvent ignores an empty line', '', undefined],
 ]
 for (const [name, line, event] of CASES) {

@@ -63,7 +63,7 @@ export class NetnsHost {
 
   /** Makes the host's kernel send an ARP request for an on-link address. */
   async triggerNeighborLookup(ip: string): Promise<AgentResponse> {
-    return await this.#sendToAgent({ type: 'poke', ip })
+    return await this.#sendToAgent({ type: 'resolveNeighbor', ip })
   }
 
   /**

@@ -31,7 +31,7 @@ export async function waitForSessionsUp({ nodes, speakers }: DemoFixture, uplink
         return { isUp: isUp && bfd.includes(config.address), text: `${name} ${state}` }
       }),
     )
-    last = `${states.map(({ text }) => text).join(', ')}; BFD is up with ${bfd.join(', ') || 'nobody'}`
+    last = `${states.map(({ text }) => text).join(', ')}; BFD is up with ${bfd.join(', ') || 'none'}`
     return states.every(({ isUp }) => isUp) ? true : undefined
   }
   const describeComponents = () =>
@@ -121,7 +121,7 @@ export function findIngressNode({ nodes }: DemoFixture, { client, node }: Backen
 /** Returns the name of the router that the client uses as its next hop for an address. */
 export async function findGateway({ client, uplinks }: DemoFixture, address: string): Promise<string> {
   const routes: { gateway?: string }[] = JSON.parse(await client.run(['ip', '-j', 'route', 'get', address]))
-  return uplinks.find(({ config }) => config.clientLink?.router === routes[0]?.gateway)?.name ?? 'nobody'
+  return uplinks.find(({ config }) => config.clientLink?.router === routes[0]?.gateway)?.name ?? 'none'
 }
 
 async function pollSlowly<T>(probe: () => Promise<T | undefined>, describeFailure: FailureDescriber): Promise<T> {

@@ -4,7 +4,7 @@ import type { RouterConfig, RouterNeighborConfig } from './router.ts'
 /** Renders the ExaBGP configuration. Received messages are piped to `script`, which can also send commands back. */
 export function renderExabgpConfig({ asn, routerId, neighbors, extra = [] }: RouterConfig, script: string): string {
   return [
-    `process tell { run /bin/sh ${script}; encoder json; }`,
+    `process events { run /bin/sh ${script}; encoder json; }`,
     ...neighbors.flatMap((neighbor) => [
       `neighbor ${neighbor.address} {`,
       ...renderNeighbor(neighbor, { asn, routerId }).map((line) => `  ${line}`),
@@ -32,6 +32,6 @@ function renderNeighbor(neighbor: RouterNeighborConfig, local: Pick<RouterConfig
     ...(multihop === undefined ? [] : [`outgoing-ttl ${multihop};`]),
     `family { ${families.map((family) => `${family} unicast;`).join(' ')} }`,
     'capability { route-refresh enable; graceful-restart 120; asn4 enable; }',
-    'api { processes [ tell ]; neighbor-changes; receive { parsed; update; notification; open; refresh; } }',
+    'api { processes [ events ]; neighbor-changes; receive { parsed; update; notification; open; refresh; } }',
   ]
 }

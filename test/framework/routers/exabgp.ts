@@ -44,7 +44,7 @@ export class ExabgpRouter implements TestRouter {
 
   async start(routerConfig: RouterConfig): Promise<void> {
     this.#starts++
-    const [script, config] = ['tell.sh', 'exabgp.conf'].map((file) => join(this.#directory, file))
+    const [script, config] = ['api.sh', 'exabgp.conf'].map((file) => join(this.#directory, file))
     writeFileSync(this.#eventFile, '')
     await run(['mkfifo', this.#commandFifo])
     // Duplicate stdin, because the shell redirects a background job's stdin to /dev/null.
@@ -91,10 +91,10 @@ export class ExabgpRouter implements TestRouter {
   }
 
   get #eventFile(): string {
-    return join(this.#directory, `told-${this.#starts}.json`)
+    return join(this.#directory, `events-${this.#starts}.json`)
   }
 
   get #commandFifo(): string {
-    return join(this.#directory, `orders-${this.#starts}`)
+    return join(this.#directory, `commands-${this.#starts}`)
   }
 }

@@ -20,7 +20,7 @@ const READ_VERBS: ReadonlySet<string> = new Set(['get', 'list', 'watch'])
 /** Returns the RBAC objects of the install manifests for the controller and speakers, moved to the given namespace. */
 export function buildRbacManifests(targetNamespace: string): readonly Manifest[] {
   return readManifests(
-    JSON.stringify({ items: readInstallManifests('rights') }).replaceAll('metallb-system', targetNamespace),
+    JSON.stringify({ items: readInstallManifests('rbac') }).replaceAll('metallb-system', targetNamespace),
   )
 }
 

@@ -37,7 +37,7 @@ const PEERS = '/apis/metallb.io/v1beta2/namespaces/metallb-system/bgppeers'
 const LEASE_ATTEMPTS_MS = 2500
 /** The maximum backoff between two list attempts, plus the time for the list itself. */
 const RELIST_TIMEOUT_MS = 35_000
-const rbacObjects = readInstallManifests('rights')
+const rbacObjects = readInstallManifests('rbac')
 
 let server: ApiServer
 let client: ApiClient

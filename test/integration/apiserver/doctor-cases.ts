@@ -45,7 +45,7 @@ before(async () => {
   client = server.client
   await client.apply(buildNamespace())
   await applyCrds(client)
-  await applyManifests(client, [...readInstallManifests('rights'), ...readInstallManifests('webhooks')])
+  await applyManifests(client, [...readInstallManifests('rbac'), ...readInstallManifests('webhooks')])
   await createNode(client, 'n1', { address: '192.168.1.11', labels: { ...EXCLUDED, rack: 'r1' } })
   await createNode(client, 'n2', { address: '192.168.1.12', labels: { ...EXCLUDED, rack: 'r2' } })
   pod = await startController()

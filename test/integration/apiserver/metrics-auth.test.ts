@@ -67,7 +67,7 @@ before(async () => {
     buildNamespace(),
     buildNamespace(MONITORING),
     ...METRICS_READER_RBAC,
-    ...readInstallManifests('rights'),
+    ...readInstallManifests('rbac'),
   ])
   api = createKubeClient(await readKubeconfig(server.createKubeconfig('controller')), { userAgent: 'metrics/1' })
   const metrics = new MetricRegistry()

@@ -60,7 +60,7 @@ before(async () => {
   runDirectory = mkdtempSync('/dev/shm/metallb-speaker-')
   server = await startApiServer()
   await applyCrds(server.client)
-  await applyManifests(server.client, [buildNamespace(), ...readInstallManifests('rights')])
+  await applyManifests(server.client, [buildNamespace(), ...readInstallManifests('rbac')])
   await applyManifests(server.client, [
     POD,
     buildPool('lan', '192.0.2.0/24'),

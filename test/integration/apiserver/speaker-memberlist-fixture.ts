@@ -72,7 +72,7 @@ export class MemberlistFixture {
     runIp('address', 'add', `${API_SERVER_ADDRESS}/24`, 'dev', 'switch')
     const server = await startApiServer({ address: API_SERVER_ADDRESS, flags })
     await applyCrds(server.client)
-    await applyManifests(server.client, [buildNamespace(), ...readInstallManifests('rights')])
+    await applyManifests(server.client, [buildNamespace(), ...readInstallManifests('rbac')])
     await applyManifests(server.client, [
       buildPool('lan', '192.0.2.0/24'),
       buildMetallbObject('L2Advertisement', 'lan', {}),

@@ -126,7 +126,7 @@ async function emptyNamespace(first: readonly string[]): Promise<void> {
 }
 
 async function deleteClusterRbac(): Promise<void> {
-  const rbacObjects = readInstallManifests('rights').filter(({ kind }) => kind.startsWith('ClusterRole'))
+  const rbacObjects = readInstallManifests('rbac').filter(({ kind }) => kind.startsWith('ClusterRole'))
   for (const object of rbacObjects) await server.client.delete(object)
 }
 

@@ -42,7 +42,7 @@ setUp(async () => {
   client = server.client
   await client.apply(buildNamespace())
   await applyCrds(client)
-  await applyManifests(client, readInstallManifests('rights'))
+  await applyManifests(client, readInstallManifests('rbac'))
   await applyManifests(client, readInstallManifests('webhooks').map(withFailurePolicyFail))
   await createNode(client, 'n1', { address: '10.0.0.1' })
   await createNode(client, 'n2', { address: '10.0.0.2' })

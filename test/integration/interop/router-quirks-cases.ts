@@ -121,7 +121,7 @@ for (const { name, title, missing = [] } of EMULATED_ROUTERS) {
     const hasRoutes = async () => (readEmulatorLines(name, 'route').length >= expected.length ? true : undefined)
     await pollUntilDefined(hasRoutes, () => `${fixture.readLog(emulator)} ${speaker.describe()}`)
     assert.deepEqual(readEmulatorLines(name, 'route').toSorted(), expected)
-    assert.deepEqual([readEmulatorLines(name, 'up'), readEmulatorLines(name, 'complaint')], [['up'], []])
+    assert.deepEqual([readEmulatorLines(name, 'up'), readEmulatorLines(name, 'error')], [['up'], []])
   })
 }
 

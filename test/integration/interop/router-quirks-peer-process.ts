@@ -10,7 +10,7 @@ import { type QuirkyRouterEvent, runQuirkyRouter } from '../../framework/builder
 import { EMULATED_ROUTERS, FIRST_PORT, PASSWORD } from './router-quirks-table.ts'
 
 function formatEvent(event: QuirkyRouterEvent): readonly string[] {
-  if (event.type === 'complaint') return [`complaint ${event.text}`]
+  if (event.type === 'error') return [`error ${event.text}`]
   if (event.type !== 'update') return [event.type]
   const { reach, attributes } = event.update
   const path = attributes.asPath?.flatMap(({ asns }) => asns).join()

@@ -26,7 +26,7 @@ export type QuirkyRouterEvent =
   | Readonly<{ type: 'open'; codes: readonly number[] }>
   | Readonly<{ type: 'up' }>
   | Readonly<{ type: 'update'; update: UpdateMessage }>
-  | Readonly<{ type: 'complaint'; text: string }>
+  | Readonly<{ type: 'error'; text: string }>
 
 export const [IPV4, IPV6, REFRESH, RESTART] = ['010400010001', '010400020001', '0200', '40020078']
 const [OPEN, UPDATE, NOTIFICATION, KEEPALIVE] = [1, 2, 3, 4]
@@ -70,7 +70,7 @@ export function runQuirkyRouter(
     const type = bytes[HEADER_BYTES - 1]
     if (type === OPEN) onOpen(parseCapabilities(bytes))
     else if (type === UPDATE) onEvent(readUpdate(bytes, codecOptions))
-    else if (type === NOTIFICATION) onEvent({ type: 'complaint', text: bytes.toString('hex', HEADER_BYTES) })
+    else if (type === NOTIFICATION) onEvent({ type: 'error', text: bytes.toString('hex', HEADER_BYTES) })
     else if (type === KEEPALIVE && isUp) send('04')
     else if (type === KEEPALIVE) {
       isUp = true
@@ -113,7 +113,7 @@ function buildCodecOptions(common: readonly string[]): CodecOptions {
 
 function readUpdate(bytes: Uint8Array, codecOptions: CodecOptions): QuirkyRouterEvent {
   const update = decodeBgpMessage(bytes, codecOptions)
-  if ('malformed' in update) return { type: 'complaint', text: update.malformed.reason }
+  if ('malformed' in update) return { type: 'error', text: update.malformed.reason }
   if (update.type === 'update' && update.updateError === null) return { type: 'update', update }
-  return { type: 'complaint', text: 'an UPDATE with an attribute error' }
+  return { type: 'error', text: 'an UPDATE with an attribute error' }
 }

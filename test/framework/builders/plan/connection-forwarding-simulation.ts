@@ -139,7 +139,7 @@ class SimulationRun {
 
   /** Lets the nodes observe the current state in random order. Traffic shifts as each node reacts. */
   #propagateState(): void {
-    const { world: now, endpoints, segment } = this.#buildCurrentState()
+    const { cluster: now, endpoints, segment } = this.#buildCurrentState()
     const { owner } = electL2(this.#service, endpoints, now)
     const running = [...this.#nodes.values()].filter(({ name }) => now.speakers.has(name))
     // A starting speaker installs its rules before the other nodes learn of it.
@@ -183,7 +183,7 @@ class SimulationRun {
       return { name, address: { family: 'ipv4', bits: BigInt(at) } as const, canForward: !lacksAgent }
     })
     return {
-      world: buildClusterState({ nodes: names.map((name) => buildNode(name)), ...ads }, membership),
+      cluster: buildClusterState({ nodes: names.map((name) => buildNode(name)), ...ads }, membership),
       endpoints: this.#pods.map(({ on, isTerminating }) => ({
         nodeName: on.name,
         canServe: !isTerminating,
