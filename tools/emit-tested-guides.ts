@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { GUIDE_BLOCKS, type GuideTestLocation } from '../test/integration/apiserver/guide-blocks.ts'
+import { GUIDE_BLOCKS } from '../test/integration/apiserver/guide-blocks.ts'
 import { findGuideTestFile } from '../test/integration/apiserver/guide-test-index.ts'
+import type { GuideTestLocation } from '../test/integration/apiserver/guide-test-locations.ts'
 
 /** Guide titles, indexed by the first number of their block IDs. */
 const GUIDES = [
@@ -16,7 +17,7 @@ const TEST_KIND_BY_PATH_PREFIX = {
   'test/golden/': 'simulation',
   'test/packaging/': 'Helm',
   'test/e2e/': 'Pods',
-  'test/framework/cluster/': 'Pods',
+  'demo/cluster/': 'Pods',
   'test/integration/netns/': 'packets',
   'test/integration/apiserver/alerts': 'Prometheus',
   'test/integration/apiserver/routers-fleet': 'three clusters at once',

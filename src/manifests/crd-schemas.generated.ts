@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Generated from the CRDs of the chart by tools/generate.ts: do not edit. Change the CRD and run `make generate`.
 
-import type { Structural } from './structural.ts'
+import type { StructuralSchema } from './prune-and-default.ts'
 
-const LABEL_SELECTOR: Structural = {"type":"object","properties":{"matchExpressions":{"type":"array","items":{"type":"object","properties":{"key":{"type":"string"},"operator":{"type":"string"},"values":{"type":"array","items":{"type":"string"}}},"required":["key","operator"]}},"matchLabels":{"type":"object","additionalProperties":{"type":"string"}}}}
+const LABEL_SELECTOR: StructuralSchema = {"type":"object","properties":{"matchExpressions":{"type":"array","items":{"type":"object","properties":{"key":{"type":"string"},"operator":{"type":"string"},"values":{"type":"array","items":{"type":"string"}}},"required":["key","operator"]}},"matchLabels":{"type":"object","additionalProperties":{"type":"string"}}}}
 
-type Versions = Readonly<Record<string, Structural>>
+type Versions = Readonly<Record<string, StructuralSchema>>
 
 /** Group → kind → version → schema. */
 export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versions>>>> = {

@@ -25,7 +25,7 @@ const SYSTEM_COMMANDS = new Set(
     ' ',
   ),
 )
-const REPO_FILE = /^(?:\.\/)?(?:bin|deploy|docs|examples|lab|src|test|tools)\/[\w./-]+$/
+const REPO_FILE = /^(?:\.\/)?(?:bin|demo|deploy|docs|examples|src|test|tools)\/[\w./-]+$/
 
 /**
  * Extracts the shell commands from Markdown: all lines of `sh` blocks, and the lines after a `$ ` prompt in `console`

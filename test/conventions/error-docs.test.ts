@@ -28,21 +28,21 @@ const sections = [...ERRORS_DOC.matchAll(/^## `(\w+)`$/gm)].map(([, code]) => co
 
 /** A code may appear in several lists. It then has the same meaning in all of them and is documented once. */
 const CODE_LISTS = {
-  MODEL_CODES: CONFIG_PROBLEM_CODES,
+  CONFIG_PROBLEM_CODES,
   GLOBAL_SERVICE_CODES,
   ALLOCATION_ERROR_CODES,
   SKIP_REASONS,
-  UNANNOUNCED_REASONS: NOT_ANNOUNCED_REASONS,
-  MANIFEST_CODES: MANIFEST_PROBLEM_CODES,
-  SCHEMA_CODES: SCHEMA_PROBLEM_CODES,
-  CHECK_CODES: LINT_CODES,
+  NOT_ANNOUNCED_REASONS,
+  MANIFEST_PROBLEM_CODES,
+  SCHEMA_PROBLEM_CODES,
+  LINT_CODES,
   WEBHOOK_CODES,
   ADDRESS_IN_USE_CODES: [INFRASTRUCTURE_ADDRESS_CODE],
   CONFIGURATION_CODES: [STALE_CONFIG_CODE],
   NODE_CODES: Object.keys(SPEAKER_FINDING_SEVERITIES),
   DOCTOR_CODES: DOCTOR_FINDING_CODES,
-  MEMBER_CODES: MEMBER_PROBLEM_CODES,
-  SERVICE_CODES: GLOBAL_SERVICE_PROBLEM_CODES,
+  MEMBER_PROBLEM_CODES,
+  GLOBAL_SERVICE_PROBLEM_CODES,
   COMPETING_CONTROLLER_CODES: [OTHER_LOAD_BALANCER_REASON],
 }
 
@@ -63,7 +63,7 @@ test('docs/errors.md has no duplicate sections and no sections for unknown codes
   )
 })
 
-test('every code in MODEL_CODES appears in both the sources and the tests of the configuration model', () => {
+test('every code in CONFIG_PROBLEM_CODES appears in both the sources and the tests of the configuration model', () => {
   const sources = listRepoFiles().filter(
     (path) => path.startsWith('src/model/') && path !== 'src/model/problem-codes.ts',
   )

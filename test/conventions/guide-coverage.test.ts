@@ -32,8 +32,9 @@ for (const [id, description, , ...locations] of GUIDE_BLOCKS) {
       )
     for (const location of locations) {
       if (typeof location === 'string' || !('file' in location)) continue
+      const source = readFileSync(join(ROOT, location.file), 'utf8')
       assert.ok(
-        readFileSync(join(ROOT, location.file), 'utf8').includes(`'${location.title}'`),
+        source.includes(`'${location.title}'`) || source.includes(`"${location.title}"`),
         JSON.stringify(location),
       )
     }

@@ -55,9 +55,9 @@ function assertValidOutput(output: Output, { text, status }: { text: string; sta
     JSON.parse(text)
     return
   }
-  // oxlint-disable-next-line no-control-regex
   assert.doesNotMatch(
     text,
+    // oxlint-disable-next-line no-control-regex
     /[\u0000-\u0009\u000b-\u001f\u007f-\u009f\u202a-\u202e]/,
     'the output must not contain terminal control characters',
   )

@@ -13,7 +13,7 @@ const CASES: [typed: string, namespace: string, meant: string | RegExp][] = [
   ['addresses 2001:db8::1', '', 'address 2001:db8::1'],
   ['no node-1', '', 'node node-1'],
   ['192.0.2.1', '', 'address 192.0.2.1'],
-  ['svc', '', /missing service\ name; usage: explain service NAME/],
+  ['svc', '', /missing service name; usage: explain service NAME/],
   ['servce web', '', /did you mean service\?/],
   ['web', '', /"web" cannot be explained; there are service, /],
 ]

@@ -2,17 +2,17 @@
 /** Finds the test file that covers each code block of a guide, by the block number at the start of the test titles. */
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { GuideTestLocation } from './guide-blocks.ts'
+import type { GuideTestLocation } from './guide-test-locations.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 /** Glob pattern of the test files of each kind. */
 const FILES = {
-  here: 'test/integration/apiserver/guides-*-cases.ts',
-  wire: 'test/integration/apiserver/routers-*-cases.ts',
-  whole: 'test/e2e/{chart,guides}-cases.ts',
+  apiserver: 'test/integration/apiserver/guides-*-cases.ts',
+  routers: 'test/integration/apiserver/routers-*-cases.ts',
+  e2e: 'test/e2e/{chart,guides}-cases.ts',
 } as const
 export type GuideTestKind = keyof typeof FILES
-export const GUIDE_TEST_KINDS: readonly GuideTestKind[] = ['here', 'wire', 'whole']
+export const GUIDE_TEST_KINDS: readonly GuideTestKind[] = ['apiserver', 'routers', 'e2e']
 
 /** Returns the block numbers with which the test titles in a file start. */
 function readBlockIds(file: string): string[] {
@@ -27,9 +27,9 @@ function indexTestedBlocks(kind: GuideTestKind): ReadonlyMap<string, string> {
 
 /** Maps each kind of test and block number to the file that covers the block, relative to the project root. */
 export const TEST_FILE_BY_GUIDE_BLOCK: Readonly<Record<GuideTestKind, ReadonlyMap<string, string>>> = {
-  here: indexTestedBlocks('here'),
-  wire: indexTestedBlocks('wire'),
-  whole: indexTestedBlocks('whole'),
+  apiserver: indexTestedBlocks('apiserver'),
+  routers: indexTestedBlocks('routers'),
+  e2e: indexTestedBlocks('e2e'),
 }
 
 /** Returns the test file that covers a guide's code block at this location, or null if there is none. */

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+import {
+  BY_HELM_WITH_VALUES,
+  dashboardTest,
+  FAILURES,
+  type GuideBlock,
+  goldenTest,
+  monitorTest,
+  REPOSITORY,
+  SLOW,
+  untested,
+  VALUES,
+} from './guide-test-locations.ts'
+
+/** The code blocks of the third-party enterprise guide and the tests that cover them. */
+export const ENTERPRISE_GUIDE_BLOCKS: readonly GuideBlock[] = [
+  ['4.1', 'a network diagram', 'nothing to run', untested('there is nothing to run')],
+  [
+    '4.2',
+    'a Cisco router',
+    'for a Cisco router, which we do not have; the same policy works on FRR',
+    untested('no Cisco router is available'),
+    'routers',
+  ],
+  ['4.3', 'values of the chart', 'corrected: without the names of MetalLB’s images', VALUES, BY_HELM_WITH_VALUES],
+  ['4.4', 'install by Helm', "corrected: the repository's address is ours", REPOSITORY, BY_HELM_WITH_VALUES],
+  [
+    '4.5',
+    'pools for both protocols',
+    'corrected: with the missing `---`, the Secret and the BFDProfile that it names',
+    'apiserver',
+    goldenTest('enterprise guide: the Layer 2 and BGP pools assign an address'),
+    'routers',
+  ],
+  [
+    '4.6',
+    'a primary and a secondary router',
+    'as written, after 4.10',
+    'apiserver',
+    goldenTest('enterprise guide: the primary and the secondary router both receive the route'),
+    'routers',
+  ],
+  [
+    '4.7',
+    'zones',
+    'as written',
+    'apiserver',
+    goldenTest('enterprise guide: each Service gets an address from the pool of its zone'),
+  ],
+  [
+    '4.8',
+    'classes',
+    'as written',
+    'apiserver',
+    goldenTest(
+      'enterprise guide: Services get addresses by class, and the frontend is announced from its dedicated node',
+    ),
+  ],
+  [
+    '4.9',
+    'network policies',
+    'corrected: the API server is in no namespace, so rules for it name only ports',
+    'apiserver',
+    VALUES,
+  ],
+  ['4.10', 'passwords of peers', 'as written', 'apiserver', 'routers'],
+  [
+    '4.11',
+    'a hardened speaker',
+    'refused by Kubernetes, which requires a complete DaemonSet; it works as a patch',
+    'apiserver',
+    'e2e',
+  ],
+  [
+    '4.12',
+    'monitors',
+    'corrected: `(metallb_.*)` in the relabelling, which otherwise removes all metric names',
+    'apiserver',
+    VALUES,
+    monitorTest(
+      '4.12: one ServiceMonitor per component scrapes the speakers only if the relabeling regex has a capture group',
+    ),
+  ],
+  [
+    '4.13',
+    'a dashboard',
+    'as written',
+    dashboardTest('4.13: every panel of the enterprise dashboard has data for its namespace variable'),
+  ],
+  ['4.14', 'alerts', 'as written', FAILURES, SLOW],
+  [
+    '4.15',
+    'frontends',
+    'as written',
+    'apiserver',
+    goldenTest(
+      'enterprise guide: Services get addresses by class, and the frontend is announced from its dedicated node',
+    ),
+  ],
+  [
+    '4.16',
+    'databases',
+    'refused: the Services do not have the label that the pool selects; it works with the label',
+    'apiserver',
+    goldenTest("enterprise guide: database Services without the pool's label get no address"),
+  ],
+  ['4.17', 'a diagnostic script', 'as written', 'routers', 'e2e'],
+  ['4.18', 'a session that does not come up', 'as written, with the images whose tag ends in `-debug`', 'routers'],
+  ['4.19', 'a layer 2 address that does not respond', 'as written, with the images whose tag ends in `-debug`', 'e2e'],
+  [
+    '4.20',
+    'a speaker with more resources',
+    'refused by Kubernetes, which requires a complete DaemonSet; it works as a patch',
+    'apiserver',
+    'e2e',
+  ],
+]
