@@ -79,8 +79,8 @@ export const ORDER_RULES = [
     [
       'better-pool-moves-nobody',
       'a Service keeps its address when its pool loses autoAssign or priority',
-      "const isElsewhere = pool !== '' && !ledger.means(pool, found.bid.pool) // row 9",
-      "const isElsewhere = !ledger.pool(found.bid.pool)?.autoAssign || (pool !== '' && !ledger.means(pool, found.bid.pool))",
+      "const isInOtherPool = pool !== '' && !table.poolNameMatches(pool, found.candidate.pool)",
+      "const isInOtherPool = !table.pool(found.candidate.pool)?.autoAssign || (pool !== '' && !table.poolNameMatches(pool, found.candidate.pool))",
     ],
   ]),
 ]

@@ -87,7 +87,7 @@ export const ALLOCATION_RULES = [
     [
       'single-stack-with-two',
       'SingleStack with cluster IPs of both families is rejected',
-      "if (familySet === 'dual' && service.ipFamilyPolicy === 'SingleStack') return createAllocateFailure(createSingleStackMismatchError())",
+      "if (familySet === 'dual' && service.ipFamilyPolicy === 'SingleStack')\n    return createAllocateFailure(createSingleStackMismatchError())",
       '',
     ],
     [
@@ -193,7 +193,7 @@ export const ALLOCATION_RULES = [
     [
       'selects-nothing',
       'a pool whose serviceAllocation selects nothing is not used automatically',
-      '(allocation.namespaces.size > 0 || allocation.serviceSelectors.length > 0) && checkServiceAllocation',
+      '(allocation.namespaces.size > 0 || allocation.serviceSelectors.length > 0) &&\n    checkServiceAllocation',
       'checkServiceAllocation',
     ],
   ]),

@@ -15,7 +15,7 @@ export const BGP_RULES = [
     [
       'unselected-node',
       'an unselected node and an unselected Service have different skip reasons',
-      "if (names === '') return buildSkippedPlan('notOwner',",
+      "if (names === '')\n    return buildSkippedPlan('notOwner',",
       "if (names === '') return buildSkippedPlan('noMatchingAdvertisement',",
     ],
     [

@@ -12,19 +12,19 @@ export const CONTROLLER_RULES = [
     [
       'current-first',
       'a metallb.io annotation takes precedence over the same one with the legacy prefix',
-      'getOwnProperty(annotations, ANNOTATION_PREFIX + name) ?? getOwnProperty(annotations, LEGACY_ANNOTATION_PREFIX + name)',
+      'getOwnProperty(annotations, ANNOTATION_PREFIX + name) ??\n    getOwnProperty(annotations, LEGACY_ANNOTATION_PREFIX + name)',
       'getOwnProperty(annotations, LEGACY_ANNOTATION_PREFIX + name) ?? getOwnProperty(annotations, ANNOTATION_PREFIX + name)',
     ],
     [
       'older-honoured',
       'an annotation with the legacy prefix applies if there is no metallb.io one',
-      'getOwnProperty(annotations, ANNOTATION_PREFIX + name) ?? getOwnProperty(annotations, LEGACY_ANNOTATION_PREFIX + name)',
+      'getOwnProperty(annotations, ANNOTATION_PREFIX + name) ??\n    getOwnProperty(annotations, LEGACY_ANNOTATION_PREFIX + name)',
       'getOwnProperty(annotations, ANNOTATION_PREFIX + name)',
     ],
     [
       'empty-is-present',
       'an empty metallb.io annotation overrides a non-empty legacy one',
-      'getOwnProperty(annotations, ANNOTATION_PREFIX + name) ?? getOwnProperty(',
+      'getOwnProperty(annotations, ANNOTATION_PREFIX + name) ??\n    getOwnProperty(',
       'getOwnProperty(annotations, ANNOTATION_PREFIX + name) || getOwnProperty(',
     ],
   ]),
@@ -73,7 +73,7 @@ export const CONTROLLER_RULES = [
     [
       '1-other-type',
       'a Service that is no longer of type LoadBalancer releases its address',
-      "if (service.type !== 'LoadBalancer') return CLEARED // row 1",
+      "if (service.type !== 'LoadBalancer') return CLEARED",
       '',
     ],
     [
@@ -92,7 +92,7 @@ export const CONTROLLER_RULES = [
     [
       '6-nothing-held',
       'a Service without an address gets no events about its existing addresses',
-      'if (!hasAddress(service)) return { kept: null, events: [] } // row 6',
+      'if (!hasIngressIp(service)) return { kept: null, events: [] }',
       '',
     ],
     [
@@ -122,7 +122,7 @@ export const CONTROLLER_RULES = [
     [
       '7-headless-warning',
       'a headless Service with an address causes a Warning event',
-      "if (familySet === null) events.push(createWarningEvent('noclusterIPsIPFamily', createUnknownFamilyError(service.headless).message))",
+      "if (familySet === null)\n    events.push(createWarningEvent('noclusterIPsIPFamily', createUnknownFamilyError(service.headless).message))",
       '',
     ],
     [
@@ -134,14 +134,14 @@ export const CONTROLLER_RULES = [
     [
       '8-event',
       'releasing an address that is no longer allowed causes a ClearAssignment event',
-      "return { kept: null, events: [...events, normal('ClearAssignment', why)] } // row 8",
+      "return { kept: null, events: [...events, createNormalEvent('ClearAssignment', message)] }",
       'return { kept: null, events }',
     ],
     [
       '9-other-pool-asked',
       'a Service that requests another pool leaves its current pool',
-      "const isElsewhere = pool !== '' && !ledger.means(pool, found.bid.pool) // row 9",
-      'const isElsewhere = false',
+      "const isInOtherPool = pool !== '' && !table.poolNameMatches(pool, found.candidate.pool)",
+      'const isInOtherPool = false',
     ],
     [
       '10-invalid-request-keeps',
@@ -153,13 +153,13 @@ export const CONTROLLER_RULES = [
     [
       '10-event-without-address',
       'an invalid request of a Service without an address is reported as AllocationFailed, which alerts rely on',
-      'const event = kept ? ',
+      'const event = kept\n      ? ',
       'const event = true ? ',
     ],
     [
       '11-other-addresses-asked',
       'a Service that requests other addresses releases its current ones',
-      'const stays = kept && wanted.ok && isEnough(request, wanted.ips, kept.ips) // row 11',
+      'const stays = kept && requested.ok && satisfiesRequest(request, requested.ips, kept.ips)',
       'const stays = kept !== null',
     ],
     [
