@@ -87,7 +87,7 @@ const buildUnadvertisedService = (name: string, ip: string) => {
 
 /** Test cases: name, injected failure, and the expected findings as `code: headline`. */
 const SCENARIOS: readonly (readonly [string, FailureScenario, readonly string[]])[] = [
-  ['nothing', {}, []],
+  ['the cluster is healthy', {}, []],
   [
     'two Services are not announced because BGP sessions are down',
     {
@@ -134,7 +134,7 @@ const SCENARIOS: readonly (readonly [string, FailureScenario, readonly string[]]
   ["an external host uses a Service's address", { conflicts: ['shop/web'] }, ['addressConflict: shop/web']],
   [
     'a deleted Service had an address conflict',
-    { conflicts: ['shop/gone'], conditions: { addressConflict: '192.0.2.29: a station claims it' } },
+    { conflicts: ['shop/gone'], conditions: { addressConflict: '192.0.2.29: an external host claims it' } },
     [],
   ],
   [
@@ -182,7 +182,7 @@ function createClusterReader(scenarios: readonly FailureScenario[]): ClusterRead
     const state = isDown ? { state: 'Active', message: SESSION_ERROR } : { state: 'Established', message: '' }
     return { node: name, peer: 'tor', router: '10.0.0.254', vrf: '', bfd: 'N/A', ...state }
   })
-  const message = 'station 02:00:00:00:00:01 claims the address 192.0.2.1 as well'
+  const message = 'host 02:00:00:00:00:01 claims the address 192.0.2.1 as well'
   const conditions = scenarios
     .flatMap((one) => Object.entries(one.conditions ?? {}))
     .map(([code, text]) => ({ type: `metallb.io/${code}`, status: 'True', message: text }))

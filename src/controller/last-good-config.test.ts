@@ -23,7 +23,7 @@ import { Controller } from './controller.ts'
 const buildService = (name: string): KubeObject =>
   buildCoreObject('Service', name, { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } }, { namespace: 'default' })
 const LAN = buildPoolObject('lan', ['192.0.2.0/24'])
-const OVERLAPPING = buildPoolObject('clash', ['192.0.2.128/25'])
+const OVERLAPPING = buildPoolObject('overlapping', ['192.0.2.128/25'])
 const INVALID_PEER = buildPeerObject('odd', { bfdProfile: 'none' })
 
 function serializeLastGood(...objects: KubeObject[]): string {

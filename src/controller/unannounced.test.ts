@@ -75,7 +75,7 @@ async function startLeader(api: MemoryApiServer, clock = createInstantClock()) {
   }
   const metrics = new MetricRegistry()
   registerServiceMetrics(metrics, controller.view)
-  const readSeries = () => metrics.render().match(/^metallb_service(s_unannounced|_trouble).* [^0]$/gm)
+  const readSeries = () => metrics.render().match(/^metallb_service(s_unannounced|_unhealthy).* [^0]$/gm)
   return { controller, lines, announce, readSeries, speakerState }
 }
 

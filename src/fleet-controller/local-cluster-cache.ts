@@ -78,7 +78,7 @@ export class LocalClusterCache {
    * Returns the Service `namespace/name` if it backs a GlobalService or still has the annotations of a deleted one, and
    * null otherwise.
    */
-  service(key: string): KubeObject | null {
+  getService(key: string): KubeObject | null {
     return this.#services.get(key) ?? null
   }
 
@@ -96,12 +96,12 @@ export class LocalClusterCache {
   }
 
   /** Returns the summary of a GlobalService's local Service and the number of its endpoints that can serve. */
-  member(
+  getMember(
     key: string,
     global: Pick<GlobalService, 'address' | 'healthCheck' | 'isStrict'>,
   ): Readonly<{ member: LocalMember | null; endpoints: number }> {
     const endpoints = [...(this.#endpoints.get(key)?.values() ?? [])].flat()
-    const input = { service: this.service(key), endpoints, nodes: this.#nodes, global }
+    const input = { service: this.getService(key), endpoints, nodes: this.#nodes, global }
     return { member: buildLocalMember(input), endpoints: countServingEndpoints(endpoints) }
   }
 
@@ -110,7 +110,7 @@ export class LocalClusterCache {
    * not or the Service is missing.
    */
   findWithdrawalProblem(key: string): MemberProblem | null {
-    const service = this.service(key)
+    const service = this.getService(key)
     return service && this.#sessions.findProblem(service, this.pools)
   }
 

@@ -206,7 +206,7 @@ export class GlobalServiceReconciler {
     this.#entries.delete(key)
     this.#options.singleActive.forget(key)
     this.#publish(key, null)
-    this.#options.statusWriter.release(key, this.#options.local.service(key))
+    this.#options.statusWriter.release(key, this.#options.local.getService(key))
     return this.#setProbed(key, new Map())
   }
 
@@ -234,13 +234,13 @@ export class GlobalServiceReconciler {
     this.#publish(key, entry.isLocal ? evaluation : null)
     const { publishers, prober, self } = this.#options
     if (!entry.isLocal) {
-      statusWriter.release(key, local.service(key))
+      statusWriter.release(key, local.getService(key))
       return this.#setProbed(key, probed)
     }
     const publishProblems = publishers.flatMap((publisher) => publisher.getProblem(key) ?? [])
     const isConfirmed =
       !probed.has(self) || (prober.getHistory(formatMemberKey(key, self))?.health ?? 'unknown') !== 'unknown'
-    statusWriter.write(key, { evaluation, object, service: local.service(key), problems, publishProblems, isConfirmed })
+    statusWriter.write(key, { evaluation, object, service: local.getService(key), problems, publishProblems, isConfirmed })
     return this.#setProbed(key, probed)
   }
 
@@ -301,7 +301,7 @@ export class GlobalServiceReconciler {
     const { service, fingerprints, evaluation } = entry
     const members = service.clusters ?? [self, ...remotes.names].toSorted()
     const remoteMembers = members.filter((name) => name !== self)
-    const { member, endpoints } = entry.isLocal ? local.member(key, service) : { member: null, endpoints: 0 }
+    const { member, endpoints } = entry.isLocal ? local.getMember(key, service) : { member: null, endpoints: 0 }
     const shared = [...(service.address ? [service.address] : []), ...(member?.ips ?? [])]
     const query = { key, fingerprints, shared, addresses: entry.addresses }
     const { probeAddresses, addresses, ...remote } = readRemoteMemberStatuses(this.#options, query, remoteMembers)
@@ -331,7 +331,7 @@ export class GlobalServiceReconciler {
       addresses: new Map([...addresses, [self, member?.ips ?? []] as const]),
       isConnected: (witness?.isReachable ?? false) || remoteMembers.some((name) => this.#isReachable(key, name)),
       hasWitness: witness !== null,
-      previous: (isLeader() ? evaluation?.decision : null) ?? restoreRouteState(service, local.service(key), object),
+      previous: (isLeader() ? evaluation?.decision : null) ?? restoreRouteState(service, local.getService(key), object),
       nowMs: clock.monotonicMs(),
     }
     return { input, probed }

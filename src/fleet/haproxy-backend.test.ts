@@ -77,7 +77,7 @@ const CASES: readonly (readonly [name: string, places: readonly string[], target
     'backup2 health up',
   ],
   [
-    'weights',
+    'buildHaproxyCommands sets the weights of the serving clusters',
     FILLED.map((slot) => slot.replace('active2 0.0.0.0', 'active2 192.0.2.2')),
     'a70 b20 | c',
     'backup2 state maint',

@@ -41,10 +41,10 @@ export type ObservedLease = QuorumLease &
   }>
 
 /**
- * What the local cluster should do with the Leases: acquire them (`take`), renew them only if it already holds them
- * (`keep`), or let them expire for another cluster (`leave`).
+ * What the local cluster should do with the Leases: `acquire` them, `renew` them only if it already holds them, or
+ * `release` them to another cluster by letting them expire.
  */
-export type LeaseIntent = 'take' | 'keep' | 'leave'
+export type LeaseIntent = 'acquire' | 'renew' | 'release'
 
 /** Times at which a request was sent and its response was received, in ms. */
 export type RequestTiming = Readonly<{ sentMs: number; receivedMs: number }>
@@ -124,7 +124,7 @@ export function selectLeasesToWrite(
 ): readonly ObservedLease[] {
   const { leases, nowMs } = input
   const leader = findLeadingLeaseHolder(input)
-  const mayWrite = leader === null ? intent === 'take' : leader === self && intent !== 'leave'
+  const mayWrite = leader === null ? intent === 'acquire' : leader === self && intent !== 'release'
   if (!mayWrite || leases.length < LEASE_QUORUM_SIZE) return []
   const isFree = (observed: ObservedLease) => isExpired(observed, nowMs) && !usesOtherLeaseServers(observed, apiServers)
   return leases.filter((observed) => observed.version === '' || observed.holder === self || isFree(observed))

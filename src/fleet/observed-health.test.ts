@@ -15,7 +15,7 @@ const UNRESPONSIVE_ONCE = { ...UNRESPONSIVE, health: 'up' } as const
 
 /** Each case has a name, the input at time 9, and the expected `health sinceMs reason`. */
 const CASES: readonly (readonly [string, Partial<HealthObservationInput>, string])[] = [
-  ['endpoints', { report: { endpoints: 1 } }, 'up 9 '],
+  ['observeMemberHealth reports up for an unprobed member with endpoints', { report: { endpoints: 1 } }, 'up 9 '],
   [
     'observeMemberHealth keeps the transition time while the health is unchanged',
     { report: { endpoints: 1 }, previous: PREVIOUS },

@@ -63,21 +63,21 @@ function buildInput({ failback = 'immediate', a = {}, b, leases = NO_HOLDER }: C
 
 const buildProblemStatus = (code: string) => ({ members: [{ cluster: 'a', health: 'Up', code }] })
 const INTENT_CASES: readonly [string, Case, LeaseIntent][] = [
-  ['the preferred cluster is healthy', {}, 'leave'],
-  ['the preferred cluster is healthy and failback is manual', { failback: 'manual' }, 'keep'],
-  ['failback to the preferred cluster is not yet due', { failback: '5m' }, 'keep'],
-  ['failback to the preferred cluster is due', { failback: '1m' }, 'leave'],
-  ['the preferred cluster is unreadable', { a: null }, 'take'],
-  ['the preferred cluster is drained', { a: { drained: true } }, 'take'],
-  ['the preferred cluster has no endpoints', { a: { endpoints: 0 } }, 'take'],
-  ['the preferred cluster cannot reach a quorum', { a: buildProblemStatus('noQuorum') }, 'take'],
-  ['the preferred cluster cannot announce', { a: buildProblemStatus('memberNotAnnounced') }, 'take'],
-  ['the preferred cluster cannot reach one Lease', { a: buildProblemStatus('quorumAtRisk') }, 'leave'],
-  ['the preferred cluster only reports slow route withdrawal', { a: buildProblemStatus('slowWithdrawal') }, 'leave'],
-  ['the local cluster is drained', { b: 'drained', failback: 'manual' }, 'leave'],
-  ['the local cluster is drained and the other one is unreachable', { b: 'drained', a: null }, 'take'],
-  ['both clusters are drained', { b: 'drained', a: { drained: true } }, 'keep'],
-  ['the local cluster is failing and isolated', { b: 'failing', a: null }, 'leave'],
+  ['the preferred cluster is healthy', {}, 'release'],
+  ['the preferred cluster is healthy and failback is manual', { failback: 'manual' }, 'renew'],
+  ['failback to the preferred cluster is not yet due', { failback: '5m' }, 'renew'],
+  ['failback to the preferred cluster is due', { failback: '1m' }, 'release'],
+  ['the preferred cluster is unreadable', { a: null }, 'acquire'],
+  ['the preferred cluster is drained', { a: { drained: true } }, 'acquire'],
+  ['the preferred cluster has no endpoints', { a: { endpoints: 0 } }, 'acquire'],
+  ['the preferred cluster cannot reach a quorum', { a: buildProblemStatus('noQuorum') }, 'acquire'],
+  ['the preferred cluster cannot announce', { a: buildProblemStatus('memberNotAnnounced') }, 'acquire'],
+  ['the preferred cluster cannot reach one Lease', { a: buildProblemStatus('quorumAtRisk') }, 'release'],
+  ['the preferred cluster only reports slow route withdrawal', { a: buildProblemStatus('slowWithdrawal') }, 'release'],
+  ['the local cluster is drained', { b: 'drained', failback: 'manual' }, 'release'],
+  ['the local cluster is drained and the other one is unreachable', { b: 'drained', a: null }, 'acquire'],
+  ['both clusters are drained', { b: 'drained', a: { drained: true } }, 'renew'],
+  ['the local cluster is failing and isolated', { b: 'failing', a: null }, 'release'],
 ]
 for (const [name, overrides, intent] of INTENT_CASES) {
   test(`decideLeaseIntent returns ${intent} when ${name}`, () => {
@@ -91,7 +91,7 @@ test('decideLeaseIntent yields to a cluster with a different spec only if that c
   const inputs = [{}, { a: { traffic: 'a' } }].map((overrides) => ({ ...buildInput(overrides), problems }))
   assert.deepEqual(
     inputs.map((input) => decideLeaseIntent(evaluateGlobalService(input), input)),
-    ['take', 'leave'],
+    ['acquire', 'release'],
   )
 })
 
@@ -139,7 +139,7 @@ test('single-active: the standby announces nothing, and its DNS and balancer poi
 test('single-active: a returning preferred cluster does not acquire the Leases while a cluster with strict removed serves', () => {
   const problems = new Map([['a', { code: 'specMismatch', message: '' } as const]])
   const input = { ...buildInput({ a: { traffic: 'a' }, failback: 'manual' }), members: ['b', 'a'], problems }
-  assert.equal(decideLeaseIntent(evaluateGlobalService(input), input), 'keep')
+  assert.equal(decideLeaseIntent(evaluateGlobalService(input), input), 'renew')
 })
 
 test('single-active: a cluster that cannot read the Leases points DNS to the member that reports serving', () => {
@@ -178,7 +178,7 @@ const PROBLEMS: readonly [object, string][] = [
   [{ foreignLeases: [OTHER], ...failServers('w') }, 'noQuorum: cluster a has its Leases'],
 ]
 for (const [found, start] of PROBLEMS) {
-  test(start, () => {
+  test(`checkLeaseServers reports "${start}"`, () => {
     const problem = checkLeaseServers({ ...HEALTHY, ...found })
     assert.equal(`${problem?.code}: ${problem?.message}`.slice(0, start.length), start)
   })

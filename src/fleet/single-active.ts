@@ -42,7 +42,7 @@ export function decideLeaseIntent(
     }
   })
   const local = penalties.find(({ name }) => name === self)
-  if (!local || penalties.some(({ penalty }) => penalty < local.penalty)) return 'leave'
+  if (!local || penalties.some(({ penalty }) => penalty < local.penalty)) return 'release'
   // A cluster with a different spec may have a different order and be waiting for this cluster, so it has precedence
   // only if it serves, possibly without being strict.
   const hasPrecedence = (name: string, position: number) =>
@@ -52,11 +52,11 @@ export function decideLeaseIntent(
   const preferred = penalties.filter(
     ({ name, penalty }, position) => penalty === local.penalty && hasPrecedence(name, position),
   )
-  if (preferred.length === 0) return 'take'
+  if (preferred.length === 0) return 'acquire'
   const isDue = (name: string) =>
     failbackMs !== 'manual' && nowMs - (decision?.healthySinceMs.get(name) ?? nowMs) >= failbackMs
   // A switchover interrupts the service, so it is made only in favor of a healthy cluster.
-  return local.penalty === 0 && preferred.some(({ name }) => isDue(name)) ? 'leave' : 'keep'
+  return local.penalty === 0 && preferred.some(({ name }) => isDue(name)) ? 'release' : 'renew'
 }
 
 /**

@@ -41,7 +41,7 @@ const CASES: readonly (readonly [GlobalService['failbackMs'], string, readonly F
   [0, 'a', [HEALTHY, { code: 'memberMissing', impairment: 'withoutEndpoints' }], 'a serves; b has no such Service'],
 ]
 for (const [failbackMs, serving, members, expected] of CASES) {
-  test(expected, () => {
+  test(`formatServingMessage returns "${expected}"`, () => {
     const summaries = members.map((fields, index): MemberSummary => {
       return { cluster: 'abc'[index] ?? '', impairment: null, reason: '', code: null, ...fields }
     })

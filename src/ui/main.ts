@@ -139,7 +139,7 @@ function formatSummary({ services, nodes, sessions, conflicts, staleConfig, find
     ...(down > 0 ? [`${formatCount(down, 'BGP session')} down`] : []),
     ...(conflicts && conflicts.length > 0 ? [formatCount(conflicts.length, 'conflict')] : []),
     ...(staleConfig.length > 0 ? ['configuration not applied'] : []),
-    ...(findings.length > 0 ? [`${formatCount(findings.length, 'thing')} to fix`] : []),
+    ...(findings.length > 0 ? [formatCount(findings.length, 'problem')] : []),
   ].join(' · ')
 }
 

@@ -26,7 +26,7 @@ const CASES: readonly WarningCase[] = [
     [formatDeprecationWarning('address-pool')],
   ],
   [
-    'both',
+    'check warns about a legacy annotation that is also set in its current form',
     buildAnnotatedService({ 'metallb.universe.tf/address-pool': 'a', 'metallb.io/address-pool': 'a' }),
     [formatDeprecationWarning('address-pool')],
   ],

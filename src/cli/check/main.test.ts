@@ -50,7 +50,7 @@ const PEER_WITH_SECRET = buildManifest(
 
 /** Test cases: name, file content, and the expected problems in order as `line:column severity code`. */
 const CASES: readonly (readonly [string, string, readonly string[]])[] = [
-  ['nothing', '', ['0:0 warning nothingFound']],
+  ['check warns about an empty file', '', ['0:0 warning nothingFound']],
   ['check warns about a pool without an advertisement', POOL, ['4:3 warning unadvertisedPool']],
   [
     'check only warns about a missing BFDProfile and community alias, which another file may define',
@@ -212,7 +212,7 @@ const COMMANDS: readonly (readonly [string, readonly string[], string, number, R
   ],
   ['exits with 2 for an unknown flag', ['--fast', '-'], '', 2, /there is no flag --fast/],
   ['exits with 2 for an invalid --pod-network', ['--pod-network', 'x', '-'], '', 2, /--pod-network "x" is no prefix/],
-  ['help', ['--help'], '', 0, /^Usage: metallb check/],
+  ['prints its usage with --help', ['--help'], '', 0, /^Usage: metallb check/],
 ]
 for (const [name, args, input, status, expectedOutput] of COMMANDS) {
   test(`metallb check ${name}`, () => {

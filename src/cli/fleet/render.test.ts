@@ -62,7 +62,7 @@ CLUSTERS       2 of 2 can be read
   a  lan: 10.1.0.0/24; any: 203.0.113.10/32
   b  lan: 10.2.0.0/24
 WITNESS        192.0.2.1 answers
-RESERVE
+FAILOVER
   without a: the remaining clusters have at least as many endpoints
   without b: nothing changes
 `,
@@ -125,7 +125,7 @@ CLUSTERS       1 of 2 cannot be read
       cluster b cannot be reached: connect ETIMEDOUT 198.51.100.7:6443
   a  lan: 10.1.0.0/24
 WITNESS        192.0.2.1 answers
-RESERVE
+FAILOVER
   without a: nobody can serve default/shop, default/blog and default/docs
 `,
   ],
@@ -162,7 +162,7 @@ CLUSTERS       2 of 2 can be read
   a  lan: 10.1.0.0/24; any: 203.0.113.10/32
   b  lan: 10.2.0.0/24
 WITNESS        none: a partitioned cluster will assume that the other one has failed
-RESERVE
+FAILOVER
   without a: default/shop has 1 endpoint instead of 3; 1 more has fewer, too
   without b: default/cdn has 3 endpoints instead of 6
 `,

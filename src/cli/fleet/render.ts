@@ -167,7 +167,7 @@ function buildFailoverSection(response: FleetStatusResponse): StatusSection {
   const rest = response.clusters.flatMap(({ name, isReachable }) => {
     return isReachable ? `without ${name}: ${formatLossImpact(computeLossImpact(response, name))}` : []
   })
-  return { title: 'RESERVE', summary: '', items: [], rest }
+  return { title: 'FAILOVER', summary: '', items: [], rest }
 }
 
 /** The impact of losing one cluster on the GlobalServices that it serves, based on the endpoints that are ready now. */

@@ -29,7 +29,7 @@ test('renderPeersTable lists all peers and the number of suppressed routes', () 
   assert.equal(
     renderPeersTable(RESPONSE, NOW_MS),
     `BGP PEERS OF iris1
-  PEER    ADDRESS                    AS        STATE        FOR       ROUTES  BFD  LAST ERROR
+  PEER    ADDRESS                    AS        STATE        AGE       ROUTES  BFD  LAST ERROR
   tor-a   10.0.0.1                   64501     Established  01:02:03  2       Up
   tor-b   [fd00::2]:1790 in VRF red  external  Active       00:01:05  -            cannot connect to fd00::2: connection refused
   uplink  eth1                       external  noNeighbour  00:01:05  -            no router has been heard on eth1
@@ -91,7 +91,7 @@ test('renderPeerDetails shows an established session with its timers, counters, 
   left        hold 27.5 s, keepalive 7.5 s
 
 CAPABILITIES
-  ours        multiprotocol ipv4 unicast, route refresh, 4-octet AS 4200000000
+  sent        multiprotocol ipv4 unicast, route refresh, 4-octet AS 4200000000
   the peer’s  multiprotocol ipv4 unicast, route refresh, hostname tor.example, unknown 200
 
 MESSAGES
@@ -120,7 +120,7 @@ ROUTES SENT
   192.0.2.128/25  10.0.0.11                              200
 
 ROUTES HELD BACK
-  PREFIX           WHY
+  PREFIX           REASON
   2001:db8::1/128  the peer did not negotiate this address family (familyNotNegotiated)
 
 `,

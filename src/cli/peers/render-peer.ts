@@ -20,7 +20,7 @@ export function renderPeerDetails(response: unknown, nowMs: number): string {
       ['PREFIX', 'NEXT HOP', 'AS PATH', 'MED', 'LOCALPREF', 'COMMUNITIES'],
       buildRouteRows(response),
     ),
-    formatTableSection('ROUTES SUPPRESSED', ['PREFIX', 'WHY'], buildSuppressedRows(response)),
+    formatTableSection('ROUTES SUPPRESSED', ['PREFIX', 'REASON'], buildSuppressedRows(response)),
   ].join('')
 }
 
@@ -81,7 +81,7 @@ function buildSessionRows(peer: unknown, nowMs: number): DetailRow[] {
       `${getNumberOrZero(peer, 'routes', 'sent')} sent, ${getNumberOrZero(peer, 'routes', 'pending')} pending`,
     ],
     [
-      'heard',
+      'received',
       `${getNumberOrZero(peer, 'received', 'announced')} routes, ${getNumberOrZero(peer, 'received', 'withdrawn')} withdrawals (all ignored)`,
     ],
   ]
@@ -121,7 +121,7 @@ function buildTimerRows(peer: unknown): DetailRow[] {
   return [
     ['timers', typeof hold === 'number' ? negotiated : ''],
     ['hold time', offers.join(', ')],
-    ['left', remaining.map(([name, ms]) => `${name} ${formatSeconds(ms)}`).join(', ')],
+    ['remaining', remaining.map(([name, ms]) => `${name} ${formatSeconds(ms)}`).join(', ')],
   ]
 }
 
@@ -131,10 +131,10 @@ function formatSeconds(ms: unknown): string {
 
 function buildCapabilityRows(peer: unknown): DetailRow[] {
   return [
-    ['ours', joinListField(peer, 'capabilities', 'sent')],
+    ['sent', joinListField(peer, 'capabilities', 'sent')],
     ['received', joinListField(peer, 'capabilities', 'received')],
     ['omitted', joinListField(peer, 'capabilities', 'omitted')],
-    ['lacking', joinListField(peer, 'capabilities', 'missing')],
+    ['missing', joinListField(peer, 'capabilities', 'missing')],
   ]
 }
 

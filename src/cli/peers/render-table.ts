@@ -6,7 +6,7 @@ import { getNestedField, getNestedList, getNestedString } from '../../lib/unstru
 import { formatUptimeSince } from './format-duration.ts'
 import { getNeighborName, getPeerAsn, getScalarText, isEstablished } from './response.ts'
 
-const HEADERS = ['PEER', 'ADDRESS', 'AS', 'STATE', 'FOR', 'ROUTES', 'BFD', 'LAST ERROR']
+const HEADERS = ['PEER', 'ADDRESS', 'AS', 'STATE', 'AGE', 'ROUTES', 'BFD', 'LAST ERROR']
 const BGP_PORT = '179'
 
 /**

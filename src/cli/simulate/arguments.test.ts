@@ -65,7 +65,7 @@ test('parseSimulateArguments parses every option', () => {
 })
 
 const ERROR_CASES: readonly (readonly [string, string, RegExp])[] = [
-  ['nothing', '', /^expected PATH\.\.\., got none$/],
+  ['an empty command line', '', /^expected PATH\.\.\., got none$/],
   ['a missing path before --then', '--then a', /^name a file or a directory/],
   ['an unknown flag', 'a --foo', /^there is no flag --foo$/],
   ['a flag without its value', 'a --namespace', /^--namespace needs a value/],

@@ -20,7 +20,7 @@ export function* renderSimulationTable(result: SimulationResult): Generator<stri
   if (before)
     yield formatTableSection(
       'CHANGES',
-      ['SERVICE', 'WHAT', 'BEFORE', 'AFTER'],
+      ['SERVICE', 'CHANGE', 'BEFORE', 'AFTER'],
       buildChangeRows([...diffSnapshots(before, snapshot)]),
     )
   if (problems.length > 0) yield `PROBLEMS\n${problems.map(formatProblem).join('')}\n`
@@ -70,7 +70,7 @@ function formatChangeCell(change: ServiceChange, side: 'before' | 'after'): stri
 
 function buildServiceRows(assigned: SimulatedService, announcements: AnnouncementSimulator): TableRow[] {
   const { service, handled, ips, pool, error, events } = assigned
-  const address = ips.join(', ') || (handled ? 'refused' : 'none')
+  const address = ips.join(', ') || (handled ? '<pending>' : 'none')
   const announced = assigned.announced
     ? describeAnnouncements(assigned, announcements)
     : ['ignored (different loadBalancerClass)']

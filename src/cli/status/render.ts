@@ -48,7 +48,7 @@ export function renderClusterStatus(response: StatusResponse, layout: TerminalLa
   const others = [...groups].flatMap(([title, groupFindings]): SectionSummary | readonly SectionSummary[] => {
     return known.some((part) => part.title === title)
       ? []
-      : { title, summary: `${formatCount(groupFindings.length, 'thing')} to fix` }
+      : { title, summary: formatCount(groupFindings.length, 'problem') }
   })
   const { width } = layout
   const fitLine = (line: string) => (line.length + 2 <= width ? line : wrapText(line, { width: width - 2, indent: 0 }))

@@ -17,8 +17,8 @@ export function buildReservationRows({
     const holder = getNestedString(status, 'service')
     const use =
       holder === '' ? '' : `; ${holder} has had it since ${getNestedString(status, 'since').replace(/\.\d+/, '')}`
-    const what = `reserved for ${owner} by AddressReservation ${name}${use}`
-    return { name, addresses, description: what, error: getNestedString(status, 'message') }
+    const description = `reserved for ${owner} by AddressReservation ${name}${use}`
+    return { name, addresses, description, error: getNestedString(status, 'message') }
   })
   const retained = [...retentionRecords.values()]
     .flatMap((record) => (record?.state === 'Retained' ? record : []))

@@ -7,8 +7,8 @@ const ADDRESSES = { 'f:status': { 'f:loadBalancer': { 'f:ingress': {} } } }
 const buildEntry = (manager: string, time: string, fieldsV1: object = ADDRESSES) => ({ manager, time, fieldsV1 })
 
 const CASES: readonly (readonly [name: string, managedFields: unknown, writer: string])[] = [
-  ['nobody', undefined, ''],
-  ['ourselves', [buildEntry('metallb-controller', '2026-12-20T10:00:00Z')], ''],
+  ['no managedFields', undefined, ''],
+  ['only this controller', [buildEntry('metallb-controller', '2026-12-20T10:00:00Z')], ''],
   [
     'returns the other manager even if this controller wrote later',
     [buildEntry('k3s', '2026-12-20T10:00:00Z'), buildEntry('metallb-controller', '2026-12-20T10:00:01Z')],
@@ -24,7 +24,7 @@ const CASES: readonly (readonly [name: string, managedFields: unknown, writer: s
     [buildEntry('c', '2026-12-20T10:00:00Z', { 'f:status': { 'f:conditions': {} } })],
     '',
   ],
-  ['nonsense', [null, 7, { manager: 7, fieldsV1: ADDRESSES }], ''],
+  ['malformed input', [null, 7, { manager: 7, fieldsV1: ADDRESSES }], ''],
 ]
 for (const [name, managedFields, writer] of CASES) {
   test(`findStatusFieldManager: ${name}`, () => {

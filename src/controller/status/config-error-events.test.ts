@@ -20,7 +20,7 @@ const B = 'b spec.addresses: b overlaps (poolOverlap)'
 /** Each case lists the problems reported at one-second intervals and the events expected in the end. */
 const CASES: readonly (readonly [name: string, reports: readonly (readonly Problem[])[], events: readonly string[]])[] =
   [
-    ['nothing', [[]], []],
+    ['records no Event if there are no problems', [[]], []],
     [
       'records a persistent error once',
       [[buildProblem('a')], [buildProblem('a')], [buildProblem('a')], [buildProblem('a')]],

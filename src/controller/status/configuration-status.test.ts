@@ -37,7 +37,7 @@ async function collectWrites(...lists: Problem[][]) {
 }
 
 const SUMMARIES: [name: string, problems: Problem[], summary: string][] = [
-  ['nothing', [], ''],
+  ['no problems', [], ''],
   ['is empty for warnings', [buildProblem({ severity: 'warning' })], ''],
   ['names the object and field', [buildProblem({})], 'IPAddressPool a spec.addresses: wrong'],
   ['names only the object if there is no field', [buildProblem({ field: '' })], 'IPAddressPool a: wrong'],

@@ -36,7 +36,7 @@ type Fixture = Readonly<{
 
 const CASES: [name: string, Fixture, expected: RegExp, requests: number][] = [
   ['returns null before any speaker has reported', { sketch: L2 }, /^$/, 0],
-  ['returns the reason that a speaker reports', { sketch: L2, reported: 'noEndpoints' }, /^noEndpoints told$/, 0],
+  ['returns the reason that a speaker reports', { sketch: L2, reported: 'noEndpoints' }, /^noEndpoints from the speaker$/, 0],
   [
     'ignores the report of a speaker that no longer runs',
     { sketch: L2, reported: 'noEndpoints', running: ['b'] },
@@ -98,7 +98,7 @@ for (const [name, { sketch, reported, down = [], running = BOTH, fields }, expec
       api: { request: async () => (requestCount++, { items: [{ endpoints }] }) },
       speakers: { listRunning: async () => new Map(running.map((one) => [one, { drainsOnCordon: false }])) },
       podSecurityCheck: { getCreationFailure: async () => null },
-      getReportedReason: (runs) => (reported && runs('a') ? { reason: reported, message: 'told' } : null),
+      getReportedReason: (runs) => (reported && runs('a') ? { reason: reported, message: 'from the speaker' } : null),
       sessions: {
         all: down.map((one) => ({ node: one, peer: 'tor', reason: '' })),
         hasOnlyInactiveStatuses: down.length > 0,

@@ -12,7 +12,7 @@ const SECURITY =
 const QUOTA = 'Error creating: pods "speaker-x" is forbidden: exceeded quota: small'
 
 const CASES: readonly (readonly [name: string, events: readonly unknown[], message: RegExp | null])[] = [
-  ['nothing', [], null],
+  ['no Events', [], null],
   ['ignores an event of another DaemonSet', [buildEvent('metallb-frr-k8s', SECURITY)], null],
   [
     'suggests the namespace label for a Pod Security violation',
@@ -26,7 +26,7 @@ const CASES: readonly (readonly [name: string, events: readonly unknown[], messa
   ],
   ['quotes the Kubernetes message for any other failure', [buildEvent('speaker', QUOTA)], /exceeded quota: small$/],
   ['uses the latest event', [buildEvent('speaker', QUOTA), buildEvent('speaker', SECURITY)], /^Pod Security/],
-  ['nonsense', [null, 7, { involvedObject: 'speaker' }], null],
+  ['malformed input', [null, 7, { involvedObject: 'speaker' }], null],
 ]
 for (const [name, events, message] of CASES) {
   test(`findSpeakerCreationFailure: ${name}`, () => {

@@ -64,7 +64,7 @@ const CASES: readonly (readonly [string, StoredCertificate, number, boolean])[] 
   ['a certificate with a mismatched key', { ...fresh, 'tls.key': other['tls.key'] }, 0, true],
   ['a certificate from an unknown CA', { ...fresh, 'ca.crt': other['ca.crt'] }, 0, true],
   ['no CA', { ...fresh, 'ca.crt': '' }, 0, true],
-  ['nonsense', { 'ca.crt': 'x', 'ca.key': 'x', 'tls.crt': 'x', 'tls.key': 'y' }, 0, true],
+  ['malformed data', { 'ca.crt': 'x', 'ca.key': 'x', 'tls.crt': 'x', 'tls.key': 'y' }, 0, true],
   ['a certificate created by MetalLB', metallbCertificate, 1, false],
   ['a certificate created by MetalLB with 89 days left', metallbCertificate, 365 - 89, true],
 ]

@@ -34,7 +34,7 @@ export class ControlPortClient {
   /**
    * Returns the content of a file in the mounted Secret with the control keys. Throws OperationalError `noControlKeys`.
    */
-  async key(name: string): Promise<string> {
+  async readKeyFile(name: string): Promise<string> {
     return await readFile(join(this.#directory, name), 'utf8').catch((error: unknown) => this.#throwKeyError(error))
   }
 
@@ -43,7 +43,7 @@ export class ControlPortClient {
    * is verified. Throws OperationalError `noControlKeys`.
    */
   async open(): Promise<TLSSocket> {
-    const [clientPem, ca] = await Promise.all([this.key('fleet.pem'), this.key('server.crt')])
+    const [clientPem, ca] = await Promise.all([this.readKeyFile('fleet.pem'), this.readKeyFile('server.crt')])
     try {
       const files = clientPem + ca
       if (this.#context?.files !== files)

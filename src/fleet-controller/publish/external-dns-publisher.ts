@@ -102,7 +102,7 @@ export class ExternalDnsPublisher implements TrafficPublisher {
     const { local, annotationPrefix } = this.#options
     const desired = this.#desired.get(key)
     if (!desired) return null
-    return this.#problems.get(key) ?? checkHostnameAnnotations(desired.service, local.service(key), annotationPrefix)
+    return this.#problems.get(key) ?? checkHostnameAnnotations(desired.service, local.getService(key), annotationPrefix)
   }
 
   close(): void {

@@ -15,10 +15,10 @@ async function startWithHolder(): Promise<LeaseSimulation> {
     () => 0,
     (options) => new QuorumLeaseRenewer('default/shop', options),
   )
-  history.restart('b', 'leave')
+  history.restart('b', 'release')
   await history.advance(LEASE_DURATION_MS + 5000)
   assert.deepEqual(await history.advance(1000), ['a'])
-  history.restart('b', 'take')
+  history.restart('b', 'acquire')
   return history
 }
 
@@ -35,7 +35,7 @@ test('QuorumLeaseRenewer does not overwrite a Lease with a delayed renewal after
   await history.advance(2000)
   history.rounds.get('a')?.close()
   history.latencies.clear()
-  history.restart('b', 'take')
+  history.restart('b', 'acquire')
   await history.advance(LEASE_DURATION_MS + 5000)
   assert.deepEqual(listHolders(history), ['b', 'b', 'b'])
   history.rounds.get('b')?.close()

@@ -80,7 +80,7 @@ type UsableServer = Readonly<{ name: string; api: Pick<KubeApi, 'request'> }>
 
 /** Acquires and renews the three Leases of one strict GlobalService. */
 export class QuorumLeaseRenewer {
-  candidacy: LeaseCandidacy = { members: [], intent: 'leave' }
+  candidacy: LeaseCandidacy = { members: [], intent: 'release' }
   /** State of the Leases after the last round. */
   view: LeaseQuorumState = { leadingHolder: null, validUntilWallMs: null, problem: null }
   readonly #service: string

@@ -17,7 +17,7 @@ import { createSeededRandom } from '../../simulation/memberlist-fixture.ts'
 import { SimClock } from './clock.ts'
 
 const SERVERS = ['a', 'b', 'w']
-const INTENTS: readonly LeaseIntent[] = ['take', 'take', 'keep', 'leave']
+const INTENTS: readonly LeaseIntent[] = ['acquire', 'acquire', 'renew', 'release']
 /** Time for which a cluster may still have routes after its permit expires. */
 const WITHDRAWAL_MS = 4000
 const STEP_MS = 500
@@ -203,7 +203,7 @@ async function runHistory(random: () => number, createRounds: LeaseRoundsFactory
   delays.clear()
   const candidates = [simulation.pick(members), simulation.pick(members)]
   for (const [cluster, one] of rounds)
-    one.candidacy = { members, intent: candidates.includes(cluster) ? 'take' : 'leave' }
+    one.candidacy = { members, intent: candidates.includes(cluster) ? 'acquire' : 'release' }
   await simulation.advance(20_000 + CONVERGENCE_MS)
   const unavailable = simulation.pick(SERVERS)
   for (const cluster of members) delays.set(`${cluster} ${unavailable}`, Infinity)
@@ -223,7 +223,7 @@ async function runHistory(random: () => number, createRounds: LeaseRoundsFactory
  */
 async function checkSlowApiServers(simulation: LeaseSimulation, holder: string): Promise<void> {
   for (const server of SERVERS) simulation.latencies.set(server, simulation.pick(SLOW_LATENCIES))
-  const second = simulation.pick([true, false]) ? simulation.startReplica(holder, 'take') : null
+  const second = simulation.pick([true, false]) ? simulation.startReplica(holder, 'acquire') : null
   for (let passedMs = 0; passedMs < 3 * LEASE_DURATION_MS; passedMs += STEP_MS) {
     await simulation.advance(STEP_MS)
     const leftMs = simulation.rounds.get(holder)?.remainingMs ?? 0
