@@ -518,9 +518,9 @@ for (const [name, objects, operation, object, expected] of CASES) {
   test(`webhook for ${operation} ${object.kind} ${name}`, async () => {
     const { codes, message, log } = await callWebhook({ objects, operation, object })
     assert.deepEqual(codes, expected)
-    const word = expected.length === 0 ? 'admitted' : 'refused'
+    const outcome = expected.length === 0 ? 'admitted' : 'denied'
     const isBgp = !['IPAddressPool', 'L2Advertisement'].includes(object.kind)
-    assert.ok(log.includes(`"msg":"${isBgp ? 'bgp ' : ''}object ${word}"`), log)
+    assert.ok(log.includes(`"msg":"${isBgp ? 'bgp ' : ''}object ${outcome}"`), log)
     if (expected.length > 0) assert.ok(log.includes(JSON.stringify(message)), log)
   })
 }
@@ -555,7 +555,7 @@ const MESSAGE_CASES: readonly (readonly [string, readonly KubeObject[], Operatio
     [buildPeerObject('z')],
     'CREATE',
     buildPeerObject('a'),
-    'BGPPeer z spec.peerAddress: BGPPeer z leads to 192.0.2.254 port 179 from the same nodes, and so does BGPPeer a; keep one of them, or give them nodeSelectors that share no node; if a replaces z, give a the annotation metallb.io/replaces: z (peersShareAddress)',
+    'BGPPeer z spec.peerAddress: BGPPeer z connects to 192.0.2.254 port 179 from the same nodes, and so does BGPPeer a; keep one of them, or give them nodeSelectors that share no node; if a replaces z, give a the annotation metallb.io/replaces: z (peersShareAddress)',
   ],
   [
     "the nodes on which MetalLB's speakers still run",

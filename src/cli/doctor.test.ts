@@ -70,12 +70,12 @@ metallb explain service NAMESPACE/NAME finds the smallest change that helps.
 
 const SUMMARY_CASES: readonly (readonly [string, readonly DoctorCheckResult[], number, RegExp])[] = [
   ['all checks pass', [PASSING_CHECK], 0, /\n\nNo problems found\.\n$/],
-  ['a check finds a problem', [buildCheck('a', 'b', { findings: [0] })], 1, /\n1 thing has to be mended\.\n$/],
+  ['a check finds a problem', [buildCheck('a', 'b', { findings: [0] })], 1, /\n1 problem found\.\n$/],
   [
     'a check cannot run',
     [PASSING_CHECK, buildCheck('a', 'b', { unknown: 'x' })],
     2,
-    /mended; 1 check was not possible\.\n$/,
+    /No problems found; 1 check could not run\.\n$/,
   ],
 ]
 for (const [name, checks, status, summary] of SUMMARY_CASES) {

@@ -177,7 +177,7 @@ test('loadManifests throws for an unreadable argument but only warns about an un
     })
     const big = join(dir, 'big.yaml')
     truncateSync(big, 33 * 1024 * 1024)
-    await assert.rejects(readPaths([big], OPTIONS), /big\.yaml has 34603008 bytes; at most/)
+    await assert.rejects(readPaths([big], OPTIONS), /big\.yaml has 34603008 bytes, which exceeds the limit/)
     symlinkSync(missing, join(dir, 'dangling.yaml'))
     symlinkSync('loop', join(dir, 'loop'))
     const read = await readPaths([dir], OPTIONS)

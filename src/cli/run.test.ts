@@ -13,14 +13,14 @@ function runMetallb(line: string) {
 }
 
 const USAGE_ERRORS: readonly (readonly [line: string, message: string])[] = [
-  ['', 'metallb: name a command'],
-  ['chek x.yaml', 'metallb: there is no command "chek"; did you mean check?'],
-  ['fleet stats', 'metallb fleet: there is no command "stats"; did you mean status?'],
+  ['', 'metallb: you must specify a command'],
+  ['chek x.yaml', 'metallb: unknown command "chek"; did you mean check?'],
+  ['fleet stats', 'metallb fleet: unknown command "stats"; did you mean status?'],
   ['check --stric x.yaml', 'metallb check: unknown flag --stric; did you mean --strict?'],
-  ['vtysh -d bgpd', 'metallb vtysh: there is no flag -d'],
+  ['vtysh -d bgpd', 'metallb vtysh: unknown flag -d'],
   ['explain pool', 'metallb explain: missing pool name; usage: explain pool NAME'],
   ['status all', 'metallb status: expected no argument, got all'],
-  ['status -oyaml', 'metallb status: --output is "yaml", which is not one of table, json'],
+  ['status -oyaml', 'metallb status: invalid value "yaml" for --output: expected one of table, json'],
 ]
 for (const [line, message] of USAGE_ERRORS) {
   test(`"metallb ${line}" exits with status 2 and prints: ${message}`, () => {

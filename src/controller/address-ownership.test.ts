@@ -108,7 +108,7 @@ for (const [name, [before, after, last], restarts] of CLOCK_JUMPS) {
     assert.equal(isRetained(cluster), true)
     await cluster.advance(2000)
     assert.equal(isRetained(cluster), false)
-    assert.match(cluster.logLines.join(), /192.0.2.1 is no longer retained for bank\/web: retainFor has passed/)
+    assert.match(cluster.logLines.join(), /192.0.2.1 is no longer retained for bank\/web: retainFor has expired/)
     assert.match(cluster.logLines.join(), /the system clock jumped/)
   })
 }

@@ -205,7 +205,7 @@ test('a speaker on a manifest directory reads the retained and reserved addresse
 
 const ADMISSION_CASES: readonly (readonly [KubeObject, RegExp])[] = [
   [reservation('a', { pool: 'p' }), /^$/],
-  [reservation('a', { addresses: ['192.0.2.1/32'] }), /^refused: .*"192.0.2.1\/32" is no IP address/],
+  [reservation('a', { addresses: ['192.0.2.1/32'] }), /^refused: .*"192.0.2.1\/32" is not an IP address/],
   [reservation('a', { addresses: ['192.0.2.1', '192.0.2.2'] }), /^refused: .*of the same family/],
   [reservation('a', {}), /^refused: .*set spec.addresses or spec.pool/],
   [reservation('a', { pool: 'p', service: 'web' }), /^refused: .*write NAMESPACE\/NAME/],

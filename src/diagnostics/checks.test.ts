@@ -235,7 +235,7 @@ const CASES: readonly Case[] = [
     'reports an expiring externally managed webhook certificate',
     HEALTHY,
     { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: '' } },
-    [['certificateExpires', '', /ends on 2026-01-06 .* renew the files in --cert-dir$/]],
+    [['certificateExpires', '', /expires on 2026-01-06 .* renew the files in --cert-dir$/]],
   ],
   [
     'reports a pool that contains Node addresses',
@@ -335,7 +335,7 @@ test('doctor qualifies the proxy ARP and probe check titles while a speaker send
   )
   assert.deepEqual(findings, [])
   assert.deepEqual(
-    checks.map(({ title }) => title).filter((title) => /proxy ARP|wrong answer/.test(title)),
+    checks.map(({ title }) => title).filter((title) => /proxy ARP|unexpected/.test(title)),
     [
       'no unexpected probe reply is known; not checked: 1 speaker sends no probes',
       'no proxy ARP is known; not checked: 1 speaker sends no probes',
@@ -350,5 +350,5 @@ test('doctor recommends a CRD update and marks the probe check as unknown if sta
     ['crdOutdated'],
   )
   assert.match(findings[0]?.message ?? '', /update the CRDs/)
-  assert.match(checks.find(({ title }) => /wrong answer/.test(title))?.unknown ?? '', /CRD is outdated/)
+  assert.match(checks.find(({ title }) => /unexpected replies/.test(title))?.unknown ?? '', /CRD is outdated/)
 })

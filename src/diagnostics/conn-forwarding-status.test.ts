@@ -63,7 +63,7 @@ const MANY = Array.from({ length: 102 }, (_, at) => ({ protocol: 'TCP', port: at
 const [IPV4, IPV6] = [{ ip: '10.0.0.1' }, { ip: '2001:db8::1' }]
 const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionForwardingSummary | undefined, RegExp])[] = [
   ['l2', {}, undefined, /^they break .* speaker\.connectionMode=forward/],
-  ['l2', {}, ALL, /^kept for TCP: a node asks the former owners of the address[^;]*$/],
+  ['l2', {}, ALL, /^kept for TCP: a node forwards unknown connections to the former owners of the address[^;]*$/],
   ['l2', { ports: [{ protocol: 'TCP', port: 443 }, UDP] }, ALL, /^kept for TCP.*;not kept on 443\/UDP$/],
   ['l2', { ports: [UDP] }, ALL, /^not kept on 443\/UDP$/],
   ['l2', { ports: MANY }, ALL, /^kept for TCP.*;not kept on 101\/TCP and 102\/TCP: only the first 100 /],
@@ -71,7 +71,7 @@ const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionForwa
   ['l2', { ingress: [IPV6] }, ALL, /^not kept for 2001:db8::1 if they reach a, b, c and 2 more, /],
   ['l2', {}, { ...ALL, disabledNodes: ['b'] }, /^kept for TCP.*;not kept if they reach b,/],
   ['l2', { externalTrafficPolicy: 'Local' }, { ...ALL, disabledNodes: ['b'] }, /^kept for TCP[^;]*$/],
-  ['bgp', { externalTrafficPolicy: 'Local' }, ALL, /^kept for TCP: a node asks the others that announce/],
+  ['bgp', { externalTrafficPolicy: 'Local' }, ALL, /^kept for TCP: a node forwards unknown connections to the other announcing nodes/],
   ['bgp', {}, ALL, /^kept only in part: 5 nodes announce/],
 ]
 for (const [protocol, fields, summary, expected] of CASES) {

@@ -79,7 +79,7 @@ export function buildL2ProbeStatus({ progress, failures, checked }: L2ProbeRepor
     }))
   })
   const { ok, failed, pending, unverified } = progress
-  return { ok, failed, pending, unverified, failureGroups, results: groupNames(checked, 'addresses') }
+  return { ok, failed, pending, unverified, failures: failureGroups, results: groupNames(checked, 'addresses') }
 }
 
 /**

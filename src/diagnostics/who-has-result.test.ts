@@ -22,14 +22,14 @@ const CASES: [string, Partial<WhoHasResult>, Parameters<typeof explainWhoHasResu
     [],
     `null ${MAC} answers, and is no Node`,
   ],
-  ['reports no responder for an unused address', {}, [], 'null  nobody answers'],
+  ['reports no responder for an unused address', {}, [], 'null  no host answers'],
   [
     'reports that the probe was skipped',
     { isSkipped: true },
     WEB,
     'null b not checked: probes are turned off, or interface eth0 has no permanent address other than this one',
   ],
-  ['reports no other responder if the owner itself probes', { isOwner: true }, WEB, 'null  nobody else answers'],
+  ['reports no other responder if the owner itself probes', { isOwner: true }, WEB, 'null  no other host answers'],
   [
     "reports that no speaker is in the address's subnet",
     { link: '' },

@@ -71,15 +71,15 @@ const REJECTED: readonly (readonly [string, string])[] = [
   ['10.244.0.7', 'in the Pod network of local Node n1'],
   ['fd00::7', 'in the Pod network of local Node n1'],
   ['10.96.0.1', 'in the local Service CIDR'],
-  ['192.0.2.7', 'in our pool lan'],
-  ['192.0.2.105', 'in our pool lan'],
+  ['192.0.2.7', 'in the local pool lan'],
+  ['192.0.2.105', 'in the local pool lan'],
 ]
 for (const [address, description] of REJECTED) {
   test(`filterAllowedAddresses rejects ${address}, which is ${description}`, () => {
     const { violation, ...others } = filterAddresses(address, buildAllowlist())
     assert.deepEqual(others, { addresses: '', probeAddresses: '' })
     assert.ok(
-      violation?.message.includes(`, which is ${description}, so nothing is sent there; if it is right, add it to `),
+      violation?.message.includes(`, which is ${description}, so no traffic is sent there; if the address is correct, add it to `),
     )
     const wide = filterAddresses(address, buildAllowlist('0.0.0.0/0 ::/0', '0.0.0.0/0 ::/0'))
     assert.deepEqual(
@@ -139,11 +139,11 @@ test('filterAllowedAddresses allows an address in a local pool if the clusters s
   assert.deepEqual([addresses, probeAddresses], ['192.0.2.7', ''])
   assert.match(
     violation?.message ?? '',
-    /^cluster b names 192\.0\.2\.8, .* add it to fleet\.clusterNetworks\.b in the values/,
+    /^cluster b reports 192\.0\.2\.8, .* add it to the chart value fleet\.clusterNetworks\.b/,
   )
 })
 
-for (const [address, description] of REJECTED.filter(([, network]) => !network.includes('our pool'))) {
+for (const [address, description] of REJECTED.filter(([, network]) => !network.includes('local pool'))) {
   test(`filterAllowedAddresses rejects ${address}, which is ${description}, even if it is the shared spec.address`, () => {
     assert.equal(filterAddresses(address, buildAllowlist(), address).addresses, '')
   })

@@ -28,13 +28,13 @@ const ANNOTATIONS: readonly (readonly [string, string, Readonly<Record<string, s
     'reports an annotation that duplicates a hostname',
     NEW,
     { [`${NEW}hostname`]: 'www.example.com, Shop.example.com.' },
-    /^the annotation external-dns\.k/,
+    /^annotation external-dns\.k/,
   ],
   [
     'reports a duplicate hostname under the legacy prefix if ExternalDNS reads that prefix',
     OLD,
     { [`${OLD}hostname`]: 'shop.example.com' },
-    /^the annotation external-dns\.a/,
+    /^annotation external-dns\.a/,
   ],
   [
     'accepts a duplicate hostname in an annotation that ExternalDNS ignores',

@@ -163,7 +163,7 @@ const REMOTE_CASES: readonly (readonly [string, Partial<RemoteMember>, string, R
     'the specs differ',
     { differences: ['spec.ttl', 'spec.policy'] },
     'specMismatch',
-    /b has another spec.ttl and spec.policy/,
+    /b has a different spec.ttl and spec.policy/,
   ],
   [
     'the specs differ and the cluster reports a more severe problem',
@@ -183,8 +183,8 @@ const REMOTE_CASES: readonly (readonly [string, Partial<RemoteMember>, string, R
     'memberWithoutAddress',
     /^cluster b reports: Service default/,
   ],
-  ['the remote clock is one hour ahead', { clockSkewMs: 3_600_000 }, 'clockSkew', /60 min ahead of ours/],
-  ['the remote clock is one hour behind', { clockSkewMs: -3_600_000 }, 'clockSkew', /60 min behind ours/],
+  ['the remote clock is one hour ahead', { clockSkewMs: 3_600_000 }, 'clockSkew', /60 min ahead of the local clock/],
+  ['the remote clock is one hour behind', { clockSkewMs: -3_600_000 }, 'clockSkew', /60 min behind the local clock/],
   ['the remote clock is one minute ahead', { clockSkewMs: 60_000 }, ''],
 ]
 for (const [name, other, code, pattern = /^$/] of REMOTE_CASES) {
@@ -210,6 +210,6 @@ test('checkDuplicateMemberAddress reports two clusters with the same address onl
   assert.equal(checkDuplicateMemberAddress('0', SERVICE, buildAddresses(ADDRESS, ADDRESS)), null)
   assert.match(
     checkDuplicateMemberAddress('0', separate, buildAddresses(ADDRESS, ADDRESS))?.message ?? '',
-    /^cluster 1 has the address 203/,
+    /^cluster 1 has the same address 203/,
   )
 })

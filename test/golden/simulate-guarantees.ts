@@ -65,12 +65,12 @@ export const SIMULATE_GUARANTEES: Readonly<Record<string, string>> = {
 
 /** Guarantees covered by other tests, each with the test's file and a fragment of its title. */
 export const GUARANTEES_TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, words: string]>> = {
-  'PATH may be a file, a directory or -': ['src/cli/load-manifests.test.ts', 'a directory is read as a whole'],
+  'PATH may be a file, a directory or -': ['src/cli/load-manifests.test.ts', 'reads a directory recursively'],
   'every served API version is read': ['test/golden/contract.test.ts', 'reads every served API version'],
   'keys are always present and lists are sorted': ['test/golden/contract.test.ts', 'canonical JSON'],
   'a usage error exits with 2 and writes only to stderr': [
     'src/cli/simulate/main.test.ts',
-    'a sentence on stderr and nothing on stdout',
+    'exits with 2 and writes only to stderr',
   ],
   'Services that keep their address come first, then those that move, then the rest': [
     'test/golden/contract.test.ts',
@@ -81,10 +81,10 @@ export const GUARANTEES_TESTED_ELSEWHERE: Readonly<Record<string, readonly [file
     'test/golden/simulate-vs-controller.test.ts',
     'random Services, changed pools and deletions',
   ],
-  'unknown names are rejected': ['src/cli/simulate/main.test.ts', 'a node that is not there'],
+  'unknown names are rejected': ['src/cli/simulate/main.test.ts', 'an unknown node in --speakers'],
   'the table output lists changes first': [
     'src/cli/simulate/render-table.test.ts',
-    'a step over another begins with what it changes',
+    'starts with the changes made by a --then step',
   ],
   'the order of files does not affect the result': ['test/golden/properties.test.ts', 'order of objects'],
 }

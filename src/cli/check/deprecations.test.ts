@@ -94,7 +94,7 @@ const KEYS: readonly (readonly [string, string])[] = [
   ['metallb.io/helthCheckNodePort', 'did you mean metallb.io/healthCheckNodePort?'],
   [
     'metallb.io/team',
-    'the annotations there are: metallb.io/address-pool, metallb.io/allow-shared-ip, metallb.io/loadBalancerIPs and 1 more',
+    'available annotations: metallb.io/address-pool, metallb.io/allow-shared-ip, metallb.io/loadBalancerIPs and 1 more',
   ],
   ['metallb.io/ip-allocated-from-pool', ''],
   ['metallb.io/allow-shared-ip', ''],
@@ -108,6 +108,6 @@ for (const [key, hint] of KEYS) {
 
 test('the deprecated annotation warning names the replacement annotation', () => {
   const legacy = { 'metallb.universe.tf/loadBalancerIPs': '192.0.2.1' }
-  assert.match(getFirstMessage(legacy), /write metallb\.io\/loadBalancerIPs$/)
+  assert.match(getFirstMessage(legacy), /use metallb\.io\/loadBalancerIPs instead$/)
   assert.match(getFirstMessage({ ...legacy, 'metallb.io/loadBalancerIPs': '192.0.2.1' }), /counts, so remove this one$/)
 })

@@ -137,7 +137,7 @@ for (const [name, text, expected] of CASES) {
 
 test('check rejects an invalid --pod-network with an error that shows the expected format', async () => {
   await assert.rejects(runCheck([join(ROOT, 'examples')], { ...OPTIONS, podNetwork: ['10.244'] }), (thrown) => {
-    return thrown instanceof OperationalError && /--pod-network "10\.244" is no prefix; write one/.test(thrown.message)
+    return thrown instanceof OperationalError && /invalid --pod-network "10\.244": expected a CIDR such as/.test(thrown.message)
   })
 })
 
@@ -145,7 +145,7 @@ test('check lists at most 100 similar problems and counts the rest', () =>
   withTempFile(buildManifest('IPAddressPool', 'lan', `{addresses: [${'x,'.repeat(150)}]}`), async (file) => {
     const { text } = await runCheck([file], OPTIONS)
     assert.equal(text.match(/\[invalidAddress\]/g)?.length, 100)
-    assert.match(text, /\(and 50 more of this sort in this object\)/)
+    assert.match(text, /\(and 50 more similar problems in this object\)/)
   }))
 
 function runCheckCommand(
@@ -208,10 +208,10 @@ const COMMANDS: readonly (readonly [string, readonly string[], string, number, R
     ['-o', 'xml', '-'],
     '',
     2,
-    /--output is "xml", which is not one of text, json, sarif, github/,
+    /invalid value "xml" for --output: expected one of text, json, sarif, github/,
   ],
-  ['exits with 2 for an unknown flag', ['--fast', '-'], '', 2, /there is no flag --fast/],
-  ['exits with 2 for an invalid --pod-network', ['--pod-network', 'x', '-'], '', 2, /--pod-network "x" is no prefix/],
+  ['exits with 2 for an unknown flag', ['--fast', '-'], '', 2, /unknown flag --fast/],
+  ['exits with 2 for an invalid --pod-network', ['--pod-network', 'x', '-'], '', 2, /invalid --pod-network "x": expected a CIDR/],
   ['prints its usage with --help', ['--help'], '', 0, /^Usage: metallb check/],
 ]
 for (const [name, args, input, status, expectedOutput] of COMMANDS) {
@@ -227,7 +227,7 @@ test('check and simulate both warn about objects in another namespace unless --n
   const input = POOL.replace('lan', 'lan\n  namespace: lb')
   const warnsAboutNamespace = (...args: readonly string[]) => {
     const { stdout } = spawnSync(join(ROOT, 'bin/metallb'), [...args, '-'], { input, encoding: 'utf8' })
-    return /only counts? in metallb-system.*--namespace/.test(stdout)
+    return /only takes? effect in metallb-system.*--namespace/.test(stdout)
   }
   assert.deepEqual([warnsAboutNamespace('check'), warnsAboutNamespace('simulate')], [true, true])
   assert.deepEqual(

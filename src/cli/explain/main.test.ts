@@ -15,7 +15,7 @@ const CASES: [typed: string, namespace: string, meant: string | RegExp][] = [
   ['192.0.2.1', '', 'address 192.0.2.1'],
   ['svc', '', /missing service name; usage: explain service NAME/],
   ['servce web', '', /did you mean service\?/],
-  ['web', '', /"web" cannot be explained; there are service, /],
+  ['web', '', /unknown kind "web"; expected one of: service, /],
 ]
 for (const [input, namespace, expected] of CASES) {
   test(`parseExplainTarget resolves or rejects the arguments "${input}${namespace && ` -n ${namespace}`}"`, () => {

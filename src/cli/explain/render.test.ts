@@ -46,19 +46,19 @@ test('renderExplanation prints the result, then the suggested fix, then the reas
     `service default/web: it has no address: no available IPs: pool lan is
 full: 2 of 2 in use (for 10 min)
 
-WHAT HELPS
+SUGGESTED FIX
 kubectl apply -f - <<'END'
 kind: IPAddressPool
 END
   Check the range first.
-  Verified in a dry run: the Service then has 192.0.2.3, and node-1 announces
-  it.
+  Verified in a dry run: the Service then has 192.0.2.3, and node-1
+  announces it.
 
 POOLS
   ✗ lan: pool lan is full
     and 3 more
 
-WHAT HAPPENED
+HISTORY
   2026-12-21 11:50:00  Failed to allocate IP
 
 ABOUT poolExhausted

@@ -56,15 +56,15 @@ const CASES: [string, Partial<FleetStatusResponse>, string][] = [
     {},
     `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
-SERVICES       1 fine
+SERVICES       1 healthy
   default/shop 203.0.113.10: a serves; b stands by
-CLUSTERS       2 of 2 can be read
+CLUSTERS       2 of 2 reachable
   a  lan: 10.1.0.0/24; any: 203.0.113.10/32
   b  lan: 10.2.0.0/24
-WITNESS        192.0.2.1 answers
+WITNESS        192.0.2.1 is reachable
 FAILOVER
   without a: the remaining clusters have at least as many endpoints
-  without b: nothing changes
+  without b: no impact
 `,
   ],
   [
@@ -110,7 +110,7 @@ FAILOVER
     },
     `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
-SERVICES       1 served by nobody, 2 degraded, 1 fine
+SERVICES       1 unavailable, 2 degraded, 1 healthy
   default/mail: no cluster serves; a has no endpoints
       a has no endpoints, up for 3 d
   default/shop 203.0.113.10: a serves; b cannot be reached
@@ -120,13 +120,13 @@ SERVICES       1 served by nobody, 2 degraded, 1 fine
       a serves at 10.1.0.7 with 3 endpoints, up for 3 d
       b does not serve at 10.2.0.7, down for 3 min
   default/docs docs.example.com: a serves
-CLUSTERS       1 of 2 cannot be read
-  b cannot be read for 4 min
+CLUSTERS       1 of 2 unreachable
+  b is unreachable for 4 min
       cluster b cannot be reached: connect ETIMEDOUT 198.51.100.7:6443
   a  lan: 10.1.0.0/24
-WITNESS        192.0.2.1 answers
+WITNESS        192.0.2.1 is reachable
 FAILOVER
-  without a: nobody can serve default/shop, default/blog and default/docs
+  without a: no cluster can serve default/shop, default/blog and default/docs
 `,
   ],
   [
@@ -154,16 +154,16 @@ FAILOVER
     },
     `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
-SERVICES       3 fine
+SERVICES       3 healthy
   default/shop 203.0.113.10: a serves; b stands by
   default/cdn 203.0.113.10: a and b serve
   default/wiki 203.0.113.10: b serves; a is drained
-CLUSTERS       2 of 2 can be read
+CLUSTERS       2 of 2 reachable
   a  lan: 10.1.0.0/24; any: 203.0.113.10/32
   b  lan: 10.2.0.0/24
 WITNESS        none: a partitioned cluster will assume that the other one has failed
 FAILOVER
-  without a: default/shop has 1 endpoint instead of 3; 1 more has fewer, too
+  without a: default/shop has 1 endpoint instead of 3; 1 more has fewer endpoints
   without b: default/cdn has 3 endpoints instead of 6
 `,
   ],
@@ -173,7 +173,7 @@ FAILOVER
     `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
 SERVICES       none: create a GlobalService
-CLUSTERS       no other: \`kubectl metallb fleet join\` makes them known
+CLUSTERS       no remote clusters: add one with \`kubectl metallb fleet join\`
   a  no pools
 WITNESS        none
 `,
@@ -191,7 +191,7 @@ test('renderFleetStatus shows that an unreachable cluster may still announce, an
   ]
   const services = [{ ...SHOP, serving: ['b'], members, warnings: ['give both a witness'] }]
   const { text } = renderFleetStatus({ ...HEALTHY_FLEET, witness: null, services }, NOW_MS, plain)
-  assert.match(text, /a may still announce\n +b gets traffic with/)
+  assert.match(text, /a may still announce\n +b receives traffic with/)
   assert.match(text, /WITNESS .*\n +default\/shop: give both a witness\n/)
 })
 
@@ -208,9 +208,9 @@ test('renderFleetStatus shows an unreachable cluster as not serving a strict Glo
 })
 
 for (const [code, impact] of [
-  ['noQuorum', 'nobody can serve default/shop'],
-  ['permitNotRequested', 'nobody can serve default/shop'],
-  ['quorumAtRisk', 'nobody can serve default/shop'],
+  ['noQuorum', 'no cluster can serve default/shop'],
+  ['permitNotRequested', 'no cluster can serve default/shop'],
+  ['quorumAtRisk', 'no cluster can serve default/shop'],
   ['clockSkew', 'the remaining clusters have at least as many endpoints'],
 ] as const) {
   test(`renderFleetStatus shows the failover impact for a strict GlobalService whose standby reports ${code}: ${impact}`, () => {

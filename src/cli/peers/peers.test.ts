@@ -34,7 +34,7 @@ test('renderPeersTable lists all peers and the number of suppressed routes', () 
   tor-b   [fd00::2]:1790 in VRF red  external  Active       00:01:05  -            cannot connect to fd00::2: connection refused
   uplink  eth1                       external  noNeighbour  00:01:05  -            no router has been heard on eth1
 
-1 route is held back: metallb peers NAME says which, and why.
+1 route is suppressed; run "metallb peers NAME" for details.
 `,
   )
 })
@@ -54,7 +54,7 @@ const LOST_SESSION_CASES: readonly (readonly [string, object, string, RegExp])[]
     'reconnecting is blocked by BFD',
     { dialBlocker: { reason: 'waitsForBfd', message: 'BFD is not up yet' } },
     'maximum number of prefixes reached; now: BFD is not up yet',
-    /not dialled +BFD is not up yet/,
+    /blocked by +BFD is not up yet/,
   ],
   [
     'no reconnect has been attempted yet',
@@ -78,21 +78,21 @@ test('renderPeerDetails shows an established session with its timers, counters, 
     renderPeerDetails(filterResponseByPeer(RESPONSE, 'tor-a'), NOW_MS),
     `BGP PEER tor-a
   address     10.0.0.1
-  AS          64501, and we are 4200000000
+  AS          64501, local 4200000000
   state       Established for 01:02:03
-  connection  10.0.0.11:40000 to 10.0.0.1:179, dialled by us
-  router ID   10.0.0.1, ours 10.0.0.11
+  connection  10.0.0.11:40000 to 10.0.0.1:179, initiated by us
+  router ID   10.0.0.1, local 10.0.0.11
   families    ipv4
   last error  the hold timer expired (02:00:00 ago)
   routes      2 sent, 1 pending
-  heard       5 routes, 1 withdrawals (all ignored)
+  received    5 routes, 1 withdrawals (all ignored)
   timers      hold 30 s, keepalive 10 s
-  hold time   we offer 90 s, the peer 30 s
-  left        hold 27.5 s, keepalive 7.5 s
+  hold time   local 90 s, remote 30 s
+  remaining   hold 27.5 s, keepalive 7.5 s
 
 CAPABILITIES
-  sent        multiprotocol ipv4 unicast, route refresh, 4-octet AS 4200000000
-  the peer’s  multiprotocol ipv4 unicast, route refresh, hostname tor.example, unknown 200
+  sent      multiprotocol ipv4 unicast, route refresh, 4-octet AS 4200000000
+  received  multiprotocol ipv4 unicast, route refresh, hostname tor.example, unknown 200
 
 MESSAGES
                  SENT  RECEIVED
@@ -101,25 +101,25 @@ MESSAGES
   NOTIFICATION   1     0
   KEEPALIVE      40    41
   ROUTE-REFRESH  0     1
-  not readable         1
-  with a flaw          2
+  malformed            1
+  UPDATE errors        2
 
 BFD
-  profile    fast
-  state      Up for 01:02:03
-  the peer   Up
-  intervals  transmit every 50 ms, detection time 150 ms
-  control    101 packets sent, 100 received
-  echo       4 packets sent, 3 received
-  last down  the detection time has expired (02:00:00 ago)
-  came up    2 up, 1 down
+  profile       fast
+  state         Up for 01:02:03
+  remote state  Up
+  intervals     transmit every 50 ms, detection time 150 ms
+  control       101 packets sent, 100 received
+  echo          4 packets sent, 3 received
+  last down     the detection time has expired (02:00:00 ago)
+  transitions   2 up, 1 down
 
 ROUTES SENT
   PREFIX          NEXT HOP   AS PATH                MED  LOCALPREF  COMMUNITIES
   192.0.2.1/32    10.0.0.11  4200000000 4200000000  50              graceful-shutdown, 65000:100, 64500:1:2
   192.0.2.128/25  10.0.0.11                              200
 
-ROUTES HELD BACK
+ROUTES SUPPRESSED
   PREFIX           REASON
   2001:db8::1/128  the peer did not negotiate this address family (familyNotNegotiated)
 
@@ -129,7 +129,7 @@ ROUTES HELD BACK
 
 test('renderPeerDetails shows why a peer is not connected', () => {
   const text = renderPeerDetails(filterResponseByPeer(RESPONSE, 'uplink'), NOW_MS)
-  assert.match(text, /^ {2}not dialled {2}no router has been heard on eth1 \(noNeighbour\)$/m)
+  assert.match(text, /^ {2}blocked by {2}no router has been heard on eth1 \(noNeighbour\)$/m)
   assert.match(text, /^ROUTES SENT\n {2}none$/m)
   assert.match(
     renderPeerDetails(filterResponseByPeer(RESPONSE, 'tor-b'), NOW_MS),
@@ -147,9 +147,9 @@ test('metallb peers tolerates missing or malformed fields in the response and es
 })
 
 const UNKNOWN: readonly (readonly [string, unknown, string])[] = [
-  ['tor-c', RESPONSE, 'this node has no BGP peer "tor-c"; did you mean tor-a?'],
-  ['leaf', RESPONSE, 'this node has no BGP peer "leaf"; there are tor-a, tor-b, uplink'],
-  ['leaf', { peers: [] }, 'this node has no BGP peer "leaf": no BGPPeer selects this node'],
+  ['tor-c', RESPONSE, 'BGP peer "tor-c" not found on this node; did you mean tor-a?'],
+  ['leaf', RESPONSE, 'BGP peer "leaf" not found on this node; available peers: tor-a, tor-b, uplink'],
+  ['leaf', { peers: [] }, 'BGP peer "leaf" not found on this node: no BGPPeer selects this node'],
 ]
 for (const [name, response, expected] of UNKNOWN) {
   test(`formatUnknownPeerError returns: ${expected}`, () =>
@@ -213,9 +213,9 @@ test("metallb peers -o json prints the speaker's response, filtered to one peer 
 })
 
 const FAILURES: readonly (readonly [string, readonly string[], AdminApiHandlers | null, number, RegExp])[] = [
-  ['an unknown peer', ['tor-c'], HANDLERS, 1, /^metallb peers: this node has no BGP peer "tor-c"; did you/],
-  ['a speaker that is still starting', [], null, 2, /^metallb peers: the speaker says: this is still starting/],
-  ['an unknown output format', ['-o', 'xml'], HANDLERS, 2, /which is not one of table, json/],
+  ['an unknown peer', ['tor-c'], HANDLERS, 1, /^metallb peers: BGP peer "tor-c" not found on this node; did you/],
+  ['a speaker that is still starting', [], null, 2, /^metallb peers: the speaker responded: the daemon is still starting/],
+  ['an unknown output format', ['-o', 'xml'], HANDLERS, 2, /expected one of table, json/],
 ]
 for (const [name, args, documents, expected, expectedError] of FAILURES) {
   test(`metallb peers exits with ${expected} and writes only to stderr for ${name}`, async () => {

@@ -27,11 +27,11 @@ test('metallb prefix-list reads pools from stdin and prints a BIRD prefix set', 
 
 /** These inputs must fail, because an incomplete list would make routers reject addresses that are in use. */
 const ERROR_CASES: readonly (readonly [string, readonly object[], RegExp])[] = [
-  ['manifests without a pool', [], /there is no IPAddressPool/],
+  ['manifests without a pool', [], /no IPAddressPool found/],
   [
     'an invalid pool',
     [buildObject('IPAddressPool', { addresses: ['192.0.2.0/28', '192.0.2.300/32'] })],
-    /^metallb prefix-list: IPAddressPool lan spec.addresses\[1\]: .* \(metallb check shows all that is wrong\)\n$/,
+    /^metallb prefix-list: IPAddressPool lan spec.addresses\[1\]: .* \(run "metallb check" to list all problems\)\n$/,
   ],
   [
     'pools that no BGPAdvertisement selects',

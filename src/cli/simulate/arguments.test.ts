@@ -66,17 +66,17 @@ test('parseSimulateArguments parses every option', () => {
 
 const ERROR_CASES: readonly (readonly [string, string, RegExp])[] = [
   ['an empty command line', '', /^expected PATH\.\.\., got none$/],
-  ['a missing path before --then', '--then a', /^name a file or a directory/],
-  ['an unknown flag', 'a --foo', /^there is no flag --foo$/],
+  ['a missing path before --then', '--then a', /^you must specify a manifest file, a directory/],
+  ['an unknown flag', 'a --foo', /^unknown flag --foo$/],
   ['a flag without its value', 'a --namespace', /^--namespace needs a value/],
-  ['an unknown output format', 'a -o yaml', /^--output is "yaml", which is not one of json, table$/],
-  ['--delete in the first step', 'a --delete Node/n', /^--delete belongs to a --then/],
-  ['an empty --then step', 'a --then --then b', /^--then needs a file/],
-  ['stdin specified twice', '- --then -', /^- is named twice/],
+  ['an unknown output format', 'a -o yaml', /^invalid value "yaml" for --output: expected one of json, table$/],
+  ['--delete in the first step', 'a --delete Node/n', /^--delete must follow a --then/],
+  ['an empty --then step', 'a --then --then b', /^--then must be followed by a file/],
+  ['stdin specified twice', '- --then -', /^"-" \(stdin\) may be specified only once/],
   [
     '--delete of an unsupported kind',
     'a --then --delete Deployment/x/y',
-    /"Deployment" is no kind that decides anything/,
+    /unsupported kind "Deployment"/,
   ],
   [
     '--delete of a namespaced object without a namespace',
@@ -87,7 +87,7 @@ const ERROR_CASES: readonly (readonly [string, string, RegExp])[] = [
   [
     '--networks without a prefix length',
     'a --networks n1=10.0.0.1',
-    /^--networks: "10\.0\.0\.1" is no network; expected/,
+    /^--networks: invalid CIDR "10\.0\.0\.1"; expected/,
   ],
   ['--interfaces without a node name', 'a --interfaces eth0', /^--interfaces eth0: expected NODE=eth0,eth1/],
 ]

@@ -56,7 +56,7 @@ test("metallb simulate never allocates a Node's address or the network address o
 
 const USAGE_ERRORS: readonly (readonly [string, readonly string[], RegExp])[] = [
   ['a missing path', [], /^metallb simulate: expected PATH\.\.\., got none\n/],
-  ['an unknown flag', ['steps.yaml', '--foo'], /^metallb simulate: there is no flag --foo\n/],
+  ['an unknown flag', ['steps.yaml', '--foo'], /^metallb simulate: unknown flag --foo\n/],
   [
     'a file that does not exist',
     ['nowhere.yaml'],
@@ -70,12 +70,12 @@ const USAGE_ERRORS: readonly (readonly [string, readonly string[], RegExp])[] = 
   [
     'an unknown node in --speakers',
     ['announcing.yaml', '--speakers', 'n9'],
-    /^metallb simulate: --speakers n9: there is no such Node/,
+    /^metallb simulate: --speakers n9: Node not found/,
   ],
   [
     'an unknown node in --interfaces',
     ['steps.yaml', '--interfaces', 'n9=eth0'],
-    /--interfaces n9: there is no such Node/,
+    /--interfaces n9: Node not found/,
   ],
 ]
 

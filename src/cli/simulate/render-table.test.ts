@@ -30,7 +30,7 @@ test('simulate -o table starts with the changes made by a --then step', async ()
   const [changes, services, pools] = text.split('\n\n')
   assert.deepEqual(changes?.split('\n'), [
     'CHANGES',
-    '  SERVICE        WHAT     BEFORE     AFTER',
+    '  SERVICE        CHANGE   BEFORE     AFTER',
     '  default/first  address  192.0.2.1  (no Service)',
     '  default/waits  address  none       192.0.2.1',
     '  default/waits  l2Node   none       192.0.2.1 on node-1',
@@ -42,7 +42,7 @@ test('simulate -o table starts with the changes made by a --then step', async ()
 test('simulate -o table shows problems, allocation errors, BGP routes and Layer 2 nodes', async () => {
   const invalid = await simulateAsTable(join(CONTRACT_DIR, 'invalid.yaml'))
   assert.match(invalid, /error .*invalid\.yaml:13 BGPPeer tor spec\.bfdProfile: .* \(unknownBfdProfile\)/)
-  assert.match(invalid, /HELD BACK\n {2}nothing is announced by BGP, because of an error\n/)
+  assert.match(invalid, /NOT APPLIED\n {2}nothing is announced by BGP, because of an error\n/)
   const full = await simulateAsTable(join(CONTRACT_DIR, 'allocation.yaml'))
   assert.match(full, /refused +poolExhausted: no available IPs/)
   assert.match(full, /1 of more than can be used/)
@@ -58,7 +58,7 @@ test('simulate -o table never prints escape sequences from a manifest', async ()
   const file = join(tempDir, 'hostile.yaml')
   writeFileSync(file, 'apiVersion: "x\\e[31m/v1"\nkind: "Red\\e[31m"\nmetadata: { name: a }\n')
   const text = await simulateAsTable(file)
-  assert.match(text, /Not looked at/)
+  assert.match(text, /Ignored objects/)
   assert.ok(!text.includes('\u001b'))
 })
 
@@ -72,7 +72,7 @@ test('simulate -o table shows the announcing node as unknown without EndpointSli
   const unknown = 'unknown (no EndpointSlices in these files)'
   assert.deepEqual(await announced(formatL2AdYaml()), unknown)
   assert.deepEqual(await announced(formatBgpAdYaml(), formatPeerYaml()), unknown)
-  const notAnnounced = 'by nobody: bgp notOwner, layer2 notOwner'
+  const notAnnounced = 'not announced: bgp notOwner, layer2 notOwner'
   assert.deepEqual(await announced(), notAnnounced)
   assert.deepEqual(await announced(formatL2AdYaml(), formatEndpointSliceYaml('other', 'node-1')), notAnnounced)
 })
@@ -96,7 +96,7 @@ test('simulate -o table shows the address that a GlobalService assigns, and Laye
   const invalid = await simulateAsTable(file)
   assert.match(invalid, /error .*GlobalService web spec\.address: .* \(schema\)/)
   assert.match(invalid, /default\/web {2}192\.0\.2\.0 /)
-  assert.doesNotMatch(invalid, /HELD BACK/)
+  assert.doesNotMatch(invalid, /NOT APPLIED/)
 })
 
 test('simulate -o table reports a pool with template placeholders as skipped rather than missing', async () => {

@@ -73,7 +73,7 @@ const CASES: [string, Partial<StatusResponse>, string][] = [
   [
     'renderClusterStatus prints one summary line per section for a healthy cluster',
     {},
-    `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
+    `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
 SERVICES       1 Announced
 BGP SESSIONS   1 of 1 established
@@ -107,9 +107,9 @@ POOLS
         },
       ],
     },
-    `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
+    `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
-CLUSTER        1 thing to mend
+CLUSTER        1 problem
       a kind is left (obsoleteKind)
       run:
         kubectl delete crd x
@@ -119,7 +119,7 @@ SERVICES       1 Pending, 1 Announced
 BGP SESSIONS   0 of 1 established
   node-1; BGPPeer tor; 2 Services: a/b, a/c
       it is down (noSession)
-CONFIGURATION  held back by errors
+CONFIGURATION  not applied because of errors
   the last valid pools stay in use
 NODES          1 of 1 can announce
 POOLS
@@ -135,7 +135,7 @@ POOLS
         { service: 'default/x', address: '', traffic: '', message: '' },
       ],
     },
-    `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
+    `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
 SERVICES       1 Standby
 CLUSTERS       share 2 Services
@@ -150,7 +150,7 @@ POOLS
   [
     'renderClusterStatus lists the checks that could not run',
     { unchecked: ['the events of the cluster could not be read'], sessions: [] },
-    `metallb-ts 1.0.0, led by controller-a, 2026-12-21 12:00:00 UTC
+    `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
 SERVICES       1 Announced
 NODES          1 of 1 can announce

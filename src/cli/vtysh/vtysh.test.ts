@@ -129,7 +129,7 @@ test('vtysh "show ip bgp" lists the advertised routes', () => {
     renderCommand('show ip bgp'),
     `Routes advertised to peers. Routes received from peers are ignored.
 
-Network         Next Hop   Metric  LocPrf  Path                     Communities                              Told to
+Network         Next Hop   Metric  LocPrf  Path                     Communities                              Advertised to
 192.0.2.1/32    10.0.0.11  50              4200000000 4200000000 i  graceful-shutdown, 65000:100, 64500:1:2  tor-a
 192.0.2.128/25  10.0.0.11          200     i                                                                 tor-a
 
@@ -199,14 +199,14 @@ test('vtysh "show bgp neighbors json" reports session state and counters with FR
 })
 
 test('vtysh "show bgp neighbors NEIGHBOR advertised-routes" lists the routes sent to that neighbor', () => {
-  assert.match(renderCommand('show bgp neighbors tor-a advertised-routes'), /^Routes told to 10\.0\.0\.1$/m)
+  assert.match(renderCommand('show bgp neighbors tor-a advertised-routes'), /^Routes advertised to 10\.0\.0\.1$/m)
   const output = renderCommandJson('show bgp neighbors 10.0.0.1 advertised-routes')
   assert.equal(getNestedField(output, 'totalPrefixCounter'), 2)
   assert.equal(getNestedField(renderCommandJson('show bgp neighbors eth1 advertised-routes'), 'totalPrefixCounter'), 0)
 })
 
 test('vtysh rejects an unknown neighbor and lists the available ones', () => {
-  const message = /BGP neighbor "10\.0\.0\.9" not found on this node; there are 10\.0\.0\.1, fd00::2, eth1/
+  const message = /BGP neighbor "10\.0\.0\.9" not found on this node; available neighbors: 10\.0\.0\.1, fd00::2, eth1/
   assert.throws(() => renderCommand('show bgp neighbors 10.0.0.9'), message)
 })
 
@@ -280,7 +280,7 @@ test("vtysh on a controller prints each node's planned routes and labels them as
   )
   assert.throws(
     () => renderCommand('show bgp summary', PLAN),
-    /a controller has no sessions: ask vtysh in the container of a speaker/,
+    /the controller has no BGP sessions .*; run vtysh in a speaker container/,
   )
 })
 
@@ -337,7 +337,7 @@ test('metallb vtysh forwards "debug" and "no debug" to the speaker and prints it
   assert.deepEqual([on.status, on.stdout], [0, 'debug logging for BGP peer tor-a is now enabled\n'])
   const off = await runVtysh(['-c', 'no debug bgp neighbor 10.0.0.9'], { ...SPEAKER, debugCalls })
   assert.deepEqual([off.status, off.stdout], [1, ''])
-  assert.match(off.stderr, /^vtysh: the speaker says: there is no BGP peer "10\.0\.0\.9" on this node\n$/)
+  assert.match(off.stderr, /^vtysh: the speaker responded: there is no BGP peer "10\.0\.0\.9" on this node\n$/)
   assert.deepEqual(debugCalls, [
     ['10.0.0.1', true],
     ['10.0.0.9', false],

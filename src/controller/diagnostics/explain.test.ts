@@ -66,7 +66,7 @@ const SUMMARY_CASES: [string, string, boolean, RegExp][] = [
   ['service', 'shop/bb', false, /did you mean shop\/b\?$|there are shop\/a and shop\/b$/],
   ['address', '192.0.2.1', true, /^it is of pool lan, and shop\/a has it$/],
   ['address', '192.0.2.9', true, /^it is in no pool, and no Service has it$/],
-  ['address', '192.0.2', false, /^"192\.0\.2" is no IP address$/],
+  ['address', '192.0.2', false, /^"192\.0\.2" is not an IP address$/],
   ['pool', 'lan', true, /^1 of 1 IPv4 addresses in use$/],
   [
     'pool',
@@ -182,7 +182,7 @@ const SKIPPED_NODE_CASES: [string, object, LinkFindings, string | null, string[]
       'null node-1: comes first by the hash, but node-2 answers, as --l2-failback allows',
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
-    { calmFlag: '--l2-failback' },
+    { failbackFlag: '--l2-failback' },
   ],
   [
     'has no carrier',
@@ -266,7 +266,7 @@ const UNHANDLED_CASES: [
     'a Service of another class that has no address',
     CLASS('example.org/lb'),
     {},
-    /no other program has given it an/,
+    /no other controller has assigned it an/,
     [],
   ],
 ]
@@ -285,7 +285,7 @@ for (const [name, spec, annotations, summary, codes] of UNHANDLED_CASES) {
 
 test('explain lists the reservation annotation among the requests of a Service', async () => {
   const objects = [...OBJECTS, buildService('c', { 'ipam.metallb.io/reservation': 'door' })]
-  assert.match(String(listFacts(await runExplain('service', 'c', { objects }))[0]), /asks for \S+reservation: door/)
+  assert.match(String(listFacts(await runExplain('service', 'c', { objects }))[0]), /requests \S+reservation: door/)
 })
 
 const OUTSIDE: [kind: string, name: string, pools: string, announcer: string, isReported: boolean][] = [

@@ -38,12 +38,12 @@ test('status, explain address and the UI show retained addresses, reserved addre
   const sources = { view: controller.view, cluster: NOOP_CLUSTER_READER, leader: () => null, nowMs: 0 }
   const status = await buildStatusResponse(sources)
   const [retained, reserved] = [
-    'kept for shop/web until 2126-01-01T01:00:00Z',
+    'retained for shop/web until 2126-01-01T01:00:00Z',
     'reserved for namespace edge by AddressReservation door',
   ]
 
   const output = JSON.stringify(renderClusterStatus(status, { width: 200, paint: (_, text) => text }))
-  for (const line of [`192.0.2.1 is ${retained}`, `192.0.2.2 is ${reserved}`, 'no pool hands out 203.0.113.1'])
+  for (const line of [`192.0.2.1 is ${retained}`, `192.0.2.2 is ${reserved}`, 'no pool can assign 203.0.113.1'])
     assert.ok(output.includes(line), output)
   assert.deepEqual(status.findings.find(({ code }) => code === 'invalidReservation')?.concerns, [
     'AddressReservation astray',

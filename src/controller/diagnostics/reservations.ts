@@ -13,7 +13,7 @@ export function buildReservationRows({
 }: ControllerView['reservationStore']): readonly ReservationStatusRow[] {
   const reserved = Array.from(reservations, ([name, { reservation, status }]) => {
     const { addresses, service, namespaces } = reservation
-    const owner = service || (namespaces.length === 0 ? 'nobody' : `namespace ${formatList(namespaces)}`)
+    const owner = service || (namespaces.length === 0 ? 'no Service' : `namespace ${formatList(namespaces)}`)
     const holder = getNestedString(status, 'service')
     const use =
       holder === '' ? '' : `; ${holder} has had it since ${getNestedString(status, 'since').replace(/\.\d+/, '')}`

@@ -141,7 +141,7 @@ test("the leader's Pod name is parsed from the Lease holder identity", () => {
 })
 
 const formatConflictMessage = (ip: string) =>
-  `station 02:00:00:00:00:01 on interface eth0 of node "n1" claims the address ${ip} as well: take the address out of the pool, and give the Service another one`
+  `host 02:00:00:00:00:01 on interface eth0 of node "n1" claims the address ${ip} as well: take the address out of the pool, and give the Service another one`
 const buildConflictEvent = (name: string, lastTimestamp: string, address = '192.0.2.10') => ({
   metadata: {
     annotations: buildConflictAnnotations({ address, mac: '02:00:00:00:00:01', interface: 'eth0', node: 'n1' }),

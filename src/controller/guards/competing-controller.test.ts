@@ -75,5 +75,5 @@ test('CompetingControllerGuard does one lookup for 1,000 Services yielded togeth
   for (let index = 0; index < 3000; index++) guard.onOverwritten(`default/${index % 1000}`, SERVICE)
   await clock.advance(2000)
   assert.deepEqual([lookups(), happened.length], [1, 2000])
-  assert.match(happened[1] ?? '', /: another program keeps changing/)
+  assert.match(happened[1] ?? '', /: another controller keeps changing/)
 })

@@ -40,7 +40,7 @@ const CASES: readonly TestCase[] = [
     name: 'waits while the FRR Pod of an excluded node is terminating',
     frr: ['a b c', 'c'],
     speakers: { a: 'old', b: 'old', c: 'new' },
-    step: 'wait: the FRR of c is ending',
+    step: 'wait: the FRR Pod on c is terminating',
   },
   {
     name: 'waits while the speaker of an excluded node is not ready',

@@ -77,7 +77,7 @@ test('removeLegacyFrr excludes one node at a time, waits for its sessions, and t
   await clock.advance(25_000)
   await finished
   assert.deepEqual(api.done, [...Array<string>(3).fill(`PATCH ${NAME}`), ...CLEANUP_REQUESTS])
-  assert.match(lines.at(-1) ?? '', /all have left/)
+  assert.match(lines.at(-1) ?? '', /removed from all nodes/)
 })
 
 test('removeLegacyFrr does not wait between nodes if there are no BGPPeers', async () => {

@@ -158,7 +158,7 @@ test('the unknownLabel warning suggests a similar label key or lists the existin
   )
   assert.match(
     getUnknownLabelMessage(selectRack('west')) ?? '',
-    /no Node has label rack=west; the values there are: r1$/,
+    /no Node has label rack=west; available values: r1$/,
   )
 })
 

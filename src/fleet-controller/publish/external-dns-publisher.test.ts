@@ -81,7 +81,7 @@ function createFixture(writeError?: Pick<KubeErrorDetails, 'code' | 'status'>, f
     api,
     local: {
       globalServices: new Map(['shop', 'new'].map((name) => [`default/${name}`, buildGlobalService(name)])),
-      service: () => null,
+      getService: () => null,
     },
     annotationPrefix: 'external-dns.kubernetes.io/',
     hasWitness: false,

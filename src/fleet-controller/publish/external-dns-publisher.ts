@@ -26,7 +26,7 @@ import type { TrafficPublisher } from './publisher.ts'
 
 export type ExternalDnsPublisherOptions = Readonly<{
   api: KubeApi
-  local: Pick<LocalClusterCache, 'globalServices' | 'service'>
+  local: Pick<LocalClusterCache, 'globalServices' | 'getService'>
   /** Prefix of the annotations that ExternalDNS reads. */
   annotationPrefix: string
   hasWitness: boolean

@@ -27,7 +27,7 @@ function createFixture(...initialPods: readonly Pod[]) {
   return { clock, set, state, syncers }
 }
 
-const NONE = 'none of its Pods runs'
+const NONE = 'none of its Pods is running'
 const CASES: readonly (readonly [name: string, warning: string, ...pods: Pod[]])[] = [
   ['reports no failure if all Pods work', '', [READY, ''], [UNREADY, '']],
   ['reports the failure of a ready Pod', 'Pod p1 (10.0.0.1): no', [READY, ''], [READY, 'no']],

@@ -80,7 +80,7 @@ const CASES: readonly (readonly [string, string, Handler, string, RegExp])[] = [
     'ipaddresspools',
     createErrorHandler(403),
     'credentialsRefused',
-    /does not let us read .+: no \(status 403\)$/,
+    /denied access to its .+: no \(status 403\)$/,
   ],
   [
     'listing pools fails with status 500',
@@ -94,7 +94,7 @@ const CASES: readonly (readonly [string, string, Handler, string, RegExp])[] = [
     'ipaddresspools',
     () => {},
     'clusterUnreachable',
-    /cannot be read: nothing came for 1 s$/,
+    /cannot be read: no data received for 1 s$/,
   ],
   [
     'the list of pools never ends',
