@@ -240,7 +240,14 @@ export class GlobalServiceReconciler {
     const publishProblems = publishers.flatMap((publisher) => publisher.getProblem(key) ?? [])
     const isConfirmed =
       !probed.has(self) || (prober.getHistory(formatMemberKey(key, self))?.health ?? 'unknown') !== 'unknown'
-    statusWriter.write(key, { evaluation, object, service: local.getService(key), problems, publishProblems, isConfirmed })
+    statusWriter.write(key, {
+      evaluation,
+      object,
+      service: local.getService(key),
+      problems,
+      publishProblems,
+      isConfirmed,
+    })
     return this.#setProbed(key, probed)
   }
 

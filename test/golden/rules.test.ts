@@ -70,14 +70,21 @@ test('applyMutant requires the search text to occur exactly once', () => {
 })
 
 describe('MutationSandbox', () => {
-  const mutant = { file: 'src/ipam/pool-usage.ts', find: 'export class PoolUsage {', replace: 'export class PoolUsage {' }
+  const mutant = {
+    file: 'src/ipam/pool-usage.ts',
+    find: 'export class PoolUsage {',
+    replace: 'export class PoolUsage {',
+  }
 
   test('reports a mutant that changes nothing as surviving', async () => {
     assert.equal(await runMutant(mutant), null)
   })
 
   test('reports a mutant that triggers an assertion as caught', async () => {
-    assert.equal(await runMutant({ ...mutant, find: 'this.#free.markUsed(position)', replace: 'void position' }), 'deleted')
+    assert.equal(
+      await runMutant({ ...mutant, find: 'this.#free.markUsed(position)', replace: 'void position' }),
+      'deleted',
+    )
   })
 
   test('rejects a mutant with a syntax error instead of reporting it as caught', async () => {

@@ -36,7 +36,12 @@ type Fixture = Readonly<{
 
 const CASES: [name: string, Fixture, expected: RegExp, requests: number][] = [
   ['returns null before any speaker has reported', { sketch: L2 }, /^$/, 0],
-  ['returns the reason that a speaker reports', { sketch: L2, reported: 'noEndpoints' }, /^noEndpoints from the speaker$/, 0],
+  [
+    'returns the reason that a speaker reports',
+    { sketch: L2, reported: 'noEndpoints' },
+    /^noEndpoints from the speaker$/,
+    0,
+  ],
   [
     'ignores the report of a speaker that no longer runs',
     { sketch: L2, reported: 'noEndpoints', running: ['b'] },
