@@ -71,7 +71,12 @@ const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionForwa
   ['l2', { ingress: [IPV6] }, ALL, /^not kept for 2001:db8::1 if they reach a, b, c and 2 more, /],
   ['l2', {}, { ...ALL, disabledNodes: ['b'] }, /^kept for TCP.*;not kept if they reach b,/],
   ['l2', { externalTrafficPolicy: 'Local' }, { ...ALL, disabledNodes: ['b'] }, /^kept for TCP[^;]*$/],
-  ['bgp', { externalTrafficPolicy: 'Local' }, ALL, /^kept for TCP: a node forwards unknown connections to the other announcing nodes/],
+  [
+    'bgp',
+    { externalTrafficPolicy: 'Local' },
+    ALL,
+    /^kept for TCP: a node forwards unknown connections to the other announcing nodes/,
+  ],
   ['bgp', {}, ALL, /^kept only in part: 5 nodes announce/],
 ]
 for (const [protocol, fields, summary, expected] of CASES) {

@@ -79,7 +79,9 @@ for (const [address, description] of REJECTED) {
     const { violation, ...others } = filterAddresses(address, buildAllowlist())
     assert.deepEqual(others, { addresses: '', probeAddresses: '' })
     assert.ok(
-      violation?.message.includes(`, which is ${description}, so no traffic is sent there; if the address is correct, add it to `),
+      violation?.message.includes(
+        `, which is ${description}, so no traffic is sent there; if the address is correct, add it to `,
+      ),
     )
     const wide = filterAddresses(address, buildAllowlist('0.0.0.0/0 ::/0', '0.0.0.0/0 ::/0'))
     assert.deepEqual(

@@ -405,7 +405,10 @@ test('metallb check reports the line and suggests a missing --- for two objects 
       duplicates.map(({ line }) => line),
       [`${pool}---\n${advertisement}`.split('\n').length],
     )
-    assert.match(duplicates[0]?.message ?? '', /apiVersion, kind, metadata, spec appear more than once.*is `---` missing\?/)
+    assert.match(
+      duplicates[0]?.message ?? '',
+      /apiVersion, kind, metadata, spec appear more than once.*is `---` missing\?/,
+    )
     const simulation = await runSimulate(file)
     const { pools }: { pools: { name: string }[] } = JSON.parse(simulation.text)
     assert.deepEqual(

@@ -137,7 +137,10 @@ for (const [name, text, expected] of CASES) {
 
 test('check rejects an invalid --pod-network with an error that shows the expected format', async () => {
   await assert.rejects(runCheck([join(ROOT, 'examples')], { ...OPTIONS, podNetwork: ['10.244'] }), (thrown) => {
-    return thrown instanceof OperationalError && /invalid --pod-network "10\.244": expected a CIDR such as/.test(thrown.message)
+    return (
+      thrown instanceof OperationalError &&
+      /invalid --pod-network "10\.244": expected a CIDR such as/.test(thrown.message)
+    )
   })
 })
 
@@ -211,7 +214,13 @@ const COMMANDS: readonly (readonly [string, readonly string[], string, number, R
     /invalid value "xml" for --output: expected one of text, json, sarif, github/,
   ],
   ['exits with 2 for an unknown flag', ['--fast', '-'], '', 2, /unknown flag --fast/],
-  ['exits with 2 for an invalid --pod-network', ['--pod-network', 'x', '-'], '', 2, /invalid --pod-network "x": expected a CIDR/],
+  [
+    'exits with 2 for an invalid --pod-network',
+    ['--pod-network', 'x', '-'],
+    '',
+    2,
+    /invalid --pod-network "x": expected a CIDR/,
+  ],
   ['prints its usage with --help', ['--help'], '', 0, /^Usage: metallb check/],
 ]
 for (const [name, args, input, status, expectedOutput] of COMMANDS) {

@@ -214,7 +214,13 @@ test("metallb peers -o json prints the speaker's response, filtered to one peer 
 
 const FAILURES: readonly (readonly [string, readonly string[], AdminApiHandlers | null, number, RegExp])[] = [
   ['an unknown peer', ['tor-c'], HANDLERS, 1, /^metallb peers: BGP peer "tor-c" not found on this node; did you/],
-  ['a speaker that is still starting', [], null, 2, /^metallb peers: the speaker responded: the daemon is still starting/],
+  [
+    'a speaker that is still starting',
+    [],
+    null,
+    2,
+    /^metallb peers: the speaker responded: the daemon is still starting/,
+  ],
   ['an unknown output format', ['-o', 'xml'], HANDLERS, 2, /expected one of table, json/],
 ]
 for (const [name, args, documents, expected, expectedError] of FAILURES) {

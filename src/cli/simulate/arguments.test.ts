@@ -73,11 +73,7 @@ const ERROR_CASES: readonly (readonly [string, string, RegExp])[] = [
   ['--delete in the first step', 'a --delete Node/n', /^--delete must follow a --then/],
   ['an empty --then step', 'a --then --then b', /^--then must be followed by a file/],
   ['stdin specified twice', '- --then -', /^"-" \(stdin\) may be specified only once/],
-  [
-    '--delete of an unsupported kind',
-    'a --then --delete Deployment/x/y',
-    /unsupported kind "Deployment"/,
-  ],
+  ['--delete of an unsupported kind', 'a --then --delete Deployment/x/y', /unsupported kind "Deployment"/],
   [
     '--delete of a namespaced object without a namespace',
     'a --then --delete Service/x',

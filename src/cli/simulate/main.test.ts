@@ -72,11 +72,7 @@ const USAGE_ERRORS: readonly (readonly [string, readonly string[], RegExp])[] = 
     ['announcing.yaml', '--speakers', 'n9'],
     /^metallb simulate: --speakers n9: Node not found/,
   ],
-  [
-    'an unknown node in --interfaces',
-    ['steps.yaml', '--interfaces', 'n9=eth0'],
-    /--interfaces n9: Node not found/,
-  ],
+  ['an unknown node in --interfaces', ['steps.yaml', '--interfaces', 'n9=eth0'], /--interfaces n9: Node not found/],
 ]
 
 for (const [name, args, expected] of USAGE_ERRORS) {

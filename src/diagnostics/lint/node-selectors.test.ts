@@ -156,10 +156,7 @@ test('the unknownLabel warning suggests a similar label key or lists the existin
     getUnknownLabelMessage({ nodeSelectors: [{ matchLabels: { raack: 'r1' } }] }) ?? '',
     /no Node has a label raack; did you mean rack\?$/,
   )
-  assert.match(
-    getUnknownLabelMessage(selectRack('west')) ?? '',
-    /no Node has label rack=west; available values: r1$/,
-  )
+  assert.match(getUnknownLabelMessage(selectRack('west')) ?? '', /no Node has label rack=west; available values: r1$/)
 })
 
 test('the ineffectiveExclusion warning explains why the Nodes are still selected', () => {

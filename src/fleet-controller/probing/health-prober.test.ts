@@ -62,7 +62,10 @@ test('MemberHealthProber marks a member down after three failed probes, one inte
   assert.deepEqual(more, [])
   assert.equal(down - first, 10_000)
   const { health, reason } = prober.getHistory('member-0') ?? {}
-  assert.deepEqual({ health, reason }, { health: 'down', reason: `'${INVALID_ADDRESS}' is not an IP address with a port` })
+  assert.deepEqual(
+    { health, reason },
+    { health: 'down', reason: `'${INVALID_ADDRESS}' is not an IP address with a port` },
+  )
 })
 
 test('MemberHealthProber probes within seconds of adding a member with a 1 h interval, and of shortening the interval', async () => {
