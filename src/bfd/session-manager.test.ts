@@ -247,7 +247,7 @@ for (const operation of ['socket', 'session'] as const) {
     assert.deepEqual([lines.length, fastPath.open.length, sessions.isUp('p')], [1, 0, false])
     assert.match(
       lines[0] ?? '',
-      /cannot open the BFD session with 192\.0\.2\.2 by eth0: the port is taken; .* every 5 s/,
+      /cannot open the BFD session with 192\.0\.2\.2 via eth0: the port is taken; .* every 5 s/,
     )
     const [view] = [...sessions.listStatuses()]
     assert.deepEqual([view?.state, view?.error, view?.counters.controlIn], ['Down', 'the port is taken', 0])
@@ -345,7 +345,7 @@ test('BFD session falls back to control packets if the fast path cannot send ech
   receive({ ...ECHO_ACCEPTED, final: true })
   assert.deepEqual([reports, [...sessions.listStatuses()][0]?.detectMs], [['up p'], 300])
   assert.equal(findLogLines('bfdNoEcho').length, 1)
-  assert.match(findLogLines('bfdNoEcho')[0] ?? '', /does without echoes: CAP_NET_RAW is missing/)
+  assert.match(findLogLines('bfdNoEcho')[0] ?? '', /BFD echo with .* is disabled: CAP_NET_RAW is missing/)
 })
 
 test('BfdSessionManager demultiplexes packets without Your Discriminator between two sessions to one peer', () => {

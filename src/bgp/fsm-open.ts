@@ -52,7 +52,7 @@ export function onConnected(session: BgpFsmSession, id: number): BgpFsmStep {
   if (session.dialling !== id) return [session, [closeConnection(id)]]
   const next: BgpFsmSession = { ...session, dialling: null }
   if (session.colliding !== null) return [next, [closeConnection(id)]]
-  const connection: BgpConnectionRef = { id, initiator: 'us' }
+  const connection: BgpConnectionRef = { id, initiator: 'local' }
   return session.state === 'Connect'
     ? openPrimaryConnection(next, connection, [disarmTimers('connectRetry')])
     : openCollidingConnection(next, connection, [])
@@ -243,7 +243,7 @@ function winsCollision(
   // A speaker that opens a second connection has abandoned its first.
   if (connection.initiator === other.initiator) return connection.id > other.id
   const isHigher = config.routerId === peerRouterId ? config.localAsn > peerAsn : config.routerId > peerRouterId
-  return connection.initiator === (isHigher ? 'us' : 'peer')
+  return connection.initiator === (isHigher ? 'local' : 'peer')
 }
 
 function buildCollisionNotification(): NotificationMessage {
@@ -264,7 +264,7 @@ function establish(session: BgpFsmSession, connection: BgpConnectionRef): BgpFsm
       ...(dialling === null ? [] : [closeConnection(dialling)]),
       negotiated.holdMs === 0 ? disarmTimers('hold') : armTimer('hold', negotiated.holdMs),
       armTimer('sendHold', computeSendHoldMs(negotiated.holdMs)),
-      armTimer('settled', STABLE_SESSION_MS),
+      armTimer('stable', STABLE_SESSION_MS),
       ...(stale.length > 0 ? [armTimer('stale', STALE_ROUTES_TIMEOUT_MS)] : []),
       ...(stale.length === 0 && session.stale.length > 0 ? [disarmTimers('stale')] : []),
       { type: 'established', negotiated },

@@ -186,7 +186,7 @@ function listExpectedTimers({
     case 'OpenConfirm':
       return [...new Set<BgpTimerName>(['hold', ...live]), ...other]
     case 'Established':
-      return [...live, 'sendHold', 'settled', ...other]
+      return [...live, 'sendHold', 'stable', ...other]
   }
 }
 
@@ -206,8 +206,8 @@ for (const passive of [false, true]) {
         assert.equal(responses.length, event.type === 'accepted' ? 1 : 0)
         session = next
         // The `settled` timer expires once per session and is irrelevant afterwards.
-        if (session.state === 'Established' && event.type === 'expired' && event.timer === 'settled')
-          env.armed.add('settled')
+        if (session.state === 'Established' && event.type === 'expired' && event.timer === 'stable')
+          env.armed.add('stable')
         assertInvariants(session, env)
         reached.add(`${session.state}${session.colliding === null ? '' : ' and another'}`)
       }

@@ -17,7 +17,7 @@ import { type BgpTimerName, DIAL_RETRY_MS } from './timers.ts'
 export type BgpState = 'Idle' | 'Connect' | 'Active' | 'OpenSent' | 'OpenConfirm' | 'Established'
 
 /** Identifies a TCP connection with the BGP peer and the side that initiated it. A session never reuses an ID. */
-export type BgpConnectionRef = Readonly<{ id: number; initiator: 'us' | 'peer' }>
+export type BgpConnectionRef = Readonly<{ id: number; initiator: 'local' | 'peer' }>
 
 /** Complete state of the BGP state machine for one peer. */
 export type BgpFsmSession = Readonly<{
@@ -51,11 +51,11 @@ export type BgpFsmSession = Readonly<{
   /** Address families whose routes a restarting peer has not re-advertised yet. */
   stale: readonly AddressFamily[]
   /**
-   * BFD status since the peer's graceful restart began. `noReport`: BFD has reported nothing. `back`: BFD is Up again,
+   * BFD status since the peer's graceful restart began. `noReport`: BFD has reported nothing. `recovered`: BFD is Up again,
    * so a later loss indicates a path failure. `silent`: BFD went down on the re-established session, possibly because
    * of the restart.
    */
-  bfd: 'unheard' | 'back' | Readonly<{ silent: string }>
+  bfd: 'noReport' | 'recovered' | Readonly<{ silent: string }>
 }>
 
 /**
@@ -88,7 +88,7 @@ export type BgpFsmEvent =
   /** This node may have regained an address. A session in backoff retries immediately. */
   | Readonly<{ type: 'retry' }>
   /** Another speaker has confirmed that the peer accepts only an OPEN without capabilities. */
-  | Readonly<{ type: 'vouched' }>
+  | Readonly<{ type: 'fallbackConfirmed' }>
   /** The runtime settings have changed. All other settings affect the OPEN and require a new session. */
   | Readonly<{ type: 'configure'; intervals: BgpRuntimeSettings }>
   | Readonly<{ type: 'connected'; id: number }>
@@ -143,7 +143,7 @@ export function createInitialBgpSession(
     attempts: 0,
     flaps: 0,
     stale: [],
-    bfd: 'unheard',
+    bfd: 'noReport',
   }
 }
 

@@ -95,7 +95,7 @@ export function onPeerDown(
   { reason, independent }: Readonly<{ reason: string; independent: boolean }>,
 ): BgpFsmStep {
   if (session.stale.length === 0) return closeOnBfdDown(session, reason)
-  const hasBfdRecovered = session.state === 'Established' && session.bfd === 'back'
+  const hasBfdRecovered = session.state === 'Established' && session.bfd === 'recovered'
   if (!independent && !hasBfdRecovered) return onBfdDownDuringRestart(session, reason)
   const [lost, actions] = closeOnBfdDown({ ...session, stale: [] }, reason)
   return [lost, [disarmTimers('stale'), ...actions]]
@@ -124,7 +124,7 @@ function closeOnBfdDown(session: BgpFsmSession, reason: string): BgpFsmStep {
  * it, as usual.
  */
 function onBfdDownDuringRestart(session: BgpFsmSession, reason: string): BgpFsmStep {
-  if (session.state !== 'Established' || session.bfd !== 'unheard') return [session, []]
+  if (session.state !== 'Established' || session.bfd !== 'noReport') return [session, []]
   return [{ ...session, bfd: { silent: reason } }, [armTimer('stale', BFD_RECOVERY_TIMEOUT_MS)]]
 }
 
@@ -133,7 +133,7 @@ function onBfdDownDuringRestart(session: BgpFsmSession, reason: string): BgpFsmS
  * still down.
  */
 export function finishPeerRestart(session: BgpFsmSession): BgpFsmStep {
-  const finished: BgpFsmSession = { ...session, stale: [], bfd: 'unheard' }
+  const finished: BgpFsmSession = { ...session, stale: [], bfd: 'noReport' }
   return typeof session.bfd === 'object' ? closeOnBfdDown(finished, session.bfd.silent) : [finished, []]
 }
 
@@ -157,7 +157,7 @@ function closeAllConnections(
   ]
   const cleared = { primary: null, negotiated: null, colliding: null, dialling: null } as const
   // Reset the BFD state, because BFD has reported nothing about the next restart yet.
-  const bfd = wasUp ? 'unheard' : session.bfd
+  const bfd = wasUp ? 'noReport' : session.bfd
   return [{ ...session, ...cleared, state: 'Idle', stale, bfd }, actions]
 }
 

@@ -46,7 +46,7 @@ const mustNegotiate = (localConfig: BgpSessionConfig, open: OpenMessage) => {
 
 /** Sessions in each state of the transition matrix. */
 const base: BgpFsmSession = { ...createInitialBgpSession(config, false), enabled: true, nextId: 3 }
-const primary: BgpConnectionRef = { id: 2, initiator: 'us' }
+const primary: BgpConnectionRef = { id: 2, initiator: 'local' }
 const negotiated = mustNegotiate(config, makePeerOpen())
 const S = {
   stopped: createInitialBgpSession(config, false),
@@ -121,7 +121,7 @@ const EVENTS = {
   'sendHold expired': { type: 'expired', timer: 'sendHold' },
   'idleHold expired': { type: 'expired', timer: 'idleHold' },
   'collisionHold expired': { type: 'expired', timer: 'collisionHold' },
-  'settled expired': { type: 'expired', timer: 'settled' },
+  'stable expired': { type: 'expired', timer: 'stable' },
   'stale expired': { type: 'expired', timer: 'stale' },
   sent: { type: 'sent' },
 } as const satisfies Record<string, BgpFsmEvent>
@@ -171,7 +171,7 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
     active: 'Idle, disarm all',
     openSent: 'Idle, #2: NOTIFICATION 6/2, close #2, disarm all',
     openConfirm: 'Idle, #2: NOTIFICATION 6/2, close #2, disarm all',
-    established: 'Idle, #2: NOTIFICATION 6/2, close #2, disarm all, down: drained by us',
+    established: 'Idle, #2: NOTIFICATION 6/2, close #2, disarm all, down: this node is being drained',
   },
   'stop (removed)': {
     idle: 'Idle, disarm all',
@@ -195,7 +195,7 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
     active: 'Idle, disarm all',
     openSent: 'Idle, close #2, disarm all',
     openConfirm: 'Idle, close #2, disarm all',
-    established: 'Idle, close #2, disarm all, down: this speaker restarts',
+    established: 'Idle, close #2, disarm all, down: this speaker is restarting',
   },
   'peer down (BFD)': {
     openSent: 'Idle, #2: NOTIFICATION 6/10, close #2, disarm all, failed: BFD, idleHold 0 s',
@@ -247,7 +247,7 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
   },
   'OPEN of another AS': {
     openSent:
-      'Idle, #2: NOTIFICATION 2/2, close #2, disarm all, failed: the peer says it is AS 64999, expected 64501, idleHold 0 s',
+      "Idle, #2: NOTIFICATION 2/2, close #2, disarm all, failed: the peer's OPEN has AS 64999, expected 64501, idleHold 0 s",
     openConfirm:
       'Idle, #2: NOTIFICATION 5/2, close #2, disarm all, failed: the peer sent OPEN in state OpenConfirm, idleHold 0 s',
     established:
@@ -256,7 +256,7 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
   KEEPALIVE: {
     openSent:
       'Idle, #2: NOTIFICATION 5/1, close #2, disarm all, failed: the peer sent KEEPALIVE in state OpenSent, idleHold 0 s',
-    openConfirm: 'Established, hold 90 s, sendHold 480 s, settled 600 s, established',
+    openConfirm: 'Established, hold 90 s, sendHold 480 s, stable 600 s, established',
     established: 'Established, hold 90 s',
   },
   UPDATE: {
@@ -274,23 +274,25 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
     established: 'Established, hold 90 s, deliver routeRefresh',
   },
   'NOTIFICATION 6/2': {
-    openSent: 'Idle, close #2, disarm all, failed: the peer says: Cease: administrative shutdown, idleHold 0 s',
-    openConfirm: 'Idle, close #2, disarm all, failed: the peer says: Cease: administrative shutdown, idleHold 0 s',
-    established: 'Idle, close #2, disarm all, down: the peer says: Cease: administrative shutdown, idleHold 0 s',
+    openSent: 'Idle, close #2, disarm all, failed: received NOTIFICATION: Cease: administrative shutdown, idleHold 0 s',
+    openConfirm:
+      'Idle, close #2, disarm all, failed: received NOTIFICATION: Cease: administrative shutdown, idleHold 0 s',
+    established:
+      'Idle, close #2, disarm all, down: received NOTIFICATION: Cease: administrative shutdown, idleHold 0 s',
   },
   'NOTIFICATION 6/5': {
     openSent:
-      'Active, close #2, disarm hold keepalive collisionHold, failed: the peer says: Cease: connection rejected, connectRetry 1 s',
-    openConfirm: 'Idle, close #2, disarm all, failed: the peer says: Cease: connection rejected, idleHold 0 s',
-    established: 'Idle, close #2, disarm all, down: the peer says: Cease: connection rejected, idleHold 0 s',
+      'Active, close #2, disarm hold keepalive collisionHold, failed: received NOTIFICATION: Cease: connection rejected, connectRetry 1 s',
+    openConfirm: 'Idle, close #2, disarm all, failed: received NOTIFICATION: Cease: connection rejected, idleHold 0 s',
+    established: 'Idle, close #2, disarm all, down: received NOTIFICATION: Cease: connection rejected, idleHold 0 s',
   },
   'NOTIFICATION 2/4': {
     openSent:
-      'Idle, close #2, disarm all, failed: the peer says: OPEN message error: unsupported optional parameter, idleHold 0 s',
+      'Idle, close #2, disarm all, failed: received NOTIFICATION: OPEN message error: unsupported optional parameter, idleHold 0 s',
     openConfirm:
-      'Idle, close #2, disarm all, failed: the peer says: OPEN message error: unsupported optional parameter, idleHold 0 s',
+      'Idle, close #2, disarm all, failed: received NOTIFICATION: OPEN message error: unsupported optional parameter, idleHold 0 s',
     established:
-      'Idle, close #2, disarm all, down: the peer says: OPEN message error: unsupported optional parameter, idleHold 0 s',
+      'Idle, close #2, disarm all, down: received NOTIFICATION: OPEN message error: unsupported optional parameter, idleHold 0 s',
   },
   malformed: {
     openSent: 'Idle, #2: NOTIFICATION 3/1, close #2, disarm all, failed: received a malformed message: x, idleHold 0 s',
@@ -315,13 +317,14 @@ const MATRIX: Readonly<Record<keyof typeof EVENTS, Partial<Record<StateName, str
     established: 'Established, #2: KEEPALIVE, keepalive 30 s',
   },
   'sendHold expired': {
-    established: 'Idle, abort #2, disarm all, down: the peer has read nothing for 480 s, idleHold 0 s',
+    established:
+      'Idle, abort #2, disarm all, down: send hold timer expired: the peer has read nothing for 480 s, idleHold 0 s',
   },
   'idleHold expired': {
     idle: 'Connect, connect #3, connectRetry 10 s',
   },
   'collisionHold expired': {},
-  'settled expired': {},
+  'stable expired': {},
   'stale expired': {},
   sent: {
     established: 'Established, sendHold 480 s',
@@ -558,7 +561,7 @@ const COLLISIONS: [string, Partial<BgpSessionConfig>, BgpFsmEvent[], string[]][]
     [receiveOn(2, makePeerOpen({ localAsn: 64_999 }))],
     [
       'Idle, #2: NOTIFICATION 2/2, close #2, close #3, disarm all, ' +
-        'failed: the peer says it is AS 64999, expected 64501, idleHold 0 s',
+        "failed: the peer's OPEN has AS 64999, expected 64501, idleHold 0 s",
     ],
   ],
 ]
@@ -588,7 +591,7 @@ const LATE: [string, BgpFsmSession, BgpFsmEvent, string][] = [
     'reaching Established closes the other connection',
     inLateCollision,
     receiveOn(2, keepalive),
-    'Established, #3: NOTIFICATION 6/7, close #3, disarm collisionHold, hold 90 s, sendHold 480 s, settled 600 s, established',
+    'Established, #3: NOTIFICATION 6/7, close #3, disarm collisionHold, hold 90 s, sendHold 480 s, stable 600 s, established',
   ],
   [
     'inbound continues if the peer ceases outbound to resolve the collision',
@@ -600,7 +603,7 @@ const LATE: [string, BgpFsmSession, BgpFsmEvent, string][] = [
     'both connections close if outbound is ceased for another reason',
     inLateCollision,
     receiveOn(2, makeNotification(6, 2)),
-    'Idle, close #2, close #3, disarm all, failed: the peer says: Cease: administrative shutdown, idleHold 0 s',
+    'Idle, close #2, close #3, disarm all, failed: received NOTIFICATION: Cease: administrative shutdown, idleHold 0 s',
   ],
   [
     'the newer of two inbound connections wins',
@@ -626,7 +629,7 @@ test('BGP FSM keeps a pending dial when the peer connects, and resolves the resu
   assert.deepEqual(outcomes.slice(1, 2), ['OpenSent, #1: OPEN, collisionHold 60 s'])
   assert.deepEqual(
     [session.state, session.primary, session.colliding],
-    ['OpenConfirm', { id: 1, initiator: 'us' }, null],
+    ['OpenConfirm', { id: 1, initiator: 'local' }, null],
   )
 })
 
@@ -921,7 +924,7 @@ test('BGP FSM backs off after failed attempts and resets the attempt counter on 
 })
 
 test('BGP FSM resets the flap counter once a session has been stable', () => {
-  const { session, outcomes } = run({ ...S.established, flaps: 5 }, makeExpiredEvent('settled'), malformed)
+  const { session, outcomes } = run({ ...S.established, flaps: 5 }, makeExpiredEvent('stable'), malformed)
   assert.equal(session.flaps, 1)
   assert.match(outcomes[1] ?? '', /idleHold 0 s$/)
 })
@@ -981,7 +984,7 @@ test('BGP FSM with hold time 0 runs no hold timer and sends no KEEPALIVEs once E
   )
   assert.deepEqual(outcomes, [
     'OpenConfirm, #2: KEEPALIVE, disarm keepalive, hold 60 s',
-    'Established, disarm hold, sendHold 480 s, settled 600 s, established',
+    'Established, disarm hold, sendHold 480 s, stable 600 s, established',
     'Established, deliver update',
     'Established',
   ])

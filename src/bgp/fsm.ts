@@ -80,7 +80,7 @@ export function stepBgpSession(session: BgpFsmSession, event: BgpFsmEvent): BgpF
       return onAddressLost(session, event.address)
     case 'retry':
       return skipBackoff(session)
-    case 'vouched':
+    case 'fallbackConfirmed':
       return [{ ...session, fallback: skipLastFallbackDelay(session.fallback) }, []]
     case 'configure':
       return onConfigure(session, event.intervals)
@@ -190,7 +190,7 @@ function onExpired(session: BgpFsmSession, timer: BgpTimerName): BgpFsmStep {
       return connection === null ? [session, []] : [session, sendKeepalive(session, connection)]
     case 'sendHold':
       return state === 'Established' ? onSendHoldExpired(session) : [session, []]
-    case 'settled':
+    case 'stable':
       return [{ ...session, flaps: 0 }, []]
     case 'stale':
       return finishPeerRestart(session)
@@ -231,7 +231,7 @@ function onSendHoldExpired(session: BgpFsmSession): BgpFsmStep {
  */
 function onPeerUp(before: BgpFsmSession): BgpFsmStep {
   if (before.stale.length === 0) return skipBackoff(before)
-  const [session, actions] = skipBackoff({ ...before, bfd: 'back' })
+  const [session, actions] = skipBackoff({ ...before, bfd: 'recovered' })
   const hasBfdRecovered = typeof before.bfd === 'object'
   return [session, [...(hasBfdRecovered ? [armTimer('stale', STALE_ROUTES_TIMEOUT_MS)] : []), ...actions]]
 }

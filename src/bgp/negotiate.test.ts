@@ -135,7 +135,7 @@ test('negotiateOpen lists the missing capabilities in the error data (RFC 5492 Â
 
 const rejection = negotiateWith({ remoteAs: 64_502 }, {})
 test('negotiateOpen names the received and the expected AS number when they differ', () => {
-  assert.equal(rejection.ok ? '' : rejection.reason, 'the peer says it is AS 64501, expected 64502')
+  assert.equal(rejection.ok ? '' : rejection.reason, "the peer's OPEN has AS 64501, expected 64502")
 })
 
 const FAMILIES: [string, Partial<BgpSessionConfig>, readonly BgpCapability[], boolean, string][] = [

@@ -226,7 +226,7 @@ test('Rib lists suppressed routes with their reasons', () => {
   flushUpdates(rib, 'p', peer)
   assert.deepEqual(listSuppressed(), [`${IPV6_PREFIX} familyNotNegotiated`, `${B} attributesTooLong`])
   assert.deepEqual(peer.log, [`+${A}`])
-  assert.deepEqual([...rib.listSuppressed('stranger')], [])
+  assert.deepEqual([...rib.listSuppressed('unknown')], [])
   rib.refresh('p', 'ipv6')
   assert.equal(rib.isPending('p'), false)
 })

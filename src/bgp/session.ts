@@ -132,7 +132,7 @@ export class BgpSession {
    * one without waiting.
    */
   confirmFallback(): void {
-    this.#dispatch({ type: 'vouched' })
+    this.#dispatch({ type: 'fallbackConfirmed' })
   }
 
   /** Applies new runtime settings without closing any connection. */

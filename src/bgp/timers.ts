@@ -11,7 +11,7 @@ export const BGP_TIMER_NAMES = [
   /** Hold timer of the colliding connection while two connections are being opened. */
   'collisionHold',
   /** Expires when the session has been up long enough to reset its flap count. */
-  'settled',
+  'stable',
   /** Limits how long the routes of a restarting peer are retained as stale (RFC 4724 §4.2). */
   'stale',
 ] as const

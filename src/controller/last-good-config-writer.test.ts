@@ -17,7 +17,7 @@ const quickClock = { ...systemClock, after: (ms: number, fire: () => void) => sy
 const sleepBriefly = () => new Promise((resolve) => setTimeout(resolve, 50))
 
 const buildLastGoodConfig = (...objects: KubeObject[]): LastGoodConfig =>
-  mergeLastGood({ objects, unusable: [] }, EMPTY_MERGED_CONFIG.lastGood, { namespace: NAMESPACE }).lastGood
+  mergeLastGood({ objects, unparsable: [] }, EMPTY_MERGED_CONFIG.lastGood, { namespace: NAMESPACE }).lastGood
 
 function createFixture(clock: Clock = quickClock) {
   const api = new ScriptedKubeApi()

@@ -158,8 +158,8 @@ export class ConfigStore {
   previewMerge(changed: readonly KubeObject[]): MergedConfig {
     const keys = new Set(changed.map(getObjectKey))
     const unchanged = this.objects.filter((object) => !keys.has(getObjectKey(object)))
-    const unusable = [...this.#objects.values()].flatMap((result) => (result.ok ? [] : result.rest))
-    return mergeLastGood({ objects: [...unchanged, ...changed], unusable }, this.#merged.lastGood, this.#loadOptions)
+    const unparsable = [...this.#objects.values()].flatMap((result) => (result.ok ? [] : result.rest))
+    return mergeLastGood({ objects: [...unchanged, ...changed], unparsable }, this.#merged.lastGood, this.#loadOptions)
   }
 
   /** Returns the uid of a configuration object, or undefined if it does not exist or was loaded from a file. */
@@ -177,7 +177,9 @@ export class ConfigStore {
     const lastGood = {
       pools: pools ?? saved.pools,
       layer2: layer2 ?? saved.layer2,
-      bgp: bgp.sound ? bgp : { newer: [...bgp.newer, ...saved.bgp.newer], sound: saved.bgp.sound },
+      bgp: bgp.lastValid
+        ? bgp
+        : { partiallyValid: [...bgp.partiallyValid, ...saved.bgp.partiallyValid], lastValid: saved.bgp.lastValid },
     }
     this.#merged = { ...this.#merged, lastGood }
     this.#needsReload = true

@@ -4,8 +4,8 @@
  * errors. The serialized form contains no passwords: a BGPPeer gets its password from the current objects, and stays
  * unconfigured if they have none.
  *
- *   {"pools": [object…] | null, "layer2": [object…] | null, "newer": [snapshot…], "sound": snapshot | null}
- *   snapshot: {"objects": [object…], "unusable": [object…], "pools": [object…]}
+ *   {"pools": [object…] | null, "layer2": [object…] | null, "partiallyValid": [snapshot…], "lastValid": snapshot | null}
+ *   snapshot: {"objects": [object…], "unparsable": [object…], "pools": [object…]}
  *
  * An object has apiVersion, kind, spec, and metadata with name, namespace, labels and the annotation
  * metallb.io/replaces. If a part that an older version wrote is invalid for this version, it is treated as if it had
@@ -41,16 +41,16 @@ export function serializeLastGoodConfig({ pools, layer2, bgp }: LastGoodConfig):
   return JSON.stringify({
     pools: pools && serializeMetallbObjects(pools),
     layer2: layer2 && serializeMetallbObjects(layer2),
-    newer: bgp.newer.map(serializeSnapshot),
-    sound: bgp.sound && serializeSnapshot(bgp.sound),
+    partiallyValid: bgp.partiallyValid.map(serializeSnapshot),
+    lastValid: bgp.lastValid && serializeSnapshot(bgp.lastValid),
   })
 }
 
-function serializeSnapshot({ objects, unusable, around }: BgpConfigSnapshot): UnstructuredObject {
+function serializeSnapshot({ objects, unparsable, clusterObjects }: BgpConfigSnapshot): UnstructuredObject {
   return {
     objects: serializeMetallbObjects(objects),
-    unusable: serializeMetallbObjects(unusable),
-    pools: serializeMetallbObjects(around),
+    unparsable: serializeMetallbObjects(unparsable),
+    pools: serializeMetallbObjects(clusterObjects),
   }
 }
 
@@ -85,18 +85,18 @@ export function parseLastGoodConfig(
     return [
       {
         objects: [...secrets, ...objects.flatMap((object) => restorePassword(object, currentObjects))],
-        unusable: getNestedList(from, 'unusable').flatMap((value) => parseUnusableObject(value)),
-        around: [...currentObjects.filter(({ kind }) => kind === 'Node' || kind === 'Namespace'), ...pools],
+        unparsable: getNestedList(from, 'unparsable').flatMap((value) => parseUnusableObject(value)),
+        clusterObjects: [...currentObjects.filter(({ kind }) => kind === 'Node' || kind === 'Namespace'), ...pools],
       },
     ]
   }
-  const [sound = null] = parseSnapshot(saved['sound'])
+  const [lastValid = null] = parseSnapshot(saved['lastValid'])
   return {
     pools: parseObjectList(saved, 'pools'),
     layer2: parseObjectList(saved, 'layer2'),
     bgp: {
-      newer: getNestedList(saved, 'newer').flatMap(parseSnapshot),
-      sound: sound && dropInvalidObjects(sound, options),
+      partiallyValid: getNestedList(saved, 'partiallyValid').flatMap(parseSnapshot),
+      lastValid: lastValid && dropInvalidObjects(lastValid, options),
     },
   }
 }
@@ -156,7 +156,9 @@ function restorePassword(object: KubeObject, currentObjects: Objects): Objects {
  * on the current Nodes.
  */
 function dropInvalidObjects(snapshot: BgpConfigSnapshot, options: { namespace: string }): BgpConfigSnapshot {
-  const { objects, around } = snapshot
-  const invalidObjects = new Set(findInvalidObjects(loadConfig([...around, ...objects], options).problems, objects))
+  const { objects, clusterObjects } = snapshot
+  const invalidObjects = new Set(
+    findInvalidObjects(loadConfig([...clusterObjects, ...objects], options).problems, objects),
+  )
   return { ...snapshot, objects: objects.filter((object) => !invalidObjects.has(object)) }
 }

@@ -68,7 +68,7 @@ const EXPECTED: Readonly<Record<string, GossipMessage>> = {
   'alive without versions': { ...ALIVE, incarnation: 256, node: 'n1', port: 1, versions: NONE },
   dead: { type: 'dead', incarnation: 65_535, node: 'n2', from: 'n1' },
   error: { type: 'error', message: ERROR },
-  'push/pull of nobody': { type: 'pushPull', nodes: [], userState: NONE, join: true },
+  'push/pull without nodes': { type: 'pushPull', nodes: [], userState: NONE, join: true },
   'push/pull of three': { type: 'pushPull', nodes: buildRemoteStates(3), userState: NONE, join: true },
   'push/pull of four in all states, with user state': {
     type: 'pushPull',

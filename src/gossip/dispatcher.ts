@@ -155,17 +155,17 @@ export class GossipDispatcher {
     let notified = 0
     for (const effect of effects) {
       switch (effect.type) {
-        case 'spread':
+        case 'broadcast':
           if (effect.urgent) notified = this.sender.broadcastUrgent(effect.memberName, effect.update, nowMs)
           else this.sender.enqueue(effect.memberName, effect.update)
           break
-        case 'accused':
+        case 'deathRefuted':
           this.listener?.onDeathRefuted?.(effect.from)
           break
         case 'report':
           this.listener?.onChange(toMemberView(effect.member))
           break
-        case 'detour':
+        case 'reachability':
           this.listener?.onReachabilityChange?.(toMemberView(effect.member))
           break
         case 'score':
@@ -206,7 +206,7 @@ export class GossipDispatcher {
     const isKnownToAll = size === 1 && states.length > MAX_ALWAYS_REBROADCAST_STATES && localState !== undefined
     const effects = this.membership.merge(states, this.#options.clock.monotonicMs())
     this.applyEffects(
-      effects.filter((effect) => !(isKnownToAll && effect.type === 'spread' && effect.memberName !== self.name)),
+      effects.filter((effect) => !(isKnownToAll && effect.type === 'broadcast' && effect.memberName !== self.name)),
     )
   }
 
@@ -223,7 +223,7 @@ export class GossipDispatcher {
         if (this.membership.isKnown(message)) return
         if (!this.#handoffQueue.enqueue(message))
           this.#warnRateLimited('memberlist handoff queue is full; dropping membership updates')
-        if (!this.#timers.isArmed('inbox')) this.#timers.arm('inbox', 0, this.#processUpdates)
+        if (!this.#timers.isArmed('handoff')) this.#timers.arm('handoff', 0, this.#processUpdates)
         return
       case 'user':
       case 'pushPull':
@@ -237,7 +237,7 @@ export class GossipDispatcher {
       if (!update) return
       this.applyEffects(this.membership.applyUpdate(update, nowMs))
     }
-    this.#timers.arm('inbox', nowMs, this.#processUpdates)
+    this.#timers.arm('handoff', nowMs, this.#processUpdates)
   }
 
   readonly #gossip = (nowMs: number): void => {

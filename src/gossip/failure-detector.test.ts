@@ -43,8 +43,8 @@ function formatActions(actions: readonly SwimProbeAction[]): string[] {
     switch (action.type) {
       case 'ping':
         return `ping ${action.to.name}${action.suspectMessage ? ` suspect ${action.suspectMessage.incarnation}` : ''}`
-      case 'askToPing':
-        return `ask ${action.helpers.map(({ name }) => name).join(' ')}`
+      case 'indirectPing':
+        return `indirectPing ${action.helpers.map(({ name }) => name).join(' ')}`
       case 'pingStream':
         return `tcp ${action.to.name} ${action.withinMs}`
       default:
@@ -83,22 +83,22 @@ test('SwimFailureDetector falls back to indirect and TCP pings, then suspects th
   const started = prober.advance(0)
   assert.deepEqual(formatActions(started), ['ping x'])
   const indirectActions = prober.advance(500)
-  assert.match(formatActions(indirectActions)[0] ?? '', /^ask [abc] [abc]$/)
+  assert.match(formatActions(indirectActions)[0] ?? '', /^indirectPing [abc] [abc]$/)
   assert.deepEqual(formatActions(indirectActions).slice(1), ['tcp x 500'])
   assert.equal(prober.nextMs, 1_000)
   const over = formatActions(prober.advance(1_000))
-  assert.equal(over[0], 'accuse x')
+  assert.equal(over[0], 'suspect x')
   assert.match(over[1] ?? '', /^ping/)
   assert.equal(awareness.score, 2, 'two nacks were missed')
 })
 
 const OUTCOME_CASES: readonly (readonly [string, (fixture: Fixture, sequence: number) => void, string, number])[] = [
-  ['nacks from both helpers', ({ prober }, n) => [n, n].forEach((one) => prober.nack(one)), 'accuse x', 4],
-  ['one nack', ({ prober }, n) => prober.nack(n), 'accuse x', 5],
-  ['no nack', () => {}, 'accuse x', 6],
-  ['more nacks than helpers', ({ prober }, n) => [n, n, n, n].forEach((one) => prober.nack(one)), 'accuse x', 4],
-  ['nacks for another probe', ({ prober }, n) => [1, 2].forEach((one) => prober.nack(n + one)), 'accuse x', 6],
-  ['an ack over TCP', ({ prober }, n) => prober.tcpAck(n), 'answered x', 3],
+  ['nacks from both helpers', ({ prober }, n) => [n, n].forEach((one) => prober.nack(one)), 'suspect x', 4],
+  ['one nack', ({ prober }, n) => prober.nack(n), 'suspect x', 5],
+  ['no nack', () => {}, 'suspect x', 6],
+  ['more nacks than helpers', ({ prober }, n) => [n, n, n, n].forEach((one) => prober.nack(one)), 'suspect x', 4],
+  ['nacks for another probe', ({ prober }, n) => [1, 2].forEach((one) => prober.nack(n + one)), 'suspect x', 6],
+  ['an ack over TCP', ({ prober }, n) => prober.tcpAck(n), 'tcpAck x', 3],
 ]
 
 for (const [name, receive, outcome, score] of OUTCOME_CASES) {
@@ -118,7 +118,7 @@ test('SwimFailureDetector worsens the local health score by one for a failed pro
   const { prober, awareness } = createFixture(buildMember('x'))
   prober.advance(0)
   assert.deepEqual(formatActions(prober.advance(500)), ['tcp x 500'])
-  assert.equal(formatActions(prober.advance(1_000))[0], 'accuse x')
+  assert.equal(formatActions(prober.advance(1_000))[0], 'suspect x')
   assert.equal(awareness.score, 1)
 })
 
@@ -185,7 +185,7 @@ test('SwimFailureDetector sends indirect pings before suspecting a member, even 
   const { prober } = createFixture(buildMember('x'), [buildMember('a')])
   prober.advance(0)
   const late = formatActions(prober.advance(10_000))
-  assert.deepEqual(late.slice(0, 2), ['ask a', 'accuse x'])
+  assert.deepEqual(late.slice(0, 2), ['indirectPing a', 'suspect x'])
 })
 
 test('SwimFailureDetector retries after one interval if there is no member to probe', () => {
@@ -198,7 +198,7 @@ test('SwimFailureDetector ends a probe at the end of the interval even if the pr
   const { prober } = createFixture(buildMember('x'), [buildMember('a')], { ...CONFIG, probeTimeoutMs: 9_000 })
   prober.advance(0)
   assert.equal(prober.nextMs, 1_000)
-  assert.deepEqual(formatActions(prober.advance(1_000)).slice(0, 2), ['ask a', 'accuse x'])
+  assert.deepEqual(formatActions(prober.advance(1_000)).slice(0, 2), ['indirectPing a', 'suspect x'])
 })
 
 test('SwimFailureDetector wraps sequence numbers around at 2³²', () => {

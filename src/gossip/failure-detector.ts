@@ -24,11 +24,11 @@ export type SwimProbeAction =
    * immediately.
    */
   | Readonly<{ type: 'ping'; to: Member; ping: PingMessage; suspectMessage: SuspectMessage | null }>
-  | Readonly<{ type: 'askToPing'; helpers: readonly Member[]; request: Omit<IndirectPingMessage, 'nack'> }>
+  | Readonly<{ type: 'indirectPing'; helpers: readonly Member[]; request: Omit<IndirectPingMessage, 'nack'> }>
   | Readonly<{ type: 'pingStream'; to: Member; ping: PingMessage; withinMs: number }>
   /** The member acked only over TCP. This is reported at the end of the probe interval. */
-  | Readonly<{ type: 'answered'; name: string }>
-  | Readonly<{ type: 'accuse'; name: string; incarnation: number }>
+  | Readonly<{ type: 'tcpAck'; name: string }>
+  | Readonly<{ type: 'suspect'; name: string; incarnation: number }>
 
 export type SwimProberDeps = Readonly<{
   members: MemberTable
@@ -168,7 +168,7 @@ export class SwimFailureDetector {
     const { address, port } = target
     const actions: SwimProbeAction[] = []
     if (helpers.length > 0) {
-      actions.push({ type: 'askToPing', helpers, request: { ...ping, type: 'indirectPing', target: address, port } })
+      actions.push({ type: 'indirectPing', helpers, request: { ...ping, type: 'indirectPing', target: address, port } })
     }
     if (
       !this.#config.disableTcpPings &&
@@ -184,11 +184,11 @@ export class SwimFailureDetector {
     this.#running = undefined
     if (isAckedOverTcp) {
       this.#deps.awareness.applyDelta(-1)
-      return [{ type: 'answered', name: target.name }]
+      return [{ type: 'tcpAck', name: target.name }]
     }
     // If no helper supports nacks, each failed probe worsens the local health score by one.
     this.#deps.awareness.applyDelta(expectedNacks > 0 ? Math.max(0, expectedNacks - nacks) : 1)
-    return [{ type: 'accuse', name: target.name, incarnation }]
+    return [{ type: 'suspect', name: target.name, incarnation }]
   }
 }
 

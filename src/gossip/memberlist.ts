@@ -215,19 +215,19 @@ async function bindUdpAndTcp(
   { network, bind, log }: MemberlistOptions,
   dispatcherRef: DispatcherRef,
 ): Promise<Sockets> {
-  const onFault = (error: Error): void => log.warn('memberlist socket error', { error: error.message })
+  const onError = (error: Error): void => log.warn('memberlist socket error', { error: error.message })
   for (let tries = 1; ; tries++) {
     const datagrams = await network.bindDatagrams({
       local: bind,
       onReceived: (bytes, from) => dispatcherRef.dispatcher?.receive(bytes, from),
-      onError: onFault,
+      onError,
     })
     try {
       const streams = await network.listenStreams({
         local: { ...bind, port: datagrams.local.port },
         onReceived: (stream) =>
           dispatcherRef.dispatcher ? dispatcherRef.dispatcher.transport.serve(stream) : stream.destroy(),
-        onError: onFault,
+        onError,
       })
       return { datagrams, streams }
     } catch (thrown) {

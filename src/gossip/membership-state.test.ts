@@ -60,16 +60,16 @@ function createMembership(x: Member | null, proven = false, isFresh = false): Sw
 function formatEffects(effects: readonly MembershipEffect[]): string[] {
   return effects.map((effect) => {
     switch (effect.type) {
-      case 'spread':
+      case 'broadcast':
         return `${effect.update.type}${effect.urgent ? '!' : ''} ${effect.memberName} ${effect.update.incarnation}`
       case 'report':
         return `report ${effect.member.state}`
-      case 'detour':
-        return `detour ${effect.member.reachableVia?.way}`
+      case 'reachability':
+        return `reachability ${effect.member.reachableVia?.way}`
       case 'score':
         return `score ${effect.delta}`
-      case 'accused':
-        return `accused by ${effect.from}`
+      case 'deathRefuted':
+        return `declared dead by ${effect.from}`
       case 'conflict':
         return `conflict ${effect.member.name}`
     }
@@ -274,7 +274,7 @@ const UPDATE_CASES: readonly (readonly [string, MemberSnapshot, MemberUpdate, Me
     ['alive', 3],
     buildDead('self', 5),
     ['alive', 3],
-    ['score 1', 'alive! self 6', 'accused by b'],
+    ['score 1', 'alive! self 6', 'declared dead by b'],
   ],
   [
     'refutes a leave message about the local member',
@@ -390,7 +390,7 @@ test('SwimMembership re-suspects a member every 3 s while BFD packets keep arriv
   const effects = [0, 3_000, 5_999, 6_000].map((afterMs) =>
     formatEffects(membership.expireSuspicions(overMs + afterMs)),
   )
-  assert.deepEqual(effects, [['suspect x 3'], ['suspect x 3', 'detour watch'], [], ['suspect x 3']])
+  assert.deepEqual(effects, [['suspect x 3'], ['suspect x 3', 'reachability bfd'], [], ['suspect x 3']])
   assert.equal(membership.findMostUrgentSuspect(), undefined)
 })
 

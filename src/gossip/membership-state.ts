@@ -23,17 +23,17 @@ import { computeSuspicionTimeouts, SuspicionTimer } from './suspicion.ts'
 
 export type MemberUpdate = AliveMessage | SuspectMessage | DeadMessage
 
-type BroadcastEffect = Readonly<{ type: 'spread'; memberName: string; update: MemberUpdate; urgent: boolean }>
+type BroadcastEffect = Readonly<{ type: 'broadcast'; memberName: string; update: MemberUpdate; urgent: boolean }>
 
 export type MembershipEffect =
   /** Broadcasts an update. An `urgent` update originates from this member and is also sent directly to all members. */
   | BroadcastEffect
   | Readonly<{ type: 'report'; member: Member }>
   /** The fallback path over which the member is reachable has changed. */
-  | Readonly<{ type: 'detour'; member: Member }>
+  | Readonly<{ type: 'reachability'; member: Member }>
   | Readonly<{ type: 'score'; delta: number }>
   /** This member was declared dead and has refuted it. */
-  | Readonly<{ type: 'accused'; from: string }>
+  | Readonly<{ type: 'deathRefuted'; from: string }>
   /** Another node uses the name of a known member or of this member. */
   | Readonly<{ type: 'conflict'; member: Member; alive: AliveMessage }>
 
@@ -193,7 +193,7 @@ export class SwimMembership {
   setReachableVia(member: Member, reachableVia: ReachableVia | undefined): MembershipEffect[] {
     if (member.reachableVia?.way === reachableVia?.way) return []
     member.reachableVia = reachableVia
-    return [{ type: 'detour', member }]
+    return [{ type: 'reachability', member }]
   }
 
   /**
@@ -273,7 +273,7 @@ export class SwimMembership {
     if (member === this.members.self) {
       const refuted = this.#refute(dead.incarnation)
       const isEcho = refuted.length === 0 || dead.from === dead.node // The latter is a previous process's leave.
-      return isEcho ? refuted : [...refuted, { type: 'accused', from: dead.from }]
+      return isEcho ? refuted : [...refuted, { type: 'deathRefuted', from: dead.from }]
     }
     const isLeave = dead.from === dead.node
     return !isLeave && this.#config.hasProofOfLife(dead.node)
@@ -358,7 +358,7 @@ export class SwimMembership {
 }
 
 function toBroadcast(update: MemberUpdate): BroadcastEffect {
-  return { type: 'spread', memberName: update.node, update, urgent: false }
+  return { type: 'broadcast', memberName: update.node, update, urgent: false }
 }
 
 /** Creates a member record from an alive message. Its state is `dead` until the message is applied. */

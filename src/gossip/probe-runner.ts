@@ -139,7 +139,8 @@ export class SwimProbeRunner {
       if (effects.length > 0) applyEffects(effects)
     } else if (member.reachableVia?.way !== 'relay') {
       this.#directPathChecks.start({ name, by: reachableVia.by, sequence: this.#detector.nextSequence() })
-      if (!timers.isArmed('detours')) timers.arm('detours', member.lastAckMs, this.#runDirectPathChecks)
+      if (!timers.isArmed('directPathChecks'))
+        timers.arm('directPathChecks', member.lastAckMs, this.#runDirectPathChecks)
     }
   }
 
@@ -154,7 +155,7 @@ export class SwimProbeRunner {
       else runInBackground('gossip TCP ping', this.#finishDirectPathCheck(member, check))
     }
     if (this.#directPathChecks.size > 0)
-      timers.arm('detours', nowMs + this.#config.probeTimeoutMs / 2, this.#runDirectPathChecks)
+      timers.arm('directPathChecks', nowMs + this.#config.probeTimeoutMs / 2, this.#runDirectPathChecks)
   }
 
   /**
@@ -203,15 +204,15 @@ export class SwimProbeRunner {
           action.to,
           ...(action.suspectMessage ? [action.ping, action.suspectMessage] : [action.ping]),
         )
-      case 'askToPing':
+      case 'indirectPing':
         for (const to of action.helpers)
           this.#deps.sender.sendToMember(to, { ...action.request, nack: supportsNacks(to) })
         return
       case 'pingStream':
         return runInBackground('gossip TCP ping', this.#pingStream(action))
-      case 'answered':
+      case 'tcpAck':
         return this.#recordAck(action.name, { way: 'tcp' })
-      case 'accuse':
+      case 'suspect':
         this.#deps.applyEffects(this.#deps.membership.suspectMember(action.name, action.incarnation, nowMs))
     }
   }

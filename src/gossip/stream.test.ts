@@ -52,7 +52,7 @@ const VECTORS: readonly (readonly [string, string, GossipWireConfig])[] = [
     const key = Buffer.alloc(32, STREAM_KEY_BYTE)
     return [`encrypted, ${name}`, `${header(label)}${hex}`, { ...BARE, label, key }] as const
   }),
-  ...['ping', 'ack', 'error', 'push/pull of nobody', 'push/pull of four in all states, with user state'].map(
+  ...['ping', 'ack', 'error', 'push/pull without nodes', 'push/pull of four in all states, with user state'].map(
     (name) => [`plain ${name}`, getVectorHex(name), PLAIN] as const,
   ),
 ]

@@ -18,7 +18,7 @@ test('GossipTimers reports a process pause once for several late timers, measure
     ['pushPull', 'late', 850, 1_101, 451],
     ['suspicion', 'delayed by the same pause', 900, 1_102, 0],
     ['relays', 'on time again', 1_300, 1_300, 0],
-    ['inbox', 'a long pause', 1_500, 61_500, 60_200],
+    ['handoff', 'a long pause', 1_500, 61_500, 60_200],
     ['probe', 'due long before the pause ended', 1_400, 61_501, 0],
   ] as const
   for (const [timer, , dueMs] of rows) timers.arm(timer, dueMs, () => {})

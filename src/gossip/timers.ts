@@ -6,7 +6,7 @@
  */
 import type { Clock, Timer } from '../lib/clock.ts'
 
-type TimerName = 'probe' | 'gossip' | 'pushPull' | 'suspicion' | 'relays' | 'detours' | 'inbox'
+type TimerName = 'probe' | 'gossip' | 'pushPull' | 'suspicion' | 'relays' | 'directPathChecks' | 'handoff'
 
 export class GossipTimers {
   readonly #clock: Clock

@@ -11,7 +11,7 @@ import {
 
 const OK: HealthProbeResult = { ok: true }
 const BAD: HealthProbeResult = { ok: false, reason: 'status 503' }
-const PASSING_REASON = '2 good answers in a row'
+const PASSING_REASON = '2 consecutive successful probes'
 const FAILING_REASON = 'status 503'
 const buildState = (state: HealthCheckStatus, inRow: number): HealthCheckState => ({ state, streak: inRow })
 

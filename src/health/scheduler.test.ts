@@ -61,9 +61,9 @@ test('HealthCheckScheduler reports passing after two successes and failing after
   assert.equal(scheduler.getStatus(ROOT_CHECK), 'unknown')
   await clock.advance(results.length * HEALTH_CHECK_INTERVAL_MS)
   assert.deepEqual(changes, [
-    '2000 8080/ passing: 2 good answers in a row',
+    '2000 8080/ passing: 2 consecutive successful probes',
     '16000 8080/ failing: status 503',
-    '22000 8080/ passing: 2 good answers in a row',
+    '22000 8080/ passing: 2 consecutive successful probes',
   ])
   assert.equal(scheduler.getStatus(ROOT_CHECK), 'passing')
 })

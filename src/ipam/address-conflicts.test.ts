@@ -190,9 +190,9 @@ for (const [name, ...steps] of SCENARIOS) {
 }
 
 test("Allocator does not allocate an address that a competing controller wrote into a managed Service's status", () => {
-  const steps = [[buildLanPool(), buildService('torn', withIngressIps(A, '203.0.113.1')), buildService('web')]]
+  const steps = [[buildLanPool(), buildService('split', withIngressIps(A, '203.0.113.1')), buildService('web')]]
   assert.deepEqual(
-    runSteps(steps, ({ name }) => name === 'torn'),
+    runSteps(steps, ({ name }) => name === 'split'),
     [[`web ${B}`, '2 used']],
   )
 })

@@ -40,7 +40,7 @@ const buildServiceRequesting = (key: string, address: string, fields: Fields = {
   buildService(key, { ...requestIps(address), ...fields })
 const withSharingKey = (key: string) => withMetallbAnnotations({ 'allow-shared-ip': key })
 
-const SUCCESS_CASES: [name: string, scene: Fixture, fields: Fields, pool: string, ...ips: string[]][] = [
+const SUCCESS_CASES: [name: string, fixture: Fixture, fields: Fields, pool: string, ...ips: string[]][] = [
   ['the first address of the only pool', { pools: [ipv4Pool] }, {}, 'four', '198.51.100.0'],
   [
     'the next free address when the first is in use',
@@ -462,7 +462,7 @@ for (const [name, fixture, fields, expectedPool, ...ips] of SUCCESS_CASES) {
 
 const FAILURE_CASES: [
   name: string,
-  scene: Fixture,
+  fixture: Fixture,
   fields: Fields,
   code: AllocationErrorCode,
   message: string,

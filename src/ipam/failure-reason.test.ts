@@ -32,7 +32,7 @@ const shared = withMetallbAnnotations({ 'allow-shared-ip': 'k' })
 const local = { externalTrafficPolicy: 'Local', podSelector: { app: 'dns' } } as const
 const ingress = buildService('ingress', { ...shared, ...withPorts('TCP/80', 'TCP/443') })
 
-const CASES: [name: string, scene: Fixture, fields: Fields, code: AllocationErrorCode, words: RegExp][] = [
+const CASES: [name: string, fixture: Fixture, fields: Fields, code: AllocationErrorCode, message: RegExp][] = [
   [
     'trafficPolicyMismatch when the pool is exhausted and the shared address has another traffic policy',
     { pools: [poolOne], others: [ingress] },

@@ -41,8 +41,9 @@ export function findReservation(
 }
 
 /**
- * Whether a Service (`namespace/name`) may use an address that another program wrote into its status. `reservation` is the one
- * that counts for the address, and `retainedFor` are the Services for which it is retained. The allocator and reservation-cache.ts both ask here.
+ * Returns whether a Service (`namespace/name`) may use an address that another controller wrote into its status.
+ * `reservation` is the reservation in effect for the address, and `retainedFor` lists the Services for which the
+ * address is retained. The allocator and reservation-cache.ts share this rule.
  */
 export function mayUseReservedAddress(
   service: string,

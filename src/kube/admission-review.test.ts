@@ -18,17 +18,17 @@ const buildConversionBody = (request: unknown, envelope: object = {}) =>
 const INVALID_ADMISSION_CASES: readonly (readonly [string, string, string])[] = [
   ['nothing', '', 'the body is not JSON'],
   ['cut', buildAdmissionBody({ uid: 'u', operation: 'CREATE' }).slice(0, -1), 'the body is not JSON'],
-  ['null', 'null', 'this is no AdmissionReview of admission.k8s.io/v1'],
-  ['a JSON array', '[]', 'this is no AdmissionReview of admission.k8s.io/v1'],
-  ['a ConversionReview', buildConversionBody({}), 'this is no AdmissionReview of admission.k8s.io/v1'],
+  ['null', 'null', 'expected kind AdmissionReview with apiVersion admission.k8s.io/v1'],
+  ['a JSON array', '[]', 'expected kind AdmissionReview with apiVersion admission.k8s.io/v1'],
+  ['a ConversionReview', buildConversionBody({}), 'expected kind AdmissionReview with apiVersion admission.k8s.io/v1'],
   [
     'v1beta1',
     buildAdmissionBody({}, { apiVersion: 'admission.k8s.io/v1beta1' }),
-    'this is no AdmissionReview of admission.k8s.io/v1',
+    'expected kind AdmissionReview with apiVersion admission.k8s.io/v1',
   ],
   ['a missing request', buildAdmissionBody(undefined), 'the review has no request'],
   ['a request that is an array', buildAdmissionBody([]), 'the review has no request'],
-  ['a missing uid', buildAdmissionBody({ operation: 'CREATE' }), 'request.uid is not text'],
+  ['a missing uid', buildAdmissionBody({ operation: 'CREATE' }), 'request.uid must be a string'],
   [
     'an unknown operation',
     buildAdmissionBody({ uid: 'u', operation: 'create' }),
@@ -124,12 +124,12 @@ const INVALID_CONVERSION_CASES: readonly (readonly [string, string, string])[] =
   [
     'an AdmissionReview',
     buildAdmissionBody({}),
-    'this is no ConversionReview of apiextensions.k8s.io/v1 or apiextensions.k8s.io/v1beta1',
+    'expected kind ConversionReview with apiVersion apiextensions.k8s.io/v1 or apiextensions.k8s.io/v1beta1',
   ],
   [
     'a missing desiredAPIVersion',
     buildConversionBody({ uid: 'u', objects: [] }),
-    'request.desiredAPIVersion is not text',
+    'request.desiredAPIVersion must be a string',
   ],
   [
     'a missing objects list',

@@ -51,7 +51,7 @@ const IN_CLUSTER_ERROR_CASES: [string, Record<string, string>, Record<string, st
     'a process outside a Pod',
     POD_FILES,
     {},
-    /KUBERNETES_SERVICE_HOST is not set, so this is no Pod.*name a kubeconfig/,
+    /KUBERNETES_SERVICE_HOST is not set; expected to run in a Kubernetes Pod.*specify a kubeconfig/,
   ],
   [
     'a missing token',
@@ -60,7 +60,7 @@ const IN_CLUSTER_ERROR_CASES: [string, Record<string, string>, Record<string, st
     /cannot read .*token: it does not exist.*automountServiceAccountToken/,
   ],
   ['an empty token', { ...POD_FILES, [`${SERVICE_ACCOUNT_DIR}/token`]: '' }, ENV, /cannot read .*token: it is empty/],
-  ['an invalid port', POD_FILES, { ...ENV, KUBERNETES_SERVICE_PORT: 'tcp://x' }, /is no address of an API server/],
+  ['an invalid port', POD_FILES, { ...ENV, KUBERNETES_SERVICE_PORT: 'tcp://x' }, /is not a valid API server URL/],
 ]
 for (const [name, files, env, message] of IN_CLUSTER_ERROR_CASES) {
   test(`loadInClusterConfig throws a descriptive error for ${name}`, () => {
@@ -161,15 +161,19 @@ const INVALID_KUBECONFIG_CASES: [string, unknown, RegExp][] = [
   ['no current-context', { contexts: [] }, /no current-context; choose one by `kubectl config use-context`/],
   ['an undefined context', { 'current-context': 'x' }, /contexts has no entry "x" with a context/],
   ['an undefined cluster', { ...buildKubeconfig({}), clusters: null }, /clusters has no entry "c"/],
-  ['no server', buildKubeconfig({}, {}), /server of the cluster: "" is no address of an API server/],
-  ['a numeric server', buildKubeconfig({}, { server: 7 }), /server of the cluster is no text/],
+  ['no server', buildKubeconfig({}, {}), /server of the cluster: "" is not a valid API server URL/],
+  ['a numeric server', buildKubeconfig({}, { server: 7 }), /server of the cluster must be a string/],
   [
     'an exec credential plugin',
     buildKubeconfig({ exec: { command: 'aws' } }),
-    /logs in by exec, which starts a program, and a daemon does not/,
+    /authenticates with exec, but credential plugins are not supported/,
   ],
-  ['an auth provider', buildKubeconfig({ 'auth-provider': { name: 'gcp' } }), /logs in by auth-provider/],
-  ['basic authentication', buildKubeconfig({ username: 'me', password: 'x' }), /takes? none since Kubernetes 1\.19/],
+  ['an auth provider', buildKubeconfig({ 'auth-provider': { name: 'gcp' } }), /authenticates with auth-provider/],
+  [
+    'basic authentication',
+    buildKubeconfig({ username: 'me', password: 'x' }),
+    /basic authentication \(removed in Kubernetes 1\.19/,
+  ],
   ['a client certificate without a key', buildKubeconfig({ 'client-certificate': 'a' }), /has no client-key/],
   ['a proxy-url', buildKubeconfig({}, { ...CLUSTER, 'proxy-url': 'http://p' }), /proxy-url, which is not supported/],
 ]
@@ -187,25 +191,25 @@ const CLUSTER_WITH_INLINE_CA = { server: 'https://192.0.2.1', 'certificate-autho
 const SECRET_CASES: readonly (readonly [string, unknown, RegExp | null])[] = [
   ['inline credentials', buildKubeconfig({ token: 'hidden' }, CLUSTER_WITH_INLINE_CA), null],
   ['YAML that lacks the current context', 'current-context: a # hidden', /^Secret b: contexts has no entry "a"/],
-  ['a CA file reference', buildKubeconfig({ token: 'hidden' }), /^Secret b: it names files, which are not here/],
+  ['a CA file reference', buildKubeconfig({ token: 'hidden' }), /^Secret b: file references are not supported/],
   [
     'a token file reference',
     buildKubeconfig({ tokenFile: '/var/run/secrets/token' }, CLUSTER_WITH_INLINE_CA),
-    /it names files/,
+    /file references are not supported/,
   ],
   [
     'a key file reference',
     buildKubeconfig({ 'client-certificate-data': 'aA==', 'client-key': 'k' }, CLUSTER_WITH_INLINE_CA),
-    /it names files/,
+    /file references are not supported/,
   ],
   [
     'an exec credential plugin',
     buildKubeconfig({ exec: { command: 'hidden' } }, CLUSTER_WITH_INLINE_CA),
-    /logs in by exec/,
+    /authenticates with exec/,
   ],
-  ['truncated JSON', '{"token": "hidden', /^Secret b: this is no kubeconfig/],
-  ['truncated YAML', 'token: [hidden', /^Secret b: this is no kubeconfig/],
-  ['nothing', '', /^Secret b: this is no kubeconfig/],
+  ['truncated JSON', '{"token": "hidden', /^Secret b: invalid kubeconfig/],
+  ['truncated YAML', 'token: [hidden', /^Secret b: invalid kubeconfig/],
+  ['an empty document', '', /^Secret b: invalid kubeconfig/],
 ]
 for (const [name, value, message] of SECRET_CASES) {
   test(`parseKubeconfig accepts only a self-contained kubeconfig and keeps secrets out of errors: ${name}`, async () => {

@@ -7,7 +7,7 @@ import type { EventWrite } from '../lib/kube-object.ts'
 import { EventRecorder } from './event-recorder.ts'
 
 const object = { kind: 'Service', namespace: 'default', name: 'web' }
-const event: EventWrite = { object, type: 'Warning', reason: 'AllocationFailed', message: 'no room', uid: 'u' }
+const event: EventWrite = { object, type: 'Warning', reason: 'AllocationFailed', message: 'no free address', uid: 'u' }
 
 function createFixture() {
   const api = new ScriptedKubeApi()
@@ -37,7 +37,7 @@ test('EventRecorder creates a core/v1 Event with the fields that kubectl describ
     involvedObject: { apiVersion: 'v1', ...object, uid: 'u' },
     type: 'Warning',
     reason: 'AllocationFailed',
-    message: 'no room',
+    message: 'no free address',
     count: 1,
     firstTimestamp: '2026-01-01T00:00:00Z',
     lastTimestamp: '2026-01-01T00:00:00Z',
@@ -66,7 +66,7 @@ test('EventRecorder increments the count of the existing Event for a repeated me
 test('EventRecorder creates a new Event for a different message, object or object UID', async () => {
   const { recorder, sent: getSentMethods } = createFixture()
   await recorder.write(event)
-  await recorder.write({ ...event, message: 'still no room' })
+  await recorder.write({ ...event, message: 'still no free address' })
   await recorder.write({ ...event, object: { ...object, name: 'db' } })
   await recorder.write({ ...event, uid: 'v' })
   assert.equal(getSentMethods(), 'POST POST POST POST')

@@ -19,7 +19,8 @@ const SELECTOR_CASES: [string, boolean][] = [
   ['spec.constructor=x', false],
 ]
 for (const [selector, expected] of SELECTOR_CASES) {
-  test(selector, () => assert.equal(compileFieldSelector(selector)(OBJECT), expected))
+  test(`compileFieldSelector evaluates ${selector}`, () =>
+    assert.equal(compileFieldSelector(selector)(OBJECT), expected))
 }
 for (const object of [null, 'x', [], { spec: null }]) {
   test(`compileFieldSelector does not match the malformed object ${JSON.stringify(object)}`, () => {

@@ -40,80 +40,86 @@ const buildWrittenEvent = (resourceVersion: string, sentMs: number, atMs: number
 type TransitionCase = [name: string, before: LeaseState, event: LeaseEvent, actions: string, wakeMs: number | null]
 const NEVER = Number.POSITIVE_INFINITY
 const TRANSITION_CASES: readonly TransitionCase[] = [
-  ['a follower acquires a Lease that does not exist', fresh, { type: 'seen', record: null, atMs: 3 }, 'take', NEVER],
+  [
+    'a follower acquires a Lease that does not exist',
+    fresh,
+    { type: 'observed', record: null, atMs: 3 },
+    'acquireOrRenew',
+    NEVER,
+  ],
   [
     'a follower acquires a released Lease',
     fresh,
-    { type: 'seen', record: buildLease('', '5'), atMs: 3 },
-    'take',
+    { type: 'observed', record: buildLease('', '5'), atMs: 3 },
+    'acquireOrRenew',
     NEVER,
   ],
   [
     'a follower waits one lease duration after observing a held Lease',
     fresh,
-    { type: 'seen', record: buildLease('you', '5'), atMs: 3 },
+    { type: 'observed', record: buildLease('you', '5'), atMs: 3 },
     '',
     4003,
   ],
   [
     'a restarted process immediately acquires the Lease of its predecessor in the same Pod',
     restarted,
-    { type: 'seen', record: buildLease('pod-1_first', '5'), atMs: 3 },
-    'take',
+    { type: 'observed', record: buildLease('pod-1_first', '5'), atMs: 3 },
+    'acquireOrRenew',
     NEVER,
   ],
   [
     'a follower waits for a holder whose Pod name merely starts with its own',
     restarted,
-    { type: 'seen', record: buildLease('pod-12_first', '5'), atMs: 3 },
+    { type: 'observed', record: buildLease('pod-12_first', '5'), atMs: 3 },
     '',
     4003,
   ],
   [
     'a follower that does not know its Pod waits for a similarly named holder',
     fresh,
-    { type: 'seen', record: buildLease('me-before', '5'), atMs: 3 },
+    { type: 'observed', record: buildLease('me-before', '5'), atMs: 3 },
     '',
     4003,
   ],
   [
     "an observed renewal restarts the follower's wait",
     waiting,
-    { type: 'seen', record: buildLease('you', '6'), atMs: 2500 },
+    { type: 'observed', record: buildLease('you', '6'), atMs: 2500 },
     '',
     6500,
   ],
   [
     'a duplicate observation does not restart the wait',
     waiting,
-    { type: 'seen', record: buildLease('you', '5'), atMs: 2500 },
+    { type: 'observed', record: buildLease('you', '5'), atMs: 2500 },
     '',
     4000,
   ],
   [
     'an older resourceVersion is ignored',
     waiting,
-    { type: 'seen', record: buildLease('them', '4'), atMs: 2500 },
+    { type: 'observed', record: buildLease('them', '4'), atMs: 2500 },
     '',
     4000,
   ],
   [
     'a waiting follower acquires the Lease when it is released',
     waiting,
-    { type: 'seen', record: buildLease('', '6'), atMs: 2500 },
-    'take',
+    { type: 'observed', record: buildLease('', '6'), atMs: 2500 },
+    'acquireOrRenew',
     NEVER,
   ],
   [
     'a waiting follower acquires the Lease when it is deleted',
     waiting,
-    { type: 'seen', record: null, atMs: 2500 },
-    'take',
+    { type: 'observed', record: null, atMs: 2500 },
+    'acquireOrRenew',
     NEVER,
   ],
-  ['a follower does not acquire the Lease before it expires', waiting, { type: 'due', atMs: 3999 }, '', 4000],
-  ['a follower acquires the Lease when it expires', waiting, { type: 'due', atMs: 4000 }, 'take', NEVER],
-  ['taken', acquiring, buildWrittenEvent('8', 4000, 4005), 'lead', 5000],
+  ['a follower does not acquire the Lease before it expires', waiting, { type: 'timer', atMs: 3999 }, '', 4000],
+  ['a follower acquires the Lease when it expires', waiting, { type: 'timer', atMs: 4000 }, 'acquireOrRenew', NEVER],
+  ['a follower leads once its write succeeds', acquiring, buildWrittenEvent('8', 4000, 4005), 'lead', 5000],
   [
     'a follower does not lead if the response arrives after the renew deadline',
     acquiring,
@@ -132,26 +138,38 @@ const TRANSITION_CASES: readonly TransitionCase[] = [
   [
     'a follower renews a Lease that names it because of an unacknowledged write',
     fresh,
-    { type: 'seen', record: buildLease('me', '9'), atMs: 3 },
-    'take',
+    { type: 'observed', record: buildLease('me', '9'), atMs: 3 },
+    'acquireOrRenew',
     NEVER,
   ],
-  ['a follower retries later after a failed read', { ...fresh, attemptAtMs: 3 }, { type: 'unread', atMs: 3 }, '', 2003],
+  [
+    'a follower retries later after a failed read',
+    { ...fresh, attemptAtMs: 3 },
+    { type: 'readFailed', atMs: 3 },
+    '',
+    2003,
+  ],
   [
     'a follower reads the Lease first if its state is unknown when the timer fires',
     { ...fresh, attemptAtMs: 3 },
-    { type: 'due', atMs: 3 },
+    { type: 'timer', atMs: 3 },
     'read',
     2003,
   ],
   [
     'the leader renews when the renew interval has elapsed',
     leading,
-    { type: 'due', atMs: 1000 },
-    'take',
+    { type: 'timer', atMs: 1000 },
+    'acquireOrRenew',
     RENEW_DEADLINE_MS,
   ],
-  ['renewed', renewing, buildWrittenEvent('8', 1000, 1010), '', 2000],
+  [
+    'the leader schedules the next renewal after a successful one',
+    renewing,
+    buildWrittenEvent('8', 1000, 1010),
+    '',
+    2000,
+  ],
   ['the leader retries a failed renewal after 200 ms', renewing, { type: 'failed', atMs: 2500 }, '', 2700],
   [
     'the leader honors Retry-After on a failed renewal',
@@ -170,7 +188,7 @@ const TRANSITION_CASES: readonly TransitionCase[] = [
   [
     'the leader steps down at the renew deadline while a renewal is in flight',
     renewing,
-    { type: 'due', atMs: RENEW_DEADLINE_MS },
+    { type: 'timer', atMs: RENEW_DEADLINE_MS },
     'follow',
     NEVER,
   ],
@@ -182,38 +200,44 @@ const TRANSITION_CASES: readonly TransitionCase[] = [
     RENEW_DEADLINE_MS,
   ],
   [
-    'then',
+    'the leader renews when the re-read Lease still names it',
     { ...leading, record: undefined },
-    { type: 'seen', record: buildLease('me', '8'), atMs: 2710 },
-    'take',
+    { type: 'observed', record: buildLease('me', '8'), atMs: 2710 },
+    'acquireOrRenew',
     RENEW_DEADLINE_MS,
   ],
-  ['or', { ...leading, record: undefined }, { type: 'unread', atMs: 2710 }, '', 2910],
+  [
+    'the leader retries after 200 ms when re-reading the Lease fails',
+    { ...leading, record: undefined },
+    { type: 'readFailed', atMs: 2710 },
+    '',
+    2910,
+  ],
   [
     'the leader steps down and re-reads the Lease after a long suspension',
     leading,
-    { type: 'due', atMs: 60_000 },
+    { type: 'timer', atMs: 60_000 },
     'follow read',
     62_000,
   ],
   [
     'the leader steps down when another replica holds the Lease',
     { ...renewing, writing: false },
-    { type: 'seen', record: buildLease('you', '9'), atMs: 2500 },
+    { type: 'observed', record: buildLease('you', '9'), atMs: 2500 },
     'follow',
     6500,
   ],
   [
     'the leader steps down and reacquires the Lease when it is deleted',
     leading,
-    { type: 'seen', record: null, atMs: 900 },
+    { type: 'observed', record: null, atMs: 900 },
     'follow take',
     NEVER,
   ],
   [
     'the leader ignores the watch event for its own renewal',
     leading,
-    { type: 'seen', record: buildLease('me', '7'), atMs: 900 },
+    { type: 'observed', record: buildLease('me', '7'), atMs: 900 },
     '',
     1000,
   ],
@@ -234,7 +258,7 @@ const TRANSITION_CASES: readonly TransitionCase[] = [
     'follow release stopped',
     null,
   ],
-  ['a stopped replica ignores events', { ...leading, role: 'stopped' }, { type: 'due', atMs: 3 }, '', null],
+  ['a stopped replica ignores events', { ...leading, role: 'stopped' }, { type: 'timer', atMs: 3 }, '', null],
 ]
 for (const [name, before, event, expected, wakeMs] of TRANSITION_CASES) {
   test(`leader election state machine: ${name}`, () => {
@@ -255,12 +279,12 @@ test('holdsLease is true only for a leader strictly before the renew deadline', 
 })
 
 test("heldUntilMs follows the holder's last observed renewal or release and is not extended by failed acquisitions", () => {
-  const [held] = stepLeaderElection(fresh, { type: 'seen', record: buildLease('you', '5'), atMs: 3 })
-  const [failed] = stepLeaderElection(stepLeaderElection(held, { type: 'due', atMs: 4003 })[0], {
+  const [held] = stepLeaderElection(fresh, { type: 'observed', record: buildLease('you', '5'), atMs: 3 })
+  const [failed] = stepLeaderElection(stepLeaderElection(held, { type: 'timer', atMs: 4003 })[0], {
     type: 'failed',
     atMs: 5500,
   })
-  const [released] = stepLeaderElection(held, { type: 'seen', record: buildLease('', '6'), atMs: 10 })
+  const [released] = stepLeaderElection(held, { type: 'observed', record: buildLease('', '6'), atMs: 10 })
   assert.deepEqual(
     [held, failed, released].map(({ heldUntilMs }) => heldUntilMs),
     [4003, 4003, 10],

@@ -69,7 +69,7 @@ export type LeaseState = Readonly<{
 
 export type LeaseEvent =
   /** The Lease was read or received from the watch. `record` is null if it does not exist. */
-  | Readonly<{ type: 'seen'; record: LeaseRecord | null; atMs: number }>
+  | Readonly<{ type: 'observed'; record: LeaseRecord | null; atMs: number }>
   | Readonly<{ type: 'written'; record: LeaseRecord; sentMs: number; atMs: number }>
   /** The write conflicted because another client changed the Lease after it was read. */
   | Readonly<{ type: 'writeConflict'; atMs: number }>
@@ -79,14 +79,14 @@ export type LeaseEvent =
    */
   | Readonly<{ type: 'failed'; atMs: number; retryAfterMs?: number }>
   /** A `read` action failed. */
-  | Readonly<{ type: 'unread'; atMs: number }>
-  | Readonly<{ type: 'due'; atMs: number }>
+  | Readonly<{ type: 'readFailed'; atMs: number }>
+  | Readonly<{ type: 'timer'; atMs: number }>
   | Readonly<{ type: 'stop'; atMs: number }>
 
 export type LeaseAction =
   | Readonly<{ type: 'read' }>
   /** Acquires or renews the Lease. */
-  | Readonly<{ type: 'take'; current: LeaseRecord | null }>
+  | Readonly<{ type: 'acquireOrRenew'; current: LeaseRecord | null }>
   | Readonly<{ type: 'release'; record: LeaseRecord }>
   | Readonly<{ type: 'lead' }>
   | Readonly<{ type: 'follow' }>
@@ -136,7 +136,7 @@ function chainEvent([state, before]: Transition, event: LeaseEvent): Transition 
 
 function handleEvent(state: LeaseState, event: LeaseEvent): Transition {
   switch (event.type) {
-    case 'seen':
+    case 'observed':
       return handleObserved(state, event.record, event.atMs)
     case 'written':
       return handleWritten({ ...state, writing: false, record: event.record }, event)
@@ -149,7 +149,7 @@ function handleEvent(state: LeaseState, event: LeaseEvent): Transition {
       )
       return stopIfRequested({ ...state, writing: false, attemptAtMs: event.atMs + delayMs }, [])
     }
-    case 'unread':
+    case 'readFailed':
       // A follower's watch loop reads the Lease again by itself, and sooner than this.
       return [
         state.record === undefined
@@ -157,7 +157,7 @@ function handleEvent(state: LeaseState, event: LeaseEvent): Transition {
           : state,
         [],
       ]
-    case 'due':
+    case 'timer':
       return tryAcquireOrRenew(state, event.atMs)
     case 'stop':
       return stop({ ...state, stopping: true })
@@ -174,7 +174,8 @@ function handleObserved(state: LeaseState, record: LeaseRecord | null, atMs: num
   if (state.writing || !isNewerRecord(state.record, record)) return [state, []]
   const observed = { ...state, record }
   const isHeldBySelf = record?.holder === state.self.identity
-  if (state.role === 'leader' && !isHeldBySelf) return chainEvent(stepDown(observed), { type: 'seen', record, atMs })
+  if (state.role === 'leader' && !isHeldBySelf)
+    return chainEvent(stepDown(observed), { type: 'observed', record, atMs })
   // This replica may be the holder because of a request that appeared to fail. Another renewal then establishes the
   // renew deadline.
   const isFree = record === null || record.holder === '' || isHeldBySelf || isHeldByPreviousProcess(state.self, record)
@@ -207,7 +208,10 @@ function tryAcquireOrRenew(state: LeaseState, atMs: number): Transition {
   const { record, writing, stopping } = state
   if (writing || stopping || atMs < state.attemptAtMs) return [state, []]
   if (record === undefined) return [{ ...state, attemptAtMs: atMs + RETRY_PERIOD_MS }, [{ type: 'read' }]]
-  return [{ ...state, writing: true, attemptAtMs: Number.POSITIVE_INFINITY }, [{ type: 'take', current: record }]]
+  return [
+    { ...state, writing: true, attemptAtMs: Number.POSITIVE_INFINITY },
+    [{ type: 'acquireOrRenew', current: record }],
+  ]
 }
 
 function stepDown(state: LeaseState): Transition {

@@ -107,7 +107,7 @@ class SimulatedReplica {
   deliverWatchEvent(record: LeaseRecord): void {
     const simulation = this.#simulation
     simulation.at(simulation.nowMs + 1 + this.#roll(30), () => {
-      if (this.#state.role === 'follower') this.#apply(() => ({ type: 'seen', record, atMs: simulation.nowMs }))
+      if (this.#state.role === 'follower') this.#apply(() => ({ type: 'observed', record, atMs: simulation.nowMs }))
     })
   }
 
@@ -126,12 +126,12 @@ class SimulatedReplica {
   #execute(action: LeaseAction): void {
     const simulation = this.#simulation
     if (action.type === 'read') this.#read()
-    if (action.type === 'take') this.#acquireOrRenew(action.current)
+    if (action.type === 'acquireOrRenew') this.#acquireOrRenew(action.current)
     if (action.type === 'release') simulation.at(simulation.nowMs + 5, () => simulation.write(action.record, ''))
     if (action.type !== 'wake' || action.atMs === Number.POSITIVE_INFINITY) return
     const wake = ++this.#wake
     simulation.at(Math.max(simulation.nowMs, action.atMs) + this.#roll(200), () => {
-      if (wake === this.#wake) this.#apply(() => ({ type: 'due', atMs: simulation.nowMs }))
+      if (wake === this.#wake) this.#apply(() => ({ type: 'timer', atMs: simulation.nowMs }))
     })
   }
 
@@ -139,7 +139,7 @@ class SimulatedReplica {
     const simulation = this.#simulation
     simulation.at(simulation.nowMs + 1 + this.#roll(50), () => {
       const { record } = simulation
-      this.#apply(() => ({ type: 'seen', record, atMs: simulation.nowMs }))
+      this.#apply(() => ({ type: 'observed', record, atMs: simulation.nowMs }))
     })
   }
 

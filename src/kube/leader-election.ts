@@ -154,7 +154,7 @@ export class LeaderElection {
     switch (action.type) {
       case 'read':
         return runInBackground('reading the Lease', this.#read())
-      case 'take':
+      case 'acquireOrRenew':
         return runInBackground('acquiring or renewing the Lease', this.#acquireOrRenew(action.current))
       case 'release':
         return runInBackground('releasing the Lease', this.#release(action.record))
@@ -181,7 +181,7 @@ export class LeaderElection {
     const { clock, bootMs, random } = this.#options
     const delayMs = atMs - bootMs()
     this.#timer = clock.after(delayMs > 0 ? delayMs + random() * JITTER_MS : 0, () => {
-      this.#apply({ type: 'due', atMs: bootMs() })
+      this.#apply({ type: 'timer', atMs: bootMs() })
     })
   }
 
@@ -193,11 +193,11 @@ export class LeaderElection {
     const { bootMs } = this.#options
     try {
       const record = await ignoreNotFound(this.#request({ method: 'GET', path: this.#path() }).then(parseLeaseRecord))
-      this.#apply({ type: 'seen', record, atMs: bootMs() })
+      this.#apply({ type: 'observed', record, atMs: bootMs() })
       return record
     } catch (thrown) {
       this.#handleError(thrown)
-      this.#apply({ type: 'unread', atMs: bootMs() })
+      this.#apply({ type: 'readFailed', atMs: bootMs() })
       return undefined
     }
   }
@@ -299,7 +299,7 @@ export class LeaderElection {
         const event = asRecord(parseJsonItem(line))
         if (event['type'] === 'ERROR') return
         const seen = event['type'] === 'DELETED' ? null : parseLeaseRecord(event['object'])
-        this.#apply({ type: 'seen', record: seen, atMs: bootMs() })
+        this.#apply({ type: 'observed', record: seen, atMs: bootMs() })
       }
     }
   }

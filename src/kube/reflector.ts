@@ -402,7 +402,7 @@ export class Reflector {
 export function compileFieldSelector(selector: string): (object: unknown) => boolean {
   const terms = selector.split(',').map((term) => {
     const [, path = '', operator = '', value = ''] = /^([^!=]*)(!?==?)(.*)$/.exec(term) ?? []
-    return { path: path.split('.'), wanted: !operator.startsWith('!'), value }
+    return { path: path.split('.'), isEqual: !operator.startsWith('!'), value }
   })
-  return (object) => terms.every(({ path, wanted, value }) => (getNestedString(object, ...path) === value) === wanted)
+  return (object) => terms.every(({ path, isEqual, value }) => (getNestedString(object, ...path) === value) === isEqual)
 }

@@ -77,7 +77,7 @@ const ERROR_CASES: readonly (readonly [string, RequestOptions, readonly (string 
     { path: '/convert' },
     [buildReview('DELETE')],
     400,
-    'this is no ConversionReview of apiextensions.k8s.io/v1 or apiextensions.k8s.io/v1beta1\n',
+    'expected kind ConversionReview with apiVersion apiextensions.k8s.io/v1 or apiextensions.k8s.io/v1beta1\n',
   ],
   [
     'an oversized body without Content-Length',

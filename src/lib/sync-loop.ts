@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs work at most once per turn of the event loop, however often it is requested, and divides it into slices.
+ * Runs work at most once per event loop iteration, however often it is triggered, and divides it into time slices.
  *
- * The work is a generator that yields wherever it may be interrupted. After a slice it continues in the next turn, so
- * that timers and sockets wait no longer than that (the limit of this project is 20 ms). A poke during the work starts
- * it again afterwards.
+ * The work is a generator that yields wherever it may be interrupted. After a slice it continues in the next iteration,
+ * so that timers and sockets wait for at most one slice (the budget is 20 ms). A trigger that arrives while the work is
+ * running starts it again afterwards.
  */
 import { computeTimeSliceDeadline } from './time-slice.ts'
 

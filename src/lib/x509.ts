@@ -155,5 +155,3 @@ function computeKeyId(publicKey: KeyObject): Buffer {
     .update(publicKey.export({ type: 'pkcs1', format: 'der' }))
     .digest()
 }
-
-// SPDX-License-Identifier: Apache-2.0

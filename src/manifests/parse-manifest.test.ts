@@ -17,7 +17,7 @@ const buildPoolYaml = (metadata: string): string =>
   `apiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: ${metadata}\nspec: {addresses: [192.0.2.0/24]}\n`
 
 const VALID_CASES: readonly (readonly [string, string, string[]])[] = [
-  ['nothing', '', []],
+  ['parseManifestFile accepts an empty file', '', []],
   [
     'parseManifestFile skips empty documents',
     `---\n# a\n---\n${buildServiceYaml('{name: a}')}---\n---\n`,

@@ -55,7 +55,7 @@ for (const [text, value] of SCALAR_CASES) {
 }
 
 const DOCUMENT_CASES: readonly (readonly [string, string, unknown])[] = [
-  ['nothing', '', null],
+  ['parseYamlDocument returns null for empty input', '', null],
   ['parseYamlDocument returns null for a document with only a comment', '# a\n', null],
   ['parseYamlDocument expands an alias', 'a: &x [1]\nb: *x', { a: [1], b: [1] }],
   [
@@ -99,7 +99,7 @@ const ERROR_CASES: readonly (readonly [name: string, text: string, code: string,
   ['two colons on one line', 'a: b: c', 'notYaml', 3, /^not valid YAML: nested mappings/],
   ['an alias without an anchor', 'a: *x', 'notYaml', 3, /no anchor x above/],
   ['a recursive alias', 'a: &x [*x]', 'tooDeep', 7, /more than 100 levels/],
-  ['a list used as a key', '? [a]\n: b', 'notYaml', 2, /this key is no text/],
+  ['a list used as a key', '? [a]\n: b', 'notYaml', 2, /this key is not a string/],
   ['a billion laughs attack', billionLaughs.join('\n'), 'tooManyAliases', 207, /copy more than 10000 values/],
   ['a deep chain of aliases', aliasChain.join('\n'), 'tooDeep', 1661, /more than 100 levels/],
   ['1,000 levels of block lists', buildNesting('- ', 1000), 'tooDeep', 203, /more than 100 levels/],
@@ -111,14 +111,14 @@ const ERROR_CASES: readonly (readonly [name: string, text: string, code: string,
     '#..\n'.repeat(1_000_001),
     'tooLarge',
     3_999_992,
-    /more than can be read as YAML/,
+    /the YAML exceeds the size limit/,
   ],
   [
     "more tokens than the budget for the text's length",
     `[${'a,'.repeat(100_000)}`,
     'tooLarge',
     153_330,
-    /more than can be read as YAML/,
+    /the YAML exceeds the size limit/,
   ],
 ]
 for (const [name, text, code, offset, message] of ERROR_CASES) {

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { findUnknownAnnotations } from './annotations.ts'
 
 const POOL = 'metallb.io/address-pool'
-const CASES: [annotation: string, label: string, said: RegExp | null][] = [
+const CASES: [annotation: string, label: string, message: RegExp | null][] = [
   [POOL, '', null],
   ['metallb.universe.tf/address-pool', '', null],
   [

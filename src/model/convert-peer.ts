@@ -135,7 +135,7 @@ function parseConversionData(data: string | undefined): ConversionData {
   const fields = Object.entries(asRecord(getNestedField(preserved, 'spec'))).filter(([key, value]) =>
     ONLY_V1BETA2.get(key)?.(value),
   )
-  const named = getNestedList(preserved, 'rivals')
+  const named = getNestedList(preserved, 'conflictingFields')
   const shared = EXCLUSIVE_FIELDS.map(([name]) => name).filter((name) => named.includes(name))
   return { spec: Object.fromEntries(fields), conflictingFields: shared }
 }

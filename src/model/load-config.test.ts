@@ -148,7 +148,7 @@ const BROKEN: readonly KubeObject[] = [
   ...VALID,
   buildPoolObject('overlapping', ['192.0.2.0/24', '192.0.2.1/32', 'x']),
   buildPoolObject('inside', ['192.0.2.4/30']),
-  buildPeerObject('rival', { holdTime: '1s', bfdProfile: 'nope' }),
+  buildPeerObject('conflicting', { holdTime: '1s', bfdProfile: 'nope' }),
   buildPeerObject('enemy', { nodeSelectors: [buildHostnameSelector('n1')] }),
   buildCommunity('d', { name: 'gold', value: '1:2' }, { name: 'tin', value: 'x' }),
   buildBgpAdvertisement('three', { localPref: 7, communities: ['lead', 'tin'], aggregationLength: 8 }),

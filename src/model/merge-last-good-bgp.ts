@@ -19,17 +19,17 @@ import type { Node } from './node.ts'
 export type BgpConfigSnapshot = Readonly<{
   objects: readonly KubeObject[]
   /** Objects that cannot be parsed, with the fields that are known. */
-  unusable: readonly KubeObject[]
+  unparsable: readonly KubeObject[]
   /** The pools, Nodes and Namespaces at the time of the snapshot. */
-  around: readonly KubeObject[]
+  clusterObjects: readonly KubeObject[]
 }>
 
 /** Earlier snapshots of the BGP configuration. Each node uses the newest one that has no error for it. */
 export type BgpConfigHistory = Readonly<{
   /** Snapshots that have errors but are valid for at least one node, newest first. */
-  newer: readonly BgpConfigSnapshot[]
+  partiallyValid: readonly BgpConfigSnapshot[]
   /** The last snapshot without any error, or null if there was none. */
-  sound: BgpConfigSnapshot | null
+  lastValid: BgpConfigSnapshot | null
 }>
 
 /**
@@ -55,24 +55,25 @@ type NodeNames = ReadonlySet<string>
  */
 export function mergeLastGoodBgp(
   current: BgpConfigSnapshot,
-  { newer, sound }: BgpConfigHistory,
+  { partiallyValid, lastValid }: BgpConfigHistory,
   { nodes, scope: options }: Readonly<{ nodes: ReadonlyMap<string, Node>; scope: LoadConfigOptions }>,
 ): MergedBgpConfig {
-  const first = evaluateSnapshot(current, current.around, options)
-  if (first.isValid) return { config: first.config, staleParts: [], history: { newer: [], sound: current } }
+  const first = evaluateSnapshot(current, current.clusterObjects, options)
+  if (first.isValid)
+    return { config: first.config, staleParts: [], history: { partiallyValid: [], lastValid: current } }
   const all: NodeNames = new Set(nodes.keys())
   const configs = [restrictToNodes(first.config, first.nodes)]
   const staleNodes = all.difference(first.nodes)
   let unresolved = staleNodes
-  const needed = [...newer, ...(sound ? [sound] : [])].filter((snapshot) => {
+  const needed = [...partiallyValid, ...(lastValid ? [lastValid] : [])].filter((snapshot) => {
     const before = unresolved
-    for (const around of [current.around, snapshot.around]) {
+    for (const clusterObjects of [current.clusterObjects, snapshot.clusterObjects]) {
       if (unresolved.size === 0) break
-      const evaluation = evaluateSnapshot(snapshot, around, options)
+      const evaluation = evaluateSnapshot(snapshot, clusterObjects, options)
       configs.push(restrictToNodes(evaluation.config, unresolved.intersection(evaluation.nodes)))
       unresolved = unresolved.difference(evaluation.nodes)
     }
-    return unresolved.size < before.size && snapshot !== sound
+    return unresolved.size < before.size && snapshot !== lastValid
   })
   return {
     config: mergeConfigs(configs),
@@ -80,7 +81,7 @@ export function mergeLastGoodBgp(
       ...buildStaleParts(staleNodes.difference(unresolved), all, true),
       ...buildStaleParts(unresolved, all, false),
     ],
-    history: { newer: [current, ...needed].slice(0, MAX_PARTIAL_SNAPSHOTS), sound },
+    history: { partiallyValid: [current, ...needed].slice(0, MAX_PARTIAL_SNAPSHOTS), lastValid },
   }
 }
 
@@ -93,13 +94,13 @@ function buildStaleParts(nodes: NodeNames, all: NodeNames, hasFallback: boolean)
 type SnapshotEvaluation = Readonly<{ config: BgpConfig; nodes: NodeNames; isValid: boolean }>
 
 function evaluateSnapshot(
-  { objects, unusable }: BgpConfigSnapshot,
-  around: readonly KubeObject[],
+  { objects, unparsable }: BgpConfigSnapshot,
+  clusterObjects: readonly KubeObject[],
   options: LoadConfigOptions,
 ): SnapshotEvaluation {
-  const { model, problems } = loadConfig([...around, ...objects], options)
+  const { model, problems } = loadConfig([...clusterObjects, ...objects], options)
   const { peers, bgpByPool, nodes } = model
-  const invalidObjects = [...unusable, ...findInvalidObjects(problems, objects)]
+  const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
   const affected = new Set(invalidObjects.flatMap((object) => [...getAffectedNodes(object, nodes)]))
   const others = new Set(nodes.keys()).difference(affected)
   return { config: { peers, bgpByPool }, nodes: others, isValid: invalidObjects.length === 0 }

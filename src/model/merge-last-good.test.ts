@@ -44,7 +44,7 @@ function applySteps(...steps: readonly Step[]): MergedConfig {
       if (typeof change === 'string') objects.delete(change)
       else objects.set(getObjectKey(change), change)
     }
-    const given = { objects: [...objects.values()], unusable: [] }
+    const given = { objects: [...objects.values()], unparsable: [] }
     merged = mergeLastGood(given, merged.lastGood, { namespace: NAMESPACE })
   }
   return merged
@@ -231,7 +231,7 @@ test('mergeLastGood applies a fix immediately and drops the stale snapshots', ()
     [buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(7) })],
   )
   assert.deepEqual([summarizeStaleParts(merged), summarizeBgp(merged)], [[], ['n1 one@10.0.0.7 all+a', N2]])
-  assert.deepEqual(merged.lastGood.bgp.newer, [])
+  assert.deepEqual(merged.lastGood.bgp.partiallyValid, [])
 })
 
 test('mergeLastGood exposes the latest specs of the pools whose changes are blocked', () => {
@@ -253,5 +253,5 @@ test('mergeLastGood bounds its snapshots and falls back to the last valid one wh
     summarizeBgp(merged),
     names.toSorted().map((name) => `${name} ${name}@10.0.0.1`),
   )
-  assert.ok(merged.lastGood.bgp.newer.length <= 3)
+  assert.ok(merged.lastGood.bgp.partiallyValid.length <= 3)
 })

@@ -28,7 +28,7 @@ import type { Pool } from './pool.ts'
 export type ConfigInput = Readonly<{
   objects: readonly KubeObject[]
   /** Objects that cannot be parsed, reduced to their names and, if valid, their spec.nodeSelectors. */
-  unusable: readonly KubeObject[]
+  unparsable: readonly KubeObject[]
 }>
 
 /** The last valid objects of each part of the configuration. A part is null if it has never been valid. */
@@ -58,7 +58,7 @@ export const EMPTY_MERGED_CONFIG: MergedConfig = {
   model: null,
   problems: [],
   staleParts: CONFIG_PARTS.map((part) => ({ part, nodes: null, hasFallback: false })),
-  lastGood: { pools: null, layer2: null, bgp: { newer: [], sound: null } },
+  lastGood: { pools: null, layer2: null, bgp: { partiallyValid: [], lastValid: null } },
 }
 
 /** Kinds that describe the cluster. Their current objects always apply, regardless of errors in other objects. */
@@ -69,42 +69,42 @@ const CLUSTER_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace'])
  * `options` is passed to `loadConfig`.
  */
 export function mergeLastGood(
-  { objects, unusable }: ConfigInput,
+  { objects, unparsable }: ConfigInput,
   lastGood: LastGoodConfig,
   options: LoadConfigOptions,
 ): MergedConfig {
   const { model: current, problems } = loadConfig(objects, options)
-  const invalidObjects = [...unusable, ...findInvalidObjects(problems, objects)]
+  const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
   // An object of an unknown kind may have been intended for any part.
   const listInvalidInPart = (part: ConfigPart) =>
     invalidObjects.filter((object) => (getConfigPart(object) ?? part) === part)
   const selectObjects = (part: 'pools' | 'layer2') =>
     listInvalidInPart(part).length > 0 ? lastGood[part] : objects.filter((object) => getConfigPart(object) === part)
   const [pools, layer2] = [selectObjects('pools'), selectObjects('layer2')]
-  const around = [...objects.filter(({ kind }) => CLUSTER_KINDS.has(kind)), ...(pools ?? [])]
+  const clusterObjects = [...objects.filter(({ kind }) => CLUSTER_KINDS.has(kind)), ...(pools ?? [])]
   const snapshot = {
     objects: objects.filter((object) => getConfigPart(object) === 'bgp'),
-    unusable: unusable.filter((object) => (getConfigPart(object) ?? 'bgp') === 'bgp'),
-    around,
+    unparsable: unparsable.filter((object) => (getConfigPart(object) ?? 'bgp') === 'bgp'),
+    clusterObjects,
   }
   if (invalidObjects.length === 0)
     return {
       model: current,
       problems,
       staleParts: [],
-      lastGood: { pools, layer2, bgp: { newer: [], sound: snapshot } },
+      lastGood: { pools, layer2, bgp: { partiallyValid: [], lastValid: snapshot } },
     }
 
-  const { model } = loadConfig([...around, ...(layer2 ?? [])], options)
+  const { model } = loadConfig([...clusterObjects, ...(layer2 ?? [])], options)
   const bgp = mergeLastGoodBgp(snapshot, lastGood.bgp, { nodes: model.nodes, scope: options })
   const staleParts = (['pools', 'layer2'] as const).flatMap((part): StaleConfigPart[] =>
     listInvalidInPart(part).length === 0 ? [] : [{ part, nodes: null, hasFallback: lastGood[part] !== null }],
   )
   const inUse = new Map(model.pools.map((pool) => [pool.name, pool]))
-  const unparsable = unusable
+  const placeholders = unparsable
     .filter(({ kind }) => kind === 'IPAddressPool')
     .map(({ metadata }) => buildPlaceholderPool(metadata.name))
-  const pendingPools = [...current.pools, ...unparsable].filter(
+  const pendingPools = [...current.pools, ...placeholders].filter(
     (pool) => !isDeepStrictEqual(pool, inUse.get(pool.name)),
   )
   return {

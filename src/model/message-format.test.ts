@@ -28,10 +28,10 @@ for (const [clauses, separator, expected] of CLAUSES) {
 const ALTERNATIVES: readonly (readonly [string, readonly string[], string])[] = [
   ['rotuer-1', ['router-1', 'router-2'], 'did you mean router-1?'],
   ['router1', ['router-1'], 'did you mean router-1?'],
-  ['node-1.example.com', ['a', 'b'], 'the peers there are: a and b'],
+  ['node-1.example.com', ['a', 'b'], 'available peers: a and b'],
   ['rotuer-1', ['router-0-x', 'router-1'], 'did you mean router-1?'],
-  ['staging-pool', ['testing-pool'], 'the peers there are: testing-pool'],
-  ['x', ['y'], 'the peers there are: y'],
+  ['staging-pool', ['testing-pool'], 'available peers: testing-pool'],
+  ['x', ['y'], 'available peers: y'],
   ['x', [], 'there are no peers, create one'],
 ]
 for (const [name, known, expected] of ALTERNATIVES) {

@@ -19,8 +19,8 @@ export type ReportedNetwork = Readonly<{
 }>
 
 /**
- * A free address of a pool that answered a probe: an entry of `status.externalHosts`. `node` names the Node that has the MAC
- * address, if the speaker knows one.
+ * A host that replied to a probe for a free pool address, as listed in `status.externalHosts`. `node` names the Node
+ * that has the MAC address, if the speaker knows one.
  */
 export type ExternalHost = Readonly<{ address: string; mac: string; node?: string }>
 

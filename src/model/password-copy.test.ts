@@ -64,9 +64,9 @@ for (const [name, peers, secrets] of CASES) {
 
 test('buildPasswordCopy copies only the passwords that peers reference', () => {
   const tls = buildCoreObject('Secret', 'tls', { type: 'kubernetes.io/tls', data: { 'tls.key': toBase64('a key') } })
-  const memberlistSecret = buildCoreObject('Secret', 'ring', {
+  const memberlistSecret = buildCoreObject('Secret', 'memberlist', {
     type: 'Opaque',
-    data: { secretkey: toBase64('a ring key') },
+    data: { secretkey: toBase64('a gossip key') },
   })
   const shown = JSON.stringify(
     listCopiedSecrets(
@@ -79,7 +79,7 @@ test('buildPasswordCopy copies only the passwords that peers reference', () => {
     ),
   )
   assert.match(shown, new RegExp(toBase64('s3cret')))
-  for (const other of ['other', 'a key', 'a ring key']) assert.doesNotMatch(shown, new RegExp(toBase64(other)))
+  for (const other of ['other', 'a key', 'a gossip key']) assert.doesNotMatch(shown, new RegExp(toBase64(other)))
   assert.deepEqual(
     buildPasswordCopy([buildPeerObject('open', { password: 'x' })], () => undefined),
     {},

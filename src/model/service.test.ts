@@ -216,7 +216,7 @@ const CLASSES: readonly (readonly [readonly string[], string | undefined, boolea
   [['a'], 'metallb.io/internal', false],
 ]
 for (const [classes, loadBalancerClass, expected] of CLASSES) {
-  test(`isHandledClass with --lb-class ${classes.join(',') || 'unset'} treats class ${loadBalancerClass ?? 'unset'} as ${expected ? 'ours' : 'foreign'}`, () => {
+  test(`isHandledClass with --lb-class ${classes.join(',') || 'unset'} treats class ${loadBalancerClass ?? 'unset'} as ${expected ? 'handled' : 'foreign'}`, () => {
     assert.equal(isHandledClass(classes, parseSpec({ loadBalancerClass })), expected)
   })
 }

@@ -47,9 +47,9 @@ test('parsePeerRules merges two spellings of a prefix, and collectMd5Keys return
 })
 
 const INVALID_CASES: readonly (readonly [string, BgpPeerSecurity, RegExp])[] = [
-  ['10.0.0.0/33', {}, /^'10\.0\.0\.0\/33' is no prefix$/],
-  ['::ffff:10.0.0.0/104', {}, /is no prefix$/],
-  ['router', {}, /^'router' is no IP address$/],
+  ['10.0.0.0/33', {}, /^'10\.0\.0\.0\/33' is not an IP prefix$/],
+  ['::ffff:10.0.0.0/104', {}, /is not an IP prefix$/],
+  ['router', {}, /^'router' is not an IP address$/],
   ['10.0.0.1', { md5: '' }, /^the password cannot be used: it is empty$/],
   ['10.0.0.1', { md5: 'ü'.repeat(41) }, /it has 82 bytes, and TCP MD5 allows at most 80$/],
 ]

@@ -9,7 +9,7 @@ const ERRNO_CASES: [number, string, RegExp][] = [
   [-19, 'noLink', /^cannot open a packet socket: there is no such interface$/],
   [-6, 'noLink', /no such interface/],
   [-100, 'linkDown', /the interface is down$/],
-  [-24, 'system', /the kernel says EMFILE$/],
+  [-24, 'system', /system error EMFILE$/],
 ]
 for (const [errno, code, message] of ERRNO_CASES) {
   test(`createSystemError maps errno ${errno} to the code ${code} with a single-line message`, () => {

@@ -166,6 +166,6 @@ function load(path: string): NativeAddon {
     const message = `the native addon at ${path} does not load on this machine: run 'make clean setup'`
     throw new OperationalError<OsError>({ code: 'noAddon' }, message, error)
   }
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the border: addon-*.c exports these functions
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- native boundary: addon-*.c exports these functions
   return module.exports as NativeAddon
 }

@@ -125,6 +125,6 @@ class LinuxNeighborFastPath implements NeighborFastPath {
 
 /** Returns the drop counters by name. The native codes start at 1 and follow the order of `names`. */
 function mapDropsByName<Name extends string>(names: readonly Name[], drops: BigUint64Array): Record<Name, number> {
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the border: one entry for each name
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the addon returns one counter for each name
   return Object.fromEntries(names.map((name, i) => [name, Number(drops[i + 1])])) as Record<Name, number>
 }

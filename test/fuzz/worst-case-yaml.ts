@@ -7,7 +7,7 @@ const SERVICE = 'apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec:\n  ty
 
 type RepeatPattern = readonly [before: string, piece: string, after: string]
 
-// biome-ignore format: one look tells them apart
+// biome-ignore format: the fragments are easier to compare side by side
 const BLOCK_FRAGMENTS = [
   '- a\n', 'a: b\n', '? a\n', '- - a\n', '- ? a\n', '- []\n', ': \n', '- \n', '...\n', '#\n', ' \n', 'a\n---\n',
   'a: b\n---\n', 'a\n...\n', '%a\n---\n', '- "a"\n', '- &a x\n- *a\n', '- port: 80\n',

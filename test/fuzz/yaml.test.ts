@@ -31,7 +31,7 @@ function assertValidResult({ entries, problems, broken }: ManifestFile): void {
     assert.doesNotMatch(ref.namespace + ref.name, /\/|^\.+$/, 'object names must be safe to use as file names')
     if (object) JSON.stringify(object)
   }
-  for (const { message, code, line, column, severity } of problems) {
+  for (const { message, code, line, column } of problems) {
     assert(
       message !== '' && code !== '' && (line ?? 0) >= 1 && (column ?? 0) >= 1,
       'a problem must have a message, a code and a position',
@@ -41,8 +41,11 @@ function assertValidResult({ entries, problems, broken }: ManifestFile): void {
       /\n|\bat .*:\d+:\d+|undefined|\[object/,
       'a problem must be a single human-readable line',
     )
-    assert(!broken || severity !== 'error' || problems.length > 0)
   }
+  assert(
+    !broken || problems.some(({ severity }) => severity === 'error'),
+    'a broken file must report at least one error',
+  )
   assert.equal(({} as { polluted?: unknown }).polluted, undefined, 'Object.prototype must not be polluted')
 }
 

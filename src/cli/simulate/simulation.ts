@@ -81,7 +81,7 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     cluster = applyDeletions(applyManifests(cluster, objects), deletions)
     for (const node of listNodeNames(cluster)) nodes.add(node)
     configErrors = listConfigErrors(cluster)
-    const configInput = { objects: listClusterObjects(cluster), unusable: listInvalidObjects(cluster, configErrors) }
+    const configInput = { objects: listClusterObjects(cluster), unparsable: listInvalidObjects(cluster, configErrors) }
     activeConfig = mergeLastGood(configInput, activeConfig.lastGood, settings)
     const { model } = activeConfig
     const blockingError = formatBlockingError('pools', [...configErrors, ...activeConfig.problems])
