@@ -150,12 +150,12 @@ function onOpen(session: BgpFsmSession, connection: BgpConnectionRef, open: Open
  */
 function retryWithMoreCapabilities(session: BgpFsmSession, negotiated: NegotiatedSession): BgpFsmStep | null {
   const { config } = session
-  const [leftOut, peerFeatures] = [
+  const [omittedCapabilities, peerFeatures] = [
     listOmittedFeatures(config, negotiated.sent),
     toCapabilityNames(negotiated.received.capabilities),
   ]
   const missed = listMissingFeatures(config, negotiated).filter(
-    (feature) => leftOut.includes(feature) && peerFeatures.includes(feature),
+    (feature) => omittedCapabilities.includes(feature) && peerFeatures.includes(feature),
   )
   const fallback = restorePeerCapabilities(session.fallback, missed)
   if (fallback === null) return null

@@ -48,7 +48,7 @@ export type BgpServerOptions = Readonly<{
   resolveNextHops: NextHopResolver
   onEvent(event: BgpPeerEvent): void
   /** Called with errors of the BGP listener, for logging. */
-  onFault(error: Error): void
+  onError(error: Error): void
   acceptedOpenWithoutCapabilities?: BgpPeerDeps['acceptedOpenWithoutCapabilities']
   /** Optional observer that is called with every message of every peer. */
   onMessage?: BgpPeerDeps['onMessage']
@@ -70,7 +70,7 @@ export class BgpServer {
   #isClosed = false
 
   constructor(options: BgpServerOptions) {
-    const { sockets, clock, random, restarting, resolveNextHops, onEvent, onFault, onMessage } = options
+    const { sockets, clock, random, restarting, resolveNextHops, onEvent, onError, onMessage } = options
     const startedMs = clock.monotonicMs()
     this.#deps = {
       sockets,
@@ -86,7 +86,7 @@ export class BgpServer {
       isRestarting: (seconds) => restarting && clock.monotonicMs() - startedMs < 1000 * seconds,
     }
     const onStream = (stream: BgpStream, device: string): void => this.#accept(stream, device)
-    this.#listener = new BgpListener({ sockets, clock, onStream, onError: onFault })
+    this.#listener = new BgpListener({ sockets, clock, onStream, onError })
   }
 
   /**

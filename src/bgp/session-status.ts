@@ -44,7 +44,7 @@ export type BgpSessionStatus = Readonly<{
   sent: OpenMessage
   received: OpenMessage | null
   /** Capabilities omitted from `sent` because the peer rejected an earlier OPEN. */
-  leftOut: readonly CapabilityName[]
+  omittedCapabilities: readonly CapabilityName[]
   /** Capabilities that the configuration requests but the session did not negotiate. */
   missingCapabilities: readonly CapabilityName[]
   peerAsn: number | null
@@ -82,7 +82,7 @@ export function buildBgpSessionStatus(session: BgpFsmSession, runtime: RuntimeSt
     enabled,
     isAccepted: primary?.initiator === 'peer',
     sent,
-    leftOut: listOmittedFeatures(config, sent),
+    omittedCapabilities: listOmittedFeatures(config, sent),
     missingCapabilities: negotiated ? listMissingFeatures(config, negotiated) : [],
     received: negotiated?.received ?? null,
     peerAsn: negotiated?.peerAsn ?? null,
@@ -102,15 +102,17 @@ export function buildBgpSessionStatus(session: BgpFsmSession, runtime: RuntimeSt
  * string if there are none.
  */
 export function describeCapabilityLimits({
-  leftOut,
+  omittedCapabilities,
   missingCapabilities,
-}: Pick<BgpSessionStatus, 'leftOut' | 'missingCapabilities'>): string {
+}: Pick<BgpSessionStatus, 'omittedCapabilities' | 'missingCapabilities'>): string {
   const remediation = 'enable that on the router, or change the BGPPeer'
   return [
-    ...(leftOut.length === 0 ? [] : [`the router refused our OPEN, so we left out ${leftOut.join(', ')}`]),
+    ...(omittedCapabilities.length === 0
+      ? []
+      : [`the peer rejected our OPEN, so it now omits ${omittedCapabilities.join(', ')}`]),
     ...(missingCapabilities.length === 0
       ? []
-      : [`the session lacks ${missingCapabilities.join(', ')}, which the BGPPeer asks for: ${remediation}`]),
+      : [`the session lacks ${missingCapabilities.join(', ')}, which the BGPPeer requests: ${remediation}`]),
   ].join('; ')
 }
 

@@ -598,14 +598,14 @@ const FAILURE_CASES: [
     { pools: [buildPool('b', '192.0.2.0/24'), buildPool('a', '192.0.3.0/24')] },
     requestPool('x'),
     'unknownPool',
-    'unknown pool "x"; the pools there are: a and b',
+    'unknown pool "x"; available pools: a and b',
   ],
   [
     'an unknown pool, and names the only existing pool',
     { pools: [ipv4Pool] },
     requestPool('x'),
     'unknownPool',
-    'unknown pool "x"; the pools there are: four',
+    'unknown pool "x"; available pools: four',
   ],
   [
     'a requested pool that is pinned to another namespace',
@@ -724,7 +724,7 @@ const FAILURE_CASES: [
     { pools: [ipv4Pool, dualStackPool] },
     withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1', 'address-pool': 'four' }),
     'poolMismatch',
-    'requested loadBalancer IP(s) ["192.0.2.1"] is not compatible with requested address pool "four": pool both holds it, ask for one of the two',
+    'requested loadBalancer IP(s) ["192.0.2.1"] is not compatible with requested address pool "four": pool both contains it; request either the address or the pool',
   ],
   [
     'a headless Service',
@@ -799,7 +799,7 @@ const FAILURE_CASES: [
       ...withPorts('TCP/81', 'TCP/80'),
     },
     'portInUse',
-    'port TCP/80 is already in use on "198.51.100.0" by default/a: change the port, or ask for another address',
+    'port TCP/80 is already in use on "198.51.100.0" by default/a: change the port, or request another address',
     'four',
   ],
 ]

@@ -56,12 +56,15 @@ const ADDRESS_CASES: [name: string, fields: Partial<Service>, ips: string[] | [c
   [
     'a GlobalService address conflicts with the annotation',
     withFleetAddress('203.0.113.10', { 'metallb.io/loadBalancerIPs': '192.0.2.9' }),
-    ['conflictingRequest', /GlobalService default\/web asks for 203.0.113.10, but the Service itself for 192.0.2.9: /],
+    [
+      'conflictingRequest',
+      /GlobalService default\/web requests 203.0.113.10, but the Service itself requests 192.0.2.9: /,
+    ],
   ],
   [
     'a GlobalService address conflicts with spec.loadBalancerIP',
     { ...withFleetAddress('203.0.113.10'), loadBalancerIp: '192.0.2.9' },
-    ['conflictingRequest', /for 192.0.2.9/],
+    ['conflictingRequest', /itself requests 192.0.2.9/],
   ],
   [
     'a malformed GlobalService address is invalid',

@@ -79,7 +79,7 @@ test('Allocator updates the error of a Service when the not yet applied pool tha
   const formatLastEvents = () => [...(entries.get(requester.key)?.lastEvents ?? [])].join()
   allocator.configure({ pools, pendingPools: [buildPool('b', '192.0.3.0/30')] }, 'IPAddressPool b spec: x')
   reconcile()
-  assert.match(formatLastEvents(), /pool "b" is not in use as it is now, .*: IPAddressPool b spec: x$/)
+  assert.match(formatLastEvents(), /the latest spec of pool "b" is not applied, .*: IPAddressPool b spec: x$/)
   allocator.configure({ pools, pendingPools: [] }, '')
   reconcile()
   assert.match(formatLastEvents(), /unknown pool "b"/)

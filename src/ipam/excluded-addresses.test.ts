@@ -105,7 +105,7 @@ test('Allocator withholds an excluded address after its Service is deleted, unti
   )
   reconcile()
   allocator.onServiceDeleted('default/old')
-  assert.match(reconcile().join(), /0 of 1 in use, and 1 taken/)
+  assert.match(reconcile().join(), /0 of 1 in use, and 1 excluded/)
   assert.equal(allocator.table.getCounters()[0]?.availableIPv4, 0n)
   allocator.setExcludedAddresses(new Map())
   assert.deepEqual(reconcile(), ['192.0.2.1'])

@@ -94,21 +94,21 @@ const CASES: [name: string, fixture: Fixture, fields: Fields, code: AllocationEr
     { pools: [poolOne], pending: [buildPool('two', '')] },
     requestPool('two'),
     'poolConfigStale',
-    /^pool "two"/,
+    /^the latest spec of pool "two"/,
   ],
   [
     'poolConfigStale when the only pool is not applied yet',
     { pools: [], pending: [poolTwo] },
     {},
     'poolConfigStale',
-    /^pool "two"/,
+    /^the latest spec of pool "two"/,
   ],
   [
     'poolConfigStale when a blocked change would add addresses to the exhausted pool',
     { pools: [poolOne], pending: [buildPool('one', '192.0.2.0/30')], others: [buildService('x')] },
     {},
     'poolConfigStale',
-    /^pool "one"/,
+    /^the latest spec of pool "one"/,
   ],
   [
     'poolExhausted when the blocked change adds no address',
@@ -133,7 +133,7 @@ const CASES: [name: string, fixture: Fixture, fields: Fields, code: AllocationEr
     { pools: [poolOne], pending: [poolTwo] },
     withMetallbAnnotations({ loadBalancerIPs: '192.0.3.0' }),
     'poolConfigStale',
-    /^pool "two"/,
+    /^the latest spec of pool "two"/,
   ],
   [
     'addressInUse for a requested address despite a blocked pool change',

@@ -179,7 +179,7 @@ test('Allocator keeps a Service pending while only reported gateways are left in
   cluster.apply(buildService('first'), buildService('second'))
   assert.match(
     cluster.results.get('default/first')?.error?.message ?? '',
-    /pool a is full: 0 of 2 in use, and 2 taken.*192\.0\.2\.1 is a gateway of the nodes.*remove the taken addresses/,
+    /pool a is full: 0 of 2 in use, and 2 excluded.*192\.0\.2\.1 is a gateway of the nodes.*remove the excluded addresses/,
   )
   cluster.setExcludedAddresses(reportGateways('192.0.2.1'))
   assert.deepEqual(cluster.table.getAllocation('default/first')?.ips, ['192.0.2.2'])

@@ -92,7 +92,7 @@ const BINDING_CASES: readonly (readonly [string, Reservation, Service, string | 
     'binding fails when its address is in no pool',
     door({ addresses: ['203.0.113.1'] }),
     buildService('shop/web', bindReservation()),
-    /no pool hands out 203.0.113.1; add the address/,
+    /no pool can assign 203.0.113.1; add the address/,
   ],
   [
     'binding fails when its address is outside spec.pool',
@@ -189,7 +189,7 @@ const MOVE_CASES: readonly (readonly [string, readonly Service[], RegExp | null]
   [
     'a port is in use',
     [sharing, sibling, buildTarget(withSharing('k', 'UDP/53'))],
-    /kept by shop\/udp\): port UDP\/53 is already in use .*: change the port/,
+    /retained for shop\/udp\): port UDP\/53 is already in use .*: change the port/,
   ],
   [
     'the sharing keys differ',
@@ -199,7 +199,7 @@ const MOVE_CASES: readonly (readonly [string, readonly Service[], RegExp | null]
   [
     'a dual-stack target cannot share the address',
     [sharing, sibling, buildTarget({ ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.5', '2001:db8::5') })],
-    /^edge\/new cannot have the address \(used or kept by shop\/udp\)/,
+    /^edge\/new cannot have the address \(used by or retained for shop\/udp\)/,
   ],
   [
     'the IP families differ',
@@ -209,12 +209,12 @@ const MOVE_CASES: readonly (readonly [string, readonly Service[], RegExp | null]
   [
     'the target requests another address',
     [buildSource(), buildTarget(withMetallbAnnotations({ loadBalancerIPs: '192.0.2.5' }))],
-    /asks for 192.0.2.5, .* remove that request/,
+    /requests 192.0.2.5, .* remove that request/,
   ],
   [
     'the target Service does not exist',
     [buildSource()],
-    /^edge\/new cannot have the address: it is no Service of type LoadBalancer/,
+    /^edge\/new cannot have the address: it is not a Service of type LoadBalancer/,
   ],
 ]
 

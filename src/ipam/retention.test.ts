@@ -77,7 +77,7 @@ test("address retention: the error names the administrator's command and clears 
   assert.deepEqual(cluster.results.get('bank/web')?.error, {
     code: 'addressRetained',
     message:
-      '192.0.2.1 is kept for a Service of another namespace until 1970-01-01T01:00:00Z; an administrator can move it, and can find its owner with: kubectl metallb explain service bank/web',
+      '192.0.2.1 is retained for a Service of another namespace until 1970-01-01T01:00:00Z; an administrator can move it, and can find its owner with: kubectl metallb explain service bank/web',
   })
   cluster.advance(HOUR_MS - 1)
   assert.equal(getAddresses(cluster, 'bank/web'), undefined)
@@ -169,7 +169,7 @@ test("address retention: warns and does not restore an address that is in anothe
   assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.2')
   assert.match(
     listEventMessages(cluster, 'retainedAddressLost').join(),
-    /^192.0.2.1 was retained for this Service, but cannot be reused: .* another program has written/,
+    /^192.0.2.1 was retained for this Service, but cannot be reused: .* another controller wrote/,
   )
 })
 

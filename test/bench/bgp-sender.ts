@@ -48,7 +48,7 @@ const speaker = new BgpServer({
   restarting: false,
   resolveNextHops: (_, { address }) => ({ ipv4: parseIp(address) ?? null, ipv6: null, linkLocal: null }),
   onEvent: ({ type, peer }) => events.push(`${type} ${peer}`),
-  onFault: (error) => {
+  onError: (error) => {
     throw error
   },
 })

@@ -45,7 +45,7 @@ async function createFixture() {
     restarting: false,
     resolveNextHops: () => ({ ipv4: parseIp(NODE) ?? null, ipv6: null, linkLocal: null }),
     onEvent: () => {},
-    onFault: assert.fail,
+    onError: assert.fail,
     onMessage: (...message) => debug.message(...message),
   })
   const getResponse = (): unknown => JSON.parse([...streamJsonObject(buildPeersResponse(stats))].join(''))

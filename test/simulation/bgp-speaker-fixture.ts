@@ -88,7 +88,7 @@ export class SimBgpNode {
       restarting,
       resolveNextHops: () => this.localAddresses,
       onEvent: (event) => this.events.push(event),
-      onFault: (error) => this.errors.push(error),
+      onError: (error) => this.errors.push(error),
     })
   }
 

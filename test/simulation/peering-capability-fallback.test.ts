@@ -174,7 +174,7 @@ for (const response of ['0204', 'close']) {
     )
     assert.match(
       getStatusMessage() ?? '',
-      /left out IPv4, IPv6, route refresh, .*; the session lacks IPv6, which the BGPPeer asks/,
+      /now omits IPv4, IPv6, route refresh, .*; the session lacks IPv6, which the BGPPeer requests/,
     )
     assert.equal(countWarnings(), 1)
     assert.ok(omitsAllCapabilities(listOmitted(node)))
@@ -229,7 +229,7 @@ test('a working capability set is reused for new sessions for a day, and no sess
   await waitForSession(1, 5000)
   assert.equal(
     getStatusMessage(),
-    'the router refused our OPEN, so we left out extended message, graceful restart, hostname',
+    'the peer rejected our OPEN, so it now omits extended message, graceful restart, hostname',
   )
   router.quirks = {}
   await sim.clock.advance(CAPABILITY_FALLBACK_TTL_MS - 60_000)
@@ -267,7 +267,7 @@ test('the session has all requested capabilities however many connections the ro
     await waitForSession(1, 3 * LAST_FALLBACK_DELAY_MS)
     const [view] = node.peering.stats.peers()
     assert.deepEqual(
-      [view?.session.leftOut, countWarnings(), router.ups],
+      [view?.session.omittedCapabilities, countWarnings(), router.ups],
       [[], 0, 1],
       `after ${rejections} closed connections`,
     )
@@ -308,7 +308,7 @@ test('a warning is also logged if the router does not support a capability that 
     RESTARTING,
   )
   await waitForSession(1, 5000)
-  assert.match(getStatusMessage() ?? '', /^the session lacks IPv6, graceful restart, which the BGPPeer asks for: /)
+  assert.match(getStatusMessage() ?? '', /^the session lacks IPv6, graceful restart, which the BGPPeer requests: /)
   assert.equal(countWarnings(), 1)
   await node.stop()
 })

@@ -118,7 +118,7 @@ test('explain lists whether each node announces a Service with an address', asyn
 
 test('explain shows the capability fallback message of an established BGP session', async () => {
   const objects = [...OBJECTS, buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })]
-  const message = 'the router refused our OPEN, so we left out hostname'
+  const message = 'the peer rejected our OPEN, so it now omits hostname'
   const row = { node: 'node-1', peer: 'tor', router: '10.0.0.1', vrf: '', state: 'Established', bfd: 'N/A', message }
   const cluster = { ...NOOP_CLUSTER_READER, sessions: () => Promise.resolve([row]) }
   const [sessions] = listFacts(await runExplain('peer', 'tor', { objects, cluster }))

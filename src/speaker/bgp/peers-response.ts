@@ -99,7 +99,7 @@ function toNegotiatedFields({ sent, received, families, stale, ...session }: Bgp
     capabilities: {
       sent: sent.capabilities.map(formatCapability),
       received: received === null ? null : received.capabilities.map(formatCapability),
-      omitted: session.leftOut,
+      omitted: session.omittedCapabilities,
       missing: session.missingCapabilities,
     },
   }

@@ -104,7 +104,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
         const peer = this.#findPeer(name)
         return peer !== undefined && (await options.acceptedOpenWithoutCapabilities?.(peer)) === true
       },
-      onFault: (error) => log.warn(error.message, { event: 'bgpListening' }),
+      onError: (error) => log.warn(error.message, { event: 'bgpListening' }),
       onMessage: (...message) => this.#debug.message(...message),
     })
     this.#bfd = new BgpPeerBfdManager(options, {

@@ -44,7 +44,8 @@ export function buildSessionStates({
     const peer = configured(view.name)
     if (!peer) continue // The BGPPeer was deleted and its connection is closing.
     const isUp = bfdSessions.get(view.name)?.state === 'Up'
-    const omittedCapabilities = view.session.state === 'Established' ? toCapabilityIds(view.session.leftOut) : []
+    const omittedCapabilities =
+      view.session.state === 'Established' ? toCapabilityIds(view.session.omittedCapabilities) : []
     const state = {
       node,
       peer: formatPeerLabel(peer),

@@ -321,7 +321,7 @@ test('the speaker records session up, limited and down events on a BGPPeer, but 
   assert.equal(getNestedField(up, 'message'), `node "${NODE_NAME}" has a BGP session with peer "near"`)
   const limited = await waitForEvent(PEER_EVENTS, 'near', 'BGPSessionLimited')
   assert.equal(getNestedField(limited, 'type'), 'Warning')
-  const lacks = /the session lacks IPv6, which the BGPPeer asks for/
+  const lacks = /the session lacks IPv6, which the BGPPeer requests/
   assert.match(String(getNestedField(limited, 'message')), lacks)
   await waitForObjects(client, `${METALLB_API_PATH}/bgpsessionstates`, {
     holds: (all) => all.values().some((state) => lacks.test(String(getNestedField(state, 'status', 'message')))),

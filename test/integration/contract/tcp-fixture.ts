@@ -30,8 +30,8 @@ export async function startTcpServer(
   const accepted: TcpStream[] = []
   const errors: Error[] = []
   const onStream = (stream: TcpStream) => void accepted.push(stream)
-  const onFault = (error: Error) => void errors.push(error)
-  const listener = await listenTcp({ ...listen, local: { address, port: 0 }, onStream, onError: onFault })
+  const onError = (error: Error) => void errors.push(error)
+  const listener = await listenTcp({ ...listen, local: { address, port: 0 }, onStream, onError })
   return { listener, accepted, errors }
 }
 

@@ -147,7 +147,7 @@ test("`peers` shows each router's hold time and the omitted and missing capabili
   }
   assert.match(
     table,
-    /^ios-closes: the router refused our OPEN, so we left out extended message, graceful restart, hostname;/m,
+    /^ios-closes: the peer rejected our OPEN, so it now omits extended message, graceful restart, hostname;/m,
   )
   assert.match(entry, /^ {2}left out +extended message\n {2}lacking +graceful restart$/m)
 })

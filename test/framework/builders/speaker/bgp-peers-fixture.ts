@@ -49,7 +49,7 @@ const UP: BgpSessionStatus = {
   sent: SENT_OPEN,
   received: RECEIVED_OPEN,
   peerAsn: 64_501,
-  leftOut: [],
+  omittedCapabilities: [],
   missingCapabilities: [],
   families: ['ipv4'],
   holdMs: 30_000,
