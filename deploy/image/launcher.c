@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The image has no shell. Called /controller or /speaker, this starts `metallb controller` or `metallb speaker`, and
-// called vtysh `metallb vtysh`; called metallb, what its arguments name. It gives Node the flags and settings that
-// bin/metallb gives a daemon in a checkout.
+// Entry point of the container images, which have no shell. Invoked as /controller, /speaker or vtysh, it runs the
+// `metallb` subcommand of that name; invoked as metallb, it passes its arguments through. It starts Node with the same
+// flags and environment that bin/metallb uses for a daemon in a checkout.
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Debian's tcpdump, started as root, changes into another user first and ends where it may not. A speaker's root has
-// NET_RAW and no right to change users: with this preloaded, tcpdump believes that it has changed, and goes on.
+// LD_PRELOAD shim for tcpdump in the debug image. Debian's tcpdump drops root privileges at startup and exits if that
+// fails. Root in a speaker container has CAP_NET_RAW but may not change its user, so these stubs report success.
 #include <grp.h>
 #include <unistd.h>
 

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * The control of arp.bench.ts: the least that any process must do to answer ARP, a blocking recv and a send.
+ * Baseline for the ARP benchmark: the minimal responder, with one blocking recv and one send.
+ *
  *   arp-control INTERFACE ADDRESS
- * Prints `ready`, and then answers requests for ADDRESS until it is killed or its parent exits.
+ *
+ * Prints `ready`, then answers requests for ADDRESS until it is killed or its parent exits.
  */
 #include <arpa/inet.h>
 #include <linux/filter.h>
@@ -38,7 +40,8 @@ static int open_socket(const char *interface, struct in_addr ip) {
 
 int main(int argc, char **argv) {
   struct in_addr ip;
-  if (argc != 3 || inet_pton(AF_INET, argv[2], &ip) != 1) return fputs("usage: arp-control INTERFACE ADDRESS\n", stderr), 2;
+  if (argc != 3 || inet_pton(AF_INET, argv[2], &ip) != 1)
+    return fputs("usage: arp-control INTERFACE ADDRESS\n", stderr), 2;
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   int fd = open_socket(argv[1], ip);
   if (fd < 0) return perror("arp-control"), 1;

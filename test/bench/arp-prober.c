@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * A station that asks for addresses all the time and says who claims them:
+ * Continuously sends ARP requests and prints which hosts claim the addresses.
+ *
  *   arp-prober INTERFACE INTERVAL_US [ADDRESS...]
- * Asks for each address once in every interval. Prints `ready`, then one line per claim heard on the interface, of
- * whatever address:
- *   IP MAC answer NS    a reply to this station
- *   IP MAC told NS      a claim that nobody asked for: sender and target address are the same
- * NS is the time of its arrival by CLOCK_MONOTONIC, taken by the kernel: however late this process gets to run, the
- * time is right. Ends with its reader, or by a signal.
+ *
+ * Requests each address once per interval. Prints `ready`, then one line per claim on the interface, for any address:
+ *
+ *   IP MAC answer NS    a reply to this host
+ *   IP MAC told NS      a gratuitous ARP: the sender and target addresses are equal
+ *
+ * NS is the kernel's arrival timestamp in CLOCK_MONOTONIC, so it is accurate even if this process is scheduled late.
+ * Exits when its output is closed, or on a signal.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -35,7 +38,7 @@ static int64_t now_ns(clockid_t clock) {
   return now.tv_sec * 1000000000ll + now.tv_nsec;
 }
 
-/* Prints one claim; `offset` turns the kernel's time stamps into CLOCK_MONOTONIC. */
+/* Prints one claim. `offset` converts kernel timestamps to CLOCK_MONOTONIC. */
 static void print_claim(const uint8_t *frame, int64_t arrived_ns, int64_t offset) {
   const uint8_t *mac = frame + 22, *ip = frame + 28;
   int is_gratuitous = memcmp(frame + 28, frame + 38, 4) == 0;
@@ -45,8 +48,8 @@ static void print_claim(const uint8_t *frame, int64_t arrived_ns, int64_t offset
          mac[3], mac[4], mac[5], is_gratuitous ? "told" : "answer", (long long)(arrived_ns + offset));
 }
 
-/* Takes one frame if there is one. */
-static int take_frame(int64_t offset) {
+/* Receives one frame. Returns 0 if none is queued. */
+static int receive_frame(int64_t offset) {
   uint8_t frame[128];
   union {
     struct cmsghdr header;
@@ -69,7 +72,7 @@ static int take_frame(int64_t offset) {
   return 1;
 }
 
-static int open_station(const char *name) {
+static int open_socket(const char *name) {
   struct sockaddr_ll address = {
       .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ARP), .sll_ifindex = (int)if_nametoindex(name)};
   struct ifreq query = {0};
@@ -87,10 +90,10 @@ static int open_station(const char *name) {
 }
 
 int main(int argc, char **argv) {
-  if (argc < 3 || atol(argv[2]) <= 0) return fputs("arp-prober: see its source\n", stderr), 2;
-  if (open_station(argv[1]) != 0) return perror("arp-prober"), 1;
+  if (argc < 3 || atol(argv[2]) <= 0) return fputs("usage: see arp-prober.c\n", stderr), 2;
+  if (open_socket(argv[1]) != 0) return perror("arp-prober"), 1;
   prctl(PR_SET_PDEATHSIG, SIGKILL);
-  /* A client is another machine: it is not slower when this one is busy. Where that is forbidden it may be. */
+  /* A real client is another machine and does not slow down with this one. Use real-time priority where permitted. */
   sched_setscheduler(0, SCHED_RR, &(struct sched_param){.sched_priority = 1});
   printf("ready\n");
   int64_t interval_ns = atol(argv[2]) * 1000ll, due = now_ns(CLOCK_MONOTONIC);
@@ -107,7 +110,7 @@ int main(int argc, char **argv) {
       struct pollfd ready = {.fd = fd, .events = POLLIN};
       ppoll(&ready, 1, &left, NULL);
       int64_t offset = now_ns(CLOCK_MONOTONIC) - now_ns(CLOCK_REALTIME);
-      while (take_frame(offset)) continue;
+      while (receive_frame(offset)) continue;
       now = now_ns(CLOCK_MONOTONIC);
     } while (now < due);
   }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * The whole reflex with its thread, in a network namespace of its own, for AddressSanitizer or ThreadSanitizer: what
- * JavaScript may call is called in any order, with sessions that talk to one another. `bfd-reflex SECONDS SEED`.
+ * Stress test of the BFD fast path and its thread under AddressSanitizer or ThreadSanitizer. It calls the API in random
+ * order, with sessions that talk to each other in a private network namespace. Usage: `bfd-fast-path SECONDS SEED`.
  */
 #include <pthread.h>
 #include <stdio.h>
@@ -17,40 +17,40 @@
 #define EVENTS 4096
 #define MILLISECOND_NS 1000000ull
 
-static struct bfd_reflex *reflex;
+static struct bfd_fast_path *fast_path;
 static int32_t sockets[SOCKETS];
 static int32_t sessions[SESSIONS];
 static uint64_t random_state;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct bfd_event events[EVENTS];
-static size_t waiting;
-static unsigned long told;
+static size_t pending;
+static unsigned long reported;
 
-static uint32_t below(uint32_t limit) {
+static uint32_t random_below(uint32_t limit) {
   return (uint32_t)(bfd_random(&random_state) >> 32) % limit;
 }
 
 static bool report(void *context, const struct bfd_event *event) {
   (void)context;
   pthread_mutex_lock(&lock);
-  bool has_room = waiting < EVENTS;
-  if (has_room) events[waiting++] = *event;
+  bool has_capacity = pending < EVENTS;
+  if (has_capacity) events[pending++] = *event;
   pthread_mutex_unlock(&lock);
-  return has_room;
+  return has_capacity;
 }
 
-static void hear(void) {
+static void consume_event(void) {
   struct bfd_event event;
   pthread_mutex_lock(&lock);
-  bool has_one = waiting > 0;
-  if (has_one) event = events[--waiting];
+  bool has_one = pending > 0;
+  if (has_one) event = events[--pending];
   pthread_mutex_unlock(&lock);
   if (!has_one) return;
-  told++;
-  bfd_taken(reflex, &event);
+  reported++;
+  bfd_ack_event(fast_path, &event);
 }
 
-/* Of the loopback interface; 0: any. */
+/* Builds an address on the loopback interface. Host 0 is the wildcard address. */
 static struct bfd_address address(bool ipv4, uint8_t host, uint16_t port) {
   struct bfd_address result = {.port = port};
   if (ipv4) memcpy(result.ip, "\0\0\0\0\0\0\0\0\0\0\xff\xff", 12);
@@ -63,68 +63,69 @@ static struct bfd_address address(bool ipv4, uint8_t host, uint16_t port) {
 static void open_socket(uint32_t at) {
   struct bfd_local local = {.at = address(at % 2, 0, (uint16_t)(3784 + at / 2)), .ttl = 255};
   if (at / 2 == 1) strcpy(local.device, "lo");
-  bfd_close_socket(reflex, sockets[at]);
-  sockets[at] = bfd_open_socket(reflex, &local);
+  bfd_close_socket(fast_path, sockets[at]);
+  sockets[at] = bfd_open_socket(fast_path, &local);
 }
 
 static void open_session(uint32_t at) {
-  uint32_t on = below(SOCKETS);
+  uint32_t on = random_below(SOCKETS);
   struct bfd_peer peer = {.socket = sockets[on], .remote_port = -1, .discriminator = at + 1, .min_ttl = 255};
-  struct bfd_origin origin = {.has_source = below(4) != 0};
-  peer.to = address(on % 2, (uint8_t)(1 + below(8)), (uint16_t)(3784 + on / 2));
-  memcpy(origin.source, address(on % 2, (uint8_t)(1 + below(8)), 0).ip, sizeof origin.source);
-  if (below(2)) strcpy(origin.device, "lo");
-  peer.seal.is_used = below(2); /* all with the same keys, so that some understand each other */
-  bfd_close_session(reflex, sessions[at]);
-  sessions[at] = bfd_open_session(reflex, &peer, &origin);
+  struct bfd_origin origin = {.has_source = random_below(4) != 0};
+  peer.to = address(on % 2, (uint8_t)(1 + random_below(8)), (uint16_t)(3784 + on / 2));
+  memcpy(origin.source, address(on % 2, (uint8_t)(1 + random_below(8)), 0).ip, sizeof origin.source);
+  if (random_below(2)) strcpy(origin.device, "lo");
+  peer.auth.is_enabled = random_below(2); /* all sessions share the keys, so that some packets verify */
+  bfd_close_session(fast_path, sessions[at]);
+  sessions[at] = bfd_open_session(fast_path, &peer, &origin);
 }
 
-static void order(int32_t session, uint32_t number) {
-  uint8_t bytes[BFD_MAX_BYTES] = {[0] = (uint8_t)below(3), [11] = (uint8_t)below(SESSIONS + 1)};
-  struct bfd_orders orders = {.number = number, .packet = bytes, .expected = bytes, .detect_mult = 1 + below(3)};
-  orders.packet_len = below(3) ? 24 : below(BFD_MAX_BYTES + 2);
-  orders.expected_len = below(2) ? 24 : 0;
-  orders.interval_ns = below(50) * MILLISECOND_NS;
-  orders.detect_ns = below(40) * MILLISECOND_NS;
-  orders.now = below(2);
-  bfd_order(reflex, session, &orders);
-  struct bfd_echo_orders echo = {.number = number, .interval_ns = below(30) * MILLISECOND_NS};
-  echo.detect_ns = below(60) * MILLISECOND_NS;
-  if (below(4) == 0) bfd_order_echo(reflex, session, &echo);
+static void configure(int32_t session, uint32_t number) {
+  uint8_t bytes[BFD_MAX_BYTES] = {[0] = (uint8_t)random_below(3), [11] = (uint8_t)random_below(SESSIONS + 1)};
+  struct bfd_config config = {.generation = number, .packet = bytes, .expected = bytes,
+                              .detect_mult = 1 + random_below(3)};
+  config.packet_len = random_below(3) ? 24 : random_below(BFD_MAX_BYTES + 2);
+  config.expected_len = random_below(2) ? 24 : 0;
+  config.interval_ns = random_below(50) * MILLISECOND_NS;
+  config.detect_ns = random_below(40) * MILLISECOND_NS;
+  config.send_now = random_below(2);
+  bfd_configure(fast_path, session, &config);
+  struct bfd_echo_config echo = {.generation = number, .interval_ns = random_below(30) * MILLISECOND_NS};
+  echo.detect_ns = random_below(60) * MILLISECOND_NS;
+  if (random_below(4) == 0) bfd_configure_echo(fast_path, session, &echo);
 }
 
-static void look(int32_t session) {
+static void read_counters(int32_t session) {
   uint64_t counts[BFD_COUNTS];
   uint64_t of_session[BFD_SESSION_COUNTS];
-  bfd_read(reflex, counts);
-  bfd_read_session(reflex, session, of_session);
-  bfd_is_cut_off(reflex, session);
-  for (int fd = bfd_unused(reflex); fd >= 0; fd = bfd_unused(reflex)) close(fd);
+  bfd_read(fast_path, counts);
+  bfd_read_session(fast_path, session, of_session);
+  bfd_is_interface_deleted(fast_path, session);
+  for (int fd = bfd_take_unused_fd(fast_path); fd >= 0; fd = bfd_take_unused_fd(fast_path)) close(fd);
 }
 
-static void act(uint32_t number) {
-  uint32_t at = below(SESSIONS);
-  uint32_t what = below(100);
-  if (what < 1) open_socket(below(SOCKETS));
+static void call_random_function(uint32_t number) {
+  uint32_t at = random_below(SESSIONS);
+  uint32_t what = random_below(100);
+  if (what < 1) open_socket(random_below(SOCKETS));
   else if (what < 5) open_session(at);
-  else if (what < 30) order(sessions[at], number);
-  else if (what < 40) look(sessions[at]);
-  else if (what < 41) bfd_beat(reflex, below(3) * 500);
-  else if (what < 50) bfd_send(reflex, sessions[at], (const uint8_t[24]){[11] = 1}, 24);
-  else hear();
-  if (below(400) == 0) usleep(below(3000));
+  else if (what < 30) configure(sessions[at], number);
+  else if (what < 40) read_counters(sessions[at]);
+  else if (what < 41) bfd_heartbeat(fast_path, random_below(3) * 500);
+  else if (what < 50) bfd_send(fast_path, sessions[at], (const uint8_t[24]){[11] = 1}, 24);
+  else consume_event();
+  if (random_below(400) == 0) usleep(random_below(3000));
 }
 
 int main(int count, char **arguments) {
   if (count != 3) return 2;
   random_state = (uint64_t)atoll(arguments[2]) | 1;
-  if (bfd_open(&reflex, 20, report, NULL) != 0) return 3;
+  if (bfd_open(&fast_path, 20, report, NULL) != 0) return 3;
   time_t end = time(NULL) + atoi(arguments[1]);
   for (uint32_t i = 0; i < SOCKETS; i++) open_socket(i);
-  for (uint32_t number = 0; time(NULL) < end; number++) act(number);
+  for (uint32_t number = 0; time(NULL) < end; number++) call_random_function(number);
   uint64_t counts[BFD_COUNTS];
-  bfd_read(reflex, counts);
-  bfd_close(reflex);
-  printf("%lu %lu\n", (unsigned long)counts[BFD_SENT], told);
+  bfd_read(fast_path, counts);
+  bfd_close(fast_path);
+  printf("%lu %lu\n", (unsigned long)counts[BFD_SENT], reported);
   return 0;
 }

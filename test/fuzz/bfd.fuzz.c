@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * libFuzzer target for src/os/native/bfd.c, bfd-seal.c, siphash.c and bfd-echo-frame.c. The first 32 bytes are numbers for the session and the
- * clock; the rest is a packet. Everything lies in memory of exactly its size, so that AddressSanitizer sees a read one byte too far.
+ * libFuzzer target for bfd.c, bfd-auth.c, siphash.c and bfd-echo-frame.c in src/os/native. The first 32 bytes are
+ * parameters for the session and the clock; the rest is a packet. All buffers are exactly sized, so that
+ * AddressSanitizer detects off-by-one reads.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +22,7 @@ static uint64_t number(const uint8_t *data, size_t at, size_t bytes) {
   return value;
 }
 
-/* Written the long way: what belongs to the session has its discriminator or none. */
+/* Reference implementation: a packet of the session has the session's discriminator or 0. */
 static bool may_be_for(const struct bfd_peer *peer, const struct bfd_arrival *arrival) {
   if (arrival->len < 12) return false;
   uint64_t discriminator = number(arrival->bytes, 8, 4);
@@ -35,46 +36,47 @@ static void try_packet(const uint8_t *data, const uint8_t *bytes, size_t len) {
   struct bfd_arrival arrival = {.socket = 0, .ttl = data[7], .bytes = bytes, .len = len};
   arrival.from.port = (uint16_t)number(data, 8, 2);
   peer.to.ip[15] = data[10] & 1;
-  bool is_for = bfd_is_for(&peer, &arrival);
+  bool is_for = bfd_matches_peer(&peer, &arrival);
   require(is_for == (peer.socket == 0 && peer.to.ip[15] == 0 && may_be_for(&peer, &arrival)));
   require(bfd_is_expected(&arrival, bytes, len) == (len > 0));
   require(!bfd_is_expected(&arrival, bytes, len > 0 ? len - 1 : 0));
 }
 
-static void try_turn(const uint8_t *data) {
+static void try_jitter(const uint8_t *data) {
   uint64_t interval = number(data, 11, 4) * 1000;
   uint32_t mult = data[15];
   uint64_t state = number(data, 16, 8) | 1;
-  uint64_t turn = bfd_turn_ns(interval, mult, bfd_random(&state));
-  require(state != 0 && turn >= 1000000);
-  if (interval <= 2000000) return; /* the least wait comes in between */
+  uint64_t jittered = bfd_jitter_interval_ns(interval, mult, bfd_random(&state));
+  require(state != 0 && jittered >= 1000000);
+  if (interval <= 2000000) return; /* the minimum interval applies */
   uint64_t slack = bfd_slack_ns(interval);
-  require(turn - slack >= interval - interval / 4 && turn + slack <= interval);
-  require(mult != 1 || turn + slack <= interval / 10 * 9 + 9);
+  require(jittered - slack >= interval - interval / 4 && jittered + slack <= interval);
+  require(mult != 1 || jittered + slack <= interval / 10 * 9 + 9);
 }
 
-/* At most so many a second by one source, whatever the clock does. */
+/* Checks that one source stays within its rate limit for any clock value. */
 static void try_limits(const uint8_t *data) {
-  struct bfd_strangers *strangers = calloc(1, sizeof *strangers);
-  require(strangers != NULL);
-  strangers->secret = number(data, 16, 8);
+  struct bfd_source_limiter *unknown_peers = calloc(1, sizeof *unknown_peers);
+  require(unknown_peers != NULL);
+  unknown_peers->secret = number(data, 16, 8);
   struct bfd_address from = {0};
   memcpy(from.ip, data + 8, 16);
   uint64_t now = number(data, 24, 8);
   unsigned passed = 0;
-  for (int i = 0; i < 3 * BFD_TOLD_PER_SECOND; i++) passed += bfd_stranger_within(strangers, &from, now + (uint64_t)i);
-  require(passed <= 2 * BFD_TOLD_PER_SECOND && passed >= BFD_TOLD_PER_SECOND);
-  free(strangers);
+  for (int i = 0; i < 3 * BFD_REPORTS_PER_SECOND; i++)
+    passed += bfd_allow_source(unknown_peers, &from, now + (uint64_t)i);
+  require(passed <= 2 * BFD_REPORTS_PER_SECOND && passed >= BFD_REPORTS_PER_SECOND);
+  free(unknown_peers);
 }
 
-static uint32_t sum_of(const uint8_t *bytes, size_t len) {
+static uint32_t sum_words(const uint8_t *bytes, size_t len) {
   uint32_t sum = 0;
   for (size_t i = 0; i < len; i++) sum += (uint32_t)bytes[i] << (i % 2 == 0 ? 8 : 0);
   while (sum >> 16) sum = (sum & 0xffff) + (sum >> 16);
   return sum;
 }
 
-/* What is sent back is the packet itself, but for its TTL, and for its checksum in step with that. */
+/* Checks that a looped-back packet differs from the original only in its TTL and the matching checksum. */
 static void try_frame(const uint8_t *bytes, size_t len) {
   struct bfd_echo_frame frame;
   if (!bfd_read_echo_frame(bytes, len, &frame)) return;
@@ -83,17 +85,20 @@ static void try_frame(const uint8_t *bytes, size_t len) {
   uint8_t *aged = malloc(len);
   require(aged != NULL);
   memcpy(aged, bytes, len);
-  bfd_age_frame(aged);
+  bfd_decrement_ttl(aged);
   require(aged[8] == (frame.ttl == 0 ? 0 : frame.ttl - 1));
   size_t header = (size_t)(bytes[0] & 15) * 4;
-  require(sum_of(bytes, header) != 0xffff || sum_of(aged, header) == 0xffff);
+  require(sum_words(bytes, header) != 0xffff || sum_words(aged, header) == 0xffff);
   aged[8] = bytes[8];
   memcpy(aged + 10, bytes + 10, 2);
   require(memcmp(aged, bytes, len) == 0);
   free(aged);
 }
 
-/* An echo is one of the session and number that it was written with, alone or in a frame, and no other's. */
+/*
+ * Checks that an echo packet round-trips its discriminator and nonce, bare and in a frame, and matches no other
+ * session.
+ */
 static void try_echo(const uint8_t *data, const uint8_t *bytes, size_t len) {
   uint8_t echo[BFD_ECHO_BYTES];
   uint8_t whole[BFD_ECHO_FRAME_BYTES];
@@ -101,50 +106,50 @@ static void try_echo(const uint8_t *data, const uint8_t *bytes, size_t len) {
   uint32_t discriminator = (uint32_t)number(data, 3, 4);
   uint64_t secret = number(data, 16, 8);
   bfd_write_echo(echo, discriminator, secret);
-  require(bfd_echo_number(echo, sizeof echo, discriminator) == secret);
-  require(bfd_echo_number(echo, sizeof echo, discriminator + 1) == 0);
-  require(bfd_echo_number(echo, sizeof echo - 1, discriminator) == 0);
-  bfd_echo_number(bytes, len, discriminator);
+  require(bfd_read_echo_nonce(echo, sizeof echo, discriminator) == secret);
+  require(bfd_read_echo_nonce(echo, sizeof echo, discriminator + 1) == 0);
+  require(bfd_read_echo_nonce(echo, sizeof echo - 1, discriminator) == 0);
+  bfd_read_echo_nonce(bytes, len, discriminator);
   bfd_write_echo_frame(whole, data + 8, echo);
   require(bfd_read_echo_frame(whole, sizeof whole, &frame) && frame.ttl == 255 && frame.frame_len == sizeof whole);
   require(memcmp(frame.from, data + 8, 4) == 0 && memcmp(frame.to, data + 8, 4) == 0);
-  require(bfd_echo_number(frame.bytes, frame.len, discriminator) == secret);
-  require(sum_of(whole, 20) == 0xffff);
+  require(bfd_read_echo_nonce(frame.bytes, frame.len, discriminator) == secret);
+  require(sum_words(whole, 20) == 0xffff);
   uint8_t pseudo[12] = {0, 17, 0, 8 + BFD_ECHO_BYTES};
   memcpy(pseudo + 4, whole + 12, 8);
-  uint32_t sum = sum_of(pseudo, sizeof pseudo) + sum_of(whole + 20, sizeof whole - 20);
+  uint32_t sum = sum_words(pseudo, sizeof pseudo) + sum_words(whole + 20, sizeof whole - 20);
   require((sum & 0xffff) + (sum >> 16) == 0xffff);
-  bfd_age_frame(whole);
-  require(whole[8] == 254 && sum_of(whole, 20) == 0xffff);
+  bfd_decrement_ttl(whole);
+  require(whole[8] == 254 && sum_words(whole, 20) == 0xffff);
   for (size_t cut = 0; cut < sizeof whole; cut++) require(!bfd_read_echo_frame(whole, cut, &frame));
 }
 
-/* A packet is taken once, by whom it is for, as it was sealed. Any other bytes are not, but for one chance in 2^64. */
-static void try_seal(const uint8_t *data, const uint8_t *bytes, size_t len) {
-  struct bfd_seal ours = {.is_used = true};
+/* Checks that a signed packet verifies once, unmodified, at its recipient. Other bytes pass with probability 2^-64. */
+static void try_auth(const uint8_t *data, const uint8_t *bytes, size_t len) {
+  struct bfd_auth ours = {.is_enabled = true};
   memcpy(ours.send_key, data, SIPHASH_KEY_BYTES);
   memcpy(ours.receive_key, data + 8, SIPHASH_KEY_BYTES);
-  struct bfd_seal theirs = {.is_used = true};
+  struct bfd_auth theirs = {.is_enabled = true};
   memcpy(theirs.send_key, ours.receive_key, SIPHASH_KEY_BYTES);
   memcpy(theirs.receive_key, ours.send_key, SIPHASH_KEY_BYTES);
-  require(bfd_take_seal(&ours, bytes, len) == 0 && ours.newest == 0);
-  uint64_t sealed_at = number(data, 24, 8) | 1;
-  uint8_t *sealed = malloc(len + BFD_SEAL_BYTES);
-  require(sealed != NULL);
-  if (len > 0) memcpy(sealed, bytes, len);
-  size_t sealed_len = bfd_put_seal(&ours, sealed_at, sealed, len);
-  require(sealed_len == len + BFD_SEAL_BYTES && (len == 0 || memcmp(sealed, bytes, len) == 0));
-  size_t at = data[7] % sealed_len;
-  sealed[at] ^= 1;
-  require(bfd_take_seal(&theirs, sealed, sealed_len) == 0);
-  sealed[at] ^= 1;
-  require(bfd_take_seal(&theirs, sealed, sealed_len - 1) == 0);
-  require(bfd_take_seal(&theirs, sealed, sealed_len) == len);
-  require(bfd_take_seal(&theirs, sealed, sealed_len) == 0);
-  free(sealed);
+  require(bfd_auth_verify(&ours, bytes, len) == 0 && ours.last_sequence == 0);
+  uint64_t sequence = number(data, 24, 8) | 1;
+  uint8_t *signed_packet = malloc(len + BFD_AUTH_BYTES);
+  require(signed_packet != NULL);
+  if (len > 0) memcpy(signed_packet, bytes, len);
+  size_t signed_len = bfd_auth_sign(&ours, sequence, signed_packet, len);
+  require(signed_len == len + BFD_AUTH_BYTES && (len == 0 || memcmp(signed_packet, bytes, len) == 0));
+  size_t at = data[7] % signed_len;
+  signed_packet[at] ^= 1;
+  require(bfd_auth_verify(&theirs, signed_packet, signed_len) == 0);
+  signed_packet[at] ^= 1;
+  require(bfd_auth_verify(&theirs, signed_packet, signed_len - 1) == 0);
+  require(bfd_auth_verify(&theirs, signed_packet, signed_len) == len);
+  require(bfd_auth_verify(&theirs, signed_packet, signed_len) == 0);
+  free(signed_packet);
 }
 
-/* Of the reference: key 00 to 0f, and as many bytes 00, 01, … as the place in the table says. */
+/* Reference vectors: the key is 00 to 0f, and entry n is the hash of the n bytes 00, 01, and so on. */
 static const uint64_t SIPHASH_VECTORS[64] = {
     0x726fdb47dd0e0e31, 0x74f839c593dc67fd, 0x0d6c8009d9a94f5a, 0x85676696d7fb7e2d,
     0xcf2794e0277187b7, 0x18765564cd99a68d, 0xcbc9466e58fee3ce, 0xab0200f58b01d137,
@@ -180,11 +185,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   require(bytes != NULL);
   memcpy(bytes, data + NUMBERS, len);
   try_packet(data, bytes, len);
-  try_turn(data);
+  try_jitter(data);
   try_limits(data);
   try_frame(bytes, len);
   try_echo(data, bytes, len);
-  try_seal(data, bytes, len);
+  try_auth(data, bytes, len);
   free(bytes);
   return 0;
 }

@@ -52,7 +52,7 @@ const fuzzerPath = join(directory, 'bfd-fuzz')
 const corpus = join(directory, 'corpus')
 
 test('the BFD fuzz target builds with clang', () => {
-  const parts = ['bfd', 'bfd-seal', 'siphash', 'bfd-echo-frame']
+  const parts = ['bfd', 'bfd-auth', 'siphash', 'bfd-echo-frame']
   const sources = ['test/fuzz/bfd.fuzz.c', ...parts.map((part) => `src/os/native/${part}.c`)]
   const flags = ['-g', '-O1', '-std=c11', '-Wall', '-Wextra', '-Werror', '-fsanitize=fuzzer,address,undefined']
   try {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/* Records of a stolen speaker, for src/conn-forwarding/native/list.c; and the same bytes as attributes of netlink. */
+/*
+ * libFuzzer target for src/conn-forwarding/native. It parses the input as records from a compromised speaker, and as
+ * netlink attributes.
+ */
 #include <assert.h>
 #include <string.h>
 
@@ -7,27 +10,27 @@
 #include "../../src/conn-forwarding/native/list.h"
 #include "../../src/conn-forwarding/native/nftables.h"
 
-/* As table.c does after a commit. */
-static void settle(struct list *list, size_t address_bytes) {
+/* Marks all entries as written, as table.c does after a commit, and checks their invariants. */
+static void mark_written(struct list *list, size_t address_bytes) {
   assert(list->count <= MAX_ENTRIES);
-  list_forget_written(list);
+  list_reset_written(list);
   size_t listed = 0;
-  for (; list->touched; list_settle_first(list)) {
-    const struct list_entry *entry = list->touched;
-    listed += entry->wanted.listed;
+  for (; list->dirty; list_mark_first_written(list)) {
+    const struct list_entry *entry = list->dirty;
+    listed += entry->desired.listed;
     assert(!is_zero(entry->key.address, address_bytes));
     assert(is_zero(entry->key.address + address_bytes, 16 - address_bytes));
     const struct key *key = &entry->key;
     bool has_port = !is_zero(key->port, 2), is_service = key->type == ENTRY_PORT && has_port;
     assert(key->type <= ENTRY_SOURCE || key->type == ENTRY_ICMP);
     assert(key->type == ENTRY_PORT || has_port == (key->type == ENTRY_SOURCE));
-    assert(!entry->wanted.any_source || (is_service && entry->wanted.listed));
+    assert(!entry->desired.any_source || (is_service && entry->desired.listed));
     assert((key->prefix_bits > 0) == (key->type == ENTRY_SOURCE));
     assert(key->prefix_bits % PREFIX_STEP_BITS == 0 && key->prefix_bits <= 8 * address_bytes);
     if (key->type == ENTRY_SOURCE) assert(is_zero(key->match + address_bytes, 16 - address_bytes));
     if (is_interface_type(key->type)) assert(key->match[15] == 0 && !strpbrk((const char *)key->match, "\"\\*\n "));
-    if (!entry->wanted.listed || (!is_service && key->type != ENTRY_ICMP))
-      assert(is_zero((const uint8_t *)entry->wanted.ask, sizeof entry->wanted.ask));
+    if (!entry->desired.listed || (!is_service && key->type != ENTRY_ICMP))
+      assert(is_zero((const uint8_t *)entry->desired.targets, sizeof entry->desired.targets));
   }
   assert(list->count == listed);
 }
@@ -35,9 +38,9 @@ static void settle(struct list *list, size_t address_bytes) {
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t length) {
   struct lists lists = {0};
   for (size_t at = 0; at + RECORD_BYTES <= length; at += RECORD_BYTES) {
-    if (lists_read(&lists, bytes + at) != ORDER_COMMIT) continue;
-    settle(&lists.of[IPV4], 4);
-    settle(&lists.of[IPV6], 16);
+    if (lists_read(&lists, bytes + at) != COMMAND_COMMIT) continue;
+    mark_written(&lists.of[IPV4], 4);
+    mark_written(&lists.of[IPV6], 16);
   }
   for (int family = 0; family < FAMILIES; family++) conntrack_is_open((struct span){bytes, length}, &lists.of[family]);
   for (int family = 0; family < FAMILIES; family++) list_clear(&lists.of[family]);

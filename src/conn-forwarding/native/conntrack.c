@@ -49,5 +49,5 @@ static void count_entry(struct span attributes, void *context) {
 int conntrack_count_open(uint8_t family, const struct list *list, uint32_t *count) {
   if (list->count == 0) return 0;
   nft_begin_conntrack_dump(family);
-  return nft_ask(count_entry, &(struct counter){list, count});
+  return nft_request(count_entry, &(struct counter){list, count});
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/* Counts the open connections to Service addresses in the conntrack table of this node, for `kubectl metallb drain`. */
+/* Counts the open connections to Service addresses in this node's conntrack table, for `kubectl metallb drain`. */
 #ifndef METALLB_CONNTRACK_H
 #define METALLB_CONNTRACK_H
 
@@ -7,12 +7,12 @@
 #include "nftables.h"
 
 /*
- * Returns whether the attributes of a ctnetlink message describe a TCP connection that can still carry data, and that
- * kube-proxy on this node has translated from an address and port of `list`.
+ * Returns whether the attributes of a ctnetlink message describe a TCP connection that can still carry data and that
+ * kube-proxy on this node has DNATed from an address and port in `list`.
  */
 bool conntrack_is_open(struct span attributes, const struct list *list);
 
-/* Adds the number of such connections in a family (NFPROTO_*) to `count`. Returns 0 or a number of errno(3). */
+/* Adds the number of open Service connections of one family (NFPROTO_*) to `count`. Returns 0 or a positive errno. */
 int conntrack_count_open(uint8_t family, const struct list *list, uint32_t *count);
 
 #endif

@@ -2,8 +2,8 @@
 #include "expressions.h"
 
 #define FIRST NFT_REG32_00
-/* A byte limit whose bucket is smaller than a packet would never pass that packet. */
-#define LARGEST_PACKET_BYTES 65536
+/* The minimum burst of a byte limit. A token bucket that is smaller than a packet would never let that packet pass. */
+#define MAX_PACKET_BYTES 65536
 
 static void begin(const char *name) {
   nft_nest(NFTA_LIST_ELEM);
@@ -16,7 +16,7 @@ static void end(void) {
   nft_close();
 }
 
-void rule(const char *chain) {
+void begin_rule(const char *chain) {
   nft_message(NFT_MSG_NEWRULE);
   nft_name(NFTA_RULE_CHAIN, chain);
   nft_nest(NFTA_RULE_EXPRESSIONS);
@@ -30,12 +30,12 @@ static void begin_payload(struct field field) {
 }
 
 void load_fields(const struct field *fields, size_t count) {
-  uint32_t place = FIRST;
+  uint32_t reg = FIRST;
   for (size_t i = 0; i < count; i++) {
     begin_payload(fields[i]);
-    nft_u32(NFTA_PAYLOAD_DREG, place);
+    nft_u32(NFTA_PAYLOAD_DREG, reg);
     end();
-    place += (fields[i].length + 3) / 4;
+    reg += (fields[i].length + 3) / 4;
   }
 }
 
@@ -125,21 +125,21 @@ void if_reverse_path(bool is_strict) {
   compare(NFT_CMP_NEQ, zeros, 4);
 }
 
-/* `type` says where the expression stands: in a rule, or in the elements of a set. */
+/* Adds a limit expression. `type` is the enclosing attribute, which places it in a rule or in the elements of a set. */
 static void limit(int type, struct rate rate) {
   nft_nest(type);
   nft_name(NFTA_EXPR_NAME, "limit");
   nft_nest(NFTA_EXPR_DATA);
   nft_u64(NFTA_LIMIT_RATE, rate.per_second);
   nft_u64(NFTA_LIMIT_UNIT, 1);
-  /* When an address moves, all of its clients come at once. For bytes, the kernel adds one second to the burst. */
-  nft_u32(NFTA_LIMIT_BURST, rate.unit == NFT_LIMIT_PKTS ? (uint32_t)(rate.per_second / 4) : LARGEST_PACKET_BYTES);
+  /* When an address moves, all its clients arrive at once. For byte limits, the kernel adds one second to the burst. */
+  nft_u32(NFTA_LIMIT_BURST, rate.unit == NFT_LIMIT_PKTS ? (uint32_t)(rate.per_second / 4) : MAX_PACKET_BYTES);
   nft_u32(NFTA_LIMIT_TYPE, rate.unit);
   nft_u32(NFTA_LIMIT_FLAGS, NFT_LIMIT_F_INV);
   end();
 }
 
-void if_more_than(struct rate rate) { limit(NFTA_LIST_ELEM, rate); }
+void if_over_rate(struct rate rate) { limit(NFTA_LIST_ELEM, rate); }
 
 static void begin_dynset(const char *set, uint32_t operation) {
   begin("dynset");
@@ -148,18 +148,19 @@ static void begin_dynset(const char *set, uint32_t operation) {
   nft_u32(NFTA_DYNSET_SREG_KEY, FIRST);
 }
 
-void if_more_than_each(const char *set, struct rate rate) {
-  begin_dynset(set, NFT_DYNSET_OP_ADD); /* not renewed: an element expires, and its successor has the present rate */
+void if_over_rate_per_key(const char *set, struct rate rate) {
+  /* ADD does not refresh an element, so it expires and is recreated with the current rate. */
+  begin_dynset(set, NFT_DYNSET_OP_ADD);
   limit(NFTA_DYNSET_EXPR, rate);
   end();
 }
 
-void remember(const char *set) {
+void update_set(const char *set) {
   begin_dynset(set, NFT_DYNSET_OP_UPDATE);
   end();
 }
 
-void count(const char *counter) {
+void increment_counter(const char *counter) {
   begin("objref");
   nft_u32(NFTA_OBJREF_IMM_TYPE, NFT_OBJECT_COUNTER);
   nft_name(NFTA_OBJREF_IMM_NAME, counter);
@@ -191,7 +192,7 @@ void reject(uint32_t type, uint8_t icmp_code) {
   end();
 }
 
-void verdict(int code, const char *chain) {
+void set_verdict(int code, const char *chain) {
   begin("immediate");
   nft_u32(NFTA_IMMEDIATE_DREG, NFT_REG_VERDICT);
   nft_nest(NFTA_IMMEDIATE_DATA);

@@ -8,7 +8,7 @@
 
 enum { WHOLE = 1, PUT, DELETE, COMMIT, REMOVE, COUNT };
 enum { FAMILY_MASK = 0x07, RESTRICTED_FLAG = 0x08, TYPE_SHIFT = 4 };
-enum { AT_FAMILY = 1, AT_PORT = 2, AT_ADDRESS = 4, AT_ASK = 20, AT_MATCH = 20, AT_PREFIX_BITS = 36 };
+enum { AT_FAMILY = 1, AT_PORT = 2, AT_ADDRESS = 4, AT_TARGETS = 20, AT_MATCH = 20, AT_PREFIX_BITS = 36 };
 
 bool is_zero(const uint8_t *bytes, size_t length) {
   for (size_t i = 0; i < length; i++)
@@ -18,14 +18,14 @@ bool is_zero(const uint8_t *bytes, size_t length) {
 
 static int compare(const void *a, const void *b) { return memcmp(a, b, sizeof(struct key)); }
 
-static void touch(struct list *list, struct list_entry *entry) {
-  if (entry->touched) return;
-  entry->touched = true;
-  entry->next_touched = list->touched;
-  list->touched = entry;
+static void mark_dirty(struct list *list, struct list_entry *entry) {
+  if (entry->dirty) return;
+  entry->dirty = true;
+  entry->next_dirty = list->dirty;
+  list->dirty = entry;
 }
 
-struct list_entry *list_touch(struct list *list, const struct key *key) {
+struct list_entry *list_mark_dirty(struct list *list, const struct key *key) {
   struct list_entry **found = tfind(key, &list->tree, compare);
   struct list_entry *entry = found ? *found : NULL;
   if (!entry) {
@@ -37,41 +37,41 @@ struct list_entry *list_touch(struct list *list, const struct key *key) {
     }
     list->count++;
   }
-  touch(list, entry);
+  mark_dirty(list, entry);
   return entry;
 }
 
 bool list_has(const struct list *list, const struct key *key) {
   struct list_entry **found = tfind(key, &list->tree, compare);
-  return found && (*found)->wanted.listed;
+  return found && (*found)->desired.listed;
 }
 
-void list_settle_first(struct list *list) {
-  struct list_entry *entry = list->touched;
-  list->touched = entry->next_touched;
-  entry->touched = false;
-  entry->written = entry->wanted;
-  if (entry->wanted.listed) return;
+void list_mark_first_written(struct list *list) {
+  struct list_entry *entry = list->dirty;
+  list->dirty = entry->next_dirty;
+  entry->dirty = false;
+  entry->written = entry->desired;
+  if (entry->desired.listed) return;
   tdelete(entry, &list->tree, compare);
   list->count--;
   free(entry);
 }
 
-static void forget_wanted(const void *node, VISIT visit, void *list) {
+static void reset_desired(const void *node, VISIT visit, void *list) {
   if (visit != postorder && visit != leaf) return;
   struct list_entry *entry = *(struct list_entry *const *)node;
-  entry->wanted = (struct value){0};
-  touch(list, entry);
+  entry->desired = (struct value){0};
+  mark_dirty(list, entry);
 }
 
-static void forget_written(const void *node, VISIT visit, void *list) {
+static void reset_written(const void *node, VISIT visit, void *list) {
   if (visit != postorder && visit != leaf) return;
   struct list_entry *entry = *(struct list_entry *const *)node;
   entry->written = (struct value){0};
-  touch(list, entry);
+  mark_dirty(list, entry);
 }
 
-void list_forget_written(struct list *list) { twalk_r(list->tree, forget_written, list); }
+void list_reset_written(struct list *list) { twalk_r(list->tree, reset_written, list); }
 
 void list_clear(struct list *list) {
   tdestroy(list->tree, free);
@@ -84,7 +84,10 @@ static int read_family(const uint8_t *record) { return record[AT_FAMILY] & FAMIL
 static int read_type(const uint8_t *record) { return record[AT_FAMILY] >> TYPE_SHIFT; }
 static bool is_zero_from(const uint8_t *record, size_t at) { return is_zero(record + at, RECORD_BYTES - at); }
 
-/* `nft list` prints the name between quotes, and a saved ruleset is loaded again, so the name must not contain syntax. */
+/*
+ * Validates an interface name. `nft list` prints it in quotes and a saved ruleset may be loaded again, so it must not
+ * contain nft syntax.
+ */
 static bool has_interface_name(const uint8_t *record) {
   const uint8_t *name = record + AT_MATCH;
   size_t length = 0;
@@ -100,7 +103,7 @@ static bool has_source_range(const uint8_t *record) {
   return is_zero_from(record, AT_PREFIX_BITS + 1);
 }
 
-/* Whether a `put` or `delete` has a family, an address, and zeros wherever the format says so. */
+/* Returns whether a `put` or `delete` record has a valid family and address, and zeros in all unused bytes. */
 static bool is_entry(const uint8_t *record) {
   int family = read_family(record), type = read_type(record);
   bool has_port = !is_zero(record + AT_PORT, 2);
@@ -110,10 +113,10 @@ static bool is_entry(const uint8_t *record) {
   if (is_interface_type(type)) return !has_port && has_interface_name(record);
   if (type == ENTRY_SOURCE) return has_port && has_source_range(record);
   if (type != ENTRY_PORT && (type != ENTRY_ICMP || has_port)) return false;
-  for (int at = AT_ASK; family == 4 && at < RECORD_BYTES; at += 16)
+  for (int at = AT_TARGETS; family == 4 && at < RECORD_BYTES; at += 16)
     if (!is_zero(record + at + 4, 12)) return false;
-  bool may_ask = record[0] == PUT && (type == ENTRY_ICMP || has_port);
-  return may_ask || is_zero_from(record, AT_ASK);
+  bool may_have_targets = record[0] == PUT && (type == ENTRY_ICMP || has_port);
+  return may_have_targets || is_zero_from(record, AT_TARGETS);
 }
 
 static void read_entry(struct list *list, const uint8_t *record) {
@@ -125,32 +128,32 @@ static void read_entry(struct list *list, const uint8_t *record) {
     memcpy(key.match, record + AT_MATCH, sizeof key.match);
     key.prefix_bits = record[AT_PREFIX_BITS];
   }
-  struct list_entry *entry = list_touch(list, &key);
+  struct list_entry *entry = list_mark_dirty(list, &key);
   list->used |= put;
   list->overflowed |= put && !entry;
   if (!entry) return;
-  entry->wanted.listed = put;
+  entry->desired.listed = put;
   bool is_service = key.type == ENTRY_PORT && !is_zero(key.port, sizeof key.port);
-  entry->wanted.any_source = put && is_service && !(record[AT_FAMILY] & RESTRICTED_FLAG);
-  size_t hops = key.type == ENTRY_ICMP ? MOST_PASSES - 1 : MOST_PASSES; /* an ICMP error does not return */
-  if (has_targets) memcpy(entry->wanted.ask, record + AT_ASK, hops * sizeof *entry->wanted.ask);
+  entry->desired.any_source = put && is_service && !(record[AT_FAMILY] & RESTRICTED_FLAG);
+  size_t hops = key.type == ENTRY_ICMP ? MAX_HOPS - 1 : MAX_HOPS; /* ICMP errors have no return hop */
+  if (has_targets) memcpy(entry->desired.targets, record + AT_TARGETS, hops * sizeof *entry->desired.targets);
 }
 
-enum order lists_read(struct lists *lists, const uint8_t record[RECORD_BYTES]) {
+enum command lists_read(struct lists *lists, const uint8_t record[RECORD_BYTES]) {
   if (record[0] == PUT || record[0] == DELETE) {
-    if (!lists->begun || !is_entry(record)) return ORDER_MALFORMED;
+    if (!lists->begun || !is_entry(record)) return COMMAND_MALFORMED;
     read_entry(&lists->of[read_family(record) == 4 ? IPV4 : IPV6], record);
-    return ORDER_NONE;
+    return COMMAND_NONE;
   }
-  if (!is_zero(record + 1, RECORD_BYTES - 1)) return ORDER_MALFORMED;
-  if (record[0] == COMMIT) return lists->begun ? ORDER_COMMIT : ORDER_MALFORMED;
-  if (record[0] == COUNT) return ORDER_COUNT;
-  if (record[0] != WHOLE && record[0] != REMOVE) return ORDER_MALFORMED;
+  if (!is_zero(record + 1, RECORD_BYTES - 1)) return COMMAND_MALFORMED;
+  if (record[0] == COMMIT) return lists->begun ? COMMAND_COMMIT : COMMAND_MALFORMED;
+  if (record[0] == COUNT) return COMMAND_COUNT;
+  if (record[0] != WHOLE && record[0] != REMOVE) return COMMAND_MALFORMED;
   lists->begun = record[0] == WHOLE;
   for (struct list *list = lists->of; list < lists->of + FAMILIES; list++) {
     if (record[0] == REMOVE) list_clear(list);
-    twalk_r(list->tree, forget_wanted, list);
+    twalk_r(list->tree, reset_desired, list);
     list->overflowed = false;
   }
-  return record[0] == WHOLE ? ORDER_NONE : ORDER_REMOVE;
+  return record[0] == WHOLE ? COMMAND_NONE : COMMAND_REMOVE;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/* The program `connections`: takes the speaker's list on a Unix socket, and keeps the rules of nftables equal to it. */
+/*
+ * The connection forwarding agent, `connections`. It receives the desired entries from the speaker on a Unix socket and
+ * reconciles the nftables rules with them.
+ */
 #define _GNU_SOURCE
 #include <endian.h>
 #include <errno.h>
@@ -21,20 +24,20 @@
 #include "table.h"
 
 #define CHECK_MS 1000
-/* After a comparison of all elements, the next one waits so many times as long as this one took. */
-#define COMPARISON_PAUSE_FACTOR 50
+/* The delay between two comparisons of all set elements, as a multiple of the CPU time that the last one took. */
+#define COMPARISON_DELAY_FACTOR 50
 #define UNKNOWN_COUNT UINT32_MAX
 
 static const char USAGE[] =
     "Usage: connections [FLAG...]\n"
-    "Writes the rules of nftables that keep connections open, as the speaker tells it. Needs NET_ADMIN.\n\n"
+    "Writes the nftables rules for connection forwarding on behalf of the speaker. Requires NET_ADMIN.\n\n"
     "  --socket=PATH           where the speaker connects (default: /run/metallb-connections/socket)\n"
     "  --packets-per-second=N  how many packets this node passes on, from 100 to 10000000 (default: 100000);\n"
     "                          it also passes on at most 1500 times as many bytes\n"
     "  --lifetime=SECONDS      how long the rules work without a speaker, from 2 to 10000000 (default: 3600)\n"
     "  --remove                delete the rules, and end\n";
 
-/* As ../codec.ts draws it. */
+/* Status report to the speaker. ../codec.ts documents the format. */
 struct report {
   uint8_t version, unused;
   uint16_t error;
@@ -44,13 +47,15 @@ struct report {
 };
 _Static_assert(sizeof(struct report) == 48, "a report has no padding");
 
-static struct settings settings = {.packets_a_second = 100000, .lifetime_s = 3600};
+static struct settings settings = {.packets_per_second = 100000, .lifetime_s = 3600};
 static struct lists lists;
 static struct table tables[FAMILIES] = {
     {.family = &FAMILY[IPV4], .list = &lists.of[IPV4], .settings = &settings},
     {.family = &FAMILY[IPV6], .list = &lists.of[IPV6], .settings = &settings},
 };
-/* The last record was `commit`. Otherwise we have half a list, or none, and leave the kernel alone. */
+/*
+ * True if the last record was `commit`. Otherwise the list is partial or missing and must not be written to the kernel.
+ */
 static bool complete;
 static int64_t confirmed_ms;
 static int last_error;
@@ -60,11 +65,11 @@ static struct speaker {
   uint8_t unread[256 * RECORD_BYTES];
   size_t length;
   uint32_t done, counts_done, open_connections;
-  struct report told;
+  struct report last_report;
 } speaker = {.socket = -1};
 
-/* A line of JSON like the speaker's. No text comes from outside, so nothing needs an escape. */
-static void say(const char *level, const char *message, int error) {
+/* Logs one JSON line in the speaker's format. All text is constant, so nothing needs escaping. */
+static void log_line(const char *level, const char *message, int error) {
   char time_text[32];
   strftime(time_text, sizeof time_text, "%FT%TZ", gmtime(&(time_t){time(NULL)}));
   printf("{\"ts\":\"%s\",\"level\":\"%s\",\"msg\":\"%s\"", time_text, level, message);
@@ -79,11 +84,11 @@ static int64_t now_ms(void) {
   return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-static void note(int error) {
-  if (error == E2BIG && last_error != error) say("error", "the list has too many entries; some are left out", 0);
+static void record_result(int error) {
+  if (error == E2BIG && last_error != error) log_line("error", "too many forwarding entries; some were dropped", 0);
   else if (error && last_error != error)
-    say("error", "the kernel refuses the rules; they need NET_ADMIN, and Linux 5.10 or newer with nftables", error);
-  else if (!error && last_error) say("info", "the kernel takes the rules again", 0);
+    log_line("error", "failed to write the nftables rules; NET_ADMIN and Linux 5.10 or newer with nftables are required", error);
+  else if (!error && last_error) log_line("info", "writing the nftables rules succeeded again", 0);
   last_error = error;
 }
 
@@ -91,46 +96,49 @@ static void write_tables(void) {
   int64_t now = now_ms();
   if (speaker.socket >= 0 && speaker.done > 0) confirmed_ms = now;
   int first = table_write(&tables[IPV4], now, confirmed_ms), second = table_write(&tables[IPV6], now, confirmed_ms);
-  note(first ? first : second);
+  record_result(first ? first : second);
 }
 
 static void remove_tables(void) {
   int first = table_remove(&tables[IPV4]), second = table_remove(&tables[IPV6]);
-  note(first ? first : second);
-  if (!last_error) say("info", "the rules are removed", 0);
+  record_result(first ? first : second);
+  if (!last_error) log_line("info", "removed the nftables rules", 0);
 }
 
-/* The file is missing until conntrack is loaded, which then starts loose. */
-static void read_looseness(void) {
+/* Reads nf_conntrack_tcp_loose. The file is missing until the conntrack module is loaded; its default is loose. */
+static void read_tcp_loose(void) {
   FILE *file = fopen("/proc/sys/net/netfilter/nf_conntrack_tcp_loose", "re");
   bool loose = !file || fgetc(file) != '0';
   if (file) fclose(file);
-  if (loose != settings.loose) tables[IPV4].sound = tables[IPV6].sound = false;
+  if (loose != settings.loose) tables[IPV4].in_sync = tables[IPV6].in_sync = false;
   settings.loose = loose;
 }
 
-static void hang_up(void) {
+static void disconnect_speaker(void) {
   if (speaker.socket >= 0) close(speaker.socket);
   speaker = (struct speaker){.socket = -1};
   lists.begun = false;
 }
 
-/* Sends the report if it has changed. A speaker that has not read hundreds of them connects again when it wakes. */
-static void report(void) {
+/*
+ * Sends the report if it has changed. A speaker that leaves hundreds of reports unread is disconnected, and reconnects
+ * when it resumes.
+ */
+static void send_report(void) {
   if (speaker.socket < 0) return;
   struct report now = {.version = 3, .error = htobe16((uint16_t)last_error), .done = htobe32(speaker.done)};
   now.counts_done = htobe32(speaker.counts_done);
   now.open_connections = htobe32(speaker.open_connections);
   for (int family = 0; family < FAMILIES; family++) table_count(&tables[family], now.counters);
   for (int counter = 0; counter < COUNTERS; counter++) now.counters[counter] = htobe64(now.counters[counter]);
-  if (memcmp(&now, &speaker.told, sizeof now) == 0) return;
-  speaker.told = now;
-  if (send(speaker.socket, &now, sizeof now, MSG_DONTWAIT | MSG_NOSIGNAL) != sizeof now) hang_up();
+  if (memcmp(&now, &speaker.last_report, sizeof now) == 0) return;
+  speaker.last_report = now;
+  if (send(speaker.socket, &now, sizeof now, MSG_DONTWAIT | MSG_NOSIGNAL) != sizeof now) disconnect_speaker();
 }
 
 /*
- * Reading all elements takes time in a large cluster, so it happens only after another program has changed nftables.
- * kube-proxy may do that all the time, so the comparisons are also limited to 2% of a core.
+ * Detects drift in the set elements. Reading all of them is slow in a large cluster, so this runs only after another
+ * process has changed nftables. kube-proxy may do that constantly, so the comparisons are also limited to 2% of a core.
  */
 static void compare_elements(void) {
   static uint32_t compared_commits;
@@ -141,22 +149,23 @@ static void compare_elements(void) {
   compared_commits = commits;
   for (int family = 0; family < FAMILIES; family++)
     if (table_elements_were_changed(&tables[family], start_ms))
-      say("warn", "another program changed the elements of our sets; writing them again", 0);
-  next_ms = start_ms + COMPARISON_PAUSE_FACTOR * (clock() - start_cpu) * 1000 / CLOCKS_PER_SEC;
+      log_line("warn", "another program changed the elements of our sets; writing them again", 0);
+  next_ms = start_ms + COMPARISON_DELAY_FACTOR * (clock() - start_cpu) * 1000 / CLOCKS_PER_SEC;
 }
 
-static void check(void) {
-  read_looseness();
+static void reconcile(void) {
+  read_tcp_loose();
   if (complete) {
     for (int family = 0; family < FAMILIES; family++)
-      if (table_was_changed(&tables[family])) say("warn", "another program changed the rules; writing them again", 0);
+      if (table_was_changed(&tables[family]))
+        log_line("warn", "another program changed the rules; writing them again", 0);
     compare_elements();
     write_tables();
   }
-  report();
+  send_report();
 }
 
-/* Without a complete list, the addresses whose connections count are not known. */
+/* Counts the open Service connections. The count is unknown without a complete list of addresses. */
 static void count_open_connections(void) {
   uint32_t count = 0;
   int error = complete ? 0 : EAGAIN;
@@ -169,38 +178,41 @@ static void count_open_connections(void) {
 static void read_records(void) {
   ssize_t got = recv(speaker.socket, speaker.unread + speaker.length, sizeof speaker.unread - speaker.length, 0);
   if (got <= 0) {
-    hang_up();
+    disconnect_speaker();
     return;
   }
   size_t length = speaker.length + (size_t)got, at = 0;
   uint32_t done = speaker.done;
   bool wants_count = false;
   for (; at + RECORD_BYTES <= length; at += RECORD_BYTES) {
-    enum order order = lists_read(&lists, speaker.unread + at);
-    if (order == ORDER_MALFORMED) {
-      say("error", "the speaker sent a malformed record; run the same version in both containers", 0);
-      hang_up();
+    enum command command = lists_read(&lists, speaker.unread + at);
+    if (command == COMMAND_MALFORMED) {
+      log_line("error", "the speaker sent a malformed record; run the same version in both containers", 0);
+      disconnect_speaker();
       return;
     }
-    wants_count |= order == ORDER_COUNT;
-    if (order == ORDER_COUNT) continue;
-    complete = order == ORDER_COMMIT;
-    speaker.done += order != ORDER_NONE;
-    if (order == ORDER_COMMIT) write_tables();
-    if (order == ORDER_REMOVE) remove_tables();
+    wants_count |= command == COMMAND_COUNT;
+    if (command == COMMAND_COUNT) continue;
+    complete = command == COMMAND_COMMIT;
+    speaker.done += command != COMMAND_NONE;
+    if (command == COMMAND_COMMIT) write_tables();
+    if (command == COMMAND_REMOVE) remove_tables();
   }
   speaker.length = length - at;
   memmove(speaker.unread, speaker.unread + at, speaker.length);
   if (wants_count) count_open_connections();
-  if (speaker.done != done || wants_count) report();
+  if (speaker.done != done || wants_count) send_report();
 }
 
-/* After a signal we serve the speaker until it leaves: its last word may be `remove`. A second signal ends us. */
+/*
+ * Runs the main loop. After the first signal, it serves the speaker until it disconnects, because its final record may
+ * be `remove`. A second signal stops the loop immediately.
+ */
 static void serve(int listener, int signals) {
   int stops = 0;
   for (int64_t check_ms = 0; stops == 0 || (stops == 1 && speaker.socket >= 0);) {
     if (now_ms() >= check_ms) {
-      check();
+      reconcile();
       check_ms = now_ms() + CHECK_MS;
       continue;
     }
@@ -209,8 +221,8 @@ static void serve(int listener, int signals) {
     if (poll(polled, 3, wait_ms > 0 ? (int)wait_ms : 0) <= 0) continue;
     if (polled[0].revents) read_records();
     int accepted = polled[1].revents ? accept4(listener, NULL, NULL, SOCK_CLOEXEC) : -1;
-    if (accepted >= 0) { /* a node has one speaker: the newest */
-      hang_up();
+    if (accepted >= 0) { /* a node has only one speaker, so the newest connection wins */
+      disconnect_speaker();
       speaker.socket = accepted;
     }
     struct signalfd_siginfo signal;
@@ -218,7 +230,7 @@ static void serve(int listener, int signals) {
   }
 }
 
-/* Returns -1 with errno. Only our own user may connect. */
+/* Listens on a Unix socket to which only our own user may connect. Returns the descriptor, or -1 with errno set. */
 static int listen_at(const char *path) {
   struct sockaddr_un address = {.sun_family = AF_UNIX};
   errno = ENAMETOOLONG;
@@ -232,20 +244,22 @@ static int listen_at(const char *path) {
   return listen(listener, 4) < 0 ? -1 : listener;
 }
 
-static const char *value_of(const char *argument, const char *flag) {
+static const char *get_flag_value(const char *argument, const char *flag) {
   return strncmp(argument, flag, strlen(flag)) == 0 ? argument + strlen(flag) : NULL;
 }
 
-static bool read_number(const char *text, uint32_t least, uint32_t *number) {
+static bool read_number(const char *text, uint32_t min, uint32_t *number) {
   if (!text) return false;
   char *end;
   unsigned long value = strtoul(text, &end, 10);
   *number = (uint32_t)value;
-  return *end == '\0' && value >= least && value <= 10000000;
+  return *end == '\0' && value >= min && value <= 10000000;
 }
 
-/* A log line that cannot be written is dropped. By default, a closed pipe or a file size limit would end the process. A closed
- * standard descriptor would be reused for one of our sockets, which would then receive the log. */
+/*
+ * Makes logging failures harmless. By default, a closed pipe or a file size limit would kill the process. A closed
+ * standard descriptor would be reused for one of our sockets, which would then receive the log.
+ */
 static void ignore_output_errors(void) {
   signal(SIGPIPE, SIG_IGN);
   signal(SIGXFSZ, SIG_IGN);
@@ -258,13 +272,13 @@ int main(int count, char **arguments) {
   const char *path = "/run/metallb-connections/socket";
   bool removing = false;
   for (int i = 1; i < count; i++) {
-    const char *argument = arguments[i], *socket_path = value_of(argument, "--socket=");
+    const char *argument = arguments[i], *socket_path = get_flag_value(argument, "--socket=");
     if (strcmp(argument, "--help") == 0) return fputs(USAGE, stdout) < 0;
     if (strcmp(argument, "--remove") == 0) removing = true;
     else if (socket_path && *socket_path) path = socket_path;
-    else if (!read_number(value_of(argument, "--packets-per-second="), 100, &settings.packets_a_second) &&
-             !read_number(value_of(argument, "--lifetime="), 2, &settings.lifetime_s)) {
-      fprintf(stderr, "connections: %s is no flag, or its value is out of range.\n\n%s", argument, USAGE);
+    else if (!read_number(get_flag_value(argument, "--packets-per-second="), 100, &settings.packets_per_second) &&
+             !read_number(get_flag_value(argument, "--lifetime="), 2, &settings.lifetime_s)) {
+      fprintf(stderr, "connections: %s: unknown flag or value out of range\n\n%s", argument, USAGE);
       return 2;
     }
   }
@@ -280,11 +294,11 @@ int main(int count, char **arguments) {
   sigprocmask(SIG_BLOCK, &stopping, NULL);
   int signals = signalfd(-1, &stopping, SFD_CLOEXEC), listener = signals < 0 ? -1 : listen_at(path);
   if (listener < 0 || getrandom(&settings.seed, sizeof settings.seed, 0) < 0) {
-    say("error", "cannot listen at the path of --socket; its directory must exist, and be writable", errno);
+    log_line("error", "cannot listen on --socket; its directory must exist and be writable", errno);
     return 1;
   }
-  say("info", "waiting for the list of the speaker", 0);
+  log_line("info", "waiting for the list of the speaker", 0);
   serve(listener, signals);
-  say("info", complete ? "stopped; the rules stay for the next start" : "stopped", 0);
+  log_line("info", complete ? "stopped; the rules stay for the next start" : "stopped", 0);
   return 0;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/* The conditions that many of our rules share. `comparison` is one of NFT_CMP_*. */
+/* Match expressions that several rules share. `comparison` is one of NFT_CMP_*. */
 #ifndef METALLB_MATCHES_H
 #define METALLB_MATCHES_H
 
@@ -7,14 +7,14 @@
 
 extern const struct field SOURCE_PORT, PORT;
 
-/* Holds if any of `bits` is set in the conntrack state or status. */
+/* Matches if any of `bits` is set in the conntrack state or status. */
 void if_conntrack(uint32_t key, uint32_t bits);
 void if_tcp(void);
 void if_icmp(const struct family *family);
-/* Compares these TCP flags with 0: NFT_CMP_NEQ holds if any of them is set. */
+/* Compares the given TCP flags with 0, so NFT_CMP_NEQ matches if any of them is set. */
 void if_flags(uint32_t comparison, uint8_t flags);
 void if_ttl(const struct family *family, uint32_t comparison, uint8_t ttl);
-/* Holds until the lifetime of the rules is over. */
+/* Matches until the lifetime of the rules expires. */
 void if_alive(void);
 /* Loads the destination address and port of a TCP packet. */
 void load_service(const struct family *family);

@@ -11,15 +11,15 @@
 #include <string.h>
 #include <sys/socket.h>
 
-/* A transaction is one datagram. It stays below the default send buffer of a socket, which is 208 KiB. */
+/* A transaction is sent as one datagram, so it must stay below the default socket send buffer of 208 KiB. */
 #define FULL_BYTES (96 * 1024)
 #define HEAD_BYTES (sizeof(struct nlmsghdr) + sizeof(struct nfgenmsg))
 
 static struct {
   uint8_t bytes[FULL_BYTES + 4096];
   size_t length;
-  size_t message;  /* where the last message begins */
-  size_t nests[8]; /* where the open nests begin */
+  size_t message;  /* offset of the last message */
+  size_t nests[8]; /* offsets of the open nested attributes */
   size_t depth;
   uint8_t family;
 } out;
@@ -51,24 +51,24 @@ static void begin_message(uint16_t type, uint16_t flags) {
   append(&general, sizeof general);
 }
 
-void nft_begin_question(uint8_t family) {
+void nft_begin_query(uint8_t family) {
   out.length = out.message = out.depth = 0;
   out.family = family;
 }
 
 void nft_begin_transaction(uint8_t family) {
-  nft_begin_question(family);
+  nft_begin_query(family);
   begin_message(NFNL_MSG_BATCH_BEGIN, 0);
 }
 
 void nft_begin_conntrack_dump(uint8_t family) {
-  nft_begin_question(family);
+  nft_begin_query(family);
   begin_message(NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET, NLM_F_DUMP);
 }
 
-static uint16_t flags_of(int type) {
+static uint16_t get_message_flags(int type) {
   switch (type) {
-    case NFT_MSG_GETTABLE: return NLM_F_ACK; /* ends the answer, as NLMSG_DONE ends a dump */
+    case NFT_MSG_GETTABLE: return NLM_F_ACK; /* the ACK ends the reply, as NLMSG_DONE ends a dump */
     case NFT_MSG_GETRULE:
     case NFT_MSG_GETSETELEM:
     case NFT_MSG_GETOBJ: return NLM_F_DUMP;
@@ -76,13 +76,13 @@ static uint16_t flags_of(int type) {
     case NFT_MSG_DELRULE:
     case NFT_MSG_DELSETELEM: return 0;
     case NFT_MSG_NEWRULE: return NLM_F_CREATE | NLM_F_APPEND;
-    default: return NLM_F_CREATE; /* without NLM_F_EXCL: what exists stays */
+    default: return NLM_F_CREATE; /* no NLM_F_EXCL, so existing objects are kept */
   }
 }
 
 void nft_message(int type) {
-  begin_message((uint16_t)(NFNL_SUBSYS_NFTABLES << 8 | type), flags_of(type));
-  nft_name(NFTA_TABLE_NAME, TABLE); /* attribute 1 is the table in each kind of message */
+  begin_message((uint16_t)(NFNL_SUBSYS_NFTABLES << 8 | type), get_message_flags(type));
+  nft_name(NFTA_TABLE_NAME, TABLE); /* attribute 1 is the table in every message type */
 }
 
 void nft_bytes(int type, const void *bytes, size_t length) {
@@ -134,14 +134,18 @@ struct span nft_find(struct span attributes, int type) {
   return (struct span){0};
 }
 
-/* Reads answers up to the first that ends them. The kernel answers inside our system calls, so nothing has to wait. */
-static int receive(void (*hear)(struct span, void *), void *context) {
+/*
+ * Reads replies until NLMSG_ERROR or NLMSG_DONE. The kernel replies synchronously within our system calls, so this
+ * never needs to block.
+ */
+static int receive(void (*on_reply)(struct span, void *), void *context) {
   for (;;) {
     struct sockaddr_nl from = {0};
     socklen_t from_length = sizeof from;
     ssize_t length = recvfrom(netlink, in, sizeof in, MSG_DONTWAIT, (struct sockaddr *)&from, &from_length);
-    if (length < 0 && errno == ENOBUFS && !hear) continue; /* too many errors: the first one is still there */
-    if (length < 0) return errno == EAGAIN && !hear ? 0 : errno;
+    /* Errors overflowed the buffer, but the first is still queued. */
+    if (length < 0 && errno == ENOBUFS && !on_reply) continue;
+    if (length < 0) return errno == EAGAIN && !on_reply ? 0 : errno;
     if (from.nl_pid != 0) continue;
     struct nlmsghdr head;
     for (size_t at = 0; at + HEAD_BYTES <= (size_t)length; at += NLMSG_ALIGN(head.nlmsg_len)) {
@@ -152,25 +156,25 @@ static int receive(void (*hear)(struct span, void *), void *context) {
         memcpy(&error, in + at + sizeof head, sizeof error);
         return error < 0 ? -error : 0;
       }
-      if (hear) hear((struct span){in + at + HEAD_BYTES, head.nlmsg_len - HEAD_BYTES}, context);
+      if (on_reply) on_reply((struct span){in + at + HEAD_BYTES, head.nlmsg_len - HEAD_BYTES}, context);
     }
   }
 }
 
-int nft_ask(void (*hear)(struct span, void *), void *context) {
+int nft_request(void (*on_reply)(struct span, void *), void *context) {
   end_message();
   if (netlink < 0) netlink = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER);
   if (netlink < 0) return errno;
-  int error = send(netlink, out.bytes, out.length, 0) < 0 ? errno : receive(hear, context);
-  /* Further answers may wait in the socket, and must not count for the next question. */
+  int error = send(netlink, out.bytes, out.length, 0) < 0 ? errno : receive(on_reply, context);
+  /* Drain the remaining replies, so that they are not attributed to the next request. */
   while (error && (recv(netlink, in, sizeof in, MSG_DONTWAIT) > 0 || errno == ENOBUFS)) errno = 0;
   return error;
 }
 
 int nft_commit(void) {
-  if (out.message == 0) return 0; /* only the head of the batch */
+  if (out.message == 0) return 0; /* the batch is empty */
   begin_message(NFNL_MSG_BATCH_END, 0);
-  int error = nft_ask(NULL, NULL);
+  int error = nft_request(NULL, NULL);
   own_commits += !error;
   return error;
 }
@@ -180,12 +184,12 @@ static void read_generation(struct span attributes, void *generation) {
   if (value.length == sizeof(uint32_t)) memcpy(generation, value.bytes, value.length);
 }
 
-/* Each transaction that changes something raises the generation of the ruleset by one. */
+/* Every transaction that changes something increments the generation of the ruleset. */
 int nft_count_foreign_commits(uint32_t *count) {
   uint32_t generation = 0;
-  nft_begin_question(NFPROTO_UNSPEC);
+  nft_begin_query(NFPROTO_UNSPEC);
   begin_message(NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETGEN, NLM_F_ACK);
-  int error = nft_ask(read_generation, &generation);
+  int error = nft_request(read_generation, &generation);
   *count = be32toh(generation) - own_commits;
   return error;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * Messages to nf_tables and its answers, as <linux/netfilter/nf_tables.h> defines them. All messages name our one
- * table. Functions that return int return 0 or a number of errno(3).
+ * Builds nf_tables netlink messages and parses the replies, as defined in <linux/netfilter/nf_tables.h>. All messages
+ * refer to our one table. Functions that return int return 0 or a positive errno.
  *
  *   message    nlmsghdr | nfgenmsg (family) | attribute ...
  *   attribute  length (2) | type (2) | bytes or further attributes | padding to 4 bytes
@@ -17,29 +17,29 @@
 
 #define TABLE "metallb"
 
-/* Begins a transaction or a question for the table of a family (NFPROTO_*). The program builds one at a time. */
+/* Start a transaction or a query for the table of a family (NFPROTO_*). Only one can be built at a time. */
 void nft_begin_transaction(uint8_t family);
-void nft_begin_question(uint8_t family);
+void nft_begin_query(uint8_t family);
 
-/* Begins a request for all conntrack entries of a family, which uses the same socket. Send it with `nft_ask`. */
+/* Starts a dump request for the conntrack entries of a family, on the same socket. Send it with `nft_request`. */
 void nft_begin_conntrack_dump(uint8_t family);
 
-/* Begins a message (NFT_MSG_*), and ends the one before with all its nests. */
+/* Starts a message (NFT_MSG_*), after closing the previous one and its nested attributes. */
 void nft_message(int type);
 void nft_bytes(int type, const void *bytes, size_t length);
 void nft_name(int type, const char *name);
 void nft_u32(int type, uint32_t value);
 void nft_u64(int type, uint64_t value);
-/* An attribute that holds NFTA_DATA_VALUE. */
+/* Adds an attribute that contains an NFTA_DATA_VALUE. */
 void nft_data(int type, const void *bytes, size_t length);
-/* Attributes go into a nest until it is closed. */
+/* Opens a nested attribute, which contains all attributes up to the matching `nft_close`. */
 void nft_nest(int type);
 void nft_close(void);
 
-/* Whether the transaction should be committed before more is added. One more entry always fits. */
+/* Returns whether the transaction should be committed before more is added. One more entry always fits. */
 bool nft_is_full(void);
 int nft_commit(void);
-/* Sets `count` to a number that changes when another program commits a transaction to any table of nftables. */
+/* Sets `count` to a number that changes whenever another process commits a transaction to any nftables table. */
 int nft_count_foreign_commits(uint32_t *count);
 
 struct span {
@@ -47,12 +47,12 @@ struct span {
   size_t length;
 };
 
-/* Sends the question, and calls `hear` with the attributes of each answer. */
-int nft_ask(void (*hear)(struct span attributes, void *context), void *context);
+/* Sends the pending request and calls `on_reply` with the attributes of each reply. */
+int nft_request(void (*on_reply)(struct span attributes, void *context), void *context);
 
-/* Takes the first attribute off `attributes`. Returns its type, or -1 at the end. */
+/* Consumes the first attribute of `attributes`. Returns its type, or -1 at the end. */
 int nft_next(struct span *attributes, struct span *value);
-/* Returns the value of an attribute; its length is 0 if there is none. */
+/* Returns the value of an attribute, or an empty span if it is missing. */
 struct span nft_find(struct span attributes, int type);
 
 #endif

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-const char *const ASK[MOST_PASSES] = {"ask0", "ask1", "ask2", "ask3"};
-const char *const ICMP_TARGETS[MOST_PASSES] = {"icmp0", "icmp1", "icmp2", NULL}; /* an ICMP error does not return */
+const char *const HOP_TARGETS[MAX_HOPS] = {"ask0", "ask1", "ask2", "ask3"};
+const char *const ICMP_TARGETS[MAX_HOPS] = {"icmp0", "icmp1", "icmp2", NULL}; /* ICMP errors have no return hop */
 const char *const INTERFACES[ENTRY_ASYMMETRIC + 1] = {
     [ENTRY_INGRESS] = "ingress_links", [ENTRY_TRANSIT] = "transit_links", [ENTRY_ASYMMETRIC] = "asymmetric_links"};
 
@@ -17,14 +17,15 @@ const char *format_source_set(uint32_t prefix_bits) {
 static void add_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t flags) {
   nft_message(NFT_MSG_NEWSET);
   nft_name(NFTA_SET_NAME, name);
-  nft_u32(NFTA_SET_ID, 0); /* required, though rules find their sets by name */
+  nft_u32(NFTA_SET_ID, 0); /* required, although rules refer to sets by name */
   nft_u32(NFTA_SET_KEY_TYPE, key_type);
   nft_u32(NFTA_SET_KEY_LEN, key_length);
   nft_u32(NFTA_SET_FLAGS, flags);
 }
 
-/* A set that packets fill. Each element expires, and their number is bounded. */
-static void add_memory(const char *name, uint32_t key_type, uint32_t key_length, uint32_t size, uint32_t timeout_s) {
+/* Adds a set that the packet path fills. Its elements expire and its size is bounded. */
+static void add_dynamic_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t size,
+                            uint32_t timeout_s) {
   add_set(name, key_type, key_length, NFT_SET_EVAL | NFT_SET_TIMEOUT);
   nft_u64(NFTA_SET_TIMEOUT, timeout_s * 1000);
   nft_u32(NFTA_SET_GC_INTERVAL, 10000);
@@ -42,7 +43,7 @@ void add_sets(const struct family *family) {
   uint32_t length = family->destination.length;
   uint32_t with_port = family->address_type << 6 | TYPE_PORT;
   add_set(SERVICES, with_port, length + 4, 0);
-  for (int hop = 0; hop < MOST_PASSES; hop++) add_target_map(family, ASK[hop], with_port, length + 4);
+  for (int hop = 0; hop < MAX_HOPS; hop++) add_target_map(family, HOP_TARGETS[hop], with_port, length + 4);
   add_set(ICMP_ADDRESSES, family->address_type, length, 0);
   for (int hop = 0; ICMP_TARGETS[hop]; hop++) add_target_map(family, ICMP_TARGETS[hop], family->address_type, length);
   add_set(REJECTED, family->address_type, length, 0);
@@ -52,8 +53,8 @@ void add_sets(const struct family *family) {
   for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS)
     add_set(format_source_set(bits), with_port << 6 | family->address_type, 2 * length + 4, 0);
   add_set(ALIVE, TYPE_PACKET, 1, NFT_SET_TIMEOUT);
-  add_memory("clients", TYPE_MARK, 4, 4096, 60);
-  add_memory("client_bytes", TYPE_MARK, 4, 4096, 60);
-  add_memory("leaving", TYPE_PROTOCOL, 1, 1024, 1);
-  add_memory("connections", with_port << 12 | with_port, 2 * (length + 4), 65535, 900);
+  add_dynamic_set("clients", TYPE_MARK, 4, 4096, 60);
+  add_dynamic_set("client_bytes", TYPE_MARK, 4, 4096, 60);
+  add_dynamic_set("leaving", TYPE_PROTOCOL, 1, 1024, 1);
+  add_dynamic_set("connections", with_port << 12 | with_port, 2 * (length + 4), 65535, 900);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/* The sets and maps of our table: their names and their keys. */
+/* Names and keys of the sets and maps in our table. */
 #ifndef METALLB_SETS_H
 #define METALLB_SETS_H
 
@@ -7,31 +7,37 @@
 
 #define INTERFACE_NAME_BYTES 16
 
-/* The numbers that `nft` has for its types. A key of several fields has 6 bits for each. */
+/* Data type numbers of `nft`. A concatenated type uses 6 bits per field. */
 enum { TYPE_IPV4 = 7, TYPE_IPV6 = 8, TYPE_PROTOCOL = 12, TYPE_PORT = 13, TYPE_MARK = 19, TYPE_PACKET = 31 };
 enum { TYPE_INTERFACE_NAME = 41 };
 
-/* Address and port of each entry; the same with the node to ask, for each pass; the addresses of the reject rule. */
+/*
+ * SERVICES holds the address and port of each entry. HOP_TARGETS maps them to the next node, with one map per hop.
+ * REJECTED holds the addresses of the reject rule.
+ */
 #define SERVICES "services"
-extern const char *const ASK[MOST_PASSES];
+extern const char *const HOP_TARGETS[MAX_HOPS];
 #define REJECTED "rejected"
-/* The same for ICMP errors, by address alone: `nft` could not load a saved rule that looks up the quoted port. */
+/*
+ * The set and maps for ICMP errors are keyed by address only, because `nft` cannot load a saved rule that looks up the
+ * quoted port.
+ */
 #define ICMP_ADDRESSES "icmp_addresses"
-extern const char *const ICMP_TARGETS[MOST_PASSES];
+extern const char *const ICMP_TARGETS[MAX_HOPS];
 /* Address and interface name, indexed by ENTRY_INGRESS, ENTRY_TRANSIT and ENTRY_ASYMMETRIC. */
 extern const char *const INTERFACES[ENTRY_ASYMMETRIC + 1];
-/* Address and port of the Services without source ranges. If an element is missing, less is forwarded, never more. */
+/* Address and port of the Services without source ranges. A missing element fails closed: less is forwarded. */
 #define ANY_SOURCE "any_source"
-/* Holds the packet type `host` for a limited time. The rules leave all packets alone when it has expired. */
+/* Holds the packet type `host` with a timeout. Once it has expired, the rules match no packets. */
 #define ALIVE "alive"
 
 /*
- * Returns the name of the set with address, port and the source ranges of one prefix length. The next call overwrites it.
- * Hash sets keep the cost of a change constant; the kernel copies an interval set of such keys in each transaction.
+ * Returns the name of the set of (address, port, source range) for one prefix length, in a static buffer. Hash sets
+ * keep the cost of a change constant, whereas the kernel would copy an interval set in every transaction.
  */
 const char *format_source_set(uint32_t prefix_bits);
 
-/* Adds to the transaction the sets that are missing. */
+/* Adds the missing sets to the transaction. */
 void add_sets(const struct family *family);
 
 #endif

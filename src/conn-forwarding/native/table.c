@@ -9,7 +9,7 @@
 
 #include "sets.h"
 
-#define MOST_KEY_BYTES (16 + 4 + 16)
+#define MAX_KEY_BYTES (16 + 4 + 16)
 
 static void begin_element(int type, const char *set, const void *key, size_t length) {
   nft_message(type);
@@ -26,203 +26,215 @@ static const char *find_set(const struct key *key) {
   return is_zero(key->port, sizeof key->port) ? REJECTED : SERVICES;
 }
 
-/* A key in the kernel has the address, then a port padded to 4 bytes if there is one, and then so many bytes of `match`. */
+/*
+ * Returns how many bytes of `match` are in a kernel key. They follow the address and the optional port, which is padded
+ * to 4 bytes.
+ */
 static size_t count_match_bytes(int type, size_t address_bytes) {
   return type == ENTRY_SOURCE ? address_bytes : is_interface_type(type) ? INTERFACE_NAME_BYTES : 0;
 }
 
-static void write_membership(const char *set, bool wanted, bool written, struct span key) {
-  if (wanted != written) begin_element(wanted ? NFT_MSG_NEWSETELEM : NFT_MSG_DELSETELEM, set, key.bytes, key.length);
+static void write_membership(const char *set, bool desired, bool written, struct span key) {
+  if (desired != written) begin_element(desired ? NFT_MSG_NEWSETELEM : NFT_MSG_DELSETELEM, set, key.bytes, key.length);
 }
 
-/* Adds to the transaction the elements in which `wanted` differs from `written`. */
+/* Adds the differences between an entry's `desired` and `written` state to the transaction. */
 static void write_entry(const struct list_entry *entry, size_t length) {
-  uint8_t key[MOST_KEY_BYTES] = {0};
+  uint8_t key[MAX_KEY_BYTES] = {0};
   size_t match_at = is_zero(entry->key.port, sizeof entry->key.port) ? length : length + 4;
   size_t key_length = match_at + count_match_bytes(entry->key.type, length);
   memcpy(key, entry->key.address, length);
   memcpy(key + length, entry->key.port, sizeof entry->key.port);
   memcpy(key + match_at, entry->key.match, key_length - match_at);
-  write_membership(find_set(&entry->key), entry->wanted.listed, entry->written.listed, (struct span){key, key_length});
-  write_membership(ANY_SOURCE, entry->wanted.any_source, entry->written.any_source, (struct span){key, key_length});
-  const char *const *maps = entry->key.type == ENTRY_ICMP ? ICMP_TARGETS : ASK;
-  for (int pass = 0; pass < MOST_PASSES && maps[pass]; pass++) {
-    const uint8_t *wanted = entry->wanted.ask[pass], *written = entry->written.ask[pass];
-    if (memcmp(wanted, written, length) == 0) continue;
-    if (!is_zero(written, length)) begin_element(NFT_MSG_DELSETELEM, maps[pass], key, key_length);
-    if (is_zero(wanted, length)) continue;
-    begin_element(NFT_MSG_NEWSETELEM, maps[pass], key, key_length);
-    nft_data(NFTA_SET_ELEM_DATA, wanted, length);
+  write_membership(find_set(&entry->key), entry->desired.listed, entry->written.listed, (struct span){key, key_length});
+  write_membership(ANY_SOURCE, entry->desired.any_source, entry->written.any_source, (struct span){key, key_length});
+  const char *const *maps = entry->key.type == ENTRY_ICMP ? ICMP_TARGETS : HOP_TARGETS;
+  for (int hop = 0; hop < MAX_HOPS && maps[hop]; hop++) {
+    const uint8_t *desired = entry->desired.targets[hop], *written = entry->written.targets[hop];
+    if (memcmp(desired, written, length) == 0) continue;
+    if (!is_zero(written, length)) begin_element(NFT_MSG_DELSETELEM, maps[hop], key, key_length);
+    if (is_zero(desired, length)) continue;
+    begin_element(NFT_MSG_NEWSETELEM, maps[hop], key, key_length);
+    nft_data(NFTA_SET_ELEM_DATA, desired, length);
   }
 }
 
 static int write_entries(struct table *table) {
   struct list *list = table->list;
-  while (list->touched) {
+  while (list->dirty) {
     nft_begin_transaction(table->family->number);
-    struct list_entry *next = list->touched;
-    for (; next && !nft_is_full(); next = next->next_touched) write_entry(next, table->family->destination.length);
+    struct list_entry *next = list->dirty;
+    for (; next && !nft_is_full(); next = next->next_dirty) write_entry(next, table->family->destination.length);
     int error = nft_commit();
     if (error) return error;
-    while (list->touched != next) list_settle_first(list);
+    while (list->dirty != next) list_mark_first_written(list);
   }
   return 0;
 }
 
-/* Renews the lifetime when a quarter of it has passed: each transaction makes other programs read their rules again. */
+/*
+ * Renews the lifetime only after a quarter of it has passed, because every transaction makes other nftables users
+ * reload their rules.
+ */
 static int write_lifetime(struct table *table, int64_t now_ms, int64_t confirmed_ms) {
   int64_t lifetime_ms = (int64_t)table->settings->lifetime_s * 1000, until_ms = confirmed_ms + lifetime_ms;
-  if (until_ms <= now_ms || (table->sound && until_ms - table->lives_until_ms < lifetime_ms / 4)) return 0;
+  if (until_ms <= now_ms || (table->in_sync && until_ms - table->expires_at_ms < lifetime_ms / 4)) return 0;
   nft_begin_transaction(table->family->number);
   nft_message(NFT_MSG_DELSETELEM);
   nft_name(NFTA_SET_ELEM_LIST_SET, ALIVE);
   begin_element(NFT_MSG_NEWSETELEM, ALIVE, &(uint8_t){PACKET_HOST}, 1);
   nft_u64(NFTA_SET_ELEM_TIMEOUT, (uint64_t)(until_ms - now_ms));
-  table->lives_until_ms = until_ms;
+  table->expires_at_ms = until_ms;
   return nft_commit();
 }
 
-/* FNV-1a. The answers contain the handles, which the kernel never gives twice, so a restored copy differs, too. */
-static void hear_fingerprint(struct span attributes, void *context) {
+/*
+ * Hashes a reply with FNV-1a. Replies contain handles, which the kernel never reuses, so a restored copy of the table
+ * also differs.
+ */
+static void hash_reply(struct span attributes, void *context) {
   uint64_t *hash = context;
   for (size_t i = 0; i < attributes.length; i++) *hash = (*hash ^ attributes.bytes[i]) * 0x100000001b3;
 }
 
-/* Returns ENOENT if there is no table. */
+/* Hashes the table and its rules. Returns ENOENT if the table does not exist. */
 static int read_fingerprint(const struct table *table, uint64_t *hash) {
   *hash = 0xcbf29ce484222325;
-  nft_begin_question(table->family->number);
+  nft_begin_query(table->family->number);
   nft_message(NFT_MSG_GETTABLE);
-  int error = nft_ask(hear_fingerprint, hash);
+  int error = nft_request(hash_reply, hash);
   if (error) return error;
-  nft_begin_question(table->family->number);
+  nft_begin_query(table->family->number);
   nft_message(NFT_MSG_GETRULE);
-  return nft_ask(hear_fingerprint, hash);
+  return nft_request(hash_reply, hash);
 }
 
-/* What the elements of a set stand for, beside the hop of a map, which counts from 0. */
-enum { MEANS_LISTED = -1, MEANS_ANY_SOURCE = -2 };
+/* The field of `struct value` that a set represents. Values from 0 upwards are the hop of a target map. */
+enum { FIELD_LISTED = -1, FIELD_ANY_SOURCE = -2 };
 
-struct reading {
+struct dump {
   struct table *table;
-  struct key key; /* with the type and the prefix length of all elements of the set */
-  int meaning;
+  struct key key; /* template with the type and prefix length of all elements of the set */
+  int field;
 };
 
-static void hear_elements(struct span attributes, void *context) {
-  const struct reading *reading = context;
-  size_t length = reading->table->family->destination.length, match_bytes = count_match_bytes(reading->key.type, length);
+static void parse_elements(struct span attributes, void *context) {
+  const struct dump *dump = context;
+  size_t length = dump->table->family->destination.length, match_bytes = count_match_bytes(dump->key.type, length);
   struct span elements = nft_find(attributes, NFTA_SET_ELEM_LIST_ELEMENTS), element;
   while (nft_next(&elements, &element) >= 0) {
     struct span bytes = nft_find(nft_find(element, NFTA_SET_ELEM_KEY), NFTA_DATA_VALUE);
     struct span node = nft_find(nft_find(element, NFTA_SET_ELEM_DATA), NFTA_DATA_VALUE);
     bool has_port = bytes.length == length + 4 + match_bytes;
     if (!has_port && bytes.length != length + match_bytes) continue;
-    struct key key = reading->key;
+    struct key key = dump->key;
     memcpy(key.address, bytes.bytes, length);
     if (has_port) memcpy(key.port, bytes.bytes + length, sizeof key.port);
-    if (has_port && is_zero(key.port, sizeof key.port)) continue; /* not ours, and no reject rule */
+    /* Foreign element; port 0 would be mistaken for the reject rule. */
+    if (has_port && is_zero(key.port, sizeof key.port)) continue;
     memcpy(key.match, bytes.bytes + bytes.length - match_bytes, match_bytes);
-    struct list_entry *entry = list_touch(reading->table->list, &key);
+    struct list_entry *entry = list_mark_dirty(dump->table->list, &key);
     if (!entry) continue;
-    if (reading->meaning == MEANS_LISTED) entry->written.listed = true;
-    else if (reading->meaning == MEANS_ANY_SOURCE) entry->written.any_source = true;
-    else if (node.length == length) memcpy(entry->written.ask[reading->meaning], node.bytes, length);
+    if (dump->field == FIELD_LISTED) entry->written.listed = true;
+    else if (dump->field == FIELD_ANY_SOURCE) entry->written.any_source = true;
+    else if (node.length == length) memcpy(entry->written.targets[dump->field], node.bytes, length);
   }
 }
 
-static int dump_set(const struct table *table, const char *set, void (*hear)(struct span, void *), void *context) {
-  nft_begin_question(table->family->number);
+static int dump_set(const struct table *table, const char *set, void (*on_reply)(struct span, void *), void *context) {
+  nft_begin_query(table->family->number);
   nft_message(NFT_MSG_GETSETELEM);
   nft_name(NFTA_SET_ELEM_LIST_SET, set);
-  return nft_ask(hear, context);
+  return nft_request(on_reply, context);
 }
 
-static int read_elements(struct table *table, const char *set, struct key key, int meaning) {
-  return dump_set(table, set, hear_elements, &(struct reading){table, key, meaning});
+static int read_elements(struct table *table, const char *set, struct key key, int field) {
+  return dump_set(table, set, parse_elements, &(struct dump){table, key, field});
 }
 
-/* Replaces `written` in all entries by what the kernel has, and touches them. */
+/* Reloads `written` of all entries from the kernel and marks them dirty. */
 static int read_all_elements(struct table *table) {
   const struct key port = {.type = ENTRY_PORT}, icmp = {.type = ENTRY_ICMP};
-  list_forget_written(table->list);
-  int error = read_elements(table, SERVICES, port, MEANS_LISTED);
-  if (!error) error = read_elements(table, REJECTED, port, MEANS_LISTED);
-  if (!error) error = read_elements(table, ANY_SOURCE, port, MEANS_ANY_SOURCE);
-  if (!error) error = read_elements(table, ICMP_ADDRESSES, icmp, MEANS_LISTED);
-  for (int pass = 0; pass < MOST_PASSES && !error; pass++) {
-    error = read_elements(table, ASK[pass], port, pass);
-    if (!error && ICMP_TARGETS[pass]) error = read_elements(table, ICMP_TARGETS[pass], icmp, pass);
+  list_reset_written(table->list);
+  int error = read_elements(table, SERVICES, port, FIELD_LISTED);
+  if (!error) error = read_elements(table, REJECTED, port, FIELD_LISTED);
+  if (!error) error = read_elements(table, ANY_SOURCE, port, FIELD_ANY_SOURCE);
+  if (!error) error = read_elements(table, ICMP_ADDRESSES, icmp, FIELD_LISTED);
+  for (int hop = 0; hop < MAX_HOPS && !error; hop++) {
+    error = read_elements(table, HOP_TARGETS[hop], port, hop);
+    if (!error && ICMP_TARGETS[hop]) error = read_elements(table, ICMP_TARGETS[hop], icmp, hop);
   }
   for (uint8_t type = ENTRY_INGRESS; is_interface_type(type) && !error; type++)
-    error = read_elements(table, INTERFACES[type], (struct key){.type = type}, MEANS_LISTED);
+    error = read_elements(table, INTERFACES[type], (struct key){.type = type}, FIELD_LISTED);
   for (uint8_t bits = PREFIX_STEP_BITS; bits <= 8 * table->family->source.length && !error; bits += PREFIX_STEP_BITS) {
     const struct key range = {.type = ENTRY_SOURCE, .prefix_bits = bits};
-    error = read_elements(table, format_source_set(bits), range, MEANS_LISTED);
+    error = read_elements(table, format_source_set(bits), range, FIELD_LISTED);
   }
   return error;
 }
 
-static int write_rules(struct table *table, bool anew) {
+static int write_rules(struct table *table, bool recreate) {
   nft_begin_transaction(table->family->number);
-  if (anew) nft_message(NFT_MSG_DELTABLE);
+  if (recreate) nft_message(NFT_MSG_DELTABLE);
   rules_write(table->family, table->settings);
   return nft_commit();
 }
 
 /*
- * Writes the rules, and reads which elements the kernel has. A table that exists is kept: while one table replaced
- * another, a packet could pass both unseen, and that would end its connection.
+ * Writes the rules and reads the existing elements. An existing table is kept: while one table replaces another, a
+ * packet could bypass both, which would end its connection.
  */
-static int take_over(struct table *table) {
+static int resync(struct table *table) {
   int error = write_rules(table, false);
-  if (error && write_rules(table, true) != 0) return error; /* sets of another version do not fit our rules */
+  /* Recreates a table with incompatible sets of another version. */
+  if (error && write_rules(table, true) != 0) return error;
   if ((error = read_fingerprint(table, &table->fingerprint))) return error;
   return read_all_elements(table);
 }
 
 static int write_once(struct table *table, int64_t now_ms, int64_t confirmed_ms) {
-  int error = table->sound ? 0 : take_over(table);
+  int error = table->in_sync ? 0 : resync(table);
   if (!error) error = write_entries(table);
   if (!error) error = write_lifetime(table, now_ms, confirmed_ms);
-  table->sound = !error;
+  table->in_sync = !error;
   return error;
 }
 
 int table_write(struct table *table, int64_t now_ms, int64_t confirmed_ms) {
-  if (!table->sound && !table->list->used) {
+  if (!table->in_sync && !table->list->used) {
     int error = read_fingerprint(table, &table->fingerprint);
     if (error) return error == ENOENT ? 0 : error;
   }
-  bool was_sound = table->sound;
+  bool was_in_sync = table->in_sync;
   int error = write_once(table, now_ms, confirmed_ms);
-  if (error && was_sound) error = write_once(table, now_ms, confirmed_ms); /* somebody may have flushed it just now */
+  /* The ruleset may just have been flushed. */
+  if (error && was_in_sync) error = write_once(table, now_ms, confirmed_ms);
   return !error && table->list->overflowed ? E2BIG : error;
 }
 
 bool table_was_changed(struct table *table) {
   uint64_t hash;
-  if (!table->sound || (read_fingerprint(table, &hash) == 0 && hash == table->fingerprint)) return false;
-  table->sound = false;
+  if (!table->in_sync || (read_fingerprint(table, &hash) == 0 && hash == table->fingerprint)) return false;
+  table->in_sync = false;
   return true;
 }
 
-static void note_any_element(struct span attributes, void *found) {
+static void detect_any_element(struct span attributes, void *found) {
   *(bool *)found |= nft_find(attributes, NFTA_SET_ELEM_LIST_ELEMENTS).length > 0;
 }
 
 bool table_elements_were_changed(struct table *table, int64_t now_ms) {
-  if (!table->sound) return false;
+  if (!table->in_sync) return false;
   bool is_alive = false;
-  bool differs = read_all_elements(table) || dump_set(table, ALIVE, note_any_element, &is_alive);
-  differs |= !is_alive && now_ms < table->lives_until_ms;
-  for (const struct list_entry *entry = table->list->touched; entry; entry = entry->next_touched)
-    differs |= memcmp(&entry->wanted, &entry->written, sizeof entry->wanted) != 0;
-  table->sound = !differs;
+  bool differs = read_all_elements(table) || dump_set(table, ALIVE, detect_any_element, &is_alive);
+  differs |= !is_alive && now_ms < table->expires_at_ms;
+  for (const struct list_entry *entry = table->list->dirty; entry; entry = entry->next_dirty)
+    differs |= memcmp(&entry->desired, &entry->written, sizeof entry->desired) != 0;
+  table->in_sync = !differs;
   return differs;
 }
 
-static void hear_counter(struct span attributes, void *context) {
+static void add_counter(struct span attributes, void *context) {
   uint64_t *sums = context, packets;
   struct span name = nft_find(attributes, NFTA_OBJ_NAME);
   struct span value = nft_find(nft_find(attributes, NFTA_OBJ_DATA), NFTA_COUNTER_PACKETS);
@@ -234,13 +246,13 @@ static void hear_counter(struct span attributes, void *context) {
 }
 
 void table_count(const struct table *table, uint64_t sums[COUNTERS]) {
-  nft_begin_question(table->family->number);
+  nft_begin_query(table->family->number);
   nft_message(NFT_MSG_GETOBJ);
-  nft_ask(hear_counter, sums);
+  nft_request(add_counter, sums);
 }
 
 int table_remove(struct table *table) {
-  table->sound = false;
+  table->in_sync = false;
   nft_begin_transaction(table->family->number);
   nft_message(NFT_MSG_DELTABLE);
   int error = nft_commit();

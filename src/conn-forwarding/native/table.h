@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/* Makes the kernel's table of one family equal to a list. An int result is 0 or a number of errno(3). */
+/*
+ * Reconciles the nftables table of one IP family with a list. Functions that return int return 0 or a positive errno.
+ */
 #ifndef METALLB_TABLE_H
 #define METALLB_TABLE_H
 
@@ -9,21 +11,24 @@ struct table {
   const struct family *family;
   struct list *list;
   const struct settings *settings;
-  bool sound;           /* the kernel has our rules, and what the list calls written; false: the next write finds out */
-  uint64_t fingerprint; /* of the table and its rules when we wrote them */
-  int64_t lives_until_ms;
+  bool in_sync;         /* the kernel has our rules and the `written` state; if false, the next write resyncs */
+  uint64_t fingerprint; /* hash of the table and its rules as last written */
+  int64_t expires_at_ms;
 };
 
 /*
- * Writes what has changed. A family gets no table before it has an entry. `now_ms` is monotonic, and `confirmed_ms` is
- * when a speaker last stood behind the list: the lifetime of the rules counts from then.
+ * Writes the pending changes. A family's table is created with its first entry. `now_ms` is monotonic. `confirmed_ms`
+ * is when a speaker last confirmed the list; the lifetime of the rules starts then.
  */
 int table_write(struct table *table, int64_t now_ms, int64_t confirmed_ms);
 
-/* Returns whether somebody has deleted or changed the table or its rules. The next write then repairs them. */
+/* Returns whether another process has deleted or changed the table or its rules. The next write repairs them. */
 bool table_was_changed(struct table *table);
 
-/* The same for the elements of its sets and maps. This reads all of them. Call it only when the list is written. */
+/*
+ * Returns whether another process has changed the elements of the sets and maps. Reads all elements, and must only be
+ * called when the list has no pending changes.
+ */
 bool table_elements_were_changed(struct table *table, int64_t now_ms);
 
 /* Adds the table's counters to `sums`. */

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-bool addon_reflex_report(struct addon_reflex *handle, const void *event, size_t len) {
+bool addon_fast_path_report(struct addon_fast_path *handle, const void *event, size_t len) {
   void *copy = malloc(len);
   if (!copy) return false;
   memcpy(copy, event, len);
@@ -13,12 +13,12 @@ bool addon_reflex_report(struct addon_reflex *handle, const void *event, size_t 
   return false;
 }
 
-/* Called on JavaScript's thread. Without `env`, the queue is being emptied, and the handle may no longer exist. */
+/* Runs on the JavaScript thread. `env` is NULL during teardown of the queue; the handle may then be freed. */
 static void call_listener(napi_env env, napi_value listener, void *context, void *event) {
-  struct addon_reflex *handle = context;
+  struct addon_fast_path *handle = context;
   napi_value arguments[ADDON_EVENT_ARGUMENTS];
   napi_value self = NULL;
-  if (env && handle->reflex) {
+  if (env && handle->fast_path) {
     size_t count = handle->kind->read(env, handle, event, arguments);
     if (count > 0 && listener && napi_get_undefined(env, &self) == napi_ok)
       napi_call_function(env, self, listener, count, arguments, NULL);
@@ -27,21 +27,21 @@ static void call_listener(napi_env env, napi_value listener, void *context, void
 }
 
 static void stop(void *data) {
-  struct addon_reflex *handle = data;
-  handle->kind->close(handle->reflex);
-  handle->reflex = NULL;
+  struct addon_fast_path *handle = data;
+  handle->kind->close(handle->fast_path);
+  handle->fast_path = NULL;
   napi_release_threadsafe_function(handle->report, napi_tsfn_abort);
 }
 
-/* A reflex that was never closed runs until the process ends, like a socket. Then `stop` has run before this. */
+/* A fast path that is never closed runs until the process exits, like a socket. `stop` has then run before this. */
 static void finalize(napi_env env, void *data, void *hint) {
   (void)env;
   (void)hint;
-  struct addon_reflex *handle = data;
-  if (!handle->reflex) free(handle);
+  struct addon_fast_path *handle = data;
+  if (!handle->fast_path) free(handle);
 }
 
-napi_value addon_reflex_open(napi_env env, napi_callback_info info, const struct addon_reflex_kind *kind) {
+napi_value addon_fast_path_open(napi_env env, napi_callback_info info, const struct addon_fast_path_kind *kind) {
   napi_value arguments[2];
   napi_value name = NULL;
   napi_value result = NULL;
@@ -49,7 +49,7 @@ napi_value addon_reflex_open(napi_env env, napi_callback_info info, const struct
   if (!addon_arguments(env, info, 2, arguments)) return NULL;
   napi_get_value_uint32(env, arguments[0], &pause_ms);
   napi_create_string_utf8(env, kind->name, NAPI_AUTO_LENGTH, &name);
-  struct addon_reflex *handle = calloc(1, sizeof *handle);
+  struct addon_fast_path *handle = calloc(1, sizeof *handle);
   if (!handle || napi_create_threadsafe_function(env, arguments[1], NULL, name, kind->events_queued, 1, NULL, NULL,
                                                  handle, call_listener, &handle->report) != napi_ok) {
     free(handle);
@@ -57,10 +57,10 @@ napi_value addon_reflex_open(napi_env env, napi_callback_info info, const struct
     return NULL;
   }
   handle->kind = kind;
-  napi_unref_threadsafe_function(env, handle->report); /* the reflex alone does not keep the process running */
+  napi_unref_threadsafe_function(env, handle->report); /* the fast path must not keep the process alive */
   int error = kind->open(handle, pause_ms);
   if (error == 0) {
-    /* Hooks run in reverse order, so this one runs while the function for reports still exists. */
+    /* Cleanup hooks run in reverse order, so this one runs while the thread-safe function still exists. */
     napi_add_env_cleanup_hook(env, stop, handle);
     napi_create_external(env, handle, finalize, NULL, &result);
     return result;
@@ -70,28 +70,28 @@ napi_value addon_reflex_open(napi_env env, napi_callback_info info, const struct
   return addon_number(env, error);
 }
 
-void *addon_reflex_arguments(napi_env env, napi_callback_info info, size_t count, napi_value *arguments) {
+void *addon_fast_path_arguments(napi_env env, napi_callback_info info, size_t count, napi_value *arguments) {
   if (!addon_arguments(env, info, count, arguments)) return NULL;
-  struct addon_reflex *handle = addon_external(env, arguments[0]);
-  if (handle && !handle->reflex) napi_throw_error(env, NULL, "the reflex is closed");
-  return handle ? handle->reflex : NULL;
+  struct addon_fast_path *handle = addon_external(env, arguments[0]);
+  if (handle && !handle->fast_path) napi_throw_error(env, NULL, "the fast path is closed");
+  return handle ? handle->fast_path : NULL;
 }
 
-napi_value addon_reflex_beat(napi_env env, napi_callback_info info) {
+napi_value addon_fast_path_heartbeat(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   uint32_t within_ms = 0;
   if (!addon_arguments(env, info, 2, arguments)) return NULL;
-  struct addon_reflex *handle = addon_external(env, arguments[0]);
+  struct addon_fast_path *handle = addon_external(env, arguments[0]);
   napi_get_value_uint32(env, arguments[1], &within_ms);
-  if (handle && handle->reflex) handle->kind->beat(handle->reflex, within_ms);
+  if (handle && handle->fast_path) handle->kind->heartbeat(handle->fast_path, within_ms);
   return NULL;
 }
 
-napi_value addon_reflex_close(napi_env env, napi_callback_info info) {
+napi_value addon_fast_path_close(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   if (!addon_arguments(env, info, 1, arguments)) return NULL;
-  struct addon_reflex *handle = addon_external(env, arguments[0]);
-  if (handle && handle->reflex) {
+  struct addon_fast_path *handle = addon_external(env, arguments[0]);
+  if (handle && handle->fast_path) {
     napi_remove_env_cleanup_hook(env, stop, handle);
     stop(handle);
   }

@@ -49,7 +49,7 @@ static void on_readable(uv_poll_t *poll, int status, int events) {
   (void)events;
   struct watch *watch = poll->data;
   int has_changed = netlink_discard(watch->fd);
-  /* Lost messages (ENOBUFS) are an error of the socket. They also mean a change, but libuv has stopped polling. */
+  /* Lost messages (ENOBUFS) surface as a socket error. They also indicate a change, but libuv has stopped polling. */
   if (status < 0) uv_poll_start(poll, UV_READABLE, on_readable);
   else if (!has_changed) return;
   napi_handle_scope scope = NULL;
@@ -61,7 +61,7 @@ static void on_readable(uv_poll_t *poll, int status, int events) {
   if (napi_make_callback(watch->env, watch->context, self, listener, 0, NULL, NULL) == napi_pending_exception) {
     napi_value thrown = NULL;
     napi_get_and_clear_last_exception(watch->env, &thrown);
-    napi_fatal_exception(watch->env, thrown); /* a bug: ends the process with its message */
+    napi_fatal_exception(watch->env, thrown); /* a throwing listener is a bug and crashes the process */
   }
   napi_close_handle_scope(watch->env, scope);
 }
@@ -69,7 +69,7 @@ static void on_readable(uv_poll_t *poll, int status, int events) {
 static void on_closed(uv_handle_t *handle) {
   struct watch *watch = handle->data;
   close(watch->fd);
-  napi_remove_async_cleanup_hook(watch->cleanup); /* an environment that ends waits for this */
+  napi_remove_async_cleanup_hook(watch->cleanup); /* environment teardown waits for this */
   free(watch);
 }
 
@@ -82,7 +82,7 @@ static void unwatch(napi_async_cleanup_hook_handle cleanup, void *data) {
   uv_close((uv_handle_t *)&watch->poll, on_closed);
 }
 
-/* linksWatch(listener): handle | -errno; the handle lives until linksUnwatch, or the end of the environment */
+/* linksWatch(listener): handle | -errno. The handle is valid until linksUnwatch or environment teardown. */
 static napi_value links_watch(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   napi_value name = NULL;
@@ -106,12 +106,12 @@ static napi_value links_watch(napi_env env, napi_callback_info info) {
   napi_create_reference(env, arguments[0], 1, &watch->listener);
   napi_create_external(env, watch, NULL, NULL, &result);
   napi_add_async_cleanup_hook(env, unwatch, watch, &watch->cleanup);
-  uv_unref((uv_handle_t *)&watch->poll); /* watching alone does not keep the process running */
+  uv_unref((uv_handle_t *)&watch->poll); /* the watch must not keep the process alive */
   uv_poll_start(&watch->poll, UV_READABLE, on_readable);
   return result;
 }
 
-/* linksUnwatch(handle): exactly once */
+/* linksUnwatch(handle): must be called exactly once */
 static napi_value links_unwatch(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   if (!addon_arguments(env, info, 1, arguments)) return NULL;

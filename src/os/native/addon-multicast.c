@@ -17,7 +17,7 @@ static napi_value change(napi_env env, napi_callback_info info, int (*call)(int,
   size_t len = 0;
   if (!addon_arguments(env, info, 3, arguments) || !addon_bytes(env, arguments[1], &group, &len)) return NULL;
   if (len != 16) {
-    napi_throw_type_error(env, NULL, "an IPv6 address has 16 bytes");
+    napi_throw_type_error(env, NULL, "IPv6 address must be 16 bytes");
     return NULL;
   }
   return addon_number(env, call(addon_int32(env, arguments[0]), group, addon_int32(env, arguments[2])));
@@ -36,7 +36,7 @@ static napi_value join_all(napi_env env, napi_callback_info info) {
   return addon_number(env, multicast_join_all(addon_int32(env, arguments[0])));
 }
 
-/* multicastClose(descriptor): leaves all its groups */
+/* multicastClose(descriptor): leaves all groups of the socket */
 static napi_value close_socket(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   if (addon_arguments(env, info, 1, arguments)) close(addon_int32(env, arguments[0]));

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/* What JavaScript cannot do itself: measure turns of the event loop, and identify the user at the other end of a
- * socket. */
+/* Process helpers that Node lacks: a histogram of event loop lag, and the peer credentials of a Unix socket. */
 #define _GNU_SOURCE /* struct ucred; uv.h needs more than C11 */
 #include <errno.h>
 #include <stdlib.h>
@@ -10,95 +9,95 @@
 
 #include "addon.h"
 
-#define MOST_BOUNDS 16
+#define MAX_BOUNDS 16
 
-struct turns {
+struct monitor {
   uv_check_t check;
   napi_async_cleanup_hook_handle cleanup;
-  uint64_t bounds_ns[MOST_BOUNDS];
+  uint64_t bounds_ns[MAX_BOUNDS];
   size_t bound_count;
-  uint64_t counts[MOST_BOUNDS + 1];
+  uint64_t counts[MAX_BOUNDS + 1];
   uint64_t total_ns;
-  uint64_t longest_ns;
+  uint64_t max_ns;
   uint64_t last_ns;
   uint64_t last_idle_ns;
 };
 
-/* Runs once per turn: measures the time since the last one, without the time that the loop slept. */
-static void on_turn(uv_check_t *check) {
-  struct turns *turns = check->data;
+/* Runs once per event loop iteration and records the time since the previous one, minus idle time. */
+static void on_iteration(uv_check_t *check) {
+  struct monitor *monitor = check->data;
   uint64_t now_ns = uv_hrtime();
   uint64_t idle_ns = uv_metrics_idle_time(check->loop);
-  uint64_t passed_ns = now_ns - turns->last_ns;
-  uint64_t asleep_ns = idle_ns - turns->last_idle_ns;
+  uint64_t passed_ns = now_ns - monitor->last_ns;
+  uint64_t asleep_ns = idle_ns - monitor->last_idle_ns;
   uint64_t busy_ns = passed_ns > asleep_ns ? passed_ns - asleep_ns : 0;
-  if (turns->last_ns != 0) { /* the first turn contains the start of the program */
+  if (monitor->last_ns != 0) { /* skip the first iteration, which includes startup */
     size_t bucket = 0;
-    while (bucket < turns->bound_count && busy_ns > turns->bounds_ns[bucket]) bucket++;
-    turns->counts[bucket]++;
-    turns->total_ns += busy_ns;
-    if (busy_ns > turns->longest_ns) turns->longest_ns = busy_ns;
+    while (bucket < monitor->bound_count && busy_ns > monitor->bounds_ns[bucket]) bucket++;
+    monitor->counts[bucket]++;
+    monitor->total_ns += busy_ns;
+    if (busy_ns > monitor->max_ns) monitor->max_ns = busy_ns;
   }
-  turns->last_ns = now_ns;
-  turns->last_idle_ns = idle_ns;
+  monitor->last_ns = now_ns;
+  monitor->last_idle_ns = idle_ns;
 }
 
 static void on_closed(uv_handle_t *handle) {
-  struct turns *turns = handle->data;
-  napi_remove_async_cleanup_hook(turns->cleanup);
-  free(turns);
+  struct monitor *monitor = handle->data;
+  napi_remove_async_cleanup_hook(monitor->cleanup);
+  free(monitor);
 }
 
-static void end_turns(napi_async_cleanup_hook_handle cleanup, void *data) {
+static void close_monitor(napi_async_cleanup_hook_handle cleanup, void *data) {
   (void)cleanup;
-  uv_close((uv_handle_t *)&((struct turns *)data)->check, on_closed);
+  uv_close((uv_handle_t *)&((struct monitor *)data)->check, on_closed);
 }
 
-/* eventLoopWatch(bounds: milliseconds as doubles): handle, which lives as long as the environment */
-static napi_value turns_watch(napi_env env, napi_callback_info info) {
+/* eventLoopWatch(bounds): handle, valid until environment teardown. `bounds` holds milliseconds as doubles. */
+static napi_value event_loop_watch(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   napi_value result = NULL;
   uint8_t *bytes = NULL;
   size_t len = 0;
   uv_loop_t *loop = NULL;
   if (!addon_arguments(env, info, 1, arguments) || !addon_bytes(env, arguments[0], &bytes, &len)) return NULL;
-  struct turns *turns = calloc(1, sizeof *turns);
-  if (!turns || len > MOST_BOUNDS * sizeof(double) || napi_get_uv_event_loop(env, &loop) != napi_ok) {
-    free(turns);
-    napi_throw_error(env, NULL, "cannot watch the loop");
+  struct monitor *monitor = calloc(1, sizeof *monitor);
+  if (!monitor || len > MAX_BOUNDS * sizeof(double) || napi_get_uv_event_loop(env, &loop) != napi_ok) {
+    free(monitor);
+    napi_throw_error(env, NULL, "cannot monitor the event loop");
     return NULL;
   }
-  turns->bound_count = len / sizeof(double);
-  for (size_t i = 0; i < turns->bound_count; i++) {
+  monitor->bound_count = len / sizeof(double);
+  for (size_t i = 0; i < monitor->bound_count; i++) {
     double bound_ms = 0;
     memcpy(&bound_ms, bytes + i * sizeof bound_ms, sizeof bound_ms);
-    turns->bounds_ns[i] = (uint64_t)(bound_ms * 1e6);
+    monitor->bounds_ns[i] = (uint64_t)(bound_ms * 1e6);
   }
-  uv_check_init(loop, &turns->check);
-  turns->check.data = turns;
-  uv_check_start(&turns->check, on_turn);
-  uv_unref((uv_handle_t *)&turns->check); /* watching alone does not keep the process running */
-  napi_create_external(env, turns, NULL, NULL, &result);
-  napi_add_async_cleanup_hook(env, end_turns, turns, &turns->cleanup);
+  uv_check_init(loop, &monitor->check);
+  monitor->check.data = monitor;
+  uv_check_start(&monitor->check, on_iteration);
+  uv_unref((uv_handle_t *)&monitor->check); /* the monitor must not keep the process alive */
+  napi_create_external(env, monitor, NULL, NULL, &result);
+  napi_add_async_cleanup_hook(env, close_monitor, monitor, &monitor->cleanup);
   return result;
 }
 
-/* eventLoopRead(handle, out): fills doubles: the longest and the sum of all turns in ms, then the count of each bucket */
-static napi_value turns_read(napi_env env, napi_callback_info info) {
+/* eventLoopRead(handle, out): fills doubles: maximum and total iteration time in ms, then the count of each bucket */
+static napi_value event_loop_read(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   uint8_t *out = NULL;
   size_t len = 0;
   if (!addon_arguments(env, info, 2, arguments)) return NULL;
-  struct turns *turns = addon_external(env, arguments[0]);
-  if (!turns || !addon_bytes(env, arguments[1], &out, &len)) return NULL;
-  double values[MOST_BOUNDS + 3] = {(double)turns->longest_ns / 1e6, (double)turns->total_ns / 1e6};
-  for (size_t i = 0; i <= turns->bound_count; i++) values[i + 2] = (double)turns->counts[i];
-  size_t size = (turns->bound_count + 3) * sizeof(double);
+  struct monitor *monitor = addon_external(env, arguments[0]);
+  if (!monitor || !addon_bytes(env, arguments[1], &out, &len)) return NULL;
+  double values[MAX_BOUNDS + 3] = {(double)monitor->max_ns / 1e6, (double)monitor->total_ns / 1e6};
+  for (size_t i = 0; i <= monitor->bound_count; i++) values[i + 2] = (double)monitor->counts[i];
+  size_t size = (monitor->bound_count + 3) * sizeof(double);
   memcpy(out, values, len < size ? len : size);
   return NULL;
 }
 
-/* peerUser(fd): user id of the process that connected (for the other end: that listens) | -errno */
+/* peerUser(fd): user ID of the process at the other end of a Unix socket (SO_PEERCRED) | -errno */
 static napi_value peer_user(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   int32_t fd = -1;
@@ -111,7 +110,7 @@ static napi_value peer_user(napi_env env, napi_callback_info info) {
 }
 
 void addon_init_process(napi_env env, napi_value exports) {
-  addon_export(env, exports, "eventLoopWatch", turns_watch);
-  addon_export(env, exports, "eventLoopRead", turns_read);
+  addon_export(env, exports, "eventLoopWatch", event_loop_watch);
+  addon_export(env, exports, "eventLoopRead", event_loop_read);
   addon_export(env, exports, "peerUser", peer_user);
 }

@@ -9,7 +9,7 @@
 #include "router-socket.h"
 
 #define FROM_BYTES 16
-#define HEAD_BYTES (FROM_BYTES + 1) /* the sender, and the hop limit */
+#define HEAD_BYTES (FROM_BYTES + 1) /* sender and hop limit */
 
 struct routers {
   uv_poll_t poll;
@@ -21,9 +21,9 @@ struct routers {
   napi_async_cleanup_hook_handle cleanup;
 };
 
-/* Runs once for each routersArm. TypeScript decides when to read more, and a flood is lost in the meantime. */
+/* Runs once per routersArm call. TypeScript decides when to read again, and the kernel drops a flood meanwhile. */
 static void on_readable(uv_poll_t *poll, int status, int events) {
-  (void)status; /* the next read returns an error of the socket */
+  (void)status; /* the next read reports socket errors */
   (void)events;
   struct routers *routers = poll->data;
   uv_poll_stop(poll);
@@ -36,7 +36,7 @@ static void on_readable(uv_poll_t *poll, int status, int events) {
   if (napi_make_callback(routers->env, routers->context, self, listener, 0, NULL, NULL) == napi_pending_exception) {
     napi_value thrown = NULL;
     napi_get_and_clear_last_exception(routers->env, &thrown);
-    napi_fatal_exception(routers->env, thrown); /* a bug: ends the process with its message */
+    napi_fatal_exception(routers->env, thrown); /* a throwing listener is a bug and crashes the process */
   }
   napi_close_handle_scope(routers->env, scope);
 }
@@ -44,11 +44,11 @@ static void on_readable(uv_poll_t *poll, int status, int events) {
 static void on_closed(uv_handle_t *handle) {
   struct routers *routers = handle->data;
   close(routers->fd);
-  napi_remove_async_cleanup_hook(routers->cleanup); /* an environment that ends waits for this */
+  napi_remove_async_cleanup_hook(routers->cleanup); /* environment teardown waits for this */
   free(routers);
 }
 
-static void shut(napi_async_cleanup_hook_handle cleanup, void *data) {
+static void close_routers(napi_async_cleanup_hook_handle cleanup, void *data) {
   (void)cleanup;
   struct routers *routers = data;
   uv_poll_stop(&routers->poll);
@@ -64,12 +64,14 @@ static void start(struct routers *routers, napi_value listener) {
   napi_create_string_utf8(env, "routers", NAPI_AUTO_LENGTH, &name);
   napi_async_init(env, NULL, name, &routers->context);
   napi_create_reference(env, listener, 1, &routers->listener);
-  napi_add_async_cleanup_hook(env, shut, routers, &routers->cleanup);
-  uv_unref((uv_handle_t *)&routers->poll); /* listening alone does not keep the process running */
+  napi_add_async_cleanup_hook(env, close_routers, routers, &routers->cleanup);
+  uv_unref((uv_handle_t *)&routers->poll); /* the socket must not keep the process alive */
   uv_poll_start(&routers->poll, UV_READABLE, on_readable);
 }
 
-/* routersOpen(index, name, listener): handle, which lives until routersClose or the end of the environment | -errno */
+/*
+ * routersOpen(index, name, listener): handle | -errno. The handle is valid until routersClose or environment teardown.
+ */
 static napi_value routers_open(napi_env env, napi_callback_info info) {
   napi_value arguments[3];
   napi_value result = NULL;
@@ -96,7 +98,7 @@ static napi_value routers_open(napi_env env, napi_callback_info info) {
   return result;
 }
 
-/* routersArm(handle): calls the listener once, as soon as there is something to read */
+/* routersArm(handle): calls the listener once when the socket becomes readable */
 static napi_value routers_arm(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   if (!addon_arguments(env, info, 1, arguments)) return NULL;
@@ -105,19 +107,19 @@ static napi_value routers_arm(napi_env env, napi_callback_info info) {
   return NULL;
 }
 
-/* routersRead(handle, out): number of bytes in `out`: sender, hop limit and message; 0: nothing is waiting | -errno */
+/* routersRead(handle, out): bytes written to `out` (sender, hop limit, message) | 0 if none is queued | -errno */
 static napi_value routers_read(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   uint8_t *out = NULL;
-  size_t room = 0;
-  if (!addon_arguments(env, info, 2, arguments) || !addon_bytes(env, arguments[1], &out, &room)) return NULL;
+  size_t capacity = 0;
+  if (!addon_arguments(env, info, 2, arguments) || !addon_bytes(env, arguments[1], &out, &capacity)) return NULL;
   struct routers *routers = addon_external(env, arguments[0]);
   if (!routers) return NULL;
-  if (room < HEAD_BYTES) {
-    napi_throw_type_error(env, NULL, "no room for a message");
+  if (capacity < HEAD_BYTES) {
+    napi_throw_type_error(env, NULL, "buffer is too small for a message");
     return NULL;
   }
-  struct router_message message = {.bytes = out + HEAD_BYTES, .room = room - HEAD_BYTES};
+  struct router_message message = {.bytes = out + HEAD_BYTES, .capacity = capacity - HEAD_BYTES};
   int got = router_socket_read(routers->fd, &message);
   if (got <= 0) return addon_number(env, got);
   memcpy(out, message.from, FROM_BYTES);
@@ -136,19 +138,19 @@ static napi_value routers_send(napi_env env, napi_callback_info info) {
   struct routers *routers = addon_external(env, arguments[0]);
   if (!routers) return NULL;
   if (len[0] != FROM_BYTES || len[1] != FROM_BYTES) {
-    napi_throw_type_error(env, NULL, "an IPv6 address has 16 bytes");
+    napi_throw_type_error(env, NULL, "IPv6 address must be 16 bytes");
     return NULL;
   }
   struct router_route route = {.index = routers->index, .from = bytes[0], .to = bytes[1]};
   return addon_number(env, router_socket_send(routers->fd, &route, bytes[2], len[2]));
 }
 
-/* routersClose(handle): exactly once */
+/* routersClose(handle): must be called exactly once */
 static napi_value routers_close(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   if (!addon_arguments(env, info, 1, arguments)) return NULL;
   struct routers *routers = addon_external(env, arguments[0]);
-  if (routers) shut(routers->cleanup, routers);
+  if (routers) close_routers(routers->cleanup, routers);
   return NULL;
 }
 

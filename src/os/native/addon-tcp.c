@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/* Options of TCP sockets that Node does not support. `tcpClose` is only for descriptors that Node does not have. */
+/* TCP socket options that Node does not expose. `tcpClose` is only for descriptors that Node does not own. */
 #define _GNU_SOURCE /* struct tcp_md5sig, IP_BIND_ADDRESS_NO_PORT */
 #include <errno.h>
 #include <net/if.h>
@@ -20,26 +20,26 @@
 #ifndef SO_BINDTOIFINDEX
 #define SO_BINDTOIFINDEX 62
 #endif
-#define INTERNET_CONTROL 0xc0 /* precedence of routing protocols, which a full link drops last */
+#define INTERNET_CONTROL 0xc0 /* IP precedence of routing protocols, which a congested link drops last */
 
 static int set_number(int fd, int level, int option, int value) {
   return setsockopt(fd, level, option, &value, sizeof value) == 0 ? 0 : -errno;
 }
 
-/* Returns `value` if the socket does not have this option. */
+/* Reads an integer socket option. Returns `value` if the socket does not support it. */
 static int get_number(int fd, int level, int option, int value) {
   socklen_t len = sizeof value;
   getsockopt(fd, level, option, &value, &len);
   return value;
 }
 
-static int domain_of(int fd) {
+static int get_domain(int fd) {
   return get_number(fd, SOL_SOCKET, SO_DOMAIN, AF_INET);
 }
 
 /* Converts 16 bytes, with IPv4 as ::ffff:a.b.c.d, to an address of the socket's family. */
-static socklen_t address_of(int fd, const uint8_t ip[16], struct sockaddr_storage *out) {
-  if (domain_of(fd) == AF_INET6) {
+static socklen_t to_sockaddr(int fd, const uint8_t ip[16], struct sockaddr_storage *out) {
+  if (get_domain(fd) == AF_INET6) {
     struct sockaddr_in6 *address = (struct sockaddr_in6 *)out;
     address->sin6_family = AF_INET6;
     memcpy(&address->sin6_addr, ip, 16);
@@ -58,7 +58,7 @@ static napi_value tcp_open(napi_env env, napi_callback_info info) {
   bool is_v6 = addon_int32(env, arguments[0]) == 6;
   int fd = socket(is_v6 ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return addon_number(env, -errno);
-  set_number(fd, IPPROTO_IP, IP_TOS, INTERNET_CONTROL); /* optional, so errors are ignored */
+  set_number(fd, IPPROTO_IP, IP_TOS, INTERNET_CONTROL); /* best effort */
   if (is_v6) set_number(fd, IPPROTO_IPV6, IPV6_TCLASS, INTERNET_CONTROL);
   int result = is_v6 ? set_number(fd, IPPROTO_IPV6, IPV6_V6ONLY, 0) : 0;
   if (result == 0) return addon_number(env, fd);
@@ -72,7 +72,7 @@ static napi_value set_device(napi_env env, napi_callback_info info) {
   uint8_t *name = NULL;
   size_t len = 0;
   if (!addon_arguments(env, info, 2, arguments) || !addon_bytes(env, arguments[1], &name, &len)) return NULL;
-  if (len == 0 || len >= IFNAMSIZ) return addon_number(env, -ENODEV); /* the kernel would cut the name, or unbind */
+  if (len == 0 || len >= IFNAMSIZ) return addon_number(env, -ENODEV); /* the kernel would truncate the name or unbind */
   int result = setsockopt(addon_int32(env, arguments[0]), SOL_SOCKET, SO_BINDTODEVICE, name, (socklen_t)len);
   return addon_number(env, result == 0 ? 0 : -errno);
 }
@@ -81,13 +81,13 @@ static napi_value set_device(napi_env env, napi_callback_info info) {
 static int limit_hops(int fd, int ttl, int min_ttl) {
   int result = set_number(fd, IPPROTO_IP, IP_TTL, ttl);
   if (result == 0) result = set_number(fd, IPPROTO_IP, IP_MINTTL, min_ttl);
-  if (domain_of(fd) != AF_INET6) return result;
+  if (get_domain(fd) != AF_INET6) return result;
   if (result == 0) result = set_number(fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, ttl);
   if (result == 0) result = set_number(fd, IPPROTO_IPV6, IPV6_MINHOPCOUNT, min_ttl);
   return result;
 }
 
-/* tcpSetHops(fd, ttl, minTtl): 0 | -errno. minTtl 0: no limit. */
+/* tcpSetHops(fd, ttl, minTtl): 0 | -errno. A minTtl of 0 disables the check. */
 static napi_value set_hops(napi_env env, napi_callback_info info) {
   napi_value arguments[3];
   if (!addon_arguments(env, info, 3, arguments)) return NULL;
@@ -96,8 +96,8 @@ static napi_value set_hops(napi_env env, napi_callback_info info) {
 }
 
 /*
- * tcpSetKey(fd, ip, prefixBits, key): 0 | -errno. An empty key removes that of exactly this prefix. Only the extended
- * option supports prefixes. The length of an IPv4 prefix counts from the dotted address, also on IPv6 sockets.
+ * tcpSetKey(fd, ip, prefixBits, key): 0 | -errno. An empty key removes the TCP MD5 key of exactly this prefix. Only
+ * TCP_MD5SIG_EXT supports prefixes. An IPv4 prefix length is relative to the IPv4 address, even on IPv6 sockets.
  */
 static napi_value set_key(napi_env env, napi_callback_info info) {
   napi_value arguments[4];
@@ -114,7 +114,7 @@ static napi_value set_key(napi_env env, napi_callback_info info) {
                                .tcpm_prefixlen = (uint8_t)addon_int32(env, arguments[2]),
                                .tcpm_keylen = (uint16_t)key_len};
   struct sockaddr_storage address = {0};
-  address_of(fd, ip, &address);
+  to_sockaddr(fd, ip, &address);
   memcpy(&request.tcpm_addr, &address, sizeof address);
   memcpy(request.tcpm_key, key, key_len);
   int result = setsockopt(fd, IPPROTO_TCP, TCP_MD5SIG_EXT, &request, sizeof request) == 0 ? 0 : -errno;
@@ -122,7 +122,7 @@ static napi_value set_key(napi_env env, napi_callback_info info) {
   return addon_number(env, result);
 }
 
-/* tcpBind(fd, ip, port, scope: name of an interface, or empty): 0 | -errno. Port 0: chosen when the socket connects. */
+/* tcpBind(fd, ip, port, scope): 0 | -errno. `scope` is an interface name or empty. Port 0 is assigned on connect. */
 static napi_value bind_socket(napi_env env, napi_callback_info info) {
   napi_value arguments[4];
   uint8_t *ip = NULL;
@@ -136,7 +136,7 @@ static napi_value bind_socket(napi_env env, napi_callback_info info) {
   int fd = addon_int32(env, arguments[0]);
   uint16_t port = htons((uint16_t)addon_int32(env, arguments[2]));
   struct sockaddr_storage address = {0};
-  socklen_t len = address_of(fd, ip, &address);
+  socklen_t len = to_sockaddr(fd, ip, &address);
   if (address.ss_family == AF_INET6) {
     char name[IFNAMSIZ] = {0};
     if (scope_len >= sizeof name) return addon_number(env, -ENODEV);
@@ -151,7 +151,7 @@ static napi_value bind_socket(napi_env env, napi_callback_info info) {
   return addon_number(env, bind(fd, (struct sockaddr *)&address, len) == 0 ? 0 : -errno);
 }
 
-/* tcpPrepare(fd, isListening): 0 | -errno. Call it before binding: a listener saves SYNs, other sockets share ports. */
+/* tcpPrepare(fd, isListening): 0 | -errno. Call before binding: listeners save SYNs, and other sockets share ports. */
 static napi_value prepare(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   bool is_listening = false;
@@ -163,7 +163,7 @@ static napi_value prepare(napi_env env, napi_callback_info info) {
   return addon_number(env, result == 0 ? set_number(fd, IPPROTO_TCP, TCP_SAVE_SYN, 1) : result);
 }
 
-/* tcpSyn(fd, out): length of the IP and TCP headers of the first packet, only once; 0 if none were saved | -errno */
+/* tcpSyn(fd, out): length of the saved SYN's IP and TCP headers, or 0 if none | -errno. They can be read only once. */
 static napi_value saved_syn(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   uint8_t *out = NULL;
@@ -176,17 +176,17 @@ static napi_value saved_syn(napi_env env, napi_callback_info info) {
 }
 
 /*
- * Connections to drop go to a second listener on the port, the pit; a filter makes the kernel choose. A filter on the
- * listener itself would do, but newer kernels (such as 6.18.44) require CAP_NET_ADMIN for that. Nobody accepts from the
- * pit. It only receives packets with a TTL of 255, not the kernels' default, and has room for one connection.
+ * Opens the sink, a second SO_REUSEPORT listener to which a BPF filter steers unwanted connections. A filter on the
+ * listener itself would be simpler, but newer kernels (such as 6.18.44) require CAP_NET_ADMIN for that. The sink never
+ * accepts. It only receives packets with TTL 255, which is no kernel's default, and its backlog holds one connection.
  */
-static int open_pit(int listener) {
+static int open_sink(int listener) {
   struct sockaddr_storage address = {0};
   socklen_t len = sizeof address;
   if (getsockname(listener, (struct sockaddr *)&address, &len) != 0) return -errno;
   int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return -errno;
-  /* The kernel puts them in one group only if these options are equal. */
+  /* The kernel puts both sockets in one reuseport group only if these options are equal. */
   int device = get_number(listener, SOL_SOCKET, SO_BINDTOIFINDEX, 0);
   int result = set_number(listener, SOL_SOCKET, SO_REUSEPORT, 1);
   if (result == 0) result = set_number(fd, SOL_SOCKET, SO_REUSEPORT, 1);
@@ -201,15 +201,15 @@ static int open_pit(int listener) {
   return result;
 }
 
-/* tcpOpenSink(fd): descriptor | -errno. For a listening socket. `tcpSetAcceptFilter` works as long as this descriptor is open. */
-static napi_value pit_of(napi_env env, napi_callback_info info) {
+/* tcpOpenSink(listener): descriptor | -errno. `tcpSetAcceptFilter` is effective while this descriptor is open. */
+static napi_value tcp_open_sink(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   if (!addon_arguments(env, info, 1, arguments)) return NULL;
-  return addon_number(env, open_pit(addon_int32(env, arguments[0])));
+  return addon_number(env, open_sink(addon_int32(env, arguments[0])));
 }
 
-/* tcpSetAcceptFilter(fd, filter): 0 | -errno. The filter returns 0 for the listener, 1 for its pit. */
-static napi_value choose(napi_env env, napi_callback_info info) {
+/* tcpSetAcceptFilter(fd, filter): 0 | -errno. The filter returns 0 for the listener and 1 for its sink. */
+static napi_value set_accept_filter(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   struct sock_fprog filter;
   if (!addon_arguments(env, info, 2, arguments) || !addon_filter(env, arguments[1], &filter)) return NULL;
@@ -218,14 +218,14 @@ static napi_value choose(napi_env env, napi_callback_info info) {
   return addon_number(env, result == 0 ? 0 : -errno);
 }
 
-/* tcpKeepSource(fd): 0 | -errno. The socket may send from an IPv4 address that the machine has lost. Needs CAP_NET_RAW. */
+/* tcpKeepSource(fd): 0 | -errno. Allows sending from an IPv4 address that the host has lost. Requires CAP_NET_RAW. */
 static napi_value keep_source(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   if (!addon_arguments(env, info, 1, arguments)) return NULL;
   return addon_number(env, set_number(addon_int32(env, arguments[0]), IPPROTO_IP, IP_TRANSPARENT, 1));
 }
 
-/* tcpRetransmits(fd): how often in a row the oldest data was sent again without an answer | -errno */
+/* tcpRetransmits(fd): number of consecutive retransmissions of the oldest unacknowledged segment | -errno */
 static napi_value retransmits(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   if (!addon_arguments(env, info, 1, arguments)) return NULL;
@@ -250,8 +250,8 @@ void addon_init_tcp(napi_env env, napi_value exports) {
   addon_export(env, exports, "tcpPrepare", prepare);
   addon_export(env, exports, "tcpBind", bind_socket);
   addon_export(env, exports, "tcpSyn", saved_syn);
-  addon_export(env, exports, "tcpOpenSink", pit_of);
-  addon_export(env, exports, "tcpSetAcceptFilter", choose);
+  addon_export(env, exports, "tcpOpenSink", tcp_open_sink);
+  addon_export(env, exports, "tcpSetAcceptFilter", set_accept_filter);
   addon_export(env, exports, "tcpKeepSource", keep_source);
   addon_export(env, exports, "tcpRetransmits", retransmits);
   addon_export(env, exports, "tcpClose", close_socket);

@@ -4,7 +4,7 @@
 bool addon_arguments(napi_env env, napi_callback_info info, size_t count, napi_value *arguments) {
   size_t got = count;
   if (napi_get_cb_info(env, info, &got, arguments, NULL, NULL) == napi_ok && got >= count) return true;
-  napi_throw_type_error(env, NULL, "too few arguments to the native part");
+  napi_throw_type_error(env, NULL, "too few arguments to the native addon");
   return false;
 }
 
@@ -15,7 +15,7 @@ bool addon_bytes(napi_env env, napi_value value, uint8_t **bytes, size_t *len) {
   if (is_array && napi_get_typedarray_info(env, value, &type, len, (void **)bytes, NULL, NULL) == napi_ok &&
       type == napi_uint8_array)
     return true;
-  napi_throw_type_error(env, NULL, "the native part expects a Uint8Array");
+  napi_throw_type_error(env, NULL, "the native addon expects a Uint8Array");
   return false;
 }
 
@@ -43,7 +43,7 @@ int32_t addon_int32(napi_env env, napi_value value) {
 void *addon_external(napi_env env, napi_value value) {
   void *pointer = NULL;
   if (napi_get_value_external(env, value, &pointer) != napi_ok)
-    napi_throw_type_error(env, NULL, "the native part expects a handle of its own");
+    napi_throw_type_error(env, NULL, "the native addon expects a native handle");
   return pointer;
 }
 

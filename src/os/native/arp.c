@@ -13,8 +13,8 @@ static const uint8_t FIXED[8] = {0x08, 0x06, 0x00, 0x01, 0x08, 0x00, 6, 4};
 
 static uint16_t read16(const uint8_t *at) { return (uint16_t)(at[0] << 8 | at[1]); }
 
-/* Further bytes are padding: Ethernet frames have at least 60 bytes. A VLAN tag shows as another EtherType. */
-static bool well_formed(const struct neighbor_frame *frame) {
+/* Trailing bytes are padding to Ethernet's minimum of 60 bytes. A VLAN tag appears as a different EtherType. */
+static bool is_well_formed(const struct neighbor_frame *frame) {
   return frame->len >= ARP_FRAME_BYTES && memcmp(frame->bytes + ETH_TYPE, FIXED, sizeof FIXED) == 0;
 }
 
@@ -30,22 +30,22 @@ static void write_reply(uint8_t *out, const uint8_t *request, const uint8_t *mac
   memcpy(out + TARGET_IP, request + SENDER_IP, 4); /* 0.0.0.0 for a probe (RFC 5227 §2.1.1) */
 }
 
-long arp_answer(const struct neighbor_table *table, const struct neighbor_port *port,
-                const struct neighbor_frame *frame, uint8_t *out) {
-  if (!well_formed(frame)) return -DROP_MALFORMED;
+long arp_build_reply(const struct neighbor_table *table, const struct neighbor_interface *interface,
+                     const struct neighbor_frame *frame, uint8_t *out) {
+  if (!is_well_formed(frame)) return -DROP_MALFORMED;
   const uint8_t *bytes = frame->bytes;
   if (read16(bytes + OPERATION) != REQUEST) return -DROP_OPERATION;
-  if (memcmp(bytes + ETH_DST, BROADCAST, 6) != 0 && memcmp(bytes + ETH_DST, port->mac, 6) != 0)
+  if (memcmp(bytes + ETH_DST, BROADCAST, 6) != 0 && memcmp(bytes + ETH_DST, interface->mac, 6) != 0)
     return -DROP_DESTINATION;
-  if (frame->other_host) return -DROP_MALFORMED; /* our MAC address, but not for us: it belongs to a VLAN */
-  long index = neighbor_find_on(table, bytes + TARGET_IP, port->ifindex);
-  if (index >= 0) write_reply(out, bytes, port->mac);
+  if (frame->other_host) return -DROP_MALFORMED; /* our MAC address, but tagged for a VLAN */
+  long index = neighbor_find_on(table, bytes + TARGET_IP, interface->ifindex);
+  if (index >= 0) write_reply(out, bytes, interface->mac);
   return index;
 }
 
-long arp_sender(const struct neighbor_table *table, const struct neighbor_port *port,
-                const struct neighbor_frame *frame, const uint8_t **mac) {
-  if (!well_formed(frame) || frame->other_host) return -DROP_MALFORMED;
+long arp_find_conflict(const struct neighbor_table *table, const struct neighbor_interface *interface,
+                       const struct neighbor_frame *frame, const uint8_t **mac) {
+  if (!is_well_formed(frame) || frame->other_host) return -DROP_MALFORMED;
   *mac = frame->bytes + SENDER_MAC;
-  return neighbor_find_on(table, frame->bytes + SENDER_IP, port->ifindex);
+  return neighbor_find_on(table, frame->bytes + SENDER_IP, interface->ifindex);
 }

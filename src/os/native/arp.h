@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * Decides how to answer an ARP frame (RFC 826, RFC 5227), with pure functions on bytes and a table of 4-byte keys. They
- * use no socket, clock, memory allocation or thread: the fuzzer runs this file alone.
+ * Parses ARP frames and builds replies (RFC 826, RFC 5227), using a table of 4-byte keys. The functions are pure: they
+ * use no sockets, clocks, allocation or threads, so they can be fuzzed in isolation.
  *
  *        0         6         12    14    16    18    19    20    22        28    32        38    42
  *        +---------+---------+-----+-----+-----+-----+-----+-----+---------+-----+---------+-----+
@@ -16,13 +16,18 @@
 #define ARP_KEY_BYTES 4
 #define ARP_FRAME_BYTES 42
 
-/* Returns the index of the requested address, with the reply of ARP_FRAME_BYTES in `out`; or a negative neighbor_drop,
- * with `out` unchanged. */
-long arp_answer(const struct neighbor_table *table, const struct neighbor_port *port,
-                const struct neighbor_frame *frame, uint8_t *out);
+/*
+ * Writes a reply of ARP_FRAME_BYTES to `out` and returns the index of the requested address. Returns a negative
+ * neighbor_drop and leaves `out` unchanged if the frame gets no reply.
+ */
+long arp_build_reply(const struct neighbor_table *table, const struct neighbor_interface *interface,
+                     const struct neighbor_frame *frame, uint8_t *out);
 
-/* Returns the index of the claimed address that the sender uses, with the sender's MAC; or a negative value. */
-long arp_sender(const struct neighbor_table *table, const struct neighbor_port *port,
-                const struct neighbor_frame *frame, const uint8_t **mac);
+/*
+ * Detects an address conflict. If the sender uses a claimed address, sets `mac` and returns the index of the address;
+ * otherwise returns a negative value.
+ */
+long arp_find_conflict(const struct neighbor_table *table, const struct neighbor_interface *interface,
+                       const struct neighbor_frame *frame, const uint8_t **mac);
 
 #endif

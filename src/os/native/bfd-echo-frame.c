@@ -6,7 +6,7 @@
 #define IP_HEADER 20
 #define UDP_HEADER 8
 #define PROTOCOL_UDP 17
-#define FRAGMENT 0x3fff /* "more fragments", and the fragment offset */
+#define FRAGMENT 0x3fff /* More Fragments flag and fragment offset */
 #define DONT_FRAGMENT 0x40
 #define NETWORK_CONTROL 0xc0
 
@@ -28,23 +28,23 @@ static uint32_t read32(const uint8_t *at) {
   return (uint32_t)read16(at) << 16 | read16(at + 2);
 }
 
-/* RFC 1071, for an even number of bytes. */
+/* Computes the Internet checksum (RFC 1071) of an even number of bytes. */
 static uint16_t checksum(uint32_t sum, const uint8_t *bytes, size_t len) {
   for (size_t i = 0; i + 1 < len; i += 2) sum += read16(bytes + i);
   while (sum >> 16) sum = (sum & 0xffff) + (sum >> 16);
   return (uint16_t)~sum;
 }
 
-void bfd_write_echo(uint8_t out[BFD_ECHO_BYTES], uint32_t discriminator, uint64_t number) {
+void bfd_write_echo(uint8_t out[BFD_ECHO_BYTES], uint32_t discriminator, uint64_t nonce) {
   memset(out, 0, BFD_ECHO_BYTES);
   out[0] = 1;
   out[1] = BFD_ECHO_BYTES;
   write32(out + 4, discriminator);
-  write32(out + 8, (uint32_t)(number >> 32));
-  write32(out + 12, (uint32_t)number);
+  write32(out + 8, (uint32_t)(nonce >> 32));
+  write32(out + 12, (uint32_t)nonce);
 }
 
-uint64_t bfd_echo_number(const uint8_t *bytes, size_t len, uint32_t discriminator) {
+uint64_t bfd_read_echo_nonce(const uint8_t *bytes, size_t len, uint32_t discriminator) {
   if (len != BFD_ECHO_BYTES || read32(bytes + 4) != discriminator) return 0;
   return (uint64_t)read32(bytes + 8) << 32 | read32(bytes + 12);
 }
@@ -89,7 +89,7 @@ bool bfd_read_echo_frame(const uint8_t *frame, size_t len, struct bfd_echo_frame
   return true;
 }
 
-void bfd_age_frame(uint8_t *frame) {
+void bfd_decrement_ttl(uint8_t *frame) {
   if (frame[8] == 0) return;
   frame[8]--;
   /* RFC 1624: the word that contains the TTL has decreased by 0x100, so its complement increases by 0x100. */

@@ -1,26 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
-/* State that both parts of the reflex share: bfd-fast-path.c (called on JavaScript's thread) and bfd-fast-path-thread.c. */
-#ifndef METALLB_BFD_REFLEX_STATE_H
-#define METALLB_BFD_REFLEX_STATE_H
+/* State shared by bfd-fast-path.c, which runs on the JavaScript thread, and bfd-fast-path-thread.c. */
+#ifndef METALLB_BFD_FAST_PATH_STATE_H
+#define METALLB_BFD_FAST_PATH_STATE_H
 
 #include <pthread.h>
 
 #include "bfd-fast-path.h"
 #include "heartbeat.h"
 
-/* Marks of epoll events; a socket is marked by its number. */
+/* epoll tags. Sockets are tagged with their ID. */
 #define BFD_WAKE UINT64_MAX
 #define BFD_TIMER (UINT64_MAX - 1)
 #define BFD_NEVER UINT64_MAX
 
-/* Maximum number of reported packets that JavaScript has not processed. Sessions have their own share, and another one
- * for packets that do not know our discriminator, so that strangers cannot hold back those of the peer; silence and
- * pauses are rare. */
-#define BFD_WAITING_OF_SESSION 8
-#define BFD_WAITING_OF_STRANGERS 64
+/*
+ * Limits on reported packets that JavaScript has not processed yet. Each session has one quota for packets with our
+ * discriminator and one for packets without, so that spoofed packets cannot starve those of the peer. Timeouts and
+ * pauses are rare and need no quota.
+ */
+#define BFD_MAX_PENDING_PER_SESSION 8
+#define BFD_MAX_PENDING_UNKNOWN 64
 
-/* BFD_TAP is a packet socket: IPv4 echoes come back with our own address as source, and Linux gives those to no other
- * socket. */
+/*
+ * BFD_TAP is a packet socket. IPv4 echo packets return with our own source address, and Linux delivers such packets to
+ * no other kind of socket.
+ */
 enum bfd_socket_kind { BFD_CONTROL, BFD_ECHO, BFD_TAP };
 
 struct bfd_socket {
@@ -28,57 +32,57 @@ struct bfd_socket {
   int fd;
   enum bfd_socket_kind kind;
   struct bfd_local local;
-  int32_t owner;    /* echo: the control socket whose sessions it serves; both are closed together */
-  uint32_t ifindex; /* tap */
+  int32_t owner;    /* BFD_ECHO: the control socket whose sessions it serves; closed together */
+  uint32_t ifindex; /* BFD_TAP only */
   struct bfd_socket *next;
 };
 
-/* Waits for signs of life. */
-struct bfd_watch {
-  uint64_t detect_ns;    /* 0: off */
-  uint64_t heard_ns;     /* time of the last one, or start of the wait */
-  uint64_t silent_at_ns; /* or BFD_NEVER */
+/* The detection timer of RFC 5880 §6.8.4. */
+struct bfd_detect_timer {
+  uint64_t detect_ns;     /* detection time; 0 disables the timer */
+  uint64_t last_rx_ns;    /* time of the last packet, or of the last restart */
+  uint64_t expires_at_ns; /* BFD_NEVER if disarmed */
 };
 
-/* Number of our echoes that may still come back. */
-#define BFD_AWAITED 16
+/* Maximum number of outstanding echo packets. */
+#define BFD_MAX_OUTSTANDING_ECHOES 16
 
 struct bfd_echo {
-  uint32_t orders;
-  uint64_t interval_ns; /* 0: none */
-  uint64_t send_at_ns; /* or BFD_NEVER */
-  struct bfd_watch watch;
-  uint64_t awaited[BFD_AWAITED]; /* their secret numbers; 0: none */
+  uint32_t generation;
+  uint64_t interval_ns; /* 0 disables echo */
+  uint64_t send_at_ns;  /* BFD_NEVER if not scheduled */
+  struct bfd_detect_timer detect;
+  uint64_t outstanding[BFD_MAX_OUTSTANDING_ECHOES]; /* nonces of the outstanding packets; 0 is a free slot */
   uint32_t sent;
   struct bfd_window looped;
-  uint8_t mac[6];             /* source of the last one that came back */
-  uint64_t mac_ns;            /* time of that; 0: none yet */
-  bool forwards;              /* whether the kernel returns the other side's */
-  uint64_t forwards_asked_ns; /* time of the last check */
+  uint8_t mac[6];            /* source MAC of the last returned packet */
+  uint64_t mac_ns;           /* when `mac` was learned; 0 if never */
+  bool forwards;             /* whether the kernel loops back the peer's packets */
+  uint64_t forwards_read_ns; /* when `forwards` was last read */
 };
 
-struct bfd_share {
-  struct bfd_window told;
-  uint32_t waiting;
+struct bfd_quota {
+  struct bfd_window reported;
+  uint32_t pending;
 };
 
 struct bfd_session {
   int32_t id;
   struct bfd_peer peer;
-  int fd;            /* its own socket, or -1 */
-  uint16_t port;     /* port of that socket */
-  uint8_t source[16]; /* address of that socket */
-  uint32_t scope;    /* the interface that packets have to use; 0: any */
-  uint32_t ifindex;  /* the interface of its last packet; 0: none yet */
+  int fd;             /* dedicated send socket, or -1 */
+  uint16_t port;      /* local port of `fd` */
+  uint8_t source[16]; /* local address of `fd` */
+  uint32_t scope;     /* interface that packets must use; 0 for any */
+  uint32_t ifindex;   /* interface of the last received packet; 0 if none */
   struct bfd_echo echo;
   uint64_t counts[BFD_SESSION_COUNTS];
-  uint32_t orders;
+  uint32_t generation;
   uint64_t interval_ns;
   uint32_t detect_mult;
-  uint64_t send_at_ns; /* or BFD_NEVER */
-  uint64_t join_at_ns; /* from then on the packet may go early, if the thread is awake anyway */
-  struct bfd_watch watch;
-  struct bfd_share shares[2]; /* by bfd_knows_us */
+  uint64_t send_at_ns;  /* BFD_NEVER if not scheduled */
+  uint64_t batch_at_ns; /* earliest time to send if the thread is awake anyway */
+  struct bfd_detect_timer detect;
+  struct bfd_quota quotas[2]; /* indexed by bfd_has_discriminator */
   size_t packet_len;
   size_t expected_len;
   uint8_t packet[BFD_MAX_BYTES];
@@ -86,23 +90,23 @@ struct bfd_session {
   struct bfd_session *next;
 };
 
-struct bfd_reflex {
+struct bfd_fast_path {
   pthread_t thread;
-  pthread_mutex_t lock; /* guards everything below; held for a batch of packets or a call, never while waiting */
+  pthread_mutex_t lock; /* protects all fields below; held for one batch or call, never while waiting */
   int epoll;
   int wake;
   int timer;
-  struct heartbeat heartbeat; /* of the thread that calls us */
+  struct heartbeat heartbeat; /* watchdog of the JavaScript thread */
   bool stopping;
   int32_t last_id;
   uint64_t late_ns;
-  uint64_t alarm_ns;  /* time of the timer, or BFD_NEVER */
-  uint64_t paused_ms; /* not reported yet */
-  bool pause_waiting; /* JavaScript has not processed the last one */
+  uint64_t alarm_ns;  /* expiry of the timer, or BFD_NEVER */
+  uint64_t paused_ms; /* pause time that is not reported yet */
+  bool pause_pending; /* JavaScript has not processed the last pause */
   uint64_t random;
-  uint64_t last_number; /* of a sealed packet */
-  struct bfd_strangers strangers;
-  uint32_t strangers_waiting;
+  uint64_t last_sequence; /* of the last authenticated packet sent */
+  struct bfd_source_limiter unknown_peers;
+  uint32_t unknown_pending;
   uint64_t counts[BFD_COUNTS];
   struct bfd_socket *sockets;
   struct bfd_session *sessions;
@@ -110,29 +114,30 @@ struct bfd_reflex {
   void *context;
 };
 
-/* Nanoseconds since boot, including sleep. */
+/* Returns the nanoseconds since boot, including suspend. */
 uint64_t bfd_now_ns(void);
 
-/* Restarts the deadline, after a sign of life or new orders. */
-void bfd_expect(struct bfd_watch *watch, uint64_t now_ns);
+/* Restarts a detection timer after a received packet or a configuration change. */
+void bfd_restart_timer(struct bfd_detect_timer *detect, uint64_t now_ns);
 
-/* The functions below need the lock. */
-struct bfd_socket *bfd_find_socket(const struct bfd_reflex *reflex, int32_t id);
-struct bfd_session *bfd_find_session(const struct bfd_reflex *reflex, int32_t id);
+/* The functions below require the lock. */
+struct bfd_socket *bfd_find_socket(const struct bfd_fast_path *fast_path, int32_t id);
+struct bfd_session *bfd_find_session(const struct bfd_fast_path *fast_path, int32_t id);
 
 bool bfd_is_ipv4(const uint8_t ip[16]);
 
 /* Returns a bound UDP socket or -errno. */
 int bfd_bind_udp(const struct bfd_local *local);
-/* Gives a session its own socket, as RFC 5881 §4 requires; 0 or -errno. */
-int bfd_bind_source(struct bfd_reflex *reflex, struct bfd_session *session, const struct bfd_local *local);
-/* Adds an open socket to those that the thread reads; 0 or -errno. */
-int bfd_add_socket(struct bfd_reflex *reflex, struct bfd_socket *socket);
+/* Binds a dedicated source port for a session, as RFC 5881 §4 requires. Returns 0 or -errno. */
+int bfd_bind_source(struct bfd_fast_path *fast_path, struct bfd_session *session, const struct bfd_local *local);
+/* Adds an open socket to the thread's epoll set. Returns 0 or -errno. */
+int bfd_add_socket(struct bfd_fast_path *fast_path, struct bfd_socket *socket);
 
-/* Receives a datagram into `bytes` of BFD_MAX_BYTES. Returns 1; 0 for one to skip; -1 if there is none. */
-int bfd_receive(struct bfd_reflex *reflex, const struct bfd_socket *socket, uint8_t *bytes, struct bfd_arrival *arrival);
+/* Receives a datagram into `bytes` (BFD_MAX_BYTES). Returns 1 on success, 0 to skip it, or -1 if none is queued. */
+int bfd_receive(struct bfd_fast_path *fast_path, const struct bfd_socket *socket, uint8_t *bytes,
+                struct bfd_arrival *arrival);
 
-/* The route of a datagram. If it sets an interface or TTL, it also sets the source; zeros: any. */
+/* Addressing of an outgoing datagram. `source` applies only if `ifindex` or `ttl` is set. Zero values mean any. */
 struct bfd_route {
   struct bfd_address to;
   uint32_t scope; /* for a link-local `to` */
@@ -140,27 +145,27 @@ struct bfd_route {
   int ttl;
   uint8_t source[16];
 };
-int bfd_send_by(int fd, const struct bfd_route *route, const uint8_t *bytes, size_t len);
+int bfd_send_to(int fd, const struct bfd_route *route, const uint8_t *bytes, size_t len);
 
-/* Sends without waiting; 0 or -errno. */
-int bfd_transmit(struct bfd_reflex *reflex, struct bfd_session *session, const uint8_t *bytes, size_t len);
+/* Sends a packet of the session without blocking. Returns 0 or -errno. */
+int bfd_transmit(struct bfd_fast_path *fast_path, struct bfd_session *session, const uint8_t *bytes, size_t len);
 
-/* Opens the missing sockets for the session's echoes; 0 or -errno. */
-int bfd_prepare_echo(struct bfd_reflex *reflex, struct bfd_session *session);
-void bfd_send_echo(struct bfd_reflex *reflex, struct bfd_session *session, uint64_t now_ns);
-/* Processes up to `limit` packets of an echo socket or tap; returns whether that was all. */
-bool bfd_serve_echo(struct bfd_reflex *reflex, const struct bfd_socket *socket, int limit);
+/* Opens the echo sockets that the session is missing. Returns 0 or -errno. */
+int bfd_prepare_echo(struct bfd_fast_path *fast_path, struct bfd_session *session);
+void bfd_send_echo(struct bfd_fast_path *fast_path, struct bfd_session *session, uint64_t now_ns);
+/* Processes up to `limit` packets of an echo socket or tap. Returns whether the socket is drained. */
+bool bfd_serve_echo(struct bfd_fast_path *fast_path, const struct bfd_socket *socket, int limit);
 
-/* Detects a pause. Both threads call it before anything else, because either may run first after a pause. */
-void bfd_notice_pause(struct bfd_reflex *reflex);
+/* Detects a process pause. Both threads call this first, because either may be the first to resume. */
+void bfd_detect_pause(struct bfd_fast_path *fast_path);
 
 /* Reports a detected pause, unless JavaScript has not processed the previous one yet. */
-void bfd_tell_pause(struct bfd_reflex *reflex);
+void bfd_report_pause(struct bfd_fast_path *fast_path);
 
-/* Sets the timer to the next deadline. Without one, the thread sleeps until it is called. */
-void bfd_set_alarm(struct bfd_reflex *reflex);
+/* Arms the timer for the next deadline. Without a deadline, the thread sleeps until it is woken. */
+void bfd_set_alarm(struct bfd_fast_path *fast_path);
 
-/* Main function of the thread; the argument is the reflex. */
+/* Thread entry point. The argument is the fast path. */
 void *bfd_run(void *argument);
 
 #endif

@@ -10,171 +10,175 @@
 #include "bfd-fast-path-state.h"
 #include "time-slice.h"
 
-#define BATCH 64         /* packets of one socket before the others are served */
-#define DRAIN_LIMIT 4096 /* more than a receive buffer holds, so that a flood cannot block the thread */
+#define BATCH 64         /* packets per socket before the next socket is served */
+#define DRAIN_LIMIT 4096 /* exceeds a receive buffer, but keeps a flood from blocking the thread */
 #define MILLISECOND_NS 1000000ull
 #define SECOND_NS 1000000000ull
 #define RETRY_NS (10 * MILLISECOND_NS)
 
 uint64_t bfd_now_ns(void) {
   struct timespec now;
-  clock_gettime(CLOCK_BOOTTIME, &now); /* continues while the machine sleeps */
+  clock_gettime(CLOCK_BOOTTIME, &now); /* includes suspend */
   return (uint64_t)now.tv_sec * SECOND_NS + (uint64_t)now.tv_nsec;
 }
 
-void bfd_expect(struct bfd_watch *watch, uint64_t now_ns) {
-  watch->heard_ns = now_ns;
-  watch->silent_at_ns = watch->detect_ns ? now_ns + watch->detect_ns : BFD_NEVER;
+void bfd_restart_timer(struct bfd_detect_timer *detect, uint64_t now_ns) {
+  detect->last_rx_ns = now_ns;
+  detect->expires_at_ns = detect->detect_ns ? now_ns + detect->detect_ns : BFD_NEVER;
 }
 
-/* Reports the packet, if its share of the waiting reports has room. */
-static void tell(struct bfd_reflex *reflex, struct bfd_session *session, const struct bfd_arrival *arrival) {
+/* Reports a packet to JavaScript, subject to the quota and rate limit of its source. */
+static void report_packet(struct bfd_fast_path *fast_path, struct bfd_session *session,
+                          const struct bfd_arrival *arrival) {
   struct bfd_event event = {.kind = BFD_PACKET, .socket = arrival->socket, .session = session ? session->id : -1};
   event.ttl = arrival->ttl;
   event.from = arrival->from;
   event.len = (uint32_t)arrival->len;
   memcpy(event.bytes, arrival->bytes, arrival->len);
-  struct bfd_share *share = session ? &session->shares[bfd_knows_us(event.bytes)] : NULL;
-  uint32_t *waiting = share ? &share->waiting : &reflex->strangers_waiting;
+  struct bfd_quota *quota = session ? &session->quotas[bfd_has_discriminator(event.bytes)] : NULL;
+  uint32_t *pending = quota ? &quota->pending : &fast_path->unknown_pending;
   uint64_t now = bfd_now_ns();
-  bool within = *waiting < (share ? BFD_WAITING_OF_SESSION : BFD_WAITING_OF_STRANGERS) &&
-                (share ? bfd_within(&share->told, BFD_TOLD_PER_SECOND, now)
-                       : bfd_stranger_within(&reflex->strangers, &arrival->from, now));
-  if (!within || !reflex->report(reflex->context, &event)) {
-    reflex->counts[BFD_FLOOD]++;
+  bool allowed = *pending < (quota ? BFD_MAX_PENDING_PER_SESSION : BFD_MAX_PENDING_UNKNOWN) &&
+                (quota ? bfd_allow(&quota->reported, BFD_REPORTS_PER_SECOND, now)
+                       : bfd_allow_source(&fast_path->unknown_peers, &arrival->from, now));
+  if (!allowed || !fast_path->report(fast_path->context, &event)) {
+    fast_path->counts[BFD_FLOOD]++;
     return;
   }
-  *waiting += 1;
-  reflex->counts[BFD_TOLD]++;
+  *pending += 1;
+  fast_path->counts[BFD_REPORTED]++;
 }
 
-/* Whether the other end made this packet, and after all earlier ones; then removes its seal. */
-static bool is_proven(struct bfd_seal *seal, struct bfd_arrival *arrival) {
-  if (!seal->is_used) return true;
-  size_t len = bfd_take_seal(seal, arrival->bytes, arrival->len);
+/* Verifies that the packet is authentic and not replayed, and strips its authentication trailer. */
+static bool authenticate(struct bfd_auth *auth, struct bfd_arrival *arrival) {
+  if (!auth->is_enabled) return true;
+  size_t len = bfd_auth_verify(auth, arrival->bytes, arrival->len);
   if (len > 0) arrival->len = len;
   return len > 0;
 }
 
 /*
- * Returns the session of a packet. NULL with `why` means that it is dropped: a socket with sealed sessions accepts
- * nothing else. NULL with BFD_COUNTS means that it is from a stranger.
+ * Returns the session of a packet, or NULL. With NULL, `drop_reason` is the counter of the drop, or BFD_COUNTS if the
+ * packet is from an unknown peer. A socket with authenticated sessions accepts no other packets.
  */
-static struct bfd_session *find_for(const struct bfd_reflex *reflex, struct bfd_arrival *arrival, enum bfd_count *why) {
-  *why = BFD_COUNTS;
-  for (struct bfd_session *session = reflex->sessions; session; session = session->next) {
-    if (session->peer.seal.is_used && session->peer.socket == arrival->socket) *why = BFD_UNPROVEN;
-    if (!bfd_is_for(&session->peer, arrival)) continue;
-    if (!bfd_is_by(&session->peer, arrival->ifindex)) *why = BFD_INTERFACE;
-    else if (is_proven(&session->peer.seal, arrival)) return session;
+static struct bfd_session *find_packet_session(const struct bfd_fast_path *fast_path, struct bfd_arrival *arrival,
+                                               enum bfd_count *drop_reason) {
+  *drop_reason = BFD_COUNTS;
+  for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
+    if (session->peer.auth.is_enabled && session->peer.socket == arrival->socket) *drop_reason = BFD_AUTH_FAILED;
+    if (!bfd_matches_peer(&session->peer, arrival)) continue;
+    if (!bfd_matches_interface(&session->peer, arrival->ifindex)) *drop_reason = BFD_INTERFACE;
+    else if (authenticate(&session->peer.auth, arrival)) return session;
   }
   return NULL;
 }
 
-static void take(struct bfd_reflex *reflex, struct bfd_arrival *arrival) {
-  enum bfd_count why;
-  struct bfd_session *session = find_for(reflex, arrival, &why);
-  if (!session && why != BFD_COUNTS) {
-    reflex->counts[why]++;
+static void handle_packet(struct bfd_fast_path *fast_path, struct bfd_arrival *arrival) {
+  enum bfd_count drop_reason;
+  struct bfd_session *session = find_packet_session(fast_path, arrival, &drop_reason);
+  if (!session && drop_reason != BFD_COUNTS) {
+    fast_path->counts[drop_reason]++;
     return;
   }
   if (session && arrival->ttl < session->peer.min_ttl) {
-    reflex->counts[BFD_TTL]++;
+    fast_path->counts[BFD_TTL]++;
     return;
   }
   if (session) {
     session->ifindex = arrival->ifindex;
-    session->counts[BFD_CONTROL_IN] += bfd_knows_us(arrival->bytes);
+    session->counts[BFD_CONTROL_IN] += bfd_has_discriminator(arrival->bytes);
   }
   if (session && bfd_is_expected(arrival, session->expected, session->expected_len)) {
-    reflex->counts[BFD_ACCEPTED]++;
-    bfd_expect(&session->watch, bfd_now_ns());
+    fast_path->counts[BFD_ACCEPTED]++;
+    bfd_restart_timer(&session->detect, bfd_now_ns());
   } else {
-    tell(reflex, session, arrival);
+    report_packet(fast_path, session, arrival);
   }
 }
 
-/* Processes up to `limit` packets; returns whether that was all. */
-static bool serve(struct bfd_reflex *reflex, const struct bfd_socket *socket, int limit) {
-  if (socket->kind != BFD_CONTROL) return bfd_serve_echo(reflex, socket, limit);
+/* Processes up to `limit` packets. Returns whether the socket is drained. */
+static bool serve(struct bfd_fast_path *fast_path, const struct bfd_socket *socket, int limit) {
+  if (socket->kind != BFD_CONTROL) return bfd_serve_echo(fast_path, socket, limit);
   for (int i = 0; i < limit; i++) {
     uint8_t bytes[BFD_MAX_BYTES];
     struct bfd_arrival arrival;
-    int got = bfd_receive(reflex, socket, bytes, &arrival);
+    int got = bfd_receive(fast_path, socket, bytes, &arrival);
     if (got < 0) return true;
-    if (got > 0) take(reflex, &arrival);
+    if (got > 0) handle_packet(fast_path, &arrival);
   }
   return false;
 }
 
-static void drain(struct bfd_reflex *reflex) {
-  for (struct bfd_socket *socket = reflex->sockets; socket; socket = socket->next) serve(reflex, socket, DRAIN_LIMIT);
+static void drain(struct bfd_fast_path *fast_path) {
+  for (struct bfd_socket *socket = fast_path->sockets; socket; socket = socket->next)
+    serve(fast_path, socket, DRAIN_LIMIT);
 }
 
-void bfd_tell_pause(struct bfd_reflex *reflex) {
-  if (reflex->paused_ms == 0 || reflex->pause_waiting) return;
-  struct bfd_event event = {.kind = BFD_PAUSED, .paused_ms = reflex->paused_ms};
-  if (!reflex->report(reflex->context, &event)) return;
-  reflex->pause_waiting = true;
-  reflex->paused_ms = 0;
+void bfd_report_pause(struct bfd_fast_path *fast_path) {
+  if (fast_path->paused_ms == 0 || fast_path->pause_pending) return;
+  struct bfd_event event = {.kind = BFD_PAUSED, .paused_ms = fast_path->paused_ms};
+  if (!fast_path->report(fast_path->context, &event)) return;
+  fast_path->pause_pending = true;
+  fast_path->paused_ms = 0;
 }
 
 /*
- * Postpones a deadline after a pause. A long pause restarts it: a peer that considered us dead has slowed down, and its
- * packets may have been lost. A short pause postpones it by its length, but all of them together by no more than the
- * whole time: a process with a CPU quota pauses every tenth of a second, and would otherwise hardly ever detect
- * silence. Packets that arrived in the meantime are read before the deadline counts.
+ * Extends a detection deadline after a pause. A long pause restarts the timer, because a peer that declared us down has
+ * slowed its transmit rate and its packets may have been lost. A short pause extends the deadline by its length, but by
+ * at most one detection time in total: a process with a CPU quota is throttled every 100 ms and would otherwise almost
+ * never detect a failure. Queued packets are read before the deadline is checked.
  */
-static void put_off(struct bfd_watch *watch, uint64_t late_ns, uint64_t now_ns) {
-  if (watch->silent_at_ns == BFD_NEVER) return;
-  if (late_ns >= watch->detect_ns) bfd_expect(watch, now_ns);
-  uint64_t most = watch->heard_ns + 2 * watch->detect_ns;
-  if (late_ns < watch->detect_ns)
-    watch->silent_at_ns = watch->silent_at_ns + late_ns < most ? watch->silent_at_ns + late_ns : most;
+static void extend_deadline(struct bfd_detect_timer *detect, uint64_t late_ns, uint64_t now_ns) {
+  if (detect->expires_at_ns == BFD_NEVER) return;
+  if (late_ns >= detect->detect_ns) bfd_restart_timer(detect, now_ns);
+  uint64_t latest = detect->last_rx_ns + 2 * detect->detect_ns;
+  if (late_ns < detect->detect_ns)
+    detect->expires_at_ns = detect->expires_at_ns + late_ns < latest ? detect->expires_at_ns + late_ns : latest;
 }
 
-void bfd_notice_pause(struct bfd_reflex *reflex) {
+void bfd_detect_pause(struct bfd_fast_path *fast_path) {
   uint64_t now = bfd_now_ns();
-  uint64_t late = reflex->alarm_ns < now ? now - reflex->alarm_ns : 0;
-  if (reflex->late_ns == 0 || late <= reflex->late_ns) return;
-  for (struct bfd_session *session = reflex->sessions; session; session = session->next) {
-    /* What was due during the pause must not count as a second pause. */
+  uint64_t late = fast_path->alarm_ns < now ? now - fast_path->alarm_ns : 0;
+  if (fast_path->late_ns == 0 || late <= fast_path->late_ns) return;
+  for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
+    /* Deadlines that passed during the pause must not be detected as a second pause. */
     if (session->send_at_ns < now) session->send_at_ns = now;
     if (session->echo.send_at_ns < now) session->echo.send_at_ns = now;
-    put_off(&session->watch, late, now);
-    put_off(&session->echo.watch, late, now);
+    extend_deadline(&session->detect, late, now);
+    extend_deadline(&session->echo.detect, late, now);
   }
-  reflex->alarm_ns = now;
-  reflex->paused_ms += late / MILLISECOND_NS;
-  drain(reflex);
-  bfd_tell_pause(reflex);
+  fast_path->alarm_ns = now;
+  fast_path->paused_ms += late / MILLISECOND_NS;
+  drain(fast_path);
+  bfd_report_pause(fast_path);
 }
 
-static uint64_t least(uint64_t a, uint64_t b) {
+static uint64_t min_u64(uint64_t a, uint64_t b) {
   return a < b ? a : b;
 }
 
-static uint64_t first_silence(const struct bfd_reflex *reflex) {
+static uint64_t find_first_expiry(const struct bfd_fast_path *fast_path) {
   uint64_t first = BFD_NEVER;
-  for (const struct bfd_session *session = reflex->sessions; session; session = session->next)
-    first = least(first, least(session->watch.silent_at_ns, session->echo.watch.silent_at_ns));
+  for (const struct bfd_session *session = fast_path->sessions; session; session = session->next)
+    first = min_u64(first, min_u64(session->detect.expires_at_ns, session->echo.detect.expires_at_ns));
   return first;
 }
 
-static void tell_if_silent(struct bfd_reflex *reflex, struct bfd_watch *watch, const struct bfd_event *event) {
+static void report_if_expired(struct bfd_fast_path *fast_path, struct bfd_detect_timer *detect,
+                              const struct bfd_event *event) {
   uint64_t now = bfd_now_ns();
-  if (watch->silent_at_ns <= now)
-    watch->silent_at_ns = reflex->report(reflex->context, event) ? BFD_NEVER : now + RETRY_NS;
+  if (detect->expires_at_ns <= now)
+    detect->expires_at_ns = fast_path->report(fast_path->context, event) ? BFD_NEVER : now + RETRY_NS;
 }
 
-static void tell_silence(struct bfd_reflex *reflex, uint64_t now) {
-  if (first_silence(reflex) > now) return;
-  drain(reflex); /* the packet that keeps a session up may wait behind others */
-  for (struct bfd_session *session = reflex->sessions; session; session = session->next) {
-    struct bfd_event silence = {.kind = BFD_SILENCE, .session = session->id, .orders = session->orders};
-    struct bfd_event echo = {.kind = BFD_ECHO_SILENCE, .session = session->id, .orders = session->echo.orders};
-    tell_if_silent(reflex, &session->watch, &silence);
-    tell_if_silent(reflex, &session->echo.watch, &echo);
+static void report_timeouts(struct bfd_fast_path *fast_path, uint64_t now) {
+  if (find_first_expiry(fast_path) > now) return;
+  drain(fast_path); /* the packet that keeps a session up may be queued behind others */
+  for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
+    struct bfd_event timeout = {.kind = BFD_DETECT_TIMEOUT, .session = session->id, .generation = session->generation};
+    struct bfd_event echo = {.kind = BFD_ECHO_TIMEOUT, .session = session->id, .generation = session->echo.generation};
+    report_if_expired(fast_path, &session->detect, &timeout);
+    report_if_expired(fast_path, &session->echo.detect, &echo);
   }
 }
 
@@ -183,38 +187,38 @@ static bool is_due(uint64_t at_ns, uint64_t interval_ns, uint64_t now) {
 }
 
 /*
- * Counted from now, so that missed packets are not sent one right after the other. Packets to routers get a random
- * jitter (RFC 5880 §6.8.7). Sealed ones go between speakers, and use the same quarter of the interval to leave together:
- * to wake up costs more than to send.
+ * Schedules the next packet relative to now, so that missed packets are not sent in a burst. Packets to routers get
+ * random jitter (RFC 5880 §6.8.7). Authenticated sessions run between speakers and use the same quarter of the interval
+ * to batch their packets, because a wakeup costs more than a send.
  */
-static void plan_next(struct bfd_reflex *reflex, struct bfd_session *session, uint64_t now) {
-  bool joins = session->peer.seal.is_used;
-  uint64_t random = joins ? 0 : bfd_random(&reflex->random);
-  session->send_at_ns = now + bfd_turn_ns(session->interval_ns, session->detect_mult, random);
-  session->join_at_ns = joins ? now + session->interval_ns - session->interval_ns / 4 : BFD_NEVER;
+static void schedule_next(struct bfd_fast_path *fast_path, struct bfd_session *session, uint64_t now) {
+  bool is_batched = session->peer.auth.is_enabled;
+  uint64_t random = is_batched ? 0 : bfd_random(&fast_path->random);
+  session->send_at_ns = now + bfd_jitter_interval_ns(session->interval_ns, session->detect_mult, random);
+  session->batch_at_ns = is_batched ? now + session->interval_ns - session->interval_ns / 4 : BFD_NEVER;
 }
 
-static void send_due(struct bfd_reflex *reflex, uint64_t now) {
-  for (struct bfd_session *session = reflex->sessions; session; session = session->next) {
-    if (is_due(session->echo.send_at_ns, session->echo.interval_ns, now)) bfd_send_echo(reflex, session, now);
-    if (now < session->join_at_ns && !is_due(session->send_at_ns, session->interval_ns, now)) continue;
-    bfd_transmit(reflex, session, session->packet, session->packet_len);
-    plan_next(reflex, session, now);
+static void send_due(struct bfd_fast_path *fast_path, uint64_t now) {
+  for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
+    if (is_due(session->echo.send_at_ns, session->echo.interval_ns, now)) bfd_send_echo(fast_path, session, now);
+    if (now < session->batch_at_ns && !is_due(session->send_at_ns, session->interval_ns, now)) continue;
+    bfd_transmit(fast_path, session, session->packet, session->packet_len);
+    schedule_next(fast_path, session, now);
   }
 }
 
-void bfd_set_alarm(struct bfd_reflex *reflex) {
-  uint64_t first = first_silence(reflex);
-  for (const struct bfd_session *session = reflex->sessions; session; session = session->next)
-    first = least(first, least(session->send_at_ns, session->echo.send_at_ns));
-  if (first == reflex->alarm_ns) return;
-  reflex->alarm_ns = first;
+void bfd_set_alarm(struct bfd_fast_path *fast_path) {
+  uint64_t first = find_first_expiry(fast_path);
+  for (const struct bfd_session *session = fast_path->sessions; session; session = session->next)
+    first = min_u64(first, min_u64(session->send_at_ns, session->echo.send_at_ns));
+  if (first == fast_path->alarm_ns) return;
+  fast_path->alarm_ns = first;
   struct itimerspec at = {0}; /* disarmed */
   if (first != BFD_NEVER) at.it_value = (struct timespec){(time_t)(first / SECOND_NS), (long)(first % SECOND_NS)};
-  timerfd_settime(reflex->timer, TFD_TIMER_ABSTIME, &at, NULL);
+  timerfd_settime(fast_path->timer, TFD_TIMER_ABSTIME, &at, NULL);
 }
 
-/* Reading ends the readiness of the timer. */
+/* Reads the timerfd to clear its readiness. */
 static void acknowledge(int fd) {
   uint64_t times;
   ssize_t ignored = read(fd, &times, sizeof times);
@@ -222,44 +226,45 @@ static void acknowledge(int fd) {
 }
 
 /* Returns whether the event was processed completely. */
-static bool handle(struct bfd_reflex *reflex, const struct epoll_event *event) {
+static bool handle(struct bfd_fast_path *fast_path, const struct epoll_event *event) {
   if (event->data.u64 == BFD_WAKE) return true;
   if (event->data.u64 == BFD_TIMER) {
-    acknowledge(reflex->timer);
+    acknowledge(fast_path->timer);
     return true;
   }
-  struct bfd_socket *socket = bfd_find_socket(reflex, (int32_t)event->data.u64); /* NULL if it was closed since */
-  return !socket || serve(reflex, socket, BATCH);
+  struct bfd_socket *socket = bfd_find_socket(fast_path, (int32_t)event->data.u64); /* NULL if closed meanwhile */
+  return !socket || serve(fast_path, socket, BATCH);
 }
 
-static void rest(uint64_t turn_ns, uint64_t last_turn_ns) {
-  if (turn_ns - last_turn_ns >= 2 * BFD_REST_NS) return; /* few packets: do not wake up twice for each */
-  struct timespec time = {.tv_nsec = BFD_REST_NS};
+static void delay_next_batch(uint64_t iteration_ns, uint64_t last_iteration_ns) {
+  /* Low packet rate: avoid two wakeups per packet. */
+  if (iteration_ns - last_iteration_ns >= 2 * BFD_BATCH_DELAY_NS) return;
+  struct timespec time = {.tv_nsec = BFD_BATCH_DELAY_NS};
   nanosleep(&time, NULL);
 }
 
 void *bfd_run(void *argument) {
-  struct bfd_reflex *reflex = argument;
+  struct bfd_fast_path *fast_path = argument;
   struct epoll_event events[16];
-  /* Real-time priority, if CAP_SYS_NICE permits it; otherwise as early as a fair share allows. */
+  /* Use real-time priority if CAP_SYS_NICE permits it, and short time slices otherwise. */
   struct sched_param priority = {.sched_priority = 1};
   if (pthread_setschedparam(pthread_self(), SCHED_FIFO, &priority) != 0) time_slice_shorten();
-  uint64_t last_turn = 0;
+  uint64_t last_iteration = 0;
   for (bool stopping = false; !stopping;) {
-    int ready = epoll_wait(reflex->epoll, events, 16, -1);
-    pthread_mutex_lock(&reflex->lock);
-    heartbeat_await(&reflex->heartbeat, &reflex->lock);
-    bfd_notice_pause(reflex);
+    int ready = epoll_wait(fast_path->epoll, events, 16, -1);
+    pthread_mutex_lock(&fast_path->lock);
+    heartbeat_await(&fast_path->heartbeat, &fast_path->lock);
+    bfd_detect_pause(fast_path);
     bool done = true;
-    for (int i = 0; i < ready; i++) done = handle(reflex, &events[i]) && done;
+    for (int i = 0; i < ready; i++) done = handle(fast_path, &events[i]) && done;
     uint64_t now = bfd_now_ns();
-    tell_silence(reflex, now);
-    send_due(reflex, now);
-    bfd_set_alarm(reflex);
-    stopping = reflex->stopping;
-    pthread_mutex_unlock(&reflex->lock);
-    if (done && !stopping) rest(now, last_turn);
-    last_turn = now;
+    report_timeouts(fast_path, now);
+    send_due(fast_path, now);
+    bfd_set_alarm(fast_path);
+    stopping = fast_path->stopping;
+    pthread_mutex_unlock(&fast_path->lock);
+    if (done && !stopping) delay_next_batch(now, last_iteration);
+    last_iteration = now;
   }
   return NULL;
 }

@@ -16,14 +16,14 @@
 #include "bfd-fast-path-state.h"
 #include "thread.h"
 
-struct bfd_socket *bfd_find_socket(const struct bfd_reflex *reflex, int32_t id) {
-  struct bfd_socket *socket = reflex->sockets;
+struct bfd_socket *bfd_find_socket(const struct bfd_fast_path *fast_path, int32_t id) {
+  struct bfd_socket *socket = fast_path->sockets;
   while (socket && socket->id != id) socket = socket->next;
   return socket;
 }
 
-struct bfd_session *bfd_find_session(const struct bfd_reflex *reflex, int32_t id) {
-  struct bfd_session *session = reflex->sessions;
+struct bfd_session *bfd_find_session(const struct bfd_fast_path *fast_path, int32_t id) {
+  struct bfd_session *session = fast_path->sessions;
   while (session && session->id != id) session = session->next;
   return session;
 }
@@ -31,7 +31,7 @@ struct bfd_session *bfd_find_session(const struct bfd_reflex *reflex, int32_t id
 static void make_lock(pthread_mutex_t *lock) {
   pthread_mutexattr_t attributes;
   pthread_mutexattr_init(&attributes);
-  /* While JavaScript's thread holds the lock, it gets the priority of the thread that waits for it. */
+  /* Priority inheritance keeps the JavaScript thread from delaying the real-time thread while it holds the lock. */
   pthread_mutexattr_setprotocol(&attributes, PTHREAD_PRIO_INHERIT);
   pthread_mutex_init(lock, &attributes);
   pthread_mutexattr_destroy(&attributes);
@@ -44,8 +44,8 @@ static void free_session(struct bfd_session **at) {
   free(session);
 }
 
-static void free_sessions_of(struct bfd_reflex *reflex, int32_t socket) {
-  for (struct bfd_session **at = &reflex->sessions; *at;) {
+static void free_socket_sessions(struct bfd_fast_path *fast_path, int32_t socket) {
+  for (struct bfd_session **at = &fast_path->sessions; *at;) {
     if ((*at)->peer.socket == socket)
       free_session(at);
     else
@@ -53,86 +53,86 @@ static void free_sessions_of(struct bfd_reflex *reflex, int32_t socket) {
   }
 }
 
-static void free_reflex(struct bfd_reflex *reflex) {
-  while (reflex->sessions) free_session(&reflex->sessions);
-  while (reflex->sockets) {
-    struct bfd_socket *socket = reflex->sockets;
-    reflex->sockets = socket->next;
+static void free_fast_path(struct bfd_fast_path *fast_path) {
+  while (fast_path->sessions) free_session(&fast_path->sessions);
+  while (fast_path->sockets) {
+    struct bfd_socket *socket = fast_path->sockets;
+    fast_path->sockets = socket->next;
     close(socket->fd);
     free(socket);
   }
-  if (reflex->epoll >= 0) close(reflex->epoll);
-  if (reflex->wake >= 0) close(reflex->wake);
-  if (reflex->timer >= 0) close(reflex->timer);
-  heartbeat_destroy(&reflex->heartbeat);
-  pthread_mutex_destroy(&reflex->lock);
-  free(reflex);
+  if (fast_path->epoll >= 0) close(fast_path->epoll);
+  if (fast_path->wake >= 0) close(fast_path->wake);
+  if (fast_path->timer >= 0) close(fast_path->timer);
+  heartbeat_destroy(&fast_path->heartbeat);
+  pthread_mutex_destroy(&fast_path->lock);
+  free(fast_path);
 }
 
-static int watch(const struct bfd_reflex *reflex, int fd, uint64_t mark) {
-  struct epoll_event event = {.events = EPOLLIN, .data.u64 = mark};
-  return epoll_ctl(reflex->epoll, EPOLL_CTL_ADD, fd, &event) == 0 ? 0 : -errno;
+static int add_to_epoll(const struct bfd_fast_path *fast_path, int fd, uint64_t tag) {
+  struct epoll_event event = {.events = EPOLLIN, .data.u64 = tag};
+  return epoll_ctl(fast_path->epoll, EPOLL_CTL_ADD, fd, &event) == 0 ? 0 : -errno;
 }
 
-/* Predicting these numbers would only help to fill one slot of a table, or to guess a jitter. */
-static int seed(struct bfd_reflex *reflex) {
+/* Seeds the PRNG and the hash. Predicting them would only help an attacker to fill one slot or to guess the jitter. */
+static int seed(struct bfd_fast_path *fast_path) {
   uint64_t numbers[2];
   if (getrandom(numbers, sizeof numbers, 0) != sizeof numbers) return -EIO;
-  reflex->random = numbers[0] | 1;
-  reflex->strangers.secret = numbers[1];
+  fast_path->random = numbers[0] | 1;
+  fast_path->unknown_peers.secret = numbers[1];
   return 0;
 }
 
-int bfd_open(struct bfd_reflex **out, uint32_t late_ms, bfd_report report, void *context) {
-  struct bfd_reflex *reflex = calloc(1, sizeof *reflex);
-  if (!reflex) return -ENOMEM;
-  make_lock(&reflex->lock);
-  heartbeat_init(&reflex->heartbeat);
-  reflex->late_ns = (uint64_t)late_ms * 1000000;
-  reflex->alarm_ns = BFD_NEVER;
-  reflex->report = report;
-  reflex->context = context;
-  reflex->epoll = epoll_create1(EPOLL_CLOEXEC);
-  reflex->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  reflex->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
-  int error = reflex->epoll < 0 || reflex->wake < 0 || reflex->timer < 0 ? -errno : 0;
-  if (error == 0) error = watch(reflex, reflex->wake, BFD_WAKE);
-  if (error == 0) error = watch(reflex, reflex->timer, BFD_TIMER);
-  if (error == 0) error = seed(reflex);
-  if (error == 0) error = thread_start(&reflex->thread, "bfd-fast-path", bfd_run, reflex);
+int bfd_open(struct bfd_fast_path **out, uint32_t late_ms, bfd_report report, void *context) {
+  struct bfd_fast_path *fast_path = calloc(1, sizeof *fast_path);
+  if (!fast_path) return -ENOMEM;
+  make_lock(&fast_path->lock);
+  heartbeat_init(&fast_path->heartbeat);
+  fast_path->late_ns = (uint64_t)late_ms * 1000000;
+  fast_path->alarm_ns = BFD_NEVER;
+  fast_path->report = report;
+  fast_path->context = context;
+  fast_path->epoll = epoll_create1(EPOLL_CLOEXEC);
+  fast_path->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  fast_path->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
+  int error = fast_path->epoll < 0 || fast_path->wake < 0 || fast_path->timer < 0 ? -errno : 0;
+  if (error == 0) error = add_to_epoll(fast_path, fast_path->wake, BFD_WAKE);
+  if (error == 0) error = add_to_epoll(fast_path, fast_path->timer, BFD_TIMER);
+  if (error == 0) error = seed(fast_path);
+  if (error == 0) error = thread_start(&fast_path->thread, "bfd-fast-path", bfd_run, fast_path);
   if (error == 0)
-    *out = reflex;
+    *out = fast_path;
   else
-    free_reflex(reflex);
+    free_fast_path(fast_path);
   return error;
 }
 
-void bfd_beat(struct bfd_reflex *reflex, uint32_t within_ms) {
-  pthread_mutex_lock(&reflex->lock);
-  heartbeat_beat(&reflex->heartbeat, within_ms);
-  pthread_mutex_unlock(&reflex->lock);
+void bfd_heartbeat(struct bfd_fast_path *fast_path, uint32_t within_ms) {
+  pthread_mutex_lock(&fast_path->lock);
+  heartbeat_reset(&fast_path->heartbeat, within_ms);
+  pthread_mutex_unlock(&fast_path->lock);
 }
 
-void bfd_close(struct bfd_reflex *reflex) {
-  pthread_mutex_lock(&reflex->lock);
-  reflex->stopping = true;
-  heartbeat_beat(&reflex->heartbeat, 0); /* the thread may be waiting for a beat */
-  pthread_mutex_unlock(&reflex->lock);
-  eventfd_write(reflex->wake, 1);
-  pthread_join(reflex->thread, NULL);
-  free_reflex(reflex);
+void bfd_close(struct bfd_fast_path *fast_path) {
+  pthread_mutex_lock(&fast_path->lock);
+  fast_path->stopping = true;
+  heartbeat_reset(&fast_path->heartbeat, 0); /* the thread may be waiting for a heartbeat */
+  pthread_mutex_unlock(&fast_path->lock);
+  eventfd_write(fast_path->wake, 1);
+  pthread_join(fast_path->thread, NULL);
+  free_fast_path(fast_path);
 }
 
-int bfd_open_socket(struct bfd_reflex *reflex, const struct bfd_local *local) {
+int bfd_open_socket(struct bfd_fast_path *fast_path, const struct bfd_local *local) {
   struct bfd_socket *socket = calloc(1, sizeof *socket);
   if (!socket) return -ENOMEM;
   *socket = (struct bfd_socket){.kind = BFD_CONTROL, .local = *local, .fd = bfd_bind_udp(local)};
   int result = socket->fd;
   if (result >= 0) {
-    pthread_mutex_lock(&reflex->lock);
-    int error = bfd_add_socket(reflex, socket);
+    pthread_mutex_lock(&fast_path->lock);
+    int error = bfd_add_socket(fast_path, socket);
     result = error == 0 ? socket->id : error;
-    pthread_mutex_unlock(&reflex->lock);
+    pthread_mutex_unlock(&fast_path->lock);
   }
   if (result >= 0) return result;
   if (socket->fd >= 0) close(socket->fd);
@@ -140,9 +140,9 @@ int bfd_open_socket(struct bfd_reflex *reflex, const struct bfd_local *local) {
   return result;
 }
 
-void bfd_close_socket(struct bfd_reflex *reflex, int32_t id) {
-  pthread_mutex_lock(&reflex->lock);
-  for (struct bfd_socket **at = &reflex->sockets; *at;) {
+void bfd_close_socket(struct bfd_fast_path *fast_path, int32_t id) {
+  pthread_mutex_lock(&fast_path->lock);
+  for (struct bfd_socket **at = &fast_path->sockets; *at;) {
     struct bfd_socket *socket = *at;
     if (socket->id == id || (socket->kind == BFD_ECHO && socket->owner == id)) {
       *at = socket->next;
@@ -152,17 +152,17 @@ void bfd_close_socket(struct bfd_reflex *reflex, int32_t id) {
       at = &socket->next;
     }
   }
-  free_sessions_of(reflex, id);
-  pthread_mutex_unlock(&reflex->lock);
+  free_socket_sessions(fast_path, id);
+  pthread_mutex_unlock(&fast_path->lock);
 }
 
 static bool is_link_local(const uint8_t ip[16]) {
   return ip[0] == 0xfe && (ip[1] & 0xc0) == 0x80;
 }
 
-/* Sets the source and the interface of a session; 0 or -errno. */
-static int place(struct bfd_reflex *reflex, struct bfd_session *session, const struct bfd_origin *origin) {
-  const struct bfd_socket *socket = bfd_find_socket(reflex, session->peer.socket);
+/* Sets the source address and interface of a session. Returns 0 or -errno. */
+static int set_origin(struct bfd_fast_path *fast_path, struct bfd_session *session, const struct bfd_origin *origin) {
+  const struct bfd_socket *socket = bfd_find_socket(fast_path, session->peer.socket);
   if (!socket) return -ENOENT;
   bool ipv4 = bfd_is_ipv4(session->peer.to.ip);
   if (ipv4 != bfd_is_ipv4(socket->local.at.ip)) return -EAFNOSUPPORT;
@@ -170,7 +170,7 @@ static int place(struct bfd_reflex *reflex, struct bfd_session *session, const s
   session->scope = device[0] ? if_nametoindex(device) : 0;
   if (device[0] && session->scope == 0) return -ENODEV;
   if (!device[0] && is_link_local(session->peer.to.ip)) return -EADDRNOTAVAIL;
-  /* The kernel checks the device of the socket. For a VRF, packets name its member, so do not compare that. */
+  /* The kernel enforces the socket's device. In a VRF, packets carry the member interface, so do not compare that. */
   if (origin->device[0] && strcmp(origin->device, socket->local.device) != 0) session->peer.ifindex = session->scope;
   if (!origin->has_source) return 0;
   if (ipv4 != bfd_is_ipv4(origin->source)) return -EAFNOSUPPORT;
@@ -178,116 +178,118 @@ static int place(struct bfd_reflex *reflex, struct bfd_session *session, const s
   memcpy(local.at.ip, origin->source, sizeof local.at.ip);
   memcpy(session->source, origin->source, sizeof session->source);
   memcpy(local.device, device, strlen(device));
-  return bfd_bind_source(reflex, session, &local);
+  return bfd_bind_source(fast_path, session, &local);
 }
 
-int bfd_open_session(struct bfd_reflex *reflex, const struct bfd_peer *peer, const struct bfd_origin *origin) {
+int bfd_open_session(struct bfd_fast_path *fast_path, const struct bfd_peer *peer, const struct bfd_origin *origin) {
   struct bfd_session *session = calloc(1, sizeof *session);
   if (!session) return -ENOMEM;
-  *session = (struct bfd_session){.peer = *peer, .fd = -1, .send_at_ns = BFD_NEVER, .join_at_ns = BFD_NEVER};
-  session->watch.silent_at_ns = session->echo.watch.silent_at_ns = session->echo.send_at_ns = BFD_NEVER;
-  pthread_mutex_lock(&reflex->lock);
-  int result = place(reflex, session, origin);
+  *session = (struct bfd_session){.peer = *peer, .fd = -1, .send_at_ns = BFD_NEVER, .batch_at_ns = BFD_NEVER};
+  session->detect.expires_at_ns = session->echo.detect.expires_at_ns = session->echo.send_at_ns = BFD_NEVER;
+  pthread_mutex_lock(&fast_path->lock);
+  int result = set_origin(fast_path, session, origin);
   if (result == 0) {
-    result = session->id = ++reflex->last_id;
-    session->next = reflex->sessions;
-    reflex->sessions = session;
-    bfd_prepare_echo(reflex, session); /* without it, the peer's echoes are not sent back */
+    result = session->id = ++fast_path->last_id;
+    session->next = fast_path->sessions;
+    fast_path->sessions = session;
+    bfd_prepare_echo(fast_path, session); /* needed to loop back the peer's echo packets */
   }
-  pthread_mutex_unlock(&reflex->lock);
+  pthread_mutex_unlock(&fast_path->lock);
   if (result < 0) free(session);
   return result;
 }
 
-void bfd_close_session(struct bfd_reflex *reflex, int32_t id) {
-  pthread_mutex_lock(&reflex->lock);
-  struct bfd_session **at = &reflex->sessions;
+void bfd_close_session(struct bfd_fast_path *fast_path, int32_t id) {
+  pthread_mutex_lock(&fast_path->lock);
+  struct bfd_session **at = &fast_path->sessions;
   while (*at && (*at)->id != id) at = &(*at)->next;
   if (*at) free_session(at);
-  pthread_mutex_unlock(&reflex->lock);
+  pthread_mutex_unlock(&fast_path->lock);
 }
 
-static void apply(struct bfd_reflex *reflex, struct bfd_session *session, const struct bfd_orders *orders) {
+static void apply(struct bfd_fast_path *fast_path, struct bfd_session *session, const struct bfd_config *config) {
   uint64_t now = bfd_now_ns();
-  session->orders = orders->number;
-  session->interval_ns = orders->interval_ns;
-  session->detect_mult = orders->detect_mult;
-  session->packet_len = orders->packet_len;
-  session->expected_len = orders->expected_len;
-  if (orders->packet_len > 0) memcpy(session->packet, orders->packet, orders->packet_len);
-  if (orders->expected_len > 0) memcpy(session->expected, orders->expected, orders->expected_len);
-  session->watch.detect_ns = orders->detect_ns;
-  bfd_expect(&session->watch, now);
-  uint64_t next = now + bfd_turn_ns(orders->interval_ns, orders->detect_mult, bfd_random(&reflex->random));
-  session->join_at_ns = BFD_NEVER;
-  if (orders->packet_len == 0 || orders->interval_ns == 0)
+  session->generation = config->generation;
+  session->interval_ns = config->interval_ns;
+  session->detect_mult = config->detect_mult;
+  session->packet_len = config->packet_len;
+  session->expected_len = config->expected_len;
+  if (config->packet_len > 0) memcpy(session->packet, config->packet, config->packet_len);
+  if (config->expected_len > 0) memcpy(session->expected, config->expected, config->expected_len);
+  session->detect.detect_ns = config->detect_ns;
+  bfd_restart_timer(&session->detect, now);
+  uint64_t next = now + bfd_jitter_interval_ns(config->interval_ns, config->detect_mult,
+                                               bfd_random(&fast_path->random));
+  session->batch_at_ns = BFD_NEVER;
+  if (config->packet_len == 0 || config->interval_ns == 0)
     session->send_at_ns = BFD_NEVER;
-  else if (orders->now || next < session->send_at_ns)
+  else if (config->send_now || next < session->send_at_ns)
     session->send_at_ns = next;
-  if (orders->now && orders->packet_len > 0) bfd_transmit(reflex, session, session->packet, session->packet_len);
+  if (config->send_now && config->packet_len > 0)
+    bfd_transmit(fast_path, session, session->packet, session->packet_len);
 }
 
-int bfd_order(struct bfd_reflex *reflex, int32_t id, const struct bfd_orders *orders) {
-  if (orders->packet_len > BFD_MAX_BYTES || orders->expected_len > BFD_MAX_BYTES) return -EMSGSIZE;
-  pthread_mutex_lock(&reflex->lock);
-  bfd_notice_pause(reflex); /* this thread may run first after a pause, and is about to change the deadlines */
-  struct bfd_session *session = bfd_find_session(reflex, id);
-  if (session) apply(reflex, session, orders);
-  if (session) bfd_prepare_echo(reflex, session); /* the interface may be known by now */
-  bfd_set_alarm(reflex);
-  pthread_mutex_unlock(&reflex->lock);
+int bfd_configure(struct bfd_fast_path *fast_path, int32_t id, const struct bfd_config *config) {
+  if (config->packet_len > BFD_MAX_BYTES || config->expected_len > BFD_MAX_BYTES) return -EMSGSIZE;
+  pthread_mutex_lock(&fast_path->lock);
+  bfd_detect_pause(fast_path); /* this thread may resume first, and is about to change the deadlines */
+  struct bfd_session *session = bfd_find_session(fast_path, id);
+  if (session) apply(fast_path, session, config);
+  if (session) bfd_prepare_echo(fast_path, session); /* the interface may be known by now */
+  bfd_set_alarm(fast_path);
+  pthread_mutex_unlock(&fast_path->lock);
   return session ? 0 : -ENOENT;
 }
 
-int bfd_order_echo(struct bfd_reflex *reflex, int32_t id, const struct bfd_echo_orders *orders) {
-  pthread_mutex_lock(&reflex->lock);
-  bfd_notice_pause(reflex);
-  struct bfd_session *session = bfd_find_session(reflex, id);
+int bfd_configure_echo(struct bfd_fast_path *fast_path, int32_t id, const struct bfd_echo_config *config) {
+  pthread_mutex_lock(&fast_path->lock);
+  bfd_detect_pause(fast_path);
+  struct bfd_session *session = bfd_find_session(fast_path, id);
   int error = session ? 0 : -ENOENT;
   if (session) {
     struct bfd_echo *echo = &session->echo;
     uint64_t now = bfd_now_ns();
-    echo->orders = orders->number;
-    echo->interval_ns = orders->interval_ns;
-    if (orders->interval_ns) error = bfd_prepare_echo(reflex, session);
+    echo->generation = config->generation;
+    echo->interval_ns = config->interval_ns;
+    if (config->interval_ns) error = bfd_prepare_echo(fast_path, session);
     if (error != 0) echo->interval_ns = 0;
-    echo->watch.detect_ns = echo->interval_ns ? orders->detect_ns : 0;
-    bfd_expect(&echo->watch, now);
+    echo->detect.detect_ns = echo->interval_ns ? config->detect_ns : 0;
+    bfd_restart_timer(&echo->detect, now);
     echo->send_at_ns = echo->interval_ns ? now : BFD_NEVER;
   }
-  bfd_set_alarm(reflex);
-  pthread_mutex_unlock(&reflex->lock);
+  bfd_set_alarm(fast_path);
+  pthread_mutex_unlock(&fast_path->lock);
   return error;
 }
 
-int bfd_send(struct bfd_reflex *reflex, int32_t id, const uint8_t *bytes, size_t len) {
-  pthread_mutex_lock(&reflex->lock);
-  struct bfd_session *session = bfd_find_session(reflex, id);
-  int error = session ? bfd_transmit(reflex, session, bytes, len) : -ENOENT;
-  pthread_mutex_unlock(&reflex->lock);
+int bfd_send(struct bfd_fast_path *fast_path, int32_t id, const uint8_t *bytes, size_t len) {
+  pthread_mutex_lock(&fast_path->lock);
+  struct bfd_session *session = bfd_find_session(fast_path, id);
+  int error = session ? bfd_transmit(fast_path, session, bytes, len) : -ENOENT;
+  pthread_mutex_unlock(&fast_path->lock);
   return error;
 }
 
-void bfd_taken(struct bfd_reflex *reflex, const struct bfd_event *event) {
-  pthread_mutex_lock(&reflex->lock);
-  struct bfd_session *session = bfd_find_session(reflex, event->session);
-  if (event->kind == BFD_PACKET && event->session < 0) reflex->strangers_waiting--;
-  if (event->kind == BFD_PACKET && session) session->shares[bfd_knows_us(event->bytes)].waiting--;
-  if (event->kind == BFD_PAUSED) reflex->pause_waiting = false;
-  bfd_tell_pause(reflex);
-  pthread_mutex_unlock(&reflex->lock);
+void bfd_ack_event(struct bfd_fast_path *fast_path, const struct bfd_event *event) {
+  pthread_mutex_lock(&fast_path->lock);
+  struct bfd_session *session = bfd_find_session(fast_path, event->session);
+  if (event->kind == BFD_PACKET && event->session < 0) fast_path->unknown_pending--;
+  if (event->kind == BFD_PACKET && session) session->quotas[bfd_has_discriminator(event->bytes)].pending--;
+  if (event->kind == BFD_PAUSED) fast_path->pause_pending = false;
+  bfd_report_pause(fast_path);
+  pthread_mutex_unlock(&fast_path->lock);
 }
 
-void bfd_read(struct bfd_reflex *reflex, uint64_t counts[BFD_COUNTS]) {
-  pthread_mutex_lock(&reflex->lock);
-  memcpy(counts, reflex->counts, sizeof reflex->counts);
-  pthread_mutex_unlock(&reflex->lock);
+void bfd_read(struct bfd_fast_path *fast_path, uint64_t counts[BFD_COUNTS]) {
+  pthread_mutex_lock(&fast_path->lock);
+  memcpy(counts, fast_path->counts, sizeof fast_path->counts);
+  pthread_mutex_unlock(&fast_path->lock);
 }
 
-void bfd_read_session(struct bfd_reflex *reflex, int32_t id, uint64_t counts[BFD_SESSION_COUNTS]) {
-  pthread_mutex_lock(&reflex->lock);
-  const struct bfd_session *session = bfd_find_session(reflex, id);
+void bfd_read_session(struct bfd_fast_path *fast_path, int32_t id, uint64_t counts[BFD_SESSION_COUNTS]) {
+  pthread_mutex_lock(&fast_path->lock);
+  const struct bfd_session *session = bfd_find_session(fast_path, id);
   memset(counts, 0, sizeof session->counts);
   if (session) memcpy(counts, session->counts, sizeof session->counts);
-  pthread_mutex_unlock(&reflex->lock);
+  pthread_mutex_unlock(&fast_path->lock);
 }

@@ -1,119 +1,124 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * The BFD reflex: one thread that sends the packet of each session at its interval, accepts packets equal to the
- * expected one as a sign of life, and reports other packets and silence. It knows no policy, and no more of the
- * protocol than bfd.h. Every function may be called from one other thread (JavaScript's) at any time. Functions that
- * return int return 0 (or the number of the new object) or -errno.
+ * The BFD fast path: one thread that sends each session's packet at its interval, restarts the detection timer on
+ * packets that equal the expected one, and reports all other packets and timeouts. It has no policy and knows only as
+ * much of the protocol as bfd.h. One other thread (JavaScript's) may call any function at any time. Functions that
+ * return int return 0, the ID of the new object, or -errno.
  */
-#ifndef METALLB_BFD_REFLEX_H
-#define METALLB_BFD_REFLEX_H
+#ifndef METALLB_BFD_FAST_PATH_H
+#define METALLB_BFD_FAST_PATH_H
 
 #include "bfd.h"
 
-enum bfd_event_kind { BFD_PACKET, BFD_SILENCE, BFD_PAUSED, BFD_ECHO_SILENCE };
+enum bfd_event_kind { BFD_PACKET, BFD_DETECT_TIMEOUT, BFD_PAUSED, BFD_ECHO_TIMEOUT };
 
 struct bfd_event {
   enum bfd_event_kind kind;
-  int32_t socket;     /* packet */
-  int32_t session;    /* silences; packet: -1 if it belongs to no session */
-  uint32_t orders;    /* silences: number of the orders at that time */
-  uint64_t paused_ms; /* paused */
-  int32_t ttl;        /* packet, as all below: TTL on arrival, or -1 */
+  int32_t socket;      /* BFD_PACKET only */
+  int32_t session;     /* for BFD_PACKET, -1 if it matches no session */
+  uint32_t generation; /* timeouts: generation of the configuration in effect */
+  uint64_t paused_ms;  /* BFD_PAUSED only */
+  int32_t ttl;         /* received TTL, or -1; this and the fields below are for BFD_PACKET */
   struct bfd_address from;
   uint32_t len;
   uint8_t bytes[BFD_MAX_BYTES];
 };
 
-struct bfd_reflex;
+struct bfd_fast_path;
 typedef bool (*bfd_report)(void *context, const struct bfd_event *event);
 
 /*
- * Starts the thread. If it runs more than `late_ms` later than requested, that counts as a pause; 0 disables this.
- * `report` is called with the reflex locked, from either thread, so it must neither block nor call back. If it returns
- * false, silence and pauses are reported again.
+ * Starts the thread. A wakeup more than `late_ms` late is treated as a process pause; 0 disables this. `report` is
+ * called from either thread with the lock held, so it must not block or call back. If it returns false, timeouts and
+ * pauses are reported again later.
  */
-int bfd_open(struct bfd_reflex **out, uint32_t late_ms, bfd_report report, void *context);
+int bfd_open(struct bfd_fast_path **out, uint32_t late_ms, bfd_report report, void *context);
 
-/* Tells that the caller's thread is running and will call again within this time. If it is late, nothing is sent or
- * received until then, and that counts as a pause. 0: no limit. */
-void bfd_beat(struct bfd_reflex *reflex, uint32_t within_ms);
+/*
+ * Resets the watchdog: the caller promises to call again within `within_ms` (0 for no limit). If it is late, nothing is
+ * sent or received until it does, and the delay is treated as a pause.
+ */
+void bfd_heartbeat(struct bfd_fast_path *fast_path, uint32_t within_ms);
 
-/* Stops the thread, closes every socket and frees the reflex. Nothing is sent after this returns. */
-void bfd_close(struct bfd_reflex *reflex);
+/* Stops the thread, closes every socket and frees the fast path. Nothing is sent after this returns. */
+void bfd_close(struct bfd_fast_path *fast_path);
 
 struct bfd_local {
   struct bfd_address at;
   int ttl;
-  char device[BFD_DEVICE_BYTES]; /* an interface or VRF; empty: any */
+  char device[BFD_DEVICE_BYTES]; /* interface or VRF; empty for any */
 };
 
-/* Binds a UDP socket of the address's family (::ffff:0:0/96 is IPv4). Returns its number or -errno. */
-int bfd_open_socket(struct bfd_reflex *reflex, const struct bfd_local *local);
-/* Also closes its sessions. */
-void bfd_close_socket(struct bfd_reflex *reflex, int32_t socket);
+/* Binds a UDP socket of the address's family (::ffff:0:0/96 is IPv4). Returns its ID or -errno. */
+int bfd_open_socket(struct bfd_fast_path *fast_path, const struct bfd_local *local);
+/* Closes a socket and its sessions. */
+void bfd_close_socket(struct bfd_fast_path *fast_path, int32_t socket);
 
 /* The source of a session's packets. */
 struct bfd_origin {
-  bool has_source; /* its own socket, bound to `source` */
+  bool has_source; /* use a dedicated socket bound to `source` */
   uint8_t source[16];
-  char device[BFD_DEVICE_BYTES]; /* the only device, in both directions; empty: any */
+  char device[BFD_DEVICE_BYTES]; /* restricts both directions to this device; empty for any */
 };
 
-/* Returns the session's number or -errno. It sends and expects nothing before the first orders. */
-int bfd_open_session(struct bfd_reflex *reflex, const struct bfd_peer *peer, const struct bfd_origin *origin);
-void bfd_close_session(struct bfd_reflex *reflex, int32_t session);
+/* Creates a session and returns its ID or -errno. The session is idle until `bfd_configure` is called. */
+int bfd_open_session(struct bfd_fast_path *fast_path, const struct bfd_peer *peer, const struct bfd_origin *origin);
+void bfd_close_session(struct bfd_fast_path *fast_path, int32_t session);
 
-/* Whether an interface of the session or its socket was deleted. A new one of that name is not used. */
-bool bfd_is_cut_off(struct bfd_reflex *reflex, int32_t session);
+/* Returns whether the interface of the session or its socket was deleted. A new one with the same name is not used. */
+bool bfd_is_interface_deleted(struct bfd_fast_path *fast_path, int32_t session);
 
-struct bfd_orders {
-  uint32_t number;
-  const uint8_t *packet; /* no bytes: nothing is sent */
+struct bfd_config {
+  uint32_t generation;
+  const uint8_t *packet; /* empty to send nothing */
   size_t packet_len;
-  uint64_t interval_ns; /* before jitter; 0: nothing is sent by itself */
+  uint64_t interval_ns; /* before jitter; 0 disables periodic transmission */
   uint32_t detect_mult;
-  const uint8_t *expected; /* no bytes: every packet is reported */
+  const uint8_t *expected; /* empty to report every packet */
   size_t expected_len;
-  uint64_t detect_ns; /* 0: silence is not reported */
-  bool now;           /* send before this returns; otherwise when the old or new interval ends */
+  uint64_t detect_ns; /* 0 disables the detection timer */
+  bool send_now;      /* send before returning, instead of when the old or new interval ends */
 };
 
-int bfd_order(struct bfd_reflex *reflex, int32_t session, const struct bfd_orders *orders);
+int bfd_configure(struct bfd_fast_path *fast_path, int32_t session, const struct bfd_config *config);
 
-struct bfd_echo_orders {
-  uint32_t number;
-  uint64_t interval_ns; /* before jitter; 0: no echoes */
+struct bfd_echo_config {
+  uint32_t generation;
+  uint64_t interval_ns; /* before jitter; 0 disables echo */
   uint64_t detect_ns;
 };
 
-/* After an error, no echoes are sent. */
-int bfd_order_echo(struct bfd_reflex *reflex, int32_t session, const struct bfd_echo_orders *orders);
+/* Configures the echo function of a session. On error, echo is disabled. */
+int bfd_configure_echo(struct bfd_fast_path *fast_path, int32_t session, const struct bfd_echo_config *config);
 
-/* Returns a descriptor that no session needs, or -1. The caller closes it, which takes milliseconds. */
-int bfd_unused(struct bfd_reflex *reflex);
+/* Returns a descriptor that no session needs, or -1. The caller must close it, which takes milliseconds. */
+int bfd_take_unused_fd(struct bfd_fast_path *fast_path);
 
-/* Sends another packet in addition to the schedule. */
-int bfd_send(struct bfd_reflex *reflex, int32_t session, const uint8_t *bytes, size_t len);
+/* Sends one packet outside the schedule. */
+int bfd_send(struct bfd_fast_path *fast_path, int32_t session, const uint8_t *bytes, size_t len);
 
-/* Tells that an event from `report` was processed, which makes room for another. */
-void bfd_taken(struct bfd_reflex *reflex, const struct bfd_event *event);
+/* Acknowledges an event from `report`, which releases its slot in the quota. */
+void bfd_ack_event(struct bfd_fast_path *fast_path, const struct bfd_event *event);
 
 enum bfd_count {
   BFD_SENT,
-  BFD_UNSENT,
+  BFD_SEND_ERRORS,
   BFD_ACCEPTED,
-  BFD_TOLD,
-  BFD_UNPROVEN,
+  BFD_REPORTED,
+  BFD_AUTH_FAILED,
   BFD_TTL,
   BFD_FLOOD,
   BFD_OVERSIZED,
   BFD_INTERFACE,
   BFD_COUNTS
 };
-void bfd_read(struct bfd_reflex *reflex, uint64_t counts[BFD_COUNTS]);
+void bfd_read(struct bfd_fast_path *fast_path, uint64_t counts[BFD_COUNTS]);
 
-/* Per session: control packets in and out, own echoes back and sent, echoes of the other side returned. */
+/*
+ * Per-session counters: control packets received and sent, our echo packets returned and sent, and the peer's echo
+ * packets looped back.
+ */
 enum bfd_session_count { BFD_CONTROL_IN, BFD_CONTROL_OUT, BFD_ECHO_IN, BFD_ECHO_OUT, BFD_LOOPED, BFD_SESSION_COUNTS };
-void bfd_read_session(struct bfd_reflex *reflex, int32_t session, uint64_t counts[BFD_SESSION_COUNTS]);
+void bfd_read_session(struct bfd_fast_path *fast_path, int32_t session, uint64_t counts[BFD_SESSION_COUNTS]);
 
 #endif

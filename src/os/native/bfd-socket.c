@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/* The UDP sockets of the reflex: binds them, and sends and receives datagrams with their control data. */
+/* UDP sockets of the BFD fast path: binding, and sending and receiving datagrams with ancillary data. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <linux/filter.h>
@@ -13,7 +13,7 @@
 
 #include "bfd-fast-path-state.h"
 
-#define NETWORK_CONTROL 0xc0 /* DSCP CS6: network control has priority */
+#define NETWORK_CONTROL 0xc0 /* DSCP CS6 (network control) */
 #define FIRST_PORT 49152     /* RFC 5881 §4: range of source ports */
 #define PORTS 16384
 
@@ -72,7 +72,7 @@ static bool set_device(int fd, const char *device) {
   return device[0] == 0 || setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, device, (socklen_t)strlen(device)) == 0;
 }
 
-/* About 500 packets, if net.core.rmem_max allows: a burst must not displace those that keep sessions up. */
+/* Holds about 500 packets if net.core.rmem_max allows, so that a burst does not displace those of live sessions. */
 static const int RECEIVE_BYTES = 1 << 20;
 
 static int open_udp(const struct bfd_local *local) {
@@ -100,24 +100,24 @@ int bfd_bind_udp(const struct bfd_local *local) {
   return error;
 }
 
-static bool port_taken(const struct bfd_reflex *reflex, uint16_t port) {
-  const struct bfd_session *session = reflex->sessions;
+static bool is_port_in_use(const struct bfd_fast_path *fast_path, uint16_t port) {
+  const struct bfd_session *session = fast_path->sessions;
   while (session && session->port != port) session = session->next;
   return session != NULL;
 }
 
-int bfd_bind_source(struct bfd_reflex *reflex, struct bfd_session *session, const struct bfd_local *local) {
-  /* This socket only sends. Whatever arrives there must not fill the kernel's memory. */
-  struct sock_filter refuse = BPF_STMT(BPF_RET | BPF_K, 0);
-  struct sock_fprog filter = {.len = 1, .filter = &refuse};
+int bfd_bind_source(struct bfd_fast_path *fast_path, struct bfd_session *session, const struct bfd_local *local) {
+  /* This socket only sends, so drop all input instead of letting it fill kernel memory. */
+  struct sock_filter drop_all = BPF_STMT(BPF_RET | BPF_K, 0);
+  struct sock_fprog filter = {.len = 1, .filter = &drop_all};
   struct bfd_local at = *local;
   int fd = open_udp(&at);
   if (fd < 0) return fd;
   int error = setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) == 0 ? -EADDRINUSE : -errno;
-  uint32_t start = (uint32_t)bfd_random(&reflex->random) % PORTS;
+  uint32_t start = (uint32_t)bfd_random(&fast_path->random) % PORTS;
   for (uint32_t i = 0; i < PORTS && error == -EADDRINUSE; i++) {
     at.at.port = (uint16_t)(FIRST_PORT + (start + i) % PORTS);
-    if (!port_taken(reflex, at.at.port)) error = bind_to(fd, &at);
+    if (!is_port_in_use(fast_path, at.at.port)) error = bind_to(fd, &at);
   }
   if (error != 0) return close(fd), error;
   session->fd = fd;
@@ -131,26 +131,26 @@ static bool has_lost_device(int fd) {
   return getsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, &len) != 0 && errno == ENODEV;
 }
 
-bool bfd_is_cut_off(struct bfd_reflex *reflex, int32_t id) {
-  pthread_mutex_lock(&reflex->lock);
-  const struct bfd_session *session = bfd_find_session(reflex, id);
-  const struct bfd_socket *socket = session ? bfd_find_socket(reflex, session->peer.socket) : NULL;
+bool bfd_is_interface_deleted(struct bfd_fast_path *fast_path, int32_t id) {
+  pthread_mutex_lock(&fast_path->lock);
+  const struct bfd_session *session = bfd_find_session(fast_path, id);
+  const struct bfd_socket *socket = session ? bfd_find_socket(fast_path, session->peer.socket) : NULL;
   bool result = false;
   if (socket) {
     struct ifreq name = {.ifr_ifindex = (int)session->scope};
     bool is_gone = session->scope != 0 && ioctl(socket->fd, SIOCGIFNAME, &name) != 0 && errno == ENODEV;
     result = is_gone || has_lost_device(socket->fd);
   }
-  pthread_mutex_unlock(&reflex->lock);
+  pthread_mutex_unlock(&fast_path->lock);
   return result;
 }
 
-int bfd_add_socket(struct bfd_reflex *reflex, struct bfd_socket *socket) {
-  socket->id = ++reflex->last_id;
+int bfd_add_socket(struct bfd_fast_path *fast_path, struct bfd_socket *socket) {
+  socket->id = ++fast_path->last_id;
   struct epoll_event event = {.events = EPOLLIN, .data.u64 = (uint64_t)socket->id};
-  if (epoll_ctl(reflex->epoll, EPOLL_CTL_ADD, socket->fd, &event) != 0) return -errno;
-  socket->next = reflex->sockets;
-  reflex->sockets = socket;
+  if (epoll_ctl(fast_path->epoll, EPOLL_CTL_ADD, socket->fd, &event) != 0) return -errno;
+  socket->next = fast_path->sockets;
+  fast_path->sockets = socket;
   return 0;
 }
 
@@ -175,7 +175,7 @@ static void read_control(struct msghdr *message, struct bfd_arrival *arrival) {
   }
 }
 
-int bfd_receive(struct bfd_reflex *reflex, const struct bfd_socket *socket, uint8_t *bytes,
+int bfd_receive(struct bfd_fast_path *fast_path, const struct bfd_socket *socket, uint8_t *bytes,
                 struct bfd_arrival *arrival) {
   _Alignas(struct cmsghdr) uint8_t control[CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(struct in6_pktinfo))];
   struct sockaddr_storage source = {0};
@@ -184,9 +184,9 @@ int bfd_receive(struct bfd_reflex *reflex, const struct bfd_socket *socket, uint
   message.msg_control = control;
   message.msg_controllen = sizeof control;
   ssize_t len = recvmsg(socket->fd, &message, MSG_DONTWAIT);
-  if (len < 0) return errno == EAGAIN || errno == EWOULDBLOCK ? -1 : 0; /* clears the error of a link that went down */
+  if (len < 0) return errno == EAGAIN || errno == EWOULDBLOCK ? -1 : 0; /* the read clears a link-down error */
   if (message.msg_flags & MSG_TRUNC) {
-    reflex->counts[BFD_OVERSIZED]++;
+    fast_path->counts[BFD_OVERSIZED]++;
     return 0;
   }
   *arrival = (struct bfd_arrival){.socket = socket->id, .ttl = -1, .bytes = bytes, .len = (size_t)len};
@@ -220,7 +220,7 @@ static void write_control(struct msghdr *message, const struct bfd_route *route)
   memcpy(ttl, &route->ttl, sizeof route->ttl);
 }
 
-int bfd_send_by(int fd, const struct bfd_route *route, const uint8_t *bytes, size_t len) {
+int bfd_send_to(int fd, const struct bfd_route *route, const uint8_t *bytes, size_t len) {
   _Alignas(struct cmsghdr) uint8_t control[CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(struct in6_pktinfo))] = {0};
   struct sockaddr_storage to;
   struct iovec part = {(void *)bytes, len};
@@ -229,7 +229,7 @@ int bfd_send_by(int fd, const struct bfd_route *route, const uint8_t *bytes, siz
   if (route->ifindex || route->ttl) write_control(&message, route);
   if (message.msg_controllen == 0) message.msg_control = NULL;
   int error = 0;
-  /* Try again once after an error that an earlier packet left on the socket; the first try has cleared it. */
+  /* Retry once: the first attempt may only have cleared an error that an earlier packet left on the socket. */
   for (int i = 0; i < 2; i++) {
     error = sendmsg(fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
     if (error != -EINTR && error != -ECONNREFUSED) break;
@@ -237,30 +237,33 @@ int bfd_send_by(int fd, const struct bfd_route *route, const uint8_t *bytes, siz
   return error;
 }
 
-/* Returns the time, but never the same value twice. So the numbers grow over all sessions between two speakers. */
-static uint64_t next_number(struct bfd_reflex *reflex) {
+/*
+ * Returns a strictly increasing timestamp, so that sequence numbers increase across all sessions between two speakers.
+ */
+static uint64_t next_sequence(struct bfd_fast_path *fast_path) {
   uint64_t now = bfd_now_ns();
-  reflex->last_number = now > reflex->last_number ? now : reflex->last_number + 1;
-  return reflex->last_number;
+  fast_path->last_sequence = now > fast_path->last_sequence ? now : fast_path->last_sequence + 1;
+  return fast_path->last_sequence;
 }
 
-int bfd_transmit(struct bfd_reflex *reflex, struct bfd_session *session, const uint8_t *bytes, size_t len) {
-  const struct bfd_socket *socket = session->fd < 0 ? bfd_find_socket(reflex, session->peer.socket) : NULL;
+int bfd_transmit(struct bfd_fast_path *fast_path, struct bfd_session *session, const uint8_t *bytes, size_t len) {
+  const struct bfd_socket *socket = session->fd < 0 ? bfd_find_socket(fast_path, session->peer.socket) : NULL;
   if (session->fd < 0 && !socket) return -ENOENT;
-  uint8_t sealed[BFD_MAX_BYTES];
-  if (session->peer.seal.is_used) {
-    if (len > sizeof sealed - BFD_SEAL_BYTES) return -EMSGSIZE;
-    memcpy(sealed, bytes, len);
-    bytes = sealed;
-    len = bfd_put_seal(&session->peer.seal, next_number(reflex), sealed, len);
+  uint8_t signed_packet[BFD_MAX_BYTES];
+  if (session->peer.auth.is_enabled) {
+    if (len > sizeof signed_packet - BFD_AUTH_BYTES) return -EMSGSIZE;
+    memcpy(signed_packet, bytes, len);
+    bytes = signed_packet;
+    len = bfd_auth_sign(&session->peer.auth, next_sequence(fast_path), signed_packet, len);
   }
   struct bfd_route route = {.to = session->peer.to, .scope = session->scope};
-  if (socket) { /* its own socket knows both */
+  if (socket) { /* a dedicated socket is already bound to both */
     route.ifindex = session->scope;
     memcpy(route.source, socket->local.at.ip, sizeof route.source);
   }
-  int error = bfd_send_by(socket ? socket->fd : session->fd, &route, bytes, len);
+  int error = bfd_send_to(socket ? socket->fd : session->fd, &route, bytes, len);
   if (error == 0) session->counts[BFD_CONTROL_OUT]++;
-  reflex->counts[error == 0 ? BFD_SENT : BFD_UNSENT]++; /* full queue, no route, link down: the next one may succeed */
+  /* Errors (full queue, no route, link down) are transient. */
+  fast_path->counts[error == 0 ? BFD_SENT : BFD_SEND_ERRORS]++;
   return error;
 }

@@ -5,13 +5,13 @@
 
 #define YOUR_DISCRIMINATOR 8
 #define SECOND_NS 1000000000ull
-#define SHORTEST_NS 1000000ull /* a shorter one would keep the thread busy */
+#define MIN_INTERVAL_NS 1000000ull /* shorter intervals would keep the thread busy */
 
 static uint32_t read32(const uint8_t *at) {
   return (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3];
 }
 
-bool bfd_is_for(const struct bfd_peer *peer, const struct bfd_arrival *arrival) {
+bool bfd_matches_peer(const struct bfd_peer *peer, const struct bfd_arrival *arrival) {
   if (arrival->socket != peer->socket || memcmp(arrival->from.ip, peer->to.ip, sizeof peer->to.ip) != 0) return false;
   if (peer->remote_port >= 0 && arrival->from.port != peer->remote_port) return false;
   if (arrival->len < YOUR_DISCRIMINATOR + 4) return false;
@@ -19,11 +19,11 @@ bool bfd_is_for(const struct bfd_peer *peer, const struct bfd_arrival *arrival) 
   return discriminator == 0 || discriminator == peer->discriminator;
 }
 
-bool bfd_knows_us(const uint8_t *bytes) {
+bool bfd_has_discriminator(const uint8_t *bytes) {
   return read32(bytes + YOUR_DISCRIMINATOR) != 0;
 }
 
-bool bfd_is_by(const struct bfd_peer *peer, uint32_t ifindex) {
+bool bfd_matches_interface(const struct bfd_peer *peer, uint32_t ifindex) {
   return peer->ifindex == 0 || peer->ifindex == ifindex;
 }
 
@@ -39,30 +39,30 @@ uint64_t bfd_random(uint64_t *state) {
 }
 
 uint64_t bfd_slack_ns(uint64_t interval_ns) {
-  return interval_ns >= 16 * BFD_REST_NS ? BFD_REST_NS : 0;
+  return interval_ns >= 16 * BFD_BATCH_DELAY_NS ? BFD_BATCH_DELAY_NS : 0;
 }
 
-uint64_t bfd_turn_ns(uint64_t interval_ns, uint32_t detect_mult, uint64_t random) {
+uint64_t bfd_jitter_interval_ns(uint64_t interval_ns, uint32_t detect_mult, uint64_t random) {
   uint64_t slack = bfd_slack_ns(interval_ns);
-  uint64_t most_cut = interval_ns / 4 - slack;
-  uint64_t least_cut = (detect_mult == 1 ? interval_ns / 10 + 1 : 0) + slack;
-  uint64_t span = most_cut > least_cut ? most_cut - least_cut : 0;
-  uint64_t cut = least_cut + random % (span + 1);
-  return interval_ns > SHORTEST_NS + cut ? interval_ns - cut : SHORTEST_NS;
+  uint64_t max_cut = interval_ns / 4 - slack;
+  uint64_t min_cut = (detect_mult == 1 ? interval_ns / 10 + 1 : 0) + slack;
+  uint64_t span = max_cut > min_cut ? max_cut - min_cut : 0;
+  uint64_t cut = min_cut + random % (span + 1);
+  return interval_ns > MIN_INTERVAL_NS + cut ? interval_ns - cut : MIN_INTERVAL_NS;
 }
 
-bool bfd_within(struct bfd_window *window, uint32_t limit, uint64_t now_ns) {
+bool bfd_allow(struct bfd_window *window, uint32_t limit, uint64_t now_ns) {
   if (window->count == 0 || now_ns - window->since_ns >= SECOND_NS) *window = (struct bfd_window){.since_ns = now_ns};
   if (window->count >= limit) return false;
   window->count++;
   return true;
 }
 
-bool bfd_stranger_within(struct bfd_strangers *strangers, const struct bfd_address *from, uint64_t now_ns) {
-  uint64_t hash = strangers->secret;
+bool bfd_allow_source(struct bfd_source_limiter *unknown_peers, const struct bfd_address *from, uint64_t now_ns) {
+  uint64_t hash = unknown_peers->secret;
   for (size_t i = 0; i < sizeof from->ip; i++) hash = (hash ^ from->ip[i]) * 0x100000001b3ull;
-  struct bfd_window *slot = &strangers->slots[hash >> 56];
-  /* Check its own limit first, so that a source above it does not use up the common limit. */
-  return bfd_within(slot, BFD_TOLD_PER_SECOND, now_ns) &&
-         bfd_within(&strangers->all, BFD_STRANGERS_PER_SECOND, now_ns);
+  struct bfd_window *slot = &unknown_peers->slots[hash >> 56];
+  /* Check the per-source limit first, so that one source cannot exhaust the global limit. */
+  return bfd_allow(slot, BFD_REPORTS_PER_SECOND, now_ns) &&
+         bfd_allow(&unknown_peers->all, BFD_UNKNOWN_PER_SECOND, now_ns);
 }

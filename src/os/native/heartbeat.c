@@ -4,7 +4,7 @@
 
 #include <time.h>
 
-/* The clock of JavaScript's timers, which stops while the machine sleeps. */
+/* Reads the clock of JavaScript's timers, which stops during suspend. */
 static uint64_t now_ns(void) {
   struct timespec now;
   clock_gettime(CLOCK_MONOTONIC, &now);
@@ -18,7 +18,7 @@ void heartbeat_init(struct heartbeat *heartbeat) {
 
 void heartbeat_destroy(struct heartbeat *heartbeat) { pthread_cond_destroy(&heartbeat->again); }
 
-void heartbeat_beat(struct heartbeat *heartbeat, uint32_t within_ms) {
+void heartbeat_reset(struct heartbeat *heartbeat, uint32_t within_ms) {
   heartbeat->last_ns = now_ns();
   heartbeat->within_ns = (uint64_t)within_ms * 1000000;
   pthread_cond_signal(&heartbeat->again);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * A reflex acts for the thread that makes the decisions, which is JavaScript's. While that thread hangs (an endless
- * loop, a disk that does not answer), the reflex stops, too, so that other nodes consider this one dead and take over.
+ * Watchdog of the JavaScript thread, which makes the decisions that a fast path executes. While that thread hangs (an
+ * endless loop, a stalled disk), the fast path also stops, so that other nodes declare this one dead and take over.
  */
 #ifndef METALLB_HEARTBEAT_H
 #define METALLB_HEARTBEAT_H
@@ -11,20 +11,23 @@
 
 struct heartbeat {
   uint64_t last_ns;
-  uint64_t within_ns; /* until the next one; 0: no limit */
+  uint64_t within_ns; /* maximum time until the next heartbeat; 0 for no limit */
   pthread_cond_t again;
 };
 
 void heartbeat_init(struct heartbeat *heartbeat);
 void heartbeat_destroy(struct heartbeat *heartbeat);
 
-/* These need the lock of the reflex. The deciding thread runs, and will beat again within a time; 0: no limit. */
-void heartbeat_beat(struct heartbeat *heartbeat, uint32_t within_ms);
+/*
+ * Records a heartbeat and expects the next within `within_ms` (0 for no limit). This and the functions below require
+ * the fast path's lock.
+ */
+void heartbeat_reset(struct heartbeat *heartbeat, uint32_t within_ms);
 
-/* Returns the nanoseconds since the last beat if the next one is overdue, otherwise 0. */
+/* Returns the nanoseconds since the last heartbeat if the next one is overdue, otherwise 0. */
 uint64_t heartbeat_overdue(const struct heartbeat *heartbeat);
 
-/* Returns at the next beat, or immediately if none is overdue. Releases the lock while it waits. */
+/* Blocks while a heartbeat is overdue, releasing the lock meanwhile. */
 void heartbeat_await(struct heartbeat *heartbeat, pthread_mutex_t *lock);
 
 #endif

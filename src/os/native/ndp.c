@@ -11,16 +11,18 @@ enum { FLAG_SOLICITED = 0x40, FLAG_OVERRIDE = 0x20, MULTICAST = 0xff, OPTION_UNI
 static const uint8_t UNSPECIFIED[16] = {0};
 static const uint8_t ALL_NODES[16] = {0xff, 0x02, [15] = 1};
 static const uint8_t ALL_NODES_MAC[6] = {0x33, 0x33, 0, 0, 0, 1};
-/* An address's solicited-node group has these bytes and the last three of the address (RFC 4291 §2.7.1). */
+/* A solicited-node group is this prefix plus the last three bytes of the address (RFC 4291 §2.7.1). */
 static const uint8_t GROUP[13] = {0xff, 0x02, [11] = 1, 0xff};
 static const uint8_t GROUP_MAC[3] = {0x33, 0x33, 0xff};
 /* EtherType, version 6 without class and flow, 32 bytes of ICMPv6, hop limit 255. */
-static const uint8_t HEADER[10] = {0x86, 0xdd, 0x60, 0, 0, 0, 0, NDP_ANSWER_BYTES - TYPE, ICMPV6, 255};
+static const uint8_t HEADER[10] = {0x86, 0xdd, 0x60, 0, 0, 0, 0, NDP_REPLY_BYTES - TYPE, ICMPV6, 255};
 
 static uint16_t read16(const uint8_t *at) { return (uint16_t)(at[0] << 8 | at[1]); }
 
-/* One's complement sum (RFC 1071) of ICMPv6 and its pseudo-header (RFC 8200 §8.1): 0xffff if the checksum is right. At
- * most 2¹⁵ words, so 32 bits are enough. */
+/*
+ * Returns the one's complement sum (RFC 1071) of an ICMPv6 message and its pseudo-header (RFC 8200 §8.1), which is
+ * 0xffff if the checksum is valid. There are at most 2¹⁵ words, so 32 bits cannot overflow.
+ */
 static uint16_t sum(const uint8_t *bytes, size_t length) {
   uint32_t total = (uint32_t)length + ICMPV6;
   for (size_t at = IP_SRC; at < TYPE; at += 2) total += read16(bytes + at);
@@ -30,14 +32,14 @@ static uint16_t sum(const uint8_t *bytes, size_t length) {
   return (uint16_t)total;
 }
 
-/* Finds the first option of a type with an Ethernet address. Each step advances by at least 8 bytes, or ends. */
+/* Finds the first link-layer address option of a type. Terminates because each step advances by at least 8 bytes. */
 static long read_options(const uint8_t *at, const uint8_t *end, uint8_t type, const uint8_t **mac) {
   *mac = NULL;
   while (at < end) {
     size_t left = (size_t)(end - at);
     if (left < OPTION_UNIT || at[1] == 0 || at[1] * (size_t)OPTION_UNIT > left) return -DROP_OPTION;
     if (at[0] == type && !*mac) {
-      if (at[1] != 1 || (at[2] & 1) != 0) return -DROP_OPTION; /* 6 bytes, and not the address of a group */
+      if (at[1] != 1 || (at[2] & 1) != 0) return -DROP_OPTION; /* must be a 6-byte unicast address */
       *mac = at + 2;
     }
     at += at[1] * (size_t)OPTION_UNIT;
@@ -45,8 +47,10 @@ static long read_options(const uint8_t *at, const uint8_t *end, uint8_t type, co
   return 0;
 }
 
-/* The checks of RFC 4861 §7.1 for both messages. Returns 0, with the MAC in the option or NULL, or a negative drop.
- * Bytes behind the packet are padding. */
+/*
+ * Validates a solicitation or advertisement (RFC 4861 §7.1). Returns 0 and sets `mac` to the link-layer address option
+ * or NULL, or returns a negative neighbor_drop. Trailing bytes are padding.
+ */
 static long parse(const struct neighbor_frame *frame, const uint8_t **mac) {
   const uint8_t *bytes = frame->bytes;
   if (frame->len < OPTIONS || memcmp(bytes + ETH_TYPE, HEADER, 2) != 0) return -DROP_MALFORMED;
@@ -61,70 +65,76 @@ static long parse(const struct neighbor_frame *frame, const uint8_t **mac) {
   return read_options(bytes + OPTIONS, bytes + TYPE + length, wanted, mac);
 }
 
-static bool from_nobody(const uint8_t *bytes) { return memcmp(bytes + IP_SRC, UNSPECIFIED, 16) == 0; }
+static bool has_unspecified_source(const uint8_t *bytes) { return memcmp(bytes + IP_SRC, UNSPECIFIED, 16) == 0; }
 
-/* Whether the sender is impossible: a group, or an unspecified address with a link-layer address (§7.1.1). */
-static bool is_impossible(const uint8_t *asked, const uint8_t *mac) {
-  return asked[IP_SRC] == MULTICAST || (asked[ETH_SRC] & 1) != 0 || (from_nobody(asked) && mac);
+/* Returns whether the source is invalid: multicast, or unspecified with a link-layer address (RFC 4861 §7.1.1). */
+static bool has_invalid_source(const uint8_t *request, const uint8_t *mac) {
+  return request[IP_SRC] == MULTICAST || (request[ETH_SRC] & 1) != 0 || (has_unspecified_source(request) && mac);
 }
 
-static bool to_group(const uint8_t *bytes) {
+static bool is_to_solicited_node_group(const uint8_t *bytes) {
   return memcmp(bytes + IP_DST, GROUP, 13) == 0 && memcmp(bytes + IP_DST + 13, bytes + TARGET + 13, 3) == 0;
 }
 
-/* Whether both headers address us or the target's group. Access points may send a group message to our MAC alone. Only
- * a sender with an address may ask the target itself (§7.1.1). */
-static bool to_us(const uint8_t *bytes, const uint8_t *mac) {
-  bool group = to_group(bytes);
-  if (!group && (from_nobody(bytes) || memcmp(bytes + IP_DST, bytes + TARGET, 16) != 0)) return false;
+/*
+ * Returns whether the Ethernet and IPv6 headers address us or the target's solicited-node group. Access points may
+ * convert multicast to our unicast MAC. Only a sender with an address may solicit the target directly (§7.1.1).
+ */
+static bool is_addressed_to_us(const uint8_t *bytes, const uint8_t *mac) {
+  bool group = is_to_solicited_node_group(bytes);
+  if (!group && (has_unspecified_source(bytes) || memcmp(bytes + IP_DST, bytes + TARGET, 16) != 0)) return false;
   if (memcmp(bytes + ETH_DST, mac, 6) == 0) return true;
-  return group && memcmp(bytes + ETH_DST, GROUP_MAC, 3) == 0 && memcmp(bytes + ETH_DST + 3, bytes + TARGET + 13, 3) == 0;
+  return group && memcmp(bytes + ETH_DST, GROUP_MAC, 3) == 0 &&
+      memcmp(bytes + ETH_DST + 3, bytes + TARGET + 13, 3) == 0;
 }
 
-/* Answers the sender; or all nodes, if the sender is about to take the address (§7.2.4). The source is the address
- * itself, as in the kernel's answers. */
-static void write_advertisement(uint8_t *out, const uint8_t *asked, const uint8_t *mac, const uint8_t *to) {
-  bool probe = from_nobody(asked);
+/*
+ * Writes an advertisement to the sender, or to all nodes if the sender performs duplicate address detection (§7.2.4).
+ * The source is the target address, as in the kernel's advertisements.
+ */
+static void write_advertisement(uint8_t *out, const uint8_t *request, const uint8_t *mac, const uint8_t *to) {
+  bool probe = has_unspecified_source(request);
   memcpy(out + ETH_DST, probe ? ALL_NODES_MAC : to, 6);
   memcpy(out + ETH_SRC, mac, 6);
   memcpy(out + ETH_TYPE, HEADER, sizeof HEADER);
-  memcpy(out + IP_SRC, asked + TARGET, 16);
-  memcpy(out + IP_DST, probe ? ALL_NODES : asked + IP_SRC, 16);
+  memcpy(out + IP_SRC, request + TARGET, 16);
+  memcpy(out + IP_DST, probe ? ALL_NODES : request + IP_SRC, 16);
   memset(out + TYPE, 0, TARGET - TYPE);
   out[TYPE] = ADVERTISEMENT;
   out[FLAGS] = probe ? FLAG_OVERRIDE : FLAG_SOLICITED | FLAG_OVERRIDE;
-  memcpy(out + TARGET, asked + TARGET, 16);
+  memcpy(out + TARGET, request + TARGET, 16);
   out[OPTIONS] = TARGET_ADDRESS;
   out[OPTIONS + 1] = 1;
   memcpy(out + OPTIONS + 2, mac, 6);
-  uint16_t checksum = (uint16_t)~sum(out, NDP_ANSWER_BYTES - TYPE);
+  uint16_t checksum = (uint16_t)~sum(out, NDP_REPLY_BYTES - TYPE);
   out[CHECKSUM] = (uint8_t)(checksum >> 8);
   out[CHECKSUM + 1] = (uint8_t)checksum;
 }
 
-long ndp_answer(const struct neighbor_table *table, const struct neighbor_port *port,
-                const struct neighbor_frame *frame, uint8_t *out) {
+long ndp_build_reply(const struct neighbor_table *table, const struct neighbor_interface *interface,
+                     const struct neighbor_frame *frame, uint8_t *out) {
   const uint8_t *bytes = frame->bytes;
   const uint8_t *mac = NULL;
   long malformed = parse(frame, &mac);
   if (malformed != 0) return malformed;
   if (bytes[TYPE] != SOLICITATION) return -DROP_OPERATION;
-  if (is_impossible(bytes, mac)) return -DROP_SOURCE;
-  if (!to_us(bytes, port->mac)) return -DROP_DESTINATION;
-  if (frame->other_host) return -DROP_MALFORMED; /* our MAC address, but not for us: it belongs to a VLAN */
-  long index = neighbor_find_on(table, bytes + TARGET, port->ifindex);
-  if (index >= 0) write_advertisement(out, bytes, port->mac, mac ? mac : bytes + ETH_SRC);
+  if (has_invalid_source(bytes, mac)) return -DROP_SOURCE;
+  if (!is_addressed_to_us(bytes, interface->mac)) return -DROP_DESTINATION;
+  if (frame->other_host) return -DROP_MALFORMED; /* our MAC address, but tagged for a VLAN */
+  long index = neighbor_find_on(table, bytes + TARGET, interface->ifindex);
+  if (index >= 0) write_advertisement(out, bytes, interface->mac, mac ? mac : bytes + ETH_SRC);
   return index;
 }
 
-long ndp_sender(const struct neighbor_table *table, const struct neighbor_port *port,
-                const struct neighbor_frame *frame, const uint8_t **mac) {
+long ndp_find_conflict(const struct neighbor_table *table, const struct neighbor_interface *interface,
+                       const struct neighbor_frame *frame, const uint8_t **mac) {
   const uint8_t *bytes = frame->bytes;
   const uint8_t *option = NULL;
   if (frame->other_host || parse(frame, &option) != 0) return -DROP_MALFORMED;
   bool advertised = bytes[TYPE] == ADVERTISEMENT;
   if (advertised && bytes[IP_DST] == MULTICAST && (bytes[FLAGS] & FLAG_SOLICITED)) return -DROP_MALFORMED; /* §7.1.2 */
-  if (!advertised && is_impossible(bytes, option)) return -DROP_SOURCE;
+  if (!advertised && has_invalid_source(bytes, option)) return -DROP_SOURCE;
   *mac = option ? option : bytes + ETH_SRC;
-  return neighbor_find_on(table, bytes + (advertised || from_nobody(bytes) ? TARGET : IP_SRC), port->ifindex);
+  return neighbor_find_on(table, bytes + (advertised || has_unspecified_source(bytes) ? TARGET : IP_SRC),
+                          interface->ifindex);
 }

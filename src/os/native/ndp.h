@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * Decides how to answer a Neighbor Solicitation (RFC 4861 §7, RFC 4862 §5.4), with pure functions on bytes and a table
- * of 16-byte keys. They use no socket, clock, memory allocation or thread: the fuzzer runs this file alone. ICMPv6
- * behind an extension header is ignored, because nobody sends these messages like that.
+ * Parses Neighbor Solicitations and builds advertisements (RFC 4861 §7, RFC 4862 §5.4), using a table of 16-byte keys.
+ * The functions are pure: they use no sockets, clocks, allocation or threads, so they can be fuzzed in isolation.
+ * ICMPv6 behind an extension header is ignored, because no implementation sends these messages that way.
  *
  *        0       6       12    14      18    20   21   22     38     54   55   56       58    62     78
  *        +-------+-------+-----+-------+-----+----+----+------+------+----+----+--------+-----+------+--------+
@@ -17,16 +17,20 @@
 #include "neighbor-table.h"
 
 #define NDP_KEY_BYTES 16
-#define NDP_ANSWER_BYTES 86
+#define NDP_REPLY_BYTES 86
 
-/* Returns the index of the requested address, with an advertisement of NDP_ANSWER_BYTES in `out`; or a negative
- * neighbor_drop, with `out` unchanged. */
-long ndp_answer(const struct neighbor_table *table, const struct neighbor_port *port,
-                const struct neighbor_frame *frame, uint8_t *out);
+/*
+ * Writes an advertisement of NDP_REPLY_BYTES to `out` and returns the index of the solicited address. Returns a
+ * negative neighbor_drop and leaves `out` unchanged if the frame gets no reply.
+ */
+long ndp_build_reply(const struct neighbor_table *table, const struct neighbor_interface *interface,
+                     const struct neighbor_frame *frame, uint8_t *out);
 
-/* Returns the index of the claimed address that the sender advertises, probes for (duplicate address detection) or asks
- * from, with the sender's MAC; or a negative value. */
-long ndp_sender(const struct neighbor_table *table, const struct neighbor_port *port,
-                const struct neighbor_frame *frame, const uint8_t **mac);
+/*
+ * Detects an address conflict. If the sender advertises, probes for (duplicate address detection) or solicits from a
+ * claimed address, sets `mac` and returns the index of the address; otherwise returns a negative value.
+ */
+long ndp_find_conflict(const struct neighbor_table *table, const struct neighbor_interface *interface,
+                       const struct neighbor_frame *frame, const uint8_t **mac);
 
 #endif

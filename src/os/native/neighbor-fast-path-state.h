@@ -1,80 +1,82 @@
 // SPDX-License-Identifier: Apache-2.0
-/* Shared by neighbor-fast-path.c (called on JavaScript's thread) and neighbor-fast-path-thread.c. */
-#ifndef METALLB_NEIGHBOR_REFLEX_STATE_H
-#define METALLB_NEIGHBOR_REFLEX_STATE_H
+/* State shared by neighbor-fast-path.c, which runs on the JavaScript thread, and neighbor-fast-path-thread.c. */
+#ifndef METALLB_NEIGHBOR_FAST_PATH_STATE_H
+#define METALLB_NEIGHBOR_FAST_PATH_STATE_H
 
 #include <pthread.h>
 
 #include "heartbeat.h"
 #include "neighbor-fast-path.h"
 
-#define REFLEX_WAKE UINT64_MAX /* mark of the eventfd among the epoll events; ports are marked by reflex_mark */
-#define REFLEX_ANSWER_BYTES 86 /* size of the longest answer */
+#define FAST_PATH_WAKE UINT64_MAX /* epoll tag of the eventfd; interfaces use fast_path_epoll_tag */
+#define FAST_PATH_REPLY_BYTES 86  /* size of the longest reply */
 
-/* The differences between the protocols. */
-struct protocol {
+/* The operations and sizes that differ between ARP and NDP. */
+struct protocol_ops {
   uint16_t ethertype;
   size_t key_bytes;
-  size_t answer_bytes;
-  long (*answer)(const struct neighbor_table *, const struct neighbor_port *, const struct neighbor_frame *,
+  size_t reply_bytes;
+  long (*build_reply)(const struct neighbor_table *, const struct neighbor_interface *, const struct neighbor_frame *,
                  uint8_t *out);
-  long (*sender)(const struct neighbor_table *, const struct neighbor_port *, const struct neighbor_frame *,
+  long (*find_conflict)(const struct neighbor_table *, const struct neighbor_interface *, const struct neighbor_frame *,
                  const uint8_t **mac);
 };
 
-extern const struct protocol REFLEX_SPOKEN[REFLEX_PROTOCOLS];
+extern const struct protocol_ops PROTOCOL_OPS[FAST_PATH_PROTOCOLS];
 
-struct port {
-  struct neighbor_port id;
-  enum reflex_protocol protocol;
+struct interface {
+  struct neighbor_interface id;
+  enum fast_path_protocol protocol;
   int fd;
   bool went_down; /* not reported yet */
-  struct port *next;
+  struct interface *next;
 };
 
 /* The claimed addresses of a protocol, and their counters. */
 struct claims {
   struct neighbor_table table;
-  struct reflex_count *counts;
+  struct fast_path_count *counts;
   uint64_t drops[NEIGHBOR_DROPS];
 };
 
-struct reflex {
+struct fast_path {
   pthread_t thread;
-  pthread_mutex_t lock; /* guards everything below; held for a batch of frames or a swap, never while waiting */
+  pthread_mutex_t lock; /* protects all fields below; held for one batch or swap, never while waiting */
   int epoll;
   int wake;
-  struct heartbeat heartbeat; /* of the thread that calls us */
+  struct heartbeat heartbeat; /* watchdog of the JavaScript thread */
   bool stopping;
   bool suspended;
   uint64_t pause_ns;
-  uint64_t pauses;    /* number of pauses so far, and so the number of the last one */
-  uint64_t paused_ms; /* length of the last one */
-  uint64_t told;      /* number of the last pause that was reported */
-  uint64_t beat_ns; /* time at which the thread was last known to run */
+  uint64_t pauses;      /* number of pauses so far, which also identifies the last one */
+  uint64_t paused_ms;   /* duration of the last pause */
+  uint64_t reported;    /* number of the last reported pause */
+  uint64_t last_run_ns; /* when the thread was last known to run */
   uint64_t conflicts_since_ns;
   unsigned conflicts;
-  struct claims claims[REFLEX_PROTOCOLS];
-  struct port *ports;
-  reflex_report report;
+  struct claims claims[FAST_PATH_PROTOCOLS];
+  struct interface *interfaces;
+  fast_path_report report;
   void *context;
 };
 
-/* Nanoseconds since boot, including sleep. */
-uint64_t reflex_now_ns(void);
+/* Returns the nanoseconds since boot, including suspend. */
+uint64_t fast_path_now_ns(void);
 
-static inline uint64_t reflex_mark(enum reflex_protocol protocol, int32_t ifindex) {
+static inline uint64_t fast_path_epoll_tag(enum fast_path_protocol protocol, int32_t ifindex) {
   return (uint64_t)protocol << 32 | (uint32_t)ifindex;
 }
 
-/* Needs the lock. Returns the port with this mark, or NULL. */
-struct port *reflex_find_port(struct reflex *reflex, uint64_t mark);
+/* Returns the attached interface with this epoll tag, or NULL. Requires the lock. */
+struct interface *fast_path_find_interface(struct fast_path *fast_path, uint64_t tag);
 
-/* Needs the lock; called before anything is sent. Detects a pause longer than other nodes would wait, and returns
- * whether to stay silent. */
-bool reflex_silent(struct reflex *reflex);
+/*
+ * Detects a pause long enough for other nodes to have taken over, and returns whether sending is suspended. Must be
+ * called with the lock held before anything is sent.
+ */
+bool fast_path_check_suspended(struct fast_path *fast_path);
 
-/* Main function of the thread; the argument is the reflex. */
-void *reflex_run(void *argument);
+/* Thread entry point. The argument is the fast path. */
+void *fast_path_run(void *argument);
 
 #endif

@@ -17,112 +17,113 @@ static void free_claims(struct claims *claims) {
   free(claims->counts);
 }
 
-static void free_reflex(struct reflex *reflex) {
-  while (reflex->ports) {
-    struct port *port = reflex->ports;
-    reflex->ports = port->next;
-    close(port->fd);
-    free(port);
+static void free_fast_path(struct fast_path *fast_path) {
+  while (fast_path->interfaces) {
+    struct interface *interface = fast_path->interfaces;
+    fast_path->interfaces = interface->next;
+    close(interface->fd);
+    free(interface);
   }
-  if (reflex->epoll >= 0) close(reflex->epoll);
-  if (reflex->wake >= 0) close(reflex->wake);
-  for (int i = 0; i < REFLEX_PROTOCOLS; i++) free_claims(&reflex->claims[i]);
-  heartbeat_destroy(&reflex->heartbeat);
-  pthread_mutex_destroy(&reflex->lock);
-  free(reflex);
+  if (fast_path->epoll >= 0) close(fast_path->epoll);
+  if (fast_path->wake >= 0) close(fast_path->wake);
+  for (int i = 0; i < FAST_PATH_PROTOCOLS; i++) free_claims(&fast_path->claims[i]);
+  heartbeat_destroy(&fast_path->heartbeat);
+  pthread_mutex_destroy(&fast_path->lock);
+  free(fast_path);
 }
 
-int reflex_open(struct reflex **out, uint32_t pause_ms, reflex_report report, void *context) {
-  struct reflex *reflex = calloc(1, sizeof *reflex);
-  if (!reflex) return -ENOMEM;
-  pthread_mutex_init(&reflex->lock, NULL);
-  heartbeat_init(&reflex->heartbeat);
-  reflex->pause_ns = (uint64_t)pause_ms * 1000000;
-  reflex->beat_ns = reflex_now_ns();
-  reflex->report = report;
-  reflex->context = context;
-  reflex->epoll = epoll_create1(EPOLL_CLOEXEC);
-  reflex->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  struct epoll_event event = {.events = EPOLLIN, .data.u64 = REFLEX_WAKE};
+int fast_path_open(struct fast_path **out, uint32_t pause_ms, fast_path_report report, void *context) {
+  struct fast_path *fast_path = calloc(1, sizeof *fast_path);
+  if (!fast_path) return -ENOMEM;
+  pthread_mutex_init(&fast_path->lock, NULL);
+  heartbeat_init(&fast_path->heartbeat);
+  fast_path->pause_ns = (uint64_t)pause_ms * 1000000;
+  fast_path->last_run_ns = fast_path_now_ns();
+  fast_path->report = report;
+  fast_path->context = context;
+  fast_path->epoll = epoll_create1(EPOLL_CLOEXEC);
+  fast_path->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  struct epoll_event event = {.events = EPOLLIN, .data.u64 = FAST_PATH_WAKE};
   int error = 0;
-  if (reflex->epoll < 0 || reflex->wake < 0 || epoll_ctl(reflex->epoll, EPOLL_CTL_ADD, reflex->wake, &event) != 0)
+  if (fast_path->epoll < 0 || fast_path->wake < 0 ||
+      epoll_ctl(fast_path->epoll, EPOLL_CTL_ADD, fast_path->wake, &event) != 0)
     error = -errno;
   if (error == 0) error = packet_permitted();
-  if (error == 0) error = thread_start(&reflex->thread, "l2-fast-path", reflex_run, reflex);
+  if (error == 0) error = thread_start(&fast_path->thread, "l2-fast-path", fast_path_run, fast_path);
   if (error == 0)
-    *out = reflex;
+    *out = fast_path;
   else
-    free_reflex(reflex);
+    free_fast_path(fast_path);
   return error;
 }
 
-void reflex_beat(struct reflex *reflex, uint32_t within_ms) {
-  pthread_mutex_lock(&reflex->lock);
-  heartbeat_beat(&reflex->heartbeat, within_ms);
-  pthread_mutex_unlock(&reflex->lock);
+void fast_path_heartbeat(struct fast_path *fast_path, uint32_t within_ms) {
+  pthread_mutex_lock(&fast_path->lock);
+  heartbeat_reset(&fast_path->heartbeat, within_ms);
+  pthread_mutex_unlock(&fast_path->lock);
 }
 
-void reflex_close(struct reflex *reflex) {
-  pthread_mutex_lock(&reflex->lock);
-  reflex->stopping = true;
-  heartbeat_beat(&reflex->heartbeat, 0); /* the thread may be waiting for a beat */
-  pthread_mutex_unlock(&reflex->lock);
-  eventfd_write(reflex->wake, 1);
-  pthread_join(reflex->thread, NULL);
-  free_reflex(reflex);
+void fast_path_close(struct fast_path *fast_path) {
+  pthread_mutex_lock(&fast_path->lock);
+  fast_path->stopping = true;
+  heartbeat_reset(&fast_path->heartbeat, 0); /* the thread may be waiting for a heartbeat */
+  pthread_mutex_unlock(&fast_path->lock);
+  eventfd_write(fast_path->wake, 1);
+  pthread_join(fast_path->thread, NULL);
+  free_fast_path(fast_path);
 }
 
-int reflex_attach(struct reflex *reflex, enum reflex_protocol protocol, const struct neighbor_port *id,
-                  const packet_filter *filter) {
-  struct port *port = malloc(sizeof *port);
-  if (!port) return -ENOMEM;
-  int fd = packet_open(REFLEX_SPOKEN[protocol].ethertype, id->ifindex, filter);
+int fast_path_attach(struct fast_path *fast_path, enum fast_path_protocol protocol, const struct neighbor_interface *id,
+                     const packet_filter *filter) {
+  struct interface *interface = malloc(sizeof *interface);
+  if (!interface) return -ENOMEM;
+  int fd = packet_open(PROTOCOL_OPS[protocol].ethertype, id->ifindex, filter);
   if (fd < 0) {
-    free(port);
+    free(interface);
     return fd;
   }
-  *port = (struct port){.id = *id, .protocol = protocol, .fd = fd};
-  struct epoll_event event = {.events = EPOLLIN, .data.u64 = reflex_mark(protocol, id->ifindex)};
-  pthread_mutex_lock(&reflex->lock);
-  int error = reflex_find_port(reflex, event.data.u64) ? -EEXIST : 0;
-  if (error == 0 && epoll_ctl(reflex->epoll, EPOLL_CTL_ADD, fd, &event) != 0) error = -errno;
+  *interface = (struct interface){.id = *id, .protocol = protocol, .fd = fd};
+  struct epoll_event event = {.events = EPOLLIN, .data.u64 = fast_path_epoll_tag(protocol, id->ifindex)};
+  pthread_mutex_lock(&fast_path->lock);
+  int error = fast_path_find_interface(fast_path, event.data.u64) ? -EEXIST : 0;
+  if (error == 0 && epoll_ctl(fast_path->epoll, EPOLL_CTL_ADD, fd, &event) != 0) error = -errno;
   if (error == 0) {
-    port->next = reflex->ports;
-    reflex->ports = port;
+    interface->next = fast_path->interfaces;
+    fast_path->interfaces = interface;
   }
-  pthread_mutex_unlock(&reflex->lock);
+  pthread_mutex_unlock(&fast_path->lock);
   if (error == 0) return 0;
   close(fd);
-  free(port);
+  free(interface);
   return error;
 }
 
-int reflex_detach(struct reflex *reflex, enum reflex_protocol protocol, int32_t ifindex) {
-  pthread_mutex_lock(&reflex->lock);
-  struct port **at = &reflex->ports;
+int fast_path_detach(struct fast_path *fast_path, enum fast_path_protocol protocol, int32_t ifindex) {
+  pthread_mutex_lock(&fast_path->lock);
+  struct interface **at = &fast_path->interfaces;
   while (*at && ((*at)->protocol != protocol || (*at)->id.ifindex != ifindex)) at = &(*at)->next;
-  struct port *port = *at;
-  int fd = port ? port->fd : -ENODEV;
-  if (port) {
-    *at = port->next;
-    epoll_ctl(reflex->epoll, EPOLL_CTL_DEL, fd, NULL);
+  struct interface *interface = *at;
+  int fd = interface ? interface->fd : -ENODEV;
+  if (interface) {
+    *at = interface->next;
+    epoll_ctl(fast_path->epoll, EPOLL_CTL_DEL, fd, NULL);
   }
-  pthread_mutex_unlock(&reflex->lock);
-  free(port);
+  pthread_mutex_unlock(&fast_path->lock);
+  free(interface);
   return fd;
 }
 
-int reflex_set_filter(struct reflex *reflex, enum reflex_protocol protocol, int32_t ifindex,
-                      const packet_filter *filter) {
-  pthread_mutex_lock(&reflex->lock);
-  struct port *port = reflex_find_port(reflex, reflex_mark(protocol, ifindex));
-  int fd = port ? port->fd : -1; /* only the caller's thread closes it */
-  pthread_mutex_unlock(&reflex->lock);
+int fast_path_set_filter(struct fast_path *fast_path, enum fast_path_protocol protocol, int32_t ifindex,
+                         const packet_filter *filter) {
+  pthread_mutex_lock(&fast_path->lock);
+  struct interface *interface = fast_path_find_interface(fast_path, fast_path_epoll_tag(protocol, ifindex));
+  int fd = interface ? interface->fd : -1; /* only the caller's thread closes it */
+  pthread_mutex_unlock(&fast_path->lock);
   return fd < 0 ? -ENODEV : packet_set_filter(fd, filter);
 }
 
-/* Both tables are sorted, so one pass over both finds the addresses that stay. */
-static void carry_counts(const struct claims *from, const struct neighbor_table *table, struct reflex_count *counts) {
+/* Copies the counters of the addresses that are in both tables. Both are sorted, so one merge pass suffices. */
+static void copy_counts(const struct claims *from, const struct neighbor_table *table, struct fast_path_count *counts) {
   for (size_t i = 0, j = 0; i < table->len && j < from->table.len;) {
     int order = neighbor_compare(table, i, from->table.keys + j * table->key_bytes);
     if (order == 0)
@@ -141,60 +142,61 @@ static void *copy_to(uint8_t **at, const void *from, size_t bytes) {
   return start;
 }
 
-size_t reflex_key_bytes(enum reflex_protocol protocol) { return REFLEX_SPOKEN[protocol].key_bytes; }
+size_t fast_path_key_bytes(enum fast_path_protocol protocol) { return PROTOCOL_OPS[protocol].key_bytes; }
 
-int reflex_swap(struct reflex *reflex, enum reflex_protocol protocol, const struct neighbor_table *table) {
-  struct claims *claims = &reflex->claims[protocol];
+int fast_path_swap(struct fast_path *fast_path, enum fast_path_protocol protocol, const struct neighbor_table *table) {
+  struct claims *claims = &fast_path->claims[protocol];
   struct neighbor_table copy = *table;
-  copy.key_bytes = REFLEX_SPOKEN[protocol].key_bytes;
+  copy.key_bytes = PROTOCOL_OPS[protocol].key_bytes;
   if (!neighbor_table_valid(&copy)) return -EINVAL;
   size_t numbers = copy.len * sizeof(uint32_t);
   size_t indexes = copy.ifindexes_len * sizeof(int32_t);
   uint8_t *memory = malloc(copy.len * copy.key_bytes + 2 * numbers + indexes + 1);
-  struct reflex_count *counts = calloc(copy.len + 1, sizeof *counts);
+  struct fast_path_count *counts = calloc(copy.len + 1, sizeof *counts);
   if (!memory || !counts) {
     free(memory);
     free(counts);
     return -ENOMEM;
   }
-  copy.keys = copy_to(&memory, table->keys, copy.len * copy.key_bytes); /* a multiple of 4: the rest is aligned */
+  copy.keys = copy_to(&memory, table->keys, copy.len * copy.key_bytes); /* a multiple of 4, so the rest is aligned */
   copy.firsts = copy_to(&memory, table->firsts, numbers);
   copy.counts = copy_to(&memory, table->counts, numbers);
   copy.ifindexes = copy_to(&memory, table->ifindexes, indexes);
-  pthread_mutex_lock(&reflex->lock);
-  carry_counts(claims, &copy, counts);
+  pthread_mutex_lock(&fast_path->lock);
+  copy_counts(claims, &copy, counts);
   free_claims(claims);
   claims->table = copy;
   claims->counts = counts;
-  pthread_mutex_unlock(&reflex->lock);
+  pthread_mutex_unlock(&fast_path->lock);
   return 0;
 }
 
-int reflex_send(struct reflex *reflex, enum reflex_protocol protocol, int32_t ifindex, const uint8_t *frame,
-                size_t len) {
-  pthread_mutex_lock(&reflex->lock);
-  struct port *port = reflex_find_port(reflex, reflex_mark(protocol, ifindex));
-  int error = port ? 0 : -ENODEV;
+int fast_path_send(struct fast_path *fast_path, enum fast_path_protocol protocol, int32_t ifindex, const uint8_t *frame,
+                   size_t len) {
+  pthread_mutex_lock(&fast_path->lock);
+  struct interface *interface = fast_path_find_interface(fast_path, fast_path_epoll_tag(protocol, ifindex));
+  int error = interface ? 0 : -ENODEV;
   /* After a pause, this thread may run before the other one has detected it. */
-  if (port) error = reflex_silent(reflex) ? -ECANCELED : packet_send(port->fd, frame, len);
-  pthread_mutex_unlock(&reflex->lock);
+  if (interface) error = fast_path_check_suspended(fast_path) ? -ECANCELED : packet_send(interface->fd, frame, len);
+  pthread_mutex_unlock(&fast_path->lock);
   return error;
 }
 
-void reflex_confirm(struct reflex *reflex, uint64_t pause) {
-  pthread_mutex_lock(&reflex->lock);
-  reflex_silent(reflex); /* this thread may run first after another pause */
-  if (pause == reflex->pauses) reflex->suspended = false;
-  pthread_mutex_unlock(&reflex->lock);
+void fast_path_confirm(struct fast_path *fast_path, uint64_t pause) {
+  pthread_mutex_lock(&fast_path->lock);
+  fast_path_check_suspended(fast_path); /* this thread may be the first to resume after another pause */
+  if (pause == fast_path->pauses) fast_path->suspended = false;
+  pthread_mutex_unlock(&fast_path->lock);
 }
 
-size_t reflex_read(struct reflex *reflex, enum reflex_protocol protocol, struct reflex_count *counts, size_t len,
-                   uint64_t drops[NEIGHBOR_DROPS]) {
-  const struct claims *claims = &reflex->claims[protocol];
-  pthread_mutex_lock(&reflex->lock);
-  size_t there = claims->table.len;
-  if (there > 0) memcpy(counts, claims->counts, (len < there ? len : there) * sizeof *counts);
+size_t fast_path_read(struct fast_path *fast_path, enum fast_path_protocol protocol, struct fast_path_count *counts,
+                      size_t len,
+                      uint64_t drops[NEIGHBOR_DROPS]) {
+  const struct claims *claims = &fast_path->claims[protocol];
+  pthread_mutex_lock(&fast_path->lock);
+  size_t total = claims->table.len;
+  if (total > 0) memcpy(counts, claims->counts, (len < total ? len : total) * sizeof *counts);
   memcpy(drops, claims->drops, sizeof claims->drops);
-  pthread_mutex_unlock(&reflex->lock);
-  return there;
+  pthread_mutex_unlock(&fast_path->lock);
+  return total;
 }

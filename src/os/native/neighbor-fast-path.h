@@ -1,77 +1,83 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * The neighbour reflex: one thread that answers ARP requests and neighbour solicitations for claimed addresses, however
- * busy JavaScript is. It knows no policy. Every function may be called from one other thread (JavaScript's) at any
+ * The ARP/NDP fast path: one thread that answers ARP requests and Neighbor Solicitations for claimed addresses,
+ * regardless of how busy JavaScript is. It has no policy. One other thread (JavaScript's) may call any function at any
  * time. Functions that return int return 0 or -errno.
  */
-#ifndef METALLB_NEIGHBOR_REFLEX_H
-#define METALLB_NEIGHBOR_REFLEX_H
+#ifndef METALLB_NEIGHBOR_FAST_PATH_H
+#define METALLB_NEIGHBOR_FAST_PATH_H
 
 #include "neighbor-table.h"
 #include "packet-socket.h"
 
-#define REFLEX_KEY_BYTES 16 /* size of the longest address */
+#define FAST_PATH_KEY_BYTES 16 /* size of the longest address */
 
-/* Numbers as in src/os/neighbor-table-sync.ts. */
-enum reflex_protocol { REFLEX_ARP, REFLEX_NDP, REFLEX_PROTOCOLS };
+/* The values must match src/os/neighbor-table-sync.ts. */
+enum fast_path_protocol { FAST_PATH_ARP, FAST_PATH_NDP, FAST_PATH_PROTOCOLS };
 
-/* REFLEX_LINK_DOWN: an attached link went down or was deleted. It may be back, without its memberships. */
-enum reflex_event_kind { REFLEX_SUSPENDED, REFLEX_CONFLICT, REFLEX_LINK_DOWN };
+/* FAST_PATH_LINK_DOWN: an attached link went down or was deleted. It may be back, without its multicast memberships. */
+enum fast_path_event_kind { FAST_PATH_SUSPENDED, FAST_PATH_CONFLICT, FAST_PATH_LINK_DOWN };
 
-struct reflex_event {
-  enum reflex_event_kind kind;
-  uint64_t paused_ms;            /* suspended */
-  uint64_t pause;                /* suspended: number of the pause, for reflex_confirm */
-  uint8_t key[REFLEX_KEY_BYTES]; /* conflict: the address */
+struct fast_path_event {
+  enum fast_path_event_kind kind;
+  uint64_t paused_ms;               /* SUSPENDED only */
+  uint64_t pause;                   /* SUSPENDED: number of the pause, for fast_path_confirm */
+  uint8_t key[FAST_PATH_KEY_BYTES]; /* CONFLICT: the address */
   size_t key_bytes;
-  int32_t ifindex; /* conflict, link down */
+  int32_t ifindex; /* CONFLICT and LINK_DOWN */
   uint8_t mac[6];
 };
 
-struct reflex_count {
+struct fast_path_count {
   uint64_t requests;
   uint64_t replies;
 };
 
-struct reflex;
-typedef bool (*reflex_report)(void *context, const struct reflex_event *event);
+struct fast_path;
+typedef bool (*fast_path_report)(void *context, const struct fast_path_event *event);
 
 /*
- * Starts the thread. `pause_ms` 0 disables the pause guard. `report` is called with the reflex locked, so it must
- * neither block nor call back. If it returns false, a suspension is reported again.
+ * Starts the thread. A `pause_ms` of 0 disables pause detection. `report` is called with the lock held, so it must not
+ * block or call back. If it returns false, a suspension is reported again later.
  */
-int reflex_open(struct reflex **out, uint32_t pause_ms, reflex_report report, void *context);
+int fast_path_open(struct fast_path **out, uint32_t pause_ms, fast_path_report report, void *context);
 
-/* Tells that the caller's thread is running and will call again within this time. If it is late, nothing is answered
- * until then, and that counts as a pause. 0, or no pause guard: no limit. */
-void reflex_beat(struct reflex *reflex, uint32_t within_ms);
+/*
+ * Resets the watchdog: the caller promises to call again within `within_ms`. If it is late, nothing is answered until
+ * it does, and the delay is treated as a pause. There is no limit if `within_ms` is 0 or pause detection is disabled.
+ */
+void fast_path_heartbeat(struct fast_path *fast_path, uint32_t within_ms);
 
-/* Stops the thread, closes every socket and frees the reflex. Nothing is answered after this returns. */
-void reflex_close(struct reflex *reflex);
+/* Stops the thread, closes every socket and frees the fast path. Nothing is answered after this returns. */
+void fast_path_close(struct fast_path *fast_path);
 
-/* A link is attached for each protocol separately, with its own socket and filter. */
-int reflex_attach(struct reflex *reflex, enum reflex_protocol protocol, const struct neighbor_port *port,
-                  const packet_filter *filter);
-/* Returns the unused socket. The caller closes it when it can wait, because that takes the kernel about 10 ms. */
-int reflex_detach(struct reflex *reflex, enum reflex_protocol protocol, int32_t ifindex);
-int reflex_set_filter(struct reflex *reflex, enum reflex_protocol protocol, int32_t ifindex,
-                      const packet_filter *filter);
+/* Attaches an interface for one protocol. Each protocol has its own socket and filter. */
+int fast_path_attach(struct fast_path *fast_path, enum fast_path_protocol protocol,
+                     const struct neighbor_interface *interface,
+                     const packet_filter *filter);
+/* Detaches an interface and returns its socket for the caller to close, which takes the kernel about 10 ms. */
+int fast_path_detach(struct fast_path *fast_path, enum fast_path_protocol protocol, int32_t ifindex);
+int fast_path_set_filter(struct fast_path *fast_path, enum fast_path_protocol protocol, int32_t ifindex,
+                         const packet_filter *filter);
 
-/* Replaces a protocol's table by a copy of `table` between two frames; remaining addresses keep their counters. The
- * protocol sets `key_bytes`, the size of each of `len` addresses in `keys`. */
-int reflex_swap(struct reflex *reflex, enum reflex_protocol protocol, const struct neighbor_table *table);
-size_t reflex_key_bytes(enum reflex_protocol protocol);
+/*
+ * Atomically replaces a protocol's table with a copy of `table`. Addresses that remain keep their counters. The
+ * protocol determines `key_bytes`, the size of each of the `len` addresses in `keys`.
+ */
+int fast_path_swap(struct fast_path *fast_path, enum fast_path_protocol protocol, const struct neighbor_table *table);
+size_t fast_path_key_bytes(enum fast_path_protocol protocol);
 
-/* Sends a frame of our own; -ECANCELED while suspended. */
-int reflex_send(struct reflex *reflex, enum reflex_protocol protocol, int32_t ifindex, const uint8_t *frame,
-                size_t len);
+/* Sends a frame, such as a gratuitous ARP. Returns -ECANCELED while suspended. */
+int fast_path_send(struct fast_path *fast_path, enum fast_path_protocol protocol, int32_t ifindex, const uint8_t *frame,
+                   size_t len);
 
-/* Ends the suspension with this number, unless the process was paused again since. */
-void reflex_confirm(struct reflex *reflex, uint64_t pause);
+/* Ends the suspension with this pause number, unless the process has been paused again. */
+void fast_path_confirm(struct fast_path *fast_path, uint64_t pause);
 
 /* Copies the counters of the first `len` addresses, in the order of the table, and the protocol's drops. Returns the
  * number of addresses. */
-size_t reflex_read(struct reflex *reflex, enum reflex_protocol protocol, struct reflex_count *counts, size_t len,
-                   uint64_t drops[NEIGHBOR_DROPS]);
+size_t fast_path_read(struct fast_path *fast_path, enum fast_path_protocol protocol, struct fast_path_count *counts,
+                      size_t len,
+                      uint64_t drops[NEIGHBOR_DROPS]);
 
 #endif

@@ -10,7 +10,7 @@ int neighbor_compare(const struct neighbor_table *table, size_t index, const uin
 bool neighbor_table_valid(const struct neighbor_table *table) {
   for (size_t i = 0; i < table->len; i++) {
     if (i > 0 && neighbor_compare(table, i, table->keys + (i - 1) * table->key_bytes) <= 0) return false;
-    if (table->firsts[i] == NEIGHBOR_EVERYWHERE) continue;
+    if (table->firsts[i] == NEIGHBOR_ALL_INTERFACES) continue;
     if (table->firsts[i] > table->ifindexes_len) return false;
     if (table->counts[i] > table->ifindexes_len - table->firsts[i]) return false;
   }
@@ -33,7 +33,7 @@ long neighbor_find(const struct neighbor_table *table, const uint8_t *key) {
 long neighbor_find_on(const struct neighbor_table *table, const uint8_t *key, int32_t ifindex) {
   long index = neighbor_find(table, key);
   if (index < 0) return -DROP_NOT_ANNOUNCED;
-  if (table->firsts[index] == NEIGHBOR_EVERYWHERE) return index;
+  if (table->firsts[index] == NEIGHBOR_ALL_INTERFACES) return index;
   const int32_t *at = table->ifindexes + table->firsts[index];
   for (uint32_t i = 0; i < table->counts[index]; i++)
     if (at[i] == ifindex) return index;

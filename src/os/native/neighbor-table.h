@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * What ARP and neighbour discovery share: the claimed addresses, our end of a link, a received frame, and the reasons
- * not to answer it. Pure functions on memory; the fuzzers run this with arp.c and ndp.c.
+ * Types that ARP and NDP share: the table of claimed addresses, the local interface, a received frame and the drop
+ * reasons. The functions are pure, and are fuzzed together with arp.c and ndp.c.
  */
 #ifndef METALLB_NEIGHBOR_TABLE_H
 #define METALLB_NEIGHBOR_TABLE_H
@@ -10,26 +10,28 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define NEIGHBOR_EVERYWHERE UINT32_MAX
+#define NEIGHBOR_ALL_INTERFACES UINT32_MAX
 
-/* src/os/neighbor-fast-path.ts has their names in this order. Zero is unused: drops are returned as negatives. */
+/*
+ * Drop reasons, in the order of their names in src/os/neighbor-fast-path.ts. They are returned negated, so 0 is unused.
+ */
 enum neighbor_drop {
   DROP_OPERATION = 1,    /* not a request */
-  DROP_DESTINATION,      /* to another MAC address, or another group than that of the requested address */
+  DROP_DESTINATION,      /* addressed to another MAC address or solicited-node group */
   DROP_NOT_ANNOUNCED,    /* not our address */
-  DROP_NOT_ON_INTERFACE, /* ours, but not on this link */
-  DROP_MALFORMED,        /* not the protocol of the EtherType, truncated, or in a VLAN */
-  DROP_SUSPENDED,        /* counted by the reflex, never returned by a parser */
+  DROP_NOT_ON_INTERFACE, /* our address, but not on this interface */
+  DROP_MALFORMED,        /* wrong protocol for the EtherType, truncated, or VLAN-tagged */
+  DROP_SUSPENDED,        /* counted by the fast path, never returned by a parser */
   DROP_HOP_LIMIT,        /* not 255: it may have crossed a router */
   DROP_CHECKSUM,
-  DROP_OPTION, /* length 0 or beyond the end, or without an Ethernet address */
-  DROP_SOURCE, /* impossible sender: a group, or unspecified with a link-layer address */
+  DROP_OPTION, /* zero length, truncated, or not an Ethernet address */
+  DROP_SOURCE, /* multicast source, or unspecified with a link-layer address */
   NEIGHBOR_DROPS
 };
 
 /*
- * The claimed addresses as on the wire, strictly ascending, `key_bytes` each. Address i is answered on the interfaces
- * ifindexes[firsts[i]] … (counts[i] of them), or on all if firsts[i] is NEIGHBOR_EVERYWHERE.
+ * The claimed addresses in network byte order, strictly ascending, `key_bytes` each. Address i is answered on the
+ * counts[i] interfaces that start at ifindexes[firsts[i]], or on all if firsts[i] is NEIGHBOR_ALL_INTERFACES.
  */
 struct neighbor_table {
   const uint8_t *keys;
@@ -41,8 +43,8 @@ struct neighbor_table {
   size_t ifindexes_len;
 };
 
-/* Our end of one link. */
-struct neighbor_port {
+/* A local interface. */
+struct neighbor_interface {
   int32_t ifindex;
   uint8_t mac[6];
 };
@@ -50,10 +52,10 @@ struct neighbor_port {
 struct neighbor_frame {
   const uint8_t *bytes;
   size_t len;
-  bool other_host; /* the kernel says it is for another host: wrong MAC, or a removed 802.1Q tag */
+  bool other_host; /* PACKET_OTHERHOST: foreign destination MAC, or a stripped 802.1Q tag */
 };
 
-/* Whether the keys are strictly ascending and all indexes are valid. Parsers need a valid table. */
+/* Returns whether the keys are strictly ascending and all indexes are in range. The parsers require a valid table. */
 bool neighbor_table_valid(const struct neighbor_table *table);
 
 /* Compares the key at `index` with `key`, like memcmp. */

@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #define READ_BYTES 65536   /* the kernel fills datagrams of a dump up to 32 KiB */
-#define DISCARD_LIMIT 1024 /* the rest makes the socket readable again */
-#define LOOPBACK 1         /* its index in every network namespace */
-#define ADDRESS_LIMIT 64   /* a node may have thousands, if kube-proxy adds those of Services */
+#define DISCARD_LIMIT 1024 /* remaining messages keep the socket readable */
+#define LOOPBACK 1         /* ifindex of lo in every network namespace */
+#define ADDRESS_LIMIT 64   /* a node may have thousands if kube-proxy adds Service addresses */
 #define MAX_ROUTES 20000   /* reading a full Internet table would block the event loop for seconds */
 
 static int netlink_open(int protocol, int flags, uint32_t groups) {
@@ -60,7 +60,7 @@ struct run {
   int count;
 };
 
-/* Whether the message is about a unicast route without a gateway. */
+/* Returns whether the message describes a unicast route without a gateway. */
 static int is_direct_route(const struct nlmsghdr *message) {
   if (message->nlmsg_len < NLMSG_SPACE(sizeof(struct rtmsg))) return 0;
   const struct rtmsg *route = NLMSG_DATA(message);
@@ -74,8 +74,8 @@ static int is_direct_route(const struct nlmsghdr *message) {
 }
 
 /*
- * Selects links and their addresses. Of addresses that stand for this host alone (/32, /128), only the first ones of
- * each link and family are kept, except on lo or with link scope.
+ * Selects the messages to return. Only the first ADDRESS_LIMIT host addresses (/32, /128) of each link and family are
+ * kept, except on lo or with link scope.
  */
 static int is_wanted(const struct nlmsghdr *message, struct run *run) {
   if (message->nlmsg_type == RTM_NEWLINK) return 1;
@@ -91,7 +91,7 @@ static int is_wanted(const struct nlmsghdr *message, struct run *run) {
   return run->count < ADDRESS_LIMIT && ++run->count;
 }
 
-/* Returns how a dump ended: 1, or the -errno that interrupted it. */
+/* Returns 1 if a dump completed, or the -errno that interrupted it. */
 static int dump_result(const struct nlmsghdr *done) {
   int result = 0;
   if (done->nlmsg_len >= NLMSG_LENGTH(sizeof result)) memcpy(&result, NLMSG_DATA(done), sizeof result);
@@ -99,7 +99,7 @@ static int dump_result(const struct nlmsghdr *done) {
 }
 
 /* Copies the wanted messages of one datagram. Returns 1 at the end of the dump, 0 if there is more, or -errno. */
-static int take(const uint8_t *datagram, int left, struct run *run, uint8_t **out, size_t *out_len) {
+static int copy_messages(const uint8_t *datagram, int left, struct run *run, uint8_t **out, size_t *out_len) {
   uint8_t *grown = realloc(*out, *out_len + (size_t)left + NLMSG_ALIGNTO);
   if (!grown) return -ENOMEM;
   *out = grown;
@@ -110,7 +110,7 @@ static int take(const uint8_t *datagram, int left, struct run *run, uint8_t **ou
     if (!is_wanted(at, run)) continue;
     memcpy(*out + *out_len, at, at->nlmsg_len);
     *out_len += NLMSG_ALIGN(at->nlmsg_len);
-    if (!(at->nlmsg_flags & NLM_F_MULTI)) return 1; /* the only reply to a request that is no dump */
+    if (!(at->nlmsg_flags & NLM_F_MULTI)) return 1; /* a request that is not a dump has only one reply */
   }
   return 0;
 }
@@ -123,7 +123,7 @@ static int read_replies(int fd, int protocol, uint8_t **out, size_t *len) {
   while (state == 0) {
     ssize_t got = recv(fd, datagram, READ_BYTES, 0);
     if (got < 0 && errno == EINTR) continue;
-    state = got < 0 ? -errno : take(datagram, (int)got, &run, out, len);
+    state = got < 0 ? -errno : copy_messages(datagram, (int)got, &run, out, len);
   }
   free(datagram);
   return state < 0 ? state : 0;
@@ -173,7 +173,8 @@ int netlink_discard(int fd) {
   for (int i = 0; i < DISCARD_LIMIT; i++) {
     ssize_t got = recv(fd, datagram, sizeof datagram, MSG_DONTWAIT);
     if (got < 0 && errno == EAGAIN) break;
-    int is_route = NLMSG_OK(message, got) && (message->nlmsg_type == RTM_NEWROUTE || message->nlmsg_type == RTM_DELROUTE);
+    int is_route = NLMSG_OK(message, got) && (message->nlmsg_type == RTM_NEWROUTE ||
+                                              message->nlmsg_type == RTM_DELROUTE);
     /* A route that replaces another one may have replaced a direct route. */
     if (!is_route || is_direct_route(message) || (message->nlmsg_flags & NLM_F_REPLACE)) has_changed = 1;
   }

@@ -6,19 +6,19 @@
 #include <stdint.h>
 
 /*
- * Reads all links and their addresses. Of addresses that stand for this host alone (/32, /128), only the first 64 of
- * each family are read on a link other than lo. Returns whole RTM_NEWLINK messages, then whole RTM_NEWADDR messages, in
- * memory that the caller frees; 0 or -errno.
+ * Dumps all links and their addresses. On links other than lo, only the first 64 host addresses (/32, /128) of each
+ * family are included. `out` receives the RTM_NEWLINK messages followed by the RTM_NEWADDR messages, and the caller
+ * must free it. Returns 0 or -errno.
  */
 int netlink_dump_links(uint8_t **out, size_t *len);
 
 /*
- * Sends one request of NETLINK_ROUTE or NETLINK_SOCK_DIAG, and returns the replies like `netlink_dump_links`. Of a dump
- * of routes, only unicast routes without a gateway are returned; -E2BIG if the dump has more than 20,000 routes.
+ * Sends one NETLINK_ROUTE or NETLINK_SOCK_DIAG request and returns the replies like `netlink_dump_links`. A route dump
+ * yields only unicast routes without a gateway, and fails with -E2BIG above 20,000 routes.
  */
 int netlink_request(int protocol, const uint8_t *request, size_t request_len, uint8_t **out, size_t *len);
 
-/* Opens a non-blocking socket that is readable when a link, address or route changes. Returns the descriptor or -errno. */
+/* Opens a non-blocking socket that is readable when a link, address or route changes. Returns it or -errno. */
 int netlink_watch_links(void);
 
 /*

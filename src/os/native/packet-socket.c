@@ -8,15 +8,15 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Room for about 500 small frames. The kernel limits it to net.core.rmem_max, so the result is not checked. */
+/* Holds about 500 small frames. The kernel caps it at net.core.rmem_max, so the result is not checked. */
 static const int RECEIVE_BYTES = 1 << 20;
 
 int packet_set_filter(int fd, const packet_filter *filter) {
   if (filter->len > 0 && setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, filter, sizeof *filter) == 0) return 0;
   int error = errno;
   /*
-   * While one program replaces another, both count towards net.core.optmem_max, so remove the old one first. Between
-   * the two calls all frames pass, which only costs time: the table decides what is answered.
+   * While one filter replaces another, both count towards net.core.optmem_max, so detach the old one first. All frames
+   * pass between the two calls, which only costs CPU time, because the table decides what is answered.
    */
   int unused = 0;
   setsockopt(fd, SOL_SOCKET, SO_DETACH_FILTER, &unused, sizeof unused);
@@ -35,7 +35,7 @@ int packet_bind(int fd, uint16_t ethertype, int32_t ifindex) {
   return bind(fd, (struct sockaddr *)&address, sizeof address) == 0 ? 0 : -errno;
 }
 
-bool packet_unhooked(int fd) {
+bool packet_is_unbound(int fd) {
   struct sockaddr_ll address = {0};
   socklen_t len = sizeof address;
   return getsockname(fd, (struct sockaddr *)&address, &len) == 0 && address.sll_ifindex < 0;

@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A classic BPF program for setsockopt; with length 0, everything passes. */
+/* A classic BPF program for setsockopt. An empty program accepts every frame. */
 typedef struct sock_fprog packet_filter;
 
 /* Checks whether this process may open packet sockets. Returns 0 or -errno. */
@@ -16,11 +16,11 @@ int packet_permitted(void);
 /* Opens a non-blocking packet socket for one EtherType on one interface. Returns the descriptor or -errno. */
 int packet_open(uint16_t ethertype, int32_t ifindex, const packet_filter *filter);
 
-/* Attaches a socket to an interface, also again. Returns 0 or -errno. */
+/* Binds or rebinds a socket to an interface. Returns 0 or -errno. */
 int packet_bind(int fd, uint16_t ethertype, int32_t ifindex);
 
-/* Whether the interface of the socket was deleted, even if a new one has its index. */
-bool packet_unhooked(int fd);
+/* Returns whether the socket's interface was deleted, even if a new interface has the same index. */
+bool packet_is_unbound(int fd);
 
 /* Replaces the filter. Returns 0 or -errno. After an error, the socket has no filter and receives every frame. */
 int packet_set_filter(int fd, const packet_filter *filter);

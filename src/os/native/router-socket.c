@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #define HOP_LIMIT 255
-#define RECEIVE_BYTES 65536 /* some hundred messages; a faster sender only loses its own */
+#define RECEIVE_BYTES 65536 /* a few hundred messages; a flooding sender only loses its own */
 
 static int set_number(int fd, int level, int option, int value) {
   return setsockopt(fd, level, option, &value, sizeof value);
@@ -28,11 +28,11 @@ static int set_filter(int fd, int passes) {
 static int bind_to(int fd, uint32_t index, const char *name) {
   if (setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, (socklen_t)strlen(name)) != 0) return -1;
   if (if_nametoindex(name) == index) return 0;
-  errno = ENODEV; /* a new link of the same name, of which the caller does not know yet */
+  errno = ENODEV; /* the link was recreated under the same name, unknown to the caller */
   return -1;
 }
 
-/* Every interface is in the group of all nodes, but not in that of all routers. */
+/* Joins ff02::2. Interfaces are in the all-nodes group by default, but not in the all-routers group. */
 static int join_all_routers(int fd, uint32_t index) {
   struct ipv6_mreq group = {.ipv6mr_interface = index};
   group.ipv6mr_multiaddr.s6_addr[0] = 0xff;
@@ -41,7 +41,9 @@ static int join_all_routers(int fd, uint32_t index) {
   return setsockopt(fd, IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP, &group, sizeof group);
 }
 
-/* Until it is bound, a socket hears every interface: discard what has arrived before any message may pass. */
+/*
+ * Configures the socket. Until it is bound, it receives from every interface, so it is drained before the filter opens.
+ */
 static int prepare(int fd, uint32_t index, const char *name) {
   uint8_t unused[1];
   if (set_filter(fd, 0) != 0 || bind_to(fd, index, name) != 0) return -1;
@@ -67,7 +69,7 @@ int router_socket_open(uint32_t index, const uint8_t *name, size_t name_len) {
   return error;
 }
 
-static uint8_t hop_limit_of(struct msghdr *header) {
+static uint8_t get_hop_limit(struct msghdr *header) {
   for (struct cmsghdr *at = CMSG_FIRSTHDR(header); at; at = CMSG_NXTHDR(header, at)) {
     int value = 0;
     if (at->cmsg_level != IPPROTO_IPV6 || at->cmsg_type != IPV6_HOPLIMIT) continue;
@@ -84,7 +86,7 @@ int router_socket_read(int fd, struct router_message *message) {
     uint8_t bytes[CMSG_SPACE(sizeof(int))];
   } control;
   struct sockaddr_in6 from = {0};
-  struct iovec part = {.iov_base = message->bytes, .iov_len = message->room};
+  struct iovec part = {.iov_base = message->bytes, .iov_len = message->capacity};
   struct msghdr header = {
       .msg_name = &from,
       .msg_namelen = sizeof from,
@@ -99,7 +101,7 @@ int router_socket_read(int fd, struct router_message *message) {
   if (got < 0) return errno == EAGAIN ? 0 : -errno;
   message->len = (size_t)got;
   memcpy(message->from, from.sin6_addr.s6_addr, sizeof message->from);
-  message->hop_limit = hop_limit_of(&header);
+  message->hop_limit = get_hop_limit(&header);
   return 1;
 }
 

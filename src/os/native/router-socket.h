@@ -7,17 +7,17 @@
 #include <stdint.h>
 
 /*
- * Opens a non-blocking socket that receives both kinds of messages from this interface only, without its own. It sends
- * with hop limit 255. `name` need not end in 0. Returns the descriptor or -errno.
+ * Opens a non-blocking socket that receives both message types from this interface only, excluding its own, and sends
+ * with hop limit 255. `name` need not be NUL-terminated. Returns the descriptor or -errno.
  */
 int router_socket_open(uint32_t index, const uint8_t *name, size_t name_len);
 
 struct router_message {
-  uint8_t *bytes; /* buffer for the message, from the ICMPv6 header on */
-  size_t room;    /* longer messages are truncated */
+  uint8_t *bytes;  /* receives the message, starting at the ICMPv6 header */
+  size_t capacity; /* longer messages are truncated */
   size_t len;
   uint8_t from[16];
-  uint8_t hop_limit; /* 0: unknown */
+  uint8_t hop_limit; /* 0 if unknown */
 };
 
 /* Receives the next message, whose checksum the kernel has verified. Returns 1, 0 if none is waiting, or -errno. */

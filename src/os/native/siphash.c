@@ -4,7 +4,7 @@
 #define WORD_BYTES 8
 
 /* Reads up to 8 bytes, little endian. */
-static uint64_t word_of(const uint8_t *bytes, size_t len) {
+static uint64_t read_word(const uint8_t *bytes, size_t len) {
   uint64_t word = 0;
   for (size_t i = 0; i < len; i++) word |= (uint64_t)bytes[i] << (8 * i);
   return word;
@@ -29,20 +29,21 @@ static void mix(uint64_t v[4], unsigned rounds) {
   }
 }
 
-static void take(uint64_t v[4], uint64_t word) {
+static void compress(uint64_t v[4], uint64_t word) {
   v[3] ^= word;
   mix(v, 2);
   v[0] ^= word;
 }
 
 uint64_t siphash(const uint8_t key[SIPHASH_KEY_BYTES], const uint8_t *bytes, size_t len) {
-  uint64_t low = word_of(key, WORD_BYTES);
-  uint64_t high = word_of(key + WORD_BYTES, WORD_BYTES);
+  uint64_t low = read_word(key, WORD_BYTES);
+  uint64_t high = read_word(key + WORD_BYTES, WORD_BYTES);
   /* "somepseudorandomlygeneratedbytes" */
-  uint64_t v[4] = {low ^ 0x736f6d6570736575, high ^ 0x646f72616e646f6d, low ^ 0x6c7967656e657261, high ^ 0x7465646279746573};
+  uint64_t v[4] = {low ^ 0x736f6d6570736575, high ^ 0x646f72616e646f6d, low ^ 0x6c7967656e657261,
+                   high ^ 0x7465646279746573};
   size_t whole = len - len % WORD_BYTES;
-  for (size_t at = 0; at < whole; at += WORD_BYTES) take(v, word_of(bytes + at, WORD_BYTES));
-  take(v, (uint64_t)len << 56 | word_of(bytes + whole, len - whole));
+  for (size_t at = 0; at < whole; at += WORD_BYTES) compress(v, read_word(bytes + at, WORD_BYTES));
+  compress(v, (uint64_t)len << 56 | read_word(bytes + whole, len - whole));
   v[2] ^= 0xff;
   mix(v, 4);
   return v[0] ^ v[1] ^ v[2] ^ v[3];

@@ -7,7 +7,7 @@
 
 #define SIPHASH_KEY_BYTES 16
 
-/* SipHash-2-4 (Aumasson and Bernstein, 2012), 64 bits. Without the key, nobody can predict a hash. */
+/* Computes SipHash-2-4 (Aumasson and Bernstein, 2012), a keyed 64-bit pseudo-random function. */
 uint64_t siphash(const uint8_t key[SIPHASH_KEY_BYTES], const uint8_t *bytes, size_t len);
 
 #endif

@@ -7,7 +7,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define SLICE_NS 100000 /* the shortest possible */
+#define SLICE_NS 100000 /* the kernel's minimum */
 
 /* First version of struct sched_attr (sched_setattr(2)), whose headers differ too much between C libraries. */
 struct attributes {
@@ -16,7 +16,7 @@ struct attributes {
   uint64_t flags;
   int32_t nice;
   uint32_t priority;
-  uint64_t runtime_ns; /* the slice, for threads without real-time policy */
+  uint64_t runtime_ns; /* the time slice, for non-real-time policies */
   uint64_t deadline_ns;
   uint64_t period_ns;
 };
@@ -25,7 +25,7 @@ _Static_assert(sizeof(struct attributes) == 48, "SCHED_ATTR_SIZE_VER0");
 void time_slice_shorten(void) {
   struct attributes attributes = {0};
   if (syscall(SYS_sched_getattr, 0, &attributes, sizeof attributes, 0) != 0) return;
-  if (attributes.policy != SCHED_OTHER) return; /* the process was given another policy */
+  if (attributes.policy != SCHED_OTHER) return; /* keep a policy that was set explicitly */
   attributes.runtime_ns = SLICE_NS;
-  syscall(SYS_sched_setattr, 0, &attributes, 0); /* if refused, the thread runs like all others */
+  syscall(SYS_sched_setattr, 0, &attributes, 0); /* best effort */
 }

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// A server for connections that stay open, on port 8080. It answers whatever it reads with a line: its node, and the
-// address of the client as it sees it. After SIGTERM it serves for two more seconds, and then says "bye" to all clients.
-// ACCEPT_SECONDS replaces these two seconds. With DRAIN_SECONDS it closes its listener after them, and serves the open
-// connections for that much longer.
+// Test server for long-lived connections, on port 8080. It replies to any input with one line: its node and the client
+// address that it sees. After SIGTERM it keeps serving for ACCEPT_SECONDS (default 2), then sends "bye" to all clients.
+// With DRAIN_SECONDS, it first closes its listener and serves the open connections for that much longer.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <signal.h>
@@ -12,7 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { MOST_SOCKETS = 1000, MOST_EVENTS = 64 };
+enum { MAX_SOCKETS = 1000, MAX_EVENTS = 64 };
 static volatile sig_atomic_t is_over, is_draining;
 static unsigned accept_seconds, drain_seconds;
 
@@ -30,7 +29,7 @@ static unsigned read_seconds(const char *variable, unsigned initial) {
   return value ? (unsigned)atoi(value) : initial;
 }
 
-static void answer(int client, const char *node) {
+static void send_reply(int client, const char *node) {
   char request[256];
   struct sockaddr_in peer;
   socklen_t size = sizeof peer;
@@ -47,11 +46,11 @@ int main(void) {
   const char *node = getenv("NODE");
   int listener = socket(AF_INET, SOCK_STREAM, 0), poller = epoll_create1(0);
   struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(8080)};
-  if (!node || bind(listener, (struct sockaddr *)&any, sizeof any) || listen(listener, MOST_SOCKETS)) {
-    perror("echo: its port, or NODE");
+  if (!node || bind(listener, (struct sockaddr *)&any, sizeof any) || listen(listener, MAX_SOCKETS)) {
+    perror("echo: cannot listen, or NODE is unset");
     return 1;
   }
-  struct epoll_event events[MOST_EVENTS] = {{.events = EPOLLIN, .data.fd = listener}};
+  struct epoll_event events[MAX_EVENTS] = {{.events = EPOLLIN, .data.fd = listener}};
   epoll_ctl(poller, EPOLL_CTL_ADD, listener, events);
   int last = poller;
   while (!is_over) {
@@ -59,10 +58,10 @@ int main(void) {
       close(listener);
       listener = -1;
     }
-    int count = epoll_wait(poller, events, MOST_EVENTS, 100);
+    int count = epoll_wait(poller, events, MAX_EVENTS, 100);
     for (int at = 0; at < count; at++) {
       if (events[at].data.fd != listener) {
-        answer(events[at].data.fd, node);
+        send_reply(events[at].data.fd, node);
         continue;
       }
       struct epoll_event wanted = {.events = EPOLLIN, .data.fd = accept(listener, NULL, NULL)};
@@ -71,6 +70,6 @@ int main(void) {
     }
   }
   for (int client = poller + 1; client <= last; client++) send(client, "bye\n", 4, 0);
-  sleep(1); // for the kernel to send it again, if it has to
+  sleep(1); // allow time for retransmissions
   return 0;
 }

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keeps the namespaces of a Pod open, and does nothing else.
+// The pause container, which only keeps the namespaces of a Pod alive.
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-static void leave(int signal) {
+static void exit_on_signal(int signal) {
   (void)signal;
   _exit(0);
 }
 
 int main(void) {
-  signal(SIGTERM, leave);
-  signal(SIGINT, leave);
-  signal(SIGCHLD, SIG_IGN); // the kernel buries whose parent has gone
+  signal(SIGTERM, exit_on_signal);
+  signal(SIGINT, exit_on_signal);
+  signal(SIGCHLD, SIG_IGN); // let the kernel reap orphaned children
   for (;;) pause();
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The web server of the demo: on port 8080 or PORT, one page that says which Pod made it, on which node.
+// Web server of the demo. It serves one page with the names of its Pod and node, on port 8080 or PORT.
 #include <arpa/inet.h>
 #include <signal.h>
 #include <stdio.h>
@@ -12,33 +12,33 @@
 #define PORT 8080
 #endif
 
-static void leave(int signal) {
+static void exit_on_signal(int signal) {
   (void)signal;
   _exit(0);
 }
 
-static const char *setting(const char *name) {
+static const char *get_env(const char *name) {
   const char *value = getenv(name);
   return value ? value : "";
 }
 
 int main(void) {
-  signal(SIGTERM, leave);
+  signal(SIGTERM, exit_on_signal);
   signal(SIGPIPE, SIG_IGN);
   int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
   setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(PORT)};
   if (bind(listener, (struct sockaddr *)&any, sizeof any) || listen(listener, 1024)) {
-    perror("web: its port");
+    perror("web: cannot listen");
     return 1;
   }
   char page[512], answer[1024], request[4096];
-  snprintf(page, sizeof page, "{\"pod\":\"%s\",\"node\":\"%s\"}\n", setting("POD"), setting("NODE"));
+  snprintf(page, sizeof page, "{\"pod\":\"%s\",\"node\":\"%s\"}\n", get_env("POD"), get_env("NODE"));
   int length = snprintf(answer, sizeof answer,
                         "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n"
                         "Connection: close\r\n\r\n%s", strlen(page), page);
-  // A client whose packets take another way from now on says nothing more, and must not keep the others waiting. On a busy
-  // machine, others also stop for a second or two before they say something.
+  // Prefork, so that a client that stalls after a route change does not block the others. On a busy machine, healthy
+  // clients can also take a second or two to send their request.
   for (int others = 31; others > 0 && fork() != 0; others--) continue;
   for (;;) {
     int client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);

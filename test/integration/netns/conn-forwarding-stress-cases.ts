@@ -302,13 +302,13 @@ test('without NET_ADMIN, the forwarding agent keeps running and the speaker repo
   await first.restart([AGENT_BINARY], '-all')
   await first.sendList()
   assert.match(JSON.stringify(first.rules.state), /"failing".*EPERM.*the capability NET_ADMIN/)
-  await first.process.waitForLog('the kernel refuses the rules', TIMEOUT_MS)
+  await first.process.waitForLog('failed to write the nftables rules', TIMEOUT_MS)
 })
 
 test('the forwarding agent names an invalid flag and exits without sanitizer findings', async () => {
   await assert.rejects(
     run([SANITIZED_AGENT, '--packets-per-second=-5']),
-    /--packets-per-second=-5 is no flag, or its value/,
+    /--packets-per-second=-5: unknown flag or value out of range/,
   )
   await Promise.all(agents.map((agent) => agent.stop()))
 })

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * The ends of connections, for the tests of the program `connections`.
+ * Client and server for the connection forwarding tests.
  *
- *   echo                           sends back what arrives on TCP port 80, and swallows UDP
- *   flood ADDRESS COUNT SOURCES    sends 20,000 packets a second that belong to no connection, from so many addresses
- *   send                           sends the IPv4 and IPv6 packets on standard input, one on each line, in hexadecimal
- *   time ADDRESS COUNT             prints the median nanoseconds of a new connection, and of a packet of a known flow
+ *   echo                           echoes TCP on port 80 and discards UDP
+ *   flood ADDRESS COUNT SOURCES    sends 20,000 packets per second of unknown connections, from SOURCES addresses
+ *   send                           sends the IPv4 and IPv6 packets on standard input, one hex line each
+ *   time ADDRESS COUNT             prints the median nanoseconds for a new connection and for a packet of a known flow
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -57,8 +57,8 @@ static void flood(struct sockaddr_in to, int count, int sources) {
         {.version = 4, .ihl = 5, .ttl = 64, .protocol = IPPROTO_TCP, .daddr = to.sin_addr.s_addr},
         {.source = htons(1024 + i % 60000), .dest = to.sin_port, .doff = 5, .ack = 1, .window = htons(1000)},
     };
-    packet.ip.saddr = htonl(0xc6120001 + i % sources); /* from 198.18.0.1 on */
-    uint16_t words[14];                                /* both addresses, and the header of TCP */
+    packet.ip.saddr = htonl(0xc6120001 + i % sources); /* starting at 198.18.0.1 */
+    uint16_t words[14];                                /* both addresses and the TCP header */
     memcpy(words, (char *)&packet + 12, sizeof words);
     uint32_t sum = htons(IPPROTO_TCP) + htons(sizeof packet.tcp);
     for (int word = 0; word < 14; word++) sum += words[word];
@@ -91,9 +91,9 @@ static long now_ns(void) {
   return now.tv_sec * 1000000000 + now.tv_nsec;
 }
 
-static int by_size(const void *a, const void *b) { return (*(long *)a > *(long *)b) - (*(long *)a < *(long *)b); }
+static int compare_longs(const void *a, const void *b) { return (*(long *)a > *(long *)b) - (*(long *)a < *(long *)b); }
 
-/* On virtual cables, all hosts do their work inside the sender's system call. */
+/* Measures latency. Over veth pairs, all hosts process a packet within the sender's system call. */
 static void measure(struct sockaddr_in to, int count) {
   long connecting[count], sending[count];
   for (int i = 0; i < count; i++) {
@@ -111,8 +111,8 @@ static void measure(struct sockaddr_in to, int count) {
     must(send(flow, "x", 1, 0), "send");
     sending[i] = now_ns() - start;
   }
-  qsort(connecting, count, sizeof(long), by_size);
-  qsort(sending, count, sizeof(long), by_size);
+  qsort(connecting, count, sizeof(long), compare_longs);
+  qsort(sending, count, sizeof(long), compare_longs);
   printf("%ld %ld\n", connecting[count / 2], sending[count / 2]);
 }
 

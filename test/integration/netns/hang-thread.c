@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * `hang-thread THREAD` lets one thread stand still while the others of its process run on: a debugger does the same. Says
- * "hung" once it does; it goes on at the end of our input, or of us.
+ * `hang-thread THREAD` stops one thread with ptrace while the rest of its process keeps running. Prints "hung" once the
+ * thread has stopped, and resumes it on end of input or on exit.
  */
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * A station for tests: `tap INTERFACE` prints every frame that arrives there as a line of hexadecimal digits, and
- * sends every such line it reads and says "sent". Its own frames are not printed. Says "ready" first; ends at the end
- * of its input.
+ * Raw Ethernet endpoint for tests. `tap INTERFACE` prints "ready", then each received frame as a line of hex digits,
+ * excluding its own. It sends each hex line of its input as a frame and prints "sent". Exits on end of input.
  */
 #include <arpa/inet.h>
 #include <linux/if_ether.h>
@@ -29,7 +28,8 @@ static void send_line(int fd, const char *line) {
   uint8_t frame[2048];
   size_t len = 0;
   unsigned byte = 0;
-  for (const char *at = line; len < sizeof frame && sscanf(at, "%2x", &byte) == 1; at += 2) frame[len++] = (uint8_t)byte;
+  for (const char *at = line; len < sizeof frame && sscanf(at, "%2x", &byte) == 1; at += 2)
+    frame[len++] = (uint8_t)byte;
   if (send(fd, frame, len, 0) < 0) perror("tap: send");
   puts("sent");
 }
@@ -37,7 +37,7 @@ static void send_line(int fd, const char *line) {
 int main(int argc, char **argv) {
   if (argc != 2) return fprintf(stderr, "usage: tap INTERFACE\n"), 2;
   setvbuf(stdout, NULL, _IOLBF, 0);
-  setvbuf(stdin, NULL, _IONBF, 0); /* so that poll sees what fgets has not read */
+  setvbuf(stdin, NULL, _IONBF, 0); /* unbuffered, so that poll sees all unread input */
   struct sockaddr_ll address = {
       .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL), .sll_ifindex = (int)if_nametoindex(argv[1])};
   int fd = socket(AF_PACKET, SOCK_RAW, 0);
