@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/* Node-API bindings for netlink requests and link change notifications. */
 #define _GNU_SOURCE /* uv.h needs more than C11 */
 #include <stdlib.h>
 #include <unistd.h>

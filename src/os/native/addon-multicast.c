@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/* Node-API bindings for IPv6 multicast group membership. */
 #include <unistd.h>
 
 #include "addon.h"

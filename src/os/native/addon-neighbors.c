@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/* Node-API bindings of the ARP and NDP fast path, and of packet sockets. */
 #include <string.h>
 
 #include "addon-fast-path.h"

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/* Node-API bindings of the router discovery socket. */
 #define _GNU_SOURCE /* uv.h needs more than C11 */
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/* The BFD thread, which receives packets, sends the periodic ones, and detects timeouts and process pauses. */
 #define _GNU_SOURCE
 #include <sched.h>
 #include <string.h>

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/* Joins and leaves IPv6 multicast groups. */
 #ifndef METALLB_MULTICAST_H
 #define METALLB_MULTICAST_H
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/* The ARP and NDP thread, which answers requests and detects address conflicts and process pauses. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <linux/if_ether.h>

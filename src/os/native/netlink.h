@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/* Dumps links, addresses, routes and sockets over netlink, and subscribes to changes. */
 #ifndef METALLB_NETLINK_H
 #define METALLB_NETLINK_H
 

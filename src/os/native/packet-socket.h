@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/* AF_PACKET sockets with classic BPF filters. */
 #ifndef METALLB_PACKET_SOCKET_H
 #define METALLB_PACKET_SOCKET_H
 

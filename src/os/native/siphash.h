@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/* The SipHash function, which authenticates BFD packets between speakers. */
 #ifndef METALLB_SIPHASH_H
 #define METALLB_SIPHASH_H
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/* Starts named threads that receive no signals. */
 #ifndef METALLB_THREAD_H
 #define METALLB_THREAD_H
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/* Reduces the wakeup latency of a thread without real-time priority. */
 #ifndef METALLB_TIME_SLICE_H
 #define METALLB_TIME_SLICE_H
 
