@@ -68,7 +68,7 @@ test("the configuration reference splits off a field's default and formats field
     rows.some(
       (cells) =>
         cells.join(' | ') ===
-        '`keepaliveTime` | Interval at which nodes show the peer that they live, at most `holdTime`. | a third of `holdTime` | `10s`',
+        '`keepaliveTime` | Interval between KEEPALIVE messages, at most `holdTime`. | a third of `holdTime` | `10s`',
     ),
   )
 })

@@ -9,7 +9,7 @@ metadata:
   labels:
     app: metallb
     app.kubernetes.io/name: metallb
-    # Speakers use the network of their node, which only this level allows.
+    # Speakers use the host network, which only this Pod Security level allows.
     pod-security.kubernetes.io/enforce: privileged
     pod-security.kubernetes.io/audit: privileged
     pod-security.kubernetes.io/warn: privileged
@@ -109,7 +109,8 @@ spec:
       openAPIV3Schema:
         description: An AddressReservation holds an address for certain Services.
           A Service binds it with the annotation ipam.metallb.io/reservation. Those
-          named service.NAMESPACE.NAME are the controller's notes of who had an address.
+          named service.NAMESPACE.NAME are retention records, in which the controller
+          stores the previous owner of an address.
         properties:
           apiVersion:
             description: Group and version of this object, ipam.metallb.io/v1alpha1.
@@ -143,12 +144,12 @@ spec:
                   as NAMESPACE/NAME. Default: none.'
                 type: string
               takeFrom:
-                description: 'The Service that gives the address up for that one,
+                description: 'The Service from which the address is moved to spec.service,
                   as NAMESPACE/NAME. Default: none.'
                 type: string
             type: object
           status:
-            description: Who has the address. Written by the controller.
+            description: The current owner of the address. Written by the controller.
             properties:
               addresses:
                 description: The addresses.
@@ -166,7 +167,8 @@ spec:
                   type: string
                 type: array
               message:
-                description: What is wrong, or until when the address is kept.
+                description: Why the reservation is rejected, or until when the address
+                  is retained.
                 type: string
               movedFrom:
                 description: The spec.takeFrom of the last completed move. A completed
@@ -181,7 +183,7 @@ spec:
                   type: string
                 type: array
               retainSeconds:
-                description: How long the address is kept for a deleted Service.
+                description: How long the address is retained for a deleted Service.
                 format: int64
                 type: integer
               service:
@@ -232,8 +234,8 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: A BFDProfile says how quickly a dead BGP peer is noticed (Bidirectional
-          Forwarding Detection, RFC 5880).
+        description: A BFDProfile configures fast failure detection for BGP peers
+          (Bidirectional Forwarding Detection, RFC 5880).
         properties:
           apiVersion:
             description: Group and version of this object, such as metallb.io/v1beta1.
@@ -617,8 +619,8 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: A BGPPeer is a router, or another program that speaks BGP, to
-          which nodes send routes.
+        description: A BGPPeer is a router, or another BGP implementation, to which
+          nodes send routes.
         properties:
           apiVersion:
             description: Group and version of this object, such as metallb.io/v1beta1.
@@ -632,7 +634,7 @@ spec:
             description: How the session is set up.
             properties:
               bfdProfile:
-                description: 'Name of the BFDProfile. With BFD, a dead peer is noticed
+                description: 'Name of the BFDProfile. With BFD, a failed peer is detected
                   sooner. Default: no BFD.'
                 type: string
               ebgpMultiHop:
@@ -640,13 +642,13 @@ spec:
                   the peer. Not for peers in our own AS. Default: false.'
                 type: boolean
               holdTime:
-                description: 'Time after which a silent peer counts as dead, at least
-                  3s. With 0s it never does. Default: three times keepaliveTime, or
-                  90s.'
+                description: 'Hold time after which a session without messages from
+                  the peer is closed, at least 3s. 0s disables the hold timer. Default:
+                  three times keepaliveTime, or 90s.'
                 type: string
               keepaliveTime:
-                description: 'Interval at which nodes show the peer that they live,
-                  at most holdTime. Default: a third of holdTime.'
+                description: 'Interval between KEEPALIVE messages, at most holdTime.
+                  Default: a third of holdTime.'
                 type: string
               myASN:
                 description: AS number of the nodes, from 1 to 4294967295.
@@ -730,7 +732,8 @@ spec:
             - peerAddress
             type: object
           status:
-            description: How the sessions with this router are. Written by the controller.
+            description: The state of the sessions with this peer. Written by the
+              controller.
             properties:
               sessions:
                 description: 'How many sessions are up, of those that nodes should
@@ -761,8 +764,8 @@ spec:
     name: v1beta2
     schema:
       openAPIV3Schema:
-        description: A BGPPeer is a router, or another program that speaks BGP, to
-          which nodes send routes.
+        description: A BGPPeer is a router, or another BGP implementation, to which
+          nodes send routes.
         properties:
           apiVersion:
             description: Group and version of this object, such as metallb.io/v1beta1.
@@ -777,13 +780,13 @@ spec:
               or dynamicASN, and either peerAddress or interface.
             properties:
               bfdProfile:
-                description: 'Name of the BFDProfile. With BFD, a dead peer is noticed
+                description: 'Name of the BFDProfile. With BFD, a failed peer is detected
                   sooner. Default: no BFD.'
                 type: string
               connectTime:
                 description: 'Time between two attempts to connect, in whole seconds,
                   from 1s to 65535s. Default: 1s, and up to 10s while the peer does
-                  not answer.'
+                  not respond.'
                 type: string
                 x-kubernetes-validations:
                 - message: connect time should be between 1 seconds to 65535
@@ -835,9 +838,9 @@ spec:
                 - enabled
                 type: object
               holdTime:
-                description: 'Time after which a silent peer counts as dead, at least
-                  3s. With 0s it never does. Default: three times keepaliveTime, or
-                  90s.'
+                description: 'Hold time after which a session without messages from
+                  the peer is closed, at least 3s. 0s disables the hold timer. Default:
+                  three times keepaliveTime, or 90s.'
                 type: string
               interface:
                 description: 'Name of the network interface to which the peer is connected.
@@ -845,8 +848,8 @@ spec:
                   or peerAddress.'
                 type: string
               keepaliveTime:
-                description: 'Interval at which nodes show the peer that they live,
-                  at most holdTime. Default: a third of holdTime.'
+                description: 'Interval between KEEPALIVE messages, at most holdTime.
+                  Default: a third of holdTime.'
                 type: string
               localASN:
                 description: 'AS number that the nodes use for this peer only, from
@@ -910,8 +913,8 @@ spec:
                   flag --bgp-listen for it. Default: false.'
                 type: boolean
               password:
-                description: 'Password of the session (TCP MD5, RFC 2385). Everybody
-                  who may read BGPPeers sees it here, so prefer passwordSecret. Default:
+                description: 'Password of the session (TCP MD5, RFC 2385). It is visible
+                  to every user who may read BGPPeers, so prefer passwordSecret. Default:
                   no password.'
                 type: string
               passwordSecret:
@@ -975,7 +978,8 @@ spec:
             - myASN
             type: object
           status:
-            description: How the sessions with this router are. Written by the controller.
+            description: The state of the sessions with this peer. Written by the
+              controller.
             properties:
               sessions:
                 description: 'How many sessions are up, of those that nodes should
@@ -1073,9 +1077,8 @@ spec:
                   never expires; empty unless it is established.
                 type: string
               message:
-                description: Why there is no session, as far as the node knows. Of
-                  an established session, the capabilities that were left out for
-                  the router, and what the session lacks.
+                description: Why there is no session, as far as the node knows. For
+                  an established session, the omitted and missing capabilities.
                 type: string
               node:
                 description: Name of the node.
@@ -1203,25 +1206,27 @@ spec:
             description: Whether the configuration is valid.
             properties:
               conditions:
-                description: The state in detail.
+                description: The conditions of the component.
                 items:
-                  description: One aspect of the state.
+                  description: One condition.
                   properties:
                     lastTransitionTime:
                       description: When status last changed.
                       format: date-time
                       type: string
                     message:
-                      description: What is wrong, in words; empty if nothing is.
+                      description: Human-readable description of the problem; empty
+                        if there is none.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: The metadata.generation for which this was found.
+                      description: The metadata.generation on which the condition
+                        is based.
                       format: int64
                       minimum: 0
                       type: integer
                     reason:
-                      description: Why, in one word.
+                      description: Machine-readable reason for the condition.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
@@ -1234,7 +1239,7 @@ spec:
                       - Unknown
                       type: string
                     type:
-                      description: Which aspect this is.
+                      description: Type of the condition.
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
@@ -1289,7 +1294,7 @@ spec:
                 description: What is wrong, one line for each failing condition.
                 type: string
               externalHosts:
-                description: Free addresses of pools that answered a probe. A Service
+                description: Free addresses of pools that replied to a probe. A Service
                   gets one only if no other address of its pool is free.
                 items:
                   description: One address.
@@ -1298,7 +1303,7 @@ spec:
                       description: The IP address.
                       type: string
                     mac:
-                      description: The MAC address that answers for it.
+                      description: The MAC address that replied.
                       type: string
                     node:
                       description: The Node that has this MAC address, if one is known.
@@ -1317,7 +1322,8 @@ spec:
                       maxLength: 64
                       type: string
                     code:
-                      description: The code, which is also the reason of the condition.
+                      description: The code. The reason of the condition is the same
+                        word in UpperCamelCase.
                       maxLength: 64
                       type: string
                     command:
@@ -1530,8 +1536,8 @@ spec:
                   type: string
                 type: array
               result:
-                description: Valid, Invalid, or Unknown before the first look at the
-                  configuration.
+                description: Valid, Invalid, or Unknown until the configuration has
+                  been loaded.
                 enum:
                 - Valid
                 - Invalid
@@ -1639,15 +1645,16 @@ spec:
                   can serve as long as its Service has endpoints.'
                 properties:
                   failureThreshold:
-                    description: 'Number of bad answers in a row after which a cluster
-                      is down, from 1 to 100. Default: 3.'
+                    description: 'Number of consecutive failed probes after which
+                      a cluster is down, from 1 to 100. Default: 3.'
                     format: int32
                     maximum: 100
                     minimum: 1
                     type: integer
                   http:
-                    description: 'Sends HTTP or HTTPS requests. An answer with status
-                      200 is good. Default: none, set either this or tcp.'
+                    description: 'Sends HTTP or HTTPS requests. A probe succeeds if
+                      the response has status 200. Default: none, set either this
+                      or tcp.'
                     properties:
                       host:
                         description: 'Name that the request asks for, in the Host
@@ -1691,15 +1698,15 @@ spec:
                       rule: duration(self) >= duration('1s') && duration(self) <=
                         duration('1h')
                   successThreshold:
-                    description: 'Number of good answers in a row after which a cluster
-                      is up again, from 1 to 100. Default: 2.'
+                    description: 'Number of consecutive successful probes after which
+                      a cluster is up again, from 1 to 100. Default: 2.'
                     format: int32
                     maximum: 100
                     minimum: 1
                     type: integer
                   tcp:
-                    description: 'Opens TCP connections. An accepted one is good.
-                      Default: none, set either this or http.'
+                    description: 'Opens TCP connections. A probe succeeds if the connection
+                      is accepted. Default: none, set either this or http.'
                     properties:
                       port:
                         description: 'Port of the Service. Default: its first port.'
@@ -1709,7 +1716,7 @@ spec:
                         type: integer
                     type: object
                   timeout:
-                    description: 'Time for an answer, from 100ms to 1m. Default: 1s.'
+                    description: 'Timeout of a probe, from 100ms to 1m. Default: 1s.'
                     type: string
                     x-kubernetes-validations:
                     - message: expected a duration from 100ms to 1m
@@ -1720,7 +1727,7 @@ spec:
                 - message: set either http or tcp
                   rule: has(self.http) != has(self.tcp)
               hostnames:
-                description: 'Names that are answered with the addresses of the clusters
+                description: 'DNS names that resolve to the addresses of the clusters
                   that serve, such as shop.example.com. At most 100. Default: none.'
                 items:
                   maxLength: 253
@@ -1740,14 +1747,13 @@ spec:
                 - weighted
                 type: string
               strict:
-                description: 'At most one cluster serves, also when the line between
-                  the clusters is cut. Leases in three API servers decide which one,
-                  so a switch takes up to 20 s. Needs the policy failover, and BGP.
-                  Default: false.'
+                description: 'At most one cluster serves, even during a network partition.
+                  Leases in three API servers decide which one, so a switch takes
+                  up to 20 s. Needs the policy failover, and BGP. Default: false.'
                 type: boolean
               ttl:
-                description: 'For how long resolvers keep an answer for the hostnames,
-                  from 1s to 24h. Default: 10s.'
+                description: 'TTL of the DNS records for the hostnames, from 1s to
+                  24h. Default: 10s.'
                 type: string
                 x-kubernetes-validations:
                 - message: expected a duration from 1s to 24h
@@ -1767,8 +1773,8 @@ spec:
               rule: '!has(self.failback) || self.failback == ''immediate'' || (has(self.policy)
                 && self.policy == ''failover'' && has(self.healthCheck))'
           status:
-            description: What this cluster sees. Written by its fleet controller,
-              and read by those of the other clusters.
+            description: The state as observed by this cluster. Written by its fleet
+              controller, and read by those of the other clusters.
             properties:
               announces:
                 description: Whether this cluster announces the address, or offers
@@ -1779,7 +1785,8 @@ spec:
                 type: string
               conditions:
                 description: Ready is False if something is wrong, and there is a
-                  Warning if something may go wrong. Their reasons are codes of docs/errors.md.
+                  Warning if something may go wrong. Their reasons are codes of docs/errors.md
+                  in UpperCamelCase.
                 items:
                   description: A condition.
                   properties:
@@ -1790,7 +1797,7 @@ spec:
                       description: What is wrong, and what to do.
                       type: string
                     reason:
-                      description: A code of docs/errors.md.
+                      description: A code of docs/errors.md in UpperCamelCase.
                       type: string
                     status:
                       description: True, False or Unknown.
@@ -1808,7 +1815,7 @@ spec:
                 description: Whether this cluster reaches another one, or the witness.
                 type: boolean
               drained:
-                description: Whether somebody drains this cluster.
+                description: Whether this cluster is drained.
                 type: boolean
               endpoints:
                 description: Number of endpoints here that can serve.
@@ -1826,7 +1833,7 @@ spec:
                   wait until both are the same.
                 type: string
               members:
-                description: What this cluster sees of each cluster.
+                description: The state of each cluster, as observed by this one.
                 items:
                   description: A cluster.
                   properties:
@@ -1857,7 +1864,7 @@ spec:
                   type: object
                 type: array
               message:
-                description: Who serves, and why not the others.
+                description: Which clusters serve, and why the others do not.
                 type: string
               probeAt:
                 description: Where the other clusters probe this one.
@@ -1945,7 +1952,7 @@ spec:
                 type: boolean
               announceClasses:
                 description: 'Values of loadBalancerClass whose Services are announced
-                  if another program gives them an address of this pool, as NGINX
+                  if another controller assigns them an address of this pool, as NGINX
                   Gateway Fabric does. serviceAllocation does not limit them. Not
                   in MetalLB. Default: none.'
                 items:
@@ -1963,8 +1970,8 @@ spec:
                   some old devices cannot reach them. Default: false.'
                 type: boolean
               retainFor:
-                description: 'How long the address of a deleted Service is kept for
-                  the same namespace and name, such as 24h. Not in MetalLB. Default:
+                description: 'How long the address of a deleted Service is retained
+                  for the same namespace and name, such as 24h. Not in MetalLB. Default:
                   0.'
                 type: string
               serviceAllocation:
@@ -2098,13 +2105,14 @@ spec:
                 format: int64
                 type: integer
               free:
-                description: How many addresses are still free, for people.
+                description: Number of free addresses, formatted for display.
                 type: string
               inUse:
-                description: How many addresses are in use, for people.
+                description: Number of addresses in use, formatted for display.
                 type: string
               retained:
-                description: How many of the free addresses are kept for deleted Services.
+                description: Number of free addresses that are retained for deleted
+                  Services.
                 type: string
             required:
             - assignedIPv4
@@ -2152,7 +2160,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: An L2Advertisement makes addresses reachable on the local network.
-          For each address, one node answers ARP requests (IPv4) or neighbour solicitations
+          For each address, one node replies to ARP requests (IPv4) or neighbour solicitations
           (IPv6).
         properties:
           apiVersion:
@@ -2168,7 +2176,7 @@ spec:
               Services.
             properties:
               interfaces:
-                description: 'Names of the network interfaces on which nodes answer.
+                description: 'Names of the network interfaces on which nodes announce.
                   Default: all interfaces.'
                 items:
                   type: string
@@ -2225,8 +2233,8 @@ spec:
                   type: string
                 type: array
               nodeSelectors:
-                description: 'Labels of the nodes that may answer. One matching selector
-                  is enough. Default: all nodes.'
+                description: 'Labels of the nodes that may announce. One matching
+                  selector is enough. Default: all nodes.'
                 items:
                   description: Matches Nodes by their labels. An empty selector matches
                     all of them.
@@ -2269,9 +2277,9 @@ spec:
                   x-kubernetes-map-type: atomic
                 type: array
               preferredNodeSelectors:
-                description: 'Weights that decide which of these nodes answers. Each
-                  node gets the sum of the weights of all entries that match it, and
-                  the node with the highest sum answers. Default: no preference.'
+                description: 'Weights that decide which of these nodes is elected.
+                  Each node gets the sum of the weights of all entries that match
+                  it, and the node with the highest sum announces. Default: no preference.'
                 items:
                   description: A preference for some nodes.
                   properties:
@@ -2492,9 +2500,9 @@ spec:
     name: v1beta1
     schema:
       openAPIV3Schema:
-        description: ServiceL2Status reports which node answers ARP and neighbour
-          discovery for a Service. Written by the speaker of that node; there is nothing
-          to configure.
+        description: ServiceL2Status reports which node replies to ARP and NDP requests
+          for a Service. Written by the speaker of that node; there is nothing to
+          configure.
         properties:
           apiVersion:
             description: Group and version of this object, such as metallb.io/v1beta1.
@@ -2508,11 +2516,11 @@ spec:
             description: Not used.
             type: object
           status:
-            description: Who answers for the Service.
+            description: The node and interfaces that announce the Service.
             properties:
               interfaces:
-                description: Network interfaces that answer. Absent if all interfaces
-                  of the node do.
+                description: Network interfaces on which the Service is announced.
+                  Absent if it is announced on all.
                 items:
                   description: One network interface.
                   properties:
@@ -2522,7 +2530,7 @@ spec:
                   type: object
                 type: array
               node:
-                description: Name of the node that answers.
+                description: Name of the announcing node.
                 type: string
                 x-kubernetes-validations:
                 - message: Value is immutable
@@ -2547,8 +2555,8 @@ spec:
       status: {}
 ---
 # Source: metallb/templates/rbac.yaml
-# The rights of the controller and the speaker. The cluster tests run with exactly these rights and fail if one is not
-# used. The names are MetalLB's, so that installing this over MetalLB also removes rights that are no longer needed.
+# RBAC permissions of the controller and the speaker. The integration tests run with exactly these and fail if one is not
+# used. The names are MetalLB's, so that installing this over MetalLB also removes permissions that are no longer needed.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -2563,15 +2571,15 @@ rules:
   - apiGroups: [""]
     resources: [services/status]
     verbs: [patch]
-  # To find out why nobody announces a Service.
+  # To diagnose why no node announces a Service.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list]
-  # For metallb status and explain: why the Pods of a Service are not ready, and whether they answer on its ports.
+  # For metallb status and explain: why the Pods of a Service are not ready, and whether their ports accept connections.
   - apiGroups: [""]
     resources: [pods]
     verbs: [list]
-  # To warn of pools in the network of the cluster IPs.
+  # To warn about pools that overlap the Service CIDR.
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [list]
@@ -2579,11 +2587,11 @@ rules:
   - apiGroups: [fleet.metallb.io]
     resources: [globalservices]
     verbs: [list]
-  # The list is read when somebody asks for the status of the cluster, and if no speaker can be created.
+  # Events are listed for metallb status, and when no speaker Pod can be created.
   - apiGroups: [""]
     resources: [events]
     verbs: [create, patch, list]
-  # To publish the authority of the webhooks' certificate.
+  # To publish the CA certificate of the webhooks.
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingwebhookconfigurations]
     resourceNames: [metallb-webhook-configuration]
@@ -2597,12 +2605,12 @@ rules:
     resources: [customresourcedefinitions]
     resourceNames: [addresspools.metallb.io, bgpsessionstates.frrk8s.metallb.io]
     verbs: [get]
-  # For metallb doctor: whether kube-proxy lets every node answer for every address.
+  # For metallb doctor: whether kube-proxy makes every node reply to ARP for every address (strictARP).
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [kube-proxy]
     verbs: [get]
-  # To find out whether an object was deleted, or disappeared together with its definition.
+  # To distinguish the deletion of an object from the deletion of its CRD.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
     resourceNames:
@@ -2639,7 +2647,7 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [create, patch]
-  # To find out whether an object was deleted, or disappeared together with its definition.
+  # To distinguish the deletion of an object from the deletion of its CRD.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
     resourceNames:
@@ -2682,7 +2690,7 @@ subjects:
   - {kind: ServiceAccount, name: speaker, namespace: metallb-system}
 ---
 # Source: metallb/templates/rbac.yaml
-# What both use in their own namespace.
+# Permissions of both controller and speaker in their own namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -2695,12 +2703,12 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
     verbs: [list, watch]
-  # To find out whether an object disappeared together with the namespace.
+  # To distinguish the deletion of an object from the deletion of the namespace.
   - apiGroups: [""]
     resources: [namespaces]
     resourceNames: [metallb-system]
     verbs: [get]
-  # What speakers find wrong, and why nobody announces a Service.
+  # The problems that speakers report, including why no node announces a Service.
   - apiGroups: [metallb.io]
     resources: [configurationstates]
     verbs: [list, create]
@@ -2719,8 +2727,8 @@ rules:
     resources: [configmaps]
     resourceNames: [metallb-last-valid]
     verbs: [get]
-  # The own Pod owns the objects that a process writes. If the Pod's name is not set, as in old manifests, a speaker
-  # looks for the Pod on its node. Speakers list their Pods for the member list. The controller lists them when nobody
+  # A process's Pod owns the objects that it writes. If the Pod's name is not set, as in old manifests, a speaker
+  # looks for the Pod on its node. Speakers list their Pods to join the memberlist. The controller lists them when no node
   # seems to announce a Service, to see whether a speaker runs.
   - apiGroups: [""]
     resources: [pods]
@@ -2750,7 +2758,7 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools/status, bgppeers/status]
     verbs: [patch]
-  # Reservations, and the notes of who had an address.
+  # Reservations, and the retention records of earlier owners of addresses.
   - apiGroups: [ipam.metallb.io]
     resources: [addressreservations]
     verbs: [list, watch, create, patch, delete]
@@ -2759,7 +2767,7 @@ rules:
     resources: [configmaps]
     resourceNames: [config]
     verbs: [get]
-  # For metallb doctor: a wrong object that the webhooks should refuse. It is a dry run, so nothing is stored.
+  # For metallb doctor: an invalid object that the webhooks should reject. It is a dry run, so nothing is stored.
   - apiGroups: [metallb.io]
     resources: [communities]
     verbs: [create]
@@ -2778,7 +2786,7 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     verbs: [list, watch]
-  # The key of the member list, the certificate of the webhooks, and the copy of the passwords for the speakers.
+  # The memberlist key, the webhook certificate, and the copy of the BGP passwords for the speakers.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [create]
@@ -3043,17 +3051,17 @@ spec:
       volumes:
         - name: memberlist # created by the controller; the Pod waits for it
           secret: {secretName: memberlist, defaultMode: 256} # 0400 in octal, which not every YAML parser supports
-        - name: metallb-memberlist-config # optional: create it to change the timers of the member list
+        - name: metallb-memberlist-config # optional: create it to change the memberlist timers
           configMap: {name: metallb-memberlist-config, defaultMode: 256, optional: true}
         - name: metallb-excludel2
           configMap: {name: metallb-excludel2, defaultMode: 256}
-        # The last known state. A restarted container announces from it while the API server is away. It is in memory,
+        # The checkpoint. A restarted container announces from it while the API server is unavailable. It is in memory,
         # because it contains passwords, and belongs to the Pod, because it would be outdated for a later Pod.
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 32Mi}
 ---
 # Source: metallb/templates/controller.yaml
-# Allocates the addresses of Services. The replica that holds the Lease allocates; all replicas answer webhook calls.
+# Allocates the addresses of Services. Only the elected leader allocates; all replicas serve the webhooks.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -3166,8 +3174,8 @@ spec:
             capabilities: {drop: [ALL]}
 ---
 # Source: metallb/templates/webhooks.yaml
-# The first six judge an object by itself, for every caller. By default an object is also stored while no controller answers.
-# The controllers then judge it when they run.
+# The first six validate an object on its own, for every caller. By default an object is also stored while no controller
+# responds. The controllers then validate it when they start.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
@@ -3266,8 +3274,8 @@ webhooks:
         operations: [CREATE, UPDATE]
         resources: [l2advertisements]
         scope: Namespaced
-  # Compares an object with others, and says which Services lose an address or an advertisement. Only the API server may hear
-  # that: the controllers fill in a path that nobody can guess. A call that fails is ignored, because users would read the
+  # Validates an object against others, and warns which Services lose an address or an advertisement. Only the API server may see
+  # this, so the controllers fill in a secret random path. A failed call is ignored, because users would otherwise read the
   # path in the error message, and controllers of other versions do not know it.
   - name: comparisonwebhook.metallb.io
     admissionReviewVersions: [v1]
@@ -3301,7 +3309,7 @@ webhooks:
         expression: >-
           request.kind.kind != 'AddressReservation' ||
           has(object.spec) && (oldObject == null || !has(oldObject.spec) || object.spec != oldObject.spec)
-  # Never refuses a Service. The API server only calls it for keys that look like ours and have no effect, and passes its
+  # Never rejects a Service. The API server only calls it for keys that look like ours and have no effect, and passes its
   # warning on to the user.
   - name: servicewarningwebhook.metallb.io
     admissionReviewVersions: [v1]
@@ -3326,7 +3334,7 @@ webhooks:
           has(object.metadata.labels) && object.metadata.labels.exists(key, key.matches('^(ipam[.])?m[a-z]*l[a-z-]*b[a-z.]*/')))
 ---
 # Source: metallb/templates/guard.yaml
-# The rights of the controllers say which objects they may change, and this says what in them, in case somebody has stolen a
+# RBAC limits which objects the controllers may change. This policy also limits which fields, in case an attacker steals a
 # token. Kubernetes before 1.30 cannot check it (SECURITY.md).
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -3370,12 +3378,12 @@ spec:
     - {name: both, expression: '[dyn(object), dyn(oldObject)]'}
     - name: conversions
       expression: variables.both.map(o, o.?spec.?conversion.?webhook.orValue({}))
-    # Each webhook as it is now and as it was.
+    # The new and the old version of each webhook.
     - name: webhooks
       expression: >-
         variables.both[0].?webhooks.orValue([]).map(now,
         [now, (variables.both[1].webhooks.filter(old, old.name == now.name) + [{}])[0]])
-    # Parts of the object: as it is now, as it was, and the fields that may differ. What may differ in these follows.
+    # Parts of the object: the new value, the old value, and the fields that may change. Further rules restrict those fields.
     - name: parts
       expression: >-
         [variables.both + [dyn(['metadata', 'webhooks', 'spec', 'status', 'data'])],
@@ -3397,7 +3405,7 @@ spec:
         && part[1].all(key, key in part[2] || key in part[0]))
       message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
       reason: Forbidden
-    # Nodes and Pods would send to this Service what is for themselves, or for a machine beside them. The pattern is
+    # Such an address would divert traffic meant for the node itself or for a host on its link to the Service. The pattern is
     # generated from src/fleet/forbidden-networks.ts. A Service may keep an address that it already has.
     - expression: >-
         oldObject == null || request.kind.kind == 'AddressReservation' || variables.both[0].?status == variables.both[1].?status ||
@@ -3409,15 +3417,15 @@ spec:
         only the controller gives a Service addresses, and never a hostname or a loopback, link-local, multicast, reserved or
         metadata server address; remove such addresses from the IPAddressPool (SECURITY.md)
       reason: Forbidden
-    # Kubernetes would fill in a token of any account. By its labels, Helm would take a Secret for one of its releases, whose
-    # values the next upgrade keeps, and the fleet controller for the credentials of one more cluster.
+    # Kubernetes would fill in a token of any ServiceAccount. With certain labels, Helm would treat a Secret as a release, whose
+    # values the next upgrade keeps, and the fleet controller would treat it as the credentials of another cluster.
     - expression: >-
         oldObject != null || object.kind == 'AddressReservation' || (object.kind == 'Community' ? request.dryRun : object.type == 'Opaque' &&
         object.metadata.name in ['memberlist', 'metallb-webhook-cert', 'metallb-bgp-passwords'] &&
         !object.metadata.?labels.orValue({}).exists(key, key in ['owner', 'fleet.metallb.io/cluster']))
       message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
       reason: Forbidden
-    # Only administrators create and delete reservations. The notes of the controller have no spec.
+    # Only administrators create and delete reservations. The controller's retention records have no spec.
     - expression: >-
         request.kind.kind != 'AddressReservation' || request.operation == 'UPDATE' ||
         request.name.startsWith('service.') && (object == null || !has(variables.both[0].spec))
@@ -3426,7 +3434,7 @@ spec:
 ---
 # Source: metallb/templates/service-annotations.yaml
 # Speakers and controllers act on the address and the rank that the fleet controller writes to Services, so tenants must not set them.
-# Anybody may keep or remove them. Administrators and backup tools may set them, because they have the right that is checked here.
+# Any user may keep or remove them. Administrators and backup tools may set them, because they have the permission checked here.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -17,11 +17,11 @@ export type AddressReservationSpec = Readonly<{
   pool?: string
   /** The Service that gets the address without an annotation, as NAMESPACE/NAME. Default: none. */
   service?: string
-  /** The Service that gives the address up for that one, as NAMESPACE/NAME. Default: none. */
+  /** The Service from which the address is moved to spec.service, as NAMESPACE/NAME. Default: none. */
   takeFrom?: string
 }>
 
-/** Who has the address. Written by the controller. */
+/** The current owner of the address. Written by the controller. */
 export type AddressReservationStatus = Readonly<{
   /** The addresses. */
   addresses?: readonly string[]
@@ -29,9 +29,9 @@ export type AddressReservationStatus = Readonly<{
   backends?: string
   /** The Services that got the address through this reservation. If one of them has another address later, it keeps that one. */
   boundServices?: readonly string[]
-  /** How long the address is kept for a deleted Service. */
+  /** How long the address is retained for a deleted Service. */
   retainSeconds?: number
-  /** What is wrong, or until when the address is kept. */
+  /** Why the reservation is rejected, or until when the address is retained. */
   message?: string
   /** The spec.takeFrom of the last completed move. A completed move never runs again. */
   movedFrom?: string
@@ -102,13 +102,13 @@ export type BGPAdvertisementSpec = Readonly<{
 
 /** How the session is set up. */
 export type BGPPeerV1Beta1Spec = Readonly<{
-  /** Name of the BFDProfile. With BFD, a dead peer is noticed sooner. Default: no BFD. */
+  /** Name of the BFDProfile. With BFD, a failed peer is detected sooner. Default: no BFD. */
   bfdProfile?: string
   /** Whether there are other routers between the nodes and the peer. Not for peers in our own AS. Default: false. */
   ebgpMultiHop?: boolean
-  /** Time after which a silent peer counts as dead, at least 3s. With 0s it never does. Default: three times keepaliveTime, or 90s. */
+  /** Hold time after which a session without messages from the peer is closed, at least 3s. 0s disables the hold timer. Default: three times keepaliveTime, or 90s. */
   holdTime?: string
-  /** Interval at which nodes show the peer that they live, at most holdTime. Default: a third of holdTime. */
+  /** Interval between KEEPALIVE messages, at most holdTime. Default: a third of holdTime. */
   keepaliveTime?: string
   /** AS number of the nodes, from 1 to 4294967295. */
   myASN: number
@@ -140,7 +140,7 @@ export type BGPPeerV1Beta1Spec = Readonly<{
   sourceAddress?: string
 }>
 
-/** How the sessions with this router are. Written by the controller. */
+/** The state of the sessions with this peer. Written by the controller. */
 export type BGPPeerV1Beta1Status = Readonly<{
   /** How many sessions are up, of those that nodes should have: 2/3. */
   sessions?: string
@@ -148,9 +148,9 @@ export type BGPPeerV1Beta1Status = Readonly<{
 
 /** How nodes connect to the peer. Set myASN, either peerASN or dynamicASN, and either peerAddress or interface. */
 export type BGPPeerSpec = Readonly<{
-  /** Name of the BFDProfile. With BFD, a dead peer is noticed sooner. Default: no BFD. */
+  /** Name of the BFDProfile. With BFD, a failed peer is detected sooner. Default: no BFD. */
   bfdProfile?: string
-  /** Time between two attempts to connect, in whole seconds, from 1s to 65535s. Default: 1s, and up to 10s while the peer does not answer. */
+  /** Time between two attempts to connect, in whole seconds, from 1s to 65535s. Default: 1s, and up to 10s while the peer does not respond. */
   connectTime?: string
   /** Deprecated, and has no effect. Default: false. */
   disableMP?: boolean
@@ -169,11 +169,11 @@ export type BGPPeerSpec = Readonly<{
     /** How long the peer keeps our routes, from 1s to 4095s. Default: 120s. */
     restartTime?: string
   }>
-  /** Time after which a silent peer counts as dead, at least 3s. With 0s it never does. Default: three times keepaliveTime, or 90s. */
+  /** Hold time after which a session without messages from the peer is closed, at least 3s. 0s disables the hold timer. Default: three times keepaliveTime, or 90s. */
   holdTime?: string
   /** Name of the network interface to which the peer is connected. The speaker finds out its address. Default: none, set either this or peerAddress. */
   interface?: string
-  /** Interval at which nodes show the peer that they live, at most holdTime. Default: a third of holdTime. */
+  /** Interval between KEEPALIVE messages, at most holdTime. Default: a third of holdTime. */
   keepaliveTime?: string
   /** AS number that the nodes use for this peer only, from 1 to 4294967295. Default: myASN. */
   localASN?: number
@@ -183,7 +183,7 @@ export type BGPPeerSpec = Readonly<{
   nodeSelectors?: readonly LabelSelector[]
   /** Wait until the peer connects. The speakers need the flag --bgp-listen for it. Default: false. */
   passive?: boolean
-  /** Password of the session (TCP MD5, RFC 2385). Everybody who may read BGPPeers sees it here, so prefer passwordSecret. Default: no password. */
+  /** Password of the session (TCP MD5, RFC 2385). It is visible to every user who may read BGPPeers, so prefer passwordSecret. Default: no password. */
   password?: string
   /** Secret that contains the password of the session. Not together with password. Default: no password. */
   passwordSecret?: Readonly<{
@@ -210,7 +210,7 @@ export type BGPPeerSpec = Readonly<{
   vrf?: string
 }>
 
-/** How the sessions with this router are. Written by the controller. */
+/** The state of the sessions with this peer. Written by the controller. */
 export type BGPPeerStatus = Readonly<{
   /** How many sessions are up, of those that nodes should have: 2/3. */
   sessions?: string
@@ -230,7 +230,7 @@ export type BGPSessionStateStatus = Readonly<{
   gracefulRestartTime?: string
   /** The negotiated hold time, such as 90s; 0s if the session never expires; empty unless it is established. */
   holdTime?: string
-  /** Why there is no session, as far as the node knows. Of an established session, the capabilities that were left out for the router, and what the session lacks. */
+  /** Why there is no session, as far as the node knows. For an established session, the omitted and missing capabilities. */
   message?: string
   /** Name of the node. */
   node?: string
@@ -255,19 +255,19 @@ export type CommunitySpec = Readonly<{
 
 /** Whether the configuration is valid. */
 export type ConfigurationStateStatus = Readonly<{
-  /** The state in detail. */
+  /** The conditions of the component. */
   conditions?: readonly Readonly<{
     /** When status last changed. */
     lastTransitionTime: string
-    /** What is wrong, in words; empty if nothing is. */
+    /** Human-readable description of the problem; empty if there is none. */
     message: string
-    /** The metadata.generation for which this was found. */
+    /** The metadata.generation on which the condition is based. */
     observedGeneration?: number
-    /** Why, in one word. */
+    /** Machine-readable reason for the condition. */
     reason: string
     /** True, False or Unknown. */
     status: 'True' | 'False' | 'Unknown'
-    /** Which aspect this is. */
+    /** Type of the condition. */
     type: string
   }>[]
   /** The result of draining the node. Present once the speaker has handed over all that other nodes can announce. */
@@ -285,11 +285,11 @@ export type ConfigurationStateStatus = Readonly<{
   }>
   /** What is wrong, one line for each failing condition. */
   errorSummary?: string
-  /** Free addresses of pools that answered a probe. A Service gets one only if no other address of its pool is free. */
+  /** Free addresses of pools that replied to a probe. A Service gets one only if no other address of its pool is free. */
   externalHosts?: readonly Readonly<{
     /** The IP address. */
     address?: string
-    /** The MAC address that answers for it. */
+    /** The MAC address that replied. */
     mac?: string
     /** The Node that has this MAC address, if one is known. */
     node?: string
@@ -298,7 +298,7 @@ export type ConfigurationStateStatus = Readonly<{
   findings?: readonly Readonly<{
     /** Why the speakers in peerNodes are unreachable. One of NoResponse, KeyMismatch and UDPBlocked. */
     cause?: string
-    /** The code, which is also the reason of the condition. */
+    /** The code. The reason of the condition is the same word in UpperCamelCase. */
     code?: string
     /** A shell command that fixes the problem. */
     command?: string
@@ -377,7 +377,7 @@ export type ConfigurationStateStatus = Readonly<{
   probedNetworks?: readonly string[]
   /** The latest pools whose first free addresses this speaker has probed, each with a hash of its ranges. */
   probedPools?: readonly string[]
-  /** Valid, Invalid, or Unknown before the first look at the configuration. */
+  /** Valid, Invalid, or Unknown until the configuration has been loaded. */
   result?: 'Valid' | 'Invalid' | 'Unknown'
 }>
 
@@ -396,9 +396,9 @@ export type GlobalServiceSpec = Readonly<{
   failback?: string
   /** How the clusters probe each other. Default: a cluster can serve as long as its Service has endpoints. */
   healthCheck?: Readonly<{
-    /** Number of bad answers in a row after which a cluster is down, from 1 to 100. Default: 3. */
+    /** Number of consecutive failed probes after which a cluster is down, from 1 to 100. Default: 3. */
     failureThreshold?: number
-    /** Sends HTTP or HTTPS requests. An answer with status 200 is good. Default: none, set either this or tcp. */
+    /** Sends HTTP or HTTPS requests. A probe succeeds if the response has status 200. Default: none, set either this or tcp. */
     http?: Readonly<{
       /** Name that the request asks for, in the Host header and by SNI, such as shop.example.com. An Ingress needs it. The request still goes to the address of the cluster. Default: that address. */
       host?: string
@@ -411,39 +411,39 @@ export type GlobalServiceSpec = Readonly<{
     }>
     /** Time between two probes, from 1s to 1h. Default: 5s. */
     interval?: string
-    /** Number of good answers in a row after which a cluster is up again, from 1 to 100. Default: 2. */
+    /** Number of consecutive successful probes after which a cluster is up again, from 1 to 100. Default: 2. */
     successThreshold?: number
-    /** Opens TCP connections. An accepted one is good. Default: none, set either this or http. */
+    /** Opens TCP connections. A probe succeeds if the connection is accepted. Default: none, set either this or http. */
     tcp?: Readonly<{
       /** Port of the Service. Default: its first port. */
       port?: number
     }>
-    /** Time for an answer, from 100ms to 1m. Default: 1s. */
+    /** Timeout of a probe, from 100ms to 1m. Default: 1s. */
     timeout?: string
   }>
-  /** Names that are answered with the addresses of the clusters that serve, such as shop.example.com. At most 100. Default: none. */
+  /** DNS names that resolve to the addresses of the clusters that serve, such as shop.example.com. At most 100. Default: none. */
   hostnames?: readonly string[]
   /** How traffic is shared: all (every cluster serves; routers send clients to the nearest one, or spread them), failover (the first cluster that can serve gets all) or weighted (by the weights of the clusters, which need addresses of their own). Default: all. */
   policy?: 'all' | 'failover' | 'weighted'
-  /** At most one cluster serves, also when the line between the clusters is cut. Leases in three API servers decide which one, so a switch takes up to 20 s. Needs the policy failover, and BGP. Default: false. */
+  /** At most one cluster serves, even during a network partition. Leases in three API servers decide which one, so a switch takes up to 20 s. Needs the policy failover, and BGP. Default: false. */
   strict?: boolean
-  /** For how long resolvers keep an answer for the hostnames, from 1s to 24h. Default: 10s. */
+  /** TTL of the DNS records for the hostnames, from 1s to 24h. Default: 10s. */
   ttl?: string
 }>
 
-/** What this cluster sees. Written by its fleet controller, and read by those of the other clusters. */
+/** The state as observed by this cluster. Written by its fleet controller, and read by those of the other clusters. */
 export type GlobalServiceStatus = Readonly<{
   /** Whether this cluster announces the address, or offers its own one to clients. */
   announces?: boolean
   /** Name of this cluster. */
   cluster?: string
-  /** Ready is False if something is wrong, and there is a Warning if something may go wrong. Their reasons are codes of docs/errors.md. */
+  /** Ready is False if something is wrong, and there is a Warning if something may go wrong. Their reasons are codes of docs/errors.md in UpperCamelCase. */
   conditions?: readonly Readonly<{
     /** When the status of the condition last changed. */
     lastTransitionTime?: string
     /** What is wrong, and what to do. */
     message?: string
-    /** A code of docs/errors.md. */
+    /** A code of docs/errors.md in UpperCamelCase. */
     reason?: string
     /** True, False or Unknown. */
     status?: 'True' | 'False' | 'Unknown'
@@ -452,7 +452,7 @@ export type GlobalServiceStatus = Readonly<{
   }>[]
   /** Whether this cluster reaches another one, or the witness. */
   connected?: boolean
-  /** Whether somebody drains this cluster. */
+  /** Whether this cluster is drained. */
   drained?: boolean
   /** Number of endpoints here that can serve. */
   endpoints?: number
@@ -460,7 +460,7 @@ export type GlobalServiceStatus = Readonly<{
   lastHeartbeatTime?: string
   /** The acquireTime of the Lease of the fleet controller that has confirmed this status. After an outage, the other clusters wait until both are the same. */
   leaderSince?: string
-  /** What this cluster sees of each cluster. */
+  /** The state of each cluster, as observed by this one. */
   members?: readonly Readonly<{
     /** Addresses of its Service. */
     addresses?: readonly string[]
@@ -475,7 +475,7 @@ export type GlobalServiceStatus = Readonly<{
     /** When the health last changed. */
     since?: string
   }>[]
-  /** Who serves, and why not the others. */
+  /** Which clusters serve, and why the others do not. */
   message?: string
   /** Where the other clusters probe this one. */
   probeAt?: readonly string[]
@@ -491,13 +491,13 @@ export type IPAddressPoolSpec = Readonly<{
   addresses: readonly string[]
   /** Whether an address of this pool in spec.externalIPs of a Service is a request for it, like the annotation metallb.io/loadBalancerIPs. Envoy Gateway asks in this way. Not in MetalLB. Default: false. */
   allowExternalIPs?: boolean
-  /** Values of loadBalancerClass whose Services are announced if another program gives them an address of this pool, as NGINX Gateway Fabric does. serviceAllocation does not limit them. Not in MetalLB. Default: none. */
+  /** Values of loadBalancerClass whose Services are announced if another controller assigns them an address of this pool, as NGINX Gateway Fabric does. serviceAllocation does not limit them. Not in MetalLB. Default: none. */
   announceClasses?: readonly string[]
   /** Whether Services get addresses of this pool without asking for it. If false, only Services that name the pool, or one of its addresses, get one. Default: true. */
   autoAssign?: boolean
   /** Do not use IPv4 addresses that end in .0 or .255, because some old devices cannot reach them. Default: false. */
   avoidBuggyIPs?: boolean
-  /** How long the address of a deleted Service is kept for the same namespace and name, such as 24h. Not in MetalLB. Default: 0. */
+  /** How long the address of a deleted Service is retained for the same namespace and name, such as 24h. Not in MetalLB. Default: 0. */
   retainFor?: string
   /** Reserves the pool for certain Services, which use it before pools without this section. A Service must match both its namespace and its labels, as far as conditions for them are set. Default: the pool is for all Services. */
   serviceAllocation?: Readonly<{
@@ -522,25 +522,25 @@ export type IPAddressPoolStatus = Readonly<{
   availableIPv4: number
   /** Number of IPv6 addresses that are still free, at most 9223372036854775807. */
   availableIPv6: number
-  /** How many addresses are still free, for people. */
+  /** Number of free addresses, formatted for display. */
   free?: string
-  /** How many addresses are in use, for people. */
+  /** Number of addresses in use, formatted for display. */
   inUse?: string
-  /** How many of the free addresses are kept for deleted Services. */
+  /** Number of free addresses that are retained for deleted Services. */
   retained?: string
 }>
 
 /** Which addresses are announced, by which nodes, and for which Services. */
 export type L2AdvertisementSpec = Readonly<{
-  /** Names of the network interfaces on which nodes answer. Default: all interfaces. */
+  /** Names of the network interfaces on which nodes announce. Default: all interfaces. */
   interfaces?: readonly string[]
   /** Labels of further IPAddressPools to which this advertisement applies. Default: none. */
   ipAddressPoolSelectors?: readonly LabelSelector[]
   /** Names of the IPAddressPools to which this advertisement applies. Names without a pool are ignored. Default: all pools, unless ipAddressPoolSelectors is set. */
   ipAddressPools?: readonly string[]
-  /** Labels of the nodes that may answer. One matching selector is enough. Default: all nodes. */
+  /** Labels of the nodes that may announce. One matching selector is enough. Default: all nodes. */
   nodeSelectors?: readonly LabelSelector[]
-  /** Weights that decide which of these nodes answers. Each node gets the sum of the weights of all entries that match it, and the node with the highest sum answers. Default: no preference. */
+  /** Weights that decide which of these nodes is elected. Each node gets the sum of the weights of all entries that match it, and the node with the highest sum announces. Default: no preference. */
   preferredNodeSelectors?: readonly Readonly<{
     /** Labels of the nodes to which the weight applies. */
     preference: LabelSelector
@@ -563,14 +563,14 @@ export type ServiceBGPStatusStatus = Readonly<{
   serviceNamespace?: string
 }>
 
-/** Who answers for the Service. */
+/** The node and interfaces that announce the Service. */
 export type ServiceL2StatusStatus = Readonly<{
-  /** Network interfaces that answer. Absent if all interfaces of the node do. */
+  /** Network interfaces on which the Service is announced. Absent if it is announced on all. */
   interfaces?: readonly Readonly<{
     /** Name of the interface on the node. */
     name?: string
   }>[]
-  /** Name of the node that answers. */
+  /** Name of the announcing node. */
   node?: string
   /** Name of the Service. */
   serviceName?: string

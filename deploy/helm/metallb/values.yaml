@@ -3,9 +3,9 @@
 # under `fleet`. After `helm install`, Helm prints which keys have no effect, and why.
 
 image:
-  # Where the images are, unless a `repository` starts with a host name.
+  # Image registry, used unless a `repository` starts with a host name.
   registry: localhost
-  # Without it: the version of the chart.
+  # Default: the version of the chart.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -13,18 +13,18 @@ imagePullSecrets: []
 nameOverride: ""
 fullnameOverride: ""
 # Values of spec.loadBalancerClass to handle, separated by commas; `none` stands for Services without a class.
-# Without it: no class, and all under metallb.io/.
+# Default: no class, and all under metallb.io/.
 loadBalancerClass: ""
 
 rbac:
   create: true
-  # Lets the controller list the Pods of all namespaces, so that `status` and `explain` can look behind a Service.
+  # Lets the controller list Pods in all namespaces, so that `status` and `explain` can check the backends of a Service.
   listPods: true
 
 crds:
-  # The definitions of metallb.io. Helm never deletes them. Turn this off if something else installs them.
+  # Installs the CRDs. Helm never deletes them. Turn this off if something else installs them.
   enabled: true
-  # Ignore: an object is also stored while no controller answers, and judged later. Fail: it is refused.
+  # Ignore: objects are admitted while no controller responds, and validated later. Fail: they are rejected.
   validationFailurePolicy: Ignore
 
 # For metrics and webhooks.
@@ -42,7 +42,7 @@ prometheus:
   # 9120 serves HTTPS to authorised clients. Any other port serves HTTP, and 9120 then serves HTTPS beside it.
   metricsPort: 9120
   # A second port for metrics, by HTTPS, so that both port names of MetalLB exist: `monitoring` and `metricshttps`.
-  # Without it: 7472 or 9120, whichever metricsPort is not. 0 opens none.
+  # Default: 7472 or 9120, whichever metricsPort is not. 0 opens none.
   secondaryMetricsPort: null
   # Lets this account of Prometheus find the Pods, if there are monitors.
   rbacPrometheus: true
@@ -51,9 +51,9 @@ prometheus:
   # For the Prometheus operator. `speaker`, `controller` and `fleet` may have additionalLabels, annotations and tlsConfig.
   serviceMonitor:
     enabled: false
-    # Without it: that of the release.
+    # Default: the namespace of the release.
     namespace: ""
-    # The label `job` of all series is the value of this label of the Service. Without it: the name of the Service, which is
+    # The label `job` of all series is the value of this label of the Service. Default: the name of the Service, which is
     # metallb-controller or metallb-speaker.
     jobLabel: ""
     interval: ""
@@ -67,7 +67,7 @@ prometheus:
     enabled: false
     additionalLabels: {}
     annotations: {}
-    # The same for a label of the Pod. Without it: the same names.
+    # The same for a label of the Pod. Default: the same names.
     jobLabel: ""
     interval: ""
     metricRelabelings: []
@@ -97,9 +97,9 @@ prometheus:
     bgpSessionDown: {enabled: true, labels: {severity: critical}}
     bgpSessionFlapping: {enabled: true, labels: {severity: warning}}
     bfdSessionDown: {enabled: true, labels: {severity: warning}}
-    # No controller leads.
+    # No controller is the leader.
     controllerDown: {enabled: true, labels: {severity: critical}}
-    # One of several does not answer.
+    # A controller replica is down.
     controllerReplicaDown: {enabled: true, labels: {severity: warning}}
     speakerDown: {enabled: true, labels: {severity: warning}}
     speakerNotInMemberlist: {enabled: true, labels: {severity: warning}}
@@ -113,7 +113,7 @@ prometheus:
   # A ConfigMap with the dashboards for Grafana, for the sidecar of Grafana's chart.
   dashboards:
     enabled: false
-    # Without it: that of the release. The sidecar has to search there.
+    # Default: the namespace of the release. The sidecar has to search there.
     namespace: ""
     labels: {grafana_dashboard: "1"}
     annotations: {}
@@ -164,7 +164,7 @@ controller:
     seccompProfile: {type: RuntimeDefault}
     sysctls: # for `ping` in the -debug image, which has no capability; every kubelet allows this safe sysctl
       - {name: net.ipv4.ping_group_range, value: 65534 65534}
-  # Without them: requests of 20m CPU and 64Mi of memory.
+  # Default: requests of 20m CPU and 64Mi of memory.
   resources: {}
   nodeSelector: {}
   # In addition to those for control-plane nodes.
@@ -175,7 +175,7 @@ controller:
   runtimeClassName: ""
   podAnnotations: {}
   labels: {}
-  # Time to return the Lease, so that the next leader does not have to wait.
+  # Time to release the Lease, so that the next leader does not have to wait.
   terminationGracePeriodSeconds: 10
   livenessProbe:
     {enabled: true, initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3}
@@ -196,10 +196,10 @@ speaker:
     type: RollingUpdate
     rollingUpdate: {maxUnavailable: 1}
   serviceAccount: {create: true, name: "", annotations: {}}
-  # Of the Pod. The container runs as root, with no other capability than NET_RAW.
+  # The Pod's security context. The container runs as root, with NET_RAW as its only capability.
   securityContext:
     seccompProfile: {type: RuntimeDefault}
-  # Without them: requests of 20m CPU and 64Mi of memory. A CPU limit below 100m slows down the failover.
+  # Default: requests of 20m CPU and 64Mi of memory. A CPU limit below 100m slows down the failover.
   resources: {}
   nodeSelector: {}
   # Also run on control-plane nodes.
@@ -217,21 +217,21 @@ speaker:
     {enabled: true, initialDelaySeconds: 10, periodSeconds: 10, timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3}
   readinessProbe:
     {enabled: true, initialDelaySeconds: 1, periodSeconds: 5, timeoutSeconds: 1, successThreshold: 1, failureThreshold: 3}
-  # Without a member list, every Node counts as having a live speaker.
+  # With the memberlist disabled, every Node is assumed to have a live speaker.
   memberlist:
     enabled: true
     mlBindPort: 7946
     mlBindAddrOverride: ""
     mlSecretKeyPath: /etc/ml_secret_key
-  # Speakers exchange heartbeats, and take over from a node when four are missing (docs/guides/layer2.md).
+  # Speakers run BFD with each other, and take over from a node after four missed packets (docs/guides/layer2.md).
   failureDetector:
     # A duration with its unit, from 10ms to 10s; 0 leaves the detection to the memberlist.
     # Use 1s on VPN or Wi-Fi links with delay spikes.
-    # Without it: 100ms, or 1s with `speaker.wanConfig: true` or a CPU limit below 100m.
+    # Default: 100ms, or 1s with `speaker.wanConfig: true` or a CPU limit below 100m.
     interval: ""
-    # UDP port on each node. Without it: 7947, or 7949 if the memberlist has 7947.
+    # UDP port on each node. Default: 7947, or 7949 if the memberlist has 7947.
     port: null
-  # Secret with the key of the member list, created by the controller. Without it: <release>-memberlist.
+  # Secret with the memberlist key, created by the controller. Default: <release>-memberlist.
   secretName: ""
   excludeInterfaces:
     enabled: true
@@ -257,12 +257,12 @@ speaker:
   # With externalTrafficPolicy Local, move an address away from a node as soon as its Pods terminate. `false` is MetalLB's
   # rule, which keeps their open connections but lets them refuse new ones (docs/guides/rolling-updates.md).
   preferReadyEndpoints: true
-  # Which node answers for a Layer 2 address (docs/guides/layer2.md).
+  # Leader election for Layer 2 addresses (docs/guides/layer2.md).
   layer2:
     # When a node that comes back takes its addresses again: immediate, a duration such as 10m, or manual.
     # A duration or manual takes effect only when all speakers have such a value.
     failback: immediate
-    # Send ARP and NDP requests to check who answers for the addresses of pools (docs/packets.md).
+    # Send ARP and NDP probes to check which hosts reply for pool addresses (docs/packets.md).
     # Unlike failback, this value takes effect on each speaker as soon as that speaker has it.
     probes: true
   # `reject`: nodes reject packets for ports that no Service has. `forward`: they also keep TCP connections open when an
@@ -272,20 +272,20 @@ speaker:
 
 # The container that `speaker.connectionMode` adds to each speaker Pod.
 connections:
-  # How many packets of unknown connections a node passes on; the byte limit is 1,500 times this. One client gets a quarter.
+  # Packets of unknown connections that a node forwards per second; the byte limit is 1,500 times this. One client gets a quarter.
   packetsPerSecond: 100000
   image:
     repository: metallb-ts/connections
     tag: ""
     digest: ""
     pullPolicy: ""
-  # Without them: requests of 5m CPU and 8Mi of memory.
+  # Default: requests of 5m CPU and 8Mi of memory.
   resources: {}
 
 # Announces one address from several clusters (docs/guides/several-clusters.md).
 fleet:
   enabled: false
-  # Name of this cluster, which no other one has. Required.
+  # Unique name of this cluster in the fleet. Required.
   cluster: ""
   # IP or IP:PORT of a machine outside all clusters, such as a router, which shows whether this cluster is cut off.
   witness: ""
@@ -294,26 +294,26 @@ fleet:
   clusterNetworks: {}
   # Where the nodes of other clusters are, to which health checks may go, too, such as {b: 10.2.0.0/16}.
   clusterNodeNetworks: {}
-  # A DNS server, which answers for the names of GlobalServices (docs/guides/one-name.md). Its Pods and those of the balancer
+  # An authoritative DNS server for the hostnames of GlobalServices (docs/guides/one-name.md). Its Pods and those of the balancer
   # have the replicas, labels, placement and securityContext of the fleet controller.
   dns:
     enabled: false
-    # Zones that it answers, such as [lb.example.com].
+    # Zones that it serves, such as [lb.example.com].
     zones: []
     # Address of the DNS server of each cluster, such as {a: 192.0.2.53, b: 198.51.100.53}. With IPv6: "192.0.2.53,2001:db8::53".
-    # That of this cluster is enough: `kubectl metallb fleet join` tells the others.
+    # The address in this cluster is enough: `kubectl metallb fleet join` passes it to the others.
     nameServers: {}
     image:
       repository: docker.io/powerdns/pdns-auth-51
       tag: 5.1.8
       digest: ""
       pullPolicy: ""
-    # Of each of its two containers. Without them: requests of 25m CPU and 128Mi of memory for both together.
+    # Resources of each of its two containers. Default: requests of 25m CPU and 128Mi of memory for both together.
     resources: {}
-  # Hands the names of GlobalServices to ExternalDNS (docs/guides/one-name.md).
+  # Publishes the hostnames of GlobalServices through ExternalDNS (docs/guides/one-name.md).
   externalDNS:
     enabled: false
-    # What ExternalDNS was told as --annotation-prefix. Before version 0.22, its default was external-dns.alpha.kubernetes.io/.
+    # The --annotation-prefix of ExternalDNS. Before version 0.22, its default was external-dns.alpha.kubernetes.io/.
     annotationPrefix: external-dns.kubernetes.io/
   replicas: 2
   logLevel: info
@@ -324,7 +324,7 @@ fleet:
     runAsUser: 65534
     runAsGroup: 65534
     seccompProfile: {type: RuntimeDefault}
-  # Without them: requests of 20m CPU and 64Mi of memory, and a limit of 512Mi, because other clusters may be hostile.
+  # Default: requests of 20m CPU and 64Mi of memory, and a limit of 512Mi, because other clusters may be hostile.
   resources: {}
   nodeSelector: {}
   # In addition to those for control-plane nodes.
@@ -344,9 +344,9 @@ fleet:
   # An HAProxy, which sends clients to the clusters that serve (docs/guides/one-name.md).
   balancer:
     enabled: false
-    # What clients connect to. All clusters announce it. Required.
+    # The address to which clients connect. All clusters announce it. Required.
     address: ""
-    # By port, the GlobalService to which it leads, as in `80: default/shop`, or `80: default/shop:8080` if its Service has
+    # Maps each port to a GlobalService, as in `80: default/shop`, or `80: default/shop:8080` if its Service has
     # another port in the clusters.
     ports: {}
     # With this image, an HAProxy also guards the control port of each DNS server.
@@ -355,7 +355,7 @@ fleet:
       tag: "3.4"
       digest: ""
       pullPolicy: ""
-    # Without them: requests of 20m CPU and 64Mi of memory.
+    # Default: requests of 20m CPU and 64Mi of memory.
     resources: {}
 
 # Names and labels of MetalLB's manifests instead of its chart. Only deploy/manifests uses this.

@@ -36,7 +36,7 @@ metadata:
   annotations: {kubernetes.io/service-account.name: metallb-fleet-reader}
 ---
 # Source: metallb/templates/fleet-rbac.yaml
-# The rights of the fleet controller in its own cluster. rbac.yaml has its account and the bindings.
+# RBAC permissions of the fleet controller in its own cluster. Its ServiceAccount and bindings are in rbac.yaml.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -61,11 +61,11 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list, watch]
-  # To know the addresses that other clusters may not name.
+  # To determine the addresses that other clusters may not report.
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [list, watch]
-  # To find out whether an object was deleted, or disappeared together with its definition.
+  # To distinguish the deletion of an object from the deletion of its CRD.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
     resourceNames: [globalservices.fleet.metallb.io, ipaddresspools.metallb.io, bgpadvertisements.metallb.io]
@@ -79,7 +79,7 @@ rules:
     verbs: [create]
 ---
 # Source: metallb/templates/fleet-rbac.yaml
-# What the fleet controllers of other clusters may do here. `kubectl metallb fleet join` gives them this account.
+# Permissions of remote fleet controllers in this cluster. `kubectl metallb fleet join` gives them this ServiceAccount.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -133,7 +133,7 @@ rules:
   - apiGroups: [metallb.io]
     resources: [bgpadvertisements, bgpsessionstates]
     verbs: [list, watch]
-  # To find out whether a pool disappeared together with the namespace.
+  # To distinguish the deletion of a pool from the deletion of the namespace.
   - apiGroups: [""]
     resources: [namespaces]
     resourceNames: [metallb-system]
@@ -166,7 +166,7 @@ rules:
     resources: [configurationstates/status]
     resourceNames: [fleet]
     verbs: [patch]
-  # The own Pod owns the ConfigurationState. Those of PowerDNS and HAProxy are told where to send clients.
+  # The controller's Pod owns the ConfigurationState. The PowerDNS and HAProxy Pods are listed in order to configure them.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]
@@ -184,7 +184,7 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools]
     verbs: [list, watch]
-  # It shows that the fleet controller of this cluster runs.
+  # The Lease shows that this cluster's fleet controller is running.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [metallb-fleet]
@@ -237,7 +237,7 @@ spec:
     - {name: monitoring, port: 7472, targetPort: monitoring}
 ---
 # Source: metallb/templates/fleet.yaml
-# Decides with other clusters which of them serves a GlobalService. The replica that holds the Lease decides.
+# Decides, together with the other clusters, which of them serves a GlobalService. Only the elected leader decides.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

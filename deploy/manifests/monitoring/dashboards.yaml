@@ -17,7 +17,7 @@ data:
     {
       "uid": "metallb-overview",
       "title": "MetalLB: overview",
-      "description": "Addresses, pools and owners, with trouble first.",
+      "description": "Addresses, pools and announcing nodes. Problems are listed first.",
       "tags": ["metallb"],
       "schemaVersion": 39,
       "version": 1,
@@ -274,7 +274,7 @@ data:
           "id": 8,
           "type": "stat",
           "title": "Leader missing",
-          "description": "1 if no controller leads. New Services then get no address, and the panels about Services have no data.",
+          "description": "1 if no controller is the leader. New Services then get no address, and the panels about Services have no data.",
           "gridPos": { "x": 21, "y": 0, "w": 3, "h": 4 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "targets": [
@@ -301,8 +301,8 @@ data:
         {
           "id": 9,
           "type": "table",
-          "title": "Services in trouble",
-          "description": "Services without an address, and Services that no node announces, the latest first (at most 100). `kubectl describe service` says what helps.",
+          "title": "Unhealthy Services",
+          "description": "Services without an address, and Services that no node announces, the latest first (at most 100). `kubectl describe service` suggests a fix.",
           "gridPos": { "x": 0, "y": 4, "w": 12, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "targets": [
@@ -374,7 +374,7 @@ data:
         {
           "id": 10,
           "type": "timeseries",
-          "title": "Trouble by reason",
+          "title": "Unhealthy Services by reason",
           "description": "Number of Services without an address, and of those that no node announces.",
           "gridPos": { "x": 12, "y": 4, "w": 12, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
@@ -394,7 +394,7 @@ data:
             "defaults": {
               "unit": "short",
               "min": 0,
-              "noValue": "No Service is in trouble.",
+              "noValue": "All Services are healthy.",
               "custom": {
                 "lineWidth": 2,
                 "fillOpacity": 50,
@@ -422,8 +422,8 @@ data:
         {
           "id": 11,
           "type": "table",
-          "title": "Who answers for an address (Layer 2)",
-          "description": "The node that answers for each address, the latest change first (at most 100). Enter a part of a Service's name above to find others. Addresses that are announced by BGP alone are on the other dashboard.",
+          "title": "Announcing node by address (Layer 2)",
+          "description": "The node that announces each address, the latest change first (at most 100). Enter a part of a Service's name above to find others. Addresses that are announced by BGP alone are on the other dashboard.",
           "gridPos": { "x": 0, "y": 12, "w": 12, "h": 9 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "targets": [
@@ -623,8 +623,8 @@ data:
         {
           "id": 15,
           "type": "timeseries",
-          "title": "Delay in the slowest process",
-          "description": "99 % of all turns of the event loop take less than this. Everything else in the process waits for so long. More than 20 ms is unusual.",
+          "title": "Event loop latency of the slowest process",
+          "description": "99th percentile of the event loop iteration duration. An iteration blocks all other work in the process. More than 20 ms is unusual.",
           "gridPos": { "x": 16, "y": 21, "w": 8, "h": 7 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "targets": [
@@ -663,7 +663,7 @@ data:
     {
       "uid": "metallb-routers",
       "title": "MetalLB: routers",
-      "description": "BGP and BFD sessions between nodes and routers, with trouble first.",
+      "description": "BGP and BFD sessions between nodes and routers. Problems are listed first.",
       "tags": ["metallb"],
       "schemaVersion": 39,
       "version": 1,
@@ -867,7 +867,7 @@ data:
         {
           "id": 7,
           "type": "table",
-          "title": "Sessions in trouble",
+          "title": "Unhealthy sessions",
           "description": "Sessions that are down, or were lost within the time range (at most 100). `kubectl get bgpsessionstates.metallb.io -A -o wide` says why one is down.",
           "gridPos": { "x": 0, "y": 4, "w": 14, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },

@@ -117,7 +117,7 @@ spec:
               Addresses that Services have keep working. Run: kubectl -n metallb-system get
               pods -l component=controller'
             runbook_url: docs/runbooks/MetalLBControllerDown.md
-            summary: No controller leads
+            summary: No controller is the leader
           expr: |
             group by (cluster, namespace) (metallb_build_info)
               unless group by (cluster, namespace) (metallb_services_unannounced)
@@ -127,10 +127,10 @@ spec:
             severity: critical
         - alert: MetalLBControllerDown
           annotations:
-            description: 'Clients notice nothing while another controller leads. Run: kubectl
-              -n metallb-system get pods -l component=controller'
+            description: 'Clients are not affected while another controller is the leader.
+              Run: kubectl -n metallb-system get pods -l component=controller'
             runbook_url: docs/runbooks/MetalLBControllerDown.md
-            summary: Controller {{ or $labels.pod $labels.instance }} does not answer
+            summary: Controller {{ or $labels.pod $labels.instance }} is down
           expr: |
             (up == 0 or up and avg_over_time(up[10m]) < 0.5) and on (job, instance) (
               last_over_time(metallb_build_info{program="controller"}[1h]) or ALERTS{alertname="MetalLBControllerDown"}
@@ -142,11 +142,11 @@ spec:
           annotations:
             description: '{{ if or $labels.pod $labels.instance }}Its node announces no address.
               Other nodes have taken over, except for Services that only this node can announce.{{
-              else }}If none runs, clients get no answer from any address.{{ end }} Run: kubectl
-              -n metallb-system get pods -l component=speaker -o wide'
+              else }}If no speaker runs, no address is reachable.{{ end }} Run: kubectl -n
+              metallb-system get pods -l component=speaker -o wide'
             runbook_url: docs/runbooks/MetalLBSpeakerDown.md
-            summary: '{{ with or $labels.pod $labels.instance }}Speaker {{ . }} does not answer{{
-              else }}No speaker answers{{ end }}'
+            summary: '{{ with or $labels.pod $labels.instance }}Speaker {{ . }} is down{{
+              else }}No speaker is up{{ end }}'
           expr: |
             (up == 0 or up and avg_over_time(up[10m]) < 0.5) and on (job, instance) (
               last_over_time(metallb_build_info{program="speaker"}[1h]) or ALERTS{alertname="MetalLBSpeakerDown"}
@@ -159,10 +159,10 @@ spec:
             severity: warning
         - alert: MetalLBSpeakerNotInMemberlist
           annotations:
-            description: 'Two nodes may answer for the same address, so that connections of
-              clients break. Run: kubectl metallb doctor -n metallb-system'
+            description: 'Two nodes may announce the same address (split brain), which breaks
+              client connections. Run: kubectl metallb doctor -n metallb-system'
             runbook_url: docs/runbooks/MetalLBSpeakerNotInMemberlist.md
-            summary: A speaker runs, but others do not reach it
+            summary: A running speaker is missing from the memberlist
           expr: |
             max by (cluster, namespace) (metallb_speaker_memberlist_missing_members) > 0
             and
@@ -173,11 +173,10 @@ spec:
             severity: warning
         - alert: MetalLBStaleConfig
           annotations:
-            description: 'Clients notice nothing. Changes of this object have no effect until
-              it is corrected. Run: kubectl metallb status -n metallb-system'
+            description: 'Clients are not affected. Changes of this object have no effect
+              until it is corrected. Run: kubectl metallb status -n metallb-system'
             runbook_url: docs/runbooks/MetalLBStaleConfig.md
-            summary: An object of the configuration has an error, and its last valid version
-              is in use
+            summary: A configuration object is invalid, and its last valid version is in use
           expr: count by (cluster, namespace) (metallb_k8s_client_config_stale_bool == 1)
           for: 1m
           labels:
@@ -208,7 +207,7 @@ spec:
             severity: critical
         - alert: MetalLBAddressPoolUsage75Percent
           annotations:
-            description: 'Clients notice nothing until the pool is full. Run: kubectl metallb
+            description: 'Clients are not affected until the pool is full. Run: kubectl metallb
               explain pool {{ $labels.pool }} -n metallb-system'
             runbook_url: docs/runbooks/MetalLBAddressPoolExhausted.md
             summary: More than 75 % of the addresses of pool {{ $labels.pool }} are
@@ -222,7 +221,7 @@ spec:
             severity: warning
         - alert: MetalLBAddressPoolUsage85Percent
           annotations:
-            description: 'Clients notice nothing until the pool is full. Run: kubectl metallb
+            description: 'Clients are not affected until the pool is full. Run: kubectl metallb
               explain pool {{ $labels.pool }} -n metallb-system'
             runbook_url: docs/runbooks/MetalLBAddressPoolExhausted.md
             summary: More than 85 % of the addresses of pool {{ $labels.pool }} are
@@ -236,7 +235,7 @@ spec:
             severity: warning
         - alert: MetalLBAddressPoolUsage95Percent
           annotations:
-            description: 'Clients notice nothing until the pool is full. Run: kubectl metallb
+            description: 'Clients are not affected until the pool is full. Run: kubectl metallb
               explain pool {{ $labels.pool }} -n metallb-system'
             runbook_url: docs/runbooks/MetalLBAddressPoolExhausted.md
             summary: More than 95 % of the addresses of pool {{ $labels.pool }} are
@@ -250,11 +249,11 @@ spec:
             severity: critical
         - alert: MetalLBAddressPoolFullSoon
           annotations:
-            description: 'Clients notice nothing until the pool is full. Run: kubectl metallb
+            description: 'Clients are not affected until the pool is full. Run: kubectl metallb
               explain pool {{ $labels.pool }} -n metallb-system'
             runbook_url: docs/runbooks/MetalLBAddressPoolExhausted.md
-            summary: Pool {{ $labels.pool }} will be full within a week, if it goes on as
-              in the last six days
+            summary: Pool {{ $labels.pool }} will be full within a week, at the growth rate
+              of the last six days
           expr: |
             predict_linear(
               max by (cluster, namespace, pool) (metallb_allocator_ipv4_addresses_in_use_total{pool!~""})[6d:1h], 7 * 86400
@@ -268,7 +267,7 @@ spec:
             severity: warning
         - alert: MetalLBAllocationFailure
           annotations:
-            description: 'Nobody reaches these Services from outside the cluster. Run: kubectl
+            description: 'These Services are unreachable from outside the cluster. Run: kubectl
               metallb status -n metallb-system'
             runbook_url: docs/runbooks/MetalLBAllocationFailure.md
             summary: 'Services wait for an address{{ with $labels.pool }} of pool {{ . }}{{
@@ -279,8 +278,8 @@ spec:
             severity: warning
         - alert: MetalLBServiceNotAnnounced
           annotations:
-            description: 'Clients get no answer from these addresses. Run: kubectl metallb
-              status -n metallb-system'
+            description: 'These addresses are unreachable. Run: kubectl metallb status -n
+              metallb-system'
             runbook_url: docs/runbooks/MetalLBServiceNotAnnounced.md
             summary: 'Services that no node announces: {{ $value }} ({{ $labels.reason }})'
           expr: metallb_services_unannounced{reason!="noEndpoints"} > 0
@@ -315,14 +314,14 @@ spec:
               reason=BGPSessionDown'
             runbook_url: docs/runbooks/MetalLBBGPSessionFlapping.md
             summary: The BGP session of {{ or $labels.pod $labels.instance }} with {{ $labels.peer
-              }} ends again and again
+              }} is flapping
           expr: increase(metallb_bgp_session_down_events[30m]) >= 3
           labels:
             severity: warning
         - alert: MetalLBBFDSessionDown
           annotations:
-            description: 'If the BGP session is up, clients notice nothing, but a failure
-              of the link is noticed only after the hold time of BGP. Run: kubectl -n metallb-system
+            description: 'If the BGP session is up, clients are not affected, but a link failure
+              is detected only after the hold time of BGP. Run: kubectl -n metallb-system
               get bgpsessionstates.metallb.io'
             runbook_url: docs/runbooks/MetalLBBFDSessionDown.md
             summary: '{{ or $labels.pod $labels.instance }} has no BFD session with {{ $labels.peer
@@ -333,9 +332,9 @@ spec:
             severity: warning
         - alert: MetalLBCertificateExpiring
           annotations:
-            description: 'Clients notice nothing. When it has expired, the API server no longer
-              checks objects of metallb.io before it stores them. Run: kubectl metallb doctor
-              -n metallb-system'
+            description: 'Clients are not affected. When it has expired, the API server no
+              longer checks objects of metallb.io before it stores them. Run: kubectl metallb
+              doctor -n metallb-system'
             runbook_url: docs/runbooks/MetalLBCertificateExpiring.md
             summary: The certificate of the webhooks expires in {{ humanizeDuration $value
               }}
@@ -345,8 +344,8 @@ spec:
             severity: warning
         - alert: MetalLBGlobalServiceNotServed
           annotations:
-            description: 'Clients get no answer from its address. Run: kubectl metallb fleet
-              status -n metallb-system'
+            description: 'Its address is unreachable. Run: kubectl metallb fleet status -n
+              metallb-system'
             runbook_url: docs/runbooks/MetalLBGlobalServiceNotServed.md
             summary: No cluster serves {{ $labels.namespace }}/{{ $labels.name }}
           expr: max by (namespace, name) (metallb_fleet_serving) == 0
@@ -355,7 +354,7 @@ spec:
             severity: critical
         - alert: MetalLBGlobalServiceMemberDown
           annotations:
-            description: 'Clients notice nothing while another cluster serves. Run: kubectl
+            description: 'Clients are not affected while another cluster serves. Run: kubectl
               metallb fleet status -n metallb-system'
             runbook_url: docs/runbooks/MetalLBGlobalServiceNotServed.md
             summary: 'GlobalServices that cluster {{ $labels.cluster }} cannot serve: {{ $value
@@ -372,8 +371,8 @@ spec:
         - alert: MetalLBFleetClusterDown
           annotations:
             description: 'If the cluster is lost, others serve in its place. If only its fleet
-              controller or the link to it is down, clients notice nothing. Run: kubectl metallb
-              fleet status -n metallb-system'
+              controller or the link to it is down, clients are not affected. Run: kubectl
+              metallb fleet status -n metallb-system'
             runbook_url: docs/runbooks/MetalLBFleetClusterDown.md
             summary: Another cluster cannot read cluster {{ $labels.cluster }}
           expr: min by (cluster) (metallb_fleet_cluster_up) == 0

@@ -119,7 +119,7 @@ test('a Service retains its address across helm uninstall and install and kubect
     (pool) => getNestedField(pool, 'status', 'retained') === '1',
     'the pool status counts the retained address',
   )
-  assert.match(await runShell('kubectl get -A ipaddresspools'), / KEPT\n.* 1\n/)
+  assert.match(await runShell('kubectl get -A ipaddresspools'), / RETAINED\n.* 1\n/)
   assert.match(
     await runShell('kubectl get -A addressreservations'),
     /service.default.web +\["10.7.0.1"\] +Retained +default\/web +\d+s +until 20/,

@@ -99,7 +99,7 @@ for (const [dashboard, title, value] of STATS) {
 }
 
 test("the dashboard's table of unhealthy Services shows the condition and the reason of each", async () => {
-  const unhealthy = new Map(await queryTableRows(OVERVIEW, 'Services in trouble'))
+  const unhealthy = new Map(await queryTableRows(OVERVIEW, 'Unhealthy Services'))
   const exhaustedRow = 'AddressAssigned poolExhausted default/late'
   assert.deepEqual([...unhealthy.keys()], [exhaustedRow, 'Announced noEndpoints default/quiet'])
   const sinceS = (unhealthy.get(exhaustedRow) ?? 0) / 1000
@@ -107,7 +107,7 @@ test("the dashboard's table of unhealthy Services shows the condition and the re
 })
 
 test("the dashboard's layer 2 table shows the node that took over each address, and when", async () => {
-  const owners = await queryTableRows(OVERVIEW, 'Who answers for an address (Layer 2)')
+  const owners = await queryTableRows(OVERVIEW, 'Announcing node by address (Layer 2)')
   assert.equal(owners.length, 6)
   assert.deepEqual(
     owners.filter(([labels]) => labels.includes(failedNode)),
@@ -119,7 +119,7 @@ test("the dashboard's layer 2 table shows the node that took over each address, 
 
 test("the dashboard's BGP session table shows the router that is down and the router that has recovered", async () => {
   const liveNodes = NODE_NAMES.filter((node) => node !== failedNode)
-  const sessions = new Map(await queryTableRows(ROUTERS, 'Sessions in trouble'))
+  const sessions = new Map(await queryTableRows(ROUTERS, 'Unhealthy sessions'))
   for (const node of liveNodes) {
     assert.equal(sessions.get(`${node} 192.168.1.3`), 0)
     assert.equal(sessions.get(`${node} 192.168.1.2`), 1)

@@ -42,7 +42,7 @@ for (const parameters of GUIDE_CLUSTERS) {
     assert.match(
       shown,
       new RegExp(
-        `^NAME +AUTO ASSIGN +AVOID BUGGY IPS +ADDRESSES +IN USE +FREE +KEPT\n${pool} +true +false +\\["192\\.168\\.100\\.`,
+        `^NAME +AUTO ASSIGN +AVOID BUGGY IPS +ADDRESSES +IN USE +FREE +RETAINED\n${pool} +true +false +\\["192\\.168\\.100\\.`,
       ),
     )
   })

@@ -43,7 +43,7 @@ test('2.4, 2.5: both pools are created with eleven available addresses each', as
   await cluster.waitForAvailableAddresses({ 'development-pool': 11, 'production-pool': 11 })
   const { stdout } = await cluster.kubectl('get', 'ipaddresspools', '-n', 'metallb-system')
   assert.deepEqual(splitColumns(stdout).slice(0, 3), [
-    ['NAME', 'AUTO ASSIGN', 'AVOID BUGGY IPS', 'ADDRESSES', 'IN USE', 'FREE', 'KEPT'],
+    ['NAME', 'AUTO ASSIGN', 'AVOID BUGGY IPS', 'ADDRESSES', 'IN USE', 'FREE', 'RETAINED'],
     ['development-pool', 'false', 'false', '["192.168.2.240-192.168.2.250"]', '0', '11'],
     ['production-pool', 'true', 'true', '["192.168.1.240-192.168.1.250"]', '0', '11'],
   ])

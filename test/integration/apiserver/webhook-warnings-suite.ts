@@ -74,7 +74,7 @@ export function testWebhookWarnings(
     )
     assert.match(
       kubectl(server(), [...NAMESPACE_ARGS, 'get', 'ipaddresspools']).stdout,
-      /^NAME .* ADDRESSES +IN USE +FREE +KEPT$/m,
+      /^NAME .* ADDRESSES +IN USE +FREE +RETAINED$/m,
     )
     const warning = 'Warning: 1 Service loses its address with IPAddressPool used: default/user\n'
     await eventually(

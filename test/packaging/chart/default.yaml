@@ -1,6 +1,6 @@
 ---
 # Source: metallb/templates/controller.yaml
-# Allocates the addresses of Services. The replica that holds the Lease allocates; all replicas answer webhook calls.
+# Allocates the addresses of Services. Only the elected leader allocates; all replicas serve the webhooks.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -298,7 +298,7 @@ metadata:
   name: servicel2statuses.metallb.io
 ---
 # Source: metallb/templates/guard.yaml
-# The rights of the controllers say which objects they may change, and this says what in them, in case somebody has stolen a
+# RBAC limits which objects the controllers may change. This policy also limits which fields, in case an attacker steals a
 # token. Kubernetes before 1.30 cannot check it (SECURITY.md).
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -346,12 +346,12 @@ spec:
     - {name: both, expression: '[dyn(object), dyn(oldObject)]'}
     - name: conversions
       expression: variables.both.map(o, o.?spec.?conversion.?webhook.orValue({}))
-    # Each webhook as it is now and as it was.
+    # The new and the old version of each webhook.
     - name: webhooks
       expression: >-
         variables.both[0].?webhooks.orValue([]).map(now,
         [now, (variables.both[1].webhooks.filter(old, old.name == now.name) + [{}])[0]])
-    # Parts of the object: as it is now, as it was, and the fields that may differ. What may differ in these follows.
+    # Parts of the object: the new value, the old value, and the fields that may change. Further rules restrict those fields.
     - name: parts
       expression: >-
         [variables.both + [dyn(['metadata', 'webhooks', 'spec', 'status', 'data'])],
@@ -373,7 +373,7 @@ spec:
         && part[1].all(key, key in part[2] || key in part[0]))
       message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
       reason: Forbidden
-    # Nodes and Pods would send to this Service what is for themselves, or for a machine beside them. The pattern is
+    # Such an address would divert traffic meant for the node itself or for a host on its link to the Service. The pattern is
     # generated from src/fleet/forbidden-networks.ts. A Service may keep an address that it already has.
     - expression: >-
         oldObject == null || request.kind.kind == 'AddressReservation' || variables.both[0].?status == variables.both[1].?status ||
@@ -385,15 +385,15 @@ spec:
         only the controller gives a Service addresses, and never a hostname or a loopback, link-local, multicast, reserved or
         metadata server address; remove such addresses from the IPAddressPool (SECURITY.md)
       reason: Forbidden
-    # Kubernetes would fill in a token of any account. By its labels, Helm would take a Secret for one of its releases, whose
-    # values the next upgrade keeps, and the fleet controller for the credentials of one more cluster.
+    # Kubernetes would fill in a token of any ServiceAccount. With certain labels, Helm would treat a Secret as a release, whose
+    # values the next upgrade keeps, and the fleet controller would treat it as the credentials of another cluster.
     - expression: >-
         oldObject != null || object.kind == 'AddressReservation' || (object.kind == 'Community' ? request.dryRun : object.type == 'Opaque' &&
         object.metadata.name in ['metallb-memberlist', 'metallb-webhook-cert', 'metallb-bgp-passwords'] &&
         !object.metadata.?labels.orValue({}).exists(key, key in ['owner', 'fleet.metallb.io/cluster']))
       message: metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)
       reason: Forbidden
-    # Only administrators create and delete reservations. The notes of the controller have no spec.
+    # Only administrators create and delete reservations. The controller's retention records have no spec.
     - expression: >-
         request.kind.kind != 'AddressReservation' || request.operation == 'UPDATE' ||
         request.name.startsWith('service.') && (object == null || !has(variables.both[0].spec))
@@ -475,86 +475,7 @@ spec:
     - {name: metrics, port: 1, targetPort: metricshttps}
 ---
 # Source: metallb/templates/rbac.yaml
-# The rights of the controller and the speaker. The cluster tests run with exactly these rights and fail if one is not
-# used. The names are MetalLB's, so that installing this over MetalLB also removes rights that are no longer needed.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: metallb:controller
-  labels:
-    app: metallb
-    app.kubernetes.io/name: metallb
-    app.kubernetes.io/instance: metallb
-    app.kubernetes.io/version: v0.1.0
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: metallb-0.1.0
-rules:
-  - apiGroups: [""]
-    resources: [services, namespaces, nodes]
-    verbs: [list, watch]
-  - apiGroups: [""]
-    resources: [services/status]
-    verbs: [patch]
-  # To find out why nobody announces a Service.
-  - apiGroups: [discovery.k8s.io]
-    resources: [endpointslices]
-    verbs: [list]
-  # For metallb status and explain: why the Pods of a Service are not ready, and whether they answer on its ports.
-  - apiGroups: [""]
-    resources: [pods]
-    verbs: [list]
-  # To warn of pools in the network of the cluster IPs.
-  - apiGroups: [networking.k8s.io]
-    resources: [servicecidrs]
-    verbs: [list]
-  # For metallb status and explain: which cluster gets the traffic of a Service that several clusters share.
-  - apiGroups: [fleet.metallb.io]
-    resources: [globalservices]
-    verbs: [list]
-  # The list is read when somebody asks for the status of the cluster, and if no speaker can be created.
-  - apiGroups: [""]
-    resources: [events]
-    verbs: [create, patch, list]
-  # To publish the authority of the webhooks' certificate.
-  - apiGroups: [admissionregistration.k8s.io]
-    resources: [validatingwebhookconfigurations]
-    resourceNames: [metallb-webhook-configuration]
-    verbs: [list, watch, patch]
-  - apiGroups: [apiextensions.k8s.io]
-    resources: [customresourcedefinitions]
-    resourceNames: [bgppeers.metallb.io]
-    verbs: [list, watch, patch]
-  # To warn about kinds that are no longer read or written: those of MetalLB 0.12 and of frr-k8s.
-  - apiGroups: [apiextensions.k8s.io]
-    resources: [customresourcedefinitions]
-    resourceNames: [addresspools.metallb.io, bgpsessionstates.frrk8s.metallb.io]
-    verbs: [get]
-  # For metallb doctor: whether kube-proxy lets every node answer for every address.
-  - apiGroups: [""]
-    resources: [configmaps]
-    resourceNames: [kube-proxy]
-    verbs: [get]
-  # To find out whether an object was deleted, or disappeared together with its definition.
-  - apiGroups: [apiextensions.k8s.io]
-    resources: [customresourcedefinitions]
-    resourceNames:
-      - ipaddresspools.metallb.io
-      - l2advertisements.metallb.io
-      - bgpadvertisements.metallb.io
-      - bgppeers.metallb.io
-      - bfdprofiles.metallb.io
-      - communities.metallb.io
-    verbs: [get]
-  # To authorise clients that read metrics by HTTPS.
-  - apiGroups: [authentication.k8s.io]
-    resources: [tokenreviews]
-    verbs: [create]
-  - apiGroups: [authorization.k8s.io]
-    resources: [subjectaccessreviews]
-    verbs: [create]
----
-# Source: metallb/templates/rbac.yaml
-# What both use in their own namespace.
+# Permissions of both controller and speaker in their own namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -571,12 +492,12 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
     verbs: [list, watch]
-  # To find out whether an object disappeared together with the namespace.
+  # To distinguish the deletion of an object from the deletion of the namespace.
   - apiGroups: [""]
     resources: [namespaces]
     resourceNames: [metallb-system]
     verbs: [get]
-  # What speakers find wrong, and why nobody announces a Service.
+  # The problems that speakers report, including why no node announces a Service.
   - apiGroups: [metallb.io]
     resources: [configurationstates]
     verbs: [list, create]
@@ -595,12 +516,91 @@ rules:
     resources: [configmaps]
     resourceNames: [metallb-last-valid]
     verbs: [get]
-  # The own Pod owns the objects that a process writes. If the Pod's name is not set, as in old manifests, a speaker
-  # looks for the Pod on its node. Speakers list their Pods for the member list. The controller lists them when nobody
+  # A process's Pod owns the objects that it writes. If the Pod's name is not set, as in old manifests, a speaker
+  # looks for the Pod on its node. Speakers list their Pods to join the memberlist. The controller lists them when no node
   # seems to announce a Service, to see whether a speaker runs.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list]
+---
+# Source: metallb/templates/rbac.yaml
+# RBAC permissions of the controller and the speaker. The integration tests run with exactly these and fail if one is not
+# used. The names are MetalLB's, so that installing this over MetalLB also removes permissions that are no longer needed.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: metallb:controller
+  labels:
+    app: metallb
+    app.kubernetes.io/name: metallb
+    app.kubernetes.io/instance: metallb
+    app.kubernetes.io/version: v0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: metallb-0.1.0
+rules:
+  - apiGroups: [""]
+    resources: [services, namespaces, nodes]
+    verbs: [list, watch]
+  - apiGroups: [""]
+    resources: [services/status]
+    verbs: [patch]
+  # To diagnose why no node announces a Service.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list]
+  # For metallb status and explain: why the Pods of a Service are not ready, and whether their ports accept connections.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list]
+  # To warn about pools that overlap the Service CIDR.
+  - apiGroups: [networking.k8s.io]
+    resources: [servicecidrs]
+    verbs: [list]
+  # For metallb status and explain: which cluster gets the traffic of a Service that several clusters share.
+  - apiGroups: [fleet.metallb.io]
+    resources: [globalservices]
+    verbs: [list]
+  # Events are listed for metallb status, and when no speaker Pod can be created.
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [create, patch, list]
+  # To publish the CA certificate of the webhooks.
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingwebhookconfigurations]
+    resourceNames: [metallb-webhook-configuration]
+    verbs: [list, watch, patch]
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    resourceNames: [bgppeers.metallb.io]
+    verbs: [list, watch, patch]
+  # To warn about kinds that are no longer read or written: those of MetalLB 0.12 and of frr-k8s.
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    resourceNames: [addresspools.metallb.io, bgpsessionstates.frrk8s.metallb.io]
+    verbs: [get]
+  # For metallb doctor: whether kube-proxy makes every node reply to ARP for every address (strictARP).
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [kube-proxy]
+    verbs: [get]
+  # To distinguish the deletion of an object from the deletion of its CRD.
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    resourceNames:
+      - ipaddresspools.metallb.io
+      - l2advertisements.metallb.io
+      - bgpadvertisements.metallb.io
+      - bgppeers.metallb.io
+      - bfdprofiles.metallb.io
+      - communities.metallb.io
+    verbs: [get]
+  # To authorise clients that read metrics by HTTPS.
+  - apiGroups: [authentication.k8s.io]
+    resources: [tokenreviews]
+    verbs: [create]
+  - apiGroups: [authorization.k8s.io]
+    resources: [subjectaccessreviews]
+    verbs: [create]
 ---
 # Source: metallb/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -624,7 +624,7 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [create, patch]
-  # To find out whether an object was deleted, or disappeared together with its definition.
+  # To distinguish the deletion of an object from the deletion of its CRD.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
     resourceNames:
@@ -702,7 +702,7 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools/status, bgppeers/status]
     verbs: [patch]
-  # Reservations, and the notes of who had an address.
+  # Reservations, and the retention records of earlier owners of addresses.
   - apiGroups: [ipam.metallb.io]
     resources: [addressreservations]
     verbs: [list, watch, create, patch, delete]
@@ -711,7 +711,7 @@ rules:
     resources: [configmaps]
     resourceNames: [config]
     verbs: [get]
-  # For metallb doctor: a wrong object that the webhooks should refuse. It is a dry run, so nothing is stored.
+  # For metallb doctor: an invalid object that the webhooks should reject. It is a dry run, so nothing is stored.
   - apiGroups: [metallb.io]
     resources: [communities]
     verbs: [create]
@@ -730,7 +730,7 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     verbs: [list, watch]
-  # The key of the member list, the certificate of the webhooks, and the copy of the passwords for the speakers.
+  # The memberlist key, the webhook certificate, and the copy of the BGP passwords for the speakers.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [create]
@@ -868,7 +868,7 @@ metadata:
 ---
 # Source: metallb/templates/service-annotations.yaml
 # Speakers and controllers act on the address and the rank that the fleet controller writes to Services, so tenants must not set them.
-# Anybody may keep or remove them. Administrators and backup tools may set them, because they have the right that is checked here.
+# Any user may keep or remove them. Administrators and backup tools may set them, because they have the permission checked here.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -1041,11 +1041,11 @@ spec:
       volumes:
         - name: memberlist # created by the controller; the Pod waits for it
           secret: {secretName: metallb-memberlist, defaultMode: 256} # 0400 in octal, which not every YAML parser supports
-        - name: metallb-memberlist-config # optional: create it to change the timers of the member list
+        - name: metallb-memberlist-config # optional: create it to change the memberlist timers
           configMap: {name: metallb-memberlist-config, defaultMode: 256, optional: true}
         - name: metallb-excludel2
           configMap: {name: metallb-excludel2, defaultMode: 256}
-        # The last known state. A restarted container announces from it while the API server is away. It is in memory,
+        # The checkpoint. A restarted container announces from it while the API server is unavailable. It is in memory,
         # because it contains passwords, and belongs to the Pod, because it would be outdated for a later Pod.
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 32Mi}
@@ -1084,7 +1084,7 @@ data:
     - ^nerdctl.*
 ---
 # Source: metallb/templates/test.yaml
-# `helm test`: a Pod of the cluster reaches a controller as the API server does, which often fails in a new network.
+# `helm test` checks that a Pod can reach a controller as the API server does, which often fails in a new network.
 # It waits for the controllers, because `helm template | kubectl apply` starts it together with them.
 apiVersion: v1
 kind: Pod
@@ -1134,7 +1134,7 @@ spec:
           function connect(onError) {
             require('node:https')
               .get({ host, port, rejectUnauthorized: false, timeout: 10_000 }, () => process.exit(0))
-              .on('timeout', function () { this.destroy(new Error('no answer within 10 s')) })
+              .on('timeout', function () { this.destroy(new Error('no response within 10 s')) })
               .on('error', onError)
           }
           connect(function retry({ message }) {
@@ -1167,8 +1167,8 @@ metadata:
     helm.sh/chart: metallb-0.1.0
 ---
 # Source: metallb/templates/webhooks.yaml
-# The first six judge an object by itself, for every caller. By default an object is also stored while no controller answers.
-# The controllers then judge it when they run.
+# The first six validate an object on its own, for every caller. By default an object is also stored while no controller
+# responds. The controllers then validate it when they start.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
@@ -1271,8 +1271,8 @@ webhooks:
         operations: [CREATE, UPDATE]
         resources: [l2advertisements]
         scope: Namespaced
-  # Compares an object with others, and says which Services lose an address or an advertisement. Only the API server may hear
-  # that: the controllers fill in a path that nobody can guess. A call that fails is ignored, because users would read the
+  # Validates an object against others, and warns which Services lose an address or an advertisement. Only the API server may see
+  # this, so the controllers fill in a secret random path. A failed call is ignored, because users would otherwise read the
   # path in the error message, and controllers of other versions do not know it.
   - name: comparisonwebhook.metallb.io
     admissionReviewVersions: [v1]
@@ -1306,7 +1306,7 @@ webhooks:
         expression: >-
           request.kind.kind != 'AddressReservation' ||
           has(object.spec) && (oldObject == null || !has(oldObject.spec) || object.spec != oldObject.spec)
-  # Never refuses a Service. The API server only calls it for keys that look like ours and have no effect, and passes its
+  # Never rejects a Service. The API server only calls it for keys that look like ours and have no effect, and passes its
   # warning on to the user.
   - name: servicewarningwebhook.metallb.io
     admissionReviewVersions: [v1]

@@ -5,11 +5,11 @@
 #   runbook:  a page in docs/runbooks/; without it, the page has the name of the alert
 #   $POOLS, $PERCENT, $NAMESPACE: pools that the value excludes, its threshold, and the namespace of the release
 #
-# Jobs have any name, so a process is known by `program` in metallb_build_info. If its target does not answer, that series
-# ends, and is looked for in the last hour; after that, ALERTS still knows that the alert is on.
-# A program that starts again and again answers now and then. So it counts as down, too, if it mostly did not answer in the
+# Job names are arbitrary, so a process is identified by `program` in metallb_build_info. If its target is down, that series
+# ends, so the rules look back one hour. After that, the ALERTS series keeps the alert firing.
+# A crash-looping process is scraped successfully now and then, so it also counts as down if most scrapes failed in the
 # last ten minutes.
-# Only the controller that leads has series about pools and Services.
+# Only the leading controller exports series about pools and Services.
 
 - alert: MetalLBControllerDown
   value: controllerDown
@@ -19,7 +19,7 @@
       unless group by (cluster, namespace) (metallb_services_unannounced)
     or absent(metallb_build_info)
   for: 5m
-  summary: No controller leads
+  summary: No controller is the leader
   description: >-
     New Services get no address, and changes of pools have no effect. Addresses that Services have keep working.
     Run: kubectl -n $NAMESPACE get pods -l component=controller
@@ -32,9 +32,9 @@
       last_over_time(metallb_build_info{program="controller"}[1h]) or ALERTS{alertname="MetalLBControllerDown"}
     )
   for: 15m
-  summary: Controller {{ or $labels.pod $labels.instance }} does not answer
+  summary: Controller {{ or $labels.pod $labels.instance }} is down
   description: >-
-    Clients notice nothing while another controller leads.
+    Clients are not affected while another controller is the leader.
     Run: kubectl -n $NAMESPACE get pods -l component=controller
 
 - alert: MetalLBSpeakerDown
@@ -49,13 +49,13 @@
       unless group by (cluster, namespace) (metallb_build_info{program="speaker"})
   for: 5m
   summary: >-
-    {{ with or $labels.pod $labels.instance }}Speaker {{ . }} does not answer{{ else }}No speaker answers{{ end }}
+    {{ with or $labels.pod $labels.instance }}Speaker {{ . }} is down{{ else }}No speaker is up{{ end }}
   description: >-
     {{ if or $labels.pod $labels.instance }}Its node announces no address. Other nodes have taken over, except for Services
-    that only this node can announce.{{ else }}If none runs, clients get no answer from any address.{{ end }}
+    that only this node can announce.{{ else }}If no speaker runs, no address is reachable.{{ end }}
     Run: kubectl -n $NAMESPACE get pods -l component=speaker -o wide
 
-# A speaker that is not there is missing, too, but then no more speakers answer Prometheus than are in the ring.
+# A speaker that is down is also missing, but then Prometheus scrapes no more speakers than the memberlist has.
 - alert: MetalLBSpeakerNotInMemberlist
   value: speakerNotInMemberlist
   of: speaker
@@ -65,18 +65,18 @@
     min by (cluster, namespace) (metallb_speaker_memberlist_members)
       < count by (cluster, namespace) (metallb_build_info{program="speaker"})
   for: 5m
-  summary: A speaker runs, but others do not reach it
+  summary: A running speaker is missing from the memberlist
   description: >-
-    Two nodes may answer for the same address, so that connections of clients break.
+    Two nodes may announce the same address (split brain), which breaks client connections.
     Run: kubectl metallb doctor -n $NAMESPACE
 
 - alert: MetalLBStaleConfig
   value: staleConfig
   expr: count by (cluster, namespace) (metallb_k8s_client_config_stale_bool == 1)
   for: 1m
-  summary: An object of the configuration has an error, and its last valid version is in use
+  summary: A configuration object is invalid, and its last valid version is in use
   description: >-
-    Clients notice nothing. Changes of this object have no effect until it is corrected.
+    Clients are not affected. Changes of this object have no effect until it is corrected.
     Run: kubectl metallb status -n $NAMESPACE
 
 - alert: MetalLBConfigNotLoaded
@@ -89,7 +89,7 @@
     Run: kubectl metallb status -n $NAMESPACE
 
 # The IPv6 addresses of a pool count only if it has no IPv4 addresses, since they hardly ever run out. A pool with a single
-# address is full by intention.
+# address is intentionally full.
 - alert: MetalLBAddressPoolExhausted
   value: addressPoolExhausted
   expr: |
@@ -113,7 +113,7 @@
     ) * 100 > $PERCENT
   summary: More than $PERCENT % of the addresses of pool {{ $labels.pool }} are in use
   description: >-
-    Clients notice nothing until the pool is full.
+    Clients are not affected until the pool is full.
     Run: kubectl metallb explain pool {{ $labels.pool }} -n $NAMESPACE
 
 # The pool must have grown in the last three days and in the three days before. So a new pool, and a single rollout of
@@ -130,9 +130,9 @@
       > (max by (cluster, namespace, pool) (metallb_allocator_ipv4_addresses_in_use_total offset 3d)
       > max by (cluster, namespace, pool) (metallb_allocator_ipv4_addresses_in_use_total offset 6d))
   for: 1h
-  summary: Pool {{ $labels.pool }} will be full within a week, if it goes on as in the last six days
+  summary: Pool {{ $labels.pool }} will be full within a week, at the growth rate of the last six days
   description: >-
-    Clients notice nothing until the pool is full.
+    Clients are not affected until the pool is full.
     Run: kubectl metallb explain pool {{ $labels.pool }} -n $NAMESPACE
 
 - alert: MetalLBAllocationFailure
@@ -141,10 +141,10 @@
   for: 5m
   summary: "Services wait for an address{{ with $labels.pool }} of pool {{ . }}{{ end }}: {{ $labels.reason }}"
   description: >-
-    Nobody reaches these Services from outside the cluster.
+    These Services are unreachable from outside the cluster.
     Run: kubectl metallb status -n $NAMESPACE
 
-# A Service without a ready endpoint is not announced by intention.
+# A Service without a ready endpoint is intentionally not announced.
 - alert: MetalLBServiceNotAnnounced
   value: serviceNotAnnounced
   of: speaker
@@ -152,7 +152,7 @@
   for: 5m
   summary: "Services that no node announces: {{ $value }} ({{ $labels.reason }})"
   description: >-
-    Clients get no answer from these addresses.
+    These addresses are unreachable.
     Run: kubectl metallb status -n $NAMESPACE
 
 - alert: MetalLBAddressConflict
@@ -175,7 +175,7 @@
 - alert: MetalLBBGPSessionFlapping
   value: bgpSessionFlapping
   expr: increase(metallb_bgp_session_down_events[30m]) >= 3
-  summary: "The BGP session of {{ or $labels.pod $labels.instance }} with {{ $labels.peer }} ends again and again"
+  summary: "The BGP session of {{ or $labels.pod $labels.instance }} with {{ $labels.peer }} is flapping"
   description: >-
     Each time, the router moves connections of clients to other nodes, which breaks many of them.
     Run: kubectl -n $NAMESPACE get events --field-selector reason=BGPSessionDown
@@ -186,7 +186,7 @@
   for: 1m
   summary: "{{ or $labels.pod $labels.instance }} has no BFD session with {{ $labels.peer }}"
   description: >-
-    If the BGP session is up, clients notice nothing, but a failure of the link is noticed only after the hold time of BGP.
+    If the BGP session is up, clients are not affected, but a link failure is detected only after the hold time of BGP.
     Run: kubectl -n $NAMESPACE get bgpsessionstates.metallb.io
 
 - alert: MetalLBCertificateExpiring
@@ -196,7 +196,7 @@
     min by (cluster, namespace) (metallb_webhook_certificate_expiration_timestamp_seconds) - time() < 7 * 86400
   summary: The certificate of the webhooks expires in {{ humanizeDuration $value }}
   description: >-
-    Clients notice nothing. When it has expired, the API server no longer checks objects of metallb.io before it stores them.
+    Clients are not affected. When it has expired, the API server no longer checks objects of metallb.io before it stores them.
     Run: kubectl metallb doctor -n $NAMESPACE
 
 # In the metrics of the fleet controller, the label `cluster` is the one that they are about.
@@ -207,10 +207,10 @@
   for: 1m
   summary: No cluster serves {{ $labels.namespace }}/{{ $labels.name }}
   description: >-
-    Clients get no answer from its address.
+    Its address is unreachable.
     Run: kubectl metallb fleet status -n $NAMESPACE
 
-# A cluster that is lost has an alert of its own.
+# An unreachable cluster has its own alert.
 - alert: MetalLBGlobalServiceMemberDown
   value: globalServiceMemberDown
   of: fleet
@@ -224,7 +224,7 @@
   for: 15m
   summary: "GlobalServices that cluster {{ $labels.cluster }} cannot serve: {{ $value }}"
   description: >-
-    Clients notice nothing while another cluster serves.
+    Clients are not affected while another cluster serves.
     Run: kubectl metallb fleet status -n $NAMESPACE
 
 - alert: MetalLBFleetClusterDown
@@ -234,8 +234,7 @@
   for: 5m
   summary: Another cluster cannot read cluster {{ $labels.cluster }}
   description: >-
-    If the cluster is lost, others serve in its place. If only its fleet controller or the link to it is down, clients notice
-    nothing.
+    If the cluster is lost, others serve in its place. If only its fleet controller or the link to it is down, clients are not affected.
     Run: kubectl metallb fleet status -n $NAMESPACE
 
 - alert: MetalLBFleetPoolsOverlap

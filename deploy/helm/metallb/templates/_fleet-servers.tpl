@@ -1,10 +1,10 @@
 {{/*
 SPDX-License-Identifier: Apache-2.0
-What the Deployments of PowerDNS and HAProxy have in common. Their Pods name neither our image nor a version of the chart, so an
+Helpers shared by the PowerDNS and HAProxy Deployments. Their Pods refer to neither our image nor the chart version, so an
 upgrade leaves them running. Helpers with two parameters take them as a list: the context, and `dns` or `balancer`.
 */}}
 
-{{/* Those that are installed, as a list in YAML. */}}
+{{/* The enabled servers (dns, balancer), as a YAML list. */}}
 {{- define "metallb.servers" -}}
 {{- range list "dns" "balancer" }}
 {{- if and $.Values.fleet.enabled (get $.Values.fleet .).enabled }}
@@ -13,12 +13,12 @@ upgrade leaves them running. Helpers with two parameters take them as a list: th
 {{- end }}
 {{- end }}
 
-{{/* The Secret with the keys of the control ports, which the controller makes. */}}
+{{/* Name of the Secret with the keys of the control ports. The controller creates it. */}}
 {{- define "metallb.controlSecret" -}}
 metallb-control-keys
 {{- end }}
 
-{{/* A volume with some of its files. Takes the name of the volume, and those of the files. */}}
+{{/* A volume with selected files of that Secret. Takes the volume name and the file names. */}}
 {{- define "metallb.controlVolume" -}}
 - name: {{ first . }}
   secret:
@@ -69,7 +69,7 @@ spec:
     spec:
       {{- include "metallb.pod" (list $ "fleet") | nindent 6 }}
       {{- include "metallb.placement" (list $ "fleet" (last $server)) | nindent 6 }}
-      automountServiceAccountToken: false # strangers talk to this Pod
+      automountServiceAccountToken: false # this Pod serves untrusted clients
       volumes:
         - name: haproxy
           configMap: {name: {{ include "metallb.object" $server }}}
@@ -82,12 +82,12 @@ spec:
 {{- $image := (last .).image -}}
 image: {{ $image.repository }}:{{ $image.tag }}{{ with $image.digest }}@{{ . }}{{ end }}
 imagePullPolicy: {{ $image.pullPolicy | default $.Values.image.pullPolicy }}
-# Clients arrive until routers and nodes know that the Pod ends. So it serves them almost to the end.
+# Clients keep arriving until routers and nodes learn that the Pod is terminating, so it serves for most of the grace period.
 lifecycle:
   preStop: {exec: {command: [sleep, "{{ max 0 (sub $.Values.fleet.terminationGracePeriodSeconds 2) }}"]}}
 {{- end }}
 
-{{/* A container of HAProxy, up to its mounts. Takes the context, what the control port speaks, and where it leads. */}}
+{{/* An HAProxy container, up to its mounts. Takes the context, the protocol of the control port, and its backend. */}}
 {{- define "metallb.haproxyContainer" -}}
 {{ include "metallb.serverContainer" (list (first .) (first .).Values.fleet.balancer) }}
 command: [haproxy, -db, -f, /etc/haproxy/haproxy.cfg]

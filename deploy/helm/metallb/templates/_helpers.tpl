@@ -5,8 +5,8 @@ replaced in place. Helpers with two parameters take them as a list: the context 
 */}}
 
 {{/*
-A value that is null or lacking has its default. Helm removes the default if nothing follows the colon of `nodeSelector:`,
-and does not know it after --reuse-values. In the first line of each template, because Helm renders them in any order.
+Sets null or missing values to their defaults. Helm removes the default if nothing follows the colon of `nodeSelector:`,
+and lacks it after --reuse-values. Every template includes this first, because Helm renders templates in any order.
 */}}
 {{- define "metallb.defaults" -}}
 {{- range $path, $default := .Files.Get "files/defaults.yaml" | fromYaml }}
@@ -41,7 +41,7 @@ and does not know it after --reuse-values. In the first line of each template, b
 {{- $.Values.plainManifests | ternary (last .) (printf "%s-%s" (include "metallb.fullname" $) (last .)) }}
 {{- end }}
 
-{{/* The name of an object of the whole cluster, such as metallb:controller. */}}
+{{/* The name of a cluster-scoped object, such as metallb:controller. */}}
 {{- define "metallb.clusterObject" -}}
 {{- $ := first . }}
 {{- $.Values.plainManifests | ternary $.Release.Namespace (include "metallb.fullname" $) }}:{{ last . }}
@@ -56,7 +56,7 @@ and does not know it after --reuse-values. In the first line of each template, b
 {{- end }}
 {{- end }}
 
-{{/* The name of this cluster among others. Those who use the manifests set it with `kubectl set env`. */}}
+{{/* The name of this cluster in the fleet. Users of the manifests set it with `kubectl set env`. */}}
 {{- define "metallb.cluster" -}}
 {{- if not (or .Values.fleet.cluster .Values.plainManifests) }}
 {{- fail "fleet.cluster is missing: which name has this cluster among the others? Each needs another one, such as --set fleet.cluster=a" }}
@@ -143,12 +143,12 @@ have any name. So a repository is ours only if it has metallb-ts in its name, or
 {{- if has .Values.speaker.connectionMode (list "reject" "forward") }}{{ .Values.speaker.connectionMode }}{{ end }}
 {{- end }}
 
-{{/* The name of the Secret with the key of the speakers' member list. */}}
-{{- define "metallb.ringSecret" -}}
+{{/* The name of the Secret with the memberlist encryption key. */}}
+{{- define "metallb.memberlistSecret" -}}
 {{ .Values.speaker.secretName | default (printf "%s-memberlist" (include "metallb.fullname" .)) }}
 {{- end }}
 
-{{/* The flags that all programs have, and --lb-class. */}}
+{{/* The flags common to all components, and --lb-class. */}}
 {{- define "metallb.args" -}}
 {{- $ := first . }}
 {{- $own := get $.Values (last .) -}}
@@ -196,7 +196,7 @@ have any name. So a repository is ours only if it has metallb-ts in its name, or
 {{- omit $context "allowPrivilegeEscalation" "capabilities" "privileged" "procMount" "readOnlyRootFilesystem" | toYaml }}
 {{- end }}
 
-{{/* The parts of a Pod that only repeat its values. */}}
+{{/* The Pod fields that are copied from the values unchanged. */}}
 {{- define "metallb.pod" -}}
 {{- $ := first . }}
 {{- $own := get $.Values (last .) -}}
@@ -219,7 +219,7 @@ nodeSelector:
 {{- end }}
 
 {{/*
-Where the Pods of a Deployment run: also on control-plane nodes, and on different nodes if there are any.
+Scheduling of a Deployment's Pods: tolerates control-plane nodes and prefers different nodes for the replicas.
 A third parameter names Pods that use the values of the second.
 */}}
 {{- define "metallb.placement" -}}
@@ -246,7 +246,7 @@ affinity:
   {{- end }}
 {{- end }}
 
-{{/* Not in values.yaml: Helm would add these requests to limits that are lower, which the API server refuses. */}}
+{{/* Default requests. They are not in values.yaml, because Helm would merge them with lower limits, which the API server rejects. */}}
 {{- define "metallb.resources" -}}
 {{- $requests := dict "cpu" "20m" "memory" "64Mi" }}
 {{- (get (first .).Values (last .)).resources | default (dict "requests" $requests) | toYaml }}
@@ -268,7 +268,7 @@ affinity:
 {{- end }}
 {{- end }}
 
-{{/* Those in the values win. */}}
+{{/* Settings in the values take precedence. */}}
 {{- define "metallb.podAnnotations" -}}
 {{- $ := first . }}
 {{- $annotations := dict "kubectl.kubernetes.io/default-container" (last .) }}
@@ -293,7 +293,7 @@ affinity:
 
 {{/*
 Whether `serviceMonitor` is set, which MetalLB's chart ignores, and the cluster cannot have one. The installation would
-fail. Without a cluster, as in `helm template`, nothing is lacking.
+fail. Without a cluster, as in `helm template`, the CRD is assumed to exist.
 */}}
 {{- define "metallb.lacksOperator" -}}
 {{- if (include "metallb.section" .Values.serviceMonitor | fromYaml).enabled }}

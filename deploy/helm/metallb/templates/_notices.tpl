@@ -1,6 +1,6 @@
 {{/*
 SPDX-License-Identifier: Apache-2.0
-What the chart says about values that it accepts but does not use, or that have a side effect. The notes and `helm template` show it.
+Notices about values that the chart accepts but ignores, or that have a side effect. NOTES.txt and `helm template` show them.
 */}}
 
 {{/* One line for each key that the schema does not name. Takes a section of the values, its known keys, and its path. */}}
@@ -37,7 +37,7 @@ A failed node is detected after 4 s instead of 0.4 s, so that throttling does no
 {{- end }}
 {{- end }}
 
-{{/* One line for each value that has no effect, or another place today. */}}
+{{/* One line for each value that has no effect or has moved. */}}
 {{- define "metallb.notices" -}}
 {{- if .Values.configInline }}
 {{- fail "configInline has content, but pools and peers are objects of the cluster, as in MetalLB since 0.13. Create an IPAddressPool and an L2Advertisement or BGPAdvertisement for each pool, and a BGPPeer for each peer (docs/guides/layer2.md, docs/guides/bgp.md). Then remove configInline from your values" }}
@@ -81,12 +81,12 @@ image.tag has no effect: it names a version of MetalLB.
 {{- end }}
 {{- range $component := list "controller" "speaker" }}
 {{- if include "metallb.isForeignImage" (list $ .) }}
-{{ . }}.image has no effect: it names MetalLB's program or a mirror of it. Name your copy of metallb-ts with image.registry, or with a repository and a tag.
+{{ . }}.image has no effect: it names MetalLB's image or a mirror of it. Name your copy of metallb-ts with image.registry, or with a repository and a tag.
 {{- end }}
 {{- $used := include "metallb.securityContext" (list $ .) | fromYaml }}
 {{- range $key, $_ := (get $.Values .).securityContext }}
 {{- if not (hasKey $used $key) }}
-{{ $component }}.securityContext.{{ $key }} has no effect: a Pod has no such field, and the container has the least rights already.
+{{ $component }}.securityContext.{{ $key }} has no effect: a Pod has no such field, and the container already has minimal privileges.
 {{- end }}
 {{- end }}
 {{- end }}

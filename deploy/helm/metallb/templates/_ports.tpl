@@ -1,10 +1,10 @@
 {{/*
 SPDX-License-Identifier: Apache-2.0
-The ports of the programs. Speakers open theirs on the node. A port that MetalLB's chart did not open gives way to the
-values that it had, so that those keep working. Any other collision is refused before the rollout.
+The ports of the components. Speakers open theirs on the host network. A port that MetalLB's chart did not open is moved if
+it collides with an existing value, so that old values keep working. Any other collision fails before the rollout.
 */}}
 
-{{/* One port for both programs. Older versions of MetalLB's chart had two other names for it. */}}
+{{/* The metrics port of controller and speaker. Older versions of MetalLB's chart had two other names for this value. */}}
 {{- define "metallb.metricsPort" -}}
 {{- .Values.prometheus.secureMetricsPort | default (.Values.speaker.prometheus).metricsPort | default .Values.prometheus.metricsPort | int }}
 {{- end }}
@@ -40,7 +40,7 @@ monitors and NetworkPolicies select by name. Kubernetes allows one name for a po
 {{- if and .Values.speaker.enabled .Values.speaker.memberlist.enabled }}{{ int .Values.speaker.memberlist.mlBindPort }}{{ end }}
 {{- end }}
 
-{{/* The second port for metrics, or nothing. It serves HTTPS, so that nobody gets plain HTTP without asking for it. */}}
+{{/* The second metrics port, or nothing. It serves HTTPS, so that plain HTTP is only enabled on request. */}}
 {{- define "metallb.securePort" -}}
 {{- $configured := .Values.prometheus.secondaryMetricsPort }}
 {{- if kindIs "invalid" $configured }}
@@ -60,7 +60,7 @@ monitors and NetworkPolicies select by name. Kubernetes allows one name for a po
 {{- end }}
 
 {{/*
-A program serves both probes on one port. MetalLB up to 0.15 served them on the port for metrics, so values may name
+A component serves both probes on one port. MetalLB up to 0.15 served them on the metrics port, so values may name
 that port here. Takes the context and the component.
 */}}
 {{- define "metallb.healthPort" -}}
@@ -108,7 +108,7 @@ that port here. Takes the context and the component.
 {{- end }}
 {{- end }}
 
-{{/* One line for each port that gave way to another one, because firewalls and monitors may have to follow. */}}
+{{/* One line for each port that was moved to avoid a collision, because firewalls and monitors may need updating. */}}
 {{- define "metallb.portNotices" -}}
 {{- $usesDefaultPort := not (or .Values.speaker.failureDetector.port (include "metallb.speakerFlag" (list . "l2-bfd-port"))) }}
 {{- if and (eq (include "metallb.memberlistPort" .) "7947") $usesDefaultPort }}

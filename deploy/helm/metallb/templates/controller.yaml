@@ -3,7 +3,7 @@
 {{- $controller := list . "controller" }}
 {{- $name := include "metallb.object" $controller }}
 {{- include "metallb.notices" . | replace "\n" "\n# " }}
-# Allocates the addresses of Services. The replica that holds the Lease allocates; all replicas answer webhook calls.
+# Allocates the addresses of Services. Only the elected leader allocates; all replicas serve the webhooks.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -54,7 +54,7 @@ spec:
               valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.name}}
             {{- if .Values.speaker.memberlist.enabled }}
             - name: METALLB_ML_SECRET_NAME
-              value: {{ include "metallb.ringSecret" . }}
+              value: {{ include "metallb.memberlistSecret" . }}
             {{- end }}
             {{- if or .Values.speaker.memberlist.enabled (include "metallb.servers" .) }}
             - name: METALLB_DEPLOYMENT

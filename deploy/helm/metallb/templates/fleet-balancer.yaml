@@ -1,14 +1,14 @@
 {{- include "metallb.defaults" . }}
-{{/* Where HAProxy listens in its Pod: it may not open ports below 1024, and others are taken there. */}}
+{{/* The port on which HAProxy listens in its Pod. It may not bind ports below 1024, and some others are in use. */}}
 {{- define "metallb.balancerListens" -}}
 {{- $ports := keys (first .).Values.fleet.balancer.ports | sortAlpha }}
 {{- range $index, $port := $ports }}{{ if eq $port (last $) }}{{ add 20000 $index }}{{ end }}{{ end }}
 {{- end }}
 
 {{/*
-Our program reads from the name of a backend where its clients go, and fills its places. Until then, HAProxy sends clients to
-`waiting`, which refuses them: so it tries again every second. Our program takes `waiting` out once there is a cluster.
-A new Pod is ready when that has happened to any port: a port whose GlobalService is missing does not stop the others.
+The fleet controller reads the target from a backend's name and fills its server slots. Until then, HAProxy sends clients to
+the server `waiting`, which refuses connections, and retries every second. That server is disabled once a cluster is available.
+A new Pod is ready once any port has a cluster, so a port whose GlobalService is missing does not block the others.
 */}}
 {{- define "metallb.balancerConfiguration" -}}
 {{ .Files.Get "files/control.cfg" | trim }}
@@ -80,7 +80,7 @@ spec:
     - {name: balancer-{{ $port }}, port: {{ $port }}, targetPort: balancer-{{ $port }}}
     {{- end }}
 ---
-# All clusters with a balancer announce its address. One whose balancer does not answer withdraws it.
+# Every cluster with a balancer announces its address, and withdraws it if the balancer fails its health check.
 apiVersion: fleet.metallb.io/v1alpha1
 kind: GlobalService
 metadata:
@@ -90,11 +90,11 @@ metadata:
     {{- include "metallb.labels" . | nindent 4 }}
   annotations:
     fleet.metallb.io/leads-to: {{ regexReplaceAll ":[0-9]+" (values $balancer.ports | sortAlpha | join ",") "" | quote }}
-    # `kubectl metallb fleet switch` moves what is behind the balancer. To move its address would break connections.
+    # `kubectl metallb fleet switch` moves the Services behind the balancer. Moving the balancer's address would break connections.
     fleet.metallb.io/switch-order: never
   {{- $isDefined := .Capabilities.APIVersions.Has "fleet.metallb.io/v1alpha1/GlobalService" }}
   {{- if not (or $isDefined (empty (lookup "v1" "Namespace" "" "default"))) }}
-    # Helm refuses objects whose definition comes with the same release, unless they are hooks. The next upgrade adopts it.
+    # Helm rejects objects whose CRD is in the same release, unless they are hooks. The next upgrade adopts this object.
     helm.sh/hook: post-install,post-upgrade
     helm.sh/hook-delete-policy: hook-failed
     meta.helm.sh/release-name: {{ .Release.Name }}

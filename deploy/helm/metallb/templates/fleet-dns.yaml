@@ -1,9 +1,9 @@
 {{- include "metallb.defaults" . }}
-{{/* The flags by which the fleet controller fills the DNS server. */}}
+{{/* The flags that make the fleet controller publish records to the DNS server. */}}
 {{- define "metallb.dnsArgs" -}}
 {{- $dns := .Values.fleet.dns }}
 {{- if not $dns.zones }}
-{{- fail "fleet.dns.zones is missing: for which zones does the DNS server answer? Such as --set fleet.dns.zones={lb.example.com}" }}
+{{- fail "fleet.dns.zones is missing: list the zones that the DNS server serves, such as --set fleet.dns.zones={lb.example.com}" }}
 {{- end }}
 {{- if not (get $dns.nameServers .Values.fleet.cluster) }}
 {{- fail (printf "fleet.dns.nameServers has no address for this cluster: which one has its DNS server? Such as --set fleet.dns.nameServers.%s=192.0.2.53" .Values.fleet.cluster) }}
@@ -38,7 +38,7 @@
             - {name: dns-tcp, containerPort: 1053}
           livenessProbe:
             tcpSocket: {port: dns-tcp}
-          # A new Pod gets questions when it has all zones.
+          # A new Pod receives queries only after all zones are loaded.
           readinessProbe:
             periodSeconds: 5
             timeoutSeconds: 5
@@ -56,7 +56,7 @@
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            # The program in the official image is marked with this capability, and does not start where it is forbidden.
+            # The binary in the official image has this file capability, and does not start without it.
             capabilities: {drop: [ALL], add: [NET_BIND_SERVICE]}
           volumeMounts:
             - {name: api-key, mountPath: /etc/metallb/dns, readOnly: true}

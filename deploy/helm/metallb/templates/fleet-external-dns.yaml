@@ -1,7 +1,7 @@
 {{- include "metallb.defaults" . }}
 {{- if and .Values.fleet.enabled .Values.fleet.externalDNS.enabled .Values.rbac.create }}
 {{- $name := printf "%s-external-dns" (include "metallb.clusterObject" (list . "fleet")) }}
-# Lets the fleet controller hand names to ExternalDNS.
+# Lets the fleet controller publish hostnames through ExternalDNS.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,7 +1,7 @@
 {{- include "metallb.defaults" . }}
 {{- if and .Values.fleet.enabled .Values.rbac.create }}
 {{- $fleet := list . "fleet" }}
-# The rights of the fleet controller in its own cluster. rbac.yaml has its account and the bindings.
+# RBAC permissions of the fleet controller in its own cluster. Its ServiceAccount and bindings are in rbac.yaml.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -25,11 +25,11 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list, watch]
-  # To know the addresses that other clusters may not name.
+  # To determine the addresses that other clusters may not report.
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [list, watch]
-  # To find out whether an object was deleted, or disappeared together with its definition.
+  # To distinguish the deletion of an object from the deletion of its CRD.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
     resourceNames: [globalservices.fleet.metallb.io, ipaddresspools.metallb.io, bgpadvertisements.metallb.io]
@@ -57,7 +57,7 @@ rules:
   - apiGroups: [metallb.io]
     resources: [bgpadvertisements, bgpsessionstates]
     verbs: [list, watch]
-  # To find out whether a pool disappeared together with the namespace.
+  # To distinguish the deletion of a pool from the deletion of the namespace.
   - apiGroups: [""]
     resources: [namespaces]
     resourceNames: [{{ .Release.Namespace }}]
@@ -90,12 +90,12 @@ rules:
     resources: [configurationstates/status]
     resourceNames: [fleet]
     verbs: [patch]
-  # The own Pod owns the ConfigurationState. Those of PowerDNS and HAProxy are told where to send clients.
+  # The controller's Pod owns the ConfigurationState. The PowerDNS and HAProxy Pods are listed in order to configure them.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]
 ---
-# What the fleet controllers of other clusters may do here. `kubectl metallb fleet join` gives them this account.
+# Permissions of remote fleet controllers in this cluster. `kubectl metallb fleet join` gives them this ServiceAccount.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -118,7 +118,7 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools]
     verbs: [list, watch]
-  # It shows that the fleet controller of this cluster runs.
+  # The Lease shows that this cluster's fleet controller is running.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [metallb-fleet]

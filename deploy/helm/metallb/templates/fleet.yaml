@@ -9,7 +9,7 @@
 {{- end }}
 {{- if .Values.fleet.enabled }}
 {{- $fleet := list . "fleet" }}
-# Decides with other clusters which of them serves a GlobalService. The replica that holds the Lease decides.
+# Decides, together with the other clusters, which of them serves a GlobalService. Only the elected leader decides.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -33,7 +33,7 @@ spec:
       {{- include "metallb.pod" $fleet | nindent 6 }}
       {{- include "metallb.placement" $fleet | nindent 6 }}
       {{- if .Values.fleet.dns.enabled }}
-      dnsPolicy: Default # the resolver of the node tells whether our zones are found
+      dnsPolicy: Default # the node's resolver is used to check the delegation of our zones
       {{- end }}
       # Only the container `fleet` gets the token, and none of `extraContainers`.
       automountServiceAccountToken: false

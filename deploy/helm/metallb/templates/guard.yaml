@@ -5,7 +5,7 @@
 {{- $controller := printf "'%s%s'" $user (include "metallb.serviceAccount" (list . "controller")) }}
 {{- $fleet := printf "'%s%s'" $user (include "metallb.serviceAccount" (list . "fleet")) }}
 {{- $stolen := "metallb-ts never does this, so somebody else may have the token of this account (SECURITY.md)" }}
-# The rights of the controllers say which objects they may change, and this says what in them, in case somebody has stolen a
+# RBAC limits which objects the controllers may change. This policy also limits which fields, in case an attacker steals a
 # token. Kubernetes before 1.30 cannot check it (SECURITY.md).
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -48,12 +48,12 @@ spec:
     - {name: both, expression: '[dyn(object), dyn(oldObject)]'}
     - name: conversions
       expression: variables.both.map(o, o.?spec.?conversion.?webhook.orValue({}))
-    # Each webhook as it is now and as it was.
+    # The new and the old version of each webhook.
     - name: webhooks
       expression: >-
         variables.both[0].?webhooks.orValue([]).map(now,
         [now, (variables.both[1].webhooks.filter(old, old.name == now.name) + [{}])[0]])
-    # Parts of the object: as it is now, as it was, and the fields that may differ. What may differ in these follows.
+    # Parts of the object: the new value, the old value, and the fields that may change. Further rules restrict those fields.
     - name: parts
       expression: >-
         [variables.both + [dyn(['metadata', 'webhooks', 'spec', 'status', 'data'])],
@@ -75,7 +75,7 @@ spec:
         && part[1].all(key, key in part[2] || key in part[0]))
       message: {{ $stolen }}
       reason: Forbidden
-    # Nodes and Pods would send to this Service what is for themselves, or for a machine beside them. The pattern is
+    # Such an address would divert traffic meant for the node itself or for a host on its link to the Service. The pattern is
     # generated from src/fleet/forbidden-networks.ts. A Service may keep an address that it already has.
     - expression: >-
         oldObject == null || request.kind.kind == 'AddressReservation' || variables.both[0].?status == variables.both[1].?status ||
@@ -87,16 +87,16 @@ spec:
         only the controller gives a Service addresses, and never a hostname or a loopback, link-local, multicast, reserved or
         metadata server address; remove such addresses from the IPAddressPool (SECURITY.md)
       reason: Forbidden
-    # Kubernetes would fill in a token of any account. By its labels, Helm would take a Secret for one of its releases, whose
-    # values the next upgrade keeps, and the fleet controller for the credentials of one more cluster.
+    # Kubernetes would fill in a token of any ServiceAccount. With certain labels, Helm would treat a Secret as a release, whose
+    # values the next upgrade keeps, and the fleet controller would treat it as the credentials of another cluster.
     - expression: >-
         oldObject != null || object.kind == 'AddressReservation' || (object.kind == 'Community' ? request.dryRun : object.type == 'Opaque' &&
-        object.metadata.name in ['{{ include "metallb.ringSecret" . }}', 'metallb-webhook-cert', 'metallb-bgp-passwords'
+        object.metadata.name in ['{{ include "metallb.memberlistSecret" . }}', 'metallb-webhook-cert', 'metallb-bgp-passwords'
         {{- if include "metallb.servers" . }}, '{{ include "metallb.controlSecret" . }}'{{ end }}] &&
         !object.metadata.?labels.orValue({}).exists(key, key in ['owner', 'fleet.metallb.io/cluster']))
       message: {{ $stolen }}
       reason: Forbidden
-    # Only administrators create and delete reservations. The notes of the controller have no spec.
+    # Only administrators create and delete reservations. The controller's retention records have no spec.
     - expression: >-
         request.kind.kind != 'AddressReservation' || request.operation == 'UPDATE' ||
         request.name.startsWith('service.') && (object == null || !has(variables.both[0].spec))

@@ -11,7 +11,7 @@ is therefore rendered here as it is in the cluster. Without a cluster, as in `he
 {{- deepEqual $owner (list (first .).Release.Namespace (first .).Release.Name) | ternary "yes" "" }}
 {{- end }}
 
-{{/* The object without what was filled in later, as the data of Secrets. Takes the object, its kind, and annotations. */}}
+{{/* The object without the fields that were filled in later, such as Secret data. Takes the object, its kind, and annotations. */}}
 {{- define "metallb.asItIs" -}}
 {{- $object := index . 0 }}
 {{- $metadata := pick $object.metadata "name" "namespace" "labels" }}
@@ -30,7 +30,7 @@ is therefore rendered here as it is in the cluster. Without a cluster, as in `he
 {{- end }}
 {{- end }}
 
-{{/* Its name if the controllers are to take it off the nodes: not if somebody has FRRConfigurations of their own. */}}
+{{/* That name, if the controllers should remove the DaemonSet. They do not if users have their own FRRConfigurations. */}}
 {{- define "metallb.retiredFrr" -}}
 {{- with include "metallb.oldFrr" . }}
 {{- $own := list }}
@@ -73,7 +73,7 @@ is therefore rendered here as it is in the cluster. Without a cluster, as in `he
 {{- with include "metallb.retiredFrr" . }}
 {{- $name := printf "%s-retire-frr" (include "metallb.fullname" $) }}
 ---
-# The rights that the leading controller needs to take the old FRR off the nodes.
+# RBAC permissions that the leading controller needs to remove the old FRR from the nodes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -108,7 +108,7 @@ spec:
 {{- if and $pods.enabled (eq (include "metallb.metricsScheme" .) "https") }}
 {{- $reader := include "metallb.object" (list . "metrics-reader") }}
 ---
-# A PodMonitor cannot use Prometheus's own token, so this account lends it one.
+# A PodMonitor cannot use Prometheus's own token, so it uses a token of this ServiceAccount.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

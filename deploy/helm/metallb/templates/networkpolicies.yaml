@@ -1,6 +1,6 @@
 {{- include "metallb.defaults" . }}
 {{- if or .Values.networkpolicies.enabled (include "metallb.section" .Values.networkPolicy | fromYaml).enabled }}
-# Speakers use the network of their node, to which no NetworkPolicy applies.
+# Speakers use the host network, to which no NetworkPolicy applies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -13,7 +13,7 @@ spec:
     matchLabels:
       {{- include "metallb.selector" (list . "controller") | nindent 6 }}
   policyTypes: [Ingress, Egress]
-  ingress: # from anywhere: the API server and the kubelet are no Pods
+  ingress: # from anywhere, because the API server and the kubelet are not Pods
     - ports:
         - {port: {{ include "metallb.metricsPort" . }}}
         {{- with include "metallb.securePort" . }}
@@ -42,7 +42,7 @@ spec:
     - ports:
         - {port: {{ include "metallb.metricsPort" . }}}
         - {port: {{ include "metallb.healthPort" (list . "fleet") }}}
-        - {port: 7948, protocol: UDP} # speakers ask whether they may announce a strict GlobalService
+        - {port: 7948, protocol: UDP} # speakers request permits to announce strict GlobalServices
   egress: # to everything: API servers and node ports of other clusters, the witness, and DNS
     - {}
 {{- end }}

@@ -3,8 +3,8 @@
 {{- $controller := include "metallb.object" (list . "controller") }}
 {{- $speaker := include "metallb.object" (list . "speaker") }}
 {{- $both := include "metallb.object" (list . "pod-lister") }}
-# The rights of the controller and the speaker. The cluster tests run with exactly these rights and fail if one is not
-# used. The names are MetalLB's, so that installing this over MetalLB also removes rights that are no longer needed.
+# RBAC permissions of the controller and the speaker. The integration tests run with exactly these and fail if one is not
+# used. The names are MetalLB's, so that installing this over MetalLB also removes permissions that are no longer needed.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -18,17 +18,17 @@ rules:
   - apiGroups: [""]
     resources: [services/status]
     verbs: [patch]
-  # To find out why nobody announces a Service.
+  # To diagnose why no node announces a Service.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list]
   {{- if .Values.rbac.listPods }}
-  # For metallb status and explain: why the Pods of a Service are not ready, and whether they answer on its ports.
+  # For metallb status and explain: why the Pods of a Service are not ready, and whether their ports accept connections.
   - apiGroups: [""]
     resources: [pods]
     verbs: [list]
   {{- end }}
-  # To warn of pools in the network of the cluster IPs.
+  # To warn about pools that overlap the Service CIDR.
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [list]
@@ -36,11 +36,11 @@ rules:
   - apiGroups: [fleet.metallb.io]
     resources: [globalservices]
     verbs: [list]
-  # The list is read when somebody asks for the status of the cluster, and if no speaker can be created.
+  # Events are listed for metallb status, and when no speaker Pod can be created.
   - apiGroups: [""]
     resources: [events]
     verbs: [create, patch, list]
-  # To publish the authority of the webhooks' certificate.
+  # To publish the CA certificate of the webhooks.
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingwebhookconfigurations]
     resourceNames: [metallb-webhook-configuration]
@@ -54,12 +54,12 @@ rules:
     resources: [customresourcedefinitions]
     resourceNames: [addresspools.metallb.io, bgpsessionstates.frrk8s.metallb.io]
     verbs: [get]
-  # For metallb doctor: whether kube-proxy lets every node answer for every address.
+  # For metallb doctor: whether kube-proxy makes every node reply to ARP for every address (strictARP).
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [kube-proxy]
     verbs: [get]
-  # To find out whether an object was deleted, or disappeared together with its definition.
+  # To distinguish the deletion of an object from the deletion of its CRD.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
     resourceNames:
@@ -94,7 +94,7 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [create, patch]
-  # To find out whether an object was deleted, or disappeared together with its definition.
+  # To distinguish the deletion of an object from the deletion of its CRD.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
     resourceNames:
@@ -112,7 +112,7 @@ rules:
     resources: [subjectaccessreviews]
     verbs: [create]
 ---
-# What both use in their own namespace.
+# Permissions of both controller and speaker in their own namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -124,12 +124,12 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
     verbs: [list, watch]
-  # To find out whether an object disappeared together with the namespace.
+  # To distinguish the deletion of an object from the deletion of the namespace.
   - apiGroups: [""]
     resources: [namespaces]
     resourceNames: [{{ .Release.Namespace }}]
     verbs: [get]
-  # What speakers find wrong, and why nobody announces a Service.
+  # The problems that speakers report, including why no node announces a Service.
   - apiGroups: [metallb.io]
     resources: [configurationstates]
     verbs: [list, create]
@@ -148,8 +148,8 @@ rules:
     resources: [configmaps]
     resourceNames: [metallb-last-valid]
     verbs: [get]
-  # The own Pod owns the objects that a process writes. If the Pod's name is not set, as in old manifests, a speaker
-  # looks for the Pod on its node. Speakers list their Pods for the member list. The controller lists them when nobody
+  # A process's Pod owns the objects that it writes. If the Pod's name is not set, as in old manifests, a speaker
+  # looks for the Pod on its node. Speakers list their Pods to join the memberlist. The controller lists them when no node
   # seems to announce a Service, to see whether a speaker runs.
   - apiGroups: [""]
     resources: [pods]
@@ -177,7 +177,7 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools/status, bgppeers/status]
     verbs: [patch]
-  # Reservations, and the notes of who had an address.
+  # Reservations, and the retention records of earlier owners of addresses.
   - apiGroups: [ipam.metallb.io]
     resources: [addressreservations]
     verbs: [list, watch, create, patch, delete]
@@ -186,7 +186,7 @@ rules:
     resources: [configmaps]
     resourceNames: [config]
     verbs: [get]
-  # For metallb doctor: a wrong object that the webhooks should refuse. It is a dry run, so nothing is stored.
+  # For metallb doctor: an invalid object that the webhooks should reject. It is a dry run, so nothing is stored.
   - apiGroups: [metallb.io]
     resources: [communities]
     verbs: [create]
@@ -205,7 +205,7 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     verbs: [list, watch]
-  # The key of the member list, the certificate of the webhooks, and the copy of the passwords for the speakers.
+  # The memberlist key, the webhook certificate, and the copy of the BGP passwords for the speakers.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [create]
@@ -313,7 +313,7 @@ subjects:
 {{- end }}
 {{- if .Values.securityContextConstraints.enabled }}
 ---
-# What OpenShift has to allow a speaker.
+# The SecurityContextConstraints that a speaker needs on OpenShift.
 apiVersion: security.openshift.io/v1
 kind: SecurityContextConstraints
 metadata:

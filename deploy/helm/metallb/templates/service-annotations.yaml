@@ -2,7 +2,7 @@
 {{- if and .Values.rbac.create (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}
 {{- $name := include "metallb.clusterObject" (list . "service-annotations") | replace ":" "-" }}
 # Speakers and controllers act on the address and the rank that the fleet controller writes to Services, so tenants must not set them.
-# Anybody may keep or remove them. Administrators and backup tools may set them, because they have the right that is checked here.
+# Any user may keep or remove them. Administrators and backup tools may set them, because they have the permission checked here.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

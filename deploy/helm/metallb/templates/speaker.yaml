@@ -139,7 +139,7 @@ spec:
             - {name: run, mountPath: /run/metallb}
         {{- if $connections }}
             - {name: connections, mountPath: /run/metallb-connections, readOnly: true}
-        # Writes the rules of nftables for the speaker, which may not change the network of the node itself.
+        # The forwarding agent writes nftables rules on behalf of the speaker, which has no NET_ADMIN capability.
         - name: connections
           image: {{ include "metallb.image" (list $ "connections") }}
           imagePullPolicy: {{ $.Values.connections.image.pullPolicy | default $.Values.image.pullPolicy }}
@@ -164,8 +164,8 @@ spec:
       volumes:
         {{- if .memberlist.enabled }}
         - name: memberlist # created by the controller; the Pod waits for it
-          secret: {secretName: {{ include "metallb.ringSecret" $ }}, defaultMode: 256} # 0400 in octal, which not every YAML parser supports
-        - name: metallb-memberlist-config # optional: create it to change the timers of the member list
+          secret: {secretName: {{ include "metallb.memberlistSecret" $ }}, defaultMode: 256} # 0400 in octal, which not every YAML parser supports
+        - name: metallb-memberlist-config # optional: create it to change the memberlist timers
           configMap: {name: metallb-memberlist-config, defaultMode: 256, optional: true}
         {{- end }}
         {{- if .excludeInterfaces.enabled }}
@@ -176,7 +176,7 @@ spec:
         - name: metrics-certificate
           secret: {secretName: {{ . }}, defaultMode: 256}
         {{- end }}
-        # The last known state. A restarted container announces from it while the API server is away. It is in memory,
+        # The checkpoint. A restarted container announces from it while the API server is unavailable. It is in memory,
         # because it contains passwords, and belongs to the Pod, because it would be outdated for a later Pod.
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 32Mi}

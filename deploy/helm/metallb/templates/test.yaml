@@ -1,7 +1,7 @@
 {{- include "metallb.defaults" . }}
 {{- if and .Values.tests.enabled (not .Values.plainManifests) .Values.controller.enabled (ne .Values.controller.webhookMode "disabled") }}
 {{- $controller := list . "controller" }}
-# `helm test`: a Pod of the cluster reaches a controller as the API server does, which often fails in a new network.
+# `helm test` checks that a Pod can reach a controller as the API server does, which often fails in a new network.
 # It waits for the controllers, because `helm template | kubectl apply` starts it together with them.
 apiVersion: v1
 kind: Pod
@@ -41,7 +41,7 @@ spec:
           function connect(onError) {
             require('node:https')
               .get({ host, port, rejectUnauthorized: false, timeout: 10_000 }, () => process.exit(0))
-              .on('timeout', function () { this.destroy(new Error('no answer within 10 s')) })
+              .on('timeout', function () { this.destroy(new Error('no response within 10 s')) })
               .on('error', onError)
           }
           connect(function retry({ message }) {

@@ -24,8 +24,8 @@ metadata:
   labels:
     {{- include "metallb.labels" . | nindent 4 }}
 ---
-# The first six judge an object by itself, for every caller. By default an object is also stored while no controller answers.
-# The controllers then judge it when they run.
+# The first six validate an object on its own, for every caller. By default an object is also stored while no controller
+# responds. The controllers then validate it when they start.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
@@ -57,8 +57,8 @@ webhooks:
         resources: [{{ index $rule 1 }}]
         scope: Namespaced
   {{- end }}
-  # Compares an object with others, and says which Services lose an address or an advertisement. Only the API server may hear
-  # that: the controllers fill in a path that nobody can guess. A call that fails is ignored, because users would read the
+  # Validates an object against others, and warns which Services lose an address or an advertisement. Only the API server may see
+  # this, so the controllers fill in a secret random path. A failed call is ignored, because users would otherwise read the
   # path in the error message, and controllers of other versions do not know it.
   - name: comparisonwebhook.metallb.io
     admissionReviewVersions: [v1]
@@ -92,7 +92,7 @@ webhooks:
         expression: >-
           request.kind.kind != 'AddressReservation' ||
           has(object.spec) && (oldObject == null || !has(oldObject.spec) || object.spec != oldObject.spec)
-  # Never refuses a Service. The API server only calls it for keys that look like ours and have no effect, and passes its
+  # Never rejects a Service. The API server only calls it for keys that look like ours and have no effect, and passes its
   # warning on to the user.
   - name: servicewarningwebhook.metallb.io
     admissionReviewVersions: [v1]

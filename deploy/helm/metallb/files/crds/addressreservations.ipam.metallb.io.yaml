@@ -32,7 +32,7 @@ spec:
       schema:
         openAPIV3Schema:
           description: An AddressReservation holds an address for certain Services. A Service binds it with the annotation
-            ipam.metallb.io/reservation. Those named service.NAMESPACE.NAME are the controller's notes of who had an address.
+            ipam.metallb.io/reservation. Those named service.NAMESPACE.NAME are retention records, in which the controller stores the previous owner of an address.
           type: object
           properties:
             apiVersion:
@@ -64,10 +64,10 @@ spec:
                   description: 'The Service that gets the address without an annotation, as NAMESPACE/NAME. Default: none.'
                   type: string
                 takeFrom:
-                  description: 'The Service that gives the address up for that one, as NAMESPACE/NAME. Default: none.'
+                  description: 'The Service from which the address is moved to spec.service, as NAMESPACE/NAME. Default: none.'
                   type: string
             status:
-              description: Who has the address. Written by the controller.
+              description: The current owner of the address. Written by the controller.
               type: object
               properties:
                 addresses:
@@ -85,11 +85,11 @@ spec:
                   items:
                     type: string
                 retainSeconds:
-                  description: How long the address is kept for a deleted Service.
+                  description: How long the address is retained for a deleted Service.
                   type: integer
                   format: int64
                 message:
-                  description: What is wrong, or until when the address is kept.
+                  description: Why the reservation is rejected, or until when the address is retained.
                   type: string
                 movedFrom:
                   description: The spec.takeFrom of the last completed move. A completed move never runs again.

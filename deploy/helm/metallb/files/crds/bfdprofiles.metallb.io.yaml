@@ -28,7 +28,7 @@ spec:
       name: v1beta1
       schema:
         openAPIV3Schema:
-          description: A BFDProfile says how quickly a dead BGP peer is noticed (Bidirectional Forwarding Detection, RFC 5880).
+          description: A BFDProfile configures fast failure detection for BGP peers (Bidirectional Forwarding Detection, RFC 5880).
           type: object
           properties:
             apiVersion:

@@ -44,7 +44,7 @@ spec:
       name: v1beta1
       schema:
         openAPIV3Schema:
-          description: A BGPPeer is a router, or another program that speaks BGP, to which nodes send routes.
+          description: A BGPPeer is a router, or another BGP implementation, to which nodes send routes.
           type: object
           properties:
             apiVersion:
@@ -60,18 +60,18 @@ spec:
               type: object
               properties:
                 bfdProfile:
-                  description: 'Name of the BFDProfile. With BFD, a dead peer is noticed sooner. Default: no BFD.'
+                  description: 'Name of the BFDProfile. With BFD, a failed peer is detected sooner. Default: no BFD.'
                   type: string
                 ebgpMultiHop:
                   description: 'Whether there are other routers between the nodes and the peer. Not for peers in our own AS. Default:
                     false.'
                   type: boolean
                 holdTime:
-                  description: 'Time after which a silent peer counts as dead, at least 3s. With 0s it never does. Default: three times
+                  description: 'Hold time after which a session without messages from the peer is closed, at least 3s. 0s disables the hold timer. Default: three times
                     keepaliveTime, or 90s.'
                   type: string
                 keepaliveTime:
-                  description: 'Interval at which nodes show the peer that they live, at most holdTime. Default: a third of holdTime.'
+                  description: 'Interval between KEEPALIVE messages, at most holdTime. Default: a third of holdTime.'
                   type: string
                 myASN:
                   description: AS number of the nodes, from 1 to 4294967295.
@@ -145,7 +145,7 @@ spec:
                 - peerASN
                 - peerAddress
             status:
-              description: How the sessions with this router are. Written by the controller.
+              description: The state of the sessions with this peer. Written by the controller.
               type: object
               properties:
                 sessions:
@@ -174,7 +174,7 @@ spec:
       name: v1beta2
       schema:
         openAPIV3Schema:
-          description: A BGPPeer is a router, or another program that speaks BGP, to which nodes send routes.
+          description: A BGPPeer is a router, or another BGP implementation, to which nodes send routes.
           type: object
           properties:
             apiVersion:
@@ -191,11 +191,11 @@ spec:
               type: object
               properties:
                 bfdProfile:
-                  description: 'Name of the BFDProfile. With BFD, a dead peer is noticed sooner. Default: no BFD.'
+                  description: 'Name of the BFDProfile. With BFD, a failed peer is detected sooner. Default: no BFD.'
                   type: string
                 connectTime:
                   description: 'Time between two attempts to connect, in whole seconds, from 1s to 65535s. Default: 1s, and up to 10s
-                    while the peer does not answer.'
+                    while the peer does not respond.'
                   type: string
                   x-kubernetes-validations:
                     - message: connect time should be between 1 seconds to 65535
@@ -242,7 +242,7 @@ spec:
                   required:
                     - enabled
                 holdTime:
-                  description: 'Time after which a silent peer counts as dead, at least 3s. With 0s it never does. Default: three times
+                  description: 'Hold time after which a session without messages from the peer is closed, at least 3s. 0s disables the hold timer. Default: three times
                     keepaliveTime, or 90s.'
                   type: string
                 interface:
@@ -250,7 +250,7 @@ spec:
                     none, set either this or peerAddress.'
                   type: string
                 keepaliveTime:
-                  description: 'Interval at which nodes show the peer that they live, at most holdTime. Default: a third of holdTime.'
+                  description: 'Interval between KEEPALIVE messages, at most holdTime. Default: a third of holdTime.'
                   type: string
                 localASN:
                   description: 'AS number that the nodes use for this peer only, from 1 to 4294967295. Default: myASN.'
@@ -305,7 +305,7 @@ spec:
                   description: 'Wait until the peer connects. The speakers need the flag --bgp-listen for it. Default: false.'
                   type: boolean
                 password:
-                  description: 'Password of the session (TCP MD5, RFC 2385). Everybody who may read BGPPeers sees it here, so prefer
+                  description: 'Password of the session (TCP MD5, RFC 2385). It is visible to every user who may read BGPPeers, so prefer
                     passwordSecret. Default: no password.'
                   type: string
                 passwordSecret:
@@ -361,7 +361,7 @@ spec:
               required:
                 - myASN
             status:
-              description: How the sessions with this router are. Written by the controller.
+              description: The state of the sessions with this peer. Written by the controller.
               type: object
               properties:
                 sessions:

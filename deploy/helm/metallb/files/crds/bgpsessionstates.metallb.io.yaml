@@ -80,8 +80,7 @@ spec:
                   description: The negotiated hold time, such as 90s; 0s if the session never expires; empty unless it is established.
                   type: string
                 message:
-                  description: Why there is no session, as far as the node knows. Of an established session, the
-                    capabilities that were left out for the router, and what the session lacks.
+                  description: Why there is no session, as far as the node knows. For an established session, the omitted and missing capabilities.
                   type: string
                 node:
                   description: Name of the node.

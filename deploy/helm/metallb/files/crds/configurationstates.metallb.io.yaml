@@ -42,10 +42,10 @@ spec:
               type: object
               properties:
                 conditions:
-                  description: The state in detail.
+                  description: The conditions of the component.
                   type: array
                   items:
-                    description: One aspect of the state.
+                    description: One condition.
                     type: object
                     properties:
                       lastTransitionTime:
@@ -53,16 +53,16 @@ spec:
                         type: string
                         format: date-time
                       message:
-                        description: What is wrong, in words; empty if nothing is.
+                        description: Human-readable description of the problem; empty if there is none.
                         type: string
                         maxLength: 32768
                       observedGeneration:
-                        description: The metadata.generation for which this was found.
+                        description: The metadata.generation on which the condition is based.
                         type: integer
                         format: int64
                         minimum: 0
                       reason:
-                        description: Why, in one word.
+                        description: Machine-readable reason for the condition.
                         type: string
                         maxLength: 1024
                         minLength: 1
@@ -75,7 +75,7 @@ spec:
                           - 'False'
                           - Unknown
                       type:
-                        description: Which aspect this is.
+                        description: Type of the condition.
                         type: string
                         maxLength: 316
                         pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
@@ -122,7 +122,7 @@ spec:
                   description: What is wrong, one line for each failing condition.
                   type: string
                 externalHosts:
-                  description: Free addresses of pools that answered a probe. A Service gets one only if no other address of its pool is free.
+                  description: Free addresses of pools that replied to a probe. A Service gets one only if no other address of its pool is free.
                   type: array
                   items:
                     description: One address.
@@ -132,7 +132,7 @@ spec:
                         description: The IP address.
                         type: string
                       mac:
-                        description: The MAC address that answers for it.
+                        description: The MAC address that replied.
                         type: string
                       node:
                         description: The Node that has this MAC address, if one is known.
@@ -150,7 +150,7 @@ spec:
                         type: string
                         maxLength: 64
                       code:
-                        description: The code, which is also the reason of the condition.
+                        description: The code. The reason of the condition is the same word in UpperCamelCase.
                         type: string
                         maxLength: 64
                       command:
@@ -342,7 +342,7 @@ spec:
                   items:
                     type: string
                 result:
-                  description: Valid, Invalid, or Unknown before the first look at the configuration.
+                  description: Valid, Invalid, or Unknown until the configuration has been loaded.
                   type: string
                   enum:
                     - Valid

@@ -89,13 +89,13 @@ spec:
                   type: object
                   properties:
                     failureThreshold:
-                      description: 'Number of bad answers in a row after which a cluster is down, from 1 to 100. Default: 3.'
+                      description: 'Number of consecutive failed probes after which a cluster is down, from 1 to 100. Default: 3.'
                       type: integer
                       format: int32
                       maximum: 100
                       minimum: 1
                     http:
-                      description: 'Sends HTTP or HTTPS requests. An answer with status 200 is good. Default: none, set either this or tcp.'
+                      description: 'Sends HTTP or HTTPS requests. A probe succeeds if the response has status 200. Default: none, set either this or tcp.'
                       type: object
                       properties:
                         host:
@@ -130,13 +130,13 @@ spec:
                         - message: expected a duration from 1s to 1h
                           rule: duration(self) >= duration('1s') && duration(self) <= duration('1h')
                     successThreshold:
-                      description: 'Number of good answers in a row after which a cluster is up again, from 1 to 100. Default: 2.'
+                      description: 'Number of consecutive successful probes after which a cluster is up again, from 1 to 100. Default: 2.'
                       type: integer
                       format: int32
                       maximum: 100
                       minimum: 1
                     tcp:
-                      description: 'Opens TCP connections. An accepted one is good. Default: none, set either this or http.'
+                      description: 'Opens TCP connections. A probe succeeds if the connection is accepted. Default: none, set either this or http.'
                       type: object
                       properties:
                         port:
@@ -146,7 +146,7 @@ spec:
                           maximum: 65535
                           minimum: 1
                     timeout:
-                      description: 'Time for an answer, from 100ms to 1m. Default: 1s.'
+                      description: 'Timeout of a probe, from 100ms to 1m. Default: 1s.'
                       type: string
                       x-kubernetes-validations:
                         - message: expected a duration from 100ms to 1m
@@ -155,7 +155,7 @@ spec:
                     - message: set either http or tcp
                       rule: has(self.http) != has(self.tcp)
                 hostnames:
-                  description: 'Names that are answered with the addresses of the clusters that serve, such as shop.example.com. At
+                  description: 'DNS names that resolve to the addresses of the clusters that serve, such as shop.example.com. At
                     most 100. Default: none.'
                   type: array
                   items:
@@ -174,11 +174,11 @@ spec:
                     - failover
                     - weighted
                 strict:
-                  description: 'At most one cluster serves, also when the line between the clusters is cut. Leases in three API servers
+                  description: 'At most one cluster serves, even during a network partition. Leases in three API servers
                     decide which one, so a switch takes up to 20 s. Needs the policy failover, and BGP. Default: false.'
                   type: boolean
                 ttl:
-                  description: 'For how long resolvers keep an answer for the hostnames, from 1s to 24h. Default: 10s.'
+                  description: 'TTL of the DNS records for the hostnames, from 1s to 24h. Default: 10s.'
                   type: string
                   x-kubernetes-validations:
                     - message: expected a duration from 1s to 24h
@@ -194,7 +194,7 @@ spec:
                   rule: '!has(self.failback) || self.failback == ''immediate'' || (has(self.policy) && self.policy == ''failover''
                     && has(self.healthCheck))'
             status:
-              description: What this cluster sees. Written by its fleet controller, and read by those of the other clusters.
+              description: The state as observed by this cluster. Written by its fleet controller, and read by those of the other clusters.
               type: object
               properties:
                 announces:
@@ -204,8 +204,7 @@ spec:
                   description: Name of this cluster.
                   type: string
                 conditions:
-                  description: Ready is False if something is wrong, and there is a Warning if something may go wrong. Their reasons
-                    are codes of docs/errors.md.
+                  description: Ready is False if something is wrong, and there is a Warning if something may go wrong. Their reasons are codes of docs/errors.md in UpperCamelCase.
                   type: array
                   items:
                     description: A condition.
@@ -218,7 +217,7 @@ spec:
                         description: What is wrong, and what to do.
                         type: string
                       reason:
-                        description: A code of docs/errors.md.
+                        description: A code of docs/errors.md in UpperCamelCase.
                         type: string
                       status:
                         description: True, False or Unknown.
@@ -234,7 +233,7 @@ spec:
                   description: Whether this cluster reaches another one, or the witness.
                   type: boolean
                 drained:
-                  description: Whether somebody drains this cluster.
+                  description: Whether this cluster is drained.
                   type: boolean
                 endpoints:
                   description: Number of endpoints here that can serve.
@@ -250,7 +249,7 @@ spec:
                     the other clusters wait until both are the same.
                   type: string
                 members:
-                  description: What this cluster sees of each cluster.
+                  description: The state of each cluster, as observed by this one.
                   type: array
                   items:
                     description: A cluster.
@@ -281,7 +280,7 @@ spec:
                         description: When the health last changed.
                         type: string
                 message:
-                  description: Who serves, and why not the others.
+                  description: Which clusters serve, and why the others do not.
                   type: string
                 probeAt:
                   description: Where the other clusters probe this one.

@@ -60,7 +60,7 @@ spec:
                     metallb.io/loadBalancerIPs. Envoy Gateway asks in this way. Not in MetalLB. Default: false.'
                   type: boolean
                 announceClasses:
-                  description: 'Values of loadBalancerClass whose Services are announced if another program gives them an address of this
+                  description: 'Values of loadBalancerClass whose Services are announced if another controller assigns them an address of this
                     pool, as NGINX Gateway Fabric does. serviceAllocation does not limit them. Not in MetalLB. Default: none.'
                   type: array
                   items:
@@ -76,7 +76,7 @@ spec:
                   type: boolean
                   default: false
                 retainFor:
-                  description: 'How long the address of a deleted Service is kept for the same namespace and name, such as 24h. Not in
+                  description: 'How long the address of a deleted Service is retained for the same namespace and name, such as 24h. Not in
                     MetalLB. Default: 0.'
                   type: string
                 serviceAllocation:
@@ -192,13 +192,13 @@ spec:
                   type: integer
                   format: int64
                 free:
-                  description: How many addresses are still free, for people.
+                  description: Number of free addresses, formatted for display.
                   type: string
                 inUse:
-                  description: How many addresses are in use, for people.
+                  description: Number of addresses in use, formatted for display.
                   type: string
                 retained:
-                  description: How many of the free addresses are kept for deleted Services.
+                  description: Number of free addresses that are retained for deleted Services.
                   type: string
               required:
                 - assignedIPv4

@@ -29,7 +29,7 @@ spec:
       name: v1beta1
       schema:
         openAPIV3Schema:
-          description: An L2Advertisement makes addresses reachable on the local network. For each address, one node answers ARP
+          description: An L2Advertisement makes addresses reachable on the local network. For each address, one node replies to ARP
             requests (IPv4) or neighbour solicitations (IPv6).
           type: object
           properties:
@@ -46,7 +46,7 @@ spec:
               type: object
               properties:
                 interfaces:
-                  description: 'Names of the network interfaces on which nodes answer. Default: all interfaces.'
+                  description: 'Names of the network interfaces on which nodes announce. Default: all interfaces.'
                   type: array
                   items:
                     type: string
@@ -94,7 +94,7 @@ spec:
                   items:
                     type: string
                 nodeSelectors:
-                  description: 'Labels of the nodes that may answer. One matching selector is enough. Default: all nodes.'
+                  description: 'Labels of the nodes that may announce. One matching selector is enough. Default: all nodes.'
                   type: array
                   items:
                     description: Matches Nodes by their labels. An empty selector matches all of them.
@@ -131,8 +131,8 @@ spec:
                           type: string
                     x-kubernetes-map-type: atomic
                 preferredNodeSelectors:
-                  description: 'Weights that decide which of these nodes answers. Each node gets the sum of the weights of all entries
-                    that match it, and the node with the highest sum answers. Default: no preference.'
+                  description: 'Weights that decide which of these nodes is elected. Each node gets the sum of the weights of all entries
+                    that match it, and the node with the highest sum announces. Default: no preference.'
                   type: array
                   items:
                     description: A preference for some nodes.

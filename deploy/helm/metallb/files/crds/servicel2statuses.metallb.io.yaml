@@ -29,7 +29,7 @@ spec:
       name: v1beta1
       schema:
         openAPIV3Schema:
-          description: ServiceL2Status reports which node answers ARP and neighbour discovery for a Service. Written by the
+          description: ServiceL2Status reports which node replies to ARP and NDP requests for a Service. Written by the
             speaker of that node; there is nothing to configure.
           type: object
           properties:
@@ -45,11 +45,11 @@ spec:
               description: Not used.
               type: object
             status:
-              description: Who answers for the Service.
+              description: The node and interfaces that announce the Service.
               type: object
               properties:
                 interfaces:
-                  description: Network interfaces that answer. Absent if all interfaces of the node do.
+                  description: Network interfaces on which the Service is announced. Absent if it is announced on all.
                   type: array
                   items:
                     description: One network interface.
@@ -59,7 +59,7 @@ spec:
                         description: Name of the interface on the node.
                         type: string
                 node:
-                  description: Name of the node that answers.
+                  description: Name of the announcing node.
                   type: string
                   x-kubernetes-validations:
                     - message: Value is immutable
