@@ -86,7 +86,7 @@ export const ADMISSION_STEPS: readonly AdmissionStep[] = [
   ),
 
   create('is admitted for a first peer', buildPeer('p')),
-  create('is denied for a duplicate address', buildPeer('q'), 'BGPPeer q leads to 10.9.0.1 port 179'),
+  create('is denied for a duplicate address', buildPeer('q'), 'BGPPeer q connects to 10.9.0.1 port 179'),
   update('is denied without myASN', buildPeer('p', { myASN: 0 }), '(missingMyAsn)'),
   update('is admitted when it limits the peer to one node', buildPeer('p', selectNodes('n1'))),
   create('is admitted for the same address on another node', buildPeer('q', selectNodes('n2'))),

@@ -173,7 +173,7 @@ const DIAL_ERRORS: readonly (readonly [string, Parameters<typeof dialTcp>[0], st
   ],
 ]
 for (const [name, dial, code, message] of DIAL_ERRORS) {
-  test(`openTcp fails with ${code} for ${name}`, () => assertRejectsWithCode(dialTcp(dial), code, message))
+  test(`dialTcp fails with ${code} for ${name}`, () => assertRejectsWithCode(dialTcp(dial), code, message))
 }
 
 test('openTcp times out when SYNs are dropped, and the connection does not complete later', async () => {
