@@ -128,7 +128,7 @@ test('the responder keeps replying after a pause shorter than the limit', async 
 test('the responder announces and replies on a named interface that appears later', async () => {
   createTemporaryVethPair('near', 'far')
   const responder = await startResponder([VIP, 'late'])
-  await responder.waitForLog('nothing answers ARP for 198.51.100.1')
+  await responder.waitForLog('no interface can answer ARP for 198.51.100.1')
   createVethPairWithoutIpv6('late', 'later')
   cleanUps.push(() => runIp('link', 'del', 'late'))
   const tap = await startTap('later')

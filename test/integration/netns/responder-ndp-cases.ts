@@ -183,7 +183,7 @@ test('the responder sends five unsolicited neighbor advertisements, 1.1 s apart'
 test('the NDP responder starts replying on a new interface once its link-local address is usable', async () => {
   createTemporaryVethPair('near', 'far')
   const responder = await startResponder([VIP])
-  await responder.waitForLog('nothing answers NDP for 2001:db8::1')
+  await responder.waitForLog('no interface can answer NDP for 2001:db8::1')
   createTemporaryVethPair('late', 'later')
   // Its link-local address goes through duplicate address detection first.
   execFileSync('sysctl', ['-qw', 'net.ipv6.conf.late.disable_ipv6=0'])
