@@ -22,12 +22,12 @@ const NPM_CASES: [string, string, RegExp | null][] = [
   [
     'a newer version exists',
     `echo '["24.22.0", "24.21.0"]'`,
-    /^the images contain Node 24\.21\.0, and 24\.22\.0 is there/,
+    /^the images contain Node 24\.21\.0, but 24\.22\.0 is available/,
   ],
   [
     'npm cannot reach the registry',
     'echo no network >&2; exit 1',
-    /^npm does not say whether Node 24\.21\.0 .*: no network$/,
+    /^cannot check with npm whether Node 24\.21\.0 .*: no network$/,
   ],
 ]
 for (const [name, body, warning] of NPM_CASES) {
