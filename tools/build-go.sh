@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# For the other tools/build-* that need Go: programs from their Go modules, as a go.sum locks them, in a cache outside the
-# checkout. The caller sets `program` to its own name, for messages.
+# Shared by the tools/build-* scripts that need Go. Builds binaries from Go modules pinned by a go.sum, into a cache
+# outside the checkout. The caller sets `program` to its own name, for messages.
 tools=$(dirname "$(readlink -f "$0")")
 cache_root=${METALLB_TEST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/metallb-ts}
 fail() {
@@ -20,14 +20,14 @@ is_complete() { # is_complete DIRECTORY PACKAGE[:NAME]...
   done
 }
 
-module_directory() { # module_directory MODULE NAME: prints where the sources of NAME are, which MODULE locks
+module_directory() { # module_directory MODULE NAME: prints the source directory of NAME, as pinned by MODULE
   PATH=$PATH:/usr/local/go/bin
   sources=$(cd "$1" && go mod download -json "$2" | sed -n 's/^\t"Dir": "\(.*\)",$/\1/p')
   [ -d "$sources" ] || fail "Go cannot download $2"
   echo "$sources"
 }
 
-build() { # build MODULE CACHE FLAGS PACKAGE[:NAME]...: prints CACHE when all of them are there
+build() { # build MODULE CACHE FLAGS PACKAGE[:NAME]...: builds the missing binaries and prints CACHE
   module=$1 cache=$2 flags=$3
   shift 3
   mkdir -p "$cache"
@@ -37,23 +37,23 @@ build() { # build MODULE CACHE FLAGS PACKAGE[:NAME]...: prints CACHE when all of
     exit 0
   fi
 
-  # One at a time: whoever waits here finds what the other has built. The kernel drops the lock with its holder.
+  # Serialize builds, so that a waiting process reuses the result. The kernel releases the lock when its holder exits.
   exec 9>"$cache/lock"
   flock 9
   PATH=$PATH:/usr/local/go/bin
   needed=$(sed -n 's/^go \([0-9]*\.[0-9]*\).*/\1/p' "$module/go.mod")
   found=$(go env GOVERSION 2>/dev/null | sed 's/^go//') || found=
-  # From 1.21 on, Go itself fetches the version that go.mod asks for, where GOTOOLCHAIN lets it.
+  # Since 1.21, Go downloads the toolchain that go.mod requires, if GOTOOLCHAIN allows it.
   if [ "$(printf '1.21\n%s\n' "${found:-0}" | sort -V | head -n 1)" != 1.21 ]; then
     fail "this takes Go $needed or newer (here: ${found:-none}), and the package golang of Debian 12 is too old for it.
   Install Go from its project's site into /usr/local/go${without_go:+$without_go}."
   fi
 
-  rm -rf "$cache"/build.* # of one that was killed
+  rm -rf "$cache"/build.* # left over from a killed build
   work=$(mktemp -d "$cache/build.XXXXXX")
   trap 'rm -rf "$work"' EXIT
   trap 'exit 130' INT TERM HUP
-  if ! is_current; then # of another go.sum: what still runs keeps its file, what starts next must be the new one
+  if ! is_current; then # go.sum has changed, so delete the old binaries; running processes keep theirs
     find "$cache" -maxdepth 1 -type f -perm -u+x -delete
     cp "$module/go.sum" "$work/go.sum"
     mv "$work/go.sum" "$cache/go.sum"
