@@ -189,8 +189,8 @@ for (const { name, status, output, ...setup } of CONNECTION_CASES) {
 const SCRIPT_SOURCE = readFileSync(SCRIPT, 'utf8')
 /** The shell functions and variables of the plugin with which `failover-test` evaluates its clients' results. */
 const VERDICT_FUNCTIONS = [
-  ...['clean', 'say', 'fail', 'judge'].map((name) => new RegExp(`^${name}\\(\\).*?^}$`, 'ms')),
-  ...['UTF8', 'HIDDEN', 'UNTOLD'].map((name) => new RegExp(`^${name}=.*?[')]$`, 'ms')),
+  ...['clean', 'say', 'fail', 'evaluate'].map((name) => new RegExp(`^${name}\\(\\).*?^}$`, 'ms')),
+  ...['UTF8', 'HIDDEN', 'UNREPORTED'].map((name) => new RegExp(`^${name}=.*?[')]$`, 'ms')),
 ].map((part) => part.exec(SCRIPT_SOURCE)?.[0] ?? '')
 const CLEAN_RESULT = '900 connections, 0 failed, longest gap 40 ms'
 
@@ -220,11 +220,11 @@ const FAILOVER_TEST_CASES: readonly (readonly [string, Readonly<Record<string, s
 ]
 for (const [name, clients, status, printed] of FAILOVER_TEST_CASES) {
   test(`kubectl metallb failover-test ${name}`, () => {
-    const files = createScratchDirectory('kubectl-judge')
+    const files = createScratchDirectory('kubectl-evaluate')
     for (const [node, last] of Object.entries({ ...clients, '.drain': 'moved  d/a (layer2): announced by n2' })) {
       writeFileSync(join(files, node), `${last}\n`)
     }
-    const script = [...VERDICT_FUNCTIONS, 'judge'].join('\n')
+    const script = [...VERDICT_FUNCTIONS, 'evaluate'].join('\n')
     const env = { ...process.env, files, after: 'n2', client: '', service: 'd/a', tested: 'n1', limit: '1000' }
     const ended = spawnSync('sh', ['-uc', script], { env, encoding: 'utf8' })
     assert.match(`${ended.stdout}${ended.stderr}`, printed)
