@@ -82,7 +82,7 @@ test("the BGP guide's rule stops the routing loop for unused ports, whereas a bl
   await routeServicesToNode(1)
   assert.equal(await countLoopedPackets(SERVICE_IPS[0]), 640)
   const guide = readFileSync(join(import.meta.dirname, '../../../docs/guides/bgp.md'), 'utf8')
-  const [, rules = ''] = /```\w*\n(table inet unserved[^`]*)```/.exec(guide) ?? []
+  const [, rules = ''] = /```\w*\n(table inet unused_ports[^`]*)```/.exec(guide) ?? []
   await applyNftScript('node-1', rules.replaceAll('eth0', 'uplink').replace(/\d+\.\d+\.\d+\.\d+\/\d+/, '192.0.2.0/24'))
   assert.equal(await countLoopedPackets(SERVICE_IPS[0]), 20)
   assert.deepEqual(
@@ -90,7 +90,7 @@ test("the BGP guide's rule stops the routing loop for unused ports, whereas a bl
     [true, true],
   )
   destroySockets(await openConnectionsViaNode(1, 1))
-  await applyNftScript('node-1', 'delete table inet unserved')
+  await applyNftScript('node-1', 'delete table inet unused_ports')
   await run(['ip', '-n', 'node-1', 'route', 'add', 'blackhole', '192.0.2.0/24'])
   assert.equal(await canConnect('node-1', SERVICE_IPS[0]), false)
   await run(['ip', '-n', 'node-1', 'route', 'delete', 'blackhole', '192.0.2.0/24'])
