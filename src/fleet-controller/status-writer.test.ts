@@ -170,7 +170,7 @@ test('GlobalServiceStatusWriter lists the publishing problems and the worst memb
     { code: 'balancerUnreachable', message: 'no balancer' },
   ])
   const [condition] = getNestedList(status, 'conditions')
-  assert.equal(getNestedString(condition, 'reason'), 'dnsUnreachable')
+  assert.equal(getNestedString(condition, 'reason'), 'DnsUnreachable')
   assert.equal(getNestedString(condition, 'message'), 'no names\nno balancer\nno way to b')
 })
 
@@ -202,22 +202,22 @@ const MANUAL_FAILBACK = { service: { ...SERVICE, failbackMs: 'manual' } } as con
 /** Each case has a name, input overrides, and the expected conditions with their reasons. */
 const CONDITIONS: readonly (readonly [string, Partial<GlobalServiceEvaluationInput>, string])[] = [
   ['a cluster serves', {}, 'Ready True Ready'],
-  ['there are no endpoints', { members: ['a'], local: { ...LOCAL, endpoints: 0 } }, 'Ready False noClusterServes'],
+  ['there are no endpoints', { members: ['a'], local: { ...LOCAL, endpoints: 0 } }, 'Ready False NoClusterServes'],
   [
     'all clusters fail their health checks',
     { observedHealth: new Map(['a', 'b'].map((name) => [name, FAILS])) },
-    'Ready False noClusterServes',
+    'Ready False NoClusterServes',
   ],
   [
     'route withdrawal is too slow',
     { withdrawal: { code: 'slowWithdrawal', message: '' } },
-    'Ready False slowWithdrawal',
+    'Ready False SlowWithdrawal',
   ],
-  ['failback is manual without a witness', MANUAL_FAILBACK, 'Ready True Ready, Warning True failbackWithoutWitness'],
+  ['failback is manual without a witness', MANUAL_FAILBACK, 'Ready True Ready, Warning True FailbackWithoutWitness'],
   [
     'failback is delayed without a witness',
     { service: { ...SERVICE, failbackMs: 1000 } },
-    'Ready True Ready, Warning True failbackWithoutWitness',
+    'Ready True Ready, Warning True FailbackWithoutWitness',
   ],
   ['failback is manual with a witness', { ...MANUAL_FAILBACK, hasWitness: true }, 'Ready True Ready'],
   ['failback is manual with three clusters', { ...MANUAL_FAILBACK, members: ['a', 'b', 'c'] }, 'Ready True Ready'],

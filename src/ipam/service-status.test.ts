@@ -126,7 +126,13 @@ test('buildStatusWrite preserves other conditions and updates lastTransitionTime
   const still = buildStatusWrite(object, { ...NONE, condition: { ...FULL, message: 'still full' } }, 'now')
   assert.deepEqual(still.status['conditions'], [
     other,
-    { type: ADDRESS_ASSIGNED_CONDITION, ...FULL, message: 'still full', lastTransitionTime: 'then' },
+    {
+      type: ADDRESS_ASSIGNED_CONDITION,
+      ...FULL,
+      reason: 'PoolExhausted',
+      message: 'still full',
+      lastTransitionTime: 'then',
+    },
   ])
   const recovered = buildStatusWrite(object, WITH_ADDRESS, 'now')
   assert.deepEqual(recovered.status['conditions'], [

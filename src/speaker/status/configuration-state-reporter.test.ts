@@ -102,7 +102,7 @@ test('ConfigurationStateReporter reports a node finding as a condition until it 
   state.setFindings([{ ...finding, message: 'eth0 is much larger' }])
   state.setFindings([{ ...finding, message: 'eth0 is much larger' }])
   state.setFindings([])
-  const condition = { type: 'metallb.io/mtuMismatch', status: 'True', reason: 'mtuMismatch', lastTransitionTime: START }
+  const condition = { type: 'metallb.io/mtuMismatch', status: 'True', reason: 'MtuMismatch', lastTransitionTime: START }
   const healthy = status('', START)
   const makeUnhealthyStatus = (message: string) => ({
     ...healthy,
@@ -125,7 +125,7 @@ test('ConfigurationStateReporter writes the drain status without rate limiting a
   const message = 'node n is drained (a) and announces nothing'
   const drain = { id: 'a', remaining: 0, layer2Services: [], bgpServices: [], memberlistDisabled: false }
   state.setDrainResult({ status: drain, message })
-  const condition = { type: 'metallb.io/nodeDrained', status: 'True', reason: 'nodeDrained', message }
+  const condition = { type: 'metallb.io/nodeDrained', status: 'True', reason: 'NodeDrained', message }
   assert.deepEqual(takeWrites(urgent), [
     { ...healthy, drain, conditions: [...healthy.conditions, { ...condition, lastTransitionTime: START }] },
   ])
