@@ -518,7 +518,7 @@ for (const [name, objects, operation, object, expected] of CASES) {
   test(`webhook for ${operation} ${object.kind} ${name}`, async () => {
     const { codes, message, log } = await callWebhook({ objects, operation, object })
     assert.deepEqual(codes, expected)
-    const outcome = expected.length === 0 ? 'admitted' : 'denied'
+    const outcome = expected.length === 0 ? 'admitted' : 'refused'
     const isBgp = !['IPAddressPool', 'L2Advertisement'].includes(object.kind)
     assert.ok(log.includes(`"msg":"${isBgp ? 'bgp ' : ''}object ${outcome}"`), log)
     if (expected.length > 0) assert.ok(log.includes(JSON.stringify(message)), log)

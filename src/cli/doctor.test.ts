@@ -50,7 +50,7 @@ NODES
     node-1
       the reverse-path filter of eth1 is strict, and drops requests of clients
       that are reached by eth0 (reversePathFilter)
-      run there:
+      run on the node:
         sysctl -w net.ipv4.conf.eth1.rp_filter=2
 
 SERVICES
@@ -60,10 +60,10 @@ SERVICES
   ✗ no pool is full
       see poolExhausted above
   ? all addresses are announced
-      not known: no answer
+      unknown: no answer
 
-2 things have to be mended; 1 check was not possible.
-metallb explain service NAMESPACE/NAME finds the smallest change that helps.
+2 problems found; 1 check could not run.
+Run "metallb explain service NAMESPACE/NAME" for a suggested fix.
 `,
   })
 })

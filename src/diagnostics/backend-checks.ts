@@ -25,12 +25,12 @@ export type PodSummary = Readonly<{
 
 /**
  * Result of a TCP probe of a targetPort on the ready Pods of a Service. `undeclared` means that no container has a port
- * with this name. `silent` (timeout) is inconclusive, because a NetworkPolicy may drop the probe. `openPort` is another
+ * with this name. `timeout` is inconclusive, because a NetworkPolicy may drop the probe. `openPort` is another
  * port on which a refusing Pod accepts connections.
  */
 export type TargetPortProbe = Readonly<{
   target: number | string
-  result: 'open' | 'refused' | 'undeclared' | 'silent'
+  result: 'open' | 'refused' | 'undeclared' | 'timeout'
   openPort?: number
 }>
 
@@ -138,7 +138,7 @@ function buildFact(ok: boolean | null, text: string): ExplainFact {
 
 function buildPortFact({ target, result, openPort }: TargetPortProbe): ExplainFact {
   if (result === 'open') return buildFact(true, `a Pod answers on port ${target}`)
-  if (result === 'silent')
+  if (result === 'timeout')
     return buildFact(null, `port ${target} is not checked: the controller does not reach the Pods`)
   if (result === 'undeclared')
     return buildFact(false, `no Pod has a port with the name ${quote(String(target))}: correct the targetPort`)

@@ -357,7 +357,7 @@ export const ALLOCATION_RULES = [
       'first-shared',
       'a Service with a sharing key gets the first address that is either shareable or free',
       'isShareable && (free === null || shared < free) ? shared : (free ??',
-      '(listFree ?? shared ??',
+      '(free ?? shared ??',
     ],
     [
       'counted-once',

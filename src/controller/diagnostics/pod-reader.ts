@@ -217,7 +217,7 @@ async function probePort(servicePort: unknown, pods: readonly PodSummary[]): Pro
   for (const pod of pods) {
     const port = typeof target === 'number' ? target : pod.ports.find(({ name }) => name === target)?.port
     const outcome = port === undefined ? null : await probeTcpPort(pod.address, port)
-    if (outcome === 'open' || outcome === 'silent') return { target, result: outcome }
+    if (outcome === 'open' || outcome === 'timeout') return { target, result: outcome }
     if (outcome) refusing = pod
   }
   if (!refusing) return { target, result: 'undeclared' }
@@ -230,14 +230,14 @@ async function probePort(servicePort: unknown, pods: readonly PodSummary[]): Pro
 }
 
 function probeTcpPort(host: string, port: number): Promise<ConnectResult> {
-  if (!(port >= 1 && port <= 65_535)) return Promise.resolve('silent')
+  if (!(port >= 1 && port <= 65_535)) return Promise.resolve('timeout')
   return new Promise((resolve) => {
     const finish = (outcome: ConnectResult) => {
       socket.destroy()
       resolve(outcome)
     }
     const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS }, () => finish('open'))
-    socket.on('timeout', () => finish('silent'))
-    socket.on('error', ({ code }: NodeJS.ErrnoException) => finish(code === 'ECONNREFUSED' ? 'refused' : 'silent'))
+    socket.on('timeout', () => finish('timeout'))
+    socket.on('error', ({ code }: NodeJS.ErrnoException) => finish(code === 'ECONNREFUSED' ? 'refused' : 'timeout'))
   })
 }
