@@ -210,10 +210,10 @@ const ADMISSION_CASES: readonly (readonly [KubeObject, RegExp])[] = [
   [reservation('a', {}), /^refused: .*set spec.addresses or spec.pool/],
   [reservation('a', { pool: 'p', service: 'web' }), /^refused: .*write NAMESPACE\/NAME/],
   [reservation('a', { pool: 'p', service: 'a/b', takeFrom: 'a/c' }), /^refused: .*a move needs spec.addresses/],
-  [reservation('service.a', { pool: 'p' }), /^refused: .*are those of the controller/],
-  [reservation('a', { pool: 'p' }, 'shop'), /^refused: .*only counts in metallb-system/],
+  [reservation('service.a', { pool: 'p' }), /^refused: .*are reserved for the controller/],
+  [reservation('a', { pool: 'p' }, 'shop'), /^refused: .*only takes effect in metallb-system/],
   [reservation('a', { pool: 'q' }), /^AddressReservation.*there is no pool "q"/],
-  [reservation('a', { addresses: ['203.0.113.1'] }), /^AddressReservation.*no pool hands out 203.0.113.1/],
+  [reservation('a', { addresses: ['203.0.113.1'] }), /^AddressReservation.*no pool can assign 203.0.113.1/],
   [reservation('a', { addresses: ['192.0.2.9'] }), /^AddressReservation.*192.0.2.9 is in AddressReservation door, too/],
 ]
 

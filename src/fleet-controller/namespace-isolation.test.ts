@@ -94,9 +94,9 @@ const steps = fc.oneof(
  * Strings that the histories must produce, as a coverage check. The first three involve objects of the other namespace.
  */
 const EXPECTED = [
-  'hostnameConflict',
-  'duplicateDnsRecord',
-  'dnsEndpointNotWritten',
+  'HostnameConflict',
+  'DuplicateDnsRecord',
+  'DnsEndpointNotWritten',
   'specMismatch',
   'notApplied',
   'fleet.metallb.io/rank',

@@ -109,5 +109,8 @@ for (const [key, hint] of KEYS) {
 test('the deprecated annotation warning names the replacement annotation', () => {
   const legacy = { 'metallb.universe.tf/loadBalancerIPs': '192.0.2.1' }
   assert.match(getFirstMessage(legacy), /use metallb\.io\/loadBalancerIPs instead$/)
-  assert.match(getFirstMessage({ ...legacy, 'metallb.io/loadBalancerIPs': '192.0.2.1' }), /counts, so remove this one$/)
+  assert.match(
+    getFirstMessage({ ...legacy, 'metallb.io/loadBalancerIPs': '192.0.2.1' }),
+    /remove it, because \S+ is also set and takes precedence$/,
+  )
 })

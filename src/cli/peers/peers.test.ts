@@ -133,7 +133,7 @@ test('renderPeerDetails shows why a peer is not connected', () => {
   assert.match(text, /^ROUTES SENT\n {2}none$/m)
   assert.match(
     renderPeerDetails(filterResponseByPeer(RESPONSE, 'tor-b'), NOW_MS),
-    /^ {2}attempts +7 in a row have failed$/m,
+    /^ {2}attempts +7 consecutive failures$/m,
   )
 })
 

@@ -44,8 +44,8 @@ test('simulate -o table shows problems, allocation errors, BGP routes and Layer 
   assert.match(invalid, /error .*invalid\.yaml:13 BGPPeer tor spec\.bfdProfile: .* \(unknownBfdProfile\)/)
   assert.match(invalid, /NOT APPLIED\n {2}nothing is announced by BGP, because of an error\n/)
   const full = await simulateAsTable(join(CONTRACT_DIR, 'allocation.yaml'))
-  assert.match(full, /refused +poolExhausted: no available IPs/)
-  assert.match(full, /1 of more than can be used/)
+  assert.match(full, /<pending> +poolExhausted: no available IPs/)
+  assert.match(full, /1 of 2\^63 or more/)
   const announced = await simulateAsTable(join(CONTRACT_DIR, 'announcing.yaml'))
   assert.match(
     announced,

@@ -182,7 +182,7 @@ test('renderClusterStatus escapes terminal control characters in object names', 
     { ...HEALTHY_STATUS, services: [row], findings: [buildServiceFinding(row)] },
     plain,
   )
-  assert.match(text, /a\/\uFFFD\[2Jb pending/)
+  assert.match(text, /a\/\uFFFD\[2Jb Pending/)
 })
 
 test('renderClusterStatus omits the total for an IPv6 pool that is too large to count', () => {
