@@ -92,7 +92,7 @@ test('queryLocalDaemon reports that the daemon is still starting', async () => {
   const socket = await openLocalSocket({ component, directory }, createLocalAdminHandler(sources), log)
   await assert.rejects(
     queryLocalDaemon({ component, runDirectory: scratch }, 'plan'),
-    /says: the daemon is still starting/,
+    /responded: the daemon is still starting/,
   )
   await socket?.close()
 })

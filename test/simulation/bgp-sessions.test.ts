@@ -199,7 +199,7 @@ test('draining a BGP session sends the shutdown communication and stops reconnec
   await gone
   const reason = 'received NOTIFICATION: Cease: administrative shutdown ("node1 is being replaced")'
   assert.deepEqual(far.log, ['up', `down: ${reason}`])
-  assert.deepEqual(near.log, ['up', 'down: drained by us: node1 is being replaced'])
+  assert.deepEqual(near.log, ['up', 'down: this node is being drained: node1 is being replaced'])
   await sim.clock.advance(60 * MINUTE_MS)
   assert.deepEqual([near.state, near.dials.length, near.send(new Uint8Array(19))], ['Idle', 1, false])
   near.session.start()

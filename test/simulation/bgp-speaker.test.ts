@@ -226,7 +226,7 @@ test('BgpSpeaker.close sends the shutdown communication and leaves no timers or 
   await closing
   const reason = 'received NOTIFICATION: Cease: administrative shutdown ("node1 is being replaced")'
   assert.deepEqual(routerSession.log, ['up', `down: ${reason}`])
-  assert.deepEqual(node.listPeerEvents('tor'), ['up', 'down: drained by us: node1 is being replaced'])
+  assert.deepEqual(node.listPeerEvents('tor'), ['up', 'down: this node is being drained: node1 is being replaced'])
   await node.speaker.waitForFlush()
   const dials = node.sockets.dials.length
   await sim.clock.advance(600_000)

@@ -230,7 +230,7 @@ test('L2 probes detect a split brain and report the other node and the cause, a 
   const port = await ProbeFixture.start([{}, {}])
   port.cluster.isolate(port.cluster.getNode(0))
   for (const [fixture, reason] of [
-    [keyMismatch, /with another key/],
+    [keyMismatch, /with a different key/],
     [port, /open port 7946/],
   ] as const) {
     await fixture.cluster.advance(45_000)

@@ -169,7 +169,7 @@ test('the controller patches the status without writing truncated fields back', 
     metadata: { resourceVersion: '', annotations: { 'metallb.io/ip-allocated-from-pool': null } },
     status: {
       conditions: [
-        { type: 'metallb.io/AddressAssigned', ...condition, lastTransitionTime: 'now' },
+        { type: 'metallb.io/AddressAssigned', ...condition, reason: 'OtherLoadBalancer', lastTransitionTime: 'now' },
         { type: 'metallb.io/Announced', $patch: 'delete' },
       ],
     },

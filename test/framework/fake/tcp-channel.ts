@@ -62,7 +62,7 @@ export class SimTcpChannel {
     return this.#queuedBytes
   }
 
-  get isUnanswered(): boolean {
+  get isRetransmitting(): boolean {
     return this.#isTransmitting && this.#retryMs > 2 * MIN_RTO_MS
   }
 

@@ -68,8 +68,8 @@ export class SimTcpStream implements ByteStream {
     return this.#closed ? 0 : (this.#out?.queuedBytes ?? 0)
   }
 
-  isUnanswered(): boolean {
-    return this.#out?.isUnanswered ?? false
+  isRetransmitting(): boolean {
+    return this.#out?.isRetransmitting ?? false
   }
 
   end(): void {
