@@ -75,7 +75,7 @@ const CASES: [string, FakeMachine, Result][] = [
     {
       status: 1,
       stdout: 'setup: installing nftables\n',
-      stderr: 'E: no network\nsetup: apt-get could not install nftables; its last words stand above\n',
+      stderr: 'E: no network\nsetup: apt-get could not install nftables; see its output above\n',
       calls: `${INSTALL}noninteractive update\n`,
     },
   ],
