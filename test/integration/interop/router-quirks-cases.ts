@@ -149,7 +149,7 @@ test("`peers` shows each router's hold time and the omitted and missing capabili
     table,
     /^ios-closes: the peer rejected our OPEN, so it now omits extended message, graceful restart, hostname;/m,
   )
-  assert.match(entry, /^ {2}omitted +extended message\n {2}lacking +graceful restart$/m)
+  assert.match(entry, /^ {2}omitted +extended message\n {2}missing +graceful restart$/m)
 })
 
 for (const { name, title } of FRR_BASED_ROUTERS)
