@@ -6,8 +6,8 @@
  *
  * Requests each address once per interval. Prints `ready`, then one line per claim on the interface, for any address:
  *
- *   IP MAC answer NS    a reply to this host
- *   IP MAC told NS      a gratuitous ARP: the sender and target addresses are equal
+ *   IP MAC reply NS       a reply to this host
+ *   IP MAC gratuitous NS  a gratuitous ARP: the sender and target addresses are equal
  *
  * NS is the kernel's arrival timestamp in CLOCK_MONOTONIC, so it is accurate even if this process is scheduled late.
  * Exits when its output is closed, or on a signal.
@@ -45,7 +45,7 @@ static void print_claim(const uint8_t *frame, int64_t arrived_ns, int64_t offset
   int is_answer = frame[21] == 2 && memcmp(frame, request + 6, 6) == 0;
   if (!is_gratuitous && !is_answer) return;
   printf("%d.%d.%d.%d %02x:%02x:%02x:%02x:%02x:%02x %s %lld\n", ip[0], ip[1], ip[2], ip[3], mac[0], mac[1], mac[2],
-         mac[3], mac[4], mac[5], is_gratuitous ? "told" : "answer", (long long)(arrived_ns + offset));
+         mac[3], mac[4], mac[5], is_gratuitous ? "gratuitous" : "reply", (long long)(arrived_ns + offset));
 }
 
 /* Receives one frame. Returns 0 if none is queued. */

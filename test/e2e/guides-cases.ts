@@ -165,7 +165,7 @@ async function measureFailover(from: string, work: () => Promise<void>): Promise
     assert(first)
     const last = record
       .listClaims(GUIDE_SERVICE_IP, fromMs)
-      .findLast((claim) => claim.kind === 'answer' && claim.mac === mac)
+      .findLast((claim) => claim.kind === 'reply' && claim.mac === mac)
     const next = fixture.nodes.find(({ name }) => getNodeMac(name) === first.mac)?.name ?? ''
     return { next, gapMs: first.atMs - (last?.atMs ?? fromMs) }
   } finally {

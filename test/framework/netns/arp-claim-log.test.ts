@@ -11,16 +11,16 @@ function buildClaimLog(...claims: readonly string[]): ArpClaimLog {
   const claimLog = new ArpClaimLog()
   for (const claim of claims) {
     const [letter = ''] = claim
-    const kind: ArpClaim['kind'] = letter === letter.toUpperCase() ? 'answer' : 'told'
+    const kind: ArpClaim['kind'] = letter === letter.toUpperCase() ? 'reply' : 'gratuitous'
     claimLog.add({ ip: IP, mac: letter.toUpperCase() === 'A' ? A : B, kind, atMs: Number(claim.slice(1)) })
   }
   return claimLog
 }
 
 test('parseArpClaim parses replies and gratuitous ARPs and ignores other arp-prober lines', () => {
-  const reply = parseArpClaim('198.18.0.1 02:00:00:00:00:0a answer 1500000')
-  assert.deepEqual(reply, { ip: IP, mac: A, kind: 'answer', atMs: 1.5 })
-  assert.equal(parseArpClaim('198.18.0.1 02:00:00:00:00:0a told 7000000')?.kind, 'told')
+  const reply = parseArpClaim('198.18.0.1 02:00:00:00:00:0a reply 1500000')
+  assert.deepEqual(reply, { ip: IP, mac: A, kind: 'reply', atMs: 1.5 })
+  assert.equal(parseArpClaim('198.18.0.1 02:00:00:00:00:0a gratuitous 7000000')?.kind, 'gratuitous')
   for (const other of ['ready', '', '198.18.0.1 02:00:00:00:00:0a asks 5'])
     assert.equal(parseArpClaim(other), undefined)
 })

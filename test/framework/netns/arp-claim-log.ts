@@ -5,10 +5,10 @@
  */
 
 /**
- * An observed ARP packet that maps an IP to a MAC address: a reply to the client's request (`answer`) or a gratuitous
- * ARP (`told`).
+ * An observed ARP packet that maps an IP to a MAC address: a reply to the client's request (`reply`) or a gratuitous
+ * ARP (`gratuitous`).
  */
-export type ArpClaim = Readonly<{ ip: string; mac: string; kind: 'answer' | 'told'; atMs: number }>
+export type ArpClaim = Readonly<{ ip: string; mac: string; kind: 'reply' | 'gratuitous'; atMs: number }>
 
 /** Time interval in CLOCK_MONOTONIC milliseconds. */
 export type TimeSpan = Readonly<{ fromMs: number; toMs: number }>
@@ -21,7 +21,7 @@ export function monotonicMs(): number {
 /** Parses one line of arp-prober output. Returns undefined if the line is not an ARP claim. */
 export function parseArpClaim(line: string): ArpClaim | undefined {
   const [ip = '', mac = '', kind, ns] = line.split(' ')
-  if (ns === undefined || (kind !== 'answer' && kind !== 'told')) return undefined
+  if (ns === undefined || (kind !== 'reply' && kind !== 'gratuitous')) return undefined
   return { ip, mac, kind, atMs: Number(ns) / 1e6 }
 }
 
@@ -102,5 +102,5 @@ export class ArpClaimLog {
 }
 
 function isReply({ kind }: ArpClaim): boolean {
-  return kind === 'answer'
+  return kind === 'reply'
 }
