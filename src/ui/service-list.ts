@@ -16,7 +16,7 @@ function renderServiceLink(row: ServiceStatusRow): DomChild {
   const { service, state, addresses, announcers, code, check } = row
   const isUnverified = state === 'Announced' && check !== undefined && check !== 'ok'
   const { label, mark, tone } = isUnverified
-    ? { ...SERVICE_STATE_LABELS.assigned, label: PROBE_RESULT_LABELS[check] }
+    ? { ...SERVICE_STATE_LABELS.Assigned, label: PROBE_RESULT_LABELS[check] }
     : SERVICE_STATE_LABELS[state]
   const slash = service.indexOf('/') + 1
   const nodes = [...new Set(announcers?.map(({ node }) => node))]
