@@ -507,7 +507,7 @@ const MERGE_CASES: readonly (readonly [RemoteState['state'], MemberSnapshot, Mem
 ]
 
 for (const [state, before, after] of MERGE_CASES) {
-  test(`SwimMembership.merge combines the remote state ${state} with the local state ${before?.[0] ?? 'nobody'}`, () => {
+  test(`SwimMembership.merge combines the remote state ${state} with the local state ${before?.[0] ?? 'unknown'}`, () => {
     const membership = createMembership(before && buildMember('x', ...before))
     membership.merge([buildMember('x', state, 3)], NOW)
     const x = membership.members.get('x')

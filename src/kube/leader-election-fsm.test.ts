@@ -231,7 +231,7 @@ const TRANSITION_CASES: readonly TransitionCase[] = [
     'the leader steps down and reacquires the Lease when it is deleted',
     leading,
     { type: 'observed', record: null, atMs: 900 },
-    'follow take',
+    'follow acquireOrRenew',
     NEVER,
   ],
   [
