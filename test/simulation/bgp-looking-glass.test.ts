@@ -101,7 +101,7 @@ test('the looking glass shows why a BGP session closed and reports it as down in
   assert.match(String(getNestedField(peer, 'lastError', 'reason')), /moved to rack 4/)
   assert.match(
     lines.join(''),
-    /"type":"notification","says":"Cease: administrative shutdown \(\\"moved to rack 4\\"\)"/,
+    /"type":"notification","reason":"Cease: administrative shutdown \(\\"moved to rack 4\\"\)"/,
   )
   assert.match(metrics.render(), /^metallb_bgp_session_up\{peer="10\.0\.0\.1:179"\} 0$/m)
   assert.match(metrics.render(), /^metallb_bgp_session_down_events\{peer="10\.0\.0\.1:179"\} 1$/m)
