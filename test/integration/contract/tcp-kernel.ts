@@ -176,7 +176,7 @@ for (const [name, dial, code, message] of DIAL_ERRORS) {
   test(`dialTcp fails with ${code} for ${name}`, () => assertRejectsWithCode(dialTcp(dial), code, message))
 }
 
-test('openTcp times out when SYNs are dropped, and the connection does not complete later', async () => {
+test('dialTcp times out when SYNs are dropped, and the connection does not complete later', async () => {
   const server = await startTcpServer({ peers: new Map([['127.0.0.0/8', {}]]) }, '127.0.0.1')
   execFileSync('nft', ['-f', '-'], {
     input: 'table ip cut { chain in { type filter hook input priority 0\n tcp flags syn drop\n }\n }',
@@ -223,7 +223,7 @@ test('a BGP TCP socket that is bound to a device neither accepts nor connects th
   closeTcpServer(inside)
 })
 
-test('openTcp binds a link-local source address without a zone when a device is given', async () => {
+test('dialTcp binds a link-local source address without a zone when a device is given', async () => {
   const server = await startTcpServer({ peers: new Map([['fe80::/10', {}]]) }, '::')
   const dialOptions: TcpDialOptions = { address: readLinkLocal('far'), device: 'near', from: readLinkLocal('near') }
   await assertConnects(server, dialOptions)
