@@ -215,8 +215,8 @@ const REJECTED: [name: string, values: string, says: RegExp][] = [
   ],
   [
     '"on" as the connection mode, which YAML parses as true',
-    'speaker: {connections: on}',
-    /speaker.*connections.*reject.*find/s,
+    'speaker: {connectionMode: on}',
+    /speaker.*connectionMode.*reject.*forward/s,
   ],
   ['an image digest without its algorithm', 'speaker: {image: {digest: abc}}', /speaker.*image.*digest/s],
 ]
@@ -254,7 +254,7 @@ test('speaker.connectionMode adds a NET_ADMIN container while the speaker keeps 
   assert.ok(renderChart('speaker: {connectionMode: off}') === renderChart(''))
   assert.doesNotMatch(renderChart(''), /NET_ADMIN/)
   for (const mode of ['reject', 'forward']) {
-    const daemonSet = parseAllDocuments(renderChart(`speaker: {connections: ${mode}}`)).find(
+    const daemonSet = parseAllDocuments(renderChart(`speaker: {connectionMode: ${mode}}`)).find(
       (item) => item.get('kind') === 'DaemonSet',
     )
     const containers = getNestedList(daemonSet?.toJS(), 'spec', 'template', 'spec', 'containers')

@@ -48,10 +48,10 @@ spec:
         {{- include "frrConfiguration" (list "POST" "" .) | nindent 8 }}
       {{- end }}
       containers:
-        # A plain member of the ring, without the watch of ours. It reads files, which know no BGPPeer.
+        # A plain memberlist member, without BFD between speakers. It reads manifest files, which contain no BGPPeer.
         - name: speaker
           image: localhost/metallb-ts/speaker:{{ .Values.tag }}
-          args: [--manifests=/objects, --health-probe-port=17472, --l2-watch-interval=0]
+          args: [--manifests=/objects, --health-probe-port=17472, --l2-bfd-interval=0]
           resources: {requests: {cpu: 100m}} # without a request, the kernel serves it last on a busy machine
           env:
             - name: METALLB_NODE_NAME
