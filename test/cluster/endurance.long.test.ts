@@ -150,7 +150,7 @@ async function leadThrough(outage: Outage, diagnose: (said: string) => void): Pr
   const sinceMs = performance.now()
   const later = await Promise.all([1, 3, 4, 5].map((number) => addressOf(server, nameOf(number))))
   const tookMs = performance.now() - sinceMs
-  const counts = countsOf(asked.map((request) => request.split('?')[0] ?? ''))
+  const counts = countsOf(asked.map(formatRequestTarget))
   diagnose(`${asked.length} requests; served ${(tookMs / 1000).toFixed(1)} s after the end`)
   await sleep(1500) // what it might do twice is done by then
   assert.equal(await controller.stop(), 0)
@@ -164,6 +164,13 @@ async function leadThrough(outage: Outage, diagnose: (said: string) => void): Pr
   assert.equal(new Set(later).size, 4, `an address is held twice: ${later.join(' ')}`)
   const events = { holds: saysOnce([1, 2, 3, 4, 5].map(nameOf)), what: 'each is told once', deadlineMs: 1000 }
   await observedAll(server.client, EVENTS, events)
+}
+
+/** Returns method, path and field selector. Watches of single ConfigMaps share a path, but each has its own backoff. */
+function formatRequestTarget(request: string): string {
+  const [path = '', query] = request.split('?')
+  const selector = new URLSearchParams(query).get('fieldSelector')
+  return selector === null ? path : `${path} (${selector})`
 }
 
 /** Whether there is one Event about each of them, said once. */
