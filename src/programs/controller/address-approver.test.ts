@@ -105,3 +105,15 @@ test('AddressApprover limits each namespace and the list, and keeps the stored a
   assert.ok(approvals.includes('z/old fd00::1'))
   assert.match(state.logLines.join(), /are not announced, such as t1\/gw1001/)
 })
+
+test('AddressApprover keeps a stored approval while the pool is missing, and revokes it if the pool drops the class', async (context) => {
+  const { approver, claim, publish } = setUp(context)
+  claim('tenant/gateway', 'fd00::1')
+  await publish()
+  approver.setPools({ pools: [], poolIndex: new PoolIndex([]) })
+  claim('tenant/new', 'fd00::2')
+  assert.deepEqual(await publish(), ['tenant/gateway fd00::1'])
+  const pools = [pool('p', 'fd00::/64')]
+  approver.setPools({ pools, poolIndex: new PoolIndex(pools) })
+  assert.deepEqual(await publish(), [])
+})

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { pool } from '../../../test/ipam/objects.ts'
+import type { KubeObject } from '../../lib/object.ts'
+import { APPROVED_ADDRESSES } from '../../model/approved-addresses.ts'
+import { PoolIndex } from '../../model/pool-index.ts'
+import { Catalog } from './catalog.ts'
+
+const ADDRESS = '192.0.2.1'
+const CLASS = 'example.com/gateway'
+const HEALTH_CHECK = { 'metallb.io/healthCheckNodePort': '8080' }
+
+function buildService(namespace: string, spec: object, extra: Readonly<Record<string, string>> = {}): KubeObject {
+  const annotations = { 'metallb.io/allow-shared-ip': namespace, ...extra }
+  return {
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: { name: 'web', namespace, labels: {}, annotations },
+    spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec },
+    status: { loadBalancer: { ingress: [{ ip: ADDRESS }] } },
+  }
+}
+
+function buildApprovals(...namespaces: readonly string[]): KubeObject {
+  const metadata = { name: APPROVED_ADDRESSES, namespace: 'metallb-system', labels: {}, annotations: {} }
+  const addresses = namespaces.map((namespace) => `${namespace}/web ${ADDRESS}`).join('\n')
+  return { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { addresses } }
+}
+
+function createCatalog(announceClasses: string[], objects: readonly KubeObject[]): Catalog {
+  const catalog = new Catalog({ classes: [], namespace: 'metallb-system', needsApprovals: true })
+  catalog.setPools(new PoolIndex([pool('p', '192.0.2.0/24', { announceClasses })]))
+  for (const object of objects) catalog.apply({ type: 'applied', object })
+  return catalog
+}
+
+const VICTIM = buildService('bank', {}, HEALTH_CHECK)
+const GATEWAY = buildService('tenant', { loadBalancerClass: CLASS })
+
+for (const { name, classes, objects } of [
+  { name: 'the pool does not list its class', classes: [], objects: [VICTIM, GATEWAY] },
+  { name: 'it is not approved', classes: [CLASS], objects: [VICTIM, GATEWAY] },
+  { name: 'it was approved first', classes: [CLASS], objects: [buildApprovals('tenant'), GATEWAY, VICTIM] },
+]) {
+  test(`Catalog keeps a health check in force against a Service of another class with the same address: ${name}`, () => {
+    assert.equal(createCatalog(classes, objects).mixedGates.has(ADDRESS), false)
+  })
+}
+
+test('Catalog replans a Service with a health check when another Service is approved for its address', () => {
+  const checked = buildService('bank', { loadBalancerClass: CLASS }, HEALTH_CHECK)
+  const catalog = createCatalog([CLASS], [buildApprovals('bank'), checked, GATEWAY])
+  assert.equal(catalog.mixedGates.has(ADDRESS), false)
+  assert.ok(catalog.apply({ type: 'applied', object: buildApprovals('bank', 'tenant') }).includes('bank/web'))
+  assert.equal(catalog.mixedGates.has(ADDRESS), true)
+  catalog.setPools(new PoolIndex([]))
+  assert.equal(catalog.mixedGates.has(ADDRESS), false)
+})
