@@ -113,11 +113,10 @@ export class AddressApprover {
     this.#closing.abort()
   }
 
-  /** Returns spec.announceClasses of the address's pool; null while the pools are unknown. */
+  /** Returns spec.announceClasses of the address's pool; null if it is in no known pool. */
   #findClasses(address: string): readonly string[] | null {
-    if (!this.#pools) return null
     const ip = parseIp(address)
-    return (ip && this.#pools.poolIndex.find(ip)?.announceClasses) ?? []
+    return (ip && this.#pools?.poolIndex.find(ip)?.announceClasses) ?? null
   }
 
   /** Returns the valid approvals within the limits. Stored ones come first, so that a full list withdraws no address. */
@@ -125,7 +124,8 @@ export class AddressApprover {
     const valid = [...this.#classes].flatMap(([service, className]) =>
       this.#addresses.get(service).flatMap((address) => {
         const approval = formatApproval(service, address)
-        // Speakers may have pools while this controller has none. It then only revokes approvals.
+        // Speakers may still have a pool that this controller lacks, as while the CRDs are restored. They check the pool
+        // themselves, so a stored approval stays, but none is added.
         const isListed = this.#findClasses(address)?.includes(className) ?? stored.has(approval)
         return isListed && this.#reservations.permits(service, address) ? [approval] : []
       }),

@@ -75,27 +75,42 @@ export class Catalog {
     this.#pools = pools
     this.#reservations.reindex()
     for (const key of this.#services.keys()) this.#index(key)
+    this.#indexHealthChecks([...this.#services.keys()])
   }
 
   /** Returns the keys (`namespace/name`) of the Services that must be planned again after this event. */
   apply({ type, object }: ObjectEvent): readonly string[] {
     const present = type === 'applied'
-    if (object.kind === 'Service') return this.#takeService(object, present)
+    if (object.kind === 'Service') return this.#indexHealthChecks(this.#takeService(object, present))
     if (object.kind === 'EndpointSlice') return this.#takeSlice(object, present)
     if (object.metadata.namespace !== this.#namespace) return []
     const cache = object.kind === RESERVATION ? this.#reservations : isApprovalList(object) ? this.#approvals : null
-    return cache?.apply({ type, object }).flatMap((address) => this.#others.all(address)) ?? []
+    return this.#indexHealthChecks(cache?.apply({ type, object }).flatMap((address) => this.#others.all(address)) ?? [])
   }
 
   get(key: string): Known | undefined {
     const found = this.#services.get(key)
-    const isOurs = (address: string) =>
-      this.#ours.first(address, key) !== undefined || !(this.#approvals ?? this.#reservations).permits(key, address)
-    const service =
-      found && (handles(this.#classes, found.service) ? found.service : listedPart(found.service, this.#pools, isOurs))
+    const service = this.#findAnnounceable(key)
     if (!found || !service) return undefined
     const endpoints = this.#listEndpoints(key)
     return { service, uid: found.uid, endpoints: this.#delay?.apply(key, endpoints) ?? endpoints }
+  }
+
+  /** Returns the Service with only the addresses that may be announced for it; undefined if it is of another class and has none. */
+  #findAnnounceable(key: string): AnnouncedService | undefined {
+    const service = this.#services.get(key)?.service
+    if (!service || handles(this.#classes, service)) return service
+    const isOurs = (address: string) =>
+      this.#ours.first(address, key) !== undefined || !(this.#approvals ?? this.#reservations).permits(key, address)
+    return listedPart(service, this.#pools, isOurs) ?? undefined
+  }
+
+  /**
+   * Updates `mixedGates` for these Services, and returns them together with those whose health check is affected. Only addresses
+   * that may be announced are indexed. Otherwise a status that a tenant writes could disable another tenant's health check.
+   */
+  #indexHealthChecks(keys: readonly string[]): readonly string[] {
+    return [...keys, ...keys.flatMap((key) => this.mixedGates.set(key, this.#findAnnounceable(key)))]
   }
 
   #listEndpoints(key: string): readonly Endpoint[] {
@@ -143,7 +158,7 @@ export class Catalog {
       if (this.#hasIngress(key, address)) keys.add(key)
       else keys.delete(key)
     }
-    return [key, ...this.#index(key), ...this.mixedGates.set(key, this.#services.get(key)?.service)]
+    return [key, ...this.#index(key)]
   }
 
   /** Returns the Services of other classes with an address that this Service has taken or left. */
