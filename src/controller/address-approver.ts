@@ -127,11 +127,10 @@ export class AddressApprover {
     this.#closing.abort()
   }
 
-  /** Returns spec.announceClasses of the pool that contains the address, or null while the pools are unknown. */
+  /** Returns spec.announceClasses of the pool that contains the address, or null if no known pool contains it. */
   #findClasses(address: string): readonly string[] | null {
-    if (!this.#pools) return null
     const ip = parseIp(address)
-    return (ip && this.#pools.poolIndex.find(ip)?.announceClasses) ?? []
+    return (ip && this.#pools?.poolIndex.find(ip)?.announceClasses) ?? null
   }
 
   /**
@@ -142,8 +141,8 @@ export class AddressApprover {
     const valid = [...this.#classes].flatMap(([service, className]) =>
       this.#addresses.get(service).flatMap((address) => {
         const approval = formatApproval(service, address)
-        // Speakers may have a valid configuration while this controller has none. In that case, approvals are only
-        // revoked, never added.
+        // Speakers may still have a pool that this controller lacks, for example while the CRDs are being restored. They
+        // check the pool themselves, so a stored approval is kept, but none is added.
         const isListed = this.#findClasses(address)?.includes(className) ?? stored.has(approval)
         return isListed && this.#reservations.isAllowed(service, address) ? [approval] : []
       }),

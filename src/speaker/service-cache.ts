@@ -87,32 +87,49 @@ export class ServiceCache {
     this.#pools = pools
     this.#reservations.reindex()
     for (const key of this.#services.keys()) this.#index(key)
+    this.#indexHealthChecks([...this.#services.keys()])
   }
 
   /** Applies a watch event and returns the keys (`namespace/name`) of the Services that must be replanned. */
   apply({ type, object }: ObjectEvent): readonly string[] {
     const present = type === 'applied'
-    if (object.kind === 'Service') return this.#applyService(object, present)
+    if (object.kind === 'Service') return this.#indexHealthChecks(this.#applyService(object, present))
     if (object.kind === 'EndpointSlice') return this.#applySlice(object, present)
     if (object.metadata.namespace !== this.#namespace) return []
     const cache =
       object.kind === RESERVATION_KIND ? this.#reservations : isApprovalList(object) ? this.#approvals : null
-    return cache?.apply({ type, object }).flatMap((address) => this.#foreignAddresses.listServices(address)) ?? []
+    const addresses = cache?.apply({ type, object }) ?? []
+    return this.#indexHealthChecks(addresses.flatMap((address) => this.#foreignAddresses.listServices(address)))
   }
 
   get(key: string): CachedService | undefined {
     const found = this.#services.get(key)
-    const isUnavailable = (address: string) =>
-      this.#managedAddresses.findFirstService(address, key) !== undefined ||
-      !(this.#approvals ?? this.#reservations).isAllowed(key, address)
-    const service =
-      found &&
-      (isHandledClass(this.#classes, found.service)
-        ? found.service
-        : selectAnnouncedAddresses(found.service, this.#pools, isUnavailable))
+    const service = this.#findAnnounceable(key)
     if (!found || !service) return undefined
     const endpoints = this.#listEndpoints(key)
     return { service, uid: found.uid, endpoints: this.#delay?.apply(key, endpoints) ?? endpoints }
+  }
+
+  /**
+   * Returns the Service with only the addresses that may be announced for it, or undefined if it is of another class
+   * and has no such address.
+   */
+  #findAnnounceable(key: string): AnnouncedService | undefined {
+    const service = this.#services.get(key)?.service
+    if (!service || isHandledClass(this.#classes, service)) return service
+    const isUnavailable = (address: string) =>
+      this.#managedAddresses.findFirstService(address, key) !== undefined ||
+      !(this.#approvals ?? this.#reservations).isAllowed(key, address)
+    return selectAnnouncedAddresses(service, this.#pools, isUnavailable) ?? undefined
+  }
+
+  /**
+   * Updates `mixedHealthChecks` for these Services, and returns them together with the Services whose health check is
+   * affected. Only addresses that may be announced are indexed. Otherwise a tenant could disable another tenant's
+   * health check by writing its address into a Service's status.
+   */
+  #indexHealthChecks(keys: readonly string[]): readonly string[] {
+    return [...keys, ...keys.flatMap((key) => this.mixedHealthChecks.set(key, this.#findAnnounceable(key)))]
   }
 
   #listEndpoints(key: string): readonly Endpoint[] {
@@ -163,7 +180,7 @@ export class ServiceCache {
       if (this.#hasIngress(key, address)) keys.add(key)
       else keys.delete(key)
     }
-    return [key, ...this.#index(key), ...this.mixedHealthChecks.set(key, this.#services.get(key)?.service)]
+    return [key, ...this.#index(key)]
   }
 
   /**

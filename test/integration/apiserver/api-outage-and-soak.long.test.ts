@@ -158,7 +158,7 @@ async function testControllerOutage(outage: Outage, diagnose: (message: string) 
   const sinceMs = performance.now()
   const later = await Promise.all([1, 3, 4, 5].map((number) => waitForAddress(server, getServiceName(number))))
   const tookMs = performance.now() - sinceMs
-  const counts = countOccurrences(requests.map((request) => request.split('?')[0] ?? ''))
+  const counts = countOccurrences(requests.map(formatRequestTarget))
   diagnose(`${requests.length} requests; addresses assigned ${(tookMs / 1000).toFixed(1)} s after the outage`)
   await sleep(1500) // Any duplicate write would have happened by now.
   assert.equal(await controller.stop(), 0)
@@ -176,6 +176,16 @@ async function testControllerOutage(outage: Outage, diagnose: (message: string) 
     deadlineMs: 1000,
   }
   await waitForObjects(server.client, EVENTS, events)
+}
+
+/**
+ * Returns the method, path and field selector of a request. Watches of single ConfigMaps share a path, but each has its
+ * own backoff.
+ */
+function formatRequestTarget(request: string): string {
+  const [path = '', query] = request.split('?')
+  const selector = new URLSearchParams(query).get('fieldSelector')
+  return selector === null ? path : `${path} (${selector})`
 }
 
 /** Returns a predicate that checks that each of these Services has exactly one Event, with a count of 1. */
