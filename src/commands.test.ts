@@ -99,7 +99,7 @@ describe('daemon startup with an unusable file', () => {
       assert.equal((await fetch(`http://127.0.0.1:${port}/healthz`)).status, 200)
       const response = await fetch(`http://127.0.0.1:${port}/readyz`)
       assert.deepEqual(
-        [response.status, (await response.text()).includes(`[-]files ${msg.split('; nothing')[0]}`)],
+        [response.status, (await response.text()).includes(`[-]files ${msg.split('; startup is blocked')[0]}`)],
         [503, true],
       )
       writeFileSync(path, validKubeconfig)
@@ -126,7 +126,7 @@ describe('daemon startup with an unusable file', () => {
 
 test('a daemon exits with an error message for a missing or invalid flag', () => {
   const cases = [
-    [['speaker'], /^metallb speaker: the speaker has to know its Node/],
+    [['speaker'], /^metallb speaker: the speaker requires its node name/],
     [['controller', '--port=x'], /--port/],
     [['speaker', '--node-name=n', '--manifests=/', '--ml-bindaddr=x'], /^metallb speaker: --ml-bindaddr /m],
   ] as const
@@ -172,7 +172,7 @@ test('the controller with --manifests opens only the ports that flags specify an
   const daemon = { component: 'controller', runDirectory: join(directory, 'run') }
 
   const withoutPorts = await startControllerOnManifests(directory, ['--gained-since', '30'])
-  assert.match(withoutPorts.lines.join('\n'), /"level":"warn",.*"msg":"--gained-since is ignored: /)
+  assert.match(withoutPorts.lines.join('\n'), /"level":"warn",.*"msg":"ignoring unknown flag --gained-since"/)
   assert.match(withoutPorts.lines.join('\n'), /"msg":"listening","socket":/)
   assert.match(await queryLocalDaemon(daemon, 'state'), /"program": "controller"/)
   assert.deepEqual(await withoutPorts.stop(), [0, null])
