@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { observed } from '../../lab/cluster/observe.ts'
-import { ADDRESS, HOSTNAME } from '../../lab/fleet/objects.ts'
+import { ADDRESS, BALANCER, HOSTNAME } from '../../lab/fleet/objects.ts'
 import { GLOBAL_SERVICES } from '../../lab/fleet/watching.ts'
 import { Visitors } from '../../lab/fleet/ways.ts'
 import { until } from '../../lab/wait.ts'
@@ -74,6 +74,17 @@ test('c is taken out, as the guide says: it stops announcing, and its DNS server
       await until(isGone, () => `${name} still has a route by c`, PATIENCE_MS)
     }
     await c.kubectl(['delete', 'globalservices', 'demo-app', 'site'])
+    // The HAProxy of c is no longer updated. If it kept its routes, it would go on sending clients to a after the drain below.
+    const failsInC = (object: unknown) =>
+      listAt(object, 'status', 'members').some(
+        (one) => textAt(one, 'cluster') === 'c' && textAt(one, 'health') === 'Down',
+      )
+    await observed(
+      b.server.client,
+      { path: GLOBAL_SERVICES, name: BALANCER.name },
+      failsInC,
+      'the balancer of c is down',
+    )
     await sleep(CALM_MS)
     await allLeadTo(a)
   })
