@@ -89,7 +89,7 @@ export class Fleet {
 
   constructor(options: FleetOptions) {
     this.#options = options
-    this.#deadEnds = new DeadEnds(options.namespace)
+    this.#deadEnds = new DeadEnds(options.namespace, (key) => options.own.globalServices.has(key))
     this.#task = new ThrottledTask(options.clock, () => this.#turn())
   }
 
