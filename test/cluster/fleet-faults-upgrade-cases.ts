@@ -75,16 +75,7 @@ test('c is taken out, as the guide says: it stops announcing, and its DNS server
     }
     await c.kubectl(['delete', 'globalservices', 'demo-app', 'site'])
     // The HAProxy of c is no longer updated. If it kept its routes, it would go on sending clients to a after the drain below.
-    const failsInC = (object: unknown) =>
-      listAt(object, 'status', 'members').some(
-        (one) => textAt(one, 'cluster') === 'c' && textAt(one, 'health') === 'Down',
-      )
-    await observed(
-      b.server.client,
-      { path: GLOBAL_SERVICES, name: BALANCER.name },
-      failsInC,
-      'the balancer of c is down',
-    )
+    await says(b, 'a and b serve; c fails the health check', BALANCER.name)
     await sleep(CALM_MS)
     await allLeadTo(a)
   })
