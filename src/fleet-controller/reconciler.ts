@@ -105,7 +105,9 @@ export class GlobalServiceReconciler {
 
   constructor(options: GlobalServiceReconcilerOptions) {
     this.#options = options
-    this.#unreachableBackends = new UnreachableBackendTracker(options.namespace)
+    this.#unreachableBackends = new UnreachableBackendTracker(options.namespace, (key) =>
+      options.local.globalServices.has(key),
+    )
     this.#task = new ThrottledTask(options.clock, () => this.#sync())
   }
 

@@ -2,7 +2,8 @@
 /**
  * Detects balancers whose only remaining backends are unresponsive clusters, as happens when the local cluster is
  * isolated and its application fails. The balancer is then treated as failing, so that routers prefer the balancers of
- * other clusters.
+ * other clusters. A balancer also fails while a GlobalService behind it is missing in the local cluster, because
+ * HAProxy then keeps its last backends and follows neither drains nor failures.
  */
 
 import type { KubeObject } from '../lib/kube-object.ts'
@@ -15,14 +16,18 @@ export class UnreachableBackendTracker {
   readonly #unknown = new Set<string>()
   /** `namespace/name` of the GlobalServices that expose a balancer. */
   readonly #balancers = new Set<string>()
+  /** Keys of the evaluated GlobalServices, so that balancers are reconciled again when one appears or is deleted. */
+  readonly #evaluated = new Set<string>()
 
   readonly #namespace: string
+  readonly #existsLocally: (key: string) => boolean
 
   /**
    * `namespace` is the fleet controller's namespace. Only a balancer in it may depend on GlobalServices of other
    * namespaces, because its status reveals their state.
    */
-  constructor(namespace: string) {
+  constructor(namespace: string, existsLocally: (key: string) => boolean) {
+    this.#existsLocally = existsLocally
     this.#namespace = namespace
   }
 
@@ -34,7 +39,9 @@ export class UnreachableBackendTracker {
     if (!evaluation) this.#balancers.delete(key)
     const isUnknown =
       evaluation?.candidates.find(({ name }) => name === evaluation.targets[0]?.cluster)?.impairment === 'unknown'
-    if (isUnknown === this.#unknown.has(key)) return []
+    if (isUnknown === this.#unknown.has(key) && (evaluation !== null) === this.#evaluated.has(key)) return []
+    if (evaluation) this.#evaluated.add(key)
+    else this.#evaluated.delete(key)
     if (isUnknown) this.#unknown.add(key)
     else this.#unknown.delete(key)
     return [...this.#balancers]
@@ -48,6 +55,8 @@ export class UnreachableBackendTracker {
     const services = metadata.annotations[LEADS_TO_ANNOTATION]?.split(',')
     if (services) this.#balancers.add(key)
     const mayRead = (service: string) => metadata.namespace === this.#namespace || isInSameNamespace(key, service)
+    const missing = services?.find((service) => service !== '' && mayRead(service) && !this.#existsLocally(service))
+    if (missing !== undefined) return `its balancer leads to ${missing}, which does not exist in this cluster`
     const unreachable = services?.find((service) => service !== key && mayRead(service) && this.#unknown.has(service))
     return unreachable === undefined ? '' : `its balancer reaches no cluster that serves ${unreachable}`
   }

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getNestedList, getNestedString } from '../../../src/lib/unstructured.ts'
 import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
-import { ANYCAST_ADDRESS, GLOBAL_HOSTNAME } from '../../framework/fleet/fleet-manifests.ts'
+import { ANYCAST_ADDRESS, BALANCER, GLOBAL_HOSTNAME } from '../../framework/fleet/fleet-manifests.ts'
 import { GLOBAL_SERVICES_PATH } from '../../framework/fleet/fleet-traffic.ts'
 import { FleetTrafficMonitor } from '../../framework/fleet/traffic-paths.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
@@ -91,6 +91,8 @@ test('a cluster that is removed as documented stops announcing while its DNS ser
       await pollUntil(isGone, () => `${name} still has a route through c`, TIMEOUT_MS)
     }
     await c.kubectl(['delete', 'globalservices', 'demo-app', 'site'])
+    // The HAProxy of c is no longer updated. If it kept its routes, it would still send clients to a after the drain below.
+    await waitForGlobalServiceMessage(b, 'a and b serve; c fails the health check', BALANCER.name)
     await sleep(SETTLE_MS)
     await waitForTrafficTarget(a)
   })

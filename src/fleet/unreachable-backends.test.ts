@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { LEADS_TO_ANNOTATION } from '../model/fleet-annotations.ts'
+import { UnreachableBackendTracker } from './unreachable-backends.ts'
+
+const BALANCER = 'metallb-system/balancer'
+const SITE = 'shop/site'
+const metadata = {
+  name: 'balancer',
+  namespace: 'metallb-system',
+  labels: {},
+  annotations: { [LEADS_TO_ANNOTATION]: SITE },
+}
+const OBJECT = { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata }
+const EVALUATION = { candidates: [], targets: [] }
+
+test('UnreachableBackendTracker fails a balancer while a GlobalService behind it is missing in the local cluster', () => {
+  const local = new Set([SITE])
+  const tracker = new UnreachableBackendTracker('metallb-system', (key) => local.has(key))
+  assert.equal(tracker.checkBalancer(BALANCER, OBJECT), '')
+  tracker.update(SITE, EVALUATION)
+  assert.deepEqual(tracker.update(SITE, EVALUATION), [])
+  local.delete(SITE)
+  assert.deepEqual(tracker.update(SITE, null), [BALANCER])
+  assert.match(tracker.checkBalancer(BALANCER, OBJECT), /shop\/site, which does not exist in this cluster/)
+  local.add(SITE)
+  assert.deepEqual(tracker.update(SITE, EVALUATION), [BALANCER])
+  assert.equal(tracker.checkBalancer(BALANCER, OBJECT), '')
+})
