@@ -14,7 +14,9 @@ import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
 
-/** The configuration objects and running Services against which the impact of a change is evaluated. */
+/**
+ * The configuration objects and running Services against which the admission webhook evaluates the impact of a change.
+ */
 export type RunningCluster = Readonly<{
   objects: readonly KubeObject[]
   namespace: string

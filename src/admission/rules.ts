@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines the other kinds against which the admission webhook validates each kind. */
+/** Defines, for each kind of object, the other kinds against which the admission webhook validates it. */
 import {
   type ApiResource,
   BFD_PROFILES,
@@ -12,19 +12,23 @@ import {
 
 export type AdmissionRule = Readonly<{
   resource: ApiResource
-  /** The other resources against which an object is validated. */
+  /** The other Kubernetes resources against which the admission webhook validates an object of this kind. */
   related?: readonly ApiResource[]
-  /** Codes of conflicts that require a shared node. Nodes are listed before denying an object for one of them. */
+  /**
+   * Codes of the conflicts that arise only if two objects select the same node. The admission webhook lists the Nodes
+   * before denying an object for one of them.
+   */
   perNodeCodes?: readonly string[]
-  /** Whether log messages refer to the object as a `bgp object`. */
+  /** Whether the admission webhook's log messages refer to an object of this kind as a `bgp object`. */
   isBgp?: true
 }>
 
 /**
- * The validation rule of each kind. As in MetalLB, an object is validated against the objects that it references, not
- * those that reference it: a pool may shrink although advertisements use it, and the controller and speakers then
- * report the error. BGPAdvertisements are also validated against peers because of `asPrepend`, which MetalLB does not
- * have.
+ * The admission webhook's validation rule for each kind.
+ *
+ * As in MetalLB, an object is validated against the objects that it references, not those that reference it. For
+ * example, a pool may shrink although advertisements use it, and the controller and speakers then report the error.
+ * BGPAdvertisements are also validated against BGPPeers because of `asPrepend`, which MetalLB does not have.
  */
 export const ADMISSION_RULES: readonly AdmissionRule[] = [
   { resource: IP_ADDRESS_POOLS },

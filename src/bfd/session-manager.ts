@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Manages the BFD sessions with BGP peers: single-hop (RFC 5881, UDP 3784, TTL 255) and multihop (RFC 5883, UDP 4784).
- * This file decides which sessions exist and reports their transitions. fsm.ts implements each session, and the fast
- * path sends and receives packets and checks detection deadlines.
+ *
+ * This file decides which sessions exist and reports their transitions. fsm.ts implements each session, and a native
+ * thread (the fast path) sends and receives packets and checks detection deadlines.
  */
 
 import type { Clock, Timer } from '../lib/clock.ts'
@@ -34,16 +35,20 @@ export type { BfdProfileTimers, BfdSessionConfig } from './session-config.ts'
 export type { BfdSessionStatus } from './session-status.ts'
 
 export type BfdSessionManagerOptions = Readonly<{
-  /** BFD fast path. The manager owns it: it subscribes to its events and closes it. */
+  /**
+   * The native thread that sends and receives BFD packets. The BFD session manager owns it: the manager subscribes to
+   * its events and closes it.
+   */
   fastPath: BfdFastPath
   clock: Clock
-  /** Returns an unpredictable number in [0, 1), used to generate session discriminators. */
+  /** Returns an unpredictable number in [0, 1), used to generate BFD session discriminators. */
   random: () => number
   log: Log
   onUp(names: readonly string[]): void
   /**
-   * Called once each time a session leaves Up, unless the peer disabled BFD or no BGPPeer needs the session any longer.
-   * `peerIndependent` is true if the peer's forwarding continues when its BFD and BGP daemon stops (RFC 5882 §4.3).
+   * Called once each time a BFD session leaves Up, unless the peer disabled BFD or no BGPPeer needs the session any
+   * longer. `peerIndependent` is true if the peer's forwarding continues when its BFD and BGP daemon stops (RFC 5882
+   * §4.3).
    */
   onDown(
     names: readonly string[],
@@ -51,8 +56,8 @@ export type BfdSessionManagerOptions = Readonly<{
     how: Readonly<{ diag: BfdDiagnostic; peerIndependent: boolean }>,
   ): void
   /**
-   * Called when a session went down but the peer may only have restarted BFD. The callee invokes `onBroken` if it finds
-   * by other means that the path has failed.
+   * Called when a BFD session went down but the peer may only have restarted BFD. The callee invokes `onBroken` if it
+   * finds by other means that the path has failed.
    */
   onPeerRestart?(name: string, onBroken: () => void): void
 }>
@@ -69,7 +74,7 @@ const RETRY_MS = 5000
  * 5880 §6.8.3), so a working path is Up again after two packets from each side.
  */
 const RESTART_GRACE_MS = 3000
-/** Minimum interval between log messages about process stalls. Stalls in between are aggregated. */
+/** Minimum interval between log messages about stalls of the speaker process. Stalls in between are aggregated. */
 const STALL_LOG_INTERVAL_MS = 60_000
 /**
  * Time for which a removed BFD session keeps sending AdminDown (RFC 5880 §6.8.16). It allows at least three packets at
@@ -85,16 +90,19 @@ export class BfdSessionManager {
   readonly #sessionsByKey = new Map<string, SharedBfdSession>()
   readonly #sessionsByPeerName = new Map<string, SharedBfdSession>()
   readonly #drops = new Map<BfdDropReason, number>()
-  /** Removed sessions that are still sending AdminDown, each with the timer that closes it. */
+  /** Removed BFD sessions that are still sending AdminDown, each with the timer that closes it. */
   readonly #closing = new Map<SharedBfdSession, Timer>()
   /**
-   * BGPPeers whose router restarted BFD and is within the grace period. Keyed by name because the session may change
-   * meanwhile.
+   * BGPPeers whose router restarted BFD and is still within the grace period for recovering. Keyed by BGPPeer name,
+   * because the BFD session may change meanwhile.
    */
   readonly #pendingRestarts = new Map<string, Readonly<{ timer: Timer; config: BfdSessionConfig }>>()
   #retry: Timer | null = null
   #closed = false
-  /** Stall time not yet logged, and the earliest monotonic time for the next log message. */
+  /**
+   * Duration of the speaker's process stalls that has not been logged yet, and the earliest monotonic time for the next
+   * log message.
+   */
   #unreportedStallMs = 0
   #nextStallLogMs = Number.NEGATIVE_INFINITY
 
@@ -161,14 +169,20 @@ export class BfdSessionManager {
     for (const peer of this.#sessionsByKey.values()) yield buildBfdSessionStatus(peer, this.#mismatches.describe(peer))
   }
 
-  /** Returns the number of dropped BFD packets since startup by reason, including those dropped by the fast path. */
+  /**
+   * Returns the number of dropped BFD packets since startup by reason, including those dropped by the native BFD
+   * thread.
+   */
   getDropCounts(): Readonly<Record<string, number>> {
     const reasons: readonly BfdDropReason[] = [...MALFORMED_PACKET_REASONS, 'unknownSession', 'authFailed']
     const counts = Object.fromEntries(reasons.map((drop) => [drop, this.#drops.get(drop) ?? 0]))
     return { ...counts, ...this.#options.fastPath.counters().dropped }
   }
 
-  /** Ends all BFD sessions with AdminDown, so that no peer detects a failure, and closes the fast path. Idempotent. */
+  /**
+   * Ends all BFD sessions with AdminDown, so that no peer detects a failure, and closes the native BFD thread.
+   * Idempotent.
+   */
   close(): void {
     if (this.#closed) return
     this.#closed = true
@@ -211,7 +225,7 @@ export class BfdSessionManager {
     }
   }
 
-  /** Opens the sessions that are not open yet, and reopens those whose interface has disappeared. */
+  /** Opens the BFD sessions that are not open yet, and reopens those whose interface has disappeared. */
   #openMissing(): void {
     this.#retry?.cancel()
     this.#retry = null
@@ -230,8 +244,8 @@ export class BfdSessionManager {
   }
 
   /**
-   * Closes sessions whose interface has disappeared, and their sockets unless other sessions use them. Sessions that
-   * are Up are not passed here because they detect the loss by timeout.
+   * Closes the BFD sessions whose interface has disappeared, and their sockets unless other sessions use them. Sessions
+   * that are Up are not passed here because they detect the loss by timeout.
    */
   #closeOnLostInterface(peers: readonly SharedBfdSession[]): void {
     if (peers.length === 0) return
@@ -308,9 +322,9 @@ export class BfdSessionManager {
   }
 
   /**
-   * Returns the session to which a received packet belongs. With two sessions to one peer from different local
-   * addresses, a packet without our discriminator is ambiguous, and the fast path matches it to either. Prefers the
-   * session that knows the sender's discriminator, then one that has no remote discriminator yet.
+   * Returns the BFD session to which a received packet belongs. With two sessions to one peer from different local
+   * addresses, a packet without our discriminator is ambiguous, and the native BFD thread matches it to either. Prefers
+   * the session that knows the sender's discriminator, then one that has no remote discriminator yet.
    */
   #resolveSession(matched: SharedBfdSession, packet: BfdControlPacket): SharedBfdSession {
     if (packet.yourId !== 0 || matched.session.remoteId === packet.myId) return matched
@@ -362,8 +376,8 @@ export class BfdSessionManager {
   }
 
   /**
-   * Returns whether a restart grace period still applies after reconfiguration. It does if the BGPPeer has a session to
-   * the same router and that session is not Up.
+   * Returns whether the grace period for a router that restarted BFD still applies after reconfiguration. It does if
+   * the BGPPeer has a BFD session to the same router and that session is not Up.
    */
   #isRestartGraceValid(name: string): boolean {
     const [before, now] = [this.#pendingRestarts.get(name)?.config, this.#sessionsByPeerName.get(name)]
@@ -380,8 +394,8 @@ export class BfdSessionManager {
   }
 
   /**
-   * Calls `callback` with the session that has the given fast path ID. Removed sessions that are still sending
-   * AdminDown are skipped.
+   * Calls `callback` with the BFD session that has the given ID in the native BFD thread. Removed sessions that are
+   * still sending AdminDown are skipped.
    */
   #withSession(id: FastPathId, callback: (peer: SharedBfdSession) => void): void {
     const peer = this.#findSession(id)
@@ -393,14 +407,17 @@ export class BfdSessionManager {
   }
 
   /**
-   * Returns whether the ID belongs to a removed session that is still sending AdminDown. Its peer may not have received
-   * that yet, or may send AdminDown too.
+   * Returns whether the ID belongs to a removed BFD session that is still sending AdminDown. Its peer may not have
+   * received that yet, or may send AdminDown too.
    */
   #isClosing(id: FastPathId | null): boolean {
     return this.#closing.keys().some((peer) => id !== null && peer.id === id)
   }
 
-  /** Logs process stalls with a rate limit, because a CPU-throttled node can stall ten times per second. */
+  /**
+   * Logs that the speaker process was stalled. The log is rate-limited, because a CPU-throttled node can stall ten
+   * times per second.
+   */
   #onPaused(pausedMs: number): void {
     const { clock, log } = this.#options
     this.#unreportedStallMs += pausedMs

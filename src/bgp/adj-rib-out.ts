@@ -17,8 +17,8 @@ import {
 import type { BgpPath } from './route.ts'
 
 /**
- * Prefixes to evaluate in one round of UPDATEs: all of them, or only the `dirty` ones. Prefixes of `refreshed` families
- * are sent even if unchanged.
+ * Prefixes to evaluate for one round of BGP UPDATEs to a peer: all of them, or only the changed (`dirty`) ones.
+ * Prefixes of the address families in `refreshed` are sent even if unchanged.
  */
 export type UpdateRound = Readonly<{
   all: boolean
@@ -28,7 +28,9 @@ export type UpdateRound = Readonly<{
 
 export class AdjRibOut {
   #egress: EgressContext
-  /** Cache of the outbound attributes for each path. An entry lasts as long as its path. */
+  /**
+   * Cache of the BGP attributes that the peer receives for each originated path. An entry lasts as long as its path.
+   */
   #attributeCache = newCache()
   readonly #sent = new Map<OriginatedPrefix, OutboundAttributes>()
   readonly #interner = new RefCountedInterner<OutboundAttributes>()
@@ -46,7 +48,7 @@ export class AdjRibOut {
     return this.#egress
   }
 
-  /** Replaces the egress context after a change of next hops or drain state, and marks all prefixes dirty. */
+  /** Updates the BGP session's next hops and drain state, and marks all prefixes for re-evaluation. */
   updateEgress(egress: EgressContext): void {
     this.#egress = egress
     this.#attributeCache = newCache()
@@ -60,7 +62,10 @@ export class AdjRibOut {
     this.#isAllDirty = true
   }
 
-  /** Marks a prefix for re-evaluation because its originated paths have changed. */
+  /**
+   * Marks a prefix for re-evaluation in a BGP peer's Adj-RIB-Out, because the paths that Services originate for it have
+   * changed.
+   */
   markDirty(entry: OriginatedPrefix): void {
     this.#dirty.add(entry)
   }
@@ -77,7 +82,10 @@ export class AdjRibOut {
     return this.#pendingEndOfRib.size > 0
   }
 
-  /** Returns the prefixes to evaluate now and clears the dirty set. Later changes belong to the next round. */
+  /**
+   * Returns the prefixes to evaluate for the next round of BGP UPDATEs and clears the set of changed prefixes. Later
+   * changes belong to the following round.
+   */
   beginRound(): UpdateRound {
     const round = { all: this.#isAllDirty, dirty: this.#dirty, refreshed: this.#refreshed }
     this.#isAllDirty = false
@@ -93,7 +101,10 @@ export class AdjRibOut {
     return pending
   }
 
-  /** Returns the attributes to advertise for a path, or the reason why it is suppressed. The result is cached. */
+  /**
+   * Returns the BGP path attributes to advertise to the peer for a route, or the reason why the route is not
+   * advertised. The result is cached.
+   */
   getOutboundAttributes(path: BgpPath, family: AddressFamily): OutboundAttributes | RouteSuppressionReason {
     const cached = this.#attributeCache[family].get(path)
     if (cached !== undefined) return cached
@@ -129,7 +140,7 @@ export class AdjRibOut {
     return this.#interner.size
   }
 
-  /** Routes currently advertised to the peer, by prefix. */
+  /** Routes currently advertised to the BGP peer, by prefix. */
   get sent(): ReadonlyMap<OriginatedPrefix, OutboundAttributes> {
     return this.#sent
   }

@@ -24,7 +24,7 @@ const CAPABILITY_NAMES = {
 export type CapabilityName = (typeof CAPABILITY_NAMES)[keyof typeof CAPABILITY_NAMES]
 
 const NONESSENTIAL_CAPABILITIES: readonly CapabilityName[] = ['hostname', 'extended message', 'graceful restart']
-/** Capabilities omitted at each fallback step. */
+/** Capabilities that our BGP OPEN omits at each successive step while a peer keeps rejecting it. */
 const FALLBACK_STEPS = [
   [],
   NONESSENTIAL_CAPABILITIES,
@@ -37,48 +37,60 @@ const [BASIC_STEP, NO_CAPABILITIES_STEP] = [2, 3]
  * Time for which a peer must keep rejecting the OPEN before address families and 4-octet AS numbers are omitted too.
  */
 export const LAST_FALLBACK_DELAY_MS = 60_000
-/** Time for which a reduced OPEN that the peer accepted is reused for new sessions. */
+/** Time for which new BGP sessions keep omitting capabilities after the peer has accepted an OPEN without them. */
 export const CAPABILITY_FALLBACK_TTL_MS = 86_400_000
-/** Maximum backoff before sending an OPEN that differs from the rejected one. */
+/**
+ * Maximum backoff before sending a BGP OPEN whose capabilities differ from those of the OPEN that the peer rejected.
+ */
 const MAX_CHANGED_OPEN_DELAY_MS = 2000
 /**
- * Maximum number of consecutive unrelated failures within a series of OPEN rejections. More than that mean that the
- * peer was unavailable, and end the series.
+ * Maximum number of consecutive unrelated connection failures between two rejections of our BGP OPEN. More failures
+ * mean that the peer was unavailable, and end the series of rejections.
  */
 const MAX_UNRELATED_FAILURES = 2
 
 /** A series of consecutive OPEN rejections by one peer. Times are monotonic, in milliseconds. */
 type RejectionSeries = Readonly<{
   sinceMs: number
-  /** The session's count of failed attempts at the most recent rejection. */
+  /** The BGP session's count of failed connection attempts when the peer most recently rejected our OPEN. */
   attempts: number
   /**
-   * True if closed connections appear unrelated to our OPEN. They then do not advance the fallback until
-   * LAST_FALLBACK_DELAY_MS has elapsed.
+   * True if the BGP peer appears to close connections for reasons unrelated to our OPEN. Closed connections then do not
+   * cause more capabilities to be omitted until LAST_FALLBACK_DELAY_MS has elapsed.
    */
   ignoresCloses: boolean
-  /** True if the most recent rejection changed the set of omitted capabilities. */
+  /** True if the peer's most recent rejection of our BGP OPEN changed the set of capabilities that the OPEN omits. */
   changedOpen: boolean
 }>
 
-/** Per-peer state that determines which capabilities the local OPEN omits after rejections. */
+/** Per-peer state that determines which capabilities our BGP OPEN omits after the peer has rejected earlier OPENs. */
 export type CapabilityFallback = Readonly<{
-  /** Current index into FALLBACK_STEPS. */
+  /**
+   * Current index into FALLBACK_STEPS, which determines the capabilities that our BGP OPEN omits after rejections by
+   * the peer.
+   */
   step: number
-  /** Capabilities that the peer rejected explicitly in a NOTIFICATION. */
+  /** BGP capabilities that the peer rejected explicitly in a NOTIFICATION. */
   rejectedByPeer: readonly CapabilityName[]
-  /** Capabilities that the BGPPeer requests and the peer's OPEN advertises. Only the last fallback step omits them. */
+  /**
+   * BGP capabilities that the BGPPeer requests and the peer's OPEN advertises. If the peer keeps rejecting our OPEN,
+   * they are omitted only as the last resort.
+   */
   advertisedByPeer: readonly CapabilityName[]
   /**
-   * True if the peer has accepted an OPEN containing `advertisedByPeer`, so those are not the cause of its rejections.
+   * True if the BGP peer has accepted an OPEN with the capabilities that it advertises itself (`advertisedByPeer`), so
+   * those are not the cause of its rejections.
    */
   isAdvertisedAccepted: boolean
-  /** Monotonic time at which this set of capabilities first led to a session, or null if it has not. */
+  /**
+   * Monotonic time at which an OPEN with the current set of capabilities first led to a BGP session, or null if it has
+   * not.
+   */
   firstSuccessMs: number | null
   series: RejectionSeries | null
 }>
 
-/** Initial capability fallback state, in which the OPEN omits nothing. */
+/** Initial state of the fallback for peers that reject BGP capabilities. In this state our OPEN omits no capability. */
 export const NO_CAPABILITY_FALLBACK: CapabilityFallback = {
   step: 0,
   rejectedByPeer: [],
@@ -94,18 +106,24 @@ export function toCapabilityNames(capabilities: readonly BgpCapability[]): Capab
   return capabilities.flatMap((one) => names[one.type === 'multiprotocol' ? one.family : one.type] ?? [])
 }
 
-/** Returns the identifiers that `BGPSessionState.status.omittedCapabilities` uses for these features. */
+/** Returns the identifiers that `BGPSessionState.status.omittedCapabilities` uses for the given BGP capabilities. */
 export function toCapabilityIds(features: readonly CapabilityName[]): readonly string[] {
   return Object.entries(CAPABILITY_NAMES).flatMap(([id, feature]) => (features.includes(feature) ? id : []))
 }
 
-/** Reports whether an OPEN that omits the capabilities with these identifiers is the last fallback, which has none at all. */
+/**
+ * Returns whether a BGP OPEN that omits the capabilities with these identifiers has no capabilities at all, which is
+ * the last fallback for a peer that rejects OPENs.
+ */
 export function omitsAllCapabilities(omittedIds: readonly unknown[]): boolean {
   const omittedLast: readonly (keyof typeof CAPABILITY_NAMES)[] = ['ipv4', 'fourOctetAs']
   return omittedLast.every((id) => omittedIds.includes(id))
 }
 
-/** Returns the local capabilities that the OPEN omits in the given fallback state. */
+/**
+ * Returns the local capabilities that our BGP OPEN omits in the given state of the fallback for peers that reject
+ * capabilities.
+ */
 export function selectOmittedCapabilities(
   { step, rejectedByPeer, advertisedByPeer }: CapabilityFallback,
   localCapabilities: readonly CapabilityName[],
@@ -132,16 +150,22 @@ export function mayBeCapabilityRejection({ code, subcode }: NotificationMessage)
 }
 
 export type RejectedOpen = Readonly<{
-  /** All capabilities of the local OPEN when nothing is omitted. */
+  /** All capabilities that our BGP OPEN contains when none is omitted because of earlier rejections by the peer. */
   localCapabilities: readonly CapabilityName[]
-  /** The peer's NOTIFICATION, or null if it closed the connection before sending its OPEN. */
+  /**
+   * The NOTIFICATION with which the BGP peer rejected our OPEN, or null if it closed the connection before sending its
+   * own OPEN.
+   */
   response: NotificationMessage | null
-  /** Number of consecutive failed attempts, including this one. */
+  /**
+   * Number of consecutive failed attempts to establish the BGP session, including the one whose OPEN the peer has just
+   * rejected.
+   */
   attempts: number
   nowMs: number
 }>
 
-/** Returns the next capability fallback state after the peer rejected our OPEN. */
+/** Returns the updated record of which capabilities our BGP OPEN omits, after the peer rejected the last OPEN. */
 export function advanceFallbackOnRejection(fallback: CapabilityFallback, attempt: RejectedOpen): CapabilityFallback {
   const { localCapabilities, attempts, nowMs } = attempt
   const unrelatedFailures = attempts - 1 - (fallback.series?.attempts ?? attempts)
@@ -194,8 +218,9 @@ function parseRejectedCapabilities(data: Uint8Array): CapabilityName[] {
 }
 
 /**
- * Returns a fallback state that restores capabilities which were omitted speculatively, although the BGPPeer requests
- * them and the peer's OPEN advertises them. Returns null if there are none, or if restoring them has already failed.
+ * Returns a capability fallback state that puts capabilities back into our BGP OPEN if they were omitted only
+ * speculatively, the BGPPeer requests them and the peer's OPEN advertises them. Returns null if there are none, or if
+ * restoring them has already failed.
  */
 export function restorePeerCapabilities(
   fallback: CapabilityFallback,
@@ -215,14 +240,17 @@ export function restorePeerCapabilities(
 }
 
 /**
- * Returns a fallback state that skips the wait before an OPEN without capabilities. Used when another speaker has
- * already waited LAST_FALLBACK_DELAY_MS for this peer and then established a session.
+ * Returns a capability fallback state in which a BGP OPEN without capabilities is sent without the usual wait. Used
+ * when another speaker has already waited LAST_FALLBACK_DELAY_MS for this peer and then established a session.
  */
 export function skipLastFallbackDelay(fallback: CapabilityFallback): CapabilityFallback {
   return { ...fallback, series: fallback.series && { ...fallback.series, sinceMs: Number.NEGATIVE_INFINITY } }
 }
 
-/** Returns the capability fallback state after its OPEN led to an established session. */
+/**
+ * Returns the updated record of which capabilities our BGP OPEN omits, after such an OPEN has led to an established
+ * session.
+ */
 export function recordFallbackSuccess(fallback: CapabilityFallback, nowMs: number): CapabilityFallback {
   return {
     ...fallback,
@@ -233,8 +261,8 @@ export function recordFallbackSuccess(fallback: CapabilityFallback, nowMs: numbe
 }
 
 /**
- * Returns the capability fallback state for a new connection, reset to the full OPEN if a reduced one has been in use
- * for a day.
+ * Returns the capability fallback state for a new BGP connection. If our OPEN has omitted capabilities for a day, the
+ * state is reset so that all of them are tried again.
  */
 export function expireCapabilityFallback(fallback: CapabilityFallback, nowMs: number): CapabilityFallback {
   const isReduced = fallback.step > 0 || fallback.rejectedByPeer.length > 0
@@ -244,8 +272,8 @@ export function expireCapabilityFallback(fallback: CapabilityFallback, nowMs: nu
 }
 
 /**
- * Returns the upper limit in milliseconds for the backoff after `attempts` failures. The limit is infinite unless the
- * last attempt was an OPEN rejection.
+ * Returns the upper limit in milliseconds for the BGP reconnect backoff after `attempts` failures. The limit is
+ * infinite unless the peer rejected our OPEN in the last attempt.
  */
 export function getMaxFallbackDelayMs({ series }: CapabilityFallback, attempts: number): number {
   if (series?.attempts !== attempts) return Number.POSITIVE_INFINITY

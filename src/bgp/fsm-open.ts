@@ -144,9 +144,9 @@ function onOpen(session: BgpFsmSession, connection: BgpConnectionRef, open: Open
 }
 
 /**
- * Aborts the attempt if the session would lack a capability that our OPEN omitted but the peer's OPEN contains. That
- * capability cannot have caused the earlier rejection, so the next OPEN includes it. Returns null if the attempt can
- * continue.
+ * Aborts the attempt to open a BGP session if it would lack a capability that our OPEN omitted but the peer's OPEN
+ * contains. That capability cannot have caused the earlier rejection, so the next OPEN includes it. Returns null if the
+ * attempt can continue.
  */
 function retryWithMoreCapabilities(session: BgpFsmSession, negotiated: NegotiatedSession): BgpFsmStep | null {
   const { config } = session
@@ -273,8 +273,8 @@ function establish(session: BgpFsmSession, connection: BgpConnectionRef): BgpFsm
 }
 
 /**
- * Returns the stale families for which the peer preserved forwarding state. Only their routes stay in use (RFC 4724
- * §4.2).
+ * Returns the address families with stale routes for which the BGP peer preserved forwarding state during its graceful
+ * restart. Only their routes stay in use (RFC 4724 §4.2).
  */
 function filterPreservedFamilies({ stale }: BgpFsmSession, { peerRestart }: NegotiatedSession): BgpFsmSession['stale'] {
   const preserved = peerRestart?.families.filter((entry) => entry.preserved).map(({ family }) => family) ?? []

@@ -23,30 +23,39 @@ export type BgpConnectionRef = Readonly<{ id: number; initiator: 'local' | 'peer
 export type BgpFsmSession = Readonly<{
   config: BgpSessionConfig
   state: BgpState
-  /** If false, the session stays in Idle until it is started. */
+  /** If false, the BGP session stays in Idle until it is started. */
   enabled: boolean
-  /** Primary connection, which `state` describes. Null before OpenSent. */
+  /**
+   * The BGP session's primary TCP connection, as opposed to a colliding one. `state` describes this connection. Null
+   * before OpenSent.
+   */
   primary: BgpConnectionRef | null
-  /** Negotiated session parameters. Null before OpenConfirm. */
+  /** Negotiated parameters of the BGP session. Null before OpenConfirm. */
   negotiated: NegotiatedSession | null
   /** Colliding connection on which the peer has not answered our OPEN yet (RFC 4271 §6.8), or null. */
   colliding: BgpConnectionRef | null
   /**
-   * ID of the pending outbound connection attempt, or null. Set in Connect, and while an inbound connection is being
-   * opened.
+   * ID of the pending outbound connection attempt to the BGP peer, or null. It is set in state Connect, and while an
+   * inbound connection is being opened.
    */
   dialling: number | null
-  /** ID to assign to the next connection. */
+  /** ID to assign to the next TCP connection of the BGP session. */
   nextId: number
   /** True if this speaker has restarted and the session has not been Established since (RFC 4724). */
   restarting: boolean
-  /** Determines which capabilities our OPEN omits. It does not change while a connection waits for the peer's OPEN. */
+  /**
+   * Determines which capabilities our BGP OPEN omits after rejections by the peer. It does not change while a
+   * connection waits for the peer's OPEN.
+   */
   fallback: CapabilityFallback
-  /** Monotonic time of the current event in milliseconds. The caller of `stepBgpSession` sets it. */
+  /**
+   * Monotonic time in milliseconds of the event that the BGP state machine is handling. The caller of `stepBgpSession`
+   * sets it.
+   */
   nowMs: number
-  /** Number of consecutive failed connection attempts. */
+  /** Number of consecutive failed attempts to connect to the BGP peer. */
   attempts: number
-  /** Number of times the session was Established and went down before it was considered stable. */
+  /** Number of times the BGP session was Established and went down before it was considered stable. */
   flaps: number
   /** Address families whose routes a restarting peer has not re-advertised yet. */
   stale: readonly AddressFamily[]
@@ -147,7 +156,7 @@ export function createInitialBgpSession(
   }
 }
 
-/** Starts connection setup from Idle or Active: dials the peer, or waits in Active if the session is passive. */
+/** Starts BGP connection setup from Idle or Active: dials the peer, or waits in Active if the session is passive. */
 export function startConnecting(session: BgpFsmSession): BgpFsmStep {
   if (session.config.passive) return [{ ...session, state: 'Active' }, []]
   return dialPeer(session)
@@ -161,8 +170,8 @@ export function dialPeer(session: BgpFsmSession): BgpFsmStep {
 }
 
 /**
- * Returns the action that arms the connect retry timer with the configured interval, but at least the time that one
- * dial may take.
+ * Returns the action that starts the BGP connect retry timer. The timer runs for the configured interval, but at least
+ * as long as one connection attempt may take.
  */
 export function armConnectRetry({ config }: BgpFsmSession): BgpFsmAction {
   return armTimer('connectRetry', Math.max(config.connectMs ?? 0, DIAL_RETRY_MS))
@@ -183,7 +192,7 @@ export function sendMessage({ id }: BgpConnectionRef, message: BgpMessage): BgpF
   return { type: 'send', id, message }
 }
 
-/** Returns the action that sends the local OPEN for the session's current state. */
+/** Returns the state machine action that sends our BGP OPEN, built for the session's current state. */
 export function sendOpen(session: BgpFsmSession, connection: BgpConnectionRef): BgpFsmAction {
   return sendMessage(connection, buildLocalOpen(session.config, session))
 }

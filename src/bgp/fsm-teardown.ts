@@ -42,19 +42,21 @@ import {
   OPEN_TIMEOUT_MS,
 } from './timers.ts'
 
-/** Timers that stop when the connections close. The `stale` timer keeps running. */
+/**
+ * BGP timers that stop when the session's connections close. The graceful restart timer for stale routes keeps running.
+ */
 const CONNECTION_TIMERS = BGP_TIMER_NAMES.filter((timer) => timer !== 'stale')
 
 /** Describes why and how a BGP session is closed. */
 export type CloseReason = Readonly<{
   reason: string
-  /** NOTIFICATION to send before closing, or null to send none. */
+  /** NOTIFICATION to send before closing the BGP connection, or null to send none. */
   notification: NotificationMessage | null
-  /** If true, unsent data is discarded. */
+  /** If true, unsent data is discarded when the BGP connection is closed. */
   abort?: boolean
-  /** If true, the peer may be restarting, so its routes are retained as stale for a while (RFC 4724). */
+  /** If true, the BGP peer may be restarting, so its routes are retained as stale for a while (RFC 4724). */
   keepsRoutes?: boolean
-  /** If true, the session is not expected to be re-established. */
+  /** If true, the BGP session is not expected to be re-established. */
   isFinal?: boolean
 }>
 
@@ -295,8 +297,8 @@ export function onNotification(session: BgpFsmSession, message: NotificationMess
 }
 
 /**
- * Updates the capability fallback after the peer rejected our OPEN with `response`, or closed the connection if that is
- * null.
+ * Updates which capabilities the next BGP OPEN omits, after the peer rejected ours with the NOTIFICATION `response` or,
+ * if that is null, closed the connection.
  */
 function recordOpenRejection(session: BgpFsmSession, response: NotificationMessage | null): BgpFsmSession {
   const { config, fallback, attempts, nowMs } = session

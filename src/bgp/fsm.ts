@@ -148,7 +148,8 @@ function deliver(message: Extract<BgpFsmAction, { type: 'deliver' }>['message'])
 }
 
 /**
- * Returns the action that restarts the hold timer, if there is one. Any received message shows that the peer is alive.
+ * Returns the action that restarts the BGP hold timer, if there is one. Any received message shows that the peer is
+ * alive.
  */
 function armHold({ negotiated }: BgpFsmSession): BgpFsmAction[] {
   return negotiated === null || negotiated.holdMs === 0 ? [] : [armTimer('hold', negotiated.holdMs)]
@@ -257,8 +258,8 @@ function onConfigure(session: BgpFsmSession, intervals: BgpRuntimeSettings): Bgp
 }
 
 /**
- * Handles a change of passive mode. A session that becomes active dials immediately, and one that becomes passive
- * cancels its pending dial.
+ * Handles a change of a BGP session's passive mode. A session that becomes active dials immediately, and one that
+ * becomes passive cancels its pending dial.
  */
 function onPassiveChanged(session: BgpFsmSession): BgpFsmStep {
   const { state, config, dialling } = session

@@ -23,24 +23,26 @@ import { OPEN_ERROR_SUBCODES } from './codec/open.ts'
 import { computeKeepaliveMs, negotiateHoldTimeMs } from './timers.ts'
 
 export type BgpSessionConfig = Readonly<{
-  /** Local AS number as seen by the peer. */
+  /** Local AS number as seen by the BGP peer. */
   localAsn: number
   /** Expected AS number of the peer. `internal` accepts only the local AS, and `external` any other. */
   remoteAs: number | 'internal' | 'external'
   /** BGP identifier: an IPv4 address as a non-zero number (RFC 6286). */
   routerId: number
-  /** Hold time to propose in milliseconds: at least 3,000, or 0 to disable the hold timer. */
+  /** BGP hold time to propose in milliseconds: at least 3,000, or 0 to disable the hold timer. */
   holdMs: number
   /** Interval between KEEPALIVEs in milliseconds. Null or 0 selects a third of the hold time. */
   keepaliveMs: number | null
-  /** Interval between connection attempts in milliseconds. Null selects exponential backoff from 1 s. */
+  /**
+   * Interval between attempts to connect to the BGP peer, in milliseconds. Null selects exponential backoff from 1 s.
+   */
   connectMs: number | null
-  /** If true, the session never dials and only accepts connections from the peer. */
+  /** If true, the BGP session never dials and only accepts connections from the peer. */
   passive: boolean
   families: readonly AddressFamily[]
   /**
-   * Set if the address families were not configured explicitly, so that a session with only one of them is not reported
-   * as incomplete.
+   * Set if the BGP peer's address families were not configured explicitly, so that a session with only one of them is
+   * not reported as incomplete.
    */
   isAnyFamilyEnough?: true
   /** If true, IPv4 prefixes may be sent and received with an IPv6 next hop (RFC 8950). */
@@ -50,15 +52,15 @@ export type BgpSessionConfig = Readonly<{
    * restarts. Null selects helper mode, which supports only the peer's restarts.
    */
   gracefulRestart: Readonly<{ restartSeconds: number }> | null
-  /** Hostname to advertise for the peer's operators, or null to send none. */
+  /** Hostname to advertise in the BGP OPEN for the peer's operators, or null to send none. */
   hostname: string | null
 }>
 
-/** Session state that affects the contents of the local OPEN. */
+/** State of a BGP session that affects the contents of the OPEN that this node sends. */
 export type LocalOpenState = Readonly<{
   /** True if this speaker has restarted and the session is not re-established yet (Restart bit, RFC 4724). */
   restarting: boolean
-  /** Determines which capabilities are omitted for a peer that rejects them. */
+  /** Determines which capabilities our BGP OPEN omits for a peer that rejects them. */
   fallback: CapabilityFallback
 }>
 
@@ -68,7 +70,7 @@ export type NegotiatedSession = Readonly<{
   peerAsn: number
   peerRouterId: number
   internal: boolean
-  /** Negotiated hold time in milliseconds, or 0 if the hold timer is disabled. */
+  /** Negotiated BGP hold time in milliseconds, or 0 if the hold timer is disabled. */
   holdMs: number
   /** Interval between KEEPALIVEs in milliseconds, or 0 if none are sent. */
   keepaliveMs: number
@@ -79,7 +81,7 @@ export type NegotiatedSession = Readonly<{
    * End-of-RIB (RFC 4724 §2).
    */
   peerRestart: GracefulRestartCapability | null
-  /** True if both sides retain routes after a NOTIFICATION other than a Hard Reset (N bit, RFC 8538). */
+  /** True if both BGP speakers retain routes after a NOTIFICATION other than a Hard Reset (N bit, RFC 8538). */
   notificationRestart: boolean
   sent: OpenMessage
   received: OpenMessage
@@ -92,7 +94,10 @@ const MAX_UINT16 = 65_535
 const MAX_EXTENDED_MESSAGE_BYTES = 65_535
 const NO_BYTES = new Uint8Array(0)
 
-/** Builds the OPEN message to send to a BGP peer, without the capabilities that the fallback omits. */
+/**
+ * Builds the OPEN message to send to a BGP peer, without the capabilities that are omitted because the peer rejected
+ * earlier OPENs.
+ */
 export function buildLocalOpen(config: BgpSessionConfig, { restarting, fallback }: LocalOpenState): OpenMessage {
   const { localAsn, holdMs, routerId } = config
   const omitted = selectOmittedCapabilities(fallback, listLocalFeatures(config))
@@ -111,7 +116,7 @@ export function listLocalFeatures(config: BgpSessionConfig): CapabilityName[] {
   return toCapabilityNames(buildLocalCapabilities(config, false))
 }
 
-/** Returns the names of the local capabilities that the OPEN `sent` omits. */
+/** Returns the names of the local BGP capabilities that the OPEN message `sent` omits. */
 export function listOmittedFeatures(config: BgpSessionConfig, sent: OpenMessage): CapabilityName[] {
   const offered = toCapabilityNames(sent.capabilities)
   return listLocalFeatures(config).filter((feature) => !offered.includes(feature))

@@ -10,12 +10,12 @@ import { areRoutesEqual, type BgpPath, type BgpRoute, formatPathKey, mergePaths 
 /** A BGP route and the name of the peer to which it is advertised. */
 export type PeerRoute = Readonly<{ peer: string; route: BgpRoute }>
 
-/** A set of path attributes and the peers to which it is advertised. */
+/** A set of BGP path attributes and the peers to which it is advertised. */
 type PathGroup = Readonly<{ key: string; peers: ReadonlySet<string>; path: BgpPath }>
 
 /**
- * A locally originated prefix with its reference-counted paths. It is kept while a Service originates it or it is
- * advertised to a peer.
+ * A BGP prefix that this node originates, with its reference-counted paths. It is kept while a Service originates it or
+ * it is advertised to a peer.
  */
 export type OriginatedPrefix = Readonly<{
   key: string
@@ -23,7 +23,7 @@ export type OriginatedPrefix = Readonly<{
   pathGroups: { readonly pathGroup: PathGroup; refCount: number }[]
 }>
 
-/** The path that one Service contributes to one prefix. */
+/** The BGP path attributes that one Service contributes to one prefix. */
 export type RouteContribution = Readonly<{ entry: OriginatedPrefix; pathGroup: PathGroup }>
 
 export class OriginatedRouteTable {
@@ -32,8 +32,8 @@ export class OriginatedRouteTable {
   readonly #pathGroups = new RefCountedInterner<PathGroup>()
 
   /**
-   * Replaces the routes that a Service originates. Returns its old and new contributions, or an empty list if nothing
-   * changed.
+   * Replaces the BGP routes that a Service originates. Returns the prefixes and path attributes that it contributed
+   * before and contributes now, or an empty list if nothing changed.
    */
   set(service: string, routes: readonly PeerRoute[]): readonly RouteContribution[] {
     const before = this.#services.get(service) ?? []
@@ -48,7 +48,10 @@ export class OriginatedRouteTable {
     return areContributionsEqual(before, after) ? [] : [...before, ...after]
   }
 
-  /** Returns all originated prefixes. The iterator may include prefixes that are added during iteration. */
+  /**
+   * Returns all BGP prefixes that this node originates. The iterator may include prefixes that are added during
+   * iteration.
+   */
   entries(): Iterable<OriginatedPrefix> {
     return this.#entries.values()
   }
@@ -57,12 +60,12 @@ export class OriginatedRouteTable {
     return this.#entries.size
   }
 
-  /** True if any Service originates a route. */
+  /** True if this node originates a BGP route for any Service. */
   get hasRoutes(): boolean {
     return this.#services.size > 0
   }
 
-  /** Removes a prefix that no Service originates and that is not advertised to any peer. */
+  /** Removes a prefix from the RIB once no Service originates it and it is not advertised to any BGP peer. */
   removePrefix(entry: OriginatedPrefix): void {
     // A new entry may have replaced this one.
     if (this.#entries.get(entry.key) === entry) this.#entries.delete(entry.key)
@@ -86,12 +89,12 @@ export class OriginatedRouteTable {
   }
 }
 
-/** Equal routes and the peers to which they are advertised. `prefix` and `path` are string keys. */
+/** Equal BGP routes and the peers to which they are advertised. `prefix` and `path` are string keys. */
 type RouteGroup = Readonly<{ index: number; route: BgpRoute; prefix: string; path: string; peers: string[] }>
 
 /**
- * Groups equal routes across peers. A Service usually sends the same routes to every peer in the same order, so the
- * group after the previous match is tried first, which avoids building keys.
+ * Groups the equal BGP routes that a Service sends to different peers. A Service usually sends the same routes to every
+ * peer in the same order, so the group after the previous match is tried first, which avoids building lookup keys.
  */
 function groupEqualRoutes(routes: readonly PeerRoute[]): readonly RouteGroup[] {
   const groups: RouteGroup[] = []
@@ -114,7 +117,10 @@ function groupEqualRoutes(routes: readonly PeerRoute[]): readonly RouteGroup[] {
   return groups
 }
 
-/** Returns the path to advertise to a peer for a prefix, merged from all Services, or null if there is none. */
+/**
+ * Returns the BGP path attributes to advertise to a peer for a prefix, merged from all Services, or null if no Service
+ * sends it to that peer.
+ */
 export function getMergedPath({ pathGroups }: OriginatedPrefix, peer: string): BgpPath | null {
   const [first, second] = pathGroups
   if (first && !second) return first.pathGroup.peers.has(peer) ? first.pathGroup.path : null
@@ -129,8 +135,8 @@ function createPathGroup(key: string, peers: readonly string[], route: BgpRoute)
 }
 
 /**
- * Adjusts the reference count of a path on its prefix. A linear search suffices, because a prefix has one path per
- * distinct advertisement rather than per Service.
+ * Adjusts the reference count of a set of BGP path attributes on an originated prefix. A linear search suffices,
+ * because a prefix has one set per distinct advertisement rather than per Service.
  */
 function adjustRefCount({ entry: { pathGroups }, pathGroup }: RouteContribution, delta: 1 | -1): void {
   const at = pathGroups.findIndex((one) => one.pathGroup === pathGroup)

@@ -20,7 +20,10 @@ export type BgpDialBlocker = Readonly<{
   message: string
 }>
 
-/** Dial blockers that persist until an administrator changes the node. The others may clear at any moment. */
+/**
+ * Reasons why a BGP peer cannot be dialed that persist until an administrator changes the node. All other reasons may
+ * clear at any moment.
+ */
 const PERSISTENT_BLOCKERS: ReadonlySet<BgpDialBlocker['reason']> = new Set([
   'notListening',
   'sourceAddressMissing',
@@ -50,10 +53,13 @@ export type BgpPeerTransport =
 /** Desired configuration of one BGP peer: its name, session parameters and transport. */
 export type BgpPeerConfig = Readonly<{ name: string; config: BgpSessionConfig; transport: BgpPeerTransport }>
 
-/** Status of a BGP peer. `dialBlocker` is null if the peer is being dialed or may connect to us. */
+/**
+ * Status of a BGP peer. `dialBlocker` is the reason why this node cannot connect to the peer, or null if the peer is
+ * being dialed or may connect to us.
+ */
 export type BgpPeerStatus = Readonly<{
   name: string
-  /** Socket address of the peer, or null if unknown. */
+  /** Socket address of the BGP peer, or null if unknown. */
   to: SocketAddress | null
   dialBlocker: BgpDialBlocker | null
   session: BgpSessionStatus

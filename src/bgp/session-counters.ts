@@ -35,7 +35,7 @@ export class BgpSessionCounters {
   }
 
   lastError: TimestampedError | null = null
-  /** Most recent error that ended an Established session. */
+  /** Most recent error that ended an Established BGP session. */
   lastDown: TimestampedError | null = null
   readonly #onMessage: BgpMessageObserver | null
 
@@ -60,7 +60,7 @@ export class BgpSessionCounters {
     this.#onMessage?.('received', message)
   }
 
-  /** Counts one complete encoded message as sent. */
+  /** Counts one complete encoded BGP message as sent. */
   sent(bytes: Uint8Array): void {
     const type = MESSAGE_TYPES_BY_CODE[(bytes[18] ?? 0) - 1]
     if (type !== undefined) this.counters.sent[type]++

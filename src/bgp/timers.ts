@@ -25,13 +25,13 @@ export const OPEN_TIMEOUT_MS = 60_000
 /** Time after which an unanswered BGP connection attempt is repeated. */
 export const DIAL_RETRY_MS = 10_000
 /**
- * Timeout of one TCP connection attempt. It expires before DIAL_RETRY_MS even with jitter, so that the attempt can
- * report its cause, such as a wrong password.
+ * Timeout of one TCP connection attempt to a BGP peer. It expires before DIAL_RETRY_MS even with jitter, so that the
+ * attempt can report its cause, such as a wrong password.
  */
 export const DIAL_TIMEOUT_MS = 7000
 /**
- * Extra time after the hold time expires for reading buffered data. It covers several event loop iterations, even on a
- * CPU-starved node.
+ * Extra time for reading buffered data after the BGP hold time expires. It covers several event loop iterations, even
+ * on a CPU-starved node.
  */
 export const HOLD_TIMER_GRACE_MS = 100
 /** Minimum uptime after which the end of a BGP session is not counted as a flap. */
@@ -91,8 +91,8 @@ export function computeSendHoldMs(holdMs: number): number {
 }
 
 /**
- * Returns a timer duration reduced by up to 25 % if the timer uses jitter, so that many timers do not expire together.
- * `random` is in [0, 1).
+ * Returns the duration of a BGP timer, reduced by up to 25 % if the timer uses jitter, so that many timers do not
+ * expire together. `random` is in [0, 1).
  */
 export function applyTimerJitter(timer: BgpTimerName, ms: number, random: number): number {
   return JITTERED_TIMERS.has(timer) ? ms * (1 - random / 4) : ms
@@ -107,8 +107,8 @@ export function computeIdleHoldMs(failures: number): number {
 }
 
 /**
- * Returns the delay in milliseconds after the given number of consecutive failed dials: exponential backoff from 1 s,
- * or always `connectMs` if set.
+ * Returns the delay in milliseconds after the given number of consecutive failed attempts to connect to a BGP peer:
+ * exponential backoff from 1 s, or always `connectMs` if set.
  */
 export function computeConnectRetryMs(failures: number, connectMs: number | null): number {
   return connectMs ?? computeBackoffMs(failures - 1, { initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_CONNECT_RETRY_MS })

@@ -56,8 +56,8 @@ function formatSummary(found: number, unknown: number): string {
 }
 
 /**
- * Renders one check. `shown` holds the findings that earlier checks have printed, and this check's findings are added
- * to it.
+ * Renders one check of `metallb doctor`. `shown` holds the findings that earlier checks have printed, and this check's
+ * findings are added to it.
  */
 function renderCheck(
   { title, unknown, findings: findingIndexes }: DoctorCheckResult,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Handles unrendered templates, whose objects are skipped because their values are substituted later. References to
- * skipped objects must not be reported as missing.
+ * Handles manifests that are unrendered templates. Their objects are skipped, because their values are substituted
+ * later. References to skipped objects must not be reported as missing.
  */
 import type { Problem } from '../lib/problem.ts'
 import { METALLB_KINDS } from '../manifests/schema.ts'

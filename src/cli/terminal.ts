@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Terminal output: line width, colors and word wrapping. */
+/** Formats the CLI's terminal output: line width, colors and word wrapping. */
 import { styleText } from 'node:util'
 import { escapeForTerminal } from '../lib/terminal-escape.ts'
 import type { CommandOutput } from './exit.ts'
 
 export type TerminalLayout = Readonly<{
-  /** Line width in characters. */
+  /** Line width of the terminal output in characters. */
   width: number
   /**
    * Applies a text style. Returns the text unchanged if color is disabled, so color must never be the only carrier of

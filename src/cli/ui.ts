@@ -15,8 +15,8 @@ import { queryController } from './daemon-client.ts'
 import { createUsageError } from './exit.ts'
 
 /**
- * Maximum number of Services whose explanation is embedded in the snapshot. Each costs the controller up to 300 ms, and
- * unhealthy Services come first.
+ * Maximum number of Services whose `explain` report is embedded in a UI snapshot. Each costs the controller up to 300
+ * ms, and unhealthy Services come first.
  */
 const MAX_EXPLAINED_SERVICES = 20
 

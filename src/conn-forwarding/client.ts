@@ -20,8 +20,8 @@ import { ForwardingEntryTable, MAX_ENTRIES_PER_NAMESPACE } from './entry-table.t
 export const FORWARDING_AGENT_SOCKET_PATH = '/run/metallb-connections/socket'
 const RETRY_MS = 200
 /**
- * If the pending changes outnumber the entries by more than this, the client sends the full list instead of the
- * changes.
+ * If the pending changes outnumber the connection forwarding entries by more than this, the speaker sends the
+ * forwarding agent the full list instead of the changes.
  */
 const MAX_EXCESS_CHANGES = 1000
 
@@ -59,25 +59,37 @@ const REMEDIATIONS: Readonly<Record<string, string>> = {
  */
 export class ForwardingAgentClient {
   state: ForwardingAgentState = { code: 'starting' }
-  /** The agent's last reported counters. They are at most one second old while the agent is responsive. */
+  /**
+   * The packet and connection counters that the connection forwarding agent last reported. They are at most one second
+   * old while the agent is responsive.
+   */
   counters: ForwardingCounters = { found: 0, passed: 0, limited: 0, blocked: 0 }
   readonly #options: ForwardingAgentClientOptions
   readonly #entries = new ForwardingEntryTable()
   #socket: Socket | undefined
   #timer: Timer | undefined
   #phase: 'collecting' | 'running' | 'removing' | 'closed' = 'collecting'
-  /** What remains to be sent to the agent. */
+  /** What remains to be sent to the connection forwarding agent. */
   #pending: 'nothing' | 'changes' | 'everything' = 'everything'
   /**
-   * Number of `commit` and `remove` records sent on this connection, and number of those that the agent has applied.
+   * Number of `commit` and `remove` commands sent to the connection forwarding agent since connecting to it, and number
+   * of those that it has applied.
    */
   #sent = 0
   #done = 0
-  /** Whether the agent dropped entries because its table was full. It does not record which ones. */
+  /**
+   * Whether the connection forwarding agent dropped entries because its table was full. It does not record which ones.
+   */
   #isFull = false
-  /** Callers that wait for `#done` to reach a value. The value 0 stands for the next commit. */
+  /**
+   * Callers that wait until the connection forwarding agent has applied a given number of commits (`#done`). The value
+   * 0 stands for the next commit.
+   */
   #waiting: { done: number; resolve: () => void }[] = []
-  /** The pending `count` request, and the number of earlier ones completed on this connection. */
+  /**
+   * The pending request to the connection forwarding agent to count open connections, and the number of such requests
+   * that it has completed since the speaker connected.
+   */
   #count: PromiseWithResolvers<number | null> | null = null
   #countsDone = 0
 
@@ -87,8 +99,8 @@ export class ForwardingAgentClient {
   }
 
   /**
-   * Returns a message that names a Service whose connections are not forwarded because its namespace exceeds its quota,
-   * or null if there is none.
+   * Returns a message that names a Service whose established connections are not forwarded between nodes because its
+   * namespace exceeds its quota of forwarding entries. Returns null if there is none.
    */
   get limitation(): string | null {
     const [service] = this.#entries.overQuota
@@ -97,8 +109,8 @@ export class ForwardingAgentClient {
   }
 
   /**
-   * Replaces the forwarding entries of one Service. Empty lists remove the Service. The cost is independent of the
-   * number of Services.
+   * Replaces the connection forwarding entries of one Service. Empty lists remove the Service. The cost is independent
+   * of the number of Services.
    */
   set(service: string, list: ServiceForwardingRules): void {
     if (!this.#entries.set(service, list)) return
@@ -111,8 +123,8 @@ export class ForwardingAgentClient {
   }
 
   /**
-   * Retains the current forwarding entries of a Service under the unused name `copy`, until `set` is called for that
-   * name with empty lists.
+   * Copies the current connection forwarding entries of a Service to the unused name `copy`. The copy stays in effect
+   * until `set` is called for that name with empty lists.
    */
   retain(service: string, copy: string): void {
     this.#entries.retain(service, copy)
@@ -130,8 +142,8 @@ export class ForwardingAgentClient {
   }
 
   /**
-   * Starts sending entries to the agent. Call it once all Services have been set. Until then, the kernel keeps the
-   * rules of the previous speaker process.
+   * Starts sending entries to the connection forwarding agent. Call it once the entries of all Services have been set.
+   * Until then, the kernel keeps the rules of the previous speaker process.
    */
   start(): void {
     if (this.#phase !== 'collecting') return
@@ -140,8 +152,8 @@ export class ForwardingAgentClient {
   }
 
   /**
-   * Resolves when the agent has acknowledged all entries set so far, or after `close`. Callers must apply their own
-   * timeout.
+   * Resolves when the connection forwarding agent has acknowledged all entries set so far, or after `close`. Callers
+   * must apply their own timeout.
    */
   waitUntilWritten(): Promise<void> {
     const idle = this.#pending === 'nothing'
@@ -150,8 +162,8 @@ export class ForwardingAgentClient {
   }
 
   /**
-   * Deletes the nftables tables, even before `begin` was called, and stops all further writes. Resolves when the agent
-   * has acknowledged the removal, or after `close`.
+   * Makes the connection forwarding agent delete its nftables tables, even before `start` was called, and stops all
+   * further writes. Resolves when the agent has acknowledged the removal, or after `close`.
    */
   remove(): Promise<void> {
     if (this.#phase === 'closed') return Promise.resolve()
@@ -161,7 +173,10 @@ export class ForwardingAgentClient {
     return this.waitUntilWritten()
   }
 
-  /** Closes the socket and leaves the rules in place. An agent that has already been asked to terminate exits now. */
+  /**
+   * Closes the socket to the connection forwarding agent and leaves its rules in the kernel. An agent that has already
+   * been asked to terminate exits now.
+   */
   close(): void {
     this.#phase = 'closed'
     this.#timer?.cancel()
@@ -207,8 +222,8 @@ export class ForwardingAgentClient {
   }
 
   /**
-   * Sends the pending changes, with at most one commit in flight. While the agent is stalled, newer changes replace
-   * older ones, so memory use stays bounded.
+   * Sends the pending rule changes to the connection forwarding agent, with at most one commit in flight. While the
+   * agent is stalled, newer changes replace older ones, so memory use stays bounded.
    */
   #send(): void {
     if (this.#phase === 'collecting' || this.#phase === 'closed' || this.#pending === 'nothing') return

@@ -52,7 +52,10 @@ export const MAX_FORWARDING_HOPS = 4
 export const MAX_FORWARDING_ENTRIES = 131_072
 export const AGENT_RECORD_BYTES = 84
 export const AGENT_REPORT_BYTES = 48
-/** The prefix length of a source range is a multiple of this, because each length costs the kernel a set and a rule. */
+/**
+ * For connection forwarding, the prefix length of a source range must be a multiple of this, because each length costs
+ * the kernel an nftables set and a rule.
+ */
 export const PREFIX_STEP_BITS = 4
 const VERSION = 3
 const FAMILY_MASK = 0x07
@@ -86,13 +89,13 @@ export type ForwardingEntry = Readonly<{
    */
   targets: readonly Ip[]
   /**
-   * Interfaces on which packets are forwarded; packets from any other interface are left to the host. The list must be
-   * equal for all ports of an address. Defaults to none.
+   * Interfaces whose incoming packets are forwarded to the node that has the connection's state; packets from any other
+   * interface are left to the host. The list must be equal for all ports of an address. Defaults to none.
    */
   links?: readonly ForwardingInterface[]
   /**
-   * Source ranges whose packets are forwarded; other packets are left to the host. Prefix lengths are positive
-   * multiples of PREFIX_STEP_BITS. Defaults to any source.
+   * Source ranges whose packets are forwarded to the node that has the connection's state; other packets are left to
+   * the host. Prefix lengths are positive multiples of PREFIX_STEP_BITS. Defaults to any source.
    */
   sourceRanges?: readonly Cidr[] | undefined
 }>
@@ -110,34 +113,55 @@ export type ServiceForwardingRules = Readonly<{
  */
 export type ForwardingCounters = Readonly<{
   /**
-   * Number of local connections whose packets arrived at another node and were forwarded here. Each connection is
-   * counted once.
+   * Number of connections on this node whose packets arrived at another node and were forwarded here. Each connection
+   * is counted once.
    */
   found: number
-  /** Number of packets that this node forwarded to another node. */
+  /**
+   * Number of packets that this node forwarded to another node because that node may have the state of their
+   * connection.
+   */
   passed: number
-  /** Number of packets that this node dropped because they exceeded the forwarding rate limit. */
+  /**
+   * Number of packets that this node dropped because they exceeded the rate limit for forwarding connections to other
+   * nodes.
+   */
   limited: number
   /**
-   * Number of packets that could not be forwarded because a firewall dropped them in OUTPUT or there was no route.
-   * kube-proxy handled them instead.
+   * Number of packets that could not be forwarded to another node because a firewall dropped them in OUTPUT or there
+   * was no route. kube-proxy handled them instead.
    */
   blocked: number
 }>
 
 export type ForwardingAgentReport = Readonly<{
-  /** The errno(3) value with which writing the list to the kernel failed, or 0 on success. */
+  /**
+   * The errno(3) value with which the connection forwarding agent failed to write its rules to the kernel, or 0 on
+   * success.
+   */
   errno: number
-  /** Number of `commit` and `remove` records of this connection that the agent has applied. */
+  /**
+   * Number of `commit` and `remove` commands that the connection forwarding agent has applied since the speaker
+   * connected to its socket.
+   */
   done: number
   counters: ForwardingCounters
-  /** Number of `count` records of this connection that the agent has completed. */
+  /**
+   * Number of requests to count open connections that the connection forwarding agent has completed since the speaker
+   * connected to its socket.
+   */
   countsDone: number
-  /** The result of the last `count`; null if the conntrack table could not be read. */
+  /**
+   * Number of open connections that the connection forwarding agent found for the last `count` request; null if the
+   * conntrack table could not be read.
+   */
   openConnections: number | null
 }>
 
-/** Encodes a command record for the forwarding agent, which carries no entry. */
+/**
+ * Encodes a command for the connection forwarding agent, such as `commit`. Unlike other records, a command carries no
+ * forwarding entry.
+ */
 export function encodeCommand(kind: 'whole' | 'commit' | 'remove' | 'count'): Buffer {
   const record = Buffer.alloc(AGENT_RECORD_BYTES)
   record[0] = KINDS[kind]
@@ -145,8 +169,8 @@ export function encodeCommand(kind: 'whole' | 'commit' | 'remove' | 'count'): Bu
 }
 
 /**
- * Encodes the `put` record of a forwarding entry. Port 0 denotes the reject rule. Throws a RangeError if there are too
- * many targets or one is in another IP family.
+ * Encodes the `put` record of a connection forwarding entry. Port 0 denotes the rule that rejects packets which match
+ * no Service. Throws a RangeError if there are too many target nodes or one is in another IP family.
  */
 export function encodePut({ ip, port, targets, sourceRanges }: ForwardingEntry): Buffer {
   if (targets.length > (port === 0 ? 0 : MAX_FORWARDING_HOPS) || targets.some(({ family }) => family !== ip.family)) {
@@ -162,7 +186,10 @@ export function encodePut({ ip, port, targets, sourceRanges }: ForwardingEntry):
   return record
 }
 
-/** Encodes the `put` that forwards the ICMP errors for `ip` to these nodes, one for each hop. Throws like `encodePut`. */
+/**
+ * Encodes the connection forwarding `put` record that forwards the ICMP errors for `ip` to the given nodes, one for
+ * each hop. Throws the same errors as `encodePut`.
+ */
 export function encodeIcmpPut(ip: Ip, targets: readonly Ip[]): Buffer {
   const record = encodePut({ ip, port: 1, targets })
   record.writeUInt8(record.readUInt8(1) | TYPES.icmp, 1)
@@ -177,7 +204,10 @@ export function isEncodableLinkName(name: string): boolean {
   return /^[!-~]{1,15}$/.test(name) && !/["*\\]/.test(name)
 }
 
-/** Encodes the `put` that admits packets for `ip` on an interface. The name must pass `isEncodableLinkName`. */
+/**
+ * Encodes the `put` record that lets the connection forwarding agent forward packets for `ip` that arrive on an
+ * interface. The interface name must pass `isEncodableLinkName`.
+ */
 export function encodeLinkPut(ip: Ip, { name, role }: ForwardingInterface): Buffer {
   const record = encodePut({ ip, port: 0, targets: [] })
   record.writeUInt8(record.readUInt8(1) | TYPES[role], 1)
@@ -185,7 +215,10 @@ export function encodeLinkPut(ip: Ip, { name, role }: ForwardingInterface): Buff
   return record
 }
 
-/** Encodes the `put` that admits packets for `ip` and `port` from one source range of the same family. */
+/**
+ * Encodes the `put` record that lets the connection forwarding agent forward packets for `ip` and `port` from one
+ * source range of the same IP family.
+ */
 export function encodeSourcePut(ip: Ip, port: number, { family, first, prefixBits }: Cidr): Buffer {
   const record = encodePut({ ip, port, targets: [{ family, bits: first }] })
   record.writeUInt8(record.readUInt8(1) | TYPES.source, 1)
@@ -193,31 +226,40 @@ export function encodeSourcePut(ip: Ip, port: number, { family, first, prefixBit
   return record
 }
 
-/** Returns whether the interface or source range of a `put` record is part of its key. */
+/** Returns whether the key of a connection forwarding `put` record includes an interface or a source range. */
 function hasMatch(put: Buffer): boolean {
   const type = put.readUInt8(1) & TYPE_MASK
   return type !== TYPES.port && type !== TYPES.icmp
 }
 
-/** Returns whether a `put` record is the reject rule of an address. */
+/**
+ * Returns whether a connection forwarding `put` record is the rule that rejects packets for an address that match no
+ * Service.
+ */
 export function isRejectPut(put: Buffer): boolean {
   return (put.readUInt8(1) & TYPE_MASK) === TYPES.port && put.readUInt16BE(2) === 0
 }
 
-/** Returns whether a `put` record admits packets on an interface with only the loose reverse-path check. */
+/**
+ * Returns whether a connection forwarding `put` record admits packets on an interface with only the loose reverse-path
+ * check.
+ */
 export function isLoosePut(put: Buffer): boolean {
   const type = put.readUInt8(1) & TYPE_MASK
   return type === TYPES.transit || type === TYPES.asymmetric
 }
 
-/** Returns the `getEntryKey` of the ICMP entry for the address of a `put`. */
+/**
+ * Returns the key (see `getEntryKey`) of the forwarding entry for ICMP errors that has the same address as the given
+ * `put` record.
+ */
 export function getIcmpKey(put: Buffer): string {
   const icmp = Buffer.from(put).fill(0, 2, 4)
   icmp.writeUInt8((put.readUInt8(1) & FAMILY_MASK) | TYPES.icmp, 1)
   return getEntryKey(icmp)
 }
 
-/** Encodes the `delete` record that removes the entry of a `put` record. */
+/** Encodes the `delete` record that removes the connection forwarding entry set by a `put` record. */
 export function encodeDelete(put: Buffer): Buffer {
   return Buffer.from(put)
     .fill(KINDS.delete, 0, 1)
@@ -225,8 +267,8 @@ export function encodeDelete(put: Buffer): Buffer {
 }
 
 /**
- * Returns a Map key that identifies the entry of a `put` record: family, type, port, address, and interface or source
- * range.
+ * Returns a Map key for the connection forwarding entry that a `put` record sets. The key consists of family, type,
+ * port, address, and interface or source range.
  */
 export function getEntryKey(put: Buffer): string {
   const end = hasMatch(put) ? PREFIX_BITS_OFFSET + 1 : (put.readUInt8(1) & FAMILY_MASK) === 4 ? 8 : MATCH_OFFSET

@@ -28,11 +28,14 @@ export type AddressApproverOptions = NamespacedApi & Readonly<{ mayWrite(): bool
 type ForeignService = Pick<AnnouncedService, 'loadBalancerClass' | 'ingress'>
 type Pools = Pick<ConfigModel, 'pools' | 'poolIndex'>
 
-/** Maximum number of approved addresses per namespace, so that one tenant cannot fill the list. */
+/**
+ * Maximum number of addresses per namespace that speakers are allowed to announce for Services of other load balancer
+ * classes, so that one tenant cannot fill the list.
+ */
 export const MAX_APPROVALS_PER_NAMESPACE = 1000
 /**
- * Minimum interval between ConfigMap writes. Writes are rate-limited because every speaker receives the whole list each
- * time.
+ * Minimum interval between writes of the ConfigMap that lists the addresses that speakers may announce for other load
+ * balancer classes. Writes are rate-limited because every speaker receives the whole list each time.
  */
 const WRITE_INTERVAL_MS = 1000
 
@@ -52,7 +55,10 @@ export class AddressApprover {
   readonly #addresses = new AddressIndex()
   /** The address pools in use; null while there is no valid configuration. */
   #pools: Pools | null = null
-  /** The approved-addresses ConfigMap as last delivered by the watch. */
+  /**
+   * The ConfigMap of the addresses that speakers may announce for Services of other load balancer classes, as last
+   * delivered by the watch.
+   */
   #stored: KubeObject | null = null
   #isStale = true
   #isLeading = false
@@ -74,7 +80,10 @@ export class AddressApprover {
     })
   }
 
-  /** Applies a watch event. Ignores all objects except AddressReservations and the approved-addresses ConfigMap. */
+  /**
+   * Applies a watch event that may affect which addresses speakers may announce for other load balancer classes.
+   * Ignores all objects except AddressReservations and the ConfigMap that lists those addresses.
+   */
   apply(event: ObjectEvent): void {
     const { type, object } = event
     if (object.metadata.namespace !== this.#options.namespace) return
@@ -88,8 +97,8 @@ export class AddressApprover {
   }
 
   /**
-   * Updates the tracked Service `key` (`namespace/name`). Pass undefined if it was deleted or has a class that this
-   * controller handles.
+   * Updates the tracked Service `key` (`namespace/name`), which has another load balancer class. Pass undefined if it
+   * was deleted or has a class that this controller handles.
    */
   setService(key: string, service: ForeignService | undefined): void {
     const before = [this.#classes.get(key), ...this.#addresses.get(key)].join()
@@ -99,7 +108,10 @@ export class AddressApprover {
     this.#isStale ||= before !== [this.#classes.get(key), ...this.#addresses.get(key)].join()
   }
 
-  /** Sets the address pools in use and marks the approval list as stale. */
+  /**
+   * Sets the address pools in use, and marks as stale the list of addresses that speakers may announce for other load
+   * balancer classes.
+   */
   setPools(pools: Pools): void {
     this.#pools = pools
     this.#reservations.reindex()
@@ -107,8 +119,8 @@ export class AddressApprover {
   }
 
   /**
-   * Schedules a write of the approval list if it has changed. Only the leader calls this, after applying all pending
-   * events.
+   * Schedules a write of the ConfigMap that lists the addresses that speakers may announce for Services of other load
+   * balancer classes, if it has changed. Only the leader calls this, after applying all pending events.
    */
   publish(): void {
     if (this.#isLeading && !this.#isStale) return
@@ -117,7 +129,10 @@ export class AddressApprover {
     this.#queue.add(APPROVED_ADDRESSES_CONFIG_MAP)
   }
 
-  /** Suspends ConfigMap writes until the next call of `publish`. */
+  /**
+   * Suspends writes of the ConfigMap that lists the addresses that speakers may announce for other load balancer
+   * classes, until the next call of `publish`.
+   */
   stopLeading(): void {
     this.#isLeading = false
   }
@@ -134,8 +149,9 @@ export class AddressApprover {
   }
 
   /**
-   * Returns the valid approvals, truncated to the per-namespace and total limits. Already published approvals take
-   * precedence, so that a full list never withdraws an address.
+   * Returns the addresses that speakers may announce for Services of other load balancer classes, truncated to the
+   * per-namespace and total limits. Addresses that are already published take precedence, so that a full list never
+   * withdraws an address.
    */
   #selectApprovals(stored: ReadonlySet<string>): ReadonlySet<string> {
     const valid = [...this.#classes].flatMap(([service, className]) =>

@@ -90,16 +90,24 @@ export class Controller {
   #pendingEvents: ObjectEvent[] = []
   /** The Service reconciler of the current leadership term; null on a follower. */
   #reconciler: ServiceReconciler | null = null
-  /** Defers allocation from new pools until they are probed; null on a follower. */
+  /**
+   * Defers allocation from new pools until speakers have probed their addresses with ARP or NDP; null on a follower.
+   */
   #probeWaiter: ProbeWaiter | null = null
-  /** Whether the next sync starts a leadership term, after it has processed all pending events. */
+  /**
+   * Whether the controller becomes the leader in its next reconcile pass, after it has processed all pending watch
+   * events.
+   */
   #shouldStartTerm: boolean
   /**
-   * Resolves when all objects have been listed and, if any is invalid, the last known good configuration has been
-   * loaded.
+   * Resolves when the controller has listed all watched objects and, if any is invalid, has loaded the last known good
+   * configuration.
    */
   readonly #synced = Promise.withResolvers<void>()
-  /** Incremented on every role change, so that a newer change cancels a `startLeading` call that is still waiting. */
+  /**
+   * Incremented whenever the controller becomes leader or follower, so that a newer change cancels a `startLeading`
+   * call that is still waiting.
+   */
   #roleGeneration = 0
 
   constructor(options: ControllerOptions) {
@@ -133,8 +141,8 @@ export class Controller {
   }
 
   /**
-   * Starts the controller. Resolves when all objects have been listed and, unless on standby, all Services are
-   * reconciled and written.
+   * Starts the controller. Resolves when all objects have been listed and, unless it waits for leader election, all
+   * Services have been reconciled and their statuses written.
    */
   async start(): Promise<void> {
     await this.#options.source.start({
@@ -192,7 +200,7 @@ export class Controller {
     return this.#reconciler?.getPoolCounters() ?? []
   }
 
-  /** Live read-only view for metrics and the admin API. */
+  /** Read-only view of the controller's current state, for its metrics and its admin API. */
   get view(): ControllerView {
     return {
       isLeader: () => this.isLeader,

@@ -33,7 +33,10 @@ import { PodSecurityCheck } from './status/pod-security-check.ts'
 import { SpeakerInventory } from './status/speaker-inventory.ts'
 
 const LEASE_NAME = 'metallb-controller'
-/** Time allowed at shutdown for flushing pending writes. The next leader reconciles whatever remains. */
+/**
+ * Time that the controller allows at shutdown for flushing pending writes to the API server. The next leader reconciles
+ * whatever remains.
+ */
 const SHUTDOWN_FLUSH_TIMEOUT_MS = 300
 
 /** The controller's dependencies that differ between running in a cluster and running on a manifest directory. */
@@ -42,7 +45,7 @@ export type ControllerEnvironment = Pick<
   'namespace' | 'source' | 'sink' | 'lastGoodWriter' | 'approver' | 'installation' | 'announcements' | 'findWriter'
 > &
   Readonly<{
-    /** The Kubernetes API client; null with a manifest directory. */
+    /** The Kubernetes API client, or null if the controller runs on a manifest directory instead of a cluster. */
     api: KubeApi | null
     /** Returns the identity of the current leader, or null if it is unknown or there is no leader election. */
     leader(): string | null

@@ -12,15 +12,15 @@ import { parseCidr } from '../net/prefix.ts'
 import type { ProbeProgress } from './status/node-networks.ts'
 
 /**
- * Maximum wait for the probes of a new pool. It leaves time for the status write, so that a Service gets its address
- * within a second.
+ * Maximum time for which allocation from a new pool waits for the speakers' ARP or NDP probes. It leaves time for the
+ * status write, so that a Service gets its address within a second.
  */
 export const MAX_PROBE_WAIT_MS = 900
 
 export type ProbeWaiterOptions = Readonly<{
   clock: Clock
   listProbeProgress(): readonly ProbeProgress[]
-  /** Called when the wait for a pool times out, which changes the result of `update`. */
+  /** Called when the wait for the ARP or NDP probes of a new pool times out, which changes the result of `update`. */
   onTimeout(): void
 }>
 
@@ -32,11 +32,20 @@ type Candidate = Readonly<{ pool: Pool; id: string; isAdvertised: boolean }>
  */
 export class ProbeWaiter {
   readonly #options: ProbeWaiterOptions
-  /** The configuration passed to the last `update`; undefined before the first call. */
+  /**
+   * The MetalLB configuration passed to the last `update`, against which new or changed pools are detected. Undefined
+   * before the first call.
+   */
   #model: ConfigModel | null | undefined
-  /** The pools that are announced on Layer 2 or may be shortly, keyed by name. */
+  /**
+   * The pools that are announced on Layer 2 or may be shortly, and whose addresses speakers may therefore probe before
+   * allocation. Keyed by name.
+   */
   #candidates: ReadonlyMap<string, Candidate> = new Map()
-  /** Wait timers of new or changed pools, keyed by name. A further change does not extend the wait. */
+  /**
+   * Timers that limit how long allocation from a new or changed pool waits for ARP or NDP probes, keyed by pool name. A
+   * further change does not extend the wait.
+   */
   readonly #timers = new Map<string, Timer>()
 
   constructor(options: ProbeWaiterOptions) {
@@ -44,8 +53,8 @@ export class ProbeWaiter {
   }
 
   /**
-   * Sets the configuration in use and returns the names of the pools to wait for. Pools in the first call are not
-   * treated as new, so neither a restart nor a leader change delays allocation.
+   * Sets the configuration in use and returns the names of the new pools whose allocation must wait for ARP or NDP
+   * probes. Pools in the first call are not treated as new, so neither a restart nor a leader change delays allocation.
    */
   update(model: ConfigModel | null): ReadonlySet<string> {
     if (model !== this.#model) this.#configure(model)
@@ -91,7 +100,10 @@ function listCandidates({ pools, l2ByPool, bgpByPool }: ConfigModel): readonly C
   })
 }
 
-/** Returns whether the pool is in a probed network in which no speaker has finished probing it yet. */
+/**
+ * Returns whether the pool is in a network that speakers probe with ARP or NDP, and no speaker has finished probing the
+ * pool's addresses there yet.
+ */
 function isProbeExpected(candidate: Candidate | undefined, speakers: readonly ProbeProgress[]): boolean {
   if (!candidate) return false
   const pending = new Set(speakers.flatMap(({ probedNetworks }) => probedNetworks))

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reconciles AddressReservations on the leader: it passes them to the allocator and persists the allocator's retention
- * records. During a leadership term, the allocator is the source of truth and the objects follow it. A separate write
- * queue keeps these writes from delaying Services.
+ * Reconciles AddressReservations on the leader. It passes them to the allocator, and stores the allocator's records of
+ * the addresses that are retained for deleted Services.
+ *
+ * During a leadership term, the allocator is the source of truth and the objects follow it. A separate write queue
+ * keeps these writes from delaying Services.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { StatusWriteQueue } from '../daemon/write-queue.ts'
@@ -28,7 +30,7 @@ export type ReservationReconcilerOptions = Readonly<{
   log: Log
   clock: Clock
   namespace: string
-  /** Schedules a sync of the controller. */
+  /** Schedules the controller's next reconcile pass. */
   trigger(): void
 }>
 
@@ -39,12 +41,15 @@ export type ReservationReconcilerOptions = Readonly<{
 const EXPIRY_CHECK_INTERVAL_MS = { min: 1000, max: 3_600_000 }
 /** Smallest jump of the wall clock, relative to the monotonic clock, that is logged. */
 const MIN_CLOCK_JUMP_MS = 60_000
-/** Interval at which one retention record is retried while the AddressReservation CRD is missing. */
+/**
+ * Interval at which the controller retries storing the retained address of one deleted Service while the
+ * AddressReservation CRD is missing.
+ */
 const MISSING_CRD_RETRY_MS = 10_000
 
 /**
- * Keeps AddressReservation objects and the allocator's reservations and retention records in sync while this replica is
- * the leader.
+ * Keeps the AddressReservation objects in sync with the allocator's reserved addresses and the addresses that it
+ * retains for deleted Services, while this replica is the leader.
  */
 export class ReservationReconciler {
   readonly #options: ReservationReconcilerOptions
@@ -54,13 +59,16 @@ export class ReservationReconciler {
   /** Statuses whose write is pending, keyed by AddressReservation name. */
   readonly #pending = new Map<string, UnstructuredObject>()
   /**
-   * Services whose retention record this leader is deleting. Any other deletion is a user's request to release the
-   * address.
+   * Deleted Services whose retained-address record this leader is deleting. Any other deletion of such a record is a
+   * user's request to release the address.
    */
   readonly #deleting = new Set<string>()
-  /** Services whose retention record could not be stored because the CRD is missing. */
+  /** Deleted Services whose retained address could not be recorded, because the AddressReservation CRD is missing. */
   readonly #unstored = new Set<string>()
-  /** The wall clock minus the monotonic clock at the last reading. */
+  /**
+   * The wall clock minus the monotonic clock when they were last read. A change of this offset reveals a jump of the
+   * wall clock.
+   */
   #clockOffsetMs: number
   #retry: Timer | null = null
   #timer: Timer | null = null
@@ -81,7 +89,9 @@ export class ReservationReconciler {
     for (const service of reservationStore.retentionRecords.keys()) allocator.retention.changed.add(service)
   }
 
-  /** Handles a change of an AddressReservation or retention record. */
+  /**
+   * Handles a change of an AddressReservation, including one that records the retained address of a deleted Service.
+   */
   onChange(change: ReservationChange): void {
     const { reservationStore, services } = this.#options
     const { retention, reservations, table } = this.#allocator
@@ -101,7 +111,10 @@ export class ReservationReconciler {
     retention.changed.add(service)
   }
 
-  /** Handles a successful status write of a Service, which may complete an address move. */
+  /**
+   * Handles a successful status write of a Service, which may complete the move of an address from one Service to
+   * another.
+   */
   onServiceWritten(key: string): void {
     const { reservations } = this.#allocator
     reservations.onServiceStored(key)
@@ -121,7 +134,10 @@ export class ReservationReconciler {
     this.#allocator.retention.advance(wallMs, monotonicMs)
   }
 
-  /** Writes the changed retention records and reservation statuses. May be interrupted at each yield. */
+  /**
+   * Writes the changed AddressReservation statuses and the changed records of addresses retained for deleted Services.
+   * The generator may be interrupted at each `yield`.
+   */
   *write(): Generator<void> {
     const { retention, reservations } = this.#allocator
     for (const service of retention.changed) {
@@ -138,7 +154,7 @@ export class ReservationReconciler {
     this.#scheduleRetry()
   }
 
-  /** Resolves when all pending writes have completed. */
+  /** Resolves when all pending writes of AddressReservations have completed. */
   flushed(): Promise<void> {
     return this.#writer.waitForFlush()
   }
@@ -222,7 +238,10 @@ export class ReservationReconciler {
     log.warn('retained addresses will be lost on restart: apply the CRD addressreservations.ipam.metallb.io')
   }
 
-  /** Schedules a retry of one unstored retention record. If it succeeds, all others are retried. */
+  /**
+   * Schedules another attempt to store one of the retained-address records that could not be stored. If it succeeds,
+   * all others are retried.
+   */
   #scheduleRetry(): void {
     if (this.#unstored.size === 0) return
     this.#retry ??= this.#options.clock.after(MISSING_CRD_RETRY_MS, () => {

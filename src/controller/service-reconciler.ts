@@ -49,13 +49,13 @@ export type ServiceReconcilerOptions = Pick<
     services: ServiceCache
     statuses: StatusCache
     reservationStore: ReservationStore
-    /** Metric counters that record every allocation result. */
+    /** Metric counters that record the result of every attempt to allocate addresses to a Service. */
     allocations: AllocationCounters
     /** Returns the desired BGPPeer statuses, or none while the session counts are unknown. */
     listPeerStatuses(): Iterable<DesiredObjectStatus>
     /** Returns the UID of a configuration object, or undefined if it is not stored in the API server. */
     getUid(object: ObjectRef): string | undefined
-    /** Schedules a sync of the controller. */
+    /** Schedules the controller's next reconcile pass. */
     trigger(): void
   }>
 
@@ -129,7 +129,7 @@ export class ServiceReconciler {
     return table.pool(pool) ? table.listFree(pool, family) : []
   }
 
-  /** Handles a change of a cached Service. */
+  /** Notifies the Service reconciler that a Service in the controller's cache has changed. */
   onServiceChange({ key, type, isOverwritten }: ServiceChange, object: KubeObject): void {
     if (isOverwritten) this.#competingControllerGuard?.onOverwritten(key, object)
     if (type === 'changed') this.#allocator.onServiceChanged(key)
@@ -140,7 +140,7 @@ export class ServiceReconciler {
     else if (type === 'foreign') this.#allocator.onServiceDeleted(key)
   }
 
-  /** Handles a change of an AddressReservation. */
+  /** Notifies the Service reconciler that an AddressReservation has changed. */
   onReservationChange(change: ReservationChange): void {
     this.#reservationReconciler.onChange(change)
   }
@@ -155,7 +155,10 @@ export class ServiceReconciler {
     this.#writer.forget(toObjectRef(object))
   }
 
-  /** Schedules a write of the Service's new metallb.io/Announced condition, and records an event if it is False. */
+  /**
+   * Schedules a write of the Service's new metallb.io/Announced condition, and records an event if the condition is
+   * False.
+   */
   setAnnouncedCondition(key: string, condition: ServiceCondition): void {
     const entry = this.#options.services.get(key)
     if (!entry) return
@@ -191,14 +194,18 @@ export class ServiceReconciler {
   }
 
   /**
-   * Sets the addresses that are excluded from allocation, and the pools whose free addresses are still being probed.
+   * Sets the addresses that are excluded from allocation, and the pools whose free addresses speakers are still probing
+   * with ARP or NDP.
    */
   setExcludedAddresses(excluded: ExcludedAddresses, probingPools: ReadonlySet<string>): void {
     this.#allocator.setExcludedAddresses(excluded)
     this.#allocator.setProbingPools(probingPools)
   }
 
-  /** Reports the blocking error to the pending Services while there is no valid configuration. */
+  /**
+   * Reports the configuration error to the Services that are waiting for an address, while there is no valid
+   * configuration.
+   */
   *reportBlocked(blockingError: string): Generator<void> {
     yield* this.#applyAll(this.#allocator.reportNotConfigured(blockingError))
     this.#counterWriter.trigger()
@@ -213,7 +220,7 @@ export class ServiceReconciler {
     this.#configErrorEvents.report(problems)
   }
 
-  /** Reconciles all queued Services and reservations. May be interrupted at each yield. */
+  /** Reconciles all queued Services and AddressReservations. The generator may be interrupted at each `yield`. */
   *reconcile(): Generator<void> {
     this.#reservationReconciler.advanceClock()
     yield* this.#applyAll(this.#allocator.reconcile())
@@ -227,7 +234,7 @@ export class ServiceReconciler {
     this.#counterWriter.trigger()
   }
 
-  /** Resolves when all pending writes have completed. */
+  /** Resolves when all pending writes of the Service reconciler to the API server have completed. */
   async flushed(): Promise<void> {
     await Promise.all([this.#writer.waitForFlush(), this.#reservationReconciler.flushed()])
   }
@@ -300,8 +307,8 @@ export class ServiceReconciler {
   }
 
   /**
-   * Writes the condition that explains why the Service is yielded to a competing controller, without changing its
-   * addresses.
+   * Writes the condition that explains why this controller has left the Service to a competing load balancer
+   * controller. Does not change the Service's addresses.
    */
   #writeYieldedCondition(key: string, condition: ServiceCondition): void {
     const entry = this.#options.services.get(key)

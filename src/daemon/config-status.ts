@@ -16,7 +16,7 @@ type ConfigStatusInput = Readonly<{
   type: string
   summary: string
   findings?: readonly Finding[]
-  /** Additional status fields. Null, undefined and empty lists are omitted. */
+  /** Additional fields for the status of the ConfigurationState. Null, undefined and empty lists are omitted. */
   fields?: UnstructuredObject
   currentStatus: UnstructuredObject | null
   wallMs: number
@@ -24,8 +24,8 @@ type ConfigStatusInput = Readonly<{
 
 /**
  * Builds the desired status of a ConfigurationState (metallb-crds), or returns null if it equals the current status.
- * `lastTransitionTime` is the time of the transition, whereas MetalLB writes the time of its last check. Each finding
- * has a condition for as long as it persists.
+ * `lastTransitionTime` is the time of the transition, whereas MetalLB writes the time of its last check. Each problem
+ * found on the node has a condition for as long as it persists.
  */
 export function buildConfigurationStateStatus({
   type,

@@ -21,13 +21,13 @@ export type CrdPresenceOptions = Readonly<{
   api: KubeApi
   namespace: string
   clock: Clock
-  /** Aborts all requests. */
+  /** Aborts all API requests that check whether a CRD or the namespace still exists. */
   signal: AbortSignal
 }>
 
 /**
- * Returns the cause of a cascading deletion of an object of this kind, or null if the object was deleted deliberately.
- * `encodeCacheInfo` is the object's creationTimestamp, or '' if unknown.
+ * Returns the cause of a cascading deletion of a configuration object of this kind, or null if the object was deleted
+ * deliberately. The caller also passes the object's creationTimestamp, or '' if it is unknown.
  */
 export type DeletionCauseLookup = (kind: string, createdAt: string) => string | null
 
@@ -42,17 +42,17 @@ const POOLS_CRD = buildCrdDependency(IP_ADDRESS_POOLS)
 const CRDS_BY_KIND: ReadonlyMap<string, Dependency> = new Map(
   [...CONFIG_RESOURCES, GLOBAL_SERVICES].map((resource) => [resource.kind, buildCrdDependency(resource)]),
 )
-/** Timeout of one API request in milliseconds. */
+/** Timeout in milliseconds of one API request that checks whether a CRD or the namespace exists. */
 const REQUEST_TIMEOUT_MS = 2000
 /**
- * Number of consecutive denials after which a permission is considered missing. An API server that has just started
- * denies all requests for a second or two.
+ * Number of consecutive requests that the API server must deny before an RBAC permission is considered missing. An API
+ * server that has just started denies all requests for a second or two.
  */
 const MAX_TRANSIENT_DENIALS = 5
 const DENIAL_RETRY_MS = 1000
 /**
- * Tolerated clock skew between API servers in milliseconds. Objects that were created under a previous CRD are usually
- * older than that.
+ * Tolerated clock skew between API servers in milliseconds, when comparing the creation times of an object and its CRD.
+ * Objects that were created under a previous CRD are usually older than the current CRD by more than this.
  */
 const MAX_CLOCK_SKEW_MS = 60_000
 const FORBIDDEN_REASON = 'can no longer be read (access denied)'
@@ -72,8 +72,8 @@ export class CrdPresenceChecker {
   readonly #options: CrdPresenceOptions
   readonly #namespaceDependency: Dependency
   /**
-   * The dependencies that this daemon never had permission to read. A later denial for one of them does not indicate an
-   * uninstallation.
+   * The CRDs and the namespace that this daemon never had permission to read. A later denial for one of them does not
+   * indicate an uninstallation.
    */
   #forbidden: Promise<ReadonlySet<Dependency>> | null = null
 
@@ -92,8 +92,8 @@ export class CrdPresenceChecker {
   }
 
   /**
-   * Reads the namespace and the CRDs of the given kinds once, and returns a function that classifies deletions based on
-   * that snapshot. Retries while the API server is unavailable.
+   * Reads the namespace and the CRDs of the given kinds once. Returns a function that determines from that snapshot
+   * whether an object's deletion was caused by theirs. Retries while the API server is unavailable.
    */
   async check(kinds: Iterable<string>): Promise<DeletionCauseLookup> {
     const forbidden = await (this.#forbidden ??= this.#findForbidden())

@@ -32,8 +32,8 @@ export async function createDaemonKubeClient(
 }
 
 /**
- * Returns the resources to watch for the configuration model, plus the approved-addresses ConfigMap. Secrets are
- * excluded, because each daemon may read different ones.
+ * Returns the resources to watch for the configuration model, plus the ConfigMap of addresses that speakers may
+ * announce for other load balancer classes. Secrets are excluded, because each daemon may read different ones.
  */
 export function listWatchedConfigResources(namespace: string): readonly WatchedResource[] {
   return [

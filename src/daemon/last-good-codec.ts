@@ -69,8 +69,8 @@ function trimAndRedact({ apiVersion, kind, metadata, spec }: KubeObject): Unstru
 }
 
 /**
- * Parses the output of `serializeLastGoodConfig`, and tolerates any other text. Nodes and passwords are taken from the
- * current objects.
+ * Parses the saved last known good configuration that `serializeLastGoodConfig` wrote, and tolerates any other text.
+ * Nodes and passwords are taken from the current objects.
  */
 export function parseLastGoodConfig(
   text: string,
@@ -102,7 +102,8 @@ export function parseLastGoodConfig(
 }
 
 /**
- * Parses the list of saved objects under `key`. Returns null if the list is missing or any of its objects is invalid.
+ * Parses the list of objects under `key` in the saved last known good configuration. Returns null if the list is
+ * missing or any of its objects is invalid.
  */
 function parseObjectList(from: unknown, key: string): Objects | null {
   const values = asRecord(from)[key]
@@ -152,8 +153,8 @@ function restorePassword(object: KubeObject, currentObjects: Objects): Objects {
 }
 
 /**
- * Removes the objects of a saved BGP snapshot that have become invalid, because their password is gone or they conflict
- * on the current Nodes.
+ * Removes the objects that have become invalid from the saved last known good BGP configuration, because their password
+ * is gone or they conflict on the current Nodes.
  */
 function dropInvalidObjects(snapshot: BgpConfigSnapshot, options: { namespace: string }): BgpConfigSnapshot {
   const { objects, clusterObjects } = snapshot

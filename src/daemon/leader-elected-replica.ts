@@ -35,7 +35,7 @@ export type LeaderElectedReplicaOptions = DaemonKubeClient &
     /** The name of the leader election Lease. */
     lease: string
     flags: Pick<CommonFlags, 'pod-name' | 'kubeconfig'>
-    /** The resources that `source` watches. */
+    /** The Kubernetes resources that every replica watches through `source`, whether or not it is the leader. */
     resources: readonly WatchedResource[]
     clock: Clock
     log: Log
@@ -45,8 +45,8 @@ export type LeaderElectedReplicaOptions = DaemonKubeClient &
 export type ReplicaCallbacks = Readonly<{ onStartedLeading(): void; onStoppedLeading(): void }>
 
 /**
- * One replica of a leader-elected daemon, with its object source and a sink that writes only while the replica is the
- * leader.
+ * One replica of a leader-elected daemon. It watches the Kubernetes objects at all times, and writes only while it is
+ * the leader.
  */
 export class LeaderElectedReplica {
   readonly source: ConfigDeletionGuard
@@ -58,7 +58,10 @@ export class LeaderElectedReplica {
   #owner: OwnerReference | null = null
   #isResigning = false
 
-  /** Creates the replica. No request is sent until `joinElection` is called and the source is started. */
+  /**
+   * Creates a controller replica that takes part in leader election. No API request is sent until `joinElection` is
+   * called and the watches are started.
+   */
   constructor(options: LeaderElectedReplicaOptions) {
     const { component, lease, resources, clock, log } = options
     this.#options = options
@@ -135,7 +138,10 @@ export class LeaderElectedReplica {
     })
   }
 
-  /** Aborts the operations that are waiting for the API server. Writes are still sent. */
+  /**
+   * Begins the shutdown of this replica by aborting the operations that are waiting for the API server. Writes are
+   * still sent.
+   */
   beginShutdown(): void {
     this.#stopping.abort()
   }

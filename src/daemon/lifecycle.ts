@@ -40,7 +40,10 @@ const WARM_UP_MS: Readonly<Record<DaemonName, number>> = { controller: 5000, spe
 /** The shared infrastructure of a daemon: logging, metrics, readiness and HTTP servers. */
 export type DaemonContext = Readonly<{
   clock: Clock
-  /** The logger. Its entries are also written to the flight recorder. */
+  /**
+   * The daemon's logger. Its entries are also written to the flight recorder, which keeps recent log entries for
+   * diagnostics.
+   */
   log: Log
   flightRecorder: FlightRecorder
   metrics: MetricRegistry
@@ -48,7 +51,7 @@ export type DaemonContext = Readonly<{
   directory: RunDirectory
   /** False if the daemon reads a directory of manifests instead of an API server. */
   isInCluster: boolean
-  /** The objects that the HTTP servers use. Each is null until the daemon has created it. */
+  /** The daemon components that its HTTP servers read from. Each is null until the daemon has created it. */
   exposed: { adminHandlers: AdminApiHandlers | null; adminCommands: AdminCommands | null; api: KubeApi | null }
   /** Returns one message for each TCP port of a speaker that another process is using. */
   portConflicts: () => readonly string[]

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Name of the ConfigMap from which speakers learn which fleet controller issues announcement permits (fleet/announce-permit.ts).
- * Tenants cannot write to the daemons' namespace, so they cannot choose where speakers send permit requests or whose
- * signature is trusted.
+ * Name of the ConfigMap from which speakers learn which fleet controller issues permits, the time-limited
+ * authorizations to announce a single-active address (fleet/announce-permit.ts). Tenants cannot write to the daemons'
+ * namespace, so they cannot choose where speakers send permit requests or whose signature is trusted.
  *
  * The Lease of the fleet controllers is not used for this, because every renewal would be sent to every speaker and
- * written to its checkpoint.
+ * written to its on-disk copy of the watched objects.
  */
 import { APPLY_PATCH } from '../kube/api.ts'
 import type { WatchedResource } from '../kube/informer-set.ts'
@@ -17,8 +17,9 @@ import type { NamespacedApi } from './last-good-configmap.ts'
 export const PERMIT_ISSUER_CONFIG_MAP = 'metallb-permit-issuer'
 
 /**
- * Returns the watch specification for the permit issuer ConfigMap. The watch is optional: only strict GlobalServices
- * need it, so a missing RBAC permission does not prevent a daemon from starting.
+ * Returns the watch specification for the ConfigMap that names the fleet controller which authorizes announcements of
+ * single-active addresses. The watch is optional: only strict GlobalServices need it, so a missing RBAC permission does
+ * not prevent a daemon from starting.
  */
 export function buildPermitIssuerWatch(namespace: string): WatchedResource {
   return {
@@ -30,8 +31,9 @@ export function buildPermitIssuerWatch(namespace: string): WatchedResource {
 }
 
 /**
- * Extracts the permit issuer from a watch event, in the format of `formatPermitIssuer`. Returns '' if the ConfigMap was
- * deleted, and null for an event about another object.
+ * Extracts from a ConfigMap watch event which fleet controller authorizes speakers to announce single-active addresses,
+ * in the format of `formatPermitIssuer`. Returns '' if the ConfigMap was deleted, and null for an event about another
+ * object.
  */
 export function readPermitIssuer({ type, object }: ObjectEvent, namespace: string): string | null {
   const { kind, metadata } = object
@@ -40,7 +42,10 @@ export function readPermitIssuer({ type, object }: ObjectEvent, namespace: strin
   return type === 'applied' ? getNestedString(object['data'], 'issuer') : ''
 }
 
-/** Creates or updates the permit issuer ConfigMap. Throws a KubeError on failure. */
+/**
+ * Creates or updates the ConfigMap that names the fleet controller from which speakers request permission to announce a
+ * single-active address. Throws a KubeError on failure.
+ */
 export async function writePermitIssuer(
   { api, namespace }: NamespacedApi,
   issuer: string,

@@ -22,13 +22,14 @@ export class ProblemLogger {
     this.#locate = locate
   }
 
-  /** The cumulative number of errors that have appeared. */
+  /** The cumulative number of configuration errors that the daemon has seen appear. */
   get errors(): number {
     return this.#errors
   }
 
   /**
-   * Logs the problems that appeared or were resolved since the last call. `problems` must be the complete current list.
+   * Logs the configuration problems that appeared or were resolved since the last call. `problems` must be the complete
+   * current list.
    */
   report(problems: readonly Problem[]): void {
     const current = new Map(problems.map((problem) => [computeFingerprint(problem), problem]))
@@ -65,8 +66,8 @@ function buildLogFields(problem: Problem): LogFields {
 }
 
 /**
- * Returns the message of the first error, sorted by kind and name so that the order of the list does not matter.
- * Returns '' if there are no errors.
+ * Returns the message of the first configuration error, or '' if there is none. Errors are sorted by object kind and
+ * name, so that their order in the input does not matter.
  */
 export function formatFirstError(problems: readonly Problem[]): string {
   const errors = problems.filter(({ severity }) => severity === 'error')
@@ -77,7 +78,8 @@ export function formatFirstError(problems: readonly Problem[]): string {
 const MAX_SUMMARY_MESSAGES = 20
 
 /**
- * Formats the errors and the resulting stale-configuration warnings, one per line. Returns '' if there are no errors.
+ * Formats the configuration errors and the resulting warnings about stale configuration, one per line. Returns '' if
+ * there are no errors.
  */
 export function formatErrorSummary(problems: readonly Problem[]): string {
   const errors = problems.filter(({ severity, code }) => severity === 'error' || code === STALE_CONFIG_CODE)

@@ -32,7 +32,7 @@ export class RetryErrorLogger {
     logAtLevel?.(this.#message, { ...fields, error: message })
   }
 
-  /** Records that the operation succeeded, so that the next error is logged as a warning again. */
+  /** Records that the retried operation succeeded, so that its next error is logged as a warning again. */
   reset(): void {
     this.#lastReason = ''
   }

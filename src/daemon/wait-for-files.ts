@@ -8,12 +8,15 @@ import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 
 /**
- * Interval in milliseconds between attempts to read the files. The kubelet itself needs up to a minute to update a
- * mounted file.
+ * Interval in milliseconds between attempts to read the files that a daemon needs in order to start. The kubelet itself
+ * needs up to a minute to update a mounted file.
  */
 const RETRY_INTERVAL_MS = 2000
 const READINESS_CONDITION = 'files'
-/** Codes of the errors that changing a file can fix. Any other error terminates the daemon. */
+/**
+ * Codes of the startup errors that changing a file can fix, so that the daemon waits for that change. Any other error
+ * terminates the daemon.
+ */
 const FILE_ERROR_CODES: ReadonlySet<string> = new Set(['badKubeConfig', 'badExcludeFile', 'badMemberlistFile'])
 
 export type WaitForFilesOptions = Readonly<{
@@ -21,16 +24,19 @@ export type WaitForFilesOptions = Readonly<{
   log: Log
   /** The readiness state of the daemon. */
   readiness: Readonly<{ markNotReady(condition: string, reason: string): void; markReady(condition: string): void }>
-  /** Resolves when the daemon is stopped, which ends the wait. */
+  /** Resolves when the daemon is stopped, which ends its wait for the files that it needs in order to start. */
   stopped: Promise<void>
-  /** Called with each new error message, so that it can be reported outside the log. */
+  /**
+   * Called with each new error message about a file that the daemon needs in order to start, so that it can be reported
+   * outside the log.
+   */
   onNotReady?: ((reason: string) => void) | undefined
 }>
 
 /**
- * Calls `read` until it succeeds and returns its result. While a file is unusable, marks the daemon as not ready and
- * logs each new reason. Returns null if the daemon is stopped first. Rethrows errors that are not caused by file
- * contents.
+ * Calls `read` until it can read the files that the daemon needs, and returns its result. While a file is unusable,
+ * marks the daemon as not ready and logs each new reason. Returns null if the daemon is stopped first. Rethrows errors
+ * that are not caused by file contents.
  */
 export async function waitForUsableFiles<T>(read: () => Promise<T>, options: WaitForFilesOptions): Promise<T | null> {
   const { clock, log, readiness, stopped, onNotReady } = options

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Queues status and Event writes to the object sink. The latest status of each object wins, each Event is written once,
- * and failed writes are retried. Reconciliation never waits for a write. An Event is written after the status of its
- * object and never delays a status, because a Service needs its address but nothing depends on an Event.
+ * Queues the status and Event writes of a daemon. The latest status of each object wins, each Event is written once,
+ * and failed writes are retried. Reconciliation never waits for a write.
+ *
+ * An Event is written after the status of its object and never delays a status, because a Service needs its address but
+ * nothing depends on an Event.
  */
 import type { Clock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
@@ -21,8 +23,8 @@ const STATUS_WORKERS = 16
  */
 const EVENT_WORKERS = 4
 /**
- * Minimum interval in milliseconds between warnings about failed writes. While the API server is unavailable, every
- * write fails repeatedly.
+ * Minimum interval in milliseconds between warnings about failed writes to the API server. While it is unavailable,
+ * every write fails repeatedly.
  */
 const WARNING_INTERVAL_MS = 60_000
 /**
@@ -42,7 +44,7 @@ type PendingWrites = { status: StatusWrite | null; events: EventWrite[]; onOutco
 export class StatusWriteQueue {
   readonly #sink: ObjectSink
   readonly #pending = new Map<string, PendingWrites>()
-  /** Maps each address to the keys of the objects whose pending status releases it. */
+  /** Maps each load balancer address to the keys of the Services whose pending status write removes it. */
   readonly #releasing = new Map<string, Set<string>>()
   readonly #statusQueue: WorkQueue
   readonly #eventQueue: WorkQueue
@@ -72,9 +74,12 @@ export class StatusWriteQueue {
   }
 
   /**
-   * Queues a status write, replacing any pending status of the same object. `onOutcome` is called only if this write is
-   * sent. Namespaces are served round-robin, so the write that releases an acquired address is expedited. Otherwise two
-   * Services would show the address until the backlog of the previous holder's namespace is written.
+   * Queues a write of an object's status, replacing any pending status of the same object. `onOutcome` is called only
+   * if this write is sent.
+   *
+   * Namespaces are served round-robin. If this write gives a Service an address that another Service still shows, the
+   * write that removes the address there is expedited. Otherwise both Services would show it until the backlog of the
+   * other namespace is written.
    */
   enqueueStatus(write: StatusWrite, onOutcome: OnOutcome = () => {}, addresses?: AddressChange): void {
     const key = getRefKey(write.object)
@@ -117,7 +122,10 @@ export class StatusWriteQueue {
     await this.#eventQueue.idle()
   }
 
-  /** Drops all writes that have not been sent yet. In-flight writes still report their outcome. */
+  /**
+   * Drops all queued status writes that have not been sent to the API server yet. In-flight writes still report their
+   * outcome.
+   */
   dropPending(): void {
     for (const pending of this.#pending.values()) {
       pending.status = null
@@ -127,7 +135,7 @@ export class StatusWriteQueue {
     this.#releasing.clear()
   }
 
-  /** Drops all writes that have not been sent yet and ignores any further ones. */
+  /** Drops all queued status writes that have not been sent to the API server yet, and ignores any further ones. */
   close(): void {
     this.#closed = true
     this.dropPending()
@@ -182,7 +190,10 @@ export class StatusWriteQueue {
     released?.clear()
   }
 
-  /** Queues the remaining Events of an object, or removes its entry if everything has been written. */
+  /**
+   * Queues the Events that remain to be written for an object, or removes the object from the status write queue if
+   * everything has been written.
+   */
   #queueEvents(key: string, pending: PendingWrites): void {
     if (pending.status || this.#pending.get(key) !== pending) return
     if (pending.events.length > 0) this.#eventQueue.add(key)

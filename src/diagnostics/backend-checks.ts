@@ -48,7 +48,7 @@ export type ServiceBackends = Readonly<{
 const MAX_PORTS = 16
 const MAX_REASON_LENGTH = 200
 
-/** Extracts a PodSummary from an unstructured Pod object. */
+/** Extracts the fields that the checks of a Service's backends need from an unstructured Pod object. */
 export function parsePodSummary(pod: unknown): PodSummary {
   const findCondition = (type: string) =>
     getNestedList(pod, 'status', 'conditions').find((item) => getNestedString(item, 'type') === type)

@@ -65,9 +65,12 @@ export type ClusterSnapshot = InstallationState &
 /** One check of `metallb doctor`: an expected state, and the function that finds violations of it. */
 export type DoctorCheck = Readonly<{
   group: 'speakers' | 'cluster' | 'nodes' | 'bgp sessions' | 'configuration' | 'services'
-  /** Describes the expected, healthy state. */
+  /** Title of the `doctor` check, which describes the expected, healthy state. */
   title: string | ((snapshot: ClusterSnapshot) => string)
-  /** Returns the violations of the expected state. Throws an OperationalError if the check's input is unavailable. */
+  /**
+   * Runs this `doctor` check and returns the problems that it finds. Throws an OperationalError if the check's input is
+   * unavailable.
+   */
   find(snapshot: ClusterSnapshot): readonly Finding[]
 }>
 
@@ -210,7 +213,8 @@ function throwReadError(what: string): never {
 }
 
 /**
- * Creates a check that collects the findings with the given codes from the ConfigurationStates of all live speakers.
+ * Creates a `doctor` check that collects the findings with the given codes from the ConfigurationStates of all live
+ * speakers.
  */
 function createSpeakerCheck(
   group: DoctorCheck['group'],
@@ -248,7 +252,10 @@ function findOutdatedCrd({ states, overview }: ClusterSnapshot): readonly Findin
   return [{ code: 'crdOutdated', severity: 'warning', message, fix: '' }]
 }
 
-/** Wraps a check whose input an outdated CRD prunes, so that it is reported as unknown instead of passing. */
+/**
+ * Wraps a `doctor` check that reads status fields which an outdated ConfigurationState CRD would prune. With such a
+ * CRD, the check is reported as unknown instead of passing.
+ */
 function requireCurrentCrd(check: DoctorCheck): DoctorCheck {
   const find = (snapshot: ClusterSnapshot) => {
     const findings = check.find(snapshot)
@@ -259,8 +266,8 @@ function requireCurrentCrd(check: DoctorCheck): DoctorCheck {
 }
 
 /**
- * Returns the title of the announcement check. The title is qualified while Services are unconfirmed, because the
- * absence of findings does not prove that all are announced.
+ * Returns the title of the `doctor` check that all addresses are announced. The title is more cautious while some
+ * Services are unconfirmed, because the absence of findings does not prove that all are announced.
  */
 function formatAnnouncedTitle({ overview: { services } }: ClusterSnapshot): string {
   const unconfirmed = services.filter(({ state, check }) => state === 'Assigned' || check === 'pending').length
@@ -269,8 +276,8 @@ function formatAnnouncedTitle({ overview: { services } }: ClusterSnapshot): stri
 }
 
 /**
- * Returns a check title that falls back to `weakerTitle` while a speaker sends no L2 probes. Such a speaker finds
- * nothing, so the title must not claim success.
+ * Returns the title of a `doctor` check, which falls back to `weakerTitle` while a speaker sends no ARP/NDP probes.
+ * Such a speaker finds nothing, so the title must not claim success.
  */
 function qualifyIfUnprobed(title: string, weakerTitle: string): DoctorCheck['title'] {
   return ({ states, overview }) => {
@@ -317,8 +324,8 @@ function findSessionsDown({ overview, lintContext }: ClusterSnapshot): readonly 
 }
 
 /**
- * Returns address conflict findings from L2 probe results and Events. Events are skipped for Services that already have
- * a probe finding, because they repeat it.
+ * Returns findings about address conflicts, from the speakers' ARP/NDP probes and from Events. Events are skipped for
+ * Services that already have a finding from a probe, because they repeat it.
  */
 function findConflicts({ overview: { conflicts, services } }: ClusterSnapshot): readonly Finding[] {
   const code = 'addressConflict'

@@ -21,8 +21,8 @@ const DISABLED_CODE = 'forwardingDisabled' satisfies SpeakerFindingCode
 const AGENT_MISSING_CODE = 'forwardingAgentMissing' satisfies SpeakerFindingCode
 
 /**
- * Aggregates the connection forwarding status from the ConfigurationStates of running speakers. Returns null if no
- * speaker has forwarding configured.
+ * Aggregates the status of forwarding established connections between nodes from the ConfigurationStates of running
+ * speakers. Returns null if no speaker has forwarding configured.
  */
 export function summarizeConnectionForwarding(
   states: readonly unknown[],
@@ -57,8 +57,8 @@ export function summarizeConnectionForwarding(
 }
 
 /**
- * Returns a finding for each speaker that is not configured for connection forwarding while others are. Such a speaker
- * cannot report the missing agent itself.
+ * Returns a finding for each speaker that is not configured to forward established connections between nodes while
+ * other speakers are. Such a speaker cannot itself report that its forwarding agent is missing.
  */
 export function findSpeakersWithoutForwarding(summary: ConnectionForwardingSummary | undefined): readonly Finding[] {
   const message =
@@ -75,8 +75,8 @@ type ForwardingContext = Readonly<{
 }>
 
 /**
- * Explains how connection forwarding preserves a Service's established connections, and where it does not. Returns an
- * empty list if no advertisement selects the Service.
+ * Explains how forwarding packets between nodes preserves a Service's established connections when its traffic moves,
+ * and where it does not. Returns an empty list if no advertisement selects the Service.
  */
 export function explainConnectionForwarding(
   service: AnnouncedService,
@@ -137,8 +137,8 @@ function formatPorts(ports: readonly ServicePort[]): string {
 }
 
 /**
- * Describes where packets of unknown connections are forwarded. `routes` is the number of nodes that may announce the
- * Service over BGP, or null for Layer 2 only.
+ * Describes, for `metallb explain`, to which nodes a node forwards the packets of connections that it does not know.
+ * `routes` is the number of nodes that may announce the Service over BGP, or null for Layer 2 only.
  */
 function describeForwarding(routes: number | null): ExplainFact {
   if (routes !== null && routes > MAX_FORWARDING_NODES) {

@@ -14,7 +14,10 @@ export type Remediation = Readonly<{
   fix: string
 }>
 
-/** The values of `ConfigurationState.status.findings[].cause`. */
+/**
+ * The causes that a speaker can report for other speakers being unreachable, as values of
+ * `ConfigurationState.status.findings[].cause`.
+ */
 export const UNREACHABLE_CAUSES = ['NoResponse', 'KeyMismatch', 'UDPBlocked'] as const
 
 /** A problem that a diagnostic check detected, with its severity, affected objects and remediation. */
@@ -24,13 +27,13 @@ export type Finding = Diagnostic &
     severity: Problem['severity']
     /** The affected objects, each as kind and name: `Service shop/web`, `Node node-1`, `BGPPeer tor`. */
     concerns?: readonly string[]
-    /** Group of the check that produced the finding. It selects the section in the CLI output. */
+    /** Group of the `doctor` check that produced the finding. It selects the section in the CLI output. */
     group?: string
-    /** The IPAddressPools that do not match the node's networks. */
+    /** The IPAddressPools that this finding reports as not matching the node's networks. */
     pools?: readonly string[]
     /** The other speakers that the finding refers to, by node name, or by IP address if no Node has that address. */
     peerNodes?: readonly string[]
-    /** Why the speakers in `peerNodes` are unreachable. */
+    /** Why the other speakers that this finding names in `peerNodes` are unreachable. */
     cause?: (typeof UNREACHABLE_CAUSES)[number]
   }>
 
@@ -64,7 +67,10 @@ function formatNameList(names: readonly string[]): string {
   return names.slice(0, MAX_LISTED_NAMES).join(', ') + (remaining > 0 ? ` and ${remaining} more` : '')
 }
 
-/** Separates a message from its fix command. The command is appended so that Events, conditions and logs include it. */
+/**
+ * The text that separates a diagnostic message from its fix command. The command is appended so that Events, conditions
+ * and logs include it.
+ */
 const COMMAND_SEPARATOR = ': run '
 
 /** Formats a remediation as a single message that ends with the fix command, if there is one. */

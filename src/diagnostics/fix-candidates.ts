@@ -34,11 +34,11 @@ export type FixCandidate = ObjectEdit & Readonly<{ caution?: string }>
 export type FixCandidateInput = Readonly<{
   service: Service
   model: ConfigModel
-  /** The allocations of all other Services. */
+  /** The IP allocations of all Services other than the one for which a fix is sought. */
   table: AllocationTable
   /** The Service object as stored in the API server. */
   object: KubeObject
-  /** The configuration objects, followed by their namespace. */
+  /** The MetalLB configuration objects, followed by the namespace that contains them. */
   objects: readonly KubeObject[]
   namespace: string
 }>
@@ -53,7 +53,7 @@ const MAX_NODE_CANDIDATES = 3
 const ADVERTISEMENT_KINDS: ReadonlySet<string> = new Set(['L2Advertisement', 'BGPAdvertisement'])
 const EXAMPLE_RANGE = '192.168.1.240-192.168.1.250'
 
-/** Yields all candidate fixes for a Service, least invasive first. */
+/** Yields all changes that might fix a Service's problem, least invasive first. */
 export function* generateFixCandidates(input: FixCandidateInput): Generator<FixCandidate> {
   yield* generateServiceFixes(input)
   yield* generateNodeFixes(input)
@@ -137,8 +137,8 @@ function* generateNodeFixes({ objects, model }: FixCandidateInput): Generator<Fi
 }
 
 /**
- * Yields fixes that remove restrictions from existing advertisements, or create an advertisement for a pool that has
- * none.
+ * Yields suggested fixes for an unannounced Service that remove restrictions from existing advertisements, or create an
+ * advertisement for a pool that has none.
  */
 function* generateAdvertisementFixes({
   service,

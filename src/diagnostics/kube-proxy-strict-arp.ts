@@ -23,8 +23,8 @@ const STRICT_ARP_MESSAGE =
   'kube-proxy is in IPVS mode without strictARP, so every node answers ARP requests for the address of every Service'
 
 /**
- * Checks a KubeProxyConfiguration (YAML, or '' if there is none). Returns a remediation if it uses IPVS without
- * strictARP, and null otherwise.
+ * Checks a KubeProxyConfiguration (YAML, or '' if there is none). Returns a suggested fix if kube-proxy uses IPVS
+ * without strictARP, and null otherwise.
  */
 export function checkStrictArp(text: string): Remediation | null {
   if (readYamlScalar('mode', text) !== 'ipvs' || readYamlScalar('strictARP', text) === 'true') return null

@@ -9,50 +9,57 @@ import { getNestedField, getNestedList, getNestedString, type UnstructuredObject
 import type { Finding } from './finding.ts'
 import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from './speaker-finding-codes.ts'
 
-/** Codes of the ways in which the L2 probe of an address can fail, most severe first. */
+/** Codes of the ways in which the ARP/NDP probe of a Layer 2 address can fail, most severe first. */
 export const PROBE_FAILURE_CODES = [
   'duplicateResponder',
   'addressUnresponsive',
   'addressConflict',
 ] as const satisfies readonly SpeakerFindingCode[]
 
-/** A failed L2 probe of one address. The message omits the address so that many addresses can share it. */
+/** A failed ARP/NDP probe of one Layer 2 address. The message omits the address so that many addresses can share it. */
 export type L2ProbeFailure = Readonly<{ code: (typeof PROBE_FAILURE_CODES)[number]; message: string }>
 
 /**
- * Number of addresses per L2 probe result. `unverified` means that only the owner sent a probe, or the probing node
- * gets no replies from the owner's node.
+ * Number of Layer 2 addresses for each result of the ARP/NDP probe. `unverified` means that only the announcing node
+ * sent a probe, or that the probing node gets no replies from the announcing node.
  */
 export type L2ProbeCounts = Readonly<Record<'ok' | 'failed' | 'pending' | 'unverified', number>>
 
 export type L2ProbeReport = Readonly<{
   progress: L2ProbeCounts
-  /** Failed probes, keyed by IP address. */
+  /** The ARP/NDP probes of Service addresses that failed, keyed by IP address. */
   failures: ReadonlyMap<string, L2ProbeFailure>
-  /** Results of the probes that did not fail, keyed by IP address. */
+  /** Results of the ARP/NDP probes of Service addresses that did not fail, keyed by IP address. */
   checked: ReadonlyMap<string, L2ProbeResult>
   /** Message about hosts that reply for many addresses (proxy ARP), or '' if there are none. */
   proxyArpMessage: string
   /**
-   * Reason why some addresses were not probed; absent if all were. These addresses are included in the `unverified` count.
+   * Reason why the speaker sent no ARP/NDP probe for some addresses; absent if it probed all of them. The skipped
+   * addresses are included in the `unverified` count.
    */
   skipped?: string
 }>
 
 /**
- * L2 probe result for an address while `node` owns it. The result no longer applies once the address moves to another
- * node.
+ * Result of the ARP/NDP probe for a Layer 2 address while `node` announces it. The result no longer applies once the
+ * address moves to another node.
  */
 export type L2ProbeResult = Readonly<{ result: 'OK' | 'Unverified'; node: string }>
 
-/** Code of the condition that a speaker sets while it skips the L2 probes for some of its addresses. */
+/** Code of the condition that a speaker sets while it skips the ARP/NDP probes for some of its Layer 2 addresses. */
 export const PROBES_SKIPPED = 'probesSkipped'
-/** Size limits of `status.l2Probe.failures`, per failure code. */
+/**
+ * Size limits, per failure code, of the list of failed ARP/NDP probes that a speaker reports in
+ * `status.l2Probe.failures`.
+ */
 const MAX_FAILED_ADDRESSES = 500
 const MAX_FAILURE_GROUPS = 20
 const MAX_MESSAGE_LENGTH = 500
 
-/** Returns the `proxyArp` and `probesSkipped` findings of an L2 probe report. They are published as conditions. */
+/**
+ * Returns the `proxyArp` and `probesSkipped` findings from a speaker's ARP/NDP probe results. They are published as
+ * conditions.
+ */
 export function buildL2ProbeFindings({ proxyArpMessage, skipped = '' }: L2ProbeReport): readonly Finding[] {
   const all = [
     { code: 'proxyArp', severity: SPEAKER_FINDING_SEVERITIES.proxyArp, message: proxyArpMessage },
@@ -61,7 +68,10 @@ export function buildL2ProbeFindings({ proxyArpMessage, skipped = '' }: L2ProbeR
   return all.flatMap((item) => (item.message === '' ? [] : [{ ...item, fix: '' }]))
 }
 
-/** Builds `status.l2Probe`. Returns null if the speaker has no address to probe. */
+/**
+ * Builds `status.l2Probe`, in which a speaker reports the results of its ARP/NDP probes. Returns null if the speaker
+ * has no address to probe.
+ */
 export function buildL2ProbeStatus({ progress, failures, checked }: L2ProbeReport): UnstructuredObject | null {
   if (Object.values(progress).every((count) => count === 0)) return null
   const failureGroups = PROBE_FAILURE_CODES.flatMap((code) => {
@@ -83,8 +93,8 @@ export function buildL2ProbeStatus({ progress, failures, checked }: L2ProbeRepor
 }
 
 /**
- * Parses the L2 probe report in a ConfigurationState, which may come from a compromised node. Invalid entries are
- * skipped.
+ * Parses the ARP/NDP probe results in a speaker's ConfigurationState, which may come from a compromised node. Invalid
+ * entries are skipped.
  */
 export function parseL2ProbeReport(state: unknown): L2ProbeReport {
   const probe = getNestedField(state, 'status', 'l2Probe')
@@ -113,8 +123,8 @@ export function parseL2ProbeReport(state: unknown): L2ProbeReport {
 }
 
 /**
- * Returns the failure message, keyed by IP address, for each address in `status.l2Probe.failures` whose owner does not
- * reply.
+ * Returns, keyed by IP address, the failure message for each address in `status.l2Probe.failures` whose announcing node
+ * does not reply to ARP/NDP probes.
  */
 export function parseUnresponsiveAddresses(failures: readonly unknown[]): ReadonlyMap<string, string> {
   return new Map(

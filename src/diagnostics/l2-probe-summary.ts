@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Merges the speakers' L2 probe results into the controller's view of Services. */
+/** Merges the results of the speakers' ARP/NDP probes into the controller's view of Services. */
 import { getNestedString } from '../lib/unstructured.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import { type L2ProbeFailure, type L2ProbeReport, PROBE_FAILURE_CODES, parseL2ProbeReport } from './l2-probe-report.ts'
@@ -7,10 +7,10 @@ import type { L2ProbeSummary, ServiceStatusRow } from './status-response.ts'
 
 const RESULTS_BY_SEVERITY = ['pending', 'unverified'] as const
 
-/** L2 probe reports, keyed by the name of the reporting node. */
+/** The speakers' reports of their ARP/NDP probe results, keyed by the name of the reporting node. */
 export type L2ProbeReportsByNode = ReadonlyMap<string, L2ProbeReport>
 
-/** Parses the L2 probe report of each speaker's ConfigurationState, keyed by node name. */
+/** Parses the ARP/NDP probe results in each speaker's ConfigurationState, keyed by node name. */
 export function parseL2ProbeReports(states: readonly unknown[]): L2ProbeReportsByNode {
   return new Map(
     states.flatMap((state) => {
@@ -21,7 +21,8 @@ export function parseL2ProbeReports(states: readonly unknown[]): L2ProbeReportsB
 }
 
 /**
- * Returns the L2 probe reports of the speakers that are still running. A dead speaker cannot retract its stale report.
+ * Returns the ARP/NDP probe reports of the speakers that are still running. A dead speaker cannot retract its stale
+ * report.
  */
 export function filterLiveProbeReports(
   reports: L2ProbeReportsByNode | null,
@@ -32,9 +33,9 @@ export function filterLiveProbeReports(
 }
 
 /**
- * Returns a function that merges L2 probe results into a Service's status row. A failed probe of one of its addresses
- * marks the Service as unhealthy, unless it already has another problem. A Layer 2 Service without a failure gets the
- * probe result in `check`.
+ * Returns a function that merges the results of ARP/NDP probes into a Service's status row. A failed probe of one of
+ * its addresses marks the Service as unhealthy, unless it already has another problem. A Layer 2 Service without a
+ * failure gets the probe result in `check`.
  */
 export function createProbeResultMerger(reports: L2ProbeReportsByNode): (row: ServiceStatusRow) => ServiceStatusRow {
   const failures = new Map<string, L2ProbeFailure>()
@@ -73,8 +74,8 @@ function getSeverityRank(failure: L2ProbeFailure | undefined): number {
 }
 
 /**
- * Counts the Layer 2 addresses per probe result, from rows that `createProbeResultMerger` has processed. Returns null
- * if no address is announced on Layer 2.
+ * Counts the Layer 2 addresses by the result of their ARP/NDP probe, from Service status rows into which the probe
+ * results have been merged. Returns null if no address is announced on Layer 2.
  */
 export function summarizeL2Probes(
   reports: L2ProbeReportsByNode,

@@ -11,17 +11,21 @@ import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/no
 import { SKIP_REASONS } from '../plan/skip-reason.ts'
 
 /**
- * The reasons that a speaker may report. Only the leading controller may report `speakersForbidden`, because its fix
- * command makes a namespace privileged.
+ * The reasons that a speaker may report for not announcing a Service. Only the leading controller may report
+ * `speakersForbidden`, because the command suggested as its fix makes a namespace privileged.
  */
 const SPEAKER_REASONS = [...SKIP_REASONS, 'noSpeakerOnEligibleNodes'] as const
-/** The node name becomes an argument of a suggested command, so it must not be a flag or contain shell syntax. */
+/**
+ * Pattern for node names in a speaker's report. The name becomes an argument of a suggested command, so it must not be
+ * a flag or contain shell syntax.
+ */
 const NODE_NAME = /^\w[\w.-]{0,252}$/
 
 type ServiceIdentity = Pick<AnnouncedService, 'key' | 'ingress'>
 
 /**
- * An entry of `status.notAnnounced` without its list of Services. `node` is the first node that the reason applies to.
+ * The reason why Services are not announced, as in an entry of a speaker's `status.notAnnounced` but without the list
+ * of Services. `node` is the first node that the reason applies to.
  */
 export type NotAnnouncedEntry = Readonly<{ reason: NotAnnouncedStatus['reason']; message: string; node?: string }>
 
@@ -43,8 +47,8 @@ export function buildNotAnnounced(entries: ReadonlyMap<string, NotAnnouncedEntry
 }
 
 /**
- * Parses an untrusted `status.notAnnounced` into entries keyed by Service. Skips reasons that speakers are not allowed
- * to report.
+ * Parses a speaker's untrusted `status.notAnnounced` into the reason why each Service is not announced. Skips reasons
+ * that speakers are not allowed to report.
  */
 export function parseNotAnnounced(groups: readonly unknown[]): ReadonlyMap<string, NotAnnouncedEntry> {
   return parseNameGroups(groups, 'services', (group) => {

@@ -14,7 +14,7 @@ export type DoctorCheckResult = Readonly<{ group: string; title: string; unknown
 export type DoctorResponse = Readonly<{
   findings: readonly Finding[]
   checks: readonly DoctorCheckResult[]
-  /** Informational notes about settings that block clients but may be intentional. */
+  /** Informational notes from `doctor` about settings that block clients but may be intentional. */
   remarks?: readonly string[]
 }>
 
@@ -29,7 +29,10 @@ const ROOT_CAUSE_CODES: ReadonlyMap<string, string> = new Map([
   ['noMatchingAdvertisement', 'unadvertisedPool'],
   ['announceFailed', 'interfaceMissing'],
 ])
-/** Matches a name or an address in a message, including an optional "the address" or "Service" prefix. */
+/**
+ * Matches an object name or an IP address in the message of a `doctor` finding, including an optional "the address" or
+ * "Service" prefix.
+ */
 const NAME_PATTERN = /(?:the address |Service )?([\w.:/-]*\w)/g
 
 /**
@@ -85,14 +88,14 @@ function runCheck({ group, title: titleSource, find }: DoctorCheck, snapshot: Cl
 }
 
 /**
- * Maximum number of root causes that are compared with one Service. This bounds the cost when there are thousands of
- * both.
+ * Maximum number of root-cause findings that `doctor` compares with the problem of one Service. This bounds the cost
+ * when there are thousands of both.
  */
 const MAX_CAUSES = 50
 
 /**
- * Replaces a Service's finding by the root causes that its message mentions, each attributed to that Service. Returns
- * the finding itself if it mentions none.
+ * Replaces a diagnostic finding about a Service with one finding for each root cause that its message mentions,
+ * attributed to that Service. Returns the original finding if it mentions no root cause.
  */
 function attributeToRootCauses(finding: Finding, causes: ReadonlyMap<string, readonly Finding[]>): readonly Finding[] {
   const possible = causes.get(ROOT_CAUSE_CODES.get(finding.code) ?? '')

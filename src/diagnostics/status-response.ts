@@ -13,15 +13,18 @@ import type { Finding, Remediation } from './finding.ts'
 
 export type StatusResponse = ClusterOverview &
   Readonly<{
-    /** All problems, deduplicated by root cause. `doctor` and `explain` show the same findings. */
+    /**
+     * All problems found in the cluster, deduplicated by root cause. The `doctor` and `explain` commands show the same
+     * findings.
+     */
     findings: readonly Finding[]
-    /** Reasons why some checks could not run. */
+    /** Reasons why some diagnostic checks of the cluster could not run. */
     unchecked: readonly string[]
   }>
 
 /** The state of the cluster's nodes, pools, Services and BGP sessions, before diagnostic checks are run on it. */
 export type ClusterOverview = Readonly<{
-  /** Time at which the response was generated. */
+  /** Time at which the cluster status response was generated. */
   at: string
   /** Version of the controller that served the request. */
   version: string
@@ -39,51 +42,64 @@ export type ClusterOverview = Readonly<{
   configured: boolean
   /** Configuration sections for which the last valid version stays in use because of an error. */
   staleConfig: readonly StaleConfigSection[]
-  /** Configuration warnings, and errors that do not make a section stale. */
+  /**
+   * Configuration warnings, and those configuration errors that do not cause a section to fall back to its last valid
+   * version.
+   */
   warnings: readonly Problem[]
   nodes: readonly NodeStatusRow[]
   pools: readonly PoolStatusRow[]
-  /** Reserved addresses followed by retained addresses; absent if there are none. */
+  /**
+   * Status rows for the reserved addresses, followed by those for addresses retained for deleted Services. Absent if
+   * there are none.
+   */
   reservations?: readonly ReservationStatusRow[]
   /** All Services of type LoadBalancer that this load balancer handles. */
   services: readonly ServiceStatusRow[]
   /** BGP sessions, as the speakers report them. */
   sessions: readonly BgpSessionStatusRow[] | null
-  /** Addresses that a host outside the cluster has also claimed in the last few minutes. */
+  /** Service addresses that a host outside the cluster has also claimed via ARP or NDP in the last few minutes. */
   conflicts: readonly AddressConflictRow[] | null
   /** Results of the speakers' ARP/NDP probes; absent if no address is announced on Layer 2. */
   l2Probe?: L2ProbeSummary
-  /** Connection forwarding status; absent if the feature is disabled. */
+  /** Status of the feature that forwards established connections between nodes. Absent if the feature is disabled. */
   connectionForwarding?: ConnectionForwardingSummary
   /** Services that span several clusters; empty if no Service in this cluster does. */
   globalServices: readonly GlobalServiceStatusRow[] | null
 }>
 
 /**
- * Number of addresses per L2 probe result. The counts may be up to five minutes old, but failures are reported
- * immediately.
+ * Number of Layer 2 addresses for each result of the speakers' ARP/NDP probes. The counts may be up to five minutes
+ * old, but failures are reported immediately.
  */
 export type L2ProbeSummary = Readonly<{
-  /** Addresses for which another node received a reply from the owner and from no other host. */
+  /**
+   * Number of Layer 2 addresses for which another node's ARP/NDP probe got a reply from the announcing node and from no
+   * other host.
+   */
   ok: number
   failed: number
   pending: number
   /**
-   * Addresses whose owner's node no other speaker receives replies from, so the probe only checked for external hosts.
+   * Number of Layer 2 addresses that could not be verified, because no other speaker receives ARP/NDP replies from the
+   * announcing node. For these, the probe only checked for external hosts.
    */
   unverified: number
   /** Messages about hosts that reply for many addresses (proxy ARP). */
   warnings: readonly string[]
 }>
 
-/** Human-readable labels of the L2 probe results. */
+/** Human-readable labels for the results of the ARP/NDP probes that verify Layer 2 addresses. */
 export const PROBE_RESULT_LABELS = {
   ok: 'seen from outside',
   pending: 'not checked yet',
   unverified: 'not checked from outside',
 } as const
 
-/** Formats the L2 probe counts, such as `3 seen from outside, 1 not checked yet`. */
+/**
+ * Formats the result counts of the ARP/NDP probes of Layer 2 addresses, such as `3 seen from outside, 1 not checked
+ * yet`.
+ */
 export function formatL2ProbeSummary({ ok, failed, pending, unverified }: L2ProbeSummary): string {
   const parts = {
     [PROBE_RESULT_LABELS.ok]: ok,
@@ -98,19 +114,25 @@ export function formatL2ProbeSummary({ ok, failed, pending, unverified }: L2Prob
 
 export type ConnectionForwardingSummary = Readonly<{
   /**
-   * Number of connections forwarded to another node since the nodes installed their rules. It may be up to ten seconds
-   * old.
+   * Number of established connections that were forwarded to another node since the nodes installed their forwarding
+   * rules. The count may be up to ten seconds old.
    */
   forwarded: number
-  /** Number of nodes with connection forwarding enabled. */
+  /** Number of nodes that forward the packets of established connections to the node that has their state. */
   enabledNodes: number
-  /** Nodes that run a speaker but do not forward connections. */
+  /** Nodes that run a speaker but do not forward the packets of established connections to other nodes. */
   disabledNodes: readonly string[]
-  /** The subset of `disabledNodes` whose speaker is not configured for connection forwarding. */
+  /**
+   * The nodes that do not forward established connections to other nodes because their speaker is not configured for
+   * it. A subset of `disabledNodes`.
+   */
   unconfiguredNodes: readonly string[]
 }>
 
-/** Formats the connection forwarding summary, such as `kept on 3 of 3 nodes, 12 found on another node`. */
+/**
+ * Formats the status line about forwarding established connections between nodes, such as `kept on 3 of 3 nodes, 12
+ * found on another node`.
+ */
 export function formatForwardingSummary({
   forwarded,
   enabledNodes,
@@ -121,11 +143,13 @@ export function formatForwardingSummary({
 
 export type StaleConfigSection = Readonly<{
   part: ConfigPart
-  /** The nodes on which the section is stale, or null for all nodes. */
+  /** The nodes on which this section of the configuration still uses its last valid version, or null for all nodes. */
   nodes: readonly string[] | null
-  /** Human-readable summary of which section is stale because of an error. */
+  /**
+   * Human-readable summary of which section of the configuration still uses its last valid version because of an error.
+   */
   message: string
-  /** The errors that prevent the section from being applied. */
+  /** The errors that prevent this section of the configuration from being applied. */
   errors: readonly Problem[]
 }>
 
@@ -162,12 +186,14 @@ export type PoolStatusRow = Readonly<{
   addresses: readonly string[]
   /** Whether Services that request no pool can get addresses from this pool. */
   autoAssign: boolean
-  /** IPv4 addresses that end with .0 and .255 are never assigned. */
+  /** Whether the pool never assigns IPv4 addresses that end with .0 or .255. */
   avoidBuggyIps: boolean
-  /** IPv4 utilization, or null if the pool has no addresses of this family. */
+  /** Utilization of the pool's IPv4 addresses, or null if it has none. */
   ipv4: PoolUtilization | null
   ipv6: PoolUtilization | null
-  /** The next addresses to be allocated, up to three per family. Only the leader knows them. */
+  /**
+   * The next addresses that the pool will allocate, up to three per IP family. Only the leading controller knows them.
+   */
   next?: readonly string[]
 }>
 
@@ -176,14 +202,14 @@ export type ReservationStatusRow = Readonly<{
   /** Name of the AddressReservation. */
   name: string
   addresses: readonly string[]
-  /** Describes which Service the addresses are held for, and until when. */
+  /** Human-readable description of which Service the reserved or retained addresses are held for, and until when. */
   description: string
-  /** Why the reservation cannot be used, or '' if it is valid. */
+  /** Why the AddressReservation cannot be used, or '' if it is valid. */
   error: string
 }>
 
 export type PoolUtilization = Readonly<{
-  /** Number of addresses in use. A shared address is counted once. */
+  /** Number of the pool's addresses that are in use. A shared address is counted once. */
   used: number
   /** Number of addresses in the pool, or null if there are more than can ever be used. */
   total: number | null
@@ -232,17 +258,25 @@ export type ServiceStatusRow = Readonly<{
   pool: string | null
   /** Error code (see docs/errors.md), or null if the Service is healthy. */
   code: string | null
-  /** The message for `code`, as in the Service's conditions, or '' if the Service is healthy. */
+  /** The message for the Service's error code, as in its conditions, or '' if the Service is healthy. */
   message: string
-  /** `message` without the remediation hint. Present if a speaker reported the problem. */
+  /** The Service's problem message without the suggested fix. Present if a speaker reported the problem. */
   cause?: string
-  /** `message` split into text and fix command; absent if it contains no command. */
+  /**
+   * The Service's problem message, split into explanatory text and a fix command. Absent if the message contains no
+   * command.
+   */
   remediation?: Remediation
-  /** Time at which the Service entered this state, if its conditions record it. */
+  /** Time at which the Service entered its current state, if its conditions record it. */
   since: string | null
-  /** Informational notes about settings that block clients but may be intentional; absent if there are none. */
+  /**
+   * Informational notes about settings of the Service that block clients but may be intentional; absent if there are
+   * none.
+   */
   remarks?: readonly string[]
-  /** L2 probe result of a Layer 2 Service (see L2ProbeSummary); absent if the probe failed. */
+  /**
+   * Result of the ARP/NDP probe that verifies who answers for a Layer 2 Service's address. Absent if the probe failed.
+   */
   check?: 'ok' | 'pending' | 'unverified'
   /** The speakers that announce the Service; empty if none does. */
   announcers: readonly ServiceAnnouncer[] | null
@@ -276,13 +310,16 @@ export function isUnhealthy({ state }: Pick<ServiceStatusRow, 'state'>): boolean
 export type GlobalServiceStatusRow = Readonly<{
   /** The GlobalService's `namespace/name`. */
   service: string
-  /** The address that the clusters share, or '' if each cluster has a separate one. */
+  /** The address that the member clusters of the GlobalService share, or '' if each cluster has a separate one. */
   address: string
   /**
    * Comma-separated names of the clusters that receive traffic, or '' if none does or no fleet controller reports it.
    */
   traffic: string
-  /** Explains why these clusters receive the traffic, or '' if no fleet controller reports it. */
+  /**
+   * Explains why the serving clusters receive the traffic of the GlobalService, or '' if no fleet controller reports
+   * it.
+   */
   message: string
 }>
 
@@ -302,8 +339,8 @@ export type BgpSessionStatusRow = Readonly<{
   /** BFD state: `up`, `down`, or `N/A` without BFD. */
   bfd: string
   /**
-   * Why the session is down, as far as the speaker knows. For an established session, it describes anything omitted or
-   * missing, or is ''.
+   * Why the BGP session is down, as far as the speaker knows. For an established session, it describes anything omitted
+   * or missing, or is ''.
    */
   message: string
 }>
@@ -311,9 +348,12 @@ export type BgpSessionStatusRow = Readonly<{
 export type AddressConflictRow = Readonly<{
   /** `namespace/name` of the Service that owns the address. */
   service: string
-  /** The address that another host claims. */
+  /** The Service address that another host also claims via ARP or NDP. */
   address: string
-  /** Describes which host claims which address, and the node and interface that observed it. */
+  /**
+   * Human-readable description of an address conflict: which host claims which address, and the node and interface that
+   * observed it.
+   */
   message: string
   since: string | null
   lastSeen: string | null
@@ -323,7 +363,10 @@ export type AddressConflictRow = Readonly<{
 export type AddressMovesResponse = Readonly<{
   at: string
   version: string
-  /** The moves within the API server's Event retention period, which is one hour by default. */
+  /**
+   * The moves of Service addresses between nodes within the API server's Event retention period, which is one hour by
+   * default.
+   */
   moves: readonly AddressMoveRow[] | null
 }>
 

@@ -6,9 +6,9 @@ import type { Flag } from './flag-types.ts'
 import { type FlagSet, type ParsedArguments, parseFlags } from './parse.ts'
 
 export type CliCommand = Readonly<{
-  /** A one-line description for `--help`. */
+  /** A one-line description of the command for `--help`. */
   description: string
-  /** The usage of the positional arguments, such as `KIND NAME`. */
+  /** Usage text for the command's positional arguments, such as `KIND NAME`. */
   argsUsage: string
   /** Runs the command. `name` is the command name as the user typed it, and `args` are the arguments after it. */
   start(name: string, args: readonly string[]): Promise<void>
@@ -16,7 +16,7 @@ export type CliCommand = Readonly<{
 
 type CommandSpec<F extends FlagSet> = Readonly<{
   description: string
-  /** The usage of the positional arguments; see `parseFlags`. Absent for a daemon. */
+  /** Usage text for the command's positional arguments; see `parseFlags`. Absent for a daemon. */
   argsUsage?: string
   flags: F
   /** Text that is appended to `--help`, such as examples. */

@@ -20,7 +20,7 @@ type Environment = Readonly<Record<string, string | undefined>>
 
 export type ParsedArguments<F extends FlagSet> = Readonly<{
   values: FlagValues<F>
-  /** The positional arguments, in order. */
+  /** The positional command-line arguments, in order. */
   positionals: readonly string[]
   warnings: readonly string[]
 }>
@@ -37,8 +37,8 @@ export function parseFlags<F extends FlagSet>(
   argsUsage?: string | null,
 ): ParsedArguments<F>
 /**
- * Implements the overload above without value types. Each value has the type of its flag's `parse` and `defaultValue`,
- * which is known only at the call site.
+ * Parses command-line flags. This is the untyped implementation signature: each value has the type of its flag's
+ * `parse` and `defaultValue`, which is known only at the call site.
  */
 export function parseFlags(
   flags: FlagSet,

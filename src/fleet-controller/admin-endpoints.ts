@@ -27,10 +27,10 @@ export type FleetAdminSources = Readonly<{
   self: string
   startedMs: number
   isLeader(): boolean
-  /** Returns the identity of the leading replica. */
+  /** Returns the identity of the leading fleet controller replica. */
   leader(): string
   witness: WitnessProbe | null
-  /** Address of the witness, or '' if there is none. */
+  /** Address of the witness, a host outside all clusters that is probed to detect isolation, or '' if there is none. */
   witnessAddress: string
   local: LocalClusterCache
   remotes: RemoteClusterManager
@@ -92,8 +92,8 @@ function buildFleetStatusResponse({
 }
 
 /**
- * Returns the time of the stored status if its heartbeat is overdue. The fleet controller keeps working without its API
- * server, but the status that `kubectl get` shows is then not refreshed.
+ * Returns when a GlobalService's stored status was last written, if its periodic refresh is overdue. The fleet
+ * controller keeps working without its API server, but the status that `kubectl get` shows is then not refreshed.
  */
 function findStaleStatus(
   { globalServices }: LocalClusterCache,

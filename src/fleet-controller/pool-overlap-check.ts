@@ -16,7 +16,7 @@ export type PoolOverlapCheckerOptions = Readonly<{
   self: string
   namespace: string
   writer: Readonly<{ enqueueStatus(write: StatusWrite): void }>
-  /** Returns whether this replica is the leader and may write. */
+  /** Returns whether this fleet controller replica is the leader and may write the status about pool overlaps. */
   isLeader(): boolean
   clock: Clock
   log: Log
@@ -31,11 +31,14 @@ export class PoolOverlapChecker {
   readonly #options: PoolOverlapCheckerOptions
   readonly #log: ProblemLogger
   #problems: readonly Problem[] = []
-  /** The fields that determine overlaps, from the pools that were compared last. */
+  /** The overlap-relevant fields of the IPAddressPools that were last compared across clusters. */
   #compared: readonly unknown[] = []
   /** Status of the ConfigurationState in the API server, or null if it does not exist. */
   #storedStatus: UnstructuredObject | null = null
-  /** The stored status, or the status queued for writing since then. */
+  /**
+   * The latest status about pool overlaps between clusters: the one stored in the API server, or the one queued for
+   * writing since then.
+   */
   #latestStatus: UnstructuredObject | null = null
 
   constructor(options: PoolOverlapCheckerOptions) {
@@ -53,7 +56,10 @@ export class PoolOverlapChecker {
     this.#storedStatus = this.#latestStatus = status
   }
 
-  /** Discards the queued status, which may never have been sent. Call it when this replica becomes the leader. */
+  /**
+   * Discards the queued status about pool overlaps between clusters, which may never have been written. Call it when
+   * this replica becomes the leader.
+   */
   onStartedLeading(): void {
     this.#latestStatus = this.#storedStatus
   }
@@ -95,8 +101,8 @@ function extractComparedFields({ metadata: { name, annotations }, spec }: KubeOb
 }
 
 /**
- * Returns all overlaps that involve the last cluster in the list. An overlap is attributed to the later of its
- * clusters, so none is missed.
+ * Returns all IPAddressPool overlaps that involve the last cluster in the list. An overlap is attributed to the later
+ * of its two clusters, so none is missed.
  */
 function findLastClusterOverlaps(clusters: readonly ClusterPools[]): readonly Problem[] {
   return findCrossClusterPoolProblems(clusters).flatMap(({ cluster, problem }) => {

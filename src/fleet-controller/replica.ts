@@ -48,7 +48,10 @@ import { FLEET_LEASE_NAME } from './remote/remote-cluster.ts'
 import { CLUSTER_SECRET_LABEL, RemoteClusterManager } from './remote/remote-cluster-manager.ts'
 import { GlobalServiceStatusWriter } from './status-writer.ts'
 
-/** Time allowed at shutdown for flushing pending writes. The next leader recomputes whatever remains. */
+/**
+ * Time that the fleet controller allows at shutdown for flushing pending API writes. The next leader recomputes
+ * whatever remains.
+ */
 const FLUSH_TIMEOUT_MS = 300
 
 type ReplicaDeps = DaemonKubeClient & Pick<DaemonContext, 'log' | 'metrics' | 'flightRecorder' | 'clock'>
@@ -147,8 +150,8 @@ type ComponentDeps = Omit<ReplicaDeps, 'metrics' | 'flightRecorder'> &
   Readonly<{ writer: StatusWriteQueue; isLeader(): boolean; wasLastLeader(): boolean }>
 
 /**
- * Creates the components that watch, probe and evaluate. They notify the reconciler of changes, and it updates the
- * other components.
+ * Creates the fleet controller's components that watch, probe and evaluate. They notify the reconciler of changes, and
+ * it updates the remaining components.
  */
 function createComponents(flags: FleetFlags, baseDeps: ComponentDeps) {
   const { clock, log } = baseDeps

@@ -7,8 +7,8 @@ import type { Clock, Timer } from '../lib/clock.ts'
 
 const PERIOD_MS = 30_000
 /**
- * Minimum time between heartbeats across all GlobalServices. With more than 30 of them, the period grows instead of the
- * load.
+ * Minimum time between two heartbeat writes of GlobalService statuses, across all GlobalServices. With more than 30
+ * GlobalServices, the heartbeat period grows instead of the API load.
  */
 const MIN_GAP_MS = 1000
 
@@ -24,20 +24,26 @@ export function computeStatusStaleAfterMs(globalServices: number): number {
 export class StatusHeartbeat {
   readonly #clock: Clock
   readonly #onDue: (key: string) => void
-  /** Monotonic time at which each status was last written or became due, keyed by `namespace/name`, oldest first. */
+  /**
+   * Monotonic time at which each GlobalService status was last written or became due for a heartbeat, keyed by
+   * `namespace/name`, oldest first.
+   */
   readonly #writtenMs = new Map<string, number>()
   readonly #due = new Set<string>()
   #timer: Timer | null = null
 
-  /** `onDue` requests a reconcile of the GlobalService `namespace/name`. */
+  /**
+   * Creates the scheduler of heartbeat writes for GlobalService statuses. `onDue` requests a reconcile of the
+   * GlobalService `namespace/name`.
+   */
   constructor(clock: Clock, onDue: (key: string) => void) {
     this.#clock = clock
     this.#onDue = onDue
   }
 
   /**
-   * Returns whether a status must be written for its heartbeat although it has not changed. The first call for a key
-   * starts its schedule.
+   * Returns whether an unchanged GlobalService status must be written to refresh its `lastHeartbeatTime`. The first
+   * call for a GlobalService starts its schedule.
    */
   isDue(key: string): boolean {
     if (!this.#writtenMs.has(key)) this.#schedule(key)

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Clock } from '../lib/clock.ts'
 
-/** Maximum pause after a run. It is capped because a run also appears long if the process was suspended during it. */
+/**
+ * Maximum pause between two runs of a throttled task. The pause grows with the duration of the run, and is capped
+ * because a run also appears long if the process was suspended during it.
+ */
 const MAX_PAUSE_MS = 1000
 
 /**
- * Runs synchronous work on request for at most half of the time: after each run it pauses for as long as the run took.
- * A remote cluster can trigger a full reconcile with each change, and Lease renewals and permits need the event loop in
- * between.
+ * Runs synchronous work on request, but for at most half of the time: after each run it pauses for as long as the run
+ * took. A remote cluster can trigger a full reconcile with each change, and the event loop must stay available for
+ * Lease renewals and for responses to speakers.
  */
 export class ThrottledTask {
   readonly #clock: Clock
@@ -21,8 +24,8 @@ export class ThrottledTask {
   }
 
   /**
-   * Requests a run of the task. Requests made before it begins are coalesced, and a request during a run causes another
-   * run.
+   * Requests a run of the throttled task. Requests made before the run begins are coalesced, and a request during a run
+   * causes another run.
    */
   schedule(): void {
     if (this.#isScheduled) return

@@ -11,31 +11,40 @@ import { parseProbeAddressIp } from './member-status.ts'
 import { type ProtectedNetwork, rangeContainsIp } from './protected-networks.ts'
 
 export type RemoteAddresses = Readonly<{
-  /** Addresses at which the cluster is probed, as `ip:port` with IPv6 in brackets. */
+  /** Addresses at which the remote cluster is health-checked, as `ip:port` with IPv6 in brackets. */
   probeAddresses: readonly string[]
   /** Load balancer addresses of the cluster's Service. */
   addresses: readonly Ip[]
 }>
 
-/** A network that the administrator has configured for the cluster with this name. */
+/** A network in which the administrator allows the named member cluster to have addresses. */
 type ClusterNetwork = Readonly<{ name: string; value: Cidr }>
 
 export type AddressAllowlist = Readonly<{
   /**
-   * Networks that may contain Service addresses. A cluster without an entry may use any address outside the protected
-   * networks.
+   * Networks in which each remote cluster may have Service addresses. A cluster without an entry may use any address
+   * outside the local cluster's networks and the forbidden ones.
    */
   services: readonly ClusterNetwork[]
-  /** Networks of the clusters' nodes. Health checks may also be sent there. */
+  /**
+   * Networks of the member clusters' nodes. Health checks of a remote cluster may be sent to these networks as well as
+   * to its Service networks.
+   */
   nodes: readonly ClusterNetwork[]
-  /** Returns the local and forbidden networks that contain an address. */
+  /**
+   * Returns the networks that contain an address and that remote clusters must not point to: those of the local cluster
+   * and the forbidden ones.
+   */
   findProtectedNetworks(ip: Ip): readonly ProtectedNetwork[]
 }>
 
 type AllowlistInput = RemoteAddresses &
   Readonly<{
     cluster: string
-    /** Addresses that the cluster may share with the local Service. They never come from a remote spec. */
+    /**
+     * Addresses that a remote cluster may share with the local Service. They are never taken from a remote
+     * GlobalService spec.
+     */
     shared: readonly Ip[]
   }>
 

@@ -19,15 +19,24 @@ const REQUEST_BYTES = PERMIT_NONCE_BYTES + 128
 const SIGNATURE_OFFSET = PERMIT_NONCE_BYTES + 4
 const RESPONSE_BYTES = SIGNATURE_OFFSET + 64
 
-/** Address and public key of the fleet controller replica that issues announce permits. */
+/**
+ * Address and public key of the fleet controller replica that grants speakers permission to announce single-active
+ * addresses.
+ */
 export type PermitIssuer = Readonly<{ ip: Ip; key: KeyObject }>
 
-/** Formats the address and public key of a permit issuer, such as `10.244.1.7 mL9…`. */
+/**
+ * Formats the address and public key of the fleet controller that grants speakers permission to announce, such as
+ * `10.244.1.7 mL9…`.
+ */
 export function formatPermitIssuer({ ip, key }: PermitIssuer): string {
   return `${formatIp(ip)} ${key.export({ format: 'jwk' }).x}`
 }
 
-/** Parses the address and Ed25519 public key of a permit issuer. Returns null if the text is malformed. */
+/**
+ * Parses the address and Ed25519 public key of the fleet controller that grants speakers permission to announce
+ * single-active addresses. Returns null if the text is malformed.
+ */
 export function parsePermitIssuer(text: string): PermitIssuer | null {
   const [, address = '', x] = /^(\S{2,45}) ([\w-]{43})$/.exec(text) ?? []
   const ip = parseIp(address)
@@ -35,21 +44,24 @@ export function parsePermitIssuer(text: string): PermitIssuer | null {
 }
 
 /**
- * Encodes a speaker's request for a permit to announce the Service `namespace/name`. `nonce` must be PERMIT_NONCE_BYTES
- * of cryptographically secure random data.
+ * Encodes a speaker's request to the fleet controller for permission to announce the single-active Service
+ * `namespace/name`. `nonce` must be PERMIT_NONCE_BYTES of cryptographically secure random data.
  */
 export function encodePermitRequest(service: string, nonce: Buffer): Buffer {
   return Buffer.concat([nonce, Buffer.from(service)], REQUEST_BYTES)
 }
 
-/** Returns the `namespace/name` of the Service in a permit request, or null if the packet has the wrong length. */
+/**
+ * Decodes a speaker's request for permission to announce a single-active address. Returns the `namespace/name` of the
+ * Service, or null if the packet has the wrong length.
+ */
 export function decodePermitRequest(request: Buffer): string | null {
   return request.length === REQUEST_BYTES ? request.toString('latin1', PERMIT_NONCE_BYTES).replaceAll('\0', '') : null
 }
 
 /**
- * Encodes and signs the response to a permit request. `remainingMs` is how much longer the local cluster may serve; 0
- * or less denies the permit.
+ * Encodes and signs the response to a speaker's request for permission to announce a single-active address.
+ * `remainingMs` is how much longer the local cluster may serve; 0 or less denies the request.
  */
 export function encodePermitResponse(request: Buffer, remainingMs: number, privateKey: KeyObject): Buffer {
   const remaining = Buffer.alloc(SIGNATURE_OFFSET - PERMIT_NONCE_BYTES)
@@ -59,8 +71,9 @@ export function encodePermitResponse(request: Buffer, remainingMs: number, priva
 }
 
 /**
- * Verifies the signature of a permit response. Returns for how many ms after sending the request the Service may be
- * announced, or null if the issuer did not sign this response to this request.
+ * Verifies the signature of the fleet controller's response to a request for permission to announce a single-active
+ * address. Returns for how many ms after sending the request the Service may be announced, or null if the fleet
+ * controller did not sign this response to this request.
  */
 export function verifyPermitResponse(request: Buffer, response: Buffer, publicKey: KeyObject): number | null {
   if (response.length !== RESPONSE_BYTES) return null

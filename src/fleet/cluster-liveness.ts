@@ -13,22 +13,25 @@ export type LeaseReadResult =
   | Readonly<{ ok: false; isDenied: boolean; reason: string }>
 
 export type ClusterLiveness = Readonly<{
-  /** Number of consecutive failed reads. */
+  /** Number of consecutive failed reads of the remote cluster's Lease. */
   failures: number
   isDenied: boolean
   reason: string
-  /** Whether a read has ever succeeded. */
+  /** Whether the remote cluster's Lease has ever been read successfully. */
   hasResponded: boolean
   renewTime: string
-  /** Monotonic time at which a renewal was last observed, or null if none has been. */
+  /** Monotonic time at which the remote cluster was last seen to renew its Lease, or null if it never was. */
   renewedMs: number | null
-  /** Monotonic time at which the current observation began. */
+  /** Monotonic time at which the current period of observing the remote cluster's Lease began. */
   sinceMs: number
-  /** Remote clock minus local clock, in ms. */
+  /** Clock of the remote cluster minus the local clock, in ms. */
   clockSkewMs: number
 }>
 
-/** Maximum number of consecutive failed reads that is tolerated. A single failure may be a lost packet. */
+/**
+ * Maximum number of consecutive failed reads of a remote cluster's Lease that is tolerated. A single failure may be a
+ * lost packet.
+ */
 const MAX_FAILURES = 1
 /**
  * Time without a Lease renewal after which a remote fleet controller is considered dead. A standby replica takes over

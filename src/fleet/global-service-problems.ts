@@ -25,8 +25,8 @@ export type GlobalServiceProblem = Diagnostic<GlobalServiceProblemCode>
 type WarningInput = Readonly<{ service: GlobalService; members: readonly string[]; hasWitness: boolean }>
 
 /**
- * Returns warnings about a GlobalService that works now but is at risk: delayed or manual failback with two clusters
- * and no witness, where neither cluster can tell whether it is the isolated one.
+ * Returns warnings about a GlobalService that works now but is at risk. The risk is delayed or manual failback with two
+ * clusters and no witness address to probe, where neither cluster can tell whether it is the isolated one.
  */
 export function listGlobalServiceWarnings({
   service,

@@ -96,8 +96,9 @@ export function buildHaproxyCommands(
 }
 
 /**
- * Returns the HAProxy command that sets the deadline for using the slot `own`, or no command if the GlobalService is
- * not strict. HAProxy 2.6 accepts `set var` only in experimental mode.
+ * Returns the HAProxy command that sets the deadline after which the local cluster's server slot (`own`) gets no more
+ * clients. Returns no command if the GlobalService is not single-active. HAProxy 2.6 accepts `set var` only in
+ * experimental mode.
  */
 export function buildDeadlineCommands({ name }: HaproxyBackend, { targets }: BackendTargets): readonly string[] {
   return targets.flatMap(({ untilSeconds }) =>

@@ -13,11 +13,14 @@
 
 export const LEASE_SERVER_COUNT = 3
 export const LEASE_QUORUM_SIZE = 2
-/** Time after a renewal for which other clusters must wait before they acquire a Lease, in ms. */
+/**
+ * Time after a renewal of a single-active GlobalService's Lease for which other clusters must wait before they acquire
+ * it, in ms.
+ */
 export const LEASE_DURATION_MS = 15_000
 /**
- * Time for which the holder relies on a renewal, in ms. The rest of LEASE_DURATION_MS is left for speakers and routers
- * to withdraw the routes.
+ * Time for which the cluster that holds a single-active GlobalService's Lease relies on a renewal, in ms. The remainder
+ * of the Lease duration is left for speakers and routers to withdraw the routes.
  */
 export const RENEW_DEADLINE_MS = 10_000
 
@@ -27,7 +30,10 @@ export type QuorumLease = Readonly<{
   holder: string
   uid: string
   version: string
-  /** Comma-separated names of the three API servers, as configured in the holder. */
+  /**
+   * Comma-separated names of the three API servers that store a single-active GlobalService's Leases, as configured in
+   * the cluster that holds this Lease.
+   */
   apiServers: string
 }>
 
@@ -36,22 +42,23 @@ export type ObservedLease = QuorumLease &
   Readonly<{
     notBeforeMs: number
     notAfterMs: number
-    /** Time at which the last request that returned this version was sent. */
+    /** Time at which the last request that returned this version of the Lease was sent. */
     requestedMs: number
   }>
 
 /**
- * What the local cluster should do with the Leases: `acquire` them, `renew` them only if it already holds them, or
- * `release` them to another cluster by letting them expire.
+ * What the local cluster should do with the Leases that decide which cluster serves a single-active GlobalService:
+ * `acquire` them, `renew` them only if it already holds them, or `release` them to another cluster by letting them
+ * expire.
  */
 export type LeaseIntent = 'acquire' | 'renew' | 'release'
 
-/** Times at which a request was sent and its response was received, in ms. */
+/** Times at which a Lease request was sent to an API server and its response was received, in ms. */
 export type RequestTiming = Readonly<{ sentMs: number; receivedMs: number }>
 
 /**
- * Returns the observed Lease after a read. A new version must have been written after the last request that returned
- * the old one. The first version observed may have any age.
+ * Updates the observed state of a Lease after a read, including when it may have been written. A new version must have
+ * been written after the last request that returned the old one. The first version observed may have any age.
  */
 export function recordLeaseRead(
   previous: ObservedLease | undefined,
@@ -67,14 +74,17 @@ export function recordLeaseRead(
   }
 }
 
-/** Returns the observed Lease after a successful local write. The new version is no older than the request. */
+/**
+ * Updates the observed state of a Lease after this cluster has written it successfully. The new version cannot have
+ * been written before the request was sent.
+ */
 export function recordLeaseWrite(lease: QuorumLease, { sentMs, receivedMs }: RequestTiming): ObservedLease {
   return { ...lease, notBeforeMs: sentMs, notAfterMs: receivedMs, requestedMs: sentMs }
 }
 
 /**
- * Returns the time in ms until which a cluster is guaranteed to hold two Leases. A time in the past means that it has
- * no quorum.
+ * Returns the time in ms until which a cluster is guaranteed to hold two of the three Leases of a single-active
+ * GlobalService. A time in the past means that it has no quorum.
  */
 export function computeQuorumDeadlineMs(cluster: string, leases: readonly ObservedLease[]): number {
   // Leases are deduplicated by UID, because two Secrets may point to the same API server.
@@ -90,14 +100,14 @@ export function computeQuorumDeadlineMs(cluster: string, leases: readonly Observ
 export type QuorumInput = Readonly<{
   /** Member clusters, in order of preference. */
   members: readonly string[]
-  /** Leases from the API servers that responded in the latest round. */
+  /** The Leases of a single-active GlobalService, from the API servers that responded in the latest polling round. */
   leases: readonly ObservedLease[]
   nowMs: number
 }>
 
 /**
- * Returns the cluster that holds the most unexpired Leases, with ties broken by order of preference. Returns null if
- * all Leases have expired.
+ * Returns the cluster that holds the most unexpired Leases of a single-active GlobalService, with ties broken by the
+ * clusters' order of preference. Returns null if all Leases have expired.
  */
 export function findLeadingLeaseHolder({ members, leases, nowMs }: QuorumInput): string | null {
   const unexpired = leases.filter((observed) => observed.holder !== '' && !isExpired(observed, nowMs))
@@ -112,11 +122,12 @@ export function findLeadingLeaseHolder({ members, leases, nowMs }: QuorumInput):
 }
 
 /**
- * Returns the Leases that the local cluster should write now. `apiServers` are the locally configured API server names.
+ * Returns the Leases of a single-active GlobalService that the local cluster should write now. `apiServers` are the
+ * locally configured API server names.
  *
- * Only the leading holder writes, so the loser does not keep the third Lease, and two clusters with one Lease each do
- * not deadlock. A missing Lease is created without a holder and must expire like any other, because it may have been
- * deleted while a cluster still relies on it.
+ * Only the cluster that holds the most Leases writes, so the losing cluster does not keep the third Lease, and two
+ * clusters with one Lease each do not deadlock. A missing Lease is created without a holder and must expire like any
+ * other, because it may have been deleted while a cluster still relies on it.
  */
 export function selectLeasesToWrite(
   input: QuorumInput,
@@ -131,8 +142,8 @@ export function selectLeasesToWrite(
 }
 
 /**
- * Returns whether the holder of a Lease uses a different set of API servers. It may then hold two Leases that the local
- * cluster cannot see.
+ * Returns whether the cluster that holds a single-active GlobalService's Lease uses a different set of API servers for
+ * the quorum. It may then hold two Leases that the local cluster cannot see.
  */
 export function usesOtherLeaseServers({ holder, apiServers }: QuorumLease, localServers: string): boolean {
   return holder !== '' && apiServers !== localServers

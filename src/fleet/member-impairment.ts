@@ -7,13 +7,17 @@
 import type { ClusterReport } from './member-status.ts'
 
 /**
- * Reasons to avoid a member cluster, ordered from best to worst. Null means that it can serve, as recently observed by
- * at least the cluster itself. `unknown` means that it is unreachable and no other cluster observes it.
+ * Reasons not to send traffic to a member cluster of a GlobalService, ordered from best to worst. Null means that the
+ * cluster can serve, which at least the cluster itself has recently observed. `unknown` means that it is unreachable
+ * and that no other cluster observes it.
  */
 export const MEMBER_IMPAIRMENTS = [null, 'drained', 'unknown', 'failing', 'withoutEndpoints'] as const
 export type MemberImpairment = (typeof MEMBER_IMPAIRMENTS)[number]
 
-/** The rank and drain state that a cluster reported when it was last read, with the monotonic time of that read. */
+/**
+ * The BGP route rank and drain state that a member cluster reported when it was last read, with the monotonic time of
+ * that read.
+ */
 export type LastClusterReport = Pick<ClusterReport, 'rank' | 'isDrained'> & Readonly<{ atMs: number }>
 
 export type FleetView = Readonly<{
@@ -21,18 +25,26 @@ export type FleetView = Readonly<{
   self: string
   /** All member clusters, in order of preference. */
   members: readonly string[]
-  /** Current reports of the local cluster and of the reachable remote clusters, keyed by cluster. */
+  /**
+   * The states that the local cluster and the reachable remote clusters currently report for a GlobalService, keyed by
+   * cluster.
+   */
   reports: ReadonlyMap<string, ClusterReport>
-  /** Last report of each cluster, including clusters that are no longer reachable. */
+  /**
+   * The state that each member cluster last reported for the GlobalService, including clusters that are no longer
+   * reachable.
+   */
   lastReports: ReadonlyMap<string, LastClusterReport>
   /** Whether the fleet has a witness: an address outside all clusters that is probed to detect isolation. */
   hasWitness: boolean
 }>
 
 /**
- * Returns the impairment of a member cluster, or null if it is healthy. The member's report is trusted unless all other
- * clusters that observe it see it fail, because it may be mistaken or compromised. Their DNS servers and balancers then
- * send clients elsewhere. The member still controls its routes.
+ * Returns the reason not to send traffic to a member cluster, or null if it is healthy.
+ *
+ * The cluster's own report may be mistaken or compromised, so it is overruled if all other clusters that observe the
+ * cluster see it fail. Their DNS servers and load balancers then send clients elsewhere. The cluster still controls its
+ * own routes.
  */
 export function getMemberImpairment(member: string, { self, reports, lastReports }: FleetView): MemberImpairment {
   const report = reports.get(member)
@@ -50,8 +62,9 @@ export function getMemberImpairment(member: string, { self, reports, lastReports
 }
 
 /**
- * Returns whether the local cluster reaches no other cluster or witness and may be the isolated side of a partition.
- * Always false for two clusters without a witness, where this cannot be determined.
+ * Returns whether the local cluster may be the isolated side of a partition, because it reaches neither another cluster
+ * nor the witness (a reference address outside all clusters). Always false for two clusters without a witness, where
+ * this cannot be determined.
  */
 export function isLocalClusterIsolated({ self, members, reports, hasWitness }: FleetView): boolean {
   const isConnected = reports.get(self)?.isConnected ?? true

@@ -48,16 +48,16 @@ export type LocalMember = Readonly<{
 
 /** The state of a remote member cluster from which its problem is derived. */
 export type RemoteMember = Readonly<{
-  /** Why the cluster cannot be read, or null if it can. */
+  /** Why the remote cluster's API server cannot be read, or null if it can. */
   accessProblem: MemberProblem | null
-  /** The problem that the cluster reports about itself. */
+  /** The problem that the remote member cluster reports about itself. */
   reportedProblem: MemberProblem | null
   /**
    * Spec fields that differ from the local GlobalService, such as `spec.policy`. Null if the cluster does not have the
    * GlobalService.
    */
   differences: readonly string[] | null
-  /** Remote clock minus local clock, in ms. */
+  /** Clock of the remote cluster minus the local clock, in ms. */
   clockSkewMs: number
 }>
 
@@ -67,7 +67,7 @@ export type RemoteMember = Readonly<{
  */
 const MAX_CLOCK_SKEW_MS = 60_000
 
-/** Returns the member problem code with this name, or undefined if it is unknown. */
+/** Returns the problem code for member clusters that has the given name, or undefined if the name is unknown. */
 export function parseMemberProblemCode(text: string): MemberProblemCode | undefined {
   return MEMBER_PROBLEM_CODES.find((code) => code === text)
 }
@@ -80,16 +80,17 @@ export function hasRequiredAddress(member: LocalMember | null, { address }: Pick
 }
 
 /**
- * Returns whether health checks of a GlobalService go to node ports. They must if the address is shared, because it may
- * lead to another cluster, and if it is strict, because a standby announces no address.
+ * Returns whether the health checks of a GlobalService go to node ports instead of its address. They must if the
+ * clusters share the address, because it may lead to another cluster. They also must if the GlobalService is
+ * single-active, because a standby cluster announces no address.
  */
 export function isProbedAtNodes({ address, isStrict }: Pick<GlobalService, 'address' | 'isStrict'>): boolean {
   return address !== null || isStrict
 }
 
 /**
- * Returns the problem of the local member of a GlobalService, or null if it has none. `member` is null if the Service
- * does not exist.
+ * Returns the problem that the local cluster has as a member of a GlobalService, or null if it has none. `member` is
+ * null if the local Service does not exist.
  */
 export function checkLocalMember(
   service: GlobalService,
@@ -116,8 +117,8 @@ export function checkLocalMember(
 }
 
 /**
- * Returns a problem if the health check port is not a port of the Service. Nothing is probed then, whether or not the
- * clusters share an address.
+ * Returns a problem if a GlobalService's health check port is not a port of its Service. Nothing is probed then,
+ * whether or not the clusters share an address.
  */
 function findPortProblem(
   { namespace, name, healthCheck }: GlobalService,
@@ -131,8 +132,8 @@ function findPortProblem(
 }
 
 /**
- * Returns a problem if another cluster has one of the local addresses although `spec.address` is unset. Weights and
- * failover would then have no effect.
+ * Returns a problem if another cluster has one of the local Service's addresses although the GlobalService's
+ * `spec.address` is unset. Weights and failover would then have no effect.
  */
 export function checkDuplicateMemberAddress(
   self: string,
@@ -164,7 +165,10 @@ function buildAddressProblem(
   return { code, message: `${prefix}: ${allocationError.message}` }
 }
 
-/** Returns the most important problem of the remote member `cluster`, or null if it has none. */
+/**
+ * Returns the most important problem that the remote cluster `cluster` has as a member of a GlobalService, or null if
+ * it has none.
+ */
 export function checkRemoteMember(
   cluster: string,
   { accessProblem, reportedProblem, differences, clockSkewMs }: RemoteMember,
@@ -189,7 +193,7 @@ export function checkRemoteMember(
   return { code: 'clockSkew', message }
 }
 
-/** Returns the most severe of a member's problems, or undefined if there are none. */
+/** Returns the most severe of a member cluster's problems, or undefined if there are none. */
 export function findWorstProblem(problems: readonly MemberProblem[]): MemberProblem | undefined {
   return problems.toSorted(compareBySeverity)[0]
 }
@@ -198,7 +202,10 @@ function compareBySeverity(a: MemberProblem, b: MemberProblem): number {
   return MEMBER_PROBLEM_CODES.indexOf(a.code) - MEMBER_PROBLEM_CODES.indexOf(b.code)
 }
 
-/** Returns the most severe problem among all members together with its cluster name, or null if there are none. */
+/**
+ * Returns the most severe problem among all member clusters of a GlobalService together with the cluster's name, or
+ * null if there are no problems.
+ */
 export function findWorstClusterProblem(
   problems: ReadonlyMap<string, MemberProblem>,
 ): readonly [string, MemberProblem] | null {

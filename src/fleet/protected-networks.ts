@@ -12,15 +12,21 @@ import { ADDRESS_BITS, type Ip, parseIp } from '../net/ip.ts'
 import { cidrToRange, type IpRange, parseCidr } from '../net/prefix.ts'
 import { FORBIDDEN_NETWORKS } from './forbidden-networks.ts'
 
-/** A local or forbidden network. `description` completes the phrase "192.0.2.1 is". */
+/**
+ * A network that remote clusters must not point to, because it belongs to the local cluster or is forbidden.
+ * `description` completes the phrase "192.0.2.1 is".
+ */
 export type ProtectedNetwork = Readonly<{ range: IpRange; description: string; isPool?: true }>
 
-/** The parsed form of FORBIDDEN_NETWORKS. */
+/** The parsed address ranges of the special-purpose networks (RFC 6890) that are forbidden as Service addresses. */
 export const FORBIDDEN_RANGES = Object.entries(FORBIDDEN_NETWORKS).flatMap(([text, description]) =>
   parseNetwork(text, description),
 )
 
-/** Returns the forbidden networks and the given local networks that contain an IP address. */
+/**
+ * Returns the networks that contain an IP address and that remote clusters must not point to: the always forbidden ones
+ * and the given local ones.
+ */
 export function findProtectedNetworks(ip: Ip, local: Iterable<ProtectedNetwork>): readonly ProtectedNetwork[] {
   return [...FORBIDDEN_RANGES, ...local].filter(({ range }) => rangeContainsIp(range, ip))
 }

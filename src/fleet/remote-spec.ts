@@ -11,18 +11,26 @@ import { computeFingerprint, type SpecFingerprints } from './spec-fingerprint.ts
 
 /** The copy of a GlobalService in one remote cluster. */
 export type RemoteGlobalServiceCopy = Readonly<{
-  /** Whether the cluster is currently readable. If not, this is its last known copy. */
+  /** Whether the remote cluster is currently readable. If not, this is the last known copy of its GlobalService. */
   isAlive: boolean
   fingerprints: SpecFingerprints
-  /** The object with its spec, or null if it has no hostnames or exceeds the storage limits. */
+  /**
+   * The remote cluster's GlobalService object including its spec, or null if it has no hostnames or exceeds the storage
+   * limits.
+   */
   storedObject: KubeObject | null
 }>
 
 /** The hostnames found in the remote copies of one GlobalService. */
 export type RemoteHostnames = Readonly<{
-  /** Valid lower-case hostnames, sorted and without duplicates. */
+  /**
+   * The valid hostnames that the GlobalService has in remote clusters, in lower case, sorted and without duplicates.
+   */
   hostnames: readonly string[]
-  /** False if a copy is invalid or was not stored, so that its cluster may serve further hostnames. */
+  /**
+   * False if a remote cluster's copy of the GlobalService is invalid or was not stored, so that the cluster may serve
+   * hostnames that are not listed here.
+   */
   isComplete: boolean
 }>
 
@@ -38,8 +46,8 @@ const NO_HOSTNAMES = computeFingerprint([])
 const ROUTING_FIELDS = ['spec.clusters', 'spec.policy', 'spec.strict']
 
 /**
- * Collects the hostnames of a GlobalService's remote copies. Skips copies whose hostnames equal those of the local
- * copy, whose fingerprints are `local`.
+ * Collects the hostnames that a GlobalService has in remote clusters. Skips clusters in which the hostnames equal the
+ * local ones; `local` holds the fingerprints of the local spec.
  */
 export function collectRemoteHostnames(
   copies: readonly RemoteGlobalServiceCopy[],
@@ -74,9 +82,9 @@ export function chooseRemoteCopy(copies: readonly RemoteGlobalServiceCopy[]): Ku
 }
 
 /**
- * Returns the part of a remote spec that is safe to act on. Every field is listed, so that the compiler forces a
- * decision about each new field. `self` is the local cluster, which is never a member, and `remoteClusters` are the
- * names of all others.
+ * Returns the part of a remote cluster's GlobalService spec that is safe to act on. Every field is listed, so that the
+ * compiler forces a decision about each new field. `self` is the local cluster, which is never a member, and
+ * `remoteClusters` are the names of all other clusters.
  */
 export function restrictRemoteSpec(
   spec: GlobalService,
@@ -103,7 +111,10 @@ export function restrictRemoteSpec(
   }
 }
 
-/** Returns whether a remote copy has a valid spec. An invalid spec has no per-field fingerprints. */
+/**
+ * Returns whether a remote cluster's copy of a GlobalService has a valid spec. An invalid spec has no per-field
+ * fingerprints.
+ */
 function isValid({ fingerprints }: RemoteGlobalServiceCopy): boolean {
   return HOSTNAMES_FIELD in fingerprints
 }

@@ -17,15 +17,18 @@ import { LEASE_DURATION_MS, RENEW_DEADLINE_MS } from './lease-quorum.ts'
 import type { MemberProblem } from './member-problems.ts'
 
 /**
- * Interval at which a speaker checks its permits. It may freeze this long after a permit has expired, with its routes
- * still announced.
+ * Interval at which a speaker checks whether its permissions to announce single-active addresses have expired. It may
+ * freeze this long after an expiry, with its routes still announced.
  */
 const PERMIT_CHECK_MS = 1000
 /** Maximum time for which a router may retain the routes of an unresponsive speaker of a strict Service, in ms. */
 export const MAX_ROUTE_RETENTION_MS = LEASE_DURATION_MS - RENEW_DEADLINE_MS - PERMIT_CHECK_MS
 const LIMIT_TEXT = `${MAX_ROUTE_RETENTION_MS / 1000} s`
 
-/** The result of checking one BGP session. A session that is down carries no routes, and has no problem. */
+/**
+ * The result of checking whether the router of one BGP session drops a frozen speaker's routes in time. A session that
+ * is down carries no routes, and has no problem.
+ */
 export type SessionWithdrawalCheck = Readonly<{
   node: string
   bgpPeer: string
@@ -105,8 +108,9 @@ export function parseAdvertisementScope({ spec: rawSpec, metadata }: KubeObject)
 }
 
 /**
- * Returns the worst session of each BGPPeer. A slow session is worse than one with unknown timers, and any established
- * session takes precedence over one that is down.
+ * Returns, for each BGPPeer, the session that is worst at dropping a failed speaker's routes in time. A session with
+ * slow timers is worse than one with unknown timers, and any established session takes precedence over one that is
+ * down.
  */
 export function findWorstSessions(
   sessions: Iterable<SessionWithdrawalCheck>,
@@ -124,13 +128,14 @@ export type WithdrawalInputs = Readonly<{
   advertisements: readonly AdvertisementScope[]
   /** IPAddressPools, keyed by name. */
   pools: ReadonlyMap<string, Pick<KubeObject, 'metadata'>>
-  /** The worst session of each BGPPeer, from `findWorstSessions`. */
+  /** For each BGPPeer, the session that is worst at dropping a failed speaker's routes in time. */
   sessions: ReadonlyMap<string, SessionWithdrawalCheck>
 }>
 
 /**
- * Returns why routers may keep the routes of a strict Service for too long, or null if all sessions that can get these routes
- * are known to drop them in time. It does not matter whether the cluster serves now, so a standby is checked before a failover.
+ * Returns why BGP routers may keep the routes of a single-active Service for too long, or null if all sessions that can
+ * get these routes are known to drop them in time. The check also runs while the cluster is not serving, so a standby
+ * cluster is checked before a failover.
  */
 export function findWithdrawalProblem(service: KubeObject['metadata'], inputs: WithdrawalInputs): MemberProblem | null {
   const peers = selectPeers(service, inputs)

@@ -10,7 +10,10 @@ import { LEASE_QUORUM_SIZE, LEASE_SERVER_COUNT, type LeaseIntent, type QuorumLea
 import { MEMBER_IMPAIRMENTS } from './member-impairment.ts'
 import type { MemberProblem, MemberProblemCode } from './member-problems.ts'
 
-/** Problems with which a cluster could not serve even if it acquired the Leases. */
+/**
+ * Codes of the problems that would keep a cluster from serving a single-active GlobalService even if it acquired the
+ * Leases.
+ */
 const DISQUALIFYING_CODES: ReadonlySet<MemberProblemCode | undefined> = new Set<MemberProblemCode>([
   'noQuorum',
   'permitNotRequested',
@@ -84,8 +87,9 @@ export function routeByLeases(
 }
 
 /**
- * Returns the cluster that is believed to hold the Leases, or null. During a partition, a single Lease of another
- * cluster may be all that is visible. If none is visible, the members' statuses are used.
+ * Returns the cluster that is believed to hold the Leases of a single-active GlobalService, or null. During a
+ * partition, a single Lease of another cluster may be all that is visible. If no Lease is visible, the statuses of the
+ * member clusters are used.
  */
 function findServingHolder({
   self,
@@ -98,21 +102,27 @@ function findServingHolder({
 }
 
 type LeaseServerFindings = Readonly<{
-  /** Names of the API servers for which Secrets exist. */
+  /** Names of the API servers for the Leases of single-active GlobalServices for which kubeconfig Secrets exist. */
   names: readonly string[]
-  /** API servers that do not respond or that reject requests. */
+  /** The API servers for a single-active GlobalService's Leases that do not respond or that reject requests. */
   failures: readonly Readonly<{ name: string; reason: string }>[]
-  /** Leases whose holder uses a different set of API servers. */
+  /**
+   * Leases of a single-active GlobalService whose holder is configured with a different set of API servers for the
+   * Lease quorum.
+   */
   foreignLeases: readonly QuorumLease[]
-  /** Whether two of the Leases are the same object, so that two Secrets point to one API server. */
+  /**
+   * Whether two of a single-active GlobalService's Leases are the same object, which means that two Secrets point to
+   * one API server.
+   */
   hasDuplicateServer: boolean
 }>
 
 const buildAtRiskProblem = (message: string): MemberProblem => ({ code: 'quorumAtRisk', message })
 
 /**
- * Returns a problem if the three Lease API servers cannot provide a quorum or if the quorum is at risk, and null
- * otherwise.
+ * Returns a problem if the three API servers that store a single-active GlobalService's Leases cannot provide a quorum,
+ * or if the quorum is at risk. Returns null otherwise.
  */
 export function checkLeaseServers({
   names,

@@ -8,12 +8,12 @@ import type { MemberProblemCode } from './member-problems.ts'
 export type MemberSummary = Readonly<{
   cluster: string
   impairment: MemberImpairment
-  /** Why the member's last probe failed, or '' if it succeeded or the member is not probed. */
+  /** Why the member cluster's last health probe failed, or '' if it succeeded or the cluster is not probed. */
   reason: string
   code: MemberProblemCode | null
 }>
 
-/** A message fragment in its singular and plural forms. */
+/** A fragment of a GlobalService's status message, in its singular and plural forms. */
 type Clause = readonly [one: string, several: string]
 
 const PROBLEM_CLAUSES: Readonly<Partial<Record<MemberProblemCode, Clause>>> = {
@@ -26,7 +26,10 @@ const PROBLEM_CLAUSES: Readonly<Partial<Record<MemberProblemCode, Clause>>> = {
   notApplied: ['lacks the GlobalService', 'lack the GlobalService'],
 }
 
-/** Returns the clusters in `reached`, which receive traffic, that are neither failing nor of unknown health. */
+/**
+ * Filters `reached`, the clusters that receive a GlobalService's traffic, down to those that are neither failing nor of
+ * unknown health.
+ */
 export function filterHealthyServing(reached: readonly string[], members: readonly MemberSummary[]): readonly string[] {
   return reached.filter(
     (name) => !members.some(({ cluster, impairment }) => cluster === name && isUnknownOrFailing(impairment)),
@@ -71,7 +74,10 @@ export function formatServingMessage(
 
 const UNREACHABLE_CLAUSE: Clause = ['cannot be reached', 'cannot be reached']
 
-/** Extends the clause of a non-serving cluster to state that it still receives traffic, or may. */
+/**
+ * Extends the part of a GlobalService's status message that describes a non-serving cluster, to state that the cluster
+ * still receives traffic or may receive it.
+ */
 function addTrafficQualifier(
   clause: Clause,
   isReachable: boolean,
@@ -85,8 +91,8 @@ function addTrafficQualifier(
 }
 
 /**
- * Returns the clause that explains why a member does not serve. `failbackMs` is 0 unless the member is preferred to the
- * serving cluster.
+ * Returns the part of a GlobalService's status message that explains why a member cluster does not serve. `failbackMs`
+ * is 0 unless that cluster is preferred to the serving cluster.
  */
 function buildClause({ impairment, reason, code }: MemberSummary, failbackMs: GlobalService['failbackMs']): Clause {
   const known = code && PROBLEM_CLAUSES[code]

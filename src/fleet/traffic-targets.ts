@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Selects the clusters to which DNS and the balancer send clients. They can distinguish only clusters that have
- * separate addresses.
+ * Selects the member clusters to which DNS records and HAProxy send the clients of a GlobalService. Both can
+ * distinguish only clusters that have separate addresses.
  */
 import type { Ip } from '../net/ip.ts'
 import type { GlobalService } from './global-service.ts'
@@ -11,32 +11,34 @@ import type { MemberCandidate } from './route-rank.ts'
 export type TrafficTarget = Readonly<{
   cluster: string
   ips: readonly Ip[]
-  /** Relative share of the traffic. It is at least 1, even for a cluster with weight 0. */
+  /**
+   * The cluster's relative share of the GlobalService's traffic. It is at least 1, even for a cluster with weight 0.
+   */
   weight: number
   /** Whether clients are sent to this cluster. The other targets are backups, in list order. */
   isServing: boolean
   /**
-   * Deadline in Unix seconds after which no client is sent here. Set only for the local cluster of a strict
-   * GlobalService. The DNS server and the balancer enforce it themselves, because the fleet controller may be dead by
-   * then.
+   * Deadline in Unix seconds after which no client is sent to this cluster. Set only for the local cluster of a
+   * single-active GlobalService. The DNS server and HAProxy enforce it themselves, because the fleet controller may be
+   * dead by then.
    */
   untilSeconds?: number
 }>
 
 export type TrafficTargetInput = Readonly<{
   service: Pick<GlobalService, 'policy' | 'weights'>
-  /** All member clusters, in order of preference. */
+  /** All member clusters of the GlobalService, in order of preference. */
   candidates: readonly MemberCandidate[]
-  /** Last known addresses, keyed by cluster. */
+  /** Last known Service addresses of each member cluster, keyed by cluster name. */
   addresses: ReadonlyMap<string, readonly Ip[]>
 }>
 
 const UNKNOWN_PENALTY = MEMBER_IMPAIRMENTS.indexOf('unknown')
 
 /**
- * Returns the member clusters with a known address as DNS and balancer targets, best first. If all are impaired, the
- * least impaired serve, so that a faulty health check cannot leave a hostname without records. If no cluster is known
- * to serve, all clusters of unknown health do.
+ * Returns the member clusters with a known address as targets for DNS and HAProxy, best first. If no cluster is fit to
+ * serve, the least unfit ones serve, so that a faulty health check cannot leave a hostname without records. If no
+ * cluster is known to serve, all clusters of unknown health do.
  */
 export function selectTrafficTargets({ service, candidates, addresses }: TrafficTargetInput): readonly TrafficTarget[] {
   const getWeight = (cluster: string) => (service.policy === 'weighted' ? (service.weights.get(cluster) ?? 1) : 1)

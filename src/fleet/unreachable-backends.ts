@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Detects balancers whose only remaining backends are unresponsive clusters, as happens when the local cluster is
- * isolated and its application fails. The balancer is then treated as failing, so that routers prefer the balancers of
- * other clusters. A balancer also fails while a GlobalService behind it is missing in the local cluster, because
- * HAProxy then keeps its last backends and follows neither drains nor failures.
+ * Detects HAProxy load balancers whose only remaining backends are unresponsive clusters, as happens when the local
+ * cluster is isolated and its application fails. The balancer is then treated as failing, so that routers prefer the
+ * balancers of other clusters.
+ *
+ * A balancer also fails while a GlobalService behind it is missing in the local cluster, because HAProxy then keeps its
+ * last backends and follows neither drains nor failures.
  */
 
 import type { KubeObject } from '../lib/kube-object.ts'
@@ -14,17 +16,21 @@ import type { GlobalServiceEvaluation } from './evaluation-types.ts'
 export class UnreachableBackendTracker {
   /** `namespace/name` of the GlobalServices whose best target is a cluster of unknown health. */
   readonly #unknown = new Set<string>()
-  /** `namespace/name` of the GlobalServices that expose a balancer. */
+  /** `namespace/name` of the GlobalServices that expose an HAProxy load balancer. */
   readonly #balancers = new Set<string>()
-  /** Keys of the evaluated GlobalServices, so that balancers are reconciled again when one appears or is deleted. */
+  /**
+   * Keys of the GlobalServices that have been evaluated, so that the HAProxy load balancers in front of them are
+   * reconciled again when one appears or is deleted.
+   */
   readonly #evaluated = new Set<string>()
 
   readonly #namespace: string
   readonly #existsLocally: (key: string) => boolean
 
   /**
-   * `namespace` is the fleet controller's namespace. Only a balancer in it may depend on GlobalServices of other
-   * namespaces, because its status reveals their state.
+   * Creates a tracker of the GlobalServices whose best target cluster has unknown health. `namespace` is the fleet
+   * controller's namespace. Only an HAProxy load balancer in it may depend on GlobalServices of other namespaces,
+   * because the balancer's status reveals their state.
    */
   constructor(namespace: string, existsLocally: (key: string) => boolean) {
     this.#existsLocally = existsLocally
@@ -32,8 +38,8 @@ export class UnreachableBackendTracker {
   }
 
   /**
-   * Records the evaluation of a GlobalService, or its deletion if null. Returns the balancers that must be reconciled
-   * again.
+   * Records the evaluation of a GlobalService, or its deletion if null. Returns the GlobalServices that expose an
+   * HAProxy load balancer and must be reconciled again as a result.
    */
   update(key: string, evaluation: Pick<GlobalServiceEvaluation, 'candidates' | 'targets'> | null): readonly string[] {
     if (!evaluation) this.#balancers.delete(key)

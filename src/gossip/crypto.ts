@@ -24,13 +24,16 @@ const KEY_BYTES = 32
 const NONCE_OFFSET = 1
 const CIPHERTEXT_OFFSET = NONCE_OFFSET + NONCE_BYTES
 
-/** Number of bytes that encryption version 1 adds to a message. */
+/** Number of bytes that memberlist encryption version 1 adds to a message. */
 export const ENCRYPTION_OVERHEAD_BYTES = CIPHERTEXT_OFFSET + TAG_BYTES
 
 /** The AES-GCM key and the additional authenticated data (AAD). */
 export type AeadParams = Readonly<{ key: Uint8Array; additional: Uint8Array }>
 
-/** Caches key objects, because creating one takes longer than decrypting a datagram with it. */
+/**
+ * Caches the crypto key objects for memberlist encryption, because creating one takes longer than decrypting a datagram
+ * with it.
+ */
 const keyObjectCache = new WeakMap<Uint8Array, KeyObject>()
 
 function getKeyObject(key: Uint8Array): KeyObject {

@@ -40,7 +40,8 @@ export type AliveMessage = Readonly<{
   port: number
   meta: Uint8Array
   /**
-   * Minimum, maximum and current version of the protocol and of the delegate: six numbers, or none from an old member.
+   * Minimum, maximum and current version of the memberlist protocol and of the delegate: six numbers, or none from an
+   * old member.
    */
   versions: Uint8Array
 }>
@@ -65,7 +66,7 @@ export type PushPullMessage = Readonly<{
   userState: Uint8Array
   join: boolean
 }>
-/** An error sent over TCP in place of a response. */
+/** A memberlist error message, sent over TCP in place of a response. */
 export type ErrorResponse = Readonly<{ type: 'error'; message: string }>
 
 export type GossipMessage =

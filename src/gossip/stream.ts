@@ -17,20 +17,23 @@ import { encodeLabelHeader, type GossipWireConfig, unwrapCompressed, wrapCompres
 /** Maximum size of a gossip stream in bytes, both as received and after decompression, as in memberlist. */
 export const MAX_GOSSIP_STREAM_BYTES = 20 * 1024 * 1024
 /**
- * Lower bound of the stream size limit in bytes. It fits the state of a thousand typical members, because a new member
- * may not know the cluster size yet.
+ * Lower bound of the size limit for a memberlist TCP stream, in bytes. It fits the state of a thousand typical members,
+ * because a new member may not know the cluster size yet.
  */
 const MIN_STREAM_LIMIT_BYTES = 256 * 1024
 /**
  * Maximum size of one push/pull entry in bytes: the longest name and metadata, an IPv6 address, and all field names.
  */
 const MAX_MEMBER_ENTRY_BYTES = 1024
-/** Headroom for as many unknown members as known ones, or for data that grows when compressed. */
+/**
+ * Safety factor on the size limit of a memberlist TCP message. It allows for as many unknown members as known ones, or
+ * for data that grows when compressed.
+ */
 const HEADROOM_FACTOR = 2
 
 const FRAME_HEADER_BYTES = 5
 const INITIAL_BUFFER_BYTES = 1024
-/** Message types that consist of a single map after the type byte. */
+/** Types of memberlist TCP messages that consist of a single msgpack map after the type byte. */
 const PLAIN_CODES: ReadonlySet<number> = new Set([MESSAGE_CODES.ping, MESSAGE_CODES.ack, MESSAGE_CODES.error])
 
 /**
@@ -56,8 +59,8 @@ export function encodeGossipStream(
 }
 
 /**
- * Returns the maximum stream size in bytes for a cluster with the given number of members, which is enough for one full
- * push/pull.
+ * Returns the maximum size in bytes of a memberlist TCP stream for a cluster with the given number of members, which is
+ * enough for one full push/pull.
  */
 export function computeMaxStreamBytes(members: number): number {
   return Math.min(
@@ -75,12 +78,15 @@ function addUserHeader(message: Uint8Array): Uint8Array {
   return packer.bytes(message.subarray(1)).finish()
 }
 
-/** Incrementally finds the end of an unencrypted message while its bytes arrive, without rescanning earlier bytes. */
+/**
+ * Incrementally finds the end of an unencrypted memberlist TCP message while its bytes arrive, without rescanning
+ * earlier bytes.
+ */
 class MessageEndScanner {
   readonly #limit: number
   #scanner: MsgpackScanner
   #stage: 'head' | 'nodes' = 'head'
-  /** Number of user payload bytes that follow the last map. */
+  /** Number of payload bytes of a memberlist user message that follow its last msgpack map. */
   #restBytes = 0
 
   constructor(limit: number) {
@@ -89,8 +95,8 @@ class MessageEndScanner {
   }
 
   /**
-   * Returns the offset at which the message ends, or null if more bytes are needed. `bytes` must extend those of the
-   * previous call.
+   * Returns the offset at which a memberlist message in a TCP stream ends, or null if more bytes are needed. `bytes`
+   * must begin with the bytes passed to the previous call.
    */
   findEnd(bytes: Uint8Array): number | MalformedGossip | null {
     const status = this.#scanner.advance(bytes)
@@ -106,7 +112,9 @@ class MessageEndScanner {
     return end > bytes.length ? null : end
   }
 
-  /** Reads the first map, which declares how many nodes and payload bytes follow. */
+  /**
+   * Reads the first msgpack map of a memberlist TCP message, which declares how many nodes and payload bytes follow.
+   */
   #readHeader(bytes: Uint8Array): MalformedGossip | null {
     let nodeCount = 0
     if (bytes[0] === MESSAGE_CODES.pushPull) {
@@ -132,7 +140,9 @@ class MessageEndScanner {
 export class GossipStreamReader {
   readonly #envelope: GossipWireConfig
   readonly #maxBytes: number
-  /** The received bytes. The label is checked and removed as soon as it is complete. */
+  /**
+   * The bytes received on the memberlist TCP stream. The label header is checked and removed as soon as it is complete.
+   */
   #buffer = new Uint8Array(0)
   #length = 0
   #overflowed = false
@@ -140,7 +150,10 @@ export class GossipStreamReader {
   #endScanner: MessageEndScanner | null = null
   #done = false
 
-  /** Creates a reader. Set `isResponse` if this member opened the connection, in which case no label is expected. */
+  /**
+   * Creates a reader for a memberlist TCP stream. Set `isResponse` if this member opened the connection, in which case
+   * no label is expected.
+   */
   constructor(envelope: GossipWireConfig, options: Readonly<{ maxBytes?: number; isResponse?: boolean }> = {}) {
     this.#envelope = envelope
     this.#maxBytes = options.maxBytes ?? MAX_GOSSIP_STREAM_BYTES
@@ -148,8 +161,8 @@ export class GossipStreamReader {
   }
 
   /**
-   * Consumes a chunk and returns the message once it is complete. Returns null if more bytes are needed or the message
-   * was already returned.
+   * Consumes a chunk of a memberlist TCP stream and returns the message once it is complete. Returns null if more bytes
+   * are needed or the message was already returned.
    */
   push(bytes: Uint8Array): GossipMessage | MalformedGossip | null {
     if (this.#done) return null
@@ -195,7 +208,10 @@ export class GossipStreamReader {
     return this.#decode(bytes.subarray(0, end))
   }
 
-  /** Checks and removes the label header. Reports a mismatch even before the whole label has arrived. */
+  /**
+   * Checks and removes the label header of a memberlist TCP stream. Reports a mismatch even before the whole label has
+   * arrived.
+   */
   #readLabel(): MalformedGossip | null {
     const expected = encodeLabelHeader(this.#envelope.label)
     if (expected.length === 0) {
@@ -224,7 +240,7 @@ export class GossipStreamReader {
     return plain ? this.#decode(plain) : { malformed: 'notDecrypted' }
   }
 
-  /** Decodes a complete message, decompressing it if necessary. */
+  /** Decodes a complete message from a memberlist TCP stream, decompressing it if necessary. */
   #decode(bytes: Uint8Array): GossipMessage | MalformedGossip {
     if (bytes[0] !== MESSAGE_CODES.compress) return decodeStreamMessage(bytes)
     const inner = unwrapCompressed(bytes, this.#maxBytes)

@@ -33,8 +33,8 @@ export type AllocateResult =
   | Readonly<{ ok: false; error: AllocationError; waitsFor: readonly string[] }>
 
 /**
- * Returns a failed `Found` for an allocation error. `waitsFor` names the pools in which freed capacity could resolve
- * the error, if any.
+ * Wraps an allocation error as the failed result of an address search. `waitsFor` names the pools in which freed
+ * capacity could resolve the error, if any.
  */
 export function createAllocateFailure(
   error: AllocationError,
@@ -70,8 +70,8 @@ export function validateAgainstPools(
 }
 
 /**
- * Checks that a candidate allocation from `place` does not conflict with other users of its addresses, with
- * reservations or with retained addresses.
+ * Checks that the addresses proposed for a Service do not conflict with other Services that use them, with reservations
+ * or with retained addresses.
  *
  * An address that another controller wrote into a Service status is never shared. It is not revoked from a Service that
  * already has it, because a tenant's Gateway could otherwise evict other Services. It also does not block the owner of

@@ -58,9 +58,9 @@ function searchPools(table: AllocationTable, request: AllocationRequest): Alloca
 }
 
 /**
- * Removes from the candidate the addresses that a speaker reports as infrastructure, such as a gateway. The pool was
- * chosen without regard to such reports. If they exclude all that is left in the pool, the Service waits, because a
- * forged report must not redirect it to another pool.
+ * Removes the addresses that a speaker reports as infrastructure, such as a gateway, from those proposed for a Service.
+ * The pool was chosen without regard to such reports. If they exclude all that is left in the pool, the Service waits,
+ * because a forged report must not redirect it to another pool.
  */
 function removeWithheld(
   table: AllocationTable,
@@ -104,8 +104,8 @@ function allocateAutomatically(table: AllocationTable, request: AllocationReques
 /**
  * Returns addresses from the first of `pools` that satisfies the Service's IP families and ipFamilyPolicy, or null.
  * PreferDualStack gets one address of each family if a pool has both, else one of the primary family, else one of the
- * other family. A pool that has only retained addresses left is tried last. In-use hints (excluded-addresses.ts) do not affect the
- * choice of the pool.
+ * other family. A pool that has only retained addresses left is tried last. Hints that another host uses an address
+ * (excluded-addresses.ts) do not affect the choice of the pool.
  */
 function chooseFromPools(
   table: AllocationTable,
@@ -133,7 +133,7 @@ function chooseFromPools(
 }
 
 /**
- * Chooses between the retained addresses of two exhausted pools, by the reassignment order that applies within one
+ * Chooses which retained address to reassign when two pools are exhausted, using the same order that applies within one
  * pool. `earlier` wins a tie.
  */
 function pickLeastDisruptive(

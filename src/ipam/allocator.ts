@@ -28,23 +28,26 @@ import { type ServiceEvent, validateExisting } from './validate-existing.ts'
 
 /** Cache entry of a Service. The caller owns the entry, and the allocator records its decisions in it. */
 export type ServiceEntry = {
-  /** The Service, with the addresses from which the next decision starts. */
+  /** The Service, with the addresses from which its next allocation decision starts. */
   service: Service
   /** False if only the addresses of the Service could be parsed. The Service may then keep them, and gets no events. */
   readable: boolean
-  /** Events of the last result, so that an unchanged error is reported only once. Null before the first result. */
+  /**
+   * The Events of the Service's last allocation result, so that an unchanged error is reported only once. Null before
+   * the first result.
+   */
   lastEvents: ReadonlySet<string> | null
 }
 
 /** Outcome of reconciling one Service, as yielded by the allocator. */
 export type AllocationDecision<Entry extends ServiceEntry> = Readonly<{
   entry: Entry
-  /** The Service before the decision, with the addresses that it had then. */
+  /** The Service before the allocation decision, with the addresses that it had then. */
   service: Service
   result: ConvergeResult
-  /** Events that the previous result for the Service did not contain. */
+  /** Events that the previous allocation result for the Service did not contain. */
   newEvents: readonly ServiceEvent[]
-  /** True if this is the first result for the Service. */
+  /** True if this is the first IP allocation result for the Service. */
   isFirst: boolean
 }>
 
@@ -77,16 +80,19 @@ export class Allocator<One extends ServiceEntry> {
   readonly #isFrozen: (service: Service) => boolean
   readonly #pending = new PendingServiceQueue()
   readonly #dirty = new Set<string>()
-  /** Services whose allocation is deferred until a pool has been probed. */
+  /**
+   * Services whose allocation is deferred until ARP/NDP probes have checked that the first free addresses of a pool are
+   * unused.
+   */
   readonly #deferred = new Set<string>()
   /** LoadBalancer Services of a loadBalancerClass that this controller does not handle. */
   readonly #foreign = new Map<string, Service>()
   readonly #conflicts = new AddressConflictChecker(this.table)
-  /** Services whose conflict warnings `notices` must recompute. */
+  /** Services whose address conflict warnings must be recomputed on the next call of `notices`. */
   readonly #conflictDirty = new Set<string>()
-  /** The warnings last reported for each Service that has any. */
+  /** The IP allocation warnings that were last reported for each Service that has any. */
   readonly #lastWarnings = new Map<string, readonly string[]>()
-  /** The pools with which all Services were last converged. */
+  /** The address pools against which all Services were last reconciled. */
   #pools: readonly Pool[] | null = null
   #staleConfig: Readonly<{ pendingPools: readonly Pool[]; error: string }> | null = null
   /** The error that blocks the first valid configuration, as last reported to pending Services. */
@@ -138,8 +144,8 @@ export class Allocator<One extends ServiceEntry> {
   }
 
   /**
-   * Records the latest version of a LoadBalancer Service of a foreign class. If this controller handled the Service
-   * before, call `onServiceDeleted` first.
+   * Records the latest version of a LoadBalancer Service whose loadBalancerClass this controller does not handle. If
+   * this controller handled the Service before, call `onServiceDeleted` first.
    */
   onForeignService(service: Service): void {
     this.#foreign.set(service.key, service)
@@ -189,8 +195,8 @@ export class Allocator<One extends ServiceEntry> {
   }
 
   /**
-   * Reports to pending Services the error that blocks the first valid configuration. Services that have addresses keep
-   * them.
+   * Tells pending Services about the configuration error that has so far prevented any valid configuration from being
+   * loaded. Services that have addresses keep them.
    */
   *reportNotConfigured(blockingError: string): Generator<AllocationDecision<One> | null> {
     if (blockingError !== this.#blockingError) this.#requeueAll()
@@ -204,8 +210,8 @@ export class Allocator<One extends ServiceEntry> {
   }
 
   /**
-   * Reconciles all dirty Services, yielding after each step. A step takes as long as processing one Service. Call
-   * `configure` first.
+   * Reconciles the IP addresses of all Services that are marked dirty, yielding after each step. A step takes as long
+   * as processing one Service. Call `configure` first.
    */
   *reconcile(): Generator<AllocationDecision<One> | null> {
     this.#wake()
@@ -265,8 +271,8 @@ export class Allocator<One extends ServiceEntry> {
   }
 
   /**
-   * Wakes pending Services for the capacity that this pass will free, so that it goes to the first Service in order
-   * even if that Service is pending and unchanged.
+   * Requeues pending Services ahead of time for the pool capacity that this reconcile pass will free. The capacity then
+   * goes to the first Service in allocation order, even if that Service is pending and unchanged.
    */
   *#wakeEarly(): Generator<null> {
     for (const key of this.#dirty) {
@@ -319,8 +325,8 @@ export class Allocator<One extends ServiceEntry> {
   }
 
   /**
-   * Returns whether freed capacity could serve this Service even if it serves no other Service with an identical
-   * request.
+   * Returns whether freed pool capacity could give this pending Service an address even if it helps no other Service
+   * with an identical request.
    */
   #needsDedicatedQueue(service: Service): boolean {
     const record = this.table.reservations.getRecord(service.key)
@@ -337,8 +343,9 @@ export class Allocator<One extends ServiceEntry> {
 }
 
 /**
- * Returns whether the Service would have replaced all its addresses and is pending only because of a speaker's report.
- * A retention record would return it to its old addresses, so the report would have decided its pool.
+ * Returns whether a Service that is changing all its addresses is pending only because a speaker reports the new ones
+ * as infrastructure. Retaining its old addresses would return the Service to them, so the unauthenticated report would
+ * have decided its pool.
  */
 function isAwaitingMove(service: Service, { error }: ConvergeResult): boolean {
   const [previous, awaited] = [getStatusAddresses(service), error?.withheldAddresses]

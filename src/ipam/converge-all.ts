@@ -36,14 +36,17 @@ type ConvergePass = Readonly<{
    * Services that keep an address and want a second one, or that wait for their reservation to be assigned an address.
    */
   extending: Service[]
-  /** Pools in which a Service freed capacity before its result was computed, by Service key. */
+  /**
+   * For each Service key, the address pools in which that Service freed capacity before its allocation result was
+   * computed.
+   */
   freedPools: Map<string, readonly string[]>
 }>
 
 type ConvergeHooks = Readonly<{
   /**
-   * Called when the Service with this key will lose its addresses and get no others, before any other Service can get
-   * them.
+   * Called when the Service with the given key is about to lose its IP addresses without getting new ones. The call
+   * precedes any allocation of those addresses to another Service.
    */
   onLosingAddresses?: (key: string) => void
   /**
@@ -52,7 +55,7 @@ type ConvergeHooks = Readonly<{
   onExistingRecorded?: () => void
 }>
 
-/** Converges a batch of Services, and yields each Service with its result in processing order. */
+/** Reconciles the IP addresses of a batch of Services, and yields each Service with its result in processing order. */
 export function* convergeAll(
   table: AllocationTable,
   services: Iterable<Service>,
@@ -61,9 +64,11 @@ export function* convergeAll(
 }
 
 /**
- * Converges a batch of Services in steps that each take as long as one Service. Yields a Service with its result, or
- * null for a step without a result. The caller may pause between steps but must not converge other Services meanwhile,
- * because addresses that Services will keep may not be in the allocation table yet.
+ * Reconciles the IP addresses of a batch of Services in steps that each take as long as one Service. Yields a Service
+ * with its result, or null for a step without a result.
+ *
+ * The caller may pause between steps but must not reconcile other Services meanwhile, because addresses that Services
+ * will keep may not be in the allocation table yet.
  */
 export function* convergeInSteps(
   table: AllocationTable,
@@ -106,8 +111,8 @@ function isLosingAddresses(table: AllocationTable, service: Service): boolean {
 }
 
 /**
- * Yields results for Services that keep all their addresses and need no more. Returns the Services that cannot keep
- * their addresses.
+ * Yields the allocation results for Services that keep all their addresses and need no more. Returns the Services that
+ * cannot keep their addresses.
  */
 function* keepExisting(pass: ConvergePass, services: readonly Service[]): Generator<ConvergeStep, Service[]> {
   const { table, extending, freedPools } = pass
@@ -134,7 +139,8 @@ function* keepExisting(pass: ConvergePass, services: readonly Service[]): Genera
 }
 
 /**
- * Converges the Services that have a reservation or can reuse their previous address. Returns the remaining Services.
+ * Assigns addresses to the Services that have an AddressReservation or can reuse their previous address. Returns the
+ * remaining Services.
  */
 function* restorePrevious(pass: ConvergePass, services: readonly Service[]): Generator<ConvergeStep, Service[]> {
   const { table, extending } = pass
@@ -172,7 +178,9 @@ function sortByLastChange(services: Iterable<Service>): Service[] {
   return sortByPrecedence(services).toSorted((a, b) => compareResourceVersions(a.version, b.version))
 }
 
-/** Sorts Services by number of addresses (descending), then by age, then by key. */
+/**
+ * Sorts Services by their precedence in IP allocation: by number of addresses (descending), then by age, then by key.
+ */
 function sortByPrecedence(services: Iterable<Service>): Service[] {
   const ranked = Array.from(services, (service) => ({ service, count: countAddresses(service) }))
   ranked.sort(
@@ -186,7 +194,10 @@ function countAddresses({ ingress }: Service): number {
   return ingress.filter(({ ip }) => ip !== '').length
 }
 
-/** Output of one convergence step: a Service with its result, or null if the step produced no result. */
+/**
+ * Output of one step of reconciling the IP addresses of a batch of Services: a Service with its result, or null if the
+ * step produced no result.
+ */
 type ConvergeStep = [Service, ConvergeResult] | null
 
 /**
@@ -254,8 +265,8 @@ function releaseSecondAddress(table: AllocationTable, request: AllocationRequest
 }
 
 /**
- * Returns the result for a Service that has its first address, adding a second address from the same pool if one is
- * free.
+ * Returns the allocation result for a PreferDualStack Service that has its first address, adding a second address from
+ * the same pool if one is free.
  */
 function completeDualStack(
   table: AllocationTable,

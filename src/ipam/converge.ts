@@ -60,12 +60,12 @@ export const ALLOCATED_FROM_POOL_ANNOTATION = ANNOTATION_PREFIX + ALLOCATED_FROM
 export type ConvergeResult = Readonly<{
   /** The Service's allocation after reconciling, or null if it has no address. */
   allocation: Allocation | null
-  /** Why the Service has no address or its request was not honored, or null if there is no error. */
+  /** Why the Service has no IP address or did not get the one it requested, or null if there is no allocation error. */
   error: AllocationError | null
   events: readonly ServiceEvent[]
   /** Pools in which freed capacity could give this Service a missing address. */
   waitsFor: readonly string[]
-  /** Pools in which this reconcile freed capacity. */
+  /** Address pools in which reconciling this Service freed capacity. */
   freed: readonly string[]
 }>
 
@@ -92,8 +92,8 @@ export function convergeService(table: AllocationTable, service: Service): Conve
 }
 
 /**
- * Applies a validation result that was just computed on the same allocation table, and then allocates missing addresses
- * (rules 12 and 13).
+ * Applies the result of validating a Service's existing addresses, which was just computed on the same allocation
+ * table, and then allocates missing addresses (rules 12 and 13 of this file).
  */
 export function commitAllocation(
   table: AllocationTable,
@@ -114,8 +114,8 @@ export function commitAllocation(
 }
 
 /**
- * Records the candidate's addresses for the Service. If a reservation moves them, the source Service loses them in the
- * same step. Returns the pools in which capacity was freed.
+ * Records the chosen addresses as allocated to the Service. If an AddressReservation moves them from another Service,
+ * that Service loses them in the same step. Returns the pools in which capacity was freed.
  */
 function claimAddresses(
   table: AllocationTable,
@@ -220,7 +220,8 @@ function buildFailure(key: string, error: AllocationError): Pick<ConvergeResult,
 }
 
 /**
- * Returns the pool in which freed capacity could give the Service its second address, as a list of zero or one names.
+ * Returns the pool in which freed capacity could give a PreferDualStack Service the address of its second IP family, as
+ * a list of zero or one names.
  */
 function listSecondAddressPools(
   table: AllocationTable,
@@ -233,8 +234,8 @@ function listSecondAddressPools(
 }
 
 /**
- * Returns warning events about annotations: one for all unknown keys, which may be the cause of an allocation error,
- * and one per deprecated key if this result changes the Service.
+ * Returns warning Events about a Service's annotations. There is one for all unknown keys, which may be the cause of an
+ * allocation error, and one per deprecated key if this allocation result changes the Service.
  */
 function buildAnnotationWarnings(
   service: Service,

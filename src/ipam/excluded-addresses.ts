@@ -34,11 +34,13 @@ export type ExcludedAddress = Readonly<{
    */
   port?: number
   /**
-   * True if the hint comes from a host that replies for many addresses, as a router with proxy ARP does for unused
-   * addresses.
+   * True if the only sign that the address is in use comes from a host that replies for many addresses, as a router
+   * with proxy ARP does for unused addresses.
    */
   isWeak?: boolean
-  /** True if the address comes from `status.networks` of a speaker's ConfigurationState. */
+  /**
+   * True if this non-Service address is known from a speaker's report, in `status.networks` of its ConfigurationState.
+   */
   isReported?: boolean
 }>
 
@@ -143,8 +145,8 @@ export function isProvidedByService(excluded: ExcludedAddress, { ports }: Pick<S
 }
 
 /**
- * Returns the first address of the Service that belongs to an infrastructure host and should be given up. In-use hints
- * are ignored, because they are not proof.
+ * Returns the first address of the Service that belongs to an infrastructure host, such as a node or gateway, and
+ * should be given up. Mere hints that another host uses an address are ignored, because they are not proof.
  */
 export function findMisassignedAddress(service: Service, excluded: ExcludedAddresses): ExcludedAddress | undefined {
   return getStatusAddresses(service)
@@ -153,8 +155,9 @@ export function findMisassignedAddress(service: Service, excluded: ExcludedAddre
 }
 
 /**
- * Returns the excluded addresses that no pool should contain. Omits addresses with only an in-use hint, and addresses
- * that a Service uses legitimately.
+ * Returns the addresses of infrastructure hosts, such as nodes and gateways, that no pool should contain. Omits
+ * addresses for which there is only an unverified hint that they are in use, and addresses that a Service uses
+ * legitimately.
  */
 export function listInfrastructureAddresses(
   excluded: ExcludedAddresses,

@@ -56,8 +56,8 @@ export function explainNoFreeAddress(
 }
 
 /**
- * Returns the allocation failure for a Service that would get the candidate if a speaker did not report its address
- * `ip` as infrastructure, such as a gateway.
+ * Returns the allocation failure for a Service that cannot get the address `ip` only because a speaker reports it as
+ * belonging to infrastructure, such as a gateway.
  */
 export function explainWithheldAddress(
   table: AllocationTable,
@@ -142,8 +142,9 @@ const POOL_ERROR_CODE_SET: ReadonlySet<AllocationErrorCode> = new Set(POOL_ERROR
 type AllocateFailure = AllocateResult & { ok: false }
 
 /**
- * Replaces the failure `now` with a poolConfigStale error if the pool changes that a configuration error blocks would
- * resolve it (rule 3). `pending` is the result of the same search in those pools.
+ * Replaces the allocation failure `now` with a poolConfigStale error if pool changes that a configuration error blocks
+ * would resolve the failure (rule 3 of this file). `pending` is the result of the same address search in the changed
+ * pools.
  */
 export function preferStaleConfigError(
   table: AllocationTable,
@@ -166,8 +167,8 @@ export function preferStaleConfigError(
 }
 
 /**
- * Returns whether the blocked change would provide more addresses than are in use now. The comparison is needed because
- * the `pending` table has no allocations.
+ * Returns whether a pool change that a configuration error blocks would provide more addresses than are in use now. The
+ * comparison is needed because `pending`, the table of the changed pools, has no allocations.
  */
 function addsCapacity(
   table: AllocationTable,

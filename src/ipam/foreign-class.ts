@@ -8,14 +8,15 @@ import { describeLoadBalancerClass, NO_LB_CLASS, type Service, selectAnnouncedAd
 import { parseIp } from '../net/ip.ts'
 
 /**
- * Problem of a foreign-class Service. `annotation` is the MetalLB annotation that has no effect, or null if the problem
- * is an address in the status.
+ * A problem of a Service with another loadBalancerClass. `annotation` is the MetalLB annotation that has no effect on
+ * it, or null if the problem is an address in its status.
  */
 export type ForeignClassProblem = Readonly<{ annotation: string | null; message: string }>
 
 /**
- * Returns why a foreign-class Service may not be served by any load balancer, and how to fix that. Returns null if
- * nothing suggests that it relies on this one, or if a pool lists its class in announceClasses.
+ * Returns why a Service with another loadBalancerClass might not be served by any load balancer, and how to fix that.
+ * Returns null if nothing suggests that the Service relies on this load balancer, or if a pool lists its class in
+ * announceClasses.
  */
 export function checkForeignClassService(
   service: Service,
@@ -42,13 +43,16 @@ export function checkForeignClassService(
   return { annotation, message: `${notHandled}, so annotation ${quote(annotation)} has no effect; ${remediation}` }
 }
 
-/** Returns whether a foreign-class Service has no address and its class name suggests that the author meant MetalLB. */
+/**
+ * Returns whether a Service with another loadBalancerClass has no address and its class name suggests that the author
+ * meant MetalLB.
+ */
 export function isClassMistaken({ ingress, loadBalancerClass: name }: Service, { pools }: ConfigModel): boolean {
   if (ingress.length > 0 || name === null) return false
   return /metal+-?lb/i.test(name) && !pools.some(({ announceClasses }) => announceClasses.includes(name))
 }
 
-/** Returns a message that explains why a foreign-class Service has no address, and how to fix that. */
+/** Returns a message that explains why a Service with another loadBalancerClass has no address, and how to fix that. */
 export function explainForeignClassPending(service: Service): string {
   const remediation =
     service.loadBalancerClass === null

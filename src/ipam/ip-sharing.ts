@@ -23,7 +23,10 @@ export type SharingParams = Readonly<{
    * must therefore select the same Pods. It is '' for Cluster, where any node can serve the traffic.
    */
   backendKey: string
-  /** `sharingKey` and `backendKey` combined into one string, or '' if the Service does not share its address. */
+  /**
+   * The Service's sharing key and backend key (its Pod selector) combined into one string, or '' if the Service does
+   * not share its address.
+   */
   key: string
   /** Ports of the Service in the form `TCP/80`, without duplicates. */
   ports: readonly string[]
@@ -54,7 +57,7 @@ function formatSelector(selector: Readonly<Record<string, string>>): string {
     .join(',')
 }
 
-/** Maximum number of users of an address that an allocation error names. */
+/** Maximum number of Services that an allocation error names as the current users of an address. */
 const MAX_NAMED_USERS = 3
 
 /**
@@ -64,7 +67,10 @@ export type SharingConflict =
   | Readonly<{ type: 'key'; users: readonly string[]; existing: SharingParams }> // `users` lists the first `NAMED` users by key.
   | Readonly<{ type: 'port'; port: string; user: string }>
 
-/** Tracks the Services that use one address. All of them have the same combined key, and no two use the same port. */
+/**
+ * Tracks the Services that share one IP address. All of them have the same sharing key and compatible backends, and no
+ * two use the same port.
+ */
 export class AddressUsers {
   readonly #users = new Map<string, SharingParams>()
   readonly #portOwners = new Map<string, string>()
@@ -96,8 +102,8 @@ export class AddressUsers {
   }
 
   /**
-   * Returns the first few other users, sorted by key. In arrival order, the same error would have a different message
-   * after a restart.
+   * Returns the first few other Services that use this address, sorted by key. In arrival order, the same allocation
+   * error would have a different message after a restart.
    */
   #listOtherUsers(ignored: readonly string[]): string[] {
     const others: string[] = []
@@ -110,7 +116,7 @@ export class AddressUsers {
     return others
   }
 
-  /** Returns the sharing parameters of any user that is not in `ignored`. */
+  /** Returns the sharing key and related parameters of any Service that uses this address and is not in `ignored`. */
   #findOtherUserParams(ignored: readonly string[]): SharingParams | undefined {
     for (const [user, sharing] of this.#users) if (!ignored.includes(user)) return sharing
     return undefined
@@ -127,7 +133,10 @@ export class AddressUsers {
   }
 }
 
-/** Returns a truncated field that is needed to decide whether the Service may share an address, or undefined. */
+/**
+ * Returns a Service field that was truncated because of its size but is needed to decide whether the Service may share
+ * an address. Returns undefined if there is none.
+ */
 export function findUnknownSharingField(service: Service): LimitedField | undefined {
   if (!service.truncated) return undefined
   const selector = service.externalTrafficPolicy === 'Local' ? (['spec.selector'] as const) : []

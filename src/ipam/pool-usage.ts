@@ -25,8 +25,8 @@ type VacatedAddress = Readonly<{ position: bigint; ports: readonly string[]; isL
 export type AddressState = ExcludedAddress | (ReservedAddressState & Pick<ExcludedAddress, 'ip'>)
 
 /**
- * Number of low bits of a rank that hold the address position. The high bits order retained addresses by time and
- * hinted addresses by the strength of the hint.
+ * Number of low bits of an address's sort key that hold its position in the pool. The high bits order retained
+ * addresses by time, and addresses that another host appears to use by the strength of the evidence.
  */
 const POSITION_BITS = 130n
 
@@ -37,20 +37,38 @@ export class PoolUsage {
   readonly capacity: bigint
   readonly #free: FreeAddressRanges
   readonly #users = new Map<bigint, AddressUsers>()
-  /** Addresses that are not free although they may have no allocation (see `AllocationTable.setUnmanagedAddresses`). */
+  /**
+   * Pool addresses that are not free although they may have no allocation, because they appear in the status of a
+   * Service (see `AllocationTable.setUnmanagedAddresses`).
+   */
   readonly #unmanaged = new Set<bigint>()
-  /** Addresses that are excluded (excluded-addresses.ts), reserved or retained. They are never in `#free`. */
+  /**
+   * Pool addresses that belong to another host (excluded-addresses.ts), are reserved or are retained. They are never in
+   * the set of free addresses.
+   */
   readonly #states = new Map<bigint, AddressState>()
-  /** Unassigned addresses with an in-use hint, ordered by `#getRank` so that weak hints come first. */
+  /**
+   * Unassigned pool addresses that another host appears to use, ordered so that those with the weakest evidence come
+   * first.
+   */
   #hinted: Positions = null
-  /** Unassigned addresses that are retained, ordered by `#getRank`. */
+  /** The pool's retained addresses that no Service uses, in the order in which they would be reassigned. */
   readonly #retained = new RetainedAddressQueue()
-  /** Positions of the remaining unassigned addresses in `#states`, which are never allocated automatically. */
+  /**
+   * Positions of the pool's unassigned addresses that are never allocated automatically, because they are reserved or
+   * belong to another host. Retained addresses and those that only appear to be in use are tracked separately.
+   */
   #withheld: Positions = null
-  /** The subset of `#withheld` that is excluded only because of a speaker's report. */
+  /**
+   * The pool addresses that are excluded from automatic allocation only because a speaker reports them as
+   * infrastructure. A subset of `#withheld`.
+   */
   #reported: Positions = null
   #assigned = 0n
-  /** Shared addresses, indexed both by the combined `key` and by the sharing key alone (`toSharingKeyOnly`). */
+  /**
+   * Addresses that Services share, indexed both by the sharing key combined with the Pod selector and by the sharing
+   * key alone.
+   */
   readonly #shared = new Map<string, SharedAddressIndex>()
 
   constructor(pool: Pool, family: IpFamily) {
@@ -59,7 +77,10 @@ export class PoolUsage {
     this.#free = new FreeAddressRanges(pool, family)
   }
 
-  /** Number of distinct addresses that are allocated or unmanaged. A shared address is counted once. */
+  /**
+   * Number of distinct pool addresses that are allocated, or used by a Service that this controller does not manage. A
+   * shared address is counted once.
+   */
   get assigned(): bigint {
     return this.#assigned
   }
@@ -74,17 +95,20 @@ export class PoolUsage {
     return this.#retained.size
   }
 
-  /** State of the first withheld address, which error messages give as an example. */
+  /**
+   * Why the first of the pool's addresses that are excluded from automatic allocation is unavailable. Error messages
+   * give it as an example.
+   */
   get firstWithheld(): AddressState | undefined {
     const entry = findMinEntry(this.#withheld)
     return entry ? this.#states.get(this.#free.toAddress(entry.key)) : undefined
   }
 
   /**
-   * Returns the first address in pool order that is free or shareable with these sharing parameters. If there is none,
-   * falls back to the first address with an in-use hint, then to the first that a speaker's report withholds, and only
-   * then to a retained address (retained-address-queue.ts), because a forged hint or report must not cause a retained
-   * address to be reassigned.
+   * Returns the first address in pool order that is free or that the Service can share. If there is none, falls back to
+   * the first address that another host appears to use, then to the first that a speaker reports as infrastructure, and
+   * only then to a retained address (retained-address-queue.ts). Retained addresses come last because a forged hint or
+   * report must not cause one to be reassigned.
    */
   findFirstUsable(sharing: SharingParams): Ip | null {
     const free = this.#free.findFirstFree()
@@ -99,8 +123,8 @@ export class PoolUsage {
   }
 
   /**
-   * Returns the first address that is neither allocated, reserved nor retained, falling back to addresses with an
-   * in-use hint. Returns null if there is none.
+   * Returns the first address of the pool that is neither allocated, reserved nor retained, falling back to addresses
+   * that another host appears to use. Returns null if there is none.
    */
   findUnclaimed(): Ip | null {
     const position = this.#free.findFirstFree() ?? findFirstPosition(this.#hinted)
@@ -108,9 +132,10 @@ export class PoolUsage {
   }
 
   /**
-   * Returns the relative cost of giving an address to a Service of this namespace: 0 if the address is not retained, 1
-   * if only this namespace retains it, and 2 if it does so together with others. Otherwise the cost is above 2, and
-   * decreases with the number of addresses that the owner retains in this pool.
+   * Returns the relative cost of giving an address to a Service of the given namespace. It is 0 if the address is not
+   * retained, 1 if it is retained only for this namespace, and 2 if it is retained for this namespace and others.
+   * Otherwise the cost is above 2, and decreases with the number of addresses that the other namespace retains in this
+   * pool.
    */
   getReassignmentCost(bits: bigint, namespace: string): number {
     const state = this.#states.get(bits)
@@ -127,8 +152,8 @@ export class PoolUsage {
   }
 
   /**
-   * Returns whether another Service may join an address that is in use. Unauthenticated hints and reports never
-   * separate Services that share an address, such as the TCP and UDP Services of a name server.
+   * Returns whether another Service may share an address that is already allocated. Unauthenticated reports that a host
+   * uses the address never separate Services that share it, such as the TCP and UDP Services of a name server.
    */
   #isShareable(bits: bigint): boolean {
     const kind = this.#states.get(bits)?.kind
@@ -153,8 +178,8 @@ export class PoolUsage {
   }
 
   /**
-   * Returns the first address in use with the same sharing key, preferring one with the same backend key. Returns null
-   * if there is none.
+   * Returns the first allocated address whose Services have the same sharing key, preferring one whose Services also
+   * have the same backends. Returns null if there is none.
    */
   findFirstWithSharingKey(sharing: SharingParams): Ip | null {
     const shared = this.#shared.get(sharing.key) ?? this.#shared.get(toSharingKeyOnly(sharing))
@@ -174,13 +199,19 @@ export class PoolUsage {
     return this.#users.get(bits)?.keys() ?? []
   }
 
-  /** Marks an address as unmanaged, so that it is not offered. The address must not be marked already. */
+  /**
+   * Marks an address as used by a Service that this controller does not manage, so that it is not allocated. The
+   * address must not be marked already.
+   */
   addUnmanaged(bits: bigint): void {
     if (!this.#users.has(bits)) this.#markAssigned(bits)
     this.#unmanaged.add(bits)
   }
 
-  /** Clears the unmanaged mark of an address, which frees it unless it is allocated. */
+  /**
+   * Records that an address no longer appears in the status of a Service that this controller does not manage. The
+   * address becomes free unless it is allocated.
+   */
   removeUnmanaged(bits: bigint): void {
     this.#unmanaged.delete(bits)
     if (!this.#users.has(bits)) this.#markUnassigned(bits)
@@ -265,7 +296,10 @@ export class PoolUsage {
   }
 }
 
-/** Returns the position of the first address in a tree that is keyed by rank. */
+/**
+ * Returns the position within the pool of the first address in a tree of retained addresses, which is ordered for
+ * reassignment.
+ */
 function findFirstPosition(ranked: Positions): bigint | undefined {
   return toPosition(findMinEntry(ranked)?.key)
 }
@@ -274,7 +308,10 @@ function toPosition(rank: bigint | undefined): bigint | undefined {
   return rank === undefined ? undefined : BigInt.asUintN(Number(POSITION_BITS), rank)
 }
 
-/** Returns an index key that is equal for all Services with the same sharing key, and never equals a combined `key`. */
+/**
+ * Returns a key for the index of shared addresses that is equal for all Services with the same sharing key. It never
+ * equals a key that also includes the backends.
+ */
 function toSharingKeyOnly({ sharingKey }: SharingParams): string {
   return JSON.stringify([sharingKey])
 }
@@ -287,7 +324,7 @@ type Positions = SortedMap<null>
  */
 export class SharedAddressIndex {
   #all: Positions = null
-  /** Positions at which each port is in use. Always a subset of `#all`. */
+  /** For each port, the positions of the shared addresses on which it is in use. Always a subset of `#all`. */
   readonly #byPort = new Map<string, Positions>()
 
   get isEmpty(): boolean {
@@ -311,8 +348,9 @@ export class SharedAddressIndex {
   }
 
   /**
-   * Returns the first position at which none of `ports` is in use, or null. Each port advances the search to the next
-   * position where it is free, until all ports agree. Each advance costs O(log² n), and first-fit allocation needs few.
+   * Returns the position of the first shared address on which none of `ports` is in use, or null. Each port advances
+   * the search to the next address on which it is free, until all ports agree. Each advance costs O(log² n), and
+   * first-fit allocation needs few.
    */
   findFirstWithFreePorts(ports: readonly string[]): bigint | null {
     const usedPositions = ports.map((port) => this.#byPort.get(port)).filter((positions) => positions !== undefined)

@@ -16,8 +16,8 @@ import { parseRecordedIps } from './reservation-policy.ts'
 import { createWarningEvent, type ServiceEvent } from './validate-existing.ts'
 
 /**
- * Returns the previous addresses that the Service can reuse, without those that an in-use hint rules out. Returns null
- * if there are none.
+ * Returns the previous addresses that the Service can reuse, without those that are ruled out because another host
+ * appears to use them. Returns null if there are none.
  */
 export function findReusableAddresses(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
   const candidate = findPreviousAddresses(table, request)
@@ -27,8 +27,8 @@ export function findReusableAddresses(table: AllocationTable, request: Allocatio
 
 /**
  * Returns an allocation of the Service's previous addresses, completed with a new address for any missing IP family, or
- * null if that does not satisfy the Service. A previous address with an in-use hint is replaced from the same pool, so
- * that the hint does not decide which pool the Service gets.
+ * null if that does not satisfy the Service. A previous address that another host appears to use is replaced from the
+ * same pool, so that such an unverified hint does not decide which pool the Service gets.
  */
 export function reusePreviousAddresses(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
   const { service, familySet, sharing } = request
@@ -44,7 +44,8 @@ export function reusePreviousAddresses(table: AllocationTable, request: Allocati
 }
 
 /**
- * Returns the previous addresses that the Service could reuse if in-use hints were ignored, or null if there are none.
+ * Returns the previous addresses that the Service could reuse if hints that other hosts use them were ignored, or null
+ * if there are none.
  */
 export function findPreviousAddresses(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
   const candidates = listPreviousIps(table, request).flatMap((ip) => {
@@ -56,8 +57,8 @@ export function findPreviousAddresses(table: AllocationTable, request: Allocatio
 }
 
 /**
- * Returns whether an in-use hint rules out a previous address. A hint is not proof, so it rules out neither a retained
- * address nor one that the Service would share with another Service.
+ * Returns whether a Service must not get its previous address back because another host appears to use it. Such a hint
+ * is not proof, so it rules out neither a retained address nor one that the Service would share with another Service.
  */
 function isAvoided(table: AllocationTable, request: AllocationRequest, ip: Ip): boolean {
   const excluded = table.getExcluded(ip)
@@ -66,8 +67,9 @@ function isAvoided(table: AllocationTable, request: AllocationRequest, ip: Ip): 
 }
 
 /**
- * Returns whether the address is retained for the Service, or is its previous address and the Service is the name
- * server that speakers report there.
+ * Returns whether a Service may get an address back although another host appears to use it. It may if the address is
+ * retained for it, or if it is its previous address and the Service is itself the name server that speakers report
+ * there.
  */
 export function isEntitledDespiteHint(table: AllocationTable, { service }: AllocationRequest, ip: Ip): boolean {
   const [record, excluded] = [table.reservations.getRecord(service.key), table.getExcluded(ip)]

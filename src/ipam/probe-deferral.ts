@@ -8,9 +8,9 @@ import { isAutomaticRequest, parseAllocationRequest } from './allocation-request
 import type { Allocation, AllocationTable } from './allocation-table.ts'
 
 /**
- * Returns whether the allocation that was just recorded for the Service contains an address chosen from a pool that is
- * being probed. A Service never waits for an address that it already has or requests, because no probe would change the
- * result.
+ * Returns whether the Service's new allocation must wait, because it contains an address chosen from a pool whose free
+ * addresses are being probed with ARP or NDP. A Service never waits for an address that it already has or requests,
+ * because no probe would change the result.
  */
 export function mustAwaitProbes(table: AllocationTable, service: Service, allocation: Allocation | null): boolean {
   if (table.probingPools.size === 0 || service.type !== 'LoadBalancer') return false
@@ -27,8 +27,8 @@ export function mustAwaitProbes(table: AllocationTable, service: Service, alloca
 }
 
 /**
- * Removes the newly chosen addresses from a Service's allocation, and prevents the addresses in its status from being
- * allocated to other Services. Returns the pools in which addresses became free.
+ * Removes newly chosen IP addresses from a Service's allocation, and prevents the addresses in the Service's status
+ * from being allocated to other Services. Returns the pools in which addresses became free.
  */
 export function undoAllocation(
   table: AllocationTable,

@@ -16,15 +16,15 @@ export class ReservationCache {
   /** The retained addresses of each Service. */
   readonly #retained = new Map<string, readonly string[]>()
   /**
-   * Indexes only the retained addresses that `#isListed` accepts. In most clusters no pool sets spec.announceClasses,
-   * and the index stays empty.
+   * Index of the addresses retained for each Service. It covers only pools that set spec.announceClasses, so in most
+   * clusters it stays empty.
    */
   readonly #retainedFor = new AddressIndex()
   readonly #isListed: (address: string) => boolean
 
   /**
-   * Creates an empty cache. `isListed` returns whether the pool of an address has spec.announceClasses. Call `reindex`
-   * when its results change.
+   * Creates an empty cache of reserved and retained addresses. `isListed` returns whether the pool of an address has
+   * spec.announceClasses. Call `reindex` when its results change.
    */
   constructor(isListed: (address: string) => boolean) {
     this.#isListed = isListed

@@ -70,14 +70,17 @@ export function isStatusAddressIgnored(
   return !mayUseReservedAddress(service, reservations.findReservations(address)[0], retainedFor)
 }
 
-/** Returns whether speakers must not announce this address for a foreign-class Service. */
+/**
+ * Returns whether speakers must not announce this address for a Service with another loadBalancerClass, because it is
+ * allocated, or is reserved or retained for other Services.
+ */
 export function isUnannounceable(table: AllocationTable, service: string, address: string): boolean {
   return table.isAllocated(address) || isStatusAddressIgnored(table, service, address)
 }
 
 /**
- * Returns whether the Service once had the reservation's addresses and now has only other addresses. A pending move
- * overrides this.
+ * Returns whether the Service once had an AddressReservation's addresses and now has only other addresses. Returns
+ * false while a move of the addresses to this Service is pending.
  */
 export function isReservationOutdated(reservation: Reservation, key: string, current: readonly string[]): boolean {
   if (reservation.service === key && findMoveSource(reservation) !== '') return false
@@ -86,16 +89,16 @@ export function isReservationOutdated(reservation: Reservation, key: string, cur
 }
 
 /**
- * Returns the key of the Service that still has to give up the reservation's addresses, or '' if no move is requested
- * or the move is complete.
+ * Returns the key of the Service that still has to give up its addresses because of an AddressReservation's
+ * spec.takeFrom. Returns '' if no such move is requested or the move is complete.
  */
 export function findMoveSource({ service, takeFrom, movedFrom, movedTo }: Reservation): string {
   return movedFrom === takeFrom && movedTo === service ? '' : takeFrom
 }
 
 /**
- * Applies the AddressReservation that a Service binds, or that names it, to the Service's request. Returns other
- * requests unchanged.
+ * Applies an AddressReservation to a Service's allocation request, if the Service binds the reservation by annotation
+ * or the reservation names the Service. Otherwise returns the request unchanged.
  */
 export function applyReservation(table: AllocationTable, request: AllocationRequest): AllocationRequest {
   const { service, familySet } = request
@@ -178,8 +181,8 @@ export function checkReservationUsable(
 }
 
 /**
- * Returns why a reservation is unusable, as far as that is known before its addresses are chosen, or null if it is
- * valid. `reader` is the key of the Service that receives the message.
+ * Returns why an AddressReservation is unusable, as far as that is known before its addresses are chosen, or null if it
+ * is valid. `reader` is the key of the Service that receives the message.
  */
 export function validateReservation(table: AllocationTable, reservation: Reservation, reader?: string): string | null {
   const { name, error, pool, addresses, service } = reservation
@@ -222,8 +225,8 @@ export function checkReservationAccess(
 }
 
 /**
- * Checks that the Service may share a reservation with its owner (spec.service) when the owner does not use this IP
- * family. The per-address sharing check misses this case. Returns the reason, or null if allowed.
+ * Checks that a Service may share an AddressReservation with its owner (spec.service) when the owner does not use this
+ * IP family. The per-address sharing check misses this case. Returns why sharing is not allowed, or null if it is.
  */
 function checkSharedOwner(
   table: AllocationTable,
@@ -260,16 +263,16 @@ export function formatMoveHint(from: string, { key }: Pick<Service, 'key'>): str
 }
 
 /**
- * Returns the key of the Service that must give up its addresses for this request because of a move, or '' if there is
- * none.
+ * Returns the key of the Service that must give up its addresses because an AddressReservation moves them to the
+ * requesting Service, or '' if there is none.
  */
 export function getDisplacedService({ service, reservation }: AllocationRequest): string {
   return reservation?.service === service.key ? findMoveSource(reservation) : ''
 }
 
 /**
- * Returns the key of the move's source Service if it currently has a reserved address among `ips` and must be evicted
- * from it. Returns '' otherwise.
+ * Returns the key of the Service from which an AddressReservation moves addresses, if that Service still has a reserved
+ * address among `ips` and must give it up. Returns '' otherwise.
  */
 export function findServiceToEvict(table: AllocationTable, request: AllocationRequest, ips: readonly Ip[]): string {
   const from = getDisplacedService(request)
@@ -324,8 +327,8 @@ export function checkReservedOrRetained(
 }
 
 /**
- * Returns the addressRetained error if the request would prevent the Service of one of these retention records from
- * getting its address back.
+ * Returns the addressRetained error if granting a Service's request would prevent a former Service from getting back an
+ * address that is retained for it.
  */
 function checkRetained(
   request: AllocationRequest,
@@ -344,8 +347,8 @@ function checkRetained(
 }
 
 /**
- * Returns whether the Service of a retention record could share its address with a Service that has these sharing
- * parameters.
+ * Returns whether the former Service for which an address is retained could share it with a Service that has the given
+ * sharing key and ports.
  */
 export function canShareWithRecord(
   record: RetentionRecord,

@@ -40,16 +40,21 @@ export type ReservationChange =
  * records.
  */
 export class ReservationStore {
-  /** Retention records keyed by Service; null if the object is not a valid record. */
+  /**
+   * The records of which addresses are retained for a Service, keyed by Service. An entry is null if the object is not
+   * a valid record.
+   */
   readonly retentionRecords = new Map<string, RetentionRecord | null>()
-  /** User-created reservations, keyed by name. */
+  /** The AddressReservations that users have created, keyed by name. */
   readonly reservations = new Map<string, StoredReservation>()
   readonly #namespace: string
-  /** Statuses read from a manifest directory whose manifest has not been read yet. */
+  /**
+   * AddressReservation statuses that were read from a directory of manifests before the manifest to which they belong.
+   */
   readonly #statuses = new Map<string, unknown>()
   readonly #problems = new Map<string, readonly Problem[]>()
 
-  /** Creates an empty store that uses only the reservations in `namespace`. */
+  /** Creates an empty cache of AddressReservations that uses only those in `namespace`. */
   constructor(namespace: string) {
     this.#namespace = namespace
   }
@@ -84,7 +89,10 @@ export class ReservationStore {
     for (const [service, record] of this.retentionRecords) reservations.setRecord(service, record)
   }
 
-  /** Applies a status write to the store. A manifest directory emits no watch event for it. */
+  /**
+   * Applies a written AddressReservation status to the cache. This is needed when objects are read from a directory of
+   * manifests, which emits no watch event for the write.
+   */
   onStatusWritten(name: string, status: UnstructuredObject): void {
     const stored = this.reservations.get(name)
     if (isRetentionRecord({ kind: RESERVATION_KIND, name })) {

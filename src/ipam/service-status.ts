@@ -24,7 +24,10 @@ export const ADDRESS_ASSIGNED_CONDITION = 'metallb.io/AddressAssigned'
 /** Type of the Service condition that reports whether any node announces the Service (announced-condition.ts). */
 export const ANNOUNCED_CONDITION = 'metallb.io/Announced'
 
-/** A Service condition. `reason` holds the code, which is converted when the condition is read or written. */
+/**
+ * A status condition of a Service. `reason` holds the error code, which is converted to or from the Kubernetes reason
+ * when the condition is written or read.
+ */
 export type ServiceCondition = Readonly<{ status: 'True' | 'False'; reason: string; message: string }>
 
 /** The parts of a Service that the controller manages: ingress addresses, pool annotation and conditions. */
@@ -41,7 +44,10 @@ export type ServiceStatusFields = Readonly<{
    * Set if status.loadBalancer.ingress also contains a hostname, in which case speakers announce none of the addresses.
    */
   hasHostnameIngress?: true
-  /** Set if a competing controller manages the addresses. A write then leaves them unchanged. */
+  /**
+   * Set if a competing load balancer controller manages the Service's addresses. A status write then leaves them
+   * unchanged.
+   */
   isExternallyManaged?: true
 }>
 

@@ -36,14 +36,14 @@ export type ValidationResult = Readonly<{
   kept: CandidateAllocation | null
   events: readonly ServiceEvent[]
   /**
-   * True if no missing address may be allocated. `error` then gives the reason, or is null if the Service needs no
-   * address.
+   * True if the Service must not be allocated any address that it lacks. `error` then gives the reason, or is null if
+   * the Service needs no address.
    */
   isFinal: boolean
   error: AllocationError | null
   /**
-   * Pools in which freed capacity could resolve the error of a Service that keeps its addresses. Absent if there are
-   * none.
+   * For a Service that keeps its addresses despite an allocation error, the IPAddressPools in which a freed address
+   * could resolve that error. Absent if there are none.
    */
   waitsFor?: readonly string[]
 }>
@@ -88,8 +88,8 @@ export function validateExisting(table: AllocationTable, request: AllocationRequ
 type AllocateFailure = AllocateResult & { ok: false }
 
 /**
- * Returns why the Service cannot get the address that a GlobalService or a reservation requests for it, or null if it
- * can or there is no such request. Clients use the current address, so the Service moves only once the new one is
+ * Returns why a Service cannot get the address that a GlobalService or an AddressReservation requests for it, or null
+ * if it can or there is no such request. Clients use the current address, so the Service moves only once the new one is
  * available. If the Service itself requests an address, it releases the old one immediately, as in MetalLB.
  */
 function checkDelegatedRequest(
@@ -103,9 +103,10 @@ function checkDelegatedRequest(
 }
 
 /**
- * Returns an error if applying the reservation would move the Service back to an address that it left without this
- * controller, for example while MetalLB was running. Clients use its current address. Returns null if the reservation
- * is up to date, or the Service itself requests the reserved address.
+ * Returns an error if applying an AddressReservation would move a Service back to an address that it gave up while this
+ * controller was not in charge, for example while MetalLB was running. The move is unwanted because clients use the
+ * current address. Returns null if the reservation is up to date, or if the Service itself requests the reserved
+ * address.
  */
 function checkOutdated(
   table: AllocationTable,
@@ -128,7 +129,10 @@ function checkOutdated(
 
 const CLEARED: ValidationResult = { kept: null, events: [], isFinal: true, error: null }
 
-/** Returns the status addresses that the Service may keep under rules 4 and 6 to 9, and the resulting events. */
+/**
+ * Returns the addresses in a Service's status that it may keep, and the resulting Events. Applies rules 4 and 6 to 9 of
+ * the address validation rules in converge.ts.
+ */
 function validateStatusAddresses(
   table: AllocationTable,
   request: AllocationRequest,

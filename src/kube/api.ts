@@ -24,13 +24,13 @@ export const APPLY_PATCH = 'application/apply-patch+yaml'
 
 export type KubeRequest = Readonly<{
   method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
-  /** Absolute URL path, as returned by `buildResourcePath`. */
+  /** Absolute URL path of a Kubernetes API request, as returned by `buildResourcePath`. */
   path: string
   query?: Readonly<Record<string, string>>
   body?: unknown
-  /** Content type of the body. Defaults to JSON. */
+  /** Content type of the body of a Kubernetes API request. Defaults to JSON. */
   contentType?: string
-  /** Timeout for receiving the complete response. Defaults to 10 s. */
+  /** Timeout for receiving the complete response to a Kubernetes API request. Defaults to 10 s. */
   timeoutMs?: number
   /** Cancels the request, which then throws a KubeError with code `aborted`. */
   signal?: AbortSignal
@@ -65,7 +65,7 @@ export type KubeErrorCode =
 
 export type KubeErrorDetails = Readonly<{
   code: KubeErrorCode
-  /** HTTP status code, or 0 if there was no response. */
+  /** HTTP status code of the failed Kubernetes API request, or 0 if there was no response. */
   status: number
   /** Delay requested by the Retry-After header, or null if there is none. */
   retryAfterMs: number | null
@@ -78,7 +78,7 @@ export type KubeErrorDetails = Readonly<{
 export class KubeError extends OperationalError<KubeErrorDetails> {}
 
 export interface KubeApi {
-  /** Maximum size in bytes of one object in a list or watch. Defaults to MAX_OBJECT_BYTES. */
+  /** Maximum size in bytes of one Kubernetes object in a list or watch response. Defaults to MAX_OBJECT_BYTES. */
   readonly maxObjectBytes?: number
   /** Sends a request and returns the parsed JSON of a 2xx response, unvalidated. Never retries. Throws KubeError. */
   request(request: KubeRequest): Promise<unknown>
@@ -88,7 +88,7 @@ export interface KubeApi {
    * two chunks.
    */
   stream(request: KubeRequest): AsyncIterable<Buffer>
-  /** Closes all connections. */
+  /** Closes all connections to the Kubernetes API server. */
   close(): void
 }
 

@@ -19,7 +19,10 @@ export class EventBatcher {
     this.#clock = clock
   }
 
-  /** Adds a delivery callback to the batch. Returns false, without adding it, if the batch is full. */
+  /**
+   * Adds the callback that delivers a watch event to the current batch. Returns false, without adding it, if the batch
+   * is full.
+   */
   add(deliver: () => void): boolean {
     if (this.#pending.length >= MAX_BATCH_SIZE) return false
     this.#pending.push(deliver)
@@ -27,7 +30,7 @@ export class EventBatcher {
     return true
   }
 
-  /** Delivers all batched events immediately. */
+  /** Delivers all batched watch events immediately. */
   flush(): void {
     this.#timer?.cancel()
     this.#timer = undefined

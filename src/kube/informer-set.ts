@@ -37,7 +37,7 @@ export type InformerSetOptions = Readonly<{
   versions: ResourceVersionTracker
   log: Log
   clock: Clock
-  /** Returns a random number in [0, 1), used for jitter. */
+  /** Returns a random number in [0, 1), used for jitter in the informers. */
   random(): number
 }>
 
@@ -129,7 +129,10 @@ class InformerSet implements KubeInformerSet {
     await Promise.all([...this.#reflectors.map((reflector) => reflector.refresh()), this.#initialDelivery.promise])
   }
 
-  /** Returns the problem unchanged, because objects from the API server have no file position. */
+  /**
+   * Returns a configuration error or warning without adding a file and line, because objects from the API server have
+   * no file position.
+   */
   locate(problem: Problem): Problem {
     return problem
   }

@@ -19,8 +19,8 @@ import { compareResourceVersions } from '../lib/kube-object.ts'
  */
 export const LEASE_DURATION_MS = 4000
 /**
- * Time for which the leader may rely on a renewal (client-go's RenewDeadline). The rest of the lease duration is a
- * margin for in-flight requests.
+ * Time for which the leader may rely on a Lease renewal (client-go's RenewDeadline). The remainder of the lease
+ * duration is a margin for in-flight requests.
  */
 export const RENEW_DEADLINE_MS = 3000
 /** Interval between the leader's Lease renewals. */
@@ -37,7 +37,7 @@ export type LeaseRecord = Readonly<{
   holder: string
   durationMs: number
   transitions: number
-  /** Time of acquisition in RFC 3339 format. It is informational only. */
+  /** Time at which the leader election Lease was acquired, in RFC 3339 format. It is informational only. */
   acquireTime: string
   resourceVersion: string
 }>
@@ -46,7 +46,10 @@ export type LeaseRecord = Readonly<{
 export type LeaseCandidate = Readonly<{
   /** The holderIdentity to write. It is unique per process, even within one Pod. */
   identity: string
-  /** Identity prefix shared by all processes of this Pod and by no others, or '' if the Pod is unknown. */
+  /**
+   * Prefix of the Lease holderIdentity that all processes of this Pod share and no others use, or '' if the Pod is
+   * unknown.
+   */
   pod: string
 }>
 
@@ -63,7 +66,10 @@ export type LeaseState = Readonly<{
   heldUntilMs: number
   /** Whether a write to the Lease is in flight. */
   writing: boolean
-  /** Whether the Lease must be released as soon as no write is in flight. */
+  /**
+   * Whether this replica is leaving the leader election, so that it must release the Lease as soon as no write is in
+   * flight.
+   */
   stopping: boolean
 }>
 
@@ -128,7 +134,10 @@ export function stepLeaderElection(state: LeaseState, event: LeaseEvent): Transi
     : [after, [...actions, { type: 'wake', atMs: getNextWakeMs(after) }]]
 }
 
-/** Applies another event to the result of a transition and concatenates the actions. */
+/**
+ * Applies a further event to the state that a leader election transition produced, and concatenates the actions of both
+ * transitions.
+ */
 function chainEvent([state, before]: Transition, event: LeaseEvent): Transition {
   const [after, actions] = handleEvent(state, event)
   return [after, [...before, ...actions]]
@@ -164,7 +173,10 @@ function handleEvent(state: LeaseState, event: LeaseEvent): Transition {
   }
 }
 
-/** Returns the retry delay. The leader retries sooner because it must meet its renew deadline. */
+/**
+ * Returns the delay before a failed request for the leader election Lease is retried. The leader retries sooner because
+ * it must meet its renew deadline.
+ */
 function getRetryDelayMs({ role }: LeaseState, followerDelayMs: number): number {
   return role === 'leader' ? RENEW_RETRY_MS : followerDelayMs
 }

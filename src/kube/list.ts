@@ -22,9 +22,9 @@ export type ListOptions = Readonly<{
   slicer: TimeSlicer
   signal: AbortSignal
   path: string
-  /** Query parameters of the list: labelSelector and fieldSelector. */
+  /** Query parameters of a Kubernetes list request: labelSelector and fieldSelector. */
   query: Readonly<Record<string, string>>
-  /** Returns the form of a raw object to cache, or null to drop it. */
+  /** Converts a raw object from a Kubernetes list response to the form that is cached, or returns null to drop it. */
   transform(object: unknown): KubeObject | null
 }>
 
@@ -44,7 +44,10 @@ export async function listAllObjects(options: ListOptions): Promise<ListResult> 
   }
 }
 
-/** Passes the first `limit` objects of a collection to `take`, one at a time. Returns whether these are all. Throws as `listAllObjects`. */
+/**
+ * Passes the first `limit` objects of a Kubernetes collection to `take`, one at a time. Returns whether that was the
+ * whole collection. Throws the same errors as `listAllObjects`.
+ */
 export async function listFirstPage(options: ListOptions, limit: number): Promise<boolean> {
   const { continueToken } = await listPage({ ...options, query: { ...options.query, limit: String(limit) } }, '', [])
   return continueToken === ''

@@ -31,11 +31,11 @@ export type WatchedResource = Readonly<{
   labelSelector?: string
   fieldSelector?: string
   /**
-   * If true, a missing CRD or RBAC permission is logged but does not block startup. With `ifUndefined`, only a missing
-   * CRD is tolerated.
+   * Whether the watched resource is optional. If true, a missing CRD or RBAC permission is logged but does not block
+   * startup. With `ifUndefined`, only a missing CRD is tolerated.
    */
   optional?: boolean | 'ifUndefined'
-  /** Maximum number of objects to cache; further objects are ignored. Defaults to no limit. */
+  /** Maximum number of objects of the watched resource to cache; further objects are ignored. Defaults to no limit. */
   maxObjects?: number
   /** Returns the form of an object to cache, or null to ignore the object. */
   transform?(object: KubeObject): KubeObject | null
@@ -56,10 +56,10 @@ export type ReflectorOptions = Readonly<{
   log: Log
   clock: Clock
   random(): number
-  /** Resolves when the initial list may be delivered. The watch starts afterwards. */
+  /** Resolves when the reflector may deliver the objects of its initial list. The watch starts afterwards. */
   initialDelivery: Promise<void>
   onEvents(events: readonly ObjectEvent[]): void
-  /** Called when a list or watch succeeds. */
+  /** Called when the reflector's list or watch request to the API server succeeds. */
   onUp(): void
   /** Called when listing or watching has failed at least twice since the last success. */
   onDown(reason: string): void
@@ -72,14 +72,19 @@ const MIN_STABLE_WATCH_MS = 5000
  * has caught up with etcd, so a watch started afterwards receives every earlier write.
  */
 const EMPTY_LIST_QUERY = { fieldSelector: 'metadata.name=-' }
-/** Idle time after which a new watch is considered caught up. The server sends missed events immediately. */
+/**
+ * Idle time after which a new Kubernetes watch is considered caught up. The API server sends missed events immediately.
+ */
 const CATCH_UP_IDLE_MS = 100
 /**
  * Number of consecutive 401, 403 or 404 responses that are tolerated before logging. A restarted API server denies
  * requests for 1 to 2 s until it has loaded the RBAC roles.
  */
 const MAX_TRANSIENT_DENIALS = 4
-/** Hints for the API errors that an immediate retry does not resolve. */
+/**
+ * Troubleshooting hints that are logged when the API server denies a list or watch with an error that an immediate
+ * retry does not resolve.
+ */
 const DENIAL_HINTS: Readonly<Partial<Record<KubeErrorCode, string>>> = {
   unauthorized: 'the API server rejected the credentials',
   forbidden: 'the service account is missing an RBAC permission; check the ClusterRole and Role that it is bound to',
@@ -91,28 +96,31 @@ export class Reflector {
   readonly #options: ReflectorOptions
   readonly #path: string
   readonly #stop = new AbortController()
-  /** Aborts the current watch or backoff. */
+  /** Aborts the reflector's current watch, or its wait before the next retry. */
   #interrupt = new AbortController()
   #filter: ((object: unknown) => boolean) | null = null
   /** The resourceVersion to watch from, or null if a list is needed first. */
   #watchVersion: string | null = null
   /** Latest resourceVersion delivered by a list or watch. */
   #lastSyncVersion = ''
-  /** The API server's resourceVersion at the last rollback check. */
+  /** The API server's resourceVersion when the reflector last checked whether etcd was restored to an earlier state. */
   #serverVersion = ''
-  /** Number of consecutive failures. Only a stable watch resets it, not a successful list. */
+  /**
+   * Number of consecutive failed list or watch requests of the reflector. Only a stable watch resets it, not a
+   * successful list.
+   */
   #failures = 0
   #failuresSinceUp = 0
   #denialCode: KubeErrorCode | null = null
-  /** Number of consecutive denials with the same error code. */
+  /** Number of consecutive list or watch requests that the API server has denied with the same error code. */
   #denials = 0
   #isDenialLogged = false
   #awaitsApi = false
-  /** Whether the last failure was a timeout or an unavailable server. */
+  /** Whether the reflector's last failed list or watch was caused by a timeout or an unavailable API server. */
   #wasUnavailable = false
   /**
-   * Whether the server was unavailable or sent nothing, so that etcd may have been restored to an earlier
-   * resourceVersion since.
+   * Whether the API server was unavailable or sent nothing, in which case the reflector must check whether etcd was
+   * restored to an earlier resourceVersion in the meantime.
    */
   #needsRollbackCheck = false
   #hasBookmarks = false
@@ -134,7 +142,7 @@ export class Reflector {
     return this.#firstList.promise
   }
 
-  /** Lists and watches until `stop` is called. A rejected promise indicates a bug. */
+  /** Lists and watches one Kubernetes resource until `stop` is called. A rejected promise indicates a bug. */
   async run(): Promise<void> {
     while (!this.#stop.signal.aborted) {
       try {
@@ -357,7 +365,10 @@ export class Reflector {
     })
   }
 
-  /** Resolves `ready` and pending refreshes so that callers continue without this resource. */
+  /**
+   * Resolves the reflector's `ready` promise and pending refreshes, so that callers continue without a resource that
+   * cannot be listed.
+   */
   #unblockWaiters(): void {
     this.#firstList.resolve()
     this.#resolveRefreshes()
@@ -368,7 +379,10 @@ export class Reflector {
     this.#options.onUp()
   }
 
-  /** Resets the denial state after a success, so that the next denial is logged again. */
+  /**
+   * Resets the record of denied list and watch requests after a successful one, so that the next denial is logged
+   * again.
+   */
   #clearDenial(): void {
     const { log, watched } = this.#options
     if (this.#isDenialLogged) log.info(`${watched.resource.plural} can be read now`)

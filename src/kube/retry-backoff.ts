@@ -1,20 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 import { applyJitter, computeBackoffMs } from '../lib/backoff.ts'
 
-/** Backoff after the second consecutive failure. It doubles with each further failure. */
+/**
+ * Delay before an API server request is retried after its second consecutive failure. It doubles with each further
+ * failure.
+ */
 const INITIAL_BACKOFF_MS = 500
 /**
- * Upper limit of the backoff: long enough to protect a restarted API server from its clients, and short enough for a
- * waiting user.
+ * Upper limit of the backoff between retries of API server requests: long enough to protect a restarted API server from
+ * its clients, and short enough for a waiting user.
  */
 const MAX_BACKOFF_MS = 30_000
 /** Upper limit of the delay that a server can request with Retry-After. */
 const MAX_RETRY_AFTER_MS = 120_000
 
 /**
- * Returns the exponential backoff with jitter, in milliseconds, after `failures` consecutive failures. The first
- * failure is retried immediately, because lost connections are routine (proxy timeouts, restarts). `random` is in [0,
- * 1] and scales the delay to between 50 and 100 %.
+ * Returns the delay in milliseconds before an API server request is retried after `failures` consecutive failures,
+ * using exponential backoff with jitter. The first failure is retried immediately, because lost connections are routine
+ * (proxy timeouts, restarts). `random` is in [0, 1] and scales the delay to between 50 and 100 %.
  */
 export function pauseMs(failures: number, retryAfterMs: number | null, random: number): number {
   const baseMs =

@@ -19,19 +19,25 @@ export type ProbeReply = Readonly<{ ip: string; mac: string }>
 
 export type AddressProbeOptions = Readonly<{
   /**
-   * Links to probe on. Only those with an address are used, which excludes most of the possibly hundreds of Pod links.
+   * Network interfaces on which to send ARP and NDP probes. Only those with an address are used, which excludes most of
+   * the possibly hundreds of Pod interfaces.
    */
   links: Iterable<Link>
-  /** Selects the sender address of a probe. No probe is sent on a link for which it returns null. */
+  /**
+   * Selects the sender IP address of an ARP or NDP probe. No probe is sent on an interface for which it returns null.
+   */
   selectSource: ProbeSourceSelector
-  /** Opens the packet socket of a link. If it throws an OperationalError, the link is skipped. */
+  /**
+   * Opens the packet socket for ARP or NDP probes on an interface. If it throws an OperationalError, the interface is
+   * skipped.
+   */
   openSocket(protocol: NeighborProtocol, link: Link): ProbeSocket
   log: Log
 }>
 
 /**
- * Maximum number of replies read from a link before yielding to the event loop, which takes about 2 ms. Under a flood,
- * further replies are lost.
+ * Maximum number of replies to ARP or NDP probes that are read from an interface before yielding to the event loop.
+ * Reading them takes about 2 ms. Under a flood, further replies are lost.
  */
 const MAX_REPLIES_PER_READ = 512
 const ZERO_MAC = '00:00:00:00:00:00'
@@ -40,7 +46,10 @@ const ZERO_MAC = '00:00:00:00:00:00'
 export class AddressProbe {
   readonly #options: AddressProbeOptions
   readonly #links: readonly Link[]
-  /** Sockets by link, each opened for the first probe on that link. Null records that opening failed. */
+  /**
+   * Sockets for ARP and NDP probes by interface, each opened for the first probe on that interface. Null records that
+   * opening failed.
+   */
   readonly #sockets = { arp: new Map<Link, ProbeSocket | null>(), ndp: new Map<Link, ProbeSocket | null>() }
 
   constructor(options: AddressProbeOptions) {
@@ -48,7 +57,10 @@ export class AddressProbe {
     this.#links = [...options.links].filter(({ addresses }) => addresses.length > 0)
   }
 
-  /** Sends a probe on each link that has a source address for it. Returns whether there was such a link. */
+  /**
+   * Sends an ARP or NDP probe on each interface that has a source address for the probe. Returns whether there was such
+   * an interface.
+   */
   sendProbe(probe: AddressProbeRequest): boolean {
     const protocol = getNeighborProtocol(probe.ip)
     const encode = protocol === 'arp' ? encodeArpProbe : encodeNdpProbe
@@ -65,7 +77,7 @@ export class AddressProbe {
     return isSent
   }
 
-  /** Yields the replies received since the last call. */
+  /** Yields the replies to ARP and NDP probes that were received since the last call. */
   *readReplies(): Generator<ProbeReply> {
     for (const protocol of ['arp', 'ndp'] as const) {
       const parseReply = protocol === 'arp' ? parseArpReply : parseNdpReply
@@ -107,7 +119,9 @@ export class AddressProbe {
   }
 }
 
-/** Returns an ARP request from `source`, which must come from `selectProbeSource`. */
+/**
+ * Encodes an ARP request that probes for an address. Its sender address, `source`, must come from `selectProbeSource`.
+ */
 export function encodeArpProbe({ mac }: Link, source: string, { ip, to }: AddressProbeRequest): Uint8Array {
   const localMac = mac ?? ZERO_MAC
   const from = { source: localMac, senderMac: localMac, senderIp: ipv4ToNumber(source) }

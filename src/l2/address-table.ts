@@ -1,23 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tracks the addresses that this node announces in layer 2 mode, across all Services. Services may share an address. It
- * stays claimed until the last of them releases it, and is announced on the union of their interfaces.
+ * stays announced until the last of them releases it, on the union of their interfaces.
  */
 
 /** An IP address that this node announces with ARP or NDP, and the interfaces on which it does so. */
 export type AddressClaim = Readonly<{ ip: string; interfaces: 'all' | readonly string[] }>
 
-/** The claim of an address before and after a change. Null means that the address is not claimed. */
+/**
+ * The layer 2 announcement of an IP address by this node, before and after a change. Null means that the node does not
+ * announce the address.
+ */
 export type AddressClaimChange = Readonly<{ ip: string; before: AddressClaim | null; after: AddressClaim | null }>
 
-/** Number of Services that claim an address on all interfaces, and on each named interface. */
+/**
+ * Reference counts of a layer 2 address: how many Services have it announced on all interfaces, and how many on each
+ * named interface.
+ */
 type ClaimRefCounts = { allInterfaces: number; interfaces: Map<string, number> }
 
 export class ClaimedAddressTable {
   readonly #services = new Map<string, readonly AddressClaim[]>()
   readonly #refCounts = new Map<string, ClaimRefCounts>()
 
-  /** Replaces the claims of a Service. Returns the addresses whose ownership or interfaces changed, in any order. */
+  /**
+   * Replaces the layer 2 addresses that this node announces for a Service. Returns, in any order, the addresses that
+   * the node starts or stops announcing or whose interfaces changed.
+   */
   set(service: string, claims: readonly AddressClaim[]): AddressClaimChange[] {
     const old = this.#services.get(service) ?? []
     const before = new Map([...old, ...claims].map(({ ip }) => [ip, this.get(ip)]))
@@ -31,8 +40,8 @@ export class ClaimedAddressTable {
   }
 
   /**
-   * Returns the merged claim of all Services for an address, with sorted interface names, or null if no Service claims
-   * it.
+   * Returns how this node announces a layer 2 address, combined over all Services that share it, with sorted interface
+   * names. Returns null if it is announced for no Service.
    */
   get(ip: string): AddressClaim | null {
     const refCounts = this.#refCounts.get(ip)
@@ -40,7 +49,7 @@ export class ClaimedAddressTable {
     return { ip, interfaces: refCounts.allInterfaces > 0 ? 'all' : [...refCounts.interfaces.keys()].toSorted() }
   }
 
-  /** Returns the number of claimed addresses. */
+  /** Returns the number of addresses that this node announces in layer 2 mode. */
   get size(): number {
     return this.#refCounts.size
   }

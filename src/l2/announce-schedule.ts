@@ -14,7 +14,10 @@ export class AnnounceSchedule {
     this.#pending.set(ip, { dueMs: nowMs, rounds: ANNOUNCE_ROUNDS })
   }
 
-  /** Schedules a single immediate round, unless rounds are already pending for the address. */
+  /**
+   * Schedules a single immediate round of gratuitous ARP or NDP announcements for an address, unless rounds are already
+   * pending for it.
+   */
   repeat(ip: string, nowMs: number): void {
     if (!this.#pending.has(ip)) this.#pending.set(ip, { dueMs: nowMs, rounds: 1 })
   }
@@ -23,7 +26,10 @@ export class AnnounceSchedule {
     this.#pending.delete(ip)
   }
 
-  /** Returns up to `limit` addresses whose round is due, and schedules their next round if one remains. */
+  /**
+   * Returns up to `limit` addresses whose next gratuitous ARP or NDP announcement is due, and schedules the following
+   * round if one remains.
+   */
   takeDue(nowMs: number, limit: number): string[] {
     const due: string[] = []
     for (const [ip, state] of this.#pending) {
@@ -38,7 +44,10 @@ export class AnnounceSchedule {
     return due
   }
 
-  /** Returns when the next round is due, in monotonic milliseconds, or undefined if none is pending. */
+  /**
+   * Returns when the next round of gratuitous ARP or NDP announcements is due, in monotonic milliseconds, or undefined
+   * if none is pending.
+   */
   nextMs(): number | undefined {
     let next: number | undefined
     for (const { dueMs } of this.#pending.values()) if (next === undefined || dueMs < next) next = dueMs

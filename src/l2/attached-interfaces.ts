@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Manages the interfaces on which ARP or NDP requests are answered. Each is attached to the native fast path and has
- * its own announcement schedule.
+ * Manages the interfaces on which ARP or NDP requests are answered. Each is attached to the native responder thread and
+ * has its own schedule of gratuitous announcements.
  */
 import { getErrorMessage } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
@@ -13,16 +13,19 @@ import { NEIGHBOR_PROTOCOL_OPS } from './neighbor-protocols.ts'
 
 export type AttachedInterface = {
   link: Link
-  /** Returns the frames of one announcement round for an address on this interface. */
+  /** Returns the frames of one round of gratuitous ARP or NDP announcements for an address on this interface. */
   buildRound: (ip: string) => readonly Uint8Array[]
   readonly schedule: AnnounceSchedule
 }
 export type InterfaceRescanResult = Readonly<{
-  /** Interfaces that were just attached or regained carrier, on which the claimed addresses must be announced. */
+  /**
+   * Interfaces that the ARP/NDP responder just attached to or that regained carrier. This node's layer 2 addresses must
+   * be announced on them.
+   */
   fresh: readonly AttachedInterface[]
-  /** Whether the mapping from interface names to attached links has changed. */
+  /** Whether the rescan changed which interface names map to the links that the ARP/NDP responder is attached to. */
   moved: boolean
-  /** Whether a link could not be attached, so that the scan should be retried. */
+  /** Whether the ARP/NDP responder could not attach to some interface, so that the interface scan should be retried. */
   failed: boolean
 }>
 
@@ -31,7 +34,10 @@ export class AttachedInterfaceSet {
   readonly #log: Log
   readonly #protocol: NeighborProtocol
   readonly #interfaces = new Map<string, AttachedInterface>()
-  /** Names of links that could not be attached. Each failure is logged only once, not on every retry. */
+  /**
+   * Names of the interfaces to which the ARP/NDP responder could not attach. Each failure is logged only once, not on
+   * every retry.
+   */
   readonly #failing = new Set<string>()
 
   constructor(protocol: NeighborProtocol, fastPath: NeighborFastPath, log: Log) {
@@ -40,7 +46,10 @@ export class AttachedInterfaceSet {
     this.#log = log
   }
 
-  /** Attaches and detaches links, so that exactly those in `links` that support the protocol are attached. */
+  /**
+   * Attaches the ARP or NDP responder to exactly those network interfaces in `links` that support its protocol, and
+   * detaches it from all others.
+   */
   rescan(links: ReadonlyMap<string, Link>): InterfaceRescanResult {
     const fresh: AttachedInterface[] = []
     let moved = false
@@ -90,25 +99,29 @@ export class AttachedInterfaceSet {
     return iface
   }
 
-  /** Returns whether the link with this name is attached. */
+  /** Returns whether the ARP/NDP responder is attached to the network interface with this name. */
   has(name: string): boolean {
     return this.#interfaces.has(name)
   }
 
   /**
-   * Returns the indexes of the links on which a claim applies, or 'all'. Interfaces that are not attached are ignored.
+   * Returns the indexes of the network interfaces on which a layer 2 address is to be announced, or 'all'. Interfaces
+   * to which the ARP/NDP responder is not attached are ignored.
    */
   resolveLinkIndexes({ interfaces }: AddressClaim): LinkSelection {
     if (interfaces === 'all') return 'all'
     return interfaces.flatMap((name) => this.#interfaces.get(name)?.link.index ?? [])
   }
 
-  /** Yields the attached interfaces on which a claim applies. */
+  /**
+   * Yields the interfaces on which a layer 2 address is announced, among those to which the ARP/NDP responder is
+   * attached.
+   */
   *listClaimedInterfaces({ interfaces }: AddressClaim): Generator<AttachedInterface> {
     for (const [name, iface] of this.#interfaces) if (interfaces === 'all' || interfaces.includes(name)) yield iface
   }
 
-  /** Sends one announcement round for an address and returns the number of frames sent. */
+  /** Sends one round of gratuitous ARP or NDP announcements for an address and returns the number of frames sent. */
   sendRound({ link, buildRound }: AttachedInterface, ip: string): number {
     const attachment = { protocol: this.#protocol, index: link.index }
     let sent = 0

@@ -49,17 +49,26 @@ export function checkLink(
   return link.linkLocal === null ? 'noLinkLocal' : null
 }
 
-/** Returns whether ARP can be answered on a link, disregarding exclusion by name. */
+/**
+ * Returns whether ARP can be answered on a network interface, regardless of whether its name matches an exclude
+ * pattern.
+ */
 export function supportsArp(link: Link): boolean {
   return checkLink(link, 'arp') === null
 }
 
-/** Returns whether NDP can be answered on a link, disregarding exclusion by name. */
+/**
+ * Returns whether NDP can be answered on a network interface, regardless of whether its name matches an exclude
+ * pattern.
+ */
 export function supportsNdp(link: Link): boolean {
   return checkLink(link, 'ndp') === null
 }
 
-/** The links of a node, the exclude patterns, and a test for whether the responder has a socket on a named link. */
+/**
+ * The network interfaces of a node, the name patterns that exclude interfaces from layer 2 mode, and a test for whether
+ * the ARP/NDP responder has a socket on a named interface.
+ */
 type ResponderLinks = Readonly<{
   links: readonly Link[]
   exclude: readonly InterfaceNamePattern[]
@@ -67,8 +76,9 @@ type ResponderLinks = Readonly<{
 }>
 
 /**
- * Returns the named interfaces on which the protocol is not answered. For 'all' it returns nothing if any interface is
- * usable, and otherwise one entry, about the interface that the user most likely expected to work.
+ * Returns those of the named interfaces on which this node cannot answer ARP or NDP. If 'all' interfaces are requested,
+ * it returns nothing as long as any interface is usable. Otherwise it returns one entry, for the interface that the
+ * user most likely expected to work.
  */
 export function findUnusableInterfaces(
   protocol: NeighborProtocol,

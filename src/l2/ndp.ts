@@ -16,10 +16,10 @@ import { formatIp, parseIp } from '../net/ip.ts'
 import { IPV6_UNSPECIFIED, ipFromBytes, ipToBytes, mapToIpv6 } from '../net/ip-bytes.ts'
 
 type NdpAddresses = Readonly<{
-  /** MAC addresses of the Ethernet header. */
+  /** Destination and source MAC addresses in the Ethernet header of an NDP frame. */
   destination: string
   source: string
-  /** IPv6 addresses in canonical form. */
+  /** Destination, source and target IPv6 addresses of an NDP message, in canonical form. */
   destinationIp: string
   sourceIp: string
   target: string
@@ -47,7 +47,7 @@ const ETHER_TYPE = 0x86dd
 const ICMPV6 = 58
 const HOP_LIMIT = 255
 const TYPES = { solicitation: 135, advertisement: 136 } as const
-/** The link-layer address option type that each message type may carry. */
+/** NDP option type of the link-layer address that a neighbour solicitation or a neighbour advertisement may carry. */
 const OPTIONS = { solicitation: 1, advertisement: 2 } as const
 const ROUTER = 0x80
 const SOLICITED = 0x40
@@ -101,8 +101,8 @@ function validateFrame(view: DataView, length: number): MalformedNdp['malformed'
 }
 
 /**
- * Returns the MAC address in the first option of the given type, null if there is no such option, or undefined if the
- * options are malformed.
+ * Returns the MAC address in the first NDP option of the given type, null if there is no such option, or undefined if
+ * the options are malformed.
  */
 function readOption(bytes: Uint8Array, optionType: number): string | null | undefined {
   let found: string | null = null

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Schedules the probes that check whether another host uses an address before this node claims it, as RFC 5227 §2.1.1
- * requires. The address is free after two unanswered probes. A host that replied is probed again by unicast, to detect
- * when it releases the address. The next probe is then broadcast, because another host may have taken over.
+ * Schedules the ARP or NDP probes that check whether another host uses an address before this node announces it, as RFC
+ * 5227 §2.1.1 requires. The address is free after two unanswered probes. A host that replied is probed again by
+ * unicast, to detect when it releases the address. The next probe is then broadcast, because another host may have
+ * taken over.
  */
 
 /** An ARP or NDP probe to send for `ip`. `to` is the MAC address for a unicast probe, or null to probe all hosts. */
@@ -21,7 +22,9 @@ export class ProbeSchedule {
   readonly #replyTimeoutMs: number
   readonly #addresses = new Map<string, ProbedAddress>()
 
-  /** Creates a schedule that waits the given number of milliseconds for the reply to each probe. */
+  /**
+   * Creates a schedule of ARP or NDP probes that waits the given number of milliseconds for the reply to each probe.
+   */
   constructor(replyTimeoutMs: number) {
     this.#replyTimeoutMs = replyTimeoutMs
   }
@@ -30,7 +33,9 @@ export class ProbeSchedule {
     return this.#addresses.size
   }
 
-  /** Returns whether the address is still being probed, so that another host may be using it. */
+  /**
+   * Returns whether an address is still being probed with ARP or NDP, which means that another host may be using it.
+   */
   has(ip: string): boolean {
     return this.#addresses.has(ip)
   }
@@ -44,7 +49,10 @@ export class ProbeSchedule {
     this.#addresses.delete(ip)
   }
 
-  /** Records that the host with the given MAC address replied for an address. Returns true for the first reply. */
+  /**
+   * Records that the host with the given MAC address replied to an ARP or NDP probe for an address. Returns true for
+   * the first reply.
+   */
   recordReply(ip: string, mac: string): boolean {
     const state = this.#addresses.get(ip)
     if (!state) return false
@@ -54,7 +62,10 @@ export class ProbeSchedule {
     return isFirstReply
   }
 
-  /** Returns up to `limit` probes that are due, and removes the addresses that have proved to be free. */
+  /**
+   * Returns up to `limit` ARP or NDP probes that are due, and stops probing the addresses that no other host turned out
+   * to use.
+   */
   takeDue(nowMs: number, limit: number): AddressProbeRequest[] {
     const probes: AddressProbeRequest[] = []
     for (const [ip, state] of this.#addresses) {

@@ -22,18 +22,24 @@ export type NodeAddressInfo = Readonly<{
   isServiceAddress(address: string): boolean
 }>
 
-/** Returns the sender address for a probe for `target` on the link, or null if no probe may be sent. */
+/**
+ * Returns the sender IP address for an ARP or NDP probe for `target` on an interface, or null if no probe may be sent.
+ */
 export type ProbeSourceSelector = (link: Link, target: string) => string | null
 
 type Candidate = LinkAddress & Readonly<{ subnet: Cidr }>
 
-/** Links are immutable, so their addresses are parsed once and not for every probe. */
+/**
+ * Cache of the parsed IP addresses of each network interface. Link objects are immutable, so their addresses are parsed
+ * once and not for every ARP or NDP probe.
+ */
 const cache = new WeakMap<Link, Readonly<{ nodeAddress: string | null; permanent: readonly Candidate[] }>>()
 
 /**
- * Returns a permanent address of the link, or null if it has none besides the target. For IPv6 that is the link-local
- * address. For IPv4 an address in the subnet of the target comes first, since many hosts ignore senders from other subnets.
- * Tentative addresses are not part of a `Link`.
+ * Returns a permanent address of an interface to use as the sender of an ARP or NDP probe, or null if it has none
+ * besides the probed address. For IPv6 that is the link-local address. For IPv4 an address in the subnet of the probed
+ * address comes first, since many hosts ignore senders from other subnets. Tentative addresses are not part of a
+ * `Link`.
  */
 export function selectProbeSource(link: Link, target: string, roles: NodeAddressInfo): string | null {
   if (getNeighborProtocol(target) === 'ndp')

@@ -4,7 +4,10 @@
  * output, whereas the Kubernetes API conventions require UpperCamelCase reasons.
  */
 
-/** Lower-case reasons that MetalLB defines, or that published guides rely on. They keep their spelling. */
+/**
+ * Reasons of Kubernetes Events and conditions that keep their lower-case first letter, because MetalLB defines them or
+ * published guides rely on them.
+ */
 const FIXED_REASONS: ReadonlySet<string> = new Set([
   'announceFailed',
   'conflictingAdvertisements',
@@ -28,7 +31,7 @@ const FIXED_REASONS: ReadonlySet<string> = new Set([
   'sharedIPWithServiceSelector',
 ])
 
-/** Reasons of healthy Service conditions. They have no code. */
+/** Reasons of Service status conditions that report no problem. They have no error code. */
 const HEALTHY_REASONS: ReadonlySet<string> = new Set(['Assigned', 'Announced'])
 
 /** Returns the reason to write to an Event or condition for a code, such as `PoolExhausted` for `poolExhausted`. */
@@ -36,7 +39,10 @@ export function formatApiReason(code: string): string {
   return FIXED_REASONS.has(code) ? code : code.charAt(0).toUpperCase() + code.slice(1)
 }
 
-/** Returns the code for the reason of a Service condition. `Assigned` and `Announced` are returned unchanged. */
+/**
+ * Converts the reason of a Service's status condition to the corresponding error code. `Assigned` and `Announced` are
+ * returned unchanged.
+ */
 export function parseConditionReason(reason: string): string {
   return HEALTHY_REASONS.has(reason) ? reason : reason.charAt(0).toLowerCase() + reason.slice(1)
 }

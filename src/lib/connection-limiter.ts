@@ -1,14 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A connection tracked by ConnectionLimiter, with the attributes that determine its eviction order. */
+/**
+ * A client connection that counts against a server's connection limit, with the attributes that determine its eviction
+ * order.
+ */
 import { formatIp, parseIp } from '../net/ip.ts'
 import { maskIp } from '../net/prefix.ts'
 
 export type TrackedConnection = Readonly<{
-  /** Source key of the remote address, from `getSourceKey`. */
+  /** The client of a connection, identified by its IPv4 address or IPv6 /64 (see `getSourceKey`). */
   source: string
-  /** Cost of the connection in the unit of the limit: connections, or bytes of memory. */
+  /** Cost of a client connection, in the unit of the server's limit: connections, or bytes of memory. */
   size: number
-  /** Trust level of the connection. Connections with the lowest level are evicted first. */
+  /**
+   * Trust level of a client connection. When the server reaches its connection limit, connections with the lowest level
+   * are evicted first.
+   */
   trustLevel: number
 }>
 
@@ -28,21 +34,26 @@ export function getSourceKey(address: string): string {
   return formatIp(ip.family === 'ipv4' ? ip : maskIp(ip, IPV6_SOURCE_PREFIX_BITS))
 }
 
-/** Connections from one source that have the same trust level. */
+/** Client connections of a server that come from one source address and have the same trust level. */
 type SourceGroup<Key> = { readonly trustLevel: number; readonly keys: Set<Key>; used: number }
 
 /**
  * Limits the total cost of the connections to an unauthenticated server. A new connection is always admitted, and
- * others are evicted if the budget is exceeded: those with the lowest trust level first, among them those of the source
- * that uses the most, and of that source the one idle for longest. A client with many connections therefore evicts its
- * own, and a prompt client is served before it would be evicted. The running time grows with the number of sources, not
- * of connections.
+ * others are evicted if the budget is exceeded.
+ *
+ * Connections with the lowest trust level are evicted first. Among those, the limiter picks the source address that
+ * uses the most, and evicts its longest-idle connection. A client with many connections therefore evicts its own, and a
+ * prompt client is served before it would be evicted. The running time grows with the number of sources, not of
+ * connections.
  */
 export class ConnectionLimiter<Key> {
-  /** Total budget for all connections. */
+  /** Total budget that all open connections of a server share. Connections are evicted when it is exceeded. */
   limit: number
   readonly #connections = new Map<Key, TrackedConnection>()
-  /** Groups ordered by last activity. The connections within each group are ordered the same way. */
+  /**
+   * Client connections grouped by source address and trust level. The groups, and the connections within each group,
+   * are ordered by last activity.
+   */
   readonly #groups = new Map<string, SourceGroup<Key>>()
   #used = 0
 
@@ -51,16 +62,16 @@ export class ConnectionLimiter<Key> {
   }
 
   /**
-   * Admits a new connection. Removes and returns the connections that the caller must close to stay within the limit;
-   * the new one is never among them.
+   * Admits a new client connection to a server. Returns the evicted connections that the caller must close to stay
+   * within the connection limit; the new one is never among them.
    */
   admit(key: Key, connection: TrackedConnection): readonly Key[] {
     return this.#put(key, connection, key)
   }
 
   /**
-   * Records activity on a connection and updates its attributes. Removes and returns the connections that the caller
-   * must close, which may include this one.
+   * Records activity on a client connection of a server and updates its tracked attributes. Returns the connections
+   * that were evicted to stay within the limit and that the caller must close, which may include the updated one.
    */
   update(key: Key, change: Partial<TrackedConnection>): readonly Key[] {
     const connection = this.#connections.get(key)
@@ -75,7 +86,7 @@ export class ConnectionLimiter<Key> {
     return this.#connections.has(key)
   }
 
-  /** Removes a connection that was closed by either side. */
+  /** Stops counting a client connection against the server's limit after either side has closed it. */
   remove(key: Key): void {
     const connection = this.#connections.get(key)
     if (connection === undefined) return

@@ -5,9 +5,9 @@
  */
 
 /**
- * Returns the tenant of a key, which is everything before its last slash: `shop` for `shop/web`, and `Service/shop` for
- * `Service/shop/web`. Each MetalLB kind in the MetalLB namespace is therefore a separate tenant. Keys without a slash
- * share the tenant ''.
+ * Returns the tenant that a work queue key belongs to, for fair queuing. It is everything before the key's last slash:
+ * `shop` for `shop/web`, and `Service/shop` for `Service/shop/web`. Each MetalLB kind in the MetalLB namespace is
+ * therefore a separate tenant. Keys without a slash share the tenant ''.
  */
 export function getTenant(key: string): string {
   return key.slice(0, Math.max(0, key.lastIndexOf('/')))
@@ -35,7 +35,7 @@ export class FairQueue<Item> {
     this.#tenants.set(tenant, (this.#tenants.get(tenant) ?? new Set<Item>()).add(item))
   }
 
-  /** Removes an item and reports whether it was queued. */
+  /** Removes an item from the per-tenant fair queue and reports whether it was queued. */
   delete(tenant: string, item: Item): boolean {
     const items = this.#tenants.get(tenant)
     const wasQueued = items?.delete(item) ?? false
@@ -76,19 +76,21 @@ export class TenantQuota {
     this.#limit = limit
   }
 
-  /** Reports whether the tenant stays within its limit if it uses `amount` more. */
+  /** Reports whether a tenant stays within its quota if it uses `amount` more of the resource. */
   allows(tenant: string, amount = 1): boolean {
     return (this.#used.get(tenant) ?? 0) + amount <= this.#limit
   }
 
-  /** Records usage, also beyond the limit. A negative `amount` releases it. */
+  /**
+   * Adds `amount` to a tenant's usage of a quota, even if that exceeds the limit. A negative `amount` releases usage.
+   */
   charge(tenant: string, amount = 1): void {
     const used = (this.#used.get(tenant) ?? 0) + amount
     if (used > 0) this.#used.set(tenant, used)
     else this.#used.delete(tenant)
   }
 
-  /** Releases the usage of all tenants. */
+  /** Resets the quota usage of all tenants to zero. */
   reset(): void {
     this.#used.clear()
   }

@@ -7,11 +7,14 @@ import { interleaveByTenant } from './fair-share.ts'
 import { getNestedList, type UnstructuredObject } from './unstructured.ts'
 
 /**
- * Maximum size of one grouped status list as JSON, in characters. It is enough for 10,000 Services, and two such lists
- * fit into one Kubernetes object.
+ * Maximum size, in characters of JSON, of a status list that groups Service names by a shared value. It is enough for
+ * 10,000 Services, and two such lists fit into one Kubernetes object.
  */
 export const MAX_LIST_CHARACTERS = 512_000
-/** These limits match `maxItems` and `maxLength` in the ConfigurationState CRD. */
+/**
+ * Size limits of the status lists that group names by value. They match `maxItems` and `maxLength` in the
+ * ConfigurationState CRD.
+ */
 const MAX_GROUPS = 2000
 const MAX_NAMES = 20_000
 const MAX_NAME_LENGTH = 253
@@ -20,9 +23,9 @@ const MAX_MESSAGE_LENGTH = 1000
 const NAME_OVERHEAD = 3
 
 /**
- * Groups names by their value. Returns one entry for each distinct value, with its names in `namesField`. The order of
- * the input does not matter. If the list would exceed its size limits, names are dropped from the namespaces that have
- * the most.
+ * Groups object names by their value, to keep a list in a status field compact. Returns one entry for each distinct
+ * value, with its names in `namesField`. The order of the input does not matter. If the list would exceed its size
+ * limits, names are dropped from the namespaces that have the most.
  */
 export function groupNames(
   values: Iterable<readonly [name: string, value: UnstructuredObject]>,
@@ -44,8 +47,8 @@ export function groupNames(
 }
 
 /**
- * Parses an untrusted list in the format of `groupNames` and returns the values by name. Skips excess entries and
- * entries for which `parse` returns null.
+ * Parses an untrusted status list in which object names are grouped by a shared value (see `groupNames`), and returns
+ * the value of each name. Skips excess entries and entries for which `parse` returns null.
  */
 export function parseNameGroups<Value>(
   groups: readonly unknown[],
@@ -74,7 +77,7 @@ export function parseNames(items: readonly unknown[], maxCount: number): readonl
     )
 }
 
-/** Truncates a message to the limit of the CRD, and replaces control characters with spaces. */
+/** Truncates a status message to the length that the CRD allows, and replaces control characters with spaces. */
 export function sanitizeMessage(message: string): string {
   return message
     .slice(0, MAX_MESSAGE_LENGTH)

@@ -88,11 +88,19 @@ export type ObjectListener = Readonly<{
 }>
 
 export interface ObjectSource {
-  /** Starts the source and resolves when the initial objects have been delivered. */
+  /**
+   * Starts reading Kubernetes objects from the API server or manifest directory, and resolves when the initial objects
+   * have been delivered.
+   */
   start(listener: ObjectListener): Promise<void>
-  /** Fetches any changes that may have been missed since the last event, and resolves when they have been delivered. */
+  /**
+   * Fetches any changes to Kubernetes objects that may have been missed since the last event, and resolves when they
+   * have been delivered.
+   */
   refresh(): Promise<void>
-  /** Adds the file, line and column to a problem if this source knows them. */
+  /**
+   * Adds the file, line and column to a configuration error or warning, if the object was loaded from a manifest file.
+   */
   locate(problem: Problem): Problem
   stop(): Promise<void>
 }
@@ -103,8 +111,8 @@ export type StatusWrite = Readonly<{
   status: Readonly<Record<string, unknown>>
   annotations: Readonly<Record<string, string | null>>
   /**
-   * Condition types to replace, set if the writer does not know the complete status of a Service. Other conditions are
-   * preserved, and `loadBalancer` is replaced only if `status` contains it.
+   * The condition types that a status write replaces. It is set if the writer does not know the complete status of a
+   * Service. Other conditions are preserved, and `loadBalancer` is replaced only if `status` contains it.
    */
   ownedConditions?: readonly string[]
   /**
@@ -126,16 +134,25 @@ export type WriteOutcome =
 export type EventWrite = Readonly<{
   object: ObjectRef
   type: 'Normal' | 'Warning'
-  /** The code or reason. The sink converts it with `formatApiReason`. */
+  /**
+   * The error code or reason of a Kubernetes Event. `formatApiReason` converts it to the API's spelling when the Event
+   * is written.
+   */
   reason: string
   message: string
   /** UID of the involved object. Without it, `kubectl describe` does not show the Event. */
   uid?: string
-  /** Annotations of the Event, for programs that read it. The message must depend on them: equal messages share one Event. */
+  /**
+   * Annotations of the Kubernetes Event, for programs that read it. Different annotations need a different message,
+   * because equal messages are aggregated into one Event.
+   */
   annotations?: Readonly<Record<string, string>>
 }>
 
-/** The condition that the sink adds to a ConfigurationState whose CRD lacks some of the status fields. */
+/**
+ * The condition that the status writer adds to a ConfigurationState when the installed CRD is outdated and lacks some
+ * of the status fields.
+ */
 export const CRD_OUTDATED_CONDITION = 'metallb.io/CRDOutdated'
 
 /**
@@ -153,8 +170,8 @@ export const REPLACES_ANNOTATION = 'metallb.io/replaces'
 export const RESERVATION_KIND = 'AddressReservation'
 
 /**
- * Reports whether an AddressReservation is a retention record owned by the controller. Writing its first status creates
- * it, and writing an empty status deletes it.
+ * Reports whether an AddressReservation is one that the controller owns to record the addresses that a Service has or
+ * had. Writing its first status creates it, and writing an empty status deletes it.
  */
 export function isRetentionRecord({ kind, name }: Pick<ObjectRef, 'kind' | 'name'>): boolean {
   return kind === RESERVATION_KIND && name.startsWith('service.')

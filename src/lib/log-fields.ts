@@ -5,14 +5,17 @@
  */
 export type LogFields = Readonly<
   Partial<{
-    /** Name of the event: the reason of the corresponding Kubernetes Event, if there is one. */
+    /**
+     * Name of the event that a log line reports. It equals the reason of the corresponding Kubernetes Event, if there
+     * is one.
+     */
     event: string
-    /** An error code documented in docs/errors.md. */
+    /** The error code of a log line, as documented in docs/errors.md. */
     code: string
-    /** A Service as `namespace/name`. */
+    /** The Service that a log line is about, as `namespace/name`. */
     service: string
     services: readonly string[]
-    /** IP addresses of Services. */
+    /** The IP addresses of Services that a log line is about. */
     ips: readonly string[]
     pool: string | null
     /** Announcement protocol: `layer2` or `bgp`. */
@@ -22,20 +25,22 @@ export type LogFields = Readonly<
     nodes: readonly string[]
     /** A BGP peer as `address:port`, matching the `peer` label of the metrics. */
     peer: string
-    /** Name of the BGPPeer object. */
+    /** Name of the BGPPeer object that a log line is about. */
     bgpPeer: string
     bgpPeers: readonly string[]
     interface: string
     mac: string
-    /** Any other Kubernetes object, as `Kind/namespace/name`. */
+    /**
+     * The Kubernetes object that a log line is about, as `Kind/namespace/name`, if no more specific log field applies.
+     */
     object: string
     field: string
     /** Path of the file that the log line concerns; `line` gives the position in it. */
     file: string
     line: number
-    /** The underlying error message, for example from the API server or the kernel. */
+    /** The underlying error message in a log line, for example from the API server or the kernel. */
     error: string
-    /** Name of the leader Pod. */
+    /** Log field with the name of the Pod that holds the leader election Lease. */
     leader: string | null
     program: string
     version: string

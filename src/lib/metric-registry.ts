@@ -33,12 +33,12 @@ type RegisteredMetric = MetricDescriptor & Readonly<{ lines(): Iterable<MetricLi
 export class MetricRegistry {
   readonly #registered = new Map<string, RegisteredMetric>()
 
-  /** Registers a counter. Throws AssertionError if the name is invalid or already registered. */
+  /** Registers a Prometheus counter. Throws AssertionError if the name is invalid or already registered. */
   counter<L extends string = never>(name: string, help: string, labelNames: readonly L[] = []): MetricFamily<L> {
     return this.#createFamily('counter', { name, help, labelNames })
   }
 
-  /** Registers a gauge. Throws AssertionError if the name is invalid or already registered. */
+  /** Registers a Prometheus gauge. Throws AssertionError if the name is invalid or already registered. */
   gauge<L extends string = never>(name: string, help: string, labelNames: readonly L[] = []): MetricFamily<L> {
     return this.#createFamily('gauge', { name, help, labelNames })
   }

@@ -9,7 +9,7 @@ export type MetricSample<L extends string = string> = readonly [labels: Labels<L
 export type MetricLine = readonly [string, number]
 /** Data of a histogram, accumulated by its owner since the process started. */
 export type HistogramData = Readonly<{
-  /** Upper bounds of the buckets, in ascending order. */
+  /** Upper bounds of a Prometheus histogram's buckets, in ascending order. */
   bounds: readonly number[]
   /** Non-cumulative number of observations per bucket. The extra last bucket holds those above the highest bound. */
   counts: readonly number[]
@@ -33,12 +33,14 @@ export class MetricFamily<L extends string = never> {
     this.#names = names
   }
 
-  /** Sets the function that supplies the samples at every scrape. A series that it omits disappears. */
+  /**
+   * Sets the function that supplies a Prometheus metric's samples at every scrape. A series that it omits disappears.
+   */
   setCollector(collect: () => Iterable<MetricSample<L>>): void {
     this.#collect = collect
   }
 
-  /** Yields the formatted labels and the value of each series. */
+  /** Yields the formatted labels and the value of each series of a Prometheus metric. */
   *lines(): Generator<MetricLine> {
     for (const [labels, value] of this.#collect()) yield [this.#formatLabels(labels), value]
   }

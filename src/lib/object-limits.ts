@@ -14,31 +14,49 @@ export type FieldLimit = Readonly<{ items: number; chars: number }>
 
 export const FIELD_LIMITS = {
   'metadata.labels': { items: 128, chars: 8192 },
-  /** Only the loss of a MetalLB annotation is recorded as truncation. */
+  /**
+   * Size limit of an object's cached annotations. Dropping an annotation is recorded as truncation only if it is a
+   * MetalLB annotation.
+   */
   'metadata.annotations': { items: 128, chars: 8192 },
   'spec.selector': { items: 64, chars: 4096 },
   'spec.ports': { items: 1000, chars: Infinity },
   'spec.loadBalancerSourceRanges': { items: 64, chars: Infinity },
   'status.conditions': { items: 32, chars: 16_384 },
-  /** Beyond this limit, only the `ip` of each entry is kept. */
+  /** Size limit of a Service's cached `status.loadBalancer`. Beyond it, only the `ip` of each ingress entry is kept. */
   'status.loadBalancer': { items: Infinity, chars: 4096 },
   'status.loadBalancer.ingress': { items: 256, chars: Infinity },
-  /** Applies to EndpointSlices. Kubernetes has the same item limit. `chars` counts the distinct node names. */
+  /**
+   * Size limit of the cached `endpoints` of an EndpointSlice. Kubernetes has the same item limit. `chars` counts the
+   * characters of the distinct node names.
+   */
   endpoints: { items: 1000, chars: 65_536 },
-  /** Applies to GlobalServices. `items` applies to each list. 100 hostnames and 100 clusters of maximum length fit. */
+  /**
+   * Size limit of the cached `spec` of a GlobalService. `items` limits each list separately. 100 hostnames and 100
+   * clusters of maximum length fit.
+   */
   spec: { items: 256, chars: 40_000 },
-  /** Applies to GlobalServices. */
+  /** Size limit of the cached `status` of a GlobalService. */
   status: { items: Infinity, chars: 131_072 },
-  /** Of a DNSEndpoint that we maintain: an A and an AAAA record for each of 100 hostnames. */
+  /**
+   * Size limit of the cached `spec.endpoints` of a DNSEndpoint that metallb-ts maintains. It allows an A and an AAAA
+   * record for each of 100 hostnames.
+   */
   'spec.endpoints': { items: 200, chars: 131_072 },
 } as const satisfies Record<string, FieldLimit>
 
 export type LimitedField = keyof typeof FIELD_LIMITS
 
-/** A value that lists its truncated fields: the metadata of an object, or a parsed Service. */
+/**
+ * A value that lists which of its fields were truncated to fit the cache's size limits: the metadata of an object, or a
+ * parsed Service.
+ */
 export type Truncatable = Readonly<{ truncated?: readonly LimitedField[] }>
 
-/** Returns the first of `fields` that exceeded its limit, or undefined if all of them are complete. */
+/**
+ * Returns the first of the given fields of a cached object that was truncated for exceeding its size limit, or
+ * undefined if all of them are complete.
+ */
 export function findTruncatedField(
   { truncated }: Truncatable,
   ...fields: readonly LimitedField[]

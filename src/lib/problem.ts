@@ -18,13 +18,15 @@ export type Problem = Diagnostic &
      * created.
      */
     transient: boolean
-    /** Position of the field, for objects loaded from files. `line` and `column` are 1-based. */
+    /**
+     * File and position of the invalid field, for objects loaded from manifest files. `line` and `column` are 1-based.
+     */
     file?: string
     line?: number
     column?: number
   }>
 
-/** Creates a problem that concerns no object, or an object without a readable name. */
+/** Creates a configuration error or warning that concerns no object, or an object without a readable name. */
 export function createGeneralProblem(severity: Problem['severity'], code: string, message: string): Problem {
   return { severity, object: { kind: '', namespace: '', name: '' }, field: '', code, message, transient: false }
 }
@@ -48,7 +50,10 @@ export function formatProblem(problem: Problem): string {
   return location === '' ? message : `${location}: ${message}`
 }
 
-/** Formats the position of a problem as `file:line`. Returns '' if the problem is not from a file. */
+/**
+ * Formats the position of a configuration error or warning as `file:line`. Returns '' if it is not from a manifest
+ * file.
+ */
 export function formatFileLine({ file = '', line }: Problem): string {
   return line === undefined ? file : `${file}:${line}`
 }

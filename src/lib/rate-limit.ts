@@ -7,7 +7,9 @@
  */
 export type RateLimit = Readonly<{ burst: number; refillMs: number }>
 
-/** The number of tokens, possibly fractional, that a bucket held at `atMs` on a monotonic clock. */
+/**
+ * The number of tokens, possibly fractional, that a rate limiter's token bucket held at `atMs` on a monotonic clock.
+ */
 export type TokenBucket = Readonly<{ tokens: number; atMs: number }>
 
 /** Returns the number of tokens, possibly fractional, in a bucket at `nowMs`. An unused (undefined) bucket is full. */

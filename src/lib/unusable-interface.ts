@@ -5,7 +5,10 @@
  */
 import type { NeighborProtocol } from '../net/neighbor-fast-path.ts'
 
-/** The index of a reason is its wire code in the memberlist metadata, so new reasons must be appended. */
+/**
+ * Reasons why an interface cannot answer ARP or NDP. The index of a reason is its wire code in the memberlist metadata,
+ * so new reasons must be appended.
+ */
 export const UNUSABLE_INTERFACE_REASONS = [
   'missing',
   'excluded',
@@ -26,11 +29,17 @@ export type UnusableInterface = Readonly<{
   protocol: NeighborProtocol
   name: string
   reason: UnusableInterfaceReason
-  /** For reason `port`, the name of the interface's bridge, bond or VRF, or '' if it is unknown. */
+  /**
+   * If the interface cannot answer ARP or NDP because it is a port of a bridge, bond or VRF, the name of that master
+   * interface. '' if it is unknown.
+   */
   master: string
-  /** For reason `port`, the upper interface on which the node does reply, or '' if there is none. */
+  /**
+   * If the interface cannot answer ARP or NDP because it is a port of another interface, such as a bridge or bond, the
+   * upper interface on which the node does reply. '' if there is none.
+   */
   replacement: string
-  /** Whether the node cannot serve this protocol on any other interface either. */
+  /** Whether the node cannot answer this protocol (ARP or NDP) on any other interface either. */
   isNodeWide: boolean
 }>
 

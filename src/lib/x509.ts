@@ -39,7 +39,7 @@ export const derBoolean = (value: boolean): Buffer => encodeTlv(BOOLEAN, Buffer.
 /** Wraps DER values in an explicit context-specific tag, as in `[0] EXPLICIT`. */
 export const derExplicit = (number: number, ...parts: readonly Uint8Array[]): Buffer =>
   encodeTlv(0xa0 | number, ...parts)
-/** Encodes a primitive value with an implicit context-specific tag, as in `[2] IMPLICIT`. */
+/** Encodes a primitive ASN.1 value in DER with an implicit context-specific tag, as in `[2] IMPLICIT`. */
 export const derImplicit = (number: number, bytes: Uint8Array): Buffer => encodeTlv(0x80 | number, bytes)
 
 /**

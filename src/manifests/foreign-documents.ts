@@ -11,11 +11,15 @@ import type { TextDiagnostic } from './problem-codes.ts'
 import { METALLB_KINDS } from './schema.ts'
 
 /**
- * Label under which documents are counted that are not Kubernetes objects, or are malformed and unrelated to MetalLB.
+ * Label in the count of ignored manifest documents for those that are not Kubernetes objects, or are malformed and
+ * unrelated to MetalLB.
  */
 export const OTHER_DOCUMENTS = 'other documents'
 
-/** Reports whether a text mentions MetalLB or LoadBalancer. If it does not, its parse errors can be ignored. */
+/**
+ * Reports whether the text of a manifest mentions MetalLB or LoadBalancer. If it does not, its parse errors can be
+ * ignored.
+ */
 export function mayContainMetallbObjects(text: string): boolean {
   return /metallb\.(?:io|universe\.tf)\b|\bLoadBalancer\b/.test(text)
 }
@@ -51,8 +55,8 @@ export function checkForTemplate(text: string): TextDiagnostic | null {
 }
 
 /**
- * Returns the reason why an object cannot be validated because it contains unrendered placeholders, or null if it has
- * none. Third-party annotations are not inspected.
+ * Returns the reason why a manifest object cannot be validated because it contains unrendered template placeholders, or
+ * null if it has none. Third-party annotations are not inspected.
  */
 export function checkForPlaceholders({ metadata, spec }: UnstructuredObject): string | null {
   const { annotations, name, namespace, labels } = isRecord(metadata) ? metadata : {}

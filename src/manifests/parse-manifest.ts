@@ -13,8 +13,9 @@ import { MAX_YAML_DEPTH } from './yaml-to-json.ts'
 export type ManifestEntry = ExtractedObject & Readonly<{ location: ManifestLocation }>
 
 /**
- * Objects and problems parsed from a file or document. `broken` means that at least one unidentifiable object could not
- * be read. `foreign` lists the kind, such as `apps/v1 Deployment`, of each object that `isRelevantKind` excludes.
+ * Kubernetes objects and problems parsed from a manifest file or one of its documents. `broken` means that at least one
+ * unidentifiable object could not be read. `foreign` lists the kind, such as `apps/v1 Deployment`, of each object that
+ * is irrelevant to MetalLB.
  */
 type ParsedContents = Readonly<{
   entries: readonly ManifestEntry[]
@@ -26,7 +27,7 @@ type ParsedContents = Readonly<{
 /** A parsed manifest file: its objects, problems and text at the time it was read. */
 export type ManifestFile = ParsedContents & Readonly<{ file: string; text: ManifestText }>
 
-/** The name and raw content of a file. */
+/** The name and raw content of a manifest file. */
 export type FileBytes = Readonly<{ file: string; bytes: Uint8Array }>
 
 /**
@@ -65,8 +66,8 @@ export function createUnreadableManifest(file: string, diagnostic: Omit<TextDiag
 }
 
 /**
- * Yields the documents of a file. As in kubectl, a file that starts with a brace is tried as JSON first, and otherwise
- * parsed as YAML, which includes flow style.
+ * Yields the parsed documents of a manifest file. As in kubectl, a file that starts with a brace is tried as JSON
+ * first, and otherwise parsed as YAML, which includes flow style.
  */
 function* parseDocuments(text: ManifestText): Generator<ManifestDocument> {
   const { length } = text.text
@@ -145,8 +146,8 @@ function toProblem({ severity, code, message }: Omit<TextDiagnostic, 'offset'>, 
 }
 
 /**
- * Drops the problems of a document that is unrelated to MetalLB, and replaces the syntax errors of a template by one
- * `unrendered` warning.
+ * Drops the errors and warnings of a manifest document that is unrelated to MetalLB, and replaces the syntax errors of
+ * an unrendered template with one `unrendered` warning.
  */
 function dropForeignProblems(
   part: ParsedContents,

@@ -8,7 +8,8 @@ import { describeActualValue, describeExpectedValue, suggestValueFix } from './s
 import type { SchemaViolation } from './schema-validate.ts'
 
 /**
- * Maximum number of problems listed per code for one object. A final problem gives the number of the remaining ones.
+ * Maximum number of schema problems with the same code that are listed for one manifest object. A final entry says how
+ * many were omitted.
  */
 const MAX_LISTED_PROBLEMS = 100
 
@@ -54,7 +55,7 @@ export function toUnknownFieldProblems(
   })
 }
 
-/** Metadata fields that end up at the top level if they are indented too little. */
+/** Metadata fields that end up at the top level of a YAML manifest if they are indented too little. */
 const METADATA_FIELDS: ReadonlySet<string | number> = new Set(['annotations', 'labels', 'name', 'namespace'])
 
 function suggestUnknownFieldFix(path: FieldPath, known: readonly string[], version: string | undefined): string {

@@ -41,7 +41,7 @@ export type BgpCommunity =
   | Readonly<{ type: 'standard'; value: number; text: string }>
   | Readonly<{ type: 'large'; global: number; local1: number; local2: number; text: string }>
 
-/** An advertisement together with the pools that it applies to. */
+/** An L2Advertisement or BGPAdvertisement together with the IPAddressPools that it applies to. */
 export type AttachedAdvertisement<A> = Readonly<{ advertisement: A; pools: readonly Pool[] }>
 
 type ByPool<A> = ReadonlyMap<string, readonly A[]>

@@ -50,8 +50,8 @@ export type UnknownAnnotation = Readonly<{ field: 'annotations' | 'labels'; key:
  */
 const SIMILAR_PREFIX_PATTERN = /^(?:ipam\.)?m[a-z]*l[a-z-]*b[a-z.]*\//
 /**
- * Maximum number of leading characters of a key that are matched against `SIMILAR_PREFIX_PATTERN`, whose running time is cubic in
- * the length. MetalLB's prefixes have at most 20 characters.
+ * Maximum number of leading characters of an annotation key that are checked for a misspelled MetalLB prefix. The
+ * running time of that regular expression is cubic in the length. MetalLB's prefixes have at most 20 characters.
  */
 const MAX_PREFIX_LENGTH = 32
 /**

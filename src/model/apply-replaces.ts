@@ -11,8 +11,8 @@ import type { AddressBlock, Pool } from './pool.ts'
 import { linkReplacements, type ReplacementGraph } from './replaces-annotation.ts'
 
 /**
- * Assigns overlapping addresses to the replacing pools. Returns the pools with all addresses of their specs (`full`),
- * and without the addresses that newer pools take over (`inUse`).
+ * Assigns addresses that two IPAddressPools share to the pool that replaces the other (metallb.io/replaces). Returns
+ * the pools with all addresses of their specs (`full`), and without the addresses that newer pools take over (`inUse`).
  */
 export function applyPoolReplacements(
   pools: readonly Pool[],
@@ -31,7 +31,9 @@ export function applyPoolReplacements(
   return { full, inUse }
 }
 
-/** Returns the address blocks in their original order, without the addresses of these pools. */
+/**
+ * Returns a pool's address ranges in their original order, minus the addresses that belong to the given other pools.
+ */
 function subtractPools(blocks: readonly AddressBlock[], pools: readonly Pool[]): readonly AddressBlock[] {
   const ranges = pools.flatMap((pool) => pool.blocks.map(({ range }) => range))
   const replaced = ranges.toSorted((a, b) => (a.first < b.first ? -1 : 1))

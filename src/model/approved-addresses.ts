@@ -16,7 +16,10 @@ export const APPROVED_ADDRESSES_CONFIG_MAP = 'metallb-approved-addresses'
  */
 export const MAX_APPROVALS = 5000
 
-/** Returns whether the object is a ConfigMap with the name of the approved-addresses allowlist, in any namespace. */
+/**
+ * Returns whether the object is a ConfigMap, in any namespace, with the name of the allowlist that approves addresses
+ * for Services.
+ */
 export function isApprovalList({ kind, metadata }: KubeObject): boolean {
   return kind === 'ConfigMap' && metadata.name === APPROVED_ADDRESSES_CONFIG_MAP
 }
@@ -27,8 +30,8 @@ export function formatApproval(service: string, address: string): string {
 }
 
 /**
- * Parses the first MAX_APPROVALS lines of the approved-addresses ConfigMap. A malformed line matches no Service, so it
- * approves nothing.
+ * Parses the first MAX_APPROVALS lines of the ConfigMap that lists which addresses are approved for which Services. A
+ * malformed line matches no Service, so it approves nothing.
  */
 export function parseApprovals(object: KubeObject): ReadonlySet<string> {
   const lines = getNestedString(object['data'], 'addresses').split('\n', MAX_APPROVALS)

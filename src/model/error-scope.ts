@@ -18,9 +18,15 @@ export type ConfigPart = (typeof CONFIG_PARTS)[number]
 /** A part of the configuration that does not reflect the current objects because of an error. */
 export type StaleConfigPart = Readonly<{
   part: ConfigPart
-  /** Nodes on which the part is stale, or null for all nodes. */
+  /**
+   * Nodes on which this part of the configuration does not reflect the current objects because of an error, or null for
+   * all nodes.
+   */
   nodes: readonly string[] | null
-  /** Whether a last known good state is in use instead. */
+  /**
+   * Whether the last valid version of this part of the configuration is in use in place of the current, invalid
+   * objects.
+   */
   hasFallback: boolean
 }>
 
@@ -43,7 +49,7 @@ export function getConfigPart({ kind }: Pick<KubeObject, 'kind'>): ConfigPart | 
   return PART_BY_KIND.get(kind) ?? null
 }
 
-/** Returns the objects for which `problems` contains an error. */
+/** Returns the MetalLB configuration objects for which `problems` contains an error. */
 export function findInvalidObjects(
   problems: readonly Problem[],
   objects: readonly KubeObject[],

@@ -13,13 +13,16 @@ const PREFIX = 'fleet.metallb.io/'
  */
 export const FLEET_ADDRESS_ANNOTATION = `${PREFIX}address`
 /**
- * Service annotation with this cluster's route rank: a non-negative number, or `withdrawn`. Without it,
- * BGPAdvertisements alone determine the routes.
+ * Service annotation that ranks this cluster's BGP route among the clusters of a GlobalService: a non-negative number,
+ * or `withdrawn`. Without it, BGPAdvertisements alone determine the routes.
  */
 export const FLEET_RANK_ANNOTATION = `${PREFIX}rank`
-/** On the Service of a strict GlobalService: speakers announce it only with a permit (fleet/announce-permit.ts), whatever the value. */
+/**
+ * Annotation on the Service of a GlobalService with `strict: true`. Whatever its value, speakers announce the Service
+ * only while they have a time-limited authorization from the multi-cluster controller (fleet/announce-permit.ts).
+ */
 export const FLEET_PERMITS_ANNOTATION = `${PREFIX}permits`
-/** All annotations that the fleet controller writes to a Service. */
+/** All annotations that the multi-cluster (fleet) controller writes to a Service. */
 export const FLEET_ANNOTATIONS: readonly string[] = [
   FLEET_ADDRESS_ANNOTATION,
   FLEET_RANK_ANNOTATION,
@@ -36,18 +39,21 @@ export const SHARED_POOL_ANNOTATION = `${PREFIX}shared`
  */
 const DRAIN_ANNOTATION = `${PREFIX}drain`
 /**
- * Annotation on the GlobalService of a load balancer that lists the GlobalServices to which it sends clients, such as
- * `default/shop,default/wiki`.
+ * Annotation on a GlobalService that is itself a load balancer in front of other GlobalServices. It lists those to
+ * which it sends clients, such as `default/shop,default/wiki`.
  */
 export const LEADS_TO_ANNOTATION = `${PREFIX}leads-to`
 /**
- * GlobalService annotation that names one cluster and drains all others. Ending a maintenance drain does not end this
- * switchover.
+ * GlobalService annotation that switches all traffic to the cluster that it names, by draining all other clusters.
+ * Ending a maintenance drain does not end this switchover.
  */
 const SWITCHED_TO_ANNOTATION = `${PREFIX}switched-to`
 
 const WITHDRAWN = 'withdrawn'
-/** Maximum route rank. It exceeds any realistic number of clusters and still fits into an AS path. */
+/**
+ * Maximum rank of a cluster's BGP route to a GlobalService, which orders the clusters by preference. It exceeds any
+ * realistic number of clusters and still fits into an AS path.
+ */
 const MAX_RANK = 99
 
 /**
@@ -56,18 +62,28 @@ const MAX_RANK = 99
  */
 export type FleetRoute = Readonly<{ announces: false }> | Readonly<{ announces: true; rank: number | null }>
 
-/** Returns whether a GlobalService manages the Service, that is, whether the Service has a fleet annotation. */
+/**
+ * Returns whether a GlobalService manages the Service, that is, whether the Service has an annotation that the
+ * multi-cluster (fleet) controller writes.
+ */
 export function isFleetManaged(service: Pick<AnnouncedService, 'annotations'> | undefined): boolean {
   const { annotations = {} } = service ?? {}
   return FLEET_ANNOTATIONS.some((name) => annotations[name] !== undefined)
 }
 
-/** Returns whether the Service is single-active, so that speakers need a permit to announce it. */
+/**
+ * Returns whether at most one cluster may announce the Service's address at a time. Speakers then need a time-limited
+ * authorization from the multi-cluster (fleet) controller to announce it.
+ */
 export function needsPermit({ annotations }: Pick<AnnouncedService, 'annotations'>): boolean {
   return annotations[FLEET_PERMITS_ANNOTATION] !== undefined
 }
 
-/** Returns the annotation `permits` of a Service; undefined if it has none, or no address to announce. */
+/**
+ * Returns a Service's `permits` annotation, by which the multi-cluster (fleet) controller authorizes speakers to
+ * announce a single-active address. Returns undefined if the Service lacks the annotation or has no address to
+ * announce.
+ */
 export function getPermitAnnotation(
   service: Pick<AnnouncedService, 'annotations' | 'ingress'> | undefined,
 ): string | undefined {
@@ -82,8 +98,8 @@ export function isClusterDrained(annotations: AnnouncedService['annotations'], s
 }
 
 /**
- * Parses the rank annotation into how this cluster announces the Service. An invalid rank is treated as absent, so that
- * a mistake never withdraws a route.
+ * Parses a Service's multi-cluster rank annotation, which sets the preference of this cluster's route among the
+ * clusters. An invalid rank is treated as absent, so that a mistake never withdraws a route.
  */
 export function parseFleetRoute({ annotations }: Pick<AnnouncedService, 'annotations'>): FleetRoute {
   const value = annotations[FLEET_RANK_ANNOTATION] ?? ''
@@ -91,7 +107,10 @@ export function parseFleetRoute({ annotations }: Pick<AnnouncedService, 'annotat
   return { announces: true, rank: /^\d{1,2}$/.test(value) ? Number(value) : null }
 }
 
-/** Returns the value of the rank annotation for a route, or null if the annotation should be absent. */
+/**
+ * Returns the value of the Service annotation that ranks this cluster's route among the clusters of a GlobalService, or
+ * null if the annotation should be absent.
+ */
 export function formatFleetRank(route: FleetRoute): string | null {
   if (!route.announces) return WITHDRAWN
   return route.rank === null ? null : String(Math.min(route.rank, MAX_RANK))

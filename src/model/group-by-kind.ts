@@ -16,7 +16,8 @@ const CORE_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace', 'Secret', 
 const NAMESPACED: ReadonlySet<string> = new Set(['Secret', 'ConfigMap'])
 
 /**
- * Configuration objects indexed by kind and sorted by name. A conflict is reported on the later object in this order.
+ * MetalLB configuration objects indexed by kind and sorted by name. A conflict between two objects is reported on the
+ * one whose name sorts later.
  */
 export type ObjectsByKind = Readonly<{
   list(kind: string): readonly KubeObject[]

@@ -43,9 +43,9 @@ import { reportOversizedAggregates, reportRouteConflicts } from './route-conflic
  * errors.
  */
 export type LoadedConfig = Readonly<{
-  /** The parsed configuration. Objects with errors are omitted, or included as far as they could be parsed. */
+  /** The parsed MetalLB configuration. Objects with errors are omitted, or included as far as they could be parsed. */
   model: ConfigModel
-  /** All advertisements sorted by name, including those that apply to no pool. */
+  /** All L2Advertisements and BGPAdvertisements sorted by name, including those that apply to no pool. */
   l2: readonly AttachedAdvertisement<L2Advertisement>[]
   bgp: readonly AttachedAdvertisement<BgpAdvertisement>[]
   problems: readonly Problem[]
@@ -113,8 +113,8 @@ export function loadConfig(
 }
 
 /**
- * Warns on the first Node if all Nodes have the exclude label, which is the most common reason why nothing is announced
- * although there is no error.
+ * Reports a warning on the first Node if all Nodes have the exclude-from-external-load-balancers label. That is the
+ * most common reason why nothing is announced although there is no error.
  */
 function reportExcludeLabels(nodes: ReadonlyMap<string, Node>, report: ProblemCollector): void {
   const [name] = [...nodes.keys()].toSorted()
@@ -150,9 +150,12 @@ type Entry = Readonly<{ range: IpRange; text: string; pool: string; field: strin
 const MAX_REPORTED_OVERLAPS = 4
 
 /**
- * Reports pool entries that overlap an earlier entry of the same pool or of an earlier pool by name. A sweep in order
- * of first address compares each entry only with the entries that extend furthest, which finds every overlapping entry
- * in O(n log n). Pools may overlap if one replaces the other, so each replacing pool adds one entry to compare.
+ * Reports address ranges of IPAddressPools that overlap an earlier range of the same pool, or a range of a pool whose
+ * name sorts earlier.
+ *
+ * The ranges are scanned in order of first address, and each is compared only with the ranges that extend furthest.
+ * This finds every overlapping range in O(n log n). Pools may overlap if one replaces the other, so each replacing pool
+ * adds one range to compare.
  */
 function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementGraph, report: ProblemCollector): void {
   const overlaps = new Map<Entry, Entry[]>()

@@ -19,8 +19,9 @@ export function hasLocalPrefConflict(a: BgpAdvertisement, b: BgpAdvertisement, p
 }
 
 /**
- * Reports pairs of BGPAdvertisements whose localPref values conflict for every Service of a pool, on the later
- * advertisement by name. Advertisements with serviceSelectors are compared only when a Service matches both.
+ * Reports pairs of BGPAdvertisements whose localPref values conflict for every Service of a pool. The error is attached
+ * to the advertisement whose name sorts later. Advertisements with serviceSelectors are compared only when a Service
+ * matches both.
  */
 export function reportLocalPrefConflicts(
   attachments: readonly Attached[],
@@ -62,8 +63,8 @@ function sharePeer(a: BgpAdvertisement, b: BgpAdvertisement): boolean {
 }
 
 /**
- * Returns whether the aggregation lengths differ in every IP family of the pool, so that the advertised prefixes always
- * differ.
+ * Returns whether two BGPAdvertisements have different aggregation lengths in every IP family of a pool, so that their
+ * advertised prefixes always differ.
  */
 function haveDistinctAggregates(a: BgpAdvertisement, b: BgpAdvertisement, { blocks }: Pool): boolean {
   return blocks.every(({ range }) =>

@@ -27,7 +27,10 @@ import type { Pool } from './pool.ts'
 /** Current Kubernetes objects from which the configuration is built. */
 export type ConfigInput = Readonly<{
   objects: readonly KubeObject[]
-  /** Objects that cannot be parsed, reduced to their names and, if valid, their spec.nodeSelectors. */
+  /**
+   * MetalLB configuration objects that cannot be parsed, reduced to their names and, if valid, their
+   * spec.nodeSelectors.
+   */
   unparsable: readonly KubeObject[]
 }>
 
@@ -41,19 +44,22 @@ export type LastGoodConfig = Readonly<{
 /** Configuration in effect after merging the current objects with the last known good ones. */
 export type MergedConfig = Readonly<{
   /**
-   * The configuration in effect, or null if the pools have never been valid, because nothing can be decided without
-   * them.
+   * The MetalLB configuration in effect, or null if the IPAddressPools have never been valid, because nothing can be
+   * decided without them.
    */
   model: ConfigModel | null
-  /** Errors and warnings of the current objects. */
+  /** Errors and warnings found in the current MetalLB configuration objects. */
   problems: readonly Problem[]
-  /** Parts of the configuration that do not reflect the current objects. */
+  /** Parts of the MetalLB configuration that do not reflect the current objects because of an error. */
   staleParts: readonly StaleConfigPart[]
-  /** The last known good objects to pass to the next merge. */
+  /**
+   * The last valid MetalLB configuration objects, kept as the fallback for the next time that the configuration is
+   * loaded.
+   */
   lastGood: LastGoodConfig
 }>
 
-/** Initial merged configuration, before any object has been read. */
+/** The empty MetalLB configuration that is in effect before any object has been read. */
 export const EMPTY_MERGED_CONFIG: MergedConfig = {
   model: null,
   problems: [],
@@ -61,12 +67,15 @@ export const EMPTY_MERGED_CONFIG: MergedConfig = {
   lastGood: { pools: null, layer2: null, bgp: { partiallyValid: [], lastValid: null } },
 }
 
-/** Kinds that describe the cluster. Their current objects always apply, regardless of errors in other objects. */
+/**
+ * Kubernetes kinds that describe the cluster rather than configure MetalLB. Their current objects always apply,
+ * regardless of errors in other objects.
+ */
 const CLUSTER_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace'])
 
 /**
- * Builds the configuration in effect, falling back to `lastGood` for each part whose current objects have errors.
- * `options` is passed to `loadConfig`.
+ * Builds the MetalLB configuration in effect. Each part whose current objects have errors falls back to its last valid
+ * objects in `lastGood`. `options` is passed to `loadConfig`.
  */
 export function mergeLastGood(
   { objects, unparsable }: ConfigInput,

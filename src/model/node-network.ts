@@ -35,9 +35,15 @@ export type NodeNetworkInfo = Readonly<{
   networks: readonly ReportedNetwork[]
   externalHosts: readonly ExternalHost[]
   interfaceAddresses: readonly InterfaceAddress[]
-  /** Prefixes of the networks in which this speaker probes the first free addresses of each new Layer 2 pool. */
+  /**
+   * Prefixes of the networks in which this speaker sends ARP or NDP probes for the first free addresses of each new
+   * Layer 2 pool.
+   */
   probedNetworks: readonly string[]
-  /** IDs (see `getPoolProbeId`) of the pools that this speaker has probed, most recent first. */
+  /**
+   * IDs (see `getPoolProbeId`) of the IPAddressPools whose first free addresses this speaker has probed with ARP or
+   * NDP, most recent first.
+   */
   probedPools: readonly string[]
 }>
 
@@ -49,13 +55,19 @@ export const EMPTY_NODE_NETWORK_INFO: NodeNetworkInfo = {
   probedPools: [],
 }
 
-/** Limits on the entries that are read from one speaker's status, because its node may be compromised. */
+/**
+ * Limits on the number of networks and hosts that are read from one speaker's ConfigurationState status, because its
+ * node may be compromised.
+ */
 export const MAX_REPORTED_NETWORKS = 16
 const MAX_ADDRESSES_PER_ROLE = 8
 export const MAX_EXTERNAL_HOSTS = 256
 export const MAX_INTERFACE_ADDRESSES = 64
 export const MAX_PROBED_POOLS = 64
-/** Maximum length of a reported name: the longest object name plus the hash that `getPoolProbeId` appends. */
+/**
+ * Maximum length of a pool name that a speaker reports in its ConfigurationState status: the longest object name plus
+ * the hash that `getPoolProbeId` appends.
+ */
 const MAX_NAME_LENGTH = 270
 
 const ROLES = ['nodeAddresses', 'gateways', 'nameServers'] as const
@@ -63,8 +75,8 @@ const INTERFACE_NAME = /^[\w.@:+-]{1,15}$/
 const MAC = /^[\da-f]{2}(:[\da-f]{2}){5}$/
 
 /**
- * Builds a `status.networks` entry from a prefix and the addresses of each role. Invalid addresses and addresses
- * outside the prefix are dropped.
+ * Builds an entry of a ConfigurationState's `status.networks` from a network prefix and the gateway, name server and
+ * node addresses. Invalid addresses and addresses outside the prefix are dropped.
  */
 export function buildReportedNetwork(
   network: Cidr,
@@ -126,8 +138,8 @@ export function parseProbeProgress(status: unknown): Pick<NodeNetworkInfo, 'prob
 }
 
 /**
- * Returns the pool's name with a hash of its ranges, such as `lan/5d41402a`, so that a pool is probed again when its
- * ranges change.
+ * Returns the pool's name with a hash of its ranges, such as `lan/5d41402a`, so that a speaker probes the pool's free
+ * addresses again when its ranges change.
  */
 export function getPoolProbeId({ name, blocks }: Pick<Pool, 'name' | 'blocks'>): string {
   const ranges = blocks.map(({ range }) => formatRange(range)).join()

@@ -36,7 +36,8 @@ export type Node = Readonly<{
    */
   drain: string | null
   /**
-   * Value of the annotation `FAILBACK_ANNOTATION`, or null if it is absent. Each new value ends the --l2-failback delay.
+   * Value of the Node's failback annotation, which requests that layer 2 addresses return to the recovered node, or
+   * null if it is absent. Each new value ends the --l2-failback delay.
    */
   failbackRequest: string | null
   /** True if the Node is unschedulable (`kubectl cordon`). */
@@ -137,8 +138,8 @@ function getLeavingReason(
 const CONTROL_PLANE_LABELS = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master']
 
 /**
- * Returns whether all Nodes are control-plane nodes with the exclude label. kubeadm, Talos and k3s set that label, so
- * no node in such a cluster could announce anything.
+ * Returns whether all Nodes are control-plane nodes with the exclude-from-external-load-balancers label. kubeadm, Talos
+ * and k3s set that label, so no node in such a cluster could announce anything.
  */
 export function isExcludedControlPlaneOnly(nodes: ReadonlyMap<string, Node>): boolean {
   if (nodes.size === 0) return false

@@ -49,7 +49,10 @@ export function parseBgpAdvertisement(
   return { advertisement, pools: selectPools(spec, context.pools, reporter) }
 }
 
-/** Validates the aggregation lengths on their own. route-conflicts.ts compares them with the pools. */
+/**
+ * Validates the aggregation lengths of a BGPAdvertisement on their own. route-conflicts.ts compares them with the
+ * pools.
+ */
 function checkAggregation(spec: Spec, reporter: ProblemReporter): void {
   for (const key of ['aggregationLength', 'aggregationLengthV6'] as const) {
     const length = spec[key] ?? HOST_BITS[key]

@@ -41,9 +41,9 @@ export function parseCommunityAliases(objects: readonly KubeObject[], report: Pr
 }
 
 /**
- * Resolves a community in an advertisement as an alias, or else as a literal. Returns null for an invalid alias, which
- * is reported on its Community object, and `value` for a literal with invalid numbers. Returns `format` if the text is
- * no literal, and thus probably an alias that does not exist yet.
+ * Resolves a community of a BGPAdvertisement, first as an alias and otherwise as a literal value. Returns null for an
+ * invalid alias, which is reported on its Community object. Returns the error `value` for a literal with invalid
+ * numbers. Returns the error `format` if the text is not a literal, and thus probably an alias that does not exist yet.
  */
 export function lookUpCommunity(text: string, aliases: CommunityAliases): BgpCommunity | null | 'format' | 'value' {
   const alias = aliases.get(text)

@@ -20,7 +20,10 @@ export const PASSWORDS_SECRET_NAME = 'metallb-bgp-passwords'
 
 /** Maximum length of a BGP password in bytes, which is the TCP MD5 key limit. */
 export const MAX_BGP_PASSWORD_BYTES = 80
-/** Placeholder for a value that is too long for a password, such as a private key. It is rejected like the original. */
+/**
+ * Placeholder that is copied to the speakers in place of a Secret value that is too long for a BGP password, such as a
+ * private key. It is rejected like the original value.
+ */
 const TOO_LONG_PLACEHOLDER = Buffer.alloc(MAX_BGP_PASSWORD_BYTES + 1, 'x').toString('base64')
 
 /** Returns the name of the Secret that a BGPPeer references in passwordSecret, or '' if there is none. */
@@ -29,9 +32,9 @@ export function getPasswordSecretName(peer: KubeObject): string {
 }
 
 /**
- * Builds the `data` of the password copy. Each Secret that a BGPPeer references is stored under its name as JSON with
- * its type and keys, or as null if it does not exist. A value is included only if a peer references its key and it is
- * short enough for a password.
+ * Builds the `data` of the Secret into which the controller copies the BGP passwords for the speakers. Each Secret that
+ * a BGPPeer references is stored under its name as JSON with its type and keys, or as null if it does not exist. A
+ * value is included only if a peer references its key and it is short enough for a password.
  */
 export function buildPasswordCopy(
   peers: Iterable<KubeObject>,
@@ -71,8 +74,8 @@ function encode(value: unknown): string {
 }
 
 /**
- * Parses the password copy into one event per referenced Secret. A `deleted` event means that the original Secret does
- * not exist.
+ * Parses the Secret into which the controller copies the BGP passwords for the speakers. Returns one event for each
+ * Secret that a BGPPeer references; a `deleted` event means that the original Secret does not exist.
  */
 export function parsePasswordCopy({ data, metadata: { namespace } }: KubeObject): readonly ObjectEvent[] {
   return Object.entries(asRecord(data)).flatMap(([name, text]): readonly ObjectEvent[] => {
@@ -86,7 +89,7 @@ export function parsePasswordCopy({ data, metadata: { namespace } }: KubeObject)
   })
 }
 
-/** Returns a placeholder for a Secret that the controller has not copied yet. */
+/** Returns a placeholder for a BGP password Secret that the controller has not copied for the speakers yet. */
 export function buildPendingSecret(name: string, namespace: string): KubeObject {
   return buildSecret(name, namespace, { awaited: true })
 }

@@ -3,8 +3,8 @@ import { type Cidr, cidrToRange, type IpRange, rangesOverlap } from '../net/pref
 import type { Labels, Selector } from './label-selector.ts'
 
 /**
- * One entry of a pool's spec.addresses with its address range. If `entry` is set, the block is only a part of that
- * entry, and a replacing pool has the rest.
+ * One entry of an IPAddressPool's spec.addresses with its address range. If `entry` is set, the range is only a part of
+ * that entry, because a pool that replaces this pool has taken over the remainder.
  */
 export type AddressBlock = Readonly<{ text: string; range: IpRange; entry?: string }>
 
@@ -17,12 +17,15 @@ export type ServiceAllocation = Readonly<{
   /** Pool priority. Lower numbers come first; 0 means unset and comes last. */
   priority: number
   namespaces: ReadonlySet<string>
-  /** Namespaces that namespaceSelectors may or may not match, because their labels exceed the limit. Absent if there are none. */
+  /**
+   * Namespaces for which it is unknown whether the pool's namespaceSelectors match, because their labels exceed the
+   * cache's size limit. Absent if there are none.
+   */
   unknownNamespaces?: ReadonlySet<string>
   serviceSelectors: readonly Selector[]
 }>
 
-/** A parsed IPAddressPool. `blocks` are in spec order, which is the allocation order. */
+/** A parsed IPAddressPool. Its address ranges (`blocks`) are in spec order, which is the allocation order. */
 export type Pool = Readonly<{
   name: string
   /**

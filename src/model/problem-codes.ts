@@ -68,8 +68,8 @@ export const EXCLUDE_LABEL_CODES: ReadonlySet<string> = new Set<ConfigProblemCod
 ])
 
 /**
- * Codes of the rules that the CRDs also enforce in CEL, so that the API server rejects a violating object during schema
- * validation.
+ * Error codes of the configuration rules that the CRDs also enforce in CEL, so that the API server rejects a violating
+ * object during schema validation.
  */
 export const CEL_VALIDATED_CODES: ReadonlySet<string> = new Set<ConfigProblemCode>([
   'selectorsWithAggregation',

@@ -10,8 +10,8 @@ import type { ProblemCollector } from './problem-collector.ts'
 
 const FIELD = `metadata.annotations["${REPLACES_ANNOTATION}"]`
 /**
- * Maximum length of the replaces annotation in characters, which bounds the work per object. The controller and the
- * speaker do not cache much longer annotations (kube/transform.ts).
+ * Maximum length of the metallb.io/replaces annotation in characters, which bounds the work per object. The controller
+ * and the speaker do not cache much longer annotations (kube/transform.ts).
  */
 const MAX_ANNOTATION_LENGTH = 2000
 
@@ -19,11 +19,11 @@ type Annotations = KubeObject['metadata']['annotations']
 
 /** Information that is available only while the admission webhook validates an object. */
 export type AdmissionContext = Readonly<{
-  /** Name of the object under admission. */
+  /** Name of the object that the admission webhook is validating. */
   name: string
   /**
-   * Nodes that run an upstream MetalLB speaker, which does not support the annotation. If there are any, nothing is
-   * replaced.
+   * Nodes that run an upstream MetalLB speaker, which does not support the metallb.io/replaces annotation. If there are
+   * any, no pool or peer is replaced.
    */
   metallbNodes: readonly string[]
 }>
@@ -39,17 +39,20 @@ export function parseReplacedNames({ metadata }: KubeObject): readonly string[] 
 }
 
 /**
- * Records which objects of one kind replace which others. A name without an object has no effect, so the annotation may
- * stay indefinitely.
+ * Records which IPAddressPools or BGPPeers replace which others of their kind, according to the metallb.io/replaces
+ * annotation. A name that matches no object has no effect, so the annotation may stay indefinitely.
  */
 export class ReplacementGraph {
-  /** Names that each object replaces, directly or transitively. Objects that replace nothing are omitted. */
+  /**
+   * For each IPAddressPool or BGPPeer, the names of the objects that it replaces through the metallb.io/replaces
+   * annotation, directly or transitively. Objects that replace nothing are omitted.
+   */
   readonly #older = new Map<string, ReadonlySet<string>>()
   readonly #admission: AdmissionContext | undefined
 
   /**
-   * Builds the graph from the objects' annotations. Annotations that are too long or form a cycle are reported and
-   * ignored.
+   * Builds the graph of which IPAddressPools or BGPPeers replace which, from their metallb.io/replaces annotations.
+   * Annotations that are too long or form a cycle are reported and ignored.
    */
   constructor(objects: readonly KubeObject[], report: ProblemCollector, admission?: AdmissionContext) {
     this.#admission = admission
@@ -67,7 +70,10 @@ export class ReplacementGraph {
     if (admission?.metallbNodes.length) this.#older.clear()
   }
 
-  /** Returns each pair of a replacing and a replaced object among the parsed `items`. */
+  /**
+   * Returns each pair of parsed IPAddressPools or BGPPeers in `items` in which one replaces the other through the
+   * metallb.io/replaces annotation.
+   */
   listPairs<T extends Readonly<{ name: string }>>(items: readonly T[]): readonly Readonly<{ newer: T; older: T }>[] {
     const byName = new Map(items.map((item) => [item.name, item]))
     return items.flatMap((newer) => {
@@ -76,17 +82,20 @@ export class ReplacementGraph {
     })
   }
 
-  /** Number of objects that replace other objects. */
+  /** Number of IPAddressPools or BGPPeers that replace others through the metallb.io/replaces annotation. */
   get size(): number {
     return this.#older.size
   }
 
-  /** Returns whether one of the two named objects replaces the other, so that they may overlap. */
+  /**
+   * Returns whether one of two named IPAddressPools or BGPPeers replaces the other (metallb.io/replaces), in which case
+   * they may overlap.
+   */
   mayOverlap(a: string, b: string): boolean {
     return this.#older.get(a)?.has(b) === true || this.#older.get(b)?.has(a) === true
   }
 
-  /** Returns the remediation for overlapping objects, as the last clause of an error message. */
+  /** Returns the suggested fix for overlapping IPAddressPools or BGPPeers, as the last clause of an error message. */
   formatRemediation(names: readonly string[]): string {
     const { name = '', metallbNodes = [] } = this.#admission ?? {}
     if (metallbNodes.length > 0)
@@ -98,7 +107,10 @@ export class ReplacementGraph {
     return `if ${name} replaces ${formatList(others)}, give ${name} the annotation ${REPLACES_ANNOTATION}: ${all}`
   }
 
-  /** Returns the names of all objects that this object replaces, directly or transitively. */
+  /**
+   * Returns the names of all IPAddressPools or BGPPeers that an object replaces through the metallb.io/replaces
+   * annotation, directly or transitively.
+   */
   #collectReplaced(name: string): ReadonlySet<string> {
     const reached = new Set(this.#older.get(name))
     for (const item of reached) for (const older of this.#older.get(item) ?? []) reached.add(older)
@@ -114,7 +126,10 @@ export class ReplacementGraph {
   }
 }
 
-/** Returns the pools or peers with `overlapsWith` set to the sorted names of the objects that `pairs` links them to. */
+/**
+ * Returns the IPAddressPools or BGPPeers with `overlapsWith` set to the sorted names of the objects that each one
+ * overlaps because one replaces the other. `pairs` lists these overlaps.
+ */
 export function linkReplacements<T extends Replaceable>(
   items: readonly T[],
   pairs: readonly Readonly<{ newer: T; older: T }>[],

@@ -18,20 +18,29 @@ export const RESERVATION_ANNOTATION = 'ipam.metallb.io/reservation'
 export type Reservation = Readonly<{
   name: string
   /**
-   * Creation time in milliseconds since the Unix epoch. Of two reservations for the same address or Service, the older
-   * one takes effect.
+   * Creation time of the AddressReservation in milliseconds since the Unix epoch. Of two reservations for the same
+   * address or Service, the older one takes effect.
    */
   createdMs: number
-  /** spec.pool, or '' for whichever pool contains the addresses. */
+  /** spec.pool of an AddressReservation, or '' for whichever pool contains the reserved addresses. */
   pool: string
   /** Reserved addresses in canonical form. Empty until the controller has chosen addresses from `pool`. */
   addresses: readonly string[]
   namespaces: readonly string[]
-  /** spec.service: the Service that gets the addresses without an annotation, or '' if unset. */
+  /**
+   * spec.service of an AddressReservation: the Service that gets the addresses without needing an annotation, or '' if
+   * unset.
+   */
   service: string
-  /** spec.takeFrom: the Service from which the addresses are moved to spec.service, or '' if unset. */
+  /**
+   * spec.takeFrom of an AddressReservation: the Service from which the addresses are moved to spec.service, or '' if
+   * unset.
+   */
   takeFrom: string
-  /** status.movedFrom and status.movedTo: the two Services of the last completed move, which is never repeated. */
+  /**
+   * status.movedFrom and status.movedTo of an AddressReservation: the two Services between which its addresses were
+   * last moved. A completed move is never repeated.
+   */
   movedFrom: string
   movedTo: string
   /** status.boundServices: the Services that got the addresses through this reservation and still reference it. */
@@ -51,14 +60,20 @@ export type RetentionRecord = Readonly<{
   service: string
   addresses: readonly string[]
   /**
-   * `InUse` means that the Service has the addresses, `ConversionData` that they are retained for it, and `Remembered` that it
-   * gets them again if they are still free.
+   * State of the addresses that are recorded for a Service. `InUse` means that the Service has the addresses,
+   * `Retained` that they are retained for it, and `Remembered` that it gets them again if they are still free.
    */
   state: 'InUse' | 'Retained' | 'Remembered'
-  /** Time at which the current state began, in milliseconds since the Unix epoch. */
+  /**
+   * Time at which the recorded addresses of a Service entered their current state (in use, retained or remembered), in
+   * milliseconds since the Unix epoch.
+   */
   sinceMs: number
   retainMs: number
-  /** Sharing parameters of the Service (ipam/ip-sharing.ts). All are empty if it does not share its addresses. */
+  /**
+   * IP sharing parameters of the Service whose addresses are recorded (ipam/ip-sharing.ts). All are empty if it does
+   * not share its addresses.
+   */
   sharingKey: string
   backendKey: string
   ports: readonly string[]
@@ -66,7 +81,10 @@ export type RetentionRecord = Readonly<{
 
 const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/
 
-/** Returns the name of the AddressReservation that stores the retention record of a Service (`namespace/name`). */
+/**
+ * Returns the name of the AddressReservation in which the controller records the addresses that a Service
+ * (`namespace/name`) has or had.
+ */
 export function getRetentionRecordName(service: string): string {
   return `service.${service.replace('/', '.')}`
 }
@@ -76,7 +94,10 @@ export function parseNamespace(service: string): string {
   return service.slice(0, service.indexOf('/'))
 }
 
-/** Returns the key of the Service that the retention record with this object name belongs to. */
+/**
+ * Returns the key of a Service, given the name of the AddressReservation in which the controller records that Service's
+ * addresses.
+ */
 export function parseRetentionRecordName(name: string): string {
   return name.split('.').slice(1).join('/')
 }
@@ -104,7 +125,10 @@ export function parseReservation(object: KubeObject): Reservation {
   }
 }
 
-/** Status fields of an AddressReservation that record completed moves and bindings. */
+/**
+ * Status fields of an AddressReservation that record the last move of its addresses between Services, and the Services
+ * that got addresses through it.
+ */
 export type ReservationHistory = Pick<Reservation, 'movedFrom' | 'movedTo' | 'boundServices'>
 
 /** Parses the history fields of an AddressReservation's status. Missing fields are returned as empty. */
@@ -168,8 +192,8 @@ export function validateReservationObject(object: KubeObject, namespace: string)
 }
 
 /**
- * Parses the status of the AddressReservation with this name as a retention record. Returns null if it is not a valid
- * record.
+ * Parses the status of the named AddressReservation as the controller's record of the addresses that a Service has or
+ * had. Returns null if it is not a valid record.
  */
 export function parseRetentionRecord(name: string, status: unknown): RetentionRecord | null {
   const [service, state] = [parseRetentionRecordName(name), getNestedString(status, 'state')]
@@ -198,7 +222,10 @@ export function parseRetentionRecord(name: string, status: unknown): RetentionRe
  */
 const MAX_TIME_MS = 1e14
 
-/** Serializes a retention record into the AddressReservation status that `parseRetentionRecord` reads. */
+/**
+ * Serializes the record of the addresses that a Service has or had into the AddressReservation status that
+ * `parseRetentionRecord` reads.
+ */
 export function buildRetentionStatus(record: RetentionRecord): UnstructuredObject {
   const { service, addresses, state, sinceMs, retainMs, sharingKey, backendKey, ports } = record
   return {

@@ -12,7 +12,7 @@ export type ServicePort = Readonly<{ protocol: string; port: number }>
  * addresses in `ingress` and in annotations are not validated.
  */
 export type AnnouncedService = Readonly<{
-  /** `namespace/name`, as in MetalLB. Also used as a tie-breaker. */
+  /** Key of the Service: `namespace/name`, as in MetalLB. It is also used as a tie-breaker. */
   key: string
   namespace: string
   name: string
@@ -23,8 +23,8 @@ export type AnnouncedService = Readonly<{
   externalTrafficPolicy: 'Cluster' | 'Local'
   healthCheckNodePort: number | null
   /**
-   * spec.ports. In a cluster, a speaker caches only the ports that connection forwarding needs, and only if it is
-   * enabled.
+   * The Service's spec.ports. In a cluster, a speaker caches only the ports that it needs to forward established
+   * connections to other nodes, and only if that forwarding is enabled.
    */
   ports: readonly ServicePort[]
   /**
@@ -33,7 +33,10 @@ export type AnnouncedService = Readonly<{
   sourceRanges?: readonly string[]
   /** status.loadBalancer.ingress. `ip` is '' for an entry that has only a hostname. */
   ingress: readonly Readonly<{ ip: string }>[]
-  /** The fields that exceeded their size limits and are therefore empty or incomplete. Absent if there are none. */
+  /**
+   * The fields of the Service that exceeded the cache's size limits and are therefore empty or incomplete. Absent if
+   * there are none.
+   */
   truncated?: readonly LimitedField[]
 }>
 

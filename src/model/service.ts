@@ -70,7 +70,7 @@ const CONTROLLER_ANNOTATIONS: ReadonlySet<string> = new Set([
   'address-pool',
   'loadBalancerIPs',
 ])
-/** Fields of spec and status that only the controller reads. */
+/** Fields of a Service's spec and status that the controller reads but the speakers do not. */
 const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
   (
     'ipFamilyPolicy ipFamilies clusterIP clusterIPs selector ports loadBalancerIP loadBalancerSourceRanges ' +
@@ -98,7 +98,9 @@ export function trimServiceForSpeaker(object: KubeObject, { keepsPorts = false }
   }
 }
 
-/** Returns the fields of a Service spec that only connection forwarding reads. */
+/**
+ * Returns the fields of a Service spec that a speaker needs only to forward established connections to another node.
+ */
 function selectForwardingFields(spec: unknown): object {
   const ranges = getNestedList(spec, 'loadBalancerSourceRanges')
   return {
@@ -114,8 +116,8 @@ function selectForwardingFields(spec: unknown): object {
 export const MAX_FORWARDED_PORTS = 100
 
 /**
- * Returns the ports whose established connections are forwarded: the first `MAX_FORWARDED_PORTS` TCP ports. Accepts parsed
- * or unstructured ports.
+ * Returns the Service ports whose established connections are forwarded to their original node after the traffic has
+ * moved: the first `MAX_FORWARDED_PORTS` TCP ports. Accepts parsed or unstructured ports.
  */
 export function selectForwardedPorts<Port>(ports: readonly Port[]): readonly Port[] {
   return ports.filter((port) => (getNestedString(port, 'protocol') || 'TCP') === 'TCP').slice(0, MAX_FORWARDED_PORTS)
@@ -140,10 +142,11 @@ export function isHandledClass(classes: readonly string[], { loadBalancerClass }
 }
 
 /**
- * Returns a foreign-class Service reduced to the addresses that speakers announce: those in the first pool that lists
- * its class in announceClasses. Returns null if there are none. Addresses for which `isProtected` (called with the
- * canonical form) returns true are omitted; otherwise a tenant's Gateway could make a second node announce another
- * Service's address, or take a reserved or retained one.
+ * Reduces a Service of another loadBalancerClass to the addresses that speakers announce: those in the first pool that
+ * lists its class in announceClasses. Returns null if there are none.
+ *
+ * Addresses for which `isProtected` (called with the canonical form) returns true are omitted. Otherwise a tenant's
+ * Gateway could make a second node announce another Service's address, or take a reserved or retained one.
  */
 export function selectAnnouncedAddresses<T extends AnnouncedService>(
   service: T,

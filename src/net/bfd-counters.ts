@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Packet counters of the BFD fast path. */
+/** Packet counters of the native thread that sends and receives BFD packets. */
 
 /**
  * Packet counters of one BFD session. `controlIn` counts control packets that carry the local discriminator, which
@@ -16,15 +16,19 @@ export type BfdSessionCounters = Readonly<{
 
 export type BfdFastPathCounters = Readonly<{
   sent: number
-  /** Packets that could not be sent because there was no route, the queue was full or the link was down. */
+  /**
+   * Number of BFD packets that could not be sent because there was no route, the queue was full or the link was down.
+   */
   sendErrors: number
   accepted: number
   reported: number
-  /** Packets dropped because their authentication tag was missing or wrong, or because they were replayed. */
+  /**
+   * Number of BFD packets dropped because their authentication tag was missing or wrong, or because they were replayed.
+   */
   authFailed: number
   /**
-   * Received packets that were dropped, by reason: TTL too low, rate limit for reports and echoes exceeded, longer than
-   * any valid packet, or received on an interface other than the session's.
+   * Number of received BFD packets that were dropped, by reason: TTL too low, rate limit for reports and echoes
+   * exceeded, longer than any valid packet, or received on an interface other than the session's.
    */
   dropped: Readonly<Record<'ttl' | 'flood' | 'oversized' | 'interface', number>>
 }>

@@ -19,22 +19,30 @@ export type Link = Readonly<{
   carrier: boolean
   broadcast: boolean
   noArp: boolean
-  /** Maximum packet size in bytes. */
+  /** MTU of the network interface: its maximum packet size in bytes. */
   mtu: number
   /** Whether the interface supports multicast. */
   multicast: boolean
   /** Whether the interface is a member of a bridge, bond or VRF, whose interface is used instead. */
   hasMaster: boolean
-  /** Index of the bridge, bond or VRF, or null if there is none or it is in another network namespace. */
+  /**
+   * Index of the bridge, bond or VRF to which the interface belongs, or null if there is none or it is in another
+   * network namespace.
+   */
   master: number | null
   /**
    * An IPv6 link-local address that has passed duplicate address detection, in canonical text form. If there are
    * several, it is the one least likely to be a floating address.
    */
   linkLocal: string | null
-  /** Whether a VRRP daemon may have added `linkLocal` and may move it to another machine. */
+  /**
+   * Whether a VRRP daemon may have added the interface's IPv6 link-local address and may move it to another machine.
+   */
   linkLocalMayFloat?: boolean
-  /** Usable addresses other than IPv6 link-local ones, in the kernel's order, with at most 64 per IP family. */
+  /**
+   * Usable IP addresses of the network interface, except IPv6 link-local ones. They are in the kernel's order, with at
+   * most 64 per IP family.
+   */
   addresses: readonly LinkAddress[]
   /**
    * Prefixes such as `192.0.2.0/24` that the routing tables reach on this interface without a gateway. It is absent if
@@ -49,19 +57,25 @@ export type Link = Readonly<{
 /** Parameters of a route lookup, as in `ip route get`. */
 export type RouteQuery = Readonly<{
   to: Ip
-  /** Source address, on which policy routing may depend, or null to let the kernel choose. */
+  /** Source address for the route lookup, on which policy routing may depend, or null to let the kernel choose. */
   from: Ip | null
-  /** The VRF device, or the interface of a link-local address. Null selects the default VRF. */
+  /**
+   * Device for the route lookup: the VRF device, or the interface of a link-local address. Null selects the default
+   * VRF.
+   */
   device: string | null
 }>
 
 /** Result of a route lookup: how the kernel would send a packet. */
 export type KernelRoute = Readonly<{
-  /** The name of the outgoing interface. */
+  /** The name of the route's outgoing network interface. */
   link: string
   /** Whether the destination is itself the next hop, with no router in between. */
   isOnLink: boolean
-  /** Source address in canonical text form, or null if the node has none for this destination. */
+  /**
+   * Source address that the kernel selects for the route, in canonical text form, or null if the node has none for this
+   * destination.
+   */
   source: string | null
 }>
 
@@ -72,7 +86,10 @@ export type KernelRoute = Readonly<{
 export type LinkAddress = Readonly<{
   address: string
   prefixBits: number
-  /** Whether the address may move to another machine, because it is deprecated or a VRRP daemon may have added it. */
+  /**
+   * Whether an interface address may move to another machine, because it is deprecated or a VRRP daemon may have added
+   * it.
+   */
   mayFloat?: boolean
 }>
 
@@ -115,7 +132,7 @@ export function formatLinkAddress({ address, prefixBits }: LinkAddress): string 
 
 /** Tracks the network interfaces of this network namespace and looks up routes. */
 export interface LinkMonitor {
-  /** Returns all interfaces as of the last change notification. */
+  /** Returns all network interfaces of the host as of the kernel's last change notification. */
   list(): readonly Link[]
   /**
    * Looks up a route in the kernel, including policy rules. Returns null if there is none. `onChange` does not report
@@ -123,8 +140,8 @@ export interface LinkMonitor {
    */
   lookUpRoute(query: RouteQuery): KernelRoute | null
   /**
-   * Registers a listener that is called after each change, once for simultaneous changes. It stays registered until
-   * `close`.
+   * Registers a listener that is called after each change of the network interfaces, and only once for simultaneous
+   * changes. It stays registered until `close`.
    */
   onChange(listener: () => void): void
   close(): void

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Interface of the ARP and NDP fast path that layer 2 mode uses. It has a Linux implementation and an in-memory one for
- * the simulator; the same contract tests cover both.
+ * Interface of the low-level ARP/NDP responder that layer 2 mode uses. It has a Linux implementation and an in-memory
+ * one for the simulator; the same contract tests cover both.
  */
 import type { Link } from './links.ts'
 
@@ -13,7 +13,7 @@ export function getNeighborProtocol(ip: string): NeighborProtocol {
   return ip.includes(':') ? 'ndp' : 'arp'
 }
 
-/** The interfaces on which the responder replies for an address: all, or a list of interface indexes. */
+/** The interfaces on which the ARP/NDP responder replies for an address: all, or a list of interface indexes. */
 export type LinkSelection = 'all' | readonly number[]
 
 /**
@@ -51,8 +51,8 @@ export type NeighborDropCounters = Readonly<{
 }>
 
 /**
- * ARP and NDP counters: requests and replies per address since it was claimed, and drops since startup. Frames dropped
- * by the kernel filter are not counted.
+ * ARP and NDP counters: requests and replies per address since this node started announcing it, and drops since
+ * startup. Frames dropped by the kernel filter are not counted.
  */
 export type NeighborCounters = Readonly<{
   addresses: readonly Readonly<{ ip: string; requests: number; replies: number }>[]
@@ -60,8 +60,8 @@ export type NeighborCounters = Readonly<{
 }>
 
 /**
- * Result of sending a frame. `lost`: the interface is not attached, is down or has a full queue. `suspended`: the
- * responder is waiting for `confirm`.
+ * Result of sending an ARP or NDP frame. `lost`: the interface is not attached, is down or has a full queue.
+ * `suspended`: the responder is suspended until `confirm` is called.
  */
 export type FrameSendResult = 'sent' | 'lost' | 'suspended'
 
@@ -72,11 +72,13 @@ export type NeighborConflict = Readonly<{ ip: string; mac: string; index: number
 
 export type NeighborFastPathListener = Readonly<{
   /**
-   * Called after the process or its event loop stalled for `pausedMs`. The responder has stopped replying; the listener
-   * must check which addresses this node still owns and then call `confirm`.
+   * Called after the process or its event loop stalled for `pausedMs`. The ARP/NDP responder has stopped replying; the
+   * listener must check which addresses this node still owns and then call `confirm`.
    */
   onSuspended(pausedMs: number): void
-  /** Called when another host claims an announced address. Calls are rate limited. */
+  /**
+   * Called when another host uses, in an ARP or NDP frame, an address that this node announces. Calls are rate limited.
+   */
   onConflict(conflict: NeighborConflict): void
 }>
 
@@ -84,29 +86,36 @@ export type NeighborFastPathListener = Readonly<{
 export type LinkAttachment = Readonly<{ protocol: NeighborProtocol; index: number }>
 
 /**
- * Replies to ARP requests and neighbor solicitations for claimed addresses, independently of the event loop. Its
- * methods throw OperationalError.
+ * Replies to ARP requests and neighbor solicitations for the addresses that this node announces, independently of the
+ * event loop. Its methods throw OperationalError.
  */
 export interface NeighborFastPath {
   listen(listener: NeighborFastPathListener): void
-  /** Starts replying on an interface, which needs a MAC address and, for NDP, an IPv6 link-local address. */
+  /**
+   * Starts replying to ARP or NDP requests on an interface. The interface needs a MAC address and, for NDP, an IPv6
+   * link-local address.
+   */
   attach(protocol: NeighborProtocol, link: Link): void
-  /** Stops replying on an interface. It is not an error if the interface no longer exists. */
+  /** Stops replying to ARP or NDP requests on an interface. It is not an error if the interface no longer exists. */
   detach(attachment: LinkAttachment): void
-  /** Updates the claimed addresses. All changes for one protocol take effect atomically between two frames. */
+  /**
+   * Updates the addresses for which the ARP/NDP responder replies. All changes for one protocol take effect atomically
+   * between two frames.
+   */
   update(changes: readonly AddressUpdate[]): void
-  /** Sends a complete Ethernet frame on an attached interface. */
+  /** Sends a complete Ethernet frame on an interface to which the ARP/NDP responder is attached. */
   send(attachment: LinkAttachment, frame: Uint8Array): FrameSendResult
-  /** Resumes replying after `onSuspended`. */
+  /** Resumes replying to ARP and NDP requests after a process pause has suspended the responder (`onSuspended`). */
   confirm(): void
   /**
-   * Resets the watchdog: the caller must call again within `withinMs`. If it is late, the responder stops replying and
-   * `onSuspended` follows. 0, the initial value, disables the watchdog. It has no effect after `close`.
+   * Resets the watchdog of the native ARP/NDP responder: the caller must call again within `withinMs`. If it is late,
+   * the responder stops replying and `onSuspended` follows. 0, the initial value, disables the watchdog. It has no
+   * effect after `close`.
    */
   heartbeat(withinMs: number): void
-  /** Returns the counters, with IPv4 addresses before IPv6 addresses and each in ascending order. */
+  /** Returns the ARP and NDP counters, with IPv4 addresses before IPv6 addresses and each family in ascending order. */
   counters(): NeighborCounters
-  /** Withdraws all addresses and stops. No reply is sent after this returns. */
+  /** Withdraws all addresses and stops the ARP/NDP responder. No reply is sent after this returns. */
   close(): void
 }
 
@@ -115,9 +124,12 @@ export interface NeighborFastPath {
  * any host's requests.
  */
 export interface ProbeSocket {
-  /** Sends a frame without any delivery guarantee. */
+  /** Sends the Ethernet frame of an ARP or NDP probe, without any delivery guarantee. */
   send(frame: Uint8Array): void
-  /** Returns the next received reply, or null if there is none. The buffer is valid until the next call. */
+  /**
+   * Returns the next received reply to an ARP or NDP probe, or null if there is none. The buffer is valid until the
+   * next call.
+   */
   receive(): Uint8Array | null
   close(): void
 }

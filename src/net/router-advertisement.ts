@@ -92,8 +92,8 @@ function parseMessageType(byte: number | undefined): RouterMessage['type'] | nul
 }
 
 /**
- * Returns the MAC address of the source link-layer address option, null if there is none, or undefined if an option is
- * truncated or has length 0.
+ * Returns the MAC address in the source link-layer address option of a router solicitation or advertisement. Returns
+ * null if there is none, or undefined if an option is truncated or has length 0.
  */
 function readLinkLayer(options: Uint8Array): string | null | undefined {
   let linkLayer: string | null = null

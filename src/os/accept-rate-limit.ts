@@ -28,13 +28,16 @@ import { getSocketDescriptor } from './socket-descriptor.ts'
 
 const WINDOW_MS = 1000
 /**
- * Number of connections per window at which a source is throttled. It exceeds the needs of a busy API server or a
- * memberlist member.
+ * Number of new TCP connections per time window at which a source address is throttled. It exceeds the needs of a busy
+ * API server or a memberlist member.
  */
 const MAX_CONNECTIONS_PER_WINDOW = 128
 const THROTTLE_DURATION_MS = 10_000
 const ACCEPT_ONE_IN = 4
-/** Maximum number of throttled sources. A new source replaces the oldest. */
+/**
+ * Maximum number of source addresses whose TCP connections are rate limited at one time. A new source replaces the
+ * oldest.
+ */
 const MAX_THROTTLED_SOURCES = 32
 
 /**
@@ -45,7 +48,10 @@ const SKF_NET_OFF = 0xfff0_0000
 const SKF_RANDOM_OFF = 0xffff_f038
 const IP_VERSION_MASK = 0xf0
 const MAX_TTL = 255
-/** Return values of the filter, which select the listener that receives the connection (see `tcpSetAcceptFilter`). */
+/**
+ * Return values of the BPF filter that rate limits new TCP connections. They select the listening socket that receives
+ * the connection (see `tcpSetAcceptFilter`).
+ */
 const SERVER = 0
 const SINK = 1
 
@@ -79,7 +85,10 @@ export class AcceptRateLimiter {
   readonly #untilMs = new Map<string, number>()
   #windowMs = 0
 
-  /** Records a connection. Returns true if its source becomes throttled as a result. */
+  /**
+   * Counts a new TCP connection against its source address's rate limit. Returns true if the source becomes throttled
+   * as a result.
+   */
   recordConnection(source: string, nowMs: number): boolean {
     if (nowMs - this.#windowMs >= WINDOW_MS) {
       this.#counts.clear()
@@ -93,7 +102,7 @@ export class AcceptRateLimiter {
     return isNew
   }
 
-  /** Returns the sources that are currently throttled. */
+  /** Returns the source addresses whose new TCP connections are currently rate limited. */
   listThrottledSources(nowMs: number): readonly string[] {
     for (const [source, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(source)
     return [...this.#untilMs.keys()]
@@ -101,8 +110,8 @@ export class AcceptRateLimiter {
 }
 
 /**
- * Returns a function that sets the throttled sources of a server in the kernel. If the kernel does not support this,
- * all connections pass.
+ * Returns a function that tells the kernel which source addresses to rate limit on a listening TCP server. If the
+ * kernel does not support this, all connections pass.
  */
 function createThrottler(server: Server): (sources: readonly string[]) => void {
   let sink = -1
@@ -119,8 +128,8 @@ function createThrottler(server: Server): (sources: readonly string[]) => void {
 }
 
 /**
- * Returns a BPF program that diverts three of four connections from the given sources to a listener that never accepts
- * them. An IPv6 source is a /64.
+ * Returns a BPF program that rate limits the given source addresses by diverting three of four of their TCP connections
+ * to a listener that never accepts them. An IPv6 source is a /64.
  */
 export function buildThrottleFilter(sources: readonly string[]): BpfInstruction[] {
   return [...sources.flatMap(buildSourceFilter), bpfStatement(BPF_RETURN, SERVER)]
@@ -157,8 +166,8 @@ function guardWithConditions(
 }
 
 /**
- * Returns BPF instructions that accept packets with TTL 255 and one in four of the others. The parameter is the offset
- * of the TTL or hop limit in the IP header.
+ * Returns BPF instructions that throttle incoming TCP connections: they accept all packets with TTL 255, and a random
+ * one in four of those with a lower TTL. The parameter is the offset of the TTL or hop limit in the IP header.
  */
 function buildRandomDrop(ttlOffset: number): readonly BpfInstruction[] {
   return [

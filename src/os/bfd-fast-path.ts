@@ -46,7 +46,8 @@ class LinuxBfdFastPath implements BfdFastPath {
   readonly #native = loadNativeAddon()
   readonly #handle: NativeHandle
   /**
-   * Generation numbers of each session's latest configuration. A timeout detected under an older generation is ignored.
+   * Generation number of each BFD session's latest configuration. A timeout detected under an older generation is
+   * ignored.
    */
   readonly #generations = new Map<FastPathId, { socket: FastPathId; number: number; echo: number }>()
   #listener: BfdFastPathListener | undefined
@@ -173,8 +174,8 @@ class LinuxBfdFastPath implements BfdFastPath {
   }
 
   /**
-   * Closes the descriptors that the native thread no longer uses. This is asynchronous, because closing a packet socket
-   * takes milliseconds.
+   * Closes the file descriptors that the native BFD thread no longer uses. This is asynchronous, because closing a
+   * packet socket takes milliseconds.
    */
   #closeUnusedDescriptors(): void {
     for (let fd = this.#native.bfdTakeUnusedFd(this.#handle); fd >= 0; fd = this.#native.bfdTakeUnusedFd(this.#handle))

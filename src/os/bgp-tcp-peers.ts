@@ -8,12 +8,15 @@ import { encodeMd5Key, parseScopedAddress, type TcpError } from './tcp-options.t
 
 export type PeerAccessRule = Readonly<{ cidr: Cidr; scope: string | null; key: Uint8Array | null; minTtl: number }>
 
-/** Peer access rules by canonical prefix. Two spellings of one prefix form one rule, and the later one wins. */
+/**
+ * Access rules (TCP MD5 key and minimum TTL) for incoming BGP connections, by canonical peer prefix. If one prefix is
+ * written in two ways, the later rule wins.
+ */
 export type PeerAccessRules = ReadonlyMap<string, PeerAccessRule>
 
 /**
- * Parses access rules for peer addresses (`192.0.2.1`, `fe80::1%eth0`) and prefixes. Throws an OperationalError with
- * code `createInvalidAddressError` or `badPassword`.
+ * Parses the access rules for BGP peer addresses (`192.0.2.1`, `fe80::1%eth0`) and prefixes. Throws an OperationalError
+ * with code `noAddress` or `badPassword`.
  */
 export function parsePeerRules(peers: ReadonlyMap<string, BgpPeerSecurity>): PeerAccessRules {
   const rules = new Map<string, PeerAccessRule>()
@@ -35,7 +38,10 @@ function parsePeerPrefix(text: string): { cidr: Cidr; scope: string | null } {
   return { cidr: { family: ip.family, first: ip.bits, prefixBits: ADDRESS_BITS[ip.family] }, scope }
 }
 
-/** Returns the most specific rule that matches an address, or null. The kernel selects TCP MD5 keys in the same way. */
+/**
+ * Returns the most specific BGP peer access rule that matches an address, or null. The kernel selects TCP MD5 keys in
+ * the same way.
+ */
 export function findPeerRule(rules: PeerAccessRules, address: string): PeerAccessRule | null {
   const { ip, scope } = parseScopedAddress(address)
   let best: PeerAccessRule | null = null

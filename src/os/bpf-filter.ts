@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds classic BPF socket filters, so that ARP and NDP requests for other hosts do not wake this process. A filter
- * looks up a 32-bit key from the frame among those of the claimed addresses. A few keys are compared exactly, and many
- * by covering prefixes. The fast path's table makes the final decision, so a filter may have false positives but no
- * false negatives.
+ * Builds classic BPF socket filters, so that ARP and NDP requests for other hosts do not wake this process.
+ *
+ * A filter looks up a 32-bit key from the frame among the keys of the addresses that this node announces. A few keys
+ * are compared exactly, and many by covering prefixes. The responder's address table makes the final decision, so a
+ * filter may have false positives but no false negatives.
  */
 
 /** One BPF instruction: struct sock_filter of <linux/filter.h>. Jumps are the number of instructions to skip. */
 export type BpfInstruction = Readonly<{ code: number; jt: number; jf: number; k: number }>
 
 /**
- * A set of equal-length prefixes that covers a set of 32-bit keys. A key matches if its first `prefixBits` bits equal
- * those of one of `values`, which are ascending and have all other bits zero.
+ * A set of equal-length prefixes with which a BPF socket filter matches a set of 32-bit address keys. A key matches if
+ * its first `prefixBits` bits equal those of one of `values`, which are ascending and have all other bits zero.
  */
 export type PrefixCover = Readonly<{ prefixBits: number; values: readonly number[] }>
 
@@ -42,8 +43,8 @@ const SOLICITATION = 135
 const ADVERTISEMENT = 136
 const WHOLE_FRAME = 0xffff_ffff
 /**
- * Maximum number of values compared sequentially. Longer lists are split by binary search. This affects program size
- * more than speed.
+ * Maximum number of values that a BPF filter compares sequentially. Longer lists are split by binary search. This
+ * affects program size more than speed.
  */
 const MAX_LINEAR_COMPARISONS = 16
 /** Maximum distance of a conditional jump, because jt and jf are single bytes. */
@@ -52,8 +53,9 @@ const MAX_CONDITIONAL_JUMP = 255
 export const EMPTY_PREFIX_COVER: PrefixCover = { prefixBits: 32, values: [] }
 
 /**
- * Returns the longest prefixes of which at most `limit` cover all 32-bit keys. The keys must be ascending and may
- * repeat. For up to `limit` keys the cover is exact (32 bits). With a limit of 0 it matches everything.
+ * Covers a set of 32-bit address keys with at most `limit` prefixes, each as long as possible, for a BPF socket filter.
+ * The keys must be ascending and may repeat. For up to `limit` keys the match is exact (32 bits). With a limit of 0 the
+ * result matches everything.
  */
 export function computePrefixCover(numbers: Uint32Array, limit: number): PrefixCover {
   for (let prefixBits = 32; prefixBits > 0; prefixBits--) {
@@ -63,7 +65,7 @@ export function computePrefixCover(numbers: Uint32Array, limit: number): PrefixC
   return { prefixBits: 0, values: [0] }
 }
 
-/** Returns whether two prefix covers produce the same filter. */
+/** Returns whether two sets of address prefixes produce the same BPF socket filter. */
 export function isSamePrefixCover(a: PrefixCover, b: PrefixCover): boolean {
   return (
     a.prefixBits === b.prefixBits &&
@@ -93,8 +95,8 @@ function toPrefixMask(prefixBits: number): number {
 }
 
 /**
- * Returns BPF instructions that drop frames with any other EtherType. In all filters, a load beyond the end of the
- * frame also drops it.
+ * Returns BPF instructions that drop all frames except those with the given EtherType. In all filters, a load beyond
+ * the end of the frame also drops it.
  */
 export function requireEtherType(etherType: number): BpfInstruction[] {
   return [bpfStatement(BPF_LOAD_HALF, ETHER_TYPE_OFFSET), ...requireOneOf(etherType)]
@@ -107,8 +109,8 @@ export function requireOneOf(...allowed: readonly number[]): BpfInstruction[] {
 }
 
 /**
- * Returns BPF instructions that accept the frame if the accumulator matches the prefix cover. Needs at most 3
- * instructions per value.
+ * Returns BPF instructions that accept a frame if the value in the accumulator lies in one of the given prefixes. Needs
+ * at most 3 instructions per prefix.
  */
 export function acceptIfCovered({ prefixBits, values }: PrefixCover): BpfInstruction[] {
   const mask = prefixBits === 32 ? [] : [bpfStatement(BPF_AND, toPrefixMask(prefixBits))]
@@ -146,8 +148,9 @@ export function toArpFilterKey(address: Uint8Array): number {
 }
 
 /**
- * Returns a BPF program that accepts only ARP frames whose target or sender address is claimed. A claimed sender
- * address indicates a conflict. For 256 addresses it stays far below the kernel's limit of 4,096 instructions.
+ * Returns a BPF program that accepts only ARP frames whose target or sender address is one that this node announces. A
+ * matching sender address indicates an address conflict. For 256 addresses the program stays far below the kernel's
+ * limit of 4,096 instructions.
  */
 export function buildArpFilter(covered: PrefixCover): BpfInstruction[] {
   if (covered.values.length === 0) return [bpfStatement(BPF_RETURN, 0)]
@@ -163,16 +166,21 @@ export function buildArpFilter(covered: PrefixCover): BpfInstruction[] {
 }
 
 /**
- * Returns the 32-bit BPF filter key of an IPv6 address: the XOR of its four words, which keeps the filter no longer
- * than that for ARP. Addresses that differ only in their low 32 bits, as in a pool, stay close together, so prefixes
- * cover their keys as well as they would cover the addresses.
+ * Returns the 32-bit key by which the BPF socket filter for NDP matches an IPv6 address. The key is the XOR of the
+ * address's four words, which keeps the filter as short as the one for ARP.
+ *
+ * Addresses that differ only in their low 32 bits, as in a pool, get keys that are close together. Prefixes therefore
+ * cover the keys as well as they would cover the addresses.
  */
 export function toNdpFilterKey(address: Uint8Array): number {
   const view = new DataView(address.buffer, address.byteOffset)
   return (view.getUint32(0) ^ view.getUint32(4) ^ view.getUint32(8) ^ view.getUint32(12)) >>> 0
 }
 
-/** Returns a BPF program that accepts only neighbour solicitations and advertisements for claimed addresses. */
+/**
+ * Returns a BPF program that accepts only neighbour solicitations and advertisements for addresses that this node
+ * announces.
+ */
 export function buildNdpFilter(covered: PrefixCover): BpfInstruction[] {
   if (covered.values.length === 0) return [bpfStatement(BPF_RETURN, 0)]
   return [

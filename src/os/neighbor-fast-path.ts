@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The Linux implementation of the ARP and NDP fast path. It passes the claimed addresses to the native thread that
- * sends the replies.
+ * The Linux implementation of the ARP/NDP responder. It passes the addresses that this node announces to the native
+ * thread that sends the replies.
  */
 import { formatMac } from '../net/bytes.ts'
 import type { Link } from '../net/links.ts'
@@ -24,7 +24,7 @@ import { NdpMulticastGroups } from './ndp-multicast-groups.ts'
 import { formatAddressKey, NeighborTableSync, parseAddressKey } from './neighbor-table-sync.ts'
 
 const ECANCELED = -125
-/** Event kinds of the native neighbour thread. The values must match its C enum. */
+/** Kinds of events that the native ARP/NDP responder thread reports. The values must match its C enum. */
 const EVENT_SUSPENDED = 0
 const EVENT_LINK_DOWN = 2
 
@@ -123,7 +123,10 @@ class LinuxNeighborFastPath implements NeighborFastPath {
   }
 }
 
-/** Returns the drop counters by name. The native codes start at 1 and follow the order of `names`. */
+/**
+ * Returns the ARP/NDP responder's counters of dropped frames by reason name. The native reason codes start at 1 and
+ * follow the order of `names`.
+ */
 function mapDropsByName<Name extends string>(names: readonly Name[], drops: BigUint64Array): Record<Name, number> {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the addon returns one counter for each name
   return Object.fromEntries(names.map((name, i) => [name, Number(drops[i + 1])])) as Record<Name, number>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the native fast path's address table and BPF filters for one protocol (ARP or NDP) in sync with the claimed
- * addresses.
+ * Keeps the native responder thread's address table and BPF filters for one protocol (ARP or NDP) in sync with the
+ * addresses that this node announces.
  */
 import { close } from 'node:fs'
 import { asByteView, parseMac } from '../net/bytes.ts'
@@ -27,18 +27,26 @@ import { NeighborTable } from './neighbor-table.ts'
 const ENOMEM = -12
 const ENODEV = -19
 /**
- * Maximum number of values in a BPF filter. A longer list uses up the kernel's socket option memory and gains little.
+ * Maximum number of address values in the BPF socket filter for ARP or NDP. A longer list uses up the kernel's socket
+ * option memory and gains little.
  */
 const MAX_FILTER_VALUES = 256
-/** Smaller limits to try if the kernel has no memory for the filter (net.core.optmem_max). */
+/**
+ * Smaller sizes of the ARP/NDP BPF socket filter to try if the kernel has no memory for the full filter
+ * (net.core.optmem_max).
+ */
 const FALLBACK_FILTER_LIMITS = [64, 16, 1]
 const NO_FILTER = new Uint8Array(0)
 /**
- * Number of native drop codes, including the unused code 0. Must match NEIGHBOR_DROPS in the native neighbor-table.h.
+ * Number of reasons for which the native ARP/NDP responder drops a frame, including the unused code 0. Must match
+ * NEIGHBOR_DROPS in the native neighbor-table.h.
  */
 export const DROP_CODE_COUNT = 11
 
-/** Parameters of each protocol. `code` is its value in the native addon's protocol enum. */
+/**
+ * Parameters of ARP and of NDP for the native responder thread. `code` is the protocol's value in the native addon's
+ * protocol enum.
+ */
 const PROTOCOL_PARAMS = {
   arp: { code: 0, keyBytes: 4, toFilterKey: toArpFilterKey, filter: buildArpFilter },
   ndp: { code: 1, keyBytes: 16, toFilterKey: toNdpFilterKey, filter: buildNdpFilter },
@@ -46,13 +54,13 @@ const PROTOCOL_PARAMS = {
 
 export type NeighborProtocolCounters = Readonly<{
   addresses: readonly Readonly<{ ip: string; requests: number; replies: number }>[]
-  /** Counts of dropped frames, indexed by native drop code. */
+  /** Counts of the ARP or NDP frames that the native responder dropped, indexed by the code of the drop reason. */
   drops: BigUint64Array
 }>
 
 /**
- * Programs the native fast path for ARP or NDP. `attach` throws an OperationalError with a code such as `noLink` or
- * `linkDown`; the other methods throw with code `system`.
+ * Configures the native thread that answers ARP or NDP requests. `attach` throws an OperationalError with a code such
+ * as `noLink` or `linkDown`; the other methods throw with code `system`.
  */
 export class NeighborTableSync {
   readonly #native: NativeAddon
@@ -61,7 +69,7 @@ export class NeighborTableSync {
   readonly #links = new Map<number, Link>()
   readonly table: NeighborTable
   #cover = EMPTY_PREFIX_COVER
-  /** Whether addresses were added or removed since the filters were built. */
+  /** Whether announced addresses were added or removed since the BPF socket filters for ARP or NDP were built. */
   #isFilterStale = false
 
   constructor(native: NativeAddon, handle: NativeHandle, protocol: NeighborProtocol) {
@@ -89,7 +97,10 @@ export class NeighborTableSync {
     if (descriptor >= 0) close(descriptor, () => {})
   }
 
-  /** Sets the links on which an address is announced, or releases it with null. Takes effect with `swap`. */
+  /**
+   * Sets the interfaces on which the native ARP/NDP responder answers for an address, or withdraws the address with
+   * null. Takes effect when `swap` is called.
+   */
   set(key: Uint8Array, links: LinkSelection | null): void {
     this.#isFilterStale = this.table.set(key, links) || this.#isFilterStale
   }
@@ -105,7 +116,7 @@ export class NeighborTableSync {
     if (result < 0) throw createSystemError(result, `claim ${firsts.length} addresses`)
   }
 
-  /** Sends a frame on an interface. Returns 0 or a negative errno. */
+  /** Sends an ARP or NDP frame on an interface. Returns 0 or a negative errno. */
   send(index: number, frame: Uint8Array): number {
     return this.#native.neighborSend(this.#handle, this.#params.code, index, frame)
   }
@@ -124,7 +135,10 @@ export class NeighborTableSync {
     return { addresses, drops }
   }
 
-  /** Rebuilds the BPF filter for the given keys and, if it changed, attaches it on every link. */
+  /**
+   * Rebuilds the BPF socket filter for the announced ARP or NDP addresses and, if it changed, attaches it on every
+   * interface.
+   */
   #updateFilters(numbers: Uint32Array): void {
     const next = computePrefixCover(numbers, MAX_FILTER_VALUES)
     if (isSamePrefixCover(this.#cover, next)) return
@@ -142,8 +156,8 @@ export class NeighborTableSync {
   }
 
   /**
-   * Tries the exact filter first, then coarser ones while the kernel is out of memory, and finally no filter, which
-   * accepts all frames of the EtherType.
+   * Attaches the BPF filter to an ARP or NDP socket. Tries the exact filter first, then coarser ones while the kernel
+   * is out of memory, and finally no filter, which accepts all frames of the EtherType.
    */
   #attachFilterWithFallback(attempt: (filter: Uint8Array) => number): number {
     const { numbers } = this.table.getArrays()

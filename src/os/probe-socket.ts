@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Packet sockets for sending probes on a link. They receive the replies regardless of firewall rules. */
+/**
+ * Packet sockets for sending ARP and NDP probes on a network interface. They receive the replies regardless of firewall
+ * rules.
+ */
 import { close, readSync, writeSync } from 'node:fs'
 import type { Link } from '../net/links.ts'
 import type { NeighborProtocol, ProbeSocket } from '../net/neighbor-fast-path.ts'
@@ -27,7 +30,10 @@ const REPLY_FILTERS: Readonly<Record<NeighborProtocol, readonly BpfInstruction[]
   ndp: [bpfStatement(BPF_LOAD_BYTE, 20), ...requireOneOf(58), bpfStatement(BPF_LOAD_BYTE, 54), ...requireOneOf(136)],
 }
 const WHOLE_FRAME = 0xffff_ffff
-/** Size of the receive buffer. A longer frame is truncated and then fails to parse as a reply. */
+/**
+ * Size of the receive buffer for replies to ARP and NDP probes. A longer frame is truncated and then fails to parse as
+ * a reply.
+ */
 const MAX_FRAME_BYTES = 1514
 
 /**
@@ -69,7 +75,10 @@ function openPacketSocket(link: Link, etherType: number, conditions: readonly Bp
   }
 }
 
-/** Runs a non-blocking read or write. Returns null if no frame is waiting, the queue is full, or the link is down. */
+/**
+ * Runs a non-blocking read or write on a packet socket. Returns null if no frame is waiting, the queue is full, or the
+ * link is down.
+ */
 function tryIo(work: () => number): number | null {
   // Every poll ends with an error, and capturing its stack trace would cost more than the probe itself.
   const { stackTraceLimit } = Error

@@ -6,25 +6,28 @@ import { hasVirtualMac, type Link, type LinkMonitor } from '../net/links.ts'
 import type { RouterDiscovery } from '../net/router-discovery.ts'
 import { RouterDiscoverySocket } from './router-discovery-socket.ts'
 
-/** Retry interval after a socket failed to open, for example without a free descriptor or without CAP_NET_RAW. */
+/**
+ * Retry interval after a socket for IPv6 router discovery failed to open, for example without a free descriptor or
+ * without CAP_NET_RAW.
+ */
 const RETRY_MS = 10_000
 
 export type RouterDiscoveryOptions = Readonly<{
-  /** The link monitor, which the caller owns and closes. */
+  /** The monitor of the host's network interfaces that router discovery uses. The caller owns and closes it. */
   links: LinkMonitor
   clock: Clock
-  /** Returns a number in [0, 1). */
+  /** Returns a random number in [0, 1) for the timers of IPv6 router discovery. */
   random: () => number
   /**
-   * Called once when a link's socket fails to open. Opening is retried, and the callback is not repeated until it has
-   * succeeded.
+   * Called once when the socket for IPv6 router discovery on a link fails to open. Opening is retried, and the callback
+   * is not repeated until it has succeeded.
    */
   onError(error: Error): void
 }>
 
 /**
- * Creates the router discovery service. No socket is opened until `watch` is called. Throws an OperationalError with
- * code `noAddon`. Sockets need CAP_NET_RAW; without it, the error callback is called.
+ * Creates the IPv6 router discovery for unnumbered BGP peers. No socket is opened until `watch` is called. Throws an
+ * OperationalError with code `noAddon`. Sockets need CAP_NET_RAW; without it, the error callback is called.
  */
 export function createRouterDiscovery(options: RouterDiscoveryOptions): RouterDiscovery {
   return new LinuxRouterDiscovery(options)
@@ -65,7 +68,10 @@ class LinuxRouterDiscovery implements RouterDiscovery {
     this.#sockets.clear()
   }
 
-  /** Opens and closes sockets, so that exactly the watched links that are usable have one. */
+  /**
+   * Opens and closes the sockets for IPv6 router discovery, so that a link has one exactly when it is watched and
+   * usable.
+   */
   #reconcile(): void {
     if (this.#isClosed) return
     this.#retry?.cancel()
@@ -103,7 +109,7 @@ class LinuxRouterDiscovery implements RouterDiscovery {
     }
   }
 
-  /** Notifies the listeners in a microtask, once for all changes made until then. */
+  /** Notifies the listeners of IPv6 router discovery in a microtask, once for all changes made until then. */
   #notify(): void {
     if (this.#isNotifyPending) return
     this.#isNotifyPending = true

@@ -32,7 +32,7 @@ const RTA_SRC = 2
 const RTA_OIF = 4
 const RTA_GATEWAY = 5
 const RTA_PREFSRC = 7
-/** The attribute for a gateway in the other IP family (RFC 8950). */
+/** The netlink route attribute for a gateway whose IP family differs from that of the route (RFC 8950). */
 const RTA_VIA = 18
 
 /** Maximum number of on-link prefixes per link, equal to the limit for its addresses. The widest prefixes are kept. */

@@ -94,7 +94,7 @@ export function bindToDevice(fd: number, name: string, action: string): void {
 }
 
 /**
- * Binds the socket to a local address. Throws an OperationalError with code `createInvalidAddressError`, `addressInUse`, `noLink` or
+ * Binds the socket to a local address. Throws an OperationalError with code `noAddress`, `addressInUse`, `noLink` or
  * `system`.
  */
 export function bindToAddress(fd: number, { address, port }: SocketAddress, action: string): void {
@@ -114,7 +114,7 @@ export function bindToAddress(fd: number, { address, port }: SocketAddress, acti
 
 /**
  * Splits an address such as `fe80::1%eth0` into the IP address and its zone. Throws an OperationalError with code
- * `createInvalidAddressError` if it is not an IP address.
+ * `noAddress` if it is not an IP address.
  */
 export function parseScopedAddress(address: string): { ip: Ip; scope: string | null } {
   const percent = address.indexOf('%')

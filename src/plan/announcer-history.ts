@@ -6,20 +6,28 @@
 import type { AnnouncedService } from '../model/service.ts'
 
 export type AnnouncerHistory = Readonly<{
-  /** The Service and traffic policy that `current` belongs to. */
+  /**
+   * The Service and traffic policy for which the list of nodes that may announce an address (`current`) was computed.
+   */
   source: string
-  /** The nodes that may announce the address, most likely first, truncated to the size limit. */
+  /**
+   * The nodes that may currently announce a Service address, most likely first, truncated to the maximum list length.
+   */
   current: readonly string[]
   /** The nodes that could announce the address before but no longer can, most recent first. */
   former: readonly string[]
 }>
 
-/** Maximum number of nodes per list. A forwarded packet visits at most four nodes, so more would never be used. */
+/**
+ * Maximum number of nodes in the lists of an address's current and former announcers. A forwarded packet visits at most
+ * four nodes, so more would never be used.
+ */
 const MAX_NODES = 4
 
 /**
- * Returns an address's announcer history after a plan in which `nodes` may announce it for `service`. A rolling update,
- * which replaces the nodes one at a time, adds no former node because a deleted Pod leaves no connections.
+ * Returns the updated lists of the current and former announcing nodes of an address, given the `nodes` that may now
+ * announce it for `service`. A rolling update, which replaces the nodes one at a time, adds no former node because a
+ * deleted Pod leaves no connections.
  */
 export function updateAnnouncerHistory(
   before: AnnouncerHistory | undefined,

@@ -42,8 +42,9 @@ function createPrecedesPredicate(node: string, key: string): (other: string) => 
 }
 
 /**
- * Returns another node that definitely sends the Service's routes to a router, or null if none is known. Nodes publish
- * only whether they have any session, so the node must announce to all of its peers.
+ * Returns another node that definitely sends the Service's BGP routes to a router, or null if none is known. Nodes
+ * gossip only whether they have any BGP session, so a node qualifies only if it announces the Service to all of its
+ * peers.
  */
 export function findOtherBgpAnnouncer(
   service: AnnouncedService,

@@ -106,7 +106,10 @@ function checkLocalPrefConflict(
   return null
 }
 
-/** Returns the reason why a node cannot announce any Service regardless of the other nodes, or null if it can. */
+/**
+ * Returns the reason why a node cannot announce any Service over BGP, regardless of the other nodes, or null if it can
+ * announce.
+ */
 function checkNodeEligible({ clusterState, node }: PlanContext): SkippedPlan | null {
   const state = clusterState.model.nodes.get(node)
   if (state?.networkUnavailable) {
@@ -123,10 +126,10 @@ function checkNodeEligible({ clusterState, node }: PlanContext): SkippedPlan | n
 }
 
 /**
- * Returns a skip reason if the node is degraded and a better node can announce the Service, so that the last route is
- * never withdrawn. A node is degraded if it has only terminating endpoints, fails the health check, or is leaving. A
- * leaving node still serves, so it ranks above a failing one. Terminating endpoints weigh most, because the health
- * check detects them only seconds later.
+ * Returns the reason why a node does not announce a Service over BGP if the node is degraded and a better node can
+ * announce it, so that the last route is never withdrawn. A node is degraded if it has only terminating endpoints,
+ * fails the health check, or is leaving. A leaving node still serves, so it ranks above a failing one. Terminating
+ * endpoints weigh most, because the health check detects them only seconds later.
  */
 function checkBetterAnnouncer(
   service: AnnouncedService,
@@ -196,8 +199,9 @@ export function findPeerNodes({ nodes, sourceAddress }: Peer, model: ConfigModel
 }
 
 /**
- * Returns a skip reason if no endpoint can serve the traffic that arrives at the node. Endpoints without an address are
- * ignored, and each is evaluated independently of other EndpointSlices.
+ * Returns the reason why a node does not announce a Service over BGP if no endpoint can serve the traffic that arrives
+ * at the node. Endpoints without an address are ignored, and each endpoint is evaluated independently of other
+ * EndpointSlices.
  */
 function checkServingEndpoints(
   { key, externalTrafficPolicy }: AnnouncedService,

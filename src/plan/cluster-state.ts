@@ -7,8 +7,9 @@ import type { HealthCheckKey, MixedHealthCheckIndex } from './health-check.ts'
 import type { NodeSubnetIndex } from './node-subnet-index.ts'
 
 /**
- * Failback state of a speaker that runs with --l2-failback. `epoch` orders the speakers by when they rejoined (higher
- * is later). `holdDown` is true until the speaker has failed back.
+ * State of a speaker that runs with --l2-failback, which controls when Layer 2 addresses return to a recovered node.
+ * `epoch` orders the speakers by when they rejoined (higher is later). `holdDown` is true until the speaker has taken
+ * its addresses back.
  */
 export type FailbackState = Readonly<{ epoch: number; holdDown: boolean }>
 
@@ -16,7 +17,7 @@ export type FailbackState = Readonly<{ epoch: number; holdDown: boolean }>
  * Restrictions on the local node from the moment its memberlist interface loses carrier until it reaches a peer again.
  */
 export type LinkOutage = Readonly<{
-  /** Name of the interface that lost carrier. */
+  /** Name of the memberlist's network interface, which has lost carrier. */
   link: string
   /**
    * What the node knows about the other speakers.
@@ -26,15 +27,18 @@ export type LinkOutage = Readonly<{
    * - `unreachable`: the attempt to rejoin timed out, and no message from a peer has arrived since.
    */
   peers: 'listed' | 'announcing' | 'unreachable'
-  /** The interfaces on which the node may still answer ARP/NDP. */
+  /** The interfaces on which the node may still answer ARP/NDP during the outage of its memberlist link. */
   intactLinks: readonly string[] | 'all'
-  /** Interfaces that lost and regained carrier, on which the node may have missed a takeover. Defaults to none. */
+  /**
+   * Interfaces that lost and regained carrier, so that the node may have missed another node's takeover of its
+   * addresses on them. Defaults to none.
+   */
   restoredLinks?: readonly string[]
   /** The drain and failback state that this node last published to its peers. */
   published?: Readonly<{ node: string; isDrained: boolean; failback: FailbackState | undefined }> | undefined
-  /** The subnets in which the node has an address, but not on any intact interface. */
+  /** The subnets in which the node has an address, but only on interfaces that are affected by the link outage. */
   lostNetworks: readonly Cidr[]
-  /** Whether the node must not announce BGP routes. */
+  /** Whether the node must not announce BGP routes because of the outage of its memberlist link. */
   withholdsRoutes: boolean
 }>
 
@@ -76,7 +80,8 @@ export type ClusterState = Readonly<{
    */
   failingHealthChecks?: Pick<ReadonlyMap<HealthCheckKey, ReadonlySet<string>>, 'get'>
   /**
-   * Shared addresses whose Services have different health checks, which Layer 2 therefore ignores. Defaults to none.
+   * Shared addresses whose Services request different health checks. The Layer 2 election ignores the health checks of
+   * these addresses. Defaults to none.
    */
   mixedHealthChecks?: Pick<MixedHealthCheckIndex, 'has'>
   /** Drained nodes, which announce only what no other node can. Defaults to none. */
@@ -87,20 +92,20 @@ export type ClusterState = Readonly<{
    */
   legacySpeakers?: ReadonlySet<string>
   /**
-   * Failback state by node. It is absent if any speaker in the memberlist runs without --l2-failback, in which case a
-   * returning node preempts immediately.
+   * Each node's state for the delayed return of Layer 2 addresses (failback). It is absent if any speaker in the
+   * memberlist runs without --l2-failback, in which case a returning node takes its addresses back immediately.
    */
   failback?: ReadonlyMap<string, FailbackState> | undefined
   /** Nodes that have no established BGP session and therefore announce no routes. Defaults to none. */
   noBgpSession?: ReadonlySet<string>
   /**
-   * The single-active Services that the local node currently has a permit to announce, by `namespace/name`. If absent,
-   * the Services' annotations decide.
+   * The Services that at most one cluster may announce at a time (single-active) and that the fleet controller
+   * currently permits the local node to announce, by `namespace/name`. If absent, the Services' annotations decide.
    */
   permits?: Pick<ReadonlySet<string>, 'has'>
-  /** Set while the local node's memberlist interface has an outage. */
+  /** The restrictions on the local node's announcements, which are set while its memberlist interface has an outage. */
   linkOutage?: LinkOutage | undefined
-  /** Value of the --ignore-exclude-lb flag. */
+  /** Whether speakers ignore the Node label that excludes a node from external load balancers (--ignore-exclude-lb). */
   ignoreExcludeLabel: boolean
   /**
    * Whether the local node is in graceful shutdown and keeps announcing its BGP routes. The planner then ignores the
@@ -110,8 +115,8 @@ export type ClusterState = Readonly<{
 }>
 
 /**
- * Input of a plan for one node: the cluster state and the name of the node. The planner calls `dependsOn` with the
- * dependencies of its result.
+ * Input for planning one node's announcements: the cluster state and the name of the node. The planner calls
+ * `dependsOn` with the nodes on which its result depends.
  */
 export type PlanContext = Readonly<{
   clusterState: ClusterState
@@ -119,8 +124,14 @@ export type PlanContext = Readonly<{
   dependsOn?: ((...dependencies: PlanDependency[]) => void) | undefined
 }>
 
-/** Reports whether a cached plan may change because `node` joined, left or changed, given the new cluster state. */
+/**
+ * Reports whether a Service's cached announcement plan may change because `node` joined, left or changed, given the new
+ * cluster state.
+ */
 export type PlanDependencyPredicate = (node: string, clusterState: ClusterState) => boolean
 
-/** A dependency of a cached plan: the name of a node that must not change, or a predicate over changed nodes. */
+/**
+ * A dependency of a Service's cached announcement plan: the name of a node that must not change, or a predicate over
+ * changed nodes.
+ */
 export type PlanDependency = string | PlanDependencyPredicate

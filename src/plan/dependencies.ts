@@ -8,16 +8,19 @@
 import { crc32 } from 'node:zlib'
 import type { ClusterState, PlanDependencyPredicate } from './cluster-state.ts'
 
-/** Dependency of a plan that a change of any node may invalidate. */
+/** Marks a Service's announcement plan as depending on all nodes, so that a change of any node may invalidate it. */
 export const DEPENDS_ON_ALL_NODES: PlanDependencyPredicate = () => true
 
-/** Up to this number of speakers, the full election is as cheap as the shortcut, and it also identifies the owner. */
+/**
+ * Number of speakers up to which the full Layer 2 election is always run. At that size it is as cheap as the shortcut
+ * of finding one higher-ranked node, and it also identifies the winner.
+ */
 export const MAX_FULL_ELECTION_SPEAKERS = 16
 
 /**
- * Reports whether plan dependencies capture every effect of a membership change. They do not in small clusters, nor
- * while a node is drained and some speakers do not support draining, because a third node then decides which of two
- * others ranks first.
+ * Reports whether the speaker can tell from each plan's recorded dependencies which Services a memberlist change
+ * affects. It cannot in small clusters. Nor can it while a node is drained and some speakers do not support draining,
+ * because a third node then decides which of two others ranks first.
  */
 export function canTrackDependencies({ speakers, drained, legacySpeakers }: ClusterState): boolean {
   return speakers.size > MAX_FULL_ELECTION_SPEAKERS && !(drained?.size && legacySpeakers?.size)
@@ -26,8 +29,9 @@ export function canTrackDependencies({ speakers, drained, legacySpeakers }: Clus
 const nodeArrayCache = new WeakMap<ReadonlySet<string>, readonly string[]>()
 
 /**
- * Returns up to `count` nodes that match a predicate. The search starts at a position derived from `seed`, such as an
- * address, so that each node is found for few Services and its failure affects only those.
+ * Returns up to `count` cluster nodes that match a predicate. The search starts at a position derived from `seed`, such
+ * as an IP address, so that the plans of only a few Services depend on each node, and its failure affects only those
+ * Services.
  */
 export function findNodesFromSeed(
   nodes: ReadonlySet<string>,

@@ -80,8 +80,8 @@ export function rankCandidates(input: ElectionInput): string[] {
 }
 
 /**
- * Returns a predicate that reports whether another node outranks `node` by score and hash. Each call computes at most
- * one hash.
+ * Returns a predicate that reports whether another node outranks `node` in the Layer 2 election, by score and hash.
+ * Each call computes at most one hash.
  */
 export function createOutranksPredicate(
   node: string,

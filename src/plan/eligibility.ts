@@ -28,7 +28,7 @@ import { findTerminatingNodes } from './terminating-endpoints.ts'
  */
 export type AssignedAddresses = Readonly<{ ok: true; ips: ReadonlyMap<string, Ip>; ip: string; pool: Pool }>
 
-/** Result for a Service that no node announces, for a reason that does not depend on the node. */
+/** The planning result for a Service that no node announces, for a reason that is the same on all nodes. */
 export type SkippedService = Readonly<{ ok: false; skipped: SkippedPlan }>
 
 /** Builds the result for a Service that no node announces, with a reason code and a message. */
@@ -69,8 +69,8 @@ export function resolveAssignedAddresses(
 }
 
 /**
- * Returns a truncated field of the Service that affects how it is announced. Labels matter only if an advertisement has
- * serviceSelectors.
+ * Returns a field of the Service that was truncated and that affects how the Service is announced, if there is one.
+ * Truncated labels matter only if an advertisement has serviceSelectors.
  */
 function findUnknownField(service: AnnouncedService, { name }: Pool, model: ConfigModel): LimitedField | undefined {
   if (!service.truncated) return undefined
@@ -86,7 +86,7 @@ export type EligibilityInput = Readonly<{
   ads: readonly L2Advertisement[]
   /** Nodes with an endpoint that can serve, or null if endpoint location does not matter (policy Cluster). */
   serving: ReadonlySet<string> | null
-  /** The subset of `serving` that has only terminating endpoints. */
+  /** The nodes with serving endpoints (a subset of `serving`) on which all endpoints of the Service are terminating. */
   terminating: ReadonlySet<string>
   /** The Service's health check, which each node runs against itself, or null if there is none. */
   healthCheck: NodeHealthCheck | null
@@ -94,9 +94,15 @@ export type EligibilityInput = Readonly<{
    * Reports whether a node has an address in the subnet of the Service's address. It is null if subnets are ignored.
    */
   isInNetwork: ((node: string) => boolean) | null
-  /** The protocols of the Service's addresses. A candidate must be able to answer at least one of them. */
+  /**
+   * The neighbor protocols (ARP, NDP) that the Service's addresses need. A candidate in the Layer 2 election must be
+   * able to answer at least one of them.
+   */
   protocols: readonly NeighborProtocol[]
-  /** A node that can answer all of these protocols is preferred to one that cannot. */
+  /**
+   * The neighbor protocols (ARP, NDP) that the Layer 2 election prefers: a node that can answer all of them ranks above
+   * one that cannot.
+   */
   preferredProtocols: readonly NeighborProtocol[]
 }>
 
@@ -137,8 +143,8 @@ export function buildEligibilityInput(
 }
 
 /**
- * Returns the eligible nodes with the lowest penalty, in no particular order. The subnet rule and the health check
- * never exclude all nodes: a condition that no remaining node meets is ignored.
+ * Returns the candidates of a Layer 2 election: the eligible nodes with the lowest penalty, in no particular order. The
+ * subnet rule and the health check never exclude all nodes: a condition that no remaining node meets is ignored.
  */
 export function findL2Candidates(input: EligibilityInput): string[] {
   const withoutHealthCheck = { ...input, healthCheck: null }
@@ -154,7 +160,10 @@ export function findL2Candidates(input: EligibilityInput): string[] {
   return applyFailbackHoldDown(best, input.clusterState)
 }
 
-/** Removes nodes in failback hold-down if a node that joined earlier is a candidate and is not drained. */
+/**
+ * Removes recently recovered nodes, which are still in failback hold-down, from the candidates of a Layer 2 election.
+ * This applies only if a node that joined earlier is a candidate and is not drained.
+ */
 function applyFailbackHoldDown(nodes: string[], { failback, drained }: ClusterState): string[] {
   if (!failback) return nodes
   const getEpoch = (node: string) => failback.get(node)?.epoch ?? 0
@@ -247,8 +256,8 @@ function formatHealthCheck({ port, path }: NodeHealthCheck): string {
 }
 
 /**
- * Reports whether a node can answer a protocol. It is assumed to unless it is known to have no advertised interface
- * that is usable and has carrier.
+ * Reports whether a node can answer ARP or NDP requests. It is assumed to be able to, unless it is known that none of
+ * its advertised interfaces is usable and has carrier.
  */
 function canAnswer(node: string, protocol: NeighborProtocol, { clusterState, ads }: EligibilityInput): boolean {
   const known = clusterState.interfaces.get(node)

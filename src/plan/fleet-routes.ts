@@ -20,8 +20,9 @@ import { buildSkippedPlan, type SkippedPlan } from './skip-reason.ts'
 const AS_ADVERTISED: FleetRoute = { announces: true, rank: null }
 
 /**
- * Returns whether this cluster announces a Service's addresses over BGP, and with which rank. For a single-active
- * Service only the permit decides, because annotations cannot change while the API server is unavailable.
+ * Returns whether this cluster announces a Service's addresses over BGP, and with which priority (rank) among the
+ * clusters. For a single-active Service only the fleet controller's time-limited permission decides, because
+ * annotations cannot change while the API server is unavailable.
  */
 export function resolveFleetRoute(
   service: AnnouncedService,

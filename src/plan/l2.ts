@@ -30,8 +30,8 @@ import { checkL2AllowedByFleet } from './fleet-routes.ts'
 import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
 
 /**
- * A node's Layer 2 claims for a Service, or the reason why it announces none. If it lost the election, `outrankedBy` is
- * the owner, or in a large cluster any higher-ranked node.
+ * The addresses of a Service that a node announces on Layer 2, or the reason why it announces none. If it lost the
+ * election, `outrankedBy` is the winner, or in a large cluster any higher-ranked node.
  */
 export type L2Plan =
   | Readonly<{ announce: true; claims: readonly AddressClaim[] }>
@@ -91,13 +91,15 @@ export type ClusterL2Plan = Readonly<{
   /** The node that would announce if any node had the interfaces that the advertisements name. */
   preferredOwner: string | null
   getSkipReason(node: string): SkipReason
-  /** Returns the nodes and predicates on which `announcer` depends. */
+  /**
+   * Returns the nodes and node predicates on which the choice of a Service's Layer 2 announcer (`announcer`) depends.
+   */
   getDependencies(): readonly PlanDependency[]
 }>
 
 /**
- * Computes the `planL2` decision for all nodes at once, without messages. The election runs once instead of once per
- * node.
+ * Computes the Layer 2 decision for a Service (see `planL2`) for all nodes at once, without explanatory messages. The
+ * election runs once instead of once per node.
  */
 export function planL2ForAllNodes(
   service: AnnouncedService,
@@ -127,7 +129,10 @@ export function planL2ForAllNodes(
   }
 }
 
-/** State of the Layer 2 election for a Service that can be announced, so that only the node remains to be chosen. */
+/**
+ * Intermediate state of the Layer 2 election for a Service that has passed the eligibility checks. Only the announcing
+ * node remains to be chosen.
+ */
 type ElectionContext = EligibilityInput &
   ServiceWithEndpoints &
   Readonly<{ ok: true; ips: readonly string[]; ip: string; pool: string }>
@@ -166,8 +171,8 @@ function prepareElection(
 }
 
 /**
- * Returns the dependencies of a full election's result. With failback enabled, whether a node in hold-down may announce
- * depends on all other nodes.
+ * Returns the nodes on which the result of a full Layer 2 election depends. With delayed failback, whether a recovered
+ * node that is still in hold-down may announce depends on all other nodes.
  */
 function getElectionDependencies(
   owner: string | null,
@@ -181,8 +186,8 @@ function getElectionDependencies(
 }
 
 /**
- * Returns a predicate that reruns the election between the owner and a changed node, and reports whether the owner
- * loses.
+ * Returns a predicate that reruns the Layer 2 election between the current winner and a node that has changed, and
+ * reports whether the winner loses.
  */
 function createBeatsOwnerPredicate(
   owner: string,
@@ -209,8 +214,8 @@ function buildElectionInput(election: ElectionContext): ElectionInput {
 }
 
 /**
- * Returns the node that would announce if it had the interfaces that the advertisements name, or null if something else
- * prevents it. That node reports that no node has the interfaces.
+ * Returns the node that would announce a Service on Layer 2 if it had the interfaces that the advertisements name, or
+ * null if something else prevents the announcement. That node reports that no node has the interfaces.
  */
 function electIgnoringInterfaces(election: ElectionContext): string | null {
   return electWinner(
@@ -263,7 +268,10 @@ function explainNoEligibleNode(election: ElectionContext): string {
   return `no node can answer for ${election.ip}: ${formatList(reasons)}`
 }
 
-/** Builds the `notOwner` plan for a node that another node outranks. */
+/**
+ * Builds the Layer 2 plan with reason `notOwner`, for a node that does not announce a Service because another node
+ * outranks it in the election.
+ */
 function buildNotOwnerPlan(
   outrankedBy: string,
   summary: string,
@@ -273,7 +281,10 @@ function buildNotOwnerPlan(
   return { ...buildSkippedPlan('notOwner', reason === null ? summary : `${summary}; ${node} ${reason}`), outrankedBy }
 }
 
-/** Explains why an eligible node ranks below `owner`. Returns null if only the election order decides. */
+/**
+ * Explains why an eligible node ranks below `owner`, the winner of the Layer 2 election. Returns null if only the
+ * election order decides.
+ */
 function explainLowerRank(node: string, owner: string, election: ElectionContext): string | null {
   const { clusterState, isInNetwork, terminating, preferredProtocols } = election
   if (isInNetwork?.(owner) && !isInNetwork(node)) return 'has no address in that network on an interface with a carrier'

@@ -14,9 +14,9 @@ import { type L2Plan, planL2, planL2ForAllNodes } from './l2.ts'
 import { buildSkippedPlan } from './skip-reason.ts'
 
 /**
- * Returns the cluster state with this node's drain and failback state reset to what it last published. While all nodes
- * keep their addresses, acting on a change that the peers cannot receive would leave an address with no owner or with
- * two (split brain).
+ * Returns the cluster state with this node's drain and failback state reset to what it last gossiped, for use during a
+ * link outage. While all nodes keep their addresses, acting on a change that the peers cannot receive would leave an
+ * address with no owner or with two (split brain).
  */
 function restorePublishedState(clusterState: ClusterState): ClusterState {
   const { peers, published } = clusterState.linkOutage ?? {}
@@ -30,7 +30,10 @@ function restorePublishedState(clusterState: ClusterState): ClusterState {
   return { ...clusterState, drained, failback }
 }
 
-/** Returns the result of `planL2` without the claims that an outage of the memberlist link forbids. */
+/**
+ * Returns a node's Layer 2 plan for a Service (see `planL2`), without the announcements that are forbidden during an
+ * outage of the link that carries memberlist traffic.
+ */
 export function planL2DuringOutage(
   service: AnnouncedService,
   endpoints: readonly Endpoint[],
@@ -62,7 +65,10 @@ export function planL2DuringOutage(
   return claims.length > 0 ? { announce: true, claims } : buildSkippedPlan('notOwner', describeOutage(node, outage))
 }
 
-/** Returns the result of `planBgp` without the routes that an outage of the memberlist link forbids. */
+/**
+ * Returns a node's BGP plan for a Service (see `planBgp`), without the routes that are forbidden during an outage of
+ * the link that carries memberlist traffic.
+ */
 export function planBgpDuringOutage(
   service: AnnouncedService,
   endpoints: readonly Endpoint[],

@@ -18,8 +18,9 @@ import { type L2Plan, planL2, planL2ForAllNodes } from './l2.ts'
 import type { SkippedPlan, SkipReason } from './skip-reason.ts'
 
 /**
- * Reasons why a Service is not announced, in addition to the planner's skip reasons. They apply when a node should
- * announce but has no BGP session, its speaker is missing or has no permit, or speaker Pods are forbidden.
+ * Reasons why a Service is not announced, in addition to those that a single node's plan can give. They apply when a
+ * node should announce but has no BGP session, when its speaker is missing or lacks the fleet controller's permission,
+ * or when speaker Pods are forbidden.
  */
 export const NOT_ANNOUNCED_REASONS = ['noSession', 'noSpeakerOnEligibleNodes', 'speakersForbidden'] as const
 
@@ -33,14 +34,17 @@ export type NotAnnouncedStatus = Readonly<{
   nodes?: readonly string[]
 }>
 
-/** Reports whether a not-announced reason needs no action, which is the case if other clusters serve the Service. */
+/**
+ * Reports whether the reason why a Service is not announced needs no action from the user, which is the case if other
+ * clusters serve the Service.
+ */
 export function isIntentionallyNotAnnounced(reason: string): boolean {
   return reason === 'clusterWithdrawn'
 }
 
 /**
- * Treats every permit as granted. A standby cluster of a single-active Service must know whether it could announce, or
- * it would request the Service in vain.
+ * Treats every permission to announce a single-active Service, which at most one cluster may announce at a time, as
+ * granted. A standby cluster must know whether it could announce the Service, or it would request the Service in vain.
  */
 const AS_IF_PERMITTED = { permits: { has: () => true } }
 
@@ -94,8 +98,8 @@ function listPoolAdvertisements(
 }
 
 /**
- * Plan context of a speaker that reports unannounced Services. `interfaces` are the local interfaces that an
- * advertisement may name, and `arpInterfaces` are those that answer ARP.
+ * The input from which a speaker determines why a Service is not announced. `interfaces` are the local interfaces that
+ * an advertisement may name, and `arpInterfaces` are those that answer ARP.
  */
 export type ReporterContext = PlanContext &
   Readonly<{ interfaces: ReadonlySet<string>; arpInterfaces: readonly string[] }>
@@ -113,8 +117,8 @@ export function isNotAnnouncedReporter(key: string, { clusterState, node }: Plan
 const REPORTER_CACHE = new WeakMap<ClusterState, readonly string[]>()
 
 /**
- * Returns the speakers that may report. The leading controller ignores speakers on unreachable nodes, unless all nodes
- * appear unreachable.
+ * Returns the speakers that may report why a Service is not announced. The leading controller ignores speakers on
+ * unreachable nodes, unless all nodes appear unreachable.
  */
 function listReporters({ speakers, legacySpeakers, model }: ClusterState): readonly string[] {
   const nativeSpeakers = [...speakers].filter((name) => !legacySpeakers?.has(name)).toSorted()
@@ -150,12 +154,16 @@ export function getNotAnnouncedReport(
   return missing.length > 0 ? buildNoSpeakerStatus(service, missing) : status
 }
 
-/** Number of nodes per advertisement that `getNotAnnouncedDependencies` samples. */
+/**
+ * Number of nodes per advertisement that are sampled to find the nodes on which the report about an unannounced Service
+ * depends (`getNotAnnouncedDependencies`).
+ */
 const MAX_SAMPLED_NODES = 3
 
 /**
- * Returns the combined dependencies of `isNotAnnouncedReporter` and `getNotAnnouncedReport`. Nothing is reported as
- * long as one node could announce the Service alone. Otherwise, any membership change may select a different reporter.
+ * Returns the nodes on which the report about an unannounced Service depends, combining the dependencies of
+ * `isNotAnnouncedReporter` and `getNotAnnouncedReport`. Nothing is reported as long as one node could announce the
+ * Service alone. Otherwise, any memberlist change may select a different speaker to report it.
  */
 export function getNotAnnouncedDependencies(
   service: AnnouncedService,
@@ -193,8 +201,8 @@ function findBgpAnnouncers(
 }
 
 /**
- * Returns the reason why no node's plan announces a Service, or null if one does. A single-active Service is treated as
- * permitted.
+ * Returns the reason why no node's plan announces a Service, or null if one does. A Service that needs the fleet
+ * controller's permission (a single-active Service) is treated as if it had it.
  */
 export function checkAnnounced(
   service: AnnouncedService,
@@ -226,8 +234,8 @@ export function checkAnnounced(
 }
 
 /**
- * Returns a status if all nodes that the pool's advertisements select have the exclude label. Returns null if one of
- * them may announce, or if no node is selected.
+ * Returns a not-announced status for a Service if all nodes that its pool's advertisements select have the label that
+ * excludes them from load balancers. Returns null if one of them may announce, or if no node is selected.
  */
 function checkAllNodesExcluded(
   { key }: AnnouncedService,
@@ -259,7 +267,10 @@ export function buildNoSessionStatus(
   return { reason: 'noSession', message: `no router is sent the routes of ${key}: ${joinClauses(clauses, '; ')}` }
 }
 
-/** Returns the first skipped plan whose reason is more specific than that no advertisement selects the node. */
+/**
+ * Returns the first node's plan that gives a more specific reason for not announcing a Service than that no
+ * advertisement selects the node.
+ */
 function findRelevantSkip(plans: Iterable<L2Plan | BgpPlan>, uninvolved: SkipReason): SkippedPlan | null {
   for (const plan of plans) if (!plan.announce && plan.reason !== uninvolved) return plan
   return null
@@ -277,7 +288,7 @@ function buildUnadvertisedPlan({ key }: AnnouncedService, pool: string, nodes: r
   return { announce: false, reason: 'noMatchingAdvertisement', message }
 }
 
-/** Builds the status for a Service that the given nodes would announce if they had a speaker. */
+/** Builds the not-announced status of a Service that the given nodes would announce if they ran a speaker. */
 export function buildNoSpeakerStatus({ key }: Pick<Service, 'key'>, nodes: readonly string[]): NotAnnouncedStatus {
   const message =
     `no speaker runs on ${formatList(nodes.toSorted())}, where ${key} should be announced; ` +
@@ -286,8 +297,9 @@ export function buildNoSpeakerStatus({ key }: Pick<Service, 'key'>, nodes: reado
 }
 
 /**
- * Builds the status for a single-active Service that nodes could announce but have no permit for. Its annotation
- * determines whether other clusters serve it or this one should.
+ * Builds the status for a single-active Service, which at most one cluster may announce at a time, when nodes could
+ * announce it but lack the fleet controller's permission. Its annotation determines whether other clusters serve it or
+ * this one should.
  */
 function buildNoPermitStatus(service: AnnouncedService): NotAnnouncedStatus {
   if (!parseFleetRoute(service).announces) return toNotAnnouncedStatus(buildClusterWithdrawnResult(service))

@@ -16,9 +16,9 @@ import { planL2, planL2ForAllNodes } from './l2.ts'
 export type L2ProbeTarget = AddressClaim & Readonly<{ owner: string }>
 
 /**
- * Returns the addresses of a Service that the given node must probe. A node cannot receive its own reply, so the next
- * metallb-ts speaker in the address's subnet probes, even if it is not eligible to announce. If there is none, the
- * owner probes for external hosts.
+ * Returns the addresses of a Service that the given node must verify with ARP/NDP probes. The announcing node cannot
+ * receive its own reply, so the next metallb-ts speaker in the address's subnet probes, even if it is not eligible to
+ * announce. If there is none, the announcing node probes for external hosts.
  */
 export function assignProbeTargets(
   service: AnnouncedService,
@@ -35,8 +35,8 @@ export function assignProbeTargets(
 }
 
 /**
- * Selects the node that probes an address. Node preferences are ignored, because otherwise the second most preferred
- * node would have to probe every address.
+ * Selects the node that verifies a Service address with ARP/NDP probes. Node preferences are ignored, because otherwise
+ * the second most preferred node would have to probe every address.
  */
 function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsOn }: PlanContext): string {
   const isInSubnet = createSubnetPredicate(ip, clusterState)
@@ -52,8 +52,9 @@ function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsO
 }
 
 /**
- * Reports whether the node is among the first two in hash order, which is necessary to be the prober because only the
- * owner can be skipped. This needs few hashes at any cluster size.
+ * Reports whether a node is among the first two in the hash order for an address. Only such a node can be chosen to
+ * verify the address with ARP/NDP probes, because only the announcing node can be skipped. The test needs few hashes at
+ * any cluster size.
  */
 function isAmongFirstTwo(text: string, { clusterState, node, dependsOn }: PlanContext): boolean {
   const ip = parseIp(text)
@@ -66,7 +67,10 @@ function isAmongFirstTwo(text: string, { clusterState, node, dependsOn }: PlanCo
   return ahead.length < 2
 }
 
-/** Reports whether the node announces an address outside its subnets, which no other node probes. */
+/**
+ * Reports whether the node announces a Layer 2 address that lies outside its subnets. No other node verifies such an
+ * address with ARP/NDP probes.
+ */
 function isOffSubnetOwner(service: AnnouncedService, endpoints: readonly Endpoint[], context: PlanContext): boolean {
   const isOffSubnet = service.ingress.some(({ ip }) => !createSubnetPredicate(ip, context.clusterState)(context.node))
   return isOffSubnet && planL2(service, endpoints, context).announce

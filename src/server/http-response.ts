@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sends HTTP responses in slices, so that rendering 10,000 metric series does not block the event loop. */
+/** Sends HTTP responses piece by piece, so that rendering 10,000 metric series does not block the event loop. */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import { runInBackground } from '../lib/background-task.ts'
 import { OperationalError } from '../lib/errors.ts'
@@ -13,10 +13,16 @@ export type HttpResponse = Readonly<{
   headers?: Readonly<Record<string, string>>
 }>
 export type RequestHandler = (request: IncomingMessage, path: string) => HttpResponse | Promise<HttpResponse>
-/** Executes a request whose method is neither GET nor HEAD. Returns null if the request is not a known command. */
+/**
+ * Executes an admin API request whose HTTP method is neither GET nor HEAD. Returns null if the request is not a known
+ * command.
+ */
 export type CommandHandler = (method: string, path: string) => HttpResponse | Promise<HttpResponse> | null
 
-/** Number of characters that are generated before yielding to the event loop, which is a few milliseconds of work. */
+/**
+ * Number of characters of an HTTP response that are generated before yielding to the event loop, which is a few
+ * milliseconds of work.
+ */
 const SLICE_CHARACTERS = 65_536
 
 /** Builds a one-line text/plain HTTP response. */
@@ -81,7 +87,10 @@ async function sendChunks(response: ServerResponse, chunks: Iterable<string>, sc
   } while (slice.length >= SLICE_CHARACTERS && !response.destroyed)
 }
 
-/** Joins the next chunks of a response into a slice of at least SLICE_CHARACTERS. The last slice may be shorter. */
+/**
+ * Joins the next chunks of a streamed HTTP response into one string of at least SLICE_CHARACTERS characters. The last
+ * string may be shorter.
+ */
 function joinNextSlice(chunks: Iterator<string>): string {
   let slice = ''
   while (slice.length < SLICE_CHARACTERS) {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The directory for the local socket and for files that survive a restart, and whether it is usable. */
+/**
+ * Manages a daemon's run directory, which holds its admin socket and the files that survive a restart, and checks
+ * whether it is usable.
+ */
 import { accessSync, constants, existsSync, mkdirSync, type Stats, statSync } from 'node:fs'
 import { getErrorMessage } from '../lib/errors.ts'
 

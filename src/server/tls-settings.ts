@@ -7,9 +7,9 @@
 export type TlsFlags = Readonly<{
   /** The minimum TLS version: '', VersionTLS12 or VersionTLS13. */
   minVersion: string
-  /** Cipher suites by their Go names; empty for the default. */
+  /** TLS cipher suites by their Go names; empty for the default suites. */
   cipherSuites: readonly string[]
-  /** Go CurveIDs as strings, in order of preference; empty for the default. */
+  /** The TLS curves as Go CurveIDs in string form, in order of preference; empty for the default curves. */
   curves: readonly string[]
 }>
 
@@ -20,7 +20,7 @@ export type TlsFlagsParseResult =
   | Readonly<{ ok: true; settings: TlsSettings }>
   | Readonly<{
       ok: false
-      /** An error message that names the invalid flag. */
+      /** An error message that names the invalid --tls-* flag. */
       message: string
     }>
 

@@ -21,11 +21,16 @@ import { readUiHtml, UI_MISSING_MESSAGE } from './ui-asset.ts'
 
 /** The port of the web UI in a cluster if --ui-port is not set. */
 export const DEFAULT_UI_PORT = 7480
-/** Time in milliseconds for which a response is cached. */
+/** Time in milliseconds for which the web UI's server caches an admin API response. */
 const CACHE_TTL_MS = 1000
-/** Time in milliseconds for which a response is cached if it requires the API server to search Events. */
+/**
+ * Time in milliseconds for which the web UI's server caches a response that requires the API server to search Events.
+ */
 const EVENTS_CACHE_TTL_MS = 10_000
-/** The HTML contains its own Content Security Policy, but framing can be forbidden only in a response header. */
+/**
+ * HTTP security headers of the web UI. The HTML contains its own Content Security Policy, but framing can be forbidden
+ * only in a response header.
+ */
 const SECURITY_HEADERS = {
   'Cache-Control': 'no-store',
   'Content-Security-Policy': "frame-ancestors 'none'",

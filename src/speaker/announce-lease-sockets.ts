@@ -11,8 +11,8 @@ import type { Log } from '../lib/log.ts'
 import { formatIp, type Ip } from '../net/ip.ts'
 
 /**
- * A socket is closed after sending nothing, or receiving nothing, for this long. Its replacement selects the source
- * address again.
+ * Idle timeout of a UDP socket to an issuer of announce leases. The socket is closed after sending nothing, or
+ * receiving nothing, for this long. Its replacement selects the source address again.
  */
 const IDLE_TIMEOUT_MS = 5000
 
@@ -23,20 +23,29 @@ export type AnnounceLeaseSocketPoolOptions = Readonly<{
   onResponse(response: Buffer): void
 }>
 
-/** The socket for one issuer. `pending` queues requests until the socket is connected, and is null afterwards. */
+/**
+ * The UDP socket to one fleet controller that issues announce leases. `pending` queues lease requests until the socket
+ * is connected, and is null afterwards.
+ */
 type Connection = { readonly socket: Socket; pending: Buffer[] | null; sentMs: number; receivedMs: number }
 
-/** Manages the UDP sockets over which a speaker requests announce leases, one per issuer. */
+/**
+ * Manages the UDP sockets over which a speaker asks fleet controllers for time-limited permission to announce a
+ * Service. There is one socket per lease issuer.
+ */
 export class AnnounceLeaseSocketPool {
   readonly #options: AnnounceLeaseSocketPoolOptions
-  /** Connections by issuer address. */
+  /** The UDP connections to the fleet controllers that issue announce leases, by issuer address. */
   readonly #connections = new Map<string, Connection>()
 
   constructor(options: AnnounceLeaseSocketPoolOptions) {
     this.#options = options
   }
 
-  /** Sends a lease request over UDP, without a delivery guarantee. The sockets do not keep the process alive. */
+  /**
+   * Sends a request for a time-limited lease to announce a Service to a fleet controller over UDP, without a delivery
+   * guarantee. The sockets do not keep the process alive.
+   */
   send(request: Buffer, to: Ip): void {
     const address = formatIp(to)
     const connection = this.#connections.get(address) ?? this.#connect(to)
@@ -45,7 +54,10 @@ export class AnnounceLeaseSocketPool {
     else connection.socket.send(request, (error) => error && this.#close(address, connection))
   }
 
-  /** Closes the idle sockets, which also discards their unsent requests. Returns the number of sockets that stay open. */
+  /**
+   * Closes the idle UDP sockets to the issuers of announce leases, which also discards their unsent requests. Returns
+   * the number of sockets that stay open.
+   */
   closeIdle(): number {
     const nowMs = this.#options.clock.monotonicMs()
     for (const [address, connection] of this.#connections) {

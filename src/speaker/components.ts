@@ -19,7 +19,10 @@ export type SpeakerComponents = Readonly<{
   membership: MembershipComponents | null
   bgpAnnouncer: BgpSessionReconciler
   conflicts: AddressConflictReporter
-  /** Connection forwarding, or null if it is disabled. */
+  /**
+   * The speaker's component that forwards established connections to other nodes, or null if connection forwarding is
+   * disabled.
+   */
   forwarding: ConnectionForwarding | null
   /** Resolves which hosts on the local links reply to ARP/NDP for an address. */
   macResolver: MacResolver

@@ -12,22 +12,31 @@
 import type { AnnounceProtocol } from './decision-log.ts'
 
 export type LifecycleState = Readonly<{
-  /** `syncing` waits for the initial list of objects, and `joining` for the memberlist. */
+  /**
+   * The speaker's lifecycle phase. `syncing` waits for the initial list of Kubernetes objects, and `joining` waits for
+   * the memberlist.
+   */
   phase: 'syncing' | 'joining' | 'running' | 'stopping'
-  /** Progress after a pause, during which other nodes may have taken over this node's addresses. */
+  /**
+   * The speaker's progress in recovering from a process pause, during which other nodes may have taken over this node's
+   * addresses.
+   */
   recovery: 'none' | 'resyncing' | 'replanning'
-  /** Counts the pauses, so that a resync that began before the latest pause can be ignored. */
+  /** Counts the pauses of the speaker process, so that a resync that began before the latest pause can be ignored. */
   pauseCount: number
-  /** The protocols that have not started announcing yet. */
+  /** The protocols (Layer 2, BGP) over which the speaker has not started announcing yet. */
   pendingProtocols: readonly AnnounceProtocol[]
 }>
 
-/** Reports that every Service is planned and that the readiness gate is open. */
+/**
+ * The speaker lifecycle event that reports that every Service is planned and that no startup condition keeps the
+ * speaker from announcing.
+ */
 type PlannedEvent = Readonly<{
   type: 'planned'
-  /** The pending protocols that have a valid configuration. */
+  /** The protocols (Layer 2, BGP) that have not started announcing yet and that have a valid configuration. */
   configuredProtocols: readonly AnnounceProtocol[]
-  /** Whether the ARP/NDP responder has stopped replying because of a pause. */
+  /** Whether the ARP/NDP responder has stopped replying because the speaker process was paused. */
   isResponderSuspended: boolean
 }>
 
@@ -39,7 +48,7 @@ export type LifecycleEvent =
 
 export type LifecycleEffect = 'replanAll' | 'resumeResponder' | 'startBgp' | 'startLayer2'
 
-/** The next state, and the effects that the caller must run in order. */
+/** The next state of the speaker's lifecycle state machine, and the effects that the caller must run in order. */
 export type LifecycleTransition = Readonly<{ state: LifecycleState; effects: readonly LifecycleEffect[] }>
 
 export const INITIAL_LIFECYCLE: LifecycleState = {
@@ -51,7 +60,9 @@ export const INITIAL_LIFECYCLE: LifecycleState = {
 
 const START_EFFECTS = { bgp: 'startBgp', layer2: 'startLayer2' } as const
 
-/** Applies an event to the speaker's lifecycle. An event that does not apply leaves the state unchanged. */
+/**
+ * Applies an event to the speaker's lifecycle state machine. An event that does not apply leaves the state unchanged.
+ */
 export function advanceLifecycle(state: LifecycleState, event: LifecycleEvent): LifecycleTransition {
   const unchanged = { state, effects: [] }
   if (state.phase === 'stopping') return unchanged
@@ -73,8 +84,9 @@ export function advanceLifecycle(state: LifecycleState, event: LifecycleEvent): 
 }
 
 /**
- * Ends a recovery and starts the protocols that are ready. A protocol without a valid configuration must not start:
- * peer speakers that still run an earlier valid one would hand addresses to a node that cannot announce them.
+ * Ends the speaker's recovery from a process pause and starts the protocols (Layer 2, BGP) that are ready. A protocol
+ * without a valid configuration must not start: peer speakers that still run an earlier valid one would hand addresses
+ * to a node that cannot announce them.
  */
 function completePlan(state: LifecycleState, event: PlannedEvent): LifecycleTransition {
   const isResuming = state.recovery === 'replanning'

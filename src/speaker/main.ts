@@ -113,8 +113,8 @@ function registerObservability(
 }
 
 /**
- * Returns a task that announces on start and withdraws on stop. It may be stopped while the start is still waiting for
- * the API server.
+ * Returns the speaker's main task, which announces the Services on start and withdraws them on stop. It may be stopped
+ * while the start is still waiting for the API server.
  */
 function createAnnouncer(
   { speaker, l2Prober, forwarding }: SpeakerComponents,

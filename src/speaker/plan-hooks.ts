@@ -1,27 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Defines the two hooks through which an optional data plane, such as connection forwarding, takes part in planning.
+ * Defines the two hooks through which an optional data plane, such as connection forwarding, takes part in the
+ * speaker's planning of announcements.
  */
 import type { ClusterState, PlanContext } from '../plan/cluster-state.ts'
 import type { ServicePlans } from './planner.ts'
 import type { CachedService } from './service-cache.ts'
 
-/** Receives each plan before it is announced, even while the readiness gate is closed. */
+/**
+ * Receives each Service's announcement plan before the speaker applies it, even while the speaker is not yet allowed to
+ * announce.
+ */
 export interface PlanObserver {
-  /** Receives the plans of one Service. Dependencies recorded in `context` cause replanning on membership changes. */
+  /**
+   * Receives the Layer 2 and BGP announcement plans of one Service. The Service is replanned when a memberlist change
+   * affects a dependency that is recorded in `context`.
+   */
   onServicePlanned(service: CachedService, plans: ServicePlans, context: Omit<PlanContext, 'node'>): void
   /** Reports that the Service with the key `namespace/name` was deleted, or is no longer handled by this speaker. */
   onServiceDeleted(key: string): void
-  /** Reports that every Service is planned. It is not called before the speaker has joined the memberlist. */
+  /**
+   * Reports that the speaker has planned the announcements of every Service. It is not called before the speaker has
+   * joined the memberlist.
+   */
   onAllPlanned(cluster: ClusterState): void
   /** Registers a listener that replans all Services. The observer calls it when one of its inputs has changed. */
   onReplanNeeded(listener: () => void): void
 }
 
-/** Keeps the speaker from announcing at startup. Its owner must request a replan when it opens. */
+/**
+ * A condition that keeps the speaker from announcing at startup. When the condition is met, the component that provides
+ * it must request that Services are planned again.
+ */
 export interface ReadinessGate {
   isOpen(): boolean
-  /** Resolves when the gate is open. Resolves immediately before the first `onAllPlanned`, so startup cannot hang. */
+  /**
+   * Resolves when the startup condition is met and the speaker may announce. Resolves immediately if not all Services
+   * have been planned yet (`onAllPlanned`), so startup cannot hang.
+   */
   waitUntilOpen(): Promise<void>
 }
 

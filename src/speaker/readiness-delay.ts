@@ -25,12 +25,15 @@ const LOCAL = { externalTrafficPolicy: 'Local' } as const
 export class EndpointReadinessDelay {
   readonly #clock: Clock
   readonly #onExpired: (key: string) => void
-  /** Delay timers by Service key and then by node name. */
+  /**
+   * The timers that keep a node's endpoints marked as terminating until kube-proxy has caught up, by Service key and
+   * then by node name.
+   */
   readonly #timers = new Map<string, Map<string, Timer>>()
 
   /**
-   * Creates the delay tracker. `onExpired` is called with the key (`namespace/name`) of a Service that must be
-   * replanned.
+   * Creates the tracker that keeps a node's endpoints marked as terminating until kube-proxy has switched to a newly
+   * ready Pod. `onExpired` is called with the key (`namespace/name`) of a Service that must be replanned.
    */
   constructor(clock: Clock, onExpired: (key: string) => void) {
     this.#clock = clock
@@ -38,8 +41,8 @@ export class EndpointReadinessDelay {
   }
 
   /**
-   * Compares a Service's endpoints before and after a change, and starts the delay for each node that no longer has
-   * only terminating endpoints.
+   * Compares a Service's endpoints before and after a change. For each node that no longer has only terminating
+   * endpoints, it starts the delay that lets kube-proxy switch to the new Pod.
    */
   update(key: string, before: readonly Endpoint[], now: readonly Endpoint[]): void {
     const candidates = findTerminatingNodes(LOCAL, before, {})
@@ -49,7 +52,10 @@ export class EndpointReadinessDelay {
     for (const node of candidates.difference(findTerminatingNodes(LOCAL, now, {}))) this.#start(key, node)
   }
 
-  /** Returns the endpoints, with those on the delayed nodes marked as terminating. */
+  /**
+   * Returns a Service's endpoints, with those on some nodes still marked as terminating. These are the nodes whose
+   * kube-proxy may not yet have switched to a newly ready Pod.
+   */
   apply(key: string, endpoints: readonly Endpoint[]): readonly Endpoint[] {
     const nodes = this.#timers.get(key)
     if (!nodes) return endpoints

@@ -52,19 +52,21 @@ export type SpeakerOptions = Readonly<{
   /** Name of the local Node. */
   node: string
   ignoreExcludeLabel: boolean | null
-  /** Value of --drain-on-cordon. */
+  /** Whether the speaker moves its announcements to other nodes when its Node is cordoned (--drain-on-cordon). */
   drainOnCordon: boolean
   /**
    * The memberlist. Without it, every Node is assumed to have a live speaker, as in MetalLB with memberlist disabled.
    */
   membership?: SpeakerMembership | null
   /**
-   * Whether this node is unable to reply to ARP/NDP. It is used only without `membership`, which has a separate copy.
+   * Whether this node is unable to reply to ARP/NDP. It is used only if the memberlist is disabled, because
+   * `membership` has its own copy of the setting.
    */
   l2Disabled?: boolean
   /**
-   * Value of --prefer-ready-endpoints, true by default. It is used only without `membership`, which has a separate
-   * copy.
+   * Whether nodes with ready endpoints are preferred to those with only terminating ones (--prefer-ready-endpoints,
+   * true by default). It is used only if the memberlist is disabled, because `membership` has its own copy of the
+   * setting.
    */
   prefersReady?: boolean
   /**
@@ -74,7 +76,10 @@ export type SpeakerOptions = Readonly<{
   loadLastGoodConfig?: (() => Promise<string | null>) | undefined
   /** The BGP announcer. Without it, nothing is announced over BGP. */
   bgpAnnouncer?: BgpAnnouncer
-  /** The announce lease client. Without it, no Service of a single-active (`strict`) GlobalService is announced. */
+  /**
+   * The client that obtains time-limited permissions to announce from the fleet controller. Without it, no Service of a
+   * single-active (`strict`) GlobalService is announced.
+   */
   permits?: AnnounceLeaseClient
   /** Tracks other hosts that claim addresses which this node announces. */
   conflicts?: AddressConflictStats & Pick<SpeakerObserver, 'onPlanned'>
@@ -83,9 +88,9 @@ export type SpeakerOptions = Readonly<{
   ServiceCacheOptions
 
 /**
- * Minimum process pause that triggers a relist. After a shorter pause, the missed events are still in the socket
- * buffers, as when the process is busy. A relist would take longer than reading them, and no node would reply to
- * ARP/NDP in the meantime.
+ * Minimum pause of the speaker process after which it relists its Kubernetes objects. After a shorter pause, the missed
+ * watch events are still in the socket buffers, as when the process is busy. A relist would take longer than reading
+ * them, and no node would reply to ARP/NDP in the meantime.
  */
 const RELIST_AFTER_PAUSE_MS = 5000
 
@@ -107,10 +112,10 @@ export class Speaker {
   #pendingEvents: ObjectEvent[] = []
   #membersStale = false
   #clusterStale = false
-  /** The member view from which the current cluster state was built. */
+  /** The snapshot of the memberlist from which the speaker built its current cluster state. */
   #memberView: MembershipView | null = null
   #lifecycle = INITIAL_LIFECYCLE
-  /** The relist that was started after the most recent long pause. */
+  /** The relist of Kubernetes objects that the speaker started after its process was last paused for a long time. */
   #relisting: Promise<void> = Promise.resolve()
   /** Whether the warning about the missing local Node has been logged. */
   #isNodeMissing = false
@@ -144,8 +149,8 @@ export class Speaker {
   }
 
   /**
-   * Syncs the objects, joins the memberlist and plans all Services. Resolves when this node announces everything that
-   * it should.
+   * Starts the speaker: syncs the Kubernetes objects, joins the memberlist and plans all Services. Resolves when this
+   * node announces everything that it should.
    */
   async start(): Promise<void> {
     await this.#options.source.start({
@@ -187,8 +192,9 @@ export class Speaker {
   }
 
   /**
-   * Recovers from a process pause, during which the fast path stopped replying. It resyncs objects and members, replans
-   * all Services, and then resumes the fast path. Another pause restarts the recovery.
+   * Recovers from a pause of the speaker process, during which the native ARP/NDP responder thread stopped replying. It
+   * resyncs the Kubernetes objects and the memberlist, replans all Services, and then resumes that thread. Another
+   * pause restarts the recovery.
    */
   async #recoverFromPause(pausedMs: number): Promise<void> {
     const message =
@@ -218,8 +224,8 @@ export class Speaker {
   }
 
   /**
-   * The first error that keeps `configured` from resolving. It is '' before any configuration is read, and null once a
-   * configuration has been valid.
+   * The first configuration error that keeps the speaker waiting for a valid configuration (`configured`). It is ''
+   * before any configuration is read, and null once a configuration has been valid.
    */
   get blockingError(): string | null {
     return this.#configuration.getBlockingError(this.#options.node)
@@ -253,8 +259,8 @@ export class Speaker {
   }
 
   /**
-   * Hands this node's addresses over to other nodes, then withdraws all announcements. Resolves when the object source,
-   * which may still have to write, has stopped too.
+   * Stops the speaker: hands this node's addresses over to other nodes, then withdraws all announcements. Resolves when
+   * the source of Kubernetes objects, which may still have data to write, has stopped too.
    */
   async stop(): Promise<void> {
     const { membership, bgpAnnouncer, responder } = this.#options
@@ -305,7 +311,7 @@ export class Speaker {
     if (drainUpdate !== null) for (const observer of this.#observers) observer.onDrainChanged?.(drainUpdate.result)
   }
 
-  /** Advances the lifecycle and runs the effects of the transition. */
+  /** Advances the speaker's lifecycle state machine and runs the effects of the transition. */
   #dispatch(event: LifecycleEvent): void {
     const { membership, bgpAnnouncer, responder } = this.#options
     const { state, effects } = advanceLifecycle(this.#lifecycle, event)

@@ -19,7 +19,10 @@ export type CachedService = Readonly<{ service: AnnouncedService; uid: string; e
 export type ServiceCacheOptions = Readonly<{
   /** Load balancer classes from --lb-class, or empty if the flag is not set. */
   classes: readonly string[]
-  /** Namespace from which AddressReservations and address approvals are read. */
+  /**
+   * Namespace from which the speaker reads AddressReservations and the controller's approvals of addresses for Services
+   * of other load balancer classes.
+   */
   namespace?: string
   /**
    * Whether Services of other load balancer classes need the controller's approval, as they do in a cluster. Otherwise
@@ -36,7 +39,10 @@ type CachedSlice = Readonly<{ name: string; serving: readonly Endpoint[] }>
  * manifest.
  */
 const WITHOUT_DEFAULTS = { fillDefaults: false }
-/** Size at which the cache behind `hasAddress` is cleared. A node has few addresses, but they may change over time. */
+/**
+ * Size at which the cache that tells whether any Service has one of this node's IP addresses (`hasAddress`) is cleared.
+ * A node has few addresses, but they may change over time.
+ */
 const MAX_TRACKED_ADDRESSES = 256
 const NO_SLICES: readonly CachedSlice[] = []
 
@@ -48,8 +54,8 @@ export class ServiceCache {
   readonly mixedHealthChecks = new MixedHealthCheckIndex()
   #pools = new PoolIndex([])
   /**
-   * Address indexes for managed Services and for Services of other classes. Both cover only pools with
-   * `announceClasses`.
+   * Indexes by IP address of the Services that this speaker handles, and of the Services of other load balancer
+   * classes. Both cover only pools with `announceClasses`.
    */
   readonly #managedAddresses = new AddressIndex()
   readonly #foreignAddresses = new AddressIndex()
@@ -61,8 +67,8 @@ export class ServiceCache {
   readonly #namespace: string | undefined
   readonly #classes: readonly string[]
   /**
-   * Services by key. This includes Services of other classes that have an address, because a pool may list their class
-   * later.
+   * The speaker's cached Services by key. This includes Services of other load balancer classes that have an address,
+   * because a pool may list their class later.
    */
   readonly #services = new Map<string, Readonly<{ service: AnnouncedService; uid: string }>>()
   readonly #problems = new Map<string, readonly Problem[]>()
@@ -82,7 +88,10 @@ export class ServiceCache {
     this.#classes = classes
   }
 
-  /** Replaces the address pools. The caller must then replan every Service in `keys`. */
+  /**
+   * Replaces the address pools in the speaker's Service cache. The caller must then replan every cached Service
+   * (`keys`).
+   */
   setPools(pools: PoolIndex): void {
     this.#pools = pools
     this.#reservations.reindex()
@@ -111,8 +120,8 @@ export class ServiceCache {
   }
 
   /**
-   * Returns the Service with only the addresses that may be announced for it, or undefined if it is of another class
-   * and has no such address.
+   * Returns a copy of the Service with only the addresses that the speaker may announce for it, or undefined if it
+   * belongs to another load balancer class and has no such address.
    */
   #findAnnounceable(key: string): AnnouncedService | undefined {
     const service = this.#services.get(key)?.service
@@ -124,9 +133,10 @@ export class ServiceCache {
   }
 
   /**
-   * Updates `mixedHealthChecks` for these Services, and returns them together with the Services whose health check is
-   * affected. Only addresses that may be announced are indexed. Otherwise a tenant could disable another tenant's
-   * health check by writing its address into a Service's status.
+   * Updates the index of shared addresses with differing health checks (`mixedHealthChecks`) for the given Services.
+   * Returns those Services together with any whose health check is affected. Only addresses that may be announced are
+   * indexed. Otherwise a tenant could disable another tenant's health check by writing its address into a Service's
+   * status.
    */
   #indexHealthChecks(keys: readonly string[]): readonly string[] {
     return [...keys, ...keys.flatMap((key) => this.mixedHealthChecks.set(key, this.#findAnnounceable(key)))]
@@ -184,8 +194,8 @@ export class ServiceCache {
   }
 
   /**
-   * Updates the address indexes for a Service. Returns the Services of other classes that use an address which this
-   * Service gained or released.
+   * Updates the speaker's indexes of Services by IP address for one Service. Returns the Services of other load
+   * balancer classes that use an address which this Service gained or released.
    */
   #index(key: string): readonly string[] {
     const service = this.#services.get(key)?.service
@@ -235,8 +245,8 @@ export class ServiceCache {
 type InternedEndpoint = Readonly<{ endpoint: Endpoint; singleton: readonly Endpoint[] }>
 
 /**
- * Size at which the endpoint intern table is cleared. Node names change with autoscaling, and clearing costs only a few
- * duplicate objects.
+ * Size at which the table that deduplicates cached EndpointSlice endpoints is cleared. Node names change with
+ * autoscaling, and clearing costs only a few duplicate objects.
  */
 const MAX_INTERNED_ENDPOINTS = 8192
 
@@ -248,7 +258,10 @@ const MAX_INTERNED_ENDPOINTS = 8192
 class EndpointInterner {
   readonly #interned = new Map<string, InternedEndpoint>()
 
-  /** Returns the interned endpoints without duplicates. The address count of each endpoint is clamped to 0 or 1. */
+  /**
+   * Returns shared (interned) copies of an EndpointSlice's endpoints, without duplicates. The address count of each
+   * endpoint is clamped to 0 or 1.
+   */
   reduce(endpoints: readonly Endpoint[]): readonly Endpoint[] {
     const distinct = [...new Set(endpoints.map((endpoint) => this.#intern(endpoint)))]
     const [first, second] = distinct

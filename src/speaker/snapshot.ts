@@ -45,7 +45,9 @@ export type SpeakerSnapshot = Readonly<{
   reportsBgp(service: string): boolean
   /** Returns another node that is known to advertise the Service's routes to a BGP peer, or null if there is none. */
   findOtherBgpSender(service: string): string | null
-  /** Returns the Service's addresses that this node probes with ARP/NDP. It runs two elections. */
+  /**
+   * Returns the Service's addresses that this node verifies with ARP/NDP probes. Each call runs two Layer 2 elections.
+   */
   listProbeTargets(service: string): readonly L2ProbeTarget[]
   /**
    * Returns the entry for the leading controller that explains why no node announces the Service. Returns null if the
@@ -56,14 +58,20 @@ export type SpeakerSnapshot = Readonly<{
   conflicts: AddressConflictStats
 }>
 
-/** The speaker state on which plan queries run. `cluster` is null before the first plan. */
+/**
+ * The speaker state that is used to answer queries about announcement plans. `cluster` is null until the speaker has
+ * planned for the first time.
+ */
 type SpeakerState = Readonly<{
   cluster: ClusterState | null
   dependencies: PlanDependencyIndex
   serviceCache: ServiceCache
 }>
 
-/** Creates the `SpeakerSnapshot` methods that query the planner about the current speaker state. */
+/**
+ * Creates the methods of the speaker's read-only view (`SpeakerSnapshot`) that compute announcement plans on demand
+ * from the current speaker state.
+ */
 export function createPlanQueries(
   getState: () => SpeakerState,
 ): Pick<
@@ -92,8 +100,9 @@ function* listLeaders({ cluster, serviceCache }: SpeakerState): Generator<Addres
 type PlanQuery<Result> = (...args: Parameters<typeof isBgpStatusReporter>) => Result
 
 /**
- * Runs a plan query for the Service with this key, or returns null if the Service is unknown. The query's dependencies
- * are recorded, so the Service is replanned when the result may change.
+ * Runs a query about the announcement plan of the Service with the given key, or returns null if the Service is
+ * unknown. The nodes on which the result depends are recorded, so that the Service is replanned when the result may
+ * change.
  */
 function runQuery<Result>(
   key: string,

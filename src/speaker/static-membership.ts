@@ -4,7 +4,7 @@ import type { ConfigModel } from '../model/config-model.ts'
 import { listDrainedNodes } from '../model/node.ts'
 import type { ClusterState } from '../plan/cluster-state.ts'
 
-/** The subset of the speaker's options that the static member view needs. */
+/** The speaker options that are needed to derive the set of speakers from the Nodes when the memberlist is disabled. */
 type LocalSettings = Readonly<{ node: string; drainOnCordon: boolean; l2Disabled?: boolean; prefersReady?: boolean }>
 
 type StaticMemberView = Pick<

@@ -129,7 +129,7 @@ function renderFindings(findings: readonly Finding[]): readonly DomChild[] {
     : [createElement('h3', {}, 'Problems'), createElement('ul', { class: 'facts' }, ...items), ...more]
 }
 
-/** Renders the Services that have an address in the selected range of a pool. */
+/** Renders, in the web UI's detail panel, the Services that have an address in the selected range of a pool. */
 export function renderRangePanel(rows: readonly ServiceStatusRow[]): readonly DomChild[] {
   return [
     createElement('p', { class: 'verdict' }, `${formatCount(rows.length, 'Service')} here.`),

@@ -50,7 +50,7 @@ export function redrawIfChanged(container: HTMLElement, data: unknown, draw: () 
   if (focused !== null) findLinks(focused, container)[0]?.focus({ preventScroll: true })
 }
 
-/** Returns the links inside `container` that have this `href`. */
+/** Returns the hyperlinks inside the web UI element `container` that have the given `href`. */
 export function findLinks(href: string, container: ParentNode = document): readonly HTMLElement[] {
   return [...container.querySelectorAll<HTMLElement>(`a[href="${CSS.escape(href)}"]`)]
 }

@@ -19,21 +19,28 @@ export type PoolCellState = 'free' | 'used' | 'shared' | 'unhealthy' | 'conflict
 
 export type PoolCell = Readonly<{
   state: PoolCellState
-  /** Tooltip with the address or range and the Services that use it. */
+  /** Tooltip of a cell in the web UI's pool grid, with the address or range and the Services that use it. */
   title: string
-  /** Link that selects the cell's contents, or null if the cell is unused. */
+  /**
+   * Hyperlink that selects the contents of a cell in the web UI's pool grid, or null if the cell's addresses are
+   * unused.
+   */
   href: string | null
-  /** Fraction of the range that is in use, from 0 to 1. */
+  /** Fraction of the address range of a cell in the web UI's pool grid that is in use, from 0 to 1. */
   fill: number
 }>
 
 export type PoolBlock = Readonly<{ text: string; cells: readonly PoolCell[] }>
 
-/** Maximum size of an address block that is drawn with one cell per address. Larger blocks are drawn as ranges. */
+/**
+ * Maximum size of a pool's address block that the web UI draws with one cell per address. Larger blocks are drawn as
+ * ranges.
+ */
 const MAX_ADDRESS_CELLS = 256n
 const MAX_RANGE_CELLS = 128n
 /**
- * Maximum size of an address block that is divided into ranges. For larger blocks, only the addresses in use are drawn.
+ * Maximum size of a pool's address block that the web UI divides into ranges. For larger blocks, only the addresses in
+ * use are drawn.
  */
 const MAX_DIVIDED_BLOCK_SIZE = 1n << 20n
 
@@ -73,7 +80,7 @@ export function indexUsedAddresses(
   return found
 }
 
-/** Builds the grid cells for each address block of a pool, in the order of `spec.addresses`. */
+/** Builds the cells of the web UI's address grid for each address block of a pool, in the order of `spec.addresses`. */
 export function buildPoolBlocks(pool: PoolStatusRow, used: AddressesInUse): readonly PoolBlock[] {
   return pool.addresses.flatMap((text) => {
     const range = parseAddressBlock(text)

@@ -5,7 +5,10 @@
  */
 
 export type UiSelection = Readonly<{
-  /** A kind that `explain` accepts, `range` for a part of a pool, or '' if nothing is selected. */
+  /**
+   * The kind of object that is selected in the web UI: a kind that `explain` accepts, `range` for a part of a pool, or
+   * '' if nothing is selected.
+   */
   kind: string
   name: string
 }>
@@ -15,7 +18,7 @@ export function buildSelectionHref(kind: string, name: string): string {
   return `#${kind}/${encodeURI(name)}`
 }
 
-/** Parses the selected object from `location.hash`. */
+/** Parses the object that is selected in the web UI from the URL fragment (`location.hash`). */
 export function parseSelection(hash: string): UiSelection {
   const [, kind = '', name = ''] = /^#([a-z]+)\/(.+)$/.exec(hash) ?? []
   return { kind, name: decodeUriOrKeep(name) }

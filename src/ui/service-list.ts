@@ -5,8 +5,8 @@ import { buildSelectionHref } from './selection.ts'
 import { SERVICE_STATE_LABELS } from './service-labels.ts'
 
 /**
- * Renders one list item with a link per Service. The cause of a problem is shown only once, in the cluster overview
- * panel.
+ * Renders one item of the web UI's Service list, with a link per Service. The cause of a problem is shown only once, in
+ * the cluster overview panel.
  */
 export function renderServiceList(rows: readonly ServiceStatusRow[]): readonly DomChild[] {
   return rows.map((row) => createElement('li', {}, renderServiceLink(row)))

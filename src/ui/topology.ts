@@ -20,7 +20,7 @@ export type TopologyEdge = Readonly<{
   from: number
   to: number
   isUp: boolean
-  /** True if the edge is on the traffic path of the selected object. */
+  /** True if the edge of the web UI's topology diagram is on the traffic path of the selected object. */
   isHighlighted: boolean
 }>
 
@@ -28,16 +28,19 @@ export type Topology = Readonly<{
   routers: readonly TopologyVertex[]
   nodes: readonly TopologyVertex[]
   addresses: readonly TopologyVertex[]
-  /** Edges from routers to nodes, and edges from nodes to addresses. */
+  /** The edges of the web UI's topology diagram: those from routers to nodes, and those from nodes to addresses. */
   links: readonly [readonly TopologyEdge[], readonly TopologyEdge[]]
 }>
 
-/** Maximum number of vertices in a column. Further entries are collapsed into one vertex. */
+/**
+ * Maximum number of vertices in a column of the web UI's topology diagram. Further entries are collapsed into one
+ * vertex.
+ */
 const MAX_COLUMN_VERTICES = 16
 const LAYER2_VERTEX = 'Layer 2'
 
 type VertexEntry = Readonly<{ key: string; vertex: TopologyVertex; isPinned: boolean }>
-/** An edge whose ends are identified by vertex keys, before the columns are laid out. */
+/** An edge of the web UI's topology diagram before the columns are laid out. Its ends are identified by vertex keys. */
 type KeyedEdge = Readonly<{ from: string; to: string; isUp: boolean; isHighlighted: boolean }>
 
 /** Builds the topology diagram of routers, nodes and addresses, with the traffic path of the selection highlighted. */
@@ -85,7 +88,7 @@ export function buildTopology(status: StatusResponse, selection: UiSelection): T
   }
 }
 
-/** Returns the Services whose traffic path is highlighted for the selection. */
+/** Returns the Services whose traffic path the web UI's topology diagram highlights for the selected object. */
 function findSelectedServices({ services }: StatusResponse, { kind, name }: UiSelection): readonly ServiceStatusRow[] {
   switch (kind) {
     case 'service':
@@ -155,8 +158,8 @@ function joinAddresses({ addresses }: ServiceStatusRow): string {
 }
 
 /**
- * Builds one vertex per address. If there are too many, builds one per pool instead, plus one for each selected
- * Service.
+ * Builds one vertex per Service address for the web UI's topology diagram. If there are too many addresses, builds one
+ * vertex per pool instead, plus one for each selected Service.
  */
 function buildServiceVertices(
   { services }: StatusResponse,
@@ -183,12 +186,18 @@ function buildServiceVertices(
   return { entries, getKey }
 }
 
-/** Compares entries by key, so that vertices keep their position when their health changes. */
+/**
+ * Compares the entries of the web UI's topology diagram by key, so that vertices keep their position when their health
+ * changes.
+ */
 function compareByKey(a: VertexEntry, b: VertexEntry): number {
   return a.key.localeCompare(b.key, 'en', { numeric: true })
 }
 
-/** Sorts the address entries by the position of their announcing nodes to minimize edge crossings. */
+/**
+ * Sorts the addresses in the web UI's topology diagram by the position of their announcing nodes, to minimize edge
+ * crossings.
+ */
 function sortByAnnouncer(
   entries: readonly VertexEntry[],
   announcerEdges: readonly KeyedEdge[],
@@ -209,8 +218,8 @@ function sortByAnnouncer(
 type Column = Readonly<{ vertices: readonly TopologyVertex[]; getIndex(key: string): number }>
 
 /**
- * Lays out a column of at most `MOST` vertices, preferring pinned entries. The remaining entries are collapsed into one
- * vertex.
+ * Lays out one column of the web UI's topology diagram with a limited number of vertices, preferring pinned entries.
+ * The remaining entries are collapsed into one vertex.
  */
 function buildColumn(entries: readonly VertexEntry[], noun: string): Column {
   const isLong = entries.length > MAX_COLUMN_VERTICES
@@ -232,7 +241,10 @@ function buildColumn(entries: readonly VertexEntry[], noun: string): Column {
   return { vertices, getIndex: (key) => indexes.get(key) ?? shown.length }
 }
 
-/** Merges all edges between the same two vertices. The merged edge is up only if all of them are. */
+/**
+ * Merges all edges between the same two vertices of the web UI's topology diagram. The merged edge is up only if all of
+ * them are.
+ */
 function mergeEdges(edges: readonly KeyedEdge[], from: Column, to: Column): readonly TopologyEdge[] {
   const links = new Map<string, TopologyEdge>()
   for (const edge of edges) {

@@ -74,7 +74,7 @@ export function buildAs4Path(segments: readonly AsPathSegment[]): AsPathSegment[
   return removeConfederationSegments(segments)
 }
 
-/** Returns the segments without confederation segments, which AS4_PATH must not contain (RFC 6793 §6). */
+/** Returns an AS path without its confederation segments, which AS4_PATH must not contain (RFC 6793 §6). */
 export function removeConfederationSegments(segments: readonly AsPathSegment[]): AsPathSegment[] {
   return segments.filter(({ type }) => !isConfederation(type))
 }

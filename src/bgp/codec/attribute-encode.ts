@@ -9,7 +9,9 @@ import { ATTRIBUTE_FLAGS, ATTRIBUTE_TYPE_CODES, getAttributeFlags, type PathAttr
 import type { CodecOptions, PathAttributes } from './message.ts'
 
 const ORIGINS: Readonly<Record<NonNullable<PathAttributes['origin']>, number>> = { igp: 0, egp: 1, incomplete: 2 }
-/** Maximum size in bytes of an attribute value whose length fits in one byte, without the Extended Length flag. */
+/**
+ * Maximum size in bytes of a BGP path attribute value whose length fits in one byte, without the Extended Length flag.
+ */
 export const MAX_SHORT_ATTRIBUTE_BYTES = 255
 
 type EncodedAttribute = Readonly<{ code: number; bytes: Uint8Array }>

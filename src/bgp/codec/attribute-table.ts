@@ -4,7 +4,7 @@
  * RFC 6793 §6 and RFC 8092 §6. Optional attributes that are not in the table are not decoded.
  */
 export const ATTRIBUTE_FLAGS = { optional: 0x80, transitive: 0x40, partial: 0x20, extendedLength: 0x10 } as const
-/** Mask of the Optional and Transitive flags, whose values the attribute type prescribes. */
+/** Mask of the Optional and Transitive flags of a BGP path attribute, whose values the attribute type prescribes. */
 export const ATTRIBUTE_CATEGORY_MASK = ATTRIBUTE_FLAGS.optional | ATTRIBUTE_FLAGS.transitive
 const WELL_KNOWN = ATTRIBUTE_FLAGS.transitive
 const NON_TRANSITIVE = ATTRIBUTE_FLAGS.optional
@@ -49,13 +49,16 @@ export type UpdateErrorTreatment = 'treatAsWithdraw' | 'attributeDiscard'
 export type PathAttributeRule = Readonly<{
   name: PathAttributeName
   flags: number
-  /** RFC 7606 error handling for a malformed attribute, except for wrong flags. */
+  /**
+   * How RFC 7606 handles an UPDATE in which this path attribute is malformed. It does not apply to wrong attribute
+   * flags.
+   */
   treatment: UpdateErrorTreatment
-  /** Returns whether an attribute value of this length in bytes is valid. */
+  /** Returns whether this length in bytes is valid for the value of the BGP path attribute. */
   isValidLength: (length: number, fourOctetAs: boolean) => boolean
-  /** UPDATE error subcode for a malformed value. */
+  /** Subcode of the UPDATE Message Error NOTIFICATION for a malformed value of this path attribute. */
   subcode: number
-  /** If true, the attribute is valid only on iBGP and is discarded when received from an external peer. */
+  /** If true, the path attribute is valid only on iBGP and is discarded when received from an external peer. */
   internal: boolean
 }>
 
@@ -72,7 +75,10 @@ function defineRule(
   return { name, flags, isValidLength, treatment: 'treatAsWithdraw', subcode, internal: false, ...details } as const
 }
 
-/** Length validators. Only AS_PATH and ATOMIC_AGGREGATE may be empty (RFC 7606 §4). */
+/**
+ * Creates a validator for the length of a BGP path attribute. Only AS_PATH and ATOMIC_AGGREGATE may be empty (RFC 7606
+ * §4).
+ */
 const exactly = (bytes: number) => (length: number) => length === bytes
 const multiplesOfBytes = (bytes: number) => (length: number) => length > 0 && length % bytes === 0
 const atLeast = (bytes: number) => (length: number) => length >= bytes

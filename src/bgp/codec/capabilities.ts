@@ -112,7 +112,8 @@ function decodeVersion(value: Uint8Array): BgpCapability[] | null {
 }
 
 /**
- * Encodes capabilities without the enclosing optional parameter. All extended next hop families share one capability.
+ * Encodes the capabilities of a BGP OPEN without the enclosing optional parameter. All extended next hop families share
+ * one capability.
  */
 export function encodeCapabilities(capabilities: readonly BgpCapability[]): Uint8Array {
   const parts: Uint8Array[] = []

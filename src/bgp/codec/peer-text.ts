@@ -7,7 +7,7 @@
 const DECODER = new TextDecoder('utf-8', { ignoreBOM: true })
 const ENCODER = new TextEncoder()
 
-/** Decodes UTF-8 text from a peer, replacing invalid sequences and terminal control characters with U+FFFD. */
+/** Decodes UTF-8 text from a BGP peer, replacing invalid sequences and terminal control characters with U+FFFD. */
 export function decodeSanitizedText(bytes: Uint8Array): string {
   return DECODER.decode(bytes).replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, '\u{fffd}')
 }

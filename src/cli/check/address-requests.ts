@@ -115,7 +115,7 @@ function isReportedOnOtherObject({ code }: AllocationError, { annotations }: Ser
   )
 }
 
-/** Returns the path of the Service field that contains the failed request. */
+/** Returns the path of the Service field that contains the address request that cannot be satisfied. */
 function findErrorField(service: Service, code: AllocationError['code']): string {
   switch (code) {
     case 'unknownFamily':

@@ -35,7 +35,10 @@ const RULES: readonly LintRule[] = [
   checkAddressConflicts,
 ]
 
-/** Maximum number of problems listed with the same code for one object, or for a file without objects. */
+/**
+ * Maximum number of problems with the same code that `metallb check` lists for one object, or for a file without
+ * objects.
+ */
 const MAX_PROBLEMS_PER_CODE = 100
 
 export type CollectOptions = Readonly<{
@@ -104,8 +107,8 @@ function parseServices(objects: LintContext['objects']): { services: Service[]; 
 }
 
 /**
- * Returns true if the problem should not be reported, because the missing object may merely be invalid or the problem
- * concerns a Node of the cluster.
+ * Returns true if `metallb check` should not report the problem, because the object that seems to be missing may merely
+ * be invalid, or because the problem concerns a Node of the cluster.
  */
 function shouldSuppress(problem: Problem, { invalidKinds }: LintContext): boolean {
   return problem.code === 'excludeLabelIgnored' || mayReferToSkippedObject(problem, invalidKinds)
@@ -121,8 +124,8 @@ function escalateUnknownField(problem: Problem): Problem {
 }
 
 /**
- * Truncates long runs of problems with the same code and object. The first problem's message states how many were
- * omitted.
+ * Truncates long runs of `metallb check` problems that have the same code and object. The first problem's message
+ * states how many were omitted.
  */
 function truncateSimilar(problems: readonly Problem[]): Problem[] {
   return [

@@ -18,8 +18,9 @@ import type { ConfigProblemCode } from '../../model/problem-codes.ts'
 type Files = readonly ManifestFile[]
 
 /**
- * Returns the directories that appear to be alternatives to each other. For each Service or metallb.io object defined
- * in several directories, these are the directories at which the paths diverge.
+ * Returns the manifest directories that appear to be alternatives to each other, such as Kustomize overlays. For each
+ * Service or metallb.io object that is defined in several directories, these are the directories at which its file
+ * paths diverge.
  */
 export function findOverlayDirectories(files: Files): ReadonlySet<string> {
   const overlays = [...groupOccurrences(files).values()].flatMap((occurrences) => {
@@ -55,8 +56,8 @@ function getDirectory(file: string): string {
 }
 
 /**
- * Problem codes that report a missing or unused object. When the manifests target several clusters, the related object
- * may be in another group of files.
+ * Codes of the `metallb check` problems that report a missing or unused object. When the manifests target several
+ * clusters, the related object may be in another group of files.
  */
 export const CROSS_FILE_CODES: ReadonlySet<string> = new Set<WarningCode | ConfigProblemCode>([
   'addressInNoPool',

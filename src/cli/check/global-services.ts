@@ -20,7 +20,10 @@ import type { IPAddressPoolSpec } from '../../model/resources.generated.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import { parseGlobalServices } from '../global-services.ts'
 
-/** Yields warnings for shared pools and then for GlobalServices, each in manifest order. */
+/**
+ * Yields the `metallb check` warnings for pools that several clusters share and then for GlobalServices, each in
+ * manifest order.
+ */
 export function* checkGlobalServices(subject: LintContext): Generator<Problem> {
   const { objects, draft, invalidKinds } = subject
   if (draft.model.pools.length === 0 || invalidKinds.has('IPAddressPool')) return

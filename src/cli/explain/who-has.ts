@@ -12,8 +12,8 @@ import { sendLocalCommand } from '../../server/local-client.ts'
 import { createUsageError } from '../exit.ts'
 
 /**
- * Prints the probe result as one line of JSON. Throws a usage error for an invalid address, and the errors of
- * `sendLocalCommand`.
+ * Runs `metallb who-has` and prints the result of the ARP or NDP probe as one line of JSON. Throws a usage error for an
+ * invalid address, and the errors of `sendLocalCommand`.
  */
 export async function main(address: string, runDirectory: string): Promise<void> {
   if (!parseIp(address)) throw createUsageError(`invalid IP address ${quote(address)}`)

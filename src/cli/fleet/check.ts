@@ -26,9 +26,12 @@ const execFileAsync = promisify(execFile)
 
 export type FleetCheckOptions = Readonly<{
   output: OutputFormat
-  /** Names of kubeconfig contexts. Each context, like each path, represents one cluster. */
+  /**
+   * Names of the kubeconfig contexts that `metallb fleet check` reads. Each context, like each manifest path,
+   * represents one cluster.
+   */
   contexts: readonly string[]
-  /** Namespace of the pools to check. If undefined, it is detected for each cluster. */
+  /** Namespace of the pools that `metallb fleet check` compares. If undefined, it is detected for each cluster. */
   namespace?: string
 }>
 
@@ -107,7 +110,8 @@ function locateProblem(problem: Problem, { name, objects, isLive }: Cluster): Pr
 }
 
 /**
- * Creates the warning that a cluster has no pools. Without it, a wrong path would look like a cluster without overlaps.
+ * Creates the warning of `metallb fleet check` that a cluster has no pools. Without it, a wrong manifest path would
+ * look like a cluster whose pools overlap with no others.
  */
 function createNoPoolsWarning(name: string): Problem {
   return createGeneralProblem('warning', 'nothingFound' satisfies LintCode, `no ${POOL_KIND} was found in ${name}`)

@@ -54,7 +54,7 @@ async function renderClusterSessions(
   })
 }
 
-/** Formats the error for an unknown peer name, with the closest match or else the names of all peers. */
+/** Formats the error for an unknown BGP peer name, with the closest match or else the names of all peers. */
 export function formatUnknownPeerError(response: unknown, name: string): string {
   const names = getNestedList(response, 'peers').map((peer) => getNestedString(peer, 'name'))
   const notFound = `BGP peer ${JSON.stringify(name)} not found on this node`

@@ -18,8 +18,8 @@ export type PrefixListOptions = Readonly<{
 }>
 
 /**
- * Kinds that determine the prefix list ('' stands for file-level problems). An error in one of them would omit routes,
- * which routers would then reject.
+ * Object kinds that determine the output of `metallb prefix-list` ('' stands for problems with a whole file). An error
+ * in one of them would omit routes from the list, and routers would then reject those routes.
  */
 const RELEVANT_KINDS: ReadonlySet<string> = new Set(['', 'IPAddressPool', 'BGPAdvertisement'])
 

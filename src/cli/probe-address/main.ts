@@ -23,19 +23,22 @@ import { encodeTcpSegment, parseSynAckPort, type TcpEndpoint } from './tcp-syn.t
 export type ProbeOptions = Readonly<{ for: number; every: number }>
 
 /**
- * Time within which a SYN must be acknowledged. After it, a client would give up or retransmit the SYN, which would
- * hide the loss.
+ * Time within which a SYN that `probe-address` sends must be acknowledged. After it, a client would give up or
+ * retransmit the SYN, which would hide the loss.
  */
 const CONNECT_TIMEOUT_MS = 1000
 const FIRST_SOURCE_PORT = 32_768
 const SOURCE_PORT_COUNT = 28_000
 
-/** One TCP connection attempt: when it was sent, in milliseconds on an arbitrary clock, and whether it was accepted. */
+/**
+ * One TCP connection attempt of `probe-address`: when it was sent, in milliseconds on an arbitrary clock, and whether
+ * it was accepted.
+ */
 export type ConnectionAttempt = { readonly atMs: number; isAccepted: boolean }
 
 /**
- * Probes the endpoint and prints a summary such as `1500 connections, 3 failed, longest gap 40 ms`. Throws an
- * OperationalError if no attempt succeeds.
+ * Runs `metallb probe-address`: connects to the endpoint repeatedly and prints a summary such as `1500 connections, 3
+ * failed, longest gap 40 ms`. Throws an OperationalError if no attempt succeeds.
  */
 export async function main(endpoint: string, options: ProbeOptions): Promise<void> {
   const { ip, port } = parseEndpoint(endpoint)
@@ -92,7 +95,10 @@ async function sendSynProbes(
   return attempts
 }
 
-/** Returns the index of the latest of `count` attempts that used the given source port. */
+/**
+ * Returns the index of the latest connection attempt of `probe-address` that used the given source port, out of `count`
+ * attempts so far.
+ */
 function findAttemptIndex(port: number, count: number): number {
   const first = port - FIRST_SOURCE_PORT
   return first + Math.floor((count - 1 - first) / SOURCE_PORT_COUNT) * SOURCE_PORT_COUNT
@@ -107,9 +113,9 @@ function parseEndpoint(endpoint: string): Omit<TcpEndpoint, 'mac'> {
 }
 
 /**
- * Returns the longest outage in milliseconds, measured from the last accepted attempt before a loss to the next
- * accepted attempt. Losses at the start or end are measured to the first or last attempt. Returns 0 if no attempt was
- * lost.
+ * Returns the longest outage that `probe-address` observed in milliseconds, measured from the last accepted connection
+ * attempt before a loss to the next accepted attempt. Losses at the start or end are measured to the first or last
+ * attempt. Returns 0 if no attempt was lost.
  */
 export function computeLongestOutageMs(attempts: readonly Readonly<ConnectionAttempt>[]): number {
   let longest = 0

@@ -27,7 +27,7 @@ type Sender = Readonly<{ link: Link; source: string }>
  */
 export class NextHop {
   readonly link: Link
-  /** Permanent IPv4 address of the link, used as the source of all packets. */
+  /** Permanent IPv4 address of the local interface, which `probe-address` uses as the source of all packets. */
   readonly source: string
   mac: string
   readonly #ip: number
@@ -41,7 +41,7 @@ export class NextHop {
     this.#socket = port
   }
 
-  /** Updates the MAC address from the ARP packets received since the last call. */
+  /** Updates the next hop's MAC address from the ARP packets received since the last call. */
   processArpUpdates(): void {
     this.mac = readLatestMac(this.#socket, this.#ip) ?? this.mac
   }

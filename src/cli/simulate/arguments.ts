@@ -12,16 +12,16 @@ import { SIMULATE_FLAGS } from './flags.ts'
 export type StepArguments = Readonly<{ paths: readonly string[]; deletions: readonly ObjectDeletion[] }>
 
 /**
- * An object named by `--delete`. `key` is the object key as defined in lib/kube-object.ts, and `text` is the flag value as
- * typed.
+ * An object named by the `--delete` flag of `simulate`. `key` is the object key as defined in lib/kube-object.ts, and
+ * `text` is the flag value as typed.
  */
 export type ObjectDeletion = Readonly<{ key: string; text: string }>
 
 export type SimulateArguments = Readonly<{
-  /** The steps in order. The first step has no deletions. */
+  /** The steps of `metallb simulate` in order. The first step deletes no objects. */
   steps: readonly StepArguments[]
   output: 'json' | 'table'
-  /** Nodes with a running speaker, or null for all Nodes. */
+  /** Nodes on which `simulate` assumes a running speaker, or null for all Nodes. */
   speakers: readonly string[] | null
   interfaces: ReadonlyMap<string, ReadonlySet<string>>
   networks: ReadonlyMap<string, readonly Cidr[]>

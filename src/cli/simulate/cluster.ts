@@ -18,7 +18,7 @@ export type StoredObject = Readonly<{ object: KubeObject; service: Service | nul
 
 export type SimulatedCluster = Readonly<{
   objects: ReadonlyMap<string, StoredObject>
-  /** Services whose manifest could not be parsed and that did not exist before. */
+  /** Services in the simulated cluster whose manifest could not be parsed and that did not exist before. */
   unreadable: ReadonlyMap<string, KubeObject>
   /** The valid parts of metallb.io objects whose latest manifest was invalid. */
   partialObjects: ReadonlyMap<string, KubeObject>
@@ -109,7 +109,8 @@ export function withFleetAddresses(cluster: SimulatedCluster, globalServices: Pa
 }
 
 /**
- * Returns the objects that `errors` refer to, using their valid parts, their previous version, or an empty placeholder.
+ * Returns the invalid objects of the simulated cluster that `errors` refer to. Each is represented by its valid parts,
+ * its previous version, or an empty placeholder.
  */
 export function listInvalidObjects(
   { objects, partialObjects }: SimulatedCluster,

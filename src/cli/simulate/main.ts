@@ -17,7 +17,10 @@ import { renderSimulationJson } from './render-json.ts'
 import { renderSimulationTable } from './render-table.ts'
 import { type SimulationResult, type SimulationStep, simulate } from './simulation.ts'
 
-/** Approximate size of each write to stdout. One write per Service would take longer than planning the Service. */
+/**
+ * Approximate size of each write of the `simulate` output to stdout. One write per Service would take longer than
+ * simulating the Service.
+ */
 const WRITE_CHUNK_CHARS = 256 * 1024
 
 export async function main(values: FlagValues<typeof SIMULATE_FLAGS>, args: readonly string[]): Promise<void> {

@@ -21,10 +21,15 @@ import { type TerminalLayout, wrapText } from '../terminal.ts'
 
 const NOT_LEADER_NOTICE = '\nThis controller is not the leader and does not know which nodes announce.'
 const BAR_WIDTH_COLUMNS = 20
-/** Maximum number of GlobalServices, and of reserved or retained addresses, that are listed individually. */
+/**
+ * Maximum number of GlobalServices, and of reserved or retained addresses, that `metallb status` lists individually.
+ */
 const MAX_LISTED_ROWS = 8
 
-/** A section without its items, which are filled in from the findings whose group matches the title. */
+/**
+ * A section of the `metallb status` output without its items. The items are filled in from the diagnostic findings
+ * whose group matches the section's title.
+ */
 type SectionSummary = Omit<StatusSection, 'items'>
 
 /**
@@ -69,8 +74,8 @@ function formatHeadline({ version, leader, at }: StatusResponse): string {
 }
 
 /**
- * Converts a finding to a problem item. If it concerns a single Service, the headline also shows that Service's state
- * and its duration.
+ * Converts a diagnostic finding to an entry of the `metallb status` output. If it concerns a single Service, the
+ * headline also shows that Service's state and how long it has been in it.
  */
 function toItemWithState(finding: Finding, { services: rows, at }: StatusResponse): ProblemItem {
   const [only] = finding.concerns?.length === 1 ? getAffectedNames(finding, 'Service') : []

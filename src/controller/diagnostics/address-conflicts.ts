@@ -12,8 +12,8 @@ import type { ControllerView } from '../controller.ts'
 import { DryRun } from './dry-run.ts'
 
 /**
- * Returns findings for address conflicts, matching the Warning events of those Services, and for Services of other
- * classes that expect an announcement but get none.
+ * Returns diagnostic findings for the address conflicts of Services, with the same content as their Warning events.
+ * Also returns findings for Services of other load balancer classes that expect an announcement but get none.
  */
 export async function findAddressConflicts(view: ControllerView): Promise<readonly Finding[]> {
   const { model } = view.configuration

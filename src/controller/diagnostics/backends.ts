@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks for `metallb status` on Service specs and on the Pods behind the Services. */
+/** Implements the checks that `metallb status` runs on Service specs and on the Pods behind the Services. */
 
 import { addPodDiagnosis, listAccessRestrictions, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
@@ -16,8 +16,8 @@ export function hasPods({ service, current }: CachedService): boolean {
 }
 
 /**
- * Returns the Services whose Pods can be checked, in priority order: `focus`, then unannounced Services, then the most
- * recently changed.
+ * Returns the Services whose Pods the diagnostics can check, in priority order: the Service named by `focus`, then
+ * unannounced Services, then the most recently changed.
  */
 export function prioritizeForPodCheck({ services }: ControllerView, focus: string | undefined): readonly KubeObject[] {
   const rank = ({ service, current }: CachedService) =>
@@ -32,7 +32,10 @@ function getResourceVersion({ object }: CachedService): number {
   return Number(object.metadata.resourceVersion) || 0
 }
 
-/** Returns the status row of a Service with the findings about its Pods and source ranges added. */
+/**
+ * Returns a Service's row of the `metallb status` response, with the problems found in its Pods and source ranges
+ * added.
+ */
 export function withBackends(
   row: ServiceStatusRow,
   all: ReadonlyMap<string, ServiceBackends>,
@@ -52,8 +55,8 @@ export function findAnnotationMistakes({ services }: ControllerView): readonly F
 }
 
 /**
- * Returns a finding if a Service that is not a LoadBalancer requests an address. Services with externalIPs already have
- * one and are exempt.
+ * Returns a diagnostic finding if a Service that is not a LoadBalancer requests an address. Services with externalIPs
+ * already have one and are exempt.
  */
 function checkServiceType(service: Service): readonly Finding[] {
   const requestAnnotation = (['loadBalancerIPs', 'address-pool'] as const).find((name) => getAnnotation(service, name))
@@ -63,8 +66,8 @@ function checkServiceType(service: Service): readonly Finding[] {
 }
 
 /**
- * Caches the findings per Service, because the UI polls constantly and a tenant controls how many keys must be
- * compared.
+ * Caches the diagnostic findings about each Service's unknown annotations, because the UI polls constantly and a tenant
+ * controls how many keys must be compared.
  */
 const UNKNOWN_ANNOTATION_CACHE = new WeakMap<Service, readonly Finding[]>()
 

@@ -40,11 +40,14 @@ export type ClusterReader = Readonly<{
   notRunningSpeakers(): Promise<ReadonlyMap<string, string> | null>
   sessions(): Promise<readonly BgpSessionStatusRow[] | null>
   conflicts(): Promise<readonly AddressConflictRow[] | null>
-  /** Lists the ConfigurationStates, in which speakers report their findings and probe results. */
+  /**
+   * Lists the ConfigurationStates, in which speakers report problems on their nodes and the results of ARP and NDP
+   * probes.
+   */
   states(): Promise<readonly unknown[] | null>
   /**
-   * Reads the facts about the installation, or null without Kubernetes. They are cached for up to 10 s unless `refresh`
-   * is set.
+   * Reads the facts about the installation that diagnostic checks need, or returns null without Kubernetes. They are
+   * cached for up to 10 s unless `refresh` is set.
    */
   installation(refresh: boolean): Promise<InstallationState | null>
   moves(): Promise<readonly AddressMoveRow[] | null>
@@ -56,7 +59,7 @@ export type ClusterReader = Readonly<{
   globalServices(service?: Pick<Service, 'namespace' | 'name'>): Promise<readonly GlobalServiceStatusRow[] | null>
 }>
 
-/** A cluster reader without data, used when running on a manifest directory. */
+/** A diagnostics reader that returns no cluster state, used when the controller runs on a manifest directory. */
 export const NOOP_CLUSTER_READER: ClusterReader = {
   speakers: () => Promise.resolve(null),
   sessions: () => Promise.resolve(null),
@@ -71,7 +74,10 @@ export const NOOP_CLUSTER_READER: ClusterReader = {
   globalServices: () => Promise.resolve(null),
 }
 
-/** Timeout for each read. A user is waiting, and a partial result is more useful than a slow one. */
+/**
+ * Timeout for each API server read of a diagnostic command. A user is waiting, and a partial result is more useful than
+ * a slow one.
+ */
 const READ_TIMEOUT_MS = 2000
 /**
  * Age after which an address conflict event is considered resolved. Speakers repeat it every minute while the conflict
@@ -82,7 +88,7 @@ const CONFLICT_TTL_MS = 150_000
 type ClusterReaderDeps = InstallationReaderDeps &
   Readonly<{ speakers: Pick<SpeakerInventory, 'listRunning' | 'listNotRunning'> }>
 
-/** Creates a cluster reader that queries the given API server. */
+/** Creates the reader through which diagnostics query the given API server on demand. */
 export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
   const { api, namespace, clock, speakers } = deps
   const asked = async <T>(work: Promise<T>): Promise<T | null> => {

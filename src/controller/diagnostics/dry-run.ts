@@ -29,7 +29,7 @@ import type { RunningSpeakers } from '../status/speaker-inventory.ts'
 /** Input of a dry run: the Service to evaluate, the controller's caches, and data fetched from the API server. */
 export type DryRunInput = Readonly<{
   view: Pick<ControllerView, 'configuration' | 'services' | 'getExcludedAddresses' | 'reservationStore'>
-  /** The Service to evaluate, as `namespace/name`. */
+  /** The Service that the dry run evaluates, as `namespace/name`. */
   key: string
   endpoints: readonly Endpoint[]
   /** The nodes with a running speaker, or null to assume one on every reachable node. */
@@ -37,13 +37,13 @@ export type DryRunInput = Readonly<{
 }>
 
 export type DryRunResult = Readonly<{
-  /** The Service with the addresses that it would get. */
+  /** The Service with the addresses that it would get after the hypothetical change that the dry run evaluates. */
   service: Service
   error: AllocationError | null
-  /** A node that would announce the Service, or null if none would. */
+  /** A node that would announce the Service in the dry run, or null if none would. */
   announcer: string | null
   model: ConfigModel
-  /** The allocations of all other Services. */
+  /** The addresses allocated to all Services except the one that the dry run evaluates. */
   table: AllocationTable
 }>
 
@@ -52,7 +52,10 @@ const slicer = new TimeSlicer()
 /** Evaluates in memory which address and announcer a Service would get after hypothetical edits. */
 export class DryRun {
   readonly #input: DryRunInput
-  /** Cached allocations of all Services except the evaluated one; rebuilt when the pools change. */
+  /**
+   * Cached address allocations of all Services except the one that the dry run evaluates. They are rebuilt when the
+   * pools change.
+   */
   #table: AllocationTable | null = null
   #pools: ConfigModel['pools'] | null = null
 
@@ -61,8 +64,8 @@ export class DryRun {
   }
 
   /**
-   * Returns an allocation table for the given pools that contains the addresses of all Services except the evaluated
-   * one.
+   * Returns an allocation table for the given pools that contains the addresses of all Services except the one that the
+   * dry run evaluates.
    */
   async buildAllocationTable({
     pools,
@@ -87,8 +90,8 @@ export class DryRun {
   }
 
   /**
-   * Returns the allocation and announcer that the Service would get after the edits, or null if they make the Service
-   * or the pools invalid.
+   * Returns the addresses and announcing node that the Service would get after the hypothetical edits, or null if the
+   * edits make the Service or the pools invalid.
    */
   async evaluate(edits: readonly ObjectEdit[]): Promise<DryRunResult | null> {
     const { view, key, endpoints, speakers } = this.#input
@@ -156,7 +159,10 @@ export function buildClusterState(model: ConfigModel, speakers: RunningSpeakers 
   }
 }
 
-/** Returns whether the node's speaker drains when the node is cordoned. */
+/**
+ * Returns whether the node's speaker moves its announcements to other nodes when the node is cordoned
+ * (--drain-on-cordon).
+ */
 export function getCordonPolicy(
   { name }: Pick<Node, 'name'>,
   speakers: RunningSpeakers | null,

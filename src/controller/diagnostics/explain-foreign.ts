@@ -14,13 +14,13 @@ import type { ExplainContext, Explanation } from './explain-types.ts'
 
 const EMPTY_EXPLANATION = { code: null, since: null, steps: [], history: [], remediation: null } as const
 
-/** Returns the explanation for a Service whose type is not LoadBalancer. */
+/** Returns the `metallb explain` report for a Service whose type is not LoadBalancer. */
 export function explainNonLoadBalancer({ key, type }: Service): Explanation {
   const summary = `it is of type ${type}, and only Services of type LoadBalancer get an address`
   return { ...EMPTY_EXPLANATION, summary, concerns: [`Service ${key}`] }
 }
 
-/** Returns the explanation for a LoadBalancer Service whose class this controller does not handle. */
+/** Returns the `metallb explain` report for a LoadBalancer Service whose class this controller does not handle. */
 export async function explainForeignService(
   service: Service,
   { view, cluster, status }: ExplainContext,

@@ -23,7 +23,7 @@ import { compareIp, formatIp, parseIp } from '../../net/ip.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
 
 const EMPTY_EXPLANATION = { concerns: [], code: null, since: null, history: [], remediation: null } as const
-/** Maximum number of Services that an explanation lists individually. */
+/** Maximum number of Services that `metallb explain` lists individually. */
 const MAX_LISTED_SERVICES = 10
 const MAX_LISTED_ADDRESSES = 32
 
@@ -59,7 +59,10 @@ export function explainAddress(ip: string, { view, status, probeReplies }: Expla
   }
 }
 
-/** Explains a pool: its usage, its advertisements, other users of its addresses, and the Services waiting for it. */
+/**
+ * Builds the `metallb explain` report for a pool: its usage, its advertisements, other users of its addresses, and the
+ * Services waiting for it.
+ */
 export function explainPool(pool: Pool, { view, status }: ExplainContext): Explanation {
   const { ipv4, ipv6, next = [] } = status.pools.find(({ name }) => name === pool.name) ?? {}
   const { model } = view.configuration
@@ -116,8 +119,8 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
 }
 
 /**
- * Returns a fact for each externally used address of a pool, with its user and the condition under which it would be
- * allocated.
+ * Returns a line of `metallb explain` for each pool address that something other than a Service uses, naming that user
+ * and the condition under which the address would still be allocated.
  */
 function describeInUse(inUse: readonly ExcludedAddress[]): readonly ExplainFact[] {
   const facts = inUse.slice(0, MAX_LISTED_ADDRESSES).map(({ ip, kind, description }): ExplainFact => {
@@ -129,7 +132,7 @@ function describeInUse(inUse: readonly ExcludedAddress[]): readonly ExplainFact[
   return omitted > 0 ? [...facts, { ok: null, subject: '', text: `and ${omitted} more` }] : facts
 }
 
-/** Explains a BGPPeer with the session states that the speakers report. */
+/** Builds the `metallb explain` report for a BGPPeer from the session states that the speakers report. */
 export function explainPeer({ name, nodes, overlapsWith }: Peer, { status }: ExplainContext): Explanation {
   if (nodes.size === 0 && overlapsWith) return explainReplaced(overlapsWith, 'sessions')
   const sessions = status.sessions?.filter(({ peer }) => peer === name) ?? null
@@ -196,7 +199,10 @@ function buildServiceFacts(
   return omitted > 0 ? [...facts, { ok: null, subject: '', text: `and ${omitted} more` }] : facts
 }
 
-/** Returns a fact for each Service of another class whose status has an address that satisfies `matches`. */
+/**
+ * Returns a line of `metallb explain` for each Service of another load balancer class whose status has an address that
+ * satisfies `matches`.
+ */
 function buildForeignServiceFacts(
   { services }: ExplainContext['view'],
   matches: (address: string) => boolean,

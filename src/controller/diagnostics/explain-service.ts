@@ -46,12 +46,12 @@ import type { ExplainContext, Explanation } from './explain-types.ts'
 import { buildServiceRow } from './status.ts'
 import { suggestFix } from './suggest-fix.ts'
 
-/** Maximum number of nodes whose plan is computed for an explanation; a cluster may have thousands. */
+/** Maximum number of nodes whose planned announcements `metallb explain` computes; a cluster may have thousands. */
 const MAX_EXPLAINED_NODES = 50
-/** Maximum number of recent log entries included in an explanation. */
+/** Maximum number of recent log entries that `metallb explain` shows for a Service. */
 const MAX_HISTORY_ENTRIES = 8
 
-/** Returns the full explanation for a LoadBalancer Service that this controller handles. */
+/** Returns the full `metallb explain` report for a LoadBalancer Service that this controller handles. */
 export async function explainService(
   entry: CachedService,
   { view, cluster, history, status }: ExplainContext,
@@ -121,7 +121,8 @@ export async function explainService(
 }
 
 /**
- * Returns an explanation step if an address is inside a cluster-internal network, where announcing it would not help.
+ * Returns a step of `metallb explain` if a Service's address is inside a cluster-internal network, where announcing it
+ * would not help.
  */
 function buildClusterNetworkSteps(
   addresses: readonly string[],
@@ -212,8 +213,8 @@ function buildFact(ok: boolean | null, text: string, subject = ''): ExplainFact 
 }
 
 /**
- * Builds the explanation step for an address that several clusters share: which clusters receive the traffic, and what
- * this one announces.
+ * Builds the step of `metallb explain` for an address that several clusters share: which clusters receive the traffic,
+ * and what this cluster announces.
  */
 function buildClustersStep(
   service: Service,
@@ -243,8 +244,8 @@ function buildClustersStep(
 }
 
 /**
- * Returns a step that lists the other users, retention records and reservations of the requested addresses. The
- * Service's events omit those in other namespaces.
+ * Returns the step of `metallb explain` that lists who else uses, retains or reserves the addresses that a Service
+ * requests. The Service's events do not name those in other namespaces.
  */
 function listClaimSteps(service: Service, table: AllocationTable): readonly ExplainStep[] {
   const { requested } = parseAllocationRequest(service, table)
@@ -262,7 +263,9 @@ function listClaimSteps(service: Service, table: AllocationTable): readonly Expl
   return facts.length === 0 ? [] : [{ title: 'Requested addresses', facts }]
 }
 
-/** Builds the explanation step that evaluates each pool for the Service, in name order as the allocator does. */
+/**
+ * Builds the step of `metallb explain` that evaluates each pool for the Service, in name order as the allocator does.
+ */
 function buildPoolStep(service: Service, { pools }: ConfigModel, table: AllocationTable): ExplainStep {
   const currentPool =
     service.ingress.length > 0 ? service.annotations[`${ANNOTATION_PREFIX}ip-allocated-from-pool`] : undefined
@@ -306,8 +309,9 @@ type NodeStepContext = Readonly<{
 }>
 
 /**
- * Returns a fact for each node that outranks the actual Layer 2 announcer. Only speakers know about carriers, networks
- * and health checks, so the controller infers that these nodes were skipped.
+ * Explains, for each node that ranks above the actual announcer in the Layer 2 election, why it does not announce the
+ * Service. Only speakers know about link state, networks and health checks, so the controller infers that these nodes
+ * were skipped.
  */
 function explainSkippedNodes(
   service: Service,
@@ -339,7 +343,7 @@ function formatSpeakerFindings(node: string, speakers: RunningSpeakers | null): 
   return findings.length === 0 ? '' : `; its speaker reports: ${findings.join('; ')}`
 }
 
-/** Builds the Layer 2 and BGP explanation steps, which state what each node does for the Service. */
+/** Builds the Layer 2 and BGP steps of `metallb explain`, which state what each node does for the Service. */
 export function buildNodeSteps(service: Service, context: NodeStepContext): readonly ExplainStep[] {
   const { endpoints, clusterState, row, speakers, sessions } = context
   const { model } = clusterState
@@ -377,16 +381,16 @@ export function buildNodeSteps(service: Service, context: NodeStepContext): read
 }
 
 /**
- * Returns whether a reason for not announcing needs the user's attention. Intended reasons and multi-cluster sharing do
- * not.
+ * Returns whether the reason why a node does not announce a Service needs the user's attention. It does not if the
+ * Service is intentionally unannounced or its address is shared by several clusters.
  */
 function needsAttention({ reason }: SkippedPlan): boolean {
   return reason !== 'sharedByClusters' && !isIntentionallyNotAnnounced(reason)
 }
 
 /**
- * Builds the fact that compares a node's planned announcement with its speaker's report. `isReported` is null if that
- * is unknown.
+ * Builds the `metallb explain` line that compares a node's planned announcement with what its speaker reports.
+ * `isReported` is null if the report is unknown.
  */
 function buildAnnouncingFact(node: string, what: string, isReported: boolean | null): ExplainFact {
   const suffix =
@@ -394,7 +398,7 @@ function buildAnnouncingFact(node: string, what: string, isReported: boolean | n
   return buildFact(isReported ?? null, `should ${what}${suffix}`, node)
 }
 
-/** Merges identical facts about several nodes into one fact that lists the nodes. */
+/** Merges lines of `metallb explain` that say the same about several nodes into one line that lists the nodes. */
 function mergeEqualFacts(facts: readonly ExplainFact[]): readonly ExplainFact[] {
   const groups = Map.groupBy(facts, ({ ok, text }) => `${ok} ${text}`)
   return [...groups.values()].flatMap((group) => {

@@ -6,7 +6,7 @@ import type { WhoHasResult } from '../../diagnostics/who-has-result.ts'
 import type { FlightRecorder } from '../../server/flight-recorder.ts'
 import type { StatusSources } from './status.ts'
 
-/** The data sources of an explanation. */
+/** The data sources that `metallb explain` uses. */
 export type ExplainInputs = Pick<StatusSources, 'view' | 'cluster' | 'certificate'> &
   Readonly<{
     history: Pick<FlightRecorder, 'findEntries'>
@@ -14,16 +14,18 @@ export type ExplainInputs = Pick<StatusSources, 'view' | 'cluster' | 'certificat
     probeReplies?: WhoHasResult | null
   }>
 
-/** The data sources of an explanation, together with the cluster status computed from them. */
+/** The data sources that `metallb explain` uses, together with the cluster status computed from them. */
 export type ExplainContext = ExplainInputs & Readonly<{ status: StatusResponse }>
 
 /**
- * The explanation of one object. `concerns` lists the objects whose findings are included in the response; the response
- * reports a problem only if there are findings. `network` also includes the findings of speakers about the network of
- * that pool, restricted to `announcers` if they are given.
+ * The `metallb explain` report for one object.
+ *
+ * `concerns` lists the objects whose diagnostic findings are included in the response; the response reports a problem
+ * only if there are findings. If `network` is set, the response also includes what speakers found about the network of
+ * that pool, restricted to the nodes in `announcers` if they are given.
  */
 export type Explanation = Pick<ExplainResponse, 'summary' | 'code' | 'since' | 'steps' | 'history' | 'remediation'> &
   Readonly<{ concerns: readonly string[]; network?: PoolInUse | undefined }>
 
-/** The pool of the explained object and, optionally, the nodes that announce its addresses. */
+/** The pool of the object that `metallb explain` describes and, optionally, the nodes that announce its addresses. */
 export type PoolInUse = Readonly<{ pool: string | null; announcers?: readonly ServiceAnnouncer[] | null }>

@@ -16,8 +16,8 @@ import { buildStatusResponse } from './status.ts'
 export type ExplainQuery = Readonly<{ kind: string; name: string; nowMs: number }>
 
 /**
- * Returns the explanation of the named object. An unknown name does not throw: the response then suggests what was
- * probably meant.
+ * Returns the `metallb explain` report for the named object. An unknown name does not throw: the response then suggests
+ * what was probably meant.
  */
 export async function explain(inputs: ExplainInputs, { kind, name, nowMs }: ExplainQuery): Promise<ExplainResponse> {
   const explainedKind = EXPLAINED_KINDS.find((one) => one === kind) ?? 'service'
@@ -37,8 +37,8 @@ export async function explain(inputs: ExplainInputs, { kind, name, nowMs }: Expl
 }
 
 /**
- * Returns whether a speaker's finding about its node's networks concerns this pool and, if given, one of its announcing
- * nodes.
+ * Returns whether a problem that a speaker reports about its node's networks concerns the pool being explained and, if
+ * announcing nodes are given, one of those nodes.
  */
 function concernsPoolNetwork(finding: Finding, { pool, announcers }: PoolInUse): boolean {
   if (pool === null || !finding.pools?.includes(pool)) return false
@@ -56,7 +56,7 @@ const EMPTY_RESPONSE = {
   remediation: null,
 }
 
-/** Returns the explanation of an object, or an error message if it does not exist. */
+/** Returns the `metallb explain` report for an object, or an error message if the object does not exist. */
 async function buildExplanation(
   context: ExplainContext,
   kind: ExplainedKind,

@@ -19,12 +19,21 @@ export type InstallationReaderDeps = Readonly<{
   hasWebhooks: boolean
 }>
 
-/** Timeout for each lookup. A user is waiting, and a partial result is more useful than a slow one. */
+/**
+ * Timeout for each API lookup that the diagnostics make about the installation. A user is waiting, and a partial result
+ * is more useful than a slow one.
+ */
 const LOOKUP_TIMEOUT_MS = 3500
-/** Time for which the facts are cached. The UI polls every 2 s, and the webhook probe can take 3 s. */
+/**
+ * Time for which the facts about the installation that diagnostic checks need are cached. The UI polls every 2 s, and
+ * the webhook probe can take 3 s.
+ */
 const CACHE_TTL_MS = 10_000
 
-/** Returns a function that reads the installation facts. It reuses a recent result unless `refresh` is set. */
+/**
+ * Returns a function that reads the facts about the installation that diagnostic checks need. It reuses a recent result
+ * unless `refresh` is set.
+ */
 export function createInstallationReader(
   deps: InstallationReaderDeps,
 ): (refresh: boolean) => Promise<InstallationState> {

@@ -22,11 +22,14 @@ import { TimeSlicer } from '../../lib/time-slicer.ts'
 import { getNestedField, getNestedList, getNestedString, toStringMap } from '../../lib/unstructured.ts'
 
 /**
- * Maximum number of Services whose Pods one query checks, shared round-robin between namespaces. It also limits the
- * queued lists per namespace.
+ * Maximum number of Services whose Pods one diagnostic query checks, shared round-robin between namespaces. It also
+ * limits the queued Pod list requests per namespace.
  */
 export const MAX_SERVICES_PER_QUERY = 30
-/** Limits per Service: Pods that are read, ports that are probed, and ready Pods on which they are probed. */
+/**
+ * Limits of the diagnostic check of one Service: the number of Pods that are read, of ports that are probed, and of
+ * ready Pods on which they are probed.
+ */
 const MAX_PODS = 10
 const MAX_PORTS = 4
 const MAX_PROBED_PODS = 3
@@ -37,15 +40,15 @@ const MAX_LISTS = 4
 const MAX_LISTS_PER_NAMESPACE = 2
 const LIST_TIMEOUT_MS = 5000
 /**
- * Maximum length of a cached string. It is that of the longest valid label key, which exceeds any valid name, address
- * or label value.
+ * Maximum length of a string in a cached Pod summary. It is the length of the longest valid label key, which exceeds
+ * any valid name, address or label value.
  */
 const MAX_TEXT_CHARS = 317
 const CONNECT_TIMEOUT_MS = 300
 const QUERY_TIMEOUT_MS = 1500
 /**
- * Results are cached because the UI polls constantly. An entry is refreshed after the first duration and evicted after
- * the second.
+ * Results of checking a Service's Pods are cached, because the UI polls constantly. An entry is refreshed after
+ * REFRESH_AFTER_MS and evicted after CACHE_TTL_MS.
  */
 const REFRESH_AFTER_MS = 5000
 const CACHE_TTL_MS = 15_000
@@ -65,7 +68,10 @@ export type PodReader = (services: readonly KubeObject[]) => Promise<ReadonlyMap
  */
 export function createPodReader(api: KubeApi, clock: Clock): PodReader {
   const cache = new Map<string, CacheEntry>()
-  /** In-flight checks keyed by Service and resourceVersion, so that concurrent queries share one request. */
+  /**
+   * In-flight checks of a Service's Pods, keyed by Service and resourceVersion, so that concurrent diagnostic queries
+   * share one request.
+   */
   const pending = new Map<string, Promise<void>>()
   const slots = new ListSlots()
   const slicer = new TimeSlicer()
@@ -110,7 +116,10 @@ class ListSlots {
   readonly #quota = new TenantQuota(MAX_LISTS_PER_NAMESPACE)
   #running = 0
 
-  /** Calls `list` once a slot is free. Returns null immediately if too many lists of the namespace are queued. */
+  /**
+   * Calls `list` to list Pods as soon as the concurrency limit allows it. Returns null immediately if too many list
+   * requests of the namespace are queued.
+   */
   async run<Result>(namespace: string, list: () => Promise<Result>): Promise<Result | null> {
     if (this.#waiting.count(namespace) >= MAX_SERVICES_PER_QUERY) return null
     await new Promise<void>((resolve) => {

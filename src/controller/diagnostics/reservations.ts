@@ -6,7 +6,10 @@ import { formatList } from '../../model/message-format.ts'
 import { formatRetentionExpiry, getRetentionRecordName } from '../../model/reservation.ts'
 import type { ControllerView } from '../controller.ts'
 
-/** Returns a status row for each reservation, followed by the retained addresses in order of expiry. */
+/**
+ * Returns a row of the `metallb status` response for each AddressReservation, followed by the addresses retained for
+ * deleted Services in order of expiry.
+ */
 export function buildReservationRows({
   reservations,
   retentionRecords,

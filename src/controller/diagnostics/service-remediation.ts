@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Adds the suggested command to the status rows of unannounced Services. Their condition contains it only as part of
- * the message text.
+ * Adds the suggested command to the `metallb status` rows of unannounced Services. Their Announced condition contains
+ * that command only as part of its message text.
  */
 import type { InstallationState } from '../../diagnostics/checks.ts'
 import { formatRemediation, type Remediation } from '../../diagnostics/finding.ts'
@@ -18,15 +18,15 @@ import type { ControllerView } from '../controller.ts'
 
 type RemediationSources = Readonly<{
   services: ControllerView['services']
-  /** The speakers' ConfigurationStates. */
+  /** The ConfigurationState objects of the speakers, from which the cause of a Service's problem is read. */
   states: readonly unknown[]
   getCreationFailure: InstallationState['speakerCreationError']
 }>
 
 /**
- * Returns a function that sets the cause and suggested fix of a Service row from the structured source of its
- * condition. A source is used only if it reproduces the condition's message exactly, so a speaker report that the
- * leader ignores has no effect.
+ * Returns a function that adds the cause and suggested fix to a Service's row of `metallb status`. It takes them from
+ * the structured data, such as a speaker's report, from which the Service's condition was built. That data is used only
+ * if it reproduces the condition's message exactly, so a speaker report that the leader ignores has no effect.
  */
 export function createRemediationResolver({
   services,

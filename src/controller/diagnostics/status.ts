@@ -64,7 +64,7 @@ export type StatusSources = Readonly<{
   /** Returns the expiry and Secret of the webhook certificate. Absent or null without webhooks. */
   certificate?(): ClusterSnapshot['certificate']
   nowMs: number
-  /** A Service (`namespace/name`) whose Pods are checked with the highest priority. */
+  /** A Service (`namespace/name`) whose Pods the diagnostics check with the highest priority. */
   focus?: string
 }>
 
@@ -214,7 +214,7 @@ function listStaleConfigParts({
 
 type AnnouncersByService = ReadonlyMap<string, readonly ServiceAnnouncer[]> | null
 
-/** Builds a status row for every node, with those that cannot announce first. */
+/** Builds a row of the `metallb status` response for every node, starting with the nodes that cannot announce. */
 function buildNodeRows(
   { configuration: { model } }: ControllerView,
   {
@@ -255,8 +255,8 @@ function buildNodeRows(
 }
 
 /**
- * Builds the status row of a pool. The leader uses its allocation table; followers use the counters in the pool's
- * status.
+ * Builds a pool's row of the `metallb status` response. The leader uses its allocation table; followers use the
+ * counters in the pool's status.
  */
 function buildPoolRow({ name, blocks, autoAssign, avoidBuggyIps }: Pool, view: ControllerView): PoolStatusRow {
   const counted = view.getPoolCounters().find((pool) => pool.name === name)
@@ -283,7 +283,7 @@ function toPoolUsage(used: number, free: number): PoolUtilization | null {
   return total === 0 ? null : { used, total: total >= MAX_COUNT ? null : total }
 }
 
-/** Builds a status row for every Service of type LoadBalancer. */
+/** Builds a row of the `metallb status` response for every Service of type LoadBalancer. */
 function buildServiceRows(view: ControllerView, announcers: AnnouncersByService): readonly ServiceStatusRow[] {
   return [...view.services.values()].flatMap((entry) => {
     return entry.service.type === 'LoadBalancer' ? buildCheckedServiceRow(entry, view, announcers) : []
@@ -295,8 +295,8 @@ function compareBySeverity(a: ServiceStatusRow, b: ServiceStatusRow): number {
 }
 
 /**
- * Builds the status row of a Service with its most severe problem. An address that another host uses comes first,
- * because it harms that host.
+ * Builds a Service's row of the `metallb status` response with its most severe problem. An address that another host
+ * uses comes first, because it harms that host.
  */
 function buildCheckedServiceRow(
   entry: CachedService,
@@ -320,7 +320,7 @@ function buildCheckedServiceRow(
     : row
 }
 
-/** Builds the status row of a Service from its conditions and announcing nodes. */
+/** Builds a Service's row of the `metallb status` response from its conditions and announcing nodes. */
 export function buildServiceRow(
   { service, current, object }: Pick<CachedService, 'current' | 'object'> & Readonly<{ service: Pick<Service, 'key'> }>,
   announcers: AnnouncersByService,

@@ -11,7 +11,7 @@ import {
 
 const PROBE_TIMEOUT_MS = 3000
 const DENIED = 'denied the request'
-/** The text that precedes the cause in the API server's error message. */
+/** The text that precedes the cause in the API server's error message about a failed webhook call. */
 const REASON_PREFIX = 'failed to call webhook: '
 
 type WebhookProbeDeps = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>

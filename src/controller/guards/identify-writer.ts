@@ -16,7 +16,10 @@ const REMEDIATIONS: readonly (readonly [manager: RegExp, remediation: string])[]
 ]
 const DEFAULT_REMEDIATION = 'disable its load balancer for Services, or give it a separate loadBalancerClass'
 
-/** Returns a message fragment that explains how to disable the load balancer with the given field manager name. */
+/**
+ * Returns a message fragment that explains how to disable the competing load balancer controller with the given field
+ * manager name.
+ */
 export function getDisableHint(manager: string): string {
   return REMEDIATIONS.find(([pattern]) => pattern.test(manager))?.[1] ?? DEFAULT_REMEDIATION
 }

@@ -13,7 +13,10 @@ import type { Log } from '../../lib/log.ts'
 import type { Service } from '../../model/service.ts'
 import { parseIp } from '../../net/ip.ts'
 
-/** Time for which the pools must be unchanged. Pools that are applied or restored together arrive one at a time. */
+/**
+ * Time for which the pools must be unchanged before a new leader releases addresses that are in no pool. Pools that are
+ * applied or restored together arrive one at a time.
+ */
 const POOL_STABILIZATION_MS = 10_000
 const POOL_KIND = 'IPAddressPool'
 
@@ -22,7 +25,10 @@ export type MissingPoolGraceOptions = Readonly<{
   installation: Pick<CrdPresenceChecker, 'check'>
   clock: Clock
   log: Log
-  /** Schedules the Services for a normal reconcile. */
+  /**
+   * Schedules the given Services for a normal reconcile, which ends their grace period for an address that is in no
+   * pool.
+   */
   requeue(keys: Iterable<string>): void
 }>
 
@@ -30,10 +36,13 @@ export type MissingPoolGraceOptions = Readonly<{
 export class MissingPoolGrace {
   readonly #options: MissingPoolGraceOptions
   readonly #keys = new Set<string>()
-  /** Whether the first reconcile pass over all Services is still in progress. */
+  /** Whether the new leader's first reconcile pass over all Services is still in progress. */
   #isFirstPass = true
   #timer: Timer | null = null
-  /** Incremented on every pool change, so that the response to an earlier request is ignored. */
+  /**
+   * Incremented on every change of the address pools, so that the response to an API request sent before the change is
+   * ignored.
+   */
   #generation = 0
 
   constructor(options: MissingPoolGraceOptions) {
@@ -50,7 +59,10 @@ export class MissingPoolGrace {
     return isOutsidePools
   }
 
-  /** Marks the end of a reconcile pass over all Services. No Service enters the grace period after the first pass. */
+  /**
+   * Marks the end of a reconcile pass over all Services. After the first pass, no further Service is granted the grace
+   * period for an address that is in no pool.
+   */
   onPassComplete(): void {
     if (this.#isFirstPass && this.#keys.size > 0) {
       const message =
@@ -60,7 +72,9 @@ export class MissingPoolGrace {
     this.#isFirstPass = false
   }
 
-  /** Restarts the grace period after a change of the pools. */
+  /**
+   * Restarts the grace period during which Services keep addresses that are in no pool, because the pools have changed.
+   */
   onPoolsChanged(): void {
     this.close()
     const { table, clock } = this.#options

@@ -22,17 +22,26 @@ export type PoolChangeGraceOptions = Readonly<{
   requeue(key: string): void
 }>
 
-/** Defers the release of a Service's addresses for a few seconds while a pool change may be only partly applied. */
+/**
+ * Defers the release of a Service's addresses for a few seconds, while a change that spans several pool objects may be
+ * only partly applied.
+ */
 export class PoolChangeGrace {
   readonly #options: PoolChangeGraceOptions
-  /** Grace period timers keyed by Service; null once the grace period has expired. */
+  /**
+   * Timers of the grace period in which a Service keeps its addresses after a pool change, keyed by Service. The value
+   * is null once the grace period has expired.
+   */
   readonly #timers = new Map<string, Timer | null>()
 
   constructor(options: PoolChangeGraceOptions) {
     this.#options = options
   }
 
-  /** Returns whether the Service keeps its addresses for now, and starts its grace period if necessary. */
+  /**
+   * Returns whether the Service keeps its addresses for now despite a pool change, and starts its grace period if
+   * necessary.
+   */
   shouldDefer(service: Service): boolean {
     const { table, clock, requeue } = this.#options
     const { key } = service

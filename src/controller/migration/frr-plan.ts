@@ -16,7 +16,7 @@ export type FrrRemovalState = Readonly<{
   /** Nodes that have been excluded from the FRR DaemonSet. */
   excluded: ReadonlySet<string>
   speakers: ReadonlyMap<string, SpeakerPod>
-  /** Time since the last node was excluded, in milliseconds. */
+  /** Time in milliseconds since a node was last excluded from the DaemonSet of MetalLB's FRR. */
   sinceLastExclusionMs: number
   /** Time that a speaker needs to establish its BGP sessions after FRR has left its node, in milliseconds. */
   sessionSetupMs: number

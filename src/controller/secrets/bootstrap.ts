@@ -31,8 +31,8 @@ type BootstrapSecret = Readonly<{
 const KEY_BYTES = 16
 
 /**
- * Creates the Secrets named by the flags in the background, retrying until they exist. Startup does not wait for this,
- * because an RBAC permission may be missing.
+ * Creates the Secrets that the controller's flags name and that other Pods mount. It works in the background and
+ * retries until they exist. Startup does not wait for this, because an RBAC permission may be missing.
  */
 export function ensureBootstrapSecrets(flags: ControllerFlags, deps: SecretDeps, signal: AbortSignal): void {
   const secrets = [

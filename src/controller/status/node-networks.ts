@@ -18,8 +18,8 @@ import {
 } from '../../model/node-network.ts'
 
 /**
- * Time for which a network is remembered after its last report. No speaker reports it during a handover or a Pod
- * replacement, but its gateway still exists.
+ * Time for which the controller remembers a node network after a speaker last reported it. No speaker reports it during
+ * a speaker handover or a Pod replacement, but its gateway still exists.
  */
 export const NETWORK_RETENTION_MS = 120_000
 /**
@@ -28,16 +28,19 @@ export const NETWORK_RETENTION_MS = 120_000
  */
 export const MAX_NETWORK_REPORTERS = 256
 /**
- * Maximum number of interface addresses cached for all nodes together. Every speaker reports its interfaces, so
- * MAX_NETWORK_REPORTERS does not apply.
+ * Maximum number of interface addresses that the controller caches for all nodes together. Every speaker reports its
+ * interfaces, so the limit on the number of reporting speakers (MAX_NETWORK_REPORTERS) does not apply.
  */
 export const MAX_TOTAL_INTERFACE_ADDRESSES = 20_000
 const SPEAKER_PREFIX = 'speaker-'
 
-/** The report of the speaker that is elected to report a network. */
+/** Information about a node network, as reported by the one speaker that is elected to report on that network. */
 type NetworkReport = Omit<NodeNetworkInfo, 'interfaceAddresses'>
 
-/** The networks in which the speaker of `node` probes new pools, and the pools that it has probed. */
+/**
+ * The networks in which the speaker of `node` probes the addresses of new pools with ARP or NDP, and the pools that it
+ * has probed.
+ */
 export type ProbeProgress = Pick<NodeNetworkInfo, 'probedNetworks' | 'probedPools'> & Readonly<{ node: string }>
 
 type Options = Readonly<{ namespace: string; clock: Clock; onChange(): void }>
@@ -47,21 +50,30 @@ const EMPTY_REPORT: NetworkReport = { networks: [], externalHosts: [], probedNet
 /** Caches the networks, gateways, external hosts and interface addresses that speakers report. */
 export class NodeNetworkIndex {
   readonly #options: Options
-  /** Non-empty network reports, keyed by ConfigurationState name. */
+  /**
+   * The networks that each speaker reports for its node, keyed by ConfigurationState name. Empty reports are not
+   * stored.
+   */
   readonly #reports = new Map<string, NetworkReport>()
   /** Networks that a speaker has recently stopped reporting, keyed by ConfigurationState name. */
   readonly #retained = new Map<string, Readonly<{ networks: readonly ReportedNetwork[]; timer: Timer }>>()
-  /** Interface addresses by node name, for the nodes that report any. */
+  /** The interface addresses that speakers report, by node name. Nodes that report none have no entry. */
   readonly #interfaces = new Map<string, readonly InterfaceAddress[]>()
   #interfaceAddressCount = 0
   #cached: Readonly<{ model: ConfiguredHosts | null; excluded: ExcludedAddresses }> | null = null
 
-  /** Creates an empty index. `onChange` is called when the excluded addresses change without a watch event. */
+  /**
+   * Creates an empty index of the node networks that speakers report. `onChange` is called when the addresses excluded
+   * from allocation change without a watch event.
+   */
   constructor(options: Options) {
     this.#options = options
   }
 
-  /** Handles a watch event. Ignores all objects except ConfigurationStates. */
+  /**
+   * Updates the cache of the node networks that speakers report from a watch event. Ignores all objects except
+   * ConfigurationStates.
+   */
   onEvent({ type, object: { kind, metadata, status } }: ObjectEvent): void {
     const { name, namespace } = metadata
     if (kind !== 'ConfigurationState' || namespace !== this.#options.namespace) return
@@ -100,7 +112,7 @@ export class NodeNetworkIndex {
     return this.#cached.excluded
   }
 
-  /** Returns the probe progress of each speaker that probes new pools. */
+  /** Returns the progress of each speaker that probes the addresses of new pools with ARP or NDP. */
   listProbeProgress(): readonly ProbeProgress[] {
     return [...this.#reports].flatMap(([name, { probedNetworks, probedPools }]) =>
       probedNetworks.length === 0 ? [] : { node: name.slice(SPEAKER_PREFIX.length), probedNetworks, probedPools },

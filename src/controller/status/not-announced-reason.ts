@@ -26,8 +26,8 @@ import type { RunningSpeakers, SpeakerInventory } from './speaker-inventory.ts'
 
 const SERVICE_LABEL = 'kubernetes.io/service-name'
 /**
- * Maximum age of the cached speaker Pod list when a speaker has reported a reason. A Service may lack Pods for months,
- * and must not cause frequent lists.
+ * Maximum age of the cached list of speaker Pods when a speaker has already reported why a Service is not announced. A
+ * Service may lack Pods for months, and must not cause frequent list requests.
  */
 const MAX_SPEAKER_LIST_AGE_MS = 300_000
 
@@ -45,7 +45,10 @@ type DiagnosisDeps = SpeakerReports &
     api: Pick<KubeApi, 'request'>
     speakers: Pick<SpeakerInventory, 'listRunning'>
     podSecurityCheck: Pick<PodSecurityCheck, 'getCreationFailure'>
-    /** Planner input in which every reachable node is assumed to run a speaker. */
+    /**
+     * Cluster state for computing which nodes should announce a Service. It assumes that every reachable node runs a
+     * speaker.
+     */
     clusterState: ClusterState
   }>
 
@@ -104,8 +107,8 @@ async function checkBgpSessions(
 }
 
 /**
- * Replaces the message of a "no advertisement" or "no BGPPeer" reason with the configuration error, if an error may be
- * keeping the missing object from taking effect. That error is what the user needs to fix.
+ * Replaces the message of a Service's "no advertisement" or "no BGPPeer" reason with the configuration error, if that
+ * error may be keeping the missing object from taking effect. The error is what the user needs to fix.
  */
 export function attributeToConfigError(
   diagnosis: NotAnnouncedStatus | null,
@@ -131,7 +134,8 @@ export async function fetchServiceEndpoints(
 }
 
 /**
- * Parses the endpoints of an EndpointSlice. Its metadata is ignored, because the request already selected it by label.
+ * Parses the endpoints of an EndpointSlice. Its metadata is ignored, because the list request already selected it by
+ * label.
  */
 function parseSliceEndpoints(
   slice: unknown,

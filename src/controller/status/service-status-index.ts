@@ -18,17 +18,26 @@ export type ServiceStatusCount = {
   active: number
 }
 
-/** The status objects of one node that list the same BGPPeers. They become active or inactive together. */
+/**
+ * The ServiceL2Status or ServiceBGPStatus objects of one node that list the same BGPPeers. Either all of them count as
+ * active announcements or none does.
+ */
 export type StatusGroup = {
-  /** Names of the BGPPeers; empty for Layer 2. */
+  /** Names of the BGPPeers that the status objects of this group list; empty for ServiceL2Status objects. */
   readonly peers: readonly string[]
   isActive: boolean
-  /** The counter of the announced Service, keyed by status object name. */
+  /**
+   * For each speaker status object in this group, by name, the counter of how many status objects report its Service as
+   * announced.
+   */
   readonly tallies: Map<string, ServiceStatusCount>
 }
 
 type StatusIndexHooks = Readonly<{
-  /** Returns whether a new group with this node and these BGPPeers is active. */
+  /**
+   * Returns whether the status objects of this node that list these BGPPeers count as active announcements. Called when
+   * the first of them appears.
+   */
   isActive(node: string, peers: StatusGroup['peers']): boolean
   onAdded(service: string, group: StatusGroup): ServiceStatusCount
   onRemoved(tally: ServiceStatusCount, group: StatusGroup): void
@@ -45,9 +54,15 @@ export class ServiceStatusIndex implements ObjectStore {
   readonly protocol: 'layer2' | 'bgp'
   readonly #hooks: StatusIndexHooks
   readonly #strings = new StringInterner()
-  /** Status groups keyed by node, then by the joined BGPPeer names. */
+  /**
+   * The ServiceL2Status or ServiceBGPStatus objects, grouped by node and then by the joined names of the BGPPeers that
+   * they list.
+   */
   #groups = new Map<string, Map<string, StatusGroup>>()
-  /** The groups from before a relist that is in progress. Their objects stay counted until they are removed. */
+  /**
+   * The groups of speaker status objects from before the relist that is in progress. Their objects still count as
+   * announcements until they are removed.
+   */
   #previousGroups = new Map<string, Map<string, StatusGroup>>()
 
   constructor(protocol: 'layer2' | 'bgp', hooks: StatusIndexHooks) {
@@ -55,12 +70,15 @@ export class ServiceStatusIndex implements ObjectStore {
     this.#hooks = hooks
   }
 
-  /** Yields the status groups of one node. */
+  /** Yields the ServiceL2Status or ServiceBGPStatus objects of one node, grouped by the BGPPeers that they list. */
   *listGroups(node: string): Generator<StatusGroup> {
     for (const groups of [this.#groups, this.#previousGroups]) yield* groups.get(node)?.values() ?? []
   }
 
-  /** Yields a pair of Service and node for each active status object. */
+  /**
+   * Yields a Service and its announcing node for each ServiceL2Status or ServiceBGPStatus that counts as an active
+   * announcement.
+   */
   *listAnnounced(): Generator<readonly [service: string, node: string]> {
     for (const [node, groups] of this.#groups) {
       for (const { isActive, tallies } of groups.values()) {
@@ -70,8 +88,8 @@ export class ServiceStatusIndex implements ObjectStore {
   }
 
   /**
-   * Reduces a status object to its name and the fields `node`, `peers` and `service`. `service` is '' if the object
-   * announces nothing.
+   * Reduces a ServiceL2Status or ServiceBGPStatus to its name and the fields `node`, `peers` and `service`. `service`
+   * is '' if the object announces nothing.
    */
   trim(object: unknown): KubeObject | null {
     const name = getNestedString(object, 'metadata', 'name')
@@ -109,7 +127,10 @@ export class ServiceStatusIndex implements ObjectStore {
     return this.#set(object, getNestedString(object, 'service'))
   }
 
-  /** Removes a status object. All nodes are searched if its labels were removed before the deletion. */
+  /**
+   * Removes a ServiceL2Status or ServiceBGPStatus from the index. All nodes are searched if its labels were removed
+   * before the deletion.
+   */
   delete(object: KubeObject): null {
     const { name } = object.metadata
     const isOnNode = (node: string) => findGroup(name, this.#groups.get(node)) !== undefined
@@ -118,7 +139,10 @@ export class ServiceStatusIndex implements ObjectStore {
     return this.#set({ ...object, node }, '')
   }
 
-  /** Does nothing, because this store does not compare resource versions: the last event wins. */
+  /**
+   * Does nothing, because this store of speaker status objects does not compare resource versions: the last watch event
+   * wins.
+   */
   resetVersions(): void {}
 
   #set(object: KubeObject, service: string): null {
@@ -149,8 +173,8 @@ export class ServiceStatusIndex implements ObjectStore {
 }
 
 /**
- * Returns the group that contains the named status object. A linear search suffices, because a node has only one group
- * per distinct list of BGPPeers.
+ * Returns the group of a node's speaker status objects that contains the named one. A linear search suffices, because a
+ * node has only one group per distinct list of BGPPeers.
  */
 function findGroup(name: string, groups: ReadonlyMap<string, StatusGroup> | undefined): StatusGroup | undefined {
   return groups?.values().find(({ tallies }) => tallies.has(name))

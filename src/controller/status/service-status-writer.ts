@@ -16,11 +16,14 @@ export type ServiceStatusWriterOptions = Readonly<{
   services: Pick<ServiceCache, 'get'>
   writer: Pick<StatusWriteQueue, 'enqueueStatus'>
   clock: Clock
-  /** Returns whether the leadership term has ended. Results that arrive after that are ignored. */
+  /**
+   * Returns whether this controller's leadership term has ended. Results of Service status writes that arrive after
+   * that are ignored.
+   */
   isClosed(): boolean
   /** Schedules the Service `namespace/name` for another reconcile after a resourceVersion conflict. */
   requeue(key: string): void
-  /** Called after a successful write has been applied to the cached Service `namespace/name`. */
+  /** Called after a successful status write has been applied to the cached Service `namespace/name`. */
   onWritten(key: string): void
 }>
 
@@ -34,8 +37,8 @@ export class ServiceStatusWriter {
   }
 
   /**
-   * Writes `desired` if it differs from the pending write or the stored status. Returns whether the desired status has
-   * changed.
+   * Writes `desired` as the Service's status if it differs from the pending write or the stored status. Returns whether
+   * the desired status has changed.
    */
   sync(entry: CachedService, desired: ServiceStatusFields): boolean {
     const isChanged = needsStatusUpdate(entry.pending ?? entry.current, desired)
@@ -45,7 +48,7 @@ export class ServiceStatusWriter {
     return isChanged
   }
 
-  /** Queues a write of `desired`, based on the latest cached version of the Service. */
+  /** Queues a write of `desired` as the Service's status, based on the latest cached version of the Service. */
   write(entry: CachedService, desired: ServiceStatusFields): void {
     const { key } = entry.service
     const base = entry.object

@@ -24,8 +24,8 @@ const DRAIN_ON_CORDON = '--drain-on-cordon'
 export type SpeakerInventoryOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock }>
 
 /**
- * Codes of the problems that only a speaker can observe: those that lower its rank in the Layer 2 election, and blocked
- * paths to other speakers.
+ * Codes of the node problems that only a speaker can observe: those that make its node less preferred in the Layer 2
+ * election, and blocked network paths to other speakers.
  */
 const LINK_CODES = [
   'noCarrier',

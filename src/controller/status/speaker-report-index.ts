@@ -1,35 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Merges one list from the ConfigurationState status of all speakers (lib/group-names-by-value.ts) into a single index. */
+/**
+ * Merges a list that every speaker reports in its ConfigurationState status into a single index for the controller. See
+ * lib/group-names-by-value.ts for the format of the list.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ObjectEvent } from '../../lib/kube-object.ts'
 import { getNestedList } from '../../lib/unstructured.ts'
 
 /**
- * Maximum total size of the cached speaker reports, five times what 10,000 Services need. Further reports are ignored,
- * because a compromised speaker can create objects with arbitrary names.
+ * Maximum total size of the lists that the controller caches from the speakers' ConfigurationStates, five times what
+ * 10,000 Services need. Further reports are ignored, because a compromised speaker can create objects with arbitrary
+ * names.
  */
 export const MAX_TOTAL_REPORT_CHARS = 2_000_000
 
 type Options<Value> = Readonly<{
   namespace: string
-  /** Path of the list below `status` in a ConfigurationState. */
+  /** Path below `status` of the list that speakers report in their ConfigurationState. */
   path: readonly string[]
-  /** Parses the untrusted list into values keyed by name. */
+  /** Parses the untrusted list that a speaker reports in its ConfigurationState status into values keyed by name. */
   parse(groups: readonly unknown[]): ReadonlyMap<string, Value>
   /**
-   * Returns whether the node's speaker is alive. Reports of dead speakers are ignored, because they cannot be
-   * retracted.
+   * Returns whether the node's speaker is alive. What a dead speaker reported in its ConfigurationState is ignored,
+   * because it can no longer retract it.
    */
   isLive(node: string): boolean
-  /** Called when a speaker changes or removes its report about `name`. */
+  /** Called when a speaker changes or removes the entry about `name` in its ConfigurationState status. */
   onChange?(name: string): void
 }>
 
-/** Indexes by name the entries of one list that speakers report in their ConfigurationState status. */
+/** Merges a list that every speaker reports in its ConfigurationState status, and indexes its entries by name. */
 export class SpeakerReportIndex<Value> {
   readonly #options: Options<Value>
-  /** Non-empty reports keyed by node, ordered from least to most recently written. */
+  /**
+   * The non-empty lists that speakers report in their ConfigurationState status, keyed by node and ordered from least
+   * to most recently written.
+   */
   readonly #reports = new Map<string, Readonly<{ text: string; values: ReadonlyMap<string, Value> }>>()
   #totalChars = 0
 
@@ -37,7 +44,10 @@ export class SpeakerReportIndex<Value> {
     this.#options = options
   }
 
-  /** Handles a watch event. Ignores all objects except the ConfigurationStates of speakers. */
+  /**
+   * Updates the index of the lists that speakers report from a watch event. Ignores all objects except the
+   * ConfigurationStates of speakers.
+   */
   onEvent({ type, object }: ObjectEvent): void {
     const { namespace, path, parse, onChange } = this.#options
     if (object.kind !== 'ConfigurationState' || object.metadata.namespace !== namespace) return
@@ -58,7 +68,10 @@ export class SpeakerReportIndex<Value> {
     }
   }
 
-  /** Returns the most recent report about `name` from a live speaker whose node satisfies `isRunning`. */
+  /**
+   * Returns the most recent entry about `name` in the ConfigurationState of a live speaker whose node satisfies
+   * `isRunning`.
+   */
   get(name: string, isRunning: (node: string) => boolean = () => true): Value | undefined {
     let found: Value | undefined
     for (const [node, { values }] of this.#reports) {
@@ -67,7 +80,7 @@ export class SpeakerReportIndex<Value> {
     return found
   }
 
-  /** Returns the most recent report from a live speaker for every name. */
+  /** Returns, for every name that live speakers report on in their ConfigurationStates, the most recent entry. */
   all(): ReadonlyMap<string, Value> {
     return new Map([...this.#reports].flatMap(([node, { values }]) => (this.#options.isLive(node) ? [...values] : [])))
   }

@@ -46,8 +46,9 @@ export function hasCaInAllBundles(object: KubeObject, ca: string): boolean {
 }
 
 /**
- * Builds a strategic merge patch that sets `bundle` wherever the caBundle differs, together with a new secret path.
- * Returns null if nothing needs to change. Pass '' if the bundles are managed externally.
+ * Builds a strategic merge patch that sets the caBundle of each webhook to `bundle` where it differs, together with a
+ * new secret URL path that authenticates the API server. Returns null if nothing needs to change. Pass '' if the CA
+ * bundles are managed externally.
  */
 export function buildCaInjectionPatch(object: KubeObject, bundle: string): object | null {
   const caBundle = Buffer.from(bundle).toString('base64')

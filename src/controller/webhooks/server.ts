@@ -27,7 +27,7 @@ export type WebhooksOptions = Readonly<{
   api: KubeApi
   log: Log
   clock: Clock
-  /** Returns a random number in [0, 1), used for jitter. */
+  /** Source of randomness for jitter in the webhook server. Returns a number in [0, 1). */
   random(): number
   /** The namespace in which MetalLB is installed. */
   namespace: string
@@ -38,13 +38,15 @@ export type WebhooksOptions = Readonly<{
    */
   certificate: Readonly<{ secretName: string; serviceName: string }> | Readonly<{ directory: string }>
   tls: TlsSettings
-  /** Port to listen on; 0 selects any free port. */
+  /** Port on which the webhook server listens; 0 selects any free port. */
   port: number
-  /** Address to listen on; defaults to all addresses. */
+  /** Address on which the webhook server listens; defaults to all addresses. */
   host?: string
   /** The readiness check to which the condition `webhooks` is added. */
   readiness: ReadinessChecks
-  /** Returns warnings about what running Services would lose through a change. */
+  /**
+   * Returns admission warnings about what running Services would lose through a change to a pool or an advertisement.
+   */
   getImpactWarnings: (change: ConfigObjectChange) => readonly string[]
   /** Returns the admission decision for an AddressReservation. */
   validateReservation?: (object: KubeObject) => AdmissionDecision

@@ -18,17 +18,21 @@ export type ClusterNetwork = Readonly<{ use: 'Pod' | 'Service'; text: string; ra
 
 export type LintContext = Readonly<{
   draft: LoadedConfig
-  /** All valid objects, without duplicates. */
+  /** All valid Kubernetes objects to lint, without duplicates. */
   objects: readonly KubeObject[]
   /** The valid Services of type LoadBalancer that this load balancer handles, ordered by key. */
   services: readonly Service[]
-  /** The other valid Services: LoadBalancers of other classes, and any Service with spec.externalIPs. */
+  /**
+   * The valid Services that this load balancer does not manage but whose addresses matter for linting: LoadBalancers of
+   * other classes, and any Service with spec.externalIPs.
+   */
   others?: readonly Service[]
   networks: readonly ClusterNetwork[]
   /** Infrastructure addresses that no pool should contain. */
   taken: readonly ExcludedAddress[]
   /**
-   * Kinds that have an invalid object. An object of one of these kinds that seems to be missing may only be invalid.
+   * The resource kinds for which the lint input has an invalid object. An object of one of these kinds that seems to be
+   * missing may only be invalid.
    */
   invalidKinds: ReadonlySet<string>
 }>
@@ -36,7 +40,10 @@ export type LintContext = Readonly<{
 /** A pure function that yields a group of lint warnings. It reports nothing if the input is insufficient to decide. */
 export type LintRule = (subject: LintContext) => Iterable<Problem>
 
-/** A lint-only code, or an allocation or fleet member error code with the same meaning. */
+/**
+ * Code of a lint warning. It is either specific to linting, or the code of an allocation error or member cluster
+ * problem with the same meaning.
+ */
 export type WarningCode = LintCode | AllocationErrorCode | MemberProblemCode
 
 export type WarningDetails = Diagnostic<WarningCode> & Readonly<{ field: string }>

@@ -27,7 +27,7 @@ type Path = readonly (string | number)[]
 /** The values of each label key across all Nodes. Keys and values are sorted alphabetically for use in messages. */
 type LabelValues = ReadonlyMap<string, ReadonlySet<string>>
 
-/** Yields the lint warnings for node selectors, ordered by kind and then by input order. */
+/** Yields the lint warnings for the node selectors in MetalLB resources, ordered by kind and then by input order. */
 export function* lintNodeSelectors(context: LintContext): Generator<Problem> {
   const { nodes } = context.draft.model
   if (nodes.size === 0 || context.invalidKinds.has('Node')) return
@@ -105,7 +105,8 @@ function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node
 const EXCLUSION_OPERATORS: ReadonlySet<string> = new Set(['NotIn', 'DoesNotExist'])
 
 /**
- * Yields a warning for each exclusion-only selector whose excluded Nodes another selector in the list still selects.
+ * Yields a warning for each node selector that only excludes Nodes, if another selector in the same list still selects
+ * the excluded Nodes.
  */
 function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
   const selectors = parseLabelSelectors(

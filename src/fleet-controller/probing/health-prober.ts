@@ -20,14 +20,17 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import { FairQueue, TenantQuota } from '../../lib/fair-share.ts'
 import { formatIp } from '../../net/ip.ts'
 
-/** The health check of one member cluster and its few probe addresses. After a failure, the next address is tried. */
+/**
+ * The health check of one member cluster of a GlobalService, with the few addresses at which the cluster can be probed.
+ * After a failure, the next address is tried.
+ */
 export type ProbedMember = Readonly<{
   check: HealthCheckConfig
-  /** Addresses to probe, as `ip:port` with IPv6 in brackets. */
+  /** Addresses at which the member cluster is health-checked, as `ip:port` with IPv6 in brackets. */
   probeAddresses: readonly string[]
   /**
-   * The party that can make these probes hang, such as a namespace or a remote cluster. Concurrency is shared fairly
-   * among tenants.
+   * The party that can make the health probes of a member cluster hang, such as a namespace or a remote cluster. Probe
+   * concurrency is shared fairly among these tenants.
    */
   tenant: string
 }>
@@ -35,9 +38,9 @@ export type ProbedMember = Readonly<{
 export type MemberHealthProberOptions = Readonly<{
   clock: Clock
   random(): number
-  /** Called when a member's health or failure reason changes. */
+  /** Called when the health of a member cluster or the reason for its probe failure changes. */
   onChange(key: string): void
-  /** Replaces the real probe in tests. */
+  /** Replaces the real health probe of member clusters in tests. */
   probe?: typeof probeAddress
 }>
 
@@ -46,27 +49,33 @@ type ProbeState = {
   member: ProbedMember
   history: ProbeHistory
   dueMs: number
-  /** Total number of failed probes. Each failure advances to the next probe address. */
+  /**
+   * Total number of failed health probes of the member cluster. After each failure, the cluster's next probe address is
+   * used.
+   */
   failures: number
   isRunning: boolean
-  /** Whether the last probe took at least SLOW_PROBE_MS or timed out. */
+  /** Whether the last health probe of the member cluster took at least SLOW_PROBE_MS or timed out. */
   isSlow: boolean
 }
 
 const TICK_MS = 50
-/** Maximum delay before a member's first probe, even if its interval is longer. */
+/** Maximum delay before the first health probe of a member cluster, even if its probe interval is longer. */
 const MAX_INITIAL_DELAY_MS = 5000
 /**
- * Phase increment between members, as a fraction of the interval. The golden ratio spreads any number of members
- * evenly.
+ * Offset between the health probes of successive member clusters, as a fraction of the probe interval. The golden ratio
+ * spreads any number of clusters evenly.
  */
 const PHASE_STEP = (Math.sqrt(5) - 1) / 2
 const SLOW_PROBE_MS = 1000
-/** Maximum number of concurrent health probes. It applies separately to slow members and to all others. */
+/**
+ * Maximum number of concurrent health probes of member clusters. Slow clusters have one such limit, and all other
+ * clusters have a separate one.
+ */
 export const MAX_CONCURRENT_PROBES = 500
 /**
- * Number of slow probes, and of other probes, that a tenant may run even if other tenants have exhausted
- * MAX_CONCURRENT_PROBES.
+ * Number of health probes that a tenant may run even if other tenants have exhausted the overall concurrency limit. It
+ * applies separately to slow probes and to other probes.
  */
 export const RESERVED_PROBES_PER_TENANT = 10
 const LANES = ['quick', 'slow'] as const
@@ -75,14 +84,17 @@ const LANES = ['quick', 'slow'] as const
 export class MemberHealthProber {
   readonly #options: MemberHealthProberOptions
   readonly #states = new Map<string, ProbeState>()
-  /** Members whose probe is due, in the order in which they get a slot. */
+  /** Member clusters whose health probe is due, in the order in which they get a concurrency slot. */
   readonly #waiting = { slow: new FairQueue<ProbeState>(), quick: new FairQueue<ProbeState>() }
   readonly #reserved = {
     slow: new TenantQuota(RESERVED_PROBES_PER_TENANT),
     quick: new TenantQuota(RESERVED_PROBES_PER_TENANT),
   }
   readonly #inFlight = { slow: 0, quick: 0 }
-  /** Offset of the next new member's probes within its interval, from 0 to 1. */
+  /**
+   * Offset within the probe interval, from 0 to 1, at which the health probes of the next newly added member cluster
+   * are scheduled.
+   */
   #phase: number
   #timer: Timer | null = null
 
@@ -92,8 +104,8 @@ export class MemberHealthProber {
   }
 
   /**
-   * Replaces the set of probed members, which may have any unique keys. Members that remain keep their probe history. A
-   * member without probe addresses is not probed.
+   * Replaces the set of member clusters to health-check, which may have any unique keys. Clusters that remain keep
+   * their probe history. A cluster without probe addresses is not probed.
    */
   set(members: ReadonlyMap<string, ProbedMember>): void {
     for (const [key, state] of this.#states) {
@@ -105,12 +117,12 @@ export class MemberHealthProber {
     if (this.#states.size > 0) this.#timer ??= this.#scheduleTick()
   }
 
-  /** Returns the probe history of a member, or undefined if it is not probed. */
+  /** Returns the health probe history of a member cluster, or undefined if it is not probed. */
   getHistory(key: string): ProbeHistory | undefined {
     return this.#states.get(key)?.history
   }
 
-  /** Stops probing. The results of probes in progress are ignored. */
+  /** Stops the health probes of member clusters. The results of probes in progress are ignored. */
   close(): void {
     this.set(new Map())
     this.#timer?.cancel()

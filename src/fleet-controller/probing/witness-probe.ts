@@ -3,16 +3,25 @@ import { CONNECTION_REFUSED_REASON, probeServer } from '../../health/probe.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 
 export type WitnessProbeOptions = Readonly<{
-  /** An IP address outside all clusters, such as that of a router. */
+  /**
+   * The IP address that is probed to detect whether the local cluster is isolated. It lies outside all clusters, such
+   * as that of a router.
+   */
   address: string
   port: number
   clock: Clock
-  /** Called when `isReachable` changes. */
+  /**
+   * Called when the witness, an address outside all clusters that is probed to detect isolation, becomes reachable or
+   * unreachable.
+   */
   onChange(): void
 }>
 
 const INTERVAL_MS = 1000
-/** Number of consecutive failures after which the witness is considered unreachable. */
+/**
+ * Number of consecutive failed probes after which the witness, an address outside all clusters that is used to detect
+ * isolation, is considered unreachable.
+ */
 const FAILURE_THRESHOLD = 2
 
 /**
@@ -21,7 +30,10 @@ const FAILURE_THRESHOLD = 2
  */
 export class WitnessProbe {
   readonly #options: WitnessProbeOptions
-  /** Number of consecutive failures. The witness is considered unreachable until its first response. */
+  /**
+   * Number of consecutive failed probes of the witness, the address outside all clusters that is used to detect
+   * isolation. It is considered unreachable until its first response.
+   */
   #failures = FAILURE_THRESHOLD
   #timer: Timer | null
 

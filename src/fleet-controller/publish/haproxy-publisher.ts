@@ -28,12 +28,12 @@ const NO_TARGETS: BackendTargets = { members: [], targets: [] }
 /** Keeps the backends of all HAProxy Pods pointed at the serving clusters. */
 export class HaproxyPublisher implements TrafficPublisher {
   readonly #options: HaproxyPublisherOptions
-  /** Desired targets, keyed by the `namespace/name` of the GlobalService. */
+  /** The clusters to which HAProxy should send clients, keyed by the `namespace/name` of the GlobalService. */
   readonly #desired = new Map<string, BackendTargets>()
   /** Backends as last read from HAProxy, or null before the first read. */
   #backends: readonly HaproxyBackend[] | null = null
   readonly #syncers: PodSyncerSet<HaproxySyncer>
-  /** Names of the backends whose GlobalService does not exist. */
+  /** Names of the HAProxy backends whose GlobalService does not exist. */
   #orphanedBackends: ReadonlySet<string> = new Set()
 
   constructor(options: HaproxyPublisherOptions) {

@@ -14,10 +14,11 @@ import type { PodSyncer } from './pod-syncers.ts'
 
 type HaproxySyncerOptions = Readonly<{
   port: Readonly<{ open(): Promise<Socket> }>
-  /** Returns the commands that move these backends to the desired state. */
+  /** Returns the HAProxy runtime API commands that move the given backends to the desired state. */
   buildCommands(backends: readonly HaproxyBackend[]): readonly string[]
   /**
-   * Returns the commands that set deadlines. HAProxy's state dump does not show them, so they are sent with each read.
+   * Returns the HAProxy runtime API commands that set the deadlines of the backends. HAProxy's state dump does not show
+   * the deadlines, so the commands are sent each time the state is read.
    */
   buildDeadlines(backends: readonly HaproxyBackend[]): readonly string[]
   clock: Clock
@@ -36,11 +37,11 @@ export class HaproxySyncer implements PodSyncer {
   readonly #options: HaproxySyncerOptions
   #isClosed = false
   /**
-   * Backends as last read from this Pod. During an upgrade, the same port of another Pod may belong to a different
-   * GlobalService.
+   * The HAProxy backends as last read from this Pod. During an upgrade, the same port of another Pod may belong to a
+   * different GlobalService.
    */
   #backends: readonly HaproxyBackend[] = []
-  /** Aborts the pause before the next sync. */
+  /** Ends the wait before the next sync of an HAProxy Pod early. */
   #wake = new AbortController()
 
   constructor(options: HaproxySyncerOptions) {
@@ -48,7 +49,7 @@ export class HaproxySyncer implements PodSyncer {
     runInBackground('the balancer', this.#run())
   }
 
-  /** Triggers an immediate sync after the desired state has changed. */
+  /** Triggers an immediate sync of the HAProxy Pod after the desired state has changed. */
   wake(): void {
     this.#wake.abort()
   }

@@ -23,7 +23,10 @@ import type { TrafficPublisher } from './publisher.ts'
 type PowerDnsPublisherOptions = Readonly<{
   config: FleetDnsConfig
   servers: ServerPodSource
-  /** Resolver for the delegation check as `address:port`, or null for the system resolver. */
+  /**
+   * DNS resolver used to check that the fleet's zones are delegated to its name servers, as `address:port`. Null
+   * selects the system resolver.
+   */
   resolver: string | null
   /** Returns whether the GlobalServices of all remote clusters are known. */
   isEveryClusterRead(): boolean
@@ -32,7 +35,7 @@ type PowerDnsPublisherOptions = Readonly<{
   clock: Clock
   random(): number
   log: Log
-  /** Called when the result of `getProblem` changes for the GlobalService `namespace/name`. */
+  /** Called when the problem with publishing the GlobalService `namespace/name` through PowerDNS changes. */
   onChange(service: string): void
 }>
 
@@ -41,8 +44,8 @@ export class PowerDnsPublisher implements TrafficPublisher {
   readonly #options: PowerDnsPublisherOptions
   readonly #syncers: PodSyncerSet<PowerDnsZoneSyncer>
   /**
-   * Desired content of each zone. Empty until the GlobalServices are known, so that a running server keeps its records
-   * and a new one responds with REFUSED.
+   * Desired content of each DNS zone. It is empty until the GlobalServices are known, so that a running PowerDNS server
+   * keeps its records and a new one responds with REFUSED.
    */
   readonly #contents = new Map<string, DnsZoneContent>()
   readonly #delegations: DelegationChecker
@@ -52,7 +55,7 @@ export class PowerDnsPublisher implements TrafficPublisher {
   /** Whether the initial GlobalServices have been received. */
   #hasSynced = false
   #isComplete = false
-  /** The name servers that the zones currently list. */
+  /** The name servers that the fleet's DNS zones currently list. */
   #nameServers: FleetDnsConfig['nameServers'] = []
 
   constructor(options: PowerDnsPublisherOptions) {
@@ -169,17 +172,26 @@ export class PowerDnsPublisher implements TrafficPublisher {
 
 type DelegationCheckerOptions = Readonly<{
   config: FleetDnsConfig
-  /** Resolver as `address:port` with IPv6 in brackets, or null for the system resolver. */
+  /**
+   * DNS resolver for checking the delegation of the fleet's zones, as `address:port` with IPv6 in brackets. Null
+   * selects the system resolver.
+   */
   resolver: string | null
   clock: Clock
-  /** Called when the result of `getProblem` changes for this zone. */
+  /** Called when the problem with the DNS delegation of the given zone changes. */
   onChange(zone: string): void
 }>
 
-/** Delay before the first delegation check, by which time the local name server has its zones and an address. */
+/**
+ * Delay before the first check that the fleet's DNS zones are delegated to its name servers. By then the local name
+ * server has its zones and an address.
+ */
 const INITIAL_DELAY_MS = 10_000
 const CHECK_INTERVAL_MS = 60_000
-/** Error codes that mean the resolver itself did not respond, which reveals nothing about the zone. */
+/**
+ * DNS lookup error codes that mean that the resolver itself did not respond, which reveals nothing about the delegation
+ * of the zone.
+ */
 const RESOLVER_FAILURE_CODES: ReadonlySet<string> = new Set(['ETIMEOUT', 'ECONNREFUSED', 'ECANCELLED'])
 
 /** Periodically queries a resolver to check that the parent zones delegate to the fleet's name servers. */

@@ -27,11 +27,11 @@ export class PowerDnsZoneSyncer implements PodSyncer {
   readonly #options: PowerDnsZoneSyncerOptions
   readonly #queue: WorkQueue
   readonly #desired = new Map<string, DnsZoneContent>()
-  /** Last known content of each zone on the server. */
+  /** Last known content of each DNS zone on the PowerDNS server. */
   readonly #cached = new Map<string, CachedZone>()
-  /** Zones whose serial number must be checked, because they may have been changed externally. */
+  /** DNS zones whose serial number must be checked in PowerDNS, because they may have been changed externally. */
   readonly #unverifiedZones = new Set<string>()
-  /** The last write error of each failing zone. */
+  /** The last error from writing to PowerDNS for each DNS zone whose sync is failing. */
   readonly #failures = new Map<string, string>()
   #timer: Timer
 
@@ -58,7 +58,7 @@ export class PowerDnsZoneSyncer implements PodSyncer {
     return this.#failures.values().next().value ?? ''
   }
 
-  /** Stops syncing. The server keeps its current records. */
+  /** Stops syncing the DNS zones of a PowerDNS Pod. The server keeps its current records. */
   close(): void {
     this.#timer.cancel()
     this.#queue.close()
@@ -88,8 +88,8 @@ export class PowerDnsZoneSyncer implements PodSyncer {
   }
 
   /**
-   * Returns the cached content of a zone if it is still current, or null if it must be read. The entry is removed from
-   * the cache until the sync succeeds.
+   * Returns the cached content of a DNS zone if it is still current, or null if it must be read from PowerDNS. The
+   * entry is removed from the cache until the sync succeeds.
    */
   async #takeVerifiedCache(zone: string): Promise<CachedZone | null> {
     const cached = this.#cached.get(zone) ?? null

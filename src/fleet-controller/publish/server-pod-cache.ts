@@ -26,7 +26,7 @@ const TERMINAL_PHASES: ReadonlySet<string> = new Set(['Succeeded', 'Failed'])
 export class ServerPodCache {
   readonly #pods = new Map<string, ServerPod & Readonly<{ server: string }>>()
 
-  /** Applies watch events, ignoring kinds other than Pod. */
+  /** Updates the cache of PowerDNS and HAProxy Pods from watch events, ignoring kinds other than Pod. */
   applyEvents(events: readonly ObjectEvent[]): void {
     for (const { type, object } of events) {
       if (object.kind !== 'Pod') continue

@@ -17,22 +17,28 @@ import type { KubeObject, ObjectEvent } from '../../lib/kube-object.ts'
 import { parseNode } from '../../model/node.ts'
 
 /**
- * Cache of BGP session timers and advertisement scopes. It has no change notification, because each strict
- * GlobalService is reconciled every two seconds anyway.
+ * Caches the timers of BGP sessions and the Services and peers to which each BGPAdvertisement applies. It has no change
+ * notification, because each single-active GlobalService is reconciled every two seconds anyway.
  */
 export class BgpSessionStateCache {
-  /** Check results, keyed by the name of the BGPSessionState. */
+  /**
+   * For each BGP session, whether its router drops a frozen speaker's routes in time. Keyed by the name of the
+   * BGPSessionState.
+   */
   readonly #sessions = new Map<string, SessionWithdrawalCheck>()
   readonly #advertisements = new Map<string, AdvertisementScope>()
   /**
-   * Nodes whose sessions are ignored. The last state of a lost node stays in the API server until its Pod is deleted,
-   * and is stale.
+   * Lost nodes, whose BGPSessionStates are ignored. The last state of a lost node stays in the API server until its
+   * speaker Pod is deleted, and is stale.
    */
   readonly #lostNodes = new Set<string>()
-  /** Worst session of each BGPPeer, or null if it must be recomputed. */
+  /**
+   * For each BGPPeer, the session that is worst at dropping a failed speaker's routes in time. Null if it must be
+   * recomputed.
+   */
   #worst: WithdrawalInputs['sessions'] | null = null
 
-  /** Applies a watch event, ignoring irrelevant kinds. */
+  /** Updates the cache of BGP sessions and advertisements from a watch event, ignoring irrelevant kinds. */
   apply({ type, object }: ObjectEvent): void {
     const { name } = object.metadata
     const isDeleted = type === 'deleted'
@@ -53,8 +59,8 @@ export class BgpSessionStateCache {
   }
 
   /**
-   * Returns why routers may retain the routes of a Service for too long, or null if they are known to drop them in
-   * time.
+   * Returns why BGP routers may keep the routes of a single-active Service for too long, or null if they are known to
+   * drop them in time.
    */
   findProblem(service: KubeObject, pools: WithdrawalInputs['pools']): MemberProblem | null {
     this.#worst ??= findWorstSessions(this.#sessions.values().filter(({ node }) => !this.#lostNodes.has(node)))

@@ -14,9 +14,15 @@ import { getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
 import { CLUSTER_SECRET_LABEL } from '../remote/remote-cluster-manager.ts'
 
-/** Label on a cluster Secret that marks its kubeconfig as being for Leases only. */
+/**
+ * Label on a cluster's kubeconfig Secret that marks it as being only for access to the Leases of single-active
+ * GlobalServices.
+ */
 const LEASES_LABEL = 'fleet.metallb.io/leases'
-/** Maximum size of a response in bytes. A Lease has a few hundred. */
+/**
+ * Maximum size in bytes of a response from an API server that stores the Leases of single-active GlobalServices. A
+ * Lease has a few hundred bytes.
+ */
 const MAX_RESPONSE_BYTES = 2 ** 16
 
 /**
@@ -34,15 +40,21 @@ export function isLeaseSecret({ metadata }: KubeObject): boolean {
 
 /** The set of API servers that store the Leases of strict GlobalServices, with one client for each. */
 export class LeaseApiServerSet {
-  /** Connections, keyed by Secret name. */
+  /**
+   * Connections to the API servers that store the Leases of single-active GlobalServices, keyed by the name of their
+   * Secret.
+   */
   readonly #connections = new Map<string, Connection>()
 
-  /** All configured API servers, sorted by name. */
+  /** All API servers that are configured to store the Leases of single-active GlobalServices, sorted by name. */
   get all(): readonly LeaseApiServer[] {
     return [...this.#connections.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  /** Applies a watch event of a Secret that has `CLUSTER_SECRET_LABEL`. */
+  /**
+   * Updates the clients for the API servers that store Leases from a watch event of a kubeconfig Secret that has
+   * `CLUSTER_SECRET_LABEL`.
+   */
   applyEvents({ type, object }: ObjectEvent): void {
     const { name: secret, labels } = object.metadata
     const name = labels[CLUSTER_SECRET_LABEL] ?? ''

@@ -12,23 +12,23 @@ import type { Log } from '../../lib/log.ts'
 const RETRY_MS = 1000
 
 /**
- * Options of the permit issuer publisher. `issuer` is this replica's address and key, as formatted by
- * `formatPermitIssuer`.
+ * Options of the component that publishes which fleet controller replica grants speakers permission to announce.
+ * `issuer` is this replica's address and key, as formatted by `formatPermitIssuer`.
  */
 export type PermitIssuerPublisherOptions = NamespacedApi &
   Readonly<{ issuer: string; isLeader(): boolean; clock: Clock; log: Log }>
 
 /**
- * Keeps the leader's address and public key in the ConfigMap that speakers watch, and repairs it after a late write by
- * a former leader.
+ * Keeps the leading fleet controller's address and public key in the ConfigMap that speakers watch, and repairs it
+ * after a late write by a former leader.
  */
 export class PermitIssuerPublisher {
   readonly #options: PermitIssuerPublisherOptions
   readonly #errorLog: RetryErrorLogger
   readonly #closing = new AbortController()
   /**
-   * The issuer in the ConfigMap, or null before the initial list. Until then this replica cannot respond to any
-   * speaker.
+   * The address and key of the fleet controller replica that the ConfigMap tells speakers to ask for permission to
+   * announce. It is null before the initial list, and until then this replica cannot respond to any speaker.
    */
   #stored: string | null = null
   #isWriting = false
@@ -41,12 +41,18 @@ export class PermitIssuerPublisher {
     )
   }
 
-  /** Whether the ConfigMap directs the speakers to this replica. */
+  /**
+   * Whether the ConfigMap from which speakers learn whom to ask for permission to announce single-active addresses
+   * names this fleet controller replica.
+   */
   get isPublished(): boolean {
     return this.#stored === this.#options.issuer
   }
 
-  /** Applies a batch of watch events of any kind, starting with the initial list. */
+  /**
+   * Applies a batch of watch events to learn which fleet controller replica is published as granting permission to
+   * announce. Accepts events of any kind, starting with the initial list.
+   */
   apply(events: readonly ObjectEvent[]): void {
     this.#stored ??= ''
     for (const event of events) this.#stored = readPermitIssuer(event, this.#options.namespace) ?? this.#stored
@@ -54,8 +60,9 @@ export class PermitIssuerPublisher {
   }
 
   /**
-   * Writes the ConfigMap until it names this replica, as long as this replica is the leader. Call it when this replica
-   * becomes the leader.
+   * Writes this fleet controller replica's address and public key to the ConfigMap from which speakers learn whom to
+   * ask for permission to announce. Retries as long as this replica is the leader. Call it when this replica becomes
+   * the leader.
    */
   reconcile(): void {
     if (!this.#isWriting && this.#needsWrite) runInBackground('publishing the issuer of permits', this.#write())

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Coordinates strict (single-active) GlobalServices: runs their Lease renewers and serves announce permits to speakers
- * over UDP (fleet/announce-permit.ts).
+ * Coordinates strict (single-active) GlobalServices: renews their Leases, and grants speakers time-limited permission
+ * to announce over UDP (fleet/announce-permit.ts).
  */
 import { generateKeyPairSync } from 'node:crypto'
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
@@ -19,21 +19,22 @@ import { formatIp, type Ip } from '../../net/ip.ts'
 import { QuorumLeaseRenewer, type QuorumLeaseRenewerOptions } from './lease-renewer.ts'
 
 /**
- * Options of the single-active coordinator. `podIp` is the address at which speakers reach this replica, or null if it
- * is unknown.
+ * Options of the coordinator that lets at most one cluster announce each single-active GlobalService. `podIp` is the
+ * address at which speakers reach this fleet controller replica, or null if it is unknown.
  */
 export type SingleActiveCoordinatorOptions = QuorumLeaseRenewerOptions & Readonly<{ podIp: Ip | null }>
 
 /**
- * Rate limit of permit responses per sender and Service. A speaker sends one request a second for each Service, and
- * signing a flood of requests would delay Lease renewals.
+ * Rate limit, per sender and Service, of responses to speakers that ask for permission to announce a single-active
+ * address. A speaker sends one request a second for each Service, and signing responses to a flood of requests would
+ * delay Lease renewals.
  */
 const MAX_RESPONSES_PER_SECOND = 3
 const MAX_RATE_LIMIT_KEYS = 20_000
 /**
- * Time for which a new leader in the serving cluster waits for the first permit request before it reports a problem.
- * After an API server outage, the speakers' watches back off for up to 30 s. Until then they query the former leader,
- * which still responds.
+ * Time for which a new fleet controller leader in the serving cluster waits for a speaker to ask for permission to
+ * announce, before it reports a problem. After an API server outage, the speakers' watches back off for up to 30 s.
+ * Until then they ask the former leader, which still responds.
  */
 const HANDOVER_GRACE_MS = 45_000
 /**
@@ -43,26 +44,35 @@ const HANDOVER_GRACE_MS = 45_000
 export const MAX_STRICT_PER_NAMESPACE = 50
 
 /**
- * Ensures that at most one cluster announces each strict GlobalService, using a quorum of Leases and signed permits for
- * the speakers.
+ * Ensures that at most one cluster announces each single-active GlobalService. The cluster must hold a quorum of
+ * Leases, and its speakers need a signed, time-limited permission to announce.
  */
 export class SingleActiveCoordinator {
-  /** The address and public key of this replica, as `PermitIssuerPublisher` publishes them. */
+  /**
+   * The address and public key of this fleet controller replica, which are published so that speakers can ask it for
+   * permission to announce single-active addresses.
+   */
   readonly issuer: string
   readonly #options: SingleActiveCoordinatorOptions
   readonly #keys = generateKeyPairSync('ed25519')
   /**
-   * Lease renewers, keyed by the `namespace/name` of the GlobalService. `dueMs` is the time by which a speaker should
-   * have requested a permit.
+   * The Lease renewer of each single-active GlobalService, keyed by `namespace/name`. `dueMs` is the time by which a
+   * speaker should have asked for permission to announce it.
    */
   readonly #services = new Map<string, { renewer: QuorumLeaseRenewer; dueMs: number }>()
   readonly #quota = new TenantQuota(MAX_STRICT_PER_NAMESPACE)
-  /** GlobalServices that get no Leases, because their namespace is at its limit. */
+  /** Single-active GlobalServices that get no Leases, because their namespace has reached its quota. */
   readonly #overQuota = new Set<string>()
-  /** UDP socket for permit requests. It is opened for the first strict GlobalService. */
+  /**
+   * UDP socket on which speakers ask for permission to announce single-active addresses. It is opened for the first
+   * single-active GlobalService.
+   */
   #socket: Socket | null = null
   #socketError = ''
-  /** Number of responses sent in the current second, keyed by sender and Service. */
+  /**
+   * Number of responses sent in the current second to speakers that ask for permission to announce, keyed by sender and
+   * Service.
+   */
   #responseCounts = { second: 0, counts: new Map<string, number>() }
 
   constructor(options: SingleActiveCoordinatorOptions) {
@@ -89,8 +99,8 @@ export class SingleActiveCoordinator {
   }
 
   /**
-   * Sets the local cluster's intent for the Leases of a GlobalService. It has no effect before `getQuorumState` has
-   * been called for it.
+   * Sets whether the local cluster should acquire, renew or release the Leases of a single-active GlobalService. It has
+   * no effect before `getQuorumState` has been called for that GlobalService.
    */
   setIntent(key: string, members: readonly string[], intent: LeaseIntent): void {
     const entry = this.#services.get(key)
@@ -109,7 +119,10 @@ export class SingleActiveCoordinator {
     for (const waiting of this.#overQuota) if (getTenant(waiting) === getTenant(key)) this.#options.onChange(waiting)
   }
 
-  /** Charges a new GlobalService to its namespace. Returns false if the namespace is at its limit. */
+  /**
+   * Counts a new single-active GlobalService against the quota of its namespace. Returns false if the namespace is at
+   * its limit.
+   */
   #admit(key: string): boolean {
     if (this.#services.has(key)) return true
     if (!this.#quota.allows(getTenant(key))) {

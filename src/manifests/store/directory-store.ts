@@ -39,7 +39,10 @@ export type DirectoryStoreOptions = Readonly<{
   /** MetalLB's namespace. metallb.io objects must be in it, and default to it. */
   namespace: string
   log: Log
-  /** Role of this process. Only the controller writes, and only one controller may use a directory. */
+  /**
+   * Whether this process is the controller or a speaker. Only the controller writes to the manifest directory, and only
+   * one controller may use a directory.
+   */
   role: 'controller' | 'speaker'
   clock?: Clock
 }>
@@ -60,7 +63,10 @@ export function createDirectoryStore(dir: string, options: DirectoryStoreOptions
   return new DirectoryStore(dir, options)
 }
 
-/** An object as last delivered to the listener, with the manifest and written status that it was merged from. */
+/**
+ * A Kubernetes object from the manifest directory as last delivered to the listener, with the manifest and the
+ * controller-written status from which it was merged.
+ */
 type DeliveredObject = Readonly<{ object: KubeObject; manifest: KubeObject; written: WrittenStatus | undefined }>
 
 class DirectoryStore implements ObjectSource, ObjectSink {
@@ -70,8 +76,8 @@ class DirectoryStore implements ObjectSource, ObjectSink {
   readonly #loop = new SyncLoop(() => this.#sync())
   readonly #manifestWatcher = new DirectoryWatcher(() => this.#scheduleReload())
   /**
-   * Status changes are not debounced. The controller writes whole files, and an address that it removed from a Service
-   * must stop being announced promptly.
+   * Watches the status files that the controller writes. Unlike manifest changes, their changes are not debounced: the
+   * controller writes whole files, and an address that it removed from a Service must stop being announced promptly.
    */
   readonly #statusWatcher = new DirectoryWatcher(() => this.#loop.trigger())
   readonly #manifests: ManifestCache
@@ -121,7 +127,9 @@ class DirectoryStore implements ObjectSource, ObjectSink {
     return this.#manifests.objects.locate(problem)
   }
 
-  /** Stops watching the directory. Writes still work afterwards, so that in-flight results are not lost. */
+  /**
+   * Stops watching the manifest directory. Status writes still work afterwards, so that in-flight results are not lost.
+   */
   stop(): Promise<void> {
     this.#debounce?.timer.cancel()
     this.#manifestWatcher.close()
@@ -188,8 +196,8 @@ class DirectoryStore implements ObjectSource, ObjectSink {
   }
 
   /**
-   * Returns the events that bring the listener up to date with the current objects. Yields at points where it may be
-   * interrupted.
+   * Returns the object events that bring the listener up to date with the current contents of the manifest directory.
+   * Yields at points where it may be interrupted.
    */
   *#computeChanges(): Generator<void, ObjectEvent[]> {
     const retentionRecords = this.#statuses
@@ -212,8 +220,8 @@ class DirectoryStore implements ObjectSource, ObjectSink {
   }
 
   /**
-   * Merges a manifest with its written status and records the result as delivered. Returns it, or null if it is
-   * unchanged.
+   * Merges an object's manifest with the status that the controller wrote for it, and records the result as delivered
+   * to the listener. Returns the merged object, or null if it is unchanged.
    */
   #deliver(key: string, manifest: KubeObject): KubeObject | null {
     const before = this.#delivered.get(key)
@@ -246,8 +254,8 @@ class DirectoryStore implements ObjectSource, ObjectSink {
   }
 
   /**
-   * Removes the status files of deleted objects. Leftovers from earlier runs are swept only once all manifests are
-   * readable, because an unreadable file may still define the objects.
+   * Removes the controller's status files for objects that were deleted from the manifests. Files left by earlier runs
+   * are removed only once all manifests are readable, because an unreadable file may still define the objects.
    */
   #removeStaleStatuses(events: readonly ObjectEvent[]): void {
     try {

@@ -13,14 +13,14 @@ export class DirectoryWatcher {
   readonly #wanted = new Set<string>()
   readonly #onChange: () => void
 
-  /** Creates a watcher that calls `onChange` for every change notification. */
+  /** Creates a directory watcher that calls `onChange` for every file system change notification. */
   constructor(onChange: () => void) {
     this.#onChange = onChange
   }
 
   /**
    * Watches a directory if it exists, optionally for changes of a single entry only. Throws OperationalError
-   * `createFileWatchError` on failure.
+   * `cannotWatch` on failure.
    */
   add(dir: string, fileName?: string): void {
     const stat = statSync(dir, { throwIfNoEntry: false })
@@ -41,7 +41,7 @@ export class DirectoryWatcher {
     }
   }
 
-  /** Closes the watches that have not been added again since the previous call. */
+  /** Closes the inotify watches of the directories that have not been added again since the previous call. */
   sweep(): void {
     for (const dir of this.#watches.keys()) if (!this.#wanted.has(dir)) this.#close(dir)
     this.#wanted.clear()

@@ -22,12 +22,14 @@ export class StatusFileStore {
   readonly root: string
   #counter = 0
 
-  /** Creates the store for the manifest directory `dir`. */
+  /** Creates the store for the controller's status files in the manifest directory `dir`. */
   constructor(dir: string) {
     this.root = join(dir, '.status')
   }
 
-  /** Creates the status directories that other processes watch. */
+  /**
+   * Creates the directories in which the controller writes its status files, so that other processes can watch them.
+   */
   createDirectories(): void {
     for (const folder of ['services', 'events']) runFileWrite(join(this.root, folder), mkdir)
   }
@@ -56,7 +58,7 @@ export class StatusFileStore {
     })
   }
 
-  /** Removes a file or a directory, if it exists. */
+  /** Removes a status file or directory under `.status`, if it exists. */
   remove(path: string): void {
     runFileWrite(join(this.root, path), (target) => rmSync(target, { recursive: true, force: true }))
   }
@@ -77,7 +79,10 @@ function mkdir(path: string): void {
   mkdirSync(path, { recursive: true })
 }
 
-/** Returns the name of a kind's status directory: its lowercase plural, as in API paths. */
+/**
+ * Returns the name of the directory that holds the status files of a Kubernetes kind: the kind's lowercase plural, as
+ * in API paths.
+ */
 export function getKindDirectory(kind: string): string {
   const lower = kind.toLowerCase()
   if (lower.endsWith('status')) return `${lower}es`

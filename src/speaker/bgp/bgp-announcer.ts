@@ -16,9 +16,9 @@ export type BgpSessionEvent =
   | Readonly<{ type: 'conflictsChanged' }>
 
 /**
- * The event type with which a session that is not dialed is reported, by reason. A conflict is treated as a failed
- * attempt, which becomes a Kubernetes Event only if it persists, because it is expected for a few seconds during a
- * migration from MetalLB.
+ * Maps each reason why the speaker does not connect to a BGP peer to the session event type that reports it. A conflict
+ * with another BGP daemon is treated as a failed attempt. That becomes a Kubernetes Event only if it persists, because
+ * a conflict is expected for a few seconds during a migration from MetalLB.
  */
 export const DIAL_BLOCKER_EVENT_TYPES: Partial<Record<BgpDialBlocker['reason'], 'impossible' | 'failed'>> = {
   notListening: 'impossible',
@@ -33,18 +33,21 @@ export interface BgpAnnouncer {
   readonly listens: boolean
   /** The reasons why this node currently cannot have a session with some of its BGPPeers, by peer name. */
   readonly unusablePeers: ReadonlyMap<string, string>
-  /** Sets the listener that is called when `isDraining` or `unusablePeers` changes. */
+  /**
+   * Sets the listener that is called when this node starts or stops draining its BGP routes (`isDraining`), or when its
+   * unusable BGPPeers (`unusablePeers`) change.
+   */
   onChange(listener: () => void): void
   /** Applies a changed configuration to the BGP sessions. */
   applyConfig(model: ConfigModel): void
   /** Replaces all routes that this node announces for the Service. */
   set(service: string, routes: readonly PeerRoute[]): void
   /**
-   * Signals that `set` was called once for every Service, so any other route that a peer still has from this node is
-   * stale.
+   * Signals that the BGP routes of every Service have been passed to `set` once, so any other route that a peer still
+   * has from this node is stale.
    */
   onInitialPlanComplete(): void
-  /** Signals that all pending Services were planned and passed to `set`. */
+  /** Signals to the BGP announcer that the routes of all pending Services have been planned and passed to `set`. */
   onPlansApplied(): void
   /** Ends each BGP session according to the capabilities negotiated with its router. */
   stop(): Promise<void>

@@ -19,7 +19,7 @@ import {
 const PEER_LABELS = ['peer', 'vrf'] as const
 type PeerSample = MetricSample<(typeof PEER_LABELS)[number]>
 
-/** A metric's name, help text and value accessor. */
+/** The name, help text and value accessor of a Prometheus metric about BGP or BFD sessions. */
 type MetricDefinition<From> = readonly [name: string, help: string, value: (from: From) => number]
 
 /**

@@ -22,7 +22,9 @@ export class BgpPasswordSource implements ObjectSource {
   readonly #source: ObjectSource
   readonly #clock: Clock
   #onEvents: ObjectListener['onEvents'] = () => {}
-  /** Names of the Secrets in the aggregated copy. */
+  /**
+   * Names of the BGP password Secrets that are present in the aggregated copy from which the speaker reads passwords.
+   */
   #copied: ReadonlySet<string> = new Set()
   /** BGPPeers that are waiting for their password, by name. */
   readonly #deferred = new Map<string, DeferredPeer>()

@@ -26,7 +26,7 @@ export type BgpPeerContext = Readonly<{
   strictStart: boolean
   /** Whether the speaker accepts incoming BGP connections (--bgp-listen). */
   listens: boolean
-  /** The reason why this node must have no sessions; null if it may have them. */
+  /** The reason why this node must have no BGP sessions; null if it may have them. */
   leaving: NodeDrainReason | null
 }>
 
@@ -43,7 +43,10 @@ export function buildBgpPeerConfig(peer: Peer, context: BgpPeerContext): BgpPeer
   return { name: peer.name, config: buildSessionConfig(peer, context), transport: buildTransport(peer, context) }
 }
 
-/** Blocks dialing the peer if `conflicts` has a message for its session name. */
+/**
+ * Prevents connection attempts to a BGP peer if `conflicts` reports that its session would collide with that of another
+ * BGP daemon.
+ */
 export function blockIfConflicting(config: BgpPeerConfig, conflicts: ReadonlyMap<string, string>): BgpPeerConfig {
   const message = conflicts.get(config.name)
   return message === undefined ? config : { ...config, transport: blockDial('bgpSessionConflict', message) }
@@ -93,8 +96,8 @@ function buildTransport(peer: Peer, context: BgpPeerContext): BgpPeerTransport {
 }
 
 /**
- * Returns the peer's address, or the zoned link-local address of the router for an unnumbered peer, or the reason why
- * it cannot be dialed.
+ * Returns the address at which to connect to a BGP peer, or the reason why no connection can be attempted. For an
+ * unnumbered peer it is the router's link-local address with its zone.
  */
 function resolvePeerAddress(
   { address, interface: link }: Peer,

@@ -10,26 +10,32 @@ import type { Link } from '../../net/links.ts'
 
 /** The endpoints of one of the speaker's BGP sessions. Addresses are in canonical text form, without a zone. */
 export type SessionEndpoints = Readonly<{
-  /** The local address; null if the node has no route to the peer. */
+  /** The local address of the BGP session; null if the node has no route to the peer. */
   source: string | null
   address: string
   port: number
-  /** The interface of a link-local peer address; otherwise null. */
+  /** The interface (zone) of a BGP peer's link-local address; null for any other address. */
   scope: string | null
-  /** The device of the VRF; null for the default VRF. */
+  /** The VRF device of the BGP session; null for the default VRF. */
   vrf: string | null
 }>
 
 /** Port 179, and the ports to which BGP daemons are commonly moved so that they can coexist with another daemon. */
 const BGP_LISTEN_PORTS: ReadonlySet<number> = new Set([179, 178, 1179, 1790, 10_179])
-/** Class selector 6, network control (RFC 4594 §3.2). BIRD, FRR and OpenBGPD mark their sessions with it. */
+/**
+ * The DSCP value CS6 (class selector 6, network control; RFC 4594 §3.2). BIRD, FRR and OpenBGPD mark their BGP sessions
+ * with it.
+ */
 const DSCP_NETWORK_CONTROL = 48
 /** Ports of RPKI-to-Router, MSDP and LDP, which routing daemons also mark with CS6. */
 const OTHER_ROUTING_PORTS: ReadonlySet<number> = new Set([323, 639, 646])
 /** Start of Linux's default ephemeral port range for outgoing connections. */
 const MIN_EPHEMERAL_PORT = 32_768
 
-/** Returns the first connection that is a BGP session between the same two addresses in the same VRF, or null. */
+/**
+ * Returns the first TCP connection of another process that is a BGP session between the same two addresses and in the
+ * same VRF as the speaker's session, or null.
+ */
 export function findConflictingConnection(
   session: SessionEndpoints,
   connections: readonly ForeignConnection[],
@@ -54,8 +60,8 @@ function isBgp({ local, remote, dscp }: ForeignConnection, peerPort: number): bo
 }
 
 /**
- * Returns whether a connection is in the session's VRF and link scope. A socket belongs to the VRF of its bound device,
- * and an unbound socket to the default VRF.
+ * Returns whether a TCP connection is in the same VRF and link scope as a BGP session. A socket belongs to the VRF of
+ * its bound device, and an unbound socket to the default VRF.
  */
 function isInSameScope({ deviceIndex }: ForeignConnection, session: SessionEndpoints, links: readonly Link[]): boolean {
   const device = links.find(({ index }) => index === deviceIndex)

@@ -4,10 +4,16 @@ import { SPEAKER_FINDING_SEVERITIES } from '../../diagnostics/speaker-finding-co
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
 import { describeOmitted } from './checkpoint-quota.ts'
 
-/** Reports whether the speaker can write its checkpoint: as a metric, and as a finding for `status` and `doctor`. */
+/**
+ * Reports whether the speaker can write its on-disk checkpoint of Kubernetes objects. The result is exposed as a
+ * metric, and as a finding for the `status` and `doctor` commands.
+ */
 export class CheckpointHealth {
   #error: string | null = null
-  /** Message that names the namespaces over their checkpoint quota; null if there are none. */
+  /**
+   * Message that names the namespaces whose objects exceed their size quota in the speaker's on-disk checkpoint; null
+   * if there are none.
+   */
   #omission: string | null = null
   #listener: ((findings: readonly Finding[]) => void) | null = null
 
@@ -18,7 +24,8 @@ export class CheckpointHealth {
   }
 
   /**
-   * Records the result of the latest checkpoint write: its error (null on success) and the namespaces that it omitted.
+   * Records the result of the latest write of the speaker's on-disk copy of Kubernetes objects: the error (null on
+   * success) and the namespaces that were omitted.
    */
   record(error: string | null, omitted?: ReadonlySet<string>): void {
     const omission = omitted?.size ? describeOmitted(omitted) : null
@@ -28,7 +35,9 @@ export class CheckpointHealth {
     this.#listener?.(this.#listFindings())
   }
 
-  /** Calls the listener with the current findings, and again whenever they change. */
+  /**
+   * Calls the listener with the current problems of the speaker's on-disk checkpoint, and again whenever they change.
+   */
   onFindings(listener: (findings: readonly Finding[]) => void): void {
     this.#listener = listener
     listener(this.#listFindings())

@@ -9,8 +9,8 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import type { ForwardingHistory } from '../../plan/conn-forwarding.ts'
 
 /**
- * How long the history and rules of a released address are retained. Matches the time that `kubectl metallb move` waits
- * for the controller.
+ * How long the list of previous owner nodes and the connection forwarding rules are retained after a Service releases
+ * an address. Matches the time that `kubectl metallb move` waits for the controller.
  */
 const RETAIN_MS = 60_000
 const NO_HISTORY: ForwardingHistory = { owners: [] }
@@ -19,11 +19,11 @@ const NO_HISTORY: ForwardingHistory = { owners: [] }
 export class AddressHistory {
   readonly #rules: Pick<ForwardingAgentClient, 'set' | 'retain'>
   readonly #clock: Clock
-  /** Assigned addresses by Service key. */
+  /** The load balancer addresses currently assigned to each Service, by Service key. */
   readonly #services = new Map<string, readonly string[]>()
   /**
-   * Forwarding history by address. `references` counts the Services that have the address or released it within
-   * RETAIN_MS.
+   * The connection forwarding history of each load balancer address. `references` counts the Services that have the
+   * address or released it within RETAIN_MS.
    */
   readonly #addresses = new Map<string, { references: number; history: ForwardingHistory }>()
   readonly #timers = new Set<Timer>()
@@ -51,17 +51,23 @@ export class AddressHistory {
     if (released.size > 0) this.#retain(service, released)
   }
 
-  /** Returns the forwarding history of the Service's first address that has a history, or an empty history. */
+  /**
+   * Returns the nodes that previously announced a Service, for connection forwarding. It uses the history of the
+   * Service's first address that has one, or else an empty history.
+   */
   get(service: string): ForwardingHistory {
     return this.#listEntries(service).find(({ history }) => history !== NO_HISTORY)?.history ?? NO_HISTORY
   }
 
-  /** Stores the forwarding history for all addresses of the Service. */
+  /**
+   * Stores the connection forwarding history, which lists the nodes that previously announced an address, for all
+   * addresses of the Service.
+   */
   set(service: string, history: ForwardingHistory): void {
     for (const entry of this.#listEntries(service)) entry.history = history
   }
 
-  /** Cancels all retention timers. */
+  /** Cancels all timers that retain the connection forwarding history of released addresses. */
   close(): void {
     for (const timer of this.#timers) timer.cancel()
   }

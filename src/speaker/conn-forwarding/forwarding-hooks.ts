@@ -3,8 +3,9 @@ import type { PlanHooks } from '../plan-hooks.ts'
 import type { ForwardingRuleSync } from './rule-sync.ts'
 
 /**
- * Creates the hooks that attach connection forwarding to the speaker. The readiness gate opens when the first
- * forwarding rules are written or that write times out, because a node without rules resets the connections it takes over.
+ * Creates the hooks that attach connection forwarding to the speaker. The speaker may start announcing once the first
+ * forwarding rules are written or that write times out, because a node without rules resets the connections it takes
+ * over.
  */
 export function createForwardingHooks(ruleSync: ForwardingRuleSync): PlanHooks {
   return {

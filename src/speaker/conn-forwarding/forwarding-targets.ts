@@ -16,12 +16,18 @@ import { cidrContains } from '../../net/prefix.ts'
 import type { ForwardingMetadata } from '../membership/forwarding-metadata.ts'
 import type { OnLinkNode } from './link-checks.ts'
 
-/** The interfaces of this node and the addresses that other nodes publish, from which forwarding targets are chosen. */
+/**
+ * The interfaces of this node and the addresses that other nodes publish, from which the next hops for forwarded
+ * connections are chosen.
+ */
 export type ForwardingTopology = Readonly<{
   node: string
-  /** The links of this node that have an address. */
+  /** The network interfaces of this node that have an IP address, as input for connection forwarding. */
   links: readonly Link[]
-  /** The forwarding metadata that each node's speaker last published, by node name. Includes this node. */
+  /**
+   * The connection forwarding metadata that each node's speaker last published to the memberlist, by node name.
+   * Includes this node.
+   */
   published: ReadonlyMap<string, ForwardingMetadata>
   /** The interface of the IPv4 default route; null if there is none. */
   defaultLink: string | null
@@ -29,24 +35,28 @@ export type ForwardingTopology = Readonly<{
 
 /** The nodes to which connections for an address can be forwarded, with the interfaces involved. */
 export type ForwardingTargets = Readonly<{
-  /** The reachable nodes, including this node, sorted by address. */
+  /** The nodes that connection forwarding can reach, including this node, sorted by address. */
   nodes: readonly OnLinkNode[]
-  /** The nodes whose reverse-path filter would drop the packets. */
+  /** The nodes whose reverse-path filter (rp_filter) would drop the packets of forwarded connections. */
   filtered: readonly string[]
-  /** The interfaces on which the packets may arrive. */
+  /** The interfaces of this node on which client packets for the Service address may arrive. */
   ingress: readonly string[]
   /**
-   * The local interface that leads to each node's address in `nodes`, by node name. For this node, the interface of its
-   * InternalIP.
+   * The local interface through which forwarded connections reach each target node in `nodes`, by node name. For this
+   * node, it is the interface of its InternalIP.
    */
   egress: ReadonlyMap<string, string | undefined>
-  /** Whether there is exactly one ingress interface and this node has an address on it that the other nodes know. */
+  /**
+   * Whether client traffic arrives on exactly one interface, and this node has an address on it that the other nodes
+   * know and can forward connections to.
+   */
   hasIngressAddress: boolean
 }>
 
 /**
- * Builds the forwarding metadata that this node publishes: one address per IP family for each link that has no
- * InternalIP of that family, and whether rp_filter is strict on the link of an IPv4 InternalIP.
+ * Builds the connection forwarding metadata that this node publishes to other speakers. It lists one address per IP
+ * family for each link that has no InternalIP of that family. It also states whether rp_filter is strict on the link of
+ * an IPv4 InternalIP.
  */
 export function buildLocalForwardingMetadata(
   links: readonly Link[],
@@ -62,9 +72,9 @@ export function buildLocalForwardingMetadata(
 }
 
 /**
- * Selects the address of a link to publish. A /32 or /128 is eligible only inside an on-link route, because some CNI
- * plugins put such an address on each Pod's interface. It has the lowest priority because floating addresses have the
- * same form.
+ * Selects the address of an interface that this node publishes for receiving forwarded connections. A /32 or /128 is
+ * eligible only inside an on-link route, because some CNI plugins put such an address on each Pod's interface. It has
+ * the lowest priority because floating addresses have the same form.
  */
 function selectLocalAddress(link: Link, family: IpFamily): Ip | undefined {
   const networks = listAttachedNetworks([link])
@@ -132,8 +142,8 @@ export function explainFilteredTargets(address: string, nodes: readonly string[]
 }
 
 /**
- * Returns the addresses that a node published. Omits addresses that this node also has, because they belong to a local
- * bridge such as docker0.
+ * Returns the addresses that another node has published for receiving forwarded connections. Omits addresses that this
+ * node also has, because they belong to a local bridge such as docker0.
  */
 function listAddresses(name: string, family: IpFamily, { node, published }: ForwardingTopology): readonly Ip[] {
   const local = name === node ? [] : (published.get(node)?.addresses ?? [])

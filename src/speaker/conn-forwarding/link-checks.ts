@@ -28,8 +28,8 @@ export type ForwardingLinkCheck = Readonly<Record<IpFamily, readonly OnLinkNode[
 const disable = (disabledReason: string): ForwardingLinkCheck => ({ ipv4: [], ipv6: [], disabledReason })
 
 /**
- * Returns the links that can carry forwarded packets. Tunnels such as WireGuard are excluded, because they carry only
- * packets for the addresses of their endpoints.
+ * Returns the network interfaces over which packets of established connections can be forwarded to other nodes. Tunnels
+ * such as WireGuard are excluded, because they carry only packets for the addresses of their endpoints.
  */
 export function listForwardingLinks(links: readonly Link[]): readonly Link[] {
   return links.filter(({ mac, noArp, addresses }) => mac !== null && !noArp && addresses.length > 0)

@@ -16,7 +16,10 @@ import type { SpeakerMetadata } from '../membership/node-meta.ts'
 /** A node that runs or should run a speaker, with its memberlist address and port. */
 export type ForwardTarget = Readonly<{ name: string; at: SocketAddress }>
 
-/** A forwarding target whose speaker is a live member. `metadata` is null for an upstream MetalLB speaker. */
+/**
+ * A node to which connections can be forwarded and whose speaker is alive in the memberlist. `metadata` is null for an
+ * upstream MetalLB speaker.
+ */
 export type ForwardTargetWithMetadata = ForwardTarget &
   Readonly<{ metadata: Pick<SpeakerMetadata, 'announces' | 'forwardsConnections'> | null }>
 
@@ -30,18 +33,21 @@ export type NodeReachabilityOptions = Readonly<{
    * Returns whether the local link is down, in which case a failed probe does not indicate that the other node failed.
    */
   isDetectionSuspended(): boolean
-  /** Called when the result of `canForward` changes for any node. */
+  /** Called when any node becomes usable or unusable as a target for forwarded connections (see `canForward`). */
   onChange(): void
 }>
 
 const PROBE_TIMEOUT_MS = 500
 /**
- * Time of continuous probe failures after which a node is treated as down. Until then the connections forwarded through
- * it stall; afterwards the connections that it held are reset. The value covers a link flap of 1 s and the subsequent
- * ARP retry.
+ * Time of continuous TCP probe failures after which a node that receives forwarded connections is treated as down.
+ * Until then the connections forwarded through it stall; afterwards the connections that it held are reset. The value
+ * covers a link flap of 1 s and the subsequent ARP retry.
  */
 const MAX_UNREACHABLE_MS = 3000
-/** Interval between successful TCP probes. It is shorter than any reboot, which clears the node's forwarding rules. */
+/**
+ * Interval between successful TCP probes of a node that receives forwarded connections while its speaker is down. It is
+ * shorter than any reboot, which clears the node's forwarding rules.
+ */
 const PROBE_INTERVAL_MS = 2000
 
 type Entry = { endpoint: SocketAddress; canForward: boolean; isProbing: boolean }
@@ -51,7 +57,10 @@ export class NodeReachability {
   readonly #options: NodeReachabilityOptions
   readonly #entries = new Map<string, Entry>()
   readonly #closing = new AbortController()
-  /** Nodes that failed their probes. They stay excluded until their speaker rejoins. */
+  /**
+   * Nodes that failed their reachability probes. No connections are forwarded to them until their speaker rejoins the
+   * memberlist.
+   */
   #unreachable = new Set<string>()
 
   constructor(options: NodeReachabilityOptions) {
@@ -59,16 +68,16 @@ export class NodeReachability {
   }
 
   /**
-   * Returns whether the node has rules that forward a packet to the next hop, or undefined if the node cannot be a
-   * forwarding target at all.
+   * Returns whether a node has the connection forwarding rules that pass a packet to the next hop, or undefined if no
+   * connections can be forwarded to the node at all.
    */
   canForward(name: string): boolean | undefined {
     return this.#entries.get(name)?.canForward
   }
 
   /**
-   * Updates the forwarding targets from the other live members and from the nodes whose expected speaker is missing,
-   * and starts probing the nodes without a live speaker.
+   * Updates the nodes to which connections may be forwarded, from the other live memberlist members and from the nodes
+   * whose expected speaker is missing. Starts probing the nodes without a live speaker.
    */
   update(members: readonly ForwardTargetWithMetadata[], withoutSpeaker: readonly ForwardTarget[]): void {
     let hasChanged = false
@@ -96,13 +105,16 @@ export class NodeReachability {
     if (hasChanged) this.#options.onChange()
   }
 
-  /** Stops all TCP probes. */
+  /** Stops all TCP probes that check whether other nodes can receive forwarded connections. */
   close(): void {
     this.#entries.clear()
     this.#closing.abort()
   }
 
-  /** Probes a node until it is unreachable or its speaker rejoins. */
+  /**
+   * Probes a node whose speaker is down over TCP, until the node is found unreachable or its speaker rejoins the
+   * memberlist.
+   */
   async #probeUntilResolved(name: string, entry: Entry): Promise<void> {
     const { clock, log, isNode, isDetectionSuspended, onChange } = this.#options
     entry.isProbing = true

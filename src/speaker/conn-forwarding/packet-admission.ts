@@ -10,7 +10,10 @@ import { type ForwardingInterface, isEncodableLinkName, PREFIX_STEP_BITS } from 
 import { ADDRESS_BITS, type IpFamily } from '../../net/ip.ts'
 import { type Cidr, formatCidr, parseCidr } from '../../net/prefix.ts'
 
-/** Maximum number of source range entries per Service address. Each range needs one entry per port on every node. */
+/**
+ * Maximum number of source range entries in the connection forwarding rules for one Service address. Each range needs
+ * one entry per port on every node.
+ */
 export const MAX_SOURCE_ENTRIES = 256
 
 /**
@@ -21,16 +24,20 @@ export type LinkAdmissionInput = Readonly<{
   /** Interfaces on which the address is announced. */
   ingress: readonly string[]
   /**
-   * Interface of the node's InternalIP. Nodes that share no ingress network with this node forward their packets to it.
+   * The interface that has the node's InternalIP. Other nodes forward connections to this interface if they share none
+   * of the networks on which client traffic reaches this node.
    */
   internalIpLink: string | undefined
-  /** Outgoing interface for each forwarding target. */
+  /** The outgoing interface for each node to which connections are forwarded. */
   egress: readonly (string | undefined)[]
   /** Whether the host accepts packets on the interface although its replies leave by another one. */
   isAsymmetric(link: string): boolean
 }>
 
-/** Returns the interfaces on which packets for the address are forwarded, each with its reverse-path check. */
+/**
+ * Returns the interfaces from which packets for a Service address may be forwarded to other nodes, each with the
+ * reverse-path check that applies to it.
+ */
 export function listAdmittedLinks({
   ingress,
   internalIpLink,
@@ -52,9 +59,10 @@ export function listAdmittedLinks({
 }
 
 /**
- * Returns a message with a remediation if `listAdmittedLinks` excludes connections to `address` whose packets the host
- * accepts, or null otherwise. `defaultLink` is the interface of the IPv4 default route. `hasTransitSenders` is true if
- * some node that announces the address reaches this node only through the InternalIP interface.
+ * Returns a message with a suggested fix if connections to `address` arrive on an interface on which the host accepts
+ * them but from which they are not forwarded (see `listAdmittedLinks`). Returns null otherwise. `defaultLink` is the
+ * interface of the IPv4 default route. `hasTransitSenders` is true if some node that announces the address reaches this
+ * node only through the InternalIP interface.
  */
 export function explainRejectedLinks(
   address: string,
@@ -111,7 +119,10 @@ export function listAdmittedSources(
   return { ranges: ranges.slice(0, limit), isTruncated: ranges.length > limit }
 }
 
-/** Splits a prefix into the up to eight prefixes of the next length that is a multiple of PREFIX_STEP_BITS. */
+/**
+ * Splits an IP prefix into up to eight longer prefixes, whose length is the next multiple of PREFIX_STEP_BITS.
+ * Connection forwarding uses them for source ranges.
+ */
 function splitToAlignedPrefixes({ family, first, prefixBits: originalBits }: Cidr): readonly Cidr[] {
   const prefixBits = Math.ceil(originalBits / PREFIX_STEP_BITS) * PREFIX_STEP_BITS
   const size = 1n << BigInt(ADDRESS_BITS[family] - prefixBits)
@@ -123,8 +134,8 @@ function splitToAlignedPrefixes({ family, first, prefixBits: originalBits }: Cid
 }
 
 /**
- * Returns a message with a remediation for the Service `namespace/name` whose source ranges exceed the forwarding entry
- * limit.
+ * Returns a message with a suggested fix for the Service `namespace/name`, whose source ranges exceed the limit on the
+ * number of connection forwarding entries.
  */
 export function explainTruncatedSources(service: string): string {
   return (

@@ -38,15 +38,18 @@ import { ForwardingTopologyTracker, type ForwardingTopologyTrackerOptions } from
 
 export type ForwardingRuleSyncOptions = Readonly<{
   node: string
-  /** Whether connections are forwarded. If false, only the reject rule is written. */
+  /**
+   * Whether this node forwards established connections to other nodes. If false, only the rule that rejects packets is
+   * written.
+   */
   isForwardingEnabled: boolean
   rules: Pick<ForwardingAgentClient, 'set' | 'retain' | 'start' | 'waitUntilWritten'>
   links: Pick<LinkMonitor, 'list' | 'onChange'>
   excludeInterfaces: readonly InterfaceNamePattern[]
   kernel: ForwardingTopologyTrackerOptions['kernel']
   /**
-   * Reachability of the forwarding targets, or null without a memberlist. Every Node is then assumed to have the
-   * forwarding rules until Kubernetes considers it lost.
+   * Tracks which nodes can receive forwarded connections; null if the memberlist is disabled. Every Node is then
+   * assumed to have the forwarding rules until Kubernetes considers it lost.
    */
   reachability: Pick<NodeReachability, 'canForward'> | null
   /** Returns whether the memberlist's link is down or has just come back up. Defaults to false. */
@@ -69,7 +72,8 @@ const NO_SEGMENT = new OnLinkNodeSet([], () => false)
 export class ForwardingRuleSync {
   readonly topology: ForwardingTopologyTracker
   /**
-   * Resolves when the first rules are written or that write times out. Valid after the first call to `onAllPlanned`.
+   * Resolves when the first connection forwarding rules are written or that write times out. Valid after the first call
+   * to `onAllPlanned`.
    */
   written: Promise<void> = Promise.resolve()
   readonly #options: ForwardingRuleSyncOptions
@@ -77,7 +81,8 @@ export class ForwardingRuleSync {
   readonly #topologyListeners: (() => void)[] = []
   readonly #history: AddressHistory
   /**
-   * The reason why some forwarding targets or source ranges are omitted, by Service key. Most Services have no entry.
+   * The reason why some target nodes or source ranges are omitted from a Service's connection forwarding rules, by
+   * Service key. Most Services have no entry.
    */
   readonly #limitations = new Map<string, string>()
   /**
@@ -85,7 +90,10 @@ export class ForwardingRuleSync {
    * no entry.
    */
   readonly #resetRisks = new Map<string, ResetRisk>()
-  /** Cached forwarding targets, keyed by IP family and ingress interfaces. */
+  /**
+   * Cache of the nodes to which connections can be forwarded, keyed by IP family and by the interfaces on which the
+   * traffic arrives.
+   */
   readonly #targets = new Map<string, ForwardingTargets>()
   #forwardingLinks: readonly Link[] = []
   #phase: 'planning' | 'writing' | 'ready' = 'planning'
@@ -109,12 +117,15 @@ export class ForwardingRuleSync {
     this.#replanListeners.push(listener)
   }
 
-  /** Registers a listener that is called when `nodes` or `disabledReason` may have changed. */
+  /**
+   * Registers a listener that is called when the Nodes used for connection forwarding (`nodes`), or the reason why it
+   * is disabled (`disabledReason`), may have changed.
+   */
   onTopologyChange(listener: () => void): void {
     this.#topologyListeners.push(listener)
   }
 
-  /** The Nodes used for the most recent forwarding plan. */
+  /** The Nodes from which the connection forwarding rules were most recently planned. */
   get nodes(): ConfigModel['nodes'] | undefined {
     return this.#linkCheck?.nodes
   }
@@ -125,7 +136,10 @@ export class ForwardingRuleSync {
     for (const listener of this.#replanListeners) listener()
   }
 
-  /** Whether the first rules were written or timed out. The speaker announces nothing until then. */
+  /**
+   * Whether the first connection forwarding rules have been written, or the wait for them has timed out. The speaker
+   * announces nothing until then.
+   */
   get isReady(): boolean {
     return this.#phase === 'ready'
   }
@@ -140,7 +154,10 @@ export class ForwardingRuleSync {
     return this.#limitations.values().next().value ?? null
   }
 
-  /** The first Service for which forwarding can reset a connection whose conntrack entry was lost; null if there is none. */
+  /**
+   * The first Service for which forwarding packets to other nodes can reset a connection whose conntrack entry was
+   * lost; null if there is none.
+   */
   get resetRisk(): Readonly<{ service: string; cause: ResetRisk }> | null {
     const [first] = this.#resetRisks
     return first ? { service: first[0], cause: first[1] } : null
@@ -151,7 +168,7 @@ export class ForwardingRuleSync {
     if (this.#linkCheck) this.topology.updateLocal(this.#linkCheck.nodes, this.#forwardingLinks)
   }
 
-  /** Cancels the timers that retain the rules of released addresses. */
+  /** Cancels the timers that retain the connection forwarding rules of addresses that Services have released. */
   close(): void {
     this.#history.close()
   }
@@ -195,7 +212,10 @@ export class ForwardingRuleSync {
     this.#options.rules.set(key, NO_RULES)
   }
 
-  /** Starts writing rules to the forwarding agent. Must be called after all Services are planned. */
+  /**
+   * Starts writing connection forwarding rules to the node's forwarding agent. Must be called after the announcements
+   * of all Services are planned.
+   */
   onAllPlanned(cluster: ClusterState): void {
     // Sets `disabledReason` even if there is no Service.
     if (this.#options.isForwardingEnabled) this.#checkLinks(cluster.model.nodes)
@@ -205,8 +225,8 @@ export class ForwardingRuleSync {
   }
 
   /**
-   * Returns the part of a forwarding rule that all ports of an address share: the target of each hop, and the
-   * interfaces on which packets are forwarded.
+   * Returns the part of a connection forwarding rule that all ports of a Service address share: the target node of each
+   * hop, and the interfaces on which packets are forwarded.
    */
   #buildAddressEntry(
     key: string,
@@ -235,8 +255,8 @@ export class ForwardingRuleSync {
   }
 
   /**
-   * Requests a replan only if a link change affects forwarding. Every Pod start or stop changes the links, and almost
-   * none of those changes matter.
+   * Requests that all Services are replanned if a change of the node's interfaces affects connection forwarding. Every
+   * Pod start or stop changes the interfaces, and almost none of those changes matter.
    */
   #onLinksChanged(): void {
     const before = this.#linkCheck
@@ -263,7 +283,10 @@ export class ForwardingRuleSync {
     return this.#linkCheck.result
   }
 
-  /** Returns, for each address of the Service, the nodes that this node can reach on the address's ingress network. */
+  /**
+   * Returns, for each address of the Service, the nodes to which this node can forward connections over the network on
+   * which that address's traffic arrives.
+   */
   #chooseSegments(service: AnnouncedService, cluster: ClusterState) {
     const { node, excludeInterfaces } = this.#options
     const paths: Partial<Record<IpFamily, PacketPath>> = {}

@@ -25,11 +25,14 @@ export type ConnectionForwardingOptions = Readonly<{
   socketPath: string
   links: LinkMonitor
   excludeInterfaces: readonly InterfaceNamePattern[]
-  /** The memberlist. If null, every Node is assumed to run the forwarding agent. */
+  /**
+   * The speaker's memberlist. If null, every Node is assumed to run the agent that forwards established connections
+   * between nodes.
+   */
   membership: MembershipComponents | null
   /**
-   * Resolves to true if no later speaker Pod on this node will have the forwarding agent. Undefined if that cannot be
-   * determined.
+   * Resolves to true if no later speaker Pod on this node will have the container that forwards connections (the
+   * forwarding agent). Undefined if that cannot be determined.
    */
   isLastAgent: (() => Promise<boolean>) | undefined
   log: Log
@@ -39,20 +42,23 @@ export type ConnectionForwarding = Readonly<{
   ruleSync: ForwardingRuleSync
   read(): ForwardingStatus
   /**
-   * Counts the open connections that entered at this node. Resolves to null if the node does not forward or the agent
-   * does not respond.
+   * Counts the open connections that entered the cluster at this node. Resolves to null if the node does not forward
+   * connections or its forwarding agent does not respond.
    */
   countOpenConnections(): Promise<number | null>
   /**
-   * Runs `withdraw` and stops forwarding updates. The rules stay installed for the next speaker, or are removed if
-   * there will be none.
+   * Runs `withdraw` and stops updating the connection forwarding rules. The rules stay installed for the next speaker
+   * on this node, or are removed if there will be none.
    */
   stop(withdraw: () => Promise<void>): Promise<void>
 }>
 
 /** Timeout for removing the forwarding rules at shutdown. */
 const REMOVE_TIMEOUT_MS = 1000
-/** Timeout for counting connections, which makes the agent read the whole conntrack table. */
+/**
+ * Timeout for counting a node's open connections, which makes the connection forwarding agent read the whole conntrack
+ * table.
+ */
 const COUNT_TIMEOUT_MS = 10_000
 /** Interval for polling rp_filter, because no event reports its changes. */
 const REFRESH_INTERVAL_MS = 10_000

@@ -22,7 +22,10 @@ export type ForwardingStatus = Readonly<{
   counters: ForwardingCounters
 }>
 
-/** Interval for polling the forwarding status, which limits how often a changed count is written to the API server. */
+/**
+ * Interval for polling the status of connection forwarding, which limits how often a changed count is written to the
+ * API server.
+ */
 const POLL_INTERVAL_MS = 10_000
 
 const RESET_CAUSES: Readonly<Record<ResetRisk, string>> = {
@@ -31,8 +34,8 @@ const RESET_CAUSES: Readonly<Record<ResetRisk, string>> = {
 }
 
 /**
- * Returns the connection forwarding findings for two consecutive snapshots. An agent that merely restarts between them
- * causes no finding.
+ * Returns the problems with connection forwarding that two consecutive snapshots of its state show. A forwarding agent
+ * that merely restarts between the snapshots is not reported.
  */
 export function listForwardingFindings(before: ForwardingStatus, now: ForwardingStatus): readonly Finding[] {
   const { isForwardingEnabled, disabledReason, limitation, agentError, counters } = now
@@ -52,8 +55,8 @@ export function listForwardingFindings(before: ForwardingStatus, now: Forwarding
 }
 
 /**
- * Returns `status.forwardedConnections` for two consecutive snapshots, or null if the node does not forward
- * connections.
+ * Returns the speaker's status field `status.forwardedConnections`, computed from two consecutive snapshots of the
+ * forwarding state, or null if the node does not forward connections.
  */
 export function countForwarded(
   before: ForwardingStatus,

@@ -1,21 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Selects the addresses that are probed in a single burst when a Layer 2 pool is created, and rate-limits such bursts.
- * Performs no I/O.
+ * Selects the free addresses that are checked with a single burst of ARP/NDP probes when a Layer 2 pool is created, and
+ * rate-limits such bursts. Performs no I/O.
  */
 import { getPoolProbeId, MAX_PROBED_POOLS } from '../../model/node-network.ts'
 import type { Pool } from '../../model/pool.ts'
 
-/** Maximum number of probes in one burst, shared by all new pools and both IP families. */
+/**
+ * Maximum number of ARP/NDP probes in one burst that checks new pools for addresses in use. It is shared by all new
+ * pools and both IP families.
+ */
 export const MAX_BURST_PROBES = 32
 /**
- * Maximum number of burst probes per BURST_WINDOW_MS. Applies when pools are edited in a loop or a flapping link
- * restarts the scan.
+ * Maximum number of ARP/NDP probes per BURST_WINDOW_MS in the bursts that check new pools for addresses in use. The
+ * limit matters when pools are edited in a loop or a flapping link restarts the scan.
  */
 export const MAX_PROBES_PER_WINDOW = 8 * MAX_BURST_PROBES
 export const BURST_WINDOW_MS = 10_000
 
-/** The addresses (in canonical text form) to probe in one burst, and the IDs of their pools from `getPoolProbeId`. */
+/**
+ * The free addresses (in canonical text form) to check in one burst of ARP/NDP probes, and the IDs of their pools from
+ * `getPoolProbeId`.
+ */
 export type ProbeBurst = Readonly<{ poolIds: readonly string[]; addresses: readonly string[] }>
 
 /** Returns the free addresses of a pool that can be probed, in allocation order, as one list per IP family. */
@@ -24,17 +30,20 @@ export type CandidateLister = (pool: Pool) => readonly (readonly string[])[]
 /** Plans the rate-limited bursts of ARP/NDP probes that check new pools for addresses in use. */
 export class ProbeBurstPlanner {
   #pools: ReadonlyMap<string, Pool> = new Map()
-  /** IDs of the pools that have not yet been part of a burst. */
+  /** IDs of the address pools that have not yet been checked with a burst of ARP/NDP probes. */
   #newIds: readonly string[] = []
   #probedIds: readonly string[] = []
   #recentBursts: readonly Readonly<{ atMs: number; probes: number }>[] = []
 
-  /** IDs of the current pools whose probe burst has completed, most recent first. */
+  /** IDs of the current address pools whose initial burst of ARP/NDP probes has completed, most recent first. */
   get probedPools(): readonly string[] {
     return this.#probedIds
   }
 
-  /** Sets the pools that this speaker probes. A pool is new if it was not in the previous list with the same ranges. */
+  /**
+   * Sets the address pools that this speaker checks with ARP/NDP probes for addresses in use. A pool counts as new if
+   * it was not in the previous list with the same ranges.
+   */
   setPools(pools: readonly Pool[]): void {
     const before = this.#pools
     this.#pools = new Map(pools.map((pool) => [getPoolProbeId(pool), pool]))
@@ -43,9 +52,9 @@ export class ProbeBurstPlanner {
   }
 
   /**
-   * Returns the probe burst for the new pools, or null if there are none or the rate limit is exceeded. In either case
-   * the pools are no longer new: the controller does not wait for a later burst, and the rate-limited scan covers every
-   * pool.
+   * Returns the burst of ARP/NDP probes that checks the new pools for addresses in use, or null if there are no new
+   * pools or the rate limit is exceeded. In either case the pools no longer count as new: the controller does not wait
+   * for a later burst, and the rate-limited scan covers every pool.
    */
   plan(nowMs: number, listCandidates: CandidateLister): ProbeBurst | null {
     const poolIds = this.#newIds.slice(0, MAX_BURST_PROBES)
@@ -61,7 +70,7 @@ export class ProbeBurstPlanner {
     return { poolIds, addresses }
   }
 
-  /** Records that the replies to this burst have been read. */
+  /** Records that the replies to a burst of ARP/NDP probes for new pools have been read. */
   complete({ poolIds }: ProbeBurst): void {
     const current = poolIds.filter((id) => this.#pools.has(id))
     this.#probedIds = [...new Set([...current, ...this.#probedIds])].slice(0, MAX_PROBED_POOLS)

@@ -16,8 +16,8 @@ import type { ArpProxy, ProbeResponders } from './mac-resolver.ts'
 export type PeerSpeakerState = 'native' | 'metallb' | 'changing' | 'unreachable' | 'otherKey' | 'none'
 
 /**
- * The replies to one probe that `node` sent on the interface `link`. `hasLocalKernelReply` is true if that node's
- * kernel also replies.
+ * The replies to one ARP/NDP probe that `node` sent on the interface `link`. `hasLocalKernelReply` is true if that
+ * node's kernel also replies for the address.
  */
 export type ProbeReplies = ProbeResponders &
   Readonly<{ node: string; link: string; owner: string; hasLocalKernelReply: boolean }>
@@ -26,8 +26,9 @@ export type ProbeReplies = ProbeResponders &
 export type ProberMemberlistView = Readonly<{ port: number; getSpeakerState(node: string): PeerSpeakerState }>
 
 /**
- * Outcome of the L2 probe of an address. `ok`: only the owner replied. `unverified`: no failure was observed, but this
- * node cannot verify the owner's reply. `skipped`: no probe could be sent.
+ * Outcome of verifying an announced address with an ARP/NDP probe. `ok`: only the announcing node replied.
+ * `unverified`: no failure was observed, but this node cannot verify the announcing node's reply. `skipped`: no probe
+ * could be sent.
  */
 export type L2ProbeOutcome = 'ok' | 'unverified' | 'pending' | 'skipped' | L2ProbeFailure
 
@@ -39,8 +40,9 @@ const RENUMBER_HINT = 'take the address out of the pool, and give the Service an
 const KERNEL_REPLY_HINT = `set strictARP: true if kube-proxy runs in IPVS mode; otherwise the node uses the address itself, so ${RENUMBER_HINT}`
 
 /**
- * Classifies the replies to a probe as success, unverified or a specific failure. `addressUnresponsive` is valid only
- * if the probing node can reach the owner's node at all, which the caller must check.
+ * Classifies the replies to an ARP/NDP probe of an announced address as success, unverified or a specific failure.
+ * `addressUnresponsive` is valid only if the probing node can reach the announcing node at all, which the caller must
+ * check.
  */
 export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMemberlistView): L2ProbeOutcome {
   const { node, link, owner, nodes, externalHosts } = replies

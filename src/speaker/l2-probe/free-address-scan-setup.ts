@@ -9,8 +9,8 @@ import { buildNetworksStatus, isAmongFirstNodes } from '../node-checks/local-net
 import { cacheNodeSettings, FreeAddressScanner, type FreeAddressScannerOptions } from './free-address-scan.ts'
 
 /**
- * Creates the `FreeAddressScanner` for this host and subscribes it to the speaker's changes. The scanner is idle until
- * `start` is called.
+ * Creates the scanner that probes the free addresses of the pools with ARP/NDP, and subscribes it to the speaker's
+ * changes. The scanner is idle until `start` is called.
  */
 export function createFreeAddressScanner(
   parts: SpeakerComponents,

@@ -34,35 +34,45 @@ export type FreeAddressScannerOptions = Readonly<{
   model(): ConfigModel | null
   services: Pick<ServiceCache, 'get' | 'keys'>
   /**
-   * Returns the networks that this speaker reports on, in which it is the first by name
-   * (node-checks/local-networks.ts).
+   * Returns the IP networks that this speaker reports to the controller: those in which its name sorts first among the
+   * speakers (node-checks/local-networks.ts).
    */
   networks(model: ConfigModel): readonly ReportedNetwork[]
   listInterfaceAddresses(model: ConfigModel): readonly InterfaceAddress[]
-  /** Returns whether this speaker may send probe bursts in the network. */
+  /** Returns whether this speaker may send bursts of ARP/NDP probes in the given IP network. */
   mayBurst(network: Cidr, model: ConfigModel): boolean
   macResolver: Pick<MacResolver, 'findLink' | 'canProbe' | 'probe' | 'probeImmediately' | 'findNode'>
-  /** Called with the complete network report of the node, even if it has not changed. */
+  /**
+   * Called with the node's complete report on its local networks and their probed addresses, even if the report has not
+   * changed.
+   */
   report(networkInfo: NodeNetworkInfo): void
   clock: Clock
 }>
 
-/** Number of next free addresses that are probed per pool and IP family. */
+/**
+ * Number of next free addresses, per pool and IP family, that are checked with ARP/NDP probes before they are
+ * allocated.
+ */
 export const SCAN_AHEAD_COUNT = 8
 /**
- * Debounce delay before a scan, so that the scan never delays the first ARP/NDP reply for a newly allocated address.
+ * Debounce delay before the free pool addresses are scanned with ARP/NDP probes, so that the scan never delays the
+ * first ARP/NDP reply for a newly allocated address.
  */
 const SCAN_DEBOUNCE_MS = 200
 /**
- * Debounce delay for configuration and link changes. It is shorter than the scan delay because the controller may be
- * waiting for a probe burst.
+ * Debounce delay before the scanner of free pool addresses reacts to configuration and interface changes. It is shorter
+ * than the scan delay because the controller may be waiting for the burst of ARP/NDP probes for a new pool.
  */
 const SYNC_DEBOUNCE_MS = 100
 /** Interval for rereading the node's gateways and name servers, because no event reports their changes. */
 const RESYNC_INTERVAL_MS = 60_000
-/** Age after which an address is probed again, which happens at the fifth resync. */
+/**
+ * Age after which the result for a free pool address expires and the address is probed again with ARP/NDP, which
+ * happens at the fifth resync.
+ */
 const RESULT_TTL_MS = 270_000
-/** Maximum number of consecutive probes of an address before an ambiguous result is accepted. */
+/** Maximum number of consecutive ARP/NDP probes of a free pool address before an ambiguous result is accepted. */
 const MAX_ATTEMPTS = 3
 /**
  * Maximum number of reported addresses per MAC address. A proxy ARP router replies for every address and must not
@@ -70,12 +80,15 @@ const MAX_ATTEMPTS = 3
  */
 export const MAX_REPLIES_PER_MAC = 192
 
-/** Result of probing a free address. `macs` holds the MAC addresses that replied and is empty if there was no reply. */
+/**
+ * Result of an ARP/NDP probe for a free pool address. `macs` holds the MAC addresses that replied and is empty if there
+ * was no reply.
+ */
 type ScanResult = Readonly<{ macs: readonly string[]; atMs: number }>
 
 /**
- * Wraps `read` with a cache that expires after 30 s. Pod links change constantly, and kernel routing tables with a
- * route per node are expensive to read.
+ * Wraps `read`, which reads the node's network settings, with a cache that expires after 30 s. Pod interfaces change
+ * constantly, and kernel routing tables with a route per node are expensive to read.
  */
 export function cacheNodeSettings<T>(read: () => T, clock: Pick<Clock, 'monotonicMs'>): () => T {
   let last: Readonly<{ value: T; atMs: number }> | undefined
@@ -93,15 +106,21 @@ export class FreeAddressScanner {
   #model: ConfigModel | null = null
   #networks: readonly ReportedNetwork[] = []
   #prefixes: readonly Cidr[] = []
-  /** The subset of `#prefixes` in which this speaker can send a probe burst. */
+  /** The scanned IP networks (a subset of `#prefixes`) in which this speaker can send a burst of ARP/NDP probes. */
   #burstNetworks: readonly Cidr[] = []
   #interfaceAddresses: readonly InterfaceAddress[] = []
   readonly #bursts = new ProbeBurstPlanner()
-  /** The addresses allocated to Services in the pools that this speaker scans; null if it scans no pool. */
+  /**
+   * The addresses allocated to Services in the pools that this speaker scans with ARP/NDP probes; null if it scans no
+   * pool.
+   */
   #allocations: AllocationTable | null = null
-  /** Keys of the Services whose entries in the allocation table may be stale. */
+  /** Keys of the Services whose entries in the free address scanner's table of allocated addresses may be stale. */
   readonly #dirty = new Set<string>()
-  /** Probe results by address, for the next free addresses and for free addresses that replied. */
+  /**
+   * The results of ARP/NDP probes by IP address. They cover the next free addresses of the pools, and the free
+   * addresses for which a host replied.
+   */
   readonly #results = new Map<string, ScanResult>()
   #scanTimer: Timer | null = null
   #resyncTimer: Timer | null = null
@@ -114,23 +133,29 @@ export class FreeAddressScanner {
     this.#options = options
   }
 
-  /** Reports the node's networks immediately and starts scanning. */
+  /** Reports the node's IP networks immediately, and starts scanning the free pool addresses with ARP/NDP probes. */
   start(): void {
     this.#isStarted = true
     this.#syncNetworks()
   }
 
-  /** Schedules a resync of the scanned networks and pools. Must be called when the links or the memberlist change. */
+  /**
+   * Schedules a refresh of the networks and pools whose free addresses this speaker probes with ARP/NDP. Must be called
+   * when the network interfaces or the memberlist change.
+   */
   requestSync(): void {
     if (this.#isStarted) this.#syncTimer ??= this.#options.clock.after(SYNC_DEBOUNCE_MS, () => this.#syncNetworks())
   }
 
-  /** Schedules a resync if the configuration has changed. */
+  /**
+   * Schedules a refresh of the pools whose free addresses are probed with ARP/NDP, if the MetalLB configuration has
+   * changed.
+   */
   onConfigChange(): void {
     if (this.#options.model() !== this.#model) this.requestSync()
   }
 
-  /** Marks the addresses of a Service as possibly changed and schedules a scan. */
+  /** Marks the addresses of a Service as possibly changed, and schedules an ARP/NDP scan of the free pool addresses. */
   onServicePlanned(key: string): void {
     if (!this.#allocations) return
     this.#dirty.add(key)
@@ -152,8 +177,8 @@ export class FreeAddressScanner {
   }
 
   /**
-   * Runs the scan. Each round probes only a few addresses, which leaves rate limit slots for the L2 prober and still
-   * reveals proxy ARP.
+   * Runs the ARP/NDP scan of free pool addresses. Each round probes only a few addresses, which leaves rate-limit slots
+   * for verifying announced addresses and still reveals proxy ARP.
    */
   async #run(): Promise<void> {
     this.#scanTimer = null
@@ -169,7 +194,7 @@ export class FreeAddressScanner {
     if (this.#dirty.size > 0) this.#scheduleScan()
   }
 
-  /** Determines the networks and pools that this speaker scans. */
+  /** Determines the networks and pools whose free addresses this speaker scans with ARP/NDP probes. */
   #syncNetworks(): void {
     const { node, networks, listInterfaceAddresses, mayBurst, services, clock } = this.#options
     const model = this.#options.model()
@@ -206,7 +231,10 @@ export class FreeAddressScanner {
     this.#scheduleScan()
   }
 
-  /** Probes new pools in bursts. Runs concurrently with `#run`, whose rate-limited probes can take many seconds. */
+  /**
+   * Checks the free addresses of new pools with bursts of ARP/NDP probes. Runs concurrently with the regular scan
+   * (`#run`), whose rate-limited probes can take many seconds.
+   */
   async #probeNewPools(): Promise<void> {
     const { macResolver, clock } = this.#options
     this.#isBursting = true
@@ -253,7 +281,10 @@ export class FreeAddressScanner {
     }
   }
 
-  /** Drops obsolete probe results and returns the addresses to probe, those without a result first. */
+  /**
+   * Drops obsolete ARP/NDP probe results and returns the free pool addresses that are due for a probe, those without a
+   * result first.
+   */
   #listDueAddresses(): readonly string[] {
     const allocations = this.#allocations
     const isScanned = (ip: Ip | undefined) =>
@@ -274,9 +305,9 @@ export class FreeAddressScanner {
   }
 
   /**
-   * Probes one address and records the result. Two results need confirmation: no reply for an address that replied
-   * before, because a reply can be lost; and a reply only from cluster nodes, whose speaker or kube-proxy may not yet
-   * have noticed a Service's deletion.
+   * Probes one free pool address with ARP/NDP and records the result. Two results need confirmation. One is no reply
+   * for an address that replied before, because a reply can be lost. The other is a reply only from cluster nodes,
+   * whose speaker or kube-proxy may not yet have noticed a Service's deletion.
    */
   async #probe(address: string): Promise<void> {
     const { macResolver, clock } = this.#options
@@ -294,7 +325,10 @@ export class FreeAddressScanner {
     this.#record(address, { macs, atMs: clock.monotonicMs() })
   }
 
-  /** Returns the link on which the address can be probed, or null if there is none or probes are disabled. */
+  /**
+   * Returns the network interface on which a free pool address can be probed with ARP/NDP, or null if there is none or
+   * probes are disabled.
+   */
   #findProbeLink(address: string): Link | null {
     const { macResolver } = this.#options
     const link = macResolver.findLink(address)
@@ -306,9 +340,9 @@ export class FreeAddressScanner {
   }
 
   /**
-   * Records a probe result. A reply that does not fit into the report is treated as no reply, which ends the scan of
-   * the pool. Results for allocated addresses are discarded: the speakers reply for them, and the Service could
-   * otherwise not get its address back after a change of its pool.
+   * Records the result of an ARP/NDP probe of a free pool address. A reply that does not fit into the speaker's report
+   * is treated as no reply, which ends the scan of the pool. Results for allocated addresses are discarded: the
+   * speakers reply for them, and the Service could otherwise not get its address back after a change of its pool.
    */
   #record(address: string, { macs, atMs }: ScanResult): void {
     if (this.#allocations?.findUnmanagedUser(address, '')) return
@@ -327,8 +361,8 @@ export class FreeAddressScanner {
   }
 
   /**
-   * Returns the responder for each free address that replied. If several MAC addresses replied, reports the one that
-   * replies for the fewest addresses, because the others may be ARP proxies.
+   * Returns the host that answered the ARP/NDP probe for each supposedly free pool address. If several MAC addresses
+   * replied, reports the one that replies for the fewest addresses, because the others may be ARP proxies.
    */
   #listResponders(): readonly ExternalHost[] {
     const counts = this.#countRepliesByMac()

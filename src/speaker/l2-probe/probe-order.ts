@@ -1,36 +1,51 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Orders the addresses to probe: new and moved addresses first, then alternately failed and healthy ones. */
+/**
+ * Orders the Service addresses that a speaker verifies with ARP/NDP probes: new and moved addresses first, then
+ * alternately failed and healthy ones.
+ */
 import { FairQueue } from '../../lib/fair-share.ts'
 
-/** Interval between two probes of an address, by its last result. The rate limit may lengthen it. */
+/**
+ * Interval between two ARP/NDP probes of an announced address, depending on the result of the last probe. The rate
+ * limit may lengthen it.
+ */
 const REPROBE_INTERVAL_MS = { failed: 10_000, healthy: 30_000 } as const
 /**
- * Maximum number of consecutive probes of new addresses before a periodic probe runs, so that one tenant's churn cannot
- * starve the periodic probes.
+ * Maximum number of consecutive ARP/NDP probes of new Service addresses before a periodic probe runs, so that one
+ * tenant's churn cannot starve the periodic probes.
  */
 export const MAX_CONSECUTIVE_NEW_TARGETS = 9
 
 type Lane = keyof typeof REPROBE_INTERVAL_MS
 
-/** Decides which address the L2 prober probes next. */
+/** Decides which announced Layer 2 address the speaker verifies next with an ARP/NDP probe. */
 export class ProbeOrder {
-  /** Due time by address. All addresses of a lane have the same interval, so insertion order is due order. */
+  /**
+   * The time at which each address is due for its next ARP/NDP probe, in one queue per kind of last result. All
+   * addresses in a queue have the same interval, so insertion order is due order.
+   */
   readonly #lanes = { failed: new Map<string, number>(), healthy: new Map<string, number>() }
-  /** New and moved addresses, which are due immediately. Their namespaces are served round-robin. */
+  /**
+   * Service addresses that are new or have moved to another node, and are therefore due for an ARP/NDP probe
+   * immediately. Their namespaces are served round-robin.
+   */
   readonly #newTargets = new FairQueue<string>()
-  /** Namespace of each address in `#newTargets`. */
+  /** The Service namespace of each new or moved address that waits for an ARP/NDP probe (`#newTargets`). */
   readonly #namespaces = new Map<string, string>()
   #consecutiveNew = 0
   #lastWasFailed = false
 
-  /** Appends a new or moved address to the probe queue of its namespace. */
+  /** Appends a Service address that is new or has moved to another node to the ARP/NDP probe queue of its namespace. */
   addNew(ip: string, namespace: string): void {
     this.delete(ip)
     this.#namespaces.set(ip, namespace)
     this.#newTargets.add(namespace, ip)
   }
 
-  /** Schedules the next periodic probe of an address in the given lane. */
+  /**
+   * Schedules the next periodic ARP/NDP probe of a Service address, in the given queue: the one for failed or the one
+   * for healthy addresses.
+   */
   add(ip: string, lane: Lane, nowMs: number): void {
     this.delete(ip)
     this.#lanes[lane].set(ip, nowMs + REPROBE_INTERVAL_MS[lane])
@@ -43,8 +58,8 @@ export class ProbeOrder {
   }
 
   /**
-   * Removes and returns the next address that is due for a probe, or null if there is none. Skips healthy addresses
-   * unless `includeHealthy` is set.
+   * Removes and returns the next Service address that is due for an ARP/NDP probe, or null if there is none. Skips
+   * healthy addresses unless `includeHealthy` is set.
    */
   take(nowMs: number, includeHealthy: boolean): string | null {
     const mayRepeat = this.#newTargets.isEmpty || this.#consecutiveNew >= MAX_CONSECUTIVE_NEW_TARGETS
@@ -66,7 +81,7 @@ export class ProbeOrder {
     return null
   }
 
-  /** The time at which the next address is due for a probe; infinity if the queue is empty. */
+  /** The time at which the next Service address is due for an ARP/NDP probe; infinity if the probe queue is empty. */
   get dueMs(): number {
     return this.#newTargets.isEmpty ? Math.min(this.#getDueMs('failed'), this.#getDueMs('healthy')) : 0
   }

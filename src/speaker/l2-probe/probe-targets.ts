@@ -4,21 +4,21 @@ import type { L2ProbeTarget } from '../../plan/probe-assignment.ts'
 import type { L2ProbeOutcome } from './classify-replies.ts'
 
 /**
- * A probed address with its Services and latest result. The object is replaced when the address's owner or interfaces
- * change.
+ * An address that is verified with ARP/NDP probes, with its Services and its latest result. The object is replaced when
+ * the address's announcing node or interfaces change.
  */
 export type ProbeTargetState = L2ProbeTarget & {
-  /** UID of each Service that has the address, by Service key. */
+  /** The UID of each Service that has the probed IP address, by Service key. */
   readonly services: Map<string, string>
   result: L2ProbeOutcome
-  /** Monotonic time of the last Event about a failed probe of this address. */
+  /** Monotonic time of the last Kubernetes Event about a failed ARP/NDP probe of the Service address. */
   lastEventMs: number
 }
 
-/** Holds the state of each address that this speaker probes. */
+/** Holds the state of each Service address that this speaker verifies with ARP/NDP probes. */
 export class ProbeTargetTable {
   readonly #addresses = new Map<string, ProbeTargetState>()
-  /** Probed addresses by Service key. */
+  /** The IP addresses that this speaker verifies with ARP/NDP probes, by Service key. */
   readonly #ips = new Map<string, readonly string[]>()
 
   get(ip: string): ProbeTargetState | undefined {
@@ -29,7 +29,10 @@ export class ProbeTargetTable {
     return this.#addresses.values()
   }
 
-  /** Replaces the probe targets of a Service. Returns the addresses that were added, moved or removed. */
+  /**
+   * Replaces the addresses of a Service that this node verifies with ARP/NDP probes. Returns the addresses that were
+   * added, moved or removed.
+   */
   set(key: string, uid: string, targets: readonly L2ProbeTarget[]): readonly string[] {
     const ips = targets.map(({ ip }) => ip)
     const changed: string[] = []

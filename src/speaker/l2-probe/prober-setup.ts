@@ -24,7 +24,10 @@ type L2ProberDeps = Readonly<{
   log: Log
 }>
 
-/** Creates the L2 prober and subscribes it to the speaker's plans. It sends no probes until `start` is called. */
+/**
+ * Creates the prober that verifies announced addresses with ARP/NDP, and subscribes it to the speaker's announcement
+ * plans. It sends no probes until `start` is called.
+ */
 export function createL2Prober({
   speaker,
   membership,

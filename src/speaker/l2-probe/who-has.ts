@@ -17,12 +17,12 @@ type WhoHasDeps = Readonly<{
   clock: Clock
 }>
 
-/** Timeout for the probe, shorter than the CLI's request timeout. */
+/** Timeout for the ARP/NDP probe of a `who-has` query. It is shorter than the CLI's request timeout. */
 const PROBE_TIMEOUT_MS = 4500
 
 /**
- * Probes an address and returns the hosts that replied. Returns `instead` with the name of a node that is better placed
- * to probe, or null if the probe did not finish in time because of the rate limit.
+ * Probes an IP address with ARP/NDP and returns the hosts that replied. If another node is better placed to probe,
+ * returns its name in the field `instead`. Returns null if the probe did not finish in time because of the rate limit.
  */
 export async function whoHas(
   address: Ip,

@@ -14,9 +14,12 @@ import { startNeighborFastPath } from '../../os/neighbor-fast-path.ts'
 export type Layer2ResponderOptions = Readonly<{
   log: Log
   excludeInterfaces: readonly InterfaceNamePattern[]
-  /** Value of --gratuitous-arp-interval, in seconds. */
+  /** Interval in seconds at which gratuitous ARP announcements are repeated (--gratuitous-arp-interval). */
   repeatSeconds: number
-  /** After a process pause of this length, the speaker verifies address ownership before it replies again. */
+  /**
+   * Length of a process pause after which the speaker verifies that it still owns its Layer 2 addresses before it
+   * answers ARP/NDP again.
+   */
   pauseMs: number
 }>
 
@@ -58,7 +61,8 @@ function openFastPath(pauseMs: number, log: Log): NeighborFastPath {
 }
 
 /**
- * A fast path that never replies, for a speaker that is not permitted to use Layer 2 but still announces BGP routes.
+ * A stand-in for the native ARP/NDP responder that never replies. It is for a speaker that is not permitted to use
+ * Layer 2 but still announces BGP routes.
  */
 const NOOP_FAST_PATH: NeighborFastPath = {
   listen() {},

@@ -12,7 +12,10 @@ import { listPoolNeighborProtocols } from '../../plan/interfaces.ts'
 
 type UnusableInterfacesOptions = Readonly<{ node: string; responder: Pick<L2Responder, 'findUnusable'>; log: Log }>
 
-/** The interface names that advertisements list for a node, by protocol. An empty set means that they list none. */
+/**
+ * The interface names that L2Advertisements list for a node, by protocol (ARP or NDP). An empty set means that they
+ * list none.
+ */
 type RequiredInterfaces = ReadonlyMap<NeighborProtocol, ReadonlySet<string>>
 
 /**
@@ -33,8 +36,8 @@ export function listRequiredInterfaces({ pools, l2ByPool }: ConfigModel, node: s
 }
 
 /**
- * Returns an entry for each protocol that works on no interface, followed by the required interfaces that exist but are
- * unusable.
+ * Lists the problems with the interfaces of this node: one entry for each protocol (ARP or NDP) that works on no
+ * interface, followed by the required interfaces that exist but are unusable.
  */
 export function listUnusableInterfaces(
   required: RequiredInterfaces,

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Selects the pairs of members that run BFD with each other. All members know the same member set, so both ends of a
- * session compute the same result.
+ * Selects the pairs of speakers that run BFD with each other. All speakers know the same memberlist members, so both
+ * ends of a session compute the same result.
  */
 import { hash } from 'node:crypto'
 import { MAX_MEMBERS } from '../../gossip/member-table.ts'
 import { setBounded } from '../../lib/bounded-map.ts'
 
-/** Maximum number of members that form a full BFD mesh. */
+/** Maximum number of speakers up to which every speaker runs BFD with every other one (a full mesh). */
 const MAX_FULL_MESH_MEMBERS = 32
 /**
  * Number of successors, and also of predecessors, on the hash ring with which each member runs BFD when the cluster is
@@ -16,8 +16,8 @@ const MAX_FULL_MESH_MEMBERS = 32
 export const MESH_NEIGHBORS_PER_SIDE = 3
 
 /**
- * Returns the members with which `self` runs BFD, in their order on the hash ring of the SHA-256 of their names. The
- * relation is symmetric. `self` is treated as a member even if it is not in `members`.
+ * Returns the speakers with which the local speaker (`self`) runs BFD, in their order on a hash ring of the SHA-256 of
+ * their names. The relation is symmetric. `self` is treated as a member even if it is not in `members`.
  */
 export function selectBfdMeshPeers(self: string, members: readonly string[]): string[] {
   const names = [...new Set(members).add(self)]
@@ -35,10 +35,16 @@ function listOffsets(last: number): number[] {
   return Array.from({ length: last }, (_, at) => at + 1)
 }
 
-/** Hash ring positions by name. They are cached because each change of one member triggers a pass over all members. */
+/**
+ * Cache of each speaker's position on the hash ring that selects BFD neighbors, by name. It exists because each change
+ * of one memberlist member triggers a pass over all members.
+ */
 const positionCache = new Map<string, number>()
 
-/** Returns a member's position on the hash ring: the first 48 bits of the SHA-256 of its name. */
+/**
+ * Returns a speaker's position on the hash ring that decides which speakers run BFD with each other: the first 48 bits
+ * of the SHA-256 of its name.
+ */
 function computeHashPosition(name: string): number {
   const cached = positionCache.get(name)
   if (cached !== undefined) return cached

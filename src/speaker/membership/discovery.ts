@@ -41,14 +41,26 @@ export type PodDiscoveryOptions = SpeakerDiscoveryOptions &
 /** The node name and addresses of a Pod or Node. Nothing else is cached, because there may be a thousand of them. */
 type NodeAddresses = Readonly<{ node: string; addresses: readonly Ip[] }>
 
-/** Interval between Pod lists, as in MetalLB. A speaker that starts in between finds this one by itself. */
+/**
+ * Interval at which the speaker Pods are listed to discover memberlist peers, as in MetalLB. A speaker that starts in
+ * between finds the running speakers by itself.
+ */
 const RELIST_INTERVAL_MS = 5 * 60_000
-/** Delay before listing again after a failure. Callers may retry quickly, and the API server may be overloaded. */
+/**
+ * Delay before the speaker Pods are listed again after a failure. Callers may retry quickly, and the API server may be
+ * overloaded.
+ */
 const RETRY_DELAY_MS = 10_000
-/** Maximum time for which a starting speaker waits for the Pod list. The Node addresses are enough to start with. */
+/**
+ * Maximum time for which a starting speaker waits for the list of speaker Pods. The Node addresses are enough to start
+ * joining the memberlist.
+ */
 const LIST_WAIT_MS = 1000
 
-/** Creates a discovery that returns the InternalIP addresses of the Nodes, since each of them may run a speaker. */
+/**
+ * Creates a source of memberlist join addresses that returns the InternalIP addresses of the Nodes, since each of them
+ * may run a speaker.
+ */
 export function createNodeDiscovery({ nodes, port, local }: SpeakerDiscoveryOptions): SpeakerDiscovery {
   return { listPeers: () => Promise.resolve(selectPeerAddresses(listNodeAddresses(nodes()), port, local)) }
 }
@@ -63,7 +75,9 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
   #pods: readonly NodeAddresses[] | null = null
   #nextListMs = Number.NEGATIVE_INFINITY
   #refreshing: Promise<void> | null = null
-  /** Code of the last error, so that each error is logged once. It is '' after a success. */
+  /**
+   * Code of the last error in listing the speaker Pods, so that each error is logged once. It is '' after a success.
+   */
   #lastErrorCode = ''
 
   constructor(options: PodDiscoveryOptions) {
@@ -140,15 +154,18 @@ function listNodeAddresses(nodes: KnownNodes): NodeAddresses[] {
   return Array.from(nodes, ({ name, addresses }) => ({ node: name, addresses }))
 }
 
-/** Appends its Node's addresses to each Pod, because a Pod may have no address yet, or none of the local IP family. */
+/**
+ * Adds the addresses of each speaker Pod's Node to the Pod's candidate memberlist addresses, because a Pod may have no
+ * address yet, or none of the local IP family.
+ */
 function addNodeAddresses(pods: readonly NodeAddresses[], nodes: KnownNodes): readonly NodeAddresses[] {
   const known = new Map(Array.from(nodes, ({ name, addresses }) => [name, addresses]))
   return pods.map(({ node, addresses }) => ({ node, addresses: [...addresses, ...(known.get(node) ?? [])] }))
 }
 
 /**
- * Returns one socket address per peer in the local IP family, without duplicates. The local address is excluded,
- * whichever Node or Pod has it.
+ * Returns one memberlist socket address per peer speaker, in the local IP family and without duplicates. The local
+ * address is excluded, whichever Node or Pod has it.
  */
 function selectPeerAddresses(
   entries: readonly NodeAddresses[],

@@ -15,7 +15,7 @@ import { formatHealthCheckKey, type HealthCheckKey, parseHealthCheckKey } from '
 export type HealthCheckResult = 'pending' | 'passing' | 'failing'
 export type HealthCheckResults = ReadonlyMap<HealthCheckKey, HealthCheckResult>
 
-/** Maximum length of one encoded value in bytes. */
+/** Maximum length in bytes of one varint in the health check results that a speaker gossips. */
 const MAX_VARINT_BYTES = 3
 
 /** Encodes the passing and failing health checks as delta-coded varints. Pending checks are omitted. */
@@ -48,8 +48,8 @@ export function decodeHealthCheckResults(bytes: Uint8Array): HealthCheckResults 
 }
 
 /**
- * Returns the longest prefix of the health checks whose encoding fits into `maxBytes`. The selection ignores their
- * results, so it is identical on all nodes and a check that starts passing never displaces another.
+ * Returns as many health checks from the start of the list as fit into `maxBytes` of memberlist metadata. The selection
+ * ignores their results, so it is identical on all nodes and a check that starts passing never displaces another.
  */
 export function selectHealthChecksThatFit(
   checks: Iterable<HealthCheckKey>,

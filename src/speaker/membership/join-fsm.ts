@@ -30,7 +30,10 @@ export type JoinEvent =
   | Readonly<{ type: 'conflictDetected' }>
   | Readonly<{ type: 'leave' }>
 
-/** `retry`: close the gossip session and join again after a backoff. `withdraw`: stop announcing, then do the same. */
+/**
+ * An action that the state machine for joining the memberlist requests. `retry`: close the gossip session and join
+ * again after a backoff. `withdraw`: stop announcing, then close the session and join again in the same way.
+ */
 export type JoinEffect = 'retry' | 'withdraw'
 
 export type JoinTransition = Readonly<{ state: JoinState; effect: JoinEffect | null }>

@@ -12,19 +12,29 @@
  */
 import type { LinkOutage } from '../../plan/cluster-state.ts'
 
-/** How long a node tries to rejoin before it concludes that it is the last survivor. */
+/**
+ * How long a node tries to rejoin the memberlist after a link outage before it concludes that it is the last survivor.
+ */
 export const REJOIN_TIMEOUT_MS = 10_000
 
 type Outage = Readonly<{
   startMs: number
   peers: LinkOutage['peers']
-  /** Whether peers were alive, or may have been, when the carrier was lost. */
+  /** Whether other speakers were alive, or may have been, when the memberlist's interface lost its carrier. */
   hadPeers: boolean
-  /** The other interfaces that have kept their carrier throughout. A VLAN on the same NIC has not. */
+  /**
+   * The interfaces, other than the memberlist's, that have kept their carrier throughout the outage of the memberlist's
+   * link. A VLAN on the same NIC is not among them.
+   */
   intactLinks: readonly string[]
-  /** The other interfaces whose carrier has returned while the memberlist's link had none. */
+  /**
+   * The interfaces, other than the memberlist's, whose carrier has returned while the memberlist's interface had none.
+   */
   restoredLinks: readonly string[]
-  /** Whether routes wait for the rejoin. A BGP session that survives keeps them, since a withdrawal would rehash ECMP. */
+  /**
+   * Whether BGP routes are withheld after a link outage until the speaker has rejoined the memberlist. A BGP session
+   * that survives the outage keeps its routes, since a withdrawal would rehash ECMP.
+   */
   withholdsRoutes: boolean
 }>
 
@@ -34,15 +44,15 @@ export type LinkState =
   | (Readonly<{ phase: 'noCarrier' | 'rejoining' }> & Outage)
 
 /**
- * The observed state after a change of the links or the memberlist. `otherLinks` lists the other interfaces that have a
- * carrier.
+ * The state of the node's connectivity after a change of its interfaces or the memberlist. `otherLinks` lists the
+ * interfaces other than the memberlist's that have a carrier.
  */
 export type LinkObservation = Readonly<{
   type: 'observed'
   nowMs: number
   hasCarrier: boolean
   otherLinks: readonly string[]
-  /** Whether the speaker's first join is over. Until then it does not know its peers. */
+  /** Whether the speaker's first attempt to join the memberlist is over. Until then it does not know its peers. */
   hasJoined: boolean
   hasLivePeer: boolean
   /** Whether the node has BGP peers but no established session with any of them. */
@@ -50,7 +60,8 @@ export type LinkObservation = Readonly<{
 }>
 
 /**
- * An input of the link state machine. `takeover` means that a peer announces an address that this node also announces.
+ * An input of the state machine that handles outages of the memberlist's network link. `takeover` means that a peer
+ * speaker announces an address that this node also announces.
  */
 export type LinkEvent = LinkObservation | Readonly<{ type: 'takeover' | 'rejoined' | 'rejoinTimedOut' }>
 
@@ -80,8 +91,8 @@ export function nextLinkState(state: LinkState, event: LinkEvent): LinkState {
 }
 
 /**
- * Returns whether failure detection is suspended in this link state, because the local link may be the reason why peers
- * are unresponsive.
+ * Returns whether the detection of failed speakers is suspended in the given state of the memberlist's link. It is
+ * suspended when the local link may be the reason why peers are unresponsive.
  */
 export function suspendsFailureDetection({ phase }: LinkState): boolean {
   return phase === 'noCarrier' || phase === 'rejoining'

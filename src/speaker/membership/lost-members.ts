@@ -15,7 +15,10 @@ import { decodeSpeakerMetadata } from './node-meta.ts'
 /** A lost member's memberlist address, its BFD endpoint, and the time at which it was declared dead. */
 type LostMember = SocketAddress & Readonly<{ meshPeer: MeshPeer; sinceMs: number }>
 
-/** Maximum number of lost members to track: half of a 2,000-member cluster. Any more must be forged. */
+/**
+ * Maximum number of lost memberlist members to track: half of a 2,000-member cluster. Any further members must be
+ * forged.
+ */
 const MAX_LOST_MEMBERS = 1024
 
 /** Remembers dead members, so that BFD sessions to them can detect when a partition heals. */
@@ -23,8 +26,8 @@ export class LostMemberTracker {
   readonly #members = new Map<string, LostMember>()
 
   /**
-   * Tracks a member if it is dead, and forgets it in any other state. `meshPeer` is null if the member does not run
-   * BFD.
+   * Starts tracking a memberlist member as lost if it is dead, and forgets it in any other state. `meshPeer` is null if
+   * the member does not run BFD.
    */
   update({ name, address, port, state, sinceMs }: MemberView, meshPeer: MeshPeer | null): void {
     if (state !== 'dead' || !meshPeer) this.#members.delete(name)
@@ -38,9 +41,9 @@ export class LostMemberTracker {
   }
 
   /**
-   * Returns the lost members with which `self` should keep a BFD session in addition to the live ones. Of several
-   * members at one address, only the most recent is kept, because a crashed machine is often replaced under another
-   * name.
+   * Returns the lost memberlist members with which the local speaker (`self`) should keep a BFD session, in addition to
+   * the live members. Of several members at one address, only the most recent is kept, because a crashed machine is
+   * often replaced under another name.
    */
   listMeshPeers(self: string, live: ReadonlyMap<string, Readonly<{ address: string }>>): MeshPeer[] {
     if (this.#members.size === 0) return []
@@ -53,7 +56,7 @@ export class LostMemberTracker {
     return names.flatMap((name) => this.#members.get(name)?.meshPeer ?? [])
   }
 
-  /** Forgets the lost members whose address is not among the discovered speaker addresses. */
+  /** Forgets the lost memberlist members whose IP address is no longer among the discovered addresses of speakers. */
   retainAddresses(peers: readonly SocketAddress[]): void {
     const known = new Set(peers.map(({ address }) => address))
     for (const [name, { address }] of this.#members) if (!known.has(address)) this.#members.delete(name)

@@ -29,13 +29,14 @@ export type MembershipView = Required<
     failback: ClusterState['failback']
     linkOutage?: ClusterState['linkOutage']
     /**
-     * Looks up the current failing members of any health check, because a Service may request a check that is new to
-     * this node.
+     * Looks up the speakers whose nodes currently fail a health check. It works for any health check, because a Service
+     * may request one that is new to this node.
      */
     failingHealthChecks: NonNullable<ClusterState['failingHealthChecks']>
     /**
-     * A fingerprint per speaker that changes with all the fields above. It omits health check results, and omits BGP
-     * session state while no node is drained; the health check aggregator reports the effects of those.
+     * A fingerprint per speaker that changes whenever that speaker's data in the membership view changes. It omits
+     * health check results, and omits BGP session state while no node is drained; the health check aggregator reports
+     * the effects of those.
      */
     fingerprints: ReadonlyMap<string, string>
   }>
@@ -44,7 +45,9 @@ export type MembershipView = Required<
  * Indexes the metadata of the live members, including this node. Updating one member does not iterate over the others.
  */
 export class MemberIndex {
-  /** Metadata of the members that are announcing, by field. */
+  /**
+   * The memberlist metadata of the speakers that have finished starting and are announcing, indexed by metadata field.
+   */
   readonly #announcing = {
     fingerprints: new Map<string, string>(),
     interfaces: new Map<string, Pick<ReadonlySet<string>, 'has'>>(),
@@ -60,16 +63,16 @@ export class MemberIndex {
   }
   readonly #networks = new NodeSubnetIndex(new Map())
   /**
-   * The members that do not have each election feature. All speakers must elect the same node, so a feature applies
-   * only while every member has it. Starting speakers are included, because they reply to ARP/NDP before they publish
-   * that they announce.
+   * For each optional feature of the Layer 2 election, the speakers that do not support it. All speakers must elect the
+   * same node, so a feature applies only while every speaker has it. Starting speakers are included, because they reply
+   * to ARP/NDP before they publish that they announce.
    */
   readonly #withoutFeature = {
     failback: new Set<string>(),
     prefersReady: new Set<string>(),
   }
 
-  /** Adds a member or updates its metadata. */
+  /** Adds a speaker to the index of live memberlist members, or updates its metadata. */
   set({ name, metadata, isStarting }: LiveMember): void {
     this.delete(name)
     for (const feature of ELECTION_FEATURES) if (!metadata?.[feature]) this.#withoutFeature[feature].add(name)
@@ -91,15 +94,15 @@ export class MemberIndex {
     else if (metadata.noBgpSession) announcing.noBgpSession.add(name)
   }
 
-  /** Removes a member that is dead or has left. */
+  /** Removes a speaker that is dead or has left the memberlist from the index of live members. */
   delete(name: string): void {
     for (const names of [...Object.values(this.#announcing), ...Object.values(this.#withoutFeature)]) names.delete(name)
     this.#networks.delete(name)
   }
 
   /**
-   * Returns a snapshot of the members that later updates do not modify. It also passes the members' health check
-   * results to `healthResults`.
+   * Returns a snapshot of the memberlist members that later updates do not modify. It also passes the members' health
+   * check results to `healthResults`.
    */
   buildView(healthResults: HealthCheckAggregator): MembershipView {
     const announcing = this.#announcing

@@ -7,31 +7,40 @@ import type { MembershipView } from './member-view.ts'
 /** The interface through which the speaker's reconciler observes and coordinates with its peer speakers. */
 export interface SpeakerMembership {
   /**
-   * Passes this node's claims to the ARP/NDP responder. They are deferred while other nodes may still reply for the
-   * addresses.
+   * Passes the addresses that this node announces on Layer 2 to the ARP/NDP responder. They are deferred while other
+   * nodes may still reply for them.
    */
   readonly claims: Pick<L2Responder, 'set'>
   /** Registers a listener that is called when a membership change may affect announcements. */
   onChange(listener: () => void): void
-  /** Returns the current member view, or null while the members are unknown and nothing may be planned. */
+  /**
+   * Returns the speaker's current view of the memberlist, or null while the members are unknown and no announcements
+   * may be planned.
+   */
   view(): MembershipView | null
   /** Returns and clears the Services whose health check results have changed since the last call. */
   takeAffectedServices(): readonly string[]
   /** Joins the memberlist. Resolves promptly even if no peer is found. */
   join(): Promise<void>
-  /** Resolves when all deferred claims have been passed to the responder. */
+  /**
+   * Resolves when all Layer 2 announcements that were deferred to avoid a split brain have been passed to the ARP/NDP
+   * responder.
+   */
   waitForClaims(): Promise<void>
-  /** Publishes that this node is announcing. Call it once all Services are planned. */
+  /**
+   * Publishes to the memberlist that this speaker has finished starting and is announcing. Call it once all Services
+   * are planned.
+   */
   markAnnouncing(): void
-  /** Receives the plan of a Service after it is computed. */
+  /** Passes a Service's newly computed announcement plan to the speaker's memberlist components. */
   onPlanned(planned: PlannedService): void
-  /** Applies a changed configuration. */
+  /** Passes a changed MetalLB configuration to the speaker's memberlist components. */
   configure(model: ConfigModel): void
   /** Resyncs with the memberlist after a process pause. */
   resync(): Promise<void>
   /**
    * Leaves the memberlist, and waits long enough for peers to take over `serviceCount` Services while this node still
-   * replies.
+   * answers ARP/NDP.
    */
   leave(serviceCount: number): Promise<void>
   close(): void

@@ -48,20 +48,25 @@ import {
 /** Maximum size of a member's metadata in bytes (memberlist's MetaMaxSize). */
 export const MAX_METADATA_BYTES = 512
 /**
- * Maximum number of metadata bytes for the results of health checks, which tenants request. The rest is reserved for
- * the node's state.
+ * Maximum number of bytes of a speaker's memberlist metadata for the results of the health checks that tenants request.
+ * The remaining bytes are reserved for the node's state.
  */
 export const MAX_HEALTH_CHECK_BYTES = 384
-/** Maximum number of metadata bytes for networks: 16 IPv4 /24 prefixes, or 7 IPv6 /64 prefixes. */
+/**
+ * Maximum number of bytes of a speaker's memberlist metadata for its IP networks: 16 IPv4 /24 prefixes, or 7 IPv6 /64
+ * prefixes.
+ */
 const MAX_NETWORK_BYTES = 64
 /**
- * Number of MAC addresses for which health checks must leave space. A node whose memberlist link is down recognizes its
- * peers by them.
+ * Number of MAC addresses for which the health check results must leave space in a speaker's memberlist metadata. A
+ * node whose memberlist link is down recognizes its peers by their MAC addresses.
  */
 const MIN_MACS = 4
 
 export type SpeakerMetadata = Readonly<{
-  /** Whether the speaker has planned all Services and replies for its addresses. */
+  /**
+   * Whether the speaker has planned the announcements of all Services and answers ARP/NDP requests for its addresses.
+   */
   announces: boolean
   /** Whether the speaker is unable to reply to ARP/NDP for any address. */
   l2Disabled: boolean
@@ -72,8 +77,8 @@ export type SpeakerMetadata = Readonly<{
   /** Whether the node has the rules that forward packets of unknown connections. */
   forwardsConnections?: boolean
   /**
-   * How other nodes can forward connections to this node. It is absent if the speaker does not forward, or has not read
-   * its Node yet.
+   * The memberlist metadata that tells other nodes how to forward established connections to this node. It is absent if
+   * the speaker does not forward connections, or has not read its Node yet.
    */
   forwarding?: ForwardingMetadata
   version: string
@@ -84,7 +89,7 @@ export type SpeakerMetadata = Readonly<{
    * messages.
    */
   instanceId: string
-  /** Health check results, in descending order of priority. */
+  /** The results of the Service health checks on the speaker's node, in descending order of priority. */
   healthChecks: HealthCheckResults
   /** Names of advertised interfaces that do not exist on the node. */
   missingInterfaces: ReadonlySet<string>
@@ -102,7 +107,10 @@ export type SpeakerMetadata = Readonly<{
   macs: readonly string[]
   /** MTU of the memberlist's link in bytes, or 0 if it is unknown. */
   mtu: number
-  /** The node's failback state. It is absent if the speaker runs without --l2-failback. */
+  /**
+   * The node's state for the delayed return of Layer 2 addresses after it recovers (failback). It is absent if the
+   * speaker runs without --l2-failback.
+   */
   failback?: FailbackState
   /** Whether the speaker's election ranks ready endpoints above terminating ones (--prefer-ready-endpoints). */
   prefersReady?: boolean
@@ -194,7 +202,10 @@ export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
   return Uint8Array.from(out)
 }
 
-/** Decoded metadata by byte array. It is cached because each change of one member triggers a pass over all members. */
+/**
+ * Cache of the speakers' decoded memberlist metadata, keyed by the encoded byte array. It exists because each change of
+ * one member triggers a pass over all members.
+ */
 const decodeCache = new WeakMap<Uint8Array, SpeakerMetadata | null>()
 
 /**
@@ -254,7 +265,10 @@ function encodeNames(names: ReadonlySet<string>): number[][] {
   return [...names].toSorted().map((name) => [...new TextEncoder().encode(name), 0])
 }
 
-/** An empty set shared by the members that list no interfaces, which is most of them. */
+/**
+ * An empty set of interface names, shared by all speakers whose memberlist metadata lists no interfaces, which is most
+ * of them.
+ */
 const NO_NAMES: ReadonlySet<string> = new Set()
 
 function decodeNames(bytes: Uint8Array): ReadonlySet<string> {
@@ -270,8 +284,8 @@ function encodeUnusable({ protocol, name, reason, master, replacement, isNodeWid
 }
 
 /**
- * Decodes the unusable interfaces, stopping at the first truncated entry. An unknown reason from a later version still
- * marks the interface as unusable.
+ * Decodes the list of unusable interfaces in a speaker's memberlist metadata, stopping at the first truncated entry. An
+ * unknown reason from a later version still marks the interface as unusable.
  */
 function decodeUnusable(bytes: Uint8Array): UnusableInterface[] {
   const unusable: UnusableInterface[] = []
@@ -297,7 +311,10 @@ function encodeNetwork({ family, first, prefixBits }: Cidr): number[] {
   return [prefixBits + (family === 'ipv6' ? IPV6 : 0), ...bytes]
 }
 
-/** Decodes the networks, stopping at the first entry that is truncated or has an invalid prefix length. */
+/**
+ * Decodes the list of IP networks in a speaker's memberlist metadata, stopping at the first entry that is truncated or
+ * has an invalid prefix length.
+ */
 function decodeNetworks(bytes: Uint8Array): Cidr[] {
   const networks: Cidr[] = []
   for (let at = 0; at < bytes.length; ) {

@@ -46,38 +46,53 @@ import { startWatchdog } from './watchdog.ts'
 export type SpeakerMembershipOptions = Readonly<{
   config: MemberlistConfig
   node: string
-  /** Creates the discovery that finds peer speakers. */
+  /** Creates the component that discovers the addresses of other speakers for joining the memberlist. */
   discover: (options: SpeakerDiscoveryOptions) => SpeakerDiscovery
   links: Links
   /** Whether this node is unable to reply to ARP/NDP. */
   l2Disabled: boolean
   excludeInterfaces: readonly InterfaceNamePattern[]
   probeSources: Pick<ProbeSourcePolicy, 'select'>
-  /** Value of --health-check-annotation. */
+  /** Whether a Service's health check annotation may name any port on the node (--health-check-annotation). */
   allowsAnyPort: boolean
-  /** Value of --drain-on-cordon. */
+  /** Whether the speaker moves its announcements to other nodes when its Node is cordoned (--drain-on-cordon). */
   drainOnCordon: boolean
-  /** Value of --l2-failback. By default, failback is immediate. */
+  /**
+   * When Layer 2 addresses return to this node after it has recovered (--l2-failback). By default, they return
+   * immediately.
+   */
   failback?: FailbackDelay
-  /** Value of --prefer-ready-endpoints, true by default. */
+  /**
+   * Whether nodes with ready endpoints are preferred to those with only terminating ones (--prefer-ready-endpoints,
+   * true by default).
+   */
   prefersReady?: boolean
   log: Log
   /** The ARP/NDP responder. While there are other members, a watchdog stops it if the event loop stalls. */
   responder: L2Responder
-  /** Catches up with the Kubernetes objects after a link outage; see `ObjectSource.refresh`. */
+  /**
+   * Brings the speaker's cached Kubernetes objects up to date after an outage of the node's network link; see
+   * `ObjectSource.refresh`.
+   */
   refreshObjects(): Promise<void>
-  /** System dependencies that tests replace. Defaults to the real clock and network. */
+  /**
+   * The system dependencies of the speaker's memberlist components, which tests replace. Defaults to the real clock and
+   * network.
+   */
   deps?: SpeakerMembershipDeps
 }>
 
-/** The system dependencies of the speaker's membership: clock, network, randomness and native fast path. */
+/**
+ * The system dependencies of the speaker's memberlist components: clock, network, randomness and the native thread that
+ * sends BFD packets.
+ */
 export type SpeakerMembershipDeps = Readonly<{
   clock: Clock
   network: SocketFactory
   random(): number
   openBfdFastPath(): BfdFastPath
   openReplySocket: SplitBrainGuardOptions['openSocket']
-  /** Creates the health check probe. Defaults to an HTTP probe. */
+  /** Creates the probe that runs a Service's health check on the node. Defaults to an HTTP probe. */
   createProbe?: HealthCheckRunnerOptions['createProbe']
 }>
 
@@ -234,7 +249,10 @@ function createLinkMonitor(
   return linkMonitor
 }
 
-/** Creates the guard that probes each address before announcing it while this speaker reaches no peer. */
+/**
+ * Creates the split-brain guard. While this speaker reaches no other speaker, the guard probes each Layer 2 address
+ * with ARP/NDP before it is announced.
+ */
 function createSplitBrainGuard(
   options: SpeakerMembershipOptions,
   speakerList: SpeakerList,
@@ -292,8 +310,8 @@ type SpeakerListDeps = SpeakerMembershipDeps &
   }>
 
 /**
- * Creates the speaker list. The returned `getGossip` yields the current gossip session, which is replaced after a node
- * name conflict.
+ * Creates the speaker's memberlist. The returned `getGossip` yields the current gossip session, which is replaced after
+ * a node name conflict.
  */
 async function createSpeakerList(
   options: SpeakerMembershipOptions,
@@ -323,9 +341,9 @@ async function createSpeakerList(
 }
 
 /**
- * Returns the length of a process pause after which the speaker must verify address ownership before it replies again.
- * Peers may have received its last BFD packet one interval before the pause, and may have declared it dead by then.
- * Without BFD, that takes them seconds.
+ * Returns how long the speaker process may be paused before it must verify that it still owns its Layer 2 addresses and
+ * may answer ARP/NDP again. Peers may have received its last BFD packet one interval before the pause, and may have
+ * declared it dead by then. Without BFD, that takes them seconds.
  */
 export function getPauseThresholdMs(config: MemberlistConfig | null): number {
   const bfd = config?.bfd
@@ -333,13 +351,14 @@ export function getPauseThresholdMs(config: MemberlistConfig | null): number {
 }
 
 /**
- * Pause threshold without BFD, and the upper limit with it. It is longer than the scheduling gaps of a busy machine.
+ * Length of a process pause after which the speaker must verify that it still owns its Layer 2 addresses. It applies
+ * without BFD, and is the upper limit with BFD. It is longer than the scheduling gaps of a busy machine.
  */
 const MAX_PAUSE_THRESHOLD_MS = 1000
 
 /**
- * Returns whether `mac` may belong to the Node at `ip`. A lost member has published its MAC addresses. For any other
- * Node, only a gateway's MAC can be ruled out.
+ * Returns whether the MAC address `mac` may belong to the Node at `ip`. The MAC addresses of a lost memberlist member
+ * are known from its metadata. For any other Node, only a gateway's MAC can be ruled out.
  */
 function mayBeNode(speakerList: SpeakerList, ip: string, mac: string): boolean {
   const member = speakerList.members().find(({ address }) => address === ip)
@@ -367,7 +386,7 @@ function createSystemDeps(): SpeakerMembershipDeps {
   }
 }
 
-/** Returns a random 64-bit instance ID as 16 hexadecimal digits. */
+/** Returns a random 64-bit ID for this speaker process, as 16 hexadecimal digits. */
 function generateInstanceId(random: () => number): string {
   const generateHalf = () => Math.floor(random() * 2 ** 32).toString(16)
   return generateHalf().padStart(8, '0') + generateHalf().padStart(8, '0')

@@ -24,24 +24,29 @@ import { MemberIndex, type MembershipView } from './member-view.ts'
 import { NameConflictDetector, type NodeNameHolder } from './name-conflict.ts'
 import { decodeSpeakerMetadata, encodeSpeakerMetadata, type SpeakerMetadata } from './node-meta.ts'
 
-/** Maximum time for which the first plan waits for peers to be found. */
+/**
+ * Maximum time for which a starting speaker waits to find its memberlist peers before it plans its first announcements.
+ */
 const JOIN_TIMEOUT_MS = 2000
-/** Delay before joining again while another machine uses this node's name. */
+/** Delay before joining the memberlist again while another machine uses this node's name. */
 const NAME_CONFLICT_BACKOFF_MS = 5000
 /**
  * Delay before re-announcing after a partition heals. By then each side has released the other's addresses, so clients
  * learn the correct owner.
  */
 const REANNOUNCE_DELAY_MS = 1000
-/** Maximum number of dead members' names to remember, since names can be forged. */
+/** Maximum number of names of dead memberlist members to remember, since names can be forged. */
 const MAX_DEAD_MEMBERS = 1024
-/** Time to wait for a peer after a process pause. After that, this node continues with the members that it knew. */
+/**
+ * Time to wait for another memberlist member to respond after the speaker process was paused. After that, this node
+ * continues with the members that it knew.
+ */
 const RESYNC_TIMEOUT_MS = 2000
-/** Timeout for broadcasting the leave message. */
+/** Timeout for broadcasting the speaker's memberlist leave message. */
 const LEAVE_TIMEOUT_MS = 1000
 /**
- * Time for which a leaving node keeps replying while its peers plan and announce its addresses. It grows with the
- * number of Services, up to a maximum.
+ * Base time for which a node that leaves the memberlist keeps answering ARP/NDP while its peers plan and announce its
+ * addresses. The total time grows with the number of Services, up to a maximum.
  */
 const BASE_HANDOVER_MS = 500
 const HANDOVER_MS_PER_SERVICE = 0.5
@@ -51,7 +56,7 @@ export type SpeakerListOptions = Readonly<{
   node: string
   /** UDP port of the local BFD failure detector, or 0 if it is disabled. */
   bfdPort: number
-  /** Random ID that is unique to this process. */
+  /** Random ID that is unique to this speaker process and identifies it in the memberlist. */
   instanceId: string
   openGossip(meta: Uint8Array): Promise<Memberlist>
   createSessions: BfdFailureDetectorOptions['createSessions']
@@ -67,7 +72,7 @@ export type SpeakerListOptions = Readonly<{
 
 /** Maintains the set of live speakers from memberlist gossip and BFD, and publishes this node's metadata to them. */
 export class SpeakerList {
-  /** The health check results of all members, as of the most recent view. */
+  /** The Service health check results of all speakers, as of the most recent view of the memberlist. */
   readonly healthChecks = new HealthCheckAggregator()
   readonly #options: SpeakerListOptions
   #gossip: Memberlist
@@ -79,7 +84,7 @@ export class SpeakerList {
   readonly #listeners: (() => void)[] = []
   #metadata: SpeakerMetadata
   #published: Uint8Array
-  /** The other live members, by name. */
+  /** The other live speakers in the memberlist, by name. */
   readonly #others = new Map<string, MemberView>()
   readonly #index = new MemberIndex()
   /** Caches the list of live peers and the membership view until the next change. */
@@ -91,7 +96,10 @@ export class SpeakerList {
   /** Resolves when the peers have learned about this speaker. */
   #aliveBroadcast: Promise<unknown> = Promise.resolve()
 
-  /** Creates a speaker list on an open gossip session. Use `open` instead of calling this directly. */
+  /**
+   * Creates the speaker's memberlist wrapper on an already open gossip session. Use `open` instead of calling this
+   * constructor directly.
+   */
   constructor(options: SpeakerListOptions, gossip: Memberlist, metadata: SpeakerMetadata) {
     this.#options = options
     this.#gossip = this.#subscribe(gossip)
@@ -110,7 +118,7 @@ export class SpeakerList {
     if (!this.#detector.sessions) this.updateMetadata({ bfdPort: 0 })
   }
 
-  /** Creates the speaker list and binds its sockets. Throws OperationalError if they cannot be bound. */
+  /** Creates the speaker's memberlist and binds its gossip sockets. Throws OperationalError if they cannot be bound. */
   static async open(options: SpeakerListOptions): Promise<SpeakerList> {
     const metadata: SpeakerMetadata = {
       announces: false,
@@ -135,7 +143,7 @@ export class SpeakerList {
     this.#listeners.push(listener)
   }
 
-  /** Advances the join state machine and returns the effect that the caller must run, if any. */
+  /** Advances the state machine for joining the memberlist, and returns the effect that the caller must run, if any. */
   #dispatch(event: JoinEvent) {
     const { state, effect } = advanceJoin(this.#state, event)
     this.#state = state
@@ -178,8 +186,8 @@ export class SpeakerList {
   }
 
   /**
-   * Runs join attempts. While another machine uses this node's name, it stays out of the memberlist and does not
-   * resolve.
+   * Attempts to join the memberlist, with retries. While another machine uses this node's name, the speaker stays out
+   * of the memberlist and the promise does not resolve.
    */
   async #joinWithRetry(): Promise<void> {
     do {
@@ -225,7 +233,7 @@ export class SpeakerList {
     this.updateMetadata({ announces })
   }
 
-  /** Closes the gossip session and opens a new one after the name conflict backoff. */
+  /** Closes the gossip session and opens a new one after the backoff that follows a memberlist node name conflict. */
   async #reopenAfterBackoff(): Promise<void> {
     this.#joinLoop.stop()
     this.#gossip.close()
@@ -250,14 +258,15 @@ export class SpeakerList {
   }
 
   /**
-   * Starts a join round for the missing speakers immediately. Call it after a change that may have made them reachable.
+   * Immediately starts a round of join attempts with the speakers that are missing from the memberlist. Call it after a
+   * change that may have made them reachable.
    */
   joinMissing(): void {
     if (this.#state.phase === 'joined' && !this.#state.isLeaving)
       runInBackground('joining peer speakers', this.#joinLoop.run())
   }
 
-  /** Merges the fields into this node's metadata, and gossips the result if it has changed. */
+  /** Merges the given fields into this node's memberlist metadata, and gossips the result if it has changed. */
   updateMetadata(fields: Partial<SpeakerMetadata>): void {
     this.#metadata = { ...this.#metadata, ...fields }
     const bytes = encodeSpeakerMetadata(this.#metadata)
@@ -269,7 +278,8 @@ export class SpeakerList {
   }
 
   /**
-   * Publishes whether this node is drained. While `isHandingOver` is set, the node keeps replying as if it were not.
+   * Publishes to the memberlist whether this node is drained. While `isHandingOver` is set, the node keeps answering
+   * ARP/NDP as if it were not.
    */
   publishDrainStep({ drained, isHandingOver }: Layer2DrainStep): void {
     this.#isHandingOver = isHandingOver
@@ -283,7 +293,10 @@ export class SpeakerList {
     return `stays out of the memberlist: another machine also uses the node name "${this.#options.node}"`
   }
 
-  /** Returns the planner's view of the members, or null before the first join, when nothing may be planned. */
+  /**
+   * Returns the view of the memberlist from which announcements are planned, or null before the first join, when
+   * nothing may be planned.
+   */
   view(): MembershipView | null {
     return hasJoined(this.#state) ? (this.#cache.view ??= this.#buildView()) : null
   }
@@ -308,7 +321,7 @@ export class SpeakerList {
     return this.#gossip.members()
   }
 
-  /** Returns the other live members, as of the most recent change. */
+  /** Returns the other live speakers in the memberlist, as of the most recent membership change. */
   listLivePeers(): readonly MemberView[] {
     this.#cache.listLivePeers ??= [...this.#others.values()]
     return this.#cache.listLivePeers
@@ -326,12 +339,12 @@ export class SpeakerList {
     return this.#state.phase === 'joined' ? this.#joinLoop.listMissing() : []
   }
 
-  /** Whether the missing speakers appear to use a different encryption key. */
+  /** Whether the speakers that are missing from the memberlist appear to use a different gossip encryption key. */
   get hasKeyMismatch(): boolean {
     return this.#joinLoop.hasKeyMismatch
   }
 
-  /** Whether no other member is alive. */
+  /** Whether no other speaker in the memberlist is alive. */
   get isAlone(): boolean {
     return this.#others.size === 0
   }
@@ -396,7 +409,7 @@ export class SpeakerList {
     if (!this.#state.isLeaving) this.#options.onRefuted()
   }
 
-  /** Handles a gossip update about a member. */
+  /** Handles a gossip update about another speaker in the memberlist. */
   #onMemberUpdate(member: MemberView): void {
     const { name, state, meta } = member
     this.#notifyChange()
@@ -425,7 +438,8 @@ export class SpeakerList {
   }
 
   /**
-   * Invalidates the cached view and notifies the listeners, once for all changes in the current event loop iteration.
+   * Invalidates the cached view of the memberlist and notifies the listeners, once for all changes in the current event
+   * loop iteration.
    */
   #notifyChange(): void {
     this.#cache = {}

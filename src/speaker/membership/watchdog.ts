@@ -7,12 +7,16 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import type { SpeakerList } from './speaker-list.ts'
 
 const HEARTBEAT_INTERVAL_MS = 500
-/** Long work yields every 20 ms, so a healthy process stays far below this timeout, even with a tenth of a CPU. */
+/**
+ * Timeout of the watchdog that detects a stalled event loop in the speaker. Long work yields every 20 ms, so a healthy
+ * process stays far below this timeout, even with a tenth of a CPU.
+ */
 const WATCHDOG_TIMEOUT_MS = 2500
 
 /**
- * Calls `sendHeartbeat` now, periodically, and after each membership change, until the returned timer is cancelled.
- * The timeout is 0, which disables the watchdog, while no peer speaker is alive that could take over.
+ * Calls `sendHeartbeat` to feed the speaker's watchdog: now, periodically, and after each memberlist change, until the
+ * returned timer is cancelled. While no peer speaker is alive that could take over, the timeout is 0, which disables
+ * the watchdog.
  */
 export function startWatchdog(
   speakerList: Pick<SpeakerList, 'isAlone' | 'onChange'>,

@@ -20,7 +20,7 @@ import { filterUnusableInterfaces, listPoolNeighborProtocols } from '../../plan/
 export type PeerSpeakerInfo = Readonly<{
   name: string
   address: string
-  /** MTU of the speaker's link in bytes; 0 if unknown. */
+  /** MTU in bytes of the link that a peer speaker uses for the memberlist; 0 if unknown. */
   mtu: number
   /** Whether the BFD mesh session with the speaker is Up; null if no session is expected. */
   isBfdUp: boolean | null
@@ -31,7 +31,7 @@ export type PeerSpeakerInfo = Readonly<{
 /** Input of the node checks: the node's configuration, interfaces, memberlist state and kernel settings. */
 export type NodeCheckInput = Readonly<{
   node: string
-  /** The loaded configuration; null until there is one. */
+  /** The MetalLB configuration that the speaker has loaded; null until there is one. */
   model: ConfigModel | null
   /** The links that Layer 2 may use. */
   links: readonly Link[]
@@ -89,7 +89,10 @@ const CHECKS: readonly (readonly [SpeakerFindingCode, (input: NodeCheckInput) =>
   ['poolInsideNetwork', checkBgpPoolsOffLink],
 ]
 
-/** Runs all node checks and returns their findings, at most one per code. */
+/**
+ * Runs all of the speaker's checks for network and configuration problems on its node, and returns their findings, at
+ * most one per code.
+ */
 export function runNodeChecks(input: NodeCheckInput): readonly Finding[] {
   return CHECKS.flatMap(([code, check]) => {
     const failure = check(input)

@@ -11,8 +11,8 @@ export type MemberReachability = Pick<MemberView, 'name' | 'state' | 'reachableV
 type Paths = readonly NonNullable<MemberView['reachableVia']>['way'][]
 
 /**
- * Returns the findings for members that are reachable only indirectly or only by BFD, at most one per code. Both ends
- * of a single blocked path produce the same message.
+ * Returns the diagnostic findings for speakers that gossip reaches only indirectly, or that only BFD reaches, at most
+ * one finding per code. Both ends of a single blocked path produce the same message.
  */
 export function checkGossipPort(
   node: string,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Selects the networks that this speaker reports to the controller. Each network is reported by its first speaker by
- * name.
+ * Selects the local IP networks that this speaker reports to the controller. Among the speakers on a network, the one
+ * whose name sorts first reports it.
  */
 
 import type { ConfigModel } from '../../model/config-model.ts'
@@ -17,8 +17,8 @@ export type LocalNetworksInput = Readonly<{
   /** The links that Layer 2 may use, and that have a carrier. */
   links: readonly Link[]
   /**
-   * The memberlist view, or null without a memberlist. No speaker then knows which others are alive, so each reports
-   * its networks.
+   * The speaker's view of the memberlist, or null if the memberlist is disabled. No speaker then knows which others are
+   * alive, so each reports its IP networks to the controller.
    */
   memberlist: Pick<MembershipView, 'speakers' | 'legacySpeakers' | 'networks'> | null
 }>
@@ -27,9 +27,10 @@ export type LocalNetworksInput = Readonly<{
 export type NodeGatewaysAndNameServers = Readonly<{ gateways: readonly string[]; nameServers: readonly string[] }>
 
 /**
- * Returns the local networks that contain no metallb-ts speaker with an earlier name. Network membership comes from the
- * Node addresses and, for a network with a pool, from memberlist metadata. Any other network, such as one whose pool
- * does not exist yet, is reported by the first speaker of the cluster.
+ * Returns the local networks that this speaker reports to the controller: those that contain no metallb-ts speaker
+ * whose name sorts earlier. Network membership comes from the Node addresses and, for a network with a pool, from
+ * memberlist metadata. Any other network, such as one whose pool does not exist yet, is reported by the first speaker
+ * of the cluster.
  */
 export function selectReportedNetworks({
   node,
@@ -70,7 +71,8 @@ export function buildNetworksStatus(
 }
 
 /**
- * Maximum number of nodes per network that send probe bursts. More than one, because the first Node may run no speaker.
+ * Maximum number of nodes per network that send bursts of ARP/NDP probes. It is more than one, because the first Node
+ * may run no speaker.
  */
 const MAX_BURSTING_NODES = 3
 

@@ -4,14 +4,17 @@ import type { Finding } from '../../diagnostics/finding.ts'
 import type { SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 
-/** Debounce delay, so that changes within this time share one check run. */
+/** Debounce delay for the speaker's node diagnostics, so that changes within this time share one run of the checks. */
 const DEBOUNCE_MS = 2500
 /**
- * Time for which a finding must persist before it is reported, because speakers briefly lose contact while they start
- * or stop.
+ * Time for which a problem found by the node checks must persist before it is reported, because speakers briefly lose
+ * contact while they start or stop.
  */
 const MIN_FINDING_AGE_MS = 7500
-/** Codes of findings whose resolution causes no event, so the checks are polled while one of them is present. */
+/**
+ * Codes of the node problems whose resolution triggers no event, so that the node checks are polled while one of them
+ * is present.
+ */
 const POLLED_CODES: ReadonlySet<string> = new Set<SpeakerFindingCode>([
   'reversePathFilter',
   'hostPortInUse',
@@ -21,7 +24,10 @@ const POLLED_CODES: ReadonlySet<string> = new Set<SpeakerFindingCode>([
 export type NodeCheckRunnerOptions = Readonly<{
   clock: Clock
   runChecks(): readonly Finding[]
-  /** Called after each check run with all findings that have persisted long enough. */
+  /**
+   * Called after each run of the speaker's node diagnostics, with all problems that have persisted long enough to be
+   * reported.
+   */
   report(findings: readonly Finding[]): void
 }>
 
@@ -33,7 +39,7 @@ export class NodeCheckRunner {
   readonly #options: NodeCheckRunnerOptions
   #timer: Timer | null = null
   #dueMs = Number.POSITIVE_INFINITY
-  /** The time at which each finding of the last run was first observed. */
+  /** The time at which each problem found by the last run of the node checks was first observed. */
   #sinceMs: ReadonlyMap<string, number> = new Map()
   #reported: readonly Finding[] = []
 
@@ -41,7 +47,10 @@ export class NodeCheckRunner {
     this.#options = options
   }
 
-  /** Schedules a check run because an input has changed. Further calls never postpone a scheduled run. */
+  /**
+   * Schedules a run of the speaker's node diagnostics because an input has changed. Further calls never postpone a
+   * scheduled run.
+   */
   trigger(): void {
     this.#scheduleRun(this.#options.clock.monotonicMs() + DEBOUNCE_MS)
   }
@@ -77,7 +86,8 @@ export class NodeCheckRunner {
 }
 
 /**
- * Returns the identity of a finding. It includes the peer nodes, so that the reporting delay restarts when they change.
+ * Returns the key that identifies a problem found by the node checks. It includes the affected peer nodes, so that the
+ * reporting delay restarts when they change.
  */
 function getFindingKey({ code, peerNodes = [] }: Finding): string {
   return [code, ...peerNodes].join()

@@ -29,9 +29,9 @@ export type ServiceStatusDiffInput<Content> = Readonly<{
 }>
 
 /**
- * Returns the ordered actions that leave exactly one status object with this content, or none if `content` is null. An
- * announcing node deletes its duplicates and the known objects of other nodes. A node that does not announce deletes
- * only its own objects, so that two nodes that briefly disagree do not fight.
+ * Returns the ordered API actions that leave exactly one status object with the given content for a Service, or none if
+ * `content` is null. An announcing node deletes its duplicates and the known objects of other nodes. A node that does
+ * not announce deletes only its own objects, so that two nodes that briefly disagree do not fight.
  */
 export function diffServiceStatus<Content>(
   content: Content | null,
@@ -50,8 +50,8 @@ export function diffServiceStatus<Content>(
 }
 
 /**
- * Parses a status object into its Service key (`namespace/name`) and status. Returns null if its identifying labels are
- * missing, because then no speaker created it.
+ * Parses a ServiceL2Status or ServiceBGPStatus into its Service key (`namespace/name`) and status. Returns null if its
+ * identifying labels are missing, because then no speaker created it.
  */
 export function parseServiceStatus<Content>(
   statusKind: Pick<ServiceStatusKind<Content>, 'read'>,
@@ -79,7 +79,10 @@ function toDeleteAction({ name }: ServiceStatusObject<unknown>): ServiceStatusAc
   return { type: 'delete', name }
 }
 
-/** Orders objects with a status first and then by name, so that every reconcile keeps the same object. */
+/**
+ * Compares two Service status objects: those with a status sort first, then by name. Every reconcile therefore keeps
+ * the same one of several duplicates.
+ */
 function compareCompleteFirst(a: ServiceStatusObject<unknown>, b: ServiceStatusObject<unknown>): number {
   return Number(b.status !== null) - Number(a.status !== null) || (a.name < b.name ? -1 : 1)
 }

@@ -12,8 +12,8 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import { LastValueInterner, type ServiceStatusKind } from './service-status-kinds.ts'
 
 /**
- * How long a status object is retained after another node becomes its reporter, because that node may write its object
- * minutes later.
+ * How long a node keeps its status object for a Service after another node becomes responsible for reporting that
+ * Service. The new node may write its own object minutes later.
  */
 export const STATUS_RETENTION_MS = 600_000
 
@@ -23,14 +23,17 @@ export type ServiceStatusSamplerOptions<Content> = Readonly<{
   /** Returns the nodes with a live speaker. */
   liveSpeakers(): ReadonlySet<string>
   /**
-   * Returns the number of Services that this node announces, including those not yet passed to `set`. Without it, the
-   * limit is reached midway through a bulk change, and all earlier Services are re-evaluated in a single event loop
-   * iteration.
+   * Returns the number of Services that this node announces, including those not yet passed to `set`. Without this
+   * count, the limit on status objects is reached midway through a bulk change, and all earlier Services are
+   * re-evaluated in a single event loop iteration.
    */
   countServices?(): number
-  /** Returns whether this node is the Service's designated reporter when sampling is active. */
+  /**
+   * Returns whether this node is the one that writes the Service's status object when only one announcing node per
+   * Service does so (sampling).
+   */
   isReporter(service: string): boolean
-  /** Returns whether this node has a status object for the Service. */
+  /** Returns whether this node has written a status object (ServiceL2Status or ServiceBGPStatus) for the Service. */
   isWritten(service: string): boolean
   /** Sets the content of this node's status object for the Service; null if it should have none. */
   publish(service: string, content: Content | null): void
@@ -44,7 +47,10 @@ export class ServiceStatusSampler<Answer> {
   readonly #contents = new Map<string, Answer>()
   /** Services for which this node writes a status object. */
   readonly #published = new Set<string>()
-  /** Expiry timers of the status objects that are retained although another node is now their reporter. */
+  /**
+   * Expiry timers of the Service status objects that this node retains although another node is now responsible for
+   * reporting the Service.
+   */
   readonly #retained = new Map<string, Timer>()
   #isSampling = false
 
@@ -53,7 +59,10 @@ export class ServiceStatusSampler<Answer> {
     this.#interner = new LastValueInterner(options.statusKind)
   }
 
-  /** Updates the status content of a Service after it was planned; null if this node does not announce it. */
+  /**
+   * Updates the content of a Service's ServiceL2Status or ServiceBGPStatus after the Service was planned. The content
+   * is null if this node does not announce it.
+   */
   set(service: string, content: Answer | null): void {
     if (content === null) this.#contents.delete(service)
     else this.#contents.set(service, this.#interner.intern(content))
@@ -61,8 +70,9 @@ export class ServiceStatusSampler<Answer> {
   }
 
   /**
-   * Turns sampling on or off, for example after the number of speakers has changed. Returns true if the mode changed
-   * and all Services were re-evaluated.
+   * Turns status sampling on or off, for example after the number of speakers has changed. With sampling, only one
+   * announcing node per Service writes a status object. Returns true if the mode changed and all Services were
+   * re-evaluated.
    */
   updateMode(): boolean {
     // Hysteresis, so that a node restart does not change the mode.

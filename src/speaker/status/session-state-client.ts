@@ -19,11 +19,14 @@ export type SessionStateClientOptions = Readonly<{
   namespace: string
   /** Records the resourceVersions of the speaker's writes, so that older watch events are ignored. */
   versions: Pick<ResourceVersionTracker, 'recordWrite'>
-  /** Returns the speaker's Pod, if known. It owns the objects, so they are garbage-collected with it. */
+  /**
+   * Returns the speaker's Pod, if known. It is the owner of the BGPSessionState objects, so they are garbage-collected
+   * with it.
+   */
   owner(): OwnerReference | null
   /**
-   * The write rate limiter. The caller has already waited for the first request of a write, and each further request
-   * waits for another slot.
+   * The rate limiter for BGPSessionState writes. The caller has already waited for the first API request of a write,
+   * and each further request waits for another slot.
    */
   rateLimiter: Pick<ClusterRateLimiter, 'waitForSlot'>
 }>
@@ -65,13 +68,16 @@ export function createSessionStateClient(options: SessionStateClientOptions): Se
   }
 }
 
-/** All speakers need the same OPEN for a given router, so a few objects are sufficient. */
+/**
+ * Maximum number of BGPSessionState objects to list when looking for the kind of OPEN message that a router accepts.
+ * All speakers need the same OPEN for a given router, so a few objects are sufficient.
+ */
 const LIST_LIMIT = { limit: '20' }
 const LIST_TIMEOUT_MS = 5000
 
 /**
- * Returns whether a BGPSessionState shows that this router accepted an OPEN without capabilities, from another node or
- * from the previous process on this node. Returns false if the API request fails.
+ * Returns whether a BGPSessionState shows that the given router accepted a BGP OPEN without capabilities, from another
+ * node or from the previous process on this node. Returns false if the API request fails.
  */
 export async function acceptedOpenWithoutCapabilities(
   peer: Peer,

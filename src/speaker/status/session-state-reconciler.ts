@@ -18,14 +18,14 @@ import {
 
 /** API client for BGPSessionState objects. All methods throw KubeError on failure. */
 export interface SessionStateClient {
-  /** Writes the status, and creates the object if it does not exist. */
+  /** Writes the status of a BGPSessionState, and creates the object if it does not exist. */
   write(name: string, state: BgpSessionStatus): Promise<void>
   delete(name: string): Promise<void>
 }
 
 export type SessionStateReconcilerOptions = Readonly<{
   api: SessionStateClient
-  /** Returns the current session states by object name. */
+  /** Returns the current states of this node's BGP sessions, keyed by the name of their BGPSessionState object. */
   read(): ReadonlyMap<string, BgpSessionStatus>
   rateLimiter: Pick<ClusterRateLimiter, 'waitForSlot'>
   clock: Clock
@@ -82,13 +82,18 @@ export class SessionStateReconciler {
     return true
   }
 
-  /** Starts reconciling. Must be called after the existing objects have been listed. */
+  /**
+   * Starts reconciling this node's BGPSessionState objects. Must be called after the existing objects have been listed.
+   */
   start(): void {
     this.#isStarted = true
     this.requestSync()
   }
 
-  /** Rereads the session states and schedules the necessary writes. Must be called when a session may have changed. */
+  /**
+   * Rereads the states of the BGP sessions and schedules the necessary BGPSessionState writes. Must be called when a
+   * session may have changed.
+   */
   requestSync(): void {
     if (!this.#isStarted) return
     const states = this.#options.read()
@@ -121,7 +126,7 @@ export class SessionStateReconciler {
     return entry
   }
 
-  /** Enqueues the writes that are due, and sets one timer for the remaining ones. */
+  /** Enqueues the BGPSessionState writes that are due, and sets one timer for those that are not due yet. */
   #enqueueDue(): void {
     if (!this.#isStarted) return
     const { clock } = this.#options

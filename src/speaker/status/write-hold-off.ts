@@ -1,10 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type Clock, sleep } from '../../lib/clock.ts'
 
-/** Number of plans within HOLD_OFF_MS that indicates a bulk change, such as a new advertisement or a failover. */
+/**
+ * Number of Services planned within HOLD_OFF_MS that indicates a bulk change, such as a new advertisement or a
+ * failover, after which status writes are delayed.
+ */
 const MIN_BULK_PLANS = 100
 const HOLD_OFF_MS = 1000
-/** Minimum interval between hold-offs, so that consecutive bulk changes cannot starve the status writes. */
+/**
+ * Minimum interval between the pauses in status writes that follow a bulk change, so that consecutive bulk changes
+ * cannot starve the status writes.
+ */
 const MIN_INTERVAL_MS = 10_000
 
 /**
@@ -15,7 +21,7 @@ export class StatusWriteHoldOff {
   readonly #clock: Clock
   #windowStartMs = Number.NEGATIVE_INFINITY
   #plansInWindow = 0
-  /** The time of the last plan that was part of a bulk change. */
+  /** The time at which the speaker last planned a Service as part of a bulk change, such as a failover. */
   #bulkPlanMs = Number.NEGATIVE_INFINITY
   #endMs = Number.NEGATIVE_INFINITY
 
@@ -23,7 +29,10 @@ export class StatusWriteHoldOff {
     this.#clock = clock
   }
 
-  /** Counts a planned Service towards the detection of bulk changes. */
+  /**
+   * Counts a Service that the speaker has just planned, in order to detect bulk changes, after which status writes are
+   * delayed.
+   */
   recordPlan(): void {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#windowStartMs > HOLD_OFF_MS) {
@@ -35,8 +44,8 @@ export class StatusWriteHoldOff {
   }
 
   /**
-   * Resolves when a status write may start. Must be called after planning has finished, because the delay is measured
-   * from the last plan.
+   * Resolves when the speaker may start a status write after a bulk change. Must be called after planning has finished,
+   * because the delay is measured from the last planned Service.
    */
   async wait(): Promise<void> {
     const nowMs = this.#clock.monotonicMs()

@@ -25,7 +25,7 @@ export class PortTable<Heard> {
     this.#addresses = addresses
   }
 
-  /** Binds a port, or an ephemeral one for port 0. Throws `createInvalidAddressError` or `addressInUse`, like the real `Network`. */
+  /** Binds a port, or an ephemeral one for port 0. Throws `noAddress` or `addressInUse`, like the real `Network`. */
   bind({ address, port: requestedPort }: SocketAddress, handler: Heard): PortBinding<Heard> {
     const endpoint = `${this.#protocol} ${address} port ${requestedPort}`
     if (!WILDCARDS.has(address) && !this.#addresses.includes(address))
