@@ -195,7 +195,7 @@ test('a TCP connection to a killed host stays open until the restarted host rese
   assert.deepEqual(log, [])
   network.addHost('10.0.1.2')
   await clock.advance(120_000)
-  assert.deepEqual(log, ['near close: the connection with 10.0.1.2 port 179 was broken by the other side'])
+  assert.deepEqual(log, ['near close: cannot communicate with 10.0.1.2 port 179: connection reset by peer'])
 })
 
 test('a simulated TCP connection times out after about 15 minutes without acknowledgements', async () => {
@@ -208,7 +208,7 @@ test('a simulated TCP connection times out after about 15 minutes without acknow
   await clock.advance(900_000)
   assert.deepEqual(log, [])
   await clock.advance(200_000)
-  assert.deepEqual(log, ['near close: the connection with 10.0.1.2 port 179 is lost: no answer'])
+  assert.deepEqual(log, ['near close: cannot communicate with 10.0.1.2 port 179: connection timed out'])
 })
 
 test('SuspendableClock fires overdue timers on resume, but not cancelled ones or those of a killed process', async () => {

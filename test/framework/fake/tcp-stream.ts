@@ -135,10 +135,10 @@ export class SimTcpStream implements ByteStream {
 function createResetError({ address, port }: SocketAddress): OperationalError<NetworkErrorDetails> {
   return new OperationalError(
     { code: 'system' },
-    `the connection with ${address} port ${port} was broken by the other side`,
+    `cannot communicate with ${address} port ${port}: connection reset by peer`,
   )
 }
 
 function createTimeoutError({ address, port }: SocketAddress): OperationalError<NetworkErrorDetails> {
-  return new OperationalError({ code: 'timeout' }, `the connection with ${address} port ${port} is lost: no answer`)
+  return new OperationalError({ code: 'timeout' }, `cannot communicate with ${address} port ${port}: connection timed out`)
 }

@@ -151,9 +151,9 @@ test('HTTP probe escapes line breaks in the path to prevent header injection', a
   assert.match(requests[0] ?? '', /^GET \/a%20b%0D%0AX:%20%C3%BC%EF%BF%BD\?c=%20 HTTP\/1\.1\r\nHost: /)
 })
 
-test('HTTP probe fails on a closed port or an unknown node address, and does not resolve host names', async (context) => {
-  const { port, close } = await serve(context, sendAndClose(OK_RESPONSE))
-  close()
+test('HTTP probe fails on a closed port or an unknown node address, and does not resolve host names', async () => {
+  // A closed ephemeral port would not do: another test may bind it, or it may have connections in TIME_WAIT.
+  const port = 1
   assert.deepEqual(await probePort(port), { ok: false, reason: 'connection refused' })
   const unknown = { ok: false, reason: 'the address of this node is not known yet' }
   assert.deepEqual(await probePort(port, '/', null), unknown)

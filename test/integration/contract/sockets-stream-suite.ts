@@ -125,7 +125,7 @@ export function defineCloseTests(defineTest: DefineSocketsTest): void {
     near.stream.end()
     await fixture.waitUntil(() => near.closed && far.closed, 'both are closed')
     assert.equal(near.error, null)
-    assert.match(far.error?.message ?? '', /broke/)
+    assert.match(far.error?.message ?? '', /connection reset by peer/)
     assert.deepEqual(far.log, ['close'])
     server.close()
   })
@@ -136,7 +136,7 @@ export function defineCloseTests(defineTest: DefineSocketsTest): void {
     await fixture.waitForDelivery()
     const recorder = new StreamRecorder(far)
     await fixture.waitUntil(() => recorder.closed, 'it is closed')
-    assert.match(recorder.error?.message ?? '', /broke/)
+    assert.match(recorder.error?.message ?? '', /connection reset by peer/)
     server.close()
   })
 
@@ -147,7 +147,7 @@ export function defineCloseTests(defineTest: DefineSocketsTest): void {
     await fixture.waitUntil(() => near.closed && far.closed, 'both are closed')
     assert.deepEqual(far.log, ['data', 'close'])
     assert.ok(far.bytes < 1_000_000)
-    assert.match(near.error?.message ?? '', /broke/)
+    assert.match(near.error?.message ?? '', /connection reset by peer/)
     server.close()
   })
 
