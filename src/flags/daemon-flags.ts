@@ -185,7 +185,7 @@ export const SPEAKER_FLAGS = {
     defaultValue: 'off',
     choices: ['off', 'reject', 'forward'],
   }),
-  'connections-socket': defineStringFlag({
+  'forwarding-agent-socket': defineStringFlag({
     help: 'path of the Unix socket of the connection forwarding agent',
     defaultValue: '/run/metallb-connections/socket',
   }),

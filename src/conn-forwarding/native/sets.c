@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-const char *const HOP_TARGETS[MAX_HOPS] = {"ask0", "ask1", "ask2", "ask3"};
+const char *const HOP_TARGETS[MAX_HOPS] = {"hop0", "hop1", "hop2", "hop3"};
 const char *const ICMP_TARGETS[MAX_HOPS] = {"icmp0", "icmp1", "icmp2", NULL}; /* ICMP errors have no return hop */
 const char *const INTERFACES[ENTRY_ASYMMETRIC + 1] = {
     [ENTRY_INGRESS] = "ingress_links", [ENTRY_TRANSIT] = "transit_links", [ENTRY_ASYMMETRIC] = "asymmetric_links"};

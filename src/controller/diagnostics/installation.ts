@@ -38,7 +38,7 @@ export function createInstallationReader(
 
 async function fetchInstallationFacts(deps: InstallationReaderDeps): Promise<InstallationState> {
   const { api, clock } = deps
-  const [creationFailure, kubeProxy, oldKinds, uncalled] = await Promise.all([
+  const [creationFailure, kubeProxy, obsoleteKinds, uncalled] = await Promise.all([
     runLookup(clock, deps.podSecurityCheck.getCreationFailure()),
     runLookup(clock, fetchKubeProxyConfig(api)),
     runLookup(
@@ -47,7 +47,7 @@ async function fetchInstallationFacts(deps: InstallationReaderDeps): Promise<Ins
     ),
     runLookup(clock, deps.hasWebhooks ? checkWebhookReachability(deps) : Promise.resolve(null)),
   ])
-  return { speakerCreationError: creationFailure, kubeProxy, obsoleteKinds: oldKinds, webhookError: uncalled }
+  return { speakerCreationError: creationFailure, kubeProxy, obsoleteKinds, webhookError: uncalled }
 }
 
 function toFailedLookup(error: OperationalError<{ code: string }>): DeferredResult<never> {

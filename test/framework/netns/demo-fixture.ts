@@ -134,7 +134,7 @@ function startSpeaker(
   }: Pick<DemoFixture, 'directory' | 'manifests' | 'hasConnectionForwarding'>,
 ): LoggedProcess {
   const forwardingFlags = hasConnectionForwarding
-    ? ['--connection-mode=forward', `--connections-socket=${getAgentSocketPath(host, directory)}`]
+    ? ['--connection-mode=forward', `--forwarding-agent-socket=${getAgentSocketPath(host, directory)}`]
     : []
   const command = [...buildSpeakerCommand(manifests, host), ...forwardingFlags]
   return new LoggedProcess({ name: `speaker-${host.name}`, getHost: host, command }, directory)

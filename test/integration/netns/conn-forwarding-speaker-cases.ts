@@ -130,7 +130,7 @@ await Promise.all(
       `10.9.0.${node}`,
       '--connection-mode',
       'forward',
-      '--connections-socket',
+      '--forwarding-agent-socket',
       agent.socketPath,
     ]
     await startOnHost(host, [LAUNCHER, 'speaker', ...nodeFlags, ...flags], `speaker-${node}`).waitForLog(

@@ -191,7 +191,7 @@ async function listKernelElements(): Promise<string[]> {
   for (const family of await first.listTableFamilies()) {
     const table = await listNftObjects('node-1', 'table', family, 'metallb')
     for (const [, set, list = ''] of table.matchAll(
-      / (services|ask\d|rejected|icmp_addresses|icmp\d) \{[^{}]*elements = \{([^}]*)/g,
+      / (services|hop\d|rejected|icmp_addresses|icmp\d) \{[^{}]*elements = \{([^}]*)/g,
     )) {
       found.push(...list.split(',').map((element) => `${set} ${element.trim().replaceAll(/ [.:] /g, ' ')}`))
     }
@@ -211,7 +211,7 @@ function listExpectedElements(lists: readonly ServiceForwardingRules[]): string[
       ),
       ...forwards.flatMap(({ ip: address, port, targets }) => [
         `services ${formatIp(address)} ${port}`,
-        ...targets.map((node, hop) => `ask${hop} ${formatIp(address)} ${port} ${formatIp(node)}`),
+        ...targets.map((node, hop) => `hop${hop} ${formatIp(address)} ${port} ${formatIp(node)}`),
       ]),
     ])
     .toSorted()
@@ -226,9 +226,9 @@ function buildRoundList(round: number, service: number): ServiceForwardingRules 
   if (seed % 5 === 0) return { forwards: [], rejects: [] }
   const [address, prefix] =
     service % 2 ? [`2001:db8::${service}`, 'fd00::'] : [`198.18.${service >> 8}.${service & 255}`, '10.0.0.']
-  const ask = Array.from({ length: seed % 4 }, (_, hop) => mustParseIp(`${prefix}${2 + ((seed + hop) % 3)}`))
+  const targets = Array.from({ length: seed % 4 }, (_, hop) => mustParseIp(`${prefix}${2 + ((seed + hop) % 3)}`))
   return {
-    forwards: [{ ip: mustParseIp(address), port: 80 + (seed % 2), targets: ask }],
+    forwards: [{ ip: mustParseIp(address), port: 80 + (seed % 2), targets }],
     rejects: seed % 3 ? [mustParseIp(address)] : [],
   }
 }
@@ -238,7 +238,7 @@ test('the kernel holds the forwarding lists of 2,000 Services after restarts, fl
     () => first.sendList({ forwards: [], rejects: [] }),
     () => first.restart([SANITIZED_AGENT]),
     () => applyNftScript('node-1', `flush ruleset\n${buildKubeProxyRules(1)}`),
-    () => applyNftScript('node-1', 'flush map ip metallb ask0'),
+    () => applyNftScript('node-1', 'flush map ip metallb hop0'),
     async () =>
       applyNftScript('node-1', `delete table ip metallb\n${await listNftObjects('node-1', 'table', 'ip', 'metallb')}`),
     async () => {

@@ -145,7 +145,7 @@ export async function restartSpeaker(node: number): Promise<void> {
     `--run-dir=${join(DIRECTORY, `run-${node}`)}`,
     `--ml-bindaddr=10.0.0.${node}`,
     '--connection-mode=forward',
-    `--connections-socket=${agents[node - 1]?.socketPath}`,
+    `--forwarding-agent-socket=${agents[node - 1]?.socketPath}`,
   ]
   const command = buildNetnsCommand(
     `node-${node}`,
