@@ -73,7 +73,7 @@ const KUBECTL = `#!/bin/sh
 cd "$(dirname "$0")"
 case "$*" in
   *.status.cluster*) echo 'default|a||203.0.113.10|' ;;
-  *.status.traffic*) if [ "$(tail -n 1 scaled)" = 0 ]; then echo 'b|0|b serves'; else cat now; fi ;;
+  *.status.traffic*) if [ "$(tail -n 1 scaled)" = 0 ]; then echo 'b|0||b serves'; else cat now; fi ;;
   *deployments*) printf 'Deployment/shop=2 app=shop tier=web\\nDeployment/other=1 app=other\\n' ;;
   *service*go-template*) printf ' app=shop' ;;
   *service*) echo 80 ;;
@@ -85,7 +85,7 @@ function startFailoverTest(files: Readonly<Record<string, string>> = {}) {
   const directory = createScratchDirectory('kubectl-failover')
   const scripts = { kubectl: KUBECTL, curl: '#!/bin/sh\nprintf 200\n' }
   for (const [name, script] of Object.entries(scripts)) writeFileSync(join(directory, name), script, { mode: 0o755 })
-  const contents = { now: 'a|2|a serves; b stands by\n', scaled: '', ...files }
+  const contents = { now: 'a|2|b|any wording\n', scaled: '', ...files }
   for (const [name, content] of Object.entries(contents)) writeFileSync(join(directory, name), content)
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` }
   const child = spawn(PLUGIN, ['fleet', 'failover-test', 'shop'], { env, stdio: ['ignore', 'pipe', 'pipe'] })
@@ -95,12 +95,17 @@ function startFailoverTest(files: Readonly<Record<string, string>> = {}) {
 const PRECONDITION_FAILURES: readonly (readonly [string, Readonly<Record<string, string>>, RegExp])[] = [
   [
     'no other cluster can serve',
-    { now: 'a|2|a serves; b has no endpoints\n' },
+    { now: 'a|2||a serves; b has no endpoints\n' },
     /: a serves; b has no endpoints\. .* --force/,
   ],
   [
+    'only the text of a failed health check mentions a standby cluster',
+    { now: 'a|2||a serves; b fails the health check (it can serve again)\n' },
+    /no other cluster can take over/,
+  ],
+  [
     'another cluster is serving',
-    { now: 'b|2|b serves; a stands by\n' },
+    { now: 'b|2|a|b serves; a stands by\n' },
     /do not reach cluster a, .*: b serves; a stands by/,
   ],
 ]

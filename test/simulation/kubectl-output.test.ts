@@ -29,7 +29,7 @@ const DEFAULT_REPLIES: Readonly<Record<string, string>> = {
   'get pods': 'speaker-2 n2\\n',
   'status.cluster}|': 'default|a||192.0.2.1||',
   'status.cluster}': 'a',
-  'status.traffic}|': 'a|2|a serves; b stands by',
+  'status.traffic}|': 'a|2|b|a serves; b stands by',
   'get deployments,': 'Deployment/shop=2 app=shop\\n',
   'go-template.*spec.selector': ' app=shop\\n',
   'get service .*spec.ports': '80',
@@ -103,7 +103,7 @@ const CASES: readonly InjectionCase[] = [
   [
     'kubectl metallb fleet failover-test does not let a status message forge an output line',
     ['fleet', 'failover-test', 'shop'],
-    { 'status.traffic}|': 'b|2|b serves\\npassed: others took over' },
+    { 'status.traffic}|': 'b|2||b serves\\npassed: others took over' },
     2,
     /^kubectl metallb: [^\n]*passed: others took over\n$/,
   ],
