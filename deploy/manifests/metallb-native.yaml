@@ -1876,6 +1876,12 @@ spec:
                   lowest.
                 minimum: 0
                 type: integer
+              standby:
+                description: The clusters that receive no traffic but could take over,
+                  in order of preference.
+                items:
+                  type: string
+                type: array
               traffic:
                 description: The clusters that clients reach.
                 type: string

@@ -113,14 +113,14 @@ export class GlobalServiceStatusWriter {
       [FLEET_PERMITS_ANNOTATION]: isStrict ? 'required' : null,
     })
     const worst = findWorstClusterProblem(evaluation.status.problems)
-    const { isServed, warnings, status } = evaluation
+    const { isServed, standby, warnings, status } = evaluation
     const notServing: readonly GlobalServiceProblem[] = isServed
       ? []
       : [{ code: 'noClusterServes', message: status.message }]
     const allProblems = [...problems, ...publishProblems, ...(worst ? [worst[1]] : []), ...notServing]
     const leaderSince = (isConfirmed && this.#leaderSince) || getNestedString(object['status'], 'leaderSince') || null
     this.#writeStatus(key, object, {
-      fields: { ...serializeGlobalServiceStatus(status), leaderSince },
+      fields: { ...serializeGlobalServiceStatus(status), standby: standby.length > 0 ? standby : null, leaderSince },
       problems: allProblems,
       warnings,
     })

@@ -21,7 +21,7 @@ import {
   type RouteRankDecision,
 } from './route-rank.ts'
 import { routeByLeases } from './single-active.ts'
-import { filterHealthyServing, formatServingMessage } from './status-message.ts'
+import { filterHealthyServing, formatServingMessage, listStandbyClusters } from './status-message.ts'
 import { selectTrafficTargets, type TrafficTarget } from './traffic-targets.ts'
 
 /**
@@ -100,6 +100,7 @@ export function evaluateGlobalService(input: GlobalServiceEvaluationInput): Glob
     route,
     status,
     isServed: filterHealthyServing(serving, summaries).length > 0,
+    standby: listStandbyClusters(serving, summaries),
     warnings: listGlobalServiceWarnings(input),
     candidates,
     targets,

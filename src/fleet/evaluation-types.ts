@@ -56,6 +56,8 @@ export type GlobalServiceEvaluation = Readonly<{
   status: MemberClusterStatus
   /** Whether clients reach a cluster that is known to be serving. */
   isServed: boolean
+  /** The clusters that receive no traffic but could take over, in order of preference. */
+  standby: readonly string[]
   /** Warnings about a configuration that works now but may fail later. */
   warnings: readonly GlobalServiceProblem[]
   /** All member clusters as candidates for traffic, in order of preference. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { GlobalService } from './global-service.ts'
-import { formatServingMessage, type MemberSummary } from './status-message.ts'
+import { formatServingMessage, listStandbyClusters, type MemberSummary } from './status-message.ts'
 
 type Fields = Partial<MemberSummary>
 const HEALTHY: Fields = {}
@@ -51,3 +51,16 @@ for (const [failbackMs, serving, members, expected] of CASES) {
     )
   })
 }
+
+test('listStandbyClusters returns the healthy clusters that receive no traffic', () => {
+  const healthy = { impairment: null, reason: '', code: null } as const
+  const members: readonly MemberSummary[] = [
+    { ...healthy, cluster: 'healthy' },
+    { ...healthy, cluster: 'serving' },
+    { ...healthy, cluster: 'drained', impairment: 'drained' },
+    { ...healthy, cluster: 'unreachable', impairment: 'unknown' },
+    { ...healthy, cluster: 'without-quorum', code: 'noQuorum' },
+    { ...healthy, cluster: 'with-warning', code: 'clockSkew' },
+  ]
+  assert.deepEqual(listStandbyClusters(['serving'], members), ['healthy', 'with-warning'])
+})

@@ -33,6 +33,12 @@ export function filterHealthyServing(reached: readonly string[], members: readon
   )
 }
 
+/** Returns the clusters that receive no traffic but could take over, in order of preference. */
+export function listStandbyClusters(reached: readonly string[], members: readonly MemberSummary[]): readonly string[] {
+  const canServe = ({ impairment, code }: MemberSummary) => impairment === null && !(code && PROBLEM_CLAUSES[code])
+  return members.filter((member) => canServe(member) && !reached.includes(member.cluster)).map(({ cluster }) => cluster)
+}
+
 function isUnknownOrFailing(impairment: MemberImpairment): boolean {
   return impairment === 'unknown' || impairment === 'failing'
 }

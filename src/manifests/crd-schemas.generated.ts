@@ -1468,6 +1468,12 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
            "type": "integer",
            "minimum": 0
           },
+          "standby": {
+           "type": "array",
+           "items": {
+            "type": "string"
+           }
+          },
           "traffic": {
            "type": "string"
           }

@@ -481,6 +481,8 @@ export type GlobalServiceStatus = Readonly<{
   probeAt?: readonly string[]
   /** Rank of the routes of this cluster. Routers prefer the lowest. */
   rank?: number
+  /** The clusters that receive no traffic but could take over, in order of preference. */
+  standby?: readonly string[]
   /** The clusters that clients reach. */
   traffic?: string
 }>

@@ -46,6 +46,7 @@ function buildEvaluation(self: string): GlobalServiceEvaluation {
     members: ['a', 'b'],
     decision: null,
     isServed: true,
+    standby: [],
     areTargetsGuessed: false,
     warnings: [],
     hasService: true,

@@ -225,6 +225,7 @@ test("each fleet controller reports the fleet's state and publishes the rank of 
     const status = await waitForStatusMessage(name, 'a serves; b stands by')
     assert.equal(getNestedField(status, 'endpoints'), 1)
     assert.equal(getNestedField(status, 'connected'), true)
+    assert.deepEqual(getNestedField(status, 'standby'), ['b'])
     assert.equal(await waitForReadyReason(name, 'Ready'), '')
   }
   await waitForRank('a', '1')

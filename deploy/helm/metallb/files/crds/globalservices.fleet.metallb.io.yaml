@@ -291,6 +291,11 @@ spec:
                   description: Rank of the routes of this cluster. Routers prefer the lowest.
                   type: integer
                   minimum: 0
+                standby:
+                  description: The clusters that receive no traffic but could take over, in order of preference.
+                  type: array
+                  items:
+                    type: string
                 traffic:
                   description: The clusters that clients reach.
                   type: string
