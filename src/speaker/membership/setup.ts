@@ -9,14 +9,13 @@ import type { Finding } from '../../diagnostics/finding.ts'
 import { type Memberlist, startMemberlist } from '../../gossip/memberlist.ts'
 import { filterExcludedLinks, type InterfaceNamePattern } from '../../l2/interface-filter.ts'
 import type { L2Responder } from '../../l2/responder.ts'
-import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, systemClock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { secureRandom } from '../../lib/secure-random.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
-import { isNodeDrained, type Node } from '../../model/node.ts'
+import type { Node } from '../../model/node.ts'
 import type { BfdFastPath } from '../../net/bfd-fast-path.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import type { Link, LinkMonitor as Links } from '../../net/links.ts'
@@ -34,10 +33,12 @@ import { SplitBrainGuard, type SplitBrainGuardOptions } from '../layer2/split-br
 import { UnusableInterfaceTracker } from '../layer2/unusable-interfaces.ts'
 import type { BfdMeshCallbacks } from './bfd-failure-detector.ts'
 import { formatMemberlistSettings, type MemberlistConfig } from './config.ts'
+import { MembershipCoordinator, type MembershipCoordinatorOptions } from './coordinator.ts'
 import type { SpeakerDiscovery, SpeakerDiscoveryOptions } from './discovery.ts'
 import { LinkMonitor } from './link-monitor.ts'
 import { buildL2AdvertisementScope, buildLinkMetadata, type L2AdvertisementScope } from './local-links.ts'
 import type { SpeakerMembership } from './membership.ts'
+import { NodeCache } from './node-cache.ts'
 import { decodeSpeakerMetadata } from './node-meta.ts'
 import { SpeakerList } from './speaker-list.ts'
 import { TakeoverDetector } from './takeover-detector.ts'
@@ -104,32 +105,19 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
   const { config, node, responder, allowsAnyPort, drainOnCordon, log } = options
   const deps = options.deps ?? createSystemDeps()
   const { clock, createProbe } = deps
-  let nodes: ReadonlyMap<string, Node> = new Map()
-  let hosts: ReadonlySet<string> = new Set()
-  const fastPath = config.bfd && deps.openBfdFastPath()
-  const onRefuted = () => {
-    failback?.onRefuted()
-    responder.reannounce()
-  }
-  const portConflicts: string[] = []
-  const hooks = { onRefuted, onPortConflict: (message: string) => portConflicts.push(message) }
-  const lazyDeps = { nodes: () => nodes, hosts: () => hosts, linkMonitor: () => linkMonitor }
-  const { speakerList, getGossip } = await createSpeakerList(options, { ...deps, ...lazyDeps, ...hooks, fastPath })
-  const failback = createFailbackController(speakerList, { node, clock, failback: options.failback ?? 0 })
-  // The monitor subscribes to the links first, so that failure detection is suspended before anything else reacts to an
-  // outage.
-  const linkMonitor: LinkMonitor = createLinkMonitor(options, { speakerList, getGossip, clock, failback })
-  speakerList.updateMetadata({ prefersReady: options.prefersReady ?? true })
+  const nodes = new NodeCache()
+  const { fastPath, ...detection } = await createFailureDetection(options, deps, nodes)
+  const { speakerList } = detection
   log.info('memberlist is configured', { event: 'memberlistConfig', details: formatMemberlistSettings(config) })
-  const splitBrainGuard = createSplitBrainGuard(options, speakerList, deps)
+  const claims = createSplitBrainGuard(options, speakerList, deps)
   const watchdog = startWatchdog(speakerList, clock, (timeoutMs) => {
     responder.heartbeat(timeoutMs)
     fastPath?.heartbeat(timeoutMs)
   })
-  speakerList.onChange(() => splitBrainGuard.onMembersChanged())
-  const address = () => selectNodeAddress(nodes.get(node), config.bind.address)
+  speakerList.onChange(() => claims.onMembersChanged())
+  const address = () => selectNodeAddress(nodes.byName.get(node), config.bind.address)
   const healthCheckOptions = { clock, log, allowsAnyPort, address, ...(createProbe && { createProbe }) }
-  const { checks: healthChecks, onEvent, onFindings } = createHealthChecks(speakerList, healthCheckOptions)
+  const health = createHealthChecks(speakerList, healthCheckOptions)
   const linkMetadata = publishLinkMetadata(options, speakerList)
   const drain = new Layer2DrainSequencer(clock, (step) => {
     speakerList.publishDrainStep(step)
@@ -137,68 +125,39 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
     // would trigger gratuitous ARP.
     if (!step.drained) responder.reannounce()
   })
-  let isAnnouncing = false
-  const announce = async () => {
-    isAnnouncing = true
-    await splitBrainGuard.waitForClaims()
-    healthChecks.markAnnouncing()
-    failback?.markStarted()
-    speakerList.updateMetadata({ announces: true })
+  const parts = { ...detection, nodes, claims, watchdog, health, linkMetadata, drain }
+  return new MembershipCoordinator({ ...parts, node, config, drainOnCordon })
+}
+
+type FailureDetection = Pick<
+  MembershipCoordinatorOptions,
+  'speakerList' | 'linkMonitor' | 'failback' | 'portConflicts'
+> &
+  Readonly<{ fastPath: BfdFastPath | null }>
+
+/** Creates the speaker list, and the link monitor and failback controller that react to this node's own failures. */
+async function createFailureDetection(
+  options: SpeakerMembershipOptions,
+  deps: SpeakerMembershipDeps,
+  nodes: NodeCache,
+): Promise<FailureDetection> {
+  const { config, node, responder } = options
+  const { clock } = deps
+  const fastPath = config.bfd && deps.openBfdFastPath()
+  const onRefuted = () => {
+    failback?.onRefuted()
+    responder.reannounce()
   }
-  return {
-    speakerList,
-    config,
-    linkMonitor,
-    portConflicts,
-    failback,
-    claims: splitBrainGuard,
-    onChange(listener) {
-      speakerList.onChange(listener)
-      linkMonitor.onChange(listener)
-    },
-    onEvent,
-    onFindings,
-    onPlanned(planned) {
-      healthChecks.onPlanned(planned)
-      failback?.onPlanned(planned)
-    },
-    view() {
-      const view = speakerList.view()
-      healthChecks.updateClusterResults(speakerList.healthChecks)
-      return view && linkMonitor.outage ? { ...view, linkOutage: linkMonitor.outage } : view
-    },
-    takeAffectedServices: () => healthChecks.takeAffectedServices(),
-    async join() {
-      await speakerList.join()
-      linkMonitor.markJoined()
-    },
-    waitForClaims: () => splitBrainGuard.waitForClaims(),
-    markAnnouncing: () => runInBackground('announcing', announce()),
-    configure(model) {
-      linkMetadata.configure(model)
-      const before = nodes
-      nodes = model.nodes
-      hosts = new Set([...nodes.values()].flatMap(({ addresses }) => addresses.map(formatIp)))
-      const localNode = nodes.get(node)
-      linkMonitor.updateNodes(nodes)
-      // A node that learns of its drain after an outage has nothing to hand over.
-      const isServing = isAnnouncing && !linkMonitor.isRecovering
-      if (localNode) drain.set(isNodeDrained(localNode, { onCordon: drainOnCordon }), { isAnnouncing: isServing })
-      if (localNode) failback?.handleFailbackRequest(localNode.failbackRequest)
-      if (new Set(before.keys()).symmetricDifference(nodes).size > 0) speakerList.joinMissing()
-    },
-    resync: () => failback?.trackResync(speakerList.resync()) ?? speakerList.resync(),
-    leave: (serviceCount) => speakerList.leave(serviceCount),
-    close() {
-      drain.close()
-      linkMonitor.close()
-      failback?.close()
-      watchdog.cancel()
-      splitBrainGuard.close()
-      healthChecks.close()
-      speakerList.close()
-    },
-  }
+  const portConflicts: string[] = []
+  const hooks = { onRefuted, onPortConflict: (message: string) => portConflicts.push(message) }
+  const lazyDeps = { nodes: () => nodes.byName, hosts: () => nodes.addresses, linkMonitor: () => linkMonitor }
+  const { speakerList, getGossip } = await createSpeakerList(options, { ...deps, ...lazyDeps, ...hooks, fastPath })
+  const failback = createFailbackController(speakerList, { node, clock, failback: options.failback ?? 0 })
+  // The monitor subscribes to the links first, so that failure detection is suspended before anything else reacts to an
+  // outage.
+  const linkMonitor: LinkMonitor = createLinkMonitor(options, { speakerList, getGossip, clock, failback })
+  speakerList.updateMetadata({ prefersReady: options.prefersReady ?? true })
+  return { speakerList, linkMonitor, failback, portConflicts, fastPath }
 }
 
 type LinkMonitorDeps = Readonly<{

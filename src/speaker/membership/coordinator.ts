@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `SpeakerMembership` by passing each call of the reconciler to the membership components that it concerns. */
+import type { Finding } from '../../diagnostics/finding.ts'
+import { runInBackground } from '../../lib/background-task.ts'
+import type { Timer } from '../../lib/clock.ts'
+import type { EventWrite } from '../../lib/kube-object.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import { isNodeDrained } from '../../model/node.ts'
+import type { HealthCheckSetup } from '../health-checks/setup.ts'
+import type { Layer2DrainSequencer } from '../layer2/drain.ts'
+import type { FailbackController } from '../layer2/failback.ts'
+import type { SplitBrainGuard } from '../layer2/split-brain-guard.ts'
+import type { PlannedService } from '../observer.ts'
+import type { MemberlistConfig } from './config.ts'
+import type { LinkMonitor } from './link-monitor.ts'
+import type { MembershipView } from './member-view.ts'
+import type { SpeakerMembership } from './membership.ts'
+import type { NodeCache } from './node-cache.ts'
+import type { SpeakerList } from './speaker-list.ts'
+
+/** The components that a `MembershipCoordinator` drives and closes, and the speaker's settings that it needs. */
+export type MembershipCoordinatorOptions = Readonly<{
+  node: string
+  config: MemberlistConfig
+  /** Value of --drain-on-cordon. */
+  drainOnCordon: boolean
+  nodes: NodeCache
+  speakerList: SpeakerList
+  linkMonitor: LinkMonitor
+  failback: FailbackController | null
+  portConflicts: readonly string[]
+  claims: SplitBrainGuard
+  watchdog: Timer
+  health: HealthCheckSetup
+  linkMetadata: Readonly<{ configure(model: ConfigModel): void }>
+  drain: Layer2DrainSequencer
+}>
+
+/** Coordinates the speaker list, link monitor, split-brain guard, health checks, drain and failback of one speaker. */
+export class MembershipCoordinator implements SpeakerMembership {
+  readonly speakerList: SpeakerList
+  readonly config: MemberlistConfig
+  readonly linkMonitor: LinkMonitor
+  readonly failback: FailbackController | null
+  readonly portConflicts: readonly string[]
+  readonly claims: SplitBrainGuard
+  readonly #options: MembershipCoordinatorOptions
+  #isAnnouncing = false
+
+  constructor(options: MembershipCoordinatorOptions) {
+    this.speakerList = options.speakerList
+    this.config = options.config
+    this.linkMonitor = options.linkMonitor
+    this.failback = options.failback
+    this.portConflicts = options.portConflicts
+    this.claims = options.claims
+    this.#options = options
+  }
+
+  onChange(listener: () => void): void {
+    this.speakerList.onChange(listener)
+    this.linkMonitor.onChange(listener)
+  }
+
+  onEvent(listener: (event: EventWrite) => void): void {
+    this.#options.health.onEvent(listener)
+  }
+
+  onFindings(listener: (findings: readonly Finding[]) => void): void {
+    this.#options.health.onFindings(listener)
+  }
+
+  onPlanned(planned: PlannedService): void {
+    this.#options.health.checks.onPlanned(planned)
+    this.failback?.onPlanned(planned)
+  }
+
+  view(): MembershipView | null {
+    const view = this.speakerList.view()
+    this.#options.health.checks.updateClusterResults(this.speakerList.healthChecks)
+    const { outage } = this.linkMonitor
+    return view && outage ? { ...view, linkOutage: outage } : view
+  }
+
+  takeAffectedServices(): readonly string[] {
+    return this.#options.health.checks.takeAffectedServices()
+  }
+
+  async join(): Promise<void> {
+    await this.speakerList.join()
+    this.linkMonitor.markJoined()
+  }
+
+  waitForClaims(): Promise<void> {
+    return this.claims.waitForClaims()
+  }
+
+  markAnnouncing(): void {
+    runInBackground('announcing', this.#publishAnnouncing())
+  }
+
+  configure(model: ConfigModel): void {
+    const { node, nodes, linkMetadata, drain, drainOnCordon } = this.#options
+    linkMetadata.configure(model)
+    const haveNamesChanged = nodes.update(model.nodes)
+    this.linkMonitor.updateNodes(model.nodes)
+    const localNode = model.nodes.get(node)
+    if (localNode) {
+      // A node that learns of its drain after an outage has nothing to hand over.
+      const isAnnouncing = this.#isAnnouncing && !this.linkMonitor.isRecovering
+      drain.set(isNodeDrained(localNode, { onCordon: drainOnCordon }), { isAnnouncing })
+      this.failback?.handleFailbackRequest(localNode.failbackRequest)
+    }
+    if (haveNamesChanged) this.speakerList.joinMissing()
+  }
+
+  resync(): Promise<void> {
+    return this.failback?.trackResync(this.speakerList.resync()) ?? this.speakerList.resync()
+  }
+
+  leave(serviceCount: number): Promise<void> {
+    return this.speakerList.leave(serviceCount)
+  }
+
+  close(): void {
+    const { drain, watchdog, health } = this.#options
+    drain.close()
+    this.linkMonitor.close()
+    this.failback?.close()
+    watchdog.cancel()
+    this.claims.close()
+    health.checks.close()
+    this.speakerList.close()
+  }
+
+  async #publishAnnouncing(): Promise<void> {
+    this.#isAnnouncing = true
+    await this.claims.waitForClaims()
+    this.#options.health.checks.markAnnouncing()
+    this.failback?.markStarted()
+    this.speakerList.updateMetadata({ announces: true })
+  }
+}
