@@ -37,7 +37,7 @@ test('summarizeConnectionForwarding adds up the counts of live speakers and flag
     ROWS,
   )
   assert(summary)
-  assert.equal(formatForwardingSummary(summary), 'kept on 2 of 4 nodes, 12 found on another node')
+  assert.equal(formatForwardingSummary(summary), 'preserved on 2 of 4 nodes, 12 forwarded to another node')
   assert.deepEqual(
     findSpeakersWithoutForwarding(summary).map(({ concerns }) => concerns),
     [['Node d']],
@@ -63,21 +63,26 @@ const MANY = Array.from({ length: 102 }, (_, at) => ({ protocol: 'TCP', port: at
 const [IPV4, IPV6] = [{ ip: '10.0.0.1' }, { ip: '2001:db8::1' }]
 const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionForwardingSummary | undefined, RegExp])[] = [
   ['l2', {}, undefined, /^they break .* speaker\.connectionMode=forward/],
-  ['l2', {}, ALL, /^kept for TCP: a node forwards unknown connections to the former owners of the address[^;]*$/],
-  ['l2', { ports: [{ protocol: 'TCP', port: 443 }, UDP] }, ALL, /^kept for TCP.*;not kept on 443\/UDP$/],
-  ['l2', { ports: [UDP] }, ALL, /^not kept on 443\/UDP$/],
-  ['l2', { ports: MANY }, ALL, /^kept for TCP.*;not kept on 101\/TCP and 102\/TCP: only the first 100 /],
-  ['l2', { ingress: [IPV4, IPV6] }, ALL, /^kept for TCP.*;not kept for 2001:db8::1 .* no InternalIP of IPv6$/],
-  ['l2', { ingress: [IPV6] }, ALL, /^not kept for 2001:db8::1 if they reach a, b, c and 2 more, /],
-  ['l2', {}, { ...ALL, disabledNodes: ['b'] }, /^kept for TCP.*;not kept if they reach b,/],
-  ['l2', { externalTrafficPolicy: 'Local' }, { ...ALL, disabledNodes: ['b'] }, /^kept for TCP[^;]*$/],
+  ['l2', {}, ALL, /^preserved for TCP: a node forwards unknown connections to the former owners of the address[^;]*$/],
+  ['l2', { ports: [{ protocol: 'TCP', port: 443 }, UDP] }, ALL, /^preserved for TCP.*;not preserved on 443\/UDP$/],
+  ['l2', { ports: [UDP] }, ALL, /^not preserved on 443\/UDP$/],
+  ['l2', { ports: MANY }, ALL, /^preserved for TCP.*;not preserved on 101\/TCP and 102\/TCP: only the first 100 /],
+  [
+    'l2',
+    { ingress: [IPV4, IPV6] },
+    ALL,
+    /^preserved for TCP.*;not preserved for 2001:db8::1 .* no InternalIP of IPv6$/,
+  ],
+  ['l2', { ingress: [IPV6] }, ALL, /^not preserved for 2001:db8::1 if they reach a, b, c and 2 more, /],
+  ['l2', {}, { ...ALL, disabledNodes: ['b'] }, /^preserved for TCP.*;not preserved if they reach b,/],
+  ['l2', { externalTrafficPolicy: 'Local' }, { ...ALL, disabledNodes: ['b'] }, /^preserved for TCP[^;]*$/],
   [
     'bgp',
     { externalTrafficPolicy: 'Local' },
     ALL,
-    /^kept for TCP: a node forwards unknown connections to the other announcing nodes/,
+    /^preserved for TCP: a node forwards unknown connections to the other announcing nodes/,
   ],
-  ['bgp', {}, ALL, /^kept only in part: 5 nodes announce/],
+  ['bgp', {}, ALL, /^preserved only in part: 5 nodes announce/],
 ]
 for (const [protocol, fields, summary, expected] of CASES) {
   test(`explainConnectionForwarding for an ${protocol} Service matches ${expected.source}`, () => {

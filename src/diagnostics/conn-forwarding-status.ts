@@ -115,17 +115,17 @@ export function explainConnectionForwarding(
   return [
     ...(isForwarded ? [describeForwarding(bgp.length > 0 ? eligibleNodes.length : null)] : []),
     ...(disabledNodes.length > 0
-      ? [buildInfoFact(`not kept if they reach ${formatList(disabledNodes)}, where connection forwarding is off`)]
+      ? [buildInfoFact(`not preserved if they reach ${formatList(disabledNodes)}, where connection forwarding is off`)]
       : []),
     ...addresses.flatMap(({ text, family, nodesWithoutFamily }) => {
       const where = `if they reach ${formatList(nodesWithoutFamily)}, where the Node has no InternalIP of ${family}`
-      return nodesWithoutFamily.length > 0 ? buildInfoFact(`not kept for ${text} ${where}`) : []
+      return nodesWithoutFamily.length > 0 ? buildInfoFact(`not preserved for ${text} ${where}`) : []
     }),
-    ...(others.length > 0 ? [buildInfoFact(`not kept on ${formatPorts(others)}`)] : []),
+    ...(others.length > 0 ? [buildInfoFact(`not preserved on ${formatPorts(others)}`)] : []),
     ...(excessPorts.length > 0
       ? [
           buildInfoFact(
-            `not kept on ${formatPorts(excessPorts)}: only the first ${MAX_FORWARDED_PORTS} TCP ports of a Service are kept`,
+            `not preserved on ${formatPorts(excessPorts)}: only the first ${MAX_FORWARDED_PORTS} TCP ports of a Service are forwarded`,
           ),
         ]
       : []),
@@ -143,14 +143,14 @@ function formatPorts(ports: readonly ServicePort[]): string {
 function describeForwarding(routes: number | null): ExplainFact {
   if (routes !== null && routes > MAX_FORWARDING_NODES) {
     return buildInfoFact(
-      `kept only in part: ${routes} nodes announce, and a packet is tried on ${MAX_FORWARDING_NODES}`,
+      `preserved only in part: ${routes} nodes announce, and a packet is tried on ${MAX_FORWARDING_NODES}`,
     )
   }
   const targets = routes === null ? 'the former owners of the address' : 'the other announcing nodes'
   return {
     ok: true,
     subject: '',
-    text: `kept for TCP: a node forwards unknown connections to ${targets}, within its own network`,
+    text: `preserved for TCP: a node forwards unknown connections to ${targets}, within its own network`,
   }
 }
 

@@ -110,13 +110,13 @@ export type ConnectionForwardingSummary = Readonly<{
   unconfiguredNodes: readonly string[]
 }>
 
-/** Formats the connection forwarding summary, such as `kept on 3 of 3 nodes, 12 found on another node`. */
+/** Formats the connection forwarding summary, such as `preserved on 3 of 3 nodes, 12 forwarded to another node`. */
 export function formatForwardingSummary({
   forwarded,
   enabledNodes,
   disabledNodes,
 }: ConnectionForwardingSummary): string {
-  return `kept on ${enabledNodes} of ${enabledNodes + disabledNodes.length} nodes, ${forwarded} found on another node`
+  return `preserved on ${enabledNodes} of ${enabledNodes + disabledNodes.length} nodes, ${forwarded} forwarded to another node`
 }
 
 export type StaleConfigSection = Readonly<{

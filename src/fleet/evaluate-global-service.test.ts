@@ -82,7 +82,7 @@ const INPUT: GlobalServiceEvaluationInput = {
  * status message.
  */
 const CASES: readonly (readonly [string, Partial<GlobalServiceEvaluationInput>, string, string])[] = [
-  ['both clusters are healthy', {}, '1 1', 'a serves; b stands by'],
+  ['both clusters are healthy', {}, '1 1', 'a serves; b is on standby'],
   [
     'the policy is all',
     { service: { ...SERVICE, policy: 'all' }, remoteStatuses: buildRemoteStatuses({ rank: 0 }) },
@@ -149,7 +149,7 @@ const CASES: readonly (readonly [string, Partial<GlobalServiceEvaluationInput>, 
       observedHealth: new Map([...INPUT.observedHealth, ['c', DOWN]]),
     },
     '3 3',
-    'b serves; c fails the health check (status 500); a stands by',
+    'b serves; c fails the health check (status 500); a is on standby',
   ],
   [
     'the overridden cluster b is readable again but still failing',
@@ -172,7 +172,7 @@ const CASES: readonly (readonly [string, Partial<GlobalServiceEvaluationInput>, 
     'only the remote cluster observes the local one as down',
     { remoteStatuses: buildRemoteStatuses(SEES_A_FAIL) },
     '1 1',
-    'a serves; b stands by',
+    'a serves; b is on standby',
   ],
   [
     'the first probe after a restart confirms that the local cluster is down',

@@ -130,7 +130,7 @@ test('single-active: the Lease holder announces, and its DNS and balancer point 
 test('single-active: the standby announces nothing, and its DNS and balancer point to the Lease holder', () => {
   assert.deepEqual(summarizeRouting({ leases: { ...NO_HOLDER, leadingHolder: 'a' } }), {
     announces: false,
-    message: 'a serves; b stands by',
+    message: 'a serves; b is on standby',
     name: '192.0.2.1',
     balancer: 'int(0), active1 addr 192.0.2.1, own addr 192.0.2.2, own weight 0',
   })
@@ -144,13 +144,13 @@ test('single-active: a returning preferred cluster does not acquire the Leases w
 
 test('single-active: a cluster that cannot read the Leases points DNS to the member that reports serving', () => {
   const { announces, message, name } = summarizeRouting({ a: { traffic: 'a' } })
-  assert.deepEqual([announces, message, name], [false, 'a serves; b stands by', '192.0.2.1'])
+  assert.deepEqual([announces, message, name], [false, 'a serves; b is on standby', '192.0.2.1'])
 })
 
 test('single-active: a cluster does not serve on Leases in its name whose renewal is unconfirmed', () => {
   const { announces, message, name } = summarizeRouting({ leases: { ...NO_HOLDER, leadingHolder: 'b' } })
   assert.deepEqual([announces, name], [false, `A "${LUA_ERROR}"`])
-  assert.equal(message, 'no cluster serves; a and b stand by; the Leases have no holder yet')
+  assert.equal(message, 'no cluster serves; a and b are on standby; the Leases have no holder yet')
 })
 
 test('single-active: a Lease holder without endpoints is not reported as serving', () => {

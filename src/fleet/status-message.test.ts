@@ -13,7 +13,7 @@ const FAILING: Fields = { impairment: 'failing', reason: 'status 500' }
  */
 const CASES: readonly (readonly [GlobalService['failbackMs'], string, readonly Fields[], string])[] = [
   [0, 'abc', [HEALTHY, HEALTHY, HEALTHY], 'a, b and c serve'],
-  [0, 'a', [HEALTHY, HEALTHY, HEALTHY], 'a serves; b and c stand by'],
+  [0, 'a', [HEALTHY, HEALTHY, HEALTHY], 'a serves; b and c are on standby'],
   [0, 'b', [FAILING, HEALTHY], 'b serves; a fails the health check (status 500)'],
   [
     0,
@@ -35,9 +35,14 @@ const CASES: readonly (readonly [GlobalService['failbackMs'], string, readonly F
     'no cluster serves; a and b have no endpoints',
   ],
   [0, 'ab', [FAILING, HEALTHY], 'b serves; a gets traffic, but fails the health check (status 500)'],
-  ['manual', 'b', [HEALTHY, HEALTHY, HEALTHY], 'b serves; a can serve again and waits for its failback; c stands by'],
+  [
+    'manual',
+    'b',
+    [HEALTHY, HEALTHY, HEALTHY],
+    'b serves; a can serve again and waits for its failback; c is on standby',
+  ],
   [60_000, 'b', [HEALTHY, HEALTHY], 'b serves; a can serve again and waits for its failback'],
-  [0, 'a', [HEALTHY, { code: 'clockSkew' }], 'a serves; b stands by'],
+  [0, 'a', [HEALTHY, { code: 'clockSkew' }], 'a serves; b is on standby'],
   [0, 'a', [HEALTHY, { code: 'memberMissing', impairment: 'withoutEndpoints' }], 'a serves; b has no such Service'],
 ]
 for (const [failbackMs, serving, members, expected] of CASES) {

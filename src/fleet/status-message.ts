@@ -110,7 +110,7 @@ function buildClause({ impairment, reason, code }: MemberSummary, failbackMs: Gl
       return ['is drained', 'are drained']
     case null:
       return failbackMs === 0
-        ? ['stands by', 'stand by']
+        ? ['is on standby', 'are on standby']
         : ['can serve again and waits for its failback', 'can serve again and wait for their failback']
   }
 }

@@ -118,9 +118,9 @@ for (const [index, mode] of (['nftables', 'iptables'] as const).entries()) {
 }
 
 test('status counts the forwarded connections, and explain describes the forwarding', async () => {
-  await waitForPluginOutput(/^CONNECTIONS +kept on 3 of 3 nodes, [1-9]\d* found on another node$/m, 'status')
+  await waitForPluginOutput(/^CONNECTIONS +preserved on 3 of 3 nodes, [1-9]\d* forwarded to another node$/m, 'status')
   await waitForPluginOutput(
-    /kept for TCP: a node forwards unknown connections to the former owners/,
+    /preserved for TCP: a node forwards unknown connections to the former owners/,
     'explain',
     'service',
     'default/lan-local',

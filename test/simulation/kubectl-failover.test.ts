@@ -105,8 +105,8 @@ const PRECONDITION_FAILURES: readonly (readonly [string, Readonly<Record<string,
   ],
   [
     'another cluster is serving',
-    { now: 'b|2|a|b serves; a stands by\n' },
-    /do not reach cluster a, .*: b serves; a stands by/,
+    { now: 'b|2|a|b serves; a is on standby\n' },
+    /do not reach cluster a, .*: b serves; a is on standby/,
   ],
 ]
 for (const [name, files, expected] of PRECONDITION_FAILURES) {

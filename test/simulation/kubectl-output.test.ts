@@ -29,7 +29,7 @@ const DEFAULT_REPLIES: Readonly<Record<string, string>> = {
   'get pods': 'speaker-2 n2\\n',
   'status.cluster}|': 'default|a||192.0.2.1||',
   'status.cluster}': 'a',
-  'status.traffic}|': 'a|2|b|a serves; b stands by',
+  'status.traffic}|': 'a|2|b|a serves; b is on standby',
   'get deployments,': 'Deployment/shop=2 app=shop\\n',
   'go-template.*spec.selector': ' app=shop\\n',
   'get service .*spec.ports': '80',

@@ -25,7 +25,7 @@ const SHOP: GlobalServiceSummary = {
   hostnames: [],
   policy: 'failover',
   serving: ['a'],
-  message: 'a serves; b stands by',
+  message: 'a serves; b is on standby',
   members: [buildMember('a'), buildMember('b')],
 }
 const buildCluster = (name: string, pools: readonly string[]) => ({
@@ -57,7 +57,7 @@ const CASES: [string, Partial<FleetStatusResponse>, string][] = [
     `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
 SERVICES       1 healthy
-  default/shop 203.0.113.10: a serves; b stands by
+  default/shop 203.0.113.10: a serves; b is on standby
 CLUSTERS       2 of 2 reachable
   a  lan: 10.1.0.0/24; any: 203.0.113.10/32
   b  lan: 10.2.0.0/24
@@ -155,7 +155,7 @@ FAILOVER
     `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
 SERVICES       3 healthy
-  default/shop 203.0.113.10: a serves; b stands by
+  default/shop 203.0.113.10: a serves; b is on standby
   default/cdn 203.0.113.10: a and b serve
   default/wiki 203.0.113.10: b serves; a is drained
 CLUSTERS       2 of 2 reachable

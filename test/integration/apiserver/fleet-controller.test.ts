@@ -222,7 +222,7 @@ async function annotate(name: string, annotations: Readonly<Record<string, strin
 test("each fleet controller reports the fleet's state and publishes the rank of its routes to its speakers", async () => {
   await applyAll(buildFailoverService('a', 'b'))
   for (const name of ['a', 'b']) {
-    const status = await waitForStatusMessage(name, 'a serves; b stands by')
+    const status = await waitForStatusMessage(name, 'a serves; b is on standby')
     assert.equal(getNestedField(status, 'endpoints'), 1)
     assert.equal(getNestedField(status, 'connected'), true)
     assert.deepEqual(getNestedField(status, 'standby'), ['b'])
@@ -261,11 +261,11 @@ test('a drained cluster gets a worse rank and keeps it when another fleet contro
   assert.equal((await one.server.client.get(`${SERVICES}/demo`)).metadata.resourceVersion, resourceVersion)
   await annotate('a', { 'fleet.metallb.io/drain': null })
   await waitForRank('a', '1')
-  await waitForStatusMessage('b', 'a serves; b stands by')
+  await waitForStatusMessage('b', 'a serves; b is on standby')
   const moves = standby.lines.filter(({ event }) => event === 'trafficMoved')
   assert.deepEqual(
     moves.map(({ msg }) => msg),
-    ['traffic: a serves; b stands by'],
+    ['traffic: a serves; b is on standby'],
   )
 })
 
@@ -277,7 +277,7 @@ test('a cluster without endpoints does not serve, and the GlobalService is not R
   assert.equal(await waitForReadyReason('b', 'NoClusterServes'), 'no cluster serves; a and b have no endpoints')
   await getCluster('b').server.client.create(buildEndpointSlice('demo', ['n1']))
   await client.create(buildEndpointSlice('demo', ['n1']))
-  await waitForStatusMessage('b', 'a serves; b stands by')
+  await waitForStatusMessage('b', 'a serves; b is on standby')
 })
 
 test('a cluster with an unavailable API server is reported, and its status is trusted again only after its new leader has written it', async () => {
@@ -303,7 +303,7 @@ test('a cluster with an unavailable API server is reported, and its status is tr
     [],
   )
   one.program = startFleetController('a', server)
-  await waitForStatusMessage('b', 'a serves; b stands by')
+  await waitForStatusMessage('b', 'a serves; b is on standby')
 })
 
 /**
@@ -339,12 +339,12 @@ test('traffic leaves a cluster that fails its health check, and returns accordin
     await annotate('b', { 'fleet.metallb.io/drain': 'true' })
     await waitForStatusMessage('a', 'a serves; b is drained')
     await annotate('b', { 'fleet.metallb.io/drain': null })
-    await waitForStatusMessage('a', 'a serves; b stands by')
+    await waitForStatusMessage('a', 'a serves; b is on standby')
     await applyAll({ ...object, spec: { ...Object(spec), healthCheck, failback: '1s' } })
     apps.a.status = 500
     await waitForStatusMessage('b', 'b serves; a fails the health check (HTTP status 500)')
     apps.a.status = 200
-    await waitForStatusMessage('b', 'a serves; b stands by')
+    await waitForStatusMessage('b', 'a serves; b is on standby')
   } finally {
     for (const { server } of Object.values(apps)) server.close()
   }
@@ -361,7 +361,7 @@ test('when a cluster fails while its API server is unavailable, the next cluster
     for (const { name } of clusters) await waitForAllHealthy(name)
     await server.kill()
     await waitForReadyReason('b', 'ClusterUnreachable')
-    await waitForStatusMessage('b', 'a serves; b stands by') // Cluster a still passes its health check, so it keeps its rank.
+    await waitForStatusMessage('b', 'a serves; b is on standby') // Cluster a still passes its health check, so it keeps its rank.
     apps.a.status = 500
     await waitForRank('b', '0')
     await waitForStatusMessage('b', 'b serves; a fails the health check (HTTP status 500)')
@@ -372,7 +372,7 @@ test('when a cluster fails while its API server is unavailable, the next cluster
     for (const one of Object.values(apps)) one.server.close()
   }
   await applyAll(buildFailoverService('a', 'b'))
-  await waitForStatusMessage('b', 'a serves; b stands by')
+  await waitForStatusMessage('b', 'a serves; b is on standby')
 })
 
 /**
@@ -440,7 +440,7 @@ test('the fleet controller reports an unusable kubeconfig until it is replaced, 
   await server.client.apply({ ...good, stringData: { kubeconfig: '{"token": "half-a-token' } })
   assert.match(await waitForReadyReason('b', 'BadKubeconfig'), /^Secret cluster-a: invalid kubeconfig/)
   await server.client.apply(good)
-  await waitForStatusMessage('b', 'a serves; b stands by')
+  await waitForStatusMessage('b', 'a serves; b is on standby')
   const logText = JSON.stringify(program.lines)
   for (const token of ['expired-token', 'half-a-token', getCluster('a').server.getToken(READER)])
     assert.ok(!logText.includes(token))

@@ -24,14 +24,14 @@ import { fixture, TIMEOUT_MS } from './routers-fleet-shared-fixture.ts'
 test('a cluster without the GlobalService still answers DNS queries for its hostname', async () => {
   await applyToClusters([a, b], buildGlobalServices([a, b, c]))
   await waitForTrafficTarget(a)
-  await waitForGlobalServiceMessage(b, 'a serves; b stands by; c lacks the GlobalService', 'site')
+  await waitForGlobalServiceMessage(b, 'a serves; b is on standby; c lacks the GlobalService', 'site')
   await applyToClusters([c], buildGlobalServices([a, b, c]))
   await waitForHealthyFleet()
 })
 
 test('the other clusters report that a partitioned cluster may still announce, which it does', async () => {
   await isolateCluster(fixture, a)
-  const message = 'b serves; a cannot be reached and may still announce; c stands by'
+  const message = 'b serves; a cannot be reached and may still announce; c is on standby'
   await waitForGlobalServiceMessage(b, message)
   await waitForRouterNextHops(fixture, [a])
   assert.ok((await b.kubectl(['get', 'globalservices', 'demo-app'])).includes(message))

@@ -25,7 +25,7 @@ import { fixture, TIMEOUT_MS } from './routers-fleet-shared-fixture.ts'
 
 /** Long enough for several evaluations by each fleet controller. */
 const SETTLE_MS = 3000
-const HEALTH_CHECK_FAILED_MESSAGE = 'b serves; a fails the health check (HTTP status 500); c stands by'
+const HEALTH_CHECK_FAILED_MESSAGE = 'b serves; a fails the health check (HTTP status 500); c is on standby'
 
 await applyToClusters(fixture.clusters, buildGlobalServices([a, b, c]))
 await waitForHealthyFleet()
@@ -55,7 +55,7 @@ test('routes, DNS and balancers stay with the active cluster while its API serve
     await sleep(SETTLE_MS)
     await waitForTrafficTarget(a)
   })
-  await waitForGlobalServiceMessage(b, 'a serves; b and c stand by')
+  await waitForGlobalServiceMessage(b, 'a serves; b and c are on standby')
 })
 
 test('traffic moves to the next cluster when the application fails during an API server outage, and the other clusters report it', async () => {

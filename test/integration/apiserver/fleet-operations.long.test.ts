@@ -65,7 +65,7 @@ async function followRunbook(runbook: string, cause: RegExp, alert: string = run
 }
 
 async function assertHealthy(): Promise<void> {
-  await waitForOutput('kubectl --context b get globalservices', /shop 203\.0\.113\.10 a a serves; b stands by/)
+  await waitForOutput('kubectl --context b get globalservices', /shop 203\.0\.113\.10 a a serves; b is on standby/)
   await waitForOutput('kubectl metallb fleet status', /SERVICES 1 healthy .* 2 of 2 reachable/)
   phases.push({ series: await fixture.b.scrape(), alerts: [] })
 }
@@ -170,7 +170,7 @@ test('fleet switch --back moves the traffic back with failback: manual', async (
   await kubectlInBothClusters(buildFailbackPatch('"manual"'))
   await assertHealthy()
   assert.match((await fixture.run(`${SWITCH} --to b default/shop --yes`)).out, /^moved {2}default\/shop: b serves/m)
-  assert.match((await fixture.run(`${SWITCH} --back --yes`)).out, /^moved {2}default\/shop: a serves; b stands by/m)
+  assert.match((await fixture.run(`${SWITCH} --back --yes`)).out, /^moved {2}default\/shop: a serves; b is on standby/m)
   await kubectlInBothClusters(buildFailbackPatch('null'))
 })
 

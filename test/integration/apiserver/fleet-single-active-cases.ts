@@ -163,7 +163,7 @@ test('in strict mode with the Lease Secrets, only the first cluster announces an
     for (const cluster of [a, b]) await cluster.kubectl(['apply', '-f', '-'], secret)
   }
   await waitForTrafficTarget(a)
-  for (const cluster of [a, b]) await waitForGlobalServiceMessage(cluster, 'a serves; b stands by', 'site')
+  for (const cluster of [a, b]) await waitForGlobalServiceMessage(cluster, 'a serves; b is on standby', 'site')
   await waitForReadyReason(b, 'Ready')
   assert.match(await c.kubectl(['get', 'leases', '-n', 'metallb-leases']), /^default\.site +a /m)
   assert.equal((await fixture.client.fetch(`http://${getSiteAddress(b.config)}/`)).ok, false)

@@ -193,7 +193,7 @@ test('the fleet reports clock skew, a missing Service and a missing pool while t
 
 test('a cut link between two clusters with a witness moves no traffic', async () => {
   await applyGlobalService({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover', failback: 'manual' })
-  await waitForMessage('a serves; b stands by', [a, b])
+  await waitForMessage('a serves; b is on standby', [a, b])
   await waitForRouterNextHops(fixture, [a])
   // With a failback policy, one cluster must first claim the top rank.
   await waitForMemberHealth([a, b], (_, status) => getNestedField(status, 'rank') === 1)
@@ -206,7 +206,7 @@ test('a cut link between two clusters with a witness moves no traffic', async ()
     await healPartitions()
   })
   assert.deepEqual([...responders], ['a'])
-  await waitForMessage('a serves; b stands by', [a, b])
+  await waitForMessage('a serves; b is on standby', [a, b])
 })
 
 test('a cluster that reaches neither its peer nor the witness is isolated and takes no traffic', async () => {
@@ -246,7 +246,7 @@ function stripMeasurements(text: string): string {
 
 test('fleet failover-test scales one cluster down, measures the failover at the client, and restores the cluster', async () => {
   await applyGlobalService({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover' })
-  await waitForMessage('a serves; b stands by', [a, b])
+  await waitForMessage('a serves; b is on standby', [a, b])
   await waitForRouterNextHops(fixture, [a])
   const labels = { app: 'demo-app' }
   const template = { metadata: { labels }, spec: { containers: [{ name: 'demo-app', image: 'none' }] } }
