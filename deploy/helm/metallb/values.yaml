@@ -266,7 +266,7 @@ speaker:
     # Unlike failback, this value takes effect on each speaker as soon as that speaker has it.
     probes: true
   # `reject`: nodes reject packets for ports that no Service has. `forward`: they also keep TCP connections open when an
-  # address moves (docs/guides/connections.md). Both add a container with NET_ADMIN.
+  # address moves (docs/guides/connections.md). Both are alpha, and add a container with NET_ADMIN.
   connectionMode: "off"
   extraContainers: []
 
@@ -282,7 +282,7 @@ connections:
   # Default: requests of 5m CPU and 8Mi of memory.
   resources: {}
 
-# Announces one address from several clusters (docs/guides/several-clusters.md).
+# Alpha. Announces one address from several clusters (docs/guides/several-clusters.md).
 fleet:
   enabled: false
   # Unique name of this cluster in the fleet. Required.

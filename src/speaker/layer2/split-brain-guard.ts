@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Split-brain guard. Peer speakers may be alive although this speaker reaches none of them. While isolated, it probes
- * each address with ARP/NDP before announcing it (RFC 5227). If another speaker's Node replies, the announcement is
- * deferred, but for at most 10 s because replies can be forged. The join loop (../membership/join-loop.ts) keeps looking for peers,
- * and all Services are replanned when it finds them.
+ * Split-brain guard. Peer speakers may be alive although this speaker reaches none of them. To avoid a split brain, in
+ * which two nodes announce one address, an isolated speaker probes each address with ARP/NDP before announcing it (RFC
+ * 5227). If another speaker's Node replies, the announcement is deferred, but for at most 10 s because replies can be
+ * forged. The join loop (../membership/join-loop.ts) keeps looking for peers, and all Services are replanned when it
+ * finds them.
  */
 import { AddressProbe, type AddressProbeOptions } from '../../l2/address-probe.ts'
 import type { AddressClaim } from '../../l2/address-table.ts'
