@@ -85,7 +85,7 @@ function startFailoverTest(files: Readonly<Record<string, string>> = {}) {
   const directory = createScratchDirectory('kubectl-failover')
   const scripts = { kubectl: KUBECTL, curl: '#!/bin/sh\nprintf 200\n' }
   for (const [name, script] of Object.entries(scripts)) writeFileSync(join(directory, name), script, { mode: 0o755 })
-  const contents = { now: 'a|2|b|any wording\n', scaled: '', ...files }
+  const contents = { now: 'a|2|b|reworded message\n', scaled: '', ...files }
   for (const [name, content] of Object.entries(contents)) writeFileSync(join(directory, name), content)
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` }
   const child = spawn(PLUGIN, ['fleet', 'failover-test', 'shop'], { env, stdio: ['ignore', 'pipe', 'pipe'] })
