@@ -36,6 +36,12 @@ export function filterHealthyServing(reached: readonly string[], members: readon
   )
 }
 
+/** Returns the clusters that receive no traffic but could take over, in order of preference. */
+export function listStandbyClusters(reached: readonly string[], members: readonly MemberSummary[]): readonly string[] {
+  const canServe = ({ impairment, code }: MemberSummary) => impairment === null && !(code && PROBLEM_CLAUSES[code])
+  return members.filter((member) => canServe(member) && !reached.includes(member.cluster)).map(({ cluster }) => cluster)
+}
+
 function isUnknownOrFailing(impairment: MemberImpairment): boolean {
   return impairment === 'unknown' || impairment === 'failing'
 }
@@ -110,7 +116,7 @@ function buildClause({ impairment, reason, code }: MemberSummary, failbackMs: Gl
       return ['is drained', 'are drained']
     case null:
       return failbackMs === 0
-        ? ['stands by', 'stand by']
+        ? ['is on standby', 'are on standby']
         : ['can serve again and waits for its failback', 'can serve again and wait for their failback']
   }
 }
