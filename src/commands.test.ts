@@ -67,28 +67,28 @@ describe('daemon startup with an unusable file', () => {
   const runDirectory = `--run-dir=${join(directory, 'run')}`
   const validKubeconfig = buildKubeconfig({ token: 'abc' })
 
-  const cases: readonly (readonly [name: string, before: () => void, sentence: RegExp])[] = [
-    [
-      'the controller stays not ready until a missing kubeconfig is created',
-      () => rmSync(path, { force: true }),
-      /^cannot read \S+: it does not exist; expected a kubeconfig; /,
-    ],
-    [
-      'the controller stays not ready until a token that is invalid in an HTTP header is fixed',
-      () => {
+  const cases: readonly Readonly<{ name: string; prepare: () => void; expectedMessage: RegExp }>[] = [
+    {
+      name: 'the controller stays not ready until a missing kubeconfig is created',
+      prepare: () => rmSync(path, { force: true }),
+      expectedMessage: /^cannot read \S+: it does not exist; expected a kubeconfig; /,
+    },
+    {
+      name: 'the controller stays not ready until a token that is invalid in an HTTP header is fixed',
+      prepare: () => {
         writeFileSync(token, 'two\nlines')
         writeFileSync(path, buildKubeconfig({ tokenFile: 'token' }))
       },
-      /^cannot read \S*token: it contains several lines or invalid characters; expected a token; /,
-    ],
-    [
-      'the controller stays not ready until a malformed client certificate is fixed',
-      () =>
+      expectedMessage: /^cannot read \S*token: it contains several lines or invalid characters; expected a token; /,
+    },
+    {
+      name: 'the controller stays not ready until a malformed client certificate is fixed',
+      prepare: () =>
         writeFileSync(path, buildKubeconfig({ 'client-certificate-data': 'aGVsbG8=', 'client-key-data': 'aGVsbG8=' })),
-      /^cannot load the TLS credentials for the API server: /,
-    ],
+      expectedMessage: /^cannot load the TLS credentials for the API server: /,
+    },
   ]
-  for (const [name, prepare, expectedMessage] of cases) {
+  for (const { name, prepare, expectedMessage } of cases) {
     it(name, async () => {
       prepare()
       const port = await findFreePort()
@@ -126,11 +126,14 @@ describe('daemon startup with an unusable file', () => {
 
 test('a daemon exits with an error message for a missing or invalid flag', () => {
   const cases = [
-    [['speaker'], /^metallb speaker: the speaker requires its node name/],
-    [['controller', '--port=x'], /--port/],
-    [['speaker', '--node-name=n', '--manifests=/', '--ml-bindaddr=x'], /^metallb speaker: --ml-bindaddr /m],
+    { args: ['speaker'], expectedMessage: /^metallb speaker: the speaker requires its node name/ },
+    { args: ['controller', '--port=x'], expectedMessage: /--port/ },
+    {
+      args: ['speaker', '--node-name=n', '--manifests=/', '--ml-bindaddr=x'],
+      expectedMessage: /^metallb speaker: --ml-bindaddr /m,
+    },
   ] as const
-  for (const [args, expectedMessage] of cases) {
+  for (const { args, expectedMessage } of cases) {
     const { status, stderr } = spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8', timeout: TIMEOUT_MS })
     assert.match(stderr, expectedMessage)
     assert.ok(status === 1 || status === 2)

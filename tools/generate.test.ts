@@ -37,14 +37,19 @@ test('the checked-in generated files are up to date with the CRDs', () => {
   assert.deepEqual(generate(ROOT, '--check'), { status: 0, output: '' })
 })
 
-const CHANGES: [name: string, from: string, to: string, stale: string[]][] = [
-  ['nothing', 'maximum: 254', 'maximum: 254', []],
-  ['a range', 'maximum: 254', 'maximum: 253', [SCHEMAS]],
-  ['a description', 'Whether the peer is asked.', 'Whether we ask the peer.', [TYPES, REFERENCE_DOC]],
-  ['a field', 'ttlSecurityHops:', 'gtsmHops:', [TYPES, SCHEMAS, REFERENCE_DOC]],
-  ['a printer column', 'name: Multi Hops', 'name: Hops', []],
+const CHANGES: Readonly<{ name: string; from: string; to: string; stale: string[] }>[] = [
+  { name: 'nothing', from: 'maximum: 254', to: 'maximum: 254', stale: [] },
+  { name: 'a range', from: 'maximum: 254', to: 'maximum: 253', stale: [SCHEMAS] },
+  {
+    name: 'a description',
+    from: 'Whether the peer is asked.',
+    to: 'Whether we ask the peer.',
+    stale: [TYPES, REFERENCE_DOC],
+  },
+  { name: 'a field', from: 'ttlSecurityHops:', to: 'gtsmHops:', stale: [TYPES, SCHEMAS, REFERENCE_DOC] },
+  { name: 'a printer column', from: 'name: Multi Hops', to: 'name: Hops', stale: [] },
 ]
-for (const [name, from, to, stale] of CHANGES) {
+for (const { name, from, to, stale } of CHANGES) {
   test(`generate --check reports ${stale.length} stale files after changing ${name} in a CRD, and none after regenerating`, () => {
     const root = createCheckout((crd) => {
       assert.ok(crd.includes(from))
@@ -62,16 +67,16 @@ for (const [name, from, to, stale] of CHANGES) {
   })
 }
 
-const REJECTED_CASES: [name: string, from: string, to: string, message: RegExp][] = [
-  [
-    'a schema keyword that offline validation does not support',
-    'maximum: 254',
-    'multipleOf: 2',
-    /ttlSecurityHops.*"multipleOf"/,
-  ],
-  ['a non-scalar default', 'default: 120s', 'default: {}', /restartTime.*scalar defaults/],
+const REJECTED_CASES: Readonly<{ name: string; from: string; to: string; message: RegExp }>[] = [
+  {
+    name: 'a schema keyword that offline validation does not support',
+    from: 'maximum: 254',
+    to: 'multipleOf: 2',
+    message: /ttlSecurityHops.*"multipleOf"/,
+  },
+  { name: 'a non-scalar default', from: 'default: 120s', to: 'default: {}', message: /restartTime.*scalar defaults/ },
 ]
-for (const [name, from, to, message] of REJECTED_CASES) {
+for (const { name, from, to, message } of REJECTED_CASES) {
   test(`generate rejects a CRD with ${name}`, () => {
     const root = createCheckout((crd) => crd.replace(from, to))
     try {

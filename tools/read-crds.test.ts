@@ -375,54 +375,54 @@ function loadCrd(file: string): Crd {
  * Expected printer columns as `name jsonPath type`. ` wide` means priority 10, which is shown only by `kubectl get -o
  * wide`.
  */
-const COLUMNS: [plural: string, versions: string[], columns: string[], group?: string][] = [
-  [
-    'addressreservations',
-    ['v1alpha1'],
-    [
+const COLUMNS: Readonly<{ plural: string; versions: string[]; columns: string[]; group?: string }>[] = [
+  {
+    plural: 'addressreservations',
+    versions: ['v1alpha1'],
+    columns: [
       'Addresses .status.addresses string',
       'State .status.state string',
       'Service .status.service string',
       'Since .status.since date',
       'Message .status.message string',
     ],
-    'ipam.metallb.io',
-  ],
-  [
-    'bfdprofiles',
-    ['v1beta1'],
-    [
+    group: 'ipam.metallb.io',
+  },
+  {
+    plural: 'bfdprofiles',
+    versions: ['v1beta1'],
+    columns: [
       'Passive Mode .spec.passiveMode boolean',
       'Transmit Interval .spec.transmitInterval integer',
       'Receive Interval .spec.receiveInterval integer',
       'Multiplier .spec.detectMultiplier integer',
     ],
-  ],
-  [
-    'bgpadvertisements',
-    ['v1beta1'],
-    [
+  },
+  {
+    plural: 'bgpadvertisements',
+    versions: ['v1beta1'],
+    columns: [
       'IPAddressPools .spec.ipAddressPools string',
       'IPAddressPool Selectors .spec.ipAddressPoolSelectors string',
       'Peers .spec.peers string',
       'Node Selectors .spec.nodeSelectors string wide',
     ],
-  ],
-  [
-    'bgppeers',
-    ['v1beta1', 'v1beta2'],
-    [
+  },
+  {
+    plural: 'bgppeers',
+    versions: ['v1beta1', 'v1beta2'],
+    columns: [
       'Address .spec.peerAddress string',
       'ASN .spec.peerASN string',
       'BFD Profile .spec.bfdProfile string',
       'Multi Hops .spec.ebgpMultiHop string',
       'Sessions .status.sessions string',
     ],
-  ],
-  [
-    'bgpsessionstates',
-    ['v1beta1'],
-    [
+  },
+  {
+    plural: 'bgpsessionstates',
+    versions: ['v1beta1'],
+    columns: [
       'Node .status.node string',
       'Peer .status.peer string',
       'VRF .status.vrf string',
@@ -431,21 +431,21 @@ const COLUMNS: [plural: string, versions: string[], columns: string[], group?: s
       'BGPPeer .status.bgpPeer string wide',
       'Message .status.message string wide',
     ],
-  ],
-  ['communities', ['v1beta1'], []],
-  [
-    'configurationstates',
-    ['v1beta1'],
-    [
+  },
+  { plural: 'communities', versions: ['v1beta1'], columns: [] },
+  {
+    plural: 'configurationstates',
+    versions: ['v1beta1'],
+    columns: [
       'Result .status.result string',
       'ErrorSummary .status.errorSummary string',
       'Age .metadata.creationTimestamp date',
     ],
-  ],
-  [
-    'globalservices',
-    ['v1alpha1'],
-    [
+  },
+  {
+    plural: 'globalservices',
+    versions: ['v1alpha1'],
+    columns: [
       'Address .spec.address string',
       'Traffic .status.traffic string',
       'Hostnames .spec.hostnames string',
@@ -453,12 +453,12 @@ const COLUMNS: [plural: string, versions: string[], columns: string[], group?: s
       'Updated .status.lastHeartbeatTime date',
       'Age .metadata.creationTimestamp date',
     ],
-    'fleet.metallb.io',
-  ],
-  [
-    'ipaddresspools',
-    ['v1beta1'],
-    [
+    group: 'fleet.metallb.io',
+  },
+  {
+    plural: 'ipaddresspools',
+    versions: ['v1beta1'],
+    columns: [
       'Auto Assign .spec.autoAssign boolean',
       'Avoid Buggy IPs .spec.avoidBuggyIPs boolean',
       'Addresses .spec.addresses string',
@@ -466,39 +466,39 @@ const COLUMNS: [plural: string, versions: string[], columns: string[], group?: s
       'Free .status.free string',
       'Retained .status.retained string',
     ],
-  ],
-  [
-    'l2advertisements',
-    ['v1beta1'],
-    [
+  },
+  {
+    plural: 'l2advertisements',
+    versions: ['v1beta1'],
+    columns: [
       'IPAddressPools .spec.ipAddressPools string',
       'IPAddressPool Selectors .spec.ipAddressPoolSelectors string',
       'Interfaces .spec.interfaces string',
       'Node Selectors .spec.nodeSelectors string wide',
     ],
-  ],
-  [
-    'servicebgpstatuses',
-    ['v1beta1'],
-    [
+  },
+  {
+    plural: 'servicebgpstatuses',
+    versions: ['v1beta1'],
+    columns: [
       'Node .status.node string',
       'Service Name .status.serviceName string',
       'Service Namespace .status.serviceNamespace string',
       'Peers .status.peers string',
     ],
-  ],
-  [
-    'servicel2statuses',
-    ['v1beta1'],
-    [
+  },
+  {
+    plural: 'servicel2statuses',
+    versions: ['v1beta1'],
+    columns: [
       'Allocated Node .status.node string',
       'Service Name .status.serviceName string',
       'Service Namespace .status.serviceNamespace string',
       'Interfaces .status.interfaces string wide',
     ],
-  ],
+  },
 ]
-for (const [plural, versions, columns, group = METALLB] of COLUMNS) {
+for (const { plural, versions, columns, group = METALLB } of COLUMNS) {
   test(`the ${plural} CRD has the expected names, versions and printer columns`, () => {
     const { metadata, spec } = loadCrd(`${plural}.${group}.yaml`)
     assert.equal(metadata.name, `${plural}.${group}`)
@@ -524,7 +524,7 @@ function formatColumn({ name, jsonPath, type, priority }: Column): string {
 }
 
 test('the CRD directory contains exactly one file per kind', () => {
-  const kinds = COLUMNS.map(([plural, , , group = METALLB]) => `${plural}.${group}.yaml`)
+  const kinds = COLUMNS.map(({ plural, group = METALLB }) => `${plural}.${group}.yaml`)
   assert.deepEqual(readdirSync(join(ROOT, CRD_SOURCE_DIRECTORY)), kinds)
 })
 
@@ -577,7 +577,7 @@ const CEL: [plural: string, messages: string[]][] = [
   ['servicel2statuses', ['Value is immutable', 'Value is immutable', 'Value is immutable']],
 ]
 test('the CRDs have exactly the expected CEL rules, and none makes enableGracefulRestart immutable', () => {
-  const found = COLUMNS.map(([plural, , , group = METALLB]): [string, string[]] => {
+  const found = COLUMNS.map(({ plural, group = METALLB }): [string, string[]] => {
     const text = readFileSync(join(ROOT, CRD_SOURCE_DIRECTORY, `${plural}.${group}.yaml`), 'utf8')
     const messages: string[] = []
     parse(text, (key, value: unknown) => {

@@ -18,13 +18,13 @@ const CHANGELOG = `# Changelog
 - Another thing.
 `
 
-const CASES: [string, string, string | undefined][] = [
-  ['a heading with a date', '1.10.0', '### Added\n\n- A thing.'],
-  ['a bracketed version in the last section', '1.1.0', '- Another thing.'],
-  ['an empty section', 'Unreleased', undefined],
-  ['a prefix of another version', '1.1', undefined],
+const CASES: Readonly<{ name: string; version: string; notes: string | undefined }>[] = [
+  { name: 'a heading with a date', version: '1.10.0', notes: '### Added\n\n- A thing.' },
+  { name: 'a bracketed version in the last section', version: '1.1.0', notes: '- Another thing.' },
+  { name: 'an empty section', version: 'Unreleased', notes: undefined },
+  { name: 'a prefix of another version', version: '1.1', notes: undefined },
 ]
-for (const [name, version, notes] of CASES) {
+for (const { name, version, notes } of CASES) {
   test(`extractReleaseNotes returns ${notes === undefined ? 'nothing' : 'the notes'} for ${name}`, () => {
     assert.equal(extractReleaseNotes(CHANGELOG, version), notes)
   })

@@ -16,21 +16,21 @@ after(() => rmSync(bin, { recursive: true }))
 process.env['PATH'] = `${bin}:${process.env['PATH']}`
 
 /** Cases with the body of a fake npm script and the expected warning for Node 24.21.0. */
-const NPM_CASES: [string, string, RegExp | null][] = [
-  ['the pinned version is the newest', `echo '["24.21.0", "24.9.0"]'`, null],
-  ['the pinned version is the only one', `echo '"24.21.0"'`, null],
-  [
-    'a newer version exists',
-    `echo '["24.22.0", "24.21.0"]'`,
-    /^the images contain Node 24\.21\.0, but 24\.22\.0 is available/,
-  ],
-  [
-    'npm cannot reach the registry',
-    'echo no network >&2; exit 1',
-    /^cannot check with npm whether Node 24\.21\.0 .*: no network$/,
-  ],
+const NPM_CASES: Readonly<{ name: string; body: string; warning: RegExp | null }>[] = [
+  { name: 'the pinned version is the newest', body: `echo '["24.21.0", "24.9.0"]'`, warning: null },
+  { name: 'the pinned version is the only one', body: `echo '"24.21.0"'`, warning: null },
+  {
+    name: 'a newer version exists',
+    body: `echo '["24.22.0", "24.21.0"]'`,
+    warning: /^the images contain Node 24\.21\.0, but 24\.22\.0 is available/,
+  },
+  {
+    name: 'npm cannot reach the registry',
+    body: 'echo no network >&2; exit 1',
+    warning: /^cannot check with npm whether Node 24\.21\.0 .*: no network$/,
+  },
 ]
-for (const [name, body, warning] of NPM_CASES) {
+for (const { name, body, warning } of NPM_CASES) {
   test(`checkNodeVersion returns ${warning ? 'a warning' : 'no warning'} if ${name}`, () => {
     writeFileSync(join(bin, 'npm'), `#!/bin/sh\n${body}\n`, { mode: 0o755 })
     const warnings = checkNodeVersion('24.21.0')

@@ -39,58 +39,58 @@ function runSetup({ has, uid, aptGet, systemctl }: FakeMachine, ...args: readonl
 const listToolsExcept = (name: string) => NEEDED.filter((other) => other !== name)
 const INSTALL = 'noninteractive install -y --no-install-recommends nftables\n'
 
-const CASES: [string, FakeMachine, Result][] = [
-  [
-    'tools/setup does nothing if all tools are installed',
-    { has: NEEDED, uid: 1000 },
-    { status: 0, stdout: '', stderr: '', calls: '' },
-  ],
-  [
-    'tools/setup prints the install command for a non-root user',
-    { has: listToolsExcept('nft'), uid: 1000, aptGet: 'exit 0' },
-    { status: 1, stdout: '', stderr: 'setup: please run: sudo apt-get install nftables\n', calls: '' },
-  ],
-  [
-    'tools/setup installs missing packages as root without an unnecessary apt-get update',
-    { has: listToolsExcept('nft'), uid: 0, aptGet: 'exit 0' },
-    { status: 0, stdout: 'setup: installing nftables\n', stderr: '', calls: INSTALL },
-  ],
-  [
-    'tools/setup runs apt-get update and retries if the package lists are missing or stale',
-    {
+const CASES: Readonly<{ name: string; machine: FakeMachine; expected: Result }>[] = [
+  {
+    name: 'tools/setup does nothing if all tools are installed',
+    machine: { has: NEEDED, uid: 1000 },
+    expected: { status: 0, stdout: '', stderr: '', calls: '' },
+  },
+  {
+    name: 'tools/setup prints the install command for a non-root user',
+    machine: { has: listToolsExcept('nft'), uid: 1000, aptGet: 'exit 0' },
+    expected: { status: 1, stdout: '', stderr: 'setup: please run: sudo apt-get install nftables\n', calls: '' },
+  },
+  {
+    name: 'tools/setup installs missing packages as root without an unnecessary apt-get update',
+    machine: { has: listToolsExcept('nft'), uid: 0, aptGet: 'exit 0' },
+    expected: { status: 0, stdout: 'setup: installing nftables\n', stderr: '', calls: INSTALL },
+  },
+  {
+    name: 'tools/setup runs apt-get update and retries if the package lists are missing or stale',
+    machine: {
       has: listToolsExcept('nft'),
       uid: 0,
       aptGet: 'case "$*" in *update*) : >"$0.updated";; *) [ -e "$0.updated" ];; esac',
     },
-    {
+    expected: {
       status: 0,
       stdout: 'setup: installing nftables\n',
       stderr: '',
       calls: `${INSTALL}noninteractive update\n${INSTALL}`,
     },
-  ],
-  [
-    'tools/setup shows the output of apt-get if the installation fails',
-    { has: listToolsExcept('nft'), uid: 0, aptGet: 'echo E: no network; exit 100' },
-    {
+  },
+  {
+    name: 'tools/setup shows the output of apt-get if the installation fails',
+    machine: { has: listToolsExcept('nft'), uid: 0, aptGet: 'echo E: no network; exit 100' },
+    expected: {
       status: 1,
       stdout: 'setup: installing nftables\n',
       stderr: 'E: no network\nsetup: apt-get could not install nftables; see its output above\n',
       calls: `${INSTALL}noninteractive update\n`,
     },
-  ],
-  [
-    'tools/setup lists the Debian package names on a system without apt-get',
-    { has: listToolsExcept('nft'), uid: 0 },
-    {
+  },
+  {
+    name: 'tools/setup lists the Debian package names on a system without apt-get',
+    machine: { has: listToolsExcept('nft'), uid: 0 },
+    expected: {
       status: 1,
       stdout: '',
       stderr: "setup: missing, by their names in Debian: nftables; install them with this system's package manager\n",
       calls: '',
     },
-  ],
+  },
 ]
-for (const [name, machine, expected] of CASES) {
+for (const { name, machine, expected } of CASES) {
   test(name, () => assert.deepEqual(runSetup(machine, 'demo'), expected))
 }
 

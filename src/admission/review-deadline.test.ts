@@ -18,10 +18,10 @@ function createPagedApi(requests: KubeRequest[]): KubeApi {
 }
 
 test("listUncached limits each request's timeout so that an admission review ends before the API server's deadline", async () => {
-  for (const [leftMs, maxTimeoutMs] of [
-    [60_000, 4000],
-    [1000, 1000],
-    [-5, 1],
+  for (const { leftMs, maxTimeoutMs } of [
+    { leftMs: 60_000, maxTimeoutMs: 4000 },
+    { leftMs: 1000, maxTimeoutMs: 1000 },
+    { leftMs: -5, maxTimeoutMs: 1 },
   ] as const) {
     const requests: KubeRequest[] = []
     await listUncached({ api: createPagedApi(requests), deadlineMs: performance.now() + leftMs }, NODES, '')

@@ -28,69 +28,73 @@ const base: BfdControlPacket = {
 const UP = '20 c0 03 18 01020304 0a0b0c0d 000493e0 000493e0 00000000'
 
 /** Test vectors written by hand from RFC 5880 §4.1. 0x000493e0 is 300,000 and 0x000f4240 is 1,000,000. */
-const VECTORS: [string, string, BfdControlPacket][] = [
-  ['Up', UP, base],
-  [
-    'initial Down',
-    '20 40 03 18 01020304 00000000 000f4240 000493e0 00000000',
-    { ...base, state: 'Down', yourId: 0, desiredMinTxUs: 1_000_000 },
-  ],
-  [
-    'Init',
-    '20 80 03 18 01020304 0a0b0c0d 000f4240 000493e0 00000000',
-    { ...base, state: 'Init', desiredMinTxUs: 1_000_000 },
-  ],
-  [
-    'Down after detection time expiry',
-    '21 40 03 18 01020304 00000000 000f4240 000493e0 00000000',
-    { ...base, state: 'Down', diag: 'timeExpired', yourId: 0, desiredMinTxUs: 1_000_000 },
-  ],
-  [
-    'AdminDown',
-    '27 00 03 18 01020304 0a0b0c0d 000f4240 000493e0 00000000',
-    { ...base, state: 'AdminDown', diag: 'adminDown', desiredMinTxUs: 1_000_000 },
-  ],
-  ['poll', UP.replace('c0', 'e0'), { ...base, poll: true }],
-  ['final', UP.replace('c0', 'd0'), { ...base, final: true }],
-  [
-    'Control Plane Independent and Demand bits',
-    UP.replace('c0', 'ca'),
-    { ...base, controlPlaneIndependent: true, demand: true },
-  ],
-  [
-    'echo enabled, extreme intervals and maximum multiplier',
-    '20 c0 ff 18 01020304 0a0b0c0d 00000000 ffffffff 0000c350',
-    { ...base, detectMult: 255, desiredMinTxUs: 0, requiredMinRxUs: 0xffff_ffff, requiredMinEchoRxUs: 50_000 },
-  ],
+const VECTORS: Readonly<{ name: string; hex: string; packet: BfdControlPacket }>[] = [
+  { name: 'Up', hex: UP, packet: base },
+  {
+    name: 'initial Down',
+    hex: '20 40 03 18 01020304 00000000 000f4240 000493e0 00000000',
+    packet: { ...base, state: 'Down', yourId: 0, desiredMinTxUs: 1_000_000 },
+  },
+  {
+    name: 'Init',
+    hex: '20 80 03 18 01020304 0a0b0c0d 000f4240 000493e0 00000000',
+    packet: { ...base, state: 'Init', desiredMinTxUs: 1_000_000 },
+  },
+  {
+    name: 'Down after detection time expiry',
+    hex: '21 40 03 18 01020304 00000000 000f4240 000493e0 00000000',
+    packet: { ...base, state: 'Down', diag: 'timeExpired', yourId: 0, desiredMinTxUs: 1_000_000 },
+  },
+  {
+    name: 'AdminDown',
+    hex: '27 00 03 18 01020304 0a0b0c0d 000f4240 000493e0 00000000',
+    packet: { ...base, state: 'AdminDown', diag: 'adminDown', desiredMinTxUs: 1_000_000 },
+  },
+  { name: 'poll', hex: UP.replace('c0', 'e0'), packet: { ...base, poll: true } },
+  { name: 'final', hex: UP.replace('c0', 'd0'), packet: { ...base, final: true } },
+  {
+    name: 'Control Plane Independent and Demand bits',
+    hex: UP.replace('c0', 'ca'),
+    packet: { ...base, controlPlaneIndependent: true, demand: true },
+  },
+  {
+    name: 'echo enabled, extreme intervals and maximum multiplier',
+    hex: '20 c0 ff 18 01020304 0a0b0c0d 00000000 ffffffff 0000c350',
+    packet: { ...base, detectMult: 255, desiredMinTxUs: 0, requiredMinRxUs: 0xffff_ffff, requiredMinEchoRxUs: 50_000 },
+  },
 ]
-for (const [name, hex, packet] of VECTORS) {
+for (const { name, hex, packet } of VECTORS) {
   test(`BFD codec decodes and encodes a control packet: ${name}`, () => {
     assert.deepEqual(decodeControlPacket(fromHex(hex)), packet)
     assert.equal(toHex(encodeControlPacket(packet)), hex.replaceAll(' ', ''))
   })
 }
 
-const MALFORMED: [string, string, MalformedPacketReason][] = [
-  ['nothing', '', 'truncated'],
-  ['version 0', UP.replace('20', '00'), 'version'],
-  ['version 2', UP.replace('20', '40'), 'version'],
-  ['a length below the minimum', UP.replace('03 18', '03 17'), 'length'],
-  ['a length beyond the datagram', UP.replace('03 18', '03 19'), 'length'],
-  ['a length of 255', UP.replace('03 18', '03 ff'), 'length'],
-  ['a detect multiplier of 0', UP.replace('03 18', '00 18'), 'detectMult'],
-  ['the multipoint bit', UP.replace('c0', 'c1'), 'multipoint'],
-  ['My Discriminator 0', UP.replace('01020304', '00000000'), 'myDiscriminator'],
-  ['Your Discriminator 0 in state Up', UP.replace('0a0b0c0d', '00000000'), 'yourDiscriminator'],
-  ['Your Discriminator 0 in state Init', UP.replace('c0', '80').replace('0a0b0c0d', '00000000'), 'yourDiscriminator'],
-  ['the A bit but no authentication section', UP.replace('c0', 'c4'), 'length'],
-  [
-    'the A bit and an authentication section',
-    `${UP.replace('c0', 'c4').replace('03 18', '03 1c')} 01040173`,
-    'authentication',
-  ],
-  ['both Poll and Final set', UP.replace('c0', 'f0'), 'pollAndFinal'],
+const MALFORMED: Readonly<{ name: string; hex: string; malformed: MalformedPacketReason }>[] = [
+  { name: 'nothing', hex: '', malformed: 'truncated' },
+  { name: 'version 0', hex: UP.replace('20', '00'), malformed: 'version' },
+  { name: 'version 2', hex: UP.replace('20', '40'), malformed: 'version' },
+  { name: 'a length below the minimum', hex: UP.replace('03 18', '03 17'), malformed: 'length' },
+  { name: 'a length beyond the datagram', hex: UP.replace('03 18', '03 19'), malformed: 'length' },
+  { name: 'a length of 255', hex: UP.replace('03 18', '03 ff'), malformed: 'length' },
+  { name: 'a detect multiplier of 0', hex: UP.replace('03 18', '00 18'), malformed: 'detectMult' },
+  { name: 'the multipoint bit', hex: UP.replace('c0', 'c1'), malformed: 'multipoint' },
+  { name: 'My Discriminator 0', hex: UP.replace('01020304', '00000000'), malformed: 'myDiscriminator' },
+  { name: 'Your Discriminator 0 in state Up', hex: UP.replace('0a0b0c0d', '00000000'), malformed: 'yourDiscriminator' },
+  {
+    name: 'Your Discriminator 0 in state Init',
+    hex: UP.replace('c0', '80').replace('0a0b0c0d', '00000000'),
+    malformed: 'yourDiscriminator',
+  },
+  { name: 'the A bit but no authentication section', hex: UP.replace('c0', 'c4'), malformed: 'length' },
+  {
+    name: 'the A bit and an authentication section',
+    hex: `${UP.replace('c0', 'c4').replace('03 18', '03 1c')} 01040173`,
+    malformed: 'authentication',
+  },
+  { name: 'both Poll and Final set', hex: UP.replace('c0', 'f0'), malformed: 'pollAndFinal' },
 ]
-for (const [name, hex, malformed] of MALFORMED) {
+for (const { name, hex, malformed } of MALFORMED) {
   test(`decodeControlPacket rejects a packet with ${name} (reason: ${malformed})`, () =>
     assert.deepEqual(decodeControlPacket(fromHex(hex)), { malformed }))
 }

@@ -28,28 +28,48 @@ const makePacketEvent = (fields: object): BfdEvent => ({
 })
 const echoing = makeUpSession({ remote: { ...remote, requiredMinEchoRxUs: 20_000 } })
 
-const CASES: readonly (readonly [BfdStateVariables, BfdEvent, string])[] = [
-  [makeUpSession(), { type: 'detectExpired' }, 'no packet received for 900 ms (Control Detection Time Expired)'],
-  [
-    makeUpSession({ remote: { ...remote, desiredMinTxUs: 1 }, timers: { ...remote, requiredMinRxUs: 33_333 } }),
-    { type: 'detectExpired' },
-    'no packet received for 100 ms (Control Detection Time Expired)',
-  ],
-  [echoing, { type: 'echoExpired', neverReturned: false }, 'no echo packet returned for 150 ms (Echo Function Failed)'],
-  [echoing, { type: 'detectExpired' }, 'no packet received for 3000 ms (Control Detection Time Expired)'],
-  [
-    makeUpSession(),
-    makePacketEvent({ diag: 'timeExpired' }),
-    'the peer signaled Down (Control Detection Time Expired)',
-  ],
-  [makeUpSession(), makePacketEvent({ diag: 'reserved' }), 'the peer signaled Down (unknown diagnostic code)'],
-  [makeUpSession(), makePacketEvent({}), 'the peer signaled Down without a diagnostic, as it does after a restart'],
-  [
-    makeUpSession(),
-    makePacketEvent({ state: 'AdminDown', diag: 'adminDown' }),
-    'the peer has disabled BFD (Administratively Down)',
-  ],
+const CASES: readonly Readonly<{ before: BfdStateVariables; event: BfdEvent; reason: string }>[] = [
+  {
+    before: makeUpSession(),
+    event: { type: 'detectExpired' },
+    reason: 'no packet received for 900 ms (Control Detection Time Expired)',
+  },
+  {
+    before: makeUpSession({ remote: { ...remote, desiredMinTxUs: 1 }, timers: { ...remote, requiredMinRxUs: 33_333 } }),
+    event: { type: 'detectExpired' },
+    reason: 'no packet received for 100 ms (Control Detection Time Expired)',
+  },
+  {
+    before: echoing,
+    event: { type: 'echoExpired', neverReturned: false },
+    reason: 'no echo packet returned for 150 ms (Echo Function Failed)',
+  },
+  {
+    before: echoing,
+    event: { type: 'detectExpired' },
+    reason: 'no packet received for 3000 ms (Control Detection Time Expired)',
+  },
+  {
+    before: makeUpSession(),
+    event: makePacketEvent({ diag: 'timeExpired' }),
+    reason: 'the peer signaled Down (Control Detection Time Expired)',
+  },
+  {
+    before: makeUpSession(),
+    event: makePacketEvent({ diag: 'reserved' }),
+    reason: 'the peer signaled Down (unknown diagnostic code)',
+  },
+  {
+    before: makeUpSession(),
+    event: makePacketEvent({}),
+    reason: 'the peer signaled Down without a diagnostic, as it does after a restart',
+  },
+  {
+    before: makeUpSession(),
+    event: makePacketEvent({ state: 'AdminDown', diag: 'adminDown' }),
+    reason: 'the peer has disabled BFD (Administratively Down)',
+  },
 ]
-for (const [before, event, reason] of CASES) {
+for (const { before, event, reason } of CASES) {
   test(reason, () => assert.equal(describeDownReason(before, stepBfdSession(before, event)[0]), reason))
 }

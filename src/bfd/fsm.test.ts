@@ -40,57 +40,62 @@ const STATES = ['AdminDown', 'Down', 'Init', 'Up'] as const
 
 // The full transition table of RFC 5880 §6.8.6. Rows are local states; columns are the received states AdminDown, Down,
 // Init and Up.
-const MATRIX: [BfdState, [BfdState, BfdState, BfdState, BfdState]][] = [
-  ['AdminDown', ['AdminDown', 'AdminDown', 'AdminDown', 'AdminDown']],
-  ['Down', ['Down', 'Init', 'Up', 'Down']],
-  ['Init', ['Down', 'Init', 'Up', 'Up']],
-  ['Up', ['Down', 'Down', 'Up', 'Up']],
+const MATRIX: Readonly<{ localState: BfdState; nextStates: [BfdState, BfdState, BfdState, BfdState] }>[] = [
+  { localState: 'AdminDown', nextStates: ['AdminDown', 'AdminDown', 'AdminDown', 'AdminDown'] },
+  { localState: 'Down', nextStates: ['Down', 'Init', 'Up', 'Down'] },
+  { localState: 'Init', nextStates: ['Down', 'Init', 'Up', 'Up'] },
+  { localState: 'Up', nextStates: ['Down', 'Down', 'Up', 'Up'] },
 ]
-for (const [localState, row] of MATRIX) {
+for (const { localState, nextStates } of MATRIX) {
   for (const [column, received] of STATES.entries()) {
-    test(`BFD FSM in state ${localState} receives state ${received}: next state is ${row[column]}`, () => {
-      assert.equal(stepBfdSession(makeSession(localState), makePacketEvent(received))[0].state, row[column])
+    test(`BFD FSM in state ${localState} receives state ${received}: next state is ${nextStates[column]}`, () => {
+      assert.equal(stepBfdSession(makeSession(localState), makePacketEvent(received))[0].state, nextStates[column])
     })
   }
 }
 
 // The full transition table of RFC 5880 §6.8.4 and §6.8.16. Rows are local states; columns are detection time expiry,
 // administrative disable and administrative enable.
-const EVENT_MATRIX: [BfdState, [BfdState, BfdState, BfdState]][] = [
-  ['AdminDown', ['AdminDown', 'AdminDown', 'Down']],
-  ['Down', ['Down', 'AdminDown', 'Down']],
-  ['Init', ['Down', 'AdminDown', 'Init']],
-  ['Up', ['Down', 'AdminDown', 'Up']],
+const EVENT_MATRIX: Readonly<{ localState: BfdState; nextStates: [BfdState, BfdState, BfdState] }>[] = [
+  { localState: 'AdminDown', nextStates: ['AdminDown', 'AdminDown', 'Down'] },
+  { localState: 'Down', nextStates: ['Down', 'AdminDown', 'Down'] },
+  { localState: 'Init', nextStates: ['Down', 'AdminDown', 'Init'] },
+  { localState: 'Up', nextStates: ['Down', 'AdminDown', 'Up'] },
 ]
 const EVENTS: BfdEvent[] = [
   { type: 'detectExpired' },
   { type: 'admin', enabled: false },
   { type: 'admin', enabled: true },
 ]
-for (const [localState, row] of EVENT_MATRIX) {
+for (const { localState, nextStates } of EVENT_MATRIX) {
   for (const [column, event] of EVENTS.entries()) {
-    test(`BFD FSM in state ${localState} handles event ${JSON.stringify(event)}: next state is ${row[column]}`, () => {
-      assert.equal(stepBfdSession(makeSession(localState), event)[0].state, row[column])
+    test(`BFD FSM in state ${localState} handles event ${JSON.stringify(event)}: next state is ${nextStates[column]}`, () => {
+      assert.equal(stepBfdSession(makeSession(localState), event)[0].state, nextStates[column])
     })
   }
 }
 
 // Received packets with matching discriminators (local 1, remote 7), without the local discriminator, and with a
 // changed remote discriminator.
-const SPOOFING_CASES: [BfdState, BfdState, { yourId?: number; myId?: number }, boolean][] = [
-  ['Up', 'Down', {}, true],
-  ['Up', 'Down', { yourId: 0 }, false],
-  ['Up', 'Down', { yourId: 0, myId: 8 }, false],
-  ['Up', 'Down', { myId: 8 }, false],
-  ['Up', 'Up', { myId: 8 }, false],
-  ['Up', 'AdminDown', {}, true],
-  ['Up', 'AdminDown', { yourId: 0 }, false],
-  ['Init', 'Down', { yourId: 0, myId: 8 }, true],
-  ['Init', 'AdminDown', { yourId: 0 }, false],
-  ['Init', 'Up', { myId: 8 }, true],
-  ['Down', 'Down', { yourId: 0 }, true],
+const SPOOFING_CASES: Readonly<{
+  localState: BfdState
+  received: BfdState
+  fields: { yourId?: number; myId?: number }
+  expected: boolean
+}>[] = [
+  { localState: 'Up', received: 'Down', fields: {}, expected: true },
+  { localState: 'Up', received: 'Down', fields: { yourId: 0 }, expected: false },
+  { localState: 'Up', received: 'Down', fields: { yourId: 0, myId: 8 }, expected: false },
+  { localState: 'Up', received: 'Down', fields: { myId: 8 }, expected: false },
+  { localState: 'Up', received: 'Up', fields: { myId: 8 }, expected: false },
+  { localState: 'Up', received: 'AdminDown', fields: {}, expected: true },
+  { localState: 'Up', received: 'AdminDown', fields: { yourId: 0 }, expected: false },
+  { localState: 'Init', received: 'Down', fields: { yourId: 0, myId: 8 }, expected: true },
+  { localState: 'Init', received: 'AdminDown', fields: { yourId: 0 }, expected: false },
+  { localState: 'Init', received: 'Up', fields: { myId: 8 }, expected: true },
+  { localState: 'Down', received: 'Down', fields: { yourId: 0 }, expected: true },
 ]
-for (const [localState, received, fields, expected] of SPOOFING_CASES) {
+for (const { localState, received, fields, expected } of SPOOFING_CASES) {
   test(`BFD spoofing check in state ${localState}, received state ${received} with ${JSON.stringify(fields)}: packet ${expected ? 'counts' : 'may be spoofed'}`, () => {
     const event = makePacketEvent(received, fields)
     assert.equal(event.type === 'packet' && isPacketFromPeer(makeSession(localState), event.packet), expected)
@@ -103,130 +108,153 @@ const echo: BfdRole = { passive: false, echoUs: 50 * MS }
 const echoCapable: BfdRemoteParameters = { ...remoteParameters, requiredMinEchoRxUs: 20 * MS }
 /** Timers advertised while the echo function is active. */
 const slowed: BfdTimers = { ...timers, requiredMinRxUs: 1000 * MS }
-const CASES: [string, BfdStateVariables, BfdEvent, BfdStateVariables, boolean][] = [
-  ['BFD FSM is unchanged by a repeated packet', makeSession('Up'), makePacketEvent('Up'), makeSession('Up'), false],
-  [
-    'BFD FSM records the timers that the peer advertises',
-    makeSession('Up'),
-    makePacketEvent('Up', { detectMult: 9, desiredMinTxUs: 5 }),
-    makeSession('Up', { remote: { ...remoteParameters, detectMult: 9, desiredMinTxUs: 5 } }),
-    false,
-  ],
-  ['BFD FSM answers a Poll', makeSession('Up'), makePacketEvent('Up', { poll: true }), makeSession('Up'), true],
-  [
-    "BFD FSM moves to Init on the peer's first packet",
-    createInitialBfdState(1, timers),
-    makePacketEvent('Down', { yourId: 0 }),
-    makeSession('Init', { remoteState: 'Down' }),
-    false,
-  ],
-  [
-    'BFD FSM starts a poll sequence on reaching Up, to speed up transmission',
-    makeSession('Init'),
-    makePacketEvent('Up', { poll: true }),
-    makeSession('Up', { polling: true }),
-    true,
-  ],
-  [
-    'BFD FSM ends the poll sequence on a Final',
-    makeSession('Up', { polling: true }),
-    makePacketEvent('Up', { final: true }),
-    makeSession('Up'),
-    false,
-  ],
-  [
-    'BFD FSM keeps polling after a packet without the Final bit',
-    makeSession('Up', { polling: true, previousTimers: timers }),
-    makePacketEvent('Up'),
-    makeSession('Up', { polling: true, previousTimers: timers }),
-    false,
-  ],
-  [
-    'BFD FSM goes Down and stops polling when the peer signals Down',
-    makeSession('Up', { polling: true }),
-    makePacketEvent('Down'),
-    makeSession('Down', { diag: 'neighborDown', remoteState: 'Down' }),
-    false,
-  ],
-  [
-    'BFD FSM goes Down when the peer signals AdminDown',
-    makeSession('Up'),
-    makePacketEvent('AdminDown', { diag: 'adminDown' }),
-    makeSession('Down', {
+const CASES: Readonly<{
+  name: string
+  before: BfdStateVariables
+  event: BfdEvent
+  after: BfdStateVariables
+  isPolled: boolean
+}>[] = [
+  {
+    name: 'BFD FSM is unchanged by a repeated packet',
+    before: makeSession('Up'),
+    event: makePacketEvent('Up'),
+    after: makeSession('Up'),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM records the timers that the peer advertises',
+    before: makeSession('Up'),
+    event: makePacketEvent('Up', { detectMult: 9, desiredMinTxUs: 5 }),
+    after: makeSession('Up', { remote: { ...remoteParameters, detectMult: 9, desiredMinTxUs: 5 } }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM answers a Poll',
+    before: makeSession('Up'),
+    event: makePacketEvent('Up', { poll: true }),
+    after: makeSession('Up'),
+    isPolled: true,
+  },
+  {
+    name: "BFD FSM moves to Init on the peer's first packet",
+    before: createInitialBfdState(1, timers),
+    event: makePacketEvent('Down', { yourId: 0 }),
+    after: makeSession('Init', { remoteState: 'Down' }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM starts a poll sequence on reaching Up, to speed up transmission',
+    before: makeSession('Init'),
+    event: makePacketEvent('Up', { poll: true }),
+    after: makeSession('Up', { polling: true }),
+    isPolled: true,
+  },
+  {
+    name: 'BFD FSM ends the poll sequence on a Final',
+    before: makeSession('Up', { polling: true }),
+    event: makePacketEvent('Up', { final: true }),
+    after: makeSession('Up'),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM keeps polling after a packet without the Final bit',
+    before: makeSession('Up', { polling: true, previousTimers: timers }),
+    event: makePacketEvent('Up'),
+    after: makeSession('Up', { polling: true, previousTimers: timers }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM goes Down and stops polling when the peer signals Down',
+    before: makeSession('Up', { polling: true }),
+    event: makePacketEvent('Down'),
+    after: makeSession('Down', { diag: 'neighborDown', remoteState: 'Down' }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM goes Down when the peer signals AdminDown',
+    before: makeSession('Up'),
+    event: makePacketEvent('AdminDown', { diag: 'adminDown' }),
+    after: makeSession('Down', {
       diag: 'neighborDown',
       remoteState: 'AdminDown',
       remote: { ...remoteParameters, diag: 'adminDown' },
     }),
-    false,
-  ],
-  [
-    'BFD FSM goes Down and clears the remote state when the detection time expires',
-    makeSession('Up'),
-    { type: 'detectExpired' },
-    makeSession('Down', { diag: 'timeExpired', ...remoteCleared }),
-    false,
-  ],
-  [
-    'BFD FSM only clears the remote state when the detection time expires in state Down',
-    makeSession('Down', { diag: 'neighborDown' }),
-    { type: 'detectExpired' },
-    makeSession('Down', { diag: 'neighborDown', ...remoteCleared }),
-    false,
-  ],
-  [
-    'BFD FSM enters AdminDown with the matching diagnostic when disabled',
-    makeSession('Up'),
-    { type: 'admin', enabled: false },
-    makeSession('AdminDown', { diag: 'adminDown', remoteState: 'Up' }),
-    false,
-  ],
-  [
-    'BFD FSM does not answer a Poll in state AdminDown',
-    makeSession('AdminDown'),
-    makePacketEvent('Up', { poll: true }),
-    makeSession('AdminDown'),
-    false,
-  ],
-  [
-    'BFD FSM ignores enabling a session that is already enabled',
-    makeSession('Up'),
-    { type: 'admin', enabled: true },
-    makeSession('Up'),
-    false,
-  ],
-  [
-    'BFD FSM negotiates changed intervals with a poll sequence while Up, keeping the previous timers meanwhile',
-    makeSession('Up'),
-    { type: 'configure', timers: faster },
-    makeSession('Up', { timers: faster, polling: true, previousTimers: timers }),
-    false,
-  ],
-  [
-    'BFD FSM keeps the last acknowledged timers if the intervals change again before the Final',
-    makeSession('Up', { timers: faster, polling: true, previousTimers: timers }),
-    { type: 'configure', timers: { ...faster, requiredMinRxUs: 1 } },
-    makeSession('Up', { timers: { ...faster, requiredMinRxUs: 1 }, polling: true, previousTimers: timers }),
-    false,
-  ],
-  [
-    'BFD FSM changes the detect multiplier without a poll sequence',
-    makeSession('Up'),
-    { type: 'configure', timers: { ...timers, detectMult: 9 } },
-    makeSession('Up', { timers: { ...timers, detectMult: 9 } }),
-    false,
-  ],
-  [
-    'BFD FSM changes intervals without a poll sequence while Down',
-    makeSession('Down'),
-    { type: 'configure', timers: faster },
-    makeSession('Down', { timers: faster }),
-    false,
-  ],
-  [
-    "BFD FSM records the peer's C bit, D bit, diagnostic and echo interval",
-    makeSession('Up'),
-    makePacketEvent('Up', { controlPlaneIndependent: true, demand: true, diag: 'pathDown', requiredMinEchoRxUs: 5 }),
-    makeSession('Up', {
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM goes Down and clears the remote state when the detection time expires',
+    before: makeSession('Up'),
+    event: { type: 'detectExpired' },
+    after: makeSession('Down', { diag: 'timeExpired', ...remoteCleared }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM only clears the remote state when the detection time expires in state Down',
+    before: makeSession('Down', { diag: 'neighborDown' }),
+    event: { type: 'detectExpired' },
+    after: makeSession('Down', { diag: 'neighborDown', ...remoteCleared }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM enters AdminDown with the matching diagnostic when disabled',
+    before: makeSession('Up'),
+    event: { type: 'admin', enabled: false },
+    after: makeSession('AdminDown', { diag: 'adminDown', remoteState: 'Up' }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM does not answer a Poll in state AdminDown',
+    before: makeSession('AdminDown'),
+    event: makePacketEvent('Up', { poll: true }),
+    after: makeSession('AdminDown'),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM ignores enabling a session that is already enabled',
+    before: makeSession('Up'),
+    event: { type: 'admin', enabled: true },
+    after: makeSession('Up'),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM negotiates changed intervals with a poll sequence while Up, keeping the previous timers meanwhile',
+    before: makeSession('Up'),
+    event: { type: 'configure', timers: faster },
+    after: makeSession('Up', { timers: faster, polling: true, previousTimers: timers }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM keeps the last acknowledged timers if the intervals change again before the Final',
+    before: makeSession('Up', { timers: faster, polling: true, previousTimers: timers }),
+    event: { type: 'configure', timers: { ...faster, requiredMinRxUs: 1 } },
+    after: makeSession('Up', { timers: { ...faster, requiredMinRxUs: 1 }, polling: true, previousTimers: timers }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM changes the detect multiplier without a poll sequence',
+    before: makeSession('Up'),
+    event: { type: 'configure', timers: { ...timers, detectMult: 9 } },
+    after: makeSession('Up', { timers: { ...timers, detectMult: 9 } }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM changes intervals without a poll sequence while Down',
+    before: makeSession('Down'),
+    event: { type: 'configure', timers: faster },
+    after: makeSession('Down', { timers: faster }),
+    isPolled: false,
+  },
+  {
+    name: "BFD FSM records the peer's C bit, D bit, diagnostic and echo interval",
+    before: makeSession('Up'),
+    event: makePacketEvent('Up', {
+      controlPlaneIndependent: true,
+      demand: true,
+      diag: 'pathDown',
+      requiredMinEchoRxUs: 5,
+    }),
+    after: makeSession('Up', {
       remote: {
         ...remoteParameters,
         controlPlaneIndependent: true,
@@ -235,79 +263,79 @@ const CASES: [string, BfdStateVariables, BfdEvent, BfdStateVariables, boolean][]
         requiredMinEchoRxUs: 5,
       },
     }),
-    false,
-  ],
-  [
-    "BFD FSM polls to lower the peer's transmit rate once the peer accepts echo packets",
-    makeSession('Up', { role: echo }),
-    makePacketEvent('Up', { ...echoCapable }),
-    makeSession('Up', { role: echo, remote: echoCapable, polling: true, previousTimers: timers }),
-    false,
-  ],
-  [
-    "BFD FSM polls to restore the peer's transmit rate when the peer stops accepting echo packets",
-    makeSession('Up', { role: echo, remote: echoCapable }),
-    makePacketEvent('Up'),
-    makeSession('Up', { role: echo, polling: true, previousTimers: slowed }),
-    false,
-  ],
-  [
-    'BFD FSM starts a poll sequence when the echo function is enabled locally',
-    makeSession('Up', { remote: echoCapable }),
-    { type: 'configure', timers, role: echo },
-    makeSession('Up', { role: echo, remote: echoCapable, polling: true, previousTimers: timers }),
-    false,
-  ],
-  [
-    'BFD FSM negotiates both intervals in one poll sequence when it comes Up with echo enabled',
-    makeSession('Init', { role: echo, remote: echoCapable }),
-    makePacketEvent('Up', { ...echoCapable }),
-    makeSession('Up', { role: echo, remote: echoCapable, polling: true }),
-    false,
-  ],
-  [
-    'BFD FSM goes Down but keeps the remote state when echo packets stop returning',
-    makeSession('Up', { role: echo, remote: echoCapable }),
-    { type: 'echoExpired', neverReturned: false },
-    makeSession('Down', { role: echo, remote: echoCapable, remoteState: 'Up', diag: 'echoFailed' }),
-    false,
-  ],
-  [
-    'BFD FSM disables echo and restores the control packet rate if no echo packet ever returned',
-    makeSession('Up', { role: echo, remote: echoCapable }),
-    { type: 'echoExpired', neverReturned: true },
-    makeSession('Up', {
+    isPolled: false,
+  },
+  {
+    name: "BFD FSM polls to lower the peer's transmit rate once the peer accepts echo packets",
+    before: makeSession('Up', { role: echo }),
+    event: makePacketEvent('Up', { ...echoCapable }),
+    after: makeSession('Up', { role: echo, remote: echoCapable, polling: true, previousTimers: timers }),
+    isPolled: false,
+  },
+  {
+    name: "BFD FSM polls to restore the peer's transmit rate when the peer stops accepting echo packets",
+    before: makeSession('Up', { role: echo, remote: echoCapable }),
+    event: makePacketEvent('Up'),
+    after: makeSession('Up', { role: echo, polling: true, previousTimers: slowed }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM starts a poll sequence when the echo function is enabled locally',
+    before: makeSession('Up', { remote: echoCapable }),
+    event: { type: 'configure', timers, role: echo },
+    after: makeSession('Up', { role: echo, remote: echoCapable, polling: true, previousTimers: timers }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM negotiates both intervals in one poll sequence when it comes Up with echo enabled',
+    before: makeSession('Init', { role: echo, remote: echoCapable }),
+    event: makePacketEvent('Up', { ...echoCapable }),
+    after: makeSession('Up', { role: echo, remote: echoCapable, polling: true }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM goes Down but keeps the remote state when echo packets stop returning',
+    before: makeSession('Up', { role: echo, remote: echoCapable }),
+    event: { type: 'echoExpired', neverReturned: false },
+    after: makeSession('Down', { role: echo, remote: echoCapable, remoteState: 'Up', diag: 'echoFailed' }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM disables echo and restores the control packet rate if no echo packet ever returned',
+    before: makeSession('Up', { role: echo, remote: echoCapable }),
+    event: { type: 'echoExpired', neverReturned: true },
+    after: makeSession('Up', {
       role: echo,
       remote: echoCapable,
       echoUnsupported: true,
       polling: true,
       previousTimers: slowed,
     }),
-    false,
-  ],
-  [
-    'BFD FSM re-enables an unsupported echo function for the next time the session comes Up',
-    makeSession('Up', { role: echo, remote: echoCapable, echoUnsupported: true }),
-    { type: 'detectExpired' },
-    makeSession('Down', { role: echo, diag: 'timeExpired', ...remoteCleared }),
-    false,
-  ],
-  [
-    'BFD FSM ignores an echo timeout in state Down',
-    makeSession('Down', { role: echo }),
-    { type: 'echoExpired', neverReturned: false },
-    makeSession('Down', { role: echo }),
-    false,
-  ],
-  [
-    'BFD FSM changes to the passive role without a poll sequence',
-    makeSession('Up'),
-    { type: 'configure', timers, role: { passive: true, echoUs: 0 } },
-    makeSession('Up', { role: { passive: true, echoUs: 0 } }),
-    false,
-  ],
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM re-enables an unsupported echo function for the next time the session comes Up',
+    before: makeSession('Up', { role: echo, remote: echoCapable, echoUnsupported: true }),
+    event: { type: 'detectExpired' },
+    after: makeSession('Down', { role: echo, diag: 'timeExpired', ...remoteCleared }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM ignores an echo timeout in state Down',
+    before: makeSession('Down', { role: echo }),
+    event: { type: 'echoExpired', neverReturned: false },
+    after: makeSession('Down', { role: echo }),
+    isPolled: false,
+  },
+  {
+    name: 'BFD FSM changes to the passive role without a poll sequence',
+    before: makeSession('Up'),
+    event: { type: 'configure', timers, role: { passive: true, echoUs: 0 } },
+    after: makeSession('Up', { role: { passive: true, echoUs: 0 } }),
+    isPolled: false,
+  },
 ]
-for (const [name, before, event, after, isPolled] of CASES) {
+for (const { name, before, event, after, isPolled } of CASES) {
   test(name, () => assert.deepEqual(stepBfdSession(before, event), [after, isPolled]))
 }
 

@@ -302,11 +302,11 @@ test('BFD mesh keeps sessions with unchanged peers and replaces a session whose 
   assert.deepEqual(a.reports, [`up ${B}`])
 })
 
-const KEY_MISMATCH_CASES: [string, Overrides, Overrides][] = [
-  ['a different gossip key', {}, { key: Uint8Array.of(9) }],
-  ['no gossip key while the local speaker has one', {}, { key: null }],
+const KEY_MISMATCH_CASES: Readonly<{ name: string; overridesA: Overrides; overridesB: Overrides }>[] = [
+  { name: 'a different gossip key', overridesA: {}, overridesB: { key: Uint8Array.of(9) } },
+  { name: 'no gossip key while the local speaker has one', overridesA: {}, overridesB: { key: null } },
 ]
-for (const [name, overridesA, overridesB] of KEY_MISMATCH_CASES) {
+for (const { name, overridesA, overridesB } of KEY_MISMATCH_CASES) {
   test(`BFD mesh rejects packets from a speaker with ${name}`, async () => {
     const { clock, a, b } = await startPair(overridesA, overridesB)
     await clock.advance(5000)
@@ -335,15 +335,15 @@ async function flood(
 }
 
 /** Recorded packets that an attacker replays to A with B's source address. */
-const REPLAYS: [string, (startPair: Pair, earlier: Pair) => readonly Uint8Array[]][] = [
-  ['all packets from B to A', ({ b }) => b.sentDatagrams],
-  ['the first packet from B', ({ b }) => b.sentDatagrams.slice(0, 1)],
-  ['a steady-state packet from B', ({ b }) => b.sentDatagrams.slice(-1)],
-  ['all packets from an earlier process of B, including its AdminDown', (_, { b }) => b.sentDatagrams],
-  ['the packets that A itself sent', ({ a }) => a.sentDatagrams],
-  ['the packets of an earlier process of A', (_, { a }) => a.sentDatagrams],
+const REPLAYS: Readonly<{ name: string; pick: (startPair: Pair, earlier: Pair) => readonly Uint8Array[] }>[] = [
+  { name: 'all packets from B to A', pick: ({ b }) => b.sentDatagrams },
+  { name: 'the first packet from B', pick: ({ b }) => b.sentDatagrams.slice(0, 1) },
+  { name: 'a steady-state packet from B', pick: ({ b }) => b.sentDatagrams.slice(-1) },
+  { name: 'all packets from an earlier process of B, including its AdminDown', pick: (_, { b }) => b.sentDatagrams },
+  { name: 'the packets that A itself sent', pick: ({ a }) => a.sentDatagrams },
+  { name: 'the packets of an earlier process of A', pick: (_, { a }) => a.sentDatagrams },
 ]
-for (const [name, pick] of REPLAYS) {
+for (const { name, pick } of REPLAYS) {
   test(`BFD mesh fast path drops a replay flood without a state change: ${name}`, async () => {
     const earlier = await startPair()
     earlier.b.mesh.close()

@@ -179,39 +179,39 @@ const makePeer = (address: string, port: number, fields: Partial<BfdFastPathPeer
   ...fields,
 })
 /** Each case has a session config and the socket and session options expected for it. */
-const ENDPOINT_CASES: readonly (readonly [string, BfdSessionConfig, string, object])[] = [
-  [
-    'single-hop',
-    makeConfig(),
-    '0.0.0.0 3784 ttl 255',
-    makePeer('192.0.2.2', 3784, { minTtl: 255, source: { address: '192.0.2.1' }, device: 'eth0' }),
-  ],
-  [
-    'multihop',
-    makeConfig({ link: null }),
-    '0.0.0.0 4784 ttl 255',
-    makePeer('192.0.2.2', 4784, { minTtl: 250, source: { address: '192.0.2.1' } }),
-  ],
-  [
-    'IPv6 link-local',
-    makeConfig({ address: 'fe80::2', local: 'fe80::1' }),
-    ':: 3784 ttl 255',
-    makePeer('fe80::2', 3784, { minTtl: 255, source: { address: 'fe80::1' }, device: 'eth0' }),
-  ],
-  [
-    'single-hop in a VRF',
-    makeConfig({ device: 'red' }),
-    '0.0.0.0 3784 ttl 255 in red',
-    makePeer('192.0.2.2', 3784, { minTtl: 255, source: { address: '192.0.2.1' }, device: 'eth0' }),
-  ],
-  [
-    'multihop in a VRF',
-    makeConfig({ link: null, device: 'red' }),
-    '0.0.0.0 4784 ttl 255 in red',
-    makePeer('192.0.2.2', 4784, { minTtl: 250, source: { address: '192.0.2.1' }, device: 'red' }),
-  ],
+const ENDPOINT_CASES: readonly Readonly<{ name: string; config: BfdSessionConfig; socket: string; peer: object }>[] = [
+  {
+    name: 'single-hop',
+    config: makeConfig(),
+    socket: '0.0.0.0 3784 ttl 255',
+    peer: makePeer('192.0.2.2', 3784, { minTtl: 255, source: { address: '192.0.2.1' }, device: 'eth0' }),
+  },
+  {
+    name: 'multihop',
+    config: makeConfig({ link: null }),
+    socket: '0.0.0.0 4784 ttl 255',
+    peer: makePeer('192.0.2.2', 4784, { minTtl: 250, source: { address: '192.0.2.1' } }),
+  },
+  {
+    name: 'IPv6 link-local',
+    config: makeConfig({ address: 'fe80::2', local: 'fe80::1' }),
+    socket: ':: 3784 ttl 255',
+    peer: makePeer('fe80::2', 3784, { minTtl: 255, source: { address: 'fe80::1' }, device: 'eth0' }),
+  },
+  {
+    name: 'single-hop in a VRF',
+    config: makeConfig({ device: 'red' }),
+    socket: '0.0.0.0 3784 ttl 255 in red',
+    peer: makePeer('192.0.2.2', 3784, { minTtl: 255, source: { address: '192.0.2.1' }, device: 'eth0' }),
+  },
+  {
+    name: 'multihop in a VRF',
+    config: makeConfig({ link: null, device: 'red' }),
+    socket: '0.0.0.0 4784 ttl 255 in red',
+    peer: makePeer('192.0.2.2', 4784, { minTtl: 250, source: { address: '192.0.2.1' }, device: 'red' }),
+  },
 ]
-for (const [name, config, socket, peer] of ENDPOINT_CASES) {
+for (const { name, config, socket, peer } of ENDPOINT_CASES) {
   test(`BfdSessionManager opens the matching socket and session: ${name}`, () => {
     const { fastPath } = new Fixture(config)
     assert.deepEqual([...fastPath.sockets.values()], [socket])

@@ -36,94 +36,99 @@ const makeRemote = (remoteTimers: BfdTimers, fields: Partial<BfdRemoteParameters
  * Each case has a name, a session, the expected transmit interval and the expected detection time, both in
  * milliseconds.
  */
-const CASES: [string, BfdStateVariables, number, number][] = [
-  [
-    'BFD sends once per second and has no detection deadline before the first packet is received',
-    makeSession('Down', makeTimers(100, 100, 4), null),
-    1000,
-    0,
-  ],
-  ['equals', makeSession('Up', makeTimers(100, 100, 4), makeTimers(100, 100, 4)), 100, 400],
-  [
-    'BFD sends more slowly if the peer requires a longer receive interval',
-    makeSession('Up', makeTimers(100, 100, 4), makeTimers(50, 300, 3)),
-    300,
-    300,
-  ],
-  [
-    "BFD detection time follows a slower peer's transmit interval and multiplier",
-    makeSession('Up', makeTimers(100, 100, 4), makeTimers(500, 50, 2)),
-    100,
-    1000,
-  ],
-  [
-    'BFD detection time is based on the local receive interval if that is longer',
-    makeSession('Up', makeTimers(100, 250, 9), makeTimers(50, 50, 3)),
-    100,
-    750,
-  ],
-  [
-    'BFD sends at most once per second while the session is not Up',
-    makeSession('Init', makeTimers(100, 100, 4), makeTimers(1000, 100, 4)),
-    1000,
-    4000,
-  ],
-  [
-    'BFD keeps a transmit interval above one second while the session is not Up',
-    makeSession('Down', makeTimers(3000, 100, 4), makeTimers(1000, 100, 4)),
-    3000,
-    4000,
-  ],
-  [
-    "BFD sends no periodic packets if the peer's required receive interval is 0",
-    makeSession('Up', makeTimers(100, 100, 4), makeTimers(100, 0, 4)),
-    0,
-    400,
-  ],
-  [
-    'BFD timing handles the smallest possible remote intervals',
-    makeSession('Up', makeTimers(100, 100, 4), makeTimers(0, 0.001, 1)),
-    100,
-    100,
-  ],
-  [
-    'BFD timing handles the largest possible remote intervals and multiplier',
-    makeSession('Up', makeTimers(1, 1, 1), makeTimers(4_294_967.295, 4_294_967.295, 255)),
-    4_294_967.295,
-    1_095_216_660.225,
-  ],
-  [
-    'BFD has no detection deadline in state AdminDown',
-    makeSession('AdminDown', makeTimers(100, 100, 4), makeTimers(100, 100, 4)),
-    1000,
-    0,
-  ],
-  [
-    'BFD applies a longer transmit interval only after the poll sequence completes',
-    makeSession('Up', makeTimers(300, 100, 4), makeTimers(50, 50, 3), makeTimers(100, 100, 4)),
-    100,
-    300,
-  ],
-  [
-    'BFD applies a shorter transmit interval immediately',
-    makeSession('Up', makeTimers(50, 100, 4), makeTimers(50, 50, 3), makeTimers(100, 100, 4)),
-    50,
-    300,
-  ],
-  [
-    'BFD shortens the detection time only after the poll sequence completes',
-    makeSession('Up', makeTimers(100, 60, 4), makeTimers(50, 50, 3), makeTimers(100, 100, 4)),
-    100,
-    300,
-  ],
-  [
-    'BFD lengthens the detection time immediately',
-    makeSession('Up', makeTimers(100, 200, 4), makeTimers(50, 50, 3), makeTimers(100, 100, 4)),
-    100,
-    600,
-  ],
+const CASES: Readonly<{ name: string; variables: BfdStateVariables; interval: number; detect: number }>[] = [
+  {
+    name: 'BFD sends once per second and has no detection deadline before the first packet is received',
+    variables: makeSession('Down', makeTimers(100, 100, 4), null),
+    interval: 1000,
+    detect: 0,
+  },
+  {
+    name: 'equals',
+    variables: makeSession('Up', makeTimers(100, 100, 4), makeTimers(100, 100, 4)),
+    interval: 100,
+    detect: 400,
+  },
+  {
+    name: 'BFD sends more slowly if the peer requires a longer receive interval',
+    variables: makeSession('Up', makeTimers(100, 100, 4), makeTimers(50, 300, 3)),
+    interval: 300,
+    detect: 300,
+  },
+  {
+    name: "BFD detection time follows a slower peer's transmit interval and multiplier",
+    variables: makeSession('Up', makeTimers(100, 100, 4), makeTimers(500, 50, 2)),
+    interval: 100,
+    detect: 1000,
+  },
+  {
+    name: 'BFD detection time is based on the local receive interval if that is longer',
+    variables: makeSession('Up', makeTimers(100, 250, 9), makeTimers(50, 50, 3)),
+    interval: 100,
+    detect: 750,
+  },
+  {
+    name: 'BFD sends at most once per second while the session is not Up',
+    variables: makeSession('Init', makeTimers(100, 100, 4), makeTimers(1000, 100, 4)),
+    interval: 1000,
+    detect: 4000,
+  },
+  {
+    name: 'BFD keeps a transmit interval above one second while the session is not Up',
+    variables: makeSession('Down', makeTimers(3000, 100, 4), makeTimers(1000, 100, 4)),
+    interval: 3000,
+    detect: 4000,
+  },
+  {
+    name: "BFD sends no periodic packets if the peer's required receive interval is 0",
+    variables: makeSession('Up', makeTimers(100, 100, 4), makeTimers(100, 0, 4)),
+    interval: 0,
+    detect: 400,
+  },
+  {
+    name: 'BFD timing handles the smallest possible remote intervals',
+    variables: makeSession('Up', makeTimers(100, 100, 4), makeTimers(0, 0.001, 1)),
+    interval: 100,
+    detect: 100,
+  },
+  {
+    name: 'BFD timing handles the largest possible remote intervals and multiplier',
+    variables: makeSession('Up', makeTimers(1, 1, 1), makeTimers(4_294_967.295, 4_294_967.295, 255)),
+    interval: 4_294_967.295,
+    detect: 1_095_216_660.225,
+  },
+  {
+    name: 'BFD has no detection deadline in state AdminDown',
+    variables: makeSession('AdminDown', makeTimers(100, 100, 4), makeTimers(100, 100, 4)),
+    interval: 1000,
+    detect: 0,
+  },
+  {
+    name: 'BFD applies a longer transmit interval only after the poll sequence completes',
+    variables: makeSession('Up', makeTimers(300, 100, 4), makeTimers(50, 50, 3), makeTimers(100, 100, 4)),
+    interval: 100,
+    detect: 300,
+  },
+  {
+    name: 'BFD applies a shorter transmit interval immediately',
+    variables: makeSession('Up', makeTimers(50, 100, 4), makeTimers(50, 50, 3), makeTimers(100, 100, 4)),
+    interval: 50,
+    detect: 300,
+  },
+  {
+    name: 'BFD shortens the detection time only after the poll sequence completes',
+    variables: makeSession('Up', makeTimers(100, 60, 4), makeTimers(50, 50, 3), makeTimers(100, 100, 4)),
+    interval: 100,
+    detect: 300,
+  },
+  {
+    name: 'BFD lengthens the detection time immediately',
+    variables: makeSession('Up', makeTimers(100, 200, 4), makeTimers(50, 50, 3), makeTimers(100, 100, 4)),
+    interval: 100,
+    detect: 600,
+  },
 ]
-for (const [name, variables, interval, detect] of CASES) {
+for (const { name, variables, interval, detect } of CASES) {
   test(name, () =>
     assert.deepEqual([computeTxIntervalUs(variables) / MS, computeDetectionTimeUs(variables) / MS], [interval, detect]),
   )
@@ -160,95 +165,117 @@ const echoAccepted = { requiredMinEchoRxUs: 20 * MS }
  * Each case has a name, a session, the expected transmit interval and the expected detection time, both in
  * milliseconds.
  */
-const ROLE_CASES: [string, BfdStateVariables, number, number][] = [
-  [
-    'a passive BFD session sends nothing before it receives a packet (RFC 5880 §6.1)',
-    createInitialBfdState(1, EQUAL, PASSIVE),
-    0,
-    0,
-  ],
-  ['a passive BFD session transmits normally after it has received a packet', makeUpSession(PASSIVE, {}), 100, 300],
-  [
-    'a passive BFD session stops transmitting when the remote state is cleared',
-    makeUpSession(PASSIVE, {}, { state: 'Down', remoteId: 0, remote: null }),
-    0,
-    0,
-  ],
-  [
-    'BFD stops periodic packets but keeps detection when the peer is in Demand mode (RFC 5880 §6.8.7)',
-    makeUpSession(ACTIVE, { demand: true }),
-    0,
-    300,
-  ],
-  [
-    'BFD transmits during a local poll sequence although the peer is in Demand mode',
-    makeUpSession(ACTIVE, { demand: true }, { polling: true }),
-    100,
-    300,
-  ],
-  [
-    "BFD ignores the peer's Demand bit while the peer is not Up",
-    makeUpSession(ACTIVE, { demand: true }, { remoteState: 'Init' }),
-    100,
-    300,
-  ],
-  [
-    "BFD ignores the peer's Demand bit while the local session is not Up",
-    makeUpSession(ACTIVE, { demand: true }, { state: 'Init' }),
-    1000,
-    300,
-  ],
-  [
-    'BFD with echo active keeps its transmit rate and lets the peer slow down',
-    makeUpSession(ECHO, echoAccepted),
-    100,
-    3000,
-  ],
-  [
-    'BFD with echo active derives the detection time from a peer interval above one second',
-    makeUpSession(ECHO, { ...echoAccepted, desiredMinTxUs: 2000 * MS }),
-    100,
-    6000,
-  ],
-  ['BFD keeps the normal detection time if the peer does not accept echo packets', makeUpSession(ECHO, {}), 100, 300],
-  [
-    'BFD keeps the normal detection time if the peer does not loop echo packets back',
-    makeUpSession(ECHO, echoAccepted, { echoUnsupported: true }),
-    100,
-    300,
-  ],
+const ROLE_CASES: Readonly<{ name: string; variables: BfdStateVariables; interval: number; detect: number }>[] = [
+  {
+    name: 'a passive BFD session sends nothing before it receives a packet (RFC 5880 §6.1)',
+    variables: createInitialBfdState(1, EQUAL, PASSIVE),
+    interval: 0,
+    detect: 0,
+  },
+  {
+    name: 'a passive BFD session transmits normally after it has received a packet',
+    variables: makeUpSession(PASSIVE, {}),
+    interval: 100,
+    detect: 300,
+  },
+  {
+    name: 'a passive BFD session stops transmitting when the remote state is cleared',
+    variables: makeUpSession(PASSIVE, {}, { state: 'Down', remoteId: 0, remote: null }),
+    interval: 0,
+    detect: 0,
+  },
+  {
+    name: 'BFD stops periodic packets but keeps detection when the peer is in Demand mode (RFC 5880 §6.8.7)',
+    variables: makeUpSession(ACTIVE, { demand: true }),
+    interval: 0,
+    detect: 300,
+  },
+  {
+    name: 'BFD transmits during a local poll sequence although the peer is in Demand mode',
+    variables: makeUpSession(ACTIVE, { demand: true }, { polling: true }),
+    interval: 100,
+    detect: 300,
+  },
+  {
+    name: "BFD ignores the peer's Demand bit while the peer is not Up",
+    variables: makeUpSession(ACTIVE, { demand: true }, { remoteState: 'Init' }),
+    interval: 100,
+    detect: 300,
+  },
+  {
+    name: "BFD ignores the peer's Demand bit while the local session is not Up",
+    variables: makeUpSession(ACTIVE, { demand: true }, { state: 'Init' }),
+    interval: 1000,
+    detect: 300,
+  },
+  {
+    name: 'BFD with echo active keeps its transmit rate and lets the peer slow down',
+    variables: makeUpSession(ECHO, echoAccepted),
+    interval: 100,
+    detect: 3000,
+  },
+  {
+    name: 'BFD with echo active derives the detection time from a peer interval above one second',
+    variables: makeUpSession(ECHO, { ...echoAccepted, desiredMinTxUs: 2000 * MS }),
+    interval: 100,
+    detect: 6000,
+  },
+  {
+    name: 'BFD keeps the normal detection time if the peer does not accept echo packets',
+    variables: makeUpSession(ECHO, {}),
+    interval: 100,
+    detect: 300,
+  },
+  {
+    name: 'BFD keeps the normal detection time if the peer does not loop echo packets back',
+    variables: makeUpSession(ECHO, echoAccepted, { echoUnsupported: true }),
+    interval: 100,
+    detect: 300,
+  },
 ]
-for (const [name, variables, interval, detect] of ROLE_CASES) {
+for (const { name, variables, interval, detect } of ROLE_CASES) {
   test(name, () =>
     assert.deepEqual([computeTxIntervalUs(variables) / MS, computeDetectionTimeUs(variables) / MS], [interval, detect]),
   )
 }
 
 /** Each case has a name, a session, and the expected echo interval and echo detection time in milliseconds. */
-const ECHO_CASES: [string, BfdStateVariables, [number, number] | null][] = [
-  ['uses the locally configured interval', makeUpSession(ECHO, echoAccepted), [50, 150]],
-  ['is no faster than the peer accepts', makeUpSession(ECHO, { requiredMinEchoRxUs: 80 * MS }), [80, 240]],
-  [
-    'handles the largest possible interval',
-    makeUpSession(ECHO, { requiredMinEchoRxUs: 0xffff_ffff }),
-    [4_294_967.295, 12_884_901.885],
-  ],
-  [
-    'uses the local multiplier for its detection time',
-    makeUpSession(ECHO, { ...echoAccepted, detectMult: 200 }),
-    [50, 150],
-  ],
-  ['is off while the session is not Up', makeUpSession(ECHO, echoAccepted, { state: 'Init' }), null],
-  ['is off unless enabled locally', makeUpSession(ACTIVE, echoAccepted), null],
-  ['is off if the peer does not accept echo packets', makeUpSession(ECHO, {}), null],
-  [
-    'is off if the peer does not loop echo packets back',
-    makeUpSession(ECHO, echoAccepted, { echoUnsupported: true }),
-    null,
-  ],
-  ['is off before the first packet is received', createInitialBfdState(1, EQUAL, ECHO), null],
+const ECHO_CASES: Readonly<{ name: string; variables: BfdStateVariables; expected: [number, number] | null }>[] = [
+  { name: 'uses the locally configured interval', variables: makeUpSession(ECHO, echoAccepted), expected: [50, 150] },
+  {
+    name: 'is no faster than the peer accepts',
+    variables: makeUpSession(ECHO, { requiredMinEchoRxUs: 80 * MS }),
+    expected: [80, 240],
+  },
+  {
+    name: 'handles the largest possible interval',
+    variables: makeUpSession(ECHO, { requiredMinEchoRxUs: 0xffff_ffff }),
+    expected: [4_294_967.295, 12_884_901.885],
+  },
+  {
+    name: 'uses the local multiplier for its detection time',
+    variables: makeUpSession(ECHO, { ...echoAccepted, detectMult: 200 }),
+    expected: [50, 150],
+  },
+  {
+    name: 'is off while the session is not Up',
+    variables: makeUpSession(ECHO, echoAccepted, { state: 'Init' }),
+    expected: null,
+  },
+  { name: 'is off unless enabled locally', variables: makeUpSession(ACTIVE, echoAccepted), expected: null },
+  { name: 'is off if the peer does not accept echo packets', variables: makeUpSession(ECHO, {}), expected: null },
+  {
+    name: 'is off if the peer does not loop echo packets back',
+    variables: makeUpSession(ECHO, echoAccepted, { echoUnsupported: true }),
+    expected: null,
+  },
+  {
+    name: 'is off before the first packet is received',
+    variables: createInitialBfdState(1, EQUAL, ECHO),
+    expected: null,
+  },
 ]
-for (const [name, variables, expected] of ECHO_CASES) {
+for (const { name, variables, expected } of ECHO_CASES) {
   test(`BFD echo ${name}`, () => {
     const echo = computeEchoTimers(variables)
     assert.deepEqual(echo && [echo.intervalUs / MS, echo.detectUs / MS], expected)

@@ -18,66 +18,80 @@ const [BASIC, LATE] = ['route refresh, hostname', LAST_FALLBACK_DELAY_MS]
  * Each case lists the data and time of successive Unsupported Capability (2/7) NOTIFICATIONs, and the capabilities that
  * the next OPEN omits. The scenario tests cover complete sessions.
  */
-const CASES: readonly (readonly [string, readonly CapabilityName[], readonly (readonly [string, number])[], string])[] =
-  [
-    [
-      'omits each capability that the peer rejects by name',
-      IPV4_ONLY,
-      [
-        ['4900', 0],
-        ['0200', 0],
-      ],
-      BASIC,
+const CASES: readonly Readonly<{
+  name: string
+  localCapabilities: readonly CapabilityName[]
+  rejections: readonly (readonly [string, number])[]
+  expected: string
+}>[] = [
+  {
+    name: 'omits each capability that the peer rejects by name',
+    localCapabilities: IPV4_ONLY,
+    rejections: [
+      ['4900', 0],
+      ['0200', 0],
     ],
-    [
-      'advances a step if the peer names a capability that is already omitted',
-      IPV4_ONLY,
-      [
-        ['0200', 0],
-        ['0200', 0],
-      ],
-      BASIC,
+    expected: BASIC,
+  },
+  {
+    name: 'advances a step if the peer names a capability that is already omitted',
+    localCapabilities: IPV4_ONLY,
+    rejections: [
+      ['0200', 0],
+      ['0200', 0],
     ],
-    ['accepts a capability length that exceeds the error data', IPV4_ONLY, [['02ff', 0]], 'route refresh'],
-    [
-      'advances a step if the peer names a family that was not advertised',
-      IPV4_ONLY,
-      [['010400020001', 0]],
-      'hostname',
+    expected: BASIC,
+  },
+  {
+    name: 'accepts a capability length that exceeds the error data',
+    localCapabilities: IPV4_ONLY,
+    rejections: [['02ff', 0]],
+    expected: 'route refresh',
+  },
+  {
+    name: 'advances a step if the peer names a family that was not advertised',
+    localCapabilities: IPV4_ONLY,
+    rejections: [['010400020001', 0]],
+    expected: 'hostname',
+  },
+  {
+    name: 'keeps IPv6 if it is the only family',
+    localCapabilities: IPV6_ONLY,
+    rejections: [['010400020001', 0]],
+    expected: 'hostname',
+  },
+  {
+    name: 'keeps families and 4-octet AS numbers just before one minute of rejections',
+    localCapabilities: IPV4_ONLY,
+    rejections: [
+      ['', 0],
+      ['', 0],
+      ['', LATE - 1],
     ],
-    ['keeps IPv6 if it is the only family', IPV6_ONLY, [['010400020001', 0]], 'hostname'],
-    [
-      'keeps families and 4-octet AS numbers just before one minute of rejections',
-      IPV4_ONLY,
-      [
-        ['', 0],
-        ['', 0],
-        ['', LATE - 1],
-      ],
-      BASIC,
+    expected: BASIC,
+  },
+  {
+    name: 'omits all capabilities after one minute of rejections',
+    localCapabilities: IPV4_ONLY,
+    rejections: [
+      ['', 0],
+      ['', 0],
+      ['', LATE],
     ],
-    [
-      'omits all capabilities after one minute of rejections',
-      IPV4_ONLY,
-      [
-        ['', 0],
-        ['', 0],
-        ['', LATE],
-      ],
-      IPV4_ONLY.join(', '),
+    expected: IPV4_ONLY.join(', '),
+  },
+  {
+    name: 'never sends an OPEN without capabilities for an IPv6-only session',
+    localCapabilities: IPV6_ONLY,
+    rejections: [
+      ['', 0],
+      ['', 0],
+      ['', LATE],
     ],
-    [
-      'never sends an OPEN without capabilities for an IPv6-only session',
-      IPV6_ONLY,
-      [
-        ['', 0],
-        ['', 0],
-        ['', LATE],
-      ],
-      '',
-    ],
-  ]
-for (const [name, localCapabilities, rejections, expected] of CASES) {
+    expected: '',
+  },
+]
+for (const { name, localCapabilities, rejections, expected } of CASES) {
   test(`BGP capability fallback ${name}`, () => {
     let fallback = NO_CAPABILITY_FALLBACK
     for (const [at, [data, nowMs]] of rejections.entries())

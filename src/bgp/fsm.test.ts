@@ -351,49 +351,89 @@ const makePassiveEvent = (passive: boolean): BgpFsmEvent => ({
 })
 const withoutHoldTimer = mustNegotiate({ ...config, holdMs: 0 }, makePeerOpen())
 /** Unchanged intervals must not restart a timer, and intervals that do not apply yet take effect later. */
-const INTERVALS: readonly (readonly [name: string, session: BgpFsmSession, event: BgpFsmEvent, expected: string])[] = [
-  ['unchanged intervals in Established', S.established, makeIntervalsEvent(null, null), 'Established'],
-  ['a new connect retry interval in Established', S.established, makeIntervalsEvent(null, 5000), 'Established'],
-  [
-    'a keepalive interval of exactly a third of the hold time',
-    S.established,
-    makeIntervalsEvent(30_000, null),
-    'Established',
-  ],
-  [
-    'a keepalive interval above a third of the hold time',
-    S.established,
-    makeIntervalsEvent(60_000, null),
-    'Established',
-  ],
-  ['a keepalive interval below one second', S.established, makeIntervalsEvent(100, null), 'Established, keepalive 1 s'],
-  [
-    'a keepalive interval with hold time 0',
-    { ...S.established, negotiated: withoutHoldTimer },
-    makeIntervalsEvent(5000, null),
-    'Established',
-  ],
-  ['a new keepalive interval in Connect', S.connect, makeIntervalsEvent(5000, null), 'Connect'],
-  [
-    'a connect retry interval shorter than one dial',
-    S.connect,
-    makeIntervalsEvent(null, 1000),
-    'Connect, connectRetry 10 s',
-  ],
-  ['passive mode in Established', S.established, makePassiveEvent(true), 'Established'],
-  ['passive mode in Connect', S.connect, makePassiveEvent(true), 'Active, close #1, disarm connectRetry'],
-  ['passive mode in Active', S.active, makePassiveEvent(true), 'Active, disarm connectRetry'],
-  ['passive mode in OpenSent', S.openSent, makePassiveEvent(true), 'OpenSent'],
-  ['passive mode in Idle', S.idle, makePassiveEvent(true), 'Idle'],
-  [
-    'passive mode turned off in Active',
-    { ...S.active, config: { ...config, passive: true } },
-    makePassiveEvent(false),
-    'Connect, connect #3, connectRetry 10 s',
-  ],
-  ['passive', { ...S.active, config: { ...config, passive: true } }, makeIntervalsEvent(null, 1000), 'Active'],
+const INTERVALS: readonly Readonly<{ name: string; session: BgpFsmSession; event: BgpFsmEvent; expected: string }>[] = [
+  {
+    name: 'unchanged intervals in Established',
+    session: S.established,
+    event: makeIntervalsEvent(null, null),
+    expected: 'Established',
+  },
+  {
+    name: 'a new connect retry interval in Established',
+    session: S.established,
+    event: makeIntervalsEvent(null, 5000),
+    expected: 'Established',
+  },
+  {
+    name: 'a keepalive interval of exactly a third of the hold time',
+    session: S.established,
+    event: makeIntervalsEvent(30_000, null),
+    expected: 'Established',
+  },
+  {
+    name: 'a keepalive interval above a third of the hold time',
+    session: S.established,
+    event: makeIntervalsEvent(60_000, null),
+    expected: 'Established',
+  },
+  {
+    name: 'a keepalive interval below one second',
+    session: S.established,
+    event: makeIntervalsEvent(100, null),
+    expected: 'Established, keepalive 1 s',
+  },
+  {
+    name: 'a keepalive interval with hold time 0',
+    session: { ...S.established, negotiated: withoutHoldTimer },
+    event: makeIntervalsEvent(5000, null),
+    expected: 'Established',
+  },
+  {
+    name: 'a new keepalive interval in Connect',
+    session: S.connect,
+    event: makeIntervalsEvent(5000, null),
+    expected: 'Connect',
+  },
+  {
+    name: 'a connect retry interval shorter than one dial',
+    session: S.connect,
+    event: makeIntervalsEvent(null, 1000),
+    expected: 'Connect, connectRetry 10 s',
+  },
+  {
+    name: 'passive mode in Established',
+    session: S.established,
+    event: makePassiveEvent(true),
+    expected: 'Established',
+  },
+  {
+    name: 'passive mode in Connect',
+    session: S.connect,
+    event: makePassiveEvent(true),
+    expected: 'Active, close #1, disarm connectRetry',
+  },
+  {
+    name: 'passive mode in Active',
+    session: S.active,
+    event: makePassiveEvent(true),
+    expected: 'Active, disarm connectRetry',
+  },
+  { name: 'passive mode in OpenSent', session: S.openSent, event: makePassiveEvent(true), expected: 'OpenSent' },
+  { name: 'passive mode in Idle', session: S.idle, event: makePassiveEvent(true), expected: 'Idle' },
+  {
+    name: 'passive mode turned off in Active',
+    session: { ...S.active, config: { ...config, passive: true } },
+    event: makePassiveEvent(false),
+    expected: 'Connect, connect #3, connectRetry 10 s',
+  },
+  {
+    name: 'passive',
+    session: { ...S.active, config: { ...config, passive: true } },
+    event: makeIntervalsEvent(null, 1000),
+    expected: 'Active',
+  },
 ]
-for (const [name, session, event, expected] of INTERVALS) {
+for (const { name, session, event, expected } of INTERVALS) {
   test(`BGP FSM reconfigured with ${name} produces: ${expected}`, () => {
     assert.equal(formatStep(stepBgpSession(session, event)), expected)
   })
@@ -451,121 +491,133 @@ const makeEstablished = (localConfig: BgpSessionConfig, open: OpenMessage): BgpF
 
 // Connection collision (RFC 4271 §6.8): #2 is outbound, #3 is inbound, and our OPEN was sent on both.
 const inCollision: BgpFsmSession = { ...S.openSent, colliding: { id: 3, initiator: 'peer' }, nextId: 4 }
-const COLLISIONS: [string, Partial<BgpSessionConfig>, BgpFsmEvent[], string[]][] = [
-  [
-    'outbound wins with the higher local router ID when the OPEN arrives on outbound first',
-    {},
-    [receiveOn(2, makePeerOpen())],
-    ['OpenConfirm, #3: NOTIFICATION 6/7, close #3, disarm collisionHold, #2: KEEPALIVE, hold 90 s, keepalive 30 s'],
-  ],
-  [
-    'outbound wins with the higher local router ID when the OPEN arrives on inbound first',
-    {},
-    [receiveOn(3, makePeerOpen()), receiveOn(2, makePeerOpen())],
-    [
+const COLLISIONS: Readonly<{
+  name: string
+  localConfig: Partial<BgpSessionConfig>
+  events: BgpFsmEvent[]
+  expected: string[]
+}>[] = [
+  {
+    name: 'outbound wins with the higher local router ID when the OPEN arrives on outbound first',
+    localConfig: {},
+    events: [receiveOn(2, makePeerOpen())],
+    expected: [
+      'OpenConfirm, #3: NOTIFICATION 6/7, close #3, disarm collisionHold, #2: KEEPALIVE, hold 90 s, keepalive 30 s',
+    ],
+  },
+  {
+    name: 'outbound wins with the higher local router ID when the OPEN arrives on inbound first',
+    localConfig: {},
+    events: [receiveOn(3, makePeerOpen()), receiveOn(2, makePeerOpen())],
+    expected: [
       'OpenSent, #3: NOTIFICATION 6/7, close #3, disarm collisionHold',
       'OpenConfirm, #2: KEEPALIVE, hold 90 s, keepalive 30 s',
     ],
-  ],
-  [
-    'inbound wins with the higher peer router ID when the OPEN arrives on outbound first',
-    {},
-    [receiveOn(2, makePeerOpen({ routerId: HIGHER_ID })), receiveOn(3, makePeerOpen({ routerId: HIGHER_ID }))],
-    [
+  },
+  {
+    name: 'inbound wins with the higher peer router ID when the OPEN arrives on outbound first',
+    localConfig: {},
+    events: [receiveOn(2, makePeerOpen({ routerId: HIGHER_ID })), receiveOn(3, makePeerOpen({ routerId: HIGHER_ID }))],
+    expected: [
       'OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s',
       'OpenConfirm, #3: KEEPALIVE, hold 90 s, keepalive 30 s',
     ],
-  ],
-  [
-    'inbound wins with the higher peer router ID when the OPEN arrives on inbound first',
-    {},
-    [receiveOn(3, makePeerOpen({ routerId: HIGHER_ID }))],
-    [
+  },
+  {
+    name: 'inbound wins with the higher peer router ID when the OPEN arrives on inbound first',
+    localConfig: {},
+    events: [receiveOn(3, makePeerOpen({ routerId: HIGHER_ID }))],
+    expected: [
       'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s, ' +
         '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
     ],
-  ],
-  [
-    'router IDs are compared as unsigned integers',
-    { routerId: 0x7f_ff_ff_ff },
-    [receiveOn(2, makePeerOpen({ routerId: 0xff_00_00_00 }))],
-    ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s'],
-  ],
-  [
-    "with equal router IDs, the peer's higher AS number wins (RFC 6286)",
-    {},
-    [receiveOn(2, makePeerOpen({ routerId: LOCAL_ID }))],
-    ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s'],
-  ],
-  [
-    'with equal router IDs, the higher local AS number wins (RFC 6286)',
-    { localAsn: 64_502 },
-    [receiveOn(3, makePeerOpen({ routerId: LOCAL_ID }))],
-    ['OpenSent, #3: NOTIFICATION 6/7, close #3, disarm collisionHold'],
-  ],
-  [
-    'inbound continues if the peer ceases outbound before sending an OPEN',
-    {},
-    [receiveOn(2, makeNotification(6, 7)), receiveOn(3, makePeerOpen())],
-    [
+  },
+  {
+    name: 'router IDs are compared as unsigned integers',
+    localConfig: { routerId: 0x7f_ff_ff_ff },
+    events: [receiveOn(2, makePeerOpen({ routerId: 0xff_00_00_00 }))],
+    expected: ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s'],
+  },
+  {
+    name: "with equal router IDs, the peer's higher AS number wins (RFC 6286)",
+    localConfig: {},
+    events: [receiveOn(2, makePeerOpen({ routerId: LOCAL_ID }))],
+    expected: ['OpenSent, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s'],
+  },
+  {
+    name: 'with equal router IDs, the higher local AS number wins (RFC 6286)',
+    localConfig: { localAsn: 64_502 },
+    events: [receiveOn(3, makePeerOpen({ routerId: LOCAL_ID }))],
+    expected: ['OpenSent, #3: NOTIFICATION 6/7, close #3, disarm collisionHold'],
+  },
+  {
+    name: 'inbound continues if the peer ceases outbound before sending an OPEN',
+    localConfig: {},
+    events: [receiveOn(2, makeNotification(6, 7)), receiveOn(3, makePeerOpen())],
+    expected: [
       'OpenSent, close #2, disarm hold keepalive collisionHold, hold 60 s',
       'OpenConfirm, #3: KEEPALIVE, hold 90 s, keepalive 30 s',
     ],
-  ],
-  [
-    'inbound continues if outbound closes without a NOTIFICATION',
-    {},
-    [{ type: 'closed', id: 2, reason: 'gone' }],
-    ['OpenSent, close #2, disarm hold keepalive collisionHold, hold 60 s'],
-  ],
-  [
-    'outbound continues if inbound closes',
-    {},
-    [{ type: 'closed', id: 3, reason: 'gone' }],
-    ['OpenSent, disarm collisionHold'],
-  ],
-  [
-    'outbound continues if the peer ceases inbound',
-    {},
-    [receiveOn(3, makeNotification(6, 7))],
-    ['OpenSent, close #3, disarm collisionHold'],
-  ],
-  [
-    'outbound continues if the OPEN on inbound has the wrong AS number',
-    {},
-    [receiveOn(3, makePeerOpen({ localAsn: 64_999 }))],
-    ['OpenSent, #3: NOTIFICATION 2/2, close #3, disarm collisionHold'],
-  ],
-  [
-    'inbound is closed if its hold timer expires',
-    {},
-    [makeExpiredEvent('collisionHold')],
-    ['OpenSent, #3: NOTIFICATION 4/0, close #3, disarm collisionHold'],
-  ],
-  [
-    'inbound is closed if its first message is an UPDATE',
-    {},
-    [receiveOn(3, update)],
-    ['OpenSent, #3: NOTIFICATION 5/1, close #3, disarm collisionHold'],
-  ],
-  [
-    'inbound is closed on a malformed message',
-    {},
-    [{ ...malformed, id: 3 }],
-    ['OpenSent, #3: NOTIFICATION 3/1, close #3, disarm collisionHold'],
-  ],
-  ['a third connection is rejected', {}, [accepted], ['OpenSent, refuse NOTIFICATION 6/7']],
-  [
-    'both connections close if the OPEN on outbound has the wrong AS number',
-    {},
-    [receiveOn(2, makePeerOpen({ localAsn: 64_999 }))],
-    [
+  },
+  {
+    name: 'inbound continues if outbound closes without a NOTIFICATION',
+    localConfig: {},
+    events: [{ type: 'closed', id: 2, reason: 'gone' }],
+    expected: ['OpenSent, close #2, disarm hold keepalive collisionHold, hold 60 s'],
+  },
+  {
+    name: 'outbound continues if inbound closes',
+    localConfig: {},
+    events: [{ type: 'closed', id: 3, reason: 'gone' }],
+    expected: ['OpenSent, disarm collisionHold'],
+  },
+  {
+    name: 'outbound continues if the peer ceases inbound',
+    localConfig: {},
+    events: [receiveOn(3, makeNotification(6, 7))],
+    expected: ['OpenSent, close #3, disarm collisionHold'],
+  },
+  {
+    name: 'outbound continues if the OPEN on inbound has the wrong AS number',
+    localConfig: {},
+    events: [receiveOn(3, makePeerOpen({ localAsn: 64_999 }))],
+    expected: ['OpenSent, #3: NOTIFICATION 2/2, close #3, disarm collisionHold'],
+  },
+  {
+    name: 'inbound is closed if its hold timer expires',
+    localConfig: {},
+    events: [makeExpiredEvent('collisionHold')],
+    expected: ['OpenSent, #3: NOTIFICATION 4/0, close #3, disarm collisionHold'],
+  },
+  {
+    name: 'inbound is closed if its first message is an UPDATE',
+    localConfig: {},
+    events: [receiveOn(3, update)],
+    expected: ['OpenSent, #3: NOTIFICATION 5/1, close #3, disarm collisionHold'],
+  },
+  {
+    name: 'inbound is closed on a malformed message',
+    localConfig: {},
+    events: [{ ...malformed, id: 3 }],
+    expected: ['OpenSent, #3: NOTIFICATION 3/1, close #3, disarm collisionHold'],
+  },
+  {
+    name: 'a third connection is rejected',
+    localConfig: {},
+    events: [accepted],
+    expected: ['OpenSent, refuse NOTIFICATION 6/7'],
+  },
+  {
+    name: 'both connections close if the OPEN on outbound has the wrong AS number',
+    localConfig: {},
+    events: [receiveOn(2, makePeerOpen({ localAsn: 64_999 }))],
+    expected: [
       'Idle, #2: NOTIFICATION 2/2, close #2, close #3, disarm all, ' +
         "failed: the peer's OPEN has AS 64999, expected 64501, idleHold 0 s",
     ],
-  ],
+  },
 ]
-for (const [name, localConfig, events, expected] of COLLISIONS) {
+for (const { name, localConfig, events, expected } of COLLISIONS) {
   test(`BGP connection collision: ${name}`, () => {
     assert.deepEqual(run({ ...inCollision, config: { ...config, ...localConfig } }, ...events).outcomes, expected)
   })
@@ -573,47 +625,51 @@ for (const [name, localConfig, events, expected] of COLLISIONS) {
 
 // The peer connects while the outbound connection is in OpenConfirm and only awaits a KEEPALIVE.
 const inLateCollision: BgpFsmSession = { ...S.openConfirm, colliding: { id: 3, initiator: 'peer' }, nextId: 4 }
-const LATE: [string, BgpFsmSession, BgpFsmEvent, string][] = [
-  [
-    'outbound wins with the higher local router ID',
-    inLateCollision,
-    receiveOn(3, makePeerOpen()),
-    'OpenConfirm, #3: NOTIFICATION 6/7, close #3, disarm collisionHold',
-  ],
-  [
-    'inbound wins with the higher peer router ID',
-    inLateCollision,
-    receiveOn(3, makePeerOpen({ routerId: HIGHER_ID })),
-    'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s, ' +
+const LATE: Readonly<{ name: string; from: BgpFsmSession; event: BgpFsmEvent; expected: string }>[] = [
+  {
+    name: 'outbound wins with the higher local router ID',
+    from: inLateCollision,
+    event: receiveOn(3, makePeerOpen()),
+    expected: 'OpenConfirm, #3: NOTIFICATION 6/7, close #3, disarm collisionHold',
+  },
+  {
+    name: 'inbound wins with the higher peer router ID',
+    from: inLateCollision,
+    event: receiveOn(3, makePeerOpen({ routerId: HIGHER_ID })),
+    expected:
+      'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s, ' +
       '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
-  ],
-  [
-    'reaching Established closes the other connection',
-    inLateCollision,
-    receiveOn(2, keepalive),
-    'Established, #3: NOTIFICATION 6/7, close #3, disarm collisionHold, hold 90 s, sendHold 480 s, stable 600 s, established',
-  ],
-  [
-    'inbound continues if the peer ceases outbound to resolve the collision',
-    inLateCollision,
-    receiveOn(2, makeNotification(6, 7)),
-    'OpenSent, close #2, disarm hold keepalive collisionHold, hold 60 s',
-  ],
-  [
-    'both connections close if outbound is ceased for another reason',
-    inLateCollision,
-    receiveOn(2, makeNotification(6, 2)),
-    'Idle, close #2, close #3, disarm all, failed: received NOTIFICATION: Cease: administrative shutdown, idleHold 0 s',
-  ],
-  [
-    'the newer of two inbound connections wins',
-    { ...inLateCollision, primary: { id: 2, initiator: 'peer' } },
-    receiveOn(3, makePeerOpen()),
-    'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s, ' +
+  },
+  {
+    name: 'reaching Established closes the other connection',
+    from: inLateCollision,
+    event: receiveOn(2, keepalive),
+    expected:
+      'Established, #3: NOTIFICATION 6/7, close #3, disarm collisionHold, hold 90 s, sendHold 480 s, stable 600 s, established',
+  },
+  {
+    name: 'inbound continues if the peer ceases outbound to resolve the collision',
+    from: inLateCollision,
+    event: receiveOn(2, makeNotification(6, 7)),
+    expected: 'OpenSent, close #2, disarm hold keepalive collisionHold, hold 60 s',
+  },
+  {
+    name: 'both connections close if outbound is ceased for another reason',
+    from: inLateCollision,
+    event: receiveOn(2, makeNotification(6, 2)),
+    expected:
+      'Idle, close #2, close #3, disarm all, failed: received NOTIFICATION: Cease: administrative shutdown, idleHold 0 s',
+  },
+  {
+    name: 'the newer of two inbound connections wins',
+    from: { ...inLateCollision, primary: { id: 2, initiator: 'peer' } },
+    event: receiveOn(3, makePeerOpen()),
+    expected:
+      'OpenConfirm, #2: NOTIFICATION 6/7, close #2, disarm hold keepalive collisionHold, hold 60 s, ' +
       '#3: KEEPALIVE, hold 90 s, keepalive 30 s',
-  ],
+  },
 ]
-for (const [name, from, event, expected] of LATE) {
+for (const { name, from, event, expected } of LATE) {
   test(`BGP connection collision in OpenConfirm: ${name}`, () =>
     assert.equal(formatStep(stepBgpSession(from, event)), expected))
 }
@@ -690,60 +746,120 @@ test("BGP FSM continues on the peer's new connection when the established one is
   assert.deepEqual([session.primary?.id, session.colliding, formatStaleFamilies(session)], [3, null, 'ipv4'])
 })
 
-const STALE_ROUTE_CASES: [string, BgpSessionConfig, OpenMessage, BgpFsmEvent, string][] = [
-  ['connection loss', restartable, makeRestartCapableOpen(['ipv4']), { type: 'closed', id: 2, reason: '' }, 'ipv4'],
-  [
-    'connection loss without preserved families',
-    restartable,
-    makeRestartCapableOpen([]),
-    { type: 'closed', id: 2, reason: '' },
-    '',
-  ],
-  [
-    'connection loss without the graceful restart capability',
-    restartable,
-    { ...makePeerOpen(), capabilities: [] },
-    { type: 'closed', id: 2, reason: '' },
-    '',
-  ],
-  [
-    'a NOTIFICATION with the N bit on both sides',
-    restartable,
-    makeRestartCapableOpen(['ipv4']),
-    makeMessageEvent(makeNotification(6, 4)),
-    'ipv4',
-  ],
-  [
-    "a NOTIFICATION without the peer's N bit",
-    restartable,
-    makeRestartCapableOpen(['ipv4'], { notification: false }),
-    makeMessageEvent(makeNotification(6, 4)),
-    '',
-  ],
-  [
-    'a NOTIFICATION without the local N bit',
-    config,
-    makeRestartCapableOpen(['ipv4']),
-    makeMessageEvent(makeNotification(6, 4)),
-    '',
-  ],
-  ['a Hard Reset', restartable, makeRestartCapableOpen(['ipv4']), makeMessageEvent(makeNotification(6, 9)), ''],
-  ['hold timer expiry with the N bit', restartable, makeRestartCapableOpen(['ipv4']), makeExpiredEvent('hold'), 'ipv4'],
-  ['BFD', restartable, makeRestartCapableOpen(['ipv4']), { type: 'peerDown', reason: '', independent: false }, ''],
-  ['a local stop', restartable, makeRestartCapableOpen(['ipv4']), makeStopEvent('drain'), ''],
+const STALE_ROUTE_CASES: Readonly<{
+  name: string
+  localConfig: BgpSessionConfig
+  peerOpen: OpenMessage
+  event: BgpFsmEvent
+  expected: string
+}>[] = [
+  {
+    name: 'connection loss',
+    localConfig: restartable,
+    peerOpen: makeRestartCapableOpen(['ipv4']),
+    event: { type: 'closed', id: 2, reason: '' },
+    expected: 'ipv4',
+  },
+  {
+    name: 'connection loss without preserved families',
+    localConfig: restartable,
+    peerOpen: makeRestartCapableOpen([]),
+    event: { type: 'closed', id: 2, reason: '' },
+    expected: '',
+  },
+  {
+    name: 'connection loss without the graceful restart capability',
+    localConfig: restartable,
+    peerOpen: { ...makePeerOpen(), capabilities: [] },
+    event: { type: 'closed', id: 2, reason: '' },
+    expected: '',
+  },
+  {
+    name: 'a NOTIFICATION with the N bit on both sides',
+    localConfig: restartable,
+    peerOpen: makeRestartCapableOpen(['ipv4']),
+    event: makeMessageEvent(makeNotification(6, 4)),
+    expected: 'ipv4',
+  },
+  {
+    name: "a NOTIFICATION without the peer's N bit",
+    localConfig: restartable,
+    peerOpen: makeRestartCapableOpen(['ipv4'], { notification: false }),
+    event: makeMessageEvent(makeNotification(6, 4)),
+    expected: '',
+  },
+  {
+    name: 'a NOTIFICATION without the local N bit',
+    localConfig: config,
+    peerOpen: makeRestartCapableOpen(['ipv4']),
+    event: makeMessageEvent(makeNotification(6, 4)),
+    expected: '',
+  },
+  {
+    name: 'a Hard Reset',
+    localConfig: restartable,
+    peerOpen: makeRestartCapableOpen(['ipv4']),
+    event: makeMessageEvent(makeNotification(6, 9)),
+    expected: '',
+  },
+  {
+    name: 'hold timer expiry with the N bit',
+    localConfig: restartable,
+    peerOpen: makeRestartCapableOpen(['ipv4']),
+    event: makeExpiredEvent('hold'),
+    expected: 'ipv4',
+  },
+  {
+    name: 'BFD',
+    localConfig: restartable,
+    peerOpen: makeRestartCapableOpen(['ipv4']),
+    event: { type: 'peerDown', reason: '', independent: false },
+    expected: '',
+  },
+  {
+    name: 'a local stop',
+    localConfig: restartable,
+    peerOpen: makeRestartCapableOpen(['ipv4']),
+    event: makeStopEvent('drain'),
+    expected: '',
+  },
 ]
-for (const [name, localConfig, open, event, expected] of STALE_ROUTE_CASES) {
+for (const { name, localConfig, peerOpen, event, expected } of STALE_ROUTE_CASES) {
   test(`BGP graceful restart: stale families after ${name} are: ${expected || 'none'}`, () => {
-    assert.equal(formatStaleFamilies(stepBgpSession(makeEstablished(localConfig, open), event)[0]), expected)
+    assert.equal(formatStaleFamilies(stepBgpSession(makeEstablished(localConfig, peerOpen), event)[0]), expected)
   })
 }
 
-const BFD: readonly (readonly [string, boolean, boolean, string, boolean])[] = [
-  ['continues if BFD shares fate with the control plane', false, true, 'ipv4', true],
-  ['is aborted if BFD is control plane independent', true, true, '', false],
-  ['is aborted if BFD is control plane independent and no connection is open', true, false, '', false],
+const BFD: readonly Readonly<{
+  name: string
+  independent: boolean
+  isBack: boolean
+  expected: string
+  isUp: boolean
+}>[] = [
+  {
+    name: 'continues if BFD shares fate with the control plane',
+    independent: false,
+    isBack: true,
+    expected: 'ipv4',
+    isUp: true,
+  },
+  {
+    name: 'is aborted if BFD is control plane independent',
+    independent: true,
+    isBack: true,
+    expected: '',
+    isUp: false,
+  },
+  {
+    name: 'is aborted if BFD is control plane independent and no connection is open',
+    independent: true,
+    isBack: false,
+    expected: '',
+    isUp: false,
+  },
 ]
-for (const [name, independent, isBack, expected, isUp] of BFD) {
+for (const { name, independent, isBack, expected, isUp } of BFD) {
   test(`on BFD down, the peer's graceful restart ${name} (RFC 5882 §4.3)`, () => {
     const before = { ...makeEstablished(restartable, makeRestartCapableOpen(['ipv4'])), stale: ['ipv4'] as const }
     const session = isBack ? before : { ...before, state: 'Idle' as const, primary: null }
@@ -775,58 +891,72 @@ const DOWN = 'Idle, #3: NOTIFICATION 6/9, close #3, disarm all, down: BFD, idleH
 const OVER = DOWN.replace('Idle, ', 'Idle, disarm stale, ')
 
 // RFC 5882 §4.3.2: with C=0, the restart itself may take BFD down. Whether it did shows in whether BFD recovers.
-const AFTER_RESTART: readonly (readonly [string, BgpFsmSession, readonly BgpFsmEvent[], readonly string[]])[] = [
-  [
-    'closes the session at once if BFD had recovered before BGP',
-    reestablishAfterRestart(bfdDown, bfdUp),
-    [bfdDown],
-    [OVER],
-  ],
-  [
-    'closes the session at once if BFD recovered after BGP',
-    reestablishAfterRestart(bfdDown),
-    [bfdUp, bfdDown],
-    ['Established', OVER],
-  ],
-  [
-    'closes the session after a grace period if it is the first BFD event since the restart',
-    reestablishAfterRestart(),
-    [bfdDown, makeExpiredEvent('stale')],
-    ['Established, stale 10 s', DOWN],
-  ],
-  [
-    'does not extend the grace period when repeated',
-    reestablishAfterRestart(),
-    [bfdDown, bfdDown],
-    ['Established, stale 10 s', 'Established'],
-  ],
-  [
-    'closes the session when End-of-RIB ends the restart',
-    reestablishAfterRestart(),
-    [bfdDown, endOfRib],
-    ['Established, stale 10 s', DOWN.replace('Idle, ', 'Idle, hold 90 s, deliver update, disarm stale, ')],
-  ],
-  [
-    'is ignored if BFD recovers in time, but the next failure closes the session at once',
-    reestablishAfterRestart(),
-    [bfdDown, bfdUp, bfdDown],
-    ['Established, stale 10 s', 'Established, stale 360 s', OVER],
-  ],
-  [
-    'does not close the session at End-of-RIB if BFD recovered in time',
-    reestablishAfterRestart(),
-    [bfdDown, bfdUp, endOfRib],
-    ['Established, stale 10 s', 'Established, stale 360 s', 'Established, hold 90 s, deliver update, disarm stale'],
-  ],
-  ['lets BGP re-establish if BFD failed twice beforehand', reestablishAfterRestart(bfdDown, bfdUp, bfdDown), [], []],
-  [
-    'keeps a session that was re-established while BFD was already down',
-    reestablishAfterRestart(bfdDown),
-    [makeExpiredEvent('stale')],
-    ['Established'],
-  ],
+const AFTER_RESTART: readonly Readonly<{
+  name: string
+  before: BgpFsmSession
+  events: readonly BgpFsmEvent[]
+  expected: readonly string[]
+}>[] = [
+  {
+    name: 'closes the session at once if BFD had recovered before BGP',
+    before: reestablishAfterRestart(bfdDown, bfdUp),
+    events: [bfdDown],
+    expected: [OVER],
+  },
+  {
+    name: 'closes the session at once if BFD recovered after BGP',
+    before: reestablishAfterRestart(bfdDown),
+    events: [bfdUp, bfdDown],
+    expected: ['Established', OVER],
+  },
+  {
+    name: 'closes the session after a grace period if it is the first BFD event since the restart',
+    before: reestablishAfterRestart(),
+    events: [bfdDown, makeExpiredEvent('stale')],
+    expected: ['Established, stale 10 s', DOWN],
+  },
+  {
+    name: 'does not extend the grace period when repeated',
+    before: reestablishAfterRestart(),
+    events: [bfdDown, bfdDown],
+    expected: ['Established, stale 10 s', 'Established'],
+  },
+  {
+    name: 'closes the session when End-of-RIB ends the restart',
+    before: reestablishAfterRestart(),
+    events: [bfdDown, endOfRib],
+    expected: ['Established, stale 10 s', DOWN.replace('Idle, ', 'Idle, hold 90 s, deliver update, disarm stale, ')],
+  },
+  {
+    name: 'is ignored if BFD recovers in time, but the next failure closes the session at once',
+    before: reestablishAfterRestart(),
+    events: [bfdDown, bfdUp, bfdDown],
+    expected: ['Established, stale 10 s', 'Established, stale 360 s', OVER],
+  },
+  {
+    name: 'does not close the session at End-of-RIB if BFD recovered in time',
+    before: reestablishAfterRestart(),
+    events: [bfdDown, bfdUp, endOfRib],
+    expected: [
+      'Established, stale 10 s',
+      'Established, stale 360 s',
+      'Established, hold 90 s, deliver update, disarm stale',
+    ],
+  },
+  {
+    name: 'lets BGP re-establish if BFD failed twice beforehand',
+    before: reestablishAfterRestart(bfdDown, bfdUp, bfdDown),
+    events: [],
+    expected: [],
+  },
+  {
+    name: 'keeps a session that was re-established while BFD was already down',
+    before: reestablishAfterRestart(bfdDown),
+    events: [makeExpiredEvent('stale')],
+    expected: ['Established'],
+  },
 ]
-for (const [name, before, events, expected] of AFTER_RESTART) {
+for (const { name, before, events, expected } of AFTER_RESTART) {
   test(`BFD down during the peer's graceful restart ${name}`, () => {
     assert.deepEqual(run(before, ...events).outcomes, expected)
   })
@@ -999,16 +1129,26 @@ test('BGP FSM with hold time 0 still times out if the peer never confirms the OP
   )
 })
 
-const REFRESHES: [string, OpenMessage, object, boolean][] = [
-  ['for a negotiated family', makePeerOpen(), {}, true],
-  ['for a family that was not negotiated', makePeerOpen({ families: ['ipv4'] }), { family: 'ipv6', afi: 2 }, false],
-  ['for an unknown family', makePeerOpen(), { family: null, afi: 25 }, false],
-  ['with an RFC 7313 subtype', makePeerOpen(), { subtype: 1 }, false],
-  ['from a peer without the capability', { ...makePeerOpen(), capabilities: [] }, {}, false],
+const REFRESHES: Readonly<{ name: string; peerOpen: OpenMessage; fields: object; isDelivered: boolean }>[] = [
+  { name: 'for a negotiated family', peerOpen: makePeerOpen(), fields: {}, isDelivered: true },
+  {
+    name: 'for a family that was not negotiated',
+    peerOpen: makePeerOpen({ families: ['ipv4'] }),
+    fields: { family: 'ipv6', afi: 2 },
+    isDelivered: false,
+  },
+  { name: 'for an unknown family', peerOpen: makePeerOpen(), fields: { family: null, afi: 25 }, isDelivered: false },
+  { name: 'with an RFC 7313 subtype', peerOpen: makePeerOpen(), fields: { subtype: 1 }, isDelivered: false },
+  {
+    name: 'from a peer without the capability',
+    peerOpen: { ...makePeerOpen(), capabilities: [] },
+    fields: {},
+    isDelivered: false,
+  },
 ]
-for (const [name, open, fields, isDelivered] of REFRESHES) {
+for (const { name, peerOpen, fields, isDelivered } of REFRESHES) {
   test(`a ROUTE-REFRESH ${name} is ${isDelivered ? 'answered' : 'ignored'}`, () => {
-    const [next, actions] = stepBgpSession(makeEstablished(config, open), makeMessageEvent(makeRefresh(fields)))
+    const [next, actions] = stepBgpSession(makeEstablished(config, peerOpen), makeMessageEvent(makeRefresh(fields)))
     assert.equal(next.state, 'Established')
     assert.equal(
       actions.some(({ type }) => type === 'deliver'),

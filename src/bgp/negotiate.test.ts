@@ -58,72 +58,127 @@ const mustNegotiate = (
 }
 
 // OPEN validation (RFC 4271 §6.2). The expected result is `ok` or the OPEN Message Error subcode.
-const OPEN_CASES: [string, Partial<BgpSessionConfig>, Partial<OpenMessage>, 'ok' | number][] = [
-  ['the expected AS number', {}, {}, 'ok'],
-  ['an unexpected AS number', { remoteAs: 64_502 }, {}, 2],
-  ['the expected 2-octet AS number and no 4-octet capability', {}, { capabilities: [] }, 'ok'],
-  ['an unexpected 2-octet AS number and no 4-octet capability', {}, { capabilities: [], asn: 1 }, 2],
-  [
-    'the expected 4-octet AS number',
-    { remoteAs: 4_200_000_000 },
-    { asn: 23_456, capabilities: [ipv4, as4(4_200_000_000)] },
-    'ok',
-  ],
-  [
-    'an unexpected 4-octet AS number',
-    { remoteAs: 4_200_000_000 },
-    { asn: 23_456, capabilities: [ipv4, as4(4_200_000_001)] },
-    2,
-  ],
-  ['AS_TRANS and a small AS number in the 4-octet capability', {}, { asn: 23_456 }, 'ok'],
-  ['contradicting 2-octet and 4-octet AS numbers', {}, { asn: 64_502 }, 2],
-  ['AS_TRANS and no 4-octet capability', { remoteAs: 'external' }, { asn: 23_456, capabilities: [ipv4] }, 2],
-  [
-    'AS_TRANS in the 4-octet capability',
-    { remoteAs: 'external' },
-    { asn: 23_456, capabilities: [ipv4, as4(23_456)] },
-    2,
-  ],
-  ['AS 0 (RFC 7607)', { remoteAs: 'external' }, { asn: 0, capabilities: [ipv4] }, 2],
-  [
-    'AS 0 in the 4-octet capability (RFC 7607)',
-    { remoteAs: 'external' },
-    { asn: 23_456, capabilities: [ipv4, as4(0)] },
-    2,
-  ],
-  ['a foreign AS when any external AS is expected', { remoteAs: 'external' }, {}, 'ok'],
-  [
-    'the local AS when an external AS is expected',
-    { remoteAs: 'external' },
-    { asn: 64_500, capabilities: [ipv4, as4(64_500)] },
-    2,
-  ],
-  [
-    'the local AS when an internal peer is expected',
-    { remoteAs: 'internal' },
-    { asn: 64_500, capabilities: [ipv4, as4(64_500)] },
-    'ok',
-  ],
-  ['a foreign AS when an internal peer is expected', { remoteAs: 'internal' }, {}, 2],
-  ['router ID 0 (RFC 6286)', {}, { routerId: 0 }, 3],
-  ['the local router ID from another AS (RFC 6286)', {}, { routerId: config.routerId }, 'ok'],
-  [
-    'the local router ID from the local AS (RFC 6286)',
-    { remoteAs: 'internal' },
-    { asn: 64_500, capabilities: [], routerId: config.routerId },
-    3,
-  ],
-  ['a multicast address as router ID', {}, { routerId: 0xe0_00_00_01 }, 'ok'],
-  ['hold time 0', {}, { holdSeconds: 0 }, 'ok'],
-  ['hold time 1 s', {}, { holdSeconds: 1 }, 6],
-  ['hold time 2 s', {}, { holdSeconds: 2 }, 6],
-  ['hold time 3 s', {}, { holdSeconds: 3 }, 'ok'],
-  ['no common address family', {}, { capabilities: [{ type: 'otherFamily', afi: 25, safi: 65 }, as4(64_501)] }, 7],
-  ['no address families when only IPv6 is configured', { families: ['ipv6'] }, { capabilities: [] }, 7],
+const OPEN_CASES: Readonly<{
+  name: string
+  overrides: Partial<BgpSessionConfig>
+  peerOpen: Partial<OpenMessage>
+  expected: 'ok' | number
+}>[] = [
+  { name: 'the expected AS number', overrides: {}, peerOpen: {}, expected: 'ok' },
+  { name: 'an unexpected AS number', overrides: { remoteAs: 64_502 }, peerOpen: {}, expected: 2 },
+  {
+    name: 'the expected 2-octet AS number and no 4-octet capability',
+    overrides: {},
+    peerOpen: { capabilities: [] },
+    expected: 'ok',
+  },
+  {
+    name: 'an unexpected 2-octet AS number and no 4-octet capability',
+    overrides: {},
+    peerOpen: { capabilities: [], asn: 1 },
+    expected: 2,
+  },
+  {
+    name: 'the expected 4-octet AS number',
+    overrides: { remoteAs: 4_200_000_000 },
+    peerOpen: { asn: 23_456, capabilities: [ipv4, as4(4_200_000_000)] },
+    expected: 'ok',
+  },
+  {
+    name: 'an unexpected 4-octet AS number',
+    overrides: { remoteAs: 4_200_000_000 },
+    peerOpen: { asn: 23_456, capabilities: [ipv4, as4(4_200_000_001)] },
+    expected: 2,
+  },
+  {
+    name: 'AS_TRANS and a small AS number in the 4-octet capability',
+    overrides: {},
+    peerOpen: { asn: 23_456 },
+    expected: 'ok',
+  },
+  { name: 'contradicting 2-octet and 4-octet AS numbers', overrides: {}, peerOpen: { asn: 64_502 }, expected: 2 },
+  {
+    name: 'AS_TRANS and no 4-octet capability',
+    overrides: { remoteAs: 'external' },
+    peerOpen: { asn: 23_456, capabilities: [ipv4] },
+    expected: 2,
+  },
+  {
+    name: 'AS_TRANS in the 4-octet capability',
+    overrides: { remoteAs: 'external' },
+    peerOpen: { asn: 23_456, capabilities: [ipv4, as4(23_456)] },
+    expected: 2,
+  },
+  {
+    name: 'AS 0 (RFC 7607)',
+    overrides: { remoteAs: 'external' },
+    peerOpen: { asn: 0, capabilities: [ipv4] },
+    expected: 2,
+  },
+  {
+    name: 'AS 0 in the 4-octet capability (RFC 7607)',
+    overrides: { remoteAs: 'external' },
+    peerOpen: { asn: 23_456, capabilities: [ipv4, as4(0)] },
+    expected: 2,
+  },
+  {
+    name: 'a foreign AS when any external AS is expected',
+    overrides: { remoteAs: 'external' },
+    peerOpen: {},
+    expected: 'ok',
+  },
+  {
+    name: 'the local AS when an external AS is expected',
+    overrides: { remoteAs: 'external' },
+    peerOpen: { asn: 64_500, capabilities: [ipv4, as4(64_500)] },
+    expected: 2,
+  },
+  {
+    name: 'the local AS when an internal peer is expected',
+    overrides: { remoteAs: 'internal' },
+    peerOpen: { asn: 64_500, capabilities: [ipv4, as4(64_500)] },
+    expected: 'ok',
+  },
+  {
+    name: 'a foreign AS when an internal peer is expected',
+    overrides: { remoteAs: 'internal' },
+    peerOpen: {},
+    expected: 2,
+  },
+  { name: 'router ID 0 (RFC 6286)', overrides: {}, peerOpen: { routerId: 0 }, expected: 3 },
+  {
+    name: 'the local router ID from another AS (RFC 6286)',
+    overrides: {},
+    peerOpen: { routerId: config.routerId },
+    expected: 'ok',
+  },
+  {
+    name: 'the local router ID from the local AS (RFC 6286)',
+    overrides: { remoteAs: 'internal' },
+    peerOpen: { asn: 64_500, capabilities: [], routerId: config.routerId },
+    expected: 3,
+  },
+  { name: 'a multicast address as router ID', overrides: {}, peerOpen: { routerId: 0xe0_00_00_01 }, expected: 'ok' },
+  { name: 'hold time 0', overrides: {}, peerOpen: { holdSeconds: 0 }, expected: 'ok' },
+  { name: 'hold time 1 s', overrides: {}, peerOpen: { holdSeconds: 1 }, expected: 6 },
+  { name: 'hold time 2 s', overrides: {}, peerOpen: { holdSeconds: 2 }, expected: 6 },
+  { name: 'hold time 3 s', overrides: {}, peerOpen: { holdSeconds: 3 }, expected: 'ok' },
+  {
+    name: 'no common address family',
+    overrides: {},
+    peerOpen: { capabilities: [{ type: 'otherFamily', afi: 25, safi: 65 }, as4(64_501)] },
+    expected: 7,
+  },
+  {
+    name: 'no address families when only IPv6 is configured',
+    overrides: { families: ['ipv6'] },
+    peerOpen: { capabilities: [] },
+    expected: 7,
+  },
 ]
-for (const [name, overrides, open, expected] of OPEN_CASES) {
+for (const { name, overrides, peerOpen, expected } of OPEN_CASES) {
   test(`negotiateOpen validates an OPEN with ${name} (result or error subcode: ${expected})`, () => {
-    const result = negotiateWith(overrides, open)
+    const result = negotiateWith(overrides, peerOpen)
     assert.equal(result.ok ? 'ok' : result.subcode, expected)
   })
 }
@@ -138,14 +193,44 @@ test('negotiateOpen names the received and the expected AS number when they diff
   assert.equal(rejection.ok ? '' : rejection.reason, "the peer's OPEN has AS 64501, expected 64502")
 })
 
-const FAMILIES: [string, Partial<BgpSessionConfig>, readonly BgpCapability[], boolean, string][] = [
-  ['both', {}, [ipv4, ipv6], false, 'ipv4 ipv6'],
-  ['the peer advertises only IPv4', {}, [ipv4], false, 'ipv4'],
-  ['the peer advertises no families', {}, [], false, 'ipv4'],
-  ['only IPv6 is configured', { families: ['ipv6'] }, [ipv4, ipv6], false, 'ipv6'],
-  ['the local OPEN has no capabilities', {}, [ipv4, ipv6], true, 'ipv4'],
+const FAMILIES: Readonly<{
+  name: string
+  overrides: Partial<BgpSessionConfig>
+  capabilities: readonly BgpCapability[]
+  withoutCapabilities: boolean
+  expected: string
+}>[] = [
+  { name: 'both', overrides: {}, capabilities: [ipv4, ipv6], withoutCapabilities: false, expected: 'ipv4 ipv6' },
+  {
+    name: 'the peer advertises only IPv4',
+    overrides: {},
+    capabilities: [ipv4],
+    withoutCapabilities: false,
+    expected: 'ipv4',
+  },
+  {
+    name: 'the peer advertises no families',
+    overrides: {},
+    capabilities: [],
+    withoutCapabilities: false,
+    expected: 'ipv4',
+  },
+  {
+    name: 'only IPv6 is configured',
+    overrides: { families: ['ipv6'] },
+    capabilities: [ipv4, ipv6],
+    withoutCapabilities: false,
+    expected: 'ipv6',
+  },
+  {
+    name: 'the local OPEN has no capabilities',
+    overrides: {},
+    capabilities: [ipv4, ipv6],
+    withoutCapabilities: true,
+    expected: 'ipv4',
+  },
 ]
-for (const [name, overrides, capabilities, withoutCapabilities, expected] of FAMILIES) {
+for (const { name, overrides, capabilities, withoutCapabilities, expected } of FAMILIES) {
   test(`negotiateOpen selects address families (${name}): ${expected}`, () => {
     assert.equal(
       [...mustNegotiate(overrides, { capabilities }, withoutCapabilities).codecOptions.families].join(' '),

@@ -36,56 +36,86 @@ const EBGP_DEFAULTS = makeEbgpAttributes([64_500])
 const IBGP_DEFAULTS = { origin: 'igp', asPath: [], localPref: 100 } as const
 const SHUTDOWN = 0xffff_0000
 
-const ATTRIBUTES: [string, EgressContext, Partial<BgpPath>, PathAttributes][] = [
-  ['sends the local AS as the AS_PATH on eBGP', EBGP, {}, EBGP_DEFAULTS],
-  [
-    'sends only localASN on eBGP if it is set',
-    { ...EBGP, asn: 4_200_000_000 },
-    {},
-    makeEbgpAttributes([4_200_000_000]),
-  ],
-  [
-    'puts prepends after the local AS on eBGP',
-    EBGP,
-    { prepend: [64_501, 64_501] },
-    makeEbgpAttributes([64_500, 64_501, 64_501]),
-  ],
-  ['omits LOCAL_PREF on eBGP', EBGP, { localPref: 200 }, EBGP_DEFAULTS],
-  ['sends MED on eBGP', EBGP, { med: 20 }, { ...EBGP_DEFAULTS, med: 20 }],
-  ['sends a MED of 0 on eBGP', EBGP, { med: 0 }, { ...EBGP_DEFAULTS, med: 0 }],
-  ['sends an empty AS_PATH and the default LOCAL_PREF on iBGP', IBGP, {}, IBGP_DEFAULTS],
-  ['omits prepends on iBGP', IBGP, { prepend: [64_501] }, IBGP_DEFAULTS],
-  ['sends the configured LOCAL_PREF on iBGP', IBGP, { localPref: 200 }, { ...IBGP_DEFAULTS, localPref: 200 }],
-  ['sends a LOCAL_PREF of 0 on iBGP', IBGP, { localPref: 0 }, { ...IBGP_DEFAULTS, localPref: 0 }],
-  ['sends MED on iBGP', IBGP, { med: 20 }, { ...IBGP_DEFAULTS, med: 20 }],
-  ['communities', EBGP, { communities: [1, 2] }, { ...EBGP_DEFAULTS, communities: [1, 2] }],
-  ['sends large communities', IBGP, { largeCommunities: ['1:2:3'] }, { ...IBGP_DEFAULTS, largeCommunities: ['1:2:3'] }],
-  [
-    'adds GRACEFUL_SHUTDOWN on eBGP while draining',
-    { ...EBGP, draining: true },
-    {},
-    { ...EBGP_DEFAULTS, communities: [SHUTDOWN] },
-  ],
-  [
-    'inserts GRACEFUL_SHUTDOWN in ascending community order',
-    { ...EBGP, draining: true },
-    { communities: [1, 0xffff_ff01] },
-    { ...EBGP_DEFAULTS, communities: [1, SHUTDOWN, 0xffff_ff01] },
-  ],
-  [
-    'does not duplicate GRACEFUL_SHUTDOWN',
-    { ...EBGP, draining: true },
-    { communities: [SHUTDOWN] },
-    { ...EBGP_DEFAULTS, communities: [SHUTDOWN] },
-  ],
-  [
-    'sets LOCAL_PREF to 0 on iBGP while draining',
-    { ...IBGP, draining: true },
-    { localPref: 200 },
-    { ...IBGP_DEFAULTS, localPref: 0, communities: [SHUTDOWN] },
-  ],
+const ATTRIBUTES: Readonly<{
+  name: string
+  egress: EgressContext
+  path: Partial<BgpPath>
+  attributes: PathAttributes
+}>[] = [
+  { name: 'sends the local AS as the AS_PATH on eBGP', egress: EBGP, path: {}, attributes: EBGP_DEFAULTS },
+  {
+    name: 'sends only localASN on eBGP if it is set',
+    egress: { ...EBGP, asn: 4_200_000_000 },
+    path: {},
+    attributes: makeEbgpAttributes([4_200_000_000]),
+  },
+  {
+    name: 'puts prepends after the local AS on eBGP',
+    egress: EBGP,
+    path: { prepend: [64_501, 64_501] },
+    attributes: makeEbgpAttributes([64_500, 64_501, 64_501]),
+  },
+  { name: 'omits LOCAL_PREF on eBGP', egress: EBGP, path: { localPref: 200 }, attributes: EBGP_DEFAULTS },
+  { name: 'sends MED on eBGP', egress: EBGP, path: { med: 20 }, attributes: { ...EBGP_DEFAULTS, med: 20 } },
+  { name: 'sends a MED of 0 on eBGP', egress: EBGP, path: { med: 0 }, attributes: { ...EBGP_DEFAULTS, med: 0 } },
+  {
+    name: 'sends an empty AS_PATH and the default LOCAL_PREF on iBGP',
+    egress: IBGP,
+    path: {},
+    attributes: IBGP_DEFAULTS,
+  },
+  { name: 'omits prepends on iBGP', egress: IBGP, path: { prepend: [64_501] }, attributes: IBGP_DEFAULTS },
+  {
+    name: 'sends the configured LOCAL_PREF on iBGP',
+    egress: IBGP,
+    path: { localPref: 200 },
+    attributes: { ...IBGP_DEFAULTS, localPref: 200 },
+  },
+  {
+    name: 'sends a LOCAL_PREF of 0 on iBGP',
+    egress: IBGP,
+    path: { localPref: 0 },
+    attributes: { ...IBGP_DEFAULTS, localPref: 0 },
+  },
+  { name: 'sends MED on iBGP', egress: IBGP, path: { med: 20 }, attributes: { ...IBGP_DEFAULTS, med: 20 } },
+  {
+    name: 'communities',
+    egress: EBGP,
+    path: { communities: [1, 2] },
+    attributes: { ...EBGP_DEFAULTS, communities: [1, 2] },
+  },
+  {
+    name: 'sends large communities',
+    egress: IBGP,
+    path: { largeCommunities: ['1:2:3'] },
+    attributes: { ...IBGP_DEFAULTS, largeCommunities: ['1:2:3'] },
+  },
+  {
+    name: 'adds GRACEFUL_SHUTDOWN on eBGP while draining',
+    egress: { ...EBGP, draining: true },
+    path: {},
+    attributes: { ...EBGP_DEFAULTS, communities: [SHUTDOWN] },
+  },
+  {
+    name: 'inserts GRACEFUL_SHUTDOWN in ascending community order',
+    egress: { ...EBGP, draining: true },
+    path: { communities: [1, 0xffff_ff01] },
+    attributes: { ...EBGP_DEFAULTS, communities: [1, SHUTDOWN, 0xffff_ff01] },
+  },
+  {
+    name: 'does not duplicate GRACEFUL_SHUTDOWN',
+    egress: { ...EBGP, draining: true },
+    path: { communities: [SHUTDOWN] },
+    attributes: { ...EBGP_DEFAULTS, communities: [SHUTDOWN] },
+  },
+  {
+    name: 'sets LOCAL_PREF to 0 on iBGP while draining',
+    egress: { ...IBGP, draining: true },
+    path: { localPref: 200 },
+    attributes: { ...IBGP_DEFAULTS, localPref: 0, communities: [SHUTDOWN] },
+  },
 ]
-for (const [name, egress, path, attributes] of ATTRIBUTES) {
+for (const { name, egress, path, attributes } of ATTRIBUTES) {
   test(`outbound BGP attributes: ${name}`, () => {
     assert.deepEqual(mustBuildAttributes({ ...PATH, ...path }, 'ipv4', egress).attributes, attributes)
   })
@@ -99,61 +129,76 @@ function mustBuildAttributes(path: BgpPath, family: AddressFamily, egress: Egres
 const extended: EgressContext['codecOptions'] = { ...CODEC_OPTIONS, extendedNextHop: new Set<AddressFamily>(['ipv4']) }
 const overIpv6: EgressContext = { ...EBGP, transport: 'ipv6' }
 const NO_ADDRESSES: EgressContext['localAddresses'] = { ipv4: null, ipv6: null, linkLocal: null }
-const NEXT_HOPS: [string, AddressFamily, EgressContext, OutboundAttributes['nextHops'] | RouteSuppressionReason][] = [
-  ['IPv4', 'ipv4', EBGP, [IPV4]],
-  [
-    'an IPv4 route on an IPv4 session uses IPv4 despite extended next hop',
-    'ipv4',
-    { ...EBGP, codecOptions: extended },
-    [IPV4],
-  ],
-  ['an IPv4 route on an IPv6 session uses the local IPv4 address', 'ipv4', overIpv6, [IPV4]],
-  [
-    'an IPv4 route on an IPv6 session uses IPv6 with extended next hop',
-    'ipv4',
-    { ...overIpv6, codecOptions: extended },
-    [IPV6],
-  ],
-  [
-    'an IPv4 route on a link-local session uses the link-local address with extended next hop',
-    'ipv4',
-    { ...overIpv6, codecOptions: extended, localAddresses: { ...NO_ADDRESSES, linkLocal: LINK } },
-    [LINK],
-  ],
-  [
-    'an IPv4 route on an IPv6 session is suppressed without a local IPv4 address',
-    'ipv4',
-    { ...overIpv6, localAddresses: { ...NO_ADDRESSES, ipv6: IPV6 } },
-    'noNextHop',
-  ],
-  ['IPv6', 'ipv6', overIpv6, [IPV6]],
-  [
-    'an IPv6 route to an on-link peer has global and link-local next hops',
-    'ipv6',
-    { ...overIpv6, localAddresses: { ...NO_ADDRESSES, ipv6: IPV6, linkLocal: LINK } },
-    [IPV6, LINK],
-  ],
-  [
-    'an IPv6 route to an on-link peer uses only link-local without a global address',
-    'ipv6',
-    { ...overIpv6, localAddresses: { ...NO_ADDRESSES, linkLocal: LINK } },
-    [LINK],
-  ],
-  ['an IPv6 route on an IPv4 session uses the local IPv6 address', 'ipv6', EBGP, [IPV6]],
-  [
-    'an IPv6 route on an IPv4 session is suppressed without a local IPv6 address',
-    'ipv6',
-    { ...EBGP, localAddresses: { ...NO_ADDRESSES, ipv4: IPV4 } },
-    'noNextHop',
-  ],
-  [
-    'a route is suppressed if its family was not negotiated',
-    'ipv6',
-    { ...EBGP, codecOptions: INITIAL_CODEC_OPTIONS },
-    'familyNotNegotiated',
-  ],
+const NEXT_HOPS: Readonly<{
+  name: string
+  family: AddressFamily
+  egress: EgressContext
+  expected: OutboundAttributes['nextHops'] | RouteSuppressionReason
+}>[] = [
+  { name: 'IPv4', family: 'ipv4', egress: EBGP, expected: [IPV4] },
+  {
+    name: 'an IPv4 route on an IPv4 session uses IPv4 despite extended next hop',
+    family: 'ipv4',
+    egress: { ...EBGP, codecOptions: extended },
+    expected: [IPV4],
+  },
+  {
+    name: 'an IPv4 route on an IPv6 session uses the local IPv4 address',
+    family: 'ipv4',
+    egress: overIpv6,
+    expected: [IPV4],
+  },
+  {
+    name: 'an IPv4 route on an IPv6 session uses IPv6 with extended next hop',
+    family: 'ipv4',
+    egress: { ...overIpv6, codecOptions: extended },
+    expected: [IPV6],
+  },
+  {
+    name: 'an IPv4 route on a link-local session uses the link-local address with extended next hop',
+    family: 'ipv4',
+    egress: { ...overIpv6, codecOptions: extended, localAddresses: { ...NO_ADDRESSES, linkLocal: LINK } },
+    expected: [LINK],
+  },
+  {
+    name: 'an IPv4 route on an IPv6 session is suppressed without a local IPv4 address',
+    family: 'ipv4',
+    egress: { ...overIpv6, localAddresses: { ...NO_ADDRESSES, ipv6: IPV6 } },
+    expected: 'noNextHop',
+  },
+  { name: 'IPv6', family: 'ipv6', egress: overIpv6, expected: [IPV6] },
+  {
+    name: 'an IPv6 route to an on-link peer has global and link-local next hops',
+    family: 'ipv6',
+    egress: { ...overIpv6, localAddresses: { ...NO_ADDRESSES, ipv6: IPV6, linkLocal: LINK } },
+    expected: [IPV6, LINK],
+  },
+  {
+    name: 'an IPv6 route to an on-link peer uses only link-local without a global address',
+    family: 'ipv6',
+    egress: { ...overIpv6, localAddresses: { ...NO_ADDRESSES, linkLocal: LINK } },
+    expected: [LINK],
+  },
+  {
+    name: 'an IPv6 route on an IPv4 session uses the local IPv6 address',
+    family: 'ipv6',
+    egress: EBGP,
+    expected: [IPV6],
+  },
+  {
+    name: 'an IPv6 route on an IPv4 session is suppressed without a local IPv6 address',
+    family: 'ipv6',
+    egress: { ...EBGP, localAddresses: { ...NO_ADDRESSES, ipv4: IPV4 } },
+    expected: 'noNextHop',
+  },
+  {
+    name: 'a route is suppressed if its family was not negotiated',
+    family: 'ipv6',
+    egress: { ...EBGP, codecOptions: INITIAL_CODEC_OPTIONS },
+    expected: 'familyNotNegotiated',
+  },
 ]
-for (const [name, family, egress, expected] of NEXT_HOPS) {
+for (const { name, family, egress, expected } of NEXT_HOPS) {
   test(`BGP next hop selection: ${name}`, () => {
     const outgoing = buildOutboundAttributes(PATH, family, egress)
     assert.deepEqual(typeof outgoing === 'string' ? outgoing : outgoing.nextHops, expected)

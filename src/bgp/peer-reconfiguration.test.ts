@@ -19,42 +19,42 @@ const config: BgpSessionConfig = {
   hostname: null,
 }
 
-const CHANGES: readonly (readonly [Partial<BgpSessionConfig>, needed: boolean])[] = [
-  [{}, false],
-  [{ keepaliveMs: 1000 }, false],
-  [{ connectMs: 1000 }, false],
-  [{ passive: true }, false],
-  [{ families: ['ipv6', 'ipv4'] }, false],
-  [{ gracefulRestart: { restartSeconds: 60 } }, false],
-  [{ families: ['ipv4'] }, true],
-  [{ localAsn: 1 }, true],
-  [{ remoteAs: 'external' }, true],
-  [{ routerId: 2 }, true],
-  [{ holdMs: 30_000 }, true],
-  [{ extendedNextHop: true }, true],
-  [{ gracefulRestart: { restartSeconds: 61 } }, true],
-  [{ gracefulRestart: null }, true],
-  [{ hostname: 'node1' }, true],
+const CHANGES: readonly Readonly<{ fields: Partial<BgpSessionConfig>; isNewSessionNeeded: boolean }>[] = [
+  { fields: {}, isNewSessionNeeded: false },
+  { fields: { keepaliveMs: 1000 }, isNewSessionNeeded: false },
+  { fields: { connectMs: 1000 }, isNewSessionNeeded: false },
+  { fields: { passive: true }, isNewSessionNeeded: false },
+  { fields: { families: ['ipv6', 'ipv4'] }, isNewSessionNeeded: false },
+  { fields: { gracefulRestart: { restartSeconds: 60 } }, isNewSessionNeeded: false },
+  { fields: { families: ['ipv4'] }, isNewSessionNeeded: true },
+  { fields: { localAsn: 1 }, isNewSessionNeeded: true },
+  { fields: { remoteAs: 'external' }, isNewSessionNeeded: true },
+  { fields: { routerId: 2 }, isNewSessionNeeded: true },
+  { fields: { holdMs: 30_000 }, isNewSessionNeeded: true },
+  { fields: { extendedNextHop: true }, isNewSessionNeeded: true },
+  { fields: { gracefulRestart: { restartSeconds: 61 } }, isNewSessionNeeded: true },
+  { fields: { gracefulRestart: null }, isNewSessionNeeded: true },
+  { fields: { hostname: 'node1' }, isNewSessionNeeded: true },
 ]
-for (const [fields, needed] of CHANGES) {
-  test(`changing the BGP session config to ${JSON.stringify(fields)} ${needed ? 'requires a new session' : 'keeps the session'}`, () => {
-    assert.equal(needsNewSession(config, { ...config, ...fields }), needed)
+for (const { fields, isNewSessionNeeded } of CHANGES) {
+  test(`changing the BGP session config to ${JSON.stringify(fields)} ${isNewSessionNeeded ? 'requires a new session' : 'keeps the session'}`, () => {
+    assert.equal(needsNewSession(config, { ...config, ...fields }), isNewSessionNeeded)
   })
 }
 
 const dial: BgpDialOptions = { to: { address: '192.0.2.1', port: 179 } }
-const DIAL_CASES: readonly (readonly [Partial<BgpDialOptions>, same: boolean])[] = [
-  [{}, true],
-  [{ minTtl: 0 }, true],
-  [{ to: { address: '192.0.2.2', port: 179 } }, false],
-  [{ to: { address: '192.0.2.1', port: 1790 } }, false],
-  [{ from: '192.0.2.9' }, false],
-  [{ device: 'red' }, false],
-  [{ md5: 'secret' }, false],
-  [{ minTtl: 255 }, false],
+const DIAL_CASES: readonly Readonly<{ fields: Partial<BgpDialOptions>; isSame: boolean }>[] = [
+  { fields: {}, isSame: true },
+  { fields: { minTtl: 0 }, isSame: true },
+  { fields: { to: { address: '192.0.2.2', port: 179 } }, isSame: false },
+  { fields: { to: { address: '192.0.2.1', port: 1790 } }, isSame: false },
+  { fields: { from: '192.0.2.9' }, isSame: false },
+  { fields: { device: 'red' }, isSame: false },
+  { fields: { md5: 'secret' }, isSame: false },
+  { fields: { minTtl: 255 }, isSame: false },
 ]
-for (const [fields, same] of DIAL_CASES) {
-  test(`isSameDial treats BGP dial options with ${JSON.stringify(fields)} as ${same ? 'equal to the original' : 'different from the original'}`, () => {
-    assert.equal(isSameDial(dial, { ...dial, ...fields }), same)
+for (const { fields, isSame } of DIAL_CASES) {
+  test(`isSameDial treats BGP dial options with ${JSON.stringify(fields)} as ${isSame ? 'equal to the original' : 'different from the original'}`, () => {
+    assert.equal(isSameDial(dial, { ...dial, ...fields }), isSame)
   })
 }

@@ -31,88 +31,116 @@ const set =
     rib.set(service, routesForPeers(['p'], ...routes))
 const flush: Step = (rib, peer) => void flushUpdates(rib, 'p', peer)
 
-const SCENARIOS: [string, readonly Step[], readonly string[]][] = [
-  ['announces a new route', [set('s', buildRoute(A)), flush], [`+${A}`]],
-  [
-    'does not re-announce an unchanged route',
-    [set('s', buildRoute(A)), flush, set('s', buildRoute(A)), flush],
-    [`+${A}`],
-  ],
-  [
-    'announces an attribute change without a withdrawal',
-    [set('s', buildRoute(A)), flush, set('s', buildRoute(A, { med: 1 })), flush],
-    [`+${A}`, `+${A}`],
-  ],
-  [
-    'sends no UPDATE to an eBGP peer when only LOCAL_PREF changes',
-    [set('s', buildRoute(A)), flush, set('s', buildRoute(A, { localPref: 7 })), flush],
-    [`+${A}`],
-  ],
-  ['withdraws a removed route', [set('s', buildRoute(A)), flush, set('s'), flush], [`+${A}`, `-${A}`]],
-  [
-    'sends nothing for a route that is removed before it was advertised',
-    [set('s', buildRoute(A)), set('s'), flush],
-    [],
-  ],
-  [
-    'sends nothing for a change that is reverted before the next flush',
-    [set('s', buildRoute(A)), flush, set('s'), set('s', buildRoute(A, { med: 1 })), set('s', buildRoute(A)), flush],
-    [`+${A}`],
-  ],
-  [
-    'sends nothing when a route moves to another Service',
-    [set('s', buildRoute(A)), flush, set('s'), set('t', buildRoute(A)), flush],
-    [`+${A}`],
-  ],
-  [
-    'keeps a prefix until its last Service is removed',
-    [set('s', buildRoute(A)), set('t', buildRoute(A)), flush, set('s'), flush, set('t'), flush],
-    [`+${A}`, `-${A}`],
-  ],
-  [
-    're-announces a prefix when a second Service adds and removes a community',
-    [set('s', buildRoute(A)), flush, set('t', buildRoute(A, { communities: [1] })), flush, set('t'), flush],
-    [`+${A}`, `+${A}`, `+${A}`],
-  ],
-  [
-    'announces an aggregate before withdrawing its more specific routes',
-    [set('s', buildRoute(A), buildRoute(B)), flush, set('s', buildRoute(NET)), flush],
-    [`+${A}`, `+${B}`, `+${NET}`, `-${A}`, `-${B}`],
-  ],
-  [
-    'advertises all routes again on a new session',
-    [set('s', buildRoute(A)), flush, (rib) => rib.establish('p', EGRESS), flush],
-    [`+${A}`, `+${A}`],
-  ],
-  [
-    'does not send a new session the withdrawals made while it was down',
-    [set('s', buildRoute(A)), flush, (rib) => rib.close('p'), set('s'), (rib) => rib.establish('p', EGRESS), flush],
-    [`+${A}`],
-  ],
-  [
-    're-advertises one family on ROUTE-REFRESH',
-    [set('s', buildRoute(A), buildRoute(IPV6_PREFIX)), flush, (rib) => rib.refresh('p', 'ipv6'), flush, flush],
-    [`+${A}`, `+${IPV6_PREFIX}`, `+${IPV6_PREFIX}`],
-  ],
-  [
-    'withdraws a route that was removed after a ROUTE-REFRESH',
-    [set('s', buildRoute(A), buildRoute(B)), flush, (rib) => rib.refresh('p', 'ipv4'), set('s', buildRoute(B)), flush],
-    [`+${A}`, `+${B}`, `+${B}`, `-${A}`],
-  ],
-  [
-    'sends End-of-RIB once, after all Services are planned',
-    [set('s', buildRoute(A)), flush, (rib) => rib.setPlanned(), flush, set('s'), flush],
-    [`+${A}`, 'end ipv4', 'end ipv6', `-${A}`],
-  ],
-  [
-    'sends End-of-RIB after the routes on every session',
-    [(rib) => rib.setPlanned(), set('s', buildRoute(A)), flush, (rib) => rib.establish('p', EGRESS), flush],
-    [`+${A}`, 'end ipv4', 'end ipv6', `+${A}`, 'end ipv4', 'end ipv6'],
-  ],
-  ['sends End-of-RIB even if there are no routes', [(rib) => rib.setPlanned(), flush], ['end ipv4', 'end ipv6']],
-  [
-    're-announces all routes when draining starts and when it stops',
-    [
+const SCENARIOS: Readonly<{ name: string; steps: readonly Step[]; log: readonly string[] }>[] = [
+  { name: 'announces a new route', steps: [set('s', buildRoute(A)), flush], log: [`+${A}`] },
+  {
+    name: 'does not re-announce an unchanged route',
+    steps: [set('s', buildRoute(A)), flush, set('s', buildRoute(A)), flush],
+    log: [`+${A}`],
+  },
+  {
+    name: 'announces an attribute change without a withdrawal',
+    steps: [set('s', buildRoute(A)), flush, set('s', buildRoute(A, { med: 1 })), flush],
+    log: [`+${A}`, `+${A}`],
+  },
+  {
+    name: 'sends no UPDATE to an eBGP peer when only LOCAL_PREF changes',
+    steps: [set('s', buildRoute(A)), flush, set('s', buildRoute(A, { localPref: 7 })), flush],
+    log: [`+${A}`],
+  },
+  {
+    name: 'withdraws a removed route',
+    steps: [set('s', buildRoute(A)), flush, set('s'), flush],
+    log: [`+${A}`, `-${A}`],
+  },
+  {
+    name: 'sends nothing for a route that is removed before it was advertised',
+    steps: [set('s', buildRoute(A)), set('s'), flush],
+    log: [],
+  },
+  {
+    name: 'sends nothing for a change that is reverted before the next flush',
+    steps: [
+      set('s', buildRoute(A)),
+      flush,
+      set('s'),
+      set('s', buildRoute(A, { med: 1 })),
+      set('s', buildRoute(A)),
+      flush,
+    ],
+    log: [`+${A}`],
+  },
+  {
+    name: 'sends nothing when a route moves to another Service',
+    steps: [set('s', buildRoute(A)), flush, set('s'), set('t', buildRoute(A)), flush],
+    log: [`+${A}`],
+  },
+  {
+    name: 'keeps a prefix until its last Service is removed',
+    steps: [set('s', buildRoute(A)), set('t', buildRoute(A)), flush, set('s'), flush, set('t'), flush],
+    log: [`+${A}`, `-${A}`],
+  },
+  {
+    name: 're-announces a prefix when a second Service adds and removes a community',
+    steps: [set('s', buildRoute(A)), flush, set('t', buildRoute(A, { communities: [1] })), flush, set('t'), flush],
+    log: [`+${A}`, `+${A}`, `+${A}`],
+  },
+  {
+    name: 'announces an aggregate before withdrawing its more specific routes',
+    steps: [set('s', buildRoute(A), buildRoute(B)), flush, set('s', buildRoute(NET)), flush],
+    log: [`+${A}`, `+${B}`, `+${NET}`, `-${A}`, `-${B}`],
+  },
+  {
+    name: 'advertises all routes again on a new session',
+    steps: [set('s', buildRoute(A)), flush, (rib) => rib.establish('p', EGRESS), flush],
+    log: [`+${A}`, `+${A}`],
+  },
+  {
+    name: 'does not send a new session the withdrawals made while it was down',
+    steps: [
+      set('s', buildRoute(A)),
+      flush,
+      (rib) => rib.close('p'),
+      set('s'),
+      (rib) => rib.establish('p', EGRESS),
+      flush,
+    ],
+    log: [`+${A}`],
+  },
+  {
+    name: 're-advertises one family on ROUTE-REFRESH',
+    steps: [set('s', buildRoute(A), buildRoute(IPV6_PREFIX)), flush, (rib) => rib.refresh('p', 'ipv6'), flush, flush],
+    log: [`+${A}`, `+${IPV6_PREFIX}`, `+${IPV6_PREFIX}`],
+  },
+  {
+    name: 'withdraws a route that was removed after a ROUTE-REFRESH',
+    steps: [
+      set('s', buildRoute(A), buildRoute(B)),
+      flush,
+      (rib) => rib.refresh('p', 'ipv4'),
+      set('s', buildRoute(B)),
+      flush,
+    ],
+    log: [`+${A}`, `+${B}`, `+${B}`, `-${A}`],
+  },
+  {
+    name: 'sends End-of-RIB once, after all Services are planned',
+    steps: [set('s', buildRoute(A)), flush, (rib) => rib.setPlanned(), flush, set('s'), flush],
+    log: [`+${A}`, 'end ipv4', 'end ipv6', `-${A}`],
+  },
+  {
+    name: 'sends End-of-RIB after the routes on every session',
+    steps: [(rib) => rib.setPlanned(), set('s', buildRoute(A)), flush, (rib) => rib.establish('p', EGRESS), flush],
+    log: [`+${A}`, 'end ipv4', 'end ipv6', `+${A}`, 'end ipv4', 'end ipv6'],
+  },
+  {
+    name: 'sends End-of-RIB even if there are no routes',
+    steps: [(rib) => rib.setPlanned(), flush],
+    log: ['end ipv4', 'end ipv6'],
+  },
+  {
+    name: 're-announces all routes when draining starts and when it stops',
+    steps: [
       set('s', buildRoute(A)),
       flush,
       (rib) => rib.updateEgress('p', { draining: true }),
@@ -120,31 +148,31 @@ const SCENARIOS: [string, readonly Step[], readonly string[]][] = [
       (rib) => rib.updateEgress('p', { draining: false }),
       flush,
     ],
-    [`+${A}`, `+${A}`, `+${A}`],
-  ],
-  [
-    're-announces only the affected family when a next hop changes',
-    [
+    log: [`+${A}`, `+${A}`, `+${A}`],
+  },
+  {
+    name: 're-announces only the affected family when a next hop changes',
+    steps: [
       set('s', buildRoute(A), buildRoute(IPV6_PREFIX)),
       flush,
       (rib) =>
         rib.updateEgress('p', { localAddresses: { ...EGRESS.localAddresses, ipv6: mustParseIp('2001:db8::2') } }),
       flush,
     ],
-    [`+${A}`, `+${IPV6_PREFIX}`, `+${IPV6_PREFIX}`],
-  ],
-  [
-    'withdraws a family when its next hop address is lost',
-    [
+    log: [`+${A}`, `+${IPV6_PREFIX}`, `+${IPV6_PREFIX}`],
+  },
+  {
+    name: 'withdraws a family when its next hop address is lost',
+    steps: [
       set('s', buildRoute(A), buildRoute(IPV6_PREFIX)),
       flush,
       (rib) => rib.updateEgress('p', { localAddresses: { ...EGRESS.localAddresses, ipv6: null } }),
       flush,
     ],
-    [`+${A}`, `+${IPV6_PREFIX}`, `-${IPV6_PREFIX}`],
-  ],
+    log: [`+${A}`, `+${IPV6_PREFIX}`, `-${IPV6_PREFIX}`],
+  },
 ]
-for (const [name, steps, log] of SCENARIOS) {
+for (const { name, steps, log } of SCENARIOS) {
   test(`Rib ${name}`, () => {
     const rib = new Rib()
     const peer = new FakeRibPeer()

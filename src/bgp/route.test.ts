@@ -9,37 +9,58 @@ const prefix = parseCidr('192.0.2.0/24') ?? assert.fail()
 const BASE_ROUTE: BgpRoute = { prefix, localPref: null, communities: [], largeCommunities: [], med: null, prepend: [] }
 
 type Fields = Partial<BgpRoute>
-const MERGE_CASES: [string, Fields, Fields, Fields][] = [
-  ['leaves unset attributes unset', {}, {}, {}],
-  [
-    'sorts and deduplicates communities',
-    { communities: [3, 20] },
-    { communities: [3, 10] },
-    { communities: [3, 10, 20] },
-  ],
-  [
-    'sorts large communities numerically',
-    { largeCommunities: ['9:0:0', '64500:1:2'] },
-    { largeCommunities: ['64500:1:10', '64500:1:2', '10:0:0'] },
-    { largeCommunities: ['9:0:0', '10:0:0', '64500:1:2', '64500:1:10'] },
-  ],
-  ['selects the highest localPref', { localPref: 100 }, { localPref: 200 }, { localPref: 200 }],
-  ['ignores an unset localPref', { localPref: null }, { localPref: 50 }, { localPref: 50 }],
-  ['selects the lowest MED', { med: 10 }, { med: 20 }, { med: 10 }],
-  ['ignores an unset MED', { med: null }, { med: 20 }, { med: 20 }],
-  ['treats a MED of 0 as set', { med: 0 }, { med: 20 }, { med: 0 }],
-  ['selects the longest prepend', { prepend: [1, 1] }, { prepend: [9] }, { prepend: [1, 1] }],
-  [
-    'selects the numerically lower of two equally long prepends',
-    { prepend: [5, 9] },
-    { prepend: [5, 7] },
-    { prepend: [5, 7] },
-  ],
+const MERGE_CASES: Readonly<{ name: string; first: Fields; second: Fields; merged: Fields }>[] = [
+  { name: 'leaves unset attributes unset', first: {}, second: {}, merged: {} },
+  {
+    name: 'sorts and deduplicates communities',
+    first: { communities: [3, 20] },
+    second: { communities: [3, 10] },
+    merged: { communities: [3, 10, 20] },
+  },
+  {
+    name: 'sorts large communities numerically',
+    first: { largeCommunities: ['9:0:0', '64500:1:2'] },
+    second: { largeCommunities: ['64500:1:10', '64500:1:2', '10:0:0'] },
+    merged: { largeCommunities: ['9:0:0', '10:0:0', '64500:1:2', '64500:1:10'] },
+  },
+  {
+    name: 'selects the highest localPref',
+    first: { localPref: 100 },
+    second: { localPref: 200 },
+    merged: { localPref: 200 },
+  },
+  {
+    name: 'ignores an unset localPref',
+    first: { localPref: null },
+    second: { localPref: 50 },
+    merged: { localPref: 50 },
+  },
+  { name: 'selects the lowest MED', first: { med: 10 }, second: { med: 20 }, merged: { med: 10 } },
+  { name: 'ignores an unset MED', first: { med: null }, second: { med: 20 }, merged: { med: 20 } },
+  { name: 'treats a MED of 0 as set', first: { med: 0 }, second: { med: 20 }, merged: { med: 0 } },
+  {
+    name: 'selects the longest prepend',
+    first: { prepend: [1, 1] },
+    second: { prepend: [9] },
+    merged: { prepend: [1, 1] },
+  },
+  {
+    name: 'selects the numerically lower of two equally long prepends',
+    first: { prepend: [5, 9] },
+    second: { prepend: [5, 7] },
+    merged: { prepend: [5, 7] },
+  },
 ]
-for (const [name, a, b, merged] of MERGE_CASES) {
+for (const { name, first, second, merged } of MERGE_CASES) {
   test(`mergeRoutes ${name}`, () => {
-    assert.deepEqual(mergeRoutes({ ...BASE_ROUTE, ...a }, { ...BASE_ROUTE, ...b }), { ...BASE_ROUTE, ...merged })
-    assert.deepEqual(mergeRoutes({ ...BASE_ROUTE, ...b }, { ...BASE_ROUTE, ...a }), { ...BASE_ROUTE, ...merged })
+    assert.deepEqual(mergeRoutes({ ...BASE_ROUTE, ...first }, { ...BASE_ROUTE, ...second }), {
+      ...BASE_ROUTE,
+      ...merged,
+    })
+    assert.deepEqual(mergeRoutes({ ...BASE_ROUTE, ...second }, { ...BASE_ROUTE, ...first }), {
+      ...BASE_ROUTE,
+      ...merged,
+    })
   })
 }
 
@@ -48,17 +69,17 @@ test('mergeRoutes rejects routes with different prefixes', () => {
   assert.throws(() => mergeRoutes(BASE_ROUTE, { ...BASE_ROUTE, prefix: other }), assert.AssertionError)
 })
 
-const CHANGES: [string, Fields][] = [
-  ['prefix length', { prefix: parseCidr('192.0.2.0/25') ?? assert.fail() }],
-  ['prefix', { prefix: parseCidr('192.0.3.0/24') ?? assert.fail() }],
-  ['family', { prefix: { family: 'ipv6', first: prefix.first, prefixBits: 24 } }],
-  ['localPref', { localPref: 100 }],
-  ['communities', { communities: [1] }],
-  ['large communities', { largeCommunities: ['1:2:3'] }],
-  ['MED', { med: 0 }],
-  ['prepend', { prepend: [64_500] }],
+const CHANGES: Readonly<{ name: string; change: Fields }>[] = [
+  { name: 'prefix length', change: { prefix: parseCidr('192.0.2.0/25') ?? assert.fail() } },
+  { name: 'prefix', change: { prefix: parseCidr('192.0.3.0/24') ?? assert.fail() } },
+  { name: 'family', change: { prefix: { family: 'ipv6', first: prefix.first, prefixBits: 24 } } },
+  { name: 'localPref', change: { localPref: 100 } },
+  { name: 'communities', change: { communities: [1] } },
+  { name: 'large communities', change: { largeCommunities: ['1:2:3'] } },
+  { name: 'MED', change: { med: 0 } },
+  { name: 'prepend', change: { prepend: [64_500] } },
 ]
-for (const [name, change] of CHANGES) {
+for (const { name, change } of CHANGES) {
   test(`areRoutesEqual detects a difference in ${name}`, () => {
     assert.equal(areRoutesEqual(BASE_ROUTE, { ...BASE_ROUTE, ...change }), false)
     assert.equal(areRoutesEqual({ ...BASE_ROUTE, ...change }, structuredClone({ ...BASE_ROUTE, ...change })), true)

@@ -9,32 +9,32 @@ import {
   negotiateHoldTimeMs,
 } from './timers.ts'
 
-const HOLDS: [number, number, number][] = [
-  [90, 180, 90],
-  [180, 90, 90],
-  [90, 90, 90],
-  [90, 0, 0],
-  [0, 90, 0],
-  [3, 65_535, 3],
+const HOLDS: Readonly<{ local: number; peer: number; seconds: number }>[] = [
+  { local: 90, peer: 180, seconds: 90 },
+  { local: 180, peer: 90, seconds: 90 },
+  { local: 90, peer: 90, seconds: 90 },
+  { local: 90, peer: 0, seconds: 0 },
+  { local: 0, peer: 90, seconds: 0 },
+  { local: 3, peer: 65_535, seconds: 3 },
 ]
-for (const [local, peer, seconds] of HOLDS) {
+for (const { local, peer, seconds } of HOLDS) {
   test(`BGP hold time is ${seconds} s if the local OPEN proposes ${local} s and the peer's ${peer} s`, () => {
     assert.equal(negotiateHoldTimeMs(local, peer), seconds * 1000)
   })
 }
 
-const KEEPALIVES: [number, number | null, number][] = [
-  [90, null, 30],
-  [90, 30, 30],
-  [90, 10, 10],
-  [90, 60, 30],
-  [90, 0, 30],
-  [3, null, 1],
-  [9, 0.1, 1],
-  [0, null, 0],
-  [0, 10, 0],
+const KEEPALIVES: Readonly<{ hold: number; configured: number | null; seconds: number }>[] = [
+  { hold: 90, configured: null, seconds: 30 },
+  { hold: 90, configured: 30, seconds: 30 },
+  { hold: 90, configured: 10, seconds: 10 },
+  { hold: 90, configured: 60, seconds: 30 },
+  { hold: 90, configured: 0, seconds: 30 },
+  { hold: 3, configured: null, seconds: 1 },
+  { hold: 9, configured: 0.1, seconds: 1 },
+  { hold: 0, configured: null, seconds: 0 },
+  { hold: 0, configured: 10, seconds: 0 },
 ]
-for (const [hold, configured, seconds] of KEEPALIVES) {
+for (const { hold, configured, seconds } of KEEPALIVES) {
   test(`BGP keepalive interval is ${seconds} s with hold time ${hold} s and ${configured ?? 'nothing'} configured`, () => {
     assert.equal(computeKeepaliveMs(hold * 1000, configured === null ? null : configured * 1000), seconds * 1000)
   })

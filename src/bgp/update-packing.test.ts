@@ -61,13 +61,13 @@ function computeMinMessages(family: AddressFamily, prefixes: number, maxBytes: n
   return Math.ceil(prefixes / Math.floor(payloadBytes / (family === 'ipv4' ? 5 : 17)))
 }
 
-const SIZES: [string, AddressFamily, number][] = [
-  ['IPv4, 4,096 octets', 'ipv4', 4096],
-  ['IPv4, 65,535 octets', 'ipv4', 65_535],
-  ['IPv6, 4,096 octets', 'ipv6', 4096],
-  ['IPv6, 65,535 octets', 'ipv6', 65_535],
+const SIZES: Readonly<{ name: string; family: AddressFamily; maxBytes: number }>[] = [
+  { name: 'IPv4, 4,096 octets', family: 'ipv4', maxBytes: 4096 },
+  { name: 'IPv4, 65,535 octets', family: 'ipv4', maxBytes: 65_535 },
+  { name: 'IPv6, 4,096 octets', family: 'ipv6', maxBytes: 4096 },
+  { name: 'IPv6, 65,535 octets', family: 'ipv6', maxBytes: 65_535 },
 ]
-for (const [name, family, maxBytes] of SIZES) {
+for (const { name, family, maxBytes } of SIZES) {
   test(`UpdateBatch fills messages up to the size limit: ${name}`, () => {
     const codecOptions = { ...DUAL_STACK_CODEC_OPTIONS, maxBytes }
     const attributes = mustBuildAttributes(family, {}, { ...EGRESS, codecOptions })

@@ -86,24 +86,24 @@ const buildUnadvertisedService = (name: string, ip: string) => {
 }
 
 /** Test cases: name, injected failure, and the expected findings as `code: headline`. */
-const SCENARIOS: readonly (readonly [string, FailureScenario, readonly string[]])[] = [
-  ['the cluster is healthy', {}, []],
-  [
-    'two Services are not announced because BGP sessions are down',
-    {
+const SCENARIOS: readonly Readonly<{ name: string; scenario: FailureScenario; expected: readonly string[] }>[] = [
+  { name: 'the cluster is healthy', scenario: {}, expected: [] },
+  {
+    name: 'two Services are not announced because BGP sessions are down',
+    scenario: {
       down: ['node-1', 'node-2'],
       objects: [buildServiceWithoutSession('a', '192.0.2.2'), buildServiceWithoutSession('b', '192.0.2.3')],
     },
-    ['noSession: node-1, node-2; BGPPeer tor; 2 Services: shop/a, shop/b'],
-  ],
-  [
-    'a node is powered off while its BGP session is still reported as Established',
-    { objects: [buildNodeObject('node-3', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] })] },
-    ['nodeLost: node-3; BGPPeer tor'],
-  ],
-  [
-    'the speaker image is missing on a node',
-    {
+    expected: ['noSession: node-1, node-2; BGPPeer tor; 2 Services: shop/a, shop/b'],
+  },
+  {
+    name: 'a node is powered off while its BGP session is still reported as Established',
+    scenario: { objects: [buildNodeObject('node-3', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] })] },
+    expected: ['nodeLost: node-3; BGPPeer tor'],
+  },
+  {
+    name: 'the speaker image is missing on a node',
+    scenario: {
       pods: { 'node-3': 'ImagePullBackOff' },
       conditions: { speakerUnreachable: UNREACHABLE_MESSAGE },
       objects: [
@@ -113,66 +113,72 @@ const SCENARIOS: readonly (readonly [string, FailureScenario, readonly string[]]
         }),
       ],
     },
-    ['speakerMissing: node-3; BGPPeer tor; shop/c'],
-  ],
-  [
-    'a node is powered off but still Ready in Kubernetes',
-    { conditions: { speakerUnreachable: UNREACHABLE_MESSAGE } },
-    ['speakerUnreachable: node-1, node-2', 'noSession: node-3; BGPPeer tor'],
-  ],
-  [
-    "a Service uses a node's address",
-    {
+    expected: ['speakerMissing: node-3; BGPPeer tor; shop/c'],
+  },
+  {
+    name: 'a node is powered off but still Ready in Kubernetes',
+    scenario: { conditions: { speakerUnreachable: UNREACHABLE_MESSAGE } },
+    expected: ['speakerUnreachable: node-1, node-2', 'noSession: node-3; BGPPeer tor'],
+  },
+  {
+    name: "a Service uses a node's address",
+    scenario: {
       objects: [
         buildPoolObject('nodes', ['10.0.0.1-10.0.0.2'], { autoAssign: false }),
         buildL2Advertisement('nodes', { ipAddressPools: ['nodes'] }),
         buildService('i', { ip: '10.0.0.1' }),
       ],
     },
-    ['poolOverlapsNode: ', 'addressUsedByInfrastructure: shop/i'],
-  ],
-  ["an external host uses a Service's address", { conflicts: ['shop/web'] }, ['addressConflict: shop/web']],
-  [
-    'a deleted Service had an address conflict',
-    { conflicts: ['shop/gone'], conditions: { addressConflict: '192.0.2.29: an external host claims it' } },
-    [],
-  ],
-  [
-    'two Services request a pool that does not exist',
-    { objects: ['d', 'e'].map((name) => buildService(name, requestPool('lam'))) },
-    ['unknownPool: 2 Services: shop/d, shop/e'],
-  ],
-  [
-    'a pool has no advertisement',
-    {
+    expected: ['poolOverlapsNode: ', 'addressUsedByInfrastructure: shop/i'],
+  },
+  {
+    name: "an external host uses a Service's address",
+    scenario: { conflicts: ['shop/web'] },
+    expected: ['addressConflict: shop/web'],
+  },
+  {
+    name: 'a deleted Service had an address conflict',
+    scenario: { conflicts: ['shop/gone'], conditions: { addressConflict: '192.0.2.29: an external host claims it' } },
+    expected: [],
+  },
+  {
+    name: 'two Services request a pool that does not exist',
+    scenario: { objects: ['d', 'e'].map((name) => buildService(name, requestPool('lam'))) },
+    expected: ['unknownPool: 2 Services: shop/d, shop/e'],
+  },
+  {
+    name: 'a pool has no advertisement',
+    scenario: {
       objects: [
         buildPoolObject('dark', ['198.51.100.1-198.51.100.9'], { autoAssign: false }),
         buildUnadvertisedService('f', '198.51.100.1'),
         buildUnadvertisedService('g', '198.51.100.2'),
       ],
     },
-    ['unadvertisedPool: 2 Services: shop/f, shop/g'],
-  ],
-  [
-    'a Service lists a pool address in externalIPs',
-    { objects: [buildService('h', { ip: '192.0.2.5', spec: { externalIPs: ['192.0.2.20'] } })] },
-    ['externalIPIgnored: shop/h'],
-  ],
-  [
-    'two speakers report the same problem',
-    { conditions: { speakerIndirectOnly: 'node-1 and node-2 reach each other only through node-3' } },
-    ['speakerIndirectOnly: node-1, node-2'],
-  ],
-  [
-    'kube-proxy runs in IPVS mode without strictARP',
-    { kubeProxy: 'mode: ipvs\nipvs:\n  strictARP: false\n' },
-    ['strictArpOff: '],
-  ],
-  [
-    'a node is deliberately excluded from load balancing',
-    { objects: [buildNodeObject('node-4', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' })] },
-    [],
-  ],
+    expected: ['unadvertisedPool: 2 Services: shop/f, shop/g'],
+  },
+  {
+    name: 'a Service lists a pool address in externalIPs',
+    scenario: { objects: [buildService('h', { ip: '192.0.2.5', spec: { externalIPs: ['192.0.2.20'] } })] },
+    expected: ['externalIPIgnored: shop/h'],
+  },
+  {
+    name: 'two speakers report the same problem',
+    scenario: { conditions: { speakerIndirectOnly: 'node-1 and node-2 reach each other only through node-3' } },
+    expected: ['speakerIndirectOnly: node-1, node-2'],
+  },
+  {
+    name: 'kube-proxy runs in IPVS mode without strictARP',
+    scenario: { kubeProxy: 'mode: ipvs\nipvs:\n  strictARP: false\n' },
+    expected: ['strictArpOff: '],
+  },
+  {
+    name: 'a node is deliberately excluded from load balancing',
+    scenario: {
+      objects: [buildNodeObject('node-4', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' })],
+    },
+    expected: [],
+  },
 ]
 
 function createClusterReader(scenarios: readonly FailureScenario[]): ClusterReader {
@@ -279,7 +285,7 @@ async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promi
   return status.findings
 }
 
-for (const [name, scenario, expected] of SCENARIOS) {
+for (const { name, scenario, expected } of SCENARIOS) {
   test(`status, doctor and explain report the same findings: ${name}`, async () => {
     assert.deepEqual(
       (await assertCommandsAgree([scenario])).map((one) => `${one.code}: ${formatFindingSubject(one)}`),
@@ -289,7 +295,7 @@ for (const [name, scenario, expected] of SCENARIOS) {
 }
 
 test('status, doctor and explain report the same findings for every pair of failures and for all failures at once', async () => {
-  const all = SCENARIOS.map(([, scenario]) => scenario)
+  const all = SCENARIOS.map(({ scenario }) => scenario)
   for (const [at, one] of all.entries()) for (const other of all.slice(at + 1)) await assertCommandsAgree([one, other])
   assert.ok((await assertCommandsAgree(all)).length > 5)
 })

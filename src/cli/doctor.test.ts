@@ -68,17 +68,27 @@ Run "metallb explain service NAMESPACE/NAME" for a suggested fix.
   })
 })
 
-const SUMMARY_CASES: readonly (readonly [string, readonly DoctorCheckResult[], number, RegExp])[] = [
-  ['all checks pass', [PASSING_CHECK], 0, /\n\nNo problems found\.\n$/],
-  ['a check finds a problem', [buildCheck('a', 'b', { findings: [0] })], 1, /\n1 problem found\.\n$/],
-  [
-    'a check cannot run',
-    [PASSING_CHECK, buildCheck('a', 'b', { unknown: 'x' })],
-    2,
-    /No problems found; 1 check could not run\.\n$/,
-  ],
+const SUMMARY_CASES: readonly Readonly<{
+  name: string
+  checks: readonly DoctorCheckResult[]
+  status: number
+  summary: RegExp
+}>[] = [
+  { name: 'all checks pass', checks: [PASSING_CHECK], status: 0, summary: /\n\nNo problems found\.\n$/ },
+  {
+    name: 'a check finds a problem',
+    checks: [buildCheck('a', 'b', { findings: [0] })],
+    status: 1,
+    summary: /\n1 problem found\.\n$/,
+  },
+  {
+    name: 'a check cannot run',
+    checks: [PASSING_CHECK, buildCheck('a', 'b', { unknown: 'x' })],
+    status: 2,
+    summary: /No problems found; 1 check could not run\.\n$/,
+  },
 ]
-for (const [name, checks, status, summary] of SUMMARY_CASES) {
+for (const { name, checks, status, summary } of SUMMARY_CASES) {
   test(`renderDoctorReport returns exit code ${status} when ${name}`, () => {
     const report = renderDoctorReport({ findings: status === 1 ? [RP_FILTER_FINDING] : [], checks }, PLAIN)
     assert.equal(report.status, status)

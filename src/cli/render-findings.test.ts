@@ -10,24 +10,29 @@ const buildPatchCommand = (spec: object) =>
   `kubectl patch -n metallb-system ipaddresspool lan --type merge -p ${shellQuote(JSON.stringify({ spec }))}`
 
 /** Test cases: name, command, and whether the wrapped lines fit the width. */
-const COMMANDS: readonly (readonly [string, string, boolean])[] = [
-  [
-    'a command with many arguments',
-    'kubectl label node a-node-with-a-long-name.example.com node.kubernetes.io/exclude-from-external-load-balancers-',
-    true,
-  ],
-  ['a long JSON patch', buildPatchCommand({ addresses: RANGES }), true],
-  [
-    'a JSON patch with commas, colons and quotes in its strings',
-    buildPatchCommand({ a: RANGES.map((range) => `x, "y": \\ ${range}`), b: [{}, [], null] }),
-    true,
-  ],
-  [
-    'a quoted argument with spaces',
-    `kubectl annotate service web --overwrite ${'x '.repeat(14)}${shellQuote("a=it's  b c d e f g h i j k l m n o p")}`,
-    true,
-  ],
-  ['an argument longer than a line', `kubectl annotate service web ${shellQuote(`a=${'b, c '.repeat(20)}`)}`, false],
+const COMMANDS: readonly Readonly<{ name: string; command: string; fitsWidth: boolean }>[] = [
+  {
+    name: 'a command with many arguments',
+    command:
+      'kubectl label node a-node-with-a-long-name.example.com node.kubernetes.io/exclude-from-external-load-balancers-',
+    fitsWidth: true,
+  },
+  { name: 'a long JSON patch', command: buildPatchCommand({ addresses: RANGES }), fitsWidth: true },
+  {
+    name: 'a JSON patch with commas, colons and quotes in its strings',
+    command: buildPatchCommand({ a: RANGES.map((range) => `x, "y": \\ ${range}`), b: [{}, [], null] }),
+    fitsWidth: true,
+  },
+  {
+    name: 'a quoted argument with spaces',
+    command: `kubectl annotate service web --overwrite ${'x '.repeat(14)}${shellQuote("a=it's  b c d e f g h i j k l m n o p")}`,
+    fitsWidth: true,
+  },
+  {
+    name: 'an argument longer than a line',
+    command: `kubectl annotate service web ${shellQuote(`a=${'b, c '.repeat(20)}`)}`,
+    fitsWidth: false,
+  },
 ]
 
 /**
@@ -39,13 +44,13 @@ function parseWithShell(script: string): readonly unknown[] {
   return args.split('\0').map((word) => (word.startsWith('{') ? JSON.parse(word) : word))
 }
 
-for (const [name, command, fits] of COMMANDS) {
+for (const { name, command, fitsWidth } of COMMANDS) {
   test(`wrapShellCommand preserves the shell arguments when wrapping ${name}`, () => {
     const lines = wrapShellCommand(command, { width: 80, indent: 8 })
     assert.ok(lines.length > 1)
     assert.equal(
       lines.every(({ length }) => length <= 80),
-      fits,
+      fitsWidth,
     )
     assert.deepEqual(parseWithShell(lines.join('\n')), parseWithShell(command))
   })

@@ -12,17 +12,17 @@ function runMetallb(line: string) {
   return spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8' })
 }
 
-const USAGE_ERRORS: readonly (readonly [line: string, message: string])[] = [
-  ['', 'metallb: you must specify a command'],
-  ['chek x.yaml', 'metallb: unknown command "chek"; did you mean check?'],
-  ['fleet stats', 'metallb fleet: unknown command "stats"; did you mean status?'],
-  ['check --stric x.yaml', 'metallb check: unknown flag --stric; did you mean --strict?'],
-  ['vtysh -d bgpd', 'metallb vtysh: unknown flag -d'],
-  ['explain pool', 'metallb explain: missing pool name; usage: explain pool NAME'],
-  ['status all', 'metallb status: expected no argument, got all'],
-  ['status -oyaml', 'metallb status: invalid value "yaml" for --output: expected one of table, json'],
+const USAGE_ERRORS: readonly Readonly<{ line: string; message: string }>[] = [
+  { line: '', message: 'metallb: you must specify a command' },
+  { line: 'chek x.yaml', message: 'metallb: unknown command "chek"; did you mean check?' },
+  { line: 'fleet stats', message: 'metallb fleet: unknown command "stats"; did you mean status?' },
+  { line: 'check --stric x.yaml', message: 'metallb check: unknown flag --stric; did you mean --strict?' },
+  { line: 'vtysh -d bgpd', message: 'metallb vtysh: unknown flag -d' },
+  { line: 'explain pool', message: 'metallb explain: missing pool name; usage: explain pool NAME' },
+  { line: 'status all', message: 'metallb status: expected no argument, got all' },
+  { line: 'status -oyaml', message: 'metallb status: invalid value "yaml" for --output: expected one of table, json' },
 ]
-for (const [line, message] of USAGE_ERRORS) {
+for (const { line, message } of USAGE_ERRORS) {
   test(`"metallb ${line}" exits with status 2 and prints: ${message}`, () => {
     const { status, stdout, stderr } = runMetallb(line)
     assert.deepEqual([status, stdout, stderr.split('\n')[0]], [2, '', message])

@@ -28,46 +28,70 @@ const isIcmp = (record: Buffer) => record[1] === 128 + 4
 const summarize = (records: readonly Buffer[]) => records.filter((record) => !isIcmp(record)).map(formatRecord)
 
 type Step = [service: string, list: ServiceForwardingRules]
-const CASES: [string, Step[], Step, changes: string[], all: string[]][] = [
-  ['emits a put for a new Service', [], ['a', forwardTo(1)], ['put 80 1'], ['put 80 1']],
-  ['emits nothing for an unchanged list', [['a', forwardTo(1)]], ['a', forwardTo(1)], [], ['put 80 1']],
-  ['emits a put when the target node changes', [['a', forwardTo(1)]], ['a', forwardTo(2)], ['put 80 2'], ['put 80 2']],
-  ['emits a delete when a Service is removed', [['a', forwardTo(1)]], ['a', NONE], ['delete 80 0'], []],
-  [
-    'replaces a forwarding entry with the reject rule',
-    [['a', forwardTo(1)]],
-    ['a', REJECT],
-    ['delete 80 0', 'put 0 0'],
-    ['put 0 0'],
-  ],
-  [
-    'keeps the reject rule when one of two Services that share an address is removed',
-    [
+const CASES: Readonly<{ name: string; before: Step[]; step: Step; changes: string[]; allEntries: string[] }>[] = [
+  {
+    name: 'emits a put for a new Service',
+    before: [],
+    step: ['a', forwardTo(1)],
+    changes: ['put 80 1'],
+    allEntries: ['put 80 1'],
+  },
+  {
+    name: 'emits nothing for an unchanged list',
+    before: [['a', forwardTo(1)]],
+    step: ['a', forwardTo(1)],
+    changes: [],
+    allEntries: ['put 80 1'],
+  },
+  {
+    name: 'emits a put when the target node changes',
+    before: [['a', forwardTo(1)]],
+    step: ['a', forwardTo(2)],
+    changes: ['put 80 2'],
+    allEntries: ['put 80 2'],
+  },
+  {
+    name: 'emits a delete when a Service is removed',
+    before: [['a', forwardTo(1)]],
+    step: ['a', NONE],
+    changes: ['delete 80 0'],
+    allEntries: [],
+  },
+  {
+    name: 'replaces a forwarding entry with the reject rule',
+    before: [['a', forwardTo(1)]],
+    step: ['a', REJECT],
+    changes: ['delete 80 0', 'put 0 0'],
+    allEntries: ['put 0 0'],
+  },
+  {
+    name: 'keeps the reject rule when one of two Services that share an address is removed',
+    before: [
       ['a', REJECT],
       ['b', REJECT],
     ],
-    ['a', NONE],
-    ['put 0 0'],
-    ['put 0 0'],
-  ],
-  [
-    "keeps the new Service's entry when the previous owner of the port is removed later",
-    [
+    step: ['a', NONE],
+    changes: ['put 0 0'],
+    allEntries: ['put 0 0'],
+  },
+  {
+    name: "keeps the new Service's entry when the previous owner of the port is removed later",
+    before: [
       ['a', forwardTo(1)],
       ['b', forwardTo(2)],
     ],
-    ['a', NONE],
-    ['put 80 2'],
-    ['put 80 2'],
-  ],
+    step: ['a', NONE],
+    changes: ['put 80 2'],
+    allEntries: ['put 80 2'],
+  },
 ]
-for (const [name, before, step, changes, all] of CASES) {
+for (const { name, before, step, changes, allEntries } of CASES) {
   test(`ForwardingEntryTable ${name}`, () => {
     const entries = new ForwardingEntryTable()
     for (const earlier of before) entries.set(...earlier)
     entries.drainChanges()
     entries.set(...step)
-    assert.deepEqual([summarize(entries.drainChanges()), summarize(entries.all())], [changes, all])
+    assert.deepEqual([summarize(entries.drainChanges()), summarize(entries.all())], [changes, allEntries])
   })
 }
 

@@ -86,17 +86,33 @@ const isRetained = (cluster: ControllerFixture) => cluster.readStatus('service.b
 
 /** Wall clock jumps in hours: before the Service is deleted, after that, and after the optional controller restart. */
 const CLOCK_JUMPS = [
-  ['forward and back', [0, 48, -48], false],
-  ['forward permanently', [0, 48, 0], false],
-  ['back permanently', [0, -48, 0], false],
-  ['forward before a leader change', [0, 48, 0], true],
-  ['forward before a leader change and back after it', [0, 4800, -4800], true],
-  ['forward by less than retainFor before a leader change and back after it', [0, 23, -23], true],
-  ['back before the deletion and is corrected before a leader change', [-48, 48, 0], true],
-  ['forward before the deletion and is corrected before a leader change', [4800, -4800, 0], true],
+  { name: 'forward and back', jumpsHours: [0, 48, -48], restarts: false },
+  { name: 'forward permanently', jumpsHours: [0, 48, 0], restarts: false },
+  { name: 'back permanently', jumpsHours: [0, -48, 0], restarts: false },
+  { name: 'forward before a leader change', jumpsHours: [0, 48, 0], restarts: true },
+  { name: 'forward before a leader change and back after it', jumpsHours: [0, 4800, -4800], restarts: true },
+  {
+    name: 'forward by less than retainFor before a leader change and back after it',
+    jumpsHours: [0, 23, -23],
+    restarts: true,
+  },
+  {
+    name: 'back before the deletion and is corrected before a leader change',
+    jumpsHours: [-48, 48, 0],
+    restarts: true,
+  },
+  {
+    name: 'forward before the deletion and is corrected before a leader change',
+    jumpsHours: [4800, -4800, 0],
+    restarts: true,
+  },
 ] as const
 
-for (const [name, [before, after, last], restarts] of CLOCK_JUMPS) {
+for (const {
+  name,
+  jumpsHours: [before, after, last],
+  restarts,
+} of CLOCK_JUMPS) {
   test(`Controller retains an address for exactly retainFor when the wall clock jumps ${name}`, async (context) => {
     const cluster = await startCluster(context)
     cluster.clock.stepWallClock(before * HOUR_MS)

@@ -457,30 +457,44 @@ const withIngress = (object: KubeObject, ip: string): KubeObject => ({
 })
 
 /** Cases in which the Service `broken` is unparsable at startup, with the addresses expected for the other Services. */
-const UNPARSABLE_CASES: [name: string, broken: KubeObject, others: KubeObject[], expected: Record<string, string[]>][] =
-  [
-    ['keeps its address', withIngress(buildService('broken', {}, BROKEN), '192.0.2.10'), [], { web: ['192.0.2.11'] }],
-    ['gets no address if it has none', buildService('broken', {}, BROKEN), [], { web: ['192.0.2.10'] }],
-    [
-      'keeps an address that it shares with other Services',
-      withIngress(buildService('broken', { 'metallb.io/allow-shared-ip': 'k' }, BROKEN), '192.0.2.10'),
-      [withIngress(buildService('sharer', { 'metallb.io/allow-shared-ip': 'k' }), '192.0.2.10')],
-      { sharer: ['192.0.2.10'], web: ['192.0.2.11'] },
-    ],
-    [
-      'of another class still blocks its address',
-      withIngress(buildService('broken', {}, { ...BROKEN, loadBalancerClass: 'example.com/lb' }), '192.0.2.10'),
-      [],
-      { web: ['192.0.2.11'] },
-    ],
-    [
-      'keeps an address outside all pools and gets no other',
-      withIngress(buildService('broken', {}, BROKEN), '198.51.100.1'),
-      [],
-      { web: ['192.0.2.10'] },
-    ],
-  ]
-for (const [name, broken, others, expected] of UNPARSABLE_CASES) {
+const UNPARSABLE_CASES: Readonly<{
+  name: string
+  broken: KubeObject
+  others: KubeObject[]
+  expected: Record<string, string[]>
+}>[] = [
+  {
+    name: 'keeps its address',
+    broken: withIngress(buildService('broken', {}, BROKEN), '192.0.2.10'),
+    others: [],
+    expected: { web: ['192.0.2.11'] },
+  },
+  {
+    name: 'gets no address if it has none',
+    broken: buildService('broken', {}, BROKEN),
+    others: [],
+    expected: { web: ['192.0.2.10'] },
+  },
+  {
+    name: 'keeps an address that it shares with other Services',
+    broken: withIngress(buildService('broken', { 'metallb.io/allow-shared-ip': 'k' }, BROKEN), '192.0.2.10'),
+    others: [withIngress(buildService('sharer', { 'metallb.io/allow-shared-ip': 'k' }), '192.0.2.10')],
+    expected: { sharer: ['192.0.2.10'], web: ['192.0.2.11'] },
+  },
+  {
+    name: 'of another class still blocks its address',
+    broken: withIngress(buildService('broken', {}, { ...BROKEN, loadBalancerClass: 'example.com/lb' }), '192.0.2.10'),
+    others: [],
+    expected: { web: ['192.0.2.11'] },
+  },
+  {
+    name: 'keeps an address outside all pools and gets no other',
+    broken: withIngress(buildService('broken', {}, BROKEN), '198.51.100.1'),
+    others: [],
+    expected: { web: ['192.0.2.10'] },
+  },
+]
+for (const { name, broken, others, expected } of UNPARSABLE_CASES) {
   test(`Controller: an unparsable Service ${name}`, async () => {
     const before = parseServiceStatus(broken).ips
     const { api, getIps, controller } = await createFixture(

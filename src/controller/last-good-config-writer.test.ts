@@ -105,17 +105,17 @@ test('LastGoodConfigWriter logs a failed write once and retries it', async () =>
   await writer.close()
 })
 
-const LOAD_CASES: [name: string, answers: ScriptedKubeApi['responses'], requests: number][] = [
-  ['the ConfigMap does not exist', [createApiError('notFound')], 1],
-  ['reading the ConfigMap is forbidden', [createApiError('forbidden')], 1],
-  ['the ConfigMap is corrupt', [{ binaryData: { 'configuration.json.gz': 'eA==' } }], 1],
-  [
-    'a retry after a transient error finds no ConfigMap',
-    [createApiError('unavailable'), createApiError('notFound')],
-    2,
-  ],
+const LOAD_CASES: Readonly<{ name: string; responses: ScriptedKubeApi['responses']; requests: number }>[] = [
+  { name: 'the ConfigMap does not exist', responses: [createApiError('notFound')], requests: 1 },
+  { name: 'reading the ConfigMap is forbidden', responses: [createApiError('forbidden')], requests: 1 },
+  { name: 'the ConfigMap is corrupt', responses: [{ binaryData: { 'configuration.json.gz': 'eA==' } }], requests: 1 },
+  {
+    name: 'a retry after a transient error finds no ConfigMap',
+    responses: [createApiError('unavailable'), createApiError('notFound')],
+    requests: 2,
+  },
 ]
-for (const [name, responses, requests] of LOAD_CASES) {
+for (const { name, responses, requests } of LOAD_CASES) {
   test(`LastGoodConfigWriter.load returns null if ${name}`, async () => {
     const { api, writer } = createFixture()
     api.responses.push(...responses)

@@ -132,11 +132,11 @@ const buildSharingService = (name: string, { port = [80], key = 'k', year = 2026
   const annotations = { 'metallb.io/allow-shared-ip': key }
   return { ...rest, metadata: { ...metadata, annotations, creationTimestamp: `${year}-01-01T00:00:00Z` } }
 }
-const CONFLICTING_CHANGES: [name: string, change: { port?: number[]; key?: string }][] = [
-  ["adds the other Service's port", { port: [81, 80] }],
-  ['changes its sharing key', { port: [81], key: 'mine' }],
+const CONFLICTING_CHANGES: Readonly<{ name: string; change: { port?: number[]; key?: string } }>[] = [
+  { name: "adds the other Service's port", change: { port: [81, 80] } },
+  { name: 'changes its sharing key', change: { port: [81], key: 'mine' } },
 ]
-for (const [name, change] of CONFLICTING_CHANGES) {
+for (const { name, change } of CONFLICTING_CHANGES) {
   test(`Controller evicts the older Service from a shared address if it ${name} while there is no leader`, async () => {
     const { api, one, two } = await createFixture(
       buildSharingService('web', {}),

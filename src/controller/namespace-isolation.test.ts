@@ -165,9 +165,9 @@ const EXPECTED_REASONS = [
 test("Controller never leaks a string of another namespace into a tenant's events, conditions or annotations", async () => {
   const seen = new Set<string>()
   const histories = fc.array(steps, { minLength: 20, maxLength: 30 })
-  for (const [pools, numRuns] of [
-    [[OPEN_POOL, ...CLOSED_POOLS], 60],
-    [CLOSED_POOLS, 10],
+  for (const { pools, numRuns } of [
+    { pools: [OPEN_POOL, ...CLOSED_POOLS], numRuns: 60 },
+    { pools: CLOSED_POOLS, numRuns: 10 },
   ] as const) {
     const property = fc.asyncProperty(histories, async (history) => {
       const api = await runHistory(pools, history)

@@ -51,13 +51,13 @@ async function createFixture({ standby = false } = {}) {
 test("Controller writes the number of established sessions to a BGPPeer's status when it changes", async () => {
   const { api, controller, reportSessions } = await createFixture()
   const before = controller.view.configuration.model
-  for (const [reported, writes] of [
-    [{}, []], // MetalLB's speakers report no sessions.
-    [{ tor: { up: 0, configured: 3 }, deleted: { up: 0, configured: 3 } }, ['tor 0/3']],
-    [{ tor: { up: 0, configured: 3 } }, []],
-    [{ tor: { up: 2, configured: 3 } }, ['tor 2/3']],
-    [{}, ['tor 0/0']],
-    [{}, []],
+  for (const { reported, writes } of [
+    { reported: {}, writes: [] }, // MetalLB's speakers report no sessions.
+    { reported: { tor: { up: 0, configured: 3 }, deleted: { up: 0, configured: 3 } }, writes: ['tor 0/3'] },
+    { reported: { tor: { up: 0, configured: 3 } }, writes: [] },
+    { reported: { tor: { up: 2, configured: 3 } }, writes: ['tor 2/3'] },
+    { reported: {}, writes: ['tor 0/0'] },
+    { reported: {}, writes: [] },
   ] as const) {
     assert.deepEqual(await reportSessions(reported), writes)
   }

@@ -56,14 +56,26 @@ test('ServiceCache resets the recorded events and the pending write when a Servi
 })
 
 const WRITTEN = ['192.0.2.1']
-const AFTER_A_WRITE: [string, object, readonly string[], boolean, string][] = [
-  ['the echo of the write', readable, WRITTEN, true, 'same'],
-  ['the state before the write', readable, [], true, 'changed'],
-  ['a changed spec', { ...readable, loadBalancerIP: '192.0.2.9' }, WRITTEN, true, 'changed'],
-  ['addresses from another writer', readable, ['192.0.2.9'], true, 'changed'],
-  ['the newer version after a write conflict', readable, WRITTEN, false, 'changed'],
+const AFTER_A_WRITE: Readonly<{
+  name: string
+  spec: object
+  ips: readonly string[]
+  isInTime: boolean
+  type: string
+}>[] = [
+  { name: 'the echo of the write', spec: readable, ips: WRITTEN, isInTime: true, type: 'same' },
+  { name: 'the state before the write', spec: readable, ips: [], isInTime: true, type: 'changed' },
+  {
+    name: 'a changed spec',
+    spec: { ...readable, loadBalancerIP: '192.0.2.9' },
+    ips: WRITTEN,
+    isInTime: true,
+    type: 'changed',
+  },
+  { name: 'addresses from another writer', spec: readable, ips: ['192.0.2.9'], isInTime: true, type: 'changed' },
+  { name: 'the newer version after a write conflict', spec: readable, ips: WRITTEN, isInTime: false, type: 'changed' },
 ]
-for (const [name, spec, ips, isInTime, type] of AFTER_A_WRITE) {
+for (const { name, spec, ips, isInTime, type } of AFTER_A_WRITE) {
   test(`ServiceCache with a pending write classifies an event with ${name} as "${type}"`, () => {
     const { services, apply } = createFixture(buildService(readable, []))
     const entry = services.get(KEY)

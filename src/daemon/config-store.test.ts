@@ -35,44 +35,84 @@ const withNewVersion = (object: KubeObject): KubeObject => ({
   metadata: { ...object.metadata, resourceVersion: '2', annotations: { note: 'x' } },
 })
 
-const CHANGES: [name: string, before: KubeObject | null, after: KubeObject, matters: boolean][] = [
-  ['a pool is created', null, a, true],
-  ['a pool is applied again unchanged', a, structuredClone(a), false],
-  ['the status counters of a pool change', a, { ...a, status: { assignedIPv4: 1 } }, false],
-  ['the resourceVersion and an unrelated annotation of a pool change', a, withNewVersion(a), false],
-  ['the metallb.io/replaces annotation of a pool changes', a, withReplacesAnnotation(a, 'b'), true],
-  ['the addresses of a pool change', a, buildPoolObject('a', ['192.0.2.0/25']), true],
-  ['the labels of a pool change', a, withLabels(a, { tier: 'web' }), true],
-  ['an L2Advertisement changes', buildL2Advertisement('x'), buildL2Advertisement('x', { interfaces: ['eth0'] }), true],
-  ['a Node reports a heartbeat', buildReadyNode('then'), buildReadyNode('now'), false],
-  [
-    'the addresses of a Node change',
-    buildReadyNode('then'),
-    buildReadyNode('then', [{ type: 'InternalIP', address: '10.0.0.1' }]),
-    true,
-  ],
-  ['the labels of a Node change', buildNodeObject('n1'), buildNodeObject('n1', { rack: '7' }), true],
-  [
-    'a Node becomes NetworkUnavailable',
-    buildNodeObject('n1'),
-    buildNodeObject('n1', {}, { conditions: [{ type: 'NetworkUnavailable', status: 'True' }] }),
-    true,
-  ],
-  ['the labels of a Namespace change', buildNamespaceObject('x'), buildNamespaceObject('x', { team: 'a' }), true],
-  [
-    'the data of a Secret changes',
-    buildCoreObject('Secret', 's', { data: { password: 'YQ==' } }),
-    buildCoreObject('Secret', 's', { data: {} }),
-    true,
-  ],
-  [
-    'a pool is created in the wrong namespace',
-    null,
-    buildMetallbObject('IPAddressPool', 'a', {}, { namespace: 'default' }),
-    true,
-  ],
+const CHANGES: Readonly<{ name: string; before: KubeObject | null; after: KubeObject; needsReload: boolean }>[] = [
+  { name: 'a pool is created', before: null, after: a, needsReload: true },
+  { name: 'a pool is applied again unchanged', before: a, after: structuredClone(a), needsReload: false },
+  {
+    name: 'the status counters of a pool change',
+    before: a,
+    after: { ...a, status: { assignedIPv4: 1 } },
+    needsReload: false,
+  },
+  {
+    name: 'the resourceVersion and an unrelated annotation of a pool change',
+    before: a,
+    after: withNewVersion(a),
+    needsReload: false,
+  },
+  {
+    name: 'the metallb.io/replaces annotation of a pool changes',
+    before: a,
+    after: withReplacesAnnotation(a, 'b'),
+    needsReload: true,
+  },
+  {
+    name: 'the addresses of a pool change',
+    before: a,
+    after: buildPoolObject('a', ['192.0.2.0/25']),
+    needsReload: true,
+  },
+  { name: 'the labels of a pool change', before: a, after: withLabels(a, { tier: 'web' }), needsReload: true },
+  {
+    name: 'an L2Advertisement changes',
+    before: buildL2Advertisement('x'),
+    after: buildL2Advertisement('x', { interfaces: ['eth0'] }),
+    needsReload: true,
+  },
+  {
+    name: 'a Node reports a heartbeat',
+    before: buildReadyNode('then'),
+    after: buildReadyNode('now'),
+    needsReload: false,
+  },
+  {
+    name: 'the addresses of a Node change',
+    before: buildReadyNode('then'),
+    after: buildReadyNode('then', [{ type: 'InternalIP', address: '10.0.0.1' }]),
+    needsReload: true,
+  },
+  {
+    name: 'the labels of a Node change',
+    before: buildNodeObject('n1'),
+    after: buildNodeObject('n1', { rack: '7' }),
+    needsReload: true,
+  },
+  {
+    name: 'a Node becomes NetworkUnavailable',
+    before: buildNodeObject('n1'),
+    after: buildNodeObject('n1', {}, { conditions: [{ type: 'NetworkUnavailable', status: 'True' }] }),
+    needsReload: true,
+  },
+  {
+    name: 'the labels of a Namespace change',
+    before: buildNamespaceObject('x'),
+    after: buildNamespaceObject('x', { team: 'a' }),
+    needsReload: true,
+  },
+  {
+    name: 'the data of a Secret changes',
+    before: buildCoreObject('Secret', 's', { data: { password: 'YQ==' } }),
+    after: buildCoreObject('Secret', 's', { data: {} }),
+    needsReload: true,
+  },
+  {
+    name: 'a pool is created in the wrong namespace',
+    before: null,
+    after: buildMetallbObject('IPAddressPool', 'a', {}, { namespace: 'default' }),
+    needsReload: true,
+  },
 ]
-for (const [name, before, after, needsReload] of CHANGES) {
+for (const { name, before, after, needsReload } of CHANGES) {
   test(`ConfigStore ${needsReload ? 'needs a reload' : 'needs no reload'} when ${name}`, () => {
     const configuration = new ConfigStore(NAMESPACE)
     if (before) assert.equal(configuration.apply({ type: 'applied', object: before }), true)
@@ -85,13 +125,13 @@ for (const [name, before, after, needsReload] of CHANGES) {
   })
 }
 
-const UNRELATED_OBJECTS: [name: string, object: KubeObject][] = [
-  ['a Service', buildCoreObject('Service', 'web')],
-  ['a Secret in another namespace', buildCoreObject('Secret', 's', {}, { namespace: 'default' })],
-  ['a ServiceL2Status', buildMetallbObject('ServiceL2Status', 'l2-x', {})],
-  ['a ConfigurationState', buildMetallbObject('ConfigurationState', 'controller', {})],
+const UNRELATED_OBJECTS: Readonly<{ name: string; object: KubeObject }>[] = [
+  { name: 'a Service', object: buildCoreObject('Service', 'web') },
+  { name: 'a Secret in another namespace', object: buildCoreObject('Secret', 's', {}, { namespace: 'default' }) },
+  { name: 'a ServiceL2Status', object: buildMetallbObject('ServiceL2Status', 'l2-x', {}) },
+  { name: 'a ConfigurationState', object: buildMetallbObject('ConfigurationState', 'controller', {}) },
 ]
-for (const [name, object] of UNRELATED_OBJECTS) {
+for (const { name, object } of UNRELATED_OBJECTS) {
   test(`ConfigStore does not treat ${name} as configuration`, () => {
     const configuration = new ConfigStore(NAMESPACE)
     configuration.reload()
@@ -101,40 +141,48 @@ for (const [name, object] of UNRELATED_OBJECTS) {
 }
 
 /** Invalid objects that an API server can hold because they were written without a schema or under a different one. */
-const SCHEMA_VIOLATIONS: [name: string, object: KubeObject, field: string][] = [
-  ['a pool without spec', { ...buildMetallbObject('IPAddressPool', 'z', {}), spec: null }, 'spec'],
-  [
-    'a pool whose addresses are a string instead of a list',
-    buildMetallbObject('IPAddressPool', 'z', { addresses: '192.0.2.0/24' }),
-    'spec.addresses',
-  ],
-  [
-    'a pool address that is a number',
-    buildMetallbObject('IPAddressPool', 'z', { addresses: [7] }),
-    'spec.addresses[0]',
-  ],
-  [
-    'a list of pool names that contains null',
-    buildL2Advertisement('z', { ipAddressPools: [null] }),
-    'spec.ipAddressPools[0]',
-  ],
-  ['a spec that is a list', buildMetallbObject('L2Advertisement', 'z', []), 'spec'],
-  ['a holdTime that is a number', buildPeerObject('z', { holdTime: 90 }), 'spec.holdTime'],
-  [
-    'matchLabels that are a list',
-    buildBgpAdvertisement('z', { serviceSelectors: [{ matchLabels: ['a'] }] }),
-    'spec.serviceSelectors[0].matchLabels',
-  ],
-  [
-    'communities that are a map',
-    buildMetallbObject('Community', 'z', { communities: { vip: '1:2' } }),
-    'spec.communities',
-  ],
-  ['a BFD interval that is a string', buildBfdProfile('z', { receiveInterval: 'fast' }), 'spec.receiveInterval'],
+const SCHEMA_VIOLATIONS: Readonly<{ name: string; object: KubeObject; field: string }>[] = [
+  {
+    name: 'a pool without spec',
+    object: { ...buildMetallbObject('IPAddressPool', 'z', {}), spec: null },
+    field: 'spec',
+  },
+  {
+    name: 'a pool whose addresses are a string instead of a list',
+    object: buildMetallbObject('IPAddressPool', 'z', { addresses: '192.0.2.0/24' }),
+    field: 'spec.addresses',
+  },
+  {
+    name: 'a pool address that is a number',
+    object: buildMetallbObject('IPAddressPool', 'z', { addresses: [7] }),
+    field: 'spec.addresses[0]',
+  },
+  {
+    name: 'a list of pool names that contains null',
+    object: buildL2Advertisement('z', { ipAddressPools: [null] }),
+    field: 'spec.ipAddressPools[0]',
+  },
+  { name: 'a spec that is a list', object: buildMetallbObject('L2Advertisement', 'z', []), field: 'spec' },
+  { name: 'a holdTime that is a number', object: buildPeerObject('z', { holdTime: 90 }), field: 'spec.holdTime' },
+  {
+    name: 'matchLabels that are a list',
+    object: buildBgpAdvertisement('z', { serviceSelectors: [{ matchLabels: ['a'] }] }),
+    field: 'spec.serviceSelectors[0].matchLabels',
+  },
+  {
+    name: 'communities that are a map',
+    object: buildMetallbObject('Community', 'z', { communities: { vip: '1:2' } }),
+    field: 'spec.communities',
+  },
+  {
+    name: 'a BFD interval that is a string',
+    object: buildBfdProfile('z', { receiveInterval: 'fast' }),
+    field: 'spec.receiveInterval',
+  },
 ]
 const listErrors = ({ problems }: ConfigStore) => problems.filter(({ severity }) => severity === 'error')
 
-for (const [name, object, field] of SCHEMA_VIOLATIONS) {
+for (const { name, object, field } of SCHEMA_VIOLATIONS) {
   test(`ConfigStore reports a schema error and keeps the last valid configuration for ${name}`, () => {
     const configuration = new ConfigStore(NAMESPACE)
     configuration.apply({ type: 'applied', object: a })
@@ -258,28 +306,38 @@ const invalidSelector = { nodeSelectors: [{ matchExpressions: [{ key: 'a', opera
  * Each case has an invalid object, the expected warning if a valid configuration existed before, and the expected
  * warning if none did.
  */
-const STALE_PART_CASES: [name: string, wrong: KubeObject, stays: string, lacks: string][] = [
-  ['pool', buildPoolObject('b', []), 'the last valid pools stay in use', 'no pools are in use'],
-  [
-    'L2Advertisement',
-    buildL2Advertisement('z', invalidSelector),
-    'the last valid Layer 2 configuration stays in use',
-    'nothing is announced on Layer 2',
-  ],
-  [
-    'BGPAdvertisement',
-    buildBgpAdvertisement('z', invalidSelector),
-    'the last valid BGP configuration stays in use',
-    'nothing is announced by BGP',
-  ],
-  [
-    'BGPPeer for one node',
-    buildPeerObject('tor', { nodeSelectors: [buildHostnameSelector('n1')], bfdProfile: 'none' }),
-    'the last valid BGP configuration on n1 stays in use',
-    'nothing is announced by BGP on n1',
-  ],
+const STALE_PART_CASES: Readonly<{
+  name: string
+  invalid: KubeObject
+  staleMessage: string
+  unavailableMessage: string
+}>[] = [
+  {
+    name: 'pool',
+    invalid: buildPoolObject('b', []),
+    staleMessage: 'the last valid pools stay in use',
+    unavailableMessage: 'no pools are in use',
+  },
+  {
+    name: 'L2Advertisement',
+    invalid: buildL2Advertisement('z', invalidSelector),
+    staleMessage: 'the last valid Layer 2 configuration stays in use',
+    unavailableMessage: 'nothing is announced on Layer 2',
+  },
+  {
+    name: 'BGPAdvertisement',
+    invalid: buildBgpAdvertisement('z', invalidSelector),
+    staleMessage: 'the last valid BGP configuration stays in use',
+    unavailableMessage: 'nothing is announced by BGP',
+  },
+  {
+    name: 'BGPPeer for one node',
+    invalid: buildPeerObject('tor', { nodeSelectors: [buildHostnameSelector('n1')], bfdProfile: 'none' }),
+    staleMessage: 'the last valid BGP configuration on n1 stays in use',
+    unavailableMessage: 'nothing is announced by BGP on n1',
+  },
 ]
-for (const [name, invalid, staleMessage, unavailableMessage] of STALE_PART_CASES) {
+for (const { name, invalid, staleMessage, unavailableMessage } of STALE_PART_CASES) {
   const part = getConfigPart(invalid) ?? 'pools'
   test(`ConfigStore warns about an invalid ${name} and returns a blocking error only if there is no last valid version`, () => {
     const first = () => configuration.problems[0]?.message
@@ -330,36 +388,40 @@ test('ConfigStore.restoreLastGood preserves the metallb.io/replaces annotations 
 })
 
 /** Each case has a name, an invalid object, and the components whose ConfigurationState reports the error. */
-const REPORTER_CASES: readonly (readonly [string, KubeObject, string])[] = [
-  [
-    'a BGPPeer that selects one node',
-    buildPeerObject('p', { bfdProfile: 'none', nodeSelectors: [buildHostnameSelector('n2')] }),
-    'n2',
-  ],
-  [
-    'the schema of a BGPPeer that selects one node',
-    buildPeerObject('p', { myASN: 'x', nodeSelectors: [buildHostnameSelector('n2')] }),
-    'n2',
-  ],
-  [
-    'a BGPPeer that selects no node',
-    buildPeerObject('p', { bfdProfile: 'none', nodeSelectors: [buildHostnameSelector('n9')] }),
-    '',
-  ],
-  ['a BGPPeer that selects all nodes', buildPeerObject('p', { bfdProfile: 'none' }), 'n1 n2'],
-  [
-    'a BGPAdvertisement that selects one node',
-    buildBgpAdvertisement('x', { communities: ['none'], nodeSelectors: [buildHostnameSelector('n1')] }),
-    'n1',
-  ],
-  [
-    'an L2Advertisement, which affects all nodes',
-    buildL2Advertisement('x', { ipAddressPools: ['a', 'a'], nodeSelectors: [buildHostnameSelector('n1')] }),
-    'n1 n2',
-  ],
-  ['a pool', buildPoolObject('b', ['x']), 'controller n1 n2'],
+const REPORTER_CASES: readonly Readonly<{ name: string; invalid: KubeObject; expected: string }>[] = [
+  {
+    name: 'a BGPPeer that selects one node',
+    invalid: buildPeerObject('p', { bfdProfile: 'none', nodeSelectors: [buildHostnameSelector('n2')] }),
+    expected: 'n2',
+  },
+  {
+    name: 'the schema of a BGPPeer that selects one node',
+    invalid: buildPeerObject('p', { myASN: 'x', nodeSelectors: [buildHostnameSelector('n2')] }),
+    expected: 'n2',
+  },
+  {
+    name: 'a BGPPeer that selects no node',
+    invalid: buildPeerObject('p', { bfdProfile: 'none', nodeSelectors: [buildHostnameSelector('n9')] }),
+    expected: '',
+  },
+  {
+    name: 'a BGPPeer that selects all nodes',
+    invalid: buildPeerObject('p', { bfdProfile: 'none' }),
+    expected: 'n1 n2',
+  },
+  {
+    name: 'a BGPAdvertisement that selects one node',
+    invalid: buildBgpAdvertisement('x', { communities: ['none'], nodeSelectors: [buildHostnameSelector('n1')] }),
+    expected: 'n1',
+  },
+  {
+    name: 'an L2Advertisement, which affects all nodes',
+    invalid: buildL2Advertisement('x', { ipAddressPools: ['a', 'a'], nodeSelectors: [buildHostnameSelector('n1')] }),
+    expected: 'n1 n2',
+  },
+  { name: 'a pool', invalid: buildPoolObject('b', ['x']), expected: 'controller n1 n2' },
 ]
-for (const [name, invalid, expected] of REPORTER_CASES) {
+for (const { name, invalid, expected } of REPORTER_CASES) {
   test(`ConfigStore reports to the affected components only: error in ${name}`, () => {
     const configuration = new ConfigStore(NAMESPACE)
     for (const object of [buildNodeObject('n1'), buildNodeObject('n2'), a, invalid])

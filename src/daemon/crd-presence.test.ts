@@ -45,35 +45,56 @@ function createFixture(responses: Record<string, ScriptedResponse>) {
 /**
  * Each case has a change made after startup, and the deletion cause that is then expected for a missing IPAddressPool.
  */
-const CASES: readonly [name: string, change: Record<string, ScriptedResponse>, why: string | null][] = [
-  ['the CRD and the namespace are intact', {}, null],
-  ['its CRD is being deleted', { [POOLS_CRD_PATH]: TERMINATING }, 'the CRD ipaddresspools.metallb.io is being deleted'],
-  ['its CRD no longer exists', { [POOLS_CRD_PATH]: 'notFound' }, 'the CRD ipaddresspools.metallb.io no longer exists'],
+const CASES: readonly Readonly<{ name: string; change: Record<string, ScriptedResponse>; expected: string | null }>[] =
   [
-    'the RBAC permissions were removed',
-    { [POOLS_CRD_PATH]: 'forbidden' },
-    'the CRD ipaddresspools.metallb.io can no longer be read (access denied)',
-  ],
-  [
-    'the ServiceAccount was deleted',
-    { [POOLS_CRD_PATH]: 'unauthorized' },
-    'the CRD ipaddresspools.metallb.io can no longer be read (access denied)',
-  ],
-  ['the namespace is being deleted', { [NAMESPACE]: TERMINATING }, 'the namespace metallb-system is being deleted'],
-  ['the namespace no longer exists', { [NAMESPACE]: 'notFound' }, 'the namespace metallb-system no longer exists'],
-  ['the CRD of another kind is being deleted', { [buildCrdPath('communities')]: TERMINATING }, null],
-  [
-    'its CRD was recreated',
-    { [POOLS_CRD_PATH]: { creationTimestamp: '2026-01-01T00:02:00Z' } },
-    'the CRD ipaddresspools.metallb.io was recreated',
-  ],
-  [
-    'its CRD appears newer only because of clock skew',
-    { [POOLS_CRD_PATH]: { creationTimestamp: '2026-01-01T00:00:30Z' } },
-    null,
-  ],
-]
-for (const [name, change, expected] of CASES) {
+    { name: 'the CRD and the namespace are intact', change: {}, expected: null },
+    {
+      name: 'its CRD is being deleted',
+      change: { [POOLS_CRD_PATH]: TERMINATING },
+      expected: 'the CRD ipaddresspools.metallb.io is being deleted',
+    },
+    {
+      name: 'its CRD no longer exists',
+      change: { [POOLS_CRD_PATH]: 'notFound' },
+      expected: 'the CRD ipaddresspools.metallb.io no longer exists',
+    },
+    {
+      name: 'the RBAC permissions were removed',
+      change: { [POOLS_CRD_PATH]: 'forbidden' },
+      expected: 'the CRD ipaddresspools.metallb.io can no longer be read (access denied)',
+    },
+    {
+      name: 'the ServiceAccount was deleted',
+      change: { [POOLS_CRD_PATH]: 'unauthorized' },
+      expected: 'the CRD ipaddresspools.metallb.io can no longer be read (access denied)',
+    },
+    {
+      name: 'the namespace is being deleted',
+      change: { [NAMESPACE]: TERMINATING },
+      expected: 'the namespace metallb-system is being deleted',
+    },
+    {
+      name: 'the namespace no longer exists',
+      change: { [NAMESPACE]: 'notFound' },
+      expected: 'the namespace metallb-system no longer exists',
+    },
+    {
+      name: 'the CRD of another kind is being deleted',
+      change: { [buildCrdPath('communities')]: TERMINATING },
+      expected: null,
+    },
+    {
+      name: 'its CRD was recreated',
+      change: { [POOLS_CRD_PATH]: { creationTimestamp: '2026-01-01T00:02:00Z' } },
+      expected: 'the CRD ipaddresspools.metallb.io was recreated',
+    },
+    {
+      name: 'its CRD appears newer only because of clock skew',
+      change: { [POOLS_CRD_PATH]: { creationTimestamp: '2026-01-01T00:00:30Z' } },
+      expected: null,
+    },
+  ]
+for (const { name, change, expected } of CASES) {
   test(`CrdPresenceChecker classifies the deletion of a pool when ${name}`, async () => {
     const { responses, checker, getCause, clock } = createFixture({})
     checker.start()

@@ -48,24 +48,31 @@ function applyAndReload(
 }
 
 const invalidSelector = { nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Equals' }] }] }
-const CASES: [name: string, ...steps: KubeObject[][]][] = [
-  ['an invalid pool', [buildPoolObject('b', [])]],
-  [
-    'an invalid L2Advertisement',
-    [buildL2Advertisement('z', invalidSelector)],
-    [buildPoolObject('b', ['10.1.0.0/16'], {}, { tier: 'web' })],
-  ],
-  ['an invalid BGPPeer', [buildPeerObject('one', { ...selectNode('n1'), ...withPeerAddress(7), bfdProfile: 'x' })]],
-  ['a BGPPeer that violates the schema', [buildPeerObject('one', { ...selectNode('n1'), holdTime: 5 })]],
-  ['a pool that became too small', [buildPoolObject('a', ['192.0.2.0/28'])]],
-  [
-    'BGPPeers that became invalid on one node after another',
-    [buildPeerObject('one', { ...selectNode('n1'), ...withPeerAddress(7), bfdProfile: 'x' })],
-    [buildPeerObject('more', { ...withPeerAddress(8) })],
-    [buildPeerObject('two', { ...selectNode('n2'), ...withPeerAddress(7), bfdProfile: 'x', password: 'open' })],
-  ],
+const CASES: Readonly<{ name: string; steps: KubeObject[][] }>[] = [
+  { name: 'an invalid pool', steps: [[buildPoolObject('b', [])]] },
+  {
+    name: 'an invalid L2Advertisement',
+    steps: [[buildL2Advertisement('z', invalidSelector)], [buildPoolObject('b', ['10.1.0.0/16'], {}, { tier: 'web' })]],
+  },
+  {
+    name: 'an invalid BGPPeer',
+    steps: [[buildPeerObject('one', { ...selectNode('n1'), ...withPeerAddress(7), bfdProfile: 'x' })]],
+  },
+  {
+    name: 'a BGPPeer that violates the schema',
+    steps: [[buildPeerObject('one', { ...selectNode('n1'), holdTime: 5 })]],
+  },
+  { name: 'a pool that became too small', steps: [[buildPoolObject('a', ['192.0.2.0/28'])]] },
+  {
+    name: 'BGPPeers that became invalid on one node after another',
+    steps: [
+      [buildPeerObject('one', { ...selectNode('n1'), ...withPeerAddress(7), bfdProfile: 'x' })],
+      [buildPeerObject('more', { ...withPeerAddress(8) })],
+      [buildPeerObject('two', { ...selectNode('n2'), ...withPeerAddress(7), bfdProfile: 'x', password: 'open' })],
+    ],
+  },
 ]
-for (const [name, ...steps] of CASES) {
+for (const { name, steps } of CASES) {
   test(`a restarted ConfigStore restores the same model as a running one despite ${name}`, () => {
     const running = new ConfigStore(NAMESPACE)
     const objects = new Map(INITIAL_OBJECTS.map((object) => [`${object.kind} ${object.metadata.name}`, object]))

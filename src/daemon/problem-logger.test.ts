@@ -19,40 +19,52 @@ const buildFileProblem = (file: string, line: number): Problem =>
   buildProblem('kind is missing', { object: NO_OBJECT, field: 'kind', code: 'notAnObject', file, line })
 
 /** Each case has successive problem lists and the complete log that they should produce. */
-const CASES: [name: string, lists: Problem[][], expected: string[]][] = [
-  ['an empty list', [[]], []],
-  ['a new problem', [[buildProblem('x')]], ['x']],
-  ['the same list twice', [[buildProblem('x')], [buildProblem('x')]], ['x']],
-  ['two problems in the same field', [[buildProblem('x'), buildProblem('y')]], ['x', 'y']],
-  ['a problem that is then resolved', [[buildProblem('x')], []], ['x', 'problem solved: x']],
-  ['a problem whose message changes', [[buildProblem('x')], [buildProblem('y')], []], ['x', 'y', 'problem solved: y']],
-  [
-    'two problems, one of which is then resolved',
-    [[buildProblem('x'), buildProblem('z', { field: 'spec' })], [buildProblem('x')]],
-    ['x', 'z', 'problem solved: z'],
-  ],
-  [
-    'a problem that is resolved and recurs',
-    [[buildProblem('x')], [], [buildProblem('x')]],
-    ['x', 'problem solved: x', 'x'],
-  ],
-  [
-    'the same problem in two files',
-    [[buildFileProblem('a.yaml', 1), buildFileProblem('b.yaml', 1)]],
-    ['kind is missing', 'kind is missing'],
-  ],
-  [
-    'the same problem on two lines of one file',
-    [[buildFileProblem('a.yaml', 1), buildFileProblem('a.yaml', 9)]],
-    ['kind is missing', 'kind is missing'],
-  ],
-  [
-    'a problem whose object moves to another line',
-    [[buildProblem('x', { file: 'a.yaml', line: 1 })], [buildProblem('x', { file: 'a.yaml', line: 7 })]],
-    ['x'],
-  ],
+const CASES: Readonly<{ name: string; lists: Problem[][]; expectedLines: string[] }>[] = [
+  { name: 'an empty list', lists: [[]], expectedLines: [] },
+  { name: 'a new problem', lists: [[buildProblem('x')]], expectedLines: ['x'] },
+  { name: 'the same list twice', lists: [[buildProblem('x')], [buildProblem('x')]], expectedLines: ['x'] },
+  {
+    name: 'two problems in the same field',
+    lists: [[buildProblem('x'), buildProblem('y')]],
+    expectedLines: ['x', 'y'],
+  },
+  {
+    name: 'a problem that is then resolved',
+    lists: [[buildProblem('x')], []],
+    expectedLines: ['x', 'problem solved: x'],
+  },
+  {
+    name: 'a problem whose message changes',
+    lists: [[buildProblem('x')], [buildProblem('y')], []],
+    expectedLines: ['x', 'y', 'problem solved: y'],
+  },
+  {
+    name: 'two problems, one of which is then resolved',
+    lists: [[buildProblem('x'), buildProblem('z', { field: 'spec' })], [buildProblem('x')]],
+    expectedLines: ['x', 'z', 'problem solved: z'],
+  },
+  {
+    name: 'a problem that is resolved and recurs',
+    lists: [[buildProblem('x')], [], [buildProblem('x')]],
+    expectedLines: ['x', 'problem solved: x', 'x'],
+  },
+  {
+    name: 'the same problem in two files',
+    lists: [[buildFileProblem('a.yaml', 1), buildFileProblem('b.yaml', 1)]],
+    expectedLines: ['kind is missing', 'kind is missing'],
+  },
+  {
+    name: 'the same problem on two lines of one file',
+    lists: [[buildFileProblem('a.yaml', 1), buildFileProblem('a.yaml', 9)]],
+    expectedLines: ['kind is missing', 'kind is missing'],
+  },
+  {
+    name: 'a problem whose object moves to another line',
+    lists: [[buildProblem('x', { file: 'a.yaml', line: 1 })], [buildProblem('x', { file: 'a.yaml', line: 7 })]],
+    expectedLines: ['x'],
+  },
 ]
-for (const [name, lists, expectedLines] of CASES) {
+for (const { name, lists, expectedLines } of CASES) {
   test(`ProblemLogger logs each change once when given ${name}`, () => {
     const lines: string[] = []
     const log = new ProblemLogger(

@@ -36,28 +36,32 @@ async function runLookup(
   return { found, requests, lines }
 }
 
-const POD_LIST_CASES: [string, unknown, ReturnType<typeof buildOwnerReference> | null][] = [
-  ['one', { items: [buildPod('a')] }, buildOwnerReference('a')],
-  [
-    'one, plus its terminating predecessor',
-    { items: [buildPod('a', TERMINATING), buildPod('b')] },
-    buildOwnerReference('b'),
-  ],
-  [
-    'one, plus a failed and a succeeded Pod',
-    { items: [buildTerminatedPod('a', 'Failed'), buildPod('b'), buildTerminatedPod('c', 'Succeeded')] },
-    buildOwnerReference('b'),
-  ],
-  [
-    'one, plus a Pod of another application',
-    { items: [buildPod('a', { labels: { app: 'web' } }), buildPod('b')] },
-    buildOwnerReference('b'),
-  ],
-  ['none', { items: [] }, null],
-  ['two, which is ambiguous', { items: [buildPod('a'), buildPod('b')] }, null],
-  ['unknown, because the response is malformed', 'x', null],
+const POD_LIST_CASES: Readonly<{
+  name: string
+  response: unknown
+  expected: ReturnType<typeof buildOwnerReference> | null
+}>[] = [
+  { name: 'one', response: { items: [buildPod('a')] }, expected: buildOwnerReference('a') },
+  {
+    name: 'one, plus its terminating predecessor',
+    response: { items: [buildPod('a', TERMINATING), buildPod('b')] },
+    expected: buildOwnerReference('b'),
+  },
+  {
+    name: 'one, plus a failed and a succeeded Pod',
+    response: { items: [buildTerminatedPod('a', 'Failed'), buildPod('b'), buildTerminatedPod('c', 'Succeeded')] },
+    expected: buildOwnerReference('b'),
+  },
+  {
+    name: 'one, plus a Pod of another application',
+    response: { items: [buildPod('a', { labels: { app: 'web' } }), buildPod('b')] },
+    expected: buildOwnerReference('b'),
+  },
+  { name: 'none', response: { items: [] }, expected: null },
+  { name: 'two, which is ambiguous', response: { items: [buildPod('a'), buildPod('b')] }, expected: null },
+  { name: 'unknown, because the response is malformed', response: 'x', expected: null },
 ]
-for (const [name, response, expected] of POD_LIST_CASES) {
+for (const { name, response, expected } of POD_LIST_CASES) {
   test(`findSelfPod searches the node if no Pod name is set; speaker Pods on the node: ${name}`, async () => {
     const { found, requests, lines } = await runLookup([response])
     assert.deepEqual(found, expected)

@@ -98,155 +98,160 @@ const IPVS = 'kind: KubeProxyConfiguration\nipvs:\n  scheduler: ""\n  strictARP:
  * Case name, cluster objects, snapshot overrides, and the expected findings as code, subject, and a pattern for the
  * command or message.
  */
-type Case = readonly [string, readonly KubeObject[], SnapshotOverrides, readonly (readonly [string, string, RegExp])[]]
+type Case = Readonly<{
+  name: string
+  objects: readonly KubeObject[]
+  fields: SnapshotOverrides
+  expected: readonly (readonly [string, string, RegExp])[]
+}>
 const CASES: readonly Case[] = [
-  ['reports nothing for a healthy cluster', HEALTHY, {}, []],
-  [
-    'reports that Pod Security forbids the speaker Pods',
-    HEALTHY,
-    {
+  { name: 'reports nothing for a healthy cluster', objects: HEALTHY, fields: {}, expected: [] },
+  {
+    name: 'reports that Pod Security forbids the speaker Pods',
+    objects: HEALTHY,
+    fields: {
       speakerCreationError: () => ({
         reason: 'speakersForbidden',
         message: '',
         remediation: { message: 'Pod Security forbids them', fix: LABEL },
       }),
     },
-    [['speakersForbidden', '', new RegExp(`^${LABEL}$`)]],
-  ],
-  [
-    'reports that all Nodes are excluded from load balancers',
-    [buildNode('n1', '192.168.1.11', excluded), ...HEALTHY.slice(2)],
-    {},
-    [['allNodesExcluded', 'Node n1', /^kubectl label nodes --all \S+balancers-$/]],
-  ],
-  [
-    'ignores the exclude label if all Nodes are control plane nodes',
-    [
+    expected: [['speakersForbidden', '', new RegExp(`^${LABEL}$`)]],
+  },
+  {
+    name: 'reports that all Nodes are excluded from load balancers',
+    objects: [buildNode('n1', '192.168.1.11', excluded), ...HEALTHY.slice(2)],
+    fields: {},
+    expected: [['allNodesExcluded', 'Node n1', /^kubectl label nodes --all \S+balancers-$/]],
+  },
+  {
+    name: 'ignores the exclude label if all Nodes are control plane nodes',
+    objects: [
       buildNode('n1', '192.168.1.11', { ...excluded, 'node-role.kubernetes.io/control-plane': '' }),
       ...HEALTHY.slice(2),
     ],
-    {},
-    [],
-  ],
-  [
-    "reports a speaker's finding about its node with the fix command",
-    HEALTHY,
-    withSpeakerFinding('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2'),
-    [['reversePathFilter', 'Node n1', /^sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/]],
-  ],
-  [
-    'reports a BGP session conflict with another daemon',
-    HEALTHY,
-    withSpeakerFinding(
+    fields: {},
+    expected: [],
+  },
+  {
+    name: "reports a speaker's finding about its node with the fix command",
+    objects: HEALTHY,
+    fields: withSpeakerFinding('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2'),
+    expected: [['reversePathFilter', 'Node n1', /^sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/]],
+  },
+  {
+    name: 'reports a BGP session conflict with another daemon',
+    objects: HEALTHY,
+    fields: withSpeakerFinding(
       'bgpSessionConflict',
       'BGPPeer tor: another process has a BGP connection; set spec.sourceAddress',
     ),
-    [['bgpSessionConflict', 'Node n1', /^BGPPeer tor: another process .* spec\.sourceAddress$/]],
-  ],
-  [
-    'reports that connection forwarding is disabled on a node',
-    HEALTHY,
-    withSpeakerFinding('forwardingDisabled', 'IPVS'),
-    [['forwardingDisabled', 'Node n1', /^IPVS$/]],
-  ],
-  [
-    'reports a missing connection forwarding agent',
-    HEALTHY,
-    withSpeakerFinding('forwardingAgentMissing', 'no answer'),
-    [['forwardingAgentMissing', 'Node n1', /^no answer$/]],
-  ],
-  [
-    "drops an injected shell command from a compromised speaker's finding",
-    HEALTHY,
-    withSpeakerFinding('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2; id'),
-    [['reversePathFilter', 'Node n1', /^eth1 is strict$/]],
-  ],
-  [
-    'does not suggest a command that a tenant embedded in a pool name',
-    HEALTHY,
-    withServiceState('Pending', 'unknownPool', `there is no pool "x: run ${LABEL}`),
-    [['unknownPool', 'Service default/web', /^there is no pool "x: run /]],
-  ],
-  [
-    'reports another load balancer that writes the same Services',
-    HEALTHY,
-    withServiceState('RequestRejected', 'otherLoadBalancer', 'k3s keeps changing it; start k3s otherwise'),
-    [['otherLoadBalancer', 'Service default/web', /start k3s otherwise$/]],
-  ],
-  [
-    'reports a Service whose allocation failed',
-    HEALTHY,
-    withServiceState('Pending', 'poolExhausted', 'pool lan is full'),
-    [['poolExhausted', 'Service default/web', /full/]],
-  ],
-  [
-    'reports externalTrafficPolicy Local without local endpoints',
-    HEALTHY,
-    withServiceState('NotAnnounced', 'noLocalEndpoints', 'no endpoint is on n1'),
-    [['noLocalEndpoints', 'Service default/web', /on n1/]],
-  ],
-  [
-    'reports kube-proxy in IPVS mode with strictARP disabled',
-    HEALTHY,
-    { kubeProxy: () => IPVS },
-    [['strictArpOff', '', /sed 's\/strictARP: false\/strictARP: true\/'.* restart daemonset kube-proxy$/]],
-  ],
-  [
-    'accepts kube-proxy in IPVS mode with strictARP enabled',
-    HEALTHY,
-    { kubeProxy: () => IPVS.replace('false', 'true') },
-    [],
-  ],
-  [
-    'reports kube-proxy in IPVS mode with strictARP unset',
-    HEALTHY,
-    { kubeProxy: () => 'mode: ipvs\n' },
-    [['strictArpOff', '', /set ipvs\.strictARP to true/]],
-  ],
-  [
-    'ignores strictARP if kube-proxy is in nftables mode',
-    HEALTHY,
-    { kubeProxy: () => IPVS.replace('"ipvs"', 'nftables') },
-    [],
-  ],
-  [
-    'reports an obsolete CRD from MetalLB 0.12',
-    HEALTHY,
-    {
+    expected: [['bgpSessionConflict', 'Node n1', /^BGPPeer tor: another process .* spec\.sourceAddress$/]],
+  },
+  {
+    name: 'reports that connection forwarding is disabled on a node',
+    objects: HEALTHY,
+    fields: withSpeakerFinding('forwardingDisabled', 'IPVS'),
+    expected: [['forwardingDisabled', 'Node n1', /^IPVS$/]],
+  },
+  {
+    name: 'reports a missing connection forwarding agent',
+    objects: HEALTHY,
+    fields: withSpeakerFinding('forwardingAgentMissing', 'no answer'),
+    expected: [['forwardingAgentMissing', 'Node n1', /^no answer$/]],
+  },
+  {
+    name: "drops an injected shell command from a compromised speaker's finding",
+    objects: HEALTHY,
+    fields: withSpeakerFinding('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2; id'),
+    expected: [['reversePathFilter', 'Node n1', /^eth1 is strict$/]],
+  },
+  {
+    name: 'does not suggest a command that a tenant embedded in a pool name',
+    objects: HEALTHY,
+    fields: withServiceState('Pending', 'unknownPool', `there is no pool "x: run ${LABEL}`),
+    expected: [['unknownPool', 'Service default/web', /^there is no pool "x: run /]],
+  },
+  {
+    name: 'reports another load balancer that writes the same Services',
+    objects: HEALTHY,
+    fields: withServiceState('RequestRejected', 'otherLoadBalancer', 'k3s keeps changing it; start k3s otherwise'),
+    expected: [['otherLoadBalancer', 'Service default/web', /start k3s otherwise$/]],
+  },
+  {
+    name: 'reports a Service whose allocation failed',
+    objects: HEALTHY,
+    fields: withServiceState('Pending', 'poolExhausted', 'pool lan is full'),
+    expected: [['poolExhausted', 'Service default/web', /full/]],
+  },
+  {
+    name: 'reports externalTrafficPolicy Local without local endpoints',
+    objects: HEALTHY,
+    fields: withServiceState('NotAnnounced', 'noLocalEndpoints', 'no endpoint is on n1'),
+    expected: [['noLocalEndpoints', 'Service default/web', /on n1/]],
+  },
+  {
+    name: 'reports kube-proxy in IPVS mode with strictARP disabled',
+    objects: HEALTHY,
+    fields: { kubeProxy: () => IPVS },
+    expected: [['strictArpOff', '', /sed 's\/strictARP: false\/strictARP: true\/'.* restart daemonset kube-proxy$/]],
+  },
+  {
+    name: 'accepts kube-proxy in IPVS mode with strictARP enabled',
+    objects: HEALTHY,
+    fields: { kubeProxy: () => IPVS.replace('false', 'true') },
+    expected: [],
+  },
+  {
+    name: 'reports kube-proxy in IPVS mode with strictARP unset',
+    objects: HEALTHY,
+    fields: { kubeProxy: () => 'mode: ipvs\n' },
+    expected: [['strictArpOff', '', /set ipvs\.strictARP to true/]],
+  },
+  {
+    name: 'ignores strictARP if kube-proxy is in nftables mode',
+    objects: HEALTHY,
+    fields: { kubeProxy: () => IPVS.replace('"ipvs"', 'nftables') },
+    expected: [],
+  },
+  {
+    name: 'reports an obsolete CRD from MetalLB 0.12',
+    objects: HEALTHY,
+    fields: {
       obsoleteKinds: () => [
         { message: 'AddressPools are not read; then', fix: 'kubectl delete crd addresspools.metallb.io' },
       ],
     },
-    [['obsoleteKind', '', /^kubectl delete crd addresspools\.metallb\.io$/]],
-  ],
-  [
-    'reports that the API server cannot call the webhooks',
-    HEALTHY,
-    { webhookError: () => 'connection refused' },
-    [['webhookUnreachable', '', /\(connection refused\); let it reach port 9443/]],
-  ],
-  [
-    'reports an expiring self-managed webhook certificate',
-    HEALTHY,
-    { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: 'metallb-webhook-cert' } },
-    [['certificateExpires', '', /^kubectl -n metallb-system delete secret metallb-webhook-cert$/]],
-  ],
-  [
-    'reports an expiring externally managed webhook certificate',
-    HEALTHY,
-    { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: '' } },
-    [['certificateExpires', '', /expires on 2026-01-06 .* renew the files in --cert-dir$/]],
-  ],
-  [
-    'reports a pool that contains Node addresses',
-    [
+    expected: [['obsoleteKind', '', /^kubectl delete crd addresspools\.metallb\.io$/]],
+  },
+  {
+    name: 'reports that the API server cannot call the webhooks',
+    objects: HEALTHY,
+    fields: { webhookError: () => 'connection refused' },
+    expected: [['webhookUnreachable', '', /\(connection refused\); let it reach port 9443/]],
+  },
+  {
+    name: 'reports an expiring self-managed webhook certificate',
+    objects: HEALTHY,
+    fields: { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: 'metallb-webhook-cert' } },
+    expected: [['certificateExpires', '', /^kubectl -n metallb-system delete secret metallb-webhook-cert$/]],
+  },
+  {
+    name: 'reports an expiring externally managed webhook certificate',
+    objects: HEALTHY,
+    fields: { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: '' } },
+    expected: [['certificateExpires', '', /expires on 2026-01-06 .* renew the files in --cert-dir$/]],
+  },
+  {
+    name: 'reports a pool that contains Node addresses',
+    objects: [
       N1,
       N2,
       buildPoolObject('lan', ['192.168.1.11/32', '192.168.1.12-192.168.1.20', '10.0.0.0/24']),
       buildL2Advertisement('lan'),
     ],
-    {},
-    [
+    fields: {},
+    expected: [
       [
         'poolOverlapsNode',
         'IPAddressPool lan',
@@ -254,38 +259,38 @@ const CASES: readonly Case[] = [
       ],
       ['poolOverlapsNode', 'IPAddressPool lan', /^kubectl -n metallb-system patch/],
     ],
-  ],
-  [
-    'reports a node selector that selects a Node that another selector excludes',
-    [
+  },
+  {
+    name: 'reports a node selector that selects a Node that another selector excludes',
+    objects: [
       ...HEALTHY.slice(0, 3),
       buildL2Advertisement('lan', {
         nodeSelectors: [buildNotInSelector('r1'), { matchLabels: { 'kubernetes.io/hostname': 'n1' } }],
       }),
     ],
-    {},
-    [
+    fields: {},
+    expected: [
       [
         'ineffectiveExclusion',
         'L2Advertisement lan',
         /{"nodeSelectors":\[{"matchLabels":{[^}]*},"matchExpressions":\[{"key":"rack",[^\]]*\]}\]}\]}}'$/,
       ],
     ],
-  ],
-  [
-    'reports a BGPPeer without a BGPAdvertisement',
-    [...HEALTHY, buildPeerObject('tor')],
-    {},
-    [['unusedPeer', 'BGPPeer tor', /name it in spec\.peers/]],
-  ],
-  [
-    'reports a BGPAdvertisement without a BGPPeer',
-    [...HEALTHY, buildBgpAdvertisement('all')],
-    {},
-    [['reachesNoPeer', 'BGPAdvertisement all', /create one/]],
-  ],
+  },
+  {
+    name: 'reports a BGPPeer without a BGPAdvertisement',
+    objects: [...HEALTHY, buildPeerObject('tor')],
+    fields: {},
+    expected: [['unusedPeer', 'BGPPeer tor', /name it in spec\.peers/]],
+  },
+  {
+    name: 'reports a BGPAdvertisement without a BGPPeer',
+    objects: [...HEALTHY, buildBgpAdvertisement('all')],
+    fields: {},
+    expected: [['reachesNoPeer', 'BGPAdvertisement all', /create one/]],
+  },
 ]
-for (const [name, objects, fields, expected] of CASES) {
+for (const { name, objects, fields, expected } of CASES) {
   test(`doctor ${name}`, () => {
     const { checks, findings: all } = runChecks(buildSnapshot(objects, fields))
     assert.deepEqual(

@@ -61,25 +61,65 @@ const ALL: ConnectionForwardingSummary = { forwarded: 0, enabledNodes: 5, disabl
 const UDP = { protocol: 'UDP', port: 443 }
 const MANY = Array.from({ length: 102 }, (_, at) => ({ protocol: 'TCP', port: at + 1 }))
 const [IPV4, IPV6] = [{ ip: '10.0.0.1' }, { ip: '2001:db8::1' }]
-const CASES: readonly (readonly ['l2' | 'bgp', Partial<Service>, ConnectionForwardingSummary | undefined, RegExp])[] = [
-  ['l2', {}, undefined, /^they break .* speaker\.connectionMode=forward/],
-  ['l2', {}, ALL, /^kept for TCP: a node forwards unknown connections to the former owners of the address[^;]*$/],
-  ['l2', { ports: [{ protocol: 'TCP', port: 443 }, UDP] }, ALL, /^kept for TCP.*;not kept on 443\/UDP$/],
-  ['l2', { ports: [UDP] }, ALL, /^not kept on 443\/UDP$/],
-  ['l2', { ports: MANY }, ALL, /^kept for TCP.*;not kept on 101\/TCP and 102\/TCP: only the first 100 /],
-  ['l2', { ingress: [IPV4, IPV6] }, ALL, /^kept for TCP.*;not kept for 2001:db8::1 .* no InternalIP of IPv6$/],
-  ['l2', { ingress: [IPV6] }, ALL, /^not kept for 2001:db8::1 if they reach a, b, c and 2 more, /],
-  ['l2', {}, { ...ALL, disabledNodes: ['b'] }, /^kept for TCP.*;not kept if they reach b,/],
-  ['l2', { externalTrafficPolicy: 'Local' }, { ...ALL, disabledNodes: ['b'] }, /^kept for TCP[^;]*$/],
-  [
-    'bgp',
-    { externalTrafficPolicy: 'Local' },
-    ALL,
-    /^kept for TCP: a node forwards unknown connections to the other announcing nodes/,
-  ],
-  ['bgp', {}, ALL, /^kept only in part: 5 nodes announce/],
+const CASES: readonly Readonly<{
+  protocol: 'l2' | 'bgp'
+  fields: Partial<Service>
+  summary: ConnectionForwardingSummary | undefined
+  expected: RegExp
+}>[] = [
+  { protocol: 'l2', fields: {}, summary: undefined, expected: /^they break .* speaker\.connectionMode=forward/ },
+  {
+    protocol: 'l2',
+    fields: {},
+    summary: ALL,
+    expected: /^kept for TCP: a node forwards unknown connections to the former owners of the address[^;]*$/,
+  },
+  {
+    protocol: 'l2',
+    fields: { ports: [{ protocol: 'TCP', port: 443 }, UDP] },
+    summary: ALL,
+    expected: /^kept for TCP.*;not kept on 443\/UDP$/,
+  },
+  { protocol: 'l2', fields: { ports: [UDP] }, summary: ALL, expected: /^not kept on 443\/UDP$/ },
+  {
+    protocol: 'l2',
+    fields: { ports: MANY },
+    summary: ALL,
+    expected: /^kept for TCP.*;not kept on 101\/TCP and 102\/TCP: only the first 100 /,
+  },
+  {
+    protocol: 'l2',
+    fields: { ingress: [IPV4, IPV6] },
+    summary: ALL,
+    expected: /^kept for TCP.*;not kept for 2001:db8::1 .* no InternalIP of IPv6$/,
+  },
+  {
+    protocol: 'l2',
+    fields: { ingress: [IPV6] },
+    summary: ALL,
+    expected: /^not kept for 2001:db8::1 if they reach a, b, c and 2 more, /,
+  },
+  {
+    protocol: 'l2',
+    fields: {},
+    summary: { ...ALL, disabledNodes: ['b'] },
+    expected: /^kept for TCP.*;not kept if they reach b,/,
+  },
+  {
+    protocol: 'l2',
+    fields: { externalTrafficPolicy: 'Local' },
+    summary: { ...ALL, disabledNodes: ['b'] },
+    expected: /^kept for TCP[^;]*$/,
+  },
+  {
+    protocol: 'bgp',
+    fields: { externalTrafficPolicy: 'Local' },
+    summary: ALL,
+    expected: /^kept for TCP: a node forwards unknown connections to the other announcing nodes/,
+  },
+  { protocol: 'bgp', fields: {}, summary: ALL, expected: /^kept only in part: 5 nodes announce/ },
 ]
-for (const [protocol, fields, summary, expected] of CASES) {
+for (const { protocol, fields, summary, expected } of CASES) {
   test(`explainConnectionForwarding for an ${protocol} Service matches ${expected.source}`, () => {
     const ads =
       protocol === 'l2'

@@ -25,29 +25,34 @@ function buildReports(...codes: readonly L2ProbeFailure['code'][]): L2ProbeRepor
   )
 }
 
-const CASES: [name: string, L2ProbeReportsByNode, ServiceStatusRow, expected: string][] = [
-  [
-    'marks a Service as not announced if no node replies',
-    buildReports('addressUnresponsive'),
-    buildServiceRow('::1'),
-    'NotAnnounced addressUnresponsive',
-  ],
-  [
-    'uses the more severe of two probe failures',
-    buildReports('duplicateResponder', 'addressUnresponsive'),
-    buildServiceRow('::1'),
-    'Conflict duplicateResponder',
-  ],
-  ['ignores a failure of another address', buildReports('addressConflict'), buildServiceRow('::2'), 'Announced null'],
-  [
-    'keeps an existing reason why the Service is not announced',
-    buildReports('addressUnresponsive'),
-    buildServiceRow('::1', 'NotAnnounced'),
-    'NotAnnounced null',
-  ],
+const CASES: Readonly<{ name: string; reports: L2ProbeReportsByNode; row: ServiceStatusRow; expected: string }>[] = [
+  {
+    name: 'marks a Service as not announced if no node replies',
+    reports: buildReports('addressUnresponsive'),
+    row: buildServiceRow('::1'),
+    expected: 'NotAnnounced addressUnresponsive',
+  },
+  {
+    name: 'uses the more severe of two probe failures',
+    reports: buildReports('duplicateResponder', 'addressUnresponsive'),
+    row: buildServiceRow('::1'),
+    expected: 'Conflict duplicateResponder',
+  },
+  {
+    name: 'ignores a failure of another address',
+    reports: buildReports('addressConflict'),
+    row: buildServiceRow('::2'),
+    expected: 'Announced null',
+  },
+  {
+    name: 'keeps an existing reason why the Service is not announced',
+    reports: buildReports('addressUnresponsive'),
+    row: buildServiceRow('::1', 'NotAnnounced'),
+    expected: 'NotAnnounced null',
+  },
 ]
 
-for (const [name, reports, row, expected] of CASES) {
+for (const { name, reports, row, expected } of CASES) {
   test(`createProbeResultMerger ${name}`, () => {
     const { state, code } = createProbeResultMerger(reports)(row)
     assert.equal(`${state} ${code}`, expected)

@@ -35,169 +35,269 @@ const DEFAULTS = { name: 'nobody', count: 3, loud: false, secure: null, classes:
 
 const formatIgnoredWarning = (name: string) => `ignoring unknown flag --${name}`
 
-type ParseCase = [string, readonly string[], Readonly<Record<string, string>>, object, readonly string[]]
+type ParseCase = Readonly<{
+  name: string
+  argv: readonly string[]
+  env: Readonly<Record<string, string>>
+  expected: object
+  warnings: readonly string[]
+}>
 const PARSE_CASES: readonly ParseCase[] = [
-  ['no arguments', [], {}, {}, []],
-  ['--flag=value', ['--name=x'], {}, { name: 'x' }, []],
-  ['-flag=value', ['-name=x'], {}, { name: 'x' }, []],
-  ['a value in the next argument', ['--name', 'x', '-count', '7'], {}, { name: 'x', count: 7 }, []],
-  ['an empty value', ['--name='], {}, { name: '' }, []],
-  ['a value that contains = and a newline', ['--name=a=b\nc'], {}, { name: 'a=b\nc' }, []],
-  ['a boolean flag without a value', ['--loud', '--name=x'], {}, { loud: true, name: 'x' }, []],
-  ['a boolean flag set to false', ['--loud=false'], { LOUD: 'true' }, { loud: false }, []],
-  ['Go’s alternative spellings of true', ['--secure=T'], {}, { secure: true }, []],
-  ['a list with spaces and empty items', ['--classes= a, ,b'], {}, { classes: ['a', 'b'] }, []],
-  ['a repeated flag, using the last value', ['--name=x', '--name=y'], {}, { name: 'y' }, []],
-  ['environment variables', [], { NAME: 'x', COUNT: '9' }, { name: 'x', count: 9 }, []],
-  ['a flag that overrides its environment variable', ['--name=x'], { NAME: 'y' }, { name: 'x' }, []],
-  ['an empty environment variable as unset', [], { COUNT: '' }, {}, []],
-  [
-    'an invalid environment variable, with a warning',
-    [],
-    { COUNT: 'ten' },
-    {},
-    ['invalid value "ten" for COUNT: expected an integer from 1 to 9; using 3'],
-  ],
-  ['a duration', ['--pause=0.02s'], {}, { pause: 20 }, []],
-  ['a zero duration', ['--pause=0'], {}, { pause: 0 }, []],
-  ['a duration equal to the minimum', ['--pause=10ms'], { PAUSE: '1m' }, { pause: 10 }, []],
-  [
-    'an environment variable that is not a duration, with a warning',
-    [],
-    { PAUSE: '100' },
-    {},
-    ['invalid value "100" for PAUSE: expected 0 or a duration from 10ms to 1m, such as 1.5s; using 1.5s'],
-  ],
-  [
-    'a flag that has no effect, with a warning',
-    ['--old=x'],
-    {},
-    { old: 'x' },
-    ['--old is accepted and has no effect: nothing needs it'],
-  ],
-  [
-    'an environment variable that has no effect, with a warning',
-    [],
-    { OLD: 'x' },
-    { old: 'x' },
-    ['OLD is accepted and has no effect: nothing needs it'],
-  ],
-  ['an unknown flag, with a warning', ['--newer=x=y', '--name=x'], {}, { name: 'x' }, [formatIgnoredWarning('newer')]],
-  ['an unknown flag without a value', ['-newer', '--name=x'], {}, { name: 'x' }, [formatIgnoredWarning('newer')]],
-  [
-    'an unknown flag followed by its value',
-    ['--newer', 'x', '--name', 'y'],
-    {},
-    { name: 'y' },
-    [formatIgnoredWarning('newer')],
-  ],
-  [
-    'an unknown flag followed by an empty value',
-    ['--newer', '', '--name=x'],
-    {},
-    { name: 'x' },
-    [formatIgnoredWarning('newer')],
-  ],
-  ['a repeated unknown flag, with one warning', ['--newer=1', '--newer'], {}, {}, [formatIgnoredWarning('newer')]],
-  [
-    'a flag named after an Object.prototype property as unknown',
-    ['--constructor=x'],
-    {},
-    {},
-    [formatIgnoredWarning('constructor')],
-  ],
+  { name: 'no arguments', argv: [], env: {}, expected: {}, warnings: [] },
+  { name: '--flag=value', argv: ['--name=x'], env: {}, expected: { name: 'x' }, warnings: [] },
+  { name: '-flag=value', argv: ['-name=x'], env: {}, expected: { name: 'x' }, warnings: [] },
+  {
+    name: 'a value in the next argument',
+    argv: ['--name', 'x', '-count', '7'],
+    env: {},
+    expected: { name: 'x', count: 7 },
+    warnings: [],
+  },
+  { name: 'an empty value', argv: ['--name='], env: {}, expected: { name: '' }, warnings: [] },
+  {
+    name: 'a value that contains = and a newline',
+    argv: ['--name=a=b\nc'],
+    env: {},
+    expected: { name: 'a=b\nc' },
+    warnings: [],
+  },
+  {
+    name: 'a boolean flag without a value',
+    argv: ['--loud', '--name=x'],
+    env: {},
+    expected: { loud: true, name: 'x' },
+    warnings: [],
+  },
+  {
+    name: 'a boolean flag set to false',
+    argv: ['--loud=false'],
+    env: { LOUD: 'true' },
+    expected: { loud: false },
+    warnings: [],
+  },
+  {
+    name: 'Go’s alternative spellings of true',
+    argv: ['--secure=T'],
+    env: {},
+    expected: { secure: true },
+    warnings: [],
+  },
+  {
+    name: 'a list with spaces and empty items',
+    argv: ['--classes= a, ,b'],
+    env: {},
+    expected: { classes: ['a', 'b'] },
+    warnings: [],
+  },
+  {
+    name: 'a repeated flag, using the last value',
+    argv: ['--name=x', '--name=y'],
+    env: {},
+    expected: { name: 'y' },
+    warnings: [],
+  },
+  {
+    name: 'environment variables',
+    argv: [],
+    env: { NAME: 'x', COUNT: '9' },
+    expected: { name: 'x', count: 9 },
+    warnings: [],
+  },
+  {
+    name: 'a flag that overrides its environment variable',
+    argv: ['--name=x'],
+    env: { NAME: 'y' },
+    expected: { name: 'x' },
+    warnings: [],
+  },
+  { name: 'an empty environment variable as unset', argv: [], env: { COUNT: '' }, expected: {}, warnings: [] },
+  {
+    name: 'an invalid environment variable, with a warning',
+    argv: [],
+    env: { COUNT: 'ten' },
+    expected: {},
+    warnings: ['invalid value "ten" for COUNT: expected an integer from 1 to 9; using 3'],
+  },
+  { name: 'a duration', argv: ['--pause=0.02s'], env: {}, expected: { pause: 20 }, warnings: [] },
+  { name: 'a zero duration', argv: ['--pause=0'], env: {}, expected: { pause: 0 }, warnings: [] },
+  {
+    name: 'a duration equal to the minimum',
+    argv: ['--pause=10ms'],
+    env: { PAUSE: '1m' },
+    expected: { pause: 10 },
+    warnings: [],
+  },
+  {
+    name: 'an environment variable that is not a duration, with a warning',
+    argv: [],
+    env: { PAUSE: '100' },
+    expected: {},
+    warnings: ['invalid value "100" for PAUSE: expected 0 or a duration from 10ms to 1m, such as 1.5s; using 1.5s'],
+  },
+  {
+    name: 'a flag that has no effect, with a warning',
+    argv: ['--old=x'],
+    env: {},
+    expected: { old: 'x' },
+    warnings: ['--old is accepted and has no effect: nothing needs it'],
+  },
+  {
+    name: 'an environment variable that has no effect, with a warning',
+    argv: [],
+    env: { OLD: 'x' },
+    expected: { old: 'x' },
+    warnings: ['OLD is accepted and has no effect: nothing needs it'],
+  },
+  {
+    name: 'an unknown flag, with a warning',
+    argv: ['--newer=x=y', '--name=x'],
+    env: {},
+    expected: { name: 'x' },
+    warnings: [formatIgnoredWarning('newer')],
+  },
+  {
+    name: 'an unknown flag without a value',
+    argv: ['-newer', '--name=x'],
+    env: {},
+    expected: { name: 'x' },
+    warnings: [formatIgnoredWarning('newer')],
+  },
+  {
+    name: 'an unknown flag followed by its value',
+    argv: ['--newer', 'x', '--name', 'y'],
+    env: {},
+    expected: { name: 'y' },
+    warnings: [formatIgnoredWarning('newer')],
+  },
+  {
+    name: 'an unknown flag followed by an empty value',
+    argv: ['--newer', '', '--name=x'],
+    env: {},
+    expected: { name: 'x' },
+    warnings: [formatIgnoredWarning('newer')],
+  },
+  {
+    name: 'a repeated unknown flag, with one warning',
+    argv: ['--newer=1', '--newer'],
+    env: {},
+    expected: {},
+    warnings: [formatIgnoredWarning('newer')],
+  },
+  {
+    name: 'a flag named after an Object.prototype property as unknown',
+    argv: ['--constructor=x'],
+    env: {},
+    expected: {},
+    warnings: [formatIgnoredWarning('constructor')],
+  },
 ]
-for (const [name, argv, env, expected, warnings] of PARSE_CASES) {
+for (const { name, argv, env, expected, warnings } of PARSE_CASES) {
   test(`parseFlags accepts ${name}`, () => {
     const parsed = parseFlags(FLAGS, argv, env)
     assert.deepEqual([parsed.values, parsed.warnings], [{ ...DEFAULTS, ...expected }, warnings])
   })
 }
 
-const REJECTED_CASES: readonly [string, readonly string[], RegExp][] = [
-  ['a misspelled flag', ['--nane=x'], /^unknown flag --nane; did you mean --name\?$/],
-  [
-    'a misspelled flag that follows an unknown flag',
-    ['--newer', '--clases', 'a'],
-    /^unknown flag --clases; did you mean --classes\?$/,
-  ],
-  ['a positional argument for a daemon', ['name'], /^unexpected argument "name"; this command accepts only flags/],
-  ['a lone dash', ['-'], /^unexpected argument "-"; this command accepts only flags/],
-  ['the -- separator for a daemon', ['--', '--name=x'], /^unexpected argument "--"; this command accepts only flags/],
-  ['a flag with three dashes', ['---name=x'], /this command accepts only flags/],
-  [
-    'a positional argument after the value of an unknown flag',
-    ['--newer=x', 'name'],
-    /^unexpected argument "name"; this command accepts only flags/,
-  ],
-  ['a flag without its required value', ['--name'], /^--name needs a value: a string$/],
-  ['an integer out of range', ['--count=10'], /^invalid value "10" for --count: expected an integer from 1 to 9$/],
-  ['a fractional number for an integer flag', ['--count=1.5'], /expected an integer/],
-  [
-    'a duration without a unit',
-    ['--pause=100'],
-    /^invalid value "100" for --pause: expected 0 or a duration from 10ms to 1m/,
-  ],
-  ['a duration below the minimum', ['--pause=9ms'], /expected 0 or a duration/],
-  ['a duration above the maximum', ['--pause=61s'], /expected 0 or a duration/],
-  ['a negative duration', ['--pause=-1s'], /expected 0 or a duration/],
-  [
-    'port 0 for a listener that cannot be disabled',
-    ['--door=0'],
-    /^invalid value "0" for --door: expected an integer from 1 to 65535$/,
-  ],
-  ['an invalid boolean', ['--loud=yes'], /^invalid value "yes" for --loud: expected true or false$/],
+const REJECTED_CASES: readonly Readonly<{ name: string; argv: readonly string[]; message: RegExp }>[] = [
+  { name: 'a misspelled flag', argv: ['--nane=x'], message: /^unknown flag --nane; did you mean --name\?$/ },
+  {
+    name: 'a misspelled flag that follows an unknown flag',
+    argv: ['--newer', '--clases', 'a'],
+    message: /^unknown flag --clases; did you mean --classes\?$/,
+  },
+  {
+    name: 'a positional argument for a daemon',
+    argv: ['name'],
+    message: /^unexpected argument "name"; this command accepts only flags/,
+  },
+  { name: 'a lone dash', argv: ['-'], message: /^unexpected argument "-"; this command accepts only flags/ },
+  {
+    name: 'the -- separator for a daemon',
+    argv: ['--', '--name=x'],
+    message: /^unexpected argument "--"; this command accepts only flags/,
+  },
+  { name: 'a flag with three dashes', argv: ['---name=x'], message: /this command accepts only flags/ },
+  {
+    name: 'a positional argument after the value of an unknown flag',
+    argv: ['--newer=x', 'name'],
+    message: /^unexpected argument "name"; this command accepts only flags/,
+  },
+  { name: 'a flag without its required value', argv: ['--name'], message: /^--name needs a value: a string$/ },
+  {
+    name: 'an integer out of range',
+    argv: ['--count=10'],
+    message: /^invalid value "10" for --count: expected an integer from 1 to 9$/,
+  },
+  { name: 'a fractional number for an integer flag', argv: ['--count=1.5'], message: /expected an integer/ },
+  {
+    name: 'a duration without a unit',
+    argv: ['--pause=100'],
+    message: /^invalid value "100" for --pause: expected 0 or a duration from 10ms to 1m/,
+  },
+  { name: 'a duration below the minimum', argv: ['--pause=9ms'], message: /expected 0 or a duration/ },
+  { name: 'a duration above the maximum', argv: ['--pause=61s'], message: /expected 0 or a duration/ },
+  { name: 'a negative duration', argv: ['--pause=-1s'], message: /expected 0 or a duration/ },
+  {
+    name: 'port 0 for a listener that cannot be disabled',
+    argv: ['--door=0'],
+    message: /^invalid value "0" for --door: expected an integer from 1 to 65535$/,
+  },
+  {
+    name: 'an invalid boolean',
+    argv: ['--loud=yes'],
+    message: /^invalid value "yes" for --loud: expected true or false$/,
+  },
 ]
-for (const [name, argv, message] of REJECTED_CASES) {
+for (const { name, argv, message } of REJECTED_CASES) {
   test(`parseFlags rejects ${name}`, () => {
     assert.throws(() => parseFlags(FLAGS, argv, {}), { kind: { code: 'badFlag' }, message })
   })
 }
 
 const IPV6 = { family: 'ipv6', bits: 0x2001_0db8_0000_0000_0000_0000_0000_0001n } as const
-const LISTEN_ADDRESS_CASES: readonly (readonly [string, unknown])[] = [
-  ['', null],
-  [':179', { address: null, port: 179 }],
-  ['179', { address: null, port: 179 }],
-  ['192.0.2.1:179', { address: { family: 'ipv4', bits: 0xc000_0201n }, port: 179 }],
-  ['[2001:db8::1]:1790', { address: IPV6, port: 1790 }],
-  ['[::]:179', { address: { family: 'ipv6', bits: 0n }, port: 179 }],
-  ['0.0.0.0:65535', { address: { family: 'ipv4', bits: 0n }, port: 65_535 }],
-  ['0', undefined],
-  [':0', undefined],
-  [':65536', undefined],
-  ['65536', undefined],
-  [':', undefined],
-  ['192.0.2.1', undefined],
-  ['192.0.2.1:', undefined],
-  ['192.0.2.300:179', undefined],
-  ['[192.0.2.1]:179', undefined],
-  ['2001:db8::1:179', undefined],
-  ['[2001:db8::1]', undefined],
-  ['[]:179', undefined],
-  ['[fe80::1%eth0]:179', undefined],
-  ['localhost:179', undefined],
-  [':bgp', undefined],
-  [' :179', undefined],
-  [':179 ', undefined],
+const LISTEN_ADDRESS_CASES: readonly Readonly<{ value: string; expected: unknown }>[] = [
+  { value: '', expected: null },
+  { value: ':179', expected: { address: null, port: 179 } },
+  { value: '179', expected: { address: null, port: 179 } },
+  { value: '192.0.2.1:179', expected: { address: { family: 'ipv4', bits: 0xc000_0201n }, port: 179 } },
+  { value: '[2001:db8::1]:1790', expected: { address: IPV6, port: 1790 } },
+  { value: '[::]:179', expected: { address: { family: 'ipv6', bits: 0n }, port: 179 } },
+  { value: '0.0.0.0:65535', expected: { address: { family: 'ipv4', bits: 0n }, port: 65_535 } },
+  { value: '0', expected: undefined },
+  { value: ':0', expected: undefined },
+  { value: ':65536', expected: undefined },
+  { value: '65536', expected: undefined },
+  { value: ':', expected: undefined },
+  { value: '192.0.2.1', expected: undefined },
+  { value: '192.0.2.1:', expected: undefined },
+  { value: '192.0.2.300:179', expected: undefined },
+  { value: '[192.0.2.1]:179', expected: undefined },
+  { value: '2001:db8::1:179', expected: undefined },
+  { value: '[2001:db8::1]', expected: undefined },
+  { value: '[]:179', expected: undefined },
+  { value: '[fe80::1%eth0]:179', expected: undefined },
+  { value: 'localhost:179', expected: undefined },
+  { value: ':bgp', expected: undefined },
+  { value: ' :179', expected: undefined },
+  { value: ':179 ', expected: undefined },
 ]
-for (const [value, expected] of LISTEN_ADDRESS_CASES) {
+for (const { value, expected } of LISTEN_ADDRESS_CASES) {
   test(`a listen address flag parses or rejects ${JSON.stringify(value)}`, () => {
     assert.deepEqual(defineListenAddressFlag({ help: 'where' }).parse(value), expected)
   })
 }
 
-const REMOTE_ENDPOINT_CASES: readonly (readonly [string, unknown])[] = [
-  ['', null],
-  ['192.0.2.1', { address: { family: 'ipv4', bits: 0xc000_0201n }, port: 179 }],
-  ['192.0.2.1:22', { address: { family: 'ipv4', bits: 0xc000_0201n }, port: 22 }],
-  ['2001:db8::1', { address: IPV6, port: 179 }],
-  ['[2001:db8::1]:22', { address: IPV6, port: 22 }],
-  [':179', undefined],
-  ['179', undefined],
-  ['router.example.com', undefined],
+const REMOTE_ENDPOINT_CASES: readonly Readonly<{ value: string; expected: unknown }>[] = [
+  { value: '', expected: null },
+  { value: '192.0.2.1', expected: { address: { family: 'ipv4', bits: 0xc000_0201n }, port: 179 } },
+  { value: '192.0.2.1:22', expected: { address: { family: 'ipv4', bits: 0xc000_0201n }, port: 22 } },
+  { value: '2001:db8::1', expected: { address: IPV6, port: 179 } },
+  { value: '[2001:db8::1]:22', expected: { address: IPV6, port: 22 } },
+  { value: ':179', expected: undefined },
+  { value: '179', expected: undefined },
+  { value: 'router.example.com', expected: undefined },
 ]
-for (const [value, expected] of REMOTE_ENDPOINT_CASES) {
+for (const { value, expected } of REMOTE_ENDPOINT_CASES) {
   test(`a remote endpoint flag parses or rejects ${JSON.stringify(value)}`, () => {
     assert.deepEqual(defineRemoteEndpointFlag({ help: 'where', port: 179 }).parse(value), expected)
   })
@@ -220,26 +320,44 @@ test('formatHelp shows defaults and environment variables, and marks flags that 
 })
 
 /** Arguments that appear in the manifests and charts of MetalLB 0.13 to 0.16 and in third-party guides. */
-const METALLB_ARGUMENTS: readonly [string, 'controller' | 'speaker', readonly string[]][] = [
-  ['the MetalLB 0.13 to 0.15 manifests', 'controller', ['--port=7472', '--log-level=info']],
-  ['the MetalLB 0.13 to 0.15 manifests', 'speaker', ['--port=7472', '--log-level=info']],
-  ['the MetalLB 0.16 manifests', 'controller', ['--port=9120', '--log-level=info']],
-  ['a third-party guide', 'controller', ['--log-level=info', '--port=7472', '--webhook-mode=enabled']],
-  [
-    'the MetalLB chart',
-    'controller',
-    ['--port=9120', '--health-probe-port=17472', '--log-level=info', '--lb-class=a', '--webhook-mode=onlywebhook'],
-  ],
-  [
-    'the MetalLB chart',
-    'speaker',
-    ['--port=9120', '--ml-wan-config', '--ignore-exclude-lb', '--bgp-debounce-timeout=100'],
-  ],
-  ['frr-k8s', 'speaker', ['--frrk8s-namespace=x', '--frrk8s-secret-passthrough=true', '--host=192.0.2.1']],
-  [
-    'certificate and TLS configuration',
-    'controller',
-    [
+const METALLB_ARGUMENTS: readonly Readonly<{
+  name: string
+  component: 'controller' | 'speaker'
+  argv: readonly string[]
+}>[] = [
+  { name: 'the MetalLB 0.13 to 0.15 manifests', component: 'controller', argv: ['--port=7472', '--log-level=info'] },
+  { name: 'the MetalLB 0.13 to 0.15 manifests', component: 'speaker', argv: ['--port=7472', '--log-level=info'] },
+  { name: 'the MetalLB 0.16 manifests', component: 'controller', argv: ['--port=9120', '--log-level=info'] },
+  {
+    name: 'a third-party guide',
+    component: 'controller',
+    argv: ['--log-level=info', '--port=7472', '--webhook-mode=enabled'],
+  },
+  {
+    name: 'the MetalLB chart',
+    component: 'controller',
+    argv: [
+      '--port=9120',
+      '--health-probe-port=17472',
+      '--log-level=info',
+      '--lb-class=a',
+      '--webhook-mode=onlywebhook',
+    ],
+  },
+  {
+    name: 'the MetalLB chart',
+    component: 'speaker',
+    argv: ['--port=9120', '--ml-wan-config', '--ignore-exclude-lb', '--bgp-debounce-timeout=100'],
+  },
+  {
+    name: 'frr-k8s',
+    component: 'speaker',
+    argv: ['--frrk8s-namespace=x', '--frrk8s-secret-passthrough=true', '--host=192.0.2.1'],
+  },
+  {
+    name: 'certificate and TLS configuration',
+    component: 'controller',
+    argv: [
       '--disable-cert-rotation=true',
       '--cert-dir=/c',
       '--cert-service-name=s',
@@ -250,22 +368,22 @@ const METALLB_ARGUMENTS: readonly [string, 'controller' | 'speaker', readonly st
       '--tls-cipher-suites=TLS_AES_128_GCM_SHA256',
       '--tls-curve-preferences=29,23',
     ],
-  ],
-  [
-    'memberlist configuration',
-    'speaker',
-    ['--ml-bindaddr=192.0.2.1', '--ml-bindport=7946', '--ml-labels=app=metallb', '--ml-secret-key-path=/etc/ml'],
-  ],
-  ['MetalLB manifests after 0.16', 'speaker', ['--gratuitous-arp-interval=60']],
-  ['BFD between speakers', 'speaker', ['--l2-bfd-interval=50ms', '--l2-bfd-port=7947']],
-  ['memberlist debugging', 'speaker', ['--memberlist-debug']],
-  [
-    'pprof and Pod identity',
-    'speaker',
-    ['--pprof-bind-address=:6060', '--pod-name=p', '--namespace=n', '--kubeconfig=/k'],
-  ],
+  },
+  {
+    name: 'memberlist configuration',
+    component: 'speaker',
+    argv: ['--ml-bindaddr=192.0.2.1', '--ml-bindport=7946', '--ml-labels=app=metallb', '--ml-secret-key-path=/etc/ml'],
+  },
+  { name: 'MetalLB manifests after 0.16', component: 'speaker', argv: ['--gratuitous-arp-interval=60'] },
+  { name: 'BFD between speakers', component: 'speaker', argv: ['--l2-bfd-interval=50ms', '--l2-bfd-port=7947'] },
+  { name: 'memberlist debugging', component: 'speaker', argv: ['--memberlist-debug'] },
+  {
+    name: 'pprof and Pod identity',
+    component: 'speaker',
+    argv: ['--pprof-bind-address=:6060', '--pod-name=p', '--namespace=n', '--kubeconfig=/k'],
+  },
 ]
-for (const [name, component, argv] of METALLB_ARGUMENTS) {
+for (const { name, component, argv } of METALLB_ARGUMENTS) {
   test(`the ${component} accepts the flags for ${name}`, () => {
     const flags = component === 'controller' ? CONTROLLER_FLAGS : SPEAKER_FLAGS
     assert.doesNotThrow(() => parseFlags(flags, argv, {}))

@@ -207,9 +207,9 @@ const buildServingStatus = (address: string, cluster = 'evil') => ({
 
 test('the fleet controller resolves a remote hostname only to allowed addresses, even if the remote spec.address is another', async () => {
   const fleet = await start()
-  for (const [address, expected] of [
-    [ALLOWED, ALLOWED],
-    ['203.0.113.9', 'SERVFAIL'],
+  for (const { address, expected } of [
+    { address: ALLOWED, expected: ALLOWED },
+    { address: '203.0.113.9', expected: 'SERVFAIL' },
   ] as const) {
     fleet.store(
       'evil',
@@ -260,9 +260,9 @@ test("the fleet controller does not let a remote wildcard match another cluster'
   const status = { cluster: 'evil', traffic: 'evil', endpoints: 1, announces: true, rank: 0, connected: true }
   const members = [{ cluster: 'evil', health: 'Up', addresses: [ALLOWED] }]
   const many = Array.from({ length: 99 }, (_, index) => `number-${index}.${SIM_DNS_ZONE}`)
-  for (const [floods, others] of [
-    [Math.ceil(MAX_REMOTE_LABELS / 800), []],
-    [0, many],
+  for (const { floods, others } of [
+    { floods: Math.ceil(MAX_REMOTE_LABELS / 800), others: [] },
+    { floods: 0, others: many },
   ] as const) {
     const fleet = await start()
     const store = (key: string, hostnames: readonly string[]) =>

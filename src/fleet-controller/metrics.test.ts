@@ -33,11 +33,11 @@ function buildEvaluation() {
 }
 
 /** Each case has whether the replica is the leader, and the problem codes that it exports. */
-const CASES: readonly (readonly [boolean, readonly string[]])[] = [
-  [true, ['memberMissing', 'dnsUnreachable']],
-  [false, ['dnsUnreachable']],
+const CASES: readonly Readonly<{ isLeader: boolean; expected: readonly string[] }>[] = [
+  { isLeader: true, expected: ['memberMissing', 'dnsUnreachable'] },
+  { isLeader: false, expected: ['dnsUnreachable'] },
 ]
-for (const [isLeader, expected] of CASES) {
+for (const { isLeader, expected } of CASES) {
   test(`metallb_fleet_problems on a replica that ${isLeader ? 'leads' : 'does not lead'} includes ${expected.join(' and ')}`, () => {
     const metrics = new MetricRegistry()
     registerFleetMetrics(metrics, {

@@ -120,10 +120,10 @@ test("the fleet controller leaks no string of another namespace into a tenant's 
   assert.deepEqual([...missing], [])
 })
 
-for (const [namespace, isRevealed] of [
-  [TENANT, false],
-  [FOREIGN, true],
-  ['metallb-system', true],
+for (const { namespace, isRevealed } of [
+  { namespace: TENANT, isRevealed: false },
+  { namespace: FOREIGN, isRevealed: true },
+  { namespace: 'metallb-system', isRevealed: true },
 ] as const) {
   test(`a balancer annotated with ${LEADS_TO_ANNOTATION} in ${namespace} ${isRevealed ? 'shows' : 'hides'} the state of a GlobalService in ${FOREIGN}`, async () => {
     const { fleet, writes } = createFixture()

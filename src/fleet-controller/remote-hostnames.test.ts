@@ -63,9 +63,9 @@ test('fleet DNS does not return NXDOMAIN for a remote hostname while the local c
 test('fleet DNS never returns NXDOMAIN for a served hostname in random histories with differing specs', () =>
   checkHostnameHistories(40, 1))
 
-for (const [title, clusters] of [
-  ['with the GlobalService', ['a', 'b', 'c']],
-  ['without the GlobalService', ['a', 'b']],
+for (const { title, clusters } of [
+  { title: 'with the GlobalService', clusters: ['a', 'b', 'c'] },
+  { title: 'without the GlobalService', clusters: ['a', 'b'] },
 ] as const) {
   test(`fleet DNS in an isolated non-member cluster ${title} returns SERVFAIL and never the standby`, async () => {
     const fleet = await start(clusters)

@@ -74,17 +74,17 @@ function buildEvaluation(health: MemberHealth, reason: string, fields: Partial<G
  * Each case has a name, a scenario and the expected number of writes. `+`: b is up; `1` and `2`: b is down for
  * different reasons; `.`: 100 ms pass; `m`: a minute passes.
  */
-const CASES: readonly (readonly [string, string, number])[] = [
-  ['writes the first status immediately', '+', 1],
-  ['does not rewrite an unchanged status', '+.+.+', 1],
-  ['writes two heartbeats a minute for an unchanged status', '+.+m+', 3],
-  ['delays a change that follows within 200 ms', '+1', 1],
-  ['writes a delayed change once 200 ms have passed', '+1..', 2],
-  ['drops a change that is reverted within 200 ms', '+1+..', 1],
-  ['delays a change of only the failure reason for 30 s', '+...1...2...1...2...', 2],
-  ['writes a changed failure reason after 30 s', '+...1...2m', 3],
+const CASES: readonly Readonly<{ name: string; scenario: string; expected: number }>[] = [
+  { name: 'writes the first status immediately', scenario: '+', expected: 1 },
+  { name: 'does not rewrite an unchanged status', scenario: '+.+.+', expected: 1 },
+  { name: 'writes two heartbeats a minute for an unchanged status', scenario: '+.+m+', expected: 3 },
+  { name: 'delays a change that follows within 200 ms', scenario: '+1', expected: 1 },
+  { name: 'writes a delayed change once 200 ms have passed', scenario: '+1..', expected: 2 },
+  { name: 'drops a change that is reverted within 200 ms', scenario: '+1+..', expected: 1 },
+  { name: 'delays a change of only the failure reason for 30 s', scenario: '+...1...2...1...2...', expected: 2 },
+  { name: 'writes a changed failure reason after 30 s', scenario: '+...1...2m', expected: 3 },
 ]
-for (const [name, scenario, expected] of CASES) {
+for (const { name, scenario, expected } of CASES) {
   test(`GlobalServiceStatusWriter ${name} (${scenario})`, async () => {
     const clock = new SimClock()
     const writes: StatusWrite[] = []
@@ -200,29 +200,49 @@ function captureStatus(
 const FAILS = { health: 'down', sinceMs: 0, reason: '' } as const
 const MANUAL_FAILBACK = { service: { ...SERVICE, failbackMs: 'manual' } } as const
 /** Each case has a name, input overrides, and the expected conditions with their reasons. */
-const CONDITIONS: readonly (readonly [string, Partial<GlobalServiceEvaluationInput>, string])[] = [
-  ['a cluster serves', {}, 'Ready True Ready'],
-  ['there are no endpoints', { members: ['a'], local: { ...LOCAL, endpoints: 0 } }, 'Ready False NoClusterServes'],
-  [
-    'all clusters fail their health checks',
-    { observedHealth: new Map(['a', 'b'].map((name) => [name, FAILS])) },
-    'Ready False NoClusterServes',
-  ],
-  [
-    'route withdrawal is too slow',
-    { withdrawal: { code: 'slowWithdrawal', message: '' } },
-    'Ready False SlowWithdrawal',
-  ],
-  ['failback is manual without a witness', MANUAL_FAILBACK, 'Ready True Ready, Warning True FailbackWithoutWitness'],
-  [
-    'failback is delayed without a witness',
-    { service: { ...SERVICE, failbackMs: 1000 } },
-    'Ready True Ready, Warning True FailbackWithoutWitness',
-  ],
-  ['failback is manual with a witness', { ...MANUAL_FAILBACK, hasWitness: true }, 'Ready True Ready'],
-  ['failback is manual with three clusters', { ...MANUAL_FAILBACK, members: ['a', 'b', 'c'] }, 'Ready True Ready'],
+const CONDITIONS: readonly Readonly<{
+  name: string
+  fields: Partial<GlobalServiceEvaluationInput>
+  expected: string
+}>[] = [
+  { name: 'a cluster serves', fields: {}, expected: 'Ready True Ready' },
+  {
+    name: 'there are no endpoints',
+    fields: { members: ['a'], local: { ...LOCAL, endpoints: 0 } },
+    expected: 'Ready False NoClusterServes',
+  },
+  {
+    name: 'all clusters fail their health checks',
+    fields: { observedHealth: new Map(['a', 'b'].map((name) => [name, FAILS])) },
+    expected: 'Ready False NoClusterServes',
+  },
+  {
+    name: 'route withdrawal is too slow',
+    fields: { withdrawal: { code: 'slowWithdrawal', message: '' } },
+    expected: 'Ready False SlowWithdrawal',
+  },
+  {
+    name: 'failback is manual without a witness',
+    fields: MANUAL_FAILBACK,
+    expected: 'Ready True Ready, Warning True FailbackWithoutWitness',
+  },
+  {
+    name: 'failback is delayed without a witness',
+    fields: { service: { ...SERVICE, failbackMs: 1000 } },
+    expected: 'Ready True Ready, Warning True FailbackWithoutWitness',
+  },
+  {
+    name: 'failback is manual with a witness',
+    fields: { ...MANUAL_FAILBACK, hasWitness: true },
+    expected: 'Ready True Ready',
+  },
+  {
+    name: 'failback is manual with three clusters',
+    fields: { ...MANUAL_FAILBACK, members: ['a', 'b', 'c'] },
+    expected: 'Ready True Ready',
+  },
 ]
-for (const [name, fields, expected] of CONDITIONS) {
+for (const { name, fields, expected } of CONDITIONS) {
   test(`GlobalServiceStatusWriter sets the conditions "${expected}" when ${name}`, () => {
     const conditions = getNestedList(captureStatus(buildEvaluation('up', '', fields)), 'conditions')
     const summaries = conditions.map((one) =>

@@ -48,33 +48,33 @@ function filterAddresses(text: string, allowlist: AddressAllowlist, shared = '')
 }
 
 /** Addresses that a compromised cluster might report, each with the description expected in the status. */
-const REJECTED: readonly (readonly [string, string])[] = [
-  ['127.0.0.9', 'a loopback address'],
-  ['::ffff:127.0.0.9', 'a loopback address'],
-  ['0.0.0.0', 'reserved'],
-  ['169.254.169.254', 'link-local'],
-  ['255.255.255.255', 'reserved'],
-  ['239.1.1.1', 'a multicast address'],
-  ['::', 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)'],
-  ['::1', 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)'],
-  ['::127.0.0.1', 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)'],
-  ['::ffff:0:127.0.0.1', 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)'],
-  ['64:ff9b::a9fe:a9fe', 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)'],
-  ['64:ff9b:1::7f00:1', 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)'],
-  ['2002:7f00:1::1', 'a 6to4 address'],
-  ['2001:0:53aa:64c::80ff:fffe', 'a Teredo address'],
-  ['fe80::1', 'link-local'],
-  ['ff02::1', 'a multicast address'],
-  ['fd00:ec2::254', 'a metadata server'],
-  ['10.0.0.1', 'an address of local Node n1'],
-  ['2001:db8:a::1', 'an address of local Node n1'],
-  ['10.244.0.7', 'in the Pod network of local Node n1'],
-  ['fd00::7', 'in the Pod network of local Node n1'],
-  ['10.96.0.1', 'in the local Service CIDR'],
-  ['192.0.2.7', 'in the local pool lan'],
-  ['192.0.2.105', 'in the local pool lan'],
+const REJECTED: readonly Readonly<{ address: string; description: string }>[] = [
+  { address: '127.0.0.9', description: 'a loopback address' },
+  { address: '::ffff:127.0.0.9', description: 'a loopback address' },
+  { address: '0.0.0.0', description: 'reserved' },
+  { address: '169.254.169.254', description: 'link-local' },
+  { address: '255.255.255.255', description: 'reserved' },
+  { address: '239.1.1.1', description: 'a multicast address' },
+  { address: '::', description: 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)' },
+  { address: '::1', description: 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)' },
+  { address: '::127.0.0.1', description: 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)' },
+  { address: '::ffff:0:127.0.0.1', description: 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)' },
+  { address: '64:ff9b::a9fe:a9fe', description: 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)' },
+  { address: '64:ff9b:1::7f00:1', description: 'in the special-purpose network ::/8 (loopback, IPv4-mapped, NAT64)' },
+  { address: '2002:7f00:1::1', description: 'a 6to4 address' },
+  { address: '2001:0:53aa:64c::80ff:fffe', description: 'a Teredo address' },
+  { address: 'fe80::1', description: 'link-local' },
+  { address: 'ff02::1', description: 'a multicast address' },
+  { address: 'fd00:ec2::254', description: 'a metadata server' },
+  { address: '10.0.0.1', description: 'an address of local Node n1' },
+  { address: '2001:db8:a::1', description: 'an address of local Node n1' },
+  { address: '10.244.0.7', description: 'in the Pod network of local Node n1' },
+  { address: 'fd00::7', description: 'in the Pod network of local Node n1' },
+  { address: '10.96.0.1', description: 'in the local Service CIDR' },
+  { address: '192.0.2.7', description: 'in the local pool lan' },
+  { address: '192.0.2.105', description: 'in the local pool lan' },
 ]
-for (const [address, description] of REJECTED) {
+for (const { address, description } of REJECTED) {
   test(`filterAllowedAddresses rejects ${address}, which is ${description}`, () => {
     const { violation, ...others } = filterAddresses(address, buildAllowlist())
     assert.deepEqual(others, { addresses: '', probeAddresses: '' })
@@ -99,37 +99,43 @@ for (const [address, description] of REJECTED) {
 }
 
 /** Each case has a name, the reported addresses, the allowlist, and the expected Service and probe addresses. */
-const CASES: readonly (readonly [string, string, AddressAllowlist, string, string])[] = [
-  [
-    'filterAllowedAddresses allows any unprotected address if no network is configured',
-    '10.0.0.2 203.0.113.9',
-    buildAllowlist(),
-    '10.0.0.2 203.0.113.9',
-    '10.0.0.2:80 203.0.113.9:80',
-  ],
-  [
-    'filterAllowedAddresses allows only the configured Service network',
-    '10.0.0.2 203.0.113.9',
-    buildAllowlist('203.0.113.0/24'),
-    '203.0.113.9',
-    '203.0.113.9:80',
-  ],
-  [
-    "filterAllowedAddresses allows the cluster's node network for health checks only",
-    '10.0.0.2 203.0.113.9 8.8.8.8',
-    buildAllowlist('203.0.113.0/24', '10.0.0.0/24'),
-    '203.0.113.9',
-    '10.0.0.2:80 203.0.113.9:80',
-  ],
-  [
-    'filterAllowedAddresses rejects a local Node address inside the remote node network',
-    '10.0.0.1',
-    buildAllowlist('203.0.113.0/24', '10.0.0.0/24'),
-    '',
-    '',
-  ],
+const CASES: readonly Readonly<{
+  name: string
+  address: string
+  allowlist: AddressAllowlist
+  addresses: string
+  places: string
+}>[] = [
+  {
+    name: 'filterAllowedAddresses allows any unprotected address if no network is configured',
+    address: '10.0.0.2 203.0.113.9',
+    allowlist: buildAllowlist(),
+    addresses: '10.0.0.2 203.0.113.9',
+    places: '10.0.0.2:80 203.0.113.9:80',
+  },
+  {
+    name: 'filterAllowedAddresses allows only the configured Service network',
+    address: '10.0.0.2 203.0.113.9',
+    allowlist: buildAllowlist('203.0.113.0/24'),
+    addresses: '203.0.113.9',
+    places: '203.0.113.9:80',
+  },
+  {
+    name: "filterAllowedAddresses allows the cluster's node network for health checks only",
+    address: '10.0.0.2 203.0.113.9 8.8.8.8',
+    allowlist: buildAllowlist('203.0.113.0/24', '10.0.0.0/24'),
+    addresses: '203.0.113.9',
+    places: '10.0.0.2:80 203.0.113.9:80',
+  },
+  {
+    name: 'filterAllowedAddresses rejects a local Node address inside the remote node network',
+    address: '10.0.0.1',
+    allowlist: buildAllowlist('203.0.113.0/24', '10.0.0.0/24'),
+    addresses: '',
+    places: '',
+  },
 ]
-for (const [name, address, allowlist, addresses, places] of CASES) {
+for (const { name, address, allowlist, addresses, places } of CASES) {
   test(name, () => {
     const found = filterAddresses(address, allowlist)
     assert.deepEqual([found.addresses, found.probeAddresses], [addresses, places])
@@ -145,7 +151,7 @@ test('filterAllowedAddresses allows an address in a local pool if the clusters s
   )
 })
 
-for (const [address, description] of REJECTED.filter(([, network]) => !network.includes('local pool'))) {
+for (const { address, description } of REJECTED.filter(({ description }) => !description.includes('local pool'))) {
   test(`filterAllowedAddresses rejects ${address}, which is ${description}, even if it is the shared spec.address`, () => {
     assert.equal(filterAddresses(address, buildAllowlist(), address).addresses, '')
   })

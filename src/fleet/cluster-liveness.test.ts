@@ -15,18 +15,22 @@ import {
  * was not, `0` it does not exist, `x` no response, `!` access denied. States: `+` alive, `?` not known yet, `c`
  * clusterUnreachable, `r` credentialsRefused.
  */
-const CASES: readonly (readonly [string, string, string])[] = [
-  ['considers a cluster alive once its renewTime changes', 'rrr', '?++'],
-  ['tolerates one failed read', 'rrxr', '?+++'],
-  ['requires a new renewal after two failed reads', 'rrxxrr', '?++c?+'],
-  ['reports a missing Lease immediately', '0', 'c'],
-  ['reports a Lease that is never renewed after 15 s', 'r...............', '???????????????c'],
-  ['keeps a cluster alive while its controller is replaced within 15 s', 'rr..............r', '?++++++++++++++++'],
-  ['reports a cluster 15 s after its last renewal', 'rr...............', '?+++++++++++++++c'],
-  ['reports an API server that never responds', 'xxx', '?cc'],
-  ['reports rejected credentials after two denied reads', 'rr!!', '?++r'],
+const CASES: readonly Readonly<{ name: string; reads: string; expected: string }>[] = [
+  { name: 'considers a cluster alive once its renewTime changes', reads: 'rrr', expected: '?++' },
+  { name: 'tolerates one failed read', reads: 'rrxr', expected: '?+++' },
+  { name: 'requires a new renewal after two failed reads', reads: 'rrxxrr', expected: '?++c?+' },
+  { name: 'reports a missing Lease immediately', reads: '0', expected: 'c' },
+  { name: 'reports a Lease that is never renewed after 15 s', reads: 'r...............', expected: '???????????????c' },
+  {
+    name: 'keeps a cluster alive while its controller is replaced within 15 s',
+    reads: 'rr..............r',
+    expected: '?++++++++++++++++',
+  },
+  { name: 'reports a cluster 15 s after its last renewal', reads: 'rr...............', expected: '?+++++++++++++++c' },
+  { name: 'reports an API server that never responds', reads: 'xxx', expected: '?cc' },
+  { name: 'reports rejected credentials after two denied reads', reads: 'rr!!', expected: '?++r' },
 ]
-for (const [name, reads, expected] of CASES) {
+for (const { name, reads, expected } of CASES) {
   test(`updateClusterLiveness ${name} (${reads})`, () => {
     let liveness = createClusterLiveness(0)
     let renewals = 0

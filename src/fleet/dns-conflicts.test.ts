@@ -21,41 +21,51 @@ function buildService(annotations: Readonly<Record<string, string>>): KubeObject
 /**
  * Each case has a name, the prefix that ExternalDNS reads, the annotations of the Service, and the expected message.
  */
-const ANNOTATIONS: readonly (readonly [string, string, Readonly<Record<string, string>>, RegExp | null])[] = [
-  ['accepts a Service without annotations', NEW, {}, null],
-  ['accepts an annotation with a different hostname', NEW, { [`${NEW}hostname`]: 'www.example.com' }, null],
-  [
-    'reports an annotation that duplicates a hostname',
-    NEW,
-    { [`${NEW}hostname`]: 'www.example.com, Shop.example.com.' },
-    /^annotation external-dns\.k/,
-  ],
-  [
-    'reports a duplicate hostname under the legacy prefix if ExternalDNS reads that prefix',
-    OLD,
-    { [`${OLD}hostname`]: 'shop.example.com' },
-    /^annotation external-dns\.a/,
-  ],
-  [
-    'accepts a duplicate hostname in an annotation that ExternalDNS ignores',
-    NEW,
-    { [`${OLD}hostname`]: 'shop.example.com' },
-    null,
-  ],
-  [
-    'reports a hostname that is lost because ExternalDNS ignores the legacy prefix',
-    NEW,
-    { [`${OLD}hostname`]: 'www.example.com' },
-    /ignores external-dns\.alpha.+ www\.example/,
-  ],
-  [
-    'reports a hostname that is lost because an old ExternalDNS ignores the new prefix',
-    OLD,
-    { [`${NEW}hostname`]: 'www.example.com' },
-    /ignores external-dns\.kubernetes/,
-  ],
+const ANNOTATIONS: readonly Readonly<{
+  name: string
+  prefix: string
+  annotations: Readonly<Record<string, string>>
+  expected: RegExp | null
+}>[] = [
+  { name: 'accepts a Service without annotations', prefix: NEW, annotations: {}, expected: null },
+  {
+    name: 'accepts an annotation with a different hostname',
+    prefix: NEW,
+    annotations: { [`${NEW}hostname`]: 'www.example.com' },
+    expected: null,
+  },
+  {
+    name: 'reports an annotation that duplicates a hostname',
+    prefix: NEW,
+    annotations: { [`${NEW}hostname`]: 'www.example.com, Shop.example.com.' },
+    expected: /^annotation external-dns\.k/,
+  },
+  {
+    name: 'reports a duplicate hostname under the legacy prefix if ExternalDNS reads that prefix',
+    prefix: OLD,
+    annotations: { [`${OLD}hostname`]: 'shop.example.com' },
+    expected: /^annotation external-dns\.a/,
+  },
+  {
+    name: 'accepts a duplicate hostname in an annotation that ExternalDNS ignores',
+    prefix: NEW,
+    annotations: { [`${OLD}hostname`]: 'shop.example.com' },
+    expected: null,
+  },
+  {
+    name: 'reports a hostname that is lost because ExternalDNS ignores the legacy prefix',
+    prefix: NEW,
+    annotations: { [`${OLD}hostname`]: 'www.example.com' },
+    expected: /ignores external-dns\.alpha.+ www\.example/,
+  },
+  {
+    name: 'reports a hostname that is lost because an old ExternalDNS ignores the new prefix',
+    prefix: OLD,
+    annotations: { [`${NEW}hostname`]: 'www.example.com' },
+    expected: /ignores external-dns\.kubernetes/,
+  },
 ]
-for (const [name, prefix, annotations, expected] of ANNOTATIONS) {
+for (const { name, prefix, annotations, expected } of ANNOTATIONS) {
   test(`checkHostnameAnnotations ${name}`, () => {
     const problem = checkHostnameAnnotations(GLOBAL, buildService(annotations), prefix)
     if (expected === null) assert.equal(problem, null)

@@ -71,67 +71,83 @@ function formatWrittenRecords({
 
 const A = 'shop.example.com 10 A 192.0.2.1; shop.example.com 10 AAAA 2001:db8::1'
 
-const CASES: readonly (readonly [string, Fixture, string | null])[] = [
-  ['buildDnsEndpointRecords returns the records in the first member cluster', { readable: 'b c a' }, A],
-  ['buildDnsEndpointRecords returns no records in the other member clusters', { readable: 'a c b' }, ''],
-  ['buildDnsEndpointRecords makes the second cluster the writer when the first is unreachable', { readable: 'c b' }, A],
-  ['buildDnsEndpointRecords returns no records in a non-member cluster', { readable: 'd', members: 'a b' }, ''],
-  [
-    'buildDnsEndpointRecords returns no records in an isolated cluster of three',
-    { readable: 'a', isConnected: false },
-    '',
-  ],
-  [
-    'buildDnsEndpointRecords returns the records in an isolated cluster of two without a witness',
-    { readable: 'b', members: 'a b', isConnected: false },
-    A,
-  ],
-  [
-    'buildDnsEndpointRecords returns no records in a cluster of two that cannot reach the witness either',
-    { readable: 'b', members: 'a b', isConnected: false, hasWitness: true },
-    '',
-  ],
-  [
-    'buildDnsEndpointRecords returns no records for a GlobalService without hostnames',
-    { readable: 'b a', hostnames: [] },
-    '',
-  ],
-  [
-    'buildDnsEndpointRecords keeps the existing records when no cluster holds the Leases of a strict GlobalService',
-    { readable: 'b a', serving: '' },
-    null,
-  ],
-  [
-    'buildDnsEndpointRecords keeps the existing records when no address is known',
-    { readable: 'b a', addresses: {} },
-    null,
-  ],
-  [
-    'buildDnsEndpointRecords lists all serving clusters under each hostname',
-    {
+const CASES: readonly Readonly<{ name: string; fixture: Fixture; expected: string | null }>[] = [
+  {
+    name: 'buildDnsEndpointRecords returns the records in the first member cluster',
+    fixture: { readable: 'b c a' },
+    expected: A,
+  },
+  {
+    name: 'buildDnsEndpointRecords returns no records in the other member clusters',
+    fixture: { readable: 'a c b' },
+    expected: '',
+  },
+  {
+    name: 'buildDnsEndpointRecords makes the second cluster the writer when the first is unreachable',
+    fixture: { readable: 'c b' },
+    expected: A,
+  },
+  {
+    name: 'buildDnsEndpointRecords returns no records in a non-member cluster',
+    fixture: { readable: 'd', members: 'a b' },
+    expected: '',
+  },
+  {
+    name: 'buildDnsEndpointRecords returns no records in an isolated cluster of three',
+    fixture: { readable: 'a', isConnected: false },
+    expected: '',
+  },
+  {
+    name: 'buildDnsEndpointRecords returns the records in an isolated cluster of two without a witness',
+    fixture: { readable: 'b', members: 'a b', isConnected: false },
+    expected: A,
+  },
+  {
+    name: 'buildDnsEndpointRecords returns no records in a cluster of two that cannot reach the witness either',
+    fixture: { readable: 'b', members: 'a b', isConnected: false, hasWitness: true },
+    expected: '',
+  },
+  {
+    name: 'buildDnsEndpointRecords returns no records for a GlobalService without hostnames',
+    fixture: { readable: 'b a', hostnames: [] },
+    expected: '',
+  },
+  {
+    name: 'buildDnsEndpointRecords keeps the existing records when no cluster holds the Leases of a strict GlobalService',
+    fixture: { readable: 'b a', serving: '' },
+    expected: null,
+  },
+  {
+    name: 'buildDnsEndpointRecords keeps the existing records when no address is known',
+    fixture: { readable: 'b a', addresses: {} },
+    expected: null,
+  },
+  {
+    name: 'buildDnsEndpointRecords lists all serving clusters under each hostname',
+    fixture: {
       readable: 'a',
       hostnames: ['x.example.com', 'y.example.com'],
       addresses: { b: '192.0.2.2', a: '192.0.2.1' },
       serving: 'a b',
     },
-    'x.example.com 10 A 192.0.2.1,192.0.2.2; y.example.com 10 A 192.0.2.1,192.0.2.2',
-  ],
-  [
-    'buildDnsEndpointRecords lists an address that clusters share only once',
-    { readable: 'a', addresses: { a: '192.0.2.1', b: '192.0.2.1' }, serving: 'a b' },
-    'shop.example.com 10 A 192.0.2.1',
-  ],
-  [
-    'buildDnsEndpointRecords omits AAAA records when only some clusters have IPv6',
-    { readable: 'a', addresses: { a: '192.0.2.1 2001:db8::1', b: '192.0.2.2' } },
-    'shop.example.com 10 A 192.0.2.1',
-  ],
-  [
-    "buildDnsEndpointRecords uses the serving cluster's IP family when the clusters have none in common",
-    { readable: 'a', addresses: { a: '192.0.2.1', b: '2001:db8::2' }, serving: 'b' },
-    'shop.example.com 10 AAAA 2001:db8::2',
-  ],
+    expected: 'x.example.com 10 A 192.0.2.1,192.0.2.2; y.example.com 10 A 192.0.2.1,192.0.2.2',
+  },
+  {
+    name: 'buildDnsEndpointRecords lists an address that clusters share only once',
+    fixture: { readable: 'a', addresses: { a: '192.0.2.1', b: '192.0.2.1' }, serving: 'a b' },
+    expected: 'shop.example.com 10 A 192.0.2.1',
+  },
+  {
+    name: 'buildDnsEndpointRecords omits AAAA records when only some clusters have IPv6',
+    fixture: { readable: 'a', addresses: { a: '192.0.2.1 2001:db8::1', b: '192.0.2.2' } },
+    expected: 'shop.example.com 10 A 192.0.2.1',
+  },
+  {
+    name: "buildDnsEndpointRecords uses the serving cluster's IP family when the clusters have none in common",
+    fixture: { readable: 'a', addresses: { a: '192.0.2.1', b: '2001:db8::2' }, serving: 'b' },
+    expected: 'shop.example.com 10 AAAA 2001:db8::2',
+  },
 ]
-for (const [name, fixture, expected] of CASES) {
+for (const { name, fixture, expected } of CASES) {
   test(name, () => assert.equal(formatWrittenRecords(fixture), expected))
 }

@@ -54,39 +54,39 @@ test('buildZoneContent and buildSoaRecord produce the NS, glue and SOA records o
   ])
 })
 
-const NAMES: readonly (readonly [string, readonly TrafficTarget[], readonly string[]])[] = [
-  [
-    'returns a plain A record for a single serving cluster',
-    [buildTarget('192.0.2.10'), buildTarget('192.0.2.60', 1, false)],
-    ['A 192.0.2.10'],
-  ],
-  [
-    'returns A and AAAA records for a dual-stack cluster',
-    [buildTarget('2001:db8::1 192.0.2.10')],
-    ['A 192.0.2.10', 'AAAA 2001:db8::1'],
-  ],
-  [
-    'picks among several serving clusters by weight',
-    [buildTarget('192.0.2.10', 70), buildTarget('192.0.2.60', 20)],
-    [`LUA A "pickwrandom({{70,'192.0.2.10'}," "{20,'192.0.2.60'}})"`],
-  ],
-  [
-    'adds up the weights of clusters that share an address',
-    [buildTarget('192.0.2.10', 70), buildTarget('192.0.2.60', 20), buildTarget('192.0.2.10', 5)],
-    [`LUA A "pickwrandom({{75,'192.0.2.10'}," "{20,'192.0.2.60'}})"`],
-  ],
-  [
-    'returns a plain AAAA record if only one cluster has IPv6',
-    [buildTarget('192.0.2.10'), buildTarget('192.0.2.60 2001:db8::1')],
-    ['AAAA 2001:db8::1', `LUA A "pickwrandom({{1,'192.0.2.10'}," "{1,'192.0.2.60'}})"`],
-  ],
-  [
-    'returns a plain A record if all clusters share one address',
-    [buildTarget('192.0.2.10'), buildTarget('192.0.2.10')],
-    ['A 192.0.2.10'],
-  ],
+const NAMES: readonly Readonly<{ name: string; targets: readonly TrafficTarget[]; expected: readonly string[] }>[] = [
+  {
+    name: 'returns a plain A record for a single serving cluster',
+    targets: [buildTarget('192.0.2.10'), buildTarget('192.0.2.60', 1, false)],
+    expected: ['A 192.0.2.10'],
+  },
+  {
+    name: 'returns A and AAAA records for a dual-stack cluster',
+    targets: [buildTarget('2001:db8::1 192.0.2.10')],
+    expected: ['A 192.0.2.10', 'AAAA 2001:db8::1'],
+  },
+  {
+    name: 'picks among several serving clusters by weight',
+    targets: [buildTarget('192.0.2.10', 70), buildTarget('192.0.2.60', 20)],
+    expected: [`LUA A "pickwrandom({{70,'192.0.2.10'}," "{20,'192.0.2.60'}})"`],
+  },
+  {
+    name: 'adds up the weights of clusters that share an address',
+    targets: [buildTarget('192.0.2.10', 70), buildTarget('192.0.2.60', 20), buildTarget('192.0.2.10', 5)],
+    expected: [`LUA A "pickwrandom({{75,'192.0.2.10'}," "{20,'192.0.2.60'}})"`],
+  },
+  {
+    name: 'returns a plain AAAA record if only one cluster has IPv6',
+    targets: [buildTarget('192.0.2.10'), buildTarget('192.0.2.60 2001:db8::1')],
+    expected: ['AAAA 2001:db8::1', `LUA A "pickwrandom({{1,'192.0.2.10'}," "{1,'192.0.2.60'}})"`],
+  },
+  {
+    name: 'returns a plain A record if all clusters share one address',
+    targets: [buildTarget('192.0.2.10'), buildTarget('192.0.2.10')],
+    expected: ['A 192.0.2.10'],
+  },
 ]
-for (const [name, targets, expected] of NAMES) {
+for (const { name, targets, expected } of NAMES) {
   test(`buildHostnameRecords ${name}`, () => {
     const hostnameRecords = formatRecordSets(buildHostnameRecords(`shop.${ZONE}`, { ttlSeconds: 10, targets }))
     assert.deepEqual(
@@ -142,31 +142,39 @@ const buildRecordSet = (name: string, type: string, ...contents: readonly string
   contents,
 })
 const CURRENT = [buildRecordSet('@', 'SOA', 'a'), buildRecordSet('x', 'A', '1', '2'), buildRecordSet('y', 'A', '1')]
-const CHANGES: readonly (readonly [string, Partial<DnsZoneContent>, readonly string[]])[] = [
-  ['ignores the order of records', { sets: [buildRecordSet('y', 'A', '1'), buildRecordSet('x', 'A', '2', '1')] }, []],
-  [
-    'replaces a changed address',
-    { sets: [buildRecordSet('x', 'A', '1', '2'), buildRecordSet('y', 'A', '3')] },
-    ['y 10 A 3'],
-  ],
-  [
-    'replaces a set with a changed TTL',
-    { sets: [buildRecordSet('x', 'A', '1', '2'), { ...buildRecordSet('y', 'A', '1'), ttlSeconds: 5 }] },
-    ['y 5 A 1'],
-  ],
-  [
-    'deletes the old set when the type changes',
-    { sets: [buildRecordSet('x', 'A', '1', '2'), buildRecordSet('y', 'LUA', 'A')] },
-    ['y 10 A ', 'y 10 LUA A'],
-  ],
-  ['deletes the records of a removed name', { sets: [buildRecordSet('x', 'A', '1', '2')] }, ['y 10 A ']],
-  [
-    'does not delete the records of a preserved name',
-    { sets: [buildRecordSet('x', 'A', '1', '2')], preservedNames: new Set(['y']) },
-    [],
-  ],
+const CHANGES: readonly Readonly<{ name: string; desired: Partial<DnsZoneContent>; expected: readonly string[] }>[] = [
+  {
+    name: 'ignores the order of records',
+    desired: { sets: [buildRecordSet('y', 'A', '1'), buildRecordSet('x', 'A', '2', '1')] },
+    expected: [],
+  },
+  {
+    name: 'replaces a changed address',
+    desired: { sets: [buildRecordSet('x', 'A', '1', '2'), buildRecordSet('y', 'A', '3')] },
+    expected: ['y 10 A 3'],
+  },
+  {
+    name: 'replaces a set with a changed TTL',
+    desired: { sets: [buildRecordSet('x', 'A', '1', '2'), { ...buildRecordSet('y', 'A', '1'), ttlSeconds: 5 }] },
+    expected: ['y 5 A 1'],
+  },
+  {
+    name: 'deletes the old set when the type changes',
+    desired: { sets: [buildRecordSet('x', 'A', '1', '2'), buildRecordSet('y', 'LUA', 'A')] },
+    expected: ['y 10 A ', 'y 10 LUA A'],
+  },
+  {
+    name: 'deletes the records of a removed name',
+    desired: { sets: [buildRecordSet('x', 'A', '1', '2')] },
+    expected: ['y 10 A '],
+  },
+  {
+    name: 'does not delete the records of a preserved name',
+    desired: { sets: [buildRecordSet('x', 'A', '1', '2')], preservedNames: new Set(['y']) },
+    expected: [],
+  },
 ]
-for (const [name, desired, expected] of CHANGES) {
+for (const { name, desired, expected } of CHANGES) {
   test(`diffZoneRecords ${name}`, () => {
     const content = { sets: [], preservedNames: new Set<string>(), ...desired }
     const changes = diffZoneRecords(CURRENT, content)

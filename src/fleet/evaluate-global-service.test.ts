@@ -81,109 +81,140 @@ const INPUT: GlobalServiceEvaluationInput = {
  * Each case has a name, input overrides, the rank of cluster a in its route and in its status (`-` for none), and the
  * status message.
  */
-const CASES: readonly (readonly [string, Partial<GlobalServiceEvaluationInput>, string, string])[] = [
-  ['both clusters are healthy', {}, '1 1', 'a serves; b stands by'],
-  [
-    'the policy is all',
-    { service: { ...SERVICE, policy: 'all' }, remoteStatuses: buildRemoteStatuses({ rank: 0 }) },
-    'null 0',
-    'a and b serve',
-  ],
-  ['the local cluster is drained', { local: { ...LOCAL, isDrained: true } }, '5 5', 'b serves; a is drained'],
-  [
-    'no local node announces the address',
-    { local: { ...LOCAL, member: { ...MEMBER, notAnnouncedReason: 'no session is up' } } },
-    '1 -',
-    'b serves; a has no node that announces it',
-  ],
-  [
-    'the remote cluster is unreachable',
-    { remoteStatuses: new Map(), observedHealth: ONLY_A, problems: new Map([['b', LOST]]) },
-    '1 1',
-    'a serves; b cannot be reached and may still announce',
-  ],
-  [
-    'the clusters have separate addresses and the local one is drained',
-    { service: { ...SERVICE, address: null }, local: { ...LOCAL, isDrained: true } },
-    '5 5',
-    'b serves; a is drained',
-  ],
-  [
-    'the local cluster is drained and the remote one has no endpoints',
-    { local: { ...LOCAL, isDrained: true }, remoteStatuses: buildRemoteStatuses({ endpoints: 0 }) },
-    '5 5',
-    'a serves; b has no endpoints',
-  ],
+const CASES: readonly Readonly<{
+  name: string
+  fields: Partial<GlobalServiceEvaluationInput>
+  expected: string
+  message: string
+}>[] = [
+  { name: 'both clusters are healthy', fields: {}, expected: '1 1', message: 'a serves; b stands by' },
+  {
+    name: 'the policy is all',
+    fields: { service: { ...SERVICE, policy: 'all' }, remoteStatuses: buildRemoteStatuses({ rank: 0 }) },
+    expected: 'null 0',
+    message: 'a and b serve',
+  },
+  {
+    name: 'the local cluster is drained',
+    fields: { local: { ...LOCAL, isDrained: true } },
+    expected: '5 5',
+    message: 'b serves; a is drained',
+  },
+  {
+    name: 'no local node announces the address',
+    fields: { local: { ...LOCAL, member: { ...MEMBER, notAnnouncedReason: 'no session is up' } } },
+    expected: '1 -',
+    message: 'b serves; a has no node that announces it',
+  },
+  {
+    name: 'the remote cluster is unreachable',
+    fields: { remoteStatuses: new Map(), observedHealth: ONLY_A, problems: new Map([['b', LOST]]) },
+    expected: '1 1',
+    message: 'a serves; b cannot be reached and may still announce',
+  },
+  {
+    name: 'the clusters have separate addresses and the local one is drained',
+    fields: { service: { ...SERVICE, address: null }, local: { ...LOCAL, isDrained: true } },
+    expected: '5 5',
+    message: 'b serves; a is drained',
+  },
+  {
+    name: 'the local cluster is drained and the remote one has no endpoints',
+    fields: { local: { ...LOCAL, isDrained: true }, remoteStatuses: buildRemoteStatuses({ endpoints: 0 }) },
+    expected: '5 5',
+    message: 'a serves; b has no endpoints',
+  },
   // Speakers announce as soon as there are endpoints, so the route is set in advance.
-  ['the local Service has no endpoints', { local: { ...LOCAL, endpoints: 0 } }, '1 1', 'b serves; a has no endpoints'],
-  [
-    'the local Service does not have the address',
-    { local: { ...LOCAL, member: { ...MEMBER, ips: [] } } },
-    '1 -',
-    'b serves; a does not have the address',
-  ],
-  ['the local Service is missing', { local: { ...LOCAL, member: null } }, '1 -', 'b serves; a has no such Service'],
-  [
-    'all clusters fail the health check',
-    { remoteStatuses: buildRemoteStatuses(B_FAILS), observedHealth: new Map(['a', 'b'].map((name) => [name, DOWN])) },
-    '7 7',
-    'no cluster is known to serve; a gets traffic, but fails the health check (status 500); b fails the health check (status 500)',
-  ],
-  [
-    'the local cluster is isolated and failing, with a shared address',
-    ISOLATED_AND_FAILING,
-    '7 7',
-    'no cluster is known to serve; a fails the health check (status 500); b cannot be reached and may still announce',
-  ],
-  [
-    'the local cluster is isolated and failing, with separate addresses',
-    { ...ISOLATED_AND_FAILING, service: { ...SERVICE, address: null } },
-    '7 7',
-    'no cluster is known to serve; a fails the health check (status 500); b gets traffic, but cannot be reached',
-  ],
-  [
-    'b overrides the routes of the failing cluster c',
-    {
+  {
+    name: 'the local Service has no endpoints',
+    fields: { local: { ...LOCAL, endpoints: 0 } },
+    expected: '1 1',
+    message: 'b serves; a has no endpoints',
+  },
+  {
+    name: 'the local Service does not have the address',
+    fields: { local: { ...LOCAL, member: { ...MEMBER, ips: [] } } },
+    expected: '1 -',
+    message: 'b serves; a does not have the address',
+  },
+  {
+    name: 'the local Service is missing',
+    fields: { local: { ...LOCAL, member: null } },
+    expected: '1 -',
+    message: 'b serves; a has no such Service',
+  },
+  {
+    name: 'all clusters fail the health check',
+    fields: {
+      remoteStatuses: buildRemoteStatuses(B_FAILS),
+      observedHealth: new Map(['a', 'b'].map((name) => [name, DOWN])),
+    },
+    expected: '7 7',
+    message:
+      'no cluster is known to serve; a gets traffic, but fails the health check (status 500); b fails the health check (status 500)',
+  },
+  {
+    name: 'the local cluster is isolated and failing, with a shared address',
+    fields: ISOLATED_AND_FAILING,
+    expected: '7 7',
+    message:
+      'no cluster is known to serve; a fails the health check (status 500); b cannot be reached and may still announce',
+  },
+  {
+    name: 'the local cluster is isolated and failing, with separate addresses',
+    fields: { ...ISOLATED_AND_FAILING, service: { ...SERVICE, address: null } },
+    expected: '7 7',
+    message:
+      'no cluster is known to serve; a fails the health check (status 500); b gets traffic, but cannot be reached',
+  },
+  {
+    name: 'b overrides the routes of the failing cluster c',
+    fields: {
       members: ['c', 'b', 'a'],
       remoteStatuses: buildRemoteStatuses({ rank: 0, members: [{ cluster: 'c', health: 'Down' }] }),
       observedHealth: new Map([...INPUT.observedHealth, ['c', DOWN]]),
     },
-    '3 3',
-    'b serves; c fails the health check (status 500); a stands by',
-  ],
-  [
-    'the overridden cluster b is readable again but still failing',
-    {
+    expected: '3 3',
+    message: 'b serves; c fails the health check (status 500); a stands by',
+  },
+  {
+    name: 'the overridden cluster b is readable again but still failing',
+    fields: {
       members: ['b', 'a'],
       remoteStatuses: buildRemoteStatuses({ ...B_FAILS, rank: 7 }),
       observedHealth: new Map([...INPUT.observedHealth, ['b', DOWN]]),
       previous: { ...PREVIOUS_STATE, route: { announces: true, rank: 0 } },
     },
-    '0 0',
-    'a serves; b fails the health check (status 500)',
-  ],
-  [
-    'the local cluster is not a member and cannot read the members',
-    { members: ['b'], remoteStatuses: new Map(), previous: { ...PREVIOUS_STATE, route: { announces: false } } },
-    '- -',
-    'no cluster is known to serve; b cannot be reached and may still announce; a is not one of its clusters',
-  ],
-  [
-    'only the remote cluster observes the local one as down',
-    { remoteStatuses: buildRemoteStatuses(SEES_A_FAIL) },
-    '1 1',
-    'a serves; b stands by',
-  ],
-  [
-    'the first probe after a restart confirms that the local cluster is down',
-    {
+    expected: '0 0',
+    message: 'a serves; b fails the health check (status 500)',
+  },
+  {
+    name: 'the local cluster is not a member and cannot read the members',
+    fields: { members: ['b'], remoteStatuses: new Map(), previous: { ...PREVIOUS_STATE, route: { announces: false } } },
+    expected: '- -',
+    message: 'no cluster is known to serve; b cannot be reached and may still announce; a is not one of its clusters',
+  },
+  {
+    name: 'only the remote cluster observes the local one as down',
+    fields: { remoteStatuses: buildRemoteStatuses(SEES_A_FAIL) },
+    expected: '1 1',
+    message: 'a serves; b stands by',
+  },
+  {
+    name: 'the first probe after a restart confirms that the local cluster is down',
+    fields: {
       remoteStatuses: buildRemoteStatuses(SEES_A_FAIL),
       observedHealth: new Map([...INPUT.observedHealth, ['a', { ...DOWN, health: 'unknown' }]]),
     },
-    '7 7',
-    'b serves; a fails the health check (status 500)',
-  ],
-  ['the local cluster is not a member', { members: ['b'] }, '- -', 'b serves; a is not one of its clusters'],
+    expected: '7 7',
+    message: 'b serves; a fails the health check (status 500)',
+  },
+  {
+    name: 'the local cluster is not a member',
+    fields: { members: ['b'] },
+    expected: '- -',
+    message: 'b serves; a is not one of its clusters',
+  },
 ]
 
 test('evaluateGlobalService annotates the Service of a non-member cluster only while it has the shared address', () => {
@@ -197,7 +228,7 @@ test('evaluateGlobalService annotates the Service of a non-member cluster only w
   })
 })
 
-for (const [name, fields, expected, message] of CASES) {
+for (const { name, fields, expected, message } of CASES) {
   test(`evaluateGlobalService reports "${message}" when ${name}`, () => {
     const { route, status } = evaluateGlobalService({ ...INPUT, ...fields })
     assert.equal(status.message, message)

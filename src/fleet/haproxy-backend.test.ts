@@ -50,66 +50,80 @@ function parseTargets(text: string) {
   return { members: ['a', 'b', 'c'], targets }
 }
 
-const CASES: readonly (readonly [name: string, places: readonly string[], targets: string, ...commands: string[]])[] = [
-  [
-    'buildHaproxyCommands enables all slots of a newly started HAProxy and disables the waiting slot',
-    [...EMPTY, 'waiting 127.0.0.1 1 1 used'],
-    'a | b c',
-    'active1 addr 192.0.2.1 port 80',
-    'active1 state ready',
-    'backup1 addr 192.0.2.2 port 80',
-    'backup1 state ready',
-    'backup2 addr 192.0.2.3 port 80',
-    'backup2 state ready',
-    'waiting state maint',
-  ],
-  ['buildHaproxyCommands returns no commands when the backend is up to date', FILLED, 'a | b c'],
-  [
-    'buildHaproxyCommands disables a failed cluster first and then promotes the first backup',
-    FILLED,
-    'b | c a',
-    'active1 state maint',
-    'active2 addr 192.0.2.2 port 80',
-    'active2 state ready',
-    'backup1 addr 192.0.2.3 port 80',
-    'backup1 health up',
-    'backup2 addr 192.0.2.1 port 80',
-    'backup2 health up',
-  ],
-  [
-    'buildHaproxyCommands sets the weights of the serving clusters',
-    FILLED.map((slot) => slot.replace('active2 0.0.0.0', 'active2 192.0.2.2')),
-    'a70 b20 | c',
-    'backup2 state maint',
-    'active1 weight 70',
-    'active2 weight 20',
-    'active2 state ready',
-    'backup1 addr 192.0.2.3 port 80',
-    'backup1 health up',
-  ],
-  [
-    "buildHaproxyCommands scales down weights above HAProxy's maximum of 256",
-    FILLED,
-    'a1000 | b c',
-    'active1 weight 256',
-  ],
-  [
-    'buildHaproxyCommands enables the new cluster before it disables the only active one',
-    FILLED.filter((slot) => slot.startsWith('active')),
-    'c |',
-    'active3 addr 192.0.2.3 port 80',
-    'active3 state ready',
-    'active1 state maint',
-  ],
-  [
-    'buildHaproxyCommands re-enables a slot that an operator has drained',
-    [FILLED[0]?.replace('used', 'draining') ?? ''],
-    'a |',
-    'active1 state ready',
-  ],
-  ['buildHaproxyCommands leaves the backend unchanged when no address is known', FILLED, '|'],
+const CASES: readonly Readonly<{ name: string; slots: readonly string[]; targets: string; commands: string[] }>[] = [
+  {
+    name: 'buildHaproxyCommands enables all slots of a newly started HAProxy and disables the waiting slot',
+    slots: [...EMPTY, 'waiting 127.0.0.1 1 1 used'],
+    targets: 'a | b c',
+    commands: [
+      'active1 addr 192.0.2.1 port 80',
+      'active1 state ready',
+      'backup1 addr 192.0.2.2 port 80',
+      'backup1 state ready',
+      'backup2 addr 192.0.2.3 port 80',
+      'backup2 state ready',
+      'waiting state maint',
+    ],
+  },
+  {
+    name: 'buildHaproxyCommands returns no commands when the backend is up to date',
+    slots: FILLED,
+    targets: 'a | b c',
+    commands: [],
+  },
+  {
+    name: 'buildHaproxyCommands disables a failed cluster first and then promotes the first backup',
+    slots: FILLED,
+    targets: 'b | c a',
+    commands: [
+      'active1 state maint',
+      'active2 addr 192.0.2.2 port 80',
+      'active2 state ready',
+      'backup1 addr 192.0.2.3 port 80',
+      'backup1 health up',
+      'backup2 addr 192.0.2.1 port 80',
+      'backup2 health up',
+    ],
+  },
+  {
+    name: 'buildHaproxyCommands sets the weights of the serving clusters',
+    slots: FILLED.map((slot) => slot.replace('active2 0.0.0.0', 'active2 192.0.2.2')),
+    targets: 'a70 b20 | c',
+    commands: [
+      'backup2 state maint',
+      'active1 weight 70',
+      'active2 weight 20',
+      'active2 state ready',
+      'backup1 addr 192.0.2.3 port 80',
+      'backup1 health up',
+    ],
+  },
+  {
+    name: "buildHaproxyCommands scales down weights above HAProxy's maximum of 256",
+    slots: FILLED,
+    targets: 'a1000 | b c',
+    commands: ['active1 weight 256'],
+  },
+  {
+    name: 'buildHaproxyCommands enables the new cluster before it disables the only active one',
+    slots: FILLED.filter((slot) => slot.startsWith('active')),
+    targets: 'c |',
+    commands: ['active3 addr 192.0.2.3 port 80', 'active3 state ready', 'active1 state maint'],
+  },
+  {
+    name: 'buildHaproxyCommands re-enables a slot that an operator has drained',
+    slots: [FILLED[0]?.replace('used', 'draining') ?? ''],
+    targets: 'a |',
+    commands: ['active1 state ready'],
+  },
+  {
+    name: 'buildHaproxyCommands leaves the backend unchanged when no address is known',
+    slots: FILLED,
+    targets: '|',
+    commands: [],
+  },
 ]
-for (const [name, slots, targets, ...commands] of CASES) {
+for (const { name, slots, targets, commands } of CASES) {
   test(name, () => {
     const [port] = parseHaproxyBackends(formatServerState('80:default:shop', ...slots)) ?? []
     assert.ok(port)
@@ -120,12 +134,12 @@ for (const [name, slots, targets, ...commands] of CASES) {
   })
 }
 
-const NAMES: readonly (readonly [backend: string, service: string | undefined, targetPort?: number])[] = [
-  ['80:default:shop', 'default/shop', 80],
-  ['443:web:shop.v2:8443', 'web/shop.v2', 8443],
-  ['statistics', undefined],
+const NAMES: readonly Readonly<{ backend: string; service: string | undefined; targetPort?: number }>[] = [
+  { backend: '80:default:shop', service: 'default/shop', targetPort: 80 },
+  { backend: '443:web:shop.v2:8443', service: 'web/shop.v2', targetPort: 8443 },
+  { backend: 'statistics', service: undefined },
 ]
-for (const [backend, service, targetPort] of NAMES) {
+for (const { backend, service, targetPort } of NAMES) {
   test(`parseHaproxyBackends maps the backend ${backend} to the GlobalService ${service}`, () => {
     const ports = parseHaproxyBackends(formatServerState(backend, ...EMPTY))
     assert.deepEqual(

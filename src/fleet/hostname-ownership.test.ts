@@ -9,51 +9,56 @@ const DNS_CONFIG = { zones: ['lb.example.com', 'eu.lb.example.com'], nameServers
  * Each case has a name, the creation time and hostnames of each GlobalService, the expected owners, and the expected
  * problem codes.
  */
-const CASES: readonly (readonly [string, Readonly<Record<string, readonly [number, string]>>, string, string])[] = [
-  [
-    'assignHostnames assigns a hostname to the only GlobalService that claims it',
-    { 'd/x': [1, 'shop.lb.example.com'] },
-    'shop.lb.example.com: d/x',
-    '',
-  ],
-  [
-    'assignHostnames accepts the zone apex and a wildcard',
-    { 'd/x': [1, 'lb.example.com *.lb.example.com'] },
-    'lb.example.com: d/x, *.lb.example.com: d/x',
-    '',
-  ],
-  [
-    'assignHostnames puts a hostname in the most specific zone',
-    { 'd/x': [1, 'shop.eu.lb.example.com'] },
-    'shop.eu.lb.example.com: d/x in eu',
-    '',
-  ],
-  [
-    'assignHostnames gives a conflicting hostname to the older GlobalService',
-    { 'd/new': [2, 'shop.lb.example.com new.lb.example.com'], 'd/old': [1, 'shop.lb.example.com'] },
-    'shop.lb.example.com: d/old, new.lb.example.com: d/new',
-    'd/new hostnameConflict',
-  ],
-  [
-    'assignHostnames breaks a tie in age by name',
-    { 'd/y': [1, 'shop.lb.example.com'], 'd/x': [1, 'shop.lb.example.com'] },
-    'shop.lb.example.com: d/x',
-    'd/y hostnameConflict',
-  ],
-  [
-    'assignHostnames rejects the hostname of a name server',
-    { 'd/x': [1, 'ns-a.lb.example.com'] },
-    '',
-    'd/x hostnameConflict',
-  ],
-  [
-    'assignHostnames reports hostnames outside all zones and still assigns the others',
-    { 'd/x': [1, 'shop.example.com lb.example.com.org shop.lb.example.com'] },
-    'shop.lb.example.com: d/x',
-    'd/x hostnameInNoZone',
-  ],
+const CASES: readonly Readonly<{
+  name: string
+  claims: Readonly<Record<string, readonly [number, string]>>
+  expected: string
+  codes: string
+}>[] = [
+  {
+    name: 'assignHostnames assigns a hostname to the only GlobalService that claims it',
+    claims: { 'd/x': [1, 'shop.lb.example.com'] },
+    expected: 'shop.lb.example.com: d/x',
+    codes: '',
+  },
+  {
+    name: 'assignHostnames accepts the zone apex and a wildcard',
+    claims: { 'd/x': [1, 'lb.example.com *.lb.example.com'] },
+    expected: 'lb.example.com: d/x, *.lb.example.com: d/x',
+    codes: '',
+  },
+  {
+    name: 'assignHostnames puts a hostname in the most specific zone',
+    claims: { 'd/x': [1, 'shop.eu.lb.example.com'] },
+    expected: 'shop.eu.lb.example.com: d/x in eu',
+    codes: '',
+  },
+  {
+    name: 'assignHostnames gives a conflicting hostname to the older GlobalService',
+    claims: { 'd/new': [2, 'shop.lb.example.com new.lb.example.com'], 'd/old': [1, 'shop.lb.example.com'] },
+    expected: 'shop.lb.example.com: d/old, new.lb.example.com: d/new',
+    codes: 'd/new hostnameConflict',
+  },
+  {
+    name: 'assignHostnames breaks a tie in age by name',
+    claims: { 'd/y': [1, 'shop.lb.example.com'], 'd/x': [1, 'shop.lb.example.com'] },
+    expected: 'shop.lb.example.com: d/x',
+    codes: 'd/y hostnameConflict',
+  },
+  {
+    name: 'assignHostnames rejects the hostname of a name server',
+    claims: { 'd/x': [1, 'ns-a.lb.example.com'] },
+    expected: '',
+    codes: 'd/x hostnameConflict',
+  },
+  {
+    name: 'assignHostnames reports hostnames outside all zones and still assigns the others',
+    claims: { 'd/x': [1, 'shop.example.com lb.example.com.org shop.lb.example.com'] },
+    expected: 'shop.lb.example.com: d/x',
+    codes: 'd/x hostnameInNoZone',
+  },
 ]
-for (const [name, claims, expected, codes] of CASES) {
+for (const { name, claims, expected, codes } of CASES) {
   test(name, () => {
     const entries = Object.entries(claims).map(([key, [createdMs, hostnames]]) => {
       return [key, { createdMs, hostnames: hostnames.split(' ') }] as const

@@ -28,27 +28,67 @@ function parseLeases(text: string): ObservedLease[] {
   })
 }
 
-const WRITES: readonly [name: string, intent: LeaseIntent, found: string, written: readonly number[]][] = [
-  ['creates missing Leases', 'acquire', '- - -', [0, 1, 2]],
-  ['does not acquire newly created Leases', 'acquire', '_ _ _', []],
-  ['acquires Leases without a holder once they have expired', 'acquire', '_! _!', [0, 1]],
-  ['does not acquire free Leases if the intent is only to renew', 'renew', '_! _! _!', []],
-  ['renews the Leases that the cluster holds', 'renew', 'b b b', [0, 1, 2]],
-  ['renews two Leases while one API server is down', 'renew', 'b b', [0, 1]],
-  ['writes nothing if only one API server responds', 'acquire', 'b', []],
-  ['lets the Leases expire in favor of a better cluster', 'release', 'b b b', []],
-  ['does not renew expired Leases if the intent is only to renew', 'renew', 'b! b! b!', []],
-  ['does not acquire the unexpired Leases of another cluster', 'acquire', 'a a a', []],
-  ['acquires the expired Leases of another cluster', 'acquire', 'a! a!', [0, 1]],
-  ['does not acquire an expired Lease while its holder still renews another', 'acquire', 'a! a', []],
-  ['stops renewing the third Lease if another cluster holds two', 'acquire', 'a a b', []],
-  ['acquires the expired third Lease if the cluster holds two', 'renew', 'b b a!', [0, 1, 2]],
-  ['yields to a more preferred cluster if each holds one Lease', 'acquire', 'a b', []],
-  ['keeps renewing against a less preferred cluster if each holds one Lease', 'acquire', 'c b', [1]],
-  ['does not acquire expired Leases whose holder uses other API servers', 'acquire', 'a!? a!?', []],
-  ['lets the holder change its set of API servers', 'renew', 'b? b? _!', [0, 1, 2]],
+const WRITES: readonly Readonly<{ name: string; intent: LeaseIntent; found: string; written: readonly number[] }>[] = [
+  { name: 'creates missing Leases', intent: 'acquire', found: '- - -', written: [0, 1, 2] },
+  { name: 'does not acquire newly created Leases', intent: 'acquire', found: '_ _ _', written: [] },
+  {
+    name: 'acquires Leases without a holder once they have expired',
+    intent: 'acquire',
+    found: '_! _!',
+    written: [0, 1],
+  },
+  {
+    name: 'does not acquire free Leases if the intent is only to renew',
+    intent: 'renew',
+    found: '_! _! _!',
+    written: [],
+  },
+  { name: 'renews the Leases that the cluster holds', intent: 'renew', found: 'b b b', written: [0, 1, 2] },
+  { name: 'renews two Leases while one API server is down', intent: 'renew', found: 'b b', written: [0, 1] },
+  { name: 'writes nothing if only one API server responds', intent: 'acquire', found: 'b', written: [] },
+  { name: 'lets the Leases expire in favor of a better cluster', intent: 'release', found: 'b b b', written: [] },
+  {
+    name: 'does not renew expired Leases if the intent is only to renew',
+    intent: 'renew',
+    found: 'b! b! b!',
+    written: [],
+  },
+  { name: 'does not acquire the unexpired Leases of another cluster', intent: 'acquire', found: 'a a a', written: [] },
+  { name: 'acquires the expired Leases of another cluster', intent: 'acquire', found: 'a! a!', written: [0, 1] },
+  {
+    name: 'does not acquire an expired Lease while its holder still renews another',
+    intent: 'acquire',
+    found: 'a! a',
+    written: [],
+  },
+  {
+    name: 'stops renewing the third Lease if another cluster holds two',
+    intent: 'acquire',
+    found: 'a a b',
+    written: [],
+  },
+  {
+    name: 'acquires the expired third Lease if the cluster holds two',
+    intent: 'renew',
+    found: 'b b a!',
+    written: [0, 1, 2],
+  },
+  { name: 'yields to a more preferred cluster if each holds one Lease', intent: 'acquire', found: 'a b', written: [] },
+  {
+    name: 'keeps renewing against a less preferred cluster if each holds one Lease',
+    intent: 'acquire',
+    found: 'c b',
+    written: [1],
+  },
+  {
+    name: 'does not acquire expired Leases whose holder uses other API servers',
+    intent: 'acquire',
+    found: 'a!? a!?',
+    written: [],
+  },
+  { name: 'lets the holder change its set of API servers', intent: 'renew', found: 'b? b? _!', written: [0, 1, 2] },
 ]
-for (const [name, intent, found, written] of WRITES) {
+for (const { name, intent, found, written } of WRITES) {
   test(`selectLeasesToWrite ${name}`, () => {
     const leases = parseLeases(found)
     const due = selectLeasesToWrite(

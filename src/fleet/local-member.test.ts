@@ -26,30 +26,65 @@ function buildService(ports: readonly object[], status: object = {}): KubeObject
 }
 
 /** Each case has a name, the health check port, the Service ports, the endpoints, and the expected probe addresses. */
-const CASES: readonly (readonly [string, number | null, readonly object[], readonly Endpoint[], readonly string[]])[] =
-  [
-    ['uses the node port of the first Service port by default', null, PORTS, [buildEndpoint('n1')], ['10.0.0.1:30080']],
-    ['uses the node port of the configured Service port', 8080, PORTS, [buildEndpoint('n1')], ['10.0.0.1:30081']],
-    ['is empty if the Service does not have the configured port', 443, PORTS, [buildEndpoint('n1')], []],
-    ['is empty without node ports', null, [{ port: 80 }], [buildEndpoint('n1')], []],
-    [
-      'lists each node once, sorted by name',
-      null,
-      PORTS,
-      [buildEndpoint('n2'), buildEndpoint('n1'), buildEndpoint('n1')],
-      ['10.0.0.1:30080', '[2001:db8::2]:30080'],
-    ],
-    [
-      'omits nodes whose endpoints cannot serve',
-      null,
-      PORTS,
-      [buildEndpoint('n1', { canServe: false }), buildEndpoint('n2')],
-      ['[2001:db8::2]:30080'],
-    ],
-    ['omits endpoints that are not on a known node', null, PORTS, [buildEndpoint(null), buildEndpoint('n3')], []],
-  ]
+const CASES: readonly Readonly<{
+  name: string
+  port: number | null
+  ports: readonly object[]
+  endpoints: readonly Endpoint[]
+  expected: readonly string[]
+}>[] = [
+  {
+    name: 'uses the node port of the first Service port by default',
+    port: null,
+    ports: PORTS,
+    endpoints: [buildEndpoint('n1')],
+    expected: ['10.0.0.1:30080'],
+  },
+  {
+    name: 'uses the node port of the configured Service port',
+    port: 8080,
+    ports: PORTS,
+    endpoints: [buildEndpoint('n1')],
+    expected: ['10.0.0.1:30081'],
+  },
+  {
+    name: 'is empty if the Service does not have the configured port',
+    port: 443,
+    ports: PORTS,
+    endpoints: [buildEndpoint('n1')],
+    expected: [],
+  },
+  {
+    name: 'is empty without node ports',
+    port: null,
+    ports: [{ port: 80 }],
+    endpoints: [buildEndpoint('n1')],
+    expected: [],
+  },
+  {
+    name: 'lists each node once, sorted by name',
+    port: null,
+    ports: PORTS,
+    endpoints: [buildEndpoint('n2'), buildEndpoint('n1'), buildEndpoint('n1')],
+    expected: ['10.0.0.1:30080', '[2001:db8::2]:30080'],
+  },
+  {
+    name: 'omits nodes whose endpoints cannot serve',
+    port: null,
+    ports: PORTS,
+    endpoints: [buildEndpoint('n1', { canServe: false }), buildEndpoint('n2')],
+    expected: ['[2001:db8::2]:30080'],
+  },
+  {
+    name: 'omits endpoints that are not on a known node',
+    port: null,
+    ports: PORTS,
+    endpoints: [buildEndpoint(null), buildEndpoint('n3')],
+    expected: [],
+  },
+]
 const SHARED = { isStrict: false, address: IPV4, healthCheck: null }
-for (const [name, port, ports, endpoints, expected] of CASES) {
+for (const { name, port, ports, endpoints, expected } of CASES) {
   test(`buildLocalMember: the probe address list ${name}`, () => {
     const probe = { type: 'tcp', port } as const
     const healthCheck = { probe, intervalMs: 5000, timeoutMs: 1000, successThreshold: 2, failureThreshold: 3 }
@@ -61,9 +96,9 @@ for (const [name, port, ports, endpoints, expected] of CASES) {
   })
 }
 
-for (const [numbers, expected] of [
-  [[80, 443], 443],
-  [[8443, 80], 8443],
+for (const { numbers, expected } of [
+  { numbers: [80, 443], expected: 443 },
+  { numbers: [8443, 80], expected: 8443 },
 ] as const) {
   test(`buildLocalMember defaults an HTTPS health check to port ${expected} of the ports ${numbers.join(' and ')}`, () => {
     const probe = { type: 'https', path: '/', host: null, port: null } as const
@@ -119,9 +154,9 @@ test('buildLocalMember takes the allocation error from the AddressAssigned condi
   assert.deepEqual(served?.ips, [IPV4])
 })
 
-for (const [reason, expected] of [
-  ['noPeer', 'no session'],
-  ['clusterWithdrawn', null],
+for (const { reason, expected } of [
+  { reason: 'noPeer', expected: 'no session' },
+  { reason: 'clusterWithdrawn', expected: null },
 ] as const) {
   test(`buildLocalMember reports Announced=False unless the cluster has withdrawn the address (reason ${reason})`, () => {
     const condition = { type: 'metallb.io/Announced', status: 'False', reason, message: 'no session' }

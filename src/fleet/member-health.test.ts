@@ -9,30 +9,38 @@ const MINUTE_MS = 60_000
  * Each case has a name, the probes (`+` success, `-` failure, `m` a minute passes), and the health after each probe (U
  * up, D down, ? unknown).
  */
-const CASES: readonly (readonly [string, string, string])[] = [
-  ['recordProbeResult marks a member up after two successful probes', '++', '?U'],
-  ['recordProbeResult marks a member down after three failed probes', '++---', '?UUUD'],
-  ['recordProbeResult keeps a member up while failures stay below the threshold', '++--+---', '?UUUUUUD'],
-  ['recordProbeResult marks a down member up again after two successful probes', '++---++', '?UUUDDU'],
-  ['recordProbeResult marks a new member down if all its probes fail', '---', '??D'],
-  [
-    'recordProbeResult doubles the success threshold when a member goes down a second time',
-    '++---++---++++',
-    '?UUUDDUUUDDDDU',
-  ],
-  [
-    'recordProbeResult doubles the success threshold again when a member goes down a third time',
-    '++---++---++++---+++++++',
-    '?UUUDDUUUDDDDUUUDDDDDDDD',
-  ],
-  [
-    'recordProbeResult resets flap damping after ten stable minutes',
-    '++---++---++++mmmmmmmmmm---++',
-    '?UUUDDUUUDDDDUUUDDU',
-  ],
+const CASES: readonly Readonly<{ name: string; probes: string; expected: string }>[] = [
+  { name: 'recordProbeResult marks a member up after two successful probes', probes: '++', expected: '?U' },
+  { name: 'recordProbeResult marks a member down after three failed probes', probes: '++---', expected: '?UUUD' },
+  {
+    name: 'recordProbeResult keeps a member up while failures stay below the threshold',
+    probes: '++--+---',
+    expected: '?UUUUUUD',
+  },
+  {
+    name: 'recordProbeResult marks a down member up again after two successful probes',
+    probes: '++---++',
+    expected: '?UUUDDU',
+  },
+  { name: 'recordProbeResult marks a new member down if all its probes fail', probes: '---', expected: '??D' },
+  {
+    name: 'recordProbeResult doubles the success threshold when a member goes down a second time',
+    probes: '++---++---++++',
+    expected: '?UUUDDUUUDDDDU',
+  },
+  {
+    name: 'recordProbeResult doubles the success threshold again when a member goes down a third time',
+    probes: '++---++---++++---+++++++',
+    expected: '?UUUDDUUUDDDDUUUDDDDDDDD',
+  },
+  {
+    name: 'recordProbeResult resets flap damping after ten stable minutes',
+    probes: '++---++---++++mmmmmmmmmm---++',
+    expected: '?UUUDDUUUDDDDUUUDDU',
+  },
 ]
 
-for (const [name, probes, expected] of CASES) {
+for (const { name, probes, expected } of CASES) {
   test(name, () => {
     let nowMs = 0
     let history = createProbeHistory(nowMs)

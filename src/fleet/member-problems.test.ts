@@ -50,83 +50,105 @@ const ALLOCATION_ERROR = { code: 'addressInNoPool', message: 'no pool holds 203.
  * Each case has a name, GlobalService fields, Service fields (null if it is missing), and the expected code and
  * message.
  */
-const LOCAL_CASES: readonly (readonly [
-  string,
-  Partial<GlobalService>,
-  Partial<LocalMember> | null,
-  string,
-  RegExp?,
-])[] = [
-  ['the Service has the address', {}, {}, ''],
-  ['the Service is missing', {}, null, 'memberMissing', /no Service default\/demo; create it/],
-  [
-    'the Service is not a LoadBalancer',
-    {},
-    { type: 'ClusterIP', ips: [] },
-    'memberWithoutAddress',
-    /its type is ClusterIP/,
-  ],
-  [
-    'the Service has a different address',
-    {},
-    { ips: [OTHER_ADDRESS] },
-    'memberWithoutAddress',
-    /does not have the address 203\.0\.113\.10 yet/,
-  ],
-  [
-    'no pool contains the address',
-    {},
-    { ips: [], allocationError: ALLOCATION_ERROR },
-    'addressInNoPool',
-    /: no pool holds/,
-  ],
-  [
-    'allocation fails for another reason',
-    {},
-    { ips: [], allocationError: { ...ALLOCATION_ERROR, code: 'addressInUse' } },
-    'memberWithoutAddress',
-    /: no pool/,
-  ],
-  ['the Service has any address and spec.address is unset', { address: null }, { ips: [OTHER_ADDRESS] }, ''],
-  [
-    'the Service has no address and spec.address is unset',
-    { address: null },
-    { ips: [] },
-    'memberWithoutAddress',
-    /does not have an address yet/,
-  ],
-  ['there is no probe address', { healthCheck: CHECK }, {}, 'noProbeTarget', /no node port/],
-  [
-    'the health check port is not a Service port',
-    { healthCheck: AT_8080 },
-    {},
-    'noProbeTarget',
-    /^spec\.healthCheck\.tcp\.port is 8080, but Service default\/demo .* its ports \(80\)/,
-  ],
-  [
-    'the health check port is not a Service port and the clusters have separate addresses',
-    { healthCheck: AT_8080, address: null },
-    {},
-    'noProbeTarget',
-    /8080/,
-  ],
-  [
-    'the health check port has no node port',
-    { healthCheck: AT_8080 },
-    { ports: [8080] },
-    'noProbeTarget',
-    /no node port/,
-  ],
-  [
-    'no node announces the Service',
-    {},
-    { notAnnouncedReason: 'no session is up' },
-    'memberNotAnnounced',
-    /: no session is up/,
-  ],
-  ['there is a probe address', { healthCheck: CHECK }, { probeAt: ['10.0.0.1:30080'] }, ''],
+const LOCAL_CASES: readonly Readonly<{
+  name: string
+  service: Partial<GlobalService>
+  member: Partial<LocalMember> | null
+  code: string
+  pattern?: RegExp
+}>[] = [
+  { name: 'the Service has the address', service: {}, member: {}, code: '' },
+  {
+    name: 'the Service is missing',
+    service: {},
+    member: null,
+    code: 'memberMissing',
+    pattern: /no Service default\/demo; create it/,
+  },
+  {
+    name: 'the Service is not a LoadBalancer',
+    service: {},
+    member: { type: 'ClusterIP', ips: [] },
+    code: 'memberWithoutAddress',
+    pattern: /its type is ClusterIP/,
+  },
+  {
+    name: 'the Service has a different address',
+    service: {},
+    member: { ips: [OTHER_ADDRESS] },
+    code: 'memberWithoutAddress',
+    pattern: /does not have the address 203\.0\.113\.10 yet/,
+  },
+  {
+    name: 'no pool contains the address',
+    service: {},
+    member: { ips: [], allocationError: ALLOCATION_ERROR },
+    code: 'addressInNoPool',
+    pattern: /: no pool holds/,
+  },
+  {
+    name: 'allocation fails for another reason',
+    service: {},
+    member: { ips: [], allocationError: { ...ALLOCATION_ERROR, code: 'addressInUse' } },
+    code: 'memberWithoutAddress',
+    pattern: /: no pool/,
+  },
+  {
+    name: 'the Service has any address and spec.address is unset',
+    service: { address: null },
+    member: { ips: [OTHER_ADDRESS] },
+    code: '',
+  },
+  {
+    name: 'the Service has no address and spec.address is unset',
+    service: { address: null },
+    member: { ips: [] },
+    code: 'memberWithoutAddress',
+    pattern: /does not have an address yet/,
+  },
+  {
+    name: 'there is no probe address',
+    service: { healthCheck: CHECK },
+    member: {},
+    code: 'noProbeTarget',
+    pattern: /no node port/,
+  },
+  {
+    name: 'the health check port is not a Service port',
+    service: { healthCheck: AT_8080 },
+    member: {},
+    code: 'noProbeTarget',
+    pattern: /^spec\.healthCheck\.tcp\.port is 8080, but Service default\/demo .* its ports \(80\)/,
+  },
+  {
+    name: 'the health check port is not a Service port and the clusters have separate addresses',
+    service: { healthCheck: AT_8080, address: null },
+    member: {},
+    code: 'noProbeTarget',
+    pattern: /8080/,
+  },
+  {
+    name: 'the health check port has no node port',
+    service: { healthCheck: AT_8080 },
+    member: { ports: [8080] },
+    code: 'noProbeTarget',
+    pattern: /no node port/,
+  },
+  {
+    name: 'no node announces the Service',
+    service: {},
+    member: { notAnnouncedReason: 'no session is up' },
+    code: 'memberNotAnnounced',
+    pattern: /: no session is up/,
+  },
+  {
+    name: 'there is a probe address',
+    service: { healthCheck: CHECK },
+    member: { probeAt: ['10.0.0.1:30080'] },
+    code: '',
+  },
 ]
-for (const [name, service, member, code, pattern = /^$/] of LOCAL_CASES) {
+for (const { name, service, member, code, pattern = /^$/ } of LOCAL_CASES) {
   test(`checkLocalMember reports ${code || 'no problem'} when ${name}`, () => {
     const problem = checkLocalMember(
       { ...SERVICE, ...service },
@@ -144,50 +166,72 @@ test('checkLocalMember reports no announcement or probe problem for a Service wi
 
 const READABLE: RemoteMember = { accessProblem: null, reportedProblem: null, differences: [], clockSkewMs: 0 }
 const ACCESS = { code: 'clusterUnreachable', message: 'cluster b cannot be reached: timeout' } as const
-const REMOTE_CASES: readonly (readonly [string, Partial<RemoteMember>, string, RegExp?])[] = [
-  ['the specs are equal', {}, ''],
-  [
-    'the specs differ and the cluster reports slow withdrawal',
-    { reportedProblem: { code: 'slowWithdrawal', message: '' }, differences: ['spec.clusters'] },
-    'specMismatch',
-    /spec\.clusters/,
-  ],
-  ['the cluster is unreachable', { accessProblem: ACCESS, differences: null }, 'clusterUnreachable', /timeout/],
-  [
-    'the cluster does not have the GlobalService',
-    { differences: null },
-    'notApplied',
-    /cluster b does not have this GlobalService/,
-  ],
-  [
-    'the specs differ',
-    { differences: ['spec.ttl', 'spec.policy'] },
-    'specMismatch',
-    /b has a different spec.ttl and spec.policy/,
-  ],
-  [
-    'the specs differ and the cluster reports a more severe problem',
-    { reportedProblem: { code: 'memberMissing', message: 'none' }, differences: ['spec.ttl'] },
-    'memberMissing',
-    /none/,
-  ],
-  [
-    'its message is quoted unchanged',
-    { reportedProblem: { code: 'noQuorum', message: 'this cluster cannot serve, and this cluster has none' } },
-    'noQuorum',
-    /^cluster b reports: this cluster cannot serve, and this cluster has none$/,
-  ],
-  [
-    'the remote message does not mention its cluster',
-    { reportedProblem: { code: 'memberWithoutAddress', message: 'Service default/shop does not have an address yet' } },
-    'memberWithoutAddress',
-    /^cluster b reports: Service default/,
-  ],
-  ['the remote clock is one hour ahead', { clockSkewMs: 3_600_000 }, 'clockSkew', /60 min ahead of the local clock/],
-  ['the remote clock is one hour behind', { clockSkewMs: -3_600_000 }, 'clockSkew', /60 min behind the local clock/],
-  ['the remote clock is one minute ahead', { clockSkewMs: 60_000 }, ''],
+const REMOTE_CASES: readonly Readonly<{
+  name: string
+  other: Partial<RemoteMember>
+  code: string
+  pattern?: RegExp
+}>[] = [
+  { name: 'the specs are equal', other: {}, code: '' },
+  {
+    name: 'the specs differ and the cluster reports slow withdrawal',
+    other: { reportedProblem: { code: 'slowWithdrawal', message: '' }, differences: ['spec.clusters'] },
+    code: 'specMismatch',
+    pattern: /spec\.clusters/,
+  },
+  {
+    name: 'the cluster is unreachable',
+    other: { accessProblem: ACCESS, differences: null },
+    code: 'clusterUnreachable',
+    pattern: /timeout/,
+  },
+  {
+    name: 'the cluster does not have the GlobalService',
+    other: { differences: null },
+    code: 'notApplied',
+    pattern: /cluster b does not have this GlobalService/,
+  },
+  {
+    name: 'the specs differ',
+    other: { differences: ['spec.ttl', 'spec.policy'] },
+    code: 'specMismatch',
+    pattern: /b has a different spec.ttl and spec.policy/,
+  },
+  {
+    name: 'the specs differ and the cluster reports a more severe problem',
+    other: { reportedProblem: { code: 'memberMissing', message: 'none' }, differences: ['spec.ttl'] },
+    code: 'memberMissing',
+    pattern: /none/,
+  },
+  {
+    name: 'its message is quoted unchanged',
+    other: { reportedProblem: { code: 'noQuorum', message: 'this cluster cannot serve, and this cluster has none' } },
+    code: 'noQuorum',
+    pattern: /^cluster b reports: this cluster cannot serve, and this cluster has none$/,
+  },
+  {
+    name: 'the remote message does not mention its cluster',
+    other: {
+      reportedProblem: { code: 'memberWithoutAddress', message: 'Service default/shop does not have an address yet' },
+    },
+    code: 'memberWithoutAddress',
+    pattern: /^cluster b reports: Service default/,
+  },
+  {
+    name: 'the remote clock is one hour ahead',
+    other: { clockSkewMs: 3_600_000 },
+    code: 'clockSkew',
+    pattern: /60 min ahead of the local clock/,
+  },
+  {
+    name: 'the remote clock is one hour behind',
+    other: { clockSkewMs: -3_600_000 },
+    code: 'clockSkew',
+    pattern: /60 min behind the local clock/,
+  },
+  { name: 'the remote clock is one minute ahead', other: { clockSkewMs: 60_000 }, code: '' },
 ]
-for (const [name, other, code, pattern = /^$/] of REMOTE_CASES) {
+for (const { name, other, code, pattern = /^$/ } of REMOTE_CASES) {
   test(`checkRemoteMember reports ${code || 'no problem'} when ${name}`, () => {
     const problem = checkRemoteMember('b', { ...READABLE, ...other })
     assert.equal(problem?.code ?? '', code)

@@ -47,23 +47,23 @@ const EMPTY_REPORT = { endpoints: 0, isDrained: false, rank: null, isConnected: 
  * Each case has a name, the status fields in addition to `cluster: b`, and the report fields that differ from
  * EMPTY_REPORT.
  */
-const CASES: readonly (readonly [name: string, status: object, report: object])[] = [
-  ['a status with only a cluster name', {}, {}],
-  ['a negative endpoint count', { endpoints: -1 }, {}],
-  ['a fractional endpoint count', { endpoints: 1.5 }, {}],
-  ['an endpoint count given as a string', { endpoints: '3' }, {}],
-  ['a rank without announces: true', { rank: 0 }, {}],
-  ['announces: true without a rank', { announces: true }, { rank: 0 }],
-  ['booleans given as strings', { drained: 'true', connected: 'yes' }, {}],
-  ['a members field that is not a list', { members: { cluster: 'a' } }, {}],
-  [
-    'malformed and unnamed members',
-    { members: [{ cluster: 'a', health: 'Fine', since: 'then' }, { health: 'Up' }, null, 7] },
-    { observedHealth: new Map([['a', { health: 'unknown', sinceMs: 0, reason: '' }]]) },
-  ],
+const CASES: readonly Readonly<{ name: string; status: object; report: object }>[] = [
+  { name: 'a status with only a cluster name', status: {}, report: {} },
+  { name: 'a negative endpoint count', status: { endpoints: -1 }, report: {} },
+  { name: 'a fractional endpoint count', status: { endpoints: 1.5 }, report: {} },
+  { name: 'an endpoint count given as a string', status: { endpoints: '3' }, report: {} },
+  { name: 'a rank without announces: true', status: { rank: 0 }, report: {} },
+  { name: 'announces: true without a rank', status: { announces: true }, report: { rank: 0 } },
+  { name: 'booleans given as strings', status: { drained: 'true', connected: 'yes' }, report: {} },
+  { name: 'a members field that is not a list', status: { members: { cluster: 'a' } }, report: {} },
+  {
+    name: 'malformed and unnamed members',
+    status: { members: [{ cluster: 'a', health: 'Fine', since: 'then' }, { health: 'Up' }, null, 7] },
+    report: { observedHealth: new Map([['a', { health: 'unknown', sinceMs: 0, reason: '' }]]) },
+  },
 ]
 
-for (const [name, status, report] of CASES) {
+for (const { name, status, report } of CASES) {
   test(`parseGlobalServiceStatus falls back to defaults for ${name}`, () => {
     assert.deepEqual(parseGlobalServiceStatus({ cluster: 'b', ...status })?.report, {
       cluster: 'b',

@@ -34,40 +34,44 @@ const ORDERED: Partial<GlobalService> = {
   healthCheck: { ...CHECK, probe: { type: 'tcp', port: null } },
 }
 
-const VALID: readonly (readonly [name: string, spec: object, expected: Partial<GlobalService>])[] = [
-  ['an empty spec', {}, {}],
-  ['an IPv4 address', { address: '203.0.113.10' }, { address: parseIp('203.0.113.10') ?? null }],
-  ['an IPv6 address', { address: '2001:db8::a' }, { address: parseIp('2001:db8::a') ?? null }],
-  ['a list of clusters', { clusters }, { clusters: ['a', 'b'] }],
-  ['an empty list of clusters, meaning all clusters', { clusters: [] }, {}],
-  [
-    'names',
-    { hostnames: ['Shop.example.com', '*.shop.example.com'], ttl: '1m' },
-    { hostnames: ['shop.example.com', '*.shop.example.com'], ttlSeconds: 60 },
-  ],
-  [
-    'weights',
-    { policy: 'weighted', clusters: [{ name: 'a', weight: 70 }, { name: 'b' }] },
-    { policy: 'weighted', clusters: ['a', 'b'], weights: new Map([['a', 70]]) },
-  ],
-  [
-    'the failover policy with ordered clusters',
-    { clusters, policy: 'failover' },
-    { clusters: ['a', 'b'], policy: 'failover' },
-  ],
-  [
-    'an HTTP health check',
-    { healthCheck: { http: {} } },
-    { healthCheck: { ...CHECK, probe: { type: 'http', path: '/', host: null, port: null } } },
-  ],
-  [
-    'an HTTPS health check with a host',
-    { healthCheck: { http: { scheme: 'HTTPS', host: 'shop.example.com' } } },
-    { healthCheck: { ...CHECK, probe: { type: 'https', path: '/', host: 'shop.example.com', port: null } } },
-  ],
-  [
-    'a health check with all fields set',
-    {
+const VALID: readonly Readonly<{ name: string; spec: object; expected: Partial<GlobalService> }>[] = [
+  { name: 'an empty spec', spec: {}, expected: {} },
+  {
+    name: 'an IPv4 address',
+    spec: { address: '203.0.113.10' },
+    expected: { address: parseIp('203.0.113.10') ?? null },
+  },
+  { name: 'an IPv6 address', spec: { address: '2001:db8::a' }, expected: { address: parseIp('2001:db8::a') ?? null } },
+  { name: 'a list of clusters', spec: { clusters }, expected: { clusters: ['a', 'b'] } },
+  { name: 'an empty list of clusters, meaning all clusters', spec: { clusters: [] }, expected: {} },
+  {
+    name: 'names',
+    spec: { hostnames: ['Shop.example.com', '*.shop.example.com'], ttl: '1m' },
+    expected: { hostnames: ['shop.example.com', '*.shop.example.com'], ttlSeconds: 60 },
+  },
+  {
+    name: 'weights',
+    spec: { policy: 'weighted', clusters: [{ name: 'a', weight: 70 }, { name: 'b' }] },
+    expected: { policy: 'weighted', clusters: ['a', 'b'], weights: new Map([['a', 70]]) },
+  },
+  {
+    name: 'the failover policy with ordered clusters',
+    spec: { clusters, policy: 'failover' },
+    expected: { clusters: ['a', 'b'], policy: 'failover' },
+  },
+  {
+    name: 'an HTTP health check',
+    spec: { healthCheck: { http: {} } },
+    expected: { healthCheck: { ...CHECK, probe: { type: 'http', path: '/', host: null, port: null } } },
+  },
+  {
+    name: 'an HTTPS health check with a host',
+    spec: { healthCheck: { http: { scheme: 'HTTPS', host: 'shop.example.com' } } },
+    expected: { healthCheck: { ...CHECK, probe: { type: 'https', path: '/', host: 'shop.example.com', port: null } } },
+  },
+  {
+    name: 'a health check with all fields set',
+    spec: {
       healthCheck: {
         http: { path: '/health?a=1', port: 80 },
         interval: '1m30s',
@@ -76,7 +80,7 @@ const VALID: readonly (readonly [name: string, spec: object, expected: Partial<G
         failureThreshold: 100,
       },
     },
-    {
+    expected: {
       healthCheck: {
         probe: { type: 'http', path: '/health?a=1', host: null, port: 80 },
         intervalMs: 90_000,
@@ -85,17 +89,17 @@ const VALID: readonly (readonly [name: string, spec: object, expected: Partial<G
         failureThreshold: 100,
       },
     },
-  ],
-  [
-    'a TCP health check',
-    { healthCheck: { tcp: { port: 5432 }, http: null } },
-    { healthCheck: { ...CHECK, probe: { type: 'tcp', port: 5432 } } },
-  ],
-  ['immediate failback', buildFailoverSpec('immediate'), ORDERED],
-  ['manual failback', buildFailoverSpec('manual'), { ...ORDERED, failbackMs: 'manual' }],
-  ['a failback delay', buildFailoverSpec('5m'), { ...ORDERED, failbackMs: 300_000 }],
+  },
+  {
+    name: 'a TCP health check',
+    spec: { healthCheck: { tcp: { port: 5432 }, http: null } },
+    expected: { healthCheck: { ...CHECK, probe: { type: 'tcp', port: 5432 } } },
+  },
+  { name: 'immediate failback', spec: buildFailoverSpec('immediate'), expected: ORDERED },
+  { name: 'manual failback', spec: buildFailoverSpec('manual'), expected: { ...ORDERED, failbackMs: 'manual' } },
+  { name: 'a failback delay', spec: buildFailoverSpec('5m'), expected: { ...ORDERED, failbackMs: 300_000 } },
 ]
-for (const [name, spec, expected] of VALID) {
+for (const { name, spec, expected } of VALID) {
   test(`parseGlobalService accepts ${name}`, () =>
     assert.deepEqual(parse(spec), { ok: true, service: { ...DEFAULTS, ...expected } }))
 }
@@ -111,92 +115,125 @@ const buildHttpSpec = (path: string) => ({ healthCheck: { http: { path } } })
 const buildTcpSpec = (fields: object) => ({ healthCheck: { tcp: {}, ...fields } })
 
 /** Invalid specs with the expected field, relative to `spec.`, and the expected code and message. */
-const INVALID: readonly (readonly [spec: unknown, field: string, problem: string])[] = [
-  [{ address: '203.0.113.0/24' }, 'address', formatStringError('203.0.113.0/24', ADDRESS)],
-  [{ address: '203.0.113.10,2001:db8::1' }, 'address', formatStringError('203.0.113.10,2001:db8::1', ADDRESS)],
-  [{ address: '' }, 'address', formatStringError('', ADDRESS)],
-  [{ address: 7 }, 'address', formatSchemaError('7', 'text')],
-  [{ policy: 'fastest' }, 'policy', formatStringError('fastest', 'all or failover or weighted')],
-  [
-    { hostnames: ['shop.example.com', 'shop'] },
-    'hostnames[1]',
-    formatStringError('shop', 'a name such as shop.example.com'),
-  ],
-  [{ hostnames: [7] }, 'hostnames[0]', formatSchemaError('7', 'text')],
-  [
-    { hostnames: ['shop.example.com', 'Shop.example.com'] },
-    'hostnames[1]',
-    'duplicateEntry this name is the same as spec.hostnames[0]; remove one of the two',
-  ],
-  [{ ttl: '0s' }, 'ttl', formatStringError('0s', 'a duration from 1s to 24h')],
-  [
-    { clusters: [{ name: 'a', weight: 1 }] },
-    'clusters',
-    'invalidWeight a weight requires policy: weighted; the policy is all',
-  ],
-  [
-    { policy: 'weighted', address: '203.0.113.10' },
-    'address',
-    'invalidWeight routers cannot share one address by weight; remove it, so that each cluster has its own, and set hostnames',
-  ],
-  [
-    { policy: 'weighted', clusters: [{ name: 'a', weight: 1001 }] },
-    'clusters[0].weight',
-    formatSchemaError('1001', 'a whole number from 0 to 1000'),
-  ],
-  [
-    { policy: 'failover' },
-    'clusters',
-    'missingClusters the policy failover needs the clusters in order of preference; list them here',
-  ],
-  [{ clusters: [{}] }, 'clusters[0].name', formatStringError('', NAME)],
-  [{ clusters: [{ name: 'a,b' }] }, 'clusters[0].name', formatStringError('a,b', NAME)],
-  [{ clusters: [{ name: 'a'.repeat(64) }] }, 'clusters[0].name', formatStringError(`${'a'.repeat(60)}…`, NAME)],
-  [
-    { clusters: [...clusters, { name: 'a' }] },
-    'clusters[2]',
-    'duplicateEntry this cluster is the same as spec.clusters[0]; remove one of the two',
-  ],
-  [
-    { healthCheck: {} },
-    'healthCheck',
-    'invalidHealthCheck neither http nor tcp is set; add one of the two, such as http: {path: /health}',
-  ],
-  [buildTcpSpec({ http: {} }), 'healthCheck', 'invalidHealthCheck http and tcp are both set; remove one of the two'],
-  [buildHttpSpec('health'), 'healthCheck.http.path', formatStringError('health', PATH)],
+const INVALID: readonly Readonly<{ spec: unknown; field: string; problem: string }>[] = [
+  { spec: { address: '203.0.113.0/24' }, field: 'address', problem: formatStringError('203.0.113.0/24', ADDRESS) },
+  {
+    spec: { address: '203.0.113.10,2001:db8::1' },
+    field: 'address',
+    problem: formatStringError('203.0.113.10,2001:db8::1', ADDRESS),
+  },
+  { spec: { address: '' }, field: 'address', problem: formatStringError('', ADDRESS) },
+  { spec: { address: 7 }, field: 'address', problem: formatSchemaError('7', 'text') },
+  {
+    spec: { policy: 'fastest' },
+    field: 'policy',
+    problem: formatStringError('fastest', 'all or failover or weighted'),
+  },
+  {
+    spec: { hostnames: ['shop.example.com', 'shop'] },
+    field: 'hostnames[1]',
+    problem: formatStringError('shop', 'a name such as shop.example.com'),
+  },
+  { spec: { hostnames: [7] }, field: 'hostnames[0]', problem: formatSchemaError('7', 'text') },
+  {
+    spec: { hostnames: ['shop.example.com', 'Shop.example.com'] },
+    field: 'hostnames[1]',
+    problem: 'duplicateEntry this name is the same as spec.hostnames[0]; remove one of the two',
+  },
+  { spec: { ttl: '0s' }, field: 'ttl', problem: formatStringError('0s', 'a duration from 1s to 24h') },
+  {
+    spec: { clusters: [{ name: 'a', weight: 1 }] },
+    field: 'clusters',
+    problem: 'invalidWeight a weight requires policy: weighted; the policy is all',
+  },
+  {
+    spec: { policy: 'weighted', address: '203.0.113.10' },
+    field: 'address',
+    problem:
+      'invalidWeight routers cannot share one address by weight; remove it, so that each cluster has its own, and set hostnames',
+  },
+  {
+    spec: { policy: 'weighted', clusters: [{ name: 'a', weight: 1001 }] },
+    field: 'clusters[0].weight',
+    problem: formatSchemaError('1001', 'a whole number from 0 to 1000'),
+  },
+  {
+    spec: { policy: 'failover' },
+    field: 'clusters',
+    problem: 'missingClusters the policy failover needs the clusters in order of preference; list them here',
+  },
+  { spec: { clusters: [{}] }, field: 'clusters[0].name', problem: formatStringError('', NAME) },
+  { spec: { clusters: [{ name: 'a,b' }] }, field: 'clusters[0].name', problem: formatStringError('a,b', NAME) },
+  {
+    spec: { clusters: [{ name: 'a'.repeat(64) }] },
+    field: 'clusters[0].name',
+    problem: formatStringError(`${'a'.repeat(60)}…`, NAME),
+  },
+  {
+    spec: { clusters: [...clusters, { name: 'a' }] },
+    field: 'clusters[2]',
+    problem: 'duplicateEntry this cluster is the same as spec.clusters[0]; remove one of the two',
+  },
+  {
+    spec: { healthCheck: {} },
+    field: 'healthCheck',
+    problem: 'invalidHealthCheck neither http nor tcp is set; add one of the two, such as http: {path: /health}',
+  },
+  {
+    spec: buildTcpSpec({ http: {} }),
+    field: 'healthCheck',
+    problem: 'invalidHealthCheck http and tcp are both set; remove one of the two',
+  },
+  { spec: buildHttpSpec('health'), field: 'healthCheck.http.path', problem: formatStringError('health', PATH) },
   ...['', 'shop.example.com:443', '*.example.com', 'https://shop', 'shop X'].map((host) => {
     const problem = formatStringError(host, 'a name such as shop.example.com, without a port')
-    return [{ healthCheck: { http: { host } } }, 'healthCheck.http.host', problem] as const
+    return { spec: { healthCheck: { http: { host } } }, field: 'healthCheck.http.host', problem } as const
   }),
-  [buildHttpSpec('/a b'), 'healthCheck.http.path', formatStringError('/a b', PATH)],
-  [buildTcpSpec({ tcp: { port: 0 } }), 'healthCheck.tcp.port', formatSchemaError('0', 'a port from 1 to 65535')],
-  [buildTcpSpec({ interval: '5' }), 'healthCheck.interval', formatStringError('5', 'a duration from 1s to 1h')],
-  [buildTcpSpec({ interval: '999ms' }), 'healthCheck.interval', formatStringError('999ms', 'a duration from 1s to 1h')],
-  [buildTcpSpec({ timeout: '61s' }), 'healthCheck.timeout', formatStringError('61s', 'a duration from 100ms to 1m')],
-  [
-    buildTcpSpec({ successThreshold: 0 }),
-    'healthCheck.successThreshold',
-    formatSchemaError('0', 'a whole number from 1 to 100'),
-  ],
-  [
-    buildTcpSpec({ failureThreshold: 1.5 }),
-    'healthCheck.failureThreshold',
-    formatSchemaError('1.5', 'a whole number from 1 to 100'),
-  ],
-  [buildFailoverSpec('soon'), 'failback', formatStringError('soon', FAILBACK)],
-  [buildFailoverSpec('-5m'), 'failback', formatStringError('-5m', FAILBACK)],
-  [
-    { healthCheck, failback: 'manual' },
-    'failback',
-    'invalidFailback only immediate works without the policy failover; add that, or remove failback',
-  ],
-  [
-    { clusters, policy: 'failover', failback: '5m' },
-    'failback',
-    'invalidFailback only immediate works without a healthCheck; add that, or remove failback',
-  ],
+  { spec: buildHttpSpec('/a b'), field: 'healthCheck.http.path', problem: formatStringError('/a b', PATH) },
+  {
+    spec: buildTcpSpec({ tcp: { port: 0 } }),
+    field: 'healthCheck.tcp.port',
+    problem: formatSchemaError('0', 'a port from 1 to 65535'),
+  },
+  {
+    spec: buildTcpSpec({ interval: '5' }),
+    field: 'healthCheck.interval',
+    problem: formatStringError('5', 'a duration from 1s to 1h'),
+  },
+  {
+    spec: buildTcpSpec({ interval: '999ms' }),
+    field: 'healthCheck.interval',
+    problem: formatStringError('999ms', 'a duration from 1s to 1h'),
+  },
+  {
+    spec: buildTcpSpec({ timeout: '61s' }),
+    field: 'healthCheck.timeout',
+    problem: formatStringError('61s', 'a duration from 100ms to 1m'),
+  },
+  {
+    spec: buildTcpSpec({ successThreshold: 0 }),
+    field: 'healthCheck.successThreshold',
+    problem: formatSchemaError('0', 'a whole number from 1 to 100'),
+  },
+  {
+    spec: buildTcpSpec({ failureThreshold: 1.5 }),
+    field: 'healthCheck.failureThreshold',
+    problem: formatSchemaError('1.5', 'a whole number from 1 to 100'),
+  },
+  { spec: buildFailoverSpec('soon'), field: 'failback', problem: formatStringError('soon', FAILBACK) },
+  { spec: buildFailoverSpec('-5m'), field: 'failback', problem: formatStringError('-5m', FAILBACK) },
+  {
+    spec: { healthCheck, failback: 'manual' },
+    field: 'failback',
+    problem: 'invalidFailback only immediate works without the policy failover; add that, or remove failback',
+  },
+  {
+    spec: { clusters, policy: 'failover', failback: '5m' },
+    field: 'failback',
+    problem: 'invalidFailback only immediate works without a healthCheck; add that, or remove failback',
+  },
 ]
-for (const [spec, field, problem] of INVALID) {
+for (const { spec, field, problem } of INVALID) {
   test(`parseGlobalService rejects ${JSON.stringify(spec).slice(0, 80)}`, () => {
     const parsed = parse(spec)
     const found = parsed.ok

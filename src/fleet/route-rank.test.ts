@@ -15,67 +15,115 @@ const MANUAL: Policy = { policy: 'failover', failbackMs: 'manual' }
  * A failover scenario. Steps use the notation of the fleet simulation in test/; `>ab` asserts that clients now reach
  * clusters a and b.
  */
-type Case = readonly [name: string, service: Policy, steps: string]
+type Case = Readonly<{ name: string; service: Policy; scenario: string }>
 
 const CASES: readonly Case[] = [
-  ['anycast: all healthy clusters serve', ANYCAST, '>abc'],
-  ['anycast: a cluster that fails its health check stops serving until it recovers', ANYCAST, '-a >bc +a >abc'],
-  ['anycast: all clusters serve when all fail their health checks', ANYCAST, '-a >bc -b >c -c >abc +a >a'],
-  ['anycast: a cluster without endpoints does not serve', ANYCAST, '0a >bc 0b >c 0c > 1b >b'],
-  ['anycast: a drained cluster stops receiving traffic', ANYCAST, '~a >bc ~b >c'],
-  ['anycast: a drained cluster keeps serving if no other cluster can', ANYCAST, '~a -b 0c >a'],
-  ['anycast: a drained cluster does not resume serving when its Pods restart', ANYCAST, '~a 0a 1a >bc'],
-  [
-    'failover: a drained cluster does not take traffic back when it loses contact with the others',
-    ORDERED,
-    '~a >b a/b a/c >b',
-  ],
-  ['anycast: a drained cluster is preferred to a failing one', ANYCAST, '-b -c >a ~a >a'],
-  [
-    'failover: a drained cluster whose API server is down serves when the others are lost',
-    ORDERED,
-    '~a >b fa xb xc >a',
-  ],
-  [
-    'failover: the next cluster overrides a failing cluster that cannot update its rank, until that recovers',
-    ORDERED,
-    'fa -a >b +a >a',
-  ],
-  [
-    'failover: the third cluster overrides a stuck failing cluster only while the second is lost',
-    ORDERED,
-    'fa -a xb >c ob >b ta >b +a >a',
-  ],
-  [
-    'manual failback: traffic stays with the overriding cluster after the stuck cluster recovers',
-    MANUAL,
-    'fa -a >b +a >b ta >b',
-  ],
-  ['failover: the first healthy cluster in spec.clusters serves', ORDERED, '>a -a >b -b >c +a >a'],
-  ['failover: a lost cluster serves again when it returns', ORDERED, 'xa >b oa >a'],
-  ['failover: a partition between two clusters moves no traffic', ORDERED, 'a/b >a b/c >a a|b b|c >a'],
-  ['failover: isolating the serving cluster moves no traffic', ORDERED, 'a/b a/c >a'],
-  ['failover: an isolated cluster that fails its health check yields the traffic', ORDERED, 'a/b a/c -a >b +a >a'],
-  ['manual failback: traffic does not return to a recovered cluster', MANUAL, '>a -a >b +a >b 3600 >b'],
-  ['manual failback: traffic returns when the active cluster is drained', MANUAL, '-a +a >b ~b >a =b >a'],
-  ['manual failback: traffic returns when the active cluster fails', MANUAL, '-a +a >b -b >a +b >a'],
-  [
-    'manual failback: a lost preferred cluster does not take the traffic back when it returns',
-    MANUAL,
-    'xa 10 >b oa >b',
-  ],
-  [
-    'manual failback: a lost second cluster does not take the traffic back from the third',
-    MANUAL,
-    '-a >b xb 10 >c ob >c +a >c',
-  ],
-  [
-    'manual failback: traffic stays in place during partitions, even if the preferred cluster is isolated',
-    MANUAL,
-    '-a +a >b a/b >b a/c >b a|b a|c >b',
-  ],
-  ['delayed failback: traffic returns after one minute', DELAYED, '-a >b +a 30 >b 40 >a'],
-  ['delayed failback: each failure restarts the delay', DELAYED, '-a +a 50 -a +a 50 >b 20 >a'],
+  { name: 'anycast: all healthy clusters serve', service: ANYCAST, scenario: '>abc' },
+  {
+    name: 'anycast: a cluster that fails its health check stops serving until it recovers',
+    service: ANYCAST,
+    scenario: '-a >bc +a >abc',
+  },
+  {
+    name: 'anycast: all clusters serve when all fail their health checks',
+    service: ANYCAST,
+    scenario: '-a >bc -b >c -c >abc +a >a',
+  },
+  {
+    name: 'anycast: a cluster without endpoints does not serve',
+    service: ANYCAST,
+    scenario: '0a >bc 0b >c 0c > 1b >b',
+  },
+  { name: 'anycast: a drained cluster stops receiving traffic', service: ANYCAST, scenario: '~a >bc ~b >c' },
+  {
+    name: 'anycast: a drained cluster keeps serving if no other cluster can',
+    service: ANYCAST,
+    scenario: '~a -b 0c >a',
+  },
+  {
+    name: 'anycast: a drained cluster does not resume serving when its Pods restart',
+    service: ANYCAST,
+    scenario: '~a 0a 1a >bc',
+  },
+  {
+    name: 'failover: a drained cluster does not take traffic back when it loses contact with the others',
+    service: ORDERED,
+    scenario: '~a >b a/b a/c >b',
+  },
+  { name: 'anycast: a drained cluster is preferred to a failing one', service: ANYCAST, scenario: '-b -c >a ~a >a' },
+  {
+    name: 'failover: a drained cluster whose API server is down serves when the others are lost',
+    service: ORDERED,
+    scenario: '~a >b fa xb xc >a',
+  },
+  {
+    name: 'failover: the next cluster overrides a failing cluster that cannot update its rank, until that recovers',
+    service: ORDERED,
+    scenario: 'fa -a >b +a >a',
+  },
+  {
+    name: 'failover: the third cluster overrides a stuck failing cluster only while the second is lost',
+    service: ORDERED,
+    scenario: 'fa -a xb >c ob >b ta >b +a >a',
+  },
+  {
+    name: 'manual failback: traffic stays with the overriding cluster after the stuck cluster recovers',
+    service: MANUAL,
+    scenario: 'fa -a >b +a >b ta >b',
+  },
+  {
+    name: 'failover: the first healthy cluster in spec.clusters serves',
+    service: ORDERED,
+    scenario: '>a -a >b -b >c +a >a',
+  },
+  { name: 'failover: a lost cluster serves again when it returns', service: ORDERED, scenario: 'xa >b oa >a' },
+  {
+    name: 'failover: a partition between two clusters moves no traffic',
+    service: ORDERED,
+    scenario: 'a/b >a b/c >a a|b b|c >a',
+  },
+  { name: 'failover: isolating the serving cluster moves no traffic', service: ORDERED, scenario: 'a/b a/c >a' },
+  {
+    name: 'failover: an isolated cluster that fails its health check yields the traffic',
+    service: ORDERED,
+    scenario: 'a/b a/c -a >b +a >a',
+  },
+  {
+    name: 'manual failback: traffic does not return to a recovered cluster',
+    service: MANUAL,
+    scenario: '>a -a >b +a >b 3600 >b',
+  },
+  {
+    name: 'manual failback: traffic returns when the active cluster is drained',
+    service: MANUAL,
+    scenario: '-a +a >b ~b >a =b >a',
+  },
+  {
+    name: 'manual failback: traffic returns when the active cluster fails',
+    service: MANUAL,
+    scenario: '-a +a >b -b >a +b >a',
+  },
+  {
+    name: 'manual failback: a lost preferred cluster does not take the traffic back when it returns',
+    service: MANUAL,
+    scenario: 'xa 10 >b oa >b',
+  },
+  {
+    name: 'manual failback: a lost second cluster does not take the traffic back from the third',
+    service: MANUAL,
+    scenario: '-a >b xb 10 >c ob >c +a >c',
+  },
+  {
+    name: 'manual failback: traffic stays in place during partitions, even if the preferred cluster is isolated',
+    service: MANUAL,
+    scenario: '-a +a >b a/b >b a/c >b a|b a|c >b',
+  },
+  { name: 'delayed failback: traffic returns after one minute', service: DELAYED, scenario: '-a >b +a 30 >b 40 >a' },
+  {
+    name: 'delayed failback: each failure restarts the delay',
+    service: DELAYED,
+    scenario: '-a +a 50 -a +a 50 >b 20 >a',
+  },
 ]
 
 function runScenario(names: readonly string[], service: Policy, scenario: string): void {
@@ -88,7 +136,7 @@ function runScenario(names: readonly string[], service: Policy, scenario: string
   }
 }
 
-for (const [name, service, scenario] of CASES) {
+for (const { name, service, scenario } of CASES) {
   test(`${name} (${scenario})`, () => runScenario(['a', 'b', 'c'], service, scenario))
 }
 
@@ -104,23 +152,43 @@ test('two clusters without a witness: a partition moves no traffic although it r
 })
 
 const WITHOUT_WITNESS: readonly Case[] = [
-  ['a partition does not undo a failover', MANUAL, '-a +a >b a/b 10 >b 3600 >b a|b >b 60 >b'],
-  [
-    'restarting the preferred cluster during a partition does not undo a failover',
-    MANUAL,
-    '-a +a a/b 10 ra 10 >b a|b 10 >b',
-  ],
-  [
-    'recovery of the preferred cluster during a partition does not undo a failover',
-    MANUAL,
-    '-a >b a/b 10 +a 10 >b a|b 10 >b',
-  ],
-  ['a partition does not shorten the failback delay', DELAYED, '-a +a a/b 10 >b 20 >b 50 >a a|b 10 >a'],
-  ['a lost active cluster does not get the traffic back', MANUAL, '-a +a >b xb >a 10 >a ob >a 60 >a'],
-  ['an active cluster that fails during a partition yields', MANUAL, '-a +a a/b 10 -b >a a|b >a +b >a'],
-  ['an active cluster that is drained during a partition yields', MANUAL, '-a +a a/b 10 ~b >a a|b >a =b >a'],
+  {
+    name: 'a partition does not undo a failover',
+    service: MANUAL,
+    scenario: '-a +a >b a/b 10 >b 3600 >b a|b >b 60 >b',
+  },
+  {
+    name: 'restarting the preferred cluster during a partition does not undo a failover',
+    service: MANUAL,
+    scenario: '-a +a a/b 10 ra 10 >b a|b 10 >b',
+  },
+  {
+    name: 'recovery of the preferred cluster during a partition does not undo a failover',
+    service: MANUAL,
+    scenario: '-a >b a/b 10 +a 10 >b a|b 10 >b',
+  },
+  {
+    name: 'a partition does not shorten the failback delay',
+    service: DELAYED,
+    scenario: '-a +a a/b 10 >b 20 >b 50 >a a|b 10 >a',
+  },
+  {
+    name: 'a lost active cluster does not get the traffic back',
+    service: MANUAL,
+    scenario: '-a +a >b xb >a 10 >a ob >a 60 >a',
+  },
+  {
+    name: 'an active cluster that fails during a partition yields',
+    service: MANUAL,
+    scenario: '-a +a a/b 10 -b >a a|b >a +b >a',
+  },
+  {
+    name: 'an active cluster that is drained during a partition yields',
+    service: MANUAL,
+    scenario: '-a +a a/b 10 ~b >a a|b >a =b >a',
+  },
 ]
-for (const [name, service, scenario] of WITHOUT_WITNESS) {
+for (const { name, service, scenario } of WITHOUT_WITNESS) {
   test(`two clusters without a witness: ${name} (${scenario})`, () => runScenario(['a', 'b'], service, scenario))
 }
 

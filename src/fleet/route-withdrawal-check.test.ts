@@ -12,31 +12,63 @@ import {
 const UP = { node: 'n1', bgpPeer: 'tor', bgpStatus: 'Established', bfdStatus: 'N/A', holdTime: '90s' }
 const BFD = { bfdStatus: 'up', bfdDetectionTime: '900ms' }
 
-const SESSIONS: readonly (readonly [name: string, status: object, expected: RegExp | null])[] = [
-  [
-    'rejects the default timers',
-    {},
-    /^slowWithdrawal: .*BGPPeer tor of node n1 keeps its routes for 90 s.*it has no BFD/,
-  ],
-  ['accepts fast BFD', BFD, null],
-  ['accepts a hold time of 4 s', { holdTime: '4s' }, null],
-  ['rejects a hold time just over the limit', { holdTime: '5s' }, /^slowWithdrawal: .*for 5 s/],
-  ['rejects a hold time of zero', { holdTime: '0s' }, /^slowWithdrawal: .*without a time limit/],
-  ['accepts a hold time of zero with BFD', { ...BFD, holdTime: '0s' }, null],
-  ['rejects slow BFD', { ...BFD, bfdDetectionTime: '6000ms' }, /^slowWithdrawal: .*for 6 s.*BFD is too slow/],
-  ['accepts slow BFD with a short hold time', { ...BFD, bfdDetectionTime: '6000ms', holdTime: '3s' }, null],
-  ['rejects BFD without a detection time', { bfdStatus: 'up' }, /^slowWithdrawal: .*for 90 s/],
-  ['rejects BFD that is down', { ...BFD, bfdStatus: 'down' }, /^slowWithdrawal: .*configured but not up/],
-  [
-    'rejects graceful restart with BFD',
-    { ...BFD, gracefulRestartTime: '120s' },
-    /for 120.9 s.*4 s: graceful restart is on/,
-  ],
-  ['rejects graceful restart without BFD', { gracefulRestartTime: '120s' }, /no BFD.*graceful restart is on/],
-  ['reports an unknown result if the speaker publishes no timers', { ...BFD, holdTime: '' }, /^withdrawalUnknown: /],
-  ['ignores a session that is down', { bgpStatus: 'Active', holdTime: '' }, null],
+const SESSIONS: readonly Readonly<{ name: string; status: object; expected: RegExp | null }>[] = [
+  {
+    name: 'rejects the default timers',
+    status: {},
+    expected: /^slowWithdrawal: .*BGPPeer tor of node n1 keeps its routes for 90 s.*it has no BFD/,
+  },
+  { name: 'accepts fast BFD', status: BFD, expected: null },
+  { name: 'accepts a hold time of 4 s', status: { holdTime: '4s' }, expected: null },
+  {
+    name: 'rejects a hold time just over the limit',
+    status: { holdTime: '5s' },
+    expected: /^slowWithdrawal: .*for 5 s/,
+  },
+  {
+    name: 'rejects a hold time of zero',
+    status: { holdTime: '0s' },
+    expected: /^slowWithdrawal: .*without a time limit/,
+  },
+  { name: 'accepts a hold time of zero with BFD', status: { ...BFD, holdTime: '0s' }, expected: null },
+  {
+    name: 'rejects slow BFD',
+    status: { ...BFD, bfdDetectionTime: '6000ms' },
+    expected: /^slowWithdrawal: .*for 6 s.*BFD is too slow/,
+  },
+  {
+    name: 'accepts slow BFD with a short hold time',
+    status: { ...BFD, bfdDetectionTime: '6000ms', holdTime: '3s' },
+    expected: null,
+  },
+  {
+    name: 'rejects BFD without a detection time',
+    status: { bfdStatus: 'up' },
+    expected: /^slowWithdrawal: .*for 90 s/,
+  },
+  {
+    name: 'rejects BFD that is down',
+    status: { ...BFD, bfdStatus: 'down' },
+    expected: /^slowWithdrawal: .*configured but not up/,
+  },
+  {
+    name: 'rejects graceful restart with BFD',
+    status: { ...BFD, gracefulRestartTime: '120s' },
+    expected: /for 120.9 s.*4 s: graceful restart is on/,
+  },
+  {
+    name: 'rejects graceful restart without BFD',
+    status: { gracefulRestartTime: '120s' },
+    expected: /no BFD.*graceful restart is on/,
+  },
+  {
+    name: 'reports an unknown result if the speaker publishes no timers',
+    status: { ...BFD, holdTime: '' },
+    expected: /^withdrawalUnknown: /,
+  },
+  { name: 'ignores a session that is down', status: { bgpStatus: 'Active', holdTime: '' }, expected: null },
 ]
-for (const [name, status, expected] of SESSIONS) {
+for (const { name, status, expected } of SESSIONS) {
   test(`checkSessionWithdrawalTime ${name}`, () => {
     const { problem } = checkSessionWithdrawalTime({ ...UP, ...status })
     assert.match(problem ? `${problem.code}: ${problem.message}` : 'none', expected ?? /^none$/)
@@ -59,19 +91,47 @@ function findCode(statuses: readonly object[], specs: readonly object[]): string
 
 const TO_TOR = { peers: ['tor'] }
 const select = (matchLabels: object) => [{ matchLabels }]
-const ADVERTISEMENTS: readonly (readonly [name: string, specs: readonly object[], reachesSlowPeer: boolean])[] = [
-  ['an advertisement to all peers', [{}], true],
-  ['an advertisement to the fast peer only', [TO_TOR], false],
-  ['another pool advertised to all peers', [TO_TOR, { ipAddressPools: ['other'] }], false],
-  ["the Service's pool also advertised to the slow peer", [TO_TOR, { ipAddressPools: ['lan'], peers: ['slow'] }], true],
-  ["the Service's pool selected by label", [TO_TOR, { ipAddressPoolSelectors: select({ zone: 'a' }) }], true],
-  ['another pool selected by label', [TO_TOR, { ipAddressPoolSelectors: select({ zone: 'b' }) }], false],
-  ['the Service selected by label', [TO_TOR, { serviceSelectors: select({ app: 'shop' }) }], true],
-  ['other Services selected by label', [TO_TOR, { serviceSelectors: select({ app: 'blog' }) }], false],
-  ['an advertisement to a peer that may have been renamed', [{ peers: ['tor', 'former'] }], true],
-  ['no readable advertisements', [], true],
+const ADVERTISEMENTS: readonly Readonly<{ name: string; specs: readonly object[]; reachesSlowPeer: boolean }>[] = [
+  { name: 'an advertisement to all peers', specs: [{}], reachesSlowPeer: true },
+  { name: 'an advertisement to the fast peer only', specs: [TO_TOR], reachesSlowPeer: false },
+  {
+    name: 'another pool advertised to all peers',
+    specs: [TO_TOR, { ipAddressPools: ['other'] }],
+    reachesSlowPeer: false,
+  },
+  {
+    name: "the Service's pool also advertised to the slow peer",
+    specs: [TO_TOR, { ipAddressPools: ['lan'], peers: ['slow'] }],
+    reachesSlowPeer: true,
+  },
+  {
+    name: "the Service's pool selected by label",
+    specs: [TO_TOR, { ipAddressPoolSelectors: select({ zone: 'a' }) }],
+    reachesSlowPeer: true,
+  },
+  {
+    name: 'another pool selected by label',
+    specs: [TO_TOR, { ipAddressPoolSelectors: select({ zone: 'b' }) }],
+    reachesSlowPeer: false,
+  },
+  {
+    name: 'the Service selected by label',
+    specs: [TO_TOR, { serviceSelectors: select({ app: 'shop' }) }],
+    reachesSlowPeer: true,
+  },
+  {
+    name: 'other Services selected by label',
+    specs: [TO_TOR, { serviceSelectors: select({ app: 'blog' }) }],
+    reachesSlowPeer: false,
+  },
+  {
+    name: 'an advertisement to a peer that may have been renamed',
+    specs: [{ peers: ['tor', 'former'] }],
+    reachesSlowPeer: true,
+  },
+  { name: 'no readable advertisements', specs: [], reachesSlowPeer: true },
 ]
-for (const [name, specs, reachesSlowPeer] of ADVERTISEMENTS) {
+for (const { name, specs, reachesSlowPeer } of ADVERTISEMENTS) {
   test(`findWithdrawalProblem checks only the peers that can receive the Service's routes, given ${name}`, () => {
     assert.equal(findCode([BFD, { bgpPeer: 'slow' }], specs), reachesSlowPeer ? 'slowWithdrawal' : undefined)
   })

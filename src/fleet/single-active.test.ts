@@ -62,24 +62,48 @@ function buildInput({ failback = 'immediate', a = {}, b, leases = NO_HOLDER }: C
 }
 
 const buildProblemStatus = (code: string) => ({ members: [{ cluster: 'a', health: 'Up', code }] })
-const INTENT_CASES: readonly [string, Case, LeaseIntent][] = [
-  ['the preferred cluster is healthy', {}, 'release'],
-  ['the preferred cluster is healthy and failback is manual', { failback: 'manual' }, 'renew'],
-  ['failback to the preferred cluster is not yet due', { failback: '5m' }, 'renew'],
-  ['failback to the preferred cluster is due', { failback: '1m' }, 'release'],
-  ['the preferred cluster is unreadable', { a: null }, 'acquire'],
-  ['the preferred cluster is drained', { a: { drained: true } }, 'acquire'],
-  ['the preferred cluster has no endpoints', { a: { endpoints: 0 } }, 'acquire'],
-  ['the preferred cluster cannot reach a quorum', { a: buildProblemStatus('noQuorum') }, 'acquire'],
-  ['the preferred cluster cannot announce', { a: buildProblemStatus('memberNotAnnounced') }, 'acquire'],
-  ['the preferred cluster cannot reach one Lease', { a: buildProblemStatus('quorumAtRisk') }, 'release'],
-  ['the preferred cluster only reports slow route withdrawal', { a: buildProblemStatus('slowWithdrawal') }, 'release'],
-  ['the local cluster is drained', { b: 'drained', failback: 'manual' }, 'release'],
-  ['the local cluster is drained and the other one is unreachable', { b: 'drained', a: null }, 'acquire'],
-  ['both clusters are drained', { b: 'drained', a: { drained: true } }, 'renew'],
-  ['the local cluster is failing and isolated', { b: 'failing', a: null }, 'release'],
+const INTENT_CASES: readonly Readonly<{ name: string; overrides: Case; intent: LeaseIntent }>[] = [
+  { name: 'the preferred cluster is healthy', overrides: {}, intent: 'release' },
+  {
+    name: 'the preferred cluster is healthy and failback is manual',
+    overrides: { failback: 'manual' },
+    intent: 'renew',
+  },
+  { name: 'failback to the preferred cluster is not yet due', overrides: { failback: '5m' }, intent: 'renew' },
+  { name: 'failback to the preferred cluster is due', overrides: { failback: '1m' }, intent: 'release' },
+  { name: 'the preferred cluster is unreadable', overrides: { a: null }, intent: 'acquire' },
+  { name: 'the preferred cluster is drained', overrides: { a: { drained: true } }, intent: 'acquire' },
+  { name: 'the preferred cluster has no endpoints', overrides: { a: { endpoints: 0 } }, intent: 'acquire' },
+  {
+    name: 'the preferred cluster cannot reach a quorum',
+    overrides: { a: buildProblemStatus('noQuorum') },
+    intent: 'acquire',
+  },
+  {
+    name: 'the preferred cluster cannot announce',
+    overrides: { a: buildProblemStatus('memberNotAnnounced') },
+    intent: 'acquire',
+  },
+  {
+    name: 'the preferred cluster cannot reach one Lease',
+    overrides: { a: buildProblemStatus('quorumAtRisk') },
+    intent: 'release',
+  },
+  {
+    name: 'the preferred cluster only reports slow route withdrawal',
+    overrides: { a: buildProblemStatus('slowWithdrawal') },
+    intent: 'release',
+  },
+  { name: 'the local cluster is drained', overrides: { b: 'drained', failback: 'manual' }, intent: 'release' },
+  {
+    name: 'the local cluster is drained and the other one is unreachable',
+    overrides: { b: 'drained', a: null },
+    intent: 'acquire',
+  },
+  { name: 'both clusters are drained', overrides: { b: 'drained', a: { drained: true } }, intent: 'renew' },
+  { name: 'the local cluster is failing and isolated', overrides: { b: 'failing', a: null }, intent: 'release' },
 ]
-for (const [name, overrides, intent] of INTENT_CASES) {
+for (const { name, overrides, intent } of INTENT_CASES) {
   test(`decideLeaseIntent returns ${intent} when ${name}`, () => {
     const input = buildInput(overrides)
     assert.equal(decideLeaseIntent(evaluateGlobalService(input), input), intent)
@@ -167,19 +191,37 @@ test('single-active: a Lease holder without endpoints is not reported as serving
 const HEALTHY = { names: ['a', 'b', 'w'], failures: [], foreignLeases: [], hasDuplicateServer: false }
 const failServers = (...names: string[]) => ({ failures: names.map((name) => ({ name, reason: 'no answer' })) })
 const OTHER = { holder: 'a', apiServers: 'a,b,x' }
-const PROBLEMS: readonly [object, string][] = [
-  [{ names: [] }, 'noQuorum: strict needs the Leases of exactly three API servers, and this cluster has none;'],
-  [{ names: ['a', 'b', 'v', 'w'] }, 'noQuorum: strict needs the Leases of exactly three API servers'],
-  [failServers('a', 'w'), 'noQuorum: this cluster cannot serve, because it cannot use the Leases of a (no answer), w'],
-  [failServers('w'), 'quorumAtRisk: this cluster cannot use the Lease of w (no answer), so'],
-  [{ hasDuplicateServer: true }, 'quorumAtRisk: two of the Secrets'],
-  [{ foreignLeases: [OTHER] }, 'quorumAtRisk: cluster a has its Leases in a, b and x, and'],
-  [{ foreignLeases: [OTHER, OTHER] }, 'noQuorum: cluster a has its Leases in a, b and x, and'],
-  [{ foreignLeases: [OTHER], ...failServers('w') }, 'noQuorum: cluster a has its Leases'],
+const PROBLEMS: readonly Readonly<{ overrides: object; expectedPrefix: string }>[] = [
+  {
+    overrides: { names: [] },
+    expectedPrefix: 'noQuorum: strict needs the Leases of exactly three API servers, and this cluster has none;',
+  },
+  {
+    overrides: { names: ['a', 'b', 'v', 'w'] },
+    expectedPrefix: 'noQuorum: strict needs the Leases of exactly three API servers',
+  },
+  {
+    overrides: failServers('a', 'w'),
+    expectedPrefix: 'noQuorum: this cluster cannot serve, because it cannot use the Leases of a (no answer), w',
+  },
+  {
+    overrides: failServers('w'),
+    expectedPrefix: 'quorumAtRisk: this cluster cannot use the Lease of w (no answer), so',
+  },
+  { overrides: { hasDuplicateServer: true }, expectedPrefix: 'quorumAtRisk: two of the Secrets' },
+  {
+    overrides: { foreignLeases: [OTHER] },
+    expectedPrefix: 'quorumAtRisk: cluster a has its Leases in a, b and x, and',
+  },
+  {
+    overrides: { foreignLeases: [OTHER, OTHER] },
+    expectedPrefix: 'noQuorum: cluster a has its Leases in a, b and x, and',
+  },
+  { overrides: { foreignLeases: [OTHER], ...failServers('w') }, expectedPrefix: 'noQuorum: cluster a has its Leases' },
 ]
-for (const [found, start] of PROBLEMS) {
-  test(`checkLeaseServers reports "${start}"`, () => {
-    const problem = checkLeaseServers({ ...HEALTHY, ...found })
-    assert.equal(`${problem?.code}: ${problem?.message}`.slice(0, start.length), start)
+for (const { overrides, expectedPrefix } of PROBLEMS) {
+  test(`checkLeaseServers reports "${expectedPrefix}"`, () => {
+    const problem = checkLeaseServers({ ...HEALTHY, ...overrides })
+    assert.equal(`${problem?.code}: ${problem?.message}`.slice(0, expectedPrefix.length), expectedPrefix)
   })
 }

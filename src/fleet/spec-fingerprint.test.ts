@@ -17,33 +17,63 @@ function fingerprintSpec(fields: object) {
 }
 
 /** Each case has a name, the local spec fields, the remote spec fields, and the paths that are expected to differ. */
-const CASES: readonly (readonly [string, object, object, string])[] = [
-  ['identical specs', {}, {}, ''],
-  [
-    'explicit default values',
-    {},
-    { ttl: '10s', failback: 'immediate', healthCheck: { tcp: {}, failureThreshold: 3 } },
-    '',
-  ],
-  ['an explicit default weight', WEIGHTED, { ...WEIGHTED, clusters: [{ ...A, weight: 1 }, B] }, ''],
-  [
-    'different spellings of the same values',
-    { ttl: '1m', address: '2001:db8::1' },
-    { ttl: '60s', address: '2001:DB8:0::1' },
-    '',
-  ],
-  ['unknown fields of a newer release', {}, { colour: 'blue', healthCheck: { tcp: { colour: 'blue' } } }, ''],
-  ['a different cluster order', {}, { clusters: [B, A] }, 'spec.clusters'],
-  ['a different weight', WEIGHTED, { ...WEIGHTED, clusters: [{ ...A, weight: 2 }, B] }, 'spec.clusters'],
-  ['a different address', { address: '192.0.2.1' }, { address: '192.0.2.2' }, 'spec.address'],
-  ['a different health check', {}, { healthCheck: { tcp: { port: 81 } } }, 'spec.healthCheck'],
-  ['different duration fields', {}, { ttl: '5s', failback: '5m' }, 'spec.ttl spec.failback'],
-  ['an invalid remote spec', {}, { policy: 'nearest' }, 'spec'],
-  ['an invalid local spec', { policy: 'nearest' }, {}, 'spec'],
-  ['two identical invalid specs', { policy: 'nearest' }, { policy: 'nearest' }, ''],
-  ['an oversized remote spec', {}, { colour: 'x'.repeat(50_000) }, 'spec'],
+const CASES: readonly Readonly<{ name: string; local: object; remote: object; expected: string }>[] = [
+  { name: 'identical specs', local: {}, remote: {}, expected: '' },
+  {
+    name: 'explicit default values',
+    local: {},
+    remote: { ttl: '10s', failback: 'immediate', healthCheck: { tcp: {}, failureThreshold: 3 } },
+    expected: '',
+  },
+  {
+    name: 'an explicit default weight',
+    local: WEIGHTED,
+    remote: { ...WEIGHTED, clusters: [{ ...A, weight: 1 }, B] },
+    expected: '',
+  },
+  {
+    name: 'different spellings of the same values',
+    local: { ttl: '1m', address: '2001:db8::1' },
+    remote: { ttl: '60s', address: '2001:DB8:0::1' },
+    expected: '',
+  },
+  {
+    name: 'unknown fields of a newer release',
+    local: {},
+    remote: { colour: 'blue', healthCheck: { tcp: { colour: 'blue' } } },
+    expected: '',
+  },
+  { name: 'a different cluster order', local: {}, remote: { clusters: [B, A] }, expected: 'spec.clusters' },
+  {
+    name: 'a different weight',
+    local: WEIGHTED,
+    remote: { ...WEIGHTED, clusters: [{ ...A, weight: 2 }, B] },
+    expected: 'spec.clusters',
+  },
+  {
+    name: 'a different address',
+    local: { address: '192.0.2.1' },
+    remote: { address: '192.0.2.2' },
+    expected: 'spec.address',
+  },
+  {
+    name: 'a different health check',
+    local: {},
+    remote: { healthCheck: { tcp: { port: 81 } } },
+    expected: 'spec.healthCheck',
+  },
+  {
+    name: 'different duration fields',
+    local: {},
+    remote: { ttl: '5s', failback: '5m' },
+    expected: 'spec.ttl spec.failback',
+  },
+  { name: 'an invalid remote spec', local: {}, remote: { policy: 'nearest' }, expected: 'spec' },
+  { name: 'an invalid local spec', local: { policy: 'nearest' }, remote: {}, expected: 'spec' },
+  { name: 'two identical invalid specs', local: { policy: 'nearest' }, remote: { policy: 'nearest' }, expected: '' },
+  { name: 'an oversized remote spec', local: {}, remote: { colour: 'x'.repeat(50_000) }, expected: 'spec' },
 ]
-for (const [name, local, remote, expected] of CASES) {
+for (const { name, local, remote, expected } of CASES) {
   test(`diffSpecFingerprints reports ${expected || 'nothing'} for ${name}`, () => {
     assert.equal(diffSpecFingerprints(fingerprintSpec(local), fingerprintSpec(remote)).join(' '), expected)
   })

@@ -11,36 +11,71 @@ const FAILING: Fields = { impairment: 'failing', reason: 'status 500' }
 /**
  * Each case has the failback setting, the clusters that receive traffic, the members a, b, c, and the expected message.
  */
-const CASES: readonly (readonly [GlobalService['failbackMs'], string, readonly Fields[], string])[] = [
-  [0, 'abc', [HEALTHY, HEALTHY, HEALTHY], 'a, b and c serve'],
-  [0, 'a', [HEALTHY, HEALTHY, HEALTHY], 'a serves; b and c stand by'],
-  [0, 'b', [FAILING, HEALTHY], 'b serves; a fails the health check (status 500)'],
-  [
-    0,
-    'c',
-    [FAILING, { impairment: 'drained' }, HEALTHY],
-    'c serves; a fails the health check (status 500); b is drained',
-  ],
-  [0, 'b', [{ code: 'clusterUnreachable', ...FAILING }, HEALTHY], 'b serves; a fails the health check (status 500)'],
-  [
-    0,
-    'b',
-    [{ code: 'clusterUnreachable', impairment: 'unknown' }, HEALTHY],
-    'b serves; a cannot be reached and may serve, too',
-  ],
-  [
-    0,
-    '',
-    [{ impairment: 'withoutEndpoints' }, { impairment: 'withoutEndpoints' }],
-    'no cluster serves; a and b have no endpoints',
-  ],
-  [0, 'ab', [FAILING, HEALTHY], 'b serves; a gets traffic, but fails the health check (status 500)'],
-  ['manual', 'b', [HEALTHY, HEALTHY, HEALTHY], 'b serves; a can serve again and waits for its failback; c stands by'],
-  [60_000, 'b', [HEALTHY, HEALTHY], 'b serves; a can serve again and waits for its failback'],
-  [0, 'a', [HEALTHY, { code: 'clockSkew' }], 'a serves; b stands by'],
-  [0, 'a', [HEALTHY, { code: 'memberMissing', impairment: 'withoutEndpoints' }], 'a serves; b has no such Service'],
+const CASES: readonly Readonly<{
+  failbackMs: GlobalService['failbackMs']
+  serving: string
+  members: readonly Fields[]
+  expected: string
+}>[] = [
+  { failbackMs: 0, serving: 'abc', members: [HEALTHY, HEALTHY, HEALTHY], expected: 'a, b and c serve' },
+  { failbackMs: 0, serving: 'a', members: [HEALTHY, HEALTHY, HEALTHY], expected: 'a serves; b and c stand by' },
+  {
+    failbackMs: 0,
+    serving: 'b',
+    members: [FAILING, HEALTHY],
+    expected: 'b serves; a fails the health check (status 500)',
+  },
+  {
+    failbackMs: 0,
+    serving: 'c',
+    members: [FAILING, { impairment: 'drained' }, HEALTHY],
+    expected: 'c serves; a fails the health check (status 500); b is drained',
+  },
+  {
+    failbackMs: 0,
+    serving: 'b',
+    members: [{ code: 'clusterUnreachable', ...FAILING }, HEALTHY],
+    expected: 'b serves; a fails the health check (status 500)',
+  },
+  {
+    failbackMs: 0,
+    serving: 'b',
+    members: [{ code: 'clusterUnreachable', impairment: 'unknown' }, HEALTHY],
+    expected: 'b serves; a cannot be reached and may serve, too',
+  },
+  {
+    failbackMs: 0,
+    serving: '',
+    members: [{ impairment: 'withoutEndpoints' }, { impairment: 'withoutEndpoints' }],
+    expected: 'no cluster serves; a and b have no endpoints',
+  },
+  {
+    failbackMs: 0,
+    serving: 'ab',
+    members: [FAILING, HEALTHY],
+    expected: 'b serves; a gets traffic, but fails the health check (status 500)',
+  },
+  {
+    failbackMs: 'manual',
+    serving: 'b',
+    members: [HEALTHY, HEALTHY, HEALTHY],
+    expected: 'b serves; a can serve again and waits for its failback; c stands by',
+  },
+  {
+    failbackMs: 60_000,
+    serving: 'b',
+    members: [HEALTHY, HEALTHY],
+    expected: 'b serves; a can serve again and waits for its failback',
+  },
+  { failbackMs: 0, serving: 'a', members: [HEALTHY, { code: 'clockSkew' }], expected: 'a serves; b stands by' },
+  {
+    failbackMs: 0,
+    serving: 'a',
+    members: [HEALTHY, { code: 'memberMissing', impairment: 'withoutEndpoints' }],
+    expected: 'a serves; b has no such Service',
+  },
 ]
-for (const [failbackMs, serving, members, expected] of CASES) {
+for (const { failbackMs, serving, members, expected } of CASES) {
   test(`formatServingMessage returns "${expected}"`, () => {
     const summaries = members.map((fields, index): MemberSummary => {
       return { cluster: 'abc'[index] ?? '', impairment: null, reason: '', code: null, ...fields }

@@ -37,45 +37,65 @@ function withImpairment(
  * Each case has a name, input overrides, and the expected targets: serving clusters with their weights, then the
  * backups.
  */
-const CASES: readonly (readonly [string, Partial<TrafficTargetInput>, string])[] = [
-  ['failover selects the first cluster', {}, 'a1 | b c'],
-  ['failover selects the second cluster if the first fails', withImpairment('failing', 'a'), 'b1 | c a'],
-  ['failover keeps the first cluster if the others fail', withImpairment('failing', 'b', 'c'), 'a1 | b c'],
-  [
-    'failover keeps a less preferred cluster that is still active',
-    {
+const CASES: readonly Readonly<{ name: string; fields: Partial<TrafficTargetInput>; expected: string }>[] = [
+  { name: 'failover selects the first cluster', fields: {}, expected: 'a1 | b c' },
+  {
+    name: 'failover selects the second cluster if the first fails',
+    fields: withImpairment('failing', 'a'),
+    expected: 'b1 | c a',
+  },
+  {
+    name: 'failover keeps the first cluster if the others fail',
+    fields: withImpairment('failing', 'b', 'c'),
+    expected: 'a1 | b c',
+  },
+  {
+    name: 'failover keeps a less preferred cluster that is still active',
+    fields: {
       candidates: INPUT.candidates.map((candidate) => (candidate.name === 'b' ? candidate : { ...candidate, rank: 5 })),
     },
-    'b1 | a c',
-  ],
-  ['failover selects the first cluster if all fail', withImpairment('failing', ...MEMBERS), 'a1 | b c'],
-  ['failover selects all clusters if none is known to serve', withImpairment('unknown', ...MEMBERS), 'a1 b1 c1 |'],
-  ['all', ALL, 'a1 b1 c1 |'],
-  ['policy all makes a drained cluster a backup', { ...ALL, ...withImpairment('drained', 'b') }, 'a1 c1 | b'],
-  [
-    'policy all selects all clusters if none has endpoints',
-    { ...ALL, ...withImpairment('withoutEndpoints', ...MEMBERS) },
-    'a1 b1 c1 |',
-  ],
-  ['policy weighted makes a cluster with weight 0 a backup', WEIGHTED, 'a70 b20 | c'],
-  [
-    'policy weighted selects a cluster with weight 0 if the others fail',
-    { ...WEIGHTED, ...withImpairment('failing', 'a', 'b') },
-    'c1 | a b',
-  ],
-  [
-    'clusters without a known address are omitted',
-    {
+    expected: 'b1 | a c',
+  },
+  {
+    name: 'failover selects the first cluster if all fail',
+    fields: withImpairment('failing', ...MEMBERS),
+    expected: 'a1 | b c',
+  },
+  {
+    name: 'failover selects all clusters if none is known to serve',
+    fields: withImpairment('unknown', ...MEMBERS),
+    expected: 'a1 b1 c1 |',
+  },
+  { name: 'all', fields: ALL, expected: 'a1 b1 c1 |' },
+  {
+    name: 'policy all makes a drained cluster a backup',
+    fields: { ...ALL, ...withImpairment('drained', 'b') },
+    expected: 'a1 c1 | b',
+  },
+  {
+    name: 'policy all selects all clusters if none has endpoints',
+    fields: { ...ALL, ...withImpairment('withoutEndpoints', ...MEMBERS) },
+    expected: 'a1 b1 c1 |',
+  },
+  { name: 'policy weighted makes a cluster with weight 0 a backup', fields: WEIGHTED, expected: 'a70 b20 | c' },
+  {
+    name: 'policy weighted selects a cluster with weight 0 if the others fail',
+    fields: { ...WEIGHTED, ...withImpairment('failing', 'a', 'b') },
+    expected: 'c1 | a b',
+  },
+  {
+    name: 'clusters without a known address are omitted',
+    fields: {
       addresses: new Map([
         ['b', IPS],
         ['c', []],
       ]),
     },
-    'b1 |',
-  ],
-  ['there are no targets if no address is known', { addresses: new Map() }, ' |'],
+    expected: 'b1 |',
+  },
+  { name: 'there are no targets if no address is known', fields: { addresses: new Map() }, expected: ' |' },
 ]
-for (const [name, fields, expected] of CASES) {
+for (const { name, fields, expected } of CASES) {
   test(`selectTrafficTargets: ${name} (${expected})`, () => {
     const targets = selectTrafficTargets({ ...INPUT, ...fields })
     const serving = targets.flatMap(({ cluster, weight, isServing }) => (isServing ? `${cluster}${weight}` : []))

@@ -5,17 +5,17 @@ import { LocalHealthAwareness } from './awareness.ts'
 
 test('LocalHealthAwareness clamps the health score between 0 and its maximum, and scales timeouts by it', () => {
   const awareness = new LocalHealthAwareness(8)
-  const rows: readonly (readonly [number, number, number])[] = [
-    [0, 0, 1_000],
-    [-1, 0, 1_000],
-    [1, 1, 2_000],
-    [3, 4, 5_000],
-    [10, 7, 8_000],
-    [1, 7, 8_000],
-    [-1, 6, 7_000],
-    [-10, 0, 1_000],
+  const rows: readonly Readonly<{ delta: number; score: number; scaledMs: number }>[] = [
+    { delta: 0, score: 0, scaledMs: 1_000 },
+    { delta: -1, score: 0, scaledMs: 1_000 },
+    { delta: 1, score: 1, scaledMs: 2_000 },
+    { delta: 3, score: 4, scaledMs: 5_000 },
+    { delta: 10, score: 7, scaledMs: 8_000 },
+    { delta: 1, score: 7, scaledMs: 8_000 },
+    { delta: -1, score: 6, scaledMs: 7_000 },
+    { delta: -10, score: 0, scaledMs: 1_000 },
   ]
-  for (const [delta, score, scaledMs] of rows) {
+  for (const { delta, score, scaledMs } of rows) {
     awareness.applyDelta(delta)
     assert.deepEqual([awareness.score, awareness.scaleTimeout(1_000)], [score, scaledMs])
   }

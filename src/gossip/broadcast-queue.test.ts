@@ -3,16 +3,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BroadcastQueue, computeRetransmitLimit } from './broadcast-queue.ts'
 
-const LIMITS: readonly (readonly [number, number])[] = [
-  [1, 4],
-  [9, 4],
-  [10, 8],
-  [99, 8],
-  [100, 12],
-  [1_000, 16],
+const LIMITS: readonly Readonly<{ members: number; limit: number }>[] = [
+  { members: 1, limit: 4 },
+  { members: 9, limit: 4 },
+  { members: 10, limit: 8 },
+  { members: 99, limit: 8 },
+  { members: 100, limit: 12 },
+  { members: 1_000, limit: 16 },
 ]
 
-for (const [members, limit] of LIMITS) {
+for (const { members, limit } of LIMITS) {
   test(`computeRetransmitLimit returns ${limit} transmissions for a cluster of ${members} members`, () =>
     assert.equal(computeRetransmitLimit(4, members), limit))
 }
@@ -55,20 +55,20 @@ test('BroadcastQueue replaces a queued update with a newer one about the same me
   )
 })
 
-const BUDGET_CASES: readonly (readonly [string, number, string])[] = [
-  ['none', 0, ''],
-  ['neither, if the budget is one byte short', 11, ''],
-  ['only the smaller one, if just that fits', 12, 's'],
-  ['only the newer one, if both do not fit', 113, 'l'],
-  ['both', 114, 'ls'],
+const BUDGET_CASES: readonly Readonly<{ name: string; budgetBytes: number; expected: string }>[] = [
+  { name: 'none', budgetBytes: 0, expected: '' },
+  { name: 'neither, if the budget is one byte short', budgetBytes: 11, expected: '' },
+  { name: 'only the smaller one, if just that fits', budgetBytes: 12, expected: 's' },
+  { name: 'only the newer one, if both do not fit', budgetBytes: 113, expected: 'l' },
+  { name: 'both', budgetBytes: 114, expected: 'ls' },
 ]
 
-for (const [name, budgetBytes, taken] of BUDGET_CASES) {
+for (const { name, budgetBytes, expected } of BUDGET_CASES) {
   test(`BroadcastQueue selects from a 10-byte and a 100-byte message by byte budget: ${name}`, () => {
     const queue = new BroadcastQueue()
     queue.enqueue('s', buildMessage('s', 10))
     queue.enqueue('l', buildMessage('l', 100))
-    assert.equal(getFirstLetters(queue.takeBatch({ ...LARGE_BUDGET, budgetBytes }, 9)), taken)
+    assert.equal(getFirstLetters(queue.takeBatch({ ...LARGE_BUDGET, budgetBytes }, 9)), expected)
   })
 }
 

@@ -78,7 +78,7 @@ const EXPECTED: Readonly<Record<string, GossipMessage>> = {
   },
 }
 
-for (const [name, hex] of MESSAGES) {
+for (const { name, hex } of MESSAGES) {
   test(`gossip codec matches memberlist byte for byte and detects every truncation of the message "${name}"`, () => {
     const bytes = fromHex(hex)
     const message = decodeGossipMessage(bytes)
@@ -99,7 +99,7 @@ test('gossip codec encodes a user message as the type byte followed by the raw p
 })
 
 test('decodeGossipMessage returns messages that do not share memory with the input buffer', () => {
-  for (const hex of [...MESSAGES.map(([, bytes]) => bytes), '080102']) {
+  for (const hex of [...MESSAGES.map(({ hex }) => hex), '080102']) {
     const arrived = Buffer.from(hex, 'hex')
     const message = decodeGossipMessage(arrived)
     arrived.fill(0xee)
@@ -110,83 +110,123 @@ test('decodeGossipMessage returns messages that do not share memory with the inp
 const PING = { type: 'ping', sequence: 0, node: '', ...NO_SOURCE } as const
 const WRONG = { malformed: 'wrongField' }
 /** The expected values are the results of memberlist v0.5.1 for the same bytes, except in cases marked as stricter. */
-const CASES: readonly (readonly [string, string, object])[] = [
-  ['decodeGossipMessage uses default values for a ping without fields', '0080', PING],
-  ['decodeGossipMessage uses the default value for a nil field', '0081a55365714e6fc0', PING],
-  ['decodeGossipMessage ignores an unknown field', '0082a161c70300010203a55365714e6f05', { ...PING, sequence: 5 }],
-  ['decodeGossipMessage matches field names case-sensitively', '0081a57365716e6f01', PING],
-  [
-    'decodeGossipMessage accepts a field name encoded as msgpack str 8',
-    '0081d9055365714e6f05',
-    { ...PING, sequence: 5 },
-  ],
-  [
-    'decodeGossipMessage accepts a 64-bit integer whose value fits the field',
-    '0081a55365714e6fcf0000000000000001',
-    { ...PING, sequence: 1 },
-  ],
-  [
-    'decodeGossipMessage accepts a signed integer whose value fits the field',
-    '0081a55365714e6fd201000000',
-    { ...PING, sequence: 16_777_216 },
-  ],
-  ['decodeGossipMessage accepts msgpack bin in place of raw', '0081a44e6f6465c40161', { ...PING, node: 'a' }],
-  ['decodeGossipMessage ignores trailing bytes', '0081a55365714e6f01ffff', { ...PING, sequence: 1 }],
-  [
-    'decodeGossipMessage uses the last value of a duplicated field',
-    '0082a55365714e6f01a55365714e6f02',
-    { ...PING, sequence: 2 },
-  ],
-  ['decodeGossipMessage rejects a sequence number above 32 bits', '0081a55365714e6fcf0000000100000000', WRONG],
-  ['decodeGossipMessage rejects a sequence number of −1', '0081a55365714e6fff', WRONG],
-  [
-    'decodeGossipMessage rejects a sequence number of −1 encoded in 8 bytes',
-    '0081a55365714e6fd3ffffffffffffffff',
-    WRONG,
-  ],
-  ['decodeGossipMessage rejects a float as sequence number', '0081a55365714e6fcb3ff0000000000000', WRONG],
-  ['decodeGossipMessage rejects a boolean as sequence number', '0081a55365714e6fc3', WRONG],
-  ['decodeGossipMessage rejects an array as sequence number', '0081a55365714e6f90', WRONG],
-  ['decodeGossipMessage rejects a number as node name', '0081a44e6f646505', WRONG],
-  ['decodeGossipMessage rejects port 65,536', '0481a4506f7274ce00010000', WRONG],
-  [
-    'decodeGossipMessage rejects an incarnation number above 32 bits',
-    '0481ab496e6361726e6174696f6ecf0000000100000000',
-    WRONG,
-  ],
-  ['decodeGossipMessage rejects an unknown message type', '0e80', { malformed: 'unknownType' }],
-  ['decodeGossipMessage rejects the compound wrapper type', '0700', { malformed: 'unknownType' }],
-  ['decodeGossipMessage rejects an array in place of the field map', '009107', { malformed: 'notMsgpack' }],
-  [
-    'decodeGossipMessage rejects a node name that is not UTF-8 (stricter than memberlist)',
-    '0081a44e6f6465a2fffe',
-    WRONG,
-  ],
-  ['decodeGossipMessage rejects a 3-byte address (stricter than memberlist)', '0481a441646472a3010203', WRONG],
-  [
-    'decodeGossipMessage rejects a list of 5 version numbers (stricter than memberlist)',
-    '0481a356736ea50102030405',
-    WRONG,
-  ],
-  [
-    'decodeGossipMessage rejects a push/pull node count above the limit (stricter than memberlist)',
-    '0682a54e6f646573d16000a44a6f696ec3',
-    { malformed: 'tooLarge' },
-  ],
-  [
-    'decodeGossipMessage rejects a push/pull that declares more nodes than it contains',
-    '0681a54e6f64657305',
-    { malformed: 'truncated' },
-  ],
-  ['decodeGossipMessage rejects a push/pull with a node count of −1', '0681a54e6f646573ff', WRONG],
-  [
-    'decodeGossipMessage rejects a push/pull whose user state length exceeds the data',
-    '0681ac5573657253746174654c656ed27fffffff',
-    { malformed: 'truncated' },
-  ],
-  ['decodeGossipMessage rejects a push/pull with a user state length of −1', '0681ac5573657253746174654c656eff', WRONG],
+const CASES: readonly Readonly<{ name: string; hex: string; expected: object }>[] = [
+  { name: 'decodeGossipMessage uses default values for a ping without fields', hex: '0080', expected: PING },
+  { name: 'decodeGossipMessage uses the default value for a nil field', hex: '0081a55365714e6fc0', expected: PING },
+  {
+    name: 'decodeGossipMessage ignores an unknown field',
+    hex: '0082a161c70300010203a55365714e6f05',
+    expected: { ...PING, sequence: 5 },
+  },
+  { name: 'decodeGossipMessage matches field names case-sensitively', hex: '0081a57365716e6f01', expected: PING },
+  {
+    name: 'decodeGossipMessage accepts a field name encoded as msgpack str 8',
+    hex: '0081d9055365714e6f05',
+    expected: { ...PING, sequence: 5 },
+  },
+  {
+    name: 'decodeGossipMessage accepts a 64-bit integer whose value fits the field',
+    hex: '0081a55365714e6fcf0000000000000001',
+    expected: { ...PING, sequence: 1 },
+  },
+  {
+    name: 'decodeGossipMessage accepts a signed integer whose value fits the field',
+    hex: '0081a55365714e6fd201000000',
+    expected: { ...PING, sequence: 16_777_216 },
+  },
+  {
+    name: 'decodeGossipMessage accepts msgpack bin in place of raw',
+    hex: '0081a44e6f6465c40161',
+    expected: { ...PING, node: 'a' },
+  },
+  {
+    name: 'decodeGossipMessage ignores trailing bytes',
+    hex: '0081a55365714e6f01ffff',
+    expected: { ...PING, sequence: 1 },
+  },
+  {
+    name: 'decodeGossipMessage uses the last value of a duplicated field',
+    hex: '0082a55365714e6f01a55365714e6f02',
+    expected: { ...PING, sequence: 2 },
+  },
+  {
+    name: 'decodeGossipMessage rejects a sequence number above 32 bits',
+    hex: '0081a55365714e6fcf0000000100000000',
+    expected: WRONG,
+  },
+  { name: 'decodeGossipMessage rejects a sequence number of −1', hex: '0081a55365714e6fff', expected: WRONG },
+  {
+    name: 'decodeGossipMessage rejects a sequence number of −1 encoded in 8 bytes',
+    hex: '0081a55365714e6fd3ffffffffffffffff',
+    expected: WRONG,
+  },
+  {
+    name: 'decodeGossipMessage rejects a float as sequence number',
+    hex: '0081a55365714e6fcb3ff0000000000000',
+    expected: WRONG,
+  },
+  { name: 'decodeGossipMessage rejects a boolean as sequence number', hex: '0081a55365714e6fc3', expected: WRONG },
+  { name: 'decodeGossipMessage rejects an array as sequence number', hex: '0081a55365714e6f90', expected: WRONG },
+  { name: 'decodeGossipMessage rejects a number as node name', hex: '0081a44e6f646505', expected: WRONG },
+  { name: 'decodeGossipMessage rejects port 65,536', hex: '0481a4506f7274ce00010000', expected: WRONG },
+  {
+    name: 'decodeGossipMessage rejects an incarnation number above 32 bits',
+    hex: '0481ab496e6361726e6174696f6ecf0000000100000000',
+    expected: WRONG,
+  },
+  { name: 'decodeGossipMessage rejects an unknown message type', hex: '0e80', expected: { malformed: 'unknownType' } },
+  {
+    name: 'decodeGossipMessage rejects the compound wrapper type',
+    hex: '0700',
+    expected: { malformed: 'unknownType' },
+  },
+  {
+    name: 'decodeGossipMessage rejects an array in place of the field map',
+    hex: '009107',
+    expected: { malformed: 'notMsgpack' },
+  },
+  {
+    name: 'decodeGossipMessage rejects a node name that is not UTF-8 (stricter than memberlist)',
+    hex: '0081a44e6f6465a2fffe',
+    expected: WRONG,
+  },
+  {
+    name: 'decodeGossipMessage rejects a 3-byte address (stricter than memberlist)',
+    hex: '0481a441646472a3010203',
+    expected: WRONG,
+  },
+  {
+    name: 'decodeGossipMessage rejects a list of 5 version numbers (stricter than memberlist)',
+    hex: '0481a356736ea50102030405',
+    expected: WRONG,
+  },
+  {
+    name: 'decodeGossipMessage rejects a push/pull node count above the limit (stricter than memberlist)',
+    hex: '0682a54e6f646573d16000a44a6f696ec3',
+    expected: { malformed: 'tooLarge' },
+  },
+  {
+    name: 'decodeGossipMessage rejects a push/pull that declares more nodes than it contains',
+    hex: '0681a54e6f64657305',
+    expected: { malformed: 'truncated' },
+  },
+  {
+    name: 'decodeGossipMessage rejects a push/pull with a node count of −1',
+    hex: '0681a54e6f646573ff',
+    expected: WRONG,
+  },
+  {
+    name: 'decodeGossipMessage rejects a push/pull whose user state length exceeds the data',
+    hex: '0681ac5573657253746174654c656ed27fffffff',
+    expected: { malformed: 'truncated' },
+  },
+  {
+    name: 'decodeGossipMessage rejects a push/pull with a user state length of −1',
+    hex: '0681ac5573657253746174654c656eff',
+    expected: WRONG,
+  },
 ]
-for (const [name, hex, expected] of CASES) {
+for (const { name, hex, expected } of CASES) {
   test(name, () => assert.deepEqual(decodeGossipMessage(fromHex(hex)), expected))
 }
 
@@ -200,15 +240,15 @@ test('decodeGossipMessage truncates the version list to six numbers', () => {
   assert.deepEqual('versions' in message && message.versions, fromHex('010203040506'))
 })
 
-const NODES: readonly (readonly [string, string])[] = [
-  ['without a name', '80'],
-  ['whose name is not UTF-8', '81a44e616d65a2fffe'],
-  ['with an address of 5 bytes', '82a44e616d65a178a441646472a50102030405'],
-  ['in an unknown state', '82a44e616d65a178a5537461746504'],
-  ['with 3 versions', '82a44e616d65a178a356736ea3010203'],
-  ['with an incarnation of −1', '82a44e616d65a178ab496e6361726e6174696f6eff'],
+const NODES: readonly Readonly<{ name: string; hex: string }>[] = [
+  { name: 'without a name', hex: '80' },
+  { name: 'whose name is not UTF-8', hex: '81a44e616d65a2fffe' },
+  { name: 'with an address of 5 bytes', hex: '82a44e616d65a178a441646472a50102030405' },
+  { name: 'in an unknown state', hex: '82a44e616d65a178a5537461746504' },
+  { name: 'with 3 versions', hex: '82a44e616d65a178a356736ea3010203' },
+  { name: 'with an incarnation of −1', hex: '82a44e616d65a178ab496e6361726e6174696f6eff' },
 ]
-for (const [name, hex] of NODES) {
+for (const { name, hex } of NODES) {
   test(`decodeGossipMessage skips a push/pull node ${name} and keeps the other nodes`, () => {
     const message = decodeGossipMessage(fromHex(`0681a54e6f64657302${hex}81a44e616d65a179`))
     assert.deepEqual('nodes' in message && message.nodes.map((node) => node.name), ['y'])

@@ -9,7 +9,7 @@ const LABEL = Buffer.from('blue')
 const HEADER_BYTES = 2 + LABEL.length
 const plainHex = MESSAGES[0]?.[1] ?? ''
 
-for (const [name, hex] of LABELLED_PACKETS.filter(([vector]) => vector.startsWith('version'))) {
+for (const { name, hex } of LABELLED_PACKETS.filter(({ name }) => name.startsWith('version'))) {
   const encrypted = fromHex(hex).subarray(HEADER_BYTES)
   const keyBytes = Number(/(\d+) bytes/.exec(name)?.[1])
   const params = { key: Buffer.alloc(keyBytes, PACKET_KEY_BYTE), additional: LABEL }
@@ -56,15 +56,15 @@ function encryptPrepadded(hex: string): Uint8Array {
   encrypted[0] = 0
   return encrypted
 }
-const PADDINGS: readonly (readonly [string, string, string | null])[] = [
-  ['strips one byte of PKCS #7 padding', `${'aa'.repeat(15)}01`, 'aa'.repeat(15)],
-  ['strips a full block of PKCS #7 padding', '10'.repeat(16), ''],
-  ['rejects an empty plaintext, which has no padding', '', null],
-  ['rejects a padding length of 0', 'aa00', null],
-  ['rejects padding longer than one block', 'aa'.repeat(40), null],
-  ['rejects padding longer than the plaintext', '05', null],
+const PADDINGS: readonly Readonly<{ name: string; hex: string; expected: string | null }>[] = [
+  { name: 'strips one byte of PKCS #7 padding', hex: `${'aa'.repeat(15)}01`, expected: 'aa'.repeat(15) },
+  { name: 'strips a full block of PKCS #7 padding', hex: '10'.repeat(16), expected: '' },
+  { name: 'rejects an empty plaintext, which has no padding', hex: '', expected: null },
+  { name: 'rejects a padding length of 0', hex: 'aa00', expected: null },
+  { name: 'rejects padding longer than one block', hex: 'aa'.repeat(40), expected: null },
+  { name: 'rejects padding longer than the plaintext', hex: '05', expected: null },
 ]
-for (const [name, hex, expected] of PADDINGS) {
+for (const { name, hex, expected } of PADDINGS) {
   test(`decrypt of encryption version 0 ${name}`, () => {
     const plain = decrypt(encryptPrepadded(hex), { key, additional: Uint8Array.of() })
     assert.equal(plain && toHex(plain), expected)
@@ -75,13 +75,13 @@ test('encrypt throws an assertion error for a key of invalid length', () => {
   assert.throws(() => encrypt(LABEL, { key: Buffer.alloc(15), additional: LABEL }), assert.AssertionError)
 })
 
-const SECRETS: readonly (readonly [string, string, string])[] = [
-  ['of 22 bytes', '61'.repeat(22), `${'61'.repeat(22)}e3b0c44298fc1c149afb`],
-  ['empty', '', 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855'],
-  ['of 32 bytes', '01'.repeat(32), '01'.repeat(32)],
-  ['of 40 bytes', '02'.repeat(40), '02'.repeat(32)],
+const SECRETS: readonly Readonly<{ name: string; secret: string; expected: string }>[] = [
+  { name: 'of 22 bytes', secret: '61'.repeat(22), expected: `${'61'.repeat(22)}e3b0c44298fc1c149afb` },
+  { name: 'empty', secret: '', expected: 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855' },
+  { name: 'of 32 bytes', secret: '01'.repeat(32), expected: '01'.repeat(32) },
+  { name: 'of 40 bytes', secret: '02'.repeat(40), expected: '02'.repeat(32) },
 ]
-for (const [name, secret, expected] of SECRETS) {
+for (const { name, secret, expected } of SECRETS) {
   test(`deriveMemberlistKey derives the same key as MetalLB (secret ${name})`, () => {
     assert.equal(toHex(deriveMemberlistKey(fromHex(secret))), expected)
   })

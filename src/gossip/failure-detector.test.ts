@@ -92,16 +92,36 @@ test('SwimFailureDetector falls back to indirect and TCP pings, then suspects th
   assert.equal(awareness.score, 2, 'two nacks were missed')
 })
 
-const OUTCOME_CASES: readonly (readonly [string, (fixture: Fixture, sequence: number) => void, string, number])[] = [
-  ['nacks from both helpers', ({ prober }, n) => [n, n].forEach((one) => prober.nack(one)), 'suspect x', 4],
-  ['one nack', ({ prober }, n) => prober.nack(n), 'suspect x', 5],
-  ['no nack', () => {}, 'suspect x', 6],
-  ['more nacks than helpers', ({ prober }, n) => [n, n, n, n].forEach((one) => prober.nack(one)), 'suspect x', 4],
-  ['nacks for another probe', ({ prober }, n) => [1, 2].forEach((one) => prober.nack(n + one)), 'suspect x', 6],
-  ['an ack over TCP', ({ prober }, n) => prober.tcpAck(n), 'tcpAck x', 3],
+const OUTCOME_CASES: readonly Readonly<{
+  name: string
+  receive: (fixture: Fixture, sequence: number) => void
+  outcome: string
+  score: number
+}>[] = [
+  {
+    name: 'nacks from both helpers',
+    receive: ({ prober }, n) => [n, n].forEach((one) => prober.nack(one)),
+    outcome: 'suspect x',
+    score: 4,
+  },
+  { name: 'one nack', receive: ({ prober }, n) => prober.nack(n), outcome: 'suspect x', score: 5 },
+  { name: 'no nack', receive: () => {}, outcome: 'suspect x', score: 6 },
+  {
+    name: 'more nacks than helpers',
+    receive: ({ prober }, n) => [n, n, n, n].forEach((one) => prober.nack(one)),
+    outcome: 'suspect x',
+    score: 4,
+  },
+  {
+    name: 'nacks for another probe',
+    receive: ({ prober }, n) => [1, 2].forEach((one) => prober.nack(n + one)),
+    outcome: 'suspect x',
+    score: 6,
+  },
+  { name: 'an ack over TCP', receive: ({ prober }, n) => prober.tcpAck(n), outcome: 'tcpAck x', score: 3 },
 ]
 
-for (const [name, receive, outcome, score] of OUTCOME_CASES) {
+for (const { name, receive, outcome, score } of OUTCOME_CASES) {
   test(`SwimFailureDetector sets the probe result and the local health score after ${name}`, () => {
     const fixture = createFixture(buildMember('x'), [buildMember('a'), buildMember('b')])
     fixture.awareness.applyDelta(4)
@@ -122,30 +142,40 @@ test('SwimFailureDetector worsens the local health score by one for a failed pro
   assert.equal(awareness.score, 1)
 })
 
-const TCP_PING_CASES: readonly (readonly [string, Member, typeof CONFIG, boolean])[] = [
-  ['sends a TCP fallback ping by default', buildMember('x'), CONFIG, true],
-  ['sends no TCP ping if disableTcpPings is set', buildMember('x'), { ...CONFIG, disableTcpPings: true }, false],
-  [
-    'sends no TCP ping to a member whose protocol version does not support it',
-    buildMember('x', { versions: Uint8Array.of(1, 2, 2, 0, 0, 0) }),
-    CONFIG,
-    false,
-  ],
-  [
-    'sends no TCP ping to a member with unknown protocol versions',
-    buildMember('x', { versions: new Uint8Array(0) }),
-    CONFIG,
-    false,
-  ],
+const TCP_PING_CASES: readonly Readonly<{
+  name: string
+  target: Member
+  config: typeof CONFIG
+  sendsTcpPing: boolean
+}>[] = [
+  { name: 'sends a TCP fallback ping by default', target: buildMember('x'), config: CONFIG, sendsTcpPing: true },
+  {
+    name: 'sends no TCP ping if disableTcpPings is set',
+    target: buildMember('x'),
+    config: { ...CONFIG, disableTcpPings: true },
+    sendsTcpPing: false,
+  },
+  {
+    name: 'sends no TCP ping to a member whose protocol version does not support it',
+    target: buildMember('x', { versions: Uint8Array.of(1, 2, 2, 0, 0, 0) }),
+    config: CONFIG,
+    sendsTcpPing: false,
+  },
+  {
+    name: 'sends no TCP ping to a member with unknown protocol versions',
+    target: buildMember('x', { versions: new Uint8Array(0) }),
+    config: CONFIG,
+    sendsTcpPing: false,
+  },
 ]
 
-for (const [name, x, config, tried] of TCP_PING_CASES) {
+for (const { name, target, config, sendsTcpPing } of TCP_PING_CASES) {
   test(`SwimFailureDetector ${name}`, () => {
-    const { prober } = createFixture(x, [], config)
+    const { prober } = createFixture(target, [], config)
     prober.advance(0)
     assert.equal(
       prober.advance(500).some(({ type }) => type === 'pingStream'),
-      tried,
+      sendsTcpPing,
     )
   })
 }

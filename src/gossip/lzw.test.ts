@@ -13,7 +13,7 @@ const INPUTS: Readonly<Record<string, Uint8Array>> = {
   'all bytes': Uint8Array.from({ length: 256 }, (_, index) => index),
 }
 
-for (const [name, hex] of LZW) {
+for (const { name, hex } of LZW) {
   test(`LZW codec matches Go's output, round-trips and detects truncation for the input "${name}"`, () => {
     const input = INPUTS[name]
     assert(input)
@@ -32,7 +32,7 @@ function decompressOrFail(compressed: Uint8Array): Uint8Array {
   return Uint8Array.from(bytes)
 }
 
-for (const [count, modulus, bytes, digest] of LZW_DIGESTS) {
+for (const { count, modulus, bytes, digest } of LZW_DIGESTS) {
   test(`LZW codec matches Go's output and round-trips ${count} random bytes with ${modulus} distinct values`, () => {
     const input = generateLcgBytes(count, modulus)
     const compressed = compressLzw(input)
@@ -51,21 +51,37 @@ function packCodes(...list: readonly number[]): Uint8Array {
 }
 
 const BAD = { malformed: 'badCompression' }
-const CASES: readonly (readonly [string, Uint8Array, string | object])[] = [
-  ['decompressLzw accepts input without a leading clear code', packCodes(97, 98, 257), 'ab'],
-  ['decompressLzw ignores bytes after the end code', Buffer.concat([packCodes(97, 257), Buffer.from('more')]), 'a'],
-  ['decompressLzw accepts a code that refers to the entry being added', packCodes(256, 97, 258, 257), 'aaa'],
-  ['decompressLzw resets the table at a clear code', packCodes(256, 97, 98, 256, 99, 257), 'abc'],
-  ['decompressLzw rejects a table code while the table is empty', packCodes(256, 258, 257), BAD],
-  [
-    'decompressLzw rejects a code that was defined before the table was cleared',
-    packCodes(256, 97, 98, 99, 256, 97, 259, 257),
-    BAD,
-  ],
-  ['decompressLzw rejects a code that is not defined yet', packCodes(256, 97, 259, 257), BAD],
-  ['decompressLzw rejects input without an end code', packCodes(256, 97), BAD],
+const CASES: readonly Readonly<{ name: string; bytes: Uint8Array; expected: string | object }>[] = [
+  { name: 'decompressLzw accepts input without a leading clear code', bytes: packCodes(97, 98, 257), expected: 'ab' },
+  {
+    name: 'decompressLzw ignores bytes after the end code',
+    bytes: Buffer.concat([packCodes(97, 257), Buffer.from('more')]),
+    expected: 'a',
+  },
+  {
+    name: 'decompressLzw accepts a code that refers to the entry being added',
+    bytes: packCodes(256, 97, 258, 257),
+    expected: 'aaa',
+  },
+  {
+    name: 'decompressLzw resets the table at a clear code',
+    bytes: packCodes(256, 97, 98, 256, 99, 257),
+    expected: 'abc',
+  },
+  {
+    name: 'decompressLzw rejects a table code while the table is empty',
+    bytes: packCodes(256, 258, 257),
+    expected: BAD,
+  },
+  {
+    name: 'decompressLzw rejects a code that was defined before the table was cleared',
+    bytes: packCodes(256, 97, 98, 99, 256, 97, 259, 257),
+    expected: BAD,
+  },
+  { name: 'decompressLzw rejects a code that is not defined yet', bytes: packCodes(256, 97, 259, 257), expected: BAD },
+  { name: 'decompressLzw rejects input without an end code', bytes: packCodes(256, 97), expected: BAD },
 ]
-for (const [name, bytes, expected] of CASES) {
+for (const { name, bytes, expected } of CASES) {
   test(name, () => {
     const got = decompressLzw(bytes, 100)
     assert.deepEqual(got instanceof Uint8Array ? Buffer.from(got).toString() : got, expected)

@@ -97,11 +97,11 @@ test('MemberTable rejects duplicate names and members beyond MAX_MEMBERS', () =>
   assert.equal(table.size, MAX_MEMBERS)
 })
 
-for (const [size, count] of [
-  [2, 3],
-  [5, 3],
-  [40, 3],
-  [40, 64],
+for (const { size, count } of [
+  { size: 2, count: 3 },
+  { size: 5, count: 3 },
+  { size: 40, count: 3 },
+  { size: 40, count: 64 },
 ] as const) {
   test(`MemberTable.pickRandom returns up to ${count} distinct members out of ${size} and eventually selects each one`, () => {
     const table = buildTable(

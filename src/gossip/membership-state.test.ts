@@ -79,249 +79,369 @@ function formatEffects(effects: readonly MembershipEffect[]): string[] {
 type MemberSnapshot = readonly [MemberState, number] | null
 const META = Buffer.from('new')
 
-const UPDATE_CASES: readonly (readonly [string, MemberSnapshot, MemberUpdate, MemberSnapshot, readonly string[]])[] = [
-  ['adds an unknown member on an alive message', null, buildAlive('x', 1), ['alive', 1], ['alive x 1', 'report alive']],
-  ['ignores an alive message for an unknown member with incarnation 0', null, buildAlive('x', 0), null, []],
-  ['accepts an alive message with a higher incarnation', ['alive', 3], buildAlive('x', 4), ['alive', 4], ['alive x 4']],
-  [
-    'reports new metadata that comes with a higher incarnation',
-    ['alive', 3],
-    buildAlive('x', 4, { meta: META }),
-    ['alive', 4],
-    ['alive x 4', 'report alive'],
-  ],
-  [
-    'ignores new metadata without a higher incarnation',
-    ['alive', 3],
-    buildAlive('x', 3, { meta: META }),
-    ['alive', 3],
-    [],
-  ],
-  ['ignores an alive message with an old incarnation', ['alive', 3], buildAlive('x', 2), ['alive', 3], []],
-  ["accepts a suspect's refutation", ['suspect', 3], buildAlive('x', 4), ['alive', 4], ['alive x 4', 'report alive']],
-  [
-    'keeps a member suspect on an alive message with the same incarnation',
-    ['suspect', 3],
-    buildAlive('x', 3),
-    ['suspect', 3],
-    [],
-  ],
-  [
-    'revives a dead member with a higher incarnation',
-    ['dead', 3],
-    buildAlive('x', 4),
-    ['alive', 4],
-    ['alive x 4', 'report alive'],
-  ],
-  [
-    'keeps a member dead on an alive message with the same incarnation',
-    ['dead', 3],
-    buildAlive('x', 3),
-    ['dead', 3],
-    [],
-  ],
-  [
-    'revives a member that left with a higher incarnation',
-    ['left', 3],
-    buildAlive('x', 4),
-    ['alive', 4],
-    ['alive x 4', 'report alive'],
-  ],
-  [
-    'lets a new address reuse the name of a member that left',
-    ['left', 3],
-    buildAlive('x', 1, { address: OTHER_ADDRESS }),
-    ['alive', 1],
-    ['alive x 1', 'report alive'],
-  ],
-  [
-    'reports a name conflict for a live member at another address',
-    ['alive', 3],
-    buildAlive('x', 4, { address: OTHER_ADDRESS }),
-    ['alive', 3],
-    ['conflict x'],
-  ],
-  [
-    'reports a name conflict for a suspect at another address',
-    ['suspect', 3],
-    buildAlive('x', 4, { address: OTHER_ADDRESS }),
-    ['suspect', 3],
-    ['conflict x'],
-  ],
-  [
-    'lets a dead member rejoin at another address with a higher incarnation',
-    ['dead', 3],
-    buildAlive('x', 4, { address: OTHER_ADDRESS }),
-    ['alive', 4],
-    ['alive x 4', 'report alive'],
-  ],
-  [
-    'reports a name conflict for a dead member at another address with the same incarnation',
-    ['dead', 3],
-    buildAlive('x', 3, { address: OTHER_ADDRESS }),
-    ['dead', 3],
-    ['conflict x'],
-  ],
-  [
-    'reports a name conflict for a live member on another port',
-    ['alive', 3],
-    buildAlive('x', 4, { port: 1 }),
-    ['alive', 3],
-    ['conflict x'],
-  ],
-  ['ignores an alive message with port 0', null, buildAlive('x', 1, { port: 0 }), null, []],
-  ['ignores an alive message without an address', null, buildAlive('x', 1, { address: new Uint8Array(0) }), null, []],
-  [
-    'ignores an alive message with a broadcast address',
-    null,
-    buildAlive('x', 1, { address: Uint8Array.of(255, 255, 255, 255) }),
-    null,
-    [],
-  ],
-  [
-    'accepts an alive message with 512 bytes of metadata',
-    null,
-    buildAlive('x', 1, { meta: new Uint8Array(512) }),
-    ['alive', 1],
-    ['alive x 1', 'report alive'],
-  ],
-  [
-    'ignores an alive message with 513 bytes of metadata',
-    null,
-    buildAlive('x', 1, { meta: new Uint8Array(513) }),
-    null,
-    [],
-  ],
-  [
-    'accepts an alive message without protocol versions',
-    null,
-    buildAlive('x', 1, { versions: new Uint8Array(0) }),
-    ['alive', 1],
-    ['alive x 1', 'report alive'],
-  ],
-  [
-    'ignores an alive message with invalid protocol versions',
-    null,
-    buildAlive('x', 1, { versions: Uint8Array.of(0, 5, 2, 0, 0, 0) }),
-    null,
-    [],
-  ],
-  [
-    'accepts the maximum incarnation number',
-    ['alive', 3],
-    buildAlive('x', MAX_INCARNATION),
-    ['alive', MAX_INCARNATION],
-    [`alive x ${MAX_INCARNATION}`],
-  ],
-  [
-    'does not let the incarnation number wrap around',
-    ['alive', MAX_INCARNATION],
-    buildAlive('x', 1),
-    ['alive', MAX_INCARNATION],
-    [],
-  ],
+const UPDATE_CASES: readonly Readonly<{
+  name: string
+  before: MemberSnapshot
+  update: MemberUpdate
+  after: MemberSnapshot
+  expected: readonly string[]
+}>[] = [
+  {
+    name: 'adds an unknown member on an alive message',
+    before: null,
+    update: buildAlive('x', 1),
+    after: ['alive', 1],
+    expected: ['alive x 1', 'report alive'],
+  },
+  {
+    name: 'ignores an alive message for an unknown member with incarnation 0',
+    before: null,
+    update: buildAlive('x', 0),
+    after: null,
+    expected: [],
+  },
+  {
+    name: 'accepts an alive message with a higher incarnation',
+    before: ['alive', 3],
+    update: buildAlive('x', 4),
+    after: ['alive', 4],
+    expected: ['alive x 4'],
+  },
+  {
+    name: 'reports new metadata that comes with a higher incarnation',
+    before: ['alive', 3],
+    update: buildAlive('x', 4, { meta: META }),
+    after: ['alive', 4],
+    expected: ['alive x 4', 'report alive'],
+  },
+  {
+    name: 'ignores new metadata without a higher incarnation',
+    before: ['alive', 3],
+    update: buildAlive('x', 3, { meta: META }),
+    after: ['alive', 3],
+    expected: [],
+  },
+  {
+    name: 'ignores an alive message with an old incarnation',
+    before: ['alive', 3],
+    update: buildAlive('x', 2),
+    after: ['alive', 3],
+    expected: [],
+  },
+  {
+    name: "accepts a suspect's refutation",
+    before: ['suspect', 3],
+    update: buildAlive('x', 4),
+    after: ['alive', 4],
+    expected: ['alive x 4', 'report alive'],
+  },
+  {
+    name: 'keeps a member suspect on an alive message with the same incarnation',
+    before: ['suspect', 3],
+    update: buildAlive('x', 3),
+    after: ['suspect', 3],
+    expected: [],
+  },
+  {
+    name: 'revives a dead member with a higher incarnation',
+    before: ['dead', 3],
+    update: buildAlive('x', 4),
+    after: ['alive', 4],
+    expected: ['alive x 4', 'report alive'],
+  },
+  {
+    name: 'keeps a member dead on an alive message with the same incarnation',
+    before: ['dead', 3],
+    update: buildAlive('x', 3),
+    after: ['dead', 3],
+    expected: [],
+  },
+  {
+    name: 'revives a member that left with a higher incarnation',
+    before: ['left', 3],
+    update: buildAlive('x', 4),
+    after: ['alive', 4],
+    expected: ['alive x 4', 'report alive'],
+  },
+  {
+    name: 'lets a new address reuse the name of a member that left',
+    before: ['left', 3],
+    update: buildAlive('x', 1, { address: OTHER_ADDRESS }),
+    after: ['alive', 1],
+    expected: ['alive x 1', 'report alive'],
+  },
+  {
+    name: 'reports a name conflict for a live member at another address',
+    before: ['alive', 3],
+    update: buildAlive('x', 4, { address: OTHER_ADDRESS }),
+    after: ['alive', 3],
+    expected: ['conflict x'],
+  },
+  {
+    name: 'reports a name conflict for a suspect at another address',
+    before: ['suspect', 3],
+    update: buildAlive('x', 4, { address: OTHER_ADDRESS }),
+    after: ['suspect', 3],
+    expected: ['conflict x'],
+  },
+  {
+    name: 'lets a dead member rejoin at another address with a higher incarnation',
+    before: ['dead', 3],
+    update: buildAlive('x', 4, { address: OTHER_ADDRESS }),
+    after: ['alive', 4],
+    expected: ['alive x 4', 'report alive'],
+  },
+  {
+    name: 'reports a name conflict for a dead member at another address with the same incarnation',
+    before: ['dead', 3],
+    update: buildAlive('x', 3, { address: OTHER_ADDRESS }),
+    after: ['dead', 3],
+    expected: ['conflict x'],
+  },
+  {
+    name: 'reports a name conflict for a live member on another port',
+    before: ['alive', 3],
+    update: buildAlive('x', 4, { port: 1 }),
+    after: ['alive', 3],
+    expected: ['conflict x'],
+  },
+  {
+    name: 'ignores an alive message with port 0',
+    before: null,
+    update: buildAlive('x', 1, { port: 0 }),
+    after: null,
+    expected: [],
+  },
+  {
+    name: 'ignores an alive message without an address',
+    before: null,
+    update: buildAlive('x', 1, { address: new Uint8Array(0) }),
+    after: null,
+    expected: [],
+  },
+  {
+    name: 'ignores an alive message with a broadcast address',
+    before: null,
+    update: buildAlive('x', 1, { address: Uint8Array.of(255, 255, 255, 255) }),
+    after: null,
+    expected: [],
+  },
+  {
+    name: 'accepts an alive message with 512 bytes of metadata',
+    before: null,
+    update: buildAlive('x', 1, { meta: new Uint8Array(512) }),
+    after: ['alive', 1],
+    expected: ['alive x 1', 'report alive'],
+  },
+  {
+    name: 'ignores an alive message with 513 bytes of metadata',
+    before: null,
+    update: buildAlive('x', 1, { meta: new Uint8Array(513) }),
+    after: null,
+    expected: [],
+  },
+  {
+    name: 'accepts an alive message without protocol versions',
+    before: null,
+    update: buildAlive('x', 1, { versions: new Uint8Array(0) }),
+    after: ['alive', 1],
+    expected: ['alive x 1', 'report alive'],
+  },
+  {
+    name: 'ignores an alive message with invalid protocol versions',
+    before: null,
+    update: buildAlive('x', 1, { versions: Uint8Array.of(0, 5, 2, 0, 0, 0) }),
+    after: null,
+    expected: [],
+  },
+  {
+    name: 'accepts the maximum incarnation number',
+    before: ['alive', 3],
+    update: buildAlive('x', MAX_INCARNATION),
+    after: ['alive', MAX_INCARNATION],
+    expected: [`alive x ${MAX_INCARNATION}`],
+  },
+  {
+    name: 'does not let the incarnation number wrap around',
+    before: ['alive', MAX_INCARNATION],
+    update: buildAlive('x', 1),
+    after: ['alive', MAX_INCARNATION],
+    expected: [],
+  },
 
-  ['ignores a suspect message for an unknown member', null, buildSuspect('x', 1), null, []],
-  ['suspicion', ['alive', 3], buildSuspect('x', 3), ['suspect', 3], ['suspect x 3', 'report suspect']],
-  [
-    'accepts a suspect message with a higher incarnation',
-    ['alive', 3],
-    buildSuspect('x', 7),
-    ['suspect', 7],
-    ['suspect x 7', 'report suspect'],
-  ],
-  ['ignores a suspect message with an old incarnation', ['alive', 3], buildSuspect('x', 2), ['alive', 3], []],
-  ['ignores a suspect message for a dead member', ['dead', 3], buildSuspect('x', 3), ['dead', 3], []],
-  ['ignores a suspect message for a member that left', ['left', 3], buildSuspect('x', 9), ['left', 3], []],
+  {
+    name: 'ignores a suspect message for an unknown member',
+    before: null,
+    update: buildSuspect('x', 1),
+    after: null,
+    expected: [],
+  },
+  {
+    name: 'suspicion',
+    before: ['alive', 3],
+    update: buildSuspect('x', 3),
+    after: ['suspect', 3],
+    expected: ['suspect x 3', 'report suspect'],
+  },
+  {
+    name: 'accepts a suspect message with a higher incarnation',
+    before: ['alive', 3],
+    update: buildSuspect('x', 7),
+    after: ['suspect', 7],
+    expected: ['suspect x 7', 'report suspect'],
+  },
+  {
+    name: 'ignores a suspect message with an old incarnation',
+    before: ['alive', 3],
+    update: buildSuspect('x', 2),
+    after: ['alive', 3],
+    expected: [],
+  },
+  {
+    name: 'ignores a suspect message for a dead member',
+    before: ['dead', 3],
+    update: buildSuspect('x', 3),
+    after: ['dead', 3],
+    expected: [],
+  },
+  {
+    name: 'ignores a suspect message for a member that left',
+    before: ['left', 3],
+    update: buildSuspect('x', 9),
+    after: ['left', 3],
+    expected: [],
+  },
 
-  ['ignores a dead message for an unknown member', null, buildDead('x', 1), null, []],
-  ['death', ['alive', 3], buildDead('x', 3), ['dead', 3], ['dead x 3', 'report dead']],
-  [
-    'marks a suspect dead on a dead message',
-    ['suspect', 3],
-    buildDead('x', 3),
-    ['dead', 3],
-    ['dead x 3', 'report dead'],
-  ],
-  ['ignores a dead message with an old incarnation', ['alive', 3], buildDead('x', 2), ['alive', 3], []],
-  ['ignores a dead message for a dead member', ['dead', 3], buildDead('x', 9), ['dead', 3], []],
-  ['leaving', ['alive', 3], buildDead('x', 3, 'x'), ['left', 3], ['dead x 3', 'report left']],
-  ['ignores a leave message for a dead member', ['dead', 3], buildDead('x', 3, 'x'), ['dead', 3], []],
+  {
+    name: 'ignores a dead message for an unknown member',
+    before: null,
+    update: buildDead('x', 1),
+    after: null,
+    expected: [],
+  },
+  {
+    name: 'death',
+    before: ['alive', 3],
+    update: buildDead('x', 3),
+    after: ['dead', 3],
+    expected: ['dead x 3', 'report dead'],
+  },
+  {
+    name: 'marks a suspect dead on a dead message',
+    before: ['suspect', 3],
+    update: buildDead('x', 3),
+    after: ['dead', 3],
+    expected: ['dead x 3', 'report dead'],
+  },
+  {
+    name: 'ignores a dead message with an old incarnation',
+    before: ['alive', 3],
+    update: buildDead('x', 2),
+    after: ['alive', 3],
+    expected: [],
+  },
+  {
+    name: 'ignores a dead message for a dead member',
+    before: ['dead', 3],
+    update: buildDead('x', 9),
+    after: ['dead', 3],
+    expected: [],
+  },
+  {
+    name: 'leaving',
+    before: ['alive', 3],
+    update: buildDead('x', 3, 'x'),
+    after: ['left', 3],
+    expected: ['dead x 3', 'report left'],
+  },
+  {
+    name: 'ignores a leave message for a dead member',
+    before: ['dead', 3],
+    update: buildDead('x', 3, 'x'),
+    after: ['dead', 3],
+    expected: [],
+  },
 
-  [
-    'refutes a suspect message about the local member',
-    ['alive', 3],
-    buildSuspect('self', 5),
-    ['alive', 3],
-    ['score 1', 'alive! self 6'],
-  ],
-  [
-    'refutes a suspect message about the local member with a higher incarnation',
-    ['alive', 3],
-    buildSuspect('self', 50),
-    ['alive', 3],
-    ['score 1', 'alive! self 51'],
-  ],
-  [
-    'ignores a suspect message about the local member with an old incarnation',
-    ['alive', 3],
-    buildSuspect('self', 4),
-    ['alive', 3],
-    [],
-  ],
-  [
-    'refutes and reports a dead message about the local member',
-    ['alive', 3],
-    buildDead('self', 5),
-    ['alive', 3],
-    ['score 1', 'alive! self 6', 'declared dead by b'],
-  ],
-  [
-    'refutes a leave message about the local member',
-    ['alive', 3],
-    buildDead('self', 5, 'self'),
-    ['alive', 3],
-    ['score 1', 'alive! self 6'],
-  ],
-  [
-    'refutes a suspect message at the maximum incarnation without wrapping around',
-    null,
-    buildSuspect('self', MAX_INCARNATION),
-    null,
-    ['score 1', `alive! self ${MAX_INCARNATION}`],
-  ],
-  [
-    "ignores an echo of the local member's alive message",
-    ['alive', 3],
-    buildAlive('self', 5, { address: Uint8Array.of(10, 0, 0, 200) }),
-    ['alive', 3],
-    [],
-  ],
-  [
-    'refutes an alive message from a previous process of the local member',
-    null,
-    buildAlive('self', 5, { address: Uint8Array.of(10, 0, 0, 200), meta: META }),
-    null,
-    ['score 1', 'alive! self 6'],
-  ],
-  [
-    'refutes an alive message about the local member with a higher incarnation',
-    null,
-    buildAlive('self', 9, { address: Uint8Array.of(10, 0, 0, 200) }),
-    null,
-    ['score 1', 'alive! self 10'],
-  ],
-  ['reports a conflict when another node uses the local name', null, buildAlive('self', 9), null, ['conflict self']],
-  [
-    'reports a conflict when another node uses the local name with a lower incarnation',
-    null,
-    buildAlive('self', 1),
-    null,
-    ['conflict self'],
-  ],
+  {
+    name: 'refutes a suspect message about the local member',
+    before: ['alive', 3],
+    update: buildSuspect('self', 5),
+    after: ['alive', 3],
+    expected: ['score 1', 'alive! self 6'],
+  },
+  {
+    name: 'refutes a suspect message about the local member with a higher incarnation',
+    before: ['alive', 3],
+    update: buildSuspect('self', 50),
+    after: ['alive', 3],
+    expected: ['score 1', 'alive! self 51'],
+  },
+  {
+    name: 'ignores a suspect message about the local member with an old incarnation',
+    before: ['alive', 3],
+    update: buildSuspect('self', 4),
+    after: ['alive', 3],
+    expected: [],
+  },
+  {
+    name: 'refutes and reports a dead message about the local member',
+    before: ['alive', 3],
+    update: buildDead('self', 5),
+    after: ['alive', 3],
+    expected: ['score 1', 'alive! self 6', 'declared dead by b'],
+  },
+  {
+    name: 'refutes a leave message about the local member',
+    before: ['alive', 3],
+    update: buildDead('self', 5, 'self'),
+    after: ['alive', 3],
+    expected: ['score 1', 'alive! self 6'],
+  },
+  {
+    name: 'refutes a suspect message at the maximum incarnation without wrapping around',
+    before: null,
+    update: buildSuspect('self', MAX_INCARNATION),
+    after: null,
+    expected: ['score 1', `alive! self ${MAX_INCARNATION}`],
+  },
+  {
+    name: "ignores an echo of the local member's alive message",
+    before: ['alive', 3],
+    update: buildAlive('self', 5, { address: Uint8Array.of(10, 0, 0, 200) }),
+    after: ['alive', 3],
+    expected: [],
+  },
+  {
+    name: 'refutes an alive message from a previous process of the local member',
+    before: null,
+    update: buildAlive('self', 5, { address: Uint8Array.of(10, 0, 0, 200), meta: META }),
+    after: null,
+    expected: ['score 1', 'alive! self 6'],
+  },
+  {
+    name: 'refutes an alive message about the local member with a higher incarnation',
+    before: null,
+    update: buildAlive('self', 9, { address: Uint8Array.of(10, 0, 0, 200) }),
+    after: null,
+    expected: ['score 1', 'alive! self 10'],
+  },
+  {
+    name: 'reports a conflict when another node uses the local name',
+    before: null,
+    update: buildAlive('self', 9),
+    after: null,
+    expected: ['conflict self'],
+  },
+  {
+    name: 'reports a conflict when another node uses the local name with a lower incarnation',
+    before: null,
+    update: buildAlive('self', 1),
+    after: null,
+    expected: ['conflict self'],
+  },
 ]
 
-for (const [name, before, update, after, expected] of UPDATE_CASES) {
+for (const { name, before, update, after, expected } of UPDATE_CASES) {
   test(`SwimMembership.applyUpdate: ${name}`, () => {
     const membership = createMembership(before && buildMember('x', ...before))
     const effects = membership.applyUpdate(update, NOW)
@@ -332,32 +452,44 @@ for (const [name, before, update, after, expected] of UPDATE_CASES) {
   })
 }
 
-const PROOF_OF_LIFE_CASES: readonly (readonly [
-  string,
-  MemberSnapshot,
-  MemberUpdate,
-  MemberSnapshot,
-  readonly string[],
-])[] = [
-  [
-    'treats a dead message as a suspicion and forwards it',
-    ['alive', 3],
-    buildDead('x', 3),
-    ['suspect', 3],
-    ['report suspect', 'dead x 3'],
-  ],
-  [
-    'keeps a suspect in that state on a dead message and forwards it',
-    ['suspect', 3],
-    buildDead('x', 3),
-    ['suspect', 3],
-    ['dead x 3'],
-  ],
-  ['leaving', ['alive', 3], buildDead('x', 3, 'x'), ['left', 3], ['dead x 3', 'report left']],
-  ['suspicion', ['alive', 3], buildSuspect('x', 3), ['suspect', 3], ['suspect x 3', 'report suspect']],
+const PROOF_OF_LIFE_CASES: readonly Readonly<{
+  name: string
+  before: MemberSnapshot
+  update: MemberUpdate
+  after: MemberSnapshot
+  expected: readonly string[]
+}>[] = [
+  {
+    name: 'treats a dead message as a suspicion and forwards it',
+    before: ['alive', 3],
+    update: buildDead('x', 3),
+    after: ['suspect', 3],
+    expected: ['report suspect', 'dead x 3'],
+  },
+  {
+    name: 'keeps a suspect in that state on a dead message and forwards it',
+    before: ['suspect', 3],
+    update: buildDead('x', 3),
+    after: ['suspect', 3],
+    expected: ['dead x 3'],
+  },
+  {
+    name: 'leaving',
+    before: ['alive', 3],
+    update: buildDead('x', 3, 'x'),
+    after: ['left', 3],
+    expected: ['dead x 3', 'report left'],
+  },
+  {
+    name: 'suspicion',
+    before: ['alive', 3],
+    update: buildSuspect('x', 3),
+    after: ['suspect', 3],
+    expected: ['suspect x 3', 'report suspect'],
+  },
 ]
 
-for (const [name, before, update, after, expected] of PROOF_OF_LIFE_CASES) {
+for (const { name, before, update, after, expected } of PROOF_OF_LIFE_CASES) {
   test(`SwimMembership, while BFD considers the member alive: ${name}`, () => {
     const membership = createMembership(before && buildMember('x', ...before), true)
     const effects = membership.applyUpdate(update, NOW)
@@ -462,14 +594,14 @@ test('SwimMembership cancels the suspicion timer when the member refutes or dies
   }
 })
 
-const DECLARE_DEAD_CASES: readonly (readonly [MemberState, readonly string[]])[] = [
-  ['alive', ['dead! x 3', 'report dead']],
-  ['suspect', ['dead! x 3', 'report dead']],
-  ['dead', []],
-  ['left', []],
+const DECLARE_DEAD_CASES: readonly Readonly<{ state: MemberState; expected: readonly string[] }>[] = [
+  { state: 'alive', expected: ['dead! x 3', 'report dead'] },
+  { state: 'suspect', expected: ['dead! x 3', 'report dead'] },
+  { state: 'dead', expected: [] },
+  { state: 'left', expected: [] },
 ]
 
-for (const [state, expected] of DECLARE_DEAD_CASES) {
+for (const { state, expected } of DECLARE_DEAD_CASES) {
   test(`SwimMembership.declareDead overrides proof of life and acts only on alive or suspect members (state ${state})`, () => {
     assert.deepEqual(formatEffects(createMembership(buildMember('x', state, 3), true).declareDead('x', NOW)), expected)
   })
@@ -496,17 +628,18 @@ test('SwimMembership.leave broadcasts the leave message once and stops refuting'
   assert.deepEqual([membership.leave(NOW), membership.setMeta(META)], [[], []])
 })
 
-const MERGE_CASES: readonly (readonly [RemoteState['state'], MemberSnapshot, MemberSnapshot])[] = [
-  ['alive', null, ['alive', 3]],
-  ['alive', ['dead', 2], ['alive', 3]],
-  ['suspect', ['alive', 3], ['suspect', 3]],
-  ['dead', ['alive', 3], ['suspect', 3]],
-  ['left', ['alive', 3], ['left', 3]],
-  ['dead', null, null],
-  ['left', null, null],
-]
+const MERGE_CASES: readonly Readonly<{ state: RemoteState['state']; before: MemberSnapshot; after: MemberSnapshot }>[] =
+  [
+    { state: 'alive', before: null, after: ['alive', 3] },
+    { state: 'alive', before: ['dead', 2], after: ['alive', 3] },
+    { state: 'suspect', before: ['alive', 3], after: ['suspect', 3] },
+    { state: 'dead', before: ['alive', 3], after: ['suspect', 3] },
+    { state: 'left', before: ['alive', 3], after: ['left', 3] },
+    { state: 'dead', before: null, after: null },
+    { state: 'left', before: null, after: null },
+  ]
 
-for (const [state, before, after] of MERGE_CASES) {
+for (const { state, before, after } of MERGE_CASES) {
   test(`SwimMembership.merge combines the remote state ${state} with the local state ${before?.[0] ?? 'unknown'}`, () => {
     const membership = createMembership(before && buildMember('x', ...before))
     membership.merge([buildMember('x', state, 3)], NOW)
@@ -515,11 +648,11 @@ for (const [state, before, after] of MERGE_CASES) {
   })
 }
 
-for (const [state, expected] of [
-  ['alive', ['conflict self']],
-  ['suspect', ['conflict self']],
-  ['dead', []],
-  ['left', []],
+for (const { state, expected } of [
+  { state: 'alive', expected: ['conflict self'] },
+  { state: 'suspect', expected: ['conflict self'] },
+  { state: 'dead', expected: [] },
+  { state: 'left', expected: [] },
 ] as const) {
   test(`SwimMembership.merge reports a conflict for the local name at another address only if it is alive or suspect (state ${state})`, () => {
     assert.deepEqual(
@@ -530,9 +663,9 @@ for (const [state, expected] of [
 }
 
 test('SwimMembership.reclaimName broadcasts a leave for the conflicting node, then an alive message with a higher incarnation', () => {
-  for (const [incarnation, localIncarnation] of [
-    [3, 6],
-    [9, 10],
+  for (const { incarnation, localIncarnation } of [
+    { incarnation: 3, localIncarnation: 6 },
+    { incarnation: 9, localIncarnation: 10 },
   ] as const) {
     const membership = createMembership(null)
     assert.deepEqual(formatEffects(membership.reclaimName(incarnation)), [

@@ -63,11 +63,11 @@ const KINDS: Readonly<Record<string, string>> = {
   'ping and dead': 'ping dead',
 }
 
-for (const [rows, envelope] of [
-  [PACKETS, BARE],
-  [ENCRYPTED_PACKETS, KEYED],
+for (const { rows, envelope } of [
+  { rows: PACKETS, envelope: BARE },
+  { rows: ENCRYPTED_PACKETS, envelope: KEYED },
 ] as const) {
-  for (const [name, hex] of rows) {
+  for (const { name, hex } of rows) {
     test(`gossip packet codec decodes and reproduces Serf's ${envelope.key ? 'encrypted' : 'clear'} packet "${name}" byte for byte`, () => {
       const bytes = fromHex(hex)
       const messages = decodeOrFail(bytes, envelope)
@@ -87,7 +87,7 @@ for (const [rows, envelope] of [
   }
 }
 
-for (const [name, hex] of LABELLED_PACKETS) {
+for (const { name, hex } of LABELLED_PACKETS) {
   test(`decodeGossipPacket accepts memberlist's labelled packet "${name}" only with the matching label`, () => {
     const keyBytes = Number(/(\d+) bytes/.exec(name)?.[1] ?? 0)
     const key = keyBytes === 0 ? null : Buffer.alloc(keyBytes, PACKET_KEY_BYTE)
@@ -120,76 +120,147 @@ const ping = toHex(PING)
  * Each case gives an unencrypted packet and its drop reasons. A single reason means that the whole packet is dropped;
  * an array lists the dropped parts.
  */
-const CASES: readonly (readonly [string, string, GossipDropReason | readonly GossipDropReason[], string?])[] = [
-  ['nothing', '', 'truncated'],
-  ['decodeGossipPacket drops a packet with only a type byte', '00', 'truncated'],
-  [
-    'decodeGossipPacket drops a push/pull message, which is valid only over TCP',
-    getVectorHex('push/pull of three'),
-    'unknownType',
-  ],
-  ['decodeGossipPacket drops an error message, which is valid only over TCP', getVectorHex('error'), 'unknownType'],
-  ['decodeGossipPacket drops an encrypted stream frame', '0a00000001', 'unknownType'],
-  ['decodeGossipPacket drops a label header without a length byte', 'f4', 'truncated'],
-  ['decodeGossipPacket drops a label that is shorter than its declared length', 'f404626c', 'truncated'],
-  ['decodeGossipPacket drops a packet with an empty label', 'f400', 'wrongLabel'],
-  ['decodeGossipPacket drops a labelled packet if no label is configured', `f404626c7565${ping}`, 'wrongLabel'],
-  ['decodeGossipPacket drops a packet with a truncated checksum', '0c0000', 'truncated'],
-  ['decodeGossipPacket drops a packet with a wrong checksum', `0c00000000${ping}`, 'badChecksum'],
-  ['decodeGossipPacket drops a checksum header without a payload', '0c00000000', 'truncated'],
-  ['decodeGossipPacket drops a packet with nested checksum headers', '0c12d64ace0c00000000', 'badChecksum'],
-  ['decodeGossipPacket drops a compound message without a count byte', '07', 'truncated'],
-  ['decodeGossipPacket accepts a compound message with no parts', '0700', [], ''],
-  ['decodeGossipPacket drops a compound message with a truncated length table', '0702003d00', 'truncated'],
-  ['decodeGossipPacket drops a compound message that declares 255 missing parts', '07ff', 'truncated'],
-  [
-    'decodeGossipPacket skips the truncated last part of a compound message',
-    `0702003d001f${ping}0383`,
-    ['truncated'],
-    'ping',
-  ],
-  [
-    'decodeGossipPacket skips all parts from one that is longer than the compound message',
-    `0702ffff0001${ping}`,
-    ['truncated', 'truncated'],
-    '',
-  ],
-  ['decodeGossipPacket skips an empty part of a compound message', `07020000003d${ping}`, ['truncated'], 'ping'],
-  ['decodeGossipPacket skips a compound part of unknown type', `07020001003dff${ping}`, ['unknownType'], 'ping'],
-  ['decodeGossipPacket skips a compound part that is not msgpack', `07020003003d0081c1${ping}`, ['notMsgpack'], 'ping'],
-  ['decodeGossipPacket accepts a nested compound message', `0701004107 01003d${ping}`, [], 'ping'],
-  [
-    'decodeGossipPacket drops a compressed message with invalid LZW data',
-    '0982a4416c676f00a3427566a3010203',
-    'badCompression',
-  ],
-  [
-    'decodeGossipPacket drops a compressed message with an unknown algorithm',
-    '0982a4416c676f01a3427566a0',
-    'badCompression',
-  ],
-  ['decodeGossipPacket drops a compressed message without a Buf field', '0981a4416c676f00', 'wrongField'],
-  ['decodeGossipPacket drops a compressed message that is not a msgpack map', '0990', 'notMsgpack'],
-  ['decodeGossipPacket drops a compressed message with empty content', compressToHex(new Uint8Array(0)), 'truncated'],
-  [
-    'decodeGossipPacket accepts a message that was compressed twice',
-    compressToHex(fromHex(compressToHex(PING))),
-    [],
-    'ping',
-  ],
-  [
-    'decodeGossipPacket drops a message that was compressed five times',
-    compressToHex(fromHex(compressToHex(fromHex(compressToHex(fromHex(compressToHex(fromHex(compressToHex(PING))))))))),
-    'tooLarge',
-  ],
-  ['decodeGossipPacket drops an LZW decompression bomb', compressToHex(new Uint8Array(2 ** 22)), 'tooLarge'],
+const CASES: readonly Readonly<{
+  name: string
+  hex: string
+  expected: GossipDropReason | readonly GossipDropReason[]
+  decodedTypes?: string
+}>[] = [
+  { name: 'nothing', hex: '', expected: 'truncated' },
+  { name: 'decodeGossipPacket drops a packet with only a type byte', hex: '00', expected: 'truncated' },
+  {
+    name: 'decodeGossipPacket drops a push/pull message, which is valid only over TCP',
+    hex: getVectorHex('push/pull of three'),
+    expected: 'unknownType',
+  },
+  {
+    name: 'decodeGossipPacket drops an error message, which is valid only over TCP',
+    hex: getVectorHex('error'),
+    expected: 'unknownType',
+  },
+  { name: 'decodeGossipPacket drops an encrypted stream frame', hex: '0a00000001', expected: 'unknownType' },
+  { name: 'decodeGossipPacket drops a label header without a length byte', hex: 'f4', expected: 'truncated' },
+  {
+    name: 'decodeGossipPacket drops a label that is shorter than its declared length',
+    hex: 'f404626c',
+    expected: 'truncated',
+  },
+  { name: 'decodeGossipPacket drops a packet with an empty label', hex: 'f400', expected: 'wrongLabel' },
+  {
+    name: 'decodeGossipPacket drops a labelled packet if no label is configured',
+    hex: `f404626c7565${ping}`,
+    expected: 'wrongLabel',
+  },
+  { name: 'decodeGossipPacket drops a packet with a truncated checksum', hex: '0c0000', expected: 'truncated' },
+  {
+    name: 'decodeGossipPacket drops a packet with a wrong checksum',
+    hex: `0c00000000${ping}`,
+    expected: 'badChecksum',
+  },
+  { name: 'decodeGossipPacket drops a checksum header without a payload', hex: '0c00000000', expected: 'truncated' },
+  {
+    name: 'decodeGossipPacket drops a packet with nested checksum headers',
+    hex: '0c12d64ace0c00000000',
+    expected: 'badChecksum',
+  },
+  { name: 'decodeGossipPacket drops a compound message without a count byte', hex: '07', expected: 'truncated' },
+  { name: 'decodeGossipPacket accepts a compound message with no parts', hex: '0700', expected: [], decodedTypes: '' },
+  {
+    name: 'decodeGossipPacket drops a compound message with a truncated length table',
+    hex: '0702003d00',
+    expected: 'truncated',
+  },
+  {
+    name: 'decodeGossipPacket drops a compound message that declares 255 missing parts',
+    hex: '07ff',
+    expected: 'truncated',
+  },
+  {
+    name: 'decodeGossipPacket skips the truncated last part of a compound message',
+    hex: `0702003d001f${ping}0383`,
+    expected: ['truncated'],
+    decodedTypes: 'ping',
+  },
+  {
+    name: 'decodeGossipPacket skips all parts from one that is longer than the compound message',
+    hex: `0702ffff0001${ping}`,
+    expected: ['truncated', 'truncated'],
+    decodedTypes: '',
+  },
+  {
+    name: 'decodeGossipPacket skips an empty part of a compound message',
+    hex: `07020000003d${ping}`,
+    expected: ['truncated'],
+    decodedTypes: 'ping',
+  },
+  {
+    name: 'decodeGossipPacket skips a compound part of unknown type',
+    hex: `07020001003dff${ping}`,
+    expected: ['unknownType'],
+    decodedTypes: 'ping',
+  },
+  {
+    name: 'decodeGossipPacket skips a compound part that is not msgpack',
+    hex: `07020003003d0081c1${ping}`,
+    expected: ['notMsgpack'],
+    decodedTypes: 'ping',
+  },
+  {
+    name: 'decodeGossipPacket accepts a nested compound message',
+    hex: `0701004107 01003d${ping}`,
+    expected: [],
+    decodedTypes: 'ping',
+  },
+  {
+    name: 'decodeGossipPacket drops a compressed message with invalid LZW data',
+    hex: '0982a4416c676f00a3427566a3010203',
+    expected: 'badCompression',
+  },
+  {
+    name: 'decodeGossipPacket drops a compressed message with an unknown algorithm',
+    hex: '0982a4416c676f01a3427566a0',
+    expected: 'badCompression',
+  },
+  {
+    name: 'decodeGossipPacket drops a compressed message without a Buf field',
+    hex: '0981a4416c676f00',
+    expected: 'wrongField',
+  },
+  {
+    name: 'decodeGossipPacket drops a compressed message that is not a msgpack map',
+    hex: '0990',
+    expected: 'notMsgpack',
+  },
+  {
+    name: 'decodeGossipPacket drops a compressed message with empty content',
+    hex: compressToHex(new Uint8Array(0)),
+    expected: 'truncated',
+  },
+  {
+    name: 'decodeGossipPacket accepts a message that was compressed twice',
+    hex: compressToHex(fromHex(compressToHex(PING))),
+    expected: [],
+    decodedTypes: 'ping',
+  },
+  {
+    name: 'decodeGossipPacket drops a message that was compressed five times',
+    hex: compressToHex(
+      fromHex(compressToHex(fromHex(compressToHex(fromHex(compressToHex(fromHex(compressToHex(PING)))))))),
+    ),
+    expected: 'tooLarge',
+  },
+  {
+    name: 'decodeGossipPacket drops an LZW decompression bomb',
+    hex: compressToHex(new Uint8Array(2 ** 22)),
+    expected: 'tooLarge',
+  },
 ]
-for (const [name, hex, expected, left = ''] of CASES) {
+for (const { name, hex, expected, decodedTypes = '' } of CASES) {
   test(name, () => {
     const drops: GossipDropReason[] = []
     const messages = decodeGossipPacket(fromHex(hex), BARE, (reason) => drops.push(reason))
     if (typeof expected === 'string') assert.deepEqual(messages, { malformed: expected })
-    else assert.equal('malformed' in messages ? messages.malformed : formatTypes(messages), left)
+    else assert.equal('malformed' in messages ? messages.malformed : formatTypes(messages), decodedTypes)
     assert.deepEqual(drops, typeof expected === 'string' ? [] : expected)
   })
 }
@@ -210,42 +281,57 @@ const OTHER_KEY: GossipWireConfig = { ...KEYED, key: Buffer.alloc(16, 9) }
 /** The nonce is fixed, because one random nonce in 256 parses as an empty message. */
 const NONCE = { crc: false, nonce: new Uint8Array(12).fill(7) }
 const NOT_VERIFYING: GossipWireConfig = { ...KEYED, verifyIncoming: false }
-const KEYS: readonly (readonly [string, Uint8Array, GossipWireConfig, string])[] = [
-  ['decodeGossipPacket drops a plaintext packet if encryption is required', SUSPECT, KEYED, 'notEncrypted'],
-  [
-    'decodeGossipPacket reports a plaintext ping as undecryptable, because its type byte equals encryption version 0',
-    PING,
-    KEYED,
-    'notDecrypted',
-  ],
-  ['decodeGossipPacket accepts a plaintext packet if verifyIncoming is off', SUSPECT, NOT_VERIFYING, 'suspect'],
-  ['decodeGossipPacket accepts a plaintext ping if verifyIncoming is off', PING, NOT_VERIFYING, 'ping'],
-  [
-    'decodeGossipPacket accepts an encrypted packet if verifyIncoming is off',
-    encodeGossipPacket([PING], KEYED),
-    NOT_VERIFYING,
-    'ping',
-  ],
-  [
-    'decodeGossipPacket drops a packet encrypted with another key',
-    encodeGossipPacket([PING], OTHER_KEY),
-    KEYED,
-    'notDecrypted',
-  ],
-  [
-    'encodeGossipPacket sends plaintext if verifyOutgoing is off',
-    encodeGossipPacket([SUSPECT], { ...KEYED, verifyOutgoing: false }),
-    BARE,
-    'suspect',
-  ],
-  [
-    'decodeGossipPacket drops an encrypted packet if no key is configured',
-    encodeGossipPacket([PING], OTHER_KEY, NONCE),
-    BARE,
-    'malformed',
-  ],
+const KEYS: readonly Readonly<{ name: string; bytes: Uint8Array; envelope: GossipWireConfig; expected: string }>[] = [
+  {
+    name: 'decodeGossipPacket drops a plaintext packet if encryption is required',
+    bytes: SUSPECT,
+    envelope: KEYED,
+    expected: 'notEncrypted',
+  },
+  {
+    name: 'decodeGossipPacket reports a plaintext ping as undecryptable, because its type byte equals encryption version 0',
+    bytes: PING,
+    envelope: KEYED,
+    expected: 'notDecrypted',
+  },
+  {
+    name: 'decodeGossipPacket accepts a plaintext packet if verifyIncoming is off',
+    bytes: SUSPECT,
+    envelope: NOT_VERIFYING,
+    expected: 'suspect',
+  },
+  {
+    name: 'decodeGossipPacket accepts a plaintext ping if verifyIncoming is off',
+    bytes: PING,
+    envelope: NOT_VERIFYING,
+    expected: 'ping',
+  },
+  {
+    name: 'decodeGossipPacket accepts an encrypted packet if verifyIncoming is off',
+    bytes: encodeGossipPacket([PING], KEYED),
+    envelope: NOT_VERIFYING,
+    expected: 'ping',
+  },
+  {
+    name: 'decodeGossipPacket drops a packet encrypted with another key',
+    bytes: encodeGossipPacket([PING], OTHER_KEY),
+    envelope: KEYED,
+    expected: 'notDecrypted',
+  },
+  {
+    name: 'encodeGossipPacket sends plaintext if verifyOutgoing is off',
+    bytes: encodeGossipPacket([SUSPECT], { ...KEYED, verifyOutgoing: false }),
+    envelope: BARE,
+    expected: 'suspect',
+  },
+  {
+    name: 'decodeGossipPacket drops an encrypted packet if no key is configured',
+    bytes: encodeGossipPacket([PING], OTHER_KEY, NONCE),
+    envelope: BARE,
+    expected: 'malformed',
+  },
 ]
-for (const [name, bytes, envelope, expected] of KEYS) {
+for (const { name, bytes, envelope, expected } of KEYS) {
   test(name, () => {
     const messages = decodeGossipPacket(bytes, envelope)
     if (expected === 'malformed') assert('malformed' in messages)

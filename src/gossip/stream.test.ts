@@ -43,21 +43,21 @@ function readByteByByte(bytes: Uint8Array, envelope: GossipWireConfig): GossipMe
 }
 
 /** The test vectors, each with the wire settings that were used to encode it. */
-const VECTORS: readonly (readonly [string, string, GossipWireConfig])[] = [
-  ...STREAMS.map(([name, hex]) => [`serf ${name}`, hex, BARE] as const),
-  ...ENCRYPTED_STREAMS.map(([name, hex]) => [`serf, encrypted, ${name}`, hex, SERF] as const),
-  ...COMPRESSED_STREAMS.map(([name, hex]) => [name, hex, name === 'push/pull' ? BARE : PLAIN] as const),
+const VECTORS: readonly Readonly<{ name: string; hex: string; envelope: GossipWireConfig }>[] = [
+  ...STREAMS.map(([name, hex]) => ({ name: `serf ${name}`, hex, envelope: BARE }) as const),
+  ...ENCRYPTED_STREAMS.map(([name, hex]) => ({ name: `serf, encrypted, ${name}`, hex, envelope: SERF }) as const),
+  ...COMPRESSED_STREAMS.map(([name, hex]) => ({ name, hex, envelope: name === 'push/pull' ? BARE : PLAIN }) as const),
   ...ENCRYPTED_FRAMES.map(([name, hex]) => {
     const label = name.endsWith('blue') ? 'blue' : ''
     const key = Buffer.alloc(32, STREAM_KEY_BYTE)
-    return [`encrypted, ${name}`, `${header(label)}${hex}`, { ...BARE, label, key }] as const
+    return { name: `encrypted, ${name}`, hex: `${header(label)}${hex}`, envelope: { ...BARE, label, key } } as const
   }),
   ...['ping', 'ack', 'error', 'push/pull without nodes', 'push/pull of four in all states, with user state'].map(
-    (name) => [`plain ${name}`, getVectorHex(name), PLAIN] as const,
+    (name) => ({ name: `plain ${name}`, hex: getVectorHex(name), envelope: PLAIN }) as const,
   ),
 ]
 
-for (const [name, hex, envelope] of VECTORS) {
+for (const { name, hex, envelope } of VECTORS) {
   test(`gossip stream codec decodes the vector "${name}" whole and byte by byte, and re-encodes it as memberlist does`, () => {
     const bytes = fromHex(hex)
     const message = readAll(bytes, envelope)
@@ -103,110 +103,220 @@ const wrap = (hex: string): string => toHex(wrapCompressed(fromHex(hex)))
 const frame = (plainHex: string): string => toHex(encodeGossipStream(fromHex(plainHex), { ...SERF, compress: false }))
 const changed = frame(THREE).replace(/.$/, (digit) => (digit === '0' ? '1' : '0'))
 const BLUE: GossipWireConfig = { ...PLAIN, label: 'blue' }
-const CASES: readonly (readonly [string, string, GossipWireConfig, string | null])[] = [
-  ['nothing', '', BARE, null],
-  [
-    'GossipStreamReader rejects a node count above the limit without waiting for the data',
-    '0681a54e6f646573d200010000',
-    BARE,
-    'tooLarge',
-  ],
-  ['GossipStreamReader waits for more bytes if declared nodes are missing', '0681a54e6f64657305', BARE, null],
-  [
-    'GossipStreamReader rejects a compressed push/pull with missing nodes',
-    wrap('0681a54e6f64657305'),
-    BARE,
-    'truncated',
-  ],
-  ['GossipStreamReader rejects a node count of −1', '0681a54e6f646573ff', BARE, 'wrongField'],
-  ['GossipStreamReader waits for user state just under 20 MiB', '0681ac5573657253746174654c656ed2013fffe0', BARE, null],
-  [
-    'GossipStreamReader rejects a push/pull whose user state takes it over 20 MiB',
-    '0681ac5573657253746174654c656ed201400000',
-    BARE,
-    'tooLarge',
-  ],
-  [
-    'GossipStreamReader rejects a user state length above 32 bits',
-    '0681ac5573657253746174654c656ed3000000ffffffffff',
-    BARE,
-    'wrongField',
-  ],
-  [
-    'GossipStreamReader rejects a compressed push/pull with missing user state',
-    wrap('0681ac5573657253746174654c656e05'),
-    BARE,
-    'truncated',
-  ],
-  ['GossipStreamReader waits for the rest of an incomplete user message', '0881aa557365724d73674c656e0575', BARE, null],
-  [
-    'GossipStreamReader rejects a compressed user message that is incomplete',
-    wrap('0881aa557365724d73674c656e0575'),
-    BARE,
-    'truncated',
-  ],
-  ['GossipStreamReader rejects a user message over 20 MiB', '0881aa557365724d73674c656ed27fffffff', BARE, 'tooLarge'],
-  ['GossipStreamReader rejects a user message length of −1', '0881aa557365724d73674c656eff', BARE, 'wrongField'],
-  ['GossipStreamReader rejects an LZW decompression bomb', bombHex, BARE, 'tooLarge'],
-  ['GossipStreamReader rejects invalid LZW data', '0982a4416c676f00a3427566a3010203', BARE, 'badCompression'],
-  ['GossipStreamReader rejects a compressed message with empty content', wrap(''), BARE, 'truncated'],
-  ['GossipStreamReader rejects a message that was compressed twice', wrap(wrap(THREE)), BARE, 'unknownType'],
-  [
-    'GossipStreamReader rejects a compressed payload that declares 4 GiB',
-    '0982a4416c676f00a3427566dbffffffff',
-    BARE,
-    'tooLarge',
-  ],
-  ['GossipStreamReader rejects a map that declares 4 billion fields', '00dfffffffff', BARE, 'tooLarge'],
-  ['GossipStreamReader rejects invalid msgpack', '00c1', BARE, 'notMsgpack'],
-  ['GossipStreamReader rejects a number in place of the push/pull header', '0605', BARE, 'notMsgpack'],
-  ['GossipStreamReader rejects an unknown message type', '63', BARE, 'unknownType'],
-  [
-    'GossipStreamReader rejects a message type that is valid only over UDP',
-    getVectorHex('suspect'),
-    BARE,
-    'unknownType',
-  ],
-  ['HTTP', toHex(Buffer.from('GET / HTTP/1.1\r\n\r\n')), BARE, 'unknownType'],
-  ['GossipStreamReader rejects a stream without the configured label', THREE, BLUE, 'wrongLabel'],
-  ['GossipStreamReader rejects a different label', `${header('grey')}${THREE}`, BLUE, 'wrongLabel'],
-  [
-    'GossipStreamReader rejects a label that extends the configured one',
-    `${header('blues')}${THREE}`,
-    BLUE,
-    'wrongLabel',
-  ],
-  ['GossipStreamReader rejects a label if none is configured', `${header('blue')}${THREE}`, PLAIN, 'wrongLabel'],
-  [
-    'GossipStreamReader rejects a repeated label header',
-    `${header('blue')}${header('blue')}${THREE}`,
-    BLUE,
-    'unknownType',
-  ],
-  ['GossipStreamReader waits for the length byte of a label header', 'f4', BLUE, null],
-  ['GossipStreamReader rejects an empty label', 'f400', BLUE, 'wrongLabel'],
-  ['GossipStreamReader rejects a plaintext join if encryption is required', THREE, SERF, 'notEncrypted'],
-  ['GossipStreamReader rejects an encrypted frame if no key is configured', frame(THREE), BARE, 'notDecrypted'],
-  [
-    'GossipStreamReader rejects a frame encrypted with another key',
-    frame(THREE),
-    { ...SERF, key: Buffer.alloc(16, 9) },
-    'notDecrypted',
-  ],
-  [
-    'GossipStreamReader rejects a frame encrypted for another label',
-    `${header('blue')}${frame(THREE)}`,
-    { ...SERF, label: 'blue' },
-    'notDecrypted',
-  ],
-  ['GossipStreamReader rejects a modified encrypted frame', changed, SERF, 'notDecrypted'],
-  ['GossipStreamReader rejects an encrypted frame that declares 4 GiB', '0affffffff', SERF, 'tooLarge'],
-  ['GossipStreamReader rejects an encrypted frame over 20 MiB', '0a01400001', SERF, 'tooLarge'],
-  ['GossipStreamReader rejects an encrypted frame of length 0', '0a00000000', SERF, 'notDecrypted'],
-  ['GossipStreamReader rejects an encrypted frame with empty plaintext', frame(''), SERF, 'truncated'],
-  ['GossipStreamReader rejects nested encrypted frames', frame(frame(THREE)), SERF, 'unknownType'],
+const CASES: readonly Readonly<{ name: string; hex: string; envelope: GossipWireConfig; expected: string | null }>[] = [
+  { name: 'nothing', hex: '', envelope: BARE, expected: null },
+  {
+    name: 'GossipStreamReader rejects a node count above the limit without waiting for the data',
+    hex: '0681a54e6f646573d200010000',
+    envelope: BARE,
+    expected: 'tooLarge',
+  },
+  {
+    name: 'GossipStreamReader waits for more bytes if declared nodes are missing',
+    hex: '0681a54e6f64657305',
+    envelope: BARE,
+    expected: null,
+  },
+  {
+    name: 'GossipStreamReader rejects a compressed push/pull with missing nodes',
+    hex: wrap('0681a54e6f64657305'),
+    envelope: BARE,
+    expected: 'truncated',
+  },
+  {
+    name: 'GossipStreamReader rejects a node count of −1',
+    hex: '0681a54e6f646573ff',
+    envelope: BARE,
+    expected: 'wrongField',
+  },
+  {
+    name: 'GossipStreamReader waits for user state just under 20 MiB',
+    hex: '0681ac5573657253746174654c656ed2013fffe0',
+    envelope: BARE,
+    expected: null,
+  },
+  {
+    name: 'GossipStreamReader rejects a push/pull whose user state takes it over 20 MiB',
+    hex: '0681ac5573657253746174654c656ed201400000',
+    envelope: BARE,
+    expected: 'tooLarge',
+  },
+  {
+    name: 'GossipStreamReader rejects a user state length above 32 bits',
+    hex: '0681ac5573657253746174654c656ed3000000ffffffffff',
+    envelope: BARE,
+    expected: 'wrongField',
+  },
+  {
+    name: 'GossipStreamReader rejects a compressed push/pull with missing user state',
+    hex: wrap('0681ac5573657253746174654c656e05'),
+    envelope: BARE,
+    expected: 'truncated',
+  },
+  {
+    name: 'GossipStreamReader waits for the rest of an incomplete user message',
+    hex: '0881aa557365724d73674c656e0575',
+    envelope: BARE,
+    expected: null,
+  },
+  {
+    name: 'GossipStreamReader rejects a compressed user message that is incomplete',
+    hex: wrap('0881aa557365724d73674c656e0575'),
+    envelope: BARE,
+    expected: 'truncated',
+  },
+  {
+    name: 'GossipStreamReader rejects a user message over 20 MiB',
+    hex: '0881aa557365724d73674c656ed27fffffff',
+    envelope: BARE,
+    expected: 'tooLarge',
+  },
+  {
+    name: 'GossipStreamReader rejects a user message length of −1',
+    hex: '0881aa557365724d73674c656eff',
+    envelope: BARE,
+    expected: 'wrongField',
+  },
+  { name: 'GossipStreamReader rejects an LZW decompression bomb', hex: bombHex, envelope: BARE, expected: 'tooLarge' },
+  {
+    name: 'GossipStreamReader rejects invalid LZW data',
+    hex: '0982a4416c676f00a3427566a3010203',
+    envelope: BARE,
+    expected: 'badCompression',
+  },
+  {
+    name: 'GossipStreamReader rejects a compressed message with empty content',
+    hex: wrap(''),
+    envelope: BARE,
+    expected: 'truncated',
+  },
+  {
+    name: 'GossipStreamReader rejects a message that was compressed twice',
+    hex: wrap(wrap(THREE)),
+    envelope: BARE,
+    expected: 'unknownType',
+  },
+  {
+    name: 'GossipStreamReader rejects a compressed payload that declares 4 GiB',
+    hex: '0982a4416c676f00a3427566dbffffffff',
+    envelope: BARE,
+    expected: 'tooLarge',
+  },
+  {
+    name: 'GossipStreamReader rejects a map that declares 4 billion fields',
+    hex: '00dfffffffff',
+    envelope: BARE,
+    expected: 'tooLarge',
+  },
+  { name: 'GossipStreamReader rejects invalid msgpack', hex: '00c1', envelope: BARE, expected: 'notMsgpack' },
+  {
+    name: 'GossipStreamReader rejects a number in place of the push/pull header',
+    hex: '0605',
+    envelope: BARE,
+    expected: 'notMsgpack',
+  },
+  { name: 'GossipStreamReader rejects an unknown message type', hex: '63', envelope: BARE, expected: 'unknownType' },
+  {
+    name: 'GossipStreamReader rejects a message type that is valid only over UDP',
+    hex: getVectorHex('suspect'),
+    envelope: BARE,
+    expected: 'unknownType',
+  },
+  { name: 'HTTP', hex: toHex(Buffer.from('GET / HTTP/1.1\r\n\r\n')), envelope: BARE, expected: 'unknownType' },
+  {
+    name: 'GossipStreamReader rejects a stream without the configured label',
+    hex: THREE,
+    envelope: BLUE,
+    expected: 'wrongLabel',
+  },
+  {
+    name: 'GossipStreamReader rejects a different label',
+    hex: `${header('grey')}${THREE}`,
+    envelope: BLUE,
+    expected: 'wrongLabel',
+  },
+  {
+    name: 'GossipStreamReader rejects a label that extends the configured one',
+    hex: `${header('blues')}${THREE}`,
+    envelope: BLUE,
+    expected: 'wrongLabel',
+  },
+  {
+    name: 'GossipStreamReader rejects a label if none is configured',
+    hex: `${header('blue')}${THREE}`,
+    envelope: PLAIN,
+    expected: 'wrongLabel',
+  },
+  {
+    name: 'GossipStreamReader rejects a repeated label header',
+    hex: `${header('blue')}${header('blue')}${THREE}`,
+    envelope: BLUE,
+    expected: 'unknownType',
+  },
+  { name: 'GossipStreamReader waits for the length byte of a label header', hex: 'f4', envelope: BLUE, expected: null },
+  { name: 'GossipStreamReader rejects an empty label', hex: 'f400', envelope: BLUE, expected: 'wrongLabel' },
+  {
+    name: 'GossipStreamReader rejects a plaintext join if encryption is required',
+    hex: THREE,
+    envelope: SERF,
+    expected: 'notEncrypted',
+  },
+  {
+    name: 'GossipStreamReader rejects an encrypted frame if no key is configured',
+    hex: frame(THREE),
+    envelope: BARE,
+    expected: 'notDecrypted',
+  },
+  {
+    name: 'GossipStreamReader rejects a frame encrypted with another key',
+    hex: frame(THREE),
+    envelope: { ...SERF, key: Buffer.alloc(16, 9) },
+    expected: 'notDecrypted',
+  },
+  {
+    name: 'GossipStreamReader rejects a frame encrypted for another label',
+    hex: `${header('blue')}${frame(THREE)}`,
+    envelope: { ...SERF, label: 'blue' },
+    expected: 'notDecrypted',
+  },
+  {
+    name: 'GossipStreamReader rejects a modified encrypted frame',
+    hex: changed,
+    envelope: SERF,
+    expected: 'notDecrypted',
+  },
+  {
+    name: 'GossipStreamReader rejects an encrypted frame that declares 4 GiB',
+    hex: '0affffffff',
+    envelope: SERF,
+    expected: 'tooLarge',
+  },
+  {
+    name: 'GossipStreamReader rejects an encrypted frame over 20 MiB',
+    hex: '0a01400001',
+    envelope: SERF,
+    expected: 'tooLarge',
+  },
+  {
+    name: 'GossipStreamReader rejects an encrypted frame of length 0',
+    hex: '0a00000000',
+    envelope: SERF,
+    expected: 'notDecrypted',
+  },
+  {
+    name: 'GossipStreamReader rejects an encrypted frame with empty plaintext',
+    hex: frame(''),
+    envelope: SERF,
+    expected: 'truncated',
+  },
+  {
+    name: 'GossipStreamReader rejects nested encrypted frames',
+    hex: frame(frame(THREE)),
+    envelope: SERF,
+    expected: 'unknownType',
+  },
 ]
-for (const [name, hex, envelope, expected] of CASES) {
+for (const { name, hex, envelope, expected } of CASES) {
   test(name, () => {
     const result = readAll(fromHex(hex), envelope)
     assert.deepEqual(result, expected === null ? null : { malformed: expected })

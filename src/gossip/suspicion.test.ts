@@ -4,19 +4,44 @@ import { test } from 'node:test'
 import { LAN_GOSSIP_CONFIG, WAN_GOSSIP_CONFIG } from './config.ts'
 import { computeSuspicionTimeouts, SuspicionTimer } from './suspicion.ts'
 
-const TIMES: readonly (readonly [string, typeof LAN_GOSSIP_CONFIG, number, readonly [number, number, number]])[] = [
-  ['no member can confirm', LAN_GOSSIP_CONFIG, 2, [0, 4_000, 24_000]],
-  ['only one of two expected confirmations is possible', LAN_GOSSIP_CONFIG, 3, [0, 4_000, 24_000]],
-  ['just enough members can confirm', LAN_GOSSIP_CONFIG, 4, [2, 4_000, 24_000]],
-  ['10', LAN_GOSSIP_CONFIG, 10, [2, 4_000, 24_000]],
-  ['100', LAN_GOSSIP_CONFIG, 100, [2, 8_000, 48_000]],
-  ['log10 is truncated to three decimals', LAN_GOSSIP_CONFIG, 500, [2, 10_792, 64_752]],
-  ['1,000', LAN_GOSSIP_CONFIG, 1000, [2, 11_996, 71_976]],
-  ['WAN settings', WAN_GOSSIP_CONFIG, 10, [4, 30_000, 180_000]],
-  ['a multiplier of 1 expects no confirmations', { ...LAN_GOSSIP_CONFIG, suspicionMult: 1 }, 50, [0, 1_698, 10_188]],
+const TIMES: readonly Readonly<{
+  name: string
+  config: typeof LAN_GOSSIP_CONFIG
+  members: number
+  expected: readonly [number, number, number]
+}>[] = [
+  { name: 'no member can confirm', config: LAN_GOSSIP_CONFIG, members: 2, expected: [0, 4_000, 24_000] },
+  {
+    name: 'only one of two expected confirmations is possible',
+    config: LAN_GOSSIP_CONFIG,
+    members: 3,
+    expected: [0, 4_000, 24_000],
+  },
+  { name: 'just enough members can confirm', config: LAN_GOSSIP_CONFIG, members: 4, expected: [2, 4_000, 24_000] },
+  { name: '10', config: LAN_GOSSIP_CONFIG, members: 10, expected: [2, 4_000, 24_000] },
+  { name: '100', config: LAN_GOSSIP_CONFIG, members: 100, expected: [2, 8_000, 48_000] },
+  {
+    name: 'log10 is truncated to three decimals',
+    config: LAN_GOSSIP_CONFIG,
+    members: 500,
+    expected: [2, 10_792, 64_752],
+  },
+  { name: '1,000', config: LAN_GOSSIP_CONFIG, members: 1000, expected: [2, 11_996, 71_976] },
+  { name: 'WAN settings', config: WAN_GOSSIP_CONFIG, members: 10, expected: [4, 30_000, 180_000] },
+  {
+    name: 'a multiplier of 1 expects no confirmations',
+    config: { ...LAN_GOSSIP_CONFIG, suspicionMult: 1 },
+    members: 50,
+    expected: [0, 1_698, 10_188],
+  },
 ]
 
-for (const [name, config, members, [expectedConfirmations, minMs, maxMs]] of TIMES) {
+for (const {
+  name,
+  config,
+  members,
+  expected: [expectedConfirmations, minMs, maxMs],
+} of TIMES) {
   test(`computeSuspicionTimeouts follows memberlist's formula for ${members} members (${name})`, () => {
     const times = computeSuspicionTimeouts(config, members)
     assert.equal(times.expectedConfirmations, expectedConfirmations)

@@ -15,87 +15,141 @@ const PASSING_REASON = '2 consecutive successful probes'
 const FAILING_REASON = 'status 503'
 const buildState = (state: HealthCheckStatus, inRow: number): HealthCheckState => ({ state, streak: inRow })
 
-const STEPS: [string, HealthCheckState, HealthProbeResult, HealthCheckState, string | null][] = [
-  ['stays unknown after the first success', INITIAL_HEALTH_CHECK_STATE, OK, buildState('unknown', 1), null],
-  [
-    'goes from unknown to passing after the second success',
-    buildState('unknown', 1),
-    OK,
-    buildState('passing', 2),
-    PASSING_REASON,
-  ],
-  ['stays unknown after the first failure', INITIAL_HEALTH_CHECK_STATE, BAD, buildState('unknown', -1), null],
-  ['stays unknown after the second failure', buildState('unknown', -1), BAD, buildState('unknown', -2), null],
-  [
-    'goes from unknown to failing after the third failure',
-    buildState('unknown', -2),
-    BAD,
-    buildState('failing', -3),
-    FAILING_REASON,
-  ],
-  [
-    'stays unknown and resets the streak on a failure after a success',
-    buildState('unknown', 1),
-    BAD,
-    buildState('unknown', -1),
-    null,
-  ],
-  [
-    'stays unknown and resets the streak on a success after two failures',
-    buildState('unknown', -2),
-    OK,
-    buildState('unknown', 1),
-    null,
-  ],
-  ['stays passing after another success', buildState('passing', 2), OK, buildState('passing', 2), null],
-  ['stays passing after the first failure', buildState('passing', 2), BAD, buildState('passing', -1), null],
-  ['stays passing after the second failure', buildState('passing', -1), BAD, buildState('passing', -2), null],
-  [
-    'goes from passing to failing after the third failure',
-    buildState('passing', -2),
-    BAD,
-    buildState('failing', -3),
-    FAILING_REASON,
-  ],
-  [
-    'stays passing and resets the streak on a success after two failures',
-    buildState('passing', -2),
-    OK,
-    buildState('passing', 1),
-    null,
-  ],
-  [
-    'reports no change when a passing check reaches the success threshold again',
-    buildState('passing', 1),
-    OK,
-    buildState('passing', 2),
-    null,
-  ],
-  ['stays failing after another failure', buildState('failing', -3), BAD, buildState('failing', -3), null],
-  ['stays failing after the first success', buildState('failing', -3), OK, buildState('failing', 1), null],
-  [
-    'goes from failing to passing after the second success',
-    buildState('failing', 1),
-    OK,
-    buildState('passing', 2),
-    PASSING_REASON,
-  ],
-  [
-    'stays failing and resets the streak on a failure after a success',
-    buildState('failing', 1),
-    BAD,
-    buildState('failing', -1),
-    null,
-  ],
-  [
-    'reports no change when a failing check reaches the failure threshold again',
-    buildState('failing', -2),
-    BAD,
-    buildState('failing', -3),
-    null,
-  ],
+const STEPS: Readonly<{
+  name: string
+  before: HealthCheckState
+  event: HealthProbeResult
+  after: HealthCheckState
+  reason: string | null
+}>[] = [
+  {
+    name: 'stays unknown after the first success',
+    before: INITIAL_HEALTH_CHECK_STATE,
+    event: OK,
+    after: buildState('unknown', 1),
+    reason: null,
+  },
+  {
+    name: 'goes from unknown to passing after the second success',
+    before: buildState('unknown', 1),
+    event: OK,
+    after: buildState('passing', 2),
+    reason: PASSING_REASON,
+  },
+  {
+    name: 'stays unknown after the first failure',
+    before: INITIAL_HEALTH_CHECK_STATE,
+    event: BAD,
+    after: buildState('unknown', -1),
+    reason: null,
+  },
+  {
+    name: 'stays unknown after the second failure',
+    before: buildState('unknown', -1),
+    event: BAD,
+    after: buildState('unknown', -2),
+    reason: null,
+  },
+  {
+    name: 'goes from unknown to failing after the third failure',
+    before: buildState('unknown', -2),
+    event: BAD,
+    after: buildState('failing', -3),
+    reason: FAILING_REASON,
+  },
+  {
+    name: 'stays unknown and resets the streak on a failure after a success',
+    before: buildState('unknown', 1),
+    event: BAD,
+    after: buildState('unknown', -1),
+    reason: null,
+  },
+  {
+    name: 'stays unknown and resets the streak on a success after two failures',
+    before: buildState('unknown', -2),
+    event: OK,
+    after: buildState('unknown', 1),
+    reason: null,
+  },
+  {
+    name: 'stays passing after another success',
+    before: buildState('passing', 2),
+    event: OK,
+    after: buildState('passing', 2),
+    reason: null,
+  },
+  {
+    name: 'stays passing after the first failure',
+    before: buildState('passing', 2),
+    event: BAD,
+    after: buildState('passing', -1),
+    reason: null,
+  },
+  {
+    name: 'stays passing after the second failure',
+    before: buildState('passing', -1),
+    event: BAD,
+    after: buildState('passing', -2),
+    reason: null,
+  },
+  {
+    name: 'goes from passing to failing after the third failure',
+    before: buildState('passing', -2),
+    event: BAD,
+    after: buildState('failing', -3),
+    reason: FAILING_REASON,
+  },
+  {
+    name: 'stays passing and resets the streak on a success after two failures',
+    before: buildState('passing', -2),
+    event: OK,
+    after: buildState('passing', 1),
+    reason: null,
+  },
+  {
+    name: 'reports no change when a passing check reaches the success threshold again',
+    before: buildState('passing', 1),
+    event: OK,
+    after: buildState('passing', 2),
+    reason: null,
+  },
+  {
+    name: 'stays failing after another failure',
+    before: buildState('failing', -3),
+    event: BAD,
+    after: buildState('failing', -3),
+    reason: null,
+  },
+  {
+    name: 'stays failing after the first success',
+    before: buildState('failing', -3),
+    event: OK,
+    after: buildState('failing', 1),
+    reason: null,
+  },
+  {
+    name: 'goes from failing to passing after the second success',
+    before: buildState('failing', 1),
+    event: OK,
+    after: buildState('passing', 2),
+    reason: PASSING_REASON,
+  },
+  {
+    name: 'stays failing and resets the streak on a failure after a success',
+    before: buildState('failing', 1),
+    event: BAD,
+    after: buildState('failing', -1),
+    reason: null,
+  },
+  {
+    name: 'reports no change when a failing check reaches the failure threshold again',
+    before: buildState('failing', -2),
+    event: BAD,
+    after: buildState('failing', -3),
+    reason: null,
+  },
 ]
-for (const [name, before, event, after, reason] of STEPS) {
+for (const { name, before, event, after, reason } of STEPS) {
   test(`health check state machine ${name}`, () => assert.deepEqual(applyProbeResult(before, event), [after, reason]))
 }
 

@@ -183,14 +183,19 @@ test('HealthCheckScheduler frees the phases of removed checks, so that a single 
   assert.deepEqual(probes, [{ port: ROOT_CHECK.port, atMs: 0 }])
 })
 
-const PHASE_CASES: [string, number, number[], number[]][] = [
-  ['assigns the current phase to the first event', 0, [], [0]],
-  ['assigns the next phase rather than one that has passed', 30, [], [40]],
-  ['wraps around at the end of the interval', 1990, [], [0]],
-  ['assigns consecutive phases to events added at the same time', 50, [60, 80], [100]],
-  ['wraps around if all later phases are in use', 1950, [1960, 1980], [0]],
+const PHASE_CASES: Readonly<{ name: string; phaseMs: number; before: number[]; expected: number[] }>[] = [
+  { name: 'assigns the current phase to the first event', phaseMs: 0, before: [], expected: [0] },
+  { name: 'assigns the next phase rather than one that has passed', phaseMs: 30, before: [], expected: [40] },
+  { name: 'wraps around at the end of the interval', phaseMs: 1990, before: [], expected: [0] },
+  {
+    name: 'assigns consecutive phases to events added at the same time',
+    phaseMs: 50,
+    before: [60, 80],
+    expected: [100],
+  },
+  { name: 'wraps around if all later phases are in use', phaseMs: 1950, before: [1960, 1980], expected: [0] },
 ]
-for (const [name, phaseMs, before, expected] of PHASE_CASES) {
+for (const { name, phaseMs, before, expected } of PHASE_CASES) {
   test(`PhaseAllocator ${name}`, () => {
     const allocator = new PhaseAllocator({ intervalMs: 2000, phaseCount: 100 })
     for (const atMs of before) assert.equal(allocator.allocate(atMs), atMs)

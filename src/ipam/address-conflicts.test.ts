@@ -58,129 +58,155 @@ function runSteps(steps: readonly (readonly Change[])[], isFrozen?: (service: Se
 
 const SHARES = withMetallbAnnotations({ 'allow-shared-ip': 'k' })
 /** Scenarios: the test title, then each step with its expected output. */
-const SCENARIOS: readonly (readonly [string, ...(readonly [readonly Change[], readonly string[]])[]])[] = [
-  [
-    'Allocator skips and denies the address of a foreign-class Service until that Service releases it',
-    [
-      [buildForeignService('ngf', A), buildLanPool(), buildService('web'), buildServiceRequesting('x', A)],
-      [`web ${B}`, 'x addressInUse', '2 used'],
-    ],
-    [[buildForeignService('ngf', C)], [`x ${A}`, '3 used']],
-    [['ngf'], ['2 used']],
-  ],
-  [
-    'Allocator counts every pool address of foreign-class Services and frees a shared one with its last user',
-    [
+const SCENARIOS: readonly Readonly<{ name: string; steps: (readonly [readonly Change[], readonly string[]])[] }>[] = [
+  {
+    name: 'Allocator skips and denies the address of a foreign-class Service until that Service releases it',
+    steps: [
       [
-        buildLanPool(),
-        buildForeignService('a', A, B, '203.0.113.1', 'nonsense', ''),
-        buildForeignService('b', A),
-        buildServiceRequesting('x', A),
+        [buildForeignService('ngf', A), buildLanPool(), buildService('web'), buildServiceRequesting('x', A)],
+        [`web ${B}`, 'x addressInUse', '2 used'],
       ],
-      ['x addressInUse', '2 used'],
+      [[buildForeignService('ngf', C)], [`x ${A}`, '3 used']],
+      [['ngf'], ['2 used']],
     ],
-    [['a'], ['x addressInUse', '1 used']],
-    [['b'], [`x ${A}`, '1 used']],
-  ],
-  [
-    'Allocator respects foreign-class addresses in a pool that is created later',
-    [[buildPool('lan', `${C}/32`), buildForeignService('ngf', A)], ['0 used']],
-    [
-      [buildLanPool(), buildService('web')],
-      [`web ${B}`, '2 used'],
-    ],
-    [[buildLanPool({ avoidBuggyIps: true })], [`web ${B}`, '1 used']],
-  ],
-  [
-    'Allocator keeps an address that a foreign-class Service duplicates, warns both once and gives it to no other Service',
-    [
-      [buildLanPool(), buildService('web', SHARES)],
-      [`web ${A}`, '1 used'],
-    ],
-    [[buildForeignService('ngf', A)], ['ngf duplicateAddress', 'web duplicateAddress', '1 used']],
-    [
-      [buildForeignService('ngf', A), buildService('dns', { ...SHARES, ...withPorts('UDP/53') })],
-      [`dns ${B}`, '2 used'],
-    ],
-    [
-      ['web', buildServiceRequesting('x', A)],
-      ['x addressInUse', '2 used'],
-    ],
-  ],
-  [
-    'Allocator keeps an address that a foreign-class Service duplicates after a restart',
-    [
-      [buildForeignService('ngf', A), buildLanPool(), buildService('web', withIngressIps(A))],
-      [`web ${A}`, 'ngf duplicateAddress', 'web duplicateAddress', '1 used'],
-    ],
-  ],
-  [
-    'Allocator frees the address of a foreign-class Service that becomes a ClusterIP Service',
-    [[buildLanPool(), buildForeignService('gw', A)], ['1 used']],
-    [[buildService('gw', { type: 'ClusterIP' })], ['gw -', '0 used']],
-  ],
-  [
-    'Allocator ignores externalIPs without allowExternalIPs and warns both Services',
-    [
-      [buildLanPool(), buildExternalIpService([B])],
-      [`gw ${A}`, 'gw externalIPIgnored', '1 used'],
-    ],
-    [[buildService('web')], [`web ${B}`, 'web duplicateAddress', '2 used']],
-  ],
-  [
-    'Allocator warns the owner of an address that a later ClusterIP Service lists in externalIPs',
-    [
-      [ALLOWING, buildService('web')],
-      [`web ${A}`, '1 used'],
-    ],
-    [
-      [buildExternalIpService([A], { type: 'ClusterIP' })],
-      ['gw -', 'gw externalIPIgnored', 'web duplicateAddress', '1 used'],
-    ],
-  ],
-  [
-    'Allocator moves a Service to its external IP when allowExternalIPs is enabled',
-    [
-      [buildLanPool(), buildExternalIpService([C, '203.0.113.1'])],
-      [`gw ${A}`, 'gw externalIPIgnored', '1 used'],
-    ],
-    [[ALLOWING], [`gw ${C}`, '1 used']],
-    [[buildLanPool()], [`gw ${C}`, '1 used']],
-  ],
-  [
-    'Allocator leaves an externalIPs request pending while another Service has the address',
-    [
-      [ALLOWING, buildService('web', withIngressIps(C)), buildExternalIpService([C])],
-      [`web ${C}`, 'gw addressInUse', 'web duplicateAddress', '1 used'],
-    ],
-    [['web'], [`gw ${C}`, '1 used']],
-  ],
-  [
-    'Allocator prefers the loadBalancerIPs annotation over externalIPs',
-    [
-      [ALLOWING, buildExternalIpService([C], withMetallbAnnotations({ loadBalancerIPs: B }))],
-      [`gw ${B}`, 'gw externalIPIgnored', '1 used'],
-    ],
-  ],
-  [
-    'Allocator rejects two externalIPs of the same family',
-    [
-      [ALLOWING, buildExternalIpService([B, C])],
-      ['gw invalidRequest', '0 used'],
-    ],
-  ],
-  [
-    'Allocator applies serviceAllocation to externalIPs requests',
-    [
+  },
+  {
+    name: 'Allocator counts every pool address of foreign-class Services and frees a shared one with its last user',
+    steps: [
       [
-        buildLanPool({ allowExternalIps: true, ...withServiceAllocation({ namespaces: ['shop'] }) }),
-        buildExternalIpService([B]),
+        [
+          buildLanPool(),
+          buildForeignService('a', A, B, '203.0.113.1', 'nonsense', ''),
+          buildForeignService('b', A),
+          buildServiceRequesting('x', A),
+        ],
+        ['x addressInUse', '2 used'],
       ],
-      ['gw poolNotForService', '0 used'],
+      [['a'], ['x addressInUse', '1 used']],
+      [['b'], [`x ${A}`, '1 used']],
     ],
-  ],
+  },
+  {
+    name: 'Allocator respects foreign-class addresses in a pool that is created later',
+    steps: [
+      [[buildPool('lan', `${C}/32`), buildForeignService('ngf', A)], ['0 used']],
+      [
+        [buildLanPool(), buildService('web')],
+        [`web ${B}`, '2 used'],
+      ],
+      [[buildLanPool({ avoidBuggyIps: true })], [`web ${B}`, '1 used']],
+    ],
+  },
+  {
+    name: 'Allocator keeps an address that a foreign-class Service duplicates, warns both once and gives it to no other Service',
+    steps: [
+      [
+        [buildLanPool(), buildService('web', SHARES)],
+        [`web ${A}`, '1 used'],
+      ],
+      [[buildForeignService('ngf', A)], ['ngf duplicateAddress', 'web duplicateAddress', '1 used']],
+      [
+        [buildForeignService('ngf', A), buildService('dns', { ...SHARES, ...withPorts('UDP/53') })],
+        [`dns ${B}`, '2 used'],
+      ],
+      [
+        ['web', buildServiceRequesting('x', A)],
+        ['x addressInUse', '2 used'],
+      ],
+    ],
+  },
+  {
+    name: 'Allocator keeps an address that a foreign-class Service duplicates after a restart',
+    steps: [
+      [
+        [buildForeignService('ngf', A), buildLanPool(), buildService('web', withIngressIps(A))],
+        [`web ${A}`, 'ngf duplicateAddress', 'web duplicateAddress', '1 used'],
+      ],
+    ],
+  },
+  {
+    name: 'Allocator frees the address of a foreign-class Service that becomes a ClusterIP Service',
+    steps: [
+      [[buildLanPool(), buildForeignService('gw', A)], ['1 used']],
+      [[buildService('gw', { type: 'ClusterIP' })], ['gw -', '0 used']],
+    ],
+  },
+  {
+    name: 'Allocator ignores externalIPs without allowExternalIPs and warns both Services',
+    steps: [
+      [
+        [buildLanPool(), buildExternalIpService([B])],
+        [`gw ${A}`, 'gw externalIPIgnored', '1 used'],
+      ],
+      [[buildService('web')], [`web ${B}`, 'web duplicateAddress', '2 used']],
+    ],
+  },
+  {
+    name: 'Allocator warns the owner of an address that a later ClusterIP Service lists in externalIPs',
+    steps: [
+      [
+        [ALLOWING, buildService('web')],
+        [`web ${A}`, '1 used'],
+      ],
+      [
+        [buildExternalIpService([A], { type: 'ClusterIP' })],
+        ['gw -', 'gw externalIPIgnored', 'web duplicateAddress', '1 used'],
+      ],
+    ],
+  },
+  {
+    name: 'Allocator moves a Service to its external IP when allowExternalIPs is enabled',
+    steps: [
+      [
+        [buildLanPool(), buildExternalIpService([C, '203.0.113.1'])],
+        [`gw ${A}`, 'gw externalIPIgnored', '1 used'],
+      ],
+      [[ALLOWING], [`gw ${C}`, '1 used']],
+      [[buildLanPool()], [`gw ${C}`, '1 used']],
+    ],
+  },
+  {
+    name: 'Allocator leaves an externalIPs request pending while another Service has the address',
+    steps: [
+      [
+        [ALLOWING, buildService('web', withIngressIps(C)), buildExternalIpService([C])],
+        [`web ${C}`, 'gw addressInUse', 'web duplicateAddress', '1 used'],
+      ],
+      [['web'], [`gw ${C}`, '1 used']],
+    ],
+  },
+  {
+    name: 'Allocator prefers the loadBalancerIPs annotation over externalIPs',
+    steps: [
+      [
+        [ALLOWING, buildExternalIpService([C], withMetallbAnnotations({ loadBalancerIPs: B }))],
+        [`gw ${B}`, 'gw externalIPIgnored', '1 used'],
+      ],
+    ],
+  },
+  {
+    name: 'Allocator rejects two externalIPs of the same family',
+    steps: [
+      [
+        [ALLOWING, buildExternalIpService([B, C])],
+        ['gw invalidRequest', '0 used'],
+      ],
+    ],
+  },
+  {
+    name: 'Allocator applies serviceAllocation to externalIPs requests',
+    steps: [
+      [
+        [
+          buildLanPool({ allowExternalIps: true, ...withServiceAllocation({ namespaces: ['shop'] }) }),
+          buildExternalIpService([B]),
+        ],
+        ['gw poolNotForService', '0 used'],
+      ],
+    ],
+  },
 ]
-for (const [name, ...steps] of SCENARIOS) {
+for (const { name, steps } of SCENARIOS) {
   test(name, () => {
     assert.deepEqual(
       runSteps(steps.map(([changes]) => changes)),

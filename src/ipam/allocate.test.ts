@@ -40,104 +40,119 @@ const buildServiceRequesting = (key: string, address: string, fields: Fields = {
   buildService(key, { ...requestIps(address), ...fields })
 const withSharingKey = (key: string) => withMetallbAnnotations({ 'allow-shared-ip': key })
 
-const SUCCESS_CASES: [name: string, fixture: Fixture, fields: Fields, pool: string, ...ips: string[]][] = [
-  ['the first address of the only pool', { pools: [ipv4Pool] }, {}, 'four', '198.51.100.0'],
-  [
-    'the next free address when the first is in use',
-    { pools: [ipv4Pool], others: [buildService('a')] },
-    {},
-    'four',
-    '198.51.100.1',
-  ],
-  [
-    'the first free address in a gap between allocations',
-    { pools: [buildPool('a', '192.0.2.0/24')], others: [buildService('a'), buildServiceRequesting('b', '192.0.2.2')] },
-    {},
-    'a',
-    '192.0.2.1',
-  ],
-  [
-    '.1 instead of .0 when avoidBuggyIPs is set',
-    { pools: [buildPool('a', '192.0.2.0/24', { avoidBuggyIps: true })] },
-    {},
-    'a',
-    '192.0.2.1',
-  ],
-  [
-    'from pools in name order',
-    { pools: [buildPool('b', '192.0.2.0/24'), buildPool('a', '192.0.3.0/24')] },
-    {},
-    'a',
-    '192.0.3.0',
-  ],
-  [
-    'from the next pool when the first is exhausted',
-    { pools: [buildPool('a', '192.0.3.0/32'), buildPool('b', '192.0.2.0/24')], others: [buildService('x')] },
-    {},
-    'b',
-    '192.0.2.0',
-  ],
-  [
-    'from another pool when the first has autoAssign off',
-    { pools: [buildPool('a', '192.0.3.0/24', manualAssign), buildPool('b', '192.0.2.0/24')] },
-    {},
-    'b',
-    '192.0.2.0',
-  ],
-  [
-    'from a pool with autoAssign off that is requested by name',
-    { pools: [buildPool('a', '192.0.3.0/24', manualAssign), ipv4Pool] },
-    requestPool('a'),
-    'a',
-    '192.0.3.0',
-  ],
-  [
-    'a requested address from a pool with autoAssign off',
-    { pools: [buildPool('a', '192.0.3.0/24', manualAssign), ipv4Pool] },
-    requestIps('192.0.3.9'),
-    'a',
-    '192.0.3.9',
-  ],
+const SUCCESS_CASES: Readonly<{
+  name: string
+  fixture: Fixture
+  fields: Fields
+  expectedPool: string
+  ips: string[]
+}>[] = [
+  {
+    name: 'the first address of the only pool',
+    fixture: { pools: [ipv4Pool] },
+    fields: {},
+    expectedPool: 'four',
+    ips: ['198.51.100.0'],
+  },
+  {
+    name: 'the next free address when the first is in use',
+    fixture: { pools: [ipv4Pool], others: [buildService('a')] },
+    fields: {},
+    expectedPool: 'four',
+    ips: ['198.51.100.1'],
+  },
+  {
+    name: 'the first free address in a gap between allocations',
+    fixture: {
+      pools: [buildPool('a', '192.0.2.0/24')],
+      others: [buildService('a'), buildServiceRequesting('b', '192.0.2.2')],
+    },
+    fields: {},
+    expectedPool: 'a',
+    ips: ['192.0.2.1'],
+  },
+  {
+    name: '.1 instead of .0 when avoidBuggyIPs is set',
+    fixture: { pools: [buildPool('a', '192.0.2.0/24', { avoidBuggyIps: true })] },
+    fields: {},
+    expectedPool: 'a',
+    ips: ['192.0.2.1'],
+  },
+  {
+    name: 'from pools in name order',
+    fixture: { pools: [buildPool('b', '192.0.2.0/24'), buildPool('a', '192.0.3.0/24')] },
+    fields: {},
+    expectedPool: 'a',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: 'from the next pool when the first is exhausted',
+    fixture: { pools: [buildPool('a', '192.0.3.0/32'), buildPool('b', '192.0.2.0/24')], others: [buildService('x')] },
+    fields: {},
+    expectedPool: 'b',
+    ips: ['192.0.2.0'],
+  },
+  {
+    name: 'from another pool when the first has autoAssign off',
+    fixture: { pools: [buildPool('a', '192.0.3.0/24', manualAssign), buildPool('b', '192.0.2.0/24')] },
+    fields: {},
+    expectedPool: 'b',
+    ips: ['192.0.2.0'],
+  },
+  {
+    name: 'from a pool with autoAssign off that is requested by name',
+    fixture: { pools: [buildPool('a', '192.0.3.0/24', manualAssign), ipv4Pool] },
+    fields: requestPool('a'),
+    expectedPool: 'a',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: 'a requested address from a pool with autoAssign off',
+    fixture: { pools: [buildPool('a', '192.0.3.0/24', manualAssign), ipv4Pool] },
+    fields: requestIps('192.0.3.9'),
+    expectedPool: 'a',
+    ips: ['192.0.3.9'],
+  },
   // Pinned pools
-  [
-    "from a pool pinned to the Service's namespace first",
-    {
+  {
+    name: "from a pool pinned to the Service's namespace first",
+    fixture: {
       pools: [
         buildPool('a', '192.0.2.0/24'),
         buildPool('z', '192.0.3.0/24', withServiceAllocation({ namespaces: ['default'] })),
       ],
     },
-    {},
-    'z',
-    '192.0.3.0',
-  ],
-  [
-    'from a pool pinned to a label of the Service first',
-    {
+    fields: {},
+    expectedPool: 'z',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: 'from a pool pinned to a label of the Service first',
+    fixture: {
       pools: [
         buildPool('a', '192.0.2.0/24'),
         buildPool('z', '192.0.3.0/24', withServiceAllocation({ selectors: [buildLabelSelector('tier', 'web')] })),
       ],
     },
-    { labels: { tier: 'web' } },
-    'z',
-    '192.0.3.0',
-  ],
-  [
-    'from an unpinned pool when the other is pinned to another namespace',
-    {
+    fields: { labels: { tier: 'web' } },
+    expectedPool: 'z',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: 'from an unpinned pool when the other is pinned to another namespace',
+    fixture: {
       pools: [
         buildPool('a', '192.0.2.0/24', withServiceAllocation({ namespaces: ['prod'] })),
         buildPool('z', '192.0.3.0/24'),
       ],
     },
-    {},
-    'z',
-    '192.0.3.0',
-  ],
-  [
-    "from an unpinned pool when a pinned pool's namespace matches but its label does not",
-    {
+    fields: {},
+    expectedPool: 'z',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: "from an unpinned pool when a pinned pool's namespace matches but its label does not",
+    fixture: {
       pools: [
         buildPool(
           'a',
@@ -147,13 +162,13 @@ const SUCCESS_CASES: [name: string, fixture: Fixture, fields: Fields, pool: stri
         buildPool('z', '192.0.3.0/24'),
       ],
     },
-    {},
-    'z',
-    '192.0.3.0',
-  ],
-  [
-    'from a pool when one of several serviceSelectors matches',
-    {
+    fields: {},
+    expectedPool: 'z',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: 'from a pool when one of several serviceSelectors matches',
+    fixture: {
       pools: [
         buildPool(
           'z',
@@ -162,73 +177,73 @@ const SUCCESS_CASES: [name: string, fixture: Fixture, fields: Fields, pool: stri
         ),
       ],
     },
-    { labels: { tier: 'web' } },
-    'z',
-    '192.0.3.0',
-  ],
-  [
-    'from an unpinned pool when the pinned pool has autoAssign off',
-    {
+    fields: { labels: { tier: 'web' } },
+    expectedPool: 'z',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: 'from an unpinned pool when the pinned pool has autoAssign off',
+    fixture: {
       pools: [
         buildPool('a', '192.0.2.0/24', { ...manualAssign, ...withServiceAllocation({ namespaces: ['default'] }) }),
         ipv4Pool,
       ],
     },
-    {},
-    'four',
-    '198.51.100.0',
-  ],
-  [
-    'from a pool whose serviceAllocation has only a priority before an unpinned pool',
-    {
+    fields: {},
+    expectedPool: 'four',
+    ips: ['198.51.100.0'],
+  },
+  {
+    name: 'from a pool whose serviceAllocation has only a priority before an unpinned pool',
+    fixture: {
       pools: [
         buildPool('a', '192.0.2.0/24'),
         buildPool('z', '192.0.3.0/24', withServiceAllocation({ priority: 5, selectors: [{ requirements: [] }] })),
       ],
     },
-    {},
-    'z',
-    '192.0.3.0',
-  ],
-  [
-    'from the pool with the lower priority number first',
-    {
+    fields: {},
+    expectedPool: 'z',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: 'from the pool with the lower priority number first',
+    fixture: {
       pools: [
         buildPool('a', '192.0.2.0/24', withServiceAllocation({ priority: 20, namespaces: ['default'] })),
         buildPool('b', '192.0.3.0/24', withServiceAllocation({ priority: 10, namespaces: ['default'] })),
       ],
     },
-    {},
-    'b',
-    '192.0.3.0',
-  ],
-  [
-    'from a pool with a priority before a pool without one',
-    {
+    fields: {},
+    expectedPool: 'b',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: 'from a pool with a priority before a pool without one',
+    fixture: {
       pools: [
         buildPool('a', '192.0.2.0/24', withServiceAllocation({ namespaces: ['default'] })),
         buildPool('b', '192.0.3.0/24', withServiceAllocation({ priority: 1000, namespaces: ['default'] })),
       ],
     },
-    {},
-    'b',
-    '192.0.3.0',
-  ],
-  [
-    'from a pool with a positive priority before a pool with a negative one',
-    {
+    fields: {},
+    expectedPool: 'b',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: 'from a pool with a positive priority before a pool with a negative one',
+    fixture: {
       pools: [
         buildPool('a', '192.0.2.0/24', withServiceAllocation({ priority: -1, namespaces: ['default'] })),
         buildPool('b', '192.0.3.0/24', withServiceAllocation({ priority: 1000, namespaces: ['default'] })),
       ],
     },
-    {},
-    'b',
-    '192.0.3.0',
-  ],
-  [
-    'from pools of equal priority in name order',
-    {
+    fields: {},
+    expectedPool: 'b',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: 'from pools of equal priority in name order',
+    fixture: {
       pools: [
         buildPool('b', '192.0.2.0/24', withServiceAllocation({ priority: 7, namespaces: ['default'] })),
         buildPool(
@@ -238,179 +253,194 @@ const SUCCESS_CASES: [name: string, fixture: Fixture, fields: Fields, pool: stri
         ),
       ],
     },
-    { labels: { tier: 'web' } },
-    'a',
-    '192.0.3.0',
-  ],
-  [
-    'from an unpinned pool when the pinned pool is exhausted',
-    {
+    fields: { labels: { tier: 'web' } },
+    expectedPool: 'a',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: 'from an unpinned pool when the pinned pool is exhausted',
+    fixture: {
       pools: [ipv4Pool, buildPool('z', '192.0.3.0/32', withServiceAllocation({ namespaces: ['default'] }))],
       others: [buildService('x')],
     },
-    {},
-    'four',
-    '198.51.100.0',
-  ],
-  [
-    'a requested address from a pool whose serviceAllocation selects nothing',
-    { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
-    requestIps('192.0.2.7'),
-    'a',
-    '192.0.2.7',
-  ],
-  [
-    'from a requested pool whose serviceAllocation selects nothing',
-    { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
-    requestPool('a'),
-    'a',
-    '192.0.2.0',
-  ],
+    fields: {},
+    expectedPool: 'four',
+    ips: ['198.51.100.0'],
+  },
+  {
+    name: 'a requested address from a pool whose serviceAllocation selects nothing',
+    fixture: { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
+    fields: requestIps('192.0.2.7'),
+    expectedPool: 'a',
+    ips: ['192.0.2.7'],
+  },
+  {
+    name: 'from a requested pool whose serviceAllocation selects nothing',
+    fixture: { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
+    fields: requestPool('a'),
+    expectedPool: 'a',
+    ips: ['192.0.2.0'],
+  },
   // IP families
-  ['an IPv6 address to an IPv6 Service', { pools: [dualStackPool] }, IPV6_ONLY, 'both', '2001:db8::'],
-  [
-    "from the first pool that has the Service's IP family",
-    { pools: [ipv4Pool, ipv6Pool] },
-    IPV6_ONLY,
-    'six',
-    '2001:db8:6::',
-  ],
-  [
-    'one address of each family to a dual-stack Service, IPv4 first',
-    { pools: [dualStackPool] },
-    PREFER_DUAL_STACK,
-    'both',
-    '192.0.2.0',
-    '2001:db8::',
-  ],
-  [
-    'IPv4 first even if spec.ipFamilies lists IPv6 first',
-    { pools: [dualStackPool] },
-    { ...PREFER_DUAL_STACK, ipFamilies: ['ipv6', 'ipv4'] },
-    'both',
-    '192.0.2.0',
-    '2001:db8::',
-  ],
-  [
-    'from the first dual-stack pool for RequireDualStack',
-    { pools: [buildPool('a', '198.51.100.0/31'), dualStackPool, ipv6Pool] },
-    REQUIRE_DUAL_STACK,
-    'both',
-    '192.0.2.0',
-    '2001:db8::',
-  ],
-  [
-    'both families from a later pool for PreferDualStack',
-    { pools: [buildPool('a', '198.51.100.0/31'), dualStackPool] },
-    PREFER_DUAL_STACK,
-    'both',
-    '192.0.2.0',
-    '2001:db8::',
-  ],
-  [
-    'the primary family for PreferDualStack when no pool has both',
-    { pools: [buildPool('a6', '2001:db8:6::/127'), buildPool('b4', '198.51.100.0/31')] },
-    PREFER_DUAL_STACK,
-    'b4',
-    '198.51.100.0',
-  ],
-  [
-    'IPv6 for PreferDualStack when spec.ipFamilies lists it first and no pool has both',
-    { pools: [buildPool('a4', '198.51.100.0/31'), buildPool('b6', '2001:db8:6::/127')] },
-    { ...PREFER_DUAL_STACK, ipFamilies: ['ipv6', 'ipv4'] },
-    'b6',
-    '2001:db8:6::',
-  ],
-  [
-    'the secondary family for PreferDualStack when no pool has the primary one',
-    { pools: [ipv6Pool] },
-    PREFER_DUAL_STACK,
-    'six',
-    '2001:db8:6::',
-  ],
-  [
-    "only IPv6 for PreferDualStack when the pool's IPv4 addresses are exhausted",
-    { pools: [buildPool('a', '192.0.2.0/32 2001:db8::/64')], others: [buildService('x')] },
-    PREFER_DUAL_STACK,
-    'a',
-    '2001:db8::',
-  ],
-  [
-    'one address for PreferDualStack with one cluster IP',
-    { pools: [dualStackPool] },
-    { ipFamilyPolicy: 'PreferDualStack' },
-    'both',
-    '192.0.2.0',
-  ],
-  [
-    'from a pinned single-stack pool before an unpinned dual-stack pool for PreferDualStack',
-    { pools: [dualStackPool, buildPool('z', '192.0.3.0/24', withServiceAllocation({ namespaces: ['default'] }))] },
-    PREFER_DUAL_STACK,
-    'z',
-    '192.0.3.0',
-  ],
-  [
-    'from an unpinned dual-stack pool for RequireDualStack when the pinned pool is single-stack',
-    { pools: [dualStackPool, buildPool('z', '192.0.3.0/24', withServiceAllocation({ namespaces: ['default'] }))] },
-    REQUIRE_DUAL_STACK,
-    'both',
-    '192.0.2.0',
-    '2001:db8::',
-  ],
-  [
-    'one address for PreferDualStack from a requested single-stack pool',
-    { pools: [ipv4Pool, dualStackPool] },
-    { ...PREFER_DUAL_STACK, ...requestPool('four') },
-    'four',
-    '198.51.100.0',
-  ],
+  {
+    name: 'an IPv6 address to an IPv6 Service',
+    fixture: { pools: [dualStackPool] },
+    fields: IPV6_ONLY,
+    expectedPool: 'both',
+    ips: ['2001:db8::'],
+  },
+  {
+    name: "from the first pool that has the Service's IP family",
+    fixture: { pools: [ipv4Pool, ipv6Pool] },
+    fields: IPV6_ONLY,
+    expectedPool: 'six',
+    ips: ['2001:db8:6::'],
+  },
+  {
+    name: 'one address of each family to a dual-stack Service, IPv4 first',
+    fixture: { pools: [dualStackPool] },
+    fields: PREFER_DUAL_STACK,
+    expectedPool: 'both',
+    ips: ['192.0.2.0', '2001:db8::'],
+  },
+  {
+    name: 'IPv4 first even if spec.ipFamilies lists IPv6 first',
+    fixture: { pools: [dualStackPool] },
+    fields: { ...PREFER_DUAL_STACK, ipFamilies: ['ipv6', 'ipv4'] },
+    expectedPool: 'both',
+    ips: ['192.0.2.0', '2001:db8::'],
+  },
+  {
+    name: 'from the first dual-stack pool for RequireDualStack',
+    fixture: { pools: [buildPool('a', '198.51.100.0/31'), dualStackPool, ipv6Pool] },
+    fields: REQUIRE_DUAL_STACK,
+    expectedPool: 'both',
+    ips: ['192.0.2.0', '2001:db8::'],
+  },
+  {
+    name: 'both families from a later pool for PreferDualStack',
+    fixture: { pools: [buildPool('a', '198.51.100.0/31'), dualStackPool] },
+    fields: PREFER_DUAL_STACK,
+    expectedPool: 'both',
+    ips: ['192.0.2.0', '2001:db8::'],
+  },
+  {
+    name: 'the primary family for PreferDualStack when no pool has both',
+    fixture: { pools: [buildPool('a6', '2001:db8:6::/127'), buildPool('b4', '198.51.100.0/31')] },
+    fields: PREFER_DUAL_STACK,
+    expectedPool: 'b4',
+    ips: ['198.51.100.0'],
+  },
+  {
+    name: 'IPv6 for PreferDualStack when spec.ipFamilies lists it first and no pool has both',
+    fixture: { pools: [buildPool('a4', '198.51.100.0/31'), buildPool('b6', '2001:db8:6::/127')] },
+    fields: { ...PREFER_DUAL_STACK, ipFamilies: ['ipv6', 'ipv4'] },
+    expectedPool: 'b6',
+    ips: ['2001:db8:6::'],
+  },
+  {
+    name: 'the secondary family for PreferDualStack when no pool has the primary one',
+    fixture: { pools: [ipv6Pool] },
+    fields: PREFER_DUAL_STACK,
+    expectedPool: 'six',
+    ips: ['2001:db8:6::'],
+  },
+  {
+    name: "only IPv6 for PreferDualStack when the pool's IPv4 addresses are exhausted",
+    fixture: { pools: [buildPool('a', '192.0.2.0/32 2001:db8::/64')], others: [buildService('x')] },
+    fields: PREFER_DUAL_STACK,
+    expectedPool: 'a',
+    ips: ['2001:db8::'],
+  },
+  {
+    name: 'one address for PreferDualStack with one cluster IP',
+    fixture: { pools: [dualStackPool] },
+    fields: { ipFamilyPolicy: 'PreferDualStack' },
+    expectedPool: 'both',
+    ips: ['192.0.2.0'],
+  },
+  {
+    name: 'from a pinned single-stack pool before an unpinned dual-stack pool for PreferDualStack',
+    fixture: {
+      pools: [dualStackPool, buildPool('z', '192.0.3.0/24', withServiceAllocation({ namespaces: ['default'] }))],
+    },
+    fields: PREFER_DUAL_STACK,
+    expectedPool: 'z',
+    ips: ['192.0.3.0'],
+  },
+  {
+    name: 'from an unpinned dual-stack pool for RequireDualStack when the pinned pool is single-stack',
+    fixture: {
+      pools: [dualStackPool, buildPool('z', '192.0.3.0/24', withServiceAllocation({ namespaces: ['default'] }))],
+    },
+    fields: REQUIRE_DUAL_STACK,
+    expectedPool: 'both',
+    ips: ['192.0.2.0', '2001:db8::'],
+  },
+  {
+    name: 'one address for PreferDualStack from a requested single-stack pool',
+    fixture: { pools: [ipv4Pool, dualStackPool] },
+    fields: { ...PREFER_DUAL_STACK, ...requestPool('four') },
+    expectedPool: 'four',
+    ips: ['198.51.100.0'],
+  },
   // Requested addresses
-  ['exactly the requested address', { pools: [ipv4Pool] }, requestIps('198.51.100.1'), 'four', '198.51.100.1'],
-  [
-    'both requested addresses in the requested order',
-    { pools: [dualStackPool] },
-    { ...PREFER_DUAL_STACK, ...requestIps('2001:db8::1', '192.0.2.1') },
-    'both',
-    '2001:db8::1',
-    '192.0.2.1',
-  ],
-  [
-    'both requested addresses for SingleStack with two cluster IPs',
-    { pools: [dualStackPool] },
-    { ...PREFER_DUAL_STACK, ipFamilyPolicy: 'SingleStack', ...requestIps('192.0.2.1', '2001:db8::1') },
-    'both',
-    '192.0.2.1',
-    '2001:db8::1',
-  ],
-  [
-    'the requested address from the requested pool',
-    { pools: [ipv4Pool] },
-    withMetallbAnnotations({ loadBalancerIPs: '198.51.100.1', 'address-pool': 'four' }),
-    'four',
-    '198.51.100.1',
-  ],
-  ['spec.loadBalancerIP', { pools: [ipv4Pool] }, { loadBalancerIp: '198.51.100.1' }, 'four', '198.51.100.1'],
-  [
-    'an address that a Service in another namespace uses with the same sharing key',
-    { pools: [ipv4Pool], others: [buildService('prod/a', withSharingKey('k'))] },
-    { ...withSharingKey('k'), ...withPorts('TCP/81') },
-    'four',
-    '198.51.100.0',
-  ],
+  {
+    name: 'exactly the requested address',
+    fixture: { pools: [ipv4Pool] },
+    fields: requestIps('198.51.100.1'),
+    expectedPool: 'four',
+    ips: ['198.51.100.1'],
+  },
+  {
+    name: 'both requested addresses in the requested order',
+    fixture: { pools: [dualStackPool] },
+    fields: { ...PREFER_DUAL_STACK, ...requestIps('2001:db8::1', '192.0.2.1') },
+    expectedPool: 'both',
+    ips: ['2001:db8::1', '192.0.2.1'],
+  },
+  {
+    name: 'both requested addresses for SingleStack with two cluster IPs',
+    fixture: { pools: [dualStackPool] },
+    fields: { ...PREFER_DUAL_STACK, ipFamilyPolicy: 'SingleStack', ...requestIps('192.0.2.1', '2001:db8::1') },
+    expectedPool: 'both',
+    ips: ['192.0.2.1', '2001:db8::1'],
+  },
+  {
+    name: 'the requested address from the requested pool',
+    fixture: { pools: [ipv4Pool] },
+    fields: withMetallbAnnotations({ loadBalancerIPs: '198.51.100.1', 'address-pool': 'four' }),
+    expectedPool: 'four',
+    ips: ['198.51.100.1'],
+  },
+  {
+    name: 'spec.loadBalancerIP',
+    fixture: { pools: [ipv4Pool] },
+    fields: { loadBalancerIp: '198.51.100.1' },
+    expectedPool: 'four',
+    ips: ['198.51.100.1'],
+  },
+  {
+    name: 'an address that a Service in another namespace uses with the same sharing key',
+    fixture: { pools: [ipv4Pool], others: [buildService('prod/a', withSharingKey('k'))] },
+    fields: { ...withSharingKey('k'), ...withPorts('TCP/81') },
+    expectedPool: 'four',
+    ips: ['198.51.100.0'],
+  },
   // Sharing without a requested address
-  [
-    "the first shared address on which the Service's ports are free",
-    {
+  {
+    name: "the first shared address on which the Service's ports are free",
+    fixture: {
       pools: [buildPool('a', '192.0.2.0/24')],
       others: [buildService('a', withSharingKey('k')), buildService('b', withSharingKey('k'))],
     },
-    { ...withSharingKey('k'), ...withPorts('UDP/80') },
-    'a',
-    '192.0.2.0',
-  ],
-  [
-    'a free address that comes before a shareable one',
-    {
+    fields: { ...withSharingKey('k'), ...withPorts('UDP/80') },
+    expectedPool: 'a',
+    ips: ['192.0.2.0'],
+  },
+  {
+    name: 'a free address that comes before a shareable one',
+    fixture: {
       pools: [buildPool('a', '192.0.2.0/24')],
       others: [
         buildServiceRequesting('a', '192.0.2.5', {
@@ -418,41 +448,40 @@ const SUCCESS_CASES: [name: string, fixture: Fixture, fields: Fields, pool: stri
         }),
       ],
     },
-    { ...withSharingKey('k'), ...withPorts('TCP/81') },
-    'a',
-    '192.0.2.0',
-  ],
-  [
-    'a shareable address when no address is free',
-    { pools: [buildPool('a', '192.0.2.0/32')], others: [buildService('a', withSharingKey('k'))] },
-    { ...withSharingKey('k'), ...withPorts('TCP/81') },
-    'a',
-    '192.0.2.0',
-  ],
-  [
-    'the next address when the port is in use on the shared one',
-    { pools: [buildPool('a', '192.0.2.0/31')], others: [buildService('a', withSharingKey('k'))] },
-    withSharingKey('k'),
-    'a',
-    '192.0.2.1',
-  ],
-  [
-    'a free address when the sharing keys differ',
-    { pools: [buildPool('a', '192.0.2.0/31')], others: [buildService('a', withSharingKey('k'))] },
-    { ...withSharingKey('m'), ...withPorts('TCP/81') },
-    'a',
-    '192.0.2.1',
-  ],
-  [
-    'shared addresses of both families',
-    { pools: [dualStackPool], others: [buildService('a', { ...PREFER_DUAL_STACK, ...withSharingKey('k') })] },
-    { ...PREFER_DUAL_STACK, ...withSharingKey('k'), ...withPorts('TCP/81') },
-    'both',
-    '192.0.2.0',
-    '2001:db8::',
-  ],
+    fields: { ...withSharingKey('k'), ...withPorts('TCP/81') },
+    expectedPool: 'a',
+    ips: ['192.0.2.0'],
+  },
+  {
+    name: 'a shareable address when no address is free',
+    fixture: { pools: [buildPool('a', '192.0.2.0/32')], others: [buildService('a', withSharingKey('k'))] },
+    fields: { ...withSharingKey('k'), ...withPorts('TCP/81') },
+    expectedPool: 'a',
+    ips: ['192.0.2.0'],
+  },
+  {
+    name: 'the next address when the port is in use on the shared one',
+    fixture: { pools: [buildPool('a', '192.0.2.0/31')], others: [buildService('a', withSharingKey('k'))] },
+    fields: withSharingKey('k'),
+    expectedPool: 'a',
+    ips: ['192.0.2.1'],
+  },
+  {
+    name: 'a free address when the sharing keys differ',
+    fixture: { pools: [buildPool('a', '192.0.2.0/31')], others: [buildService('a', withSharingKey('k'))] },
+    fields: { ...withSharingKey('m'), ...withPorts('TCP/81') },
+    expectedPool: 'a',
+    ips: ['192.0.2.1'],
+  },
+  {
+    name: 'shared addresses of both families',
+    fixture: { pools: [dualStackPool], others: [buildService('a', { ...PREFER_DUAL_STACK, ...withSharingKey('k') })] },
+    fields: { ...PREFER_DUAL_STACK, ...withSharingKey('k'), ...withPorts('TCP/81') },
+    expectedPool: 'both',
+    ips: ['192.0.2.0', '2001:db8::'],
+  },
 ]
-for (const [name, fixture, fields, expectedPool, ...ips] of SUCCESS_CASES) {
+for (const { name, fixture, fields, expectedPool, ips } of SUCCESS_CASES) {
   test(`findAllocation assigns ${name}`, () => {
     const found = allocateInFixture(fixture, fields)
     assert.ok(found.ok, found.ok ? '' : found.error.message)
@@ -460,170 +489,178 @@ for (const [name, fixture, fields, expectedPool, ...ips] of SUCCESS_CASES) {
   })
 }
 
-const FAILURE_CASES: [
-  name: string,
-  fixture: Fixture,
-  fields: Fields,
-  code: AllocationErrorCode,
-  message: string,
-  ...waitsFor: string[],
-][] = [
-  [
-    'an exhausted pool',
-    { pools: [buildPool('a', '192.0.2.0/31')], others: [buildService('x'), buildService('y')] },
-    {},
-    'poolExhausted',
-    'no available IPs: pool a is full: 2 of 2 in use',
-    'a',
-  ],
-  [
-    'an exhausted pool that is requested by name',
-    { pools: [buildPool('a', '192.0.2.0/32'), ipv4Pool], others: [buildService('x')] },
-    requestPool('a'),
-    'poolExhausted',
-    'no available IPs in pool "a": pool a is full: 1 of 1 in use',
-    'a',
-  ],
-  [
-    'several exhausted pools',
-    {
+const FAILURE_CASES: Readonly<{
+  name: string
+  fixture: Fixture
+  fields: Fields
+  code: AllocationErrorCode
+  message: string
+  waitsFor: string[]
+}>[] = [
+  {
+    name: 'an exhausted pool',
+    fixture: { pools: [buildPool('a', '192.0.2.0/31')], others: [buildService('x'), buildService('y')] },
+    fields: {},
+    code: 'poolExhausted',
+    message: 'no available IPs: pool a is full: 2 of 2 in use',
+    waitsFor: ['a'],
+  },
+  {
+    name: 'an exhausted pool that is requested by name',
+    fixture: { pools: [buildPool('a', '192.0.2.0/32'), ipv4Pool], others: [buildService('x')] },
+    fields: requestPool('a'),
+    code: 'poolExhausted',
+    message: 'no available IPs in pool "a": pool a is full: 1 of 1 in use',
+    waitsFor: ['a'],
+  },
+  {
+    name: 'several exhausted pools',
+    fixture: {
       pools: [buildPool('a', '192.0.2.0/32'), buildPool('b', '192.0.3.0/32')],
       others: [buildService('x'), buildService('y')],
     },
-    {},
-    'poolExhausted',
-    'no available IPs: pool a is full: 1 of 1 in use; pool b is full: 1 of 1 in use',
-    'a',
-    'b',
-  ],
-  [
-    'five exhausted pools, of which the message lists three',
-    {
+    fields: {},
+    code: 'poolExhausted',
+    message: 'no available IPs: pool a is full: 1 of 1 in use; pool b is full: 1 of 1 in use',
+    waitsFor: ['a', 'b'],
+  },
+  {
+    name: 'five exhausted pools, of which the message lists three',
+    fixture: {
       pools: [1, 2, 3, 4, 5].map((i) => buildPool(`p${i}`, `192.0.2.${i}/32`)),
       others: [1, 2, 3, 4, 5].map((i) => buildService(`x${i}`)),
     },
-    {},
-    'poolExhausted',
-    'no available IPs: pool p1 is full: 1 of 1 in use; pool p2 is full: 1 of 1 in use; pool p3 is full: 1 of 1 in use; 2 more',
-    'p1',
-    'p2',
-    'p3',
-    'p4',
-    'p5',
-  ],
-  [
-    'a pool that is exhausted in one IP family',
-    { pools: [buildPool('a', '192.0.2.0/32 2001:db8::/64')], others: [buildService('x')] },
-    REQUIRE_DUAL_STACK,
-    'poolExhausted',
-    'no available IPs: pool a is full in IPv4: 1 of 1 in use',
-    'a',
-  ],
-  [
-    "an exhausted pool, and waits only for pools of the Service's IP family",
-    { pools: [buildPool('a', '192.0.2.0/32'), ipv6Pool], others: [buildService('x')] },
-    {},
-    'poolExhausted',
-    'no available IPs: pool a is full: 1 of 1 in use',
-    'a',
-  ],
-  [
-    'PreferDualStack, and names only the exhausted families',
-    {
+    fields: {},
+    code: 'poolExhausted',
+    message:
+      'no available IPs: pool p1 is full: 1 of 1 in use; pool p2 is full: 1 of 1 in use; pool p3 is full: 1 of 1 in use; 2 more',
+    waitsFor: ['p1', 'p2', 'p3', 'p4', 'p5'],
+  },
+  {
+    name: 'a pool that is exhausted in one IP family',
+    fixture: { pools: [buildPool('a', '192.0.2.0/32 2001:db8::/64')], others: [buildService('x')] },
+    fields: REQUIRE_DUAL_STACK,
+    code: 'poolExhausted',
+    message: 'no available IPs: pool a is full in IPv4: 1 of 1 in use',
+    waitsFor: ['a'],
+  },
+  {
+    name: "an exhausted pool, and waits only for pools of the Service's IP family",
+    fixture: { pools: [buildPool('a', '192.0.2.0/32'), ipv6Pool], others: [buildService('x')] },
+    fields: {},
+    code: 'poolExhausted',
+    message: 'no available IPs: pool a is full: 1 of 1 in use',
+    waitsFor: ['a'],
+  },
+  {
+    name: 'PreferDualStack, and names only the exhausted families',
+    fixture: {
       pools: [buildPool('a', '192.0.2.0/32'), ipv6Pool],
       others: [buildService('x'), buildService('y', IPV6_ONLY), buildService('z', IPV6_ONLY)],
     },
-    PREFER_DUAL_STACK,
-    'poolExhausted',
-    'no available IPs: pool a is full: 1 of 1 in use; pool six is full: 2 of 2 in use',
-    'a',
-    'six',
-  ],
-  [
-    'an IP family that no pool has',
-    { pools: [ipv4Pool] },
-    IPV6_ONLY,
-    'poolLacksFamily',
-    'no available IPs: pool four does not have IPv6 addresses to assign',
-  ],
-  [
-    "a requested pool without the Service's IP family",
-    { pools: [ipv4Pool, ipv6Pool] },
-    { ...IPV6_ONLY, ...requestPool('four') },
-    'poolLacksFamily',
-    'no available IPs: pool four does not have IPv6 addresses to assign',
-  ],
-  [
-    'RequireDualStack with only single-stack pools',
-    { pools: [ipv4Pool, ipv6Pool] },
-    REQUIRE_DUAL_STACK,
-    'poolLacksFamily',
-    'no available IPs: none of the pools four and six has both IPv4 and IPv6 addresses to assign',
-  ],
-  [
-    'SingleStack with two cluster IPs',
-    { pools: [dualStackPool] },
-    { ...PREFER_DUAL_STACK, ipFamilyPolicy: 'SingleStack' },
-    'familyMismatch',
-    'ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families: make it PreferDualStack',
-  ],
-  [
-    'autoAssign off in all pools',
-    { pools: [buildPool('a', '192.0.2.0/24', manualAssign), buildPool('b', '192.0.3.0/24', manualAssign)] },
-    {},
-    'autoAssignOff',
-    'no available IPs: pools a and b have autoAssign off: name the pool in annotation metallb.io/address-pool',
-  ],
-  [
-    'pools that are all pinned to other Services',
-    {
+    fields: PREFER_DUAL_STACK,
+    code: 'poolExhausted',
+    message: 'no available IPs: pool a is full: 1 of 1 in use; pool six is full: 2 of 2 in use',
+    waitsFor: ['a', 'six'],
+  },
+  {
+    name: 'an IP family that no pool has',
+    fixture: { pools: [ipv4Pool] },
+    fields: IPV6_ONLY,
+    code: 'poolLacksFamily',
+    message: 'no available IPs: pool four does not have IPv6 addresses to assign',
+    waitsFor: [],
+  },
+  {
+    name: "a requested pool without the Service's IP family",
+    fixture: { pools: [ipv4Pool, ipv6Pool] },
+    fields: { ...IPV6_ONLY, ...requestPool('four') },
+    code: 'poolLacksFamily',
+    message: 'no available IPs: pool four does not have IPv6 addresses to assign',
+    waitsFor: [],
+  },
+  {
+    name: 'RequireDualStack with only single-stack pools',
+    fixture: { pools: [ipv4Pool, ipv6Pool] },
+    fields: REQUIRE_DUAL_STACK,
+    code: 'poolLacksFamily',
+    message: 'no available IPs: none of the pools four and six has both IPv4 and IPv6 addresses to assign',
+    waitsFor: [],
+  },
+  {
+    name: 'SingleStack with two cluster IPs',
+    fixture: { pools: [dualStackPool] },
+    fields: { ...PREFER_DUAL_STACK, ipFamilyPolicy: 'SingleStack' },
+    code: 'familyMismatch',
+    message: 'ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families: make it PreferDualStack',
+    waitsFor: [],
+  },
+  {
+    name: 'autoAssign off in all pools',
+    fixture: { pools: [buildPool('a', '192.0.2.0/24', manualAssign), buildPool('b', '192.0.3.0/24', manualAssign)] },
+    fields: {},
+    code: 'autoAssignOff',
+    message: 'no available IPs: pools a and b have autoAssign off: name the pool in annotation metallb.io/address-pool',
+    waitsFor: [],
+  },
+  {
+    name: 'pools that are all pinned to other Services',
+    fixture: {
       pools: [
         buildPool('a', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x'] })),
         buildPool('b', '192.0.3.0/24', withServiceAllocation({ selectors: [buildLabelSelector('zone', 'a', 'b')] })),
       ],
     },
-    {},
-    'noAvailablePool',
-    'no available IPs: no pool selects this Service: pool a is restricted to namespaces other than default; pool b does not select this Service: its serviceSelectors require other labels',
-  ],
-  [
-    'a pool whose serviceAllocation selects nothing',
-    { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
-    {},
-    'noAvailablePool',
-    'no available IPs: no pool selects this Service: pool a has a serviceAllocation that selects nothing',
-  ],
-  [
-    'an unknown pool, and lists the existing pools',
-    { pools: [buildPool('b', '192.0.2.0/24'), buildPool('a', '192.0.3.0/24')] },
-    requestPool('x'),
-    'unknownPool',
-    'unknown pool "x"; available pools: a and b',
-  ],
-  [
-    'an unknown pool, and names the only existing pool',
-    { pools: [ipv4Pool] },
-    requestPool('x'),
-    'unknownPool',
-    'unknown pool "x"; available pools: four',
-  ],
-  [
-    'a requested pool that is pinned to another namespace',
-    { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x'] }))] },
-    requestPool('b'),
-    'poolNotForService',
-    'pool b not compatible for ip assignment: pool b is restricted to namespaces other than default',
-  ],
-  [
-    'a requested address whose pool is pinned to other namespaces',
-    { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x', 'y'] }))] },
-    requestIps('192.0.2.9'),
-    'poolNotForService',
-    'pool b not compatible for ip assignment: 192.0.2.9 belongs to pool b, which is restricted to namespaces other than default',
-  ],
-  [
-    'a requested pool that requires a label that the Service does not have',
-    {
+    fields: {},
+    code: 'noAvailablePool',
+    message:
+      'no available IPs: no pool selects this Service: pool a is restricted to namespaces other than default; pool b does not select this Service: its serviceSelectors require other labels',
+    waitsFor: [],
+  },
+  {
+    name: 'a pool whose serviceAllocation selects nothing',
+    fixture: { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
+    fields: {},
+    code: 'noAvailablePool',
+    message: 'no available IPs: no pool selects this Service: pool a has a serviceAllocation that selects nothing',
+    waitsFor: [],
+  },
+  {
+    name: 'an unknown pool, and lists the existing pools',
+    fixture: { pools: [buildPool('b', '192.0.2.0/24'), buildPool('a', '192.0.3.0/24')] },
+    fields: requestPool('x'),
+    code: 'unknownPool',
+    message: 'unknown pool "x"; available pools: a and b',
+    waitsFor: [],
+  },
+  {
+    name: 'an unknown pool, and names the only existing pool',
+    fixture: { pools: [ipv4Pool] },
+    fields: requestPool('x'),
+    code: 'unknownPool',
+    message: 'unknown pool "x"; available pools: four',
+    waitsFor: [],
+  },
+  {
+    name: 'a requested pool that is pinned to another namespace',
+    fixture: { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x'] }))] },
+    fields: requestPool('b'),
+    code: 'poolNotForService',
+    message: 'pool b not compatible for ip assignment: pool b is restricted to namespaces other than default',
+    waitsFor: [],
+  },
+  {
+    name: 'a requested address whose pool is pinned to other namespaces',
+    fixture: { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x', 'y'] }))] },
+    fields: requestIps('192.0.2.9'),
+    code: 'poolNotForService',
+    message:
+      'pool b not compatible for ip assignment: 192.0.2.9 belongs to pool b, which is restricted to namespaces other than default',
+    waitsFor: [],
+  },
+  {
+    name: 'a requested pool that requires a label that the Service does not have',
+    fixture: {
       pools: [
         buildPool(
           'p',
@@ -636,13 +673,15 @@ const FAILURE_CASES: [
         ),
       ],
     },
-    withMetallbAnnotations({ 'address-pool': 'p', loadBalancerIPs: '10.0.3.110' }),
-    'poolNotForService',
-    'pool p not compatible for ip assignment: 10.0.3.110 belongs to pool p, which does not select this Service: it requires label metallb.io/class=internal',
-  ],
-  [
-    'a requested pool whose serviceSelectors all fail to match',
-    {
+    fields: withMetallbAnnotations({ 'address-pool': 'p', loadBalancerIPs: '10.0.3.110' }),
+    code: 'poolNotForService',
+    message:
+      'pool p not compatible for ip assignment: 10.0.3.110 belongs to pool p, which does not select this Service: it requires label metallb.io/class=internal',
+    waitsFor: [],
+  },
+  {
+    name: 'a requested pool whose serviceSelectors all fail to match',
+    fixture: {
       pools: [
         buildPool(
           'p',
@@ -666,144 +705,166 @@ const FAILURE_CASES: [
         ),
       ],
     },
-    requestPool('p'),
-    'poolNotForService',
-    'pool p not compatible for ip assignment: pool p does not select this Service: its serviceSelectors require other labels',
-  ],
-  [
-    'a requested address outside all pools',
-    { pools: [ipv4Pool] },
-    requestIps('192.0.2.9'),
-    'addressInNoPool',
-    '["192.0.2.9"] is not allowed in config: no pool contains 192.0.2.9; request an address from a pool',
-  ],
-  [
-    'two requested addresses of which one is outside all pools',
-    { pools: [dualStackPool] },
-    { ...PREFER_DUAL_STACK, ...requestIps('192.0.2.1', '2001:db8:9::1') },
-    'addressInNoPool',
-    '["192.0.2.1" "2001:db8:9::1"] is not allowed in config: no pool contains 2001:db8:9::1; request an address from a pool',
-  ],
-  [
-    'requested addresses from two pools',
-    { pools: [ipv4Pool, ipv6Pool] },
-    { ...PREFER_DUAL_STACK, ...requestIps('198.51.100.1', '2001:db8:6::1') },
-    'addressesInTwoPools',
-    '["198.51.100.1" "2001:db8:6::1"] is not allowed in config: 198.51.100.1 belongs to pool four, 2001:db8:6::1 belongs to pool six, and all addresses of a Service come from one pool',
-  ],
-  [
-    'a requested address that avoidBuggyIPs excludes',
-    { pools: [buildPool('a', '192.0.2.0/24', { avoidBuggyIps: true })] },
-    requestIps('192.0.2.0'),
-    'addressAvoided',
-    '["192.0.2.0"] is not allowed in config: pool a has avoidBuggyIPs set, so it assigns no .0 or .255 addresses',
-  ],
-  [
-    'a requested address of the wrong IP family',
-    { pools: [dualStackPool] },
-    requestIps('2001:db8::1'),
-    'familyMismatch',
-    'requested loadBalancer IP(s) ["2001:db8::1"] does not match the ipFamily of the service: request one IPv4 address',
-  ],
-  [
-    'a single requested address with PreferDualStack',
-    { pools: [dualStackPool] },
-    { ...PREFER_DUAL_STACK, ...requestIps('192.0.2.1') },
-    'familyMismatch',
-    'requested loadBalancer IP(s) ["192.0.2.1"] does not match the ipFamily of the service: request an IPv4 and an IPv6 address',
-  ],
-  [
-    'two requested addresses with one cluster IP',
-    { pools: [dualStackPool] },
-    { ...IPV6_ONLY, ...requestIps('192.0.2.1', '2001:db8::1') },
-    'familyMismatch',
-    'requested loadBalancer IP(s) ["192.0.2.1" "2001:db8::1"] does not match the ipFamily of the service: request one IPv6 address',
-  ],
-  [
-    'a requested address outside the requested pool',
-    { pools: [ipv4Pool, dualStackPool] },
-    withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1', 'address-pool': 'four' }),
-    'poolMismatch',
-    'requested loadBalancer IP(s) ["192.0.2.1"] is not compatible with requested address pool "four": pool both contains it; request either the address or the pool',
-  ],
-  [
-    'a headless Service',
-    { pools: [ipv4Pool] },
-    { headless: true },
-    'unknownFamily',
-    'the Service has no IP family that an address could match: it is headless (clusterIP None)',
-  ],
-  [
-    'two cluster IPs of the same family',
-    { pools: [ipv4Pool] },
-    { clusterFamilies: ['ipv4', 'ipv4'] },
-    'unknownFamily',
-    'the Service has no IP family that an address could match: it has neither one cluster IP nor one of each family',
-  ],
-  [
-    'a malformed requested address',
-    { pools: [ipv4Pool] },
-    requestIps('x'),
-    'invalidRequest',
-    '"x" in annotation loadBalancerIPs is not an IP address',
-  ],
+    fields: requestPool('p'),
+    code: 'poolNotForService',
+    message:
+      'pool p not compatible for ip assignment: pool p does not select this Service: its serviceSelectors require other labels',
+    waitsFor: [],
+  },
+  {
+    name: 'a requested address outside all pools',
+    fixture: { pools: [ipv4Pool] },
+    fields: requestIps('192.0.2.9'),
+    code: 'addressInNoPool',
+    message: '["192.0.2.9"] is not allowed in config: no pool contains 192.0.2.9; request an address from a pool',
+    waitsFor: [],
+  },
+  {
+    name: 'two requested addresses of which one is outside all pools',
+    fixture: { pools: [dualStackPool] },
+    fields: { ...PREFER_DUAL_STACK, ...requestIps('192.0.2.1', '2001:db8:9::1') },
+    code: 'addressInNoPool',
+    message:
+      '["192.0.2.1" "2001:db8:9::1"] is not allowed in config: no pool contains 2001:db8:9::1; request an address from a pool',
+    waitsFor: [],
+  },
+  {
+    name: 'requested addresses from two pools',
+    fixture: { pools: [ipv4Pool, ipv6Pool] },
+    fields: { ...PREFER_DUAL_STACK, ...requestIps('198.51.100.1', '2001:db8:6::1') },
+    code: 'addressesInTwoPools',
+    message:
+      '["198.51.100.1" "2001:db8:6::1"] is not allowed in config: 198.51.100.1 belongs to pool four, 2001:db8:6::1 belongs to pool six, and all addresses of a Service come from one pool',
+    waitsFor: [],
+  },
+  {
+    name: 'a requested address that avoidBuggyIPs excludes',
+    fixture: { pools: [buildPool('a', '192.0.2.0/24', { avoidBuggyIps: true })] },
+    fields: requestIps('192.0.2.0'),
+    code: 'addressAvoided',
+    message:
+      '["192.0.2.0"] is not allowed in config: pool a has avoidBuggyIPs set, so it assigns no .0 or .255 addresses',
+    waitsFor: [],
+  },
+  {
+    name: 'a requested address of the wrong IP family',
+    fixture: { pools: [dualStackPool] },
+    fields: requestIps('2001:db8::1'),
+    code: 'familyMismatch',
+    message:
+      'requested loadBalancer IP(s) ["2001:db8::1"] does not match the ipFamily of the service: request one IPv4 address',
+    waitsFor: [],
+  },
+  {
+    name: 'a single requested address with PreferDualStack',
+    fixture: { pools: [dualStackPool] },
+    fields: { ...PREFER_DUAL_STACK, ...requestIps('192.0.2.1') },
+    code: 'familyMismatch',
+    message:
+      'requested loadBalancer IP(s) ["192.0.2.1"] does not match the ipFamily of the service: request an IPv4 and an IPv6 address',
+    waitsFor: [],
+  },
+  {
+    name: 'two requested addresses with one cluster IP',
+    fixture: { pools: [dualStackPool] },
+    fields: { ...IPV6_ONLY, ...requestIps('192.0.2.1', '2001:db8::1') },
+    code: 'familyMismatch',
+    message:
+      'requested loadBalancer IP(s) ["192.0.2.1" "2001:db8::1"] does not match the ipFamily of the service: request one IPv6 address',
+    waitsFor: [],
+  },
+  {
+    name: 'a requested address outside the requested pool',
+    fixture: { pools: [ipv4Pool, dualStackPool] },
+    fields: withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1', 'address-pool': 'four' }),
+    code: 'poolMismatch',
+    message:
+      'requested loadBalancer IP(s) ["192.0.2.1"] is not compatible with requested address pool "four": pool both contains it; request either the address or the pool',
+    waitsFor: [],
+  },
+  {
+    name: 'a headless Service',
+    fixture: { pools: [ipv4Pool] },
+    fields: { headless: true },
+    code: 'unknownFamily',
+    message: 'the Service has no IP family that an address could match: it is headless (clusterIP None)',
+    waitsFor: [],
+  },
+  {
+    name: 'two cluster IPs of the same family',
+    fixture: { pools: [ipv4Pool] },
+    fields: { clusterFamilies: ['ipv4', 'ipv4'] },
+    code: 'unknownFamily',
+    message:
+      'the Service has no IP family that an address could match: it has neither one cluster IP nor one of each family',
+    waitsFor: [],
+  },
+  {
+    name: 'a malformed requested address',
+    fixture: { pools: [ipv4Pool] },
+    fields: requestIps('x'),
+    code: 'invalidRequest',
+    message: '"x" in annotation loadBalancerIPs is not an IP address',
+    waitsFor: [],
+  },
   // Sharing
-  [
-    'a requested address that another Service uses',
-    { pools: [ipv4Pool], others: [buildService('a')] },
-    requestIps('198.51.100.0'),
-    'addressInUse',
-    `198.51.100.0 belongs to default/a: release it there, request another address, or share it by setting the same annotation metallb.io/allow-shared-ip`,
-    'four',
-  ],
-  [
-    'a requested shared address when the Service has no sharing key',
-    { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
-    requestIps('198.51.100.0'),
-    'addressInUse',
-    `198.51.100.0 belongs to default/a: release it there, request another address, or share it by setting the same annotation metallb.io/allow-shared-ip`,
-    'four',
-  ],
-  [
-    'a requested address that is shared under another key',
-    {
+  {
+    name: 'a requested address that another Service uses',
+    fixture: { pools: [ipv4Pool], others: [buildService('a')] },
+    fields: requestIps('198.51.100.0'),
+    code: 'addressInUse',
+    message: `198.51.100.0 belongs to default/a: release it there, request another address, or share it by setting the same annotation metallb.io/allow-shared-ip`,
+    waitsFor: ['four'],
+  },
+  {
+    name: 'a requested shared address when the Service has no sharing key',
+    fixture: { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
+    fields: requestIps('198.51.100.0'),
+    code: 'addressInUse',
+    message: `198.51.100.0 belongs to default/a: release it there, request another address, or share it by setting the same annotation metallb.io/allow-shared-ip`,
+    waitsFor: ['four'],
+  },
+  {
+    name: 'a requested address that is shared under another key',
+    fixture: {
       pools: [ipv4Pool],
       others: [
         buildService('a', withSharingKey('k')),
         buildService('b', { ...withSharingKey('k'), ...withPorts('TCP/81') }),
       ],
     },
-    withMetallbAnnotations({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'm' }),
-    'sharingKeyMismatch',
-    `can't change sharing key for "default/web", address also in use by default/a,default/b: 198.51.100.0 is shared under the key "k", not "m"; make the keys equal`,
-    'four',
-  ],
-  [
-    'externalTrafficPolicy Local on an address shared with Cluster',
-    { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
-    {
+    fields: withMetallbAnnotations({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'm' }),
+    code: 'sharingKeyMismatch',
+    message: `can't change sharing key for "default/web", address also in use by default/a,default/b: 198.51.100.0 is shared under the key "k", not "m"; make the keys equal`,
+    waitsFor: ['four'],
+  },
+  {
+    name: 'externalTrafficPolicy Local on an address shared with Cluster',
+    fixture: { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
+    fields: {
       ...withMetallbAnnotations({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'k' }),
       ...withPorts('TCP/81'),
       externalTrafficPolicy: 'Local',
       podSelector: { app: 'x' },
     },
-    'trafficPolicyMismatch',
-    `can't change sharing key for "default/web", address also in use by default/a: sharers of 198.51.100.0 must all have externalTrafficPolicy Cluster, or all Local with one selector`,
-    'four',
-  ],
-  [
-    'a port that is in use on the shared address',
-    { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
-    {
+    code: 'trafficPolicyMismatch',
+    message: `can't change sharing key for "default/web", address also in use by default/a: sharers of 198.51.100.0 must all have externalTrafficPolicy Cluster, or all Local with one selector`,
+    waitsFor: ['four'],
+  },
+  {
+    name: 'a port that is in use on the shared address',
+    fixture: { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
+    fields: {
       ...withMetallbAnnotations({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'k' }),
       ...withPorts('TCP/81', 'TCP/80'),
     },
-    'portInUse',
-    'port TCP/80 is already in use on "198.51.100.0" by default/a: change the port, or request another address',
-    'four',
-  ],
+    code: 'portInUse',
+    message:
+      'port TCP/80 is already in use on "198.51.100.0" by default/a: change the port, or request another address',
+    waitsFor: ['four'],
+  },
 ]
-for (const [name, fixture, fields, code, message, ...waitsFor] of FAILURE_CASES) {
+for (const { name, fixture, fields, code, message, waitsFor } of FAILURE_CASES) {
   test(`findAllocation returns an error for ${name}`, () => {
     const found = allocateInFixture(fixture, fields)
     assert.deepEqual(found, { ok: false, error: { code, message }, waitsFor })

@@ -21,103 +21,119 @@ const withFleetAddress = (address: string, others: Record<string, string> = {}) 
 })
 
 /** Each case expects the requested addresses, or an error code and a part of its message. */
-const ADDRESS_CASES: [name: string, fields: Partial<Service>, ips: string[] | [code: string, says: RegExp]][] = [
-  ['nothing', {}, []],
-  ['one address in the annotation', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9' }), ['192.0.2.9']],
-  [
-    'two IP families with extra whitespace',
-    withMetallbAnnotations({ loadBalancerIPs: ' 2001:DB8::9 , 192.0.2.9 ' }),
-    ['2001:db8::9', '192.0.2.9'],
-  ],
-  ['the legacy annotation', { annotations: { 'metallb.universe.tf/loadBalancerIPs': '192.0.2.8' } }, ['192.0.2.8']],
-  [
-    'the current annotation overrides the legacy one',
-    { annotations: withBothPrefixes('192.0.2.9', '192.0.2.8') },
-    ['192.0.2.9'],
-  ],
-  ['an empty current annotation overrides the legacy one', { annotations: withBothPrefixes('', '192.0.2.8') }, []],
-  ['spec.loadBalancerIP', { loadBalancerIp: '192.0.2.9' }, ['192.0.2.9']],
-  [
-    'spec.loadBalancerIP with an empty annotation',
-    { ...withMetallbAnnotations({ loadBalancerIPs: '' }), loadBalancerIp: '192.0.2.9' },
-    ['192.0.2.9'],
-  ],
-  [
-    'the annotation and spec.loadBalancerIP conflict',
-    { ...withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9' }), loadBalancerIp: '192.0.2.9' },
-    ['conflictingRequest', /remove one/],
-  ],
-  ['the address of a GlobalService', withFleetAddress('203.0.113.10'), ['203.0.113.10']],
-  [
-    'a GlobalService address that the Service also requests, with a second family',
-    withFleetAddress('203.0.113.10', { 'metallb.io/loadBalancerIPs': '2001:db8::9,203.0.113.10' }),
-    ['2001:db8::9', '203.0.113.10'],
-  ],
-  [
-    'a GlobalService address conflicts with the annotation',
-    withFleetAddress('203.0.113.10', { 'metallb.io/loadBalancerIPs': '192.0.2.9' }),
-    [
+const ADDRESS_CASES: Readonly<{
+  name: string
+  fields: Partial<Service>
+  expected: string[] | [code: string, says: RegExp]
+}>[] = [
+  { name: 'nothing', fields: {}, expected: [] },
+  {
+    name: 'one address in the annotation',
+    fields: withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9' }),
+    expected: ['192.0.2.9'],
+  },
+  {
+    name: 'two IP families with extra whitespace',
+    fields: withMetallbAnnotations({ loadBalancerIPs: ' 2001:DB8::9 , 192.0.2.9 ' }),
+    expected: ['2001:db8::9', '192.0.2.9'],
+  },
+  {
+    name: 'the legacy annotation',
+    fields: { annotations: { 'metallb.universe.tf/loadBalancerIPs': '192.0.2.8' } },
+    expected: ['192.0.2.8'],
+  },
+  {
+    name: 'the current annotation overrides the legacy one',
+    fields: { annotations: withBothPrefixes('192.0.2.9', '192.0.2.8') },
+    expected: ['192.0.2.9'],
+  },
+  {
+    name: 'an empty current annotation overrides the legacy one',
+    fields: { annotations: withBothPrefixes('', '192.0.2.8') },
+    expected: [],
+  },
+  { name: 'spec.loadBalancerIP', fields: { loadBalancerIp: '192.0.2.9' }, expected: ['192.0.2.9'] },
+  {
+    name: 'spec.loadBalancerIP with an empty annotation',
+    fields: { ...withMetallbAnnotations({ loadBalancerIPs: '' }), loadBalancerIp: '192.0.2.9' },
+    expected: ['192.0.2.9'],
+  },
+  {
+    name: 'the annotation and spec.loadBalancerIP conflict',
+    fields: { ...withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9' }), loadBalancerIp: '192.0.2.9' },
+    expected: ['conflictingRequest', /remove one/],
+  },
+  { name: 'the address of a GlobalService', fields: withFleetAddress('203.0.113.10'), expected: ['203.0.113.10'] },
+  {
+    name: 'a GlobalService address that the Service also requests, with a second family',
+    fields: withFleetAddress('203.0.113.10', { 'metallb.io/loadBalancerIPs': '2001:db8::9,203.0.113.10' }),
+    expected: ['2001:db8::9', '203.0.113.10'],
+  },
+  {
+    name: 'a GlobalService address conflicts with the annotation',
+    fields: withFleetAddress('203.0.113.10', { 'metallb.io/loadBalancerIPs': '192.0.2.9' }),
+    expected: [
       'conflictingRequest',
       /GlobalService default\/web requests 203.0.113.10, but the Service itself requests 192.0.2.9: /,
     ],
-  ],
-  [
-    'a GlobalService address conflicts with spec.loadBalancerIP',
-    { ...withFleetAddress('203.0.113.10'), loadBalancerIp: '192.0.2.9' },
-    ['conflictingRequest', /itself requests 192.0.2.9/],
-  ],
-  [
-    'a malformed GlobalService address is invalid',
-    withFleetAddress('x'),
-    ['invalidRequest', /"x" in annotation fleet.metallb.io\/address/],
-  ],
-  [
-    'a malformed address is invalid',
-    withMetallbAnnotations({ loadBalancerIPs: 'web' }),
-    ['invalidRequest', /"web" in annotation loadBalancerIPs is not an IP/],
-  ],
-  [
-    'a trailing comma is invalid',
-    withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9,' }),
-    ['invalidRequest', /"" in annotation/],
-  ],
-  [
-    'only whitespace is invalid',
-    withMetallbAnnotations({ loadBalancerIPs: ' ' }),
-    ['invalidRequest', /"" in annotation/],
-  ],
-  [
-    'a CIDR is invalid',
-    withMetallbAnnotations({ loadBalancerIPs: '192.0.2.0/28' }),
-    ['invalidRequest', /not an IP address/],
-  ],
-  [
-    'two addresses in spec.loadBalancerIP are invalid',
-    { loadBalancerIp: '192.0.2.9,192.0.2.8' },
-    ['invalidRequest', /in spec.loadBalancerIP/],
-  ],
-  [
-    'three addresses are invalid',
-    withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9,::1,::2' }),
-    ['invalidRequest', /has 3 addresses/],
-  ],
-  [
-    'two addresses of the same family are invalid',
-    withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9,192.0.2.8' }),
-    ['invalidRequest', /192.0.2.9 and 192.0.2.8 .* same family/],
-  ],
-  [
-    'a repeated address is invalid',
-    withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9,192.0.2.9' }),
-    ['invalidRequest', /same family/],
-  ],
-  [
-    'a very long value is truncated in the error',
-    withMetallbAnnotations({ loadBalancerIPs: 'x'.repeat(1e6) }),
-    ['invalidRequest', /^.{0,200}$/],
-  ],
+  },
+  {
+    name: 'a GlobalService address conflicts with spec.loadBalancerIP',
+    fields: { ...withFleetAddress('203.0.113.10'), loadBalancerIp: '192.0.2.9' },
+    expected: ['conflictingRequest', /itself requests 192.0.2.9/],
+  },
+  {
+    name: 'a malformed GlobalService address is invalid',
+    fields: withFleetAddress('x'),
+    expected: ['invalidRequest', /"x" in annotation fleet.metallb.io\/address/],
+  },
+  {
+    name: 'a malformed address is invalid',
+    fields: withMetallbAnnotations({ loadBalancerIPs: 'web' }),
+    expected: ['invalidRequest', /"web" in annotation loadBalancerIPs is not an IP/],
+  },
+  {
+    name: 'a trailing comma is invalid',
+    fields: withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9,' }),
+    expected: ['invalidRequest', /"" in annotation/],
+  },
+  {
+    name: 'only whitespace is invalid',
+    fields: withMetallbAnnotations({ loadBalancerIPs: ' ' }),
+    expected: ['invalidRequest', /"" in annotation/],
+  },
+  {
+    name: 'a CIDR is invalid',
+    fields: withMetallbAnnotations({ loadBalancerIPs: '192.0.2.0/28' }),
+    expected: ['invalidRequest', /not an IP address/],
+  },
+  {
+    name: 'two addresses in spec.loadBalancerIP are invalid',
+    fields: { loadBalancerIp: '192.0.2.9,192.0.2.8' },
+    expected: ['invalidRequest', /in spec.loadBalancerIP/],
+  },
+  {
+    name: 'three addresses are invalid',
+    fields: withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9,::1,::2' }),
+    expected: ['invalidRequest', /has 3 addresses/],
+  },
+  {
+    name: 'two addresses of the same family are invalid',
+    fields: withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9,192.0.2.8' }),
+    expected: ['invalidRequest', /192.0.2.9 and 192.0.2.8 .* same family/],
+  },
+  {
+    name: 'a repeated address is invalid',
+    fields: withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9,192.0.2.9' }),
+    expected: ['invalidRequest', /same family/],
+  },
+  {
+    name: 'a very long value is truncated in the error',
+    fields: withMetallbAnnotations({ loadBalancerIPs: 'x'.repeat(1e6) }),
+    expected: ['invalidRequest', /^.{0,200}$/],
+  },
 ]
-for (const [name, fields, expected] of ADDRESS_CASES) {
+for (const { name, fields, expected } of ADDRESS_CASES) {
   test(`parseAllocationRequest parses requested addresses: ${name}`, () => {
     const { requested } = parseAllocationRequest(buildService('web', fields))
     if (requested.ok) return assert.deepEqual(requested.ips.map(formatIp), expected)
@@ -127,38 +143,42 @@ for (const [name, fields, expected] of ADDRESS_CASES) {
   })
 }
 
-const POOL_CASES: [name: string, annotations: Record<string, string>, pool: string][] = [
-  ['none', {}, ''],
-  ['the current annotation', { 'metallb.io/address-pool': 'a' }, 'a'],
-  ['the legacy annotation', { 'metallb.universe.tf/address-pool': 'b' }, 'b'],
-  [
-    'the current annotation overrides the legacy one',
-    { 'metallb.io/address-pool': 'a', 'metallb.universe.tf/address-pool': 'b' },
-    'a',
-  ],
-  [
-    'an empty current annotation overrides the legacy one',
-    { 'metallb.io/address-pool': '', 'metallb.universe.tf/address-pool': 'b' },
-    '',
-  ],
-  ['a __proto__ key is ignored', JSON.parse('{"__proto__": "a"}'), ''],
+const POOL_CASES: Readonly<{ name: string; annotations: Record<string, string>; pool: string }>[] = [
+  { name: 'none', annotations: {}, pool: '' },
+  { name: 'the current annotation', annotations: { 'metallb.io/address-pool': 'a' }, pool: 'a' },
+  { name: 'the legacy annotation', annotations: { 'metallb.universe.tf/address-pool': 'b' }, pool: 'b' },
+  {
+    name: 'the current annotation overrides the legacy one',
+    annotations: { 'metallb.io/address-pool': 'a', 'metallb.universe.tf/address-pool': 'b' },
+    pool: 'a',
+  },
+  {
+    name: 'an empty current annotation overrides the legacy one',
+    annotations: { 'metallb.io/address-pool': '', 'metallb.universe.tf/address-pool': 'b' },
+    pool: '',
+  },
+  { name: 'a __proto__ key is ignored', annotations: JSON.parse('{"__proto__": "a"}'), pool: '' },
 ]
-for (const [name, annotations, pool] of POOL_CASES) {
+for (const { name, annotations, pool } of POOL_CASES) {
   test(`parseAllocationRequest parses the requested pool: ${name}`, () =>
     assert.equal(parseAllocationRequest(buildService('web', { annotations })).pool, pool))
 }
 
-const FAMILY_CASES: [name: string, fields: Partial<Service>, stack: string | null][] = [
-  ['IPv4', {}, 'ipv4'],
-  ['IPv6', { clusterFamilies: ['ipv6'] }, 'ipv6'],
-  ['one of each family', PREFER_DUAL_STACK, 'dual'],
-  ['one of each family, IPv6 first', { ...PREFER_DUAL_STACK, clusterFamilies: ['ipv6', 'ipv4'] }, 'dual'],
-  ['two of the same family', { clusterFamilies: ['ipv4', 'ipv4'] }, null],
-  ['three', { clusterFamilies: ['ipv4', 'ipv6', 'ipv4'] }, null],
-  ['none', { clusterFamilies: [] }, null],
-  ['headless', { headless: true }, null],
+const FAMILY_CASES: Readonly<{ name: string; fields: Partial<Service>; familySet: string | null }>[] = [
+  { name: 'IPv4', fields: {}, familySet: 'ipv4' },
+  { name: 'IPv6', fields: { clusterFamilies: ['ipv6'] }, familySet: 'ipv6' },
+  { name: 'one of each family', fields: PREFER_DUAL_STACK, familySet: 'dual' },
+  {
+    name: 'one of each family, IPv6 first',
+    fields: { ...PREFER_DUAL_STACK, clusterFamilies: ['ipv6', 'ipv4'] },
+    familySet: 'dual',
+  },
+  { name: 'two of the same family', fields: { clusterFamilies: ['ipv4', 'ipv4'] }, familySet: null },
+  { name: 'three', fields: { clusterFamilies: ['ipv4', 'ipv6', 'ipv4'] }, familySet: null },
+  { name: 'none', fields: { clusterFamilies: [] }, familySet: null },
+  { name: 'headless', fields: { headless: true }, familySet: null },
 ]
-for (const [name, fields, familySet] of FAMILY_CASES) {
+for (const { name, fields, familySet } of FAMILY_CASES) {
   test(`parseAllocationRequest derives the family set from the cluster IPs: ${name}`, () =>
     assert.equal(parseAllocationRequest(buildService('web', fields)).familySet, familySet))
 }
@@ -167,70 +187,75 @@ const withLocalPolicy = (podSelector: Record<string, string>) =>
   ({ ...withMetallbAnnotations({ 'allow-shared-ip': 'k' }), externalTrafficPolicy: 'Local', podSelector }) as const
 
 /** Each case has two Services, and whether their combined keys allow them to share an address. */
-const SHARING_KEY_CASES: [name: string, one: Partial<Service>, other: Partial<Service>, equal: boolean][] = [
-  [
-    'equal keys match',
-    withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
-    withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
-    true,
-  ],
-  [
-    'keys that differ in case do not match',
-    withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
-    withMetallbAnnotations({ 'allow-shared-ip': 'K' }),
-    false,
-  ],
-  [
-    'the current and the legacy annotation match',
-    withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
-    { annotations: { 'metallb.universe.tf/allow-shared-ip': 'k' } },
-    true,
-  ],
-  [
-    'Cluster policy matches regardless of the Pod selector',
-    withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
-    { ...withMetallbAnnotations({ 'allow-shared-ip': 'k' }), podSelector: { app: 'x' } },
-    true,
-  ],
-  [
-    'Local policy matches with equal selectors',
-    withLocalPolicy({ app: 'x', tier: 'y' }),
-    withLocalPolicy({ tier: 'y', app: 'x' }),
-    true,
-  ],
-  [
-    'Local policy does not match with different selectors',
-    withLocalPolicy({ app: 'x' }),
-    withLocalPolicy({ app: 'y' }),
-    false,
-  ],
-  [
-    'Local policy does not match Cluster policy',
-    withLocalPolicy({ app: 'x' }),
-    withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
-    false,
-  ],
-  [
-    'Local policy without a selector matches Cluster policy',
-    withLocalPolicy({}),
-    withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
-    true,
-  ],
-  [
-    'a key does not match the concatenation of another key and selector',
-    withLocalPolicy({ k: 'v' }),
-    withMetallbAnnotations({ 'allow-shared-ip': 'kk=v' }),
-    false,
-  ],
+const SHARING_KEY_CASES: Readonly<{
+  name: string
+  first: Partial<Service>
+  second: Partial<Service>
+  isEqual: boolean
+}>[] = [
+  {
+    name: 'equal keys match',
+    first: withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
+    second: withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
+    isEqual: true,
+  },
+  {
+    name: 'keys that differ in case do not match',
+    first: withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
+    second: withMetallbAnnotations({ 'allow-shared-ip': 'K' }),
+    isEqual: false,
+  },
+  {
+    name: 'the current and the legacy annotation match',
+    first: withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
+    second: { annotations: { 'metallb.universe.tf/allow-shared-ip': 'k' } },
+    isEqual: true,
+  },
+  {
+    name: 'Cluster policy matches regardless of the Pod selector',
+    first: withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
+    second: { ...withMetallbAnnotations({ 'allow-shared-ip': 'k' }), podSelector: { app: 'x' } },
+    isEqual: true,
+  },
+  {
+    name: 'Local policy matches with equal selectors',
+    first: withLocalPolicy({ app: 'x', tier: 'y' }),
+    second: withLocalPolicy({ tier: 'y', app: 'x' }),
+    isEqual: true,
+  },
+  {
+    name: 'Local policy does not match with different selectors',
+    first: withLocalPolicy({ app: 'x' }),
+    second: withLocalPolicy({ app: 'y' }),
+    isEqual: false,
+  },
+  {
+    name: 'Local policy does not match Cluster policy',
+    first: withLocalPolicy({ app: 'x' }),
+    second: withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
+    isEqual: false,
+  },
+  {
+    name: 'Local policy without a selector matches Cluster policy',
+    first: withLocalPolicy({}),
+    second: withMetallbAnnotations({ 'allow-shared-ip': 'k' }),
+    isEqual: true,
+  },
+  {
+    name: 'a key does not match the concatenation of another key and selector',
+    first: withLocalPolicy({ k: 'v' }),
+    second: withMetallbAnnotations({ 'allow-shared-ip': 'kk=v' }),
+    isEqual: false,
+  },
 ]
-for (const [name, first, second, equal] of SHARING_KEY_CASES) {
+for (const { name, first, second, isEqual } of SHARING_KEY_CASES) {
   test(`parseAllocationRequest builds the sharing key: ${name}`, () => {
     const [a, b] = [
       parseAllocationRequest(buildService('a', first)).sharing,
       parseAllocationRequest(buildService('b', second)).sharing,
     ]
     assert.notEqual(a.key, '')
-    assert.equal(a.key === b.key, equal)
+    assert.equal(a.key === b.key, isEqual)
   })
 }
 

@@ -19,29 +19,61 @@ const both = buildPool('a', '192.0.2.0/30 2001:db8::/126')
  * In each case, a dual-stack Service has the first address of each family. The last field is the pool of its allocation
  * after the change.
  */
-const CHANGES: [name: string, pools: Pool[], lease: Allocation['pool'] | null][] = [
-  ['keeps an allocation when nothing changed', [both], 'a'],
-  ['keeps an allocation when its pool is renamed', [buildPool('b', '192.0.2.0/30 2001:db8::/126')], 'b'],
-  ['keeps an allocation when its pool grows', [buildPool('a', '10.0.0.0/8 192.0.2.0/24 2001:db8::/64')], 'a'],
-  ["keeps an allocation when the pool's ranges are reordered", [buildPool('a', '2001:db8::/126 192.0.2.0/30')], 'a'],
-  ['keeps an allocation when a pool that sorts earlier is added', [buildPool('0', '198.51.100.0/24'), both], 'a'],
-  ['keeps an allocation when autoAssign is turned off', [{ ...both, autoAssign: false }], 'a'],
-  ['drops an allocation when its pool is deleted', [buildPool('b', '198.51.100.0/24')], null],
-  ['drops an allocation when no pool is left', [], null],
-  ['drops an allocation when the pool loses an IP family', [buildPool('a', '192.0.2.0/30')], null],
-  [
-    'drops an allocation when the pool shrinks past one of its addresses',
-    [buildPool('a', '192.0.2.1-192.0.2.3 2001:db8::/126')],
-    null,
-  ],
-  [
-    'drops an allocation whose addresses are now in two pools',
-    [buildPool('a', '192.0.2.0/30'), buildPool('b', '2001:db8::/126')],
-    null,
-  ],
-  ['drops an allocation of .0 when avoidBuggyIPs is turned on', [{ ...both, avoidBuggyIps: true }], null],
+const CHANGES: Readonly<{ name: string; pools: Pool[]; expectedPool: Allocation['pool'] | null }>[] = [
+  { name: 'keeps an allocation when nothing changed', pools: [both], expectedPool: 'a' },
+  {
+    name: 'keeps an allocation when its pool is renamed',
+    pools: [buildPool('b', '192.0.2.0/30 2001:db8::/126')],
+    expectedPool: 'b',
+  },
+  {
+    name: 'keeps an allocation when its pool grows',
+    pools: [buildPool('a', '10.0.0.0/8 192.0.2.0/24 2001:db8::/64')],
+    expectedPool: 'a',
+  },
+  {
+    name: "keeps an allocation when the pool's ranges are reordered",
+    pools: [buildPool('a', '2001:db8::/126 192.0.2.0/30')],
+    expectedPool: 'a',
+  },
+  {
+    name: 'keeps an allocation when a pool that sorts earlier is added',
+    pools: [buildPool('0', '198.51.100.0/24'), both],
+    expectedPool: 'a',
+  },
+  {
+    name: 'keeps an allocation when autoAssign is turned off',
+    pools: [{ ...both, autoAssign: false }],
+    expectedPool: 'a',
+  },
+  {
+    name: 'drops an allocation when its pool is deleted',
+    pools: [buildPool('b', '198.51.100.0/24')],
+    expectedPool: null,
+  },
+  { name: 'drops an allocation when no pool is left', pools: [], expectedPool: null },
+  {
+    name: 'drops an allocation when the pool loses an IP family',
+    pools: [buildPool('a', '192.0.2.0/30')],
+    expectedPool: null,
+  },
+  {
+    name: 'drops an allocation when the pool shrinks past one of its addresses',
+    pools: [buildPool('a', '192.0.2.1-192.0.2.3 2001:db8::/126')],
+    expectedPool: null,
+  },
+  {
+    name: 'drops an allocation whose addresses are now in two pools',
+    pools: [buildPool('a', '192.0.2.0/30'), buildPool('b', '2001:db8::/126')],
+    expectedPool: null,
+  },
+  {
+    name: 'drops an allocation of .0 when avoidBuggyIPs is turned on',
+    pools: [{ ...both, avoidBuggyIps: true }],
+    expectedPool: null,
+  },
 ]
-for (const [name, pools, expectedPool] of CHANGES) {
+for (const { name, pools, expectedPool } of CHANGES) {
   test(`AllocationTable.setPools ${name}`, () => {
     const table = new AllocationTable([both])
     convergeService(table, buildService('web', PREFER_DUAL_STACK))

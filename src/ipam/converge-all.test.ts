@@ -24,183 +24,189 @@ const oneSix = buildPool('a', '192.0.2.0/31 2001:db8::/128')
 const shared = withMetallbAnnotations({ 'allow-shared-ip': 'k' })
 
 /** Cases of processing order. Each expected line is `name: addresses`. */
-const ORDER_CASES: [name: string, pools: Pool[], services: Service[], result: string[]][] = [
-  [
-    'allocates to new Services by age',
-    [a],
-    [buildService('a', { createdMs: 2 }), buildService('b', { createdMs: 1 })],
-    ['b: 192.0.2.0', 'a: 192.0.2.1'],
-  ],
-  [
-    'treats a Service without a creation time as the oldest',
-    [a],
-    [buildService('a', { createdMs: 2 }), buildService('b')],
-    ['b: 192.0.2.0', 'a: 192.0.2.1'],
-  ],
-  [
-    'orders Services of equal age by namespace/name',
-    [a],
-    [buildService('x/a'), buildService('b'), buildService('a')],
-    ['a: 192.0.2.0', 'b: 192.0.2.1', 'a: 192.0.2.2'],
-  ],
-  [
-    'processes Services with addresses before new ones',
-    [tiny],
-    [buildService('new', { createdMs: 1 }), buildService('old', { ...withIngressIps('192.0.2.0'), createdMs: 2 })],
-    ['old: 192.0.2.0', 'new: 192.0.2.1'],
-  ],
-  [
-    'does not give a moving Service an address that another Service may keep',
-    [a],
-    [
+const ORDER_CASES: Readonly<{ name: string; pools: Pool[]; services: Service[]; result: string[] }>[] = [
+  {
+    name: 'allocates to new Services by age',
+    pools: [a],
+    services: [buildService('a', { createdMs: 2 }), buildService('b', { createdMs: 1 })],
+    result: ['b: 192.0.2.0', 'a: 192.0.2.1'],
+  },
+  {
+    name: 'treats a Service without a creation time as the oldest',
+    pools: [a],
+    services: [buildService('a', { createdMs: 2 }), buildService('b')],
+    result: ['b: 192.0.2.0', 'a: 192.0.2.1'],
+  },
+  {
+    name: 'orders Services of equal age by namespace/name',
+    pools: [a],
+    services: [buildService('x/a'), buildService('b'), buildService('a')],
+    result: ['a: 192.0.2.0', 'b: 192.0.2.1', 'a: 192.0.2.2'],
+  },
+  {
+    name: 'processes Services with addresses before new ones',
+    pools: [tiny],
+    services: [
+      buildService('new', { createdMs: 1 }),
+      buildService('old', { ...withIngressIps('192.0.2.0'), createdMs: 2 }),
+    ],
+    result: ['old: 192.0.2.0', 'new: 192.0.2.1'],
+  },
+  {
+    name: 'does not give a moving Service an address that another Service may keep',
+    pools: [a],
+    services: [
       buildService('mover', withIngressIps('203.0.113.1')),
       buildService('stayer', { ...withIngressIps('192.0.2.0'), createdMs: 9 }),
     ],
-    ['stayer: 192.0.2.0', 'mover: 192.0.2.1'],
-  ],
-  [
-    'processes a Service that must move before older new ones',
-    [tiny],
-    [
+    result: ['stayer: 192.0.2.0', 'mover: 192.0.2.1'],
+  },
+  {
+    name: 'processes a Service that must move before older new ones',
+    pools: [tiny],
+    services: [
       buildService('new'),
       buildService('stayer', withIngressIps('192.0.2.0')),
       buildService('mover', { ...withIngressIps('203.0.113.1'), createdMs: 9 }),
     ],
-    ['stayer: 192.0.2.0', 'mover: 192.0.2.1', 'new: poolExhausted'],
-  ],
-  [
-    "keeps both allocations when a GlobalService requests a younger Service's address",
-    [a],
-    [
+    result: ['stayer: 192.0.2.0', 'mover: 192.0.2.1', 'new: poolExhausted'],
+  },
+  {
+    name: "keeps both allocations when a GlobalService requests a younger Service's address",
+    pools: [a],
+    services: [
       buildService('old', { ...withIngressIps('192.0.2.1'), annotations: { 'fleet.metallb.io/address': '192.0.2.0' } }),
       buildService('young', { ...withIngressIps('192.0.2.0'), createdMs: 9 }),
       buildService('new', { createdMs: 10 }),
     ],
-    ['young: 192.0.2.0', 'old: 192.0.2.1 addressInUse', 'new: 192.0.2.2'],
-  ],
-  [
-    'leaves a duplicate address with the older Service',
-    [a],
-    [
+    result: ['young: 192.0.2.0', 'old: 192.0.2.1 addressInUse', 'new: 192.0.2.2'],
+  },
+  {
+    name: 'leaves a duplicate address with the older Service',
+    pools: [a],
+    services: [
       buildService('young', { ...withIngressIps('192.0.2.0'), createdMs: 9 }),
       buildService('old', withIngressIps('192.0.2.0')),
     ],
-    ['old: 192.0.2.0', 'young: 192.0.2.1'],
-  ],
-  [
-    'revokes a duplicate address from the Service that changed last, even if it is older and has more addresses',
-    [both],
-    [
+    result: ['old: 192.0.2.0', 'young: 192.0.2.1'],
+  },
+  {
+    name: 'revokes a duplicate address from the Service that changed last, even if it is older and has more addresses',
+    pools: [both],
+    services: [
       buildService('young', { ...withIngressIps('192.0.2.0'), createdMs: 9, version: '99' }),
       buildService('old', { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.0', '2001:db8::'), version: '100' }),
     ],
-    ['young: 192.0.2.0', 'old: 192.0.2.1 2001:db8::'],
-  ],
-  [
-    'ignores resourceVersion when there is no conflict',
-    [a],
-    [buildService('young', { createdMs: 9, version: '1' }), buildService('old', { version: '2' })],
-    ['old: 192.0.2.0', 'young: 192.0.2.1'],
-  ],
-  [
-    'does not give the loser of a conflict an address that a third Service may keep',
-    [a],
-    [
+    result: ['young: 192.0.2.0', 'old: 192.0.2.1 2001:db8::'],
+  },
+  {
+    name: 'ignores resourceVersion when there is no conflict',
+    pools: [a],
+    services: [buildService('young', { createdMs: 9, version: '1' }), buildService('old', { version: '2' })],
+    result: ['old: 192.0.2.0', 'young: 192.0.2.1'],
+  },
+  {
+    name: 'does not give the loser of a conflict an address that a third Service may keep',
+    pools: [a],
+    services: [
       buildService('a', withIngressIps('192.0.2.0')),
       buildService('b', withIngressIps('192.0.2.0')),
       buildService('c', withIngressIps('192.0.2.1')),
     ],
-    ['a: 192.0.2.0', 'c: 192.0.2.1', 'b: 192.0.2.2'],
-  ],
-  [
-    'keeps an address for two Services that may share it',
-    [a],
-    [
+    result: ['a: 192.0.2.0', 'c: 192.0.2.1', 'b: 192.0.2.2'],
+  },
+  {
+    name: 'keeps an address for two Services that may share it',
+    pools: [a],
+    services: [
       buildService('a', { ...shared, ...withIngressIps('192.0.2.2') }),
       buildService('b', { ...shared, ...withPorts('TCP/81'), ...withIngressIps('192.0.2.2') }),
     ],
-    ['a: 192.0.2.2', 'b: 192.0.2.2'],
-  ],
-  [
-    'processes the Service with more addresses first',
-    [both],
-    [
+    result: ['a: 192.0.2.2', 'b: 192.0.2.2'],
+  },
+  {
+    name: 'processes the Service with more addresses first',
+    pools: [both],
+    services: [
       buildService('a', withIngressIps('192.0.2.0')),
       buildService('b', { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.0', '2001:db8::1'), createdMs: 9 }),
     ],
-    ['b: 192.0.2.0 2001:db8::1', 'a: 192.0.2.1'],
-  ],
-  [
-    'adds a second address only after all existing addresses are recorded',
-    [both],
-    [
+    result: ['b: 192.0.2.0 2001:db8::1', 'a: 192.0.2.1'],
+  },
+  {
+    name: 'adds a second address only after all existing addresses are recorded',
+    pools: [both],
+    services: [
       buildService('a', { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.0') }),
       buildService('b', { clusterFamilies: ['ipv6'], createdMs: 9, ...withIngressIps('2001:db8::') }),
     ],
-    ['b: 2001:db8::', 'a: 192.0.2.0 2001:db8::1'],
-  ],
-  [
-    "prefers a Service that must move over another Service's second address",
-    [oneSix],
-    [
+    result: ['b: 2001:db8::', 'a: 192.0.2.0 2001:db8::1'],
+  },
+  {
+    name: "prefers a Service that must move over another Service's second address",
+    pools: [oneSix],
+    services: [
       buildService('a', { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.0') }),
       buildService('b', { ...IPV6_ONLY, ...withIngressIps('::1'), createdMs: 9 }),
     ],
-    ['b: 2001:db8::', 'a: 192.0.2.0'],
-  ],
-  [
-    "prefers a new Service over an existing Service's second address",
-    [oneSix],
-    [
+    result: ['b: 2001:db8::', 'a: 192.0.2.0'],
+  },
+  {
+    name: "prefers a new Service over an existing Service's second address",
+    pools: [oneSix],
+    services: [
       buildService('a', { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.0') }),
       buildService('b', { ...IPV6_ONLY, createdMs: 9 }),
     ],
-    ['b: 2001:db8::', 'a: 192.0.2.0'],
-  ],
-  [
-    "prefers a new Service over an older new Service's second address",
-    [oneSix],
-    [buildService('a', PREFER_DUAL_STACK), buildService('b', { ...IPV6_ONLY, createdMs: 9 })],
-    ['b: 2001:db8::', 'a: 192.0.2.0'],
-  ],
-  [
-    'gives a leftover address to the oldest Service as its second address',
-    [both],
-    [
+    result: ['b: 2001:db8::', 'a: 192.0.2.0'],
+  },
+  {
+    name: "prefers a new Service over an older new Service's second address",
+    pools: [oneSix],
+    services: [buildService('a', PREFER_DUAL_STACK), buildService('b', { ...IPV6_ONLY, createdMs: 9 })],
+    result: ['b: 2001:db8::', 'a: 192.0.2.0'],
+  },
+  {
+    name: 'gives a leftover address to the oldest Service as its second address',
+    pools: [both],
+    services: [
       buildService('a', PREFER_DUAL_STACK),
       buildService('b', { ...PREFER_DUAL_STACK, createdMs: 8 }),
       buildService('c', { ...IPV6_ONLY, createdMs: 9 }),
     ],
-    ['c: 2001:db8::', 'a: 192.0.2.0 2001:db8::1', 'b: 192.0.2.1'],
-  ],
-  [
-    'keeps a second address when the other Service finds a first address in another pool',
-    [oneSix, buildPool('b', '2001:db8:1::/128')],
-    [buildService('a', PREFER_DUAL_STACK), buildService('b', { ...IPV6_ONLY, createdMs: 9 })],
-    ['b: 2001:db8:1::', 'a: 192.0.2.0 2001:db8::'],
-  ],
-  [
-    'gives a PreferDualStack Service its first address in its primary family',
-    [buildPool('a', '192.0.2.0/32 2001:db8::/127')],
-    [buildService('a', { ...PREFER_DUAL_STACK, ipFamilies: ['ipv6', 'ipv4'] }), buildService('b', { createdMs: 9 })],
-    ['b: 192.0.2.0', 'a: 2001:db8::'],
-  ],
-  [
-    'denies a request for an address that another Service keeps',
-    [tiny],
-    [
+    result: ['c: 2001:db8::', 'a: 192.0.2.0 2001:db8::1', 'b: 192.0.2.1'],
+  },
+  {
+    name: 'keeps a second address when the other Service finds a first address in another pool',
+    pools: [oneSix, buildPool('b', '2001:db8:1::/128')],
+    services: [buildService('a', PREFER_DUAL_STACK), buildService('b', { ...IPV6_ONLY, createdMs: 9 })],
+    result: ['b: 2001:db8:1::', 'a: 192.0.2.0 2001:db8::'],
+  },
+  {
+    name: 'gives a PreferDualStack Service its first address in its primary family',
+    pools: [buildPool('a', '192.0.2.0/32 2001:db8::/127')],
+    services: [
+      buildService('a', { ...PREFER_DUAL_STACK, ipFamilies: ['ipv6', 'ipv4'] }),
+      buildService('b', { createdMs: 9 }),
+    ],
+    result: ['b: 192.0.2.0', 'a: 2001:db8::'],
+  },
+  {
+    name: 'denies a request for an address that another Service keeps',
+    pools: [tiny],
+    services: [
       buildService('a', {
         ...withIngressIps('192.0.2.1'),
         ...withMetallbAnnotations({ loadBalancerIPs: '192.0.2.0' }),
       }),
       buildService('b', { ...withIngressIps('192.0.2.0'), createdMs: 9 }),
     ],
-    ['b: 192.0.2.0', 'a: addressInUse'],
-  ],
-  [
-    "swaps the addresses of two Services that request each other's address",
-    [tiny],
-    [
+    result: ['b: 192.0.2.0', 'a: addressInUse'],
+  },
+  {
+    name: "swaps the addresses of two Services that request each other's address",
+    pools: [tiny],
+    services: [
       buildService('a', {
         ...withIngressIps('192.0.2.0'),
         ...withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' }),
@@ -210,31 +216,31 @@ const ORDER_CASES: [name: string, pools: Pool[], services: Service[], result: st
         ...withMetallbAnnotations({ loadBalancerIPs: '192.0.2.0' }),
       }),
     ],
-    ['a: 192.0.2.1', 'b: 192.0.2.0'],
-  ],
-  [
-    'keeps the address of a Service with an invalid request',
-    [tiny],
-    [
+    result: ['a: 192.0.2.1', 'b: 192.0.2.0'],
+  },
+  {
+    name: 'keeps the address of a Service with an invalid request',
+    pools: [tiny],
+    services: [
       buildService('a', { ...withIngressIps('192.0.2.0'), ...withMetallbAnnotations({ loadBalancerIPs: 'x' }) }),
       buildService('b'),
     ],
-    ['a: 192.0.2.0 invalidRequest', 'b: 192.0.2.1'],
-  ],
-  [
-    'immediately reuses the address of a Service that is no longer a LoadBalancer',
-    [buildPool('a', '192.0.2.0/32')],
-    [buildService('a'), buildService('z', { type: 'ClusterIP', ...withIngressIps('192.0.2.0') })],
-    ['z:', 'a: 192.0.2.0'],
-  ],
-  [
-    'clears all allocations when there are no pools',
-    [],
-    [buildService('a', withIngressIps('192.0.2.0')), buildService('b')],
-    ['a: noPools', 'b: noPools'],
-  ],
+    result: ['a: 192.0.2.0 invalidRequest', 'b: 192.0.2.1'],
+  },
+  {
+    name: 'immediately reuses the address of a Service that is no longer a LoadBalancer',
+    pools: [buildPool('a', '192.0.2.0/32')],
+    services: [buildService('a'), buildService('z', { type: 'ClusterIP', ...withIngressIps('192.0.2.0') })],
+    result: ['z:', 'a: 192.0.2.0'],
+  },
+  {
+    name: 'clears all allocations when there are no pools',
+    pools: [],
+    services: [buildService('a', withIngressIps('192.0.2.0')), buildService('b')],
+    result: ['a: noPools', 'b: noPools'],
+  },
 ]
-for (const [name, pools, services, result] of ORDER_CASES) {
+for (const { name, pools, services, result } of ORDER_CASES) {
   test(`convergeAll ${name}`, () => {
     for (const given of [services, services.toReversed()]) {
       const results = [...convergeAll(new AllocationTable(pools), given)]
@@ -284,16 +290,19 @@ test('convergeAll reports the pool in which a moved Service freed capacity', () 
   assert.deepEqual(result.allocation, { pool: 'b', ips: ['198.51.100.0'] })
 })
 
-const BATCH_CASES: [name: string, service: (index: number) => Service][] = [
-  ['keep their addresses', (index) => buildService(`s${index}`, withIngressIps(`10.0.0.${index}`))],
-  ['are new', (index) => buildService(`s${index}`)],
-  ['prefer dual-stack', (index) => buildService(`s${index}`, PREFER_DUAL_STACK)],
-  ['must move', (index) => buildService(`s${index}`, withIngressIps(`203.0.113.${index}`))],
+const BATCH_CASES: Readonly<{ name: string; makeService: (index: number) => Service }>[] = [
+  {
+    name: 'keep their addresses',
+    makeService: (index) => buildService(`s${index}`, withIngressIps(`10.0.0.${index}`)),
+  },
+  { name: 'are new', makeService: (index) => buildService(`s${index}`) },
+  { name: 'prefer dual-stack', makeService: (index) => buildService(`s${index}`, PREFER_DUAL_STACK) },
+  { name: 'must move', makeService: (index) => buildService(`s${index}`, withIngressIps(`203.0.113.${index}`)) },
 ]
-for (const [name, make] of BATCH_CASES) {
+for (const { name, makeService } of BATCH_CASES) {
   test(`convergeInSteps yields after every Service in a large batch of Services that ${name}`, () => {
     const table = new AllocationTable([buildPool('a', '10.0.0.0/24')])
-    const services = Array.from({ length: 200 }, (_, index) => make(index))
+    const services = Array.from({ length: 200 }, (_, index) => makeService(index))
     const steps = [...convergeInSteps(table, services)]
     assert.equal(steps.filter((step) => step !== null).length, services.length)
     const first = steps.findIndex((step) => step !== null)

@@ -64,368 +64,389 @@ const withFleetAddress = (address: string): Partial<Service> => ({
 })
 const onBoth = withAllocation('both', '192.0.2.2', '2001:db8::2')
 
-const RULE_CASES: [
-  name: string,
-  pools: Pool[],
-  fields: Partial<Service>,
-  others: Service[],
-  expected: ResultSummary,
-][] = [
-  [
-    '1: clears the address of a Service that is not a LoadBalancer',
-    [a],
-    { ...v4only, type: 'ClusterIP' },
-    [],
-    { freed: ['a'] },
-  ],
-  ['1: does nothing for a NodePort Service without an address', [a], { type: 'NodePort' }, [], {}],
-  [
-    '2: clears the address when there are no pools',
-    [],
-    { ...withIngressIps('192.0.2.2') },
-    [],
-    { error: 'noPools', events: ['AllocationFailed'] },
-  ],
-  [
-    '3: clears the address of a Service without a cluster IP',
-    [a],
-    { ...v4only, clusterFamilies: [] },
-    [],
-    { error: 'noClusterIPs', events: ['AllocationFailed'], freed: ['a'] },
-  ],
-  [
-    '3: reports a missing cluster IP before an invalid request',
-    [a],
-    { clusterFamilies: [], ...withMetallbAnnotations({ loadBalancerIPs: 'x' }) },
-    [],
-    { error: 'noClusterIPs', events: ['AllocationFailed'] },
-  ],
-  [
-    '5: clears the address for RequireDualStack with one cluster IP',
-    [both],
-    { ...v4, ipFamilyPolicy: 'RequireDualStack' },
-    [],
-    { error: 'notEnoughClusterIPs', events: ['not enough clusterips'], freed: ['both'] },
-  ],
-  [
-    '5: treats a headless Service as having one cluster IP',
-    [both],
-    { ...REQUIRE_DUAL_STACK, headless: true },
-    [],
-    { error: 'notEnoughClusterIPs', events: ['not enough clusterips'] },
-  ],
-  ['6: allocates to a Service without an address', [a], {}, [], { allocation: 'a 192.0.2.0', events: ['IPAllocated'] }],
-  [
-    '6: ignores hostname-only ingress entries',
-    [a],
-    { ingress: [{ ip: '' }] },
-    [],
-    { allocation: 'a 192.0.2.0', events: ['IPAllocated'] },
-  ],
-  ['7: keeps a valid address without an event', [a], v4only, [], { allocation: 'a 192.0.2.2' }],
-  [
-    '7: keeps valid dual-stack addresses in their order',
-    [both],
-    { ...PREFER_DUAL_STACK, ...withAllocation('both', '2001:db8::2', '192.0.2.2') },
-    [],
-    { allocation: 'both 2001:db8::2 192.0.2.2' },
-  ],
-  [
-    '7: replaces an address of the wrong family',
-    [both],
-    { ...IPV6_ONLY, ...v4 },
-    [],
-    { allocation: 'both 2001:db8::', events: ['IPAllocated'], freed: ['both'] },
-  ],
-  [
-    '7: reallocates a Service with two addresses and one cluster IP',
-    [both],
-    onBoth,
-    [],
-    { allocation: 'both 192.0.2.0', events: ['IPAllocated'], freed: ['both'] },
-  ],
-  [
-    '7: reallocates a PreferDualStack Service with two addresses and one cluster IP',
-    [both],
-    { ...onBoth, ipFamilyPolicy: 'PreferDualStack' },
-    [],
-    { allocation: 'both 192.0.2.0', events: ['IPAllocated'], freed: ['both'] },
-  ],
-  [
-    '7: reallocates both addresses for RequireDualStack with one address',
-    [both],
-    { ...REQUIRE_DUAL_STACK, ...v4 },
-    [],
-    { allocation: 'both 192.0.2.0 2001:db8::', events: ['IPAllocated'], freed: ['both'] },
-  ],
-  [
-    '7: replaces a malformed address',
-    [a],
-    withIngressIps('web'),
-    [],
-    { allocation: 'a 192.0.2.0', events: ['nolbIPsIPFamily', 'IPAllocated'] },
-  ],
-  [
-    '7: replaces two addresses of the same family',
-    [a],
-    withIngressIps('192.0.2.1', '192.0.2.2'),
-    [],
-    { allocation: 'a 192.0.2.0', events: ['nolbIPsIPFamily', 'IPAllocated'] },
-  ],
-  [
-    '7: replaces three addresses',
-    [both],
-    { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.1', '2001:db8::1', '2001:db8::2') },
-    [],
-    { allocation: 'both 192.0.2.0 2001:db8::', events: ['nolbIPsIPFamily', 'IPAllocated'] },
-  ],
-  [
-    '7: keeps the address of a headless Service and warns',
-    [a],
-    { ...v4only, headless: true },
-    [],
-    { allocation: 'a 192.0.2.2', error: 'unknownFamily', events: ['noclusterIPsIPFamily'] },
-  ],
-  [
-    '7: keeps the address of a headless Service that requests another pool and warns',
-    [a, b],
-    { ...withAnnotations(v4only, { 'address-pool': 'b' }), headless: true },
-    [],
-    { allocation: 'a 192.0.2.2', error: 'unknownFamily', events: ['noclusterIPsIPFamily'] },
-  ],
-  [
-    '7: clears the address of a headless Service if it is in no pool',
-    [a],
-    { ...withIngressIps('203.0.113.1'), headless: true },
-    [],
-    { error: 'unknownFamily', events: ['noclusterIPsIPFamily', 'ClearAssignment'] },
-  ],
-  [
-    '7: allocates no address to a headless Service',
-    [a],
-    { headless: true },
-    [],
-    { error: 'unknownFamily', events: ['AllocationFailed'] },
-  ],
-  [
-    '8: replaces an address that is in no pool',
-    [a],
-    withIngressIps('203.0.113.1'),
-    [],
-    { allocation: 'a 192.0.2.0', events: ['ClearAssignment', 'IPAllocated'] },
-  ],
-  [
-    '8: moves a Service whose pool is now pinned to another namespace',
-    [buildPool('a', '192.0.2.0/30', withServiceAllocation({ namespaces: ['x'] })), b],
-    v4only,
-    [],
-    { allocation: 'b 198.51.100.0', events: ['ClearAssignment', 'IPAllocated'] },
-  ],
-  [
-    '8: moves a Service that lost the label that its pool requires',
-    [buildPool('a', '192.0.2.0/30', withServiceAllocation({ selectors: [buildLabelSelector('tier', 'web')] })), b],
-    v4only,
-    [],
-    { allocation: 'b 198.51.100.0', events: ['ClearAssignment', 'IPAllocated'] },
-  ],
-  [
-    '8: replaces an address that avoidBuggyIPs now excludes',
-    [buildPool('a', '192.0.2.0/30', { avoidBuggyIps: true })],
-    withIngressIps('192.0.2.0'),
-    [],
-    { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'] },
-  ],
-  [
-    '8: keeps an address when autoAssign is turned off',
-    [buildPool('a', '192.0.2.0/30', { autoAssign: false })],
-    v4only,
-    [],
-    { allocation: 'a 192.0.2.2' },
-  ],
-  [
-    '8: keeps an address when a pool with higher priority appears',
-    [a, buildPool('z', '198.51.100.0/30', withServiceAllocation({ priority: 1, namespaces: ['default'] }))],
-    v4only,
-    [],
-    { allocation: 'a 192.0.2.2' },
-  ],
-  [
-    '8: replaces an address that belongs to another Service',
-    [a],
-    withIngressIps('192.0.2.0'),
-    [buildService('x')],
-    { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'] },
-  ],
-  [
-    '8: clears a conflicting address when no other address is free',
-    [buildPool('a', '192.0.2.0/32')],
-    withIngressIps('192.0.2.0'),
-    [buildService('x')],
-    { error: 'poolExhausted', events: ['ClearAssignment', 'AllocationFailed'], waitsFor: ['a'] },
-  ],
-  [
-    '9: moves to another requested pool without a ClearAssignment event',
-    [a, b],
-    withAnnotations(v4only, { 'address-pool': 'b' }),
-    [],
-    { allocation: 'b 198.51.100.0', events: ['IPAllocated'], freed: ['a'] },
-  ],
-  [
-    '9: keeps an address that is in the requested pool',
-    [a, b],
-    withAnnotations(v4only, { 'address-pool': 'a' }),
-    [],
-    { allocation: 'a 192.0.2.2' },
-  ],
-  [
-    '9: clears the address when an unknown pool is requested',
-    [a],
-    withAnnotations(v4only, { 'address-pool': 'x' }),
-    [],
-    { error: 'unknownPool', events: ['AllocationFailed'], freed: ['a'] },
-  ],
-  [
-    '10: keeps the address and warns about an invalid request',
-    [a],
-    withAnnotations(v4only, { loadBalancerIPs: 'x' }),
-    [],
-    { allocation: 'a 192.0.2.2', error: 'invalidRequest', events: ['LoadBalancerFailed'] },
-  ],
-  [
-    '10: keeps the address and warns when both the annotation and spec.loadBalancerIP are set',
-    [a],
-    { ...withAnnotations(v4only, { loadBalancerIPs: '192.0.2.1' }), loadBalancerIp: '192.0.2.1' },
-    [],
-    { allocation: 'a 192.0.2.2', error: 'conflictingRequest', events: ['LoadBalancerFailed'] },
-  ],
-  [
-    '10: allocates nothing to a new Service with an invalid request',
-    [a],
-    withMetallbAnnotations({ loadBalancerIPs: 'x' }),
-    [],
-    { error: 'invalidRequest', events: ['AllocationFailed'] },
-  ],
-  [
-    '10: runs after a request for another pool has cleared the address',
-    [a, b],
-    withAnnotations(v4only, { loadBalancerIPs: 'x', 'address-pool': 'b' }),
-    [],
-    { error: 'invalidRequest', events: ['AllocationFailed'], freed: ['a'] },
-  ],
-  [
-    '11: keeps the requested address',
-    [a],
-    withAnnotations(v4only, { loadBalancerIPs: '192.0.2.2' }),
-    [],
-    { allocation: 'a 192.0.2.2' },
-  ],
-  [
-    '11: keeps the order of the addresses when they are requested in another order',
-    [both],
-    withAnnotations({ ...PREFER_DUAL_STACK, ...onBoth }, { loadBalancerIPs: '2001:db8::2,192.0.2.2' }),
-    [],
-    { allocation: 'both 192.0.2.2 2001:db8::2' },
-  ],
-  [
-    '11: moves to another requested address',
-    [a],
-    withAnnotations(v4only, { loadBalancerIPs: '192.0.2.3' }),
-    [],
-    { allocation: 'a 192.0.2.3', events: ['IPAllocated'], freed: ['a'] },
-  ],
-  [
-    '11: clears the address when the newly requested one is in use',
-    [a],
-    withAnnotations(v4only, { loadBalancerIPs: '192.0.2.0' }),
-    [buildService('x')],
-    { error: 'addressInUse', events: ['AllocationFailed'], waitsFor: ['a'], freed: ['a'] },
-  ],
-  [
-    '11: moves to the address of a GlobalService',
-    [a],
-    withFleetAddress('192.0.2.3'),
-    [],
-    { allocation: 'a 192.0.2.3', events: ['IPAllocated'], freed: ['a'] },
-  ],
-  [
-    '10: keeps the address and warns when the GlobalService address is in no pool',
-    [a],
-    withFleetAddress('203.0.113.10'),
-    [],
-    { allocation: 'a 192.0.2.2', error: 'addressInNoPool', events: ['LoadBalancerFailed'] },
-  ],
-  [
-    '10: keeps the address and waits when the GlobalService address is in use',
-    [a],
-    withFleetAddress('192.0.2.0'),
-    [buildService('x')],
-    { allocation: 'a 192.0.2.2', error: 'addressInUse', events: ['LoadBalancerFailed'], waitsFor: ['a'] },
-  ],
-  [
-    '10: keeps the address and warns when the GlobalService address has the wrong family',
-    [a],
-    withFleetAddress('2001:db8::1'),
-    [],
-    { allocation: 'a 192.0.2.2', error: 'familyMismatch', events: ['LoadBalancerFailed'] },
-  ],
-  [
-    '12: adds the other family for PreferDualStack with one address',
-    [both],
-    { ...PREFER_DUAL_STACK, ...v4 },
-    [],
-    { allocation: 'both 192.0.2.2 2001:db8::', events: ['IPAllocated'] },
-  ],
-  [
-    '12: keeps the existing address first when adding a second one',
-    [both],
-    { ...PREFER_DUAL_STACK, ...withAllocation('both', '2001:db8::2') },
-    [],
-    { allocation: 'both 2001:db8::2 192.0.2.0', events: ['IPAllocated'] },
-  ],
-  [
-    '12: keeps one address and reports that the pool has no other family',
-    [a, buildPool('six', '2001:db8::/126')],
-    { ...PREFER_DUAL_STACK, ...v4only },
-    [],
-    { allocation: 'a 192.0.2.2', events: ['AdditionalAssignFailed'] },
-  ],
-  [
-    "12: keeps one address and waits when the pool's other family is exhausted",
-    [buildPool('both', '192.0.2.0/30 2001:db8::/128')],
-    { ...PREFER_DUAL_STACK, ...v4 },
-    [buildService('x', IPV6_ONLY)],
-    { allocation: 'both 192.0.2.2', events: ['AdditionalAssignFailed'], waitsFor: ['both'] },
-  ],
-  [
-    '12: adds no second address with one cluster IP, where MetalLB flaps forever',
-    [both],
-    { ...v4, ipFamilyPolicy: 'PreferDualStack' },
-    [],
-    { allocation: 'both 192.0.2.2' },
-  ],
-  [
-    '12: adds no second address when a single address is requested',
-    [both],
-    withAnnotations({ ...PREFER_DUAL_STACK, ...v4 }, { loadBalancerIPs: '192.0.2.2' }),
-    [],
-    { allocation: 'both 192.0.2.2' },
-  ],
-  [
-    '13: fails and waits when the pool is exhausted',
-    [buildPool('a', '192.0.2.0/32')],
-    {},
-    [buildService('x')],
-    { error: 'poolExhausted', events: ['AllocationFailed'], waitsFor: ['a'] },
-  ],
-  [
-    '15: normalizes an address to its canonical form',
-    [both],
-    { ...IPV6_ONLY, ...withIngressIps('2001:DB8:0::2') },
-    [],
-    { allocation: 'both 2001:db8::2' },
-  ],
+const RULE_CASES: Readonly<{
+  name: string
+  pools: Pool[]
+  fields: Partial<Service>
+  others: Service[]
+  expected: ResultSummary
+}>[] = [
+  {
+    name: '1: clears the address of a Service that is not a LoadBalancer',
+    pools: [a],
+    fields: { ...v4only, type: 'ClusterIP' },
+    others: [],
+    expected: { freed: ['a'] },
+  },
+  {
+    name: '1: does nothing for a NodePort Service without an address',
+    pools: [a],
+    fields: { type: 'NodePort' },
+    others: [],
+    expected: {},
+  },
+  {
+    name: '2: clears the address when there are no pools',
+    pools: [],
+    fields: { ...withIngressIps('192.0.2.2') },
+    others: [],
+    expected: { error: 'noPools', events: ['AllocationFailed'] },
+  },
+  {
+    name: '3: clears the address of a Service without a cluster IP',
+    pools: [a],
+    fields: { ...v4only, clusterFamilies: [] },
+    others: [],
+    expected: { error: 'noClusterIPs', events: ['AllocationFailed'], freed: ['a'] },
+  },
+  {
+    name: '3: reports a missing cluster IP before an invalid request',
+    pools: [a],
+    fields: { clusterFamilies: [], ...withMetallbAnnotations({ loadBalancerIPs: 'x' }) },
+    others: [],
+    expected: { error: 'noClusterIPs', events: ['AllocationFailed'] },
+  },
+  {
+    name: '5: clears the address for RequireDualStack with one cluster IP',
+    pools: [both],
+    fields: { ...v4, ipFamilyPolicy: 'RequireDualStack' },
+    others: [],
+    expected: { error: 'notEnoughClusterIPs', events: ['not enough clusterips'], freed: ['both'] },
+  },
+  {
+    name: '5: treats a headless Service as having one cluster IP',
+    pools: [both],
+    fields: { ...REQUIRE_DUAL_STACK, headless: true },
+    others: [],
+    expected: { error: 'notEnoughClusterIPs', events: ['not enough clusterips'] },
+  },
+  {
+    name: '6: allocates to a Service without an address',
+    pools: [a],
+    fields: {},
+    others: [],
+    expected: { allocation: 'a 192.0.2.0', events: ['IPAllocated'] },
+  },
+  {
+    name: '6: ignores hostname-only ingress entries',
+    pools: [a],
+    fields: { ingress: [{ ip: '' }] },
+    others: [],
+    expected: { allocation: 'a 192.0.2.0', events: ['IPAllocated'] },
+  },
+  {
+    name: '7: keeps a valid address without an event',
+    pools: [a],
+    fields: v4only,
+    others: [],
+    expected: { allocation: 'a 192.0.2.2' },
+  },
+  {
+    name: '7: keeps valid dual-stack addresses in their order',
+    pools: [both],
+    fields: { ...PREFER_DUAL_STACK, ...withAllocation('both', '2001:db8::2', '192.0.2.2') },
+    others: [],
+    expected: { allocation: 'both 2001:db8::2 192.0.2.2' },
+  },
+  {
+    name: '7: replaces an address of the wrong family',
+    pools: [both],
+    fields: { ...IPV6_ONLY, ...v4 },
+    others: [],
+    expected: { allocation: 'both 2001:db8::', events: ['IPAllocated'], freed: ['both'] },
+  },
+  {
+    name: '7: reallocates a Service with two addresses and one cluster IP',
+    pools: [both],
+    fields: onBoth,
+    others: [],
+    expected: { allocation: 'both 192.0.2.0', events: ['IPAllocated'], freed: ['both'] },
+  },
+  {
+    name: '7: reallocates a PreferDualStack Service with two addresses and one cluster IP',
+    pools: [both],
+    fields: { ...onBoth, ipFamilyPolicy: 'PreferDualStack' },
+    others: [],
+    expected: { allocation: 'both 192.0.2.0', events: ['IPAllocated'], freed: ['both'] },
+  },
+  {
+    name: '7: reallocates both addresses for RequireDualStack with one address',
+    pools: [both],
+    fields: { ...REQUIRE_DUAL_STACK, ...v4 },
+    others: [],
+    expected: { allocation: 'both 192.0.2.0 2001:db8::', events: ['IPAllocated'], freed: ['both'] },
+  },
+  {
+    name: '7: replaces a malformed address',
+    pools: [a],
+    fields: withIngressIps('web'),
+    others: [],
+    expected: { allocation: 'a 192.0.2.0', events: ['nolbIPsIPFamily', 'IPAllocated'] },
+  },
+  {
+    name: '7: replaces two addresses of the same family',
+    pools: [a],
+    fields: withIngressIps('192.0.2.1', '192.0.2.2'),
+    others: [],
+    expected: { allocation: 'a 192.0.2.0', events: ['nolbIPsIPFamily', 'IPAllocated'] },
+  },
+  {
+    name: '7: replaces three addresses',
+    pools: [both],
+    fields: { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.1', '2001:db8::1', '2001:db8::2') },
+    others: [],
+    expected: { allocation: 'both 192.0.2.0 2001:db8::', events: ['nolbIPsIPFamily', 'IPAllocated'] },
+  },
+  {
+    name: '7: keeps the address of a headless Service and warns',
+    pools: [a],
+    fields: { ...v4only, headless: true },
+    others: [],
+    expected: { allocation: 'a 192.0.2.2', error: 'unknownFamily', events: ['noclusterIPsIPFamily'] },
+  },
+  {
+    name: '7: keeps the address of a headless Service that requests another pool and warns',
+    pools: [a, b],
+    fields: { ...withAnnotations(v4only, { 'address-pool': 'b' }), headless: true },
+    others: [],
+    expected: { allocation: 'a 192.0.2.2', error: 'unknownFamily', events: ['noclusterIPsIPFamily'] },
+  },
+  {
+    name: '7: clears the address of a headless Service if it is in no pool',
+    pools: [a],
+    fields: { ...withIngressIps('203.0.113.1'), headless: true },
+    others: [],
+    expected: { error: 'unknownFamily', events: ['noclusterIPsIPFamily', 'ClearAssignment'] },
+  },
+  {
+    name: '7: allocates no address to a headless Service',
+    pools: [a],
+    fields: { headless: true },
+    others: [],
+    expected: { error: 'unknownFamily', events: ['AllocationFailed'] },
+  },
+  {
+    name: '8: replaces an address that is in no pool',
+    pools: [a],
+    fields: withIngressIps('203.0.113.1'),
+    others: [],
+    expected: { allocation: 'a 192.0.2.0', events: ['ClearAssignment', 'IPAllocated'] },
+  },
+  {
+    name: '8: moves a Service whose pool is now pinned to another namespace',
+    pools: [buildPool('a', '192.0.2.0/30', withServiceAllocation({ namespaces: ['x'] })), b],
+    fields: v4only,
+    others: [],
+    expected: { allocation: 'b 198.51.100.0', events: ['ClearAssignment', 'IPAllocated'] },
+  },
+  {
+    name: '8: moves a Service that lost the label that its pool requires',
+    pools: [
+      buildPool('a', '192.0.2.0/30', withServiceAllocation({ selectors: [buildLabelSelector('tier', 'web')] })),
+      b,
+    ],
+    fields: v4only,
+    others: [],
+    expected: { allocation: 'b 198.51.100.0', events: ['ClearAssignment', 'IPAllocated'] },
+  },
+  {
+    name: '8: replaces an address that avoidBuggyIPs now excludes',
+    pools: [buildPool('a', '192.0.2.0/30', { avoidBuggyIps: true })],
+    fields: withIngressIps('192.0.2.0'),
+    others: [],
+    expected: { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'] },
+  },
+  {
+    name: '8: keeps an address when autoAssign is turned off',
+    pools: [buildPool('a', '192.0.2.0/30', { autoAssign: false })],
+    fields: v4only,
+    others: [],
+    expected: { allocation: 'a 192.0.2.2' },
+  },
+  {
+    name: '8: keeps an address when a pool with higher priority appears',
+    pools: [a, buildPool('z', '198.51.100.0/30', withServiceAllocation({ priority: 1, namespaces: ['default'] }))],
+    fields: v4only,
+    others: [],
+    expected: { allocation: 'a 192.0.2.2' },
+  },
+  {
+    name: '8: replaces an address that belongs to another Service',
+    pools: [a],
+    fields: withIngressIps('192.0.2.0'),
+    others: [buildService('x')],
+    expected: { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'] },
+  },
+  {
+    name: '8: clears a conflicting address when no other address is free',
+    pools: [buildPool('a', '192.0.2.0/32')],
+    fields: withIngressIps('192.0.2.0'),
+    others: [buildService('x')],
+    expected: { error: 'poolExhausted', events: ['ClearAssignment', 'AllocationFailed'], waitsFor: ['a'] },
+  },
+  {
+    name: '9: moves to another requested pool without a ClearAssignment event',
+    pools: [a, b],
+    fields: withAnnotations(v4only, { 'address-pool': 'b' }),
+    others: [],
+    expected: { allocation: 'b 198.51.100.0', events: ['IPAllocated'], freed: ['a'] },
+  },
+  {
+    name: '9: keeps an address that is in the requested pool',
+    pools: [a, b],
+    fields: withAnnotations(v4only, { 'address-pool': 'a' }),
+    others: [],
+    expected: { allocation: 'a 192.0.2.2' },
+  },
+  {
+    name: '9: clears the address when an unknown pool is requested',
+    pools: [a],
+    fields: withAnnotations(v4only, { 'address-pool': 'x' }),
+    others: [],
+    expected: { error: 'unknownPool', events: ['AllocationFailed'], freed: ['a'] },
+  },
+  {
+    name: '10: keeps the address and warns about an invalid request',
+    pools: [a],
+    fields: withAnnotations(v4only, { loadBalancerIPs: 'x' }),
+    others: [],
+    expected: { allocation: 'a 192.0.2.2', error: 'invalidRequest', events: ['LoadBalancerFailed'] },
+  },
+  {
+    name: '10: keeps the address and warns when both the annotation and spec.loadBalancerIP are set',
+    pools: [a],
+    fields: { ...withAnnotations(v4only, { loadBalancerIPs: '192.0.2.1' }), loadBalancerIp: '192.0.2.1' },
+    others: [],
+    expected: { allocation: 'a 192.0.2.2', error: 'conflictingRequest', events: ['LoadBalancerFailed'] },
+  },
+  {
+    name: '10: allocates nothing to a new Service with an invalid request',
+    pools: [a],
+    fields: withMetallbAnnotations({ loadBalancerIPs: 'x' }),
+    others: [],
+    expected: { error: 'invalidRequest', events: ['AllocationFailed'] },
+  },
+  {
+    name: '10: runs after a request for another pool has cleared the address',
+    pools: [a, b],
+    fields: withAnnotations(v4only, { loadBalancerIPs: 'x', 'address-pool': 'b' }),
+    others: [],
+    expected: { error: 'invalidRequest', events: ['AllocationFailed'], freed: ['a'] },
+  },
+  {
+    name: '11: keeps the requested address',
+    pools: [a],
+    fields: withAnnotations(v4only, { loadBalancerIPs: '192.0.2.2' }),
+    others: [],
+    expected: { allocation: 'a 192.0.2.2' },
+  },
+  {
+    name: '11: keeps the order of the addresses when they are requested in another order',
+    pools: [both],
+    fields: withAnnotations({ ...PREFER_DUAL_STACK, ...onBoth }, { loadBalancerIPs: '2001:db8::2,192.0.2.2' }),
+    others: [],
+    expected: { allocation: 'both 192.0.2.2 2001:db8::2' },
+  },
+  {
+    name: '11: moves to another requested address',
+    pools: [a],
+    fields: withAnnotations(v4only, { loadBalancerIPs: '192.0.2.3' }),
+    others: [],
+    expected: { allocation: 'a 192.0.2.3', events: ['IPAllocated'], freed: ['a'] },
+  },
+  {
+    name: '11: clears the address when the newly requested one is in use',
+    pools: [a],
+    fields: withAnnotations(v4only, { loadBalancerIPs: '192.0.2.0' }),
+    others: [buildService('x')],
+    expected: { error: 'addressInUse', events: ['AllocationFailed'], waitsFor: ['a'], freed: ['a'] },
+  },
+  {
+    name: '11: moves to the address of a GlobalService',
+    pools: [a],
+    fields: withFleetAddress('192.0.2.3'),
+    others: [],
+    expected: { allocation: 'a 192.0.2.3', events: ['IPAllocated'], freed: ['a'] },
+  },
+  {
+    name: '10: keeps the address and warns when the GlobalService address is in no pool',
+    pools: [a],
+    fields: withFleetAddress('203.0.113.10'),
+    others: [],
+    expected: { allocation: 'a 192.0.2.2', error: 'addressInNoPool', events: ['LoadBalancerFailed'] },
+  },
+  {
+    name: '10: keeps the address and waits when the GlobalService address is in use',
+    pools: [a],
+    fields: withFleetAddress('192.0.2.0'),
+    others: [buildService('x')],
+    expected: { allocation: 'a 192.0.2.2', error: 'addressInUse', events: ['LoadBalancerFailed'], waitsFor: ['a'] },
+  },
+  {
+    name: '10: keeps the address and warns when the GlobalService address has the wrong family',
+    pools: [a],
+    fields: withFleetAddress('2001:db8::1'),
+    others: [],
+    expected: { allocation: 'a 192.0.2.2', error: 'familyMismatch', events: ['LoadBalancerFailed'] },
+  },
+  {
+    name: '12: adds the other family for PreferDualStack with one address',
+    pools: [both],
+    fields: { ...PREFER_DUAL_STACK, ...v4 },
+    others: [],
+    expected: { allocation: 'both 192.0.2.2 2001:db8::', events: ['IPAllocated'] },
+  },
+  {
+    name: '12: keeps the existing address first when adding a second one',
+    pools: [both],
+    fields: { ...PREFER_DUAL_STACK, ...withAllocation('both', '2001:db8::2') },
+    others: [],
+    expected: { allocation: 'both 2001:db8::2 192.0.2.0', events: ['IPAllocated'] },
+  },
+  {
+    name: '12: keeps one address and reports that the pool has no other family',
+    pools: [a, buildPool('six', '2001:db8::/126')],
+    fields: { ...PREFER_DUAL_STACK, ...v4only },
+    others: [],
+    expected: { allocation: 'a 192.0.2.2', events: ['AdditionalAssignFailed'] },
+  },
+  {
+    name: "12: keeps one address and waits when the pool's other family is exhausted",
+    pools: [buildPool('both', '192.0.2.0/30 2001:db8::/128')],
+    fields: { ...PREFER_DUAL_STACK, ...v4 },
+    others: [buildService('x', IPV6_ONLY)],
+    expected: { allocation: 'both 192.0.2.2', events: ['AdditionalAssignFailed'], waitsFor: ['both'] },
+  },
+  {
+    name: '12: adds no second address with one cluster IP, where MetalLB flaps forever',
+    pools: [both],
+    fields: { ...v4, ipFamilyPolicy: 'PreferDualStack' },
+    others: [],
+    expected: { allocation: 'both 192.0.2.2' },
+  },
+  {
+    name: '12: adds no second address when a single address is requested',
+    pools: [both],
+    fields: withAnnotations({ ...PREFER_DUAL_STACK, ...v4 }, { loadBalancerIPs: '192.0.2.2' }),
+    others: [],
+    expected: { allocation: 'both 192.0.2.2' },
+  },
+  {
+    name: '13: fails and waits when the pool is exhausted',
+    pools: [buildPool('a', '192.0.2.0/32')],
+    fields: {},
+    others: [buildService('x')],
+    expected: { error: 'poolExhausted', events: ['AllocationFailed'], waitsFor: ['a'] },
+  },
+  {
+    name: '15: normalizes an address to its canonical form',
+    pools: [both],
+    fields: { ...IPV6_ONLY, ...withIngressIps('2001:DB8:0::2') },
+    others: [],
+    expected: { allocation: 'both 2001:db8::2' },
+  },
 ]
-for (const [name, pools, fields, others, expected] of RULE_CASES) {
+for (const { name, pools, fields, others, expected } of RULE_CASES) {
   test(`convergeService rule ${name}`, () => {
     const table = new AllocationTable([buildPool('a', '192.0.2.0/30'), buildPool('b', '198.51.100.0/30')])
     const before = buildService('web', fields)
@@ -456,89 +477,88 @@ function getAssignedFamilies({ ingress }: Service): Partial<Service> {
   return { clusterFamilies: ingress.map(({ ip }) => (ip.includes(':') ? 'ipv6' : 'ipv4')) }
 }
 
-const MESSAGES: [name: string, fields: Partial<Service>, events: [type: string, reason: string, message: string][]][] =
-  [
-    ['one assigned address', {}, [['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1"]']]],
-    [
-      'two assigned addresses',
-      PREFER_DUAL_STACK,
-      [['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1" "2001:db8::"]']],
+const MESSAGES: Readonly<{
+  name: string
+  fields: Partial<Service>
+  events: [type: string, reason: string, message: string][]
+}>[] = [
+  { name: 'one assigned address', fields: {}, events: [['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1"]']] },
+  {
+    name: 'two assigned addresses',
+    fields: PREFER_DUAL_STACK,
+    events: [['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1" "2001:db8::"]']],
+  },
+  {
+    name: 'an additional address',
+    fields: { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.2') },
+    events: [['Normal', 'IPAllocated', 'Assigned additional IP "2001:db8::"']],
+  },
+  {
+    name: 'an allocation failure',
+    fields: withMetallbAnnotations({ 'address-pool': 'x' }),
+    events: [
+      ['Warning', 'AllocationFailed', 'Failed to allocate IP for default/web: unknown pool "x"; available pools: both'],
     ],
-    [
-      'an additional address',
-      { ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.2') },
-      [['Normal', 'IPAllocated', 'Assigned additional IP "2001:db8::"']],
-    ],
-    [
-      'an allocation failure',
-      withMetallbAnnotations({ 'address-pool': 'x' }),
+  },
+  {
+    name: 'an address that is no longer allowed',
+    fields: withIngressIps('203.0.113.1'),
+    events: [
       [
-        [
-          'Warning',
-          'AllocationFailed',
-          'Failed to allocate IP for default/web: unknown pool "x"; available pools: both',
-        ],
+        'Normal',
+        'ClearAssignment',
+        'current IP for default/web not allowed by config, will attempt for new IP assignment: ["203.0.113.1"] is not allowed in config: no pool contains 203.0.113.1; request an address from a pool',
+      ],
+      ['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1"]'],
+    ],
+  },
+  {
+    name: 'an invalid request of a Service with an address',
+    fields: withAnnotations(withIngressIps('192.0.2.1'), { loadBalancerIPs: 'x' }),
+    events: [
+      [
+        'Warning',
+        'LoadBalancerFailed',
+        'invalid requested loadbalancer IPs: "x" in annotation loadBalancerIPs is not an IP address',
       ],
     ],
-    [
-      'an address that is no longer allowed',
-      withIngressIps('203.0.113.1'),
+  },
+  {
+    name: 'an invalid request of a Service without an address',
+    fields: withMetallbAnnotations({ loadBalancerIPs: 'x' }),
+    events: [
       [
-        [
-          'Normal',
-          'ClearAssignment',
-          'current IP for default/web not allowed by config, will attempt for new IP assignment: ["203.0.113.1"] is not allowed in config: no pool contains 203.0.113.1; request an address from a pool',
-        ],
-        ['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1"]'],
+        'Warning',
+        'AllocationFailed',
+        'Failed to allocate IP for default/web: "x" in annotation loadBalancerIPs is not an IP address',
       ],
     ],
-    [
-      'an invalid request of a Service with an address',
-      withAnnotations(withIngressIps('192.0.2.1'), { loadBalancerIPs: 'x' }),
+  },
+  {
+    name: 'a malformed status',
+    fields: { ...withIngressIps('web'), headless: true },
+    events: [
+      ['Warning', 'nolbIPsIPFamily', '["web"] in the status is neither one address nor one of each family'],
       [
-        [
-          'Warning',
-          'LoadBalancerFailed',
-          'invalid requested loadbalancer IPs: "x" in annotation loadBalancerIPs is not an IP address',
-        ],
+        'Warning',
+        'noclusterIPsIPFamily',
+        'the Service has no IP family that an address could match: it is headless (clusterIP None)',
       ],
     ],
-    [
-      'an invalid request of a Service without an address',
-      withMetallbAnnotations({ loadBalancerIPs: 'x' }),
+  },
+  {
+    name: 'too few cluster IPs',
+    fields: { ipFamilyPolicy: 'RequireDualStack' },
+    events: [
       [
-        [
-          'Warning',
-          'AllocationFailed',
-          'Failed to allocate IP for default/web: "x" in annotation loadBalancerIPs is not an IP address',
-        ],
+        'Warning',
+        'not enough clusterips',
+        'ipFamilyPolicy RequireDualStack needs a cluster IP of each family, and the Service has 1',
       ],
     ],
-    [
-      'a malformed status',
-      { ...withIngressIps('web'), headless: true },
-      [
-        ['Warning', 'nolbIPsIPFamily', '["web"] in the status is neither one address nor one of each family'],
-        [
-          'Warning',
-          'noclusterIPsIPFamily',
-          'the Service has no IP family that an address could match: it is headless (clusterIP None)',
-        ],
-      ],
-    ],
-    [
-      'too few cluster IPs',
-      { ipFamilyPolicy: 'RequireDualStack' },
-      [
-        [
-          'Warning',
-          'not enough clusterips',
-          'ipFamilyPolicy RequireDualStack needs a cluster IP of each family, and the Service has 1',
-        ],
-      ],
-    ],
-  ]
-for (const [name, fields, events] of MESSAGES) {
+  },
+]
+for (const { name, fields, events } of MESSAGES) {
   test(`convergeService emits the expected events for ${name}`, () => {
     const table = new AllocationTable([both])
     convergeService(table, buildService('first'))
@@ -645,69 +665,69 @@ test('convergeService adds a second address when the pool gains the other family
 const withSharingKey = (key: string) => withMetallbAnnotations({ 'allow-shared-ip': key })
 
 /** In each case, `web` has 192.0.2.0 with sharing key k and port TCP/80, and then changes. */
-const SHARING: [name: string, sharer: boolean, change: Partial<Service>, expected: ResultSummary][] = [
-  [
-    'keeps the address and reopens it for sharing when its only user changes the key',
-    false,
-    withSharingKey('m'),
-    { allocation: 'a 192.0.2.0', freed: ['a'] },
-  ],
-  [
-    'keeps the address when its only user removes the key',
-    false,
-    withMetallbAnnotations({}),
-    { allocation: 'a 192.0.2.0' },
-  ],
-  [
-    'keeps the address and frees the old port when its only user changes ports',
-    false,
-    { ...withSharingKey('k'), ...withPorts('TCP/82') },
-    { allocation: 'a 192.0.2.0', freed: ['a'] },
-  ],
-  [
-    'keeps the address when its only user adds a port',
-    false,
-    { ...withSharingKey('k'), ...withPorts('TCP/80', 'TCP/82') },
-    { allocation: 'a 192.0.2.0' },
-  ],
-  [
-    'keeps the address when its only user switches to Local',
-    false,
-    { ...withSharingKey('k'), externalTrafficPolicy: 'Local', podSelector: { app: 'x' } },
-    { allocation: 'a 192.0.2.0', freed: ['a'] },
-  ],
-  [
-    'moves a Service that changes its key on a shared address',
-    true,
-    withSharingKey('m'),
-    { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
-  ],
-  [
-    'moves a Service that removes its key on a shared address',
-    true,
-    withMetallbAnnotations({}),
-    { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
-  ],
-  [
-    'moves a Service that switches to Local on a shared address',
-    true,
-    { ...withSharingKey('k'), externalTrafficPolicy: 'Local', podSelector: { app: 'x' } },
-    { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
-  ],
-  [
-    'moves a Service that changes to the port of another sharer',
-    true,
-    { ...withSharingKey('k'), ...withPorts('TCP/81') },
-    { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
-  ],
-  [
-    'keeps a shared address when the Service changes to a free port',
-    true,
-    { ...withSharingKey('k'), ...withPorts('TCP/82') },
-    { allocation: 'a 192.0.2.0', freed: ['a'] },
-  ],
+const SHARING: Readonly<{ name: string; sharer: boolean; change: Partial<Service>; expected: ResultSummary }>[] = [
+  {
+    name: 'keeps the address and reopens it for sharing when its only user changes the key',
+    sharer: false,
+    change: withSharingKey('m'),
+    expected: { allocation: 'a 192.0.2.0', freed: ['a'] },
+  },
+  {
+    name: 'keeps the address when its only user removes the key',
+    sharer: false,
+    change: withMetallbAnnotations({}),
+    expected: { allocation: 'a 192.0.2.0' },
+  },
+  {
+    name: 'keeps the address and frees the old port when its only user changes ports',
+    sharer: false,
+    change: { ...withSharingKey('k'), ...withPorts('TCP/82') },
+    expected: { allocation: 'a 192.0.2.0', freed: ['a'] },
+  },
+  {
+    name: 'keeps the address when its only user adds a port',
+    sharer: false,
+    change: { ...withSharingKey('k'), ...withPorts('TCP/80', 'TCP/82') },
+    expected: { allocation: 'a 192.0.2.0' },
+  },
+  {
+    name: 'keeps the address when its only user switches to Local',
+    sharer: false,
+    change: { ...withSharingKey('k'), externalTrafficPolicy: 'Local', podSelector: { app: 'x' } },
+    expected: { allocation: 'a 192.0.2.0', freed: ['a'] },
+  },
+  {
+    name: 'moves a Service that changes its key on a shared address',
+    sharer: true,
+    change: withSharingKey('m'),
+    expected: { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
+  },
+  {
+    name: 'moves a Service that removes its key on a shared address',
+    sharer: true,
+    change: withMetallbAnnotations({}),
+    expected: { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
+  },
+  {
+    name: 'moves a Service that switches to Local on a shared address',
+    sharer: true,
+    change: { ...withSharingKey('k'), externalTrafficPolicy: 'Local', podSelector: { app: 'x' } },
+    expected: { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
+  },
+  {
+    name: 'moves a Service that changes to the port of another sharer',
+    sharer: true,
+    change: { ...withSharingKey('k'), ...withPorts('TCP/81') },
+    expected: { allocation: 'a 192.0.2.1', events: ['ClearAssignment', 'IPAllocated'], freed: ['a'] },
+  },
+  {
+    name: 'keeps a shared address when the Service changes to a free port',
+    sharer: true,
+    change: { ...withSharingKey('k'), ...withPorts('TCP/82') },
+    expected: { allocation: 'a 192.0.2.0', freed: ['a'] },
+  },
 ]
-for (const [name, sharer, change, expected] of SHARING) {
+for (const { name, sharer, change, expected } of SHARING) {
   test(`address sharing: convergeService ${name}`, () => {
     const table = new AllocationTable([a])
     const before = buildService('web', withSharingKey('k'))

@@ -45,56 +45,61 @@ function createFixture(pools: readonly Pool[], services: readonly Service[]) {
   return { allocator, reconcile }
 }
 
-const CASES: readonly (readonly [string, readonly Pool[], readonly Service[], readonly string[]])[] = [
-  [
-    "Allocator assigns free addresses of the node subnet, then an external host's address, and then none",
-    [WHOLE_SUBNET_POOL],
-    buildServices(4),
-    [
+const CASES: readonly Readonly<{
+  name: string
+  pools: readonly Pool[]
+  services: readonly Service[]
+  expected: readonly string[]
+}>[] = [
+  {
+    name: "Allocator assigns free addresses of the node subnet, then an external host's address, and then none",
+    pools: [WHOLE_SUBNET_POOL],
+    services: buildServices(4),
+    expected: [
       '192.0.2.5',
       '192.0.2.6',
       '192.0.2.4 with a warning',
       'no available IPs: pool a is full: 3 of 8 in use, and 5 excluded, which are assigned only on request (192.0.2.0 is the first address of the network 192.0.2.0/29); add addresses to the pool, or remove the excluded addresses from it so that another pool can be used',
     ],
-  ],
-  [
-    'Allocator starts at .0 in a pool outside the node networks',
-    [buildPool('a', '198.51.100.0/24')],
-    buildServices(1),
-    ['198.51.100.0'],
-  ],
-  [
-    'Allocator assigns both addresses of a /31',
-    [buildPool('a', '192.0.2.8/31')],
-    buildServices(2),
-    ['192.0.2.8', '192.0.2.9'],
-  ],
-  [
-    'Allocator does not move a Service to another pool because of a probe reply',
-    [buildPool('a', '192.0.2.4/32'), buildPool('b', '198.51.100.7/32')],
-    buildServices(2),
-    ['192.0.2.4 with a warning', '198.51.100.7'],
-  ],
-  [
-    "Allocator assigns the gateway's address on request, with a warning",
-    [WHOLE_SUBNET_POOL],
-    [buildService('s', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' }))],
-    ['192.0.2.1 with a warning'],
-  ],
-  [
-    "Allocator assigns the name server's address to a DNS Service without a warning",
-    [WHOLE_SUBNET_POOL],
-    [withDnsPort(buildService('s', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.2' })))],
-    ['192.0.2.2'],
-  ],
-  [
-    "Allocator lets a Service keep the gateway's address",
-    [WHOLE_SUBNET_POOL],
-    [buildService('s', withIngressIps('192.0.2.1'))],
-    ['192.0.2.1'],
-  ],
+  },
+  {
+    name: 'Allocator starts at .0 in a pool outside the node networks',
+    pools: [buildPool('a', '198.51.100.0/24')],
+    services: buildServices(1),
+    expected: ['198.51.100.0'],
+  },
+  {
+    name: 'Allocator assigns both addresses of a /31',
+    pools: [buildPool('a', '192.0.2.8/31')],
+    services: buildServices(2),
+    expected: ['192.0.2.8', '192.0.2.9'],
+  },
+  {
+    name: 'Allocator does not move a Service to another pool because of a probe reply',
+    pools: [buildPool('a', '192.0.2.4/32'), buildPool('b', '198.51.100.7/32')],
+    services: buildServices(2),
+    expected: ['192.0.2.4 with a warning', '198.51.100.7'],
+  },
+  {
+    name: "Allocator assigns the gateway's address on request, with a warning",
+    pools: [WHOLE_SUBNET_POOL],
+    services: [buildService('s', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' }))],
+    expected: ['192.0.2.1 with a warning'],
+  },
+  {
+    name: "Allocator assigns the name server's address to a DNS Service without a warning",
+    pools: [WHOLE_SUBNET_POOL],
+    services: [withDnsPort(buildService('s', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.2' })))],
+    expected: ['192.0.2.2'],
+  },
+  {
+    name: "Allocator lets a Service keep the gateway's address",
+    pools: [WHOLE_SUBNET_POOL],
+    services: [buildService('s', withIngressIps('192.0.2.1'))],
+    expected: ['192.0.2.1'],
+  },
 ]
-for (const [name, pools, services, expected] of CASES) {
+for (const { name, pools, services, expected } of CASES) {
   test(name, () => assert.deepEqual(createFixture(pools, services).reconcile(), expected))
 }
 

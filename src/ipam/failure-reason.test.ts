@@ -32,132 +32,148 @@ const shared = withMetallbAnnotations({ 'allow-shared-ip': 'k' })
 const local = { externalTrafficPolicy: 'Local', podSelector: { app: 'dns' } } as const
 const ingress = buildService('ingress', { ...shared, ...withPorts('TCP/80', 'TCP/443') })
 
-const CASES: [name: string, fixture: Fixture, fields: Fields, code: AllocationErrorCode, message: RegExp][] = [
-  [
-    'trafficPolicyMismatch when the pool is exhausted and the shared address has another traffic policy',
-    { pools: [poolOne], others: [ingress] },
-    { ...shared, ...local, ...withPorts('UDP/53') },
-    'trafficPolicyMismatch',
-    /in use by default\/ingress: sharers of 192\.0\.2\.0 must all have externalTrafficPolicy Cluster/,
-  ],
-  [
-    'portInUse when the pool is exhausted and the port is in use on the shared address',
-    { pools: [poolOne], others: [ingress] },
-    { ...shared, ...withPorts('TCP/443') },
-    'portInUse',
-    /^port TCP\/443 is already in use on "192\.0\.2\.0" by default\/ingress/,
-  ],
-  [
-    'portInUse rather than trafficPolicyMismatch when shared addresses have both conflicts',
-    { pools: [buildPool('a', '192.0.2.0/31')], others: [ingress, buildService('dns', { ...shared, ...local })] },
-    { ...shared, ...local },
-    'portInUse',
-    /on "192\.0\.2\.1" by default\/dns/,
-  ],
-  [
-    'portInUse when the shared address is in a later exhausted pool',
-    { pools: [poolOne, poolTwo], others: [buildService('x'), ingress] },
-    { ...shared, ...withPorts('TCP/80') },
-    'portInUse',
-    /on "192\.0\.3\.0"/,
-  ],
-  [
-    'poolExhausted when no Service uses the same sharing key',
-    { pools: [poolOne], others: [ingress] },
-    withMetallbAnnotations({ 'allow-shared-ip': 'm' }),
-    'poolExhausted',
-    /^no available IPs: pool one is full: 1 of 1 in use$/,
-  ],
-  [
-    'autoAssignOff when only a pool with autoAssign off has the IP family',
-    { pools: [poolOne, buildPool('six', '2001:db8::/127', manualAssign)] },
-    IPV6_ONLY,
-    'autoAssignOff',
-    /pool six has autoAssign off: name the pool in annotation/,
-  ],
-  [
-    'poolLacksFamily when the pool with autoAssign off does not have the IP family either',
-    { pools: [buildPool('one', '192.0.2.0/32', manualAssign)] },
-    IPV6_ONLY,
-    'poolLacksFamily',
-    /^no available IPs: pool one does not have IPv6 addresses to assign$/,
-  ],
-  [
-    'poolConfigStale when the requested pool is not applied yet',
-    { pools: [poolOne], pending: [poolTwo] },
-    requestPool('two'),
-    'poolConfigStale',
-    /^the latest spec of pool "two" is not applied, because an error blocks all pool changes: IPAddressPool bad: x$/,
-  ],
-  [
-    'poolConfigStale when the requested pool is not applied yet and cannot be parsed',
-    { pools: [poolOne], pending: [buildPool('two', '')] },
-    requestPool('two'),
-    'poolConfigStale',
-    /^the latest spec of pool "two"/,
-  ],
-  [
-    'poolConfigStale when the only pool is not applied yet',
-    { pools: [], pending: [poolTwo] },
-    {},
-    'poolConfigStale',
-    /^the latest spec of pool "two"/,
-  ],
-  [
-    'poolConfigStale when a blocked change would add addresses to the exhausted pool',
-    { pools: [poolOne], pending: [buildPool('one', '192.0.2.0/30')], others: [buildService('x')] },
-    {},
-    'poolConfigStale',
-    /^the latest spec of pool "one"/,
-  ],
-  [
-    'poolExhausted when the blocked change adds no address',
-    { pools: [poolOne], pending: [{ ...poolOne, labels: { a: 'b' } }], others: [buildService('x')] },
-    {},
-    'poolExhausted',
-    /^no available IPs: pool one is full/,
-  ],
-  [
-    'poolExhausted when the unapplied pool is pinned to other Services',
-    {
+const CASES: Readonly<{
+  name: string
+  fixture: Fixture
+  fields: Fields
+  code: AllocationErrorCode
+  messagePattern: RegExp
+}>[] = [
+  {
+    name: 'trafficPolicyMismatch when the pool is exhausted and the shared address has another traffic policy',
+    fixture: { pools: [poolOne], others: [ingress] },
+    fields: { ...shared, ...local, ...withPorts('UDP/53') },
+    code: 'trafficPolicyMismatch',
+    messagePattern: /in use by default\/ingress: sharers of 192\.0\.2\.0 must all have externalTrafficPolicy Cluster/,
+  },
+  {
+    name: 'portInUse when the pool is exhausted and the port is in use on the shared address',
+    fixture: { pools: [poolOne], others: [ingress] },
+    fields: { ...shared, ...withPorts('TCP/443') },
+    code: 'portInUse',
+    messagePattern: /^port TCP\/443 is already in use on "192\.0\.2\.0" by default\/ingress/,
+  },
+  {
+    name: 'portInUse rather than trafficPolicyMismatch when shared addresses have both conflicts',
+    fixture: {
+      pools: [buildPool('a', '192.0.2.0/31')],
+      others: [ingress, buildService('dns', { ...shared, ...local })],
+    },
+    fields: { ...shared, ...local },
+    code: 'portInUse',
+    messagePattern: /on "192\.0\.2\.1" by default\/dns/,
+  },
+  {
+    name: 'portInUse when the shared address is in a later exhausted pool',
+    fixture: { pools: [poolOne, poolTwo], others: [buildService('x'), ingress] },
+    fields: { ...shared, ...withPorts('TCP/80') },
+    code: 'portInUse',
+    messagePattern: /on "192\.0\.3\.0"/,
+  },
+  {
+    name: 'poolExhausted when no Service uses the same sharing key',
+    fixture: { pools: [poolOne], others: [ingress] },
+    fields: withMetallbAnnotations({ 'allow-shared-ip': 'm' }),
+    code: 'poolExhausted',
+    messagePattern: /^no available IPs: pool one is full: 1 of 1 in use$/,
+  },
+  {
+    name: 'autoAssignOff when only a pool with autoAssign off has the IP family',
+    fixture: { pools: [poolOne, buildPool('six', '2001:db8::/127', manualAssign)] },
+    fields: IPV6_ONLY,
+    code: 'autoAssignOff',
+    messagePattern: /pool six has autoAssign off: name the pool in annotation/,
+  },
+  {
+    name: 'poolLacksFamily when the pool with autoAssign off does not have the IP family either',
+    fixture: { pools: [buildPool('one', '192.0.2.0/32', manualAssign)] },
+    fields: IPV6_ONLY,
+    code: 'poolLacksFamily',
+    messagePattern: /^no available IPs: pool one does not have IPv6 addresses to assign$/,
+  },
+  {
+    name: 'poolConfigStale when the requested pool is not applied yet',
+    fixture: { pools: [poolOne], pending: [poolTwo] },
+    fields: requestPool('two'),
+    code: 'poolConfigStale',
+    messagePattern:
+      /^the latest spec of pool "two" is not applied, because an error blocks all pool changes: IPAddressPool bad: x$/,
+  },
+  {
+    name: 'poolConfigStale when the requested pool is not applied yet and cannot be parsed',
+    fixture: { pools: [poolOne], pending: [buildPool('two', '')] },
+    fields: requestPool('two'),
+    code: 'poolConfigStale',
+    messagePattern: /^the latest spec of pool "two"/,
+  },
+  {
+    name: 'poolConfigStale when the only pool is not applied yet',
+    fixture: { pools: [], pending: [poolTwo] },
+    fields: {},
+    code: 'poolConfigStale',
+    messagePattern: /^the latest spec of pool "two"/,
+  },
+  {
+    name: 'poolConfigStale when a blocked change would add addresses to the exhausted pool',
+    fixture: { pools: [poolOne], pending: [buildPool('one', '192.0.2.0/30')], others: [buildService('x')] },
+    fields: {},
+    code: 'poolConfigStale',
+    messagePattern: /^the latest spec of pool "one"/,
+  },
+  {
+    name: 'poolExhausted when the blocked change adds no address',
+    fixture: { pools: [poolOne], pending: [{ ...poolOne, labels: { a: 'b' } }], others: [buildService('x')] },
+    fields: {},
+    code: 'poolExhausted',
+    messagePattern: /^no available IPs: pool one is full/,
+  },
+  {
+    name: 'poolExhausted when the unapplied pool is pinned to other Services',
+    fixture: {
       pools: [poolOne],
       pending: [buildPool('two', '192.0.3.0/32', withServiceAllocation({ selectors: [buildLabelSelector('a', 'b')] }))],
       others: [buildService('x')],
     },
-    {},
-    'poolExhausted',
-    /^no available IPs: pool one is full/,
-  ],
-  [
-    'poolConfigStale when the requested address is in an unapplied pool',
-    { pools: [poolOne], pending: [poolTwo] },
-    withMetallbAnnotations({ loadBalancerIPs: '192.0.3.0' }),
-    'poolConfigStale',
-    /^the latest spec of pool "two"/,
-  ],
-  [
-    'addressInUse for a requested address despite a blocked pool change',
-    { pools: [poolOne], pending: [{ ...poolOne, labels: { a: 'b' } }], others: [buildService('x')] },
-    withMetallbAnnotations({ loadBalancerIPs: '192.0.2.0' }),
-    'addressInUse',
-    /belongs to default\/x/,
-  ],
-  [
-    'unknownPool despite a blocked pool change',
-    { pools: [poolOne], pending: [poolTwo] },
-    requestPool('x'),
-    'unknownPool',
-    /^unknown/,
-  ],
-  [
-    'invalidRequest despite a blocked pool change',
-    { pools: [poolOne], pending: [ipv6Pool] },
-    withMetallbAnnotations({ loadBalancerIPs: 'x' }),
-    'invalidRequest',
-    /^"x"/,
-  ],
+    fields: {},
+    code: 'poolExhausted',
+    messagePattern: /^no available IPs: pool one is full/,
+  },
+  {
+    name: 'poolConfigStale when the requested address is in an unapplied pool',
+    fixture: { pools: [poolOne], pending: [poolTwo] },
+    fields: withMetallbAnnotations({ loadBalancerIPs: '192.0.3.0' }),
+    code: 'poolConfigStale',
+    messagePattern: /^the latest spec of pool "two"/,
+  },
+  {
+    name: 'addressInUse for a requested address despite a blocked pool change',
+    fixture: { pools: [poolOne], pending: [{ ...poolOne, labels: { a: 'b' } }], others: [buildService('x')] },
+    fields: withMetallbAnnotations({ loadBalancerIPs: '192.0.2.0' }),
+    code: 'addressInUse',
+    messagePattern: /belongs to default\/x/,
+  },
+  {
+    name: 'unknownPool despite a blocked pool change',
+    fixture: { pools: [poolOne], pending: [poolTwo] },
+    fields: requestPool('x'),
+    code: 'unknownPool',
+    messagePattern: /^unknown/,
+  },
+  {
+    name: 'invalidRequest despite a blocked pool change',
+    fixture: { pools: [poolOne], pending: [ipv6Pool] },
+    fields: withMetallbAnnotations({ loadBalancerIPs: 'x' }),
+    code: 'invalidRequest',
+    messagePattern: /^"x"/,
+  },
 ]
-for (const [name, { pools, pending, others = [] }, fields, code, messagePattern] of CASES) {
+for (const {
+  name,
+  fixture: { pools, pending, others = [] },
+  fields,
+  code,
+  messagePattern,
+} of CASES) {
   test(`findAllocation reports ${name}`, () => {
     const table = new AllocationTable(pools)
     if (pending) table.staleConfig = { pending: new AllocationTable(pending), error: 'IPAddressPool bad: x' }

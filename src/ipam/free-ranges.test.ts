@@ -7,41 +7,149 @@ import type { Pool } from '../model/pool.ts'
 import { formatIp, type IpFamily, parseIp } from '../net/ip.ts'
 import { FreeAddressRanges, getPoolCapacity, isBuggyIp, UNBOUNDED_CAPACITY } from './free-ranges.ts'
 
-const CAPACITIES: [name: string, addresses: string, family: IpFamily, capacity: bigint, avoiding: bigint][] = [
-  ['a /24', '192.0.2.0/24', 'ipv4', 256n, 254n],
-  ['a /23, which has four buggy IPs', '192.0.2.0/23', 'ipv4', 512n, 508n],
-  ['a /16, which has two buggy IPs per /24', '10.1.0.0/16', 'ipv4', 65536n, 65024n],
-  ['the whole IPv4 space', '0.0.0.0/0', 'ipv4', 4294967296n, 4261412864n],
-  ['the lower /25, which has one buggy IP', '192.0.2.0/25', 'ipv4', 128n, 127n],
-  ['the upper /25, which has one buggy IP', '192.0.2.128/25', 'ipv4', 128n, 127n],
-  ['a middle /26, which has no buggy IP', '192.0.2.64/26', 'ipv4', 64n, 64n],
-  ['a single .0 address without going negative', '192.0.2.0/32', 'ipv4', 1n, 0n],
-  ['a single .255 address without going negative', '192.0.2.255/32', 'ipv4', 1n, 0n],
-  ['a range of only .255 and .0', '192.0.2.255-192.0.3.0', 'ipv4', 2n, 0n],
-  ['a range that crosses a /24 boundary', '192.0.2.250-192.0.3.5', 'ipv4', 12n, 10n],
-  ['several ranges as their sum', '192.0.2.0/30 192.0.2.128/31', 'ipv4', 6n, 5n],
-  ['only the requested IP family', '192.0.2.0/24 2001:db8::/64', 'ipv4', 256n, 254n],
-  ['zero for a pool without the IP family', '192.0.2.0/24', 'ipv6', 0n, 0n],
-  ['an IPv6 prefix, which has no buggy IPs', '2001:db8::/120', 'ipv6', 256n, 256n],
-  ['a prefix with 61 host bits exactly', '2001:db8::/67', 'ipv6', 1n << 61n, 1n << 61n],
-  ['a prefix with 62 host bits as unbounded', '2001:db8::/66', 'ipv6', UNBOUNDED_CAPACITY, UNBOUNDED_CAPACITY],
-  ['the whole IPv6 space as unbounded', '::/0', 'ipv6', UNBOUNDED_CAPACITY, UNBOUNDED_CAPACITY],
-  [
-    'two unbounded prefixes as unbounded',
-    '2001:db8::/64 2001:db8:1::/64',
-    'ipv6',
-    UNBOUNDED_CAPACITY,
-    UNBOUNDED_CAPACITY,
-  ],
-  [
-    'a range that saturates the int64 counter as unbounded',
-    '2001:db8::-2001:db8::7fff:ffff:ffff:fffe',
-    'ipv6',
-    UNBOUNDED_CAPACITY,
-    UNBOUNDED_CAPACITY,
-  ],
+const CAPACITIES: Readonly<{
+  name: string
+  addresses: string
+  family: IpFamily
+  capacity: bigint
+  capacityAvoidingBuggy: bigint
+}>[] = [
+  { name: 'a /24', addresses: '192.0.2.0/24', family: 'ipv4', capacity: 256n, capacityAvoidingBuggy: 254n },
+  {
+    name: 'a /23, which has four buggy IPs',
+    addresses: '192.0.2.0/23',
+    family: 'ipv4',
+    capacity: 512n,
+    capacityAvoidingBuggy: 508n,
+  },
+  {
+    name: 'a /16, which has two buggy IPs per /24',
+    addresses: '10.1.0.0/16',
+    family: 'ipv4',
+    capacity: 65536n,
+    capacityAvoidingBuggy: 65024n,
+  },
+  {
+    name: 'the whole IPv4 space',
+    addresses: '0.0.0.0/0',
+    family: 'ipv4',
+    capacity: 4294967296n,
+    capacityAvoidingBuggy: 4261412864n,
+  },
+  {
+    name: 'the lower /25, which has one buggy IP',
+    addresses: '192.0.2.0/25',
+    family: 'ipv4',
+    capacity: 128n,
+    capacityAvoidingBuggy: 127n,
+  },
+  {
+    name: 'the upper /25, which has one buggy IP',
+    addresses: '192.0.2.128/25',
+    family: 'ipv4',
+    capacity: 128n,
+    capacityAvoidingBuggy: 127n,
+  },
+  {
+    name: 'a middle /26, which has no buggy IP',
+    addresses: '192.0.2.64/26',
+    family: 'ipv4',
+    capacity: 64n,
+    capacityAvoidingBuggy: 64n,
+  },
+  {
+    name: 'a single .0 address without going negative',
+    addresses: '192.0.2.0/32',
+    family: 'ipv4',
+    capacity: 1n,
+    capacityAvoidingBuggy: 0n,
+  },
+  {
+    name: 'a single .255 address without going negative',
+    addresses: '192.0.2.255/32',
+    family: 'ipv4',
+    capacity: 1n,
+    capacityAvoidingBuggy: 0n,
+  },
+  {
+    name: 'a range of only .255 and .0',
+    addresses: '192.0.2.255-192.0.3.0',
+    family: 'ipv4',
+    capacity: 2n,
+    capacityAvoidingBuggy: 0n,
+  },
+  {
+    name: 'a range that crosses a /24 boundary',
+    addresses: '192.0.2.250-192.0.3.5',
+    family: 'ipv4',
+    capacity: 12n,
+    capacityAvoidingBuggy: 10n,
+  },
+  {
+    name: 'several ranges as their sum',
+    addresses: '192.0.2.0/30 192.0.2.128/31',
+    family: 'ipv4',
+    capacity: 6n,
+    capacityAvoidingBuggy: 5n,
+  },
+  {
+    name: 'only the requested IP family',
+    addresses: '192.0.2.0/24 2001:db8::/64',
+    family: 'ipv4',
+    capacity: 256n,
+    capacityAvoidingBuggy: 254n,
+  },
+  {
+    name: 'zero for a pool without the IP family',
+    addresses: '192.0.2.0/24',
+    family: 'ipv6',
+    capacity: 0n,
+    capacityAvoidingBuggy: 0n,
+  },
+  {
+    name: 'an IPv6 prefix, which has no buggy IPs',
+    addresses: '2001:db8::/120',
+    family: 'ipv6',
+    capacity: 256n,
+    capacityAvoidingBuggy: 256n,
+  },
+  {
+    name: 'a prefix with 61 host bits exactly',
+    addresses: '2001:db8::/67',
+    family: 'ipv6',
+    capacity: 1n << 61n,
+    capacityAvoidingBuggy: 1n << 61n,
+  },
+  {
+    name: 'a prefix with 62 host bits as unbounded',
+    addresses: '2001:db8::/66',
+    family: 'ipv6',
+    capacity: UNBOUNDED_CAPACITY,
+    capacityAvoidingBuggy: UNBOUNDED_CAPACITY,
+  },
+  {
+    name: 'the whole IPv6 space as unbounded',
+    addresses: '::/0',
+    family: 'ipv6',
+    capacity: UNBOUNDED_CAPACITY,
+    capacityAvoidingBuggy: UNBOUNDED_CAPACITY,
+  },
+  {
+    name: 'two unbounded prefixes as unbounded',
+    addresses: '2001:db8::/64 2001:db8:1::/64',
+    family: 'ipv6',
+    capacity: UNBOUNDED_CAPACITY,
+    capacityAvoidingBuggy: UNBOUNDED_CAPACITY,
+  },
+  {
+    name: 'a range that saturates the int64 counter as unbounded',
+    addresses: '2001:db8::-2001:db8::7fff:ffff:ffff:fffe',
+    family: 'ipv6',
+    capacity: UNBOUNDED_CAPACITY,
+    capacityAvoidingBuggy: UNBOUNDED_CAPACITY,
+  },
 ]
-for (const [name, addresses, family, capacity, capacityAvoidingBuggy] of CAPACITIES) {
+for (const { name, addresses, family, capacity, capacityAvoidingBuggy } of CAPACITIES) {
   test(`getPoolCapacity counts ${name}`, () => {
     assert.equal(getPoolCapacity(buildPool('a', addresses), family), capacity)
     assert.equal(getPoolCapacity(buildPool('a', addresses, { avoidBuggyIps: true }), family), capacityAvoidingBuggy)
@@ -61,46 +169,51 @@ function allocateAddresses(from: Pool, family: IpFamily, count: number): string[
   return assigned
 }
 
-const ORDERS: [name: string, from: Pool, family: IpFamily, given: string[]][] = [
-  [
-    'assigns network and broadcast addresses',
-    buildPool('a', '192.0.2.0/30'),
-    'ipv4',
-    ['192.0.2.0', '192.0.2.1', '192.0.2.2', '192.0.2.3'],
-  ],
-  [
-    'assigns ranges in spec order',
-    buildPool('a', '192.0.2.8/31 192.0.2.0/31'),
-    'ipv4',
-    ['192.0.2.8', '192.0.2.9', '192.0.2.0', '192.0.2.1'],
-  ],
-  [
-    'assigns only the requested IP family',
-    buildPool('a', '2001:db8::/127 192.0.2.0/32'),
-    'ipv6',
-    ['2001:db8::', '2001:db8::1'],
-  ],
-  [
-    'skips .255 and .0 with avoidBuggyIPs',
-    buildPool('a', '192.0.2.254-192.0.3.1', { avoidBuggyIps: true }),
-    'ipv4',
-    ['192.0.2.254', '192.0.3.1'],
-  ],
-  [
-    'skips no IPv6 address with avoidBuggyIPs',
-    buildPool('a', '2001:db8::/127', { avoidBuggyIps: true }),
-    'ipv6',
-    ['2001:db8::', '2001:db8::1'],
-  ],
-  [
-    'assigns nothing from a pool of only buggy IPs',
-    buildPool('a', '192.0.2.255-192.0.3.0', { avoidBuggyIps: true }),
-    'ipv4',
-    [],
-  ],
-  ['assigns nothing from a pool without the IP family', buildPool('a', '192.0.2.0/24'), 'ipv6', []],
+const ORDERS: Readonly<{ name: string; from: Pool; family: IpFamily; assigned: string[] }>[] = [
+  {
+    name: 'assigns network and broadcast addresses',
+    from: buildPool('a', '192.0.2.0/30'),
+    family: 'ipv4',
+    assigned: ['192.0.2.0', '192.0.2.1', '192.0.2.2', '192.0.2.3'],
+  },
+  {
+    name: 'assigns ranges in spec order',
+    from: buildPool('a', '192.0.2.8/31 192.0.2.0/31'),
+    family: 'ipv4',
+    assigned: ['192.0.2.8', '192.0.2.9', '192.0.2.0', '192.0.2.1'],
+  },
+  {
+    name: 'assigns only the requested IP family',
+    from: buildPool('a', '2001:db8::/127 192.0.2.0/32'),
+    family: 'ipv6',
+    assigned: ['2001:db8::', '2001:db8::1'],
+  },
+  {
+    name: 'skips .255 and .0 with avoidBuggyIPs',
+    from: buildPool('a', '192.0.2.254-192.0.3.1', { avoidBuggyIps: true }),
+    family: 'ipv4',
+    assigned: ['192.0.2.254', '192.0.3.1'],
+  },
+  {
+    name: 'skips no IPv6 address with avoidBuggyIPs',
+    from: buildPool('a', '2001:db8::/127', { avoidBuggyIps: true }),
+    family: 'ipv6',
+    assigned: ['2001:db8::', '2001:db8::1'],
+  },
+  {
+    name: 'assigns nothing from a pool of only buggy IPs',
+    from: buildPool('a', '192.0.2.255-192.0.3.0', { avoidBuggyIps: true }),
+    family: 'ipv4',
+    assigned: [],
+  },
+  {
+    name: 'assigns nothing from a pool without the IP family',
+    from: buildPool('a', '192.0.2.0/24'),
+    family: 'ipv6',
+    assigned: [],
+  },
 ]
-for (const [name, from, family, assigned] of ORDERS) {
+for (const { name, from, family, assigned } of ORDERS) {
   test(`FreeAddressRanges ${name}`, () => assert.deepEqual(allocateAddresses(from, family, 4), assigned))
 }
 

@@ -18,15 +18,18 @@ const NEGATED: Selector = {
 }
 
 const CASES = [
-  [{ namespaces: ['x', 'y'] }, 'namespaces x and y'],
-  [{ namespaces: ['x'], selectors: [buildLabelSelector('tier', 'web')] }, 'namespace x, with label tier=web'],
-  [
-    { selectors: [buildLabelSelector('zone', 'a', 'b'), NEGATED] },
-    'label zone in (a, b) or label a not in (x, y) and no label b and label c',
-  ],
+  { allocation: { namespaces: ['x', 'y'] }, expected: 'namespaces x and y' },
+  {
+    allocation: { namespaces: ['x'], selectors: [buildLabelSelector('tier', 'web')] },
+    expected: 'namespace x, with label tier=web',
+  },
+  {
+    allocation: { selectors: [buildLabelSelector('zone', 'a', 'b'), NEGATED] },
+    expected: 'label zone in (a, b) or label a not in (x, y) and no label b and label c',
+  },
 ] as const
 
-for (const [allocation, expected] of CASES) {
+for (const { allocation, expected } of CASES) {
   test(`describeServiceAllocation returns "${expected}"`, () => {
     assert.equal(describeServiceAllocation(buildPool('p', '192.0.2.0/28', withServiceAllocation(allocation))), expected)
   })

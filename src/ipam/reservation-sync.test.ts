@@ -25,93 +25,108 @@ const door = (fields: Partial<Reservation> = {}) =>
   buildReservation('door', '192.0.2.1', { namespaces: ['shop'], ...fields })
 const getAddresses = (cluster: AllocatorFixture, key: string) => cluster.table.getAllocation(key)?.ips.join()
 
-const BINDING_CASES: readonly (readonly [string, Reservation, Service, string | RegExp])[] = [
-  ['a Service binds it by annotation', door(), buildService('shop/web', bindReservation()), '192.0.2.1'],
-  [
-    'a Service in an allowed namespace may request its address',
-    door(),
-    buildService('shop/web', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' })),
-    '192.0.2.1',
-  ],
-  ['automatic allocation skips its address', door(), buildService('shop/web'), '192.0.2.2'],
-  [
-    'the Service in spec.service needs no annotation',
-    door({ service: 'bank/web' }),
-    buildService('bank/web'),
-    '192.0.2.1',
-  ],
-  [
-    'gets the next free address of spec.pool',
-    door({ addresses: [], pool: 'q' }),
-    buildService('shop/web', bindReservation()),
-    '198.51.100.1',
-  ],
-  [
-    'a Service gets only the reserved addresses of its IP families',
-    door({ addresses: [], pool: 'p' }),
-    buildService('shop/web', { ...bindReservation(), ...IPV6_ONLY }),
-    '2001:db8::',
-  ],
-  [
-    'a PreferDualStack Service accepts a single reserved address',
-    door(),
-    buildService('shop/web', { ...bindReservation(), ...PREFER_DUAL_STACK }),
-    '192.0.2.1',
-  ],
-  [
-    'a RequireDualStack Service is denied a single reserved address',
-    door(),
-    buildService('shop/web', { ...bindReservation(), ...REQUIRE_DUAL_STACK }),
-    /has only 192.0.2.1; make/,
-  ],
-  [
-    'binding an unknown name fails',
-    door(),
-    buildService('shop/web', bindReservation('dor')),
-    /^there is no AddressReservation "dor"; correct/,
-  ],
-  [
-    'binding from another namespace fails',
-    door(),
-    buildService('bank/web', bindReservation()),
-    /^AddressReservation door is not for namespace bank; an administrator can add/,
-  ],
-  [
-    'requesting its address from another namespace fails',
-    door(),
-    buildService('bank/web', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' })),
-    /which is not for namespace bank/,
-  ],
-  [
-    'binding fails when spec.pool does not exist',
-    door({ pool: 'gone' }),
-    buildService('shop/web', bindReservation()),
-    /there is no pool "gone"; create the pool, or change spec.pool$/,
-  ],
-  [
-    'binding fails when its address is in no pool',
-    door({ addresses: ['203.0.113.1'] }),
-    buildService('shop/web', bindReservation()),
-    /no pool can assign 203.0.113.1; add the address/,
-  ],
-  [
-    'binding fails when its address is outside spec.pool',
-    door({ pool: 'q' }),
-    buildService('shop/web', bindReservation()),
-    /belongs to pool p; change spec.pool$/,
-  ],
-  [
-    'binding fails when spec.service names another Service',
-    door({ service: 'shop/old' }),
-    buildService('shop/web', bindReservation()),
-    /kubectl metallb move shop\/old shop\/web$/,
-  ],
+const BINDING_CASES: readonly Readonly<{
+  name: string
+  reservation: Reservation
+  binder: Service
+  expected: string | RegExp
+}>[] = [
+  {
+    name: 'a Service binds it by annotation',
+    reservation: door(),
+    binder: buildService('shop/web', bindReservation()),
+    expected: '192.0.2.1',
+  },
+  {
+    name: 'a Service in an allowed namespace may request its address',
+    reservation: door(),
+    binder: buildService('shop/web', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' })),
+    expected: '192.0.2.1',
+  },
+  {
+    name: 'automatic allocation skips its address',
+    reservation: door(),
+    binder: buildService('shop/web'),
+    expected: '192.0.2.2',
+  },
+  {
+    name: 'the Service in spec.service needs no annotation',
+    reservation: door({ service: 'bank/web' }),
+    binder: buildService('bank/web'),
+    expected: '192.0.2.1',
+  },
+  {
+    name: 'gets the next free address of spec.pool',
+    reservation: door({ addresses: [], pool: 'q' }),
+    binder: buildService('shop/web', bindReservation()),
+    expected: '198.51.100.1',
+  },
+  {
+    name: 'a Service gets only the reserved addresses of its IP families',
+    reservation: door({ addresses: [], pool: 'p' }),
+    binder: buildService('shop/web', { ...bindReservation(), ...IPV6_ONLY }),
+    expected: '2001:db8::',
+  },
+  {
+    name: 'a PreferDualStack Service accepts a single reserved address',
+    reservation: door(),
+    binder: buildService('shop/web', { ...bindReservation(), ...PREFER_DUAL_STACK }),
+    expected: '192.0.2.1',
+  },
+  {
+    name: 'a RequireDualStack Service is denied a single reserved address',
+    reservation: door(),
+    binder: buildService('shop/web', { ...bindReservation(), ...REQUIRE_DUAL_STACK }),
+    expected: /has only 192.0.2.1; make/,
+  },
+  {
+    name: 'binding an unknown name fails',
+    reservation: door(),
+    binder: buildService('shop/web', bindReservation('dor')),
+    expected: /^there is no AddressReservation "dor"; correct/,
+  },
+  {
+    name: 'binding from another namespace fails',
+    reservation: door(),
+    binder: buildService('bank/web', bindReservation()),
+    expected: /^AddressReservation door is not for namespace bank; an administrator can add/,
+  },
+  {
+    name: 'requesting its address from another namespace fails',
+    reservation: door(),
+    binder: buildService('bank/web', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' })),
+    expected: /which is not for namespace bank/,
+  },
+  {
+    name: 'binding fails when spec.pool does not exist',
+    reservation: door({ pool: 'gone' }),
+    binder: buildService('shop/web', bindReservation()),
+    expected: /there is no pool "gone"; create the pool, or change spec.pool$/,
+  },
+  {
+    name: 'binding fails when its address is in no pool',
+    reservation: door({ addresses: ['203.0.113.1'] }),
+    binder: buildService('shop/web', bindReservation()),
+    expected: /no pool can assign 203.0.113.1; add the address/,
+  },
+  {
+    name: 'binding fails when its address is outside spec.pool',
+    reservation: door({ pool: 'q' }),
+    binder: buildService('shop/web', bindReservation()),
+    expected: /belongs to pool p; change spec.pool$/,
+  },
+  {
+    name: 'binding fails when spec.service names another Service',
+    reservation: door({ service: 'shop/old' }),
+    binder: buildService('shop/web', bindReservation()),
+    expected: /kubectl metallb move shop\/old shop\/web$/,
+  },
 ]
 
-for (const [name, item, binder, expected] of BINDING_CASES) {
+for (const { name, reservation, binder, expected } of BINDING_CASES) {
   test(`AddressReservation: ${name}`, () => {
     const cluster = new AllocatorFixture(POOLS)
-    cluster.reserve(item)
+    cluster.reserve(reservation)
     cluster.apply(binder)
     assert.equal(getAddresses(cluster, binder.key), typeof expected === 'string' ? expected : undefined)
     if (typeof expected !== 'string') assert.match(cluster.results.get(binder.key)?.error?.message ?? '', expected)
@@ -172,53 +187,61 @@ const buildTarget = (fields: Partial<Service> = {}) =>
 const sibling = buildService('shop/udp', { ...withIngressIps('192.0.2.1'), ...withSharing('k', 'UDP/53') })
 const sharing = buildSource(withSharing('k', 'TCP/53'))
 
-const MOVE_CASES: readonly (readonly [string, readonly Service[], RegExp | null])[] = [
-  ['succeeds between two Services', [buildSource(), buildTarget()], null],
-  [
-    'succeeds from a Service that requests the address',
-    [buildSource(withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' })), buildTarget()],
-    null,
-  ],
-  ['succeeds from a Service that binds the reservation', [buildSource(bindReservation()), buildTarget()], null],
-  [
-    'succeeds while a third Service shares the address',
-    [sharing, sibling, buildTarget(withSharing('k', 'TCP/53'))],
-    null,
-  ],
-  ['succeeds to a Service that could share with the source', [sharing, buildTarget(withSharing('k', 'TCP/80'))], null],
-  [
-    'a port is in use',
-    [sharing, sibling, buildTarget(withSharing('k', 'UDP/53'))],
-    /retained for shop\/udp\): port UDP\/53 is already in use .*: change the port/,
-  ],
-  [
-    'the sharing keys differ',
-    [sharing, sibling, buildTarget(withSharing('m', 'TCP/53'))],
-    /is not shared under the key "m"/,
-  ],
-  [
-    'a dual-stack target cannot share the address',
-    [sharing, sibling, buildTarget({ ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.5', '2001:db8::5') })],
-    /^edge\/new cannot have the address \(used by or retained for shop\/udp\)/,
-  ],
-  [
-    'the IP families differ',
-    [buildSource(), buildTarget({ ...IPV6_ONLY, ...withIngressIps('2001:db8::5') })],
-    /add IPv4 to spec.ipFamilies/,
-  ],
-  [
-    'the target requests another address',
-    [buildSource(), buildTarget(withMetallbAnnotations({ loadBalancerIPs: '192.0.2.5' }))],
-    /requests 192.0.2.5, .* remove that request/,
-  ],
-  [
-    'the target Service does not exist',
-    [buildSource()],
-    /^edge\/new cannot have the address: it is not a Service of type LoadBalancer/,
-  ],
+const MOVE_CASES: readonly Readonly<{ name: string; services: readonly Service[]; error: RegExp | null }>[] = [
+  { name: 'succeeds between two Services', services: [buildSource(), buildTarget()], error: null },
+  {
+    name: 'succeeds from a Service that requests the address',
+    services: [buildSource(withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' })), buildTarget()],
+    error: null,
+  },
+  {
+    name: 'succeeds from a Service that binds the reservation',
+    services: [buildSource(bindReservation()), buildTarget()],
+    error: null,
+  },
+  {
+    name: 'succeeds while a third Service shares the address',
+    services: [sharing, sibling, buildTarget(withSharing('k', 'TCP/53'))],
+    error: null,
+  },
+  {
+    name: 'succeeds to a Service that could share with the source',
+    services: [sharing, buildTarget(withSharing('k', 'TCP/80'))],
+    error: null,
+  },
+  {
+    name: 'a port is in use',
+    services: [sharing, sibling, buildTarget(withSharing('k', 'UDP/53'))],
+    error: /retained for shop\/udp\): port UDP\/53 is already in use .*: change the port/,
+  },
+  {
+    name: 'the sharing keys differ',
+    services: [sharing, sibling, buildTarget(withSharing('m', 'TCP/53'))],
+    error: /is not shared under the key "m"/,
+  },
+  {
+    name: 'a dual-stack target cannot share the address',
+    services: [sharing, sibling, buildTarget({ ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.5', '2001:db8::5') })],
+    error: /^edge\/new cannot have the address \(used by or retained for shop\/udp\)/,
+  },
+  {
+    name: 'the IP families differ',
+    services: [buildSource(), buildTarget({ ...IPV6_ONLY, ...withIngressIps('2001:db8::5') })],
+    error: /add IPv4 to spec.ipFamilies/,
+  },
+  {
+    name: 'the target requests another address',
+    services: [buildSource(), buildTarget(withMetallbAnnotations({ loadBalancerIPs: '192.0.2.5' }))],
+    error: /requests 192.0.2.5, .* remove that request/,
+  },
+  {
+    name: 'the target Service does not exist',
+    services: [buildSource()],
+    error: /^edge\/new cannot have the address: it is not a Service of type LoadBalancer/,
+  },
 ]
 
-for (const [name, services, error] of MOVE_CASES) {
+for (const { name, services, error } of MOVE_CASES) {
   test(`address move ${error ? 'changes nothing when ' : ''}${name}`, () => {
     const cluster = new AllocatorFixture(POOLS, services)
     const listAddresses = () => services.map(({ key }) => getAddresses(cluster, key))

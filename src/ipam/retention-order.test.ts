@@ -35,31 +35,39 @@ function reconcileBatches(...batches: readonly (readonly Service[])[]): Allocato
 }
 
 /** Each case is a change to the owner, and whether the owner has the address afterwards. */
-const LOSSES: readonly (readonly [string, Partial<Service>, boolean])[] = [
-  ['becomes a ClusterIP Service', { type: 'ClusterIP' }, false],
-  ['requests an address outside all pools', { ...withIngressIps(OWNED), ...requestAddress('10.0.0.1') }, false],
-  [
-    'requests an unknown pool',
-    { ...withIngressIps(OWNED), ...withMetallbAnnotations({ 'address-pool': 'typo' }) },
-    false,
-  ],
-  ['requests the address and loses its status', requestAddress(OWNED), true],
+const LOSSES: readonly Readonly<{ loss: string; fields: Partial<Service>; keepsAddress: boolean }>[] = [
+  { loss: 'becomes a ClusterIP Service', fields: { type: 'ClusterIP' }, keepsAddress: false },
+  {
+    loss: 'requests an address outside all pools',
+    fields: { ...withIngressIps(OWNED), ...requestAddress('10.0.0.1') },
+    keepsAddress: false,
+  },
+  {
+    loss: 'requests an unknown pool',
+    fields: { ...withIngressIps(OWNED), ...withMetallbAnnotations({ 'address-pool': 'typo' }) },
+    keepsAddress: false,
+  },
+  { loss: 'requests the address and loses its status', fields: requestAddress(OWNED), keepsAddress: true },
 ]
 
 /** Each case is the competing Service before the owner's change, and its change in the same pass. */
-const COMPETITORS: readonly (readonly [string, Partial<Service> | null, Partial<Service> | null])[] = [
-  ['is pending on the address', requestAddress(OWNED), null],
-  ['is created', null, {}],
-  [
-    'releases another address to request it',
-    withIngressIps(OTHER),
-    { ...withIngressIps(OTHER), ...requestAddress(OWNED) },
-  ],
+const COMPETITORS: readonly Readonly<{
+  name: string
+  before: Partial<Service> | null
+  change: Partial<Service> | null
+}>[] = [
+  { name: 'is pending on the address', before: requestAddress(OWNED), change: null },
+  { name: 'is created', before: null, change: {} },
+  {
+    name: 'releases another address to request it',
+    before: withIngressIps(OTHER),
+    change: { ...withIngressIps(OTHER), ...requestAddress(OWNED) },
+  },
 ]
 
-for (const [loss, fields, keepsAddress] of LOSSES) {
+for (const { loss, fields, keepsAddress } of LOSSES) {
   test(`Allocator does not give an older Service in another namespace the address of a Service that ${loss}`, () => {
-    for (const [name, before, change] of COMPETITORS) {
+    for (const { name, before, change } of COMPETITORS) {
       const { table } = reconcileBatches(
         [buildService('bank/web', { ...withIngressIps(OWNED), createdMs: 1 }), ...createCompetitor(before)],
         [buildService('bank/web', { ...fields, createdMs: 1 }), ...createCompetitor(change)],

@@ -60,13 +60,25 @@ test('Allocator returns a retained address to a recreated Service regardless of 
 })
 
 const AFTER_FAILOVER = [
-  ['evicts a sharer that took a retained port while there was no leader', ['TCP/8080'], false],
-  ['lets a Service keep an allocated address despite a stale retention record', ['TCP/443'], true],
-  ['lets a Service keep an address despite a stale retention record when its own record was never written', null, true],
+  {
+    name: 'evicts a sharer that took a retained port while there was no leader',
+    recordedPorts: ['TCP/8080'],
+    keepsAddress: false,
+  },
+  {
+    name: 'lets a Service keep an allocated address despite a stale retention record',
+    recordedPorts: ['TCP/443'],
+    keepsAddress: true,
+  },
+  {
+    name: 'lets a Service keep an address despite a stale retention record when its own record was never written',
+    recordedPorts: null,
+    keepsAddress: true,
+  },
 ] as const
 
-for (const [title, recordedPorts, keeps] of AFTER_FAILOVER) {
-  test(`after a failover, Allocator ${title}`, () => {
+for (const { name, recordedPorts, keepsAddress } of AFTER_FAILOVER) {
+  test(`after a failover, Allocator ${name}`, () => {
     const holder = { ...createSharer('tenant/x', ['TCP/443']), ...withIngressIps(ADDRESS) }
     const allocator = new Allocator(
       new Map<string, ServiceEntry>([[holder.key, { service: holder, readable: true, lastEvents: null }]]),
@@ -86,6 +98,6 @@ for (const [title, recordedPorts, keeps] of AFTER_FAILOVER) {
     ])
     allocator.configure({ pools: POOLS, pendingPools: [] }, '')
     Array.from(allocator.reconcile())
-    assert.equal(allocator.table.isAllocated(ADDRESS), keeps)
+    assert.equal(allocator.table.isAllocated(ADDRESS), keepsAddress)
   })
 }

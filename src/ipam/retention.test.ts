@@ -29,45 +29,53 @@ function createClusterAfterDeletion(pools = [buildRetainingPool()]): AllocatorFi
 }
 
 const NEXT_SERVICE_CASES = [
-  ['a recreated Service gets its retained address back', buildService('shop/web'), '192.0.2.1'],
-  ['automatic allocation skips a retained address', buildService('shop/other'), '192.0.2.2'],
-  [
-    'a Service with the same name in another namespace does not get the retained address',
-    buildService('bank/web'),
-    '192.0.2.2',
-  ],
-  [
-    'a Service in the same namespace may request the retained address',
-    buildService('shop/other', requestFirstAddress),
-    '192.0.2.1',
-  ],
-  [
-    'a Service in the same namespace may request the retained address through externalIPs',
-    buildService('shop/other', { externalIps: ['192.0.2.1'] }),
-    '192.0.2.1',
-  ],
-  [
-    'a Service in another namespace may not request the retained address',
-    buildService('bank/web', requestFirstAddress),
-    undefined,
-  ],
-  [
-    'a Service in another namespace may not request the retained address through externalIPs',
-    buildService('bank/web', { externalIps: ['192.0.2.1'] }),
-    undefined,
-  ],
-  [
-    'a recreated Service may request a different address',
-    buildService('shop/web', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.3' })),
-    '192.0.2.3',
-  ],
+  {
+    name: 'a recreated Service gets its retained address back',
+    nextService: buildService('shop/web'),
+    address: '192.0.2.1',
+  },
+  {
+    name: 'automatic allocation skips a retained address',
+    nextService: buildService('shop/other'),
+    address: '192.0.2.2',
+  },
+  {
+    name: 'a Service with the same name in another namespace does not get the retained address',
+    nextService: buildService('bank/web'),
+    address: '192.0.2.2',
+  },
+  {
+    name: 'a Service in the same namespace may request the retained address',
+    nextService: buildService('shop/other', requestFirstAddress),
+    address: '192.0.2.1',
+  },
+  {
+    name: 'a Service in the same namespace may request the retained address through externalIPs',
+    nextService: buildService('shop/other', { externalIps: ['192.0.2.1'] }),
+    address: '192.0.2.1',
+  },
+  {
+    name: 'a Service in another namespace may not request the retained address',
+    nextService: buildService('bank/web', requestFirstAddress),
+    address: undefined,
+  },
+  {
+    name: 'a Service in another namespace may not request the retained address through externalIPs',
+    nextService: buildService('bank/web', { externalIps: ['192.0.2.1'] }),
+    address: undefined,
+  },
+  {
+    name: 'a recreated Service may request a different address',
+    nextService: buildService('shop/web', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.3' })),
+    address: '192.0.2.3',
+  },
 ] as const
 
-for (const [name, next, address] of NEXT_SERVICE_CASES) {
+for (const { name, nextService, address } of NEXT_SERVICE_CASES) {
   test(`address retention: ${name}`, () => {
     const cluster = createClusterAfterDeletion([{ ...buildRetainingPool(), allowExternalIps: true }])
-    cluster.apply(next)
-    assert.equal(getAddresses(cluster, next.key), address)
+    cluster.apply(nextService)
+    assert.equal(getAddresses(cluster, nextService.key), address)
   })
 }
 
@@ -221,17 +229,22 @@ test('previous address: is available to other Services and is forgotten when the
 })
 
 const RENAME_CASES = [
-  ['the new pool has no retainFor', 5, 0, buildPool('new', '10.0.0.0/16')],
-  ['retainFor has expired in the meantime', 5, HOUR_MS, buildPool('new', '10.0.0.0/16', { retainMs: HOUR_MS })],
-  [
-    'more Services are pending than the retention limit allows',
-    MAX_RETAINED.perNamespace + 5,
-    0,
-    buildPool('new', '10.0.0.0/16', { retainMs: HOUR_MS }),
-  ],
+  { name: 'the new pool has no retainFor', count: 5, laterMs: 0, renamed: buildPool('new', '10.0.0.0/16') },
+  {
+    name: 'retainFor has expired in the meantime',
+    count: 5,
+    laterMs: HOUR_MS,
+    renamed: buildPool('new', '10.0.0.0/16', { retainMs: HOUR_MS }),
+  },
+  {
+    name: 'more Services are pending than the retention limit allows',
+    count: MAX_RETAINED.perNamespace + 5,
+    laterMs: 0,
+    renamed: buildPool('new', '10.0.0.0/16', { retainMs: HOUR_MS }),
+  },
 ] as const
 
-for (const [name, count, laterMs, renamed] of RENAME_CASES) {
+for (const { name, count, laterMs, renamed } of RENAME_CASES) {
   test(`previous address: is restored when a pool with retainFor is recreated under another name and ${name}`, () => {
     const services = Array.from({ length: count }, (_, at) =>
       buildService(`s${at}`, withIngressIps(`10.0.${at >> 7}.${255 - (at % 128)}`)),
@@ -281,9 +294,9 @@ test('address retention: an exhausted pool reassigns from the same namespace fir
   assert.deepEqual(lost, ['shop/a', 'big/a', 'big/b', 'bank/a'])
 })
 
-for (const [requester, loser] of [
-  ['shop/x', 'shop/a'],
-  ['other/x', 'big/a'],
+for (const { requester, loser } of [
+  { requester: 'shop/x', loser: 'shop/a' },
+  { requester: 'other/x', loser: 'big/a' },
 ] as const) {
   test(`address retention: with several exhausted pools, ${requester} gets the retained address of ${loser}`, () => {
     const ranges = ['192.0.2.1/32', '192.0.2.2/31', '192.0.2.4/32']

@@ -19,54 +19,89 @@ const NOT_ANNOUNCED = { status: 'False', reason: 'notOwner', message: 'no endpoi
 const ANNOUNCED_AGAIN = { status: 'True', reason: 'Announced', message: '' } as const
 const WITH_ADDRESS: ServiceStatusFields = { ips: ['192.0.2.1'], pool: 'a', condition: ASSIGNED, announced: null }
 
-const UPDATE_CASES: [string, ServiceStatusFields, ServiceStatusFields, boolean][] = [
-  ['is false for two empty statuses', NONE, NONE, false],
-  ['is true for a new address', NONE, WITH_ADDRESS, true],
-  ['is false for an unchanged status', WITH_ADDRESS, WITH_ADDRESS, false],
-  [
-    'is true if the address order changes',
-    { ...WITH_ADDRESS, ips: ['a', 'b'] },
-    { ...WITH_ADDRESS, ips: ['b', 'a'] },
-    true,
-  ],
-  ['is true if the pool was renamed', WITH_ADDRESS, { ...WITH_ADDRESS, pool: 'b' }, true],
-  [
-    'is false for a status from MetalLB that only lacks the condition',
-    { ...WITH_ADDRESS, condition: null },
-    WITH_ADDRESS,
-    false,
-  ],
-  ['is true for a first allocation failure', NONE, { ...NONE, condition: FULL }, true],
-  ['is false for a repeated allocation failure', { ...NONE, condition: FULL }, { ...NONE, condition: FULL }, false],
-  [
-    'is true if the failure reason changes',
-    { ...NONE, condition: FULL },
-    { ...NONE, condition: { ...FULL, reason: 'unknownPool' } },
-    true,
-  ],
-  ['is true if an allocation failure is resolved', { ...WITH_ADDRESS, condition: FULL }, WITH_ADDRESS, true],
-  ['is true if the Service becomes unannounced', WITH_ADDRESS, { ...WITH_ADDRESS, announced: NOT_ANNOUNCED }, true],
-  [
-    'is false if the Service stays unannounced',
-    { ...WITH_ADDRESS, announced: NOT_ANNOUNCED },
-    { ...WITH_ADDRESS, announced: NOT_ANNOUNCED },
-    false,
-  ],
-  [
-    'is true if the Service is announced again',
-    { ...WITH_ADDRESS, announced: NOT_ANNOUNCED },
-    { ...WITH_ADDRESS, announced: ANNOUNCED_AGAIN },
-    true,
-  ],
-  [
-    'is true if the ingress also contains a hostname',
-    { ...WITH_ADDRESS, hasHostnameIngress: true },
-    WITH_ADDRESS,
-    true,
-  ],
-  ['is true if the Service is no longer a LoadBalancer', { ...NONE, condition: FULL }, NONE, true],
+const UPDATE_CASES: Readonly<{
+  name: string
+  current: ServiceStatusFields
+  desired: ServiceStatusFields
+  expected: boolean
+}>[] = [
+  { name: 'is false for two empty statuses', current: NONE, desired: NONE, expected: false },
+  { name: 'is true for a new address', current: NONE, desired: WITH_ADDRESS, expected: true },
+  { name: 'is false for an unchanged status', current: WITH_ADDRESS, desired: WITH_ADDRESS, expected: false },
+  {
+    name: 'is true if the address order changes',
+    current: { ...WITH_ADDRESS, ips: ['a', 'b'] },
+    desired: { ...WITH_ADDRESS, ips: ['b', 'a'] },
+    expected: true,
+  },
+  {
+    name: 'is true if the pool was renamed',
+    current: WITH_ADDRESS,
+    desired: { ...WITH_ADDRESS, pool: 'b' },
+    expected: true,
+  },
+  {
+    name: 'is false for a status from MetalLB that only lacks the condition',
+    current: { ...WITH_ADDRESS, condition: null },
+    desired: WITH_ADDRESS,
+    expected: false,
+  },
+  {
+    name: 'is true for a first allocation failure',
+    current: NONE,
+    desired: { ...NONE, condition: FULL },
+    expected: true,
+  },
+  {
+    name: 'is false for a repeated allocation failure',
+    current: { ...NONE, condition: FULL },
+    desired: { ...NONE, condition: FULL },
+    expected: false,
+  },
+  {
+    name: 'is true if the failure reason changes',
+    current: { ...NONE, condition: FULL },
+    desired: { ...NONE, condition: { ...FULL, reason: 'unknownPool' } },
+    expected: true,
+  },
+  {
+    name: 'is true if an allocation failure is resolved',
+    current: { ...WITH_ADDRESS, condition: FULL },
+    desired: WITH_ADDRESS,
+    expected: true,
+  },
+  {
+    name: 'is true if the Service becomes unannounced',
+    current: WITH_ADDRESS,
+    desired: { ...WITH_ADDRESS, announced: NOT_ANNOUNCED },
+    expected: true,
+  },
+  {
+    name: 'is false if the Service stays unannounced',
+    current: { ...WITH_ADDRESS, announced: NOT_ANNOUNCED },
+    desired: { ...WITH_ADDRESS, announced: NOT_ANNOUNCED },
+    expected: false,
+  },
+  {
+    name: 'is true if the Service is announced again',
+    current: { ...WITH_ADDRESS, announced: NOT_ANNOUNCED },
+    desired: { ...WITH_ADDRESS, announced: ANNOUNCED_AGAIN },
+    expected: true,
+  },
+  {
+    name: 'is true if the ingress also contains a hostname',
+    current: { ...WITH_ADDRESS, hasHostnameIngress: true },
+    desired: WITH_ADDRESS,
+    expected: true,
+  },
+  {
+    name: 'is true if the Service is no longer a LoadBalancer',
+    current: { ...NONE, condition: FULL },
+    desired: NONE,
+    expected: true,
+  },
 ]
-for (const [name, current, desired, expected] of UPDATE_CASES) {
+for (const { name, current, desired, expected } of UPDATE_CASES) {
   test(`needsStatusUpdate ${name}`, () => assert.equal(needsStatusUpdate(current, desired), expected))
 }
 
@@ -77,22 +112,22 @@ const buildService = (status: unknown, annotations: Record<string, string> = {})
   status,
 })
 
-const PARSE_CASES: [string, KubeObject, ServiceStatusFields][] = [
-  ['handles a missing status', buildService(undefined), NONE],
-  ['treats a status of the wrong type as empty', buildService('broken'), NONE],
-  [
-    'skips and flags a hostname entry next to an address',
-    buildService({ loadBalancer: { ingress: [{ hostname: 'x' }, { ip: '192.0.2.1' }] } }),
-    { ...NONE, ips: ['192.0.2.1'], hasHostnameIngress: true },
-  ],
-  [
-    'finds no address if the ingress has only hostnames',
-    buildService({ loadBalancer: { ingress: [{ hostname: 'x' }] } }),
-    NONE,
-  ],
-  [
-    'finds the AddressAssigned condition among others',
-    buildService(
+const PARSE_CASES: Readonly<{ name: string; object: KubeObject; expected: ServiceStatusFields }>[] = [
+  { name: 'handles a missing status', object: buildService(undefined), expected: NONE },
+  { name: 'treats a status of the wrong type as empty', object: buildService('broken'), expected: NONE },
+  {
+    name: 'skips and flags a hostname entry next to an address',
+    object: buildService({ loadBalancer: { ingress: [{ hostname: 'x' }, { ip: '192.0.2.1' }] } }),
+    expected: { ...NONE, ips: ['192.0.2.1'], hasHostnameIngress: true },
+  },
+  {
+    name: 'finds no address if the ingress has only hostnames',
+    object: buildService({ loadBalancer: { ingress: [{ hostname: 'x' }] } }),
+    expected: NONE,
+  },
+  {
+    name: 'finds the AddressAssigned condition among others',
+    object: buildService(
       {
         conditions: [
           { type: 'Other', status: 'True' },
@@ -101,10 +136,10 @@ const PARSE_CASES: [string, KubeObject, ServiceStatusFields][] = [
       },
       { [ALLOCATED_FROM_POOL_ANNOTATION]: 'a' },
     ),
-    { ...NONE, pool: 'a', condition: FULL },
-  ],
+    expected: { ...NONE, pool: 'a', condition: FULL },
+  },
 ]
-for (const [name, object, expected] of PARSE_CASES) {
+for (const { name, object, expected } of PARSE_CASES) {
   test(`parseServiceStatus ${name}`, () => assert.deepEqual(parseServiceStatus(object), expected))
 }
 

@@ -15,73 +15,89 @@ const buildConversionBody = (request: unknown, envelope: object = {}) =>
   JSON.stringify({ apiVersion: 'apiextensions.k8s.io/v1', kind: 'ConversionReview', request, ...envelope })
 
 /** Each case is [name, AdmissionReview body, expected error message]. */
-const INVALID_ADMISSION_CASES: readonly (readonly [string, string, string])[] = [
-  ['nothing', '', 'the body is not JSON'],
-  ['cut', buildAdmissionBody({ uid: 'u', operation: 'CREATE' }).slice(0, -1), 'the body is not JSON'],
-  ['null', 'null', 'expected kind AdmissionReview with apiVersion admission.k8s.io/v1'],
-  ['a JSON array', '[]', 'expected kind AdmissionReview with apiVersion admission.k8s.io/v1'],
-  ['a ConversionReview', buildConversionBody({}), 'expected kind AdmissionReview with apiVersion admission.k8s.io/v1'],
-  [
-    'v1beta1',
-    buildAdmissionBody({}, { apiVersion: 'admission.k8s.io/v1beta1' }),
-    'expected kind AdmissionReview with apiVersion admission.k8s.io/v1',
-  ],
-  ['a missing request', buildAdmissionBody(undefined), 'the review has no request'],
-  ['a request that is an array', buildAdmissionBody([]), 'the review has no request'],
-  ['a missing uid', buildAdmissionBody({ operation: 'CREATE' }), 'request.uid must be a string'],
-  [
-    'an unknown operation',
-    buildAdmissionBody({ uid: 'u', operation: 'create' }),
-    'request.operation must be one of CREATE, UPDATE, DELETE or CONNECT',
-  ],
-  [
-    'a CREATE without an object',
-    buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: null }),
-    'request.object is missing',
-  ],
-  [
-    'an object that is a string',
-    buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: 'x' }),
-    'request.object is not a Kubernetes object',
-  ],
-  [
-    'an object without metadata',
-    buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, metadata: null } }),
-    'request.object is not a Kubernetes object',
-  ],
-  [
-    'an object whose kind is not a string',
-    buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, kind: 1 } }),
-    'request.object is not a Kubernetes object',
-  ],
-  [
-    'an annotation with a numeric value',
-    buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, metadata: { annotations: { a: 1 } } } }),
-    'request.object is not a Kubernetes object',
-  ],
-  [
-    'an oldObject that is an array',
-    buildAdmissionBody({ uid: 'u', operation: 'DELETE', oldObject: [] }),
-    'request.oldObject is not a Kubernetes object',
-  ],
-  ['201 levels of nesting', '['.repeat(201), 'the body is nested deeper than 200 levels'],
-  ['3 million levels of nesting', '['.repeat(3_000_000), 'the body is nested deeper than 200 levels'],
-  [
-    'a name longer than 253 characters',
-    buildAdmissionBody({
+const INVALID_ADMISSION_CASES: readonly Readonly<{ name: string; body: string; message: string }>[] = [
+  { name: 'nothing', body: '', message: 'the body is not JSON' },
+  {
+    name: 'cut',
+    body: buildAdmissionBody({ uid: 'u', operation: 'CREATE' }).slice(0, -1),
+    message: 'the body is not JSON',
+  },
+  { name: 'null', body: 'null', message: 'expected kind AdmissionReview with apiVersion admission.k8s.io/v1' },
+  { name: 'a JSON array', body: '[]', message: 'expected kind AdmissionReview with apiVersion admission.k8s.io/v1' },
+  {
+    name: 'a ConversionReview',
+    body: buildConversionBody({}),
+    message: 'expected kind AdmissionReview with apiVersion admission.k8s.io/v1',
+  },
+  {
+    name: 'v1beta1',
+    body: buildAdmissionBody({}, { apiVersion: 'admission.k8s.io/v1beta1' }),
+    message: 'expected kind AdmissionReview with apiVersion admission.k8s.io/v1',
+  },
+  { name: 'a missing request', body: buildAdmissionBody(undefined), message: 'the review has no request' },
+  { name: 'a request that is an array', body: buildAdmissionBody([]), message: 'the review has no request' },
+  { name: 'a missing uid', body: buildAdmissionBody({ operation: 'CREATE' }), message: 'request.uid must be a string' },
+  {
+    name: 'an unknown operation',
+    body: buildAdmissionBody({ uid: 'u', operation: 'create' }),
+    message: 'request.operation must be one of CREATE, UPDATE, DELETE or CONNECT',
+  },
+  {
+    name: 'a CREATE without an object',
+    body: buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: null }),
+    message: 'request.object is missing',
+  },
+  {
+    name: 'an object that is a string',
+    body: buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: 'x' }),
+    message: 'request.object is not a Kubernetes object',
+  },
+  {
+    name: 'an object without metadata',
+    body: buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, metadata: null } }),
+    message: 'request.object is not a Kubernetes object',
+  },
+  {
+    name: 'an object whose kind is not a string',
+    body: buildAdmissionBody({ uid: 'u', operation: 'CREATE', object: { ...OBJECT, kind: 1 } }),
+    message: 'request.object is not a Kubernetes object',
+  },
+  {
+    name: 'an annotation with a numeric value',
+    body: buildAdmissionBody({
+      uid: 'u',
+      operation: 'CREATE',
+      object: { ...OBJECT, metadata: { annotations: { a: 1 } } },
+    }),
+    message: 'request.object is not a Kubernetes object',
+  },
+  {
+    name: 'an oldObject that is an array',
+    body: buildAdmissionBody({ uid: 'u', operation: 'DELETE', oldObject: [] }),
+    message: 'request.oldObject is not a Kubernetes object',
+  },
+  { name: '201 levels of nesting', body: '['.repeat(201), message: 'the body is nested deeper than 200 levels' },
+  {
+    name: '3 million levels of nesting',
+    body: '['.repeat(3_000_000),
+    message: 'the body is nested deeper than 200 levels',
+  },
+  {
+    name: 'a name longer than 253 characters',
+    body: buildAdmissionBody({
       uid: 'u',
       operation: 'DELETE',
       oldObject: { ...OBJECT, metadata: { name: 'x'.repeat(254) } },
     }),
-    'request.oldObject is not a Kubernetes object',
-  ],
-  [
-    'more than 25,000 values',
-    buildAdmissionBody({ uid: 'u', operation: 'DELETE', oldObject: Array<number>(25_000).fill(0) }),
-    'the review has more than 25000 values: use several smaller objects',
-  ],
+    message: 'request.oldObject is not a Kubernetes object',
+  },
+  {
+    name: 'more than 25,000 values',
+    body: buildAdmissionBody({ uid: 'u', operation: 'DELETE', oldObject: Array<number>(25_000).fill(0) }),
+    message: 'the review has more than 25000 values: use several smaller objects',
+  },
 ]
-for (const [name, body, message] of INVALID_ADMISSION_CASES) {
+for (const { name, body, message } of INVALID_ADMISSION_CASES) {
   test(`parseAdmissionReview rejects an invalid body: ${name}`, () =>
     assert.deepEqual(parseAdmissionReview(body), { ok: false, message }))
 }
@@ -120,34 +136,38 @@ test('parseAdmissionReview returns the operation and both objects with normalize
 })
 
 /** Each case is [name, ConversionReview body, expected error message]. */
-const INVALID_CONVERSION_CASES: readonly (readonly [string, string, string])[] = [
-  [
-    'an AdmissionReview',
-    buildAdmissionBody({}),
-    'expected kind ConversionReview with apiVersion apiextensions.k8s.io/v1 or apiextensions.k8s.io/v1beta1',
-  ],
-  [
-    'a missing desiredAPIVersion',
-    buildConversionBody({ uid: 'u', objects: [] }),
-    'request.desiredAPIVersion must be a string',
-  ],
-  [
-    'a missing objects list',
-    buildConversionBody({ uid: 'u', desiredAPIVersion: 'v' }),
-    'request.objects must be a list of at most 5000 objects',
-  ],
-  [
-    'more than 5000 objects',
-    buildConversionBody({ uid: 'u', desiredAPIVersion: 'v', objects: Array.from({ length: 5001 }, () => OBJECT) }),
-    'request.objects must be a list of at most 5000 objects',
-  ],
-  [
-    'an element that is not an object',
-    buildConversionBody({ uid: 'u', desiredAPIVersion: 'v', objects: [OBJECT, 7] }),
-    'request.objects must contain only Kubernetes objects',
-  ],
+const INVALID_CONVERSION_CASES: readonly Readonly<{ name: string; body: string; message: string }>[] = [
+  {
+    name: 'an AdmissionReview',
+    body: buildAdmissionBody({}),
+    message: 'expected kind ConversionReview with apiVersion apiextensions.k8s.io/v1 or apiextensions.k8s.io/v1beta1',
+  },
+  {
+    name: 'a missing desiredAPIVersion',
+    body: buildConversionBody({ uid: 'u', objects: [] }),
+    message: 'request.desiredAPIVersion must be a string',
+  },
+  {
+    name: 'a missing objects list',
+    body: buildConversionBody({ uid: 'u', desiredAPIVersion: 'v' }),
+    message: 'request.objects must be a list of at most 5000 objects',
+  },
+  {
+    name: 'more than 5000 objects',
+    body: buildConversionBody({
+      uid: 'u',
+      desiredAPIVersion: 'v',
+      objects: Array.from({ length: 5001 }, () => OBJECT),
+    }),
+    message: 'request.objects must be a list of at most 5000 objects',
+  },
+  {
+    name: 'an element that is not an object',
+    body: buildConversionBody({ uid: 'u', desiredAPIVersion: 'v', objects: [OBJECT, 7] }),
+    message: 'request.objects must contain only Kubernetes objects',
+  },
 ]
-for (const [name, body, message] of INVALID_CONVERSION_CASES) {
+for (const { name, body, message } of INVALID_CONVERSION_CASES) {
   test(`parseConversionReview rejects ${name}`, () =>
     assert.deepEqual(parseConversionReview(body), { ok: false, message }))
 }

@@ -20,20 +20,24 @@ function createFakeApi(status: unknown): { api: KubeApi; requests: KubeRequest[]
 
 const ALICE: UserInfo = { username: 'alice', uid: '7', groups: ['ops'], extra: { scopes: ['read'] } }
 
-const TOKEN_REVIEW_CASES: [string, unknown, UserInfo | null][] = [
-  ['returns the user of a valid token', { authenticated: true, user: ALICE }, ALICE],
-  [
-    'defaults the user fields other than the name',
-    { authenticated: true, user: { username: 'bob' } },
-    { username: 'bob', uid: '', groups: [], extra: {} },
-  ],
-  ['returns null for a rejected token', { authenticated: false, error: 'expired' }, null],
-  ['returns null for an empty status', {}, null],
-  ['returns null for a missing status', undefined, null],
-  ['returns null for an authenticated status without a user', { authenticated: true }, null],
-  ['returns null if authenticated is not the boolean true', { authenticated: 'true', user: ALICE }, null],
+const TOKEN_REVIEW_CASES: Readonly<{ name: string; status: unknown; expected: UserInfo | null }>[] = [
+  { name: 'returns the user of a valid token', status: { authenticated: true, user: ALICE }, expected: ALICE },
+  {
+    name: 'defaults the user fields other than the name',
+    status: { authenticated: true, user: { username: 'bob' } },
+    expected: { username: 'bob', uid: '', groups: [], extra: {} },
+  },
+  { name: 'returns null for a rejected token', status: { authenticated: false, error: 'expired' }, expected: null },
+  { name: 'returns null for an empty status', status: {}, expected: null },
+  { name: 'returns null for a missing status', status: undefined, expected: null },
+  { name: 'returns null for an authenticated status without a user', status: { authenticated: true }, expected: null },
+  {
+    name: 'returns null if authenticated is not the boolean true',
+    status: { authenticated: 'true', user: ALICE },
+    expected: null,
+  },
 ]
-for (const [name, status, expected] of TOKEN_REVIEW_CASES) {
+for (const { name, status, expected } of TOKEN_REVIEW_CASES) {
   test(`reviewToken ${name}`, async () => {
     const { api, requests } = createFakeApi(status)
     assert.deepEqual(await reviewToken(api, 'secret'), expected)
@@ -42,14 +46,14 @@ for (const [name, status, expected] of TOKEN_REVIEW_CASES) {
   })
 }
 
-const ACCESS_REVIEW_CASES: [string, unknown, boolean][] = [
-  ['allowed', { allowed: true }, true],
-  ['not allowed', { allowed: false }, false],
-  ['allowed by one authorizer, denied by another', { allowed: true, denied: true }, false],
-  ['empty', {}, false],
-  ['null', null, false],
+const ACCESS_REVIEW_CASES: Readonly<{ name: string; status: unknown; expected: boolean }>[] = [
+  { name: 'allowed', status: { allowed: true }, expected: true },
+  { name: 'not allowed', status: { allowed: false }, expected: false },
+  { name: 'allowed by one authorizer, denied by another', status: { allowed: true, denied: true }, expected: false },
+  { name: 'empty', status: {}, expected: false },
+  { name: 'null', status: null, expected: false },
 ]
-for (const [name, status, expected] of ACCESS_REVIEW_CASES) {
+for (const { name, status, expected } of ACCESS_REVIEW_CASES) {
   test(`reviewAccess interprets a SubjectAccessReview status that is ${name}`, async () => {
     const access: NonResourceAttributes = { verb: 'get', path: '/metrics' }
     assert.equal(await reviewAccess(createFakeApi(status).api, ALICE, access), expected)

@@ -46,23 +46,38 @@ test('loadInClusterConfig puts an IPv6 API server address in brackets', () => {
   assert.equal(loadInClusterConfig({ root: writeTempFiles(POD_FILES), env }).server.href, 'https://[fd00:96::1]:6443/')
 })
 
-const IN_CLUSTER_ERROR_CASES: [string, Record<string, string>, Record<string, string>, RegExp][] = [
-  [
-    'a process outside a Pod',
-    POD_FILES,
-    {},
-    /KUBERNETES_SERVICE_HOST is not set; expected to run in a Kubernetes Pod.*specify a kubeconfig/,
-  ],
-  [
-    'a missing token',
-    { [`${SERVICE_ACCOUNT_DIR}/ca.crt`]: 'CA' },
-    ENV,
-    /cannot read .*token: it does not exist.*automountServiceAccountToken/,
-  ],
-  ['an empty token', { ...POD_FILES, [`${SERVICE_ACCOUNT_DIR}/token`]: '' }, ENV, /cannot read .*token: it is empty/],
-  ['an invalid port', POD_FILES, { ...ENV, KUBERNETES_SERVICE_PORT: 'tcp://x' }, /is not a valid API server URL/],
+const IN_CLUSTER_ERROR_CASES: Readonly<{
+  name: string
+  files: Record<string, string>
+  env: Record<string, string>
+  message: RegExp
+}>[] = [
+  {
+    name: 'a process outside a Pod',
+    files: POD_FILES,
+    env: {},
+    message: /KUBERNETES_SERVICE_HOST is not set; expected to run in a Kubernetes Pod.*specify a kubeconfig/,
+  },
+  {
+    name: 'a missing token',
+    files: { [`${SERVICE_ACCOUNT_DIR}/ca.crt`]: 'CA' },
+    env: ENV,
+    message: /cannot read .*token: it does not exist.*automountServiceAccountToken/,
+  },
+  {
+    name: 'an empty token',
+    files: { ...POD_FILES, [`${SERVICE_ACCOUNT_DIR}/token`]: '' },
+    env: ENV,
+    message: /cannot read .*token: it is empty/,
+  },
+  {
+    name: 'an invalid port',
+    files: POD_FILES,
+    env: { ...ENV, KUBERNETES_SERVICE_PORT: 'tcp://x' },
+    message: /is not a valid API server URL/,
+  },
 ]
-for (const [name, files, env, message] of IN_CLUSTER_ERROR_CASES) {
+for (const { name, files, env, message } of IN_CLUSTER_ERROR_CASES) {
   test(`loadInClusterConfig throws a descriptive error for ${name}`, () => {
     assert.throws(() => loadInClusterConfig({ root: writeTempFiles(files), env }), {
       name: 'OperationalError',
@@ -142,11 +157,11 @@ test('readKubeconfig merges colon-separated files: the first entry wins, paths a
   assert.deepEqual([ca, server.href], [{ file: join(root, 'b/pki/ca.pem') }, `${CLUSTER.server}/`])
 })
 
-const TOKEN_CASES: [string, object, Readonly<Record<string, string>>][] = [
-  ['given inline in a kubeconfig', { token: 'x\n' }, {}],
-  ['read from tokenFile', { tokenFile: 't' }, { t: 'x\r\n' }],
+const TOKEN_CASES: Readonly<{ name: string; user: object; files: Readonly<Record<string, string>> }>[] = [
+  { name: 'given inline in a kubeconfig', user: { token: 'x\n' }, files: {} },
+  { name: 'read from tokenFile', user: { tokenFile: 't' }, files: { t: 'x\r\n' } },
 ]
-for (const [name, user, files] of TOKEN_CASES) {
+for (const { name, user, files } of TOKEN_CASES) {
   test(`Credentials strips the trailing newline from a token ${name}`, async () => {
     const root = writeTempFiles({ ...files, config: JSON.stringify(buildKubeconfig(user, CLUSTER_WITHOUT_CA)) })
     const credentials = new Credentials(await readKubeconfig(join(root, 'config')), 0)
@@ -154,30 +169,62 @@ for (const [name, user, files] of TOKEN_CASES) {
   })
 }
 
-const INVALID_KUBECONFIG_CASES: [string, unknown, RegExp][] = [
-  ['invalid YAML', 'a: [', /config: .*; expected a kubeconfig in YAML or JSON/],
-  ['invalid JSON', '{"a"', /config: .*; expected a kubeconfig in YAML or JSON/],
-  ['content that is not a map', 'hello', /expected a kubeconfig: a map/],
-  ['no current-context', { contexts: [] }, /no current-context; choose one by `kubectl config use-context`/],
-  ['an undefined context', { 'current-context': 'x' }, /contexts has no entry "x" with a context/],
-  ['an undefined cluster', { ...buildKubeconfig({}), clusters: null }, /clusters has no entry "c"/],
-  ['no server', buildKubeconfig({}, {}), /server of the cluster: "" is not a valid API server URL/],
-  ['a numeric server', buildKubeconfig({}, { server: 7 }), /server of the cluster must be a string/],
-  [
-    'an exec credential plugin',
-    buildKubeconfig({ exec: { command: 'aws' } }),
-    /authenticates with exec, but credential plugins are not supported/,
-  ],
-  ['an auth provider', buildKubeconfig({ 'auth-provider': { name: 'gcp' } }), /authenticates with auth-provider/],
-  [
-    'basic authentication',
-    buildKubeconfig({ username: 'me', password: 'x' }),
-    /basic authentication \(removed in Kubernetes 1\.19/,
-  ],
-  ['a client certificate without a key', buildKubeconfig({ 'client-certificate': 'a' }), /has no client-key/],
-  ['a proxy-url', buildKubeconfig({}, { ...CLUSTER, 'proxy-url': 'http://p' }), /proxy-url, which is not supported/],
+const INVALID_KUBECONFIG_CASES: Readonly<{ name: string; value: unknown; message: RegExp }>[] = [
+  { name: 'invalid YAML', value: 'a: [', message: /config: .*; expected a kubeconfig in YAML or JSON/ },
+  { name: 'invalid JSON', value: '{"a"', message: /config: .*; expected a kubeconfig in YAML or JSON/ },
+  { name: 'content that is not a map', value: 'hello', message: /expected a kubeconfig: a map/ },
+  {
+    name: 'no current-context',
+    value: { contexts: [] },
+    message: /no current-context; choose one by `kubectl config use-context`/,
+  },
+  {
+    name: 'an undefined context',
+    value: { 'current-context': 'x' },
+    message: /contexts has no entry "x" with a context/,
+  },
+  {
+    name: 'an undefined cluster',
+    value: { ...buildKubeconfig({}), clusters: null },
+    message: /clusters has no entry "c"/,
+  },
+  {
+    name: 'no server',
+    value: buildKubeconfig({}, {}),
+    message: /server of the cluster: "" is not a valid API server URL/,
+  },
+  {
+    name: 'a numeric server',
+    value: buildKubeconfig({}, { server: 7 }),
+    message: /server of the cluster must be a string/,
+  },
+  {
+    name: 'an exec credential plugin',
+    value: buildKubeconfig({ exec: { command: 'aws' } }),
+    message: /authenticates with exec, but credential plugins are not supported/,
+  },
+  {
+    name: 'an auth provider',
+    value: buildKubeconfig({ 'auth-provider': { name: 'gcp' } }),
+    message: /authenticates with auth-provider/,
+  },
+  {
+    name: 'basic authentication',
+    value: buildKubeconfig({ username: 'me', password: 'x' }),
+    message: /basic authentication \(removed in Kubernetes 1\.19/,
+  },
+  {
+    name: 'a client certificate without a key',
+    value: buildKubeconfig({ 'client-certificate': 'a' }),
+    message: /has no client-key/,
+  },
+  {
+    name: 'a proxy-url',
+    value: buildKubeconfig({}, { ...CLUSTER, 'proxy-url': 'http://p' }),
+    message: /proxy-url, which is not supported/,
+  },
 ]
-for (const [name, value, message] of INVALID_KUBECONFIG_CASES) {
+for (const { name, value, message } of INVALID_KUBECONFIG_CASES) {
   test(`readKubeconfig rejects a kubeconfig with ${name}`, async () => {
     await assert.rejects(
       writeAndLoad(value),
@@ -188,30 +235,38 @@ for (const [name, value, message] of INVALID_KUBECONFIG_CASES) {
 
 const CLUSTER_WITH_INLINE_CA = { server: 'https://192.0.2.1', 'certificate-authority-data': encodeBase64('PEM') }
 /** Each case is [name, kubeconfig, pattern of the expected error or null if it is valid]. */
-const SECRET_CASES: readonly (readonly [string, unknown, RegExp | null])[] = [
-  ['inline credentials', buildKubeconfig({ token: 'hidden' }, CLUSTER_WITH_INLINE_CA), null],
-  ['YAML that lacks the current context', 'current-context: a # hidden', /^Secret b: contexts has no entry "a"/],
-  ['a CA file reference', buildKubeconfig({ token: 'hidden' }), /^Secret b: file references are not supported/],
-  [
-    'a token file reference',
-    buildKubeconfig({ tokenFile: '/var/run/secrets/token' }, CLUSTER_WITH_INLINE_CA),
-    /file references are not supported/,
-  ],
-  [
-    'a key file reference',
-    buildKubeconfig({ 'client-certificate-data': 'aA==', 'client-key': 'k' }, CLUSTER_WITH_INLINE_CA),
-    /file references are not supported/,
-  ],
-  [
-    'an exec credential plugin',
-    buildKubeconfig({ exec: { command: 'hidden' } }, CLUSTER_WITH_INLINE_CA),
-    /authenticates with exec/,
-  ],
-  ['truncated JSON', '{"token": "hidden', /^Secret b: invalid kubeconfig/],
-  ['truncated YAML', 'token: [hidden', /^Secret b: invalid kubeconfig/],
-  ['an empty document', '', /^Secret b: invalid kubeconfig/],
+const SECRET_CASES: readonly Readonly<{ name: string; value: unknown; message: RegExp | null }>[] = [
+  { name: 'inline credentials', value: buildKubeconfig({ token: 'hidden' }, CLUSTER_WITH_INLINE_CA), message: null },
+  {
+    name: 'YAML that lacks the current context',
+    value: 'current-context: a # hidden',
+    message: /^Secret b: contexts has no entry "a"/,
+  },
+  {
+    name: 'a CA file reference',
+    value: buildKubeconfig({ token: 'hidden' }),
+    message: /^Secret b: file references are not supported/,
+  },
+  {
+    name: 'a token file reference',
+    value: buildKubeconfig({ tokenFile: '/var/run/secrets/token' }, CLUSTER_WITH_INLINE_CA),
+    message: /file references are not supported/,
+  },
+  {
+    name: 'a key file reference',
+    value: buildKubeconfig({ 'client-certificate-data': 'aA==', 'client-key': 'k' }, CLUSTER_WITH_INLINE_CA),
+    message: /file references are not supported/,
+  },
+  {
+    name: 'an exec credential plugin',
+    value: buildKubeconfig({ exec: { command: 'hidden' } }, CLUSTER_WITH_INLINE_CA),
+    message: /authenticates with exec/,
+  },
+  { name: 'truncated JSON', value: '{"token": "hidden', message: /^Secret b: invalid kubeconfig/ },
+  { name: 'truncated YAML', value: 'token: [hidden', message: /^Secret b: invalid kubeconfig/ },
+  { name: 'an empty document', value: '', message: /^Secret b: invalid kubeconfig/ },
 ]
-for (const [name, value, message] of SECRET_CASES) {
+for (const { name, value, message } of SECRET_CASES) {
   test(`parseKubeconfig accepts only a self-contained kubeconfig and keeps secrets out of errors: ${name}`, async () => {
     const parsed = parseKubeconfig(typeof value === 'string' ? value : JSON.stringify(value), 'Secret b')
     if (!message) return assert.deepEqual((await parsed).token, { text: 'hidden' })

@@ -48,11 +48,23 @@ const ENDPOINT = { addresses: ['10.0.0.1'], nodeName: 'a', conditions: { ready: 
 const GLOBAL_SPEC = { address: 'a', hostnames: ['a'], clusters: [{ name: 'a' }], healthCheck: { http: { path: '/' } } }
 
 /** Each kind that tenants can write, with a sample object and the maximum JSON length after trimming. */
-const TENANT_KIND_CASES: readonly (readonly [ApiResource, object, number])[] = [
-  [SERVICES, SERVICE, 400_000],
-  [ENDPOINT_SLICES, { metadata: METADATA, endpoints: [ENDPOINT], ports: [{ name: 'a' }] }, 400_000],
-  [NAMESPACES, { metadata: METADATA, spec: { finalizers: ['a'] }, status: { conditions: CONDITIONS } }, 10_000],
-  [GLOBAL_SERVICES, { metadata: METADATA, spec: GLOBAL_SPEC, status: { conditions: CONDITIONS } }, 200_000],
+const TENANT_KIND_CASES: readonly Readonly<{ resource: ApiResource; sample: object; maxChars: number }>[] = [
+  { resource: SERVICES, sample: SERVICE, maxChars: 400_000 },
+  {
+    resource: ENDPOINT_SLICES,
+    sample: { metadata: METADATA, endpoints: [ENDPOINT], ports: [{ name: 'a' }] },
+    maxChars: 400_000,
+  },
+  {
+    resource: NAMESPACES,
+    sample: { metadata: METADATA, spec: { finalizers: ['a'] }, status: { conditions: CONDITIONS } },
+    maxChars: 10_000,
+  },
+  {
+    resource: GLOBAL_SERVICES,
+    sample: { metadata: METADATA, spec: GLOBAL_SPEC, status: { conditions: CONDITIONS } },
+    maxChars: 200_000,
+  },
 ]
 
 const HUGE = 'x'.repeat(500_000)
@@ -84,7 +96,7 @@ function trim(resource: ApiResource, object: unknown) {
   return trimmed
 }
 
-for (const [resource, sample, maxChars] of TENANT_KIND_CASES) {
+for (const { resource, sample, maxChars } of TENANT_KIND_CASES) {
   const paths = listPaths(sample)
   test(`ObjectTrimmer bounds the size of a ${resource.kind} whichever field is inflated`, () => {
     for (const path of paths) {
@@ -113,14 +125,14 @@ const createMap = (count: number, prefix = '') =>
   Object.fromEntries(Array.from({ length: count }, (_, at) => [`${prefix}k${at}`, '']))
 const createList = (count: number, item: unknown) => Array<unknown>(count).fill(item)
 
-for (const [field, create] of [
-  ['metadata.labels', createMap],
-  ['metadata.annotations', (count: number) => createMap(count, 'metallb.io/')],
-  ['spec.selector', createMap],
-  ['spec.ports', (count: number) => createList(count, { port: 80 })],
-  ['spec.loadBalancerSourceRanges', (count: number) => createList(count, '10.0.0.0/8')],
-  ['status.conditions', (count: number) => createList(count, { type: 'a' })],
-  ['status.loadBalancer.ingress', (count: number) => createList(count, { ip: '192.0.2.1' })],
+for (const { field, create } of [
+  { field: 'metadata.labels', create: createMap },
+  { field: 'metadata.annotations', create: (count: number) => createMap(count, 'metallb.io/') },
+  { field: 'spec.selector', create: createMap },
+  { field: 'spec.ports', create: (count: number) => createList(count, { port: 80 }) },
+  { field: 'spec.loadBalancerSourceRanges', create: (count: number) => createList(count, '10.0.0.0/8') },
+  { field: 'status.conditions', create: (count: number) => createList(count, { type: 'a' }) },
+  { field: 'status.loadBalancer.ingress', create: (count: number) => createList(count, { ip: '192.0.2.1' }) },
 ] as const) {
   test(`ObjectTrimmer keeps ${field} intact up to its limit and marks it as truncated beyond that`, () => {
     const path = field.split('.')

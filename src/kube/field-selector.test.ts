@@ -5,20 +5,20 @@ import { compileFieldSelector } from './reflector.ts'
 
 const OBJECT = { metadata: { name: 'web' }, spec: { type: 'LoadBalancer', port: 80 } }
 
-const SELECTOR_CASES: [string, boolean][] = [
-  ['spec.type=LoadBalancer', true],
-  ['spec.type==LoadBalancer', true],
-  ['spec.type!=LoadBalancer', false],
-  ['spec.type=ClusterIP', false],
-  ['spec.type!=ClusterIP', true],
-  ['spec.type=LoadBalancer,metadata.name=web', true],
-  ['spec.type=LoadBalancer,metadata.name!=web', false],
-  ['spec.nodeName=', true],
-  ['spec.nodeName!=', false],
-  ['spec.port=80', false],
-  ['spec.constructor=x', false],
+const SELECTOR_CASES: Readonly<{ selector: string; expected: boolean }>[] = [
+  { selector: 'spec.type=LoadBalancer', expected: true },
+  { selector: 'spec.type==LoadBalancer', expected: true },
+  { selector: 'spec.type!=LoadBalancer', expected: false },
+  { selector: 'spec.type=ClusterIP', expected: false },
+  { selector: 'spec.type!=ClusterIP', expected: true },
+  { selector: 'spec.type=LoadBalancer,metadata.name=web', expected: true },
+  { selector: 'spec.type=LoadBalancer,metadata.name!=web', expected: false },
+  { selector: 'spec.nodeName=', expected: true },
+  { selector: 'spec.nodeName!=', expected: false },
+  { selector: 'spec.port=80', expected: false },
+  { selector: 'spec.constructor=x', expected: false },
 ]
-for (const [selector, expected] of SELECTOR_CASES) {
+for (const { selector, expected } of SELECTOR_CASES) {
   test(`compileFieldSelector evaluates ${selector}`, () =>
     assert.equal(compileFieldSelector(selector)(OBJECT), expected))
 }

@@ -25,25 +25,61 @@ const META = { resourceVersion: '7', continue: 'next' }
 const EXPECTED: ScanResult = { items: ITEMS, resourceVersion: '7', continueToken: 'next' }
 const buildResult = (items: unknown[]): ScanResult => ({ items, resourceVersion: '', continueToken: '' })
 
-const VALID_LIST_CASES: [string, string, ScanResult][] = [
-  ['metadata before the items', JSON.stringify({ kind: 'ServiceList', metadata: META, items: ITEMS }), EXPECTED],
-  ['metadata after the items', JSON.stringify({ items: ITEMS, kind: 'ServiceList', metadata: META }), EXPECTED],
-  ['pretty-printed JSON', JSON.stringify({ kind: 'List', items: ITEMS, metadata: META }, null, 2), EXPECTED],
-  ['an empty items array', '{"metadata":{},"items":[]}', buildResult([])],
-  ['an items array with only whitespace', '{"items":[ \n ]}', buildResult([])],
-  ['null items, which is how Go encodes a nil slice', '{"items":null,"metadata":{}}', buildResult([])],
-  [
-    'nested "items" keys that must be ignored',
-    '{"metadata":{"items":[1]},"a":[{"items":[2]}],"items":[3]}',
-    buildResult([3]),
-  ],
-  ['"items" as a string value', '{"kind":"items","a":["items",[1]],"items":[3]}', buildResult([3])],
-  ['an "items" key written with Unicode escapes', '{"\\u0069\\u0074\\u0065\\u006d\\u0073":[1]}', buildResult([1])],
-  ['brackets inside strings', '{"a":"[{","items":["]}",{"b":"\\\\"},"\\"]"]}', buildResult([']}', { b: '\\' }, '"]'])],
-  ['items that are not objects', '{"items":[1,null,[[]],"x"]}', buildResult([1, null, [[]], 'x'])],
-  ['a __proto__ key', '{"items":[{"__proto__":{"x":1}}]}', buildResult([JSON.parse('{"__proto__":{"x":1}}')])],
+const VALID_LIST_CASES: Readonly<{ name: string; text: string; expected: ScanResult }>[] = [
+  {
+    name: 'metadata before the items',
+    text: JSON.stringify({ kind: 'ServiceList', metadata: META, items: ITEMS }),
+    expected: EXPECTED,
+  },
+  {
+    name: 'metadata after the items',
+    text: JSON.stringify({ items: ITEMS, kind: 'ServiceList', metadata: META }),
+    expected: EXPECTED,
+  },
+  {
+    name: 'pretty-printed JSON',
+    text: JSON.stringify({ kind: 'List', items: ITEMS, metadata: META }, null, 2),
+    expected: EXPECTED,
+  },
+  { name: 'an empty items array', text: '{"metadata":{},"items":[]}', expected: buildResult([]) },
+  { name: 'an items array with only whitespace', text: '{"items":[ \n ]}', expected: buildResult([]) },
+  {
+    name: 'null items, which is how Go encodes a nil slice',
+    text: '{"items":null,"metadata":{}}',
+    expected: buildResult([]),
+  },
+  {
+    name: 'nested "items" keys that must be ignored',
+    text: '{"metadata":{"items":[1]},"a":[{"items":[2]}],"items":[3]}',
+    expected: buildResult([3]),
+  },
+  {
+    name: '"items" as a string value',
+    text: '{"kind":"items","a":["items",[1]],"items":[3]}',
+    expected: buildResult([3]),
+  },
+  {
+    name: 'an "items" key written with Unicode escapes',
+    text: '{"\\u0069\\u0074\\u0065\\u006d\\u0073":[1]}',
+    expected: buildResult([1]),
+  },
+  {
+    name: 'brackets inside strings',
+    text: '{"a":"[{","items":["]}",{"b":"\\\\"},"\\"]"]}',
+    expected: buildResult([']}', { b: '\\' }, '"]']),
+  },
+  {
+    name: 'items that are not objects',
+    text: '{"items":[1,null,[[]],"x"]}',
+    expected: buildResult([1, null, [[]], 'x']),
+  },
+  {
+    name: 'a __proto__ key',
+    text: '{"items":[{"__proto__":{"x":1}}]}',
+    expected: buildResult([JSON.parse('{"__proto__":{"x":1}}')]),
+  },
 ]
-for (const [name, text, expected] of VALID_LIST_CASES) {
+for (const { name, text, expected } of VALID_LIST_CASES) {
   test(`JsonListScanner parses a list with ${name}, split at every byte`, () => {
     const length = Buffer.byteLength(text)
     for (let cut = 0; cut <= length; cut++) assert.deepEqual(scanList(text, [cut]), expected)
@@ -52,30 +88,38 @@ for (const [name, text, expected] of VALID_LIST_CASES) {
   })
 }
 
-const INVALID_LIST_CASES: [string, string, string][] = [
-  ['nothing', '', 'malformed'],
-  ['an object without items', '{"kind":"Status","metadata":{}}', 'malformed'],
-  ['input truncated inside an item', '{"items":[{"a":1},{"b"', 'cut'],
-  ['input truncated inside a string', '{"a":"', 'cut'],
-  ['a top-level array', '[{"items":[1]}]', 'malformed'],
-  ['items that are an object instead of an array', '{"items":{"a":1}}', 'malformed'],
-  ['a duplicate items key', '{"items":[1],"items":[2]}', 'malformed'],
-  ['100 spaces between the items key and its colon', `{"items"${' '.repeat(100)}:[1]}`, 'malformed'],
-  ['a missing comma', '{"items":[{} {}]}', 'malformed'],
-  ['two consecutive commas', '{"items":[1,,2]}', 'malformed'],
-  ['a trailing comma', '{"items":[1,]}', 'malformed'],
-  ['a mismatched bracket after the items', '{"items":[1}}', 'malformed'],
-  ['a mismatched bracket inside an item', '{"items":[{"a":1]]}', 'malformed'],
-  ['an extra closing bracket', '{"items":[]}}', 'malformed'],
-  ['trailing garbage', '{"items":[]} x', 'malformed'],
-  ['an HTML page', '<html>it works</html>', 'malformed'],
-  ['unterminated nesting', `{"items":[${'['.repeat(100_000)}`, 'cut'],
-  ['deep nesting in the envelope', `{"a":${'['.repeat(1000)}${']'.repeat(1000)},"items":[]}`, 'malformed'],
-  ['an oversized unterminated item', `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}`, 'tooLarge'],
-  ['an oversized item', `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}"]}`, 'tooLarge'],
-  ['an oversized unterminated envelope', `{"a":"${'x'.repeat(MAX_OBJECT_BYTES)}`, 'tooLarge'],
+const INVALID_LIST_CASES: Readonly<{ name: string; text: string; code: string }>[] = [
+  { name: 'nothing', text: '', code: 'malformed' },
+  { name: 'an object without items', text: '{"kind":"Status","metadata":{}}', code: 'malformed' },
+  { name: 'input truncated inside an item', text: '{"items":[{"a":1},{"b"', code: 'cut' },
+  { name: 'input truncated inside a string', text: '{"a":"', code: 'cut' },
+  { name: 'a top-level array', text: '[{"items":[1]}]', code: 'malformed' },
+  { name: 'items that are an object instead of an array', text: '{"items":{"a":1}}', code: 'malformed' },
+  { name: 'a duplicate items key', text: '{"items":[1],"items":[2]}', code: 'malformed' },
+  {
+    name: '100 spaces between the items key and its colon',
+    text: `{"items"${' '.repeat(100)}:[1]}`,
+    code: 'malformed',
+  },
+  { name: 'a missing comma', text: '{"items":[{} {}]}', code: 'malformed' },
+  { name: 'two consecutive commas', text: '{"items":[1,,2]}', code: 'malformed' },
+  { name: 'a trailing comma', text: '{"items":[1,]}', code: 'malformed' },
+  { name: 'a mismatched bracket after the items', text: '{"items":[1}}', code: 'malformed' },
+  { name: 'a mismatched bracket inside an item', text: '{"items":[{"a":1]]}', code: 'malformed' },
+  { name: 'an extra closing bracket', text: '{"items":[]}}', code: 'malformed' },
+  { name: 'trailing garbage', text: '{"items":[]} x', code: 'malformed' },
+  { name: 'an HTML page', text: '<html>it works</html>', code: 'malformed' },
+  { name: 'unterminated nesting', text: `{"items":[${'['.repeat(100_000)}`, code: 'cut' },
+  {
+    name: 'deep nesting in the envelope',
+    text: `{"a":${'['.repeat(1000)}${']'.repeat(1000)},"items":[]}`,
+    code: 'malformed',
+  },
+  { name: 'an oversized unterminated item', text: `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}`, code: 'tooLarge' },
+  { name: 'an oversized item', text: `{"items":["${'x'.repeat(MAX_OBJECT_BYTES)}"]}`, code: 'tooLarge' },
+  { name: 'an oversized unterminated envelope', text: `{"a":"${'x'.repeat(MAX_OBJECT_BYTES)}`, code: 'tooLarge' },
 ]
-for (const [name, text, code] of INVALID_LIST_CASES) {
+for (const { name, text, code } of INVALID_LIST_CASES) {
   test(`JsonListScanner rejects ${name} with code ${code}`, () => {
     for (const cuts of [[], [1], [text.length >> 1]]) {
       assert.throws(

@@ -12,13 +12,17 @@ const CANDIDATE = { identity: 'me', pod: '' }
 const MAX_INT32 = 2_147_483_647
 
 /** Lease specs that a manual edit can produce and that the API server accepts. */
-const EDITED_SPEC_CASES: readonly (readonly [name: string, spec: unknown, transitions: number])[] = [
-  ['an empty spec', {}, 1],
-  ['no spec', undefined, 1],
-  ['a maximal duration but no holder', { leaseDurationSeconds: MAX_INT32, leaseTransitions: 3 }, 4],
-  ['the maximum leaseTransitions', { leaseTransitions: MAX_INT32 }, MAX_INT32],
+const EDITED_SPEC_CASES: readonly Readonly<{ name: string; spec: unknown; transitions: number }>[] = [
+  { name: 'an empty spec', spec: {}, transitions: 1 },
+  { name: 'no spec', spec: undefined, transitions: 1 },
+  {
+    name: 'a maximal duration but no holder',
+    spec: { leaseDurationSeconds: MAX_INT32, leaseTransitions: 3 },
+    transitions: 4,
+  },
+  { name: 'the maximum leaseTransitions', spec: { leaseTransitions: MAX_INT32 }, transitions: MAX_INT32 },
 ]
-for (const [name, spec, transitions] of EDITED_SPEC_CASES) {
+for (const { name, spec, transitions } of EDITED_SPEC_CASES) {
   test(`LeaderElection acquires a manually edited Lease with ${name}`, async () => {
     const sent: KubeRequest[] = []
     const leading = Promise.withResolvers<void>()

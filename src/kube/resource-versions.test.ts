@@ -7,52 +7,56 @@ import { ResourceVersionTracker } from './resource-versions.ts'
 
 const KEY = 'Service/default/web'
 
-const SCENARIOS: [string, (versions: ResourceVersionTracker) => boolean, boolean][] = [
-  ['ResourceVersionTracker accepts the first version of an object', (versions) => versions.observe(KEY, '7'), true],
-  [
-    'ResourceVersionTracker accepts the same version again',
-    (versions) => versions.observe(KEY, '7') && versions.observe(KEY, '7'),
-    true,
-  ],
-  [
-    'ResourceVersionTracker rejects an older version',
-    (versions) => versions.observe(KEY, '10') && versions.observe(KEY, '9'),
-    false,
-  ],
-  [
-    'ResourceVersionTracker tracks each object independently',
-    (versions) => versions.observe(KEY, '10') && versions.observe('Service/a/b', '9'),
-    true,
-  ],
-  [
-    'ResourceVersionTracker rejects a version older than a local write',
-    (versions) => {
+const SCENARIOS: Readonly<{ name: string; run: (versions: ResourceVersionTracker) => boolean; expected: boolean }>[] = [
+  {
+    name: 'ResourceVersionTracker accepts the first version of an object',
+    run: (versions) => versions.observe(KEY, '7'),
+    expected: true,
+  },
+  {
+    name: 'ResourceVersionTracker accepts the same version again',
+    run: (versions) => versions.observe(KEY, '7') && versions.observe(KEY, '7'),
+    expected: true,
+  },
+  {
+    name: 'ResourceVersionTracker rejects an older version',
+    run: (versions) => versions.observe(KEY, '10') && versions.observe(KEY, '9'),
+    expected: false,
+  },
+  {
+    name: 'ResourceVersionTracker tracks each object independently',
+    run: (versions) => versions.observe(KEY, '10') && versions.observe('Service/a/b', '9'),
+    expected: true,
+  },
+  {
+    name: 'ResourceVersionTracker rejects a version older than a local write',
+    run: (versions) => {
       versions.observe(KEY, '10')
       versions.recordWrite(KEY, '12')
       return versions.observe(KEY, '11')
     },
-    false,
-  ],
-  [
-    'ResourceVersionTracker is not rolled back by a late write response',
-    (versions) => {
+    expected: false,
+  },
+  {
+    name: 'ResourceVersionTracker is not rolled back by a late write response',
+    run: (versions) => {
       versions.observe(KEY, '10')
       versions.recordWrite(KEY, '8')
       return versions.observe(KEY, '9')
     },
-    false,
-  ],
-  [
-    'ResourceVersionTracker accepts any version of an object recreated after deletion',
-    (versions) => {
+    expected: false,
+  },
+  {
+    name: 'ResourceVersionTracker accepts any version of an object recreated after deletion',
+    run: (versions) => {
       versions.observe(KEY, '10')
       versions.forget(KEY)
       return versions.observe(KEY, '9')
     },
-    true,
-  ],
+    expected: true,
+  },
 ]
-for (const [name, run, expected] of SCENARIOS) {
+for (const { name, run, expected } of SCENARIOS) {
   test(name, () => assert.equal(run(new ResourceVersionTracker()), expected))
 }
 

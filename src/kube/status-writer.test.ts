@@ -80,10 +80,10 @@ test('KubeStatusWriter sets ingress and conditions to null when clearing a Servi
 })
 
 const OUTCOME_CASES = [
-  ['notFound', 'gone'],
-  ['conflict', 'outdated'],
+  { code: 'notFound', type: 'gone' },
+  { code: 'conflict', type: 'outdated' },
 ] as const
-for (const [code, type] of OUTCOME_CASES) {
+for (const { code, type } of OUTCOME_CASES) {
   test(`KubeStatusWriter maps the error ${code} to the outcome ${type}`, async () => {
     const { writer } = createFixture([createApiError(code)])
     assert.deepEqual(await writer.writeStatus(web), { type })

@@ -35,70 +35,70 @@ class StoreFixture {
   }
 }
 
-const SCENARIOS: [string, (fixture: StoreFixture) => string[][], string[][]][] = [
-  [
-    'ObjectVersionStore emits every object of the first list and nothing for an identical relist',
-    (fixture) => [
+const SCENARIOS: Readonly<{ name: string; run: (fixture: StoreFixture) => string[][]; expected: string[][] }>[] = [
+  {
+    name: 'ObjectVersionStore emits every object of the first list and nothing for an identical relist',
+    run: (fixture) => [
       fixture.list(buildService('a', 1), buildService('b', 2)),
       fixture.list(buildService('a', 1), buildService('b', 2)),
     ],
-    [['applied a 1', 'applied b 2'], []],
-  ],
-  [
-    'ObjectVersionStore emits only the changes of a relist, deletions first',
-    (fixture) => [
+    expected: [['applied a 1', 'applied b 2'], []],
+  },
+  {
+    name: 'ObjectVersionStore emits only the changes of a relist, deletions first',
+    run: (fixture) => [
       fixture.list(buildService('a', 1), buildService('b', 2), buildService('c', 3)),
       fixture.list(buildService('b', 5), buildService('c', 3), buildService('d', 6)),
     ],
-    [
+    expected: [
       ['applied a 1', 'applied b 2', 'applied c 3'],
       ['deleted a', 'applied b 5', 'applied d 6'],
     ],
-  ],
-  [
-    'ObjectVersionStore drops duplicate and older watch events',
-    (fixture) => [fixture.apply('a', 4), fixture.apply('a', 4), fixture.apply('a', 3), fixture.apply('a', 5)],
-    [['applied a 4'], [], [], ['applied a 5']],
-  ],
-  [
-    'ObjectVersionStore ignores the deletion of an object that was never delivered',
-    (fixture) => [fixture.delete('a', 4)],
-    [[]],
-  ],
-  [
-    'ObjectVersionStore emits a recreated object even if its resourceVersion is older',
-    (fixture) => [fixture.apply('a', 4), fixture.delete('a', 5), fixture.delete('a', 5), fixture.apply('a', 3)],
-    [['applied a 4'], ['deleted a 5'], [], ['applied a 3']],
-  ],
-  [
-    'ObjectVersionStore drops events older than a local write and emits that write once',
-    (fixture) => {
+  },
+  {
+    name: 'ObjectVersionStore drops duplicate and older watch events',
+    run: (fixture) => [fixture.apply('a', 4), fixture.apply('a', 4), fixture.apply('a', 3), fixture.apply('a', 5)],
+    expected: [['applied a 4'], [], [], ['applied a 5']],
+  },
+  {
+    name: 'ObjectVersionStore ignores the deletion of an object that was never delivered',
+    run: (fixture) => [fixture.delete('a', 4)],
+    expected: [[]],
+  },
+  {
+    name: 'ObjectVersionStore emits a recreated object even if its resourceVersion is older',
+    run: (fixture) => [fixture.apply('a', 4), fixture.delete('a', 5), fixture.delete('a', 5), fixture.apply('a', 3)],
+    expected: [['applied a 4'], ['deleted a 5'], [], ['applied a 3']],
+  },
+  {
+    name: 'ObjectVersionStore drops events older than a local write and emits that write once',
+    run: (fixture) => {
       const first = fixture.apply('a', 4)
       fixture.versions.recordWrite(buildObjectKey('Service', 'default', 'a'), '7')
       return [first, fixture.apply('a', 6), fixture.apply('a', 7), fixture.apply('a', 7)]
     },
-    [['applied a 4'], [], ['applied a 7'], []],
-  ],
-  [
-    'ObjectVersionStore treats a listed version below the delivered one as an etcd restore, but drops one that only predates a local write',
-    (fixture) => {
+    expected: [['applied a 4'], [], ['applied a 7'], []],
+  },
+  {
+    name: 'ObjectVersionStore treats a listed version below the delivered one as an etcd restore, but drops one that only predates a local write',
+    run: (fixture) => {
       const first = [...fixture.list(buildService('a', 4), buildService('b', 5)), ...fixture.apply('a', 9)]
       fixture.versions.recordWrite(buildObjectKey('Service', 'default', 'b'), '12')
       return [first, fixture.list(buildService('a', 7), buildService('b', 10)), fixture.apply('a', 8)]
     },
-    [['applied a 4', 'applied b 5', 'applied a 9'], ['applied a 7'], ['applied a 8']],
-  ],
-  [
-    'ObjectVersionStore emits the restored objects once after resetVersions',
-    (fixture) => {
+    expected: [['applied a 4', 'applied b 5', 'applied a 9'], ['applied a 7'], ['applied a 8']],
+  },
+  {
+    name: 'ObjectVersionStore emits the restored objects once after resetVersions',
+    run: (fixture) => {
       const first = fixture.list(buildService('a', 104), buildService('b', 105))
       fixture.store.resetVersions()
       return [first, fixture.list(buildService('a', 4)), fixture.list(buildService('a', 4))]
     },
-    [['applied a 104', 'applied b 105'], ['deleted b', 'applied a 4'], []],
-  ],
+    expected: [['applied a 104', 'applied b 105'], ['deleted b', 'applied a 4'], []],
+  },
 ]
-for (const [name, run, expected] of SCENARIOS) {
+for (const { name, run, expected } of SCENARIOS) {
   test(name, () => assert.deepEqual(run(new StoreFixture()), expected))
 }
 

@@ -37,10 +37,10 @@ const TRIMMED_META = {
   ...IDENTITY,
 }
 
-const KIND_CASES: [ApiResource, object, object][] = [
-  [
-    SERVICES,
-    {
+const KIND_CASES: Readonly<{ resource: ApiResource; object: object; expected: object }>[] = [
+  {
+    resource: SERVICES,
+    object: {
       metadata: META,
       spec: {
         type: 'LoadBalancer',
@@ -52,7 +52,7 @@ const KIND_CASES: [ApiResource, object, object][] = [
       },
       status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] }, conditions: [{ type: 'theirs', status: 'True' }] },
     },
-    {
+    expected: {
       apiVersion: 'v1',
       kind: 'Service',
       metadata: { ...TRIMMED_META, annotations: { mine: 'yes' } },
@@ -65,10 +65,10 @@ const KIND_CASES: [ApiResource, object, object][] = [
       },
       status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] }, conditions: [{ type: 'theirs', status: 'True' }] },
     },
-  ],
-  [
-    ENDPOINT_SLICES,
-    {
+  },
+  {
+    resource: ENDPOINT_SLICES,
+    object: {
       metadata: { ...META, labels: { a: 'b', 'kubernetes.io/service-name': 'web' } },
       addressType: 'IPv4',
       ports: [{ port: 80 }],
@@ -82,7 +82,7 @@ const KIND_CASES: [ApiResource, object, object][] = [
         { addresses: [] },
       ],
     },
-    {
+    expected: {
       apiVersion: 'discovery.k8s.io/v1',
       kind: 'EndpointSlice',
       metadata: {
@@ -94,10 +94,10 @@ const KIND_CASES: [ApiResource, object, object][] = [
       },
       endpoints: [{ nodeName: 'n', conditions: { ready: true, serving: true }, addresses: [''] }, { addresses: [] }],
     },
-  ],
-  [
-    NODES,
-    {
+  },
+  {
+    resource: NODES,
+    object: {
       metadata: { ...META, namespace: undefined },
       spec: { podCIDR: '10.244.0.0/24', podCIDRs: ['10.244.0.0/24'] },
       status: {
@@ -115,7 +115,7 @@ const KIND_CASES: [ApiResource, object, object][] = [
         images: [{ names: ['x'] }],
       },
     },
-    {
+    expected: {
       apiVersion: 'v1',
       kind: 'Node',
       metadata: { ...TRIMMED_META, namespace: '' },
@@ -131,49 +131,75 @@ const KIND_CASES: [ApiResource, object, object][] = [
         conditions: [{ type: 'Ready', status: 'True' }],
       },
     },
-  ],
-  [
-    NAMESPACES,
-    { metadata: META, spec: { finalizers: ['kubernetes'] }, status: { phase: 'Active' } },
-    {
+  },
+  {
+    resource: NAMESPACES,
+    object: { metadata: META, spec: { finalizers: ['kubernetes'] }, status: { phase: 'Active' } },
+    expected: {
       apiVersion: 'v1',
       kind: 'Namespace',
       metadata: { name: 'x', namespace: 'ns', resourceVersion: '7', labels: { a: 'b' }, annotations: {} },
     },
-  ],
-  [
-    SECRETS,
-    { metadata: META, type: 'kubernetes.io/basic-auth', data: { password: 'eA==' }, immutable: true },
-    {
+  },
+  {
+    resource: SECRETS,
+    object: { metadata: META, type: 'kubernetes.io/basic-auth', data: { password: 'eA==' }, immutable: true },
+    expected: {
       apiVersion: 'v1',
       kind: 'Secret',
       metadata: { ...TRIMMED_META, annotations: { mine: 'yes' } },
       type: 'kubernetes.io/basic-auth',
       data: { password: 'eA==' },
     },
-  ],
-  [
-    PODS,
-    { metadata: META, spec: { nodeName: 'n', containers: [{}] }, status: { podIP: '10.0.0.1', containerStatuses: [] } },
-    { apiVersion: 'v1', kind: 'Pod', metadata: TRIMMED_META, spec: { nodeName: 'n' }, status: { podIP: '10.0.0.1' } },
-  ],
-  [
-    BGP_PEERS,
-    { apiVersion: 'metallb.io/v1beta2', kind: 'BGPPeer', metadata: META, spec: { myASN: 1 }, status: { x: 1 } },
-    { apiVersion: 'metallb.io/v1beta2', kind: 'BGPPeer', metadata: TRIMMED_META, spec: { myASN: 1 }, status: { x: 1 } },
-  ],
-  [
-    SERVICE_L2_STATUSES,
-    { metadata: META, spec: {}, status: { node: 'n' } },
-    { apiVersion: 'metallb.io/v1beta1', kind: 'ServiceL2Status', metadata: TRIMMED_META, status: { node: 'n' } },
-  ],
-  [
-    LEASES,
-    { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: META, spec: { holderIdentity: 'a' } },
-    { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: TRIMMED_META, spec: { holderIdentity: 'a' } },
-  ],
+  },
+  {
+    resource: PODS,
+    object: {
+      metadata: META,
+      spec: { nodeName: 'n', containers: [{}] },
+      status: { podIP: '10.0.0.1', containerStatuses: [] },
+    },
+    expected: {
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: TRIMMED_META,
+      spec: { nodeName: 'n' },
+      status: { podIP: '10.0.0.1' },
+    },
+  },
+  {
+    resource: BGP_PEERS,
+    object: { apiVersion: 'metallb.io/v1beta2', kind: 'BGPPeer', metadata: META, spec: { myASN: 1 }, status: { x: 1 } },
+    expected: {
+      apiVersion: 'metallb.io/v1beta2',
+      kind: 'BGPPeer',
+      metadata: TRIMMED_META,
+      spec: { myASN: 1 },
+      status: { x: 1 },
+    },
+  },
+  {
+    resource: SERVICE_L2_STATUSES,
+    object: { metadata: META, spec: {}, status: { node: 'n' } },
+    expected: {
+      apiVersion: 'metallb.io/v1beta1',
+      kind: 'ServiceL2Status',
+      metadata: TRIMMED_META,
+      status: { node: 'n' },
+    },
+  },
+  {
+    resource: LEASES,
+    object: { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: META, spec: { holderIdentity: 'a' } },
+    expected: {
+      apiVersion: 'coordination.k8s.io/v1',
+      kind: 'Lease',
+      metadata: TRIMMED_META,
+      spec: { holderIdentity: 'a' },
+    },
+  },
 ]
-for (const [resource, object, expected] of KIND_CASES) {
+for (const { resource, object, expected } of KIND_CASES) {
   test(`ObjectTrimmer keeps only the needed fields of a ${resource.kind}`, () =>
     assert.deepEqual(new ObjectTrimmer(resource).trim(object), expected))
 }
@@ -272,7 +298,7 @@ test('ObjectTrimmer returns well-formed metadata for any input that has a name',
     fields: fc.dictionary(fc.constantFrom(...FIELD_NAMES), fc.oneof(anything, fc.array(anything))),
     metadata,
   })
-  const trimmers = KIND_CASES.map(([resource]) => new ObjectTrimmer(resource))
+  const trimmers = KIND_CASES.map(({ resource }) => new ObjectTrimmer(resource))
   fc.assert(
     fc.property(object, fc.constantFrom(...trimmers), (input, trimmer) => {
       const trimmed = trimmer.trim({ ...input.fields, metadata: { ...input.metadata, name: 'x' } })

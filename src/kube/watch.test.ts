@@ -64,12 +64,32 @@ async function runWatch(chunks: string | readonly (string | number)[], options =
 const buildEventLine = (type: string, name: string, resourceVersion: string) =>
   `${JSON.stringify({ type, object: { metadata: { name, resourceVersion } } })}\n`
 
-const TIMEOUT_CASES: [string, { hasBookmarks: boolean; random: number }, string, number][] = [
-  ['a timeout of at least five minutes', { hasBookmarks: false, random: 0 }, '300', 330_000],
-  ['a timeout of at most ten minutes', { hasBookmarks: false, random: 0.9999 }, '600', 630_000],
-  ['an idle timeout of 150 s if the server sends bookmarks', { hasBookmarks: true, random: 0 }, '300', 150_000],
+const TIMEOUT_CASES: Readonly<{
+  name: string
+  options: { hasBookmarks: boolean; random: number }
+  timeoutSeconds: string
+  timeoutMs: number
+}>[] = [
+  {
+    name: 'a timeout of at least five minutes',
+    options: { hasBookmarks: false, random: 0 },
+    timeoutSeconds: '300',
+    timeoutMs: 330_000,
+  },
+  {
+    name: 'a timeout of at most ten minutes',
+    options: { hasBookmarks: false, random: 0.9999 },
+    timeoutSeconds: '600',
+    timeoutMs: 630_000,
+  },
+  {
+    name: 'an idle timeout of 150 s if the server sends bookmarks',
+    options: { hasBookmarks: true, random: 0 },
+    timeoutSeconds: '300',
+    timeoutMs: 150_000,
+  },
 ]
-for (const [name, options, timeoutSeconds, timeoutMs] of TIMEOUT_CASES) {
+for (const { name, options, timeoutSeconds, timeoutMs } of TIMEOUT_CASES) {
   test(`ResourceWatch uses ${name}`, async () => {
     const { request } = await runWatch('', options)
     const query = {
@@ -83,28 +103,45 @@ for (const [name, options, timeoutSeconds, timeoutMs] of TIMEOUT_CASES) {
   })
 }
 
-const RESPONSE_CASES: [string, string, { position: string; sawBookmark: boolean; batches: number[] }][] = [
-  ['nothing', '', { position: '7', sawBookmark: false, batches: [] }],
-  [
-    'several events delivered as one batch',
-    buildEventLine('ADDED', 'a', '8') + buildEventLine('MODIFIED', 'a', '9') + buildEventLine('DELETED', 'a', '10'),
-    { position: '10', sawBookmark: false, batches: [3] },
-  ],
-  ['a bookmark', buildEventLine('BOOKMARK', '', '12'), { position: '12', sawBookmark: true, batches: [] }],
-  ['an unknown event type', buildEventLine('NEW', 'a', '8'), { position: '8', sawBookmark: false, batches: [1] }],
-  ['an object without a name', '{"type":"ADDED","object":{}}\n', { position: '7', sawBookmark: false, batches: [] }],
-  [
-    'an ERROR event, keeping the event before it',
-    `${buildEventLine('ADDED', 'a', '8')}{"type":"ERROR","object":{"kind":"Status","code":410,"message":"too old"}}\n${buildEventLine('ADDED', 'b', '9')}`,
-    { position: '8', sawBookmark: false, batches: [1] },
-  ],
-  [
-    'a line of invalid JSON after an event',
-    `${buildEventLine('ADDED', 'a', '8')}oops\n`,
-    { position: '8', sawBookmark: false, batches: [1] },
-  ],
+const RESPONSE_CASES: Readonly<{
+  name: string
+  lines: string
+  expected: { position: string; sawBookmark: boolean; batches: number[] }
+}>[] = [
+  { name: 'nothing', lines: '', expected: { position: '7', sawBookmark: false, batches: [] } },
+  {
+    name: 'several events delivered as one batch',
+    lines:
+      buildEventLine('ADDED', 'a', '8') + buildEventLine('MODIFIED', 'a', '9') + buildEventLine('DELETED', 'a', '10'),
+    expected: { position: '10', sawBookmark: false, batches: [3] },
+  },
+  {
+    name: 'a bookmark',
+    lines: buildEventLine('BOOKMARK', '', '12'),
+    expected: { position: '12', sawBookmark: true, batches: [] },
+  },
+  {
+    name: 'an unknown event type',
+    lines: buildEventLine('NEW', 'a', '8'),
+    expected: { position: '8', sawBookmark: false, batches: [1] },
+  },
+  {
+    name: 'an object without a name',
+    lines: '{"type":"ADDED","object":{}}\n',
+    expected: { position: '7', sawBookmark: false, batches: [] },
+  },
+  {
+    name: 'an ERROR event, keeping the event before it',
+    lines: `${buildEventLine('ADDED', 'a', '8')}{"type":"ERROR","object":{"kind":"Status","code":410,"message":"too old"}}\n${buildEventLine('ADDED', 'b', '9')}`,
+    expected: { position: '8', sawBookmark: false, batches: [1] },
+  },
+  {
+    name: 'a line of invalid JSON after an event',
+    lines: `${buildEventLine('ADDED', 'a', '8')}oops\n`,
+    expected: { position: '8', sawBookmark: false, batches: [1] },
+  },
 ]
-for (const [name, lines, expected] of RESPONSE_CASES) {
+for (const { name, lines, expected } of RESPONSE_CASES) {
   test(`ResourceWatch tracks its position when it receives ${name}`, async () => {
     const { position, sawBookmark, batches, failure } = await runWatch(lines, { hasBookmarks: false, random: 0 })
     assert.deepEqual({ position, sawBookmark, batches }, expected)
@@ -115,33 +152,48 @@ for (const [name, lines, expected] of RESPONSE_CASES) {
 
 const buildBatchableEvent = (version: number) => buildEventLine('MODIFIED', 'later', String(version))
 
-const BATCHING_CASES: [string, (string | number)[], string[], string][] = [
-  ['together after one second', [buildBatchableEvent(8), 600, buildBatchableEvent(9), 5000], ['8@1000', '9@1000'], '9'],
-  [
-    'before an urgent event',
-    [buildBatchableEvent(8), 100, buildEventLine('ADDED', 'a', '9'), 5000],
-    ['8@100', '9@100'],
-    '9',
-  ],
-  [
-    'before a bookmark advances the position',
-    [buildBatchableEvent(8), 100, buildEventLine('BOOKMARK', '', '12'), 5000],
-    ['8@100'],
-    '12',
-  ],
-  ['when the watch ends', [buildBatchableEvent(8), 100], ['8@100'], '8'],
-  ['when the watch fails', [buildBatchableEvent(8), 100, 'oops\n', 5000], ['8@100'], '8'],
-  [
-    'immediately if they arrive in one chunk',
-    [buildBatchableEvent(8) + buildBatchableEvent(9), 5000],
-    ['8@0', '9@0'],
-    '9',
-  ],
+const BATCHING_CASES: Readonly<{
+  name: string
+  chunks: (string | number)[]
+  expected: string[]
+  expectedPosition: string
+}>[] = [
+  {
+    name: 'together after one second',
+    chunks: [buildBatchableEvent(8), 600, buildBatchableEvent(9), 5000],
+    expected: ['8@1000', '9@1000'],
+    expectedPosition: '9',
+  },
+  {
+    name: 'before an urgent event',
+    chunks: [buildBatchableEvent(8), 100, buildEventLine('ADDED', 'a', '9'), 5000],
+    expected: ['8@100', '9@100'],
+    expectedPosition: '9',
+  },
+  {
+    name: 'before a bookmark advances the position',
+    chunks: [buildBatchableEvent(8), 100, buildEventLine('BOOKMARK', '', '12'), 5000],
+    expected: ['8@100'],
+    expectedPosition: '12',
+  },
+  { name: 'when the watch ends', chunks: [buildBatchableEvent(8), 100], expected: ['8@100'], expectedPosition: '8' },
+  {
+    name: 'when the watch fails',
+    chunks: [buildBatchableEvent(8), 100, 'oops\n', 5000],
+    expected: ['8@100'],
+    expectedPosition: '8',
+  },
+  {
+    name: 'immediately if they arrive in one chunk',
+    chunks: [buildBatchableEvent(8) + buildBatchableEvent(9), 5000],
+    expected: ['8@0', '9@0'],
+    expectedPosition: '9',
+  },
 ]
-for (const [name, chunks, expected, last] of BATCHING_CASES) {
+for (const { name, chunks, expected, expectedPosition } of BATCHING_CASES) {
   test(`ResourceWatch delivers batchable events ${name}`, async () => {
     const { delivered, position } = await runWatch(chunks)
-    assert.deepEqual([delivered, position], [expected, last])
+    assert.deepEqual([delivered, position], [expected, expectedPosition])
   })
 }
 

@@ -67,41 +67,59 @@ test('WebhookServer responds to an AdmissionReview', async () => {
 
 const oversizedChunks = Array.from({ length: 8 }, () => Buffer.alloc(MAX_BODY_BYTES / 4, 'a'))
 /** Each case is [name, request options, body chunks, expected status, expected message]. */
-const ERROR_CASES: readonly (readonly [string, RequestOptions, readonly (string | Buffer)[], number, string])[] = [
-  ['a method other than POST', { method: 'PUT' }, [buildReview('DELETE')], 405, 'method not allowed: expected POST\n'],
-  ['a body that is not JSON', {}, ['x'], 400, 'the body is not JSON\n'],
-  ['a body that is not UTF-8', {}, [Buffer.from([0xff, 0xfe, 0])], 400, 'the body is not JSON\n'],
-  ['nothing', {}, [], 400, 'the body is not JSON\n'],
-  [
-    'an AdmissionReview on the conversion path',
-    { path: '/convert' },
-    [buildReview('DELETE')],
-    400,
-    'expected kind ConversionReview with apiVersion apiextensions.k8s.io/v1 or apiextensions.k8s.io/v1beta1\n',
-  ],
-  [
-    'an oversized body without Content-Length',
-    {},
-    oversizedChunks,
-    413,
-    `the request body exceeds ${MAX_BODY_BYTES} bytes\n`,
-  ],
-  [
-    'an oversized Content-Length',
-    { headers: { 'Content-Length': MAX_BODY_BYTES + 1 } },
-    ['x'],
-    413,
-    `the request body exceeds ${MAX_BODY_BYTES} bytes\n`,
-  ],
-  [
-    'a handler that cannot reach the API server',
-    {},
-    [buildReview('CONNECT')],
-    503,
-    'cannot process the review at the moment: the API server does not answer\n',
-  ],
+const ERROR_CASES: readonly Readonly<{
+  name: string
+  options: RequestOptions
+  chunks: readonly (string | Buffer)[]
+  status: number
+  text: string
+}>[] = [
+  {
+    name: 'a method other than POST',
+    options: { method: 'PUT' },
+    chunks: [buildReview('DELETE')],
+    status: 405,
+    text: 'method not allowed: expected POST\n',
+  },
+  { name: 'a body that is not JSON', options: {}, chunks: ['x'], status: 400, text: 'the body is not JSON\n' },
+  {
+    name: 'a body that is not UTF-8',
+    options: {},
+    chunks: [Buffer.from([0xff, 0xfe, 0])],
+    status: 400,
+    text: 'the body is not JSON\n',
+  },
+  { name: 'nothing', options: {}, chunks: [], status: 400, text: 'the body is not JSON\n' },
+  {
+    name: 'an AdmissionReview on the conversion path',
+    options: { path: '/convert' },
+    chunks: [buildReview('DELETE')],
+    status: 400,
+    text: 'expected kind ConversionReview with apiVersion apiextensions.k8s.io/v1 or apiextensions.k8s.io/v1beta1\n',
+  },
+  {
+    name: 'an oversized body without Content-Length',
+    options: {},
+    chunks: oversizedChunks,
+    status: 413,
+    text: `the request body exceeds ${MAX_BODY_BYTES} bytes\n`,
+  },
+  {
+    name: 'an oversized Content-Length',
+    options: { headers: { 'Content-Length': MAX_BODY_BYTES + 1 } },
+    chunks: ['x'],
+    status: 413,
+    text: `the request body exceeds ${MAX_BODY_BYTES} bytes\n`,
+  },
+  {
+    name: 'a handler that cannot reach the API server',
+    options: {},
+    chunks: [buildReview('CONNECT')],
+    status: 503,
+    text: 'cannot process the review at the moment: the API server does not answer\n',
+  },
 ]
-for (const [name, options, chunks, status, text] of ERROR_CASES) {
+for (const { name, options, chunks, status, text } of ERROR_CASES) {
   test(`WebhookServer responds with a one-line error: ${name}`, async () => {
     failures.length = 0
     assert.deepEqual(await sendRequest(options, ...chunks), { status, text })
@@ -180,14 +198,15 @@ const openPartialUpload = () => {
   return socket
 }
 /** Each case is [description, number of connections, function that opens one, event that signals it is ready]. */
-const FLOOD_CASES: readonly (readonly [string, number, () => Socket, string])[] = [
-  ['TCP connections without a TLS handshake', 300, openTcp, 'connect'],
-  ['TLS connections without a request', 300, openTls, 'secureConnect'],
-  ['requests with an unfinished body', 8, openPartialUpload, 'drain'],
-]
-for (const [what, count, open, readyEvent] of FLOOD_CASES) {
-  test(`WebhookServer still responds while an attacker holds ${count} ${what}`, async () => {
-    const sockets = Array.from({ length: count }, open)
+const FLOOD_CASES: readonly Readonly<{ name: string; count: number; openSocket: () => Socket; readyEvent: string }>[] =
+  [
+    { name: 'TCP connections without a TLS handshake', count: 300, openSocket: openTcp, readyEvent: 'connect' },
+    { name: 'TLS connections without a request', count: 300, openSocket: openTls, readyEvent: 'secureConnect' },
+    { name: 'requests with an unfinished body', count: 8, openSocket: openPartialUpload, readyEvent: 'drain' },
+  ]
+for (const { name, count, openSocket, readyEvent } of FLOOD_CASES) {
+  test(`WebhookServer still responds while an attacker holds ${count} ${name}`, async () => {
+    const sockets = Array.from({ length: count }, openSocket)
     const settled = sockets.map((socket) =>
       Promise.race([waitForClose(socket), new Promise((go) => socket.once(readyEvent, go))]),
     )

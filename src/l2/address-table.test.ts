@@ -17,68 +17,68 @@ const buildChange = (
 })
 
 type Step = [service: string, claims: AddressClaim[], changes: AddressClaimChange[]]
-const SCENARIOS: [string, Step[]][] = [
-  [
-    'ClaimedAddressTable reports the first claim of an address as a change',
-    [['s', [buildClaim(A)], [buildChange(A, null, 'all')]]],
-  ],
-  [
-    'ClaimedAddressTable reports no change for a repeated claim',
-    [
+const SCENARIOS: Readonly<{ name: string; steps: Step[] }>[] = [
+  {
+    name: 'ClaimedAddressTable reports the first claim of an address as a change',
+    steps: [['s', [buildClaim(A)], [buildChange(A, null, 'all')]]],
+  },
+  {
+    name: 'ClaimedAddressTable reports no change for a repeated claim',
+    steps: [
       ['s', [buildClaim(A)], [buildChange(A, null, 'all')]],
       ['s', [buildClaim(A)], []],
     ],
-  ],
-  [
-    'ClaimedAddressTable reports the release of a claim',
-    [
+  },
+  {
+    name: 'ClaimedAddressTable reports the release of a claim',
+    steps: [
       ['s', [buildClaim(A)], [buildChange(A, null, 'all')]],
       ['s', [], [buildChange(A, 'all', null)]],
     ],
-  ],
-  [
-    'ClaimedAddressTable reports a release and a new claim when a Service changes its address',
-    [
+  },
+  {
+    name: 'ClaimedAddressTable reports a release and a new claim when a Service changes its address',
+    steps: [
       ['s', [buildClaim(A)], [buildChange(A, null, 'all')]],
       ['s', [buildClaim(B)], [buildChange(A, 'all', null), buildChange(B, null, 'all')]],
     ],
-  ],
-  [
-    'ClaimedAddressTable keeps a shared address until the last Service releases it',
-    [
+  },
+  {
+    name: 'ClaimedAddressTable keeps a shared address until the last Service releases it',
+    steps: [
       ['s', [buildClaim(A)], [buildChange(A, null, 'all')]],
       ['t', [buildClaim(A)], []],
       ['s', [], []],
       ['t', [], [buildChange(A, 'all', null)]],
     ],
-  ],
-  [
-    'ClaimedAddressTable uses the union of the interfaces of Services that share an address',
-    [
+  },
+  {
+    name: 'ClaimedAddressTable uses the union of the interfaces of Services that share an address',
+    steps: [
       ['s', [buildClaim(A, ['eth0'])], [buildChange(A, null, ['eth0'])]],
       ['t', [buildClaim(A, ['eth1', 'eth0'])], [buildChange(A, ['eth0'], ['eth0', 'eth1'])]],
       ['u', [buildClaim(A)], [buildChange(A, ['eth0', 'eth1'], 'all')]],
       ['u', [], [buildChange(A, 'all', ['eth0', 'eth1'])]],
       ['t', [], [buildChange(A, ['eth0', 'eth1'], ['eth0'])]],
     ],
-  ],
-  [
-    'ClaimedAddressTable ignores the order of interfaces',
-    [
+  },
+  {
+    name: 'ClaimedAddressTable ignores the order of interfaces',
+    steps: [
       ['s', [buildClaim(A, ['eth1', 'eth0'])], [buildChange(A, null, ['eth0', 'eth1'])]],
       ['s', [buildClaim(A, ['eth0', 'eth1'])], []],
     ],
-  ],
-  [
-    'ClaimedAddressTable fully releases an address that one Service claimed twice',
-    [
+  },
+  {
+    name: 'ClaimedAddressTable fully releases an address that one Service claimed twice',
+    steps: [
       ['s', [buildClaim(A), buildClaim(A)], [buildChange(A, null, 'all')]],
       ['s', [], [buildChange(A, 'all', null)]],
     ],
-  ],
-  ['ClaimedAddressTable reports no change when an unknown Service is removed', [['s', [], []]]],
+  },
+  { name: 'ClaimedAddressTable reports no change when an unknown Service is removed', steps: [['s', [], []]] },
 ]
-for (const [name, steps] of SCENARIOS) {
+for (const { name, steps } of SCENARIOS) {
   test(name, () => {
     const claims = new ClaimedAddressTable()
     for (const [service, wanted, expected] of steps) {

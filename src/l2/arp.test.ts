@@ -25,21 +25,21 @@ const buildFrame = (fields: Partial<ArpFrame>): ArpFrame => ({
 })
 
 // The vectors were written by hand from the field order of RFC 826. Each is decoded and re-encoded.
-const VECTORS: [string, string, ArpFrame][] = [
-  [
-    'request',
-    'ffffffffffff 020000000001 0806 0001 0800 06 04 0001 020000000001 c6336409 000000000000 c6336401',
-    buildFrame({}),
-  ],
-  [
-    'RFC 5227 probe from 0.0.0.0',
-    'ffffffffffff 020000000001 0806 0001 0800 06 04 0001 020000000001 00000000 000000000000 c6336401',
-    buildFrame({ senderIp: 0 }),
-  ],
-  [
-    'reply',
-    '020000000001 02000000000a 0806 0001 0800 06 04 0002 02000000000a c6336401 020000000001 c6336409',
-    buildFrame({
+const VECTORS: Readonly<{ name: string; hex: string; expected: ArpFrame }>[] = [
+  {
+    name: 'request',
+    hex: 'ffffffffffff 020000000001 0806 0001 0800 06 04 0001 020000000001 c6336409 000000000000 c6336401',
+    expected: buildFrame({}),
+  },
+  {
+    name: 'RFC 5227 probe from 0.0.0.0',
+    hex: 'ffffffffffff 020000000001 0806 0001 0800 06 04 0001 020000000001 00000000 000000000000 c6336401',
+    expected: buildFrame({ senderIp: 0 }),
+  },
+  {
+    name: 'reply',
+    hex: '020000000001 02000000000a 0806 0001 0800 06 04 0002 02000000000a c6336401 020000000001 c6336409',
+    expected: buildFrame({
       destination: '02:00:00:00:00:01',
       source: '02:00:00:00:00:0a',
       operation: 'reply',
@@ -48,58 +48,58 @@ const VECTORS: [string, string, ArpFrame][] = [
       targetMac: '02:00:00:00:00:01',
       targetIp: 0xc633_6409,
     }),
-  ],
-  [
-    'gratuitous request',
-    'ffffffffffff 02000000000a 0806 0001 0800 06 04 0001 02000000000a c6336401 ffffffffffff c6336401',
-    buildGratuitousArp('request', VIP, '02:00:00:00:00:0a'),
-  ],
-  [
-    'gratuitous reply',
-    'ffffffffffff 02000000000a 0806 0001 0800 06 04 0002 02000000000a c6336401 ffffffffffff c6336401',
-    buildGratuitousArp('reply', VIP, '02:00:00:00:00:0a'),
-  ],
+  },
+  {
+    name: 'gratuitous request',
+    hex: 'ffffffffffff 02000000000a 0806 0001 0800 06 04 0001 02000000000a c6336401 ffffffffffff c6336401',
+    expected: buildGratuitousArp('request', VIP, '02:00:00:00:00:0a'),
+  },
+  {
+    name: 'gratuitous reply',
+    hex: 'ffffffffffff 02000000000a 0806 0001 0800 06 04 0002 02000000000a c6336401 ffffffffffff c6336401',
+    expected: buildGratuitousArp('reply', VIP, '02:00:00:00:00:0a'),
+  },
 ]
-for (const [name, hex, expected] of VECTORS) {
+for (const { name, hex, expected } of VECTORS) {
   test(`ARP codec decodes and encodes a ${name}`, () => {
     assert.deepEqual(decodeArpFrame(fromHex(hex)), expected)
     assert.equal(toHex(encodeArpFrame(expected)), hex.replaceAll(' ', ''))
   })
 }
 
-const MALFORMED: [string, string, MalformedArp['malformed']][] = [
-  [
-    'a VLAN tag',
-    'ffffffffffff 020000000001 8100 0005 0806 0001 0800 06 04 0001 020000000001 c6336409 000000000000 c6336401',
-    'etherType',
-  ],
-  [
-    'hardware type 6',
-    'ffffffffffff 020000000001 0806 0006 0800 06 04 0001 020000000001 c6336409 000000000000 c6336401',
-    'addressTypes',
-  ],
-  [
-    'protocol type IPv6',
-    'ffffffffffff 020000000001 0806 0001 86dd 06 04 0001 020000000001 c6336409 000000000000 c6336401',
-    'addressTypes',
-  ],
-  [
-    'hardware length 8',
-    'ffffffffffff 020000000001 0806 0001 0800 08 04 0001 020000000001 c6336409 000000000000 c6336401',
-    'addressTypes',
-  ],
-  [
-    'protocol length 16',
-    'ffffffffffff 020000000001 0806 0001 0800 06 10 0001 020000000001 c6336409 000000000000 c6336401',
-    'addressTypes',
-  ],
-  [
-    'operation 3 (RARP)',
-    'ffffffffffff 020000000001 0806 0001 0800 06 04 0003 020000000001 c6336409 000000000000 c6336401',
-    'operation',
-  ],
+const MALFORMED: Readonly<{ name: string; hex: string; malformed: MalformedArp['malformed'] }>[] = [
+  {
+    name: 'a VLAN tag',
+    hex: 'ffffffffffff 020000000001 8100 0005 0806 0001 0800 06 04 0001 020000000001 c6336409 000000000000 c6336401',
+    malformed: 'etherType',
+  },
+  {
+    name: 'hardware type 6',
+    hex: 'ffffffffffff 020000000001 0806 0006 0800 06 04 0001 020000000001 c6336409 000000000000 c6336401',
+    malformed: 'addressTypes',
+  },
+  {
+    name: 'protocol type IPv6',
+    hex: 'ffffffffffff 020000000001 0806 0001 86dd 06 04 0001 020000000001 c6336409 000000000000 c6336401',
+    malformed: 'addressTypes',
+  },
+  {
+    name: 'hardware length 8',
+    hex: 'ffffffffffff 020000000001 0806 0001 0800 08 04 0001 020000000001 c6336409 000000000000 c6336401',
+    malformed: 'addressTypes',
+  },
+  {
+    name: 'protocol length 16',
+    hex: 'ffffffffffff 020000000001 0806 0001 0800 06 10 0001 020000000001 c6336409 000000000000 c6336401',
+    malformed: 'addressTypes',
+  },
+  {
+    name: 'operation 3 (RARP)',
+    hex: 'ffffffffffff 020000000001 0806 0001 0800 06 04 0003 020000000001 c6336409 000000000000 c6336401',
+    malformed: 'operation',
+  },
 ]
-for (const [name, hex, malformed] of MALFORMED) {
+for (const { name, hex, malformed } of MALFORMED) {
   test(`decodeArpFrame rejects a frame with ${name}`, () =>
     assert.deepEqual(decodeArpFrame(fromHex(hex)), { malformed }))
 }

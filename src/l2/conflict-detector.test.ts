@@ -14,46 +14,46 @@ const MEMBER = '02:00:00:00:00:01'
  */
 type Step = readonly [atMs: number, what: string, verdict?: ConflictDetectionResult]
 
-const SCENARIOS: [string, readonly Step[], frames: number | null][] = [
-  [
-    'AddressConflictDetector does not report a single conflicting frame',
-    [
+const SCENARIOS: Readonly<{ title: string; steps: readonly Step[]; frames: number | null }>[] = [
+  {
+    title: 'AddressConflictDetector does not report a single conflicting frame',
+    steps: [
       [0, 'owned'],
       [9000, EXTERNAL_MAC, 'noted'],
     ],
-    0,
-  ],
-  [
-    'AddressConflictDetector does not report a second frame within 2 s',
-    [
+    frames: 0,
+  },
+  {
+    title: 'AddressConflictDetector does not report a second frame within 2 s',
+    steps: [
       [0, 'owned'],
       [9000, EXTERNAL_MAC, 'noted'],
       [11_000, EXTERNAL_MAC, 'noted'],
     ],
-    0,
-  ],
-  [
-    'AddressConflictDetector reports a second frame after more than 2 s',
-    [
+    frames: 0,
+  },
+  {
+    title: 'AddressConflictDetector reports a second frame after more than 2 s',
+    steps: [
       [0, 'owned'],
       [9000, EXTERNAL_MAC, 'noted'],
       [11_001, EXTERNAL_MAC, 'report'],
     ],
-    1,
-  ],
-  [
-    'AddressConflictDetector tolerates frames from the previous owner for 2 s after a failover',
-    [
+    frames: 1,
+  },
+  {
+    title: 'AddressConflictDetector tolerates frames from the previous owner for 2 s after a failover',
+    steps: [
       [0, 'owned'],
       [1, EXTERNAL_MAC, 'noted'],
       [900, EXTERNAL_MAC, 'noted'],
       [2000, EXTERNAL_MAC, 'noted'],
     ],
-    0,
-  ],
-  [
-    'AddressConflictDetector reports a conflict once a minute and counts every frame',
-    [
+    frames: 0,
+  },
+  {
+    title: 'AddressConflictDetector reports a conflict once a minute and counts every frame',
+    steps: [
       [0, 'owned'],
       [0, EXTERNAL_MAC, 'noted'],
       [3000, EXTERNAL_MAC, 'report'],
@@ -61,39 +61,39 @@ const SCENARIOS: [string, readonly Step[], frames: number | null][] = [
       [62_999, EXTERNAL_MAC, 'noted'],
       [63_000, EXTERNAL_MAC, 'report'],
     ],
-    4,
-  ],
-  [
-    'AddressConflictDetector detects an attacker that changes its MAC address in each frame',
-    [
+    frames: 4,
+  },
+  {
+    title: 'AddressConflictDetector detects an attacker that changes its MAC address in each frame',
+    steps: [
       [0, 'owned'],
       [0, EXTERNAL_MAC, 'noted'],
       [1900, OTHER, 'noted'],
       [3000, '02:00:00:00:00:fd', 'report'],
       [3001, '02:00:00:00:00:fc', 'noted'],
     ],
-    2,
-  ],
-  [
-    'AddressConflictDetector ignores frames from memberlist members',
-    [
+    frames: 2,
+  },
+  {
+    title: 'AddressConflictDetector ignores frames from memberlist members',
+    steps: [
       [0, 'owned'],
       [0, MEMBER, 'ignored'],
       [9000, MEMBER, 'ignored'],
     ],
-    0,
-  ],
-  [
-    'AddressConflictDetector ignores an address that this node does not own',
-    [
+    frames: 0,
+  },
+  {
+    title: 'AddressConflictDetector ignores an address that this node does not own',
+    steps: [
       [0, EXTERNAL_MAC, 'ignored'],
       [9000, EXTERNAL_MAC, 'ignored'],
     ],
-    null,
-  ],
-  [
-    'AddressConflictDetector disregards frames from before the address was reclaimed',
-    [
+    frames: null,
+  },
+  {
+    title: 'AddressConflictDetector disregards frames from before the address was reclaimed',
+    steps: [
       [0, 'owned'],
       [0, EXTERNAL_MAC, 'noted'],
       [500, 'given'],
@@ -103,31 +103,31 @@ const SCENARIOS: [string, readonly Step[], frames: number | null][] = [
       [5000, EXTERNAL_MAC, 'noted'],
       [5101, EXTERNAL_MAC, 'report'],
     ],
-    1,
-  ],
-  [
-    'AddressConflictDetector clears the conflict of a released address',
-    [
+    frames: 1,
+  },
+  {
+    title: 'AddressConflictDetector clears the conflict of a released address',
+    steps: [
       [0, 'owned'],
       [0, EXTERNAL_MAC, 'noted'],
       [3000, EXTERNAL_MAC, 'report'],
       [3001, 'given'],
       [3002, EXTERNAL_MAC, 'ignored'],
     ],
-    null,
-  ],
-  [
-    'AddressConflictDetector keeps its state when an address is tracked twice',
-    [
+    frames: null,
+  },
+  {
+    title: 'AddressConflictDetector keeps its state when an address is tracked twice',
+    steps: [
       [0, 'owned'],
       [0, EXTERNAL_MAC, 'noted'],
       [2500, 'owned'],
       [2501, EXTERNAL_MAC, 'report'],
     ],
-    1,
-  ],
+    frames: 1,
+  },
 ]
-for (const [title, steps, frames] of SCENARIOS) {
+for (const { title, steps, frames } of SCENARIOS) {
   test(title, () => {
     const detector = new AddressConflictDetector({ isMember: (mac) => mac === MEMBER })
     for (const [atMs, action, expectedResult] of steps) {

@@ -6,60 +6,68 @@ import { describeUnusableInterfaces } from '../lib/unusable-interface.ts'
 import type { Link } from '../net/links.ts'
 import { filterExcludedLinks, findUnusableInterfaces, supportsArp, supportsNdp } from './interface-filter.ts'
 
-const ARP_CASES: [string, Partial<Link>, boolean][] = [
-  ['an Ethernet link that is up', {}, true],
-  ['a link without carrier, so that it replies once carrier returns', { carrier: false }, true],
-  ['a link that is down', { up: false }, false],
-  ['a port of a bridge or bond', { hasMaster: true }, false],
-  ['a link with NOARP', { noArp: true }, false],
-  ['a point-to-point link', { broadcast: false }, false],
-  ['a link without an Ethernet address', { mac: null }, false],
+const ARP_CASES: Readonly<{ name: string; fields: Partial<Link>; expected: boolean }>[] = [
+  { name: 'an Ethernet link that is up', fields: {}, expected: true },
+  {
+    name: 'a link without carrier, so that it replies once carrier returns',
+    fields: { carrier: false },
+    expected: true,
+  },
+  { name: 'a link that is down', fields: { up: false }, expected: false },
+  { name: 'a port of a bridge or bond', fields: { hasMaster: true }, expected: false },
+  { name: 'a link with NOARP', fields: { noArp: true }, expected: false },
+  { name: 'a point-to-point link', fields: { broadcast: false }, expected: false },
+  { name: 'a link without an Ethernet address', fields: { mac: null }, expected: false },
 ]
-for (const [name, fields, expected] of ARP_CASES) {
+for (const { name, fields, expected } of ARP_CASES) {
   test(`layer 2 mode uses ${expected ? 'ARP' : 'no ARP'} on ${name}`, () =>
     assert.equal(supportsArp(buildLink(fields)), expected))
 }
 
-const MACS: [string, string, boolean][] = [
-  ['VRRP for IPv4 and CARP', '00:00:5e:00:01:33', false],
-  ['VRRP for IPv6', '00:00:5e:00:02:ff', false],
-  ['load-balancing CARP', '01:00:5e:00:01:01', false],
-  ['HSRP', '00:00:0c:07:ac:01', false],
-  ['HSRP version 2', '00:00:0c:9f:ff:ff', false],
-  ['HSRP for IPv6', '00:05:73:a0:0f:ff', false],
-  ['GLBP', '00:07:b4:03:ff:04', false],
-  ['a NIC just outside the VRRP range', '00:00:5e:00:53:01', true],
-  ['a NIC just outside the HSRP version 2 range', '00:00:0c:9f:ef:ff', true],
-  ['a NIC just outside the HSRP range for IPv6', '00:05:73:a0:10:00', true],
+const MACS: Readonly<{ name: string; mac: string; isUsed: boolean }>[] = [
+  { name: 'VRRP for IPv4 and CARP', mac: '00:00:5e:00:01:33', isUsed: false },
+  { name: 'VRRP for IPv6', mac: '00:00:5e:00:02:ff', isUsed: false },
+  { name: 'load-balancing CARP', mac: '01:00:5e:00:01:01', isUsed: false },
+  { name: 'HSRP', mac: '00:00:0c:07:ac:01', isUsed: false },
+  { name: 'HSRP version 2', mac: '00:00:0c:9f:ff:ff', isUsed: false },
+  { name: 'HSRP for IPv6', mac: '00:05:73:a0:0f:ff', isUsed: false },
+  { name: 'GLBP', mac: '00:07:b4:03:ff:04', isUsed: false },
+  { name: 'a NIC just outside the VRRP range', mac: '00:00:5e:00:53:01', isUsed: true },
+  { name: 'a NIC just outside the HSRP version 2 range', mac: '00:00:0c:9f:ef:ff', isUsed: true },
+  { name: 'a NIC just outside the HSRP range for IPv6', mac: '00:05:73:a0:10:00', isUsed: true },
 ]
-for (const [name, mac, isUsed] of MACS) {
+for (const { name, mac, isUsed } of MACS) {
   test(`filterExcludedLinks: a link with the MAC address of ${name} is ${isUsed ? 'used' : 'not used'}`, () =>
     assert.equal(filterExcludedLinks([buildLink({ mac })], []).has('eth0'), isUsed))
 }
 
-const NDP_CASES: [string, Partial<Link>, boolean][] = [
-  ['an Ethernet link that is up, with a link-local address', {}, true],
-  ['a link without carrier, so that it replies once carrier returns', { carrier: false }, true],
-  ['a link without broadcast support', { broadcast: false }, true],
-  ['a link without a usable link-local address', { linkLocal: null }, false],
-  ['a link without multicast support', { multicast: false }, false],
-  ['a link that is down', { up: false }, false],
-  ['a port of a bridge or bond', { hasMaster: true }, false],
-  ['a link with NOARP', { noArp: true }, false],
-  ['a link without an Ethernet address', { mac: null }, false],
+const NDP_CASES: Readonly<{ name: string; fields: Partial<Link>; expected: boolean }>[] = [
+  { name: 'an Ethernet link that is up, with a link-local address', fields: {}, expected: true },
+  {
+    name: 'a link without carrier, so that it replies once carrier returns',
+    fields: { carrier: false },
+    expected: true,
+  },
+  { name: 'a link without broadcast support', fields: { broadcast: false }, expected: true },
+  { name: 'a link without a usable link-local address', fields: { linkLocal: null }, expected: false },
+  { name: 'a link without multicast support', fields: { multicast: false }, expected: false },
+  { name: 'a link that is down', fields: { up: false }, expected: false },
+  { name: 'a port of a bridge or bond', fields: { hasMaster: true }, expected: false },
+  { name: 'a link with NOARP', fields: { noArp: true }, expected: false },
+  { name: 'a link without an Ethernet address', fields: { mac: null }, expected: false },
 ]
-for (const [name, fields, expected] of NDP_CASES) {
+for (const { name, fields, expected } of NDP_CASES) {
   test(`layer 2 mode uses ${expected ? 'NDP' : 'no NDP'} on ${name}`, () =>
     assert.equal(supportsNdp(buildLink({ linkLocal: 'fe80::1', ...fields })), expected))
 }
 
-const EXCLUDES: [string, RegExp[], string[]][] = [
-  ['keeps all links if there is no pattern', [], ['eth0', 'veth12', 'lo']],
-  ['excludes links that match anchored patterns', [/^veth.*/, /^lo$/], ['eth0']],
-  ['matches an unanchored pattern anywhere in the name', [/eth/], ['lo']],
-  ['matches a pattern with the global flag against every name', [/eth/g], ['lo']],
+const EXCLUDES: Readonly<{ name: string; exclude: RegExp[]; expected: string[] }>[] = [
+  { name: 'keeps all links if there is no pattern', exclude: [], expected: ['eth0', 'veth12', 'lo'] },
+  { name: 'excludes links that match anchored patterns', exclude: [/^veth.*/, /^lo$/], expected: ['eth0'] },
+  { name: 'matches an unanchored pattern anywhere in the name', exclude: [/eth/], expected: ['lo'] },
+  { name: 'matches a pattern with the global flag against every name', exclude: [/eth/g], expected: ['lo'] },
 ]
-for (const [name, exclude, expected] of EXCLUDES) {
+for (const { name, exclude, expected } of EXCLUDES) {
   test(`filterExcludedLinks ${name}`, () => {
     const links = ['eth0', 'veth12', 'lo'].map((of, index) => buildLink({ name: of, index, up: false }))
     assert.deepEqual([...filterExcludedLinks(links, exclude).keys()], expected)

@@ -18,12 +18,12 @@ const B = '02:00:00:00:00:02'
 const VIP = '2001:db8::2'
 
 /** Frames that Linux 6.18 sent over a veth pair. Each is decoded and re-encoded. */
-const CAPTURES: [string, string, NdpFrame][] = [
-  [
-    'multicast solicitation',
-    `3333ff000002 020000000001 86dd 60000000 0020 3a ff 20010db8000000000000000000000001
+const CAPTURES: Readonly<{ name: string; hex: string; expected: NdpFrame }>[] = [
+  {
+    name: 'multicast solicitation',
+    hex: `3333ff000002 020000000001 86dd 60000000 0020 3a ff 20010db8000000000000000000000001
      ff0200000000000000000001ff000002 87 00 1c27 00000000 20010db8000000000000000000000002 0101 020000000001`,
-    {
+    expected: {
       type: 'solicitation',
       ...getSolicitedNodeGroup(VIP),
       source: A,
@@ -31,12 +31,12 @@ const CAPTURES: [string, string, NdpFrame][] = [
       target: VIP,
       linkLayer: A,
     },
-  ],
-  [
-    'solicited advertisement',
-    `020000000001 020000000002 86dd 60000000 0020 3a ff 20010db8000000000000000000000002
+  },
+  {
+    name: 'solicited advertisement',
+    hex: `020000000001 020000000002 86dd 60000000 0020 3a ff 20010db8000000000000000000000002
      20010db8000000000000000000000001 88 00 8a71 60000000 20010db8000000000000000000000002 0201 020000000002`,
-    {
+    expected: {
       type: 'advertisement',
       destination: A,
       destinationIp: '2001:db8::1',
@@ -48,12 +48,12 @@ const CAPTURES: [string, string, NdpFrame][] = [
       solicited: true,
       override: true,
     },
-  ],
-  [
-    'unicast reachability solicitation',
-    `020000000001 020000000002 86dd 60000000 0020 3a ff fe80000000000000 0000 00fffe000002
+  },
+  {
+    name: 'unicast reachability solicitation',
+    hex: `020000000001 020000000002 86dd 60000000 0020 3a ff fe80000000000000 0000 00fffe000002
      20010db8000000000000000000000001 87 00 1cab 00000000 20010db8000000000000000000000001 0101 020000000002`,
-    {
+    expected: {
       type: 'solicitation',
       destination: A,
       destinationIp: '2001:db8::1',
@@ -62,12 +62,12 @@ const CAPTURES: [string, string, NdpFrame][] = [
       target: '2001:db8::1',
       linkLayer: B,
     },
-  ],
-  [
-    'advertisement without option and override flag',
-    `020000000002 020000000001 86dd 60000000 0018 3a ff 20010db8000000000000000000000001
+  },
+  {
+    name: 'advertisement without option and override flag',
+    hex: `020000000002 020000000001 86dd 60000000 0018 3a ff 20010db8000000000000000000000001
      fe80000000000000 0000 00fffe000002 88 00 deb5 40000000 20010db8000000000000000000000001`,
-    {
+    expected: {
       type: 'advertisement',
       destination: B,
       destinationIp: 'fe80::ff:fe00:2',
@@ -79,9 +79,9 @@ const CAPTURES: [string, string, NdpFrame][] = [
       solicited: true,
       override: false,
     },
-  ],
+  },
 ]
-for (const [name, hex, expected] of CAPTURES) {
+for (const { name, hex, expected } of CAPTURES) {
   test(`NDP codec decodes and reproduces a captured ${name}`, () => {
     assert.deepEqual(decodeNdpFrame(fromHex(hex)), expected)
     assert.equal(toHex(encodeNdpFrame(expected)), toHex(fromHex(hex)))
@@ -119,12 +119,12 @@ test('buildUnsolicitedAdvertisement addresses all nodes from the link-local addr
   })
 })
 
-const GROUPS: [string, string, string][] = [
-  ['2001:db8::1:2', 'ff02::1:ff01:2', '33:33:ff:01:00:02'],
-  ['2001:db8::', 'ff02::1:ff00:0', '33:33:ff:00:00:00'],
-  ['fe80::ff:feab:cdef', 'ff02::1:ffab:cdef', '33:33:ff:ab:cd:ef'],
+const GROUPS: Readonly<{ address: string; destinationIp: string; destination: string }>[] = [
+  { address: '2001:db8::1:2', destinationIp: 'ff02::1:ff01:2', destination: '33:33:ff:01:00:02' },
+  { address: '2001:db8::', destinationIp: 'ff02::1:ff00:0', destination: '33:33:ff:00:00:00' },
+  { address: 'fe80::ff:feab:cdef', destinationIp: 'ff02::1:ffab:cdef', destination: '33:33:ff:ab:cd:ef' },
 ]
-for (const [address, destinationIp, destination] of GROUPS) {
+for (const { address, destinationIp, destination } of GROUPS) {
   test(`getSolicitedNodeGroup maps ${address} to ${destinationIp}`, () =>
     assert.deepEqual(getSolicitedNodeGroup(address), { destination, destinationIp }))
 }
@@ -134,26 +134,46 @@ const mutateSolicitation = (from: string, to: string) => {
   assert.notEqual(hex, SOLICITATION)
   return hex
 }
-const MALFORMED: [string, string, MalformedNdp['malformed']][] = [
-  ['a VLAN tag', mutateSolicitation('86dd', '8100 0005 86dd'), 'etherType'],
-  ['IP version 4', mutateSolicitation('60000000 0020', '40000000 0020'), 'packet'],
-  ['a hop-by-hop options header', mutateSolicitation('3a ff', '00 ff'), 'packet'],
-  ['a payload length beyond the end of the frame', mutateSolicitation('0020 3a', '0021 3a'), 'truncated'],
-  ['a payload length too short for the message', mutateSolicitation('0020 3a', '0017 3a'), 'truncated'],
-  ['the router advertisement type', mutateSolicitation('87 00 1c27', '86 00 1d27'), 'type'],
-  ['ICMP code 1', mutateSolicitation('87 00 1c27', '87 01 1c26'), 'code'],
-  [
-    'a multicast target',
-    mutateSolicitation('20010db8000000000000000000000002 0101', 'ff020000000000000000000000000002 0101'),
-    'target',
-  ],
-  ['a hop limit of 254', mutateSolicitation('3a ff', '3a fe'), 'hopLimit'],
-  ['a wrong checksum', mutateSolicitation('1c27', '1c28'), 'checksum'],
-  ['an option of length 0', mutateSolicitation('1c27', '1c28').replace('0101', '0100'), 'option'],
-  ['an option that extends past the end', mutateSolicitation('1c27', '1c26').replace('0101', '0102'), 'option'],
-  ['a multicast MAC address in the option', mutateSolicitation('1c27', '1b27').replace('0101 02', '0101 03'), 'option'],
+const MALFORMED: Readonly<{ name: string; hex: string; malformed: MalformedNdp['malformed'] }>[] = [
+  { name: 'a VLAN tag', hex: mutateSolicitation('86dd', '8100 0005 86dd'), malformed: 'etherType' },
+  { name: 'IP version 4', hex: mutateSolicitation('60000000 0020', '40000000 0020'), malformed: 'packet' },
+  { name: 'a hop-by-hop options header', hex: mutateSolicitation('3a ff', '00 ff'), malformed: 'packet' },
+  {
+    name: 'a payload length beyond the end of the frame',
+    hex: mutateSolicitation('0020 3a', '0021 3a'),
+    malformed: 'truncated',
+  },
+  {
+    name: 'a payload length too short for the message',
+    hex: mutateSolicitation('0020 3a', '0017 3a'),
+    malformed: 'truncated',
+  },
+  { name: 'the router advertisement type', hex: mutateSolicitation('87 00 1c27', '86 00 1d27'), malformed: 'type' },
+  { name: 'ICMP code 1', hex: mutateSolicitation('87 00 1c27', '87 01 1c26'), malformed: 'code' },
+  {
+    name: 'a multicast target',
+    hex: mutateSolicitation('20010db8000000000000000000000002 0101', 'ff020000000000000000000000000002 0101'),
+    malformed: 'target',
+  },
+  { name: 'a hop limit of 254', hex: mutateSolicitation('3a ff', '3a fe'), malformed: 'hopLimit' },
+  { name: 'a wrong checksum', hex: mutateSolicitation('1c27', '1c28'), malformed: 'checksum' },
+  {
+    name: 'an option of length 0',
+    hex: mutateSolicitation('1c27', '1c28').replace('0101', '0100'),
+    malformed: 'option',
+  },
+  {
+    name: 'an option that extends past the end',
+    hex: mutateSolicitation('1c27', '1c26').replace('0101', '0102'),
+    malformed: 'option',
+  },
+  {
+    name: 'a multicast MAC address in the option',
+    hex: mutateSolicitation('1c27', '1b27').replace('0101 02', '0101 03'),
+    malformed: 'option',
+  },
 ]
-for (const [name, hex, malformed] of MALFORMED) {
+for (const { name, hex, malformed } of MALFORMED) {
   test(`decodeNdpFrame rejects a frame with ${name}`, () =>
     assert.deepEqual(decodeNdpFrame(fromHex(hex)), { malformed }))
 }

@@ -115,13 +115,13 @@ test('L2Responder applies a claim at the end of the tick, replies to ARP, and se
   await nextTick()
   assert.deepEqual(sent(), ROUND)
   assert.deepEqual(sendArpRequest(1), ['eth1 reply'])
-  for (const [afterMs, frames] of [
-    [1099, []],
-    [1, ROUND],
-    [1100, ROUND],
-    [1100, ROUND],
-    [1100, ROUND],
-    [9999, []],
+  for (const { afterMs, frames } of [
+    { afterMs: 1099, frames: [] },
+    { afterMs: 1, frames: ROUND },
+    { afterMs: 1100, frames: ROUND },
+    { afterMs: 1100, frames: ROUND },
+    { afterMs: 1100, frames: ROUND },
+    { afterMs: 9999, frames: [] },
   ] as const) {
     clock.advance(afterMs)
     assert.deepEqual(sent(), frames)
@@ -304,14 +304,14 @@ test('L2Responder announces each family of a dual-stack claim only on the links 
   assert.deepEqual(sent(), [...ROUND, 'eth2 request', 'eth2 reply', ...ADVERTISED])
 })
 
-const NO_NDP: [string, Partial<Link>][] = [
-  ['has no usable link-local address', { linkLocal: null }],
-  ['does not support multicast', { multicast: false }],
-  ['has the NOARP flag', { noArp: true }],
-  ['is a bridge port', { hasMaster: true }],
-  ['is down', { up: false }],
+const NO_NDP: Readonly<{ name: string; fields: Partial<Link> }>[] = [
+  { name: 'has no usable link-local address', fields: { linkLocal: null } },
+  { name: 'does not support multicast', fields: { multicast: false } },
+  { name: 'has the NOARP flag', fields: { noArp: true } },
+  { name: 'is a bridge port', fields: { hasMaster: true } },
+  { name: 'is down', fields: { up: false } },
 ]
-for (const [name, fields] of NO_NDP) {
+for (const { name, fields } of NO_NDP) {
   test(`L2Responder disables NDP while a link ${name}, and replies and announces once that changes`, async () => {
     const { responder, links, sendSolicitation, sent, nextTick, lines } = setUp([buildIpv6Link(fields)])
     responder.set('ns/s', [buildClaim('all', VIP6)])
@@ -366,15 +366,15 @@ test('L2Responder suspends ARP and NDP after a process pause until confirm is ca
   assert.deepEqual([drops.arp.suspended, drops.ndp.suspended], [1, 1])
 })
 
-const INTERFACE_RECOVERY_CASES: [string, Link[], Link[]][] = [
-  ['is added', [], [link(1)]],
-  ['comes up', [link(1, { up: false })], [link(1)]],
-  ['regains carrier', [link(1, { carrier: false })], [link(1)]],
-  ['leaves its bridge', [link(1, { hasMaster: true })], [link(1)]],
-  ['is re-created with the same name', [link(7, { name: 'eth1', mac: MAC(1) })], [link(1)]],
-  ['changes its MAC address', [link(1, { mac: MAC(9) })], [link(1)]],
+const INTERFACE_RECOVERY_CASES: Readonly<{ name: string; before: Link[]; after: Link[] }>[] = [
+  { name: 'is added', before: [], after: [link(1)] },
+  { name: 'comes up', before: [link(1, { up: false })], after: [link(1)] },
+  { name: 'regains carrier', before: [link(1, { carrier: false })], after: [link(1)] },
+  { name: 'leaves its bridge', before: [link(1, { hasMaster: true })], after: [link(1)] },
+  { name: 'is re-created with the same name', before: [link(7, { name: 'eth1', mac: MAC(1) })], after: [link(1)] },
+  { name: 'changes its MAC address', before: [link(1, { mac: MAC(9) })], after: [link(1)] },
 ]
-for (const [name, before, after] of INTERFACE_RECOVERY_CASES) {
+for (const { name, before, after } of INTERFACE_RECOVERY_CASES) {
   test(`L2Responder replies and announces on a named interface after it ${name}`, async () => {
     const { responder, links, sendArpRequest, sent, nextTick, clock } = setUp(before)
     responder.set('ns/s', [buildClaim(['eth1'])])
@@ -537,14 +537,14 @@ const numbers = (count: number) => new Set(Array.from({ length: count }, (_, ind
 const advanceSteps = (pacer: RoundRobinPacer<number>, steps: number) =>
   Array.from({ length: steps }, () => pacer.takeDue(10))
 
-const SPREAD: readonly [count: number, most: number][] = [
-  [1, 1],
-  [7, 1],
-  [100, 1],
-  [150, 2],
-  [10_000, 100],
+const SPREAD: readonly Readonly<{ count: number; maxBatch: number }>[] = [
+  { count: 1, maxBatch: 1 },
+  { count: 7, maxBatch: 1 },
+  { count: 100, maxBatch: 1 },
+  { count: 150, maxBatch: 2 },
+  { count: 10_000, maxBatch: 100 },
 ]
-for (const [count, maxBatch] of SPREAD) {
+for (const { count, maxBatch } of SPREAD) {
   test(`RoundRobinPacer visits each of ${count} items once per interval, at most ${maxBatch} per step`, () => {
     const pacer = new RoundRobinPacer(numbers(count), 1000)
     for (const _ of [1, 2]) {

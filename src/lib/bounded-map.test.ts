@@ -3,14 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setBounded } from './bounded-map.ts'
 
-const CASES: [string, string][] = [
-  ['a', 'a0'],
-  ['abc', 'a0 b1 c2'],
-  ['abcd', 'b1 c2 d3'],
-  ['abca', 'b1 c2 a3'],
-  ['abcad', 'c2 a3 d4'],
+const CASES: Readonly<{ keys: string; expected: string }>[] = [
+  { keys: 'a', expected: 'a0' },
+  { keys: 'abc', expected: 'a0 b1 c2' },
+  { keys: 'abcd', expected: 'b1 c2 d3' },
+  { keys: 'abca', expected: 'b1 c2 a3' },
+  { keys: 'abcad', expected: 'c2 a3 d4' },
 ]
-for (const [keys, expected] of CASES) {
+for (const { keys, expected } of CASES) {
   test(`setBounded with a limit of three keeps ${expected} after inserting the keys ${keys}`, () => {
     const map = new Map<string, number>()
     for (const [value, key] of keys.split('').entries()) setBounded(map, { key, value, maxSize: 3 })

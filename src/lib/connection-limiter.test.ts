@@ -3,14 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ConnectionLimiter, getSourceKey } from './connection-limiter.ts'
 
-const SOURCE_CASES: readonly (readonly [string, string, string])[] = [
-  ['IPv4', '192.0.2.1', '192.0.2.1'],
-  ['IPv4-mapped IPv6 from a dual-stack socket', '::ffff:192.0.2.1', '192.0.2.1'],
-  ['global IPv6, reduced to its /64', '2001:db8:1:2:3:4:5:6', '2001:db8:1:2::'],
-  ['link-local IPv6 with a zone', 'fe80::1%eth0', 'fe80::'],
-  ['a Unix socket without an address', '', ''],
+const SOURCE_CASES: readonly Readonly<{ name: string; address: string; source: string }>[] = [
+  { name: 'IPv4', address: '192.0.2.1', source: '192.0.2.1' },
+  { name: 'IPv4-mapped IPv6 from a dual-stack socket', address: '::ffff:192.0.2.1', source: '192.0.2.1' },
+  { name: 'global IPv6, reduced to its /64', address: '2001:db8:1:2:3:4:5:6', source: '2001:db8:1:2::' },
+  { name: 'link-local IPv6 with a zone', address: 'fe80::1%eth0', source: 'fe80::' },
+  { name: 'a Unix socket without an address', address: '', source: '' },
 ]
-for (const [name, address, source] of SOURCE_CASES) {
+for (const { name, address, source } of SOURCE_CASES) {
   test(`getSourceKey derives the client key for ${name}`, () => assert.equal(getSourceKey(address), source))
 }
 
@@ -19,24 +19,40 @@ for (const [name, address, source] of SOURCE_CASES) {
  * `:n` sets its size.
  */
 type Step = string
-const CASES: readonly (readonly [string, Step, string])[] = [
-  ['evicts nothing within the limit', 'a1 b1 c1 d1', ''],
-  ['evicts the oldest connection of the source that has the most', 'a1 b1 b2 c1 d1', 'b1'],
-  ['counts a new connection toward its source', 'a1 b1 b2 a2 a3', 'a1'],
-  ['evicts the oldest connection if every source has one', 'a1 b1 c1 d1 e1', 'a1'],
-  ['keeps evicting from the largest source as connections arrive', 'a1 a2 a3 a4 b1 b2 c1', 'a1 a2 a3'],
-  ['keeps trusted connections while untrusted ones exist', 'a1+ a2+ b1 c1 d1', 'b1'],
-  ['evicts a trusted connection if all others have a higher trust level', 'a1+ a2+ b1++ c1++ d1', 'a1'],
-  ['admits a new connection even if all others are trusted', 'a1+ a2+ b1+ c1+ d1', 'a1'],
-  ['evicts an untrusted connection when the next one arrives', 'a1+ a2+ b1+ c1+ d1 e1', 'a1 d1'],
-  ['honors a trust level that was raised later', 'a1 b1 c1 d1 a1+ e1', 'b1'],
-  ['evicts the connection with the largest cost', 'a1 b1:2 c1 d1', 'b1'],
-  ['evicts an idle connection before a recently active one', 'b1 b2 a1 c1 b1 d1', 'b2'],
-  ['evicts a connection that grows beyond the remaining budget', 'a1 b1 c1 b1:3', 'b1'],
-  ['evicts untrusted connections when a trusted one grows', 'a1 b1 c1+ c1+:3', 'a1'],
-  ['evicts all others for a new connection that exceeds the whole budget', 'a1 b1 c1:5', 'a1 b1'],
+const CASES: readonly Readonly<{ name: string; steps: Step; expected: string }>[] = [
+  { name: 'evicts nothing within the limit', steps: 'a1 b1 c1 d1', expected: '' },
+  { name: 'evicts the oldest connection of the source that has the most', steps: 'a1 b1 b2 c1 d1', expected: 'b1' },
+  { name: 'counts a new connection toward its source', steps: 'a1 b1 b2 a2 a3', expected: 'a1' },
+  { name: 'evicts the oldest connection if every source has one', steps: 'a1 b1 c1 d1 e1', expected: 'a1' },
+  {
+    name: 'keeps evicting from the largest source as connections arrive',
+    steps: 'a1 a2 a3 a4 b1 b2 c1',
+    expected: 'a1 a2 a3',
+  },
+  { name: 'keeps trusted connections while untrusted ones exist', steps: 'a1+ a2+ b1 c1 d1', expected: 'b1' },
+  {
+    name: 'evicts a trusted connection if all others have a higher trust level',
+    steps: 'a1+ a2+ b1++ c1++ d1',
+    expected: 'a1',
+  },
+  { name: 'admits a new connection even if all others are trusted', steps: 'a1+ a2+ b1+ c1+ d1', expected: 'a1' },
+  {
+    name: 'evicts an untrusted connection when the next one arrives',
+    steps: 'a1+ a2+ b1+ c1+ d1 e1',
+    expected: 'a1 d1',
+  },
+  { name: 'honors a trust level that was raised later', steps: 'a1 b1 c1 d1 a1+ e1', expected: 'b1' },
+  { name: 'evicts the connection with the largest cost', steps: 'a1 b1:2 c1 d1', expected: 'b1' },
+  { name: 'evicts an idle connection before a recently active one', steps: 'b1 b2 a1 c1 b1 d1', expected: 'b2' },
+  { name: 'evicts a connection that grows beyond the remaining budget', steps: 'a1 b1 c1 b1:3', expected: 'b1' },
+  { name: 'evicts untrusted connections when a trusted one grows', steps: 'a1 b1 c1+ c1+:3', expected: 'a1' },
+  {
+    name: 'evicts all others for a new connection that exceeds the whole budget',
+    steps: 'a1 b1 c1:5',
+    expected: 'a1 b1',
+  },
 ]
-for (const [name, steps, expected] of CASES) {
+for (const { name, steps, expected } of CASES) {
   test(`ConnectionLimiter with a limit of 4 ${name}`, () => {
     const limiter = new ConnectionLimiter<string>(4)
     const evicted = steps.split(' ').flatMap((step) => {

@@ -3,55 +3,59 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MetricRegistry } from './metric-registry.ts'
 
-const CASES: [string, (metrics: MetricRegistry) => void, string][] = [
-  ['MetricRegistry renders nothing when it is empty', () => {}, ''],
-  [
-    'MetricRegistry renders HELP and TYPE for a metric without series',
-    (metrics) => metrics.gauge('a', 'What a is.', ['pool']),
-    '# HELP a What a is.\n# TYPE a gauge\n',
-  ],
-  [
-    'MetricRegistry renders counters with and without labels',
-    (metrics) => {
+const CASES: Readonly<{ name: string; arrange: (metrics: MetricRegistry) => void; expected: string }>[] = [
+  { name: 'MetricRegistry renders nothing when it is empty', arrange: () => {}, expected: '' },
+  {
+    name: 'MetricRegistry renders HELP and TYPE for a metric without series',
+    arrange: (metrics) => metrics.gauge('a', 'What a is.', ['pool']),
+    expected: '# HELP a What a is.\n# TYPE a gauge\n',
+  },
+  {
+    name: 'MetricRegistry renders counters with and without labels',
+    arrange: (metrics) => {
       metrics.counter('a_total', 'A.').setCollector(() => [[{}, 3.5]])
       metrics.counter('b_total', 'B.', ['pool', 'reason']).setCollector(() => [
         [{ pool: 'x', reason: 'y' }, 0],
         [{ reason: 'z', pool: 'x' }, 1],
       ])
     },
-    '# HELP a_total A.\n# TYPE a_total counter\na_total 3.5\n' +
+    expected:
+      '# HELP a_total A.\n# TYPE a_total counter\na_total 3.5\n' +
       '# HELP b_total B.\n# TYPE b_total counter\nb_total{pool="x",reason="y"} 0\nb_total{pool="x",reason="z"} 1\n',
-  ],
-  [
-    'MetricRegistry sorts metrics by name and keeps series in collection order',
-    (metrics) => {
+  },
+  {
+    name: 'MetricRegistry sorts metrics by name and keeps series in collection order',
+    arrange: (metrics) => {
       metrics.gauge('b', 'B.', ['k']).setCollector(() => ['2', '1', '3'].map((k) => [{ k }, 7]))
       metrics.gauge('a', 'A.').setCollector(() => [[{}, 1]])
     },
-    '# HELP a A.\n# TYPE a gauge\na 1\n# HELP b B.\n# TYPE b gauge\nb{k="2"} 7\nb{k="1"} 7\nb{k="3"} 7\n',
-  ],
-  [
-    'MetricRegistry escapes special characters in help text and label values',
-    (metrics) => metrics.gauge('a', 'One\\two\n"three"', ['k']).setCollector(() => [[{ k: 'one\\two\n"three"' }, 1]]),
-    '# HELP a One\\\\two\\n"three"\n# TYPE a gauge\na{k="one\\\\two\\n\\"three\\""} 1\n',
-  ],
-  [
-    'MetricRegistry renders cumulative histogram buckets',
-    (metrics) => metrics.histogram('a', 'A.', () => ({ bounds: [0.5, 2], counts: [3, 0, 1], sum: 7.25 })),
-    '# HELP a A.\n# TYPE a histogram\n' +
+    expected: '# HELP a A.\n# TYPE a gauge\na 1\n# HELP b B.\n# TYPE b gauge\nb{k="2"} 7\nb{k="1"} 7\nb{k="3"} 7\n',
+  },
+  {
+    name: 'MetricRegistry escapes special characters in help text and label values',
+    arrange: (metrics) =>
+      metrics.gauge('a', 'One\\two\n"three"', ['k']).setCollector(() => [[{ k: 'one\\two\n"three"' }, 1]]),
+    expected: '# HELP a One\\\\two\\n"three"\n# TYPE a gauge\na{k="one\\\\two\\n\\"three\\""} 1\n',
+  },
+  {
+    name: 'MetricRegistry renders cumulative histogram buckets',
+    arrange: (metrics) => metrics.histogram('a', 'A.', () => ({ bounds: [0.5, 2], counts: [3, 0, 1], sum: 7.25 })),
+    expected:
+      '# HELP a A.\n# TYPE a histogram\n' +
       'a_bucket{le="0.5"} 3\na_bucket{le="2"} 3\na_bucket{le="+Inf"} 4\na_sum 7.25\na_count 4\n',
-  ],
-  [
-    'MetricRegistry formats large, infinite and NaN values for Prometheus',
-    (metrics) => {
+  },
+  {
+    name: 'MetricRegistry formats large, infinite and NaN values for Prometheus',
+    arrange: (metrics) => {
       const values = [-0.5, 1e21, 2 ** 63, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, Number.NaN]
       metrics.gauge('a', 'A.', ['k']).setCollector(() => values.map((value, i) => [{ k: `${i}` }, value]))
     },
-    '# HELP a A.\n# TYPE a gauge\na{k="0"} -0.5\na{k="1"} 1e+21\na{k="2"} 9223372036854776000\n' +
+    expected:
+      '# HELP a A.\n# TYPE a gauge\na{k="0"} -0.5\na{k="1"} 1e+21\na{k="2"} 9223372036854776000\n' +
       'a{k="3"} +Inf\na{k="4"} -Inf\na{k="5"} NaN\n',
-  ],
+  },
 ]
-for (const [name, arrange, expected] of CASES) {
+for (const { name, arrange, expected } of CASES) {
   test(name, () => {
     const metrics = new MetricRegistry()
     arrange(metrics)

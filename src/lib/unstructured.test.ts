@@ -5,17 +5,17 @@ import { asRecord, getNestedField, getNestedList, getNestedString } from './unst
 
 const OBJECT: unknown = JSON.parse('{"a": {"b": "text", "c": ["x"], "d": 7, "e": null}, "__proto__": {"b": "own"}}')
 
-const PATH_CASES: readonly [string, readonly string[], unknown][] = [
-  ['returns the object itself for an empty path', [], OBJECT],
-  ['returns a nested field', ['a', 'b'], 'text'],
-  ['returns undefined for a missing field', ['a', 'z'], undefined],
-  ['does not descend into a string', ['a', 'b', 'length'], undefined],
-  ['does not descend into an array', ['a', 'c', '0'], undefined],
-  ['does not descend into null', ['a', 'e', 'x'], undefined],
-  ['ignores properties inherited from Object.prototype', ['a', 'toString'], undefined],
-  ['reads __proto__ as an ordinary key', ['__proto__', 'b'], 'own'],
+const PATH_CASES: readonly Readonly<{ name: string; path: readonly string[]; expected: unknown }>[] = [
+  { name: 'returns the object itself for an empty path', path: [], expected: OBJECT },
+  { name: 'returns a nested field', path: ['a', 'b'], expected: 'text' },
+  { name: 'returns undefined for a missing field', path: ['a', 'z'], expected: undefined },
+  { name: 'does not descend into a string', path: ['a', 'b', 'length'], expected: undefined },
+  { name: 'does not descend into an array', path: ['a', 'c', '0'], expected: undefined },
+  { name: 'does not descend into null', path: ['a', 'e', 'x'], expected: undefined },
+  { name: 'ignores properties inherited from Object.prototype', path: ['a', 'toString'], expected: undefined },
+  { name: 'reads __proto__ as an ordinary key', path: ['__proto__', 'b'], expected: 'own' },
 ]
-for (const [name, path, expected] of PATH_CASES) {
+for (const { name, path, expected } of PATH_CASES) {
   test(`getNestedField ${name}`, () => assert.deepEqual(getNestedField(OBJECT, ...path), expected))
 }
 

@@ -6,23 +6,27 @@ import { decodeManifestText } from './decode-text.ts'
 const toBytes = (...parts: readonly (string | number)[]): Uint8Array =>
   Buffer.concat(parts.map((part) => (typeof part === 'number' ? Buffer.of(part) : Buffer.from(part))))
 
-const VALID_CASES: readonly (readonly [string, Uint8Array, string])[] = [
-  ['decodeManifestText decodes plain UTF-8', toBytes('a: é\n'), 'a: é\n'],
-  ['decodeManifestText drops a UTF-8 byte order mark', toBytes(0xef, 0xbb, 0xbf, 'a: 1'), 'a: 1'],
-  ['decodeManifestText accepts a literal U+FFFD replacement character', toBytes('a: \ufffd'), 'a: \ufffd'],
+const VALID_CASES: readonly Readonly<{ name: string; input: Uint8Array; text: string }>[] = [
+  { name: 'decodeManifestText decodes plain UTF-8', input: toBytes('a: é\n'), text: 'a: é\n' },
+  { name: 'decodeManifestText drops a UTF-8 byte order mark', input: toBytes(0xef, 0xbb, 0xbf, 'a: 1'), text: 'a: 1' },
+  {
+    name: 'decodeManifestText accepts a literal U+FFFD replacement character',
+    input: toBytes('a: \ufffd'),
+    text: 'a: \ufffd',
+  },
 ]
-for (const [name, input, text] of VALID_CASES) test(name, () => assert.deepEqual(decodeManifestText(input), { text }))
+for (const { name, input, text } of VALID_CASES) test(name, () => assert.deepEqual(decodeManifestText(input), { text }))
 
-const INVALID_CASES: readonly (readonly [string, Uint8Array, number, RegExp])[] = [
-  ['little-endian UTF-16', toBytes(0xff, 0xfe, 'a', 0), 0, /UTF-16; save it as UTF-8/],
-  ['big-endian UTF-16', toBytes(0xfe, 0xff, 0, 'a'), 0, /UTF-16; save it as UTF-8/],
-  ['Latin-1', toBytes('a: caf', 0xe9, '\n'), 6, /not UTF-8/],
-  ['a truncated UTF-8 sequence', toBytes('a: ', 0xe2, 0x82), 3, /not UTF-8/],
-  ['an encoded surrogate', toBytes('a: ', 0xed, 0xa0, 0x80), 3, /not UTF-8/],
-  ['NUL', toBytes('a: b', 0, 'c'), 4, /U\+0000/],
-  ['a terminal escape sequence', toBytes('a: \u001b[1m'), 3, /U\+001B/],
+const INVALID_CASES: readonly Readonly<{ name: string; input: Uint8Array; offset: number; message: RegExp }>[] = [
+  { name: 'little-endian UTF-16', input: toBytes(0xff, 0xfe, 'a', 0), offset: 0, message: /UTF-16; save it as UTF-8/ },
+  { name: 'big-endian UTF-16', input: toBytes(0xfe, 0xff, 0, 'a'), offset: 0, message: /UTF-16; save it as UTF-8/ },
+  { name: 'Latin-1', input: toBytes('a: caf', 0xe9, '\n'), offset: 6, message: /not UTF-8/ },
+  { name: 'a truncated UTF-8 sequence', input: toBytes('a: ', 0xe2, 0x82), offset: 3, message: /not UTF-8/ },
+  { name: 'an encoded surrogate', input: toBytes('a: ', 0xed, 0xa0, 0x80), offset: 3, message: /not UTF-8/ },
+  { name: 'NUL', input: toBytes('a: b', 0, 'c'), offset: 4, message: /U\+0000/ },
+  { name: 'a terminal escape sequence', input: toBytes('a: \u001b[1m'), offset: 3, message: /U\+001B/ },
 ]
-for (const [name, input, offset, message] of INVALID_CASES) {
+for (const { name, input, offset, message } of INVALID_CASES) {
   test(`decodeManifestText rejects ${name}`, () => {
     const { diagnostic } = decodeManifestText(input)
     assert.deepEqual([diagnostic?.code, diagnostic?.offset], ['notText', offset])

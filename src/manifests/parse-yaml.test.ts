@@ -4,80 +4,80 @@ import { test } from 'node:test'
 import { parseYamlDocument } from './parse-yaml.ts'
 
 // Scalars as kubectl parses them: YAML 1.1 for booleans and octal numbers, and YAML 1.2 for everything else.
-const SCALAR_CASES: readonly (readonly [string, unknown])[] = [
-  ['64500:50', '64500:50'],
-  ['12:30:45', '12:30:45'],
-  ['0755', 0o755],
-  ['0400', 0o400],
-  ['0x1F', 31],
-  ['-0b101', -5],
-  ['089', 89],
-  ['1_000', 1000],
-  ['+7', 7],
-  ['0', 0],
-  ['1e3', 1000],
-  ['-.5', -0.5],
-  ['e1', 'e1'],
-  ['E-2', 'E-2'],
-  ['.e1', '.e1'],
-  ['.', '.'],
-  ['.inf', Infinity],
-  ['90s', '90s'],
-  ['"90s"', '90s'],
-  ['"80"', '80'],
-  ["'yes'", 'yes'],
-  ['yes', true],
-  ['Off', false],
-  ['y', true],
-  ['N', false],
-  ['yEs', 'yEs'],
-  ['~', null],
-  ['Null', null],
-  ['', null],
-  ['2001-01-01', '2001-01-01'],
-  ['192.168.1.0/24', '192.168.1.0/24'],
-  ['fc00::1', 'fc00::1'],
-  ['1.2.3', '1.2.3'],
-  ['--1', '--1'],
-  ['!!str 12', '12'],
-  ['!!int 12', 12],
-  ['!custom 12', '12'],
-  ['[a, 1]', ['a', 1]],
-  ['{a: 1}', { a: 1 }],
-  ['|\n  two\n  lines\n', 'two\nlines\n'],
-  ['>-\n  one\n  line\n', 'one line'],
+const SCALAR_CASES: readonly Readonly<{ text: string; value: unknown }>[] = [
+  { text: '64500:50', value: '64500:50' },
+  { text: '12:30:45', value: '12:30:45' },
+  { text: '0755', value: 0o755 },
+  { text: '0400', value: 0o400 },
+  { text: '0x1F', value: 31 },
+  { text: '-0b101', value: -5 },
+  { text: '089', value: 89 },
+  { text: '1_000', value: 1000 },
+  { text: '+7', value: 7 },
+  { text: '0', value: 0 },
+  { text: '1e3', value: 1000 },
+  { text: '-.5', value: -0.5 },
+  { text: 'e1', value: 'e1' },
+  { text: 'E-2', value: 'E-2' },
+  { text: '.e1', value: '.e1' },
+  { text: '.', value: '.' },
+  { text: '.inf', value: Infinity },
+  { text: '90s', value: '90s' },
+  { text: '"90s"', value: '90s' },
+  { text: '"80"', value: '80' },
+  { text: "'yes'", value: 'yes' },
+  { text: 'yes', value: true },
+  { text: 'Off', value: false },
+  { text: 'y', value: true },
+  { text: 'N', value: false },
+  { text: 'yEs', value: 'yEs' },
+  { text: '~', value: null },
+  { text: 'Null', value: null },
+  { text: '', value: null },
+  { text: '2001-01-01', value: '2001-01-01' },
+  { text: '192.168.1.0/24', value: '192.168.1.0/24' },
+  { text: 'fc00::1', value: 'fc00::1' },
+  { text: '1.2.3', value: '1.2.3' },
+  { text: '--1', value: '--1' },
+  { text: '!!str 12', value: '12' },
+  { text: '!!int 12', value: 12 },
+  { text: '!custom 12', value: '12' },
+  { text: '[a, 1]', value: ['a', 1] },
+  { text: '{a: 1}', value: { a: 1 } },
+  { text: '|\n  two\n  lines\n', value: 'two\nlines\n' },
+  { text: '>-\n  one\n  line\n', value: 'one line' },
 ]
-for (const [text, value] of SCALAR_CASES) {
+for (const { text, value } of SCALAR_CASES) {
   test(`parseYamlDocument parses the value ${JSON.stringify(text)} as ${JSON.stringify(value)}`, () => {
     const found = parseYamlDocument(`value: ${text}`)
     assert.deepEqual([found.value, found.diagnostics], [{ value }, []])
   })
 }
 
-const DOCUMENT_CASES: readonly (readonly [string, string, unknown])[] = [
-  ['parseYamlDocument returns null for empty input', '', null],
-  ['parseYamlDocument returns null for a document with only a comment', '# a\n', null],
-  ['parseYamlDocument expands an alias', 'a: &x [1]\nb: *x', { a: [1], b: [1] }],
-  [
-    'parseYamlDocument resolves an alias to the latest definition of its anchor',
-    'a: &x 1\nb: &x 2\nc: *x',
-    { a: 1, b: 2, c: 2 },
-  ],
-  [
-    'parseYamlDocument lets explicit keys override merged keys',
-    'a: &x {p: 1, q: 2}\nb: {<<: *x, q: 3}',
-    { a: { p: 1, q: 2 }, b: { q: 3, p: 1 } },
-  ],
-  ['parseYamlDocument treats a quoted merge key as an ordinary key', '"<<": 1', { '<<': 1 }],
-  [
-    'parseYamlDocument converts number and boolean keys to strings',
-    '1: a\ntrue: b\n0x10: c',
-    { 1: 'a', true: 'b', 16: 'c' },
-  ],
-  ['parseYamlDocument accepts CRLF line endings', 'a: 1\r\nb:\r\n- c\r\n', { a: 1, b: ['c'] }],
-  ['parseYamlDocument accepts an unindented closing bracket', 'a: [\n  b\n]\n', { a: ['b'] }],
+const DOCUMENT_CASES: readonly Readonly<{ name: string; text: string; expected: unknown }>[] = [
+  { name: 'parseYamlDocument returns null for empty input', text: '', expected: null },
+  { name: 'parseYamlDocument returns null for a document with only a comment', text: '# a\n', expected: null },
+  { name: 'parseYamlDocument expands an alias', text: 'a: &x [1]\nb: *x', expected: { a: [1], b: [1] } },
+  {
+    name: 'parseYamlDocument resolves an alias to the latest definition of its anchor',
+    text: 'a: &x 1\nb: &x 2\nc: *x',
+    expected: { a: 1, b: 2, c: 2 },
+  },
+  {
+    name: 'parseYamlDocument lets explicit keys override merged keys',
+    text: 'a: &x {p: 1, q: 2}\nb: {<<: *x, q: 3}',
+    expected: { a: { p: 1, q: 2 }, b: { q: 3, p: 1 } },
+  },
+  { name: 'parseYamlDocument treats a quoted merge key as an ordinary key', text: '"<<": 1', expected: { '<<': 1 } },
+  {
+    name: 'parseYamlDocument converts number and boolean keys to strings',
+    text: '1: a\ntrue: b\n0x10: c',
+    expected: { 1: 'a', true: 'b', 16: 'c' },
+  },
+  { name: 'parseYamlDocument accepts CRLF line endings', text: 'a: 1\r\nb:\r\n- c\r\n', expected: { a: 1, b: ['c'] } },
+  { name: 'parseYamlDocument accepts an unindented closing bracket', text: 'a: [\n  b\n]\n', expected: { a: ['b'] } },
 ]
-for (const [name, text, expected] of DOCUMENT_CASES) {
+for (const { name, text, expected } of DOCUMENT_CASES) {
   test(name, () => {
     const { value, diagnostics } = parseYamlDocument(text)
     assert.deepEqual([value, diagnostics], [expected, []])
@@ -92,36 +92,97 @@ for (let level = 1; level < 12; level++) {
 }
 const aliasChain = ['a0: &a0 [x]', ...Array.from({ length: 150 }, (_, i) => `a${i + 1}: &a${i + 1} [*a${i}]`)]
 
-const ERROR_CASES: readonly (readonly [name: string, text: string, code: string, offset: number, message: RegExp])[] = [
-  ['tab indentation', 'a:\n\tb: 1', 'notYaml', 3, /^not valid YAML: tabs are not allowed as indentation$/],
-  ['an unclosed bracket', 'a: [1, 2', 'notYaml', 8, /^not valid YAML: flow sequence .* end with a \]/],
-  ['an unclosed quote', 'a: "x', 'notYaml', 5, /closing "quote/],
-  ['two colons on one line', 'a: b: c', 'notYaml', 3, /^not valid YAML: nested mappings/],
-  ['an alias without an anchor', 'a: *x', 'notYaml', 3, /no anchor x above/],
-  ['a recursive alias', 'a: &x [*x]', 'tooDeep', 7, /more than 100 levels/],
-  ['a list used as a key', '? [a]\n: b', 'notYaml', 2, /this key is not a string/],
-  ['a billion laughs attack', billionLaughs.join('\n'), 'tooManyAliases', 207, /copy more than 10000 values/],
-  ['a deep chain of aliases', aliasChain.join('\n'), 'tooDeep', 1661, /more than 100 levels/],
-  ['1,000 levels of block lists', buildNesting('- ', 1000), 'tooDeep', 203, /more than 100 levels/],
-  ['1,000 levels of brackets', buildNesting('[', 1000), 'tooDeep', 102, /more than 100 levels/],
-  ['1,000 levels of braces', buildNesting('{a: ', 1000), 'tooDeep', 405, /more than 100 levels/],
-  ['1,000 levels of explicit keys', buildNesting('? ', 1000), 'tooDeep', 203, /more than 100 levels/],
+const ERROR_CASES: readonly Readonly<{ name: string; text: string; code: string; offset: number; message: RegExp }>[] =
   [
-    'two million tokens of short comments',
-    '#..\n'.repeat(1_000_001),
-    'tooLarge',
-    3_999_992,
-    /the YAML exceeds the size limit/,
-  ],
-  [
-    "more tokens than the budget for the text's length",
-    `[${'a,'.repeat(100_000)}`,
-    'tooLarge',
-    153_330,
-    /the YAML exceeds the size limit/,
-  ],
-]
-for (const [name, text, code, offset, message] of ERROR_CASES) {
+    {
+      name: 'tab indentation',
+      text: 'a:\n\tb: 1',
+      code: 'notYaml',
+      offset: 3,
+      message: /^not valid YAML: tabs are not allowed as indentation$/,
+    },
+    {
+      name: 'an unclosed bracket',
+      text: 'a: [1, 2',
+      code: 'notYaml',
+      offset: 8,
+      message: /^not valid YAML: flow sequence .* end with a \]/,
+    },
+    { name: 'an unclosed quote', text: 'a: "x', code: 'notYaml', offset: 5, message: /closing "quote/ },
+    {
+      name: 'two colons on one line',
+      text: 'a: b: c',
+      code: 'notYaml',
+      offset: 3,
+      message: /^not valid YAML: nested mappings/,
+    },
+    { name: 'an alias without an anchor', text: 'a: *x', code: 'notYaml', offset: 3, message: /no anchor x above/ },
+    { name: 'a recursive alias', text: 'a: &x [*x]', code: 'tooDeep', offset: 7, message: /more than 100 levels/ },
+    {
+      name: 'a list used as a key',
+      text: '? [a]\n: b',
+      code: 'notYaml',
+      offset: 2,
+      message: /this key is not a string/,
+    },
+    {
+      name: 'a billion laughs attack',
+      text: billionLaughs.join('\n'),
+      code: 'tooManyAliases',
+      offset: 207,
+      message: /copy more than 10000 values/,
+    },
+    {
+      name: 'a deep chain of aliases',
+      text: aliasChain.join('\n'),
+      code: 'tooDeep',
+      offset: 1661,
+      message: /more than 100 levels/,
+    },
+    {
+      name: '1,000 levels of block lists',
+      text: buildNesting('- ', 1000),
+      code: 'tooDeep',
+      offset: 203,
+      message: /more than 100 levels/,
+    },
+    {
+      name: '1,000 levels of brackets',
+      text: buildNesting('[', 1000),
+      code: 'tooDeep',
+      offset: 102,
+      message: /more than 100 levels/,
+    },
+    {
+      name: '1,000 levels of braces',
+      text: buildNesting('{a: ', 1000),
+      code: 'tooDeep',
+      offset: 405,
+      message: /more than 100 levels/,
+    },
+    {
+      name: '1,000 levels of explicit keys',
+      text: buildNesting('? ', 1000),
+      code: 'tooDeep',
+      offset: 203,
+      message: /more than 100 levels/,
+    },
+    {
+      name: 'two million tokens of short comments',
+      text: '#..\n'.repeat(1_000_001),
+      code: 'tooLarge',
+      offset: 3_999_992,
+      message: /the YAML exceeds the size limit/,
+    },
+    {
+      name: "more tokens than the budget for the text's length",
+      text: `[${'a,'.repeat(100_000)}`,
+      code: 'tooLarge',
+      offset: 153_330,
+      message: /the YAML exceeds the size limit/,
+    },
+  ]
+for (const { name, text, code, offset, message } of ERROR_CASES) {
   test(`parseYamlDocument reports ${code} for ${name}`, () => {
     const { value, diagnostics } = parseYamlDocument(text)
     assert.equal(value, null)

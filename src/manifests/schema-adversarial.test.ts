@@ -18,71 +18,101 @@ const buildNested = (open: string, close: string, depth: number) => parse(open.r
 const buildHugeList = <T>(entry: (index: number) => T) => Array.from({ length: 100_000 }, (_, index) => entry(index))
 const deepMap = parse(`${'{"a":'.repeat(5000)}1${'}'.repeat(5000)}`)
 
-const ADVERSARIAL_CASES: [name: string, kind: string, sections: unknown, first: string][] = [
-  [
-    '__proto__ as a field',
-    'IPAddressPool',
-    parse('{"spec":{"addresses":[],"__proto__":{"autoAssign":false}}}'),
-    'spec.__proto__',
-  ],
-  ['__proto__ as a top-level key', 'L2Advertisement', parse('{"__proto__":{"spec":{}}}'), ''],
-  [
-    'constructor as a field',
-    'IPAddressPool',
-    parse('{"spec":{"addresses":[],"constructor":{"prototype":{"x":1}}}}'),
-    'spec.constructor',
-  ],
-  [
-    'hasOwnProperty as a field',
-    'IPAddressPool',
-    parse('{"spec":{"addresses":[],"hasOwnProperty":1,"toString":2}}'),
-    'spec.hasOwnProperty',
-  ],
-  [
-    'a list nested 5,000 levels deep',
-    'IPAddressPool',
-    { spec: { addresses: buildNested('[', ']', 5000) } },
-    'spec.addresses[0]',
-  ],
-  ['a map nested 5,000 levels deep', 'IPAddressPool', { spec: deepMap }, 'spec.addresses'],
-  ['an unknown field nested 5,000 levels deep', 'L2Advertisement', { spec: { deep: deepMap } }, 'spec.deep'],
-  ['100,000 addresses', 'IPAddressPool', { spec: { addresses: buildHugeList(() => '192.0.2.1/32') } }, ''],
-  [
-    '100,000 entries of the wrong type',
-    'IPAddressPool',
-    { spec: { addresses: buildHugeList((i) => i) } },
-    'spec.addresses[0]',
-  ],
-  [
-    '100,000 invalid selectors',
-    'L2Advertisement',
-    { spec: { nodeSelectors: buildHugeList(() => ({ matchExpressions: [{ key: 1 }] })) } },
-    'spec.nodeSelectors[0].matchExpressions[0].operator',
-  ],
-  [
-    '100,000 unknown fields',
-    'L2Advertisement',
-    { spec: Object.fromEntries(buildHugeList((i) => [`field${i}`, i])) },
-    'spec.field0',
-  ],
-  [
-    '100,000 labels',
-    'L2Advertisement',
-    { metadata: { ...META, labels: Object.fromEntries(buildHugeList((i) => [`l${i}`, 'x'])) } },
-    '',
-  ],
-  ['a 1 MB field name', 'L2Advertisement', { spec: { ['x'.repeat(1e6)]: 1 } }, `spec["${'x'.repeat(64)}"]`],
-  ['a 1 MB object name', 'L2Advertisement', { metadata: { ...META, name: `${'a'.repeat(1e6)}!` } }, 'metadata.name'],
-  [
-    'a name crafted for regex backtracking',
-    'L2Advertisement',
-    { metadata: { ...META, name: `${'a.-'.repeat(1e5)}!` } },
-    'metadata.name',
-  ],
-  [
-    'a condition type crafted for regex backtracking',
-    'ConfigurationState',
-    {
+const ADVERSARIAL_CASES: Readonly<{ name: string; kind: string; sections: unknown; firstField: string }>[] = [
+  {
+    name: '__proto__ as a field',
+    kind: 'IPAddressPool',
+    sections: parse('{"spec":{"addresses":[],"__proto__":{"autoAssign":false}}}'),
+    firstField: 'spec.__proto__',
+  },
+  {
+    name: '__proto__ as a top-level key',
+    kind: 'L2Advertisement',
+    sections: parse('{"__proto__":{"spec":{}}}'),
+    firstField: '',
+  },
+  {
+    name: 'constructor as a field',
+    kind: 'IPAddressPool',
+    sections: parse('{"spec":{"addresses":[],"constructor":{"prototype":{"x":1}}}}'),
+    firstField: 'spec.constructor',
+  },
+  {
+    name: 'hasOwnProperty as a field',
+    kind: 'IPAddressPool',
+    sections: parse('{"spec":{"addresses":[],"hasOwnProperty":1,"toString":2}}'),
+    firstField: 'spec.hasOwnProperty',
+  },
+  {
+    name: 'a list nested 5,000 levels deep',
+    kind: 'IPAddressPool',
+    sections: { spec: { addresses: buildNested('[', ']', 5000) } },
+    firstField: 'spec.addresses[0]',
+  },
+  {
+    name: 'a map nested 5,000 levels deep',
+    kind: 'IPAddressPool',
+    sections: { spec: deepMap },
+    firstField: 'spec.addresses',
+  },
+  {
+    name: 'an unknown field nested 5,000 levels deep',
+    kind: 'L2Advertisement',
+    sections: { spec: { deep: deepMap } },
+    firstField: 'spec.deep',
+  },
+  {
+    name: '100,000 addresses',
+    kind: 'IPAddressPool',
+    sections: { spec: { addresses: buildHugeList(() => '192.0.2.1/32') } },
+    firstField: '',
+  },
+  {
+    name: '100,000 entries of the wrong type',
+    kind: 'IPAddressPool',
+    sections: { spec: { addresses: buildHugeList((i) => i) } },
+    firstField: 'spec.addresses[0]',
+  },
+  {
+    name: '100,000 invalid selectors',
+    kind: 'L2Advertisement',
+    sections: { spec: { nodeSelectors: buildHugeList(() => ({ matchExpressions: [{ key: 1 }] })) } },
+    firstField: 'spec.nodeSelectors[0].matchExpressions[0].operator',
+  },
+  {
+    name: '100,000 unknown fields',
+    kind: 'L2Advertisement',
+    sections: { spec: Object.fromEntries(buildHugeList((i) => [`field${i}`, i])) },
+    firstField: 'spec.field0',
+  },
+  {
+    name: '100,000 labels',
+    kind: 'L2Advertisement',
+    sections: { metadata: { ...META, labels: Object.fromEntries(buildHugeList((i) => [`l${i}`, 'x'])) } },
+    firstField: '',
+  },
+  {
+    name: 'a 1 MB field name',
+    kind: 'L2Advertisement',
+    sections: { spec: { ['x'.repeat(1e6)]: 1 } },
+    firstField: `spec["${'x'.repeat(64)}"]`,
+  },
+  {
+    name: 'a 1 MB object name',
+    kind: 'L2Advertisement',
+    sections: { metadata: { ...META, name: `${'a'.repeat(1e6)}!` } },
+    firstField: 'metadata.name',
+  },
+  {
+    name: 'a name crafted for regex backtracking',
+    kind: 'L2Advertisement',
+    sections: { metadata: { ...META, name: `${'a.-'.repeat(1e5)}!` } },
+    firstField: 'metadata.name',
+  },
+  {
+    name: 'a condition type crafted for regex backtracking',
+    kind: 'ConfigurationState',
+    sections: {
       status: {
         conditions: [
           {
@@ -95,16 +125,16 @@ const ADVERSARIAL_CASES: [name: string, kind: string, sections: unknown, first: 
         ],
       },
     },
-    'status.conditions[0].type',
-  ],
-  [
-    'a NaN value',
-    'IPAddressPool',
-    { spec: { addresses: [], serviceAllocation: { priority: Number.NaN } } },
-    'spec.serviceAllocation.priority',
-  ],
+    firstField: 'status.conditions[0].type',
+  },
+  {
+    name: 'a NaN value',
+    kind: 'IPAddressPool',
+    sections: { spec: { addresses: [], serviceAllocation: { priority: Number.NaN } } },
+    firstField: 'spec.serviceAllocation.priority',
+  },
 ]
-for (const [name, kind, sections, firstField] of ADVERSARIAL_CASES) {
+for (const { name, kind, sections, firstField } of ADVERSARIAL_CASES) {
   test(`validateStructure handles ${name} within one second`, async () => {
     assert.ok(await isWithinOneCpuSecond(() => validate(kind, sections)))
     const { problems } = validate(kind, sections)

@@ -191,18 +191,20 @@ function buildFieldsArbitrary(properties: StructuralSchema['properties'] = {}): 
   return fc.record(Object.fromEntries(fields), { requiredKeys: [] })
 }
 
-const SCHEMA_CASES: [name: string, schema: StructuralSchema][] = [
-  ['metadata', OBJECT_META_SCHEMA],
+const SCHEMA_CASES: Readonly<{ name: string; schema: StructuralSchema }>[] = [
+  { name: 'metadata', schema: OBJECT_META_SCHEMA },
   ...Object.values(CRD_SCHEMAS)
     .flatMap((kinds) => Object.entries(kinds))
     .flatMap(([kind, versions]) => {
-      return Object.entries(versions).map(([version, schema]): [string, StructuralSchema] => [
-        `${kind} ${version}`,
-        schema,
-      ])
+      return Object.entries(versions).map(
+        ([version, schema]): Readonly<{ name: string; schema: StructuralSchema }> => ({
+          name: `${kind} ${version}`,
+          schema,
+        }),
+      )
     }),
 ]
-for (const [name, schema] of SCHEMA_CASES) {
+for (const { name, schema } of SCHEMA_CASES) {
   test(`findSchemaViolations agrees with ajv on nearly valid values for ${name}`, () => {
     fc.assert(
       fc.property(fc.array(buildNearlyValidArbitrary(schema), { minLength: 20 }), (values) =>

@@ -16,41 +16,41 @@ const validatePool = (spec: unknown) => validate('IPAddressPool', { spec })
 const listMessages = ({ problems }: SchemaValidationResult) =>
   problems.map(({ severity, field, message }) => [severity, field, message])
 
-const DEFAULTING_CASES: [name: string, checked: () => SchemaValidationResult, spec: unknown][] = [
-  [
-    'defaults autoAssign of a pool to true',
-    () => validatePool({ addresses: [] }),
-    { addresses: [], autoAssign: true, avoidBuggyIPs: false },
-  ],
-  [
-    'treats null as an absent field',
-    () => validatePool({ addresses: [], autoAssign: null, serviceAllocation: null }),
-    { addresses: [], autoAssign: true, avoidBuggyIPs: false },
-  ],
-  [
-    'keeps explicit values instead of defaults',
-    () => validatePool({ addresses: [], autoAssign: false, avoidBuggyIPs: true }),
-    { addresses: [], autoAssign: false, avoidBuggyIPs: true },
-  ],
-  [
-    'defaults the aggregation lengths to /32 and /128',
-    () => validate('BGPAdvertisement', { spec: {} }),
-    { aggregationLength: 32, aggregationLengthV6: 128 },
-  ],
-  [
-    'defaults the peerPort of a v1beta2 BGPPeer to 179',
-    () => validatePeer({ myASN: 1 }),
-    { myASN: 1, peerPort: 179, disableMP: false, dualStackAddressFamily: false },
-  ],
-  [
-    'sets no default peerPort for a v1beta1 BGPPeer',
-    () => validate('BGPPeer', { spec: { myASN: 1, peerASN: 2, peerAddress: 'a' } }),
-    { myASN: 1, peerASN: 2, peerAddress: 'a' },
-  ],
-  [
-    'applies nested defaults only if their parent field is present',
-    () => validatePeer({ myASN: 1, passwordSecret: { name: 's' }, gracefulRestart: { enabled: true } }),
-    {
+const DEFAULTING_CASES: Readonly<{ name: string; run: () => SchemaValidationResult; spec: unknown }>[] = [
+  {
+    name: 'defaults autoAssign of a pool to true',
+    run: () => validatePool({ addresses: [] }),
+    spec: { addresses: [], autoAssign: true, avoidBuggyIPs: false },
+  },
+  {
+    name: 'treats null as an absent field',
+    run: () => validatePool({ addresses: [], autoAssign: null, serviceAllocation: null }),
+    spec: { addresses: [], autoAssign: true, avoidBuggyIPs: false },
+  },
+  {
+    name: 'keeps explicit values instead of defaults',
+    run: () => validatePool({ addresses: [], autoAssign: false, avoidBuggyIPs: true }),
+    spec: { addresses: [], autoAssign: false, avoidBuggyIPs: true },
+  },
+  {
+    name: 'defaults the aggregation lengths to /32 and /128',
+    run: () => validate('BGPAdvertisement', { spec: {} }),
+    spec: { aggregationLength: 32, aggregationLengthV6: 128 },
+  },
+  {
+    name: 'defaults the peerPort of a v1beta2 BGPPeer to 179',
+    run: () => validatePeer({ myASN: 1 }),
+    spec: { myASN: 1, peerPort: 179, disableMP: false, dualStackAddressFamily: false },
+  },
+  {
+    name: 'sets no default peerPort for a v1beta1 BGPPeer',
+    run: () => validate('BGPPeer', { spec: { myASN: 1, peerASN: 2, peerAddress: 'a' } }),
+    spec: { myASN: 1, peerASN: 2, peerAddress: 'a' },
+  },
+  {
+    name: 'applies nested defaults only if their parent field is present',
+    run: () => validatePeer({ myASN: 1, passwordSecret: { name: 's' }, gracefulRestart: { enabled: true } }),
+    spec: {
       myASN: 1,
       peerPort: 179,
       disableMP: false,
@@ -58,10 +58,10 @@ const DEFAULTING_CASES: [name: string, checked: () => SchemaValidationResult, sp
       passwordSecret: { name: 's', key: 'password' },
       gracefulRestart: { enabled: true, restartTime: '120s' },
     },
-  ],
-  ['applies no defaults without a spec', () => validate('L2Advertisement', {}), undefined],
+  },
+  { name: 'applies no defaults without a spec', run: () => validate('L2Advertisement', {}), spec: undefined },
 ]
-for (const [name, run, spec] of DEFAULTING_CASES) {
+for (const { name, run, spec } of DEFAULTING_CASES) {
   test(`validateStructure ${name}`, () => {
     const result = run()
     assert.deepEqual(result.problems, [])
@@ -70,236 +70,250 @@ for (const [name, run, spec] of DEFAULTING_CASES) {
   })
 }
 
-const MESSAGE_CASES: [name: string, checked: () => SchemaValidationResult, expected: string[][]][] = [
-  [
-    'a quoted number',
-    () => validatePeer({ myASN: '64500' }),
-    [
+const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult; expected: string[][] }>[] = [
+  {
+    name: 'a quoted number',
+    run: () => validatePeer({ myASN: '64500' }),
+    expected: [
       [
         'error',
         'spec.myASN',
         'this is the string "64500", expected a whole number from 0 to 4294967295; remove the quotes',
       ],
     ],
-  ],
-  [
-    'a number out of range',
-    () => validatePeer({ myASN: 1, peerPort: 20000 }),
-    [
+  },
+  {
+    name: 'a number out of range',
+    run: () => validatePeer({ myASN: 1, peerPort: 20000 }),
+    expected: [
       [
         'error',
         'spec.peerPort',
         'this is the number 20000, expected a whole number from 1 to 16384; choose a number in this range',
       ],
     ],
-  ],
-  [
-    'a fractional number',
-    () => validatePeer({ myASN: 1.5 }),
-    [
+  },
+  {
+    name: 'a fractional number',
+    run: () => validatePeer({ myASN: 1.5 }),
+    expected: [
       [
         'error',
         'spec.myASN',
         'this is the number 1.5, expected a whole number from 0 to 4294967295; leave the fraction out',
       ],
     ],
-  ],
-  [
-    '"yes" instead of a boolean',
-    () => validatePool({ addresses: [], autoAssign: 'yes' }),
-    [['error', 'spec.autoAssign', 'this is the string "yes", expected true or false; write true, without quotes']],
-  ],
-  [
-    'a single address instead of a list',
-    () => validatePool({ addresses: '192.0.2.0/24' }),
-    [
+  },
+  {
+    name: '"yes" instead of a boolean',
+    run: () => validatePool({ addresses: [], autoAssign: 'yes' }),
+    expected: [
+      ['error', 'spec.autoAssign', 'this is the string "yes", expected true or false; write true, without quotes'],
+    ],
+  },
+  {
+    name: 'a single address instead of a list',
+    run: () => validatePool({ addresses: '192.0.2.0/24' }),
+    expected: [
       [
         'error',
         'spec.addresses',
         'this is the string "192.0.2.0/24", expected a list of strings; put each entry on a line of its own that starts with "- "',
       ],
     ],
-  ],
-  [
-    'a number instead of a string',
-    () => validate('Community', { spec: { communities: [{ name: 'a', value: 64512.1 }] } }),
-    [['error', 'spec.communities[0].value', 'this is the number 64512.1, expected a string; put it in quotes']],
-  ],
-  [
-    'a misspelled enum value',
-    () => validatePeer({ myASN: 1, dynamicASN: 'Externl' }),
-    [
+  },
+  {
+    name: 'a number instead of a string',
+    run: () => validate('Community', { spec: { communities: [{ name: 'a', value: 64512.1 }] } }),
+    expected: [
+      ['error', 'spec.communities[0].value', 'this is the number 64512.1, expected a string; put it in quotes'],
+    ],
+  },
+  {
+    name: 'a misspelled enum value',
+    run: () => validatePeer({ myASN: 1, dynamicASN: 'Externl' }),
+    expected: [
       [
         'error',
         'spec.dynamicASN',
         'this is the string "Externl", expected one of "internal", "external"; did you mean "external"?',
       ],
     ],
-  ],
-  [
-    'a null list entry',
-    () => validatePool({ addresses: ['192.0.2.0/24', null] }),
-    [['error', 'spec.addresses[1]', 'this is empty (null), expected a string; fill it in or remove it']],
-  ],
-  [
-    'a missing spec',
-    () => validate('IPAddressPool', {}),
-    [
+  },
+  {
+    name: 'a null list entry',
+    run: () => validatePool({ addresses: ['192.0.2.0/24', null] }),
+    expected: [['error', 'spec.addresses[1]', 'this is empty (null), expected a string; fill it in or remove it']],
+  },
+  {
+    name: 'a missing spec',
+    run: () => validate('IPAddressPool', {}),
+    expected: [
       [
         'error',
         'spec',
         'this is missing, expected a map with the fields addresses, allowExternalIPs, announceClasses, autoAssign, avoidBuggyIPs, retainFor, serviceAllocation; add it',
       ],
     ],
-  ],
-  [
-    'a misspelled required field',
-    () => validatePool({ adresses: [] }),
-    [
+  },
+  {
+    name: 'a misspelled required field',
+    run: () => validatePool({ adresses: [] }),
+    expected: [
       ['error', 'spec.addresses', 'this is missing, expected a list of strings; add it'],
       ['warning', 'spec.adresses', 'unknown field adresses, which kubectl rejects; did you mean addresses?'],
     ],
-  ],
-  [
-    'a field of another API version',
-    () => validate('BGPPeer', { spec: { myASN: 1, peerASN: 2, peerAddress: 'a', vrf: 'red' } }),
-    [
+  },
+  {
+    name: 'a field of another API version',
+    run: () => validate('BGPPeer', { spec: { myASN: 1, peerASN: 2, peerAddress: 'a', vrf: 'red' } }),
+    expected: [
       [
         'warning',
         'spec.vrf',
         'unknown field vrf, which kubectl rejects; it belongs to metallb.io/v1beta2, change apiVersion or remove it',
       ],
     ],
-  ],
-  [
-    'a field of another kind',
-    () => validate('Community', { spec: { weight: 1 } }),
-    [['warning', 'spec.weight', 'unknown field weight, which kubectl rejects; remove it, or use one of communities']],
-  ],
-  [
-    'an unknown top-level field',
-    () => validate('L2Advertisement', { Spec: {} }),
-    [['warning', 'Spec', 'unknown field Spec, which kubectl rejects; did you mean spec?']],
-  ],
-  [
-    'a metadata field at the top level',
-    () => validate('L2Advertisement', { labels: {} }),
-    [['warning', 'labels', 'unknown field labels, which kubectl rejects; move it into metadata']],
-  ],
-  [
-    'a label value that is not a string',
-    () => validate('L2Advertisement', { metadata: { name: 'a', labels: { 'example.com/zone': true } } }),
-    [['error', 'metadata.labels["example.com/zone"]', 'this is the boolean true, expected a string; put it in quotes']],
-  ],
-  [
-    'a name with a path traversal',
-    () => validate('L2Advertisement', { metadata: { name: '../../etc/passwd' } }),
-    [
+  },
+  {
+    name: 'a field of another kind',
+    run: () => validate('Community', { spec: { weight: 1 } }),
+    expected: [
+      ['warning', 'spec.weight', 'unknown field weight, which kubectl rejects; remove it, or use one of communities'],
+    ],
+  },
+  {
+    name: 'an unknown top-level field',
+    run: () => validate('L2Advertisement', { Spec: {} }),
+    expected: [['warning', 'Spec', 'unknown field Spec, which kubectl rejects; did you mean spec?']],
+  },
+  {
+    name: 'a metadata field at the top level',
+    run: () => validate('L2Advertisement', { labels: {} }),
+    expected: [['warning', 'labels', 'unknown field labels, which kubectl rejects; move it into metadata']],
+  },
+  {
+    name: 'a label value that is not a string',
+    run: () => validate('L2Advertisement', { metadata: { name: 'a', labels: { 'example.com/zone': true } } }),
+    expected: [
+      ['error', 'metadata.labels["example.com/zone"]', 'this is the boolean true, expected a string; put it in quotes'],
+    ],
+  },
+  {
+    name: 'a name with a path traversal',
+    run: () => validate('L2Advertisement', { metadata: { name: '../../etc/passwd' } }),
+    expected: [
       [
         'error',
         'metadata.name',
         'this is the string "../../etc/passwd", expected a name of lower-case letters, digits, "-" and ".", at most 253 long; choose such a value',
       ],
     ],
-  ],
-  [
-    'a missing name',
-    () => validate('L2Advertisement', { metadata: { generateName: 'a-' } }),
-    [
+  },
+  {
+    name: 'a missing name',
+    run: () => validate('L2Advertisement', { metadata: { generateName: 'a-' } }),
+    expected: [
       [
         'error',
         'metadata.name',
         'this is missing, expected a name of lower-case letters, digits, "-" and ".", at most 253 long; add it',
       ],
     ],
-  ],
-  [
-    'missing metadata',
-    () => validate('L2Advertisement', { metadata: null }),
-    [
+  },
+  {
+    name: 'missing metadata',
+    run: () => validate('L2Advertisement', { metadata: null }),
+    expected: [
       [
         'error',
         'metadata',
         'this is missing, expected a map with a name, and where needed labels and annotations; add it',
       ],
     ],
-  ],
-  [
-    'a numeric password, without echoing it',
-    () => validatePeer({ myASN: 1, password: 12345 }),
-    [['error', 'spec.password', 'this is a number, expected a string; put it in quotes']],
-  ],
-  [
-    'a password in passwordSecret, without echoing it',
-    () => validatePeer({ myASN: 1, passwordSecret: 'hunter2' }),
-    [
+  },
+  {
+    name: 'a numeric password, without echoing it',
+    run: () => validatePeer({ myASN: 1, password: 12345 }),
+    expected: [['error', 'spec.password', 'this is a number, expected a string; put it in quotes']],
+  },
+  {
+    name: 'a password in passwordSecret, without echoing it',
+    run: () => validatePeer({ myASN: 1, passwordSecret: 'hunter2' }),
+    expected: [
       [
         'error',
         'spec.passwordSecret',
         'this is a string, expected a map with the fields key, name, namespace; write its fields below it, each on an indented line of its own',
       ],
     ],
-  ],
-  [
-    'a long invalid value, truncating it',
-    () => validatePeer({ myASN: 1, nodeSelectors: 'x'.repeat(1e6) }),
-    [
+  },
+  {
+    name: 'a long invalid value, truncating it',
+    run: () => validatePeer({ myASN: 1, nodeSelectors: 'x'.repeat(1e6) }),
+    expected: [
       [
         'error',
         'spec.nodeSelectors',
         `this is the string "${'x'.repeat(60)}…", expected a list of maps; put each entry on a line of its own that starts with "- "`,
       ],
     ],
-  ],
-  [
-    'the obsolete AddressPool kind',
-    () => validate('AddressPool', {}),
-    [
+  },
+  {
+    name: 'the obsolete AddressPool kind',
+    run: () => validate('AddressPool', {}),
+    expected: [
       [
         'error',
         'kind',
         'AddressPool was replaced by IPAddressPool; move its spec.addresses to an IPAddressPool, and announce that with an L2Advertisement (protocol layer2) or a BGPAdvertisement (protocol bgp)',
       ],
     ],
-  ],
-  [
-    'a misspelled kind',
-    () => validate('IPAdressPool', {}),
-    [['error', 'kind', 'metallb.io has no kind IPAdressPool; did you mean IPAddressPool?']],
-  ],
-  [
-    'an unknown kind',
-    () => validate('__proto__', {}),
-    [
+  },
+  {
+    name: 'a misspelled kind',
+    run: () => validate('IPAdressPool', {}),
+    expected: [['error', 'kind', 'metallb.io has no kind IPAdressPool; did you mean IPAddressPool?']],
+  },
+  {
+    name: 'an unknown kind',
+    run: () => validate('__proto__', {}),
+    expected: [
       [
         'error',
         'kind',
         'metallb.io has no kind __proto__; use one of BFDProfile, BGPAdvertisement, BGPPeer, BGPSessionState, Community, ConfigurationState, IPAddressPool, L2Advertisement, ServiceBGPStatus, ServiceL2Status',
       ],
     ],
-  ],
-  [
-    'a metallb.io kind in the fleet API group',
-    () => validate('IPAddressPool', {}, 'fleet.metallb.io/v1alpha1'),
-    [['error', 'apiVersion', 'IPAddressPool has no version fleet.metallb.io/v1alpha1; use metallb.io/v1beta1']],
-  ],
-  [
-    'a GlobalService in the metallb.io group',
-    () => validate('GlobalService', {}),
-    [['error', 'apiVersion', 'GlobalService has no version metallb.io/v1beta1; use fleet.metallb.io/v1alpha1']],
-  ],
-  [
-    'an unknown kind in the fleet API group',
-    () => validate('Cluster', {}, 'fleet.metallb.io/v1alpha1'),
-    [['error', 'kind', 'fleet.metallb.io has no kind Cluster; use one of GlobalService']],
-  ],
-  [
-    'an unknown API version',
-    () => validate('BGPPeer', {}, 'metallb.io/v1'),
-    [['error', 'apiVersion', 'BGPPeer has no version metallb.io/v1; use metallb.io/v1beta1 or metallb.io/v1beta2']],
-  ],
+  },
+  {
+    name: 'a metallb.io kind in the fleet API group',
+    run: () => validate('IPAddressPool', {}, 'fleet.metallb.io/v1alpha1'),
+    expected: [
+      ['error', 'apiVersion', 'IPAddressPool has no version fleet.metallb.io/v1alpha1; use metallb.io/v1beta1'],
+    ],
+  },
+  {
+    name: 'a GlobalService in the metallb.io group',
+    run: () => validate('GlobalService', {}),
+    expected: [
+      ['error', 'apiVersion', 'GlobalService has no version metallb.io/v1beta1; use fleet.metallb.io/v1alpha1'],
+    ],
+  },
+  {
+    name: 'an unknown kind in the fleet API group',
+    run: () => validate('Cluster', {}, 'fleet.metallb.io/v1alpha1'),
+    expected: [['error', 'kind', 'fleet.metallb.io has no kind Cluster; use one of GlobalService']],
+  },
+  {
+    name: 'an unknown API version',
+    run: () => validate('BGPPeer', {}, 'metallb.io/v1'),
+    expected: [
+      ['error', 'apiVersion', 'BGPPeer has no version metallb.io/v1; use metallb.io/v1beta1 or metallb.io/v1beta2'],
+    ],
+  },
 ]
-for (const [name, run, expected] of MESSAGE_CASES) {
+for (const { name, run, expected } of MESSAGE_CASES) {
   test(`validateStructure explains ${name}`, () => assert.deepEqual(listMessages(run()), expected))
 }
 

@@ -3,15 +3,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ManifestText, parseFieldPath } from './source-position.ts'
 
-const FIELD_PATH_CASES: readonly (readonly [string, (string | number)[]])[] = [
-  ['', []],
-  ['spec', ['spec']],
-  ['spec.addresses[1]', ['spec', 'addresses', 1]],
-  ['spec.nodeSelectors[0].matchLabels["a.b/c"]', ['spec', 'nodeSelectors', 0, 'matchLabels', 'a.b/c']],
-  ['metadata.labels["say \\"x\\""]', ['metadata', 'labels', 'say "x"']],
-  ['metadata.annotations[metallb.io/pool]', ['metadata', 'annotations', 'metallb.io/pool']],
+const FIELD_PATH_CASES: readonly Readonly<{ field: string; path: (string | number)[] }>[] = [
+  { field: '', path: [] },
+  { field: 'spec', path: ['spec'] },
+  { field: 'spec.addresses[1]', path: ['spec', 'addresses', 1] },
+  { field: 'spec.nodeSelectors[0].matchLabels["a.b/c"]', path: ['spec', 'nodeSelectors', 0, 'matchLabels', 'a.b/c'] },
+  { field: 'metadata.labels["say \\"x\\""]', path: ['metadata', 'labels', 'say "x"'] },
+  { field: 'metadata.annotations[metallb.io/pool]', path: ['metadata', 'annotations', 'metallb.io/pool'] },
 ]
-for (const [field, path] of FIELD_PATH_CASES)
+for (const { field, path } of FIELD_PATH_CASES)
   test(`parseFieldPath parses '${field}'`, () => assert.deepEqual(parseFieldPath(field), path))
 
 const YAML = `metadata:
@@ -25,20 +25,35 @@ spec:
 `
 const JSON_TEXT = '{\n\t"spec": {\n\t\t"addresses": ["192.0.2.0/24",\n\t\t\t"198.51.100.0/24"]\n\t}\n}'
 
-const POSITION_CASES: readonly (readonly [string, text: string, field: string, at: string])[] = [
-  ['a top-level field', YAML, 'spec', 'spec:'],
-  ['a list entry', YAML, 'spec.addresses[1]', '198.51'],
-  ['a missing list entry at its list', YAML, 'spec.addresses[2]', 'addresses:'],
-  ['a missing field at its parent', YAML, 'spec.autoAssign', 'spec:'],
-  ['a child of an empty field at that field', YAML, 'spec.empty.x', 'empty:'],
-  ['a dotted key in brackets', YAML, 'metadata.annotations["metallb.io/pool"]', 'metallb.io/pool'],
-  ['a dotted key without brackets', YAML, 'metadata.annotations.metallb.io/pool', 'metallb.io/pool'],
-  ['the document root', YAML, '', 'metadata:'],
-  ['JSON', JSON_TEXT, 'spec.addresses[1]', '"198.51'],
-  ['a missing JSON field at its parent', JSON_TEXT, 'spec.x', '"spec"'],
-  ['a field of an oversized document at the first line', `\n- 1\n${'- {}\n'.repeat(100_000)}`, '[5]', '- 1'],
+const POSITION_CASES: readonly Readonly<{ name: string; document: string; field: string; marker: string }>[] = [
+  { name: 'a top-level field', document: YAML, field: 'spec', marker: 'spec:' },
+  { name: 'a list entry', document: YAML, field: 'spec.addresses[1]', marker: '198.51' },
+  { name: 'a missing list entry at its list', document: YAML, field: 'spec.addresses[2]', marker: 'addresses:' },
+  { name: 'a missing field at its parent', document: YAML, field: 'spec.autoAssign', marker: 'spec:' },
+  { name: 'a child of an empty field at that field', document: YAML, field: 'spec.empty.x', marker: 'empty:' },
+  {
+    name: 'a dotted key in brackets',
+    document: YAML,
+    field: 'metadata.annotations["metallb.io/pool"]',
+    marker: 'metallb.io/pool',
+  },
+  {
+    name: 'a dotted key without brackets',
+    document: YAML,
+    field: 'metadata.annotations.metallb.io/pool',
+    marker: 'metallb.io/pool',
+  },
+  { name: 'the document root', document: YAML, field: '', marker: 'metadata:' },
+  { name: 'JSON', document: JSON_TEXT, field: 'spec.addresses[1]', marker: '"198.51' },
+  { name: 'a missing JSON field at its parent', document: JSON_TEXT, field: 'spec.x', marker: '"spec"' },
+  {
+    name: 'a field of an oversized document at the first line',
+    document: `\n- 1\n${'- {}\n'.repeat(100_000)}`,
+    field: '[5]',
+    marker: '- 1',
+  },
 ]
-for (const [name, document, field, marker] of POSITION_CASES) {
+for (const { name, document, field, marker } of POSITION_CASES) {
   test(`ManifestText locates ${name}`, () => {
     const before = 'first: 1\n---\n'
     const text = new ManifestText(before + document)

@@ -4,40 +4,69 @@ import { test } from 'node:test'
 import { findUnknownAnnotations } from './annotations.ts'
 
 const POOL = 'metallb.io/address-pool'
-const CASES: [annotation: string, label: string, message: RegExp | null][] = [
-  [POOL, '', null],
-  ['metallb.universe.tf/address-pool', '', null],
-  [
-    'metalb.io/address-pool',
-    '',
-    /^there is no annotation "metalb.io\/address-pool"; did you mean metallb.io\/address-pool\?$/,
-  ],
-  ['metallb.org/loadbalancerIP', '', /did you mean metallb.io\/loadBalancerIPs\?$/],
-  ['metallb.universe.io/allow-shared-ip', '', /did you mean metallb.io\/allow-shared-ip\?$/],
-  ['metallb.io/reservation', '', /did you mean ipam.metallb.io\/reservation\?$/],
-  ['ipam.metallb.io/reservation', '', null],
-  ['ipam.metallb.io/resevation', '', /did you mean ipam.metallb.io\/reservation\?$/],
-  ['ipam.metalb.io/reservation', '', /did you mean ipam.metallb.io\/reservation\?$/],
-  ['ipam.metallb.io/address-pool', '', /did you mean metallb.io\/address-pool\?$/],
-  [
-    'ipam.metallb.io/name',
-    '',
-    /^there is no annotation "ipam.metallb.io\/name"; did you mean ipam.metallb.io\/reservation\?$/,
-  ],
-  ['', 'ipam.metallb.io/reservation', /has no effect; did you mean the annotation ipam.metallb.io\/reservation\?$/],
-  ['ipam.metallb.io/reservation', 'ipam.metallb.io/reservation', null],
-  ['metal3.io/address-pool', '', null],
-  ['mylab.example/owner', '', null],
-  [
-    '',
-    POOL,
-    /^the label "metallb.io\/address-pool" has no effect; did you mean the annotation metallb.io\/address-pool\?$/,
-  ],
-  ['', 'metalb.io/adress-pool', /did you mean the annotation metallb.io\/address-pool\?$/],
-  [POOL, POOL, null],
-  ['', 'metallb.io/zone', null],
+const CASES: Readonly<{ annotation: string; label: string; expectedMessage: RegExp | null }>[] = [
+  { annotation: POOL, label: '', expectedMessage: null },
+  { annotation: 'metallb.universe.tf/address-pool', label: '', expectedMessage: null },
+  {
+    annotation: 'metalb.io/address-pool',
+    label: '',
+    expectedMessage: /^there is no annotation "metalb.io\/address-pool"; did you mean metallb.io\/address-pool\?$/,
+  },
+  {
+    annotation: 'metallb.org/loadbalancerIP',
+    label: '',
+    expectedMessage: /did you mean metallb.io\/loadBalancerIPs\?$/,
+  },
+  {
+    annotation: 'metallb.universe.io/allow-shared-ip',
+    label: '',
+    expectedMessage: /did you mean metallb.io\/allow-shared-ip\?$/,
+  },
+  { annotation: 'metallb.io/reservation', label: '', expectedMessage: /did you mean ipam.metallb.io\/reservation\?$/ },
+  { annotation: 'ipam.metallb.io/reservation', label: '', expectedMessage: null },
+  {
+    annotation: 'ipam.metallb.io/resevation',
+    label: '',
+    expectedMessage: /did you mean ipam.metallb.io\/reservation\?$/,
+  },
+  {
+    annotation: 'ipam.metalb.io/reservation',
+    label: '',
+    expectedMessage: /did you mean ipam.metallb.io\/reservation\?$/,
+  },
+  {
+    annotation: 'ipam.metallb.io/address-pool',
+    label: '',
+    expectedMessage: /did you mean metallb.io\/address-pool\?$/,
+  },
+  {
+    annotation: 'ipam.metallb.io/name',
+    label: '',
+    expectedMessage: /^there is no annotation "ipam.metallb.io\/name"; did you mean ipam.metallb.io\/reservation\?$/,
+  },
+  {
+    annotation: '',
+    label: 'ipam.metallb.io/reservation',
+    expectedMessage: /has no effect; did you mean the annotation ipam.metallb.io\/reservation\?$/,
+  },
+  { annotation: 'ipam.metallb.io/reservation', label: 'ipam.metallb.io/reservation', expectedMessage: null },
+  { annotation: 'metal3.io/address-pool', label: '', expectedMessage: null },
+  { annotation: 'mylab.example/owner', label: '', expectedMessage: null },
+  {
+    annotation: '',
+    label: POOL,
+    expectedMessage:
+      /^the label "metallb.io\/address-pool" has no effect; did you mean the annotation metallb.io\/address-pool\?$/,
+  },
+  {
+    annotation: '',
+    label: 'metalb.io/adress-pool',
+    expectedMessage: /did you mean the annotation metallb.io\/address-pool\?$/,
+  },
+  { annotation: POOL, label: POOL, expectedMessage: null },
+  { annotation: '', label: 'metallb.io/zone', expectedMessage: null },
 ]
-for (const [annotation, label, expectedMessage] of CASES) {
+for (const { annotation, label, expectedMessage } of CASES) {
   test(`findUnknownAnnotations with annotation ${annotation || 'none'} and label ${label || 'none'} reports ${expectedMessage ? 'a mistake' : 'nothing'}`, () => {
     const found = findUnknownAnnotations({ annotations: { [annotation]: 'a' }, labels: { [label]: 'a' } })
     assert.match(found.map(({ message }) => message).join(), expectedMessage ?? /^$/)

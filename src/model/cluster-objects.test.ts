@@ -17,46 +17,64 @@ const buildEndpoint = (fields: Partial<Endpoint> = {}): Endpoint => ({
 })
 const baseEndpoint = { nodeName: 'n1', addresses: ['10.244.0.1'] }
 
-const ENDPOINTS: readonly (readonly [string, unknown, readonly Endpoint[]])[] = [
-  ['an endpoint without conditions can serve', [baseEndpoint], [buildEndpoint()]],
-  ['ready', [{ ...baseEndpoint, conditions: { ready: true } }], [buildEndpoint()]],
-  ['an endpoint with null readiness can serve', [{ ...baseEndpoint, conditions: { ready: null } }], [buildEndpoint()]],
-  [
-    'an unready endpoint cannot serve',
-    [{ ...baseEndpoint, conditions: { ready: false } }],
-    [buildEndpoint({ canServe: false })],
-  ],
-  [
-    'an unready but serving endpoint is terminating',
-    [{ ...baseEndpoint, conditions: { ready: false, serving: true, terminating: true } }],
-    [buildEndpoint({ isTerminating: true })],
-  ],
-  [
-    'a terminating endpoint with publishNotReadyAddresses is terminating',
-    [{ ...baseEndpoint, conditions: { ready: true, terminating: true } }],
-    [buildEndpoint({ isTerminating: true })],
-  ],
-  [
-    'a ready endpoint can serve even if serving is false',
-    [{ ...baseEndpoint, conditions: { ready: true, serving: false } }],
-    [buildEndpoint()],
-  ],
-  ['an endpoint without a node', [{ addresses: ['a'] }], [buildEndpoint({ nodeName: null })]],
-  ['an endpoint without addresses', [{ nodeName: 'n1' }], [buildEndpoint({ addresses: 0 })]],
-  [
-    'an endpoint with several addresses',
-    [{ nodeName: 'n1', addresses: ['a', 'b'] }],
-    [buildEndpoint({ addresses: 2 })],
-  ],
-  ['none', undefined, []],
-  ['a value that is not a list yields no endpoints', { 0: baseEndpoint }, []],
-  [
-    'malformed endpoints are skipped',
-    [null, 'x', { ...baseEndpoint, conditions: { ready: 'yes' } }, { ...baseEndpoint, addresses: [5] }, baseEndpoint],
-    [buildEndpoint()],
-  ],
+const ENDPOINTS: readonly Readonly<{ name: string; endpoints: unknown; expected: readonly Endpoint[] }>[] = [
+  { name: 'an endpoint without conditions can serve', endpoints: [baseEndpoint], expected: [buildEndpoint()] },
+  { name: 'ready', endpoints: [{ ...baseEndpoint, conditions: { ready: true } }], expected: [buildEndpoint()] },
+  {
+    name: 'an endpoint with null readiness can serve',
+    endpoints: [{ ...baseEndpoint, conditions: { ready: null } }],
+    expected: [buildEndpoint()],
+  },
+  {
+    name: 'an unready endpoint cannot serve',
+    endpoints: [{ ...baseEndpoint, conditions: { ready: false } }],
+    expected: [buildEndpoint({ canServe: false })],
+  },
+  {
+    name: 'an unready but serving endpoint is terminating',
+    endpoints: [{ ...baseEndpoint, conditions: { ready: false, serving: true, terminating: true } }],
+    expected: [buildEndpoint({ isTerminating: true })],
+  },
+  {
+    name: 'a terminating endpoint with publishNotReadyAddresses is terminating',
+    endpoints: [{ ...baseEndpoint, conditions: { ready: true, terminating: true } }],
+    expected: [buildEndpoint({ isTerminating: true })],
+  },
+  {
+    name: 'a ready endpoint can serve even if serving is false',
+    endpoints: [{ ...baseEndpoint, conditions: { ready: true, serving: false } }],
+    expected: [buildEndpoint()],
+  },
+  {
+    name: 'an endpoint without a node',
+    endpoints: [{ addresses: ['a'] }],
+    expected: [buildEndpoint({ nodeName: null })],
+  },
+  {
+    name: 'an endpoint without addresses',
+    endpoints: [{ nodeName: 'n1' }],
+    expected: [buildEndpoint({ addresses: 0 })],
+  },
+  {
+    name: 'an endpoint with several addresses',
+    endpoints: [{ nodeName: 'n1', addresses: ['a', 'b'] }],
+    expected: [buildEndpoint({ addresses: 2 })],
+  },
+  { name: 'none', endpoints: undefined, expected: [] },
+  { name: 'a value that is not a list yields no endpoints', endpoints: { 0: baseEndpoint }, expected: [] },
+  {
+    name: 'malformed endpoints are skipped',
+    endpoints: [
+      null,
+      'x',
+      { ...baseEndpoint, conditions: { ready: 'yes' } },
+      { ...baseEndpoint, addresses: [5] },
+      baseEndpoint,
+    ],
+    expected: [buildEndpoint()],
+  },
 ]
-for (const [name, endpoints, expected] of ENDPOINTS) {
+for (const { name, endpoints, expected } of ENDPOINTS) {
   test(`parseEndpointSlice parses endpoints: ${name}`, () => {
     assert.deepEqual(parseEndpointSlice(buildSlice(endpoints)), { service: 'default/web', endpoints: expected })
   })
@@ -102,28 +120,48 @@ const OLD_ROLE = { 'node-role.kubernetes.io/master': 'true' }
  * Each case has a name, the labels of each Node, the expected problem codes, and whether the label is ignored by
  * default.
  */
-const LABELS: readonly (readonly [string, readonly Record<string, string>[], readonly string[], boolean])[] = [
-  ['causes no warning without Nodes', [], [], false],
-  ['is ignored on a single control-plane node', [{ ...ROLE, ...EXCLUDED }], ['excludeLabelIgnored'], true],
-  [
-    'several',
-    [
+const LABELS: readonly Readonly<{
+  name: string
+  labels: readonly Record<string, string>[]
+  codes: readonly string[]
+  isIgnored: boolean
+}>[] = [
+  { name: 'causes no warning without Nodes', labels: [], codes: [], isIgnored: false },
+  {
+    name: 'is ignored on a single control-plane node',
+    labels: [{ ...ROLE, ...EXCLUDED }],
+    codes: ['excludeLabelIgnored'],
+    isIgnored: true,
+  },
+  {
+    name: 'several',
+    labels: [
       { ...ROLE, ...EXCLUDED },
       { ...OLD_ROLE, ...EXCLUDED },
     ],
-    ['excludeLabelIgnored'],
-    true,
-  ],
-  ['is honored when there is a worker node', [{ ...ROLE, ...EXCLUDED }, {}], [], false],
-  ['is honored when a control-plane node does not have it', [{ ...ROLE, ...EXCLUDED }, ROLE], [], false],
-  [
-    'causes allNodesExcluded when the worker has it too',
-    [{ ...ROLE, ...EXCLUDED }, EXCLUDED],
-    ['allNodesExcluded'],
-    false,
-  ],
+    codes: ['excludeLabelIgnored'],
+    isIgnored: true,
+  },
+  {
+    name: 'is honored when there is a worker node',
+    labels: [{ ...ROLE, ...EXCLUDED }, {}],
+    codes: [],
+    isIgnored: false,
+  },
+  {
+    name: 'is honored when a control-plane node does not have it',
+    labels: [{ ...ROLE, ...EXCLUDED }, ROLE],
+    codes: [],
+    isIgnored: false,
+  },
+  {
+    name: 'causes allNodesExcluded when the worker has it too',
+    labels: [{ ...ROLE, ...EXCLUDED }, EXCLUDED],
+    codes: ['allNodesExcluded'],
+    isIgnored: false,
+  },
 ]
-for (const [name, labels, codes, isIgnored] of LABELS) {
+for (const { name, labels, codes, isIgnored } of LABELS) {
   test(`exclude-from-external-load-balancers label: ${name}`, () => {
     const objects = labels.map((nodeLabels, index) => buildNodeObject(`n${index}`, nodeLabels))
     assert.deepEqual(
@@ -144,84 +182,96 @@ const buildNodeWithCondition = (type: string, status: unknown, fields: object = 
 const CORDON = [{ key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }]
 const SHUTDOWN = { reason: 'KubeletNotReady', message: 'node is shutting down' }
 const SHUTTING_DOWN = { status: { conditions: [{ type: 'Ready', status: 'False', ...SHUTDOWN }] } }
-const LEAVING: readonly (readonly [string, KubeObject, Node['leaving']])[] = [
-  ['a Node without taints or conditions is not leaving', buildNodeObject('n'), null],
-  ['deletionTimestamp', buildCoreObject('Node', 'n', {}, { deletionTimestamp: '2026-01-01T00:00:00Z' }), 'deleted'],
-  [
-    'the Cluster Autoscaler taint means deleted',
-    buildTaintedNode({ key: 'ToBeDeletedByClusterAutoscaler', value: '17' }),
-    'deleted',
-  ],
-  [
-    'the Karpenter taint means deleted',
-    buildTaintedNode({ key: 'other' }, { key: 'karpenter.sh/disrupted', effect: 'NoSchedule' }),
-    'deleted',
-  ],
-  [
-    'the pre-v1 Karpenter taint means deleted',
-    buildTaintedNode({ key: 'karpenter.sh/disruption', value: 'disrupting' }),
-    'deleted',
-  ],
-  [
-    'a deletion candidate is not leaving',
-    buildTaintedNode({ key: 'DeletionCandidateOfClusterAutoscaler', effect: 'PreferNoSchedule' }),
-    null,
-  ],
-  [
-    'a cordoned Node is not leaving',
-    buildCoreObject('Node', 'n', { spec: { unschedulable: true, taints: CORDON } }),
-    null,
-  ],
-  [
-    "the cloud provider's shutdown taint means shutting down",
-    buildTaintedNode({ key: 'node.cloudprovider.kubernetes.io/shutdown' }),
-    'shuttingDown',
-  ],
-  [
-    'a kubelet in graceful shutdown means shutting down',
-    buildNodeWithCondition('Ready', 'False', SHUTDOWN),
-    'shuttingDown',
-  ],
-  [
-    'the shutdown message is found among other errors',
-    buildNodeWithCondition('Ready', 'False', { message: '[PLEG, node is shutting down]' }),
-    'shuttingDown',
-  ],
-  [
-    'the shutdown message is found in the reason',
-    buildNodeWithCondition('Ready', 'False', { reason: 'node is shutting down' }),
-    'shuttingDown',
-  ],
-  [
-    'an unready Node is not leaving',
-    buildNodeWithCondition('Ready', 'False', { reason: 'KubeletNotReady', message: 'PLEG is not healthy' }),
-    null,
-  ],
-  ['the shutdown message is ignored while Ready is True', buildNodeWithCondition('Ready', 'True', SHUTDOWN), null],
-  [
-    'the shutdown message is ignored in another condition',
-    buildNodeWithCondition('MemoryPressure', 'False', SHUTDOWN),
-    null,
-  ],
-  [
-    'both',
-    buildCoreObject('Node', 'n', { spec: { taints: [{ key: 'karpenter.sh/disrupted' }] }, ...SHUTTING_DOWN }),
-    'deleted',
-  ],
-  [
-    'a malformed taint list is ignored',
-    buildCoreObject('Node', 'n', { spec: { taints: 'karpenter.sh/disrupted' } }),
-    null,
-  ],
-  ['malformed taints are ignored', buildTaintedNode('karpenter.sh/disrupted', null, { key: 7 }), null],
-  ['a malformed spec is ignored', buildCoreObject('Node', 'n', { spec: 'x' }), null],
-  [
-    'a malformed condition message is ignored',
-    buildNodeWithCondition('Ready', 'False', { message: ['node is shutting down'] }),
-    null,
-  ],
+const LEAVING: readonly Readonly<{ name: string; object: KubeObject; leaving: Node['leaving'] }>[] = [
+  { name: 'a Node without taints or conditions is not leaving', object: buildNodeObject('n'), leaving: null },
+  {
+    name: 'deletionTimestamp',
+    object: buildCoreObject('Node', 'n', {}, { deletionTimestamp: '2026-01-01T00:00:00Z' }),
+    leaving: 'deleted',
+  },
+  {
+    name: 'the Cluster Autoscaler taint means deleted',
+    object: buildTaintedNode({ key: 'ToBeDeletedByClusterAutoscaler', value: '17' }),
+    leaving: 'deleted',
+  },
+  {
+    name: 'the Karpenter taint means deleted',
+    object: buildTaintedNode({ key: 'other' }, { key: 'karpenter.sh/disrupted', effect: 'NoSchedule' }),
+    leaving: 'deleted',
+  },
+  {
+    name: 'the pre-v1 Karpenter taint means deleted',
+    object: buildTaintedNode({ key: 'karpenter.sh/disruption', value: 'disrupting' }),
+    leaving: 'deleted',
+  },
+  {
+    name: 'a deletion candidate is not leaving',
+    object: buildTaintedNode({ key: 'DeletionCandidateOfClusterAutoscaler', effect: 'PreferNoSchedule' }),
+    leaving: null,
+  },
+  {
+    name: 'a cordoned Node is not leaving',
+    object: buildCoreObject('Node', 'n', { spec: { unschedulable: true, taints: CORDON } }),
+    leaving: null,
+  },
+  {
+    name: "the cloud provider's shutdown taint means shutting down",
+    object: buildTaintedNode({ key: 'node.cloudprovider.kubernetes.io/shutdown' }),
+    leaving: 'shuttingDown',
+  },
+  {
+    name: 'a kubelet in graceful shutdown means shutting down',
+    object: buildNodeWithCondition('Ready', 'False', SHUTDOWN),
+    leaving: 'shuttingDown',
+  },
+  {
+    name: 'the shutdown message is found among other errors',
+    object: buildNodeWithCondition('Ready', 'False', { message: '[PLEG, node is shutting down]' }),
+    leaving: 'shuttingDown',
+  },
+  {
+    name: 'the shutdown message is found in the reason',
+    object: buildNodeWithCondition('Ready', 'False', { reason: 'node is shutting down' }),
+    leaving: 'shuttingDown',
+  },
+  {
+    name: 'an unready Node is not leaving',
+    object: buildNodeWithCondition('Ready', 'False', { reason: 'KubeletNotReady', message: 'PLEG is not healthy' }),
+    leaving: null,
+  },
+  {
+    name: 'the shutdown message is ignored while Ready is True',
+    object: buildNodeWithCondition('Ready', 'True', SHUTDOWN),
+    leaving: null,
+  },
+  {
+    name: 'the shutdown message is ignored in another condition',
+    object: buildNodeWithCondition('MemoryPressure', 'False', SHUTDOWN),
+    leaving: null,
+  },
+  {
+    name: 'both',
+    object: buildCoreObject('Node', 'n', { spec: { taints: [{ key: 'karpenter.sh/disrupted' }] }, ...SHUTTING_DOWN }),
+    leaving: 'deleted',
+  },
+  {
+    name: 'a malformed taint list is ignored',
+    object: buildCoreObject('Node', 'n', { spec: { taints: 'karpenter.sh/disrupted' } }),
+    leaving: null,
+  },
+  {
+    name: 'malformed taints are ignored',
+    object: buildTaintedNode('karpenter.sh/disrupted', null, { key: 7 }),
+    leaving: null,
+  },
+  { name: 'a malformed spec is ignored', object: buildCoreObject('Node', 'n', { spec: 'x' }), leaving: null },
+  {
+    name: 'a malformed condition message is ignored',
+    object: buildNodeWithCondition('Ready', 'False', { message: ['node is shutting down'] }),
+    leaving: null,
+  },
 ]
-for (const [name, object, leaving] of LEAVING) {
+for (const { name, object, leaving } of LEAVING) {
   test(`parseNode detects deletion and shutdown: ${name}`, () => assert.equal(parseNode(object).leaving, leaving))
 }
 
@@ -236,13 +286,13 @@ test('parseNode tolerates a malformed status', () => {
   }
 })
 
-const OUT_OF_SERVICE: [string, string, boolean][] = [
-  ['Unknown', 'node.kubernetes.io/out-of-service', true],
-  ['False', 'node.kubernetes.io/out-of-service', true],
-  ['True', 'node.kubernetes.io/out-of-service', false],
-  ['Unknown', 'node.kubernetes.io/unreachable', false],
+const OUT_OF_SERVICE: Readonly<{ ready: string; key: string; expected: boolean }>[] = [
+  { ready: 'Unknown', key: 'node.kubernetes.io/out-of-service', expected: true },
+  { ready: 'False', key: 'node.kubernetes.io/out-of-service', expected: true },
+  { ready: 'True', key: 'node.kubernetes.io/out-of-service', expected: false },
+  { ready: 'Unknown', key: 'node.kubernetes.io/unreachable', expected: false },
 ]
-for (const [ready, key, expected] of OUT_OF_SERVICE) {
+for (const { ready, key, expected } of OUT_OF_SERVICE) {
   test(`parseNode reports a Node with Ready ${ready} and the taint ${key} as ${expected ? '' : 'not '}out of service`, () => {
     const object = {
       ...buildNodeObject('n1', {}, { conditions: [{ type: 'Ready', status: ready }] }),

@@ -30,43 +30,43 @@ const BASE = { myASN: 64500, peerASN: 64501, peerAddress: '192.0.2.1' }
 const SELECTORS = [{ matchLabels: { rack: 'a' }, matchExpressions: [{ key: 'zone', operator: 'Exists' }] }, {}]
 
 /** Each case is [name, v1beta1 fields in addition to BASE, expected v1beta2 fields]. */
-const UPGRADE_CASES: readonly (readonly [string, Spec, Spec])[] = [
-  ['a minimal spec without adding timers', {}, {}],
-  ['holdTime', { holdTime: '90s' }, { holdTime: '90s' }],
-  ['a holdTime of 0s unchanged', { holdTime: '0s' }, { holdTime: '0s' }],
-  ['keepaliveTime', { keepaliveTime: '30s' }, { keepaliveTime: '30s' }],
-  ['peerPort', { peerPort: 1179 }, { peerPort: 1179 }],
-  ['peerPort 0 to unset, because v1beta2 rejects it', { peerPort: 0 }, {}],
-  ['sourceAddress', { sourceAddress: '192.0.2.9' }, { sourceAddress: '192.0.2.9' }],
-  ['routerID', { routerID: '192.0.2.9' }, { routerID: '192.0.2.9' }],
-  ['nodeSelectors', { nodeSelectors: SELECTORS }, { nodeSelectors: SELECTORS }],
-  ['empty nodeSelectors', { nodeSelectors: [] }, { nodeSelectors: [] }],
-  ['password', { password: 'word' }, { password: 'word' }],
-  ['bfdProfile', { bfdProfile: 'fast' }, { bfdProfile: 'fast' }],
-  ['ebgpMultiHop', { ebgpMultiHop: true }, { ebgpMultiHop: true }],
+const UPGRADE_CASES: readonly Readonly<{ name: string; from: Spec; to: Spec }>[] = [
+  { name: 'a minimal spec without adding timers', from: {}, to: {} },
+  { name: 'holdTime', from: { holdTime: '90s' }, to: { holdTime: '90s' } },
+  { name: 'a holdTime of 0s unchanged', from: { holdTime: '0s' }, to: { holdTime: '0s' } },
+  { name: 'keepaliveTime', from: { keepaliveTime: '30s' }, to: { keepaliveTime: '30s' } },
+  { name: 'peerPort', from: { peerPort: 1179 }, to: { peerPort: 1179 } },
+  { name: 'peerPort 0 to unset, because v1beta2 rejects it', from: { peerPort: 0 }, to: {} },
+  { name: 'sourceAddress', from: { sourceAddress: '192.0.2.9' }, to: { sourceAddress: '192.0.2.9' } },
+  { name: 'routerID', from: { routerID: '192.0.2.9' }, to: { routerID: '192.0.2.9' } },
+  { name: 'nodeSelectors', from: { nodeSelectors: SELECTORS }, to: { nodeSelectors: SELECTORS } },
+  { name: 'empty nodeSelectors', from: { nodeSelectors: [] }, to: { nodeSelectors: [] } },
+  { name: 'password', from: { password: 'word' }, to: { password: 'word' } },
+  { name: 'bfdProfile', from: { bfdProfile: 'fast' }, to: { bfdProfile: 'fast' } },
+  { name: 'ebgpMultiHop', from: { ebgpMultiHop: true }, to: { ebgpMultiHop: true } },
 ]
-for (const [name, from, to] of UPGRADE_CASES) {
+for (const { name, from, to } of UPGRADE_CASES) {
   test(`convertBgpPeer to v1beta2 converts ${name}`, () => {
     assert.deepEqual(toV1Beta2(buildV1Beta1({ ...BASE, ...from })), buildV1Beta2({ ...BASE, ...to }))
   })
 }
 
 /** Each field that only v1beta2 has, in a spec that includes any default that the API server adds. */
-const V1BETA2_ONLY_CASES: readonly (readonly [string, Spec])[] = [
-  ['connectTime', { ...BASE, connectTime: '10s' }],
-  ['disableMP', { ...BASE, disableMP: true }],
-  ['dualStackAddressFamily', { ...BASE, dualStackAddressFamily: true }],
-  ['dynamicASN', { myASN: 64500, dynamicASN: 'external', peerAddress: '192.0.2.1' }],
-  ['enableGracefulRestart', { ...BASE, enableGracefulRestart: false }],
-  ['gracefulRestart', { ...BASE, gracefulRestart: { enabled: true, restartTime: '60s' } }],
-  ['interface', { myASN: 64500, peerASN: 64501, interface: 'eth1' }],
-  ['localASN', { ...BASE, localASN: 4294967295 }],
-  ['passive', { ...BASE, passive: false }],
-  ['passwordSecret', { ...BASE, passwordSecret: { name: 'bgp', namespace: 'x', key: 'password' } }],
-  ['ttlSecurityHops', { ...BASE, ttlSecurityHops: 254 }],
-  ['vrf', { ...BASE, vrf: 'red' }],
+const V1BETA2_ONLY_CASES: readonly Readonly<{ field: string; spec: Spec }>[] = [
+  { field: 'connectTime', spec: { ...BASE, connectTime: '10s' } },
+  { field: 'disableMP', spec: { ...BASE, disableMP: true } },
+  { field: 'dualStackAddressFamily', spec: { ...BASE, dualStackAddressFamily: true } },
+  { field: 'dynamicASN', spec: { myASN: 64500, dynamicASN: 'external', peerAddress: '192.0.2.1' } },
+  { field: 'enableGracefulRestart', spec: { ...BASE, enableGracefulRestart: false } },
+  { field: 'gracefulRestart', spec: { ...BASE, gracefulRestart: { enabled: true, restartTime: '60s' } } },
+  { field: 'interface', spec: { myASN: 64500, peerASN: 64501, interface: 'eth1' } },
+  { field: 'localASN', spec: { ...BASE, localASN: 4294967295 } },
+  { field: 'passive', spec: { ...BASE, passive: false } },
+  { field: 'passwordSecret', spec: { ...BASE, passwordSecret: { name: 'bgp', namespace: 'x', key: 'password' } } },
+  { field: 'ttlSecurityHops', spec: { ...BASE, ttlSecurityHops: 254 } },
+  { field: 'vrf', spec: { ...BASE, vrf: 'red' } },
 ]
-for (const [field, spec] of V1BETA2_ONLY_CASES) {
+for (const { field, spec } of V1BETA2_ONLY_CASES) {
   test(`convertBgpPeer preserves ${field} in a round trip through v1beta1`, () => {
     const downgraded = toV1Beta1(buildV1Beta2(spec))
     assert.equal(Object.hasOwn(getSpec(downgraded), field), false)
@@ -83,65 +83,74 @@ test('the BGPPeer round-trip cases cover every field that only the v1beta2 schem
   const only = listSchemaFields('v1beta2').filter((field) => !listSchemaFields('v1beta1').includes(field))
   assert.deepEqual(
     only,
-    V1BETA2_ONLY_CASES.map(([field]) => field),
+    V1BETA2_ONLY_CASES.map(({ field }) => field),
   )
 })
 
 /** Each case is [name, v1beta2 spec, edit made in v1beta1, expected v1beta2 spec]. */
-const EDITS: readonly (readonly [string, Spec, Spec, Spec])[] = [
-  [
-    'applies a changed shared field and restores the rest',
-    { ...BASE, vrf: 'red', holdTime: '90s' },
-    { holdTime: '30s' },
-    { ...BASE, vrf: 'red', holdTime: '30s' },
-  ],
-  [
-    'drops interface when peerAddress is set',
-    { myASN: 1, peerASN: 2, interface: 'eth1', vrf: 'red' },
-    { peerAddress: '192.0.2.7' },
-    { myASN: 1, peerASN: 2, peerAddress: '192.0.2.7', vrf: 'red' },
-  ],
-  [
-    'drops dynamicASN when peerASN is set',
-    { myASN: 1, dynamicASN: 'internal', peerAddress: '192.0.2.1' },
-    { peerASN: 3 },
-    { myASN: 1, peerASN: 3, peerAddress: '192.0.2.1' },
-  ],
-  [
-    'drops passwordSecret when password is set',
-    { ...BASE, passwordSecret: { name: 'bgp', key: 'password' } },
-    { password: 'word' },
-    { ...BASE, password: 'word' },
-  ],
-  [
-    'preserves a conflict that existed before',
-    { ...BASE, interface: 'eth1' },
-    { holdTime: '30s' },
-    { ...BASE, interface: 'eth1', holdTime: '30s' },
-  ],
+const EDITS: readonly Readonly<{ name: string; spec: Spec; change: Spec; expected: Spec }>[] = [
+  {
+    name: 'applies a changed shared field and restores the rest',
+    spec: { ...BASE, vrf: 'red', holdTime: '90s' },
+    change: { holdTime: '30s' },
+    expected: { ...BASE, vrf: 'red', holdTime: '30s' },
+  },
+  {
+    name: 'drops interface when peerAddress is set',
+    spec: { myASN: 1, peerASN: 2, interface: 'eth1', vrf: 'red' },
+    change: { peerAddress: '192.0.2.7' },
+    expected: { myASN: 1, peerASN: 2, peerAddress: '192.0.2.7', vrf: 'red' },
+  },
+  {
+    name: 'drops dynamicASN when peerASN is set',
+    spec: { myASN: 1, dynamicASN: 'internal', peerAddress: '192.0.2.1' },
+    change: { peerASN: 3 },
+    expected: { myASN: 1, peerASN: 3, peerAddress: '192.0.2.1' },
+  },
+  {
+    name: 'drops passwordSecret when password is set',
+    spec: { ...BASE, passwordSecret: { name: 'bgp', key: 'password' } },
+    change: { password: 'word' },
+    expected: { ...BASE, password: 'word' },
+  },
+  {
+    name: 'preserves a conflict that existed before',
+    spec: { ...BASE, interface: 'eth1' },
+    change: { holdTime: '30s' },
+    expected: { ...BASE, interface: 'eth1', holdTime: '30s' },
+  },
 ]
-for (const [name, spec, change, expected] of EDITS) {
+for (const { name, spec, change, expected } of EDITS) {
   test(`after a v1beta1 edit, convertBgpPeer ${name}`, () => {
     assert.deepEqual(toV1Beta2(patchSpec(toV1Beta1(buildV1Beta2(spec)), change)), buildV1Beta2(expected))
   })
 }
 
 /** Annotation values that the conversion did not write. */
-const INVALID_ANNOTATIONS: readonly (readonly [string, string])[] = [
-  ['empty', ''],
-  ['invalid JSON', '{'],
-  ['null', 'null'],
-  ['a JSON list', '[]'],
-  ['a spec that is a string', '{"spec":"x"}'],
-  ['an unknown field', '{"spec":{"color":"red"}}'],
-  ['a field that v1beta1 also has', '{"spec":{"myASN":1,"peerAddress":"192.0.2.66"}}'],
-  ['prototype', '{"spec":{"__proto__":{"vrf":"red"},"constructor":"x"}}'],
-  ['fields of the wrong type', '{"spec":{"vrf":1,"passive":"yes","localASN":"1","dynamicASN":"x","connectTime":null}}'],
-  ['values out of range', '{"spec":{"ttlSecurityHops":255,"localASN":0}}'],
-  ['nested fields of the wrong type', '{"spec":{"gracefulRestart":{"enabled":"yes"},"passwordSecret":{"name":1}}}'],
-  ['unknown nested fields', '{"spec":{"gracefulRestart":{"enabled":true,"x":{}},"passwordSecret":{"x":"y"}}}'],
+const INVALID_ANNOTATIONS: readonly Readonly<{ name: string; data: string }>[] = [
+  { name: 'empty', data: '' },
+  { name: 'invalid JSON', data: '{' },
+  { name: 'null', data: 'null' },
+  { name: 'a JSON list', data: '[]' },
+  { name: 'a spec that is a string', data: '{"spec":"x"}' },
+  { name: 'an unknown field', data: '{"spec":{"color":"red"}}' },
+  { name: 'a field that v1beta1 also has', data: '{"spec":{"myASN":1,"peerAddress":"192.0.2.66"}}' },
+  { name: 'prototype', data: '{"spec":{"__proto__":{"vrf":"red"},"constructor":"x"}}' },
+  {
+    name: 'fields of the wrong type',
+    data: '{"spec":{"vrf":1,"passive":"yes","localASN":"1","dynamicASN":"x","connectTime":null}}',
+  },
+  { name: 'values out of range', data: '{"spec":{"ttlSecurityHops":255,"localASN":0}}' },
+  {
+    name: 'nested fields of the wrong type',
+    data: '{"spec":{"gracefulRestart":{"enabled":"yes"},"passwordSecret":{"name":1}}}',
+  },
+  {
+    name: 'unknown nested fields',
+    data: '{"spec":{"gracefulRestart":{"enabled":true,"x":{}},"passwordSecret":{"x":"y"}}}',
+  },
 ]
-for (const [name, data] of INVALID_ANNOTATIONS) {
+for (const { name, data } of INVALID_ANNOTATIONS) {
   test(`convertBgpPeer ignores an invalid conversion annotation: ${name}`, () => {
     assert.deepEqual(toV1Beta2(buildV1Beta1(BASE, { [CONVERSION_DATA_ANNOTATION]: data, mine: 'x' })), {
       ...buildV1Beta2(BASE),

@@ -14,28 +14,68 @@ const buildRequirement = (
   values,
 })
 
-const CASES: readonly (readonly [string, readonly LabelRequirement[], boolean])[] = [
-  ['matchesSelector accepts an empty selector', [], true],
-  ['matchesSelector accepts In with a listed value', [buildRequirement('zone', 'In', 'b', 'a')], true],
-  ['matchesSelector rejects In with an unlisted value', [buildRequirement('zone', 'In', 'b')], false],
-  ['matchesSelector rejects In for a missing label', [buildRequirement('rack', 'In', 'a')], false],
-  ['matchesSelector rejects In for an inherited property', [buildRequirement('constructor', 'In', 'a')], false],
-  ['matchesSelector accepts In with an empty value', [buildRequirement('empty', 'In', '')], true],
-  ['NotIn', [buildRequirement('zone', 'NotIn', 'b')], true],
-  ['matchesSelector rejects NotIn with a listed value', [buildRequirement('zone', 'NotIn', 'a')], false],
-  ['matchesSelector accepts NotIn for a missing label', [buildRequirement('rack', 'NotIn', 'a')], true],
-  ['Exists', [buildRequirement('empty', 'Exists')], true],
-  ['matchesSelector rejects Exists for a missing label', [buildRequirement('rack', 'Exists')], false],
-  ['matchesSelector rejects Exists for an inherited property', [buildRequirement('toString', 'Exists')], false],
-  ['DoesNotExist', [buildRequirement('rack', 'DoesNotExist')], true],
-  ['matchesSelector rejects DoesNotExist for a present label', [buildRequirement('zone', 'DoesNotExist')], false],
-  [
-    'matchesSelector requires all requirements to match',
-    [buildRequirement('zone', 'In', 'a'), buildRequirement('rack', 'Exists')],
-    false,
-  ],
+const CASES: readonly Readonly<{ name: string; requirements: readonly LabelRequirement[]; expected: boolean }>[] = [
+  { name: 'matchesSelector accepts an empty selector', requirements: [], expected: true },
+  {
+    name: 'matchesSelector accepts In with a listed value',
+    requirements: [buildRequirement('zone', 'In', 'b', 'a')],
+    expected: true,
+  },
+  {
+    name: 'matchesSelector rejects In with an unlisted value',
+    requirements: [buildRequirement('zone', 'In', 'b')],
+    expected: false,
+  },
+  {
+    name: 'matchesSelector rejects In for a missing label',
+    requirements: [buildRequirement('rack', 'In', 'a')],
+    expected: false,
+  },
+  {
+    name: 'matchesSelector rejects In for an inherited property',
+    requirements: [buildRequirement('constructor', 'In', 'a')],
+    expected: false,
+  },
+  {
+    name: 'matchesSelector accepts In with an empty value',
+    requirements: [buildRequirement('empty', 'In', '')],
+    expected: true,
+  },
+  { name: 'NotIn', requirements: [buildRequirement('zone', 'NotIn', 'b')], expected: true },
+  {
+    name: 'matchesSelector rejects NotIn with a listed value',
+    requirements: [buildRequirement('zone', 'NotIn', 'a')],
+    expected: false,
+  },
+  {
+    name: 'matchesSelector accepts NotIn for a missing label',
+    requirements: [buildRequirement('rack', 'NotIn', 'a')],
+    expected: true,
+  },
+  { name: 'Exists', requirements: [buildRequirement('empty', 'Exists')], expected: true },
+  {
+    name: 'matchesSelector rejects Exists for a missing label',
+    requirements: [buildRequirement('rack', 'Exists')],
+    expected: false,
+  },
+  {
+    name: 'matchesSelector rejects Exists for an inherited property',
+    requirements: [buildRequirement('toString', 'Exists')],
+    expected: false,
+  },
+  { name: 'DoesNotExist', requirements: [buildRequirement('rack', 'DoesNotExist')], expected: true },
+  {
+    name: 'matchesSelector rejects DoesNotExist for a present label',
+    requirements: [buildRequirement('zone', 'DoesNotExist')],
+    expected: false,
+  },
+  {
+    name: 'matchesSelector requires all requirements to match',
+    requirements: [buildRequirement('zone', 'In', 'a'), buildRequirement('rack', 'Exists')],
+    expected: false,
+  },
 ]
-for (const [name, requirements, expected] of CASES) {
+for (const { name, requirements, expected } of CASES) {
   test(name, () => assert.equal(matchesSelector({ requirements }, LABELS), expected))
 }
 

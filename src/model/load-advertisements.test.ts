@@ -36,63 +36,65 @@ const wide = { ipAddressPools: ['wide'], peers: ['tor'] }
 const both = { ...wide, peers: ['tor', 'core'] }
 const dual = { ipAddressPools: ['dual'], peers: ['tor'] }
 
-const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  [
-    'loadConfig accepts a plain L2Advertisement and BGPAdvertisement',
-    [buildL2Advertisement('l'), buildBgpAdvertisement('b', { peers: ['tor'] })],
-    [],
-  ],
-  [
-    'loadConfig rejects a duplicate pool in an L2Advertisement',
-    [buildL2Advertisement('a', { ipAddressPools: ['wide', 'wide'] })],
-    ['L2Advertisement/a spec.ipAddressPools[1] duplicateEntry'],
-  ],
-  [
-    'loadConfig rejects a duplicate pool in a BGPAdvertisement',
-    [buildBgpAdvertisement('a', { ...wide, ipAddressPools: ['wide', 'wide'] })],
-    ['BGPAdvertisement/a spec.ipAddressPools[1] duplicateEntry'],
-  ],
-  [
-    'loadConfig rejects a duplicate pool selector in an L2Advertisement',
-    [buildL2Advertisement('a', { ipAddressPoolSelectors: [matchLabel('size', 'l'), matchLabel('size', 'l')] })],
-    ['L2Advertisement/a spec.ipAddressPoolSelectors[1] duplicateEntry'],
-  ],
-  [
-    'loadConfig rejects a duplicate node selector in an L2Advertisement',
-    [
+const CASES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; expected: readonly string[] }>[] = [
+  {
+    name: 'loadConfig accepts a plain L2Advertisement and BGPAdvertisement',
+    objects: [buildL2Advertisement('l'), buildBgpAdvertisement('b', { peers: ['tor'] })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a duplicate pool in an L2Advertisement',
+    objects: [buildL2Advertisement('a', { ipAddressPools: ['wide', 'wide'] })],
+    expected: ['L2Advertisement/a spec.ipAddressPools[1] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig rejects a duplicate pool in a BGPAdvertisement',
+    objects: [buildBgpAdvertisement('a', { ...wide, ipAddressPools: ['wide', 'wide'] })],
+    expected: ['BGPAdvertisement/a spec.ipAddressPools[1] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig rejects a duplicate pool selector in an L2Advertisement',
+    objects: [
+      buildL2Advertisement('a', { ipAddressPoolSelectors: [matchLabel('size', 'l'), matchLabel('size', 'l')] }),
+    ],
+    expected: ['L2Advertisement/a spec.ipAddressPoolSelectors[1] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig rejects a duplicate node selector in an L2Advertisement',
+    objects: [
       buildL2Advertisement('a', {
         nodeSelectors: [buildHostnameSelector('n1', 'n2'), buildHostnameSelector('n2', 'n1')],
       }),
     ],
-    ['L2Advertisement/a spec.nodeSelectors[1] duplicateEntry'],
-  ],
-  [
-    'loadConfig rejects a duplicate service selector in an L2Advertisement',
-    [buildL2Advertisement('a', { serviceSelectors: [{}, {}] })],
-    ['L2Advertisement/a spec.serviceSelectors[1] duplicateEntry'],
-  ],
-  [
-    'loadConfig rejects a duplicate service selector in a BGPAdvertisement',
-    [buildBgpAdvertisement('a', { ...wide, serviceSelectors: [{}, {}] })],
-    ['BGPAdvertisement/a spec.serviceSelectors[1] duplicateEntry'],
-  ],
-  [
-    'loadConfig accepts a duplicate interface in an L2Advertisement',
-    [buildL2Advertisement('a', { interfaces: ['eth0', 'eth0'] })],
-    [],
-  ],
-  [
-    'loadConfig rejects an invalid selector in preferredNodeSelectors',
-    [
+    expected: ['L2Advertisement/a spec.nodeSelectors[1] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig rejects a duplicate service selector in an L2Advertisement',
+    objects: [buildL2Advertisement('a', { serviceSelectors: [{}, {}] })],
+    expected: ['L2Advertisement/a spec.serviceSelectors[1] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig rejects a duplicate service selector in a BGPAdvertisement',
+    objects: [buildBgpAdvertisement('a', { ...wide, serviceSelectors: [{}, {}] })],
+    expected: ['BGPAdvertisement/a spec.serviceSelectors[1] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig accepts a duplicate interface in an L2Advertisement',
+    objects: [buildL2Advertisement('a', { interfaces: ['eth0', 'eth0'] })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects an invalid selector in preferredNodeSelectors',
+    objects: [
       buildL2Advertisement('a', {
         preferredNodeSelectors: [{ weight: 1, preference: { matchExpressions: [{ key: 'a', operator: 'Is' }] } }],
       }),
     ],
-    ['L2Advertisement/a spec.preferredNodeSelectors[0].preference.matchExpressions[0] invalidSelector'],
-  ],
-  [
-    'loadConfig accepts duplicate preferredNodeSelectors',
-    [
+    expected: ['L2Advertisement/a spec.preferredNodeSelectors[0].preference.matchExpressions[0] invalidSelector'],
+  },
+  {
+    name: 'loadConfig accepts duplicate preferredNodeSelectors',
+    objects: [
       buildL2Advertisement('a', {
         preferredNodeSelectors: [
           { weight: 1, preference: {} },
@@ -100,186 +102,195 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
         ],
       }),
     ],
-    [],
-  ],
-  [
-    'loadConfig rejects a duplicate peer in a BGPAdvertisement',
-    [buildBgpAdvertisement('a', { ...wide, peers: ['tor', 'tor'] })],
-    ['BGPAdvertisement/a spec.peers[1] duplicateEntry'],
-  ],
-  [
-    'loadConfig rejects a duplicate community in a BGPAdvertisement',
-    [buildBgpAdvertisement('a', { ...wide, communities: ['gold', '1:1', 'gold'] })],
-    ['BGPAdvertisement/a spec.communities[2] duplicateEntry'],
-  ],
-  [
-    'loadConfig accepts a community alias together with its value',
-    [buildBgpAdvertisement('a', { ...wide, communities: ['gold', '64500:1'] })],
-    [],
-  ],
-  [
-    'loadConfig reports an unknown community alias as transient',
-    [buildBgpAdvertisement('a', { ...wide, communities: ['silver'] })],
-    ['transient BGPAdvertisement/a spec.communities[0] unknownCommunity'],
-  ],
-  [
-    'loadConfig rejects a community value above 16 bits',
-    [buildBgpAdvertisement('a', { ...wide, communities: ['1:65536'] })],
-    ['BGPAdvertisement/a spec.communities[0] invalidCommunity'],
-  ],
-  [
-    'loadConfig reports an invalid community alias only on its Community object',
-    [buildCommunity('x', { name: 'bad', value: 'x' }), buildBgpAdvertisement('a', { ...wide, communities: ['bad'] })],
-    ['Community/x spec.communities[0].value invalidCommunity'],
-  ],
-  [
-    'loadConfig rejects an aggregationLength of 33',
-    [buildBgpAdvertisement('a', { ...wide, aggregationLength: 33 })],
-    ['BGPAdvertisement/a spec.aggregationLength invalidAggregationLength'],
-  ],
-  [
-    'loadConfig rejects an aggregationLengthV6 of 129',
-    [buildBgpAdvertisement('a', { ...wide, aggregationLengthV6: 129 })],
-    ['BGPAdvertisement/a spec.aggregationLengthV6 invalidAggregationLength'],
-  ],
-  [
-    'loadConfig rejects IPv4 aggregation with serviceSelectors',
-    [buildBgpAdvertisement('a', { ...wide, ...selective, aggregationLength: 31 })],
-    ['BGPAdvertisement/a spec.aggregationLength selectorsWithAggregation'],
-  ],
-  [
-    'loadConfig rejects IPv6 aggregation with serviceSelectors',
-    [buildBgpAdvertisement('a', { ...wide, ...selective, aggregationLengthV6: 127 })],
-    ['BGPAdvertisement/a spec.aggregationLengthV6 selectorsWithAggregation'],
-  ],
-  [
-    'loadConfig accepts host-route aggregation lengths with serviceSelectors',
-    [buildBgpAdvertisement('a', { ...wide, ...selective, aggregationLength: 32, aggregationLengthV6: 128 })],
-    [],
-  ],
-  [
-    'loadConfig accepts an aggregate as wide as the pool',
-    [buildBgpAdvertisement('a', { ...wide, aggregationLength: 24 })],
-    [],
-  ],
-  [
-    'loadConfig rejects an aggregate wider than the pool',
-    [buildBgpAdvertisement('a', { ...wide, aggregationLength: 23 })],
-    ['BGPAdvertisement/a spec.aggregationLength aggregationExceedsPool'],
-  ],
-  [
-    'loadConfig accepts an aggregate as wide as one prefix of an address range',
-    [buildBgpAdvertisement('a', { ...wide, ipAddressPools: ['narrow'], aggregationLength: 29 })],
-    [],
-  ],
-  [
-    'loadConfig rejects an aggregate wider than every prefix of an address range',
-    [buildBgpAdvertisement('a', { ...wide, ipAddressPools: ['narrow'], aggregationLength: 28 })],
-    ['BGPAdvertisement/a spec.aggregationLength aggregationExceedsPool'],
-  ],
-  [
-    'loadConfig rejects an IPv6 aggregate wider than the pool',
-    [buildBgpAdvertisement('a', { ...dual, aggregationLengthV6: 63 })],
-    ['BGPAdvertisement/a spec.aggregationLengthV6 aggregationExceedsPool'],
-  ],
-  [
-    'loadConfig ignores aggregationLengthV6 for IPv4 pools',
-    [buildBgpAdvertisement('a', { ...wide, aggregationLengthV6: 1 })],
-    [],
-  ],
-  [
-    'loadConfig rejects two localPref values for one prefix',
-    [buildBgpAdvertisement('b', { ...both, localPref: 50 }), buildBgpAdvertisement('a', { ...both, localPref: 100 })],
-    ['BGPAdvertisement/b spec.localPref localPrefConflict'],
-  ],
-  [
-    'loadConfig rejects a set and an unset localPref for one prefix',
-    [buildBgpAdvertisement('a', { ...both, localPref: 100 }), buildBgpAdvertisement('b', both)],
-    ['BGPAdvertisement/b spec.localPref localPrefConflict'],
-  ],
-  [
-    'loadConfig treats localPref 0 as unset',
-    [buildBgpAdvertisement('a', both), buildBgpAdvertisement('b', { ...both, localPref: 0 })],
-    [],
-  ],
-  [
-    'loadConfig accepts the same localPref in two advertisements',
-    [buildBgpAdvertisement('a', { ...both, localPref: 100 }), buildBgpAdvertisement('b', { ...both, localPref: 100 })],
-    [],
-  ],
-  [
-    'loadConfig accepts different localPref values for different pools',
-    [
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a duplicate peer in a BGPAdvertisement',
+    objects: [buildBgpAdvertisement('a', { ...wide, peers: ['tor', 'tor'] })],
+    expected: ['BGPAdvertisement/a spec.peers[1] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig rejects a duplicate community in a BGPAdvertisement',
+    objects: [buildBgpAdvertisement('a', { ...wide, communities: ['gold', '1:1', 'gold'] })],
+    expected: ['BGPAdvertisement/a spec.communities[2] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig accepts a community alias together with its value',
+    objects: [buildBgpAdvertisement('a', { ...wide, communities: ['gold', '64500:1'] })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig reports an unknown community alias as transient',
+    objects: [buildBgpAdvertisement('a', { ...wide, communities: ['silver'] })],
+    expected: ['transient BGPAdvertisement/a spec.communities[0] unknownCommunity'],
+  },
+  {
+    name: 'loadConfig rejects a community value above 16 bits',
+    objects: [buildBgpAdvertisement('a', { ...wide, communities: ['1:65536'] })],
+    expected: ['BGPAdvertisement/a spec.communities[0] invalidCommunity'],
+  },
+  {
+    name: 'loadConfig reports an invalid community alias only on its Community object',
+    objects: [
+      buildCommunity('x', { name: 'bad', value: 'x' }),
+      buildBgpAdvertisement('a', { ...wide, communities: ['bad'] }),
+    ],
+    expected: ['Community/x spec.communities[0].value invalidCommunity'],
+  },
+  {
+    name: 'loadConfig rejects an aggregationLength of 33',
+    objects: [buildBgpAdvertisement('a', { ...wide, aggregationLength: 33 })],
+    expected: ['BGPAdvertisement/a spec.aggregationLength invalidAggregationLength'],
+  },
+  {
+    name: 'loadConfig rejects an aggregationLengthV6 of 129',
+    objects: [buildBgpAdvertisement('a', { ...wide, aggregationLengthV6: 129 })],
+    expected: ['BGPAdvertisement/a spec.aggregationLengthV6 invalidAggregationLength'],
+  },
+  {
+    name: 'loadConfig rejects IPv4 aggregation with serviceSelectors',
+    objects: [buildBgpAdvertisement('a', { ...wide, ...selective, aggregationLength: 31 })],
+    expected: ['BGPAdvertisement/a spec.aggregationLength selectorsWithAggregation'],
+  },
+  {
+    name: 'loadConfig rejects IPv6 aggregation with serviceSelectors',
+    objects: [buildBgpAdvertisement('a', { ...wide, ...selective, aggregationLengthV6: 127 })],
+    expected: ['BGPAdvertisement/a spec.aggregationLengthV6 selectorsWithAggregation'],
+  },
+  {
+    name: 'loadConfig accepts host-route aggregation lengths with serviceSelectors',
+    objects: [buildBgpAdvertisement('a', { ...wide, ...selective, aggregationLength: 32, aggregationLengthV6: 128 })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts an aggregate as wide as the pool',
+    objects: [buildBgpAdvertisement('a', { ...wide, aggregationLength: 24 })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects an aggregate wider than the pool',
+    objects: [buildBgpAdvertisement('a', { ...wide, aggregationLength: 23 })],
+    expected: ['BGPAdvertisement/a spec.aggregationLength aggregationExceedsPool'],
+  },
+  {
+    name: 'loadConfig accepts an aggregate as wide as one prefix of an address range',
+    objects: [buildBgpAdvertisement('a', { ...wide, ipAddressPools: ['narrow'], aggregationLength: 29 })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects an aggregate wider than every prefix of an address range',
+    objects: [buildBgpAdvertisement('a', { ...wide, ipAddressPools: ['narrow'], aggregationLength: 28 })],
+    expected: ['BGPAdvertisement/a spec.aggregationLength aggregationExceedsPool'],
+  },
+  {
+    name: 'loadConfig rejects an IPv6 aggregate wider than the pool',
+    objects: [buildBgpAdvertisement('a', { ...dual, aggregationLengthV6: 63 })],
+    expected: ['BGPAdvertisement/a spec.aggregationLengthV6 aggregationExceedsPool'],
+  },
+  {
+    name: 'loadConfig ignores aggregationLengthV6 for IPv4 pools',
+    objects: [buildBgpAdvertisement('a', { ...wide, aggregationLengthV6: 1 })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects two localPref values for one prefix',
+    objects: [
+      buildBgpAdvertisement('b', { ...both, localPref: 50 }),
+      buildBgpAdvertisement('a', { ...both, localPref: 100 }),
+    ],
+    expected: ['BGPAdvertisement/b spec.localPref localPrefConflict'],
+  },
+  {
+    name: 'loadConfig rejects a set and an unset localPref for one prefix',
+    objects: [buildBgpAdvertisement('a', { ...both, localPref: 100 }), buildBgpAdvertisement('b', both)],
+    expected: ['BGPAdvertisement/b spec.localPref localPrefConflict'],
+  },
+  {
+    name: 'loadConfig treats localPref 0 as unset',
+    objects: [buildBgpAdvertisement('a', both), buildBgpAdvertisement('b', { ...both, localPref: 0 })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts the same localPref in two advertisements',
+    objects: [
+      buildBgpAdvertisement('a', { ...both, localPref: 100 }),
+      buildBgpAdvertisement('b', { ...both, localPref: 100 }),
+    ],
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts different localPref values for different pools',
+    objects: [
       buildBgpAdvertisement('a', { ...both, localPref: 1 }),
       buildBgpAdvertisement('b', { ...both, localPref: 2, ipAddressPools: ['narrow'] }),
     ],
-    [],
-  ],
-  [
-    'loadConfig accepts different localPref values for different peers',
-    [
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts different localPref values for different peers',
+    objects: [
       buildBgpAdvertisement('a', { ...wide, peers: ['core'], localPref: 1 }),
       buildBgpAdvertisement('b', { ...wide, localPref: undefined }),
     ],
-    [],
-  ],
-  [
-    'loadConfig treats an empty peer list as all peers when comparing localPref',
-    [buildBgpAdvertisement('a', { ipAddressPools: ['wide'], localPref: 1 }), buildBgpAdvertisement('b', wide)],
-    ['BGPAdvertisement/b spec.localPref localPrefConflict'],
-  ],
-  [
-    'loadConfig accepts different localPref values on different nodes',
-    [
+    expected: [],
+  },
+  {
+    name: 'loadConfig treats an empty peer list as all peers when comparing localPref',
+    objects: [buildBgpAdvertisement('a', { ipAddressPools: ['wide'], localPref: 1 }), buildBgpAdvertisement('b', wide)],
+    expected: ['BGPAdvertisement/b spec.localPref localPrefConflict'],
+  },
+  {
+    name: 'loadConfig accepts different localPref values on different nodes',
+    objects: [
       buildBgpAdvertisement('a', { ...both, localPref: 1, nodeSelectors: [buildHostnameSelector('n1')] }),
       buildBgpAdvertisement('b', { ...both, localPref: 2, nodeSelectors: [buildHostnameSelector('n2')] }),
     ],
-    [],
-  ],
-  [
-    'loadConfig accepts different localPref values for different aggregation lengths',
-    [
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts different localPref values for different aggregation lengths',
+    objects: [
       buildBgpAdvertisement('a', { ...both, localPref: 1 }),
       buildBgpAdvertisement('b', { ...both, localPref: 2, aggregationLength: 24 }),
     ],
-    [],
-  ],
-  [
-    "loadConfig rejects different localPref values when only one family's aggregation length differs",
-    [
+    expected: [],
+  },
+  {
+    name: "loadConfig rejects different localPref values when only one family's aggregation length differs",
+    objects: [
       buildBgpAdvertisement('a', { ...dual }),
       buildBgpAdvertisement('b', { ...dual, peers: ['tor', 'nobody'], localPref: 2, aggregationLength: 24 }),
     ],
-    [
+    expected: [
       'warning BGPAdvertisement/b spec.peers[1] unknownPeer',
       'BGPAdvertisement/b spec.localPref localPrefConflict',
       'warning BGPAdvertisement/b spec.localPref localPrefOnEbgp',
     ],
-  ],
-  [
-    "loadConfig accepts different localPref values when both families' aggregation lengths differ",
-    [
+  },
+  {
+    name: "loadConfig accepts different localPref values when both families' aggregation lengths differ",
+    objects: [
       buildBgpAdvertisement('a', { ...dual, med: 1 }),
       buildBgpAdvertisement('b', { ...dual, localPref: 2, aggregationLength: 24, aggregationLengthV6: 64 }),
     ],
-    ['warning BGPAdvertisement/b spec.localPref localPrefOnEbgp'],
-  ],
-  [
-    'loadConfig skips the localPref check for an advertisement with serviceSelectors',
-    [
+    expected: ['warning BGPAdvertisement/b spec.localPref localPrefOnEbgp'],
+  },
+  {
+    name: 'loadConfig skips the localPref check for an advertisement with serviceSelectors',
+    objects: [
       buildBgpAdvertisement('a', { ...both, localPref: 1, ...selective }),
       buildBgpAdvertisement('b', { ...both, localPref: 2 }),
     ],
-    [],
-  ],
-  [
-    "loadConfig rejects prepending the peer's ASN",
-    [buildBgpAdvertisement('a', { ...wide, asPrepend: { count: 1, asn: 64501 } })],
-    ['BGPAdvertisement/a spec.asPrepend.asn prependsPeerAsn'],
-  ],
-  [
-    'loadConfig accepts prepending the ASN of a peer on other nodes',
-    [
+    expected: [],
+  },
+  {
+    name: "loadConfig rejects prepending the peer's ASN",
+    objects: [buildBgpAdvertisement('a', { ...wide, asPrepend: { count: 1, asn: 64501 } })],
+    expected: ['BGPAdvertisement/a spec.asPrepend.asn prependsPeerAsn'],
+  },
+  {
+    name: 'loadConfig accepts prepending the ASN of a peer on other nodes',
+    objects: [
       buildPeerObject('far', {
         peerASN: 64777,
         peerAddress: '192.0.2.252',
@@ -292,57 +303,65 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
         asPrepend: { count: 1, asn: 64777 },
       }),
     ],
-    [],
-  ],
-  [
-    'loadConfig accepts prepending the local ASN',
-    [buildBgpAdvertisement('a', { ...wide, asPrepend: { count: 10, asn: 64500 } })],
-    [],
-  ],
-  [
-    'loadConfig accepts asPrepend on an advertisement that includes an iBGP peer',
-    [buildBgpAdvertisement('a', { ...both, asPrepend: { count: 1 } })],
-    [],
-  ],
-  [
-    'loadConfig rejects BFD echo mode with an IPv6 pool',
-    [buildBgpAdvertisement('a', { ...dual, peers: ['core'] })],
-    ['BGPAdvertisement/a spec.peers echoWithIpv6'],
-  ],
-  [
-    'loadConfig accepts BFD echo mode with an IPv4 pool',
-    [buildBgpAdvertisement('a', { ...wide, peers: ['core'] })],
-    [],
-  ],
-  ['loadConfig accepts an IPv6 pool for a peer without echo mode', [buildBgpAdvertisement('a', dual)], []],
-  [
-    'loadConfig rejects an IPv6 pool for all peers when one uses echo mode',
-    [buildBgpAdvertisement('a', { ipAddressPools: ['dual'] })],
-    ['BGPAdvertisement/a spec.peers echoWithIpv6'],
-  ],
-  [
-    'loadConfig warns about an unknown pool in an L2Advertisement',
-    [buildL2Advertisement('a', { ipAddressPools: ['wide', 'wode'] })],
-    ['warning L2Advertisement/a spec.ipAddressPools[1] unknownPool'],
-  ],
-  [
-    'loadConfig warns about an unknown pool in a BGPAdvertisement',
-    [buildBgpAdvertisement('a', { ...wide, ipAddressPools: ['ghost'] })],
-    ['warning BGPAdvertisement/a spec.ipAddressPools[0] unknownPool'],
-  ],
-  [
-    'loadConfig warns about an unknown peer in a BGPAdvertisement',
-    [buildBgpAdvertisement('a', { ...wide, peers: ['tor', 'router1.example.com'] })],
-    ['warning BGPAdvertisement/a spec.peers[1] unknownPeer'],
-  ],
-  [
-    'loadConfig warns about localPref with only eBGP peers',
-    [buildBgpAdvertisement('a', { ...wide, localPref: 100 })],
-    ['warning BGPAdvertisement/a spec.localPref localPrefOnEbgp'],
-  ],
-  ['loadConfig accepts localPref when one peer is iBGP', [buildBgpAdvertisement('a', { ...both, localPref: 100 })], []],
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts prepending the local ASN',
+    objects: [buildBgpAdvertisement('a', { ...wide, asPrepend: { count: 10, asn: 64500 } })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts asPrepend on an advertisement that includes an iBGP peer',
+    objects: [buildBgpAdvertisement('a', { ...both, asPrepend: { count: 1 } })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects BFD echo mode with an IPv6 pool',
+    objects: [buildBgpAdvertisement('a', { ...dual, peers: ['core'] })],
+    expected: ['BGPAdvertisement/a spec.peers echoWithIpv6'],
+  },
+  {
+    name: 'loadConfig accepts BFD echo mode with an IPv4 pool',
+    objects: [buildBgpAdvertisement('a', { ...wide, peers: ['core'] })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts an IPv6 pool for a peer without echo mode',
+    objects: [buildBgpAdvertisement('a', dual)],
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects an IPv6 pool for all peers when one uses echo mode',
+    objects: [buildBgpAdvertisement('a', { ipAddressPools: ['dual'] })],
+    expected: ['BGPAdvertisement/a spec.peers echoWithIpv6'],
+  },
+  {
+    name: 'loadConfig warns about an unknown pool in an L2Advertisement',
+    objects: [buildL2Advertisement('a', { ipAddressPools: ['wide', 'wode'] })],
+    expected: ['warning L2Advertisement/a spec.ipAddressPools[1] unknownPool'],
+  },
+  {
+    name: 'loadConfig warns about an unknown pool in a BGPAdvertisement',
+    objects: [buildBgpAdvertisement('a', { ...wide, ipAddressPools: ['ghost'] })],
+    expected: ['warning BGPAdvertisement/a spec.ipAddressPools[0] unknownPool'],
+  },
+  {
+    name: 'loadConfig warns about an unknown peer in a BGPAdvertisement',
+    objects: [buildBgpAdvertisement('a', { ...wide, peers: ['tor', 'router1.example.com'] })],
+    expected: ['warning BGPAdvertisement/a spec.peers[1] unknownPeer'],
+  },
+  {
+    name: 'loadConfig warns about localPref with only eBGP peers',
+    objects: [buildBgpAdvertisement('a', { ...wide, localPref: 100 })],
+    expected: ['warning BGPAdvertisement/a spec.localPref localPrefOnEbgp'],
+  },
+  {
+    name: 'loadConfig accepts localPref when one peer is iBGP',
+    objects: [buildBgpAdvertisement('a', { ...both, localPref: 100 })],
+    expected: [],
+  },
 ]
-for (const [name, objects, expected] of CASES) {
+for (const { name, objects, expected } of CASES) {
   test(name, () => {
     const { model, problems } = loadTestConfig(...BASE_OBJECTS, ...objects)
     assert.deepEqual(problems.map(summarizeProblem), expected)
@@ -354,44 +373,47 @@ for (const [name, objects, expected] of CASES) {
 }
 
 /** Fragments that each message must contain: both sides of a conflict, and the relevant values. */
-const MESSAGES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  [
-    'the pool, its widest prefix and the aggregation length',
-    [buildBgpAdvertisement('a', { ...wide, ipAddressPools: ['narrow'], aggregationLength: 24 })],
-    ['narrow', '29', '24'],
-  ],
-  [
-    'both advertisements, both localPref values and the pool',
-    [buildBgpAdvertisement('a', { ...both, localPref: 100 }), buildBgpAdvertisement('b', { ...both, localPref: 50 })],
-    ['a (localPref 100)', 'b (localPref 50)', 'wide'],
-  ],
-  [
-    'the existing peers for an unknown peer',
-    [buildBgpAdvertisement('a', { ...wide, peers: ['router1.example.com'] })],
-    ['router1.example.com', 'core', 'tor'],
-  ],
-  [
-    'the closest peer for a misspelled one',
-    [buildBgpAdvertisement('a', { ...wide, peers: ['tar'] })],
-    ['did you mean tor?'],
-  ],
-  [
-    'the closest pool for a misspelled one',
-    [buildL2Advertisement('a', { ipAddressPools: ['narow'] })],
-    ['did you mean narrow?'],
-  ],
-  [
-    'the closest community alias for a misspelled one',
-    [buildBgpAdvertisement('a', { ...wide, communities: ['gald'] })],
-    ['did you mean gold?'],
-  ],
-  [
-    'the closest BFDProfile for a misspelled one',
-    [buildPeerObject('x', { peerAddress: '192.0.2.9', bfdProfile: 'plaine' })],
-    ['did you mean plain?'],
-  ],
+const MESSAGES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; fragments: readonly string[] }>[] = [
+  {
+    name: 'the pool, its widest prefix and the aggregation length',
+    objects: [buildBgpAdvertisement('a', { ...wide, ipAddressPools: ['narrow'], aggregationLength: 24 })],
+    fragments: ['narrow', '29', '24'],
+  },
+  {
+    name: 'both advertisements, both localPref values and the pool',
+    objects: [
+      buildBgpAdvertisement('a', { ...both, localPref: 100 }),
+      buildBgpAdvertisement('b', { ...both, localPref: 50 }),
+    ],
+    fragments: ['a (localPref 100)', 'b (localPref 50)', 'wide'],
+  },
+  {
+    name: 'the existing peers for an unknown peer',
+    objects: [buildBgpAdvertisement('a', { ...wide, peers: ['router1.example.com'] })],
+    fragments: ['router1.example.com', 'core', 'tor'],
+  },
+  {
+    name: 'the closest peer for a misspelled one',
+    objects: [buildBgpAdvertisement('a', { ...wide, peers: ['tar'] })],
+    fragments: ['did you mean tor?'],
+  },
+  {
+    name: 'the closest pool for a misspelled one',
+    objects: [buildL2Advertisement('a', { ipAddressPools: ['narow'] })],
+    fragments: ['did you mean narrow?'],
+  },
+  {
+    name: 'the closest community alias for a misspelled one',
+    objects: [buildBgpAdvertisement('a', { ...wide, communities: ['gald'] })],
+    fragments: ['did you mean gold?'],
+  },
+  {
+    name: 'the closest BFDProfile for a misspelled one',
+    objects: [buildPeerObject('x', { peerAddress: '192.0.2.9', bfdProfile: 'plaine' })],
+    fragments: ['did you mean plain?'],
+  },
 ]
-for (const [name, objects, fragments] of MESSAGES) {
+for (const { name, objects, fragments } of MESSAGES) {
   test(`a loadConfig problem message names ${name}`, () => {
     const [problem] = loadTestConfig(...BASE_OBJECTS, ...objects).problems
     for (const fragment of fragments) assert.ok(problem?.message.includes(fragment), problem?.message)
@@ -400,20 +422,24 @@ for (const [name, objects, fragments] of MESSAGES) {
 
 const allPools = ['dual', 'narrow', 'wide']
 /** Each case lists the pools that an advertisement applies to. */
-const POOL_SELECTION_CASES: readonly (readonly [string, object, readonly string[]])[] = [
-  ['all pools without names or selectors', {}, allPools],
-  ['names', { ipAddressPools: ['wide'] }, ['wide']],
-  ['selectors', { ipAddressPoolSelectors: [matchLabel('size', 'l')] }, ['dual', 'wide']],
-  [
-    'the union of names and selectors',
-    { ipAddressPools: ['narrow'], ipAddressPoolSelectors: [matchLabel('size', 'l')] },
-    allPools,
-  ],
-  ['no pool when the selectors match nothing', { ipAddressPoolSelectors: [matchLabel('size', 'xl')] }, []],
-  ['all pools for an empty selector', { ipAddressPoolSelectors: [{}] }, allPools],
-  ['no pool for an unknown name', { ipAddressPools: ['ghost'] }, []],
+const POOL_SELECTION_CASES: readonly Readonly<{ name: string; spec: object; expected: readonly string[] }>[] = [
+  { name: 'all pools without names or selectors', spec: {}, expected: allPools },
+  { name: 'names', spec: { ipAddressPools: ['wide'] }, expected: ['wide'] },
+  { name: 'selectors', spec: { ipAddressPoolSelectors: [matchLabel('size', 'l')] }, expected: ['dual', 'wide'] },
+  {
+    name: 'the union of names and selectors',
+    spec: { ipAddressPools: ['narrow'], ipAddressPoolSelectors: [matchLabel('size', 'l')] },
+    expected: allPools,
+  },
+  {
+    name: 'no pool when the selectors match nothing',
+    spec: { ipAddressPoolSelectors: [matchLabel('size', 'xl')] },
+    expected: [],
+  },
+  { name: 'all pools for an empty selector', spec: { ipAddressPoolSelectors: [{}] }, expected: allPools },
+  { name: 'no pool for an unknown name', spec: { ipAddressPools: ['ghost'] }, expected: [] },
 ]
-for (const [name, spec, expected] of POOL_SELECTION_CASES) {
+for (const { name, spec, expected } of POOL_SELECTION_CASES) {
   test(`loadConfig selects the pools of an advertisement: ${name}`, () => {
     const { model } = loadTestConfig(
       ...BASE_OBJECTS,
@@ -426,11 +452,19 @@ for (const [name, spec, expected] of POOL_SELECTION_CASES) {
 }
 
 /** Each case lists the names of the L2Advertisements that apply to the pool `wide`. */
-const DEDUPLICATION_CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['merges identical L2Advertisements', [buildL2Advertisement('a'), buildL2Advertisement('b')], ['a']],
-  [
-    'merges L2Advertisements that differ only in the order of interfaces and selectors',
-    [
+const DEDUPLICATION_CASES: readonly Readonly<{
+  name: string
+  objects: readonly KubeObject[]
+  expected: readonly string[]
+}>[] = [
+  {
+    name: 'merges identical L2Advertisements',
+    objects: [buildL2Advertisement('a'), buildL2Advertisement('b')],
+    expected: ['a'],
+  },
+  {
+    name: 'merges L2Advertisements that differ only in the order of interfaces and selectors',
+    objects: [
       buildL2Advertisement('a', {
         interfaces: ['eth0', 'eth1'],
         serviceSelectors: [matchLabel('a', '1'), matchLabel('b', '2')],
@@ -440,46 +474,46 @@ const DEDUPLICATION_CASES: readonly (readonly [string, readonly KubeObject[], re
         serviceSelectors: [matchLabel('b', '2'), matchLabel('a', '1')],
       }),
     ],
-    ['a'],
-  ],
-  [
-    'lists an L2Advertisement once when it selects a pool by name and by label',
-    [buildL2Advertisement('a', { ipAddressPools: ['wide'], ipAddressPoolSelectors: [{}] })],
-    ['a'],
-  ],
-  [
-    'merges L2Advertisements whose selectors match the same nodes',
-    [
+    expected: ['a'],
+  },
+  {
+    name: 'lists an L2Advertisement once when it selects a pool by name and by label',
+    objects: [buildL2Advertisement('a', { ipAddressPools: ['wide'], ipAddressPoolSelectors: [{}] })],
+    expected: ['a'],
+  },
+  {
+    name: 'merges L2Advertisements whose selectors match the same nodes',
+    objects: [
       buildL2Advertisement('a', { nodeSelectors: [matchLabel('zone', 'a')] }),
       buildL2Advertisement('b', { nodeSelectors: [buildHostnameSelector('n1')] }),
     ],
-    ['a'],
-  ],
-  [
-    'keeps L2Advertisements for different nodes',
-    [buildL2Advertisement('a'), buildL2Advertisement('b', { nodeSelectors: [buildHostnameSelector('n1')] })],
-    ['a', 'b'],
-  ],
-  [
-    'keeps L2Advertisements for different interfaces',
-    [buildL2Advertisement('a'), buildL2Advertisement('b', { interfaces: ['eth0'] })],
-    ['a', 'b'],
-  ],
-  [
-    'keeps L2Advertisements for different Services',
-    [buildL2Advertisement('a'), buildL2Advertisement('b', selective)],
-    ['a', 'b'],
-  ],
-  [
-    'keeps identical L2Advertisements with preferredNodeSelectors',
-    [
+    expected: ['a'],
+  },
+  {
+    name: 'keeps L2Advertisements for different nodes',
+    objects: [buildL2Advertisement('a'), buildL2Advertisement('b', { nodeSelectors: [buildHostnameSelector('n1')] })],
+    expected: ['a', 'b'],
+  },
+  {
+    name: 'keeps L2Advertisements for different interfaces',
+    objects: [buildL2Advertisement('a'), buildL2Advertisement('b', { interfaces: ['eth0'] })],
+    expected: ['a', 'b'],
+  },
+  {
+    name: 'keeps L2Advertisements for different Services',
+    objects: [buildL2Advertisement('a'), buildL2Advertisement('b', selective)],
+    expected: ['a', 'b'],
+  },
+  {
+    name: 'keeps identical L2Advertisements with preferredNodeSelectors',
+    objects: [
       buildL2Advertisement('a', { preferredNodeSelectors: [{ weight: 5, preference: {} }] }),
       buildL2Advertisement('b', { preferredNodeSelectors: [{ weight: 5, preference: {} }] }),
     ],
-    ['a', 'b'],
-  ],
+    expected: ['a', 'b'],
+  },
 ]
-for (const [name, objects, expected] of DEDUPLICATION_CASES) {
+for (const { name, objects, expected } of DEDUPLICATION_CASES) {
   test(`loadConfig ${name}`, () => {
     const { model } = loadTestConfig(...BASE_OBJECTS, ...objects)
     assert.deepEqual(

@@ -26,70 +26,70 @@ import { parseService } from './service.ts'
 const otherNamespace = { namespace: 'default' }
 const buildBgpExtras = (data: unknown, meta: object = {}) => buildCoreObject('ConfigMap', 'bgpextras', { data }, meta)
 
-const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['loadConfig accepts an empty configuration', [], []],
-  [
-    'loadConfig rejects a pool in another namespace',
-    [buildMetallbObject('IPAddressPool', 'a', { addresses: [] }, otherNamespace)],
-    ['IPAddressPool/a metadata.namespace wrongNamespace'],
-  ],
-  [
-    'loadConfig rejects every metallb.io configuration kind in another namespace',
-    ['BGPPeer', 'BFDProfile', 'Community', 'BGPAdvertisement', 'L2Advertisement'].map((kind) =>
+const CASES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; expected: readonly string[] }>[] = [
+  { name: 'loadConfig accepts an empty configuration', objects: [], expected: [] },
+  {
+    name: 'loadConfig rejects a pool in another namespace',
+    objects: [buildMetallbObject('IPAddressPool', 'a', { addresses: [] }, otherNamespace)],
+    expected: ['IPAddressPool/a metadata.namespace wrongNamespace'],
+  },
+  {
+    name: 'loadConfig rejects every metallb.io configuration kind in another namespace',
+    objects: ['BGPPeer', 'BFDProfile', 'Community', 'BGPAdvertisement', 'L2Advertisement'].map((kind) =>
       buildMetallbObject(kind, 'a', {}, otherNamespace),
     ),
-    [
+    expected: [
       'BFDProfile/a metadata.namespace wrongNamespace',
       'BGPAdvertisement/a metadata.namespace wrongNamespace',
       'BGPPeer/a metadata.namespace wrongNamespace',
       'Community/a metadata.namespace wrongNamespace',
       'L2Advertisement/a metadata.namespace wrongNamespace',
     ],
-  ],
-  [
-    'loadConfig ignores metallb.io status objects',
-    [
+  },
+  {
+    name: 'loadConfig ignores metallb.io status objects',
+    objects: [
       buildMetallbObject('ServiceL2Status', 'l2-x', {}, otherNamespace),
       buildMetallbObject('ConfigurationState', 'controller', {}),
     ],
-    [],
-  ],
-  [
-    'loadConfig ignores other API groups and kinds',
-    [
+    expected: [],
+  },
+  {
+    name: 'loadConfig ignores other API groups and kinds',
+    objects: [
       { ...buildPoolObject('a', []), apiVersion: 'example.com/v1' },
       buildCoreObject('Pod', 'p'),
       { ...buildCoreObject('Secret', 's'), apiVersion: 'x/v1' },
     ],
-    [],
-  ],
-  [
-    'bgpextras',
-    [buildBgpExtras({ extras: 'ip forwarding' })],
-    ['ConfigMap/bgpextras data.extras bgpExtrasUnsupported'],
-  ],
-  ['loadConfig accepts an empty bgpextras ConfigMap', [buildBgpExtras({ extras: '' })], []],
-  ['loadConfig accepts a bgpextras ConfigMap without data', [buildBgpExtras(undefined)], []],
-  [
-    'loadConfig ignores a bgpextras ConfigMap in another namespace',
-    [buildBgpExtras({ extras: 'x' }, otherNamespace)],
-    [],
-  ],
-  [
-    'loadConfig ignores other ConfigMaps',
-    [buildCoreObject('ConfigMap', 'metallb-excludel2', { data: { extras: 'x' } })],
-    [],
-  ],
-  [
-    'loadConfig accepts a missing spec where it is optional',
-    ['BFDProfile', 'Community', 'BGPAdvertisement', 'L2Advertisement'].map((kind) => {
+    expected: [],
+  },
+  {
+    name: 'bgpextras',
+    objects: [buildBgpExtras({ extras: 'ip forwarding' })],
+    expected: ['ConfigMap/bgpextras data.extras bgpExtrasUnsupported'],
+  },
+  { name: 'loadConfig accepts an empty bgpextras ConfigMap', objects: [buildBgpExtras({ extras: '' })], expected: [] },
+  { name: 'loadConfig accepts a bgpextras ConfigMap without data', objects: [buildBgpExtras(undefined)], expected: [] },
+  {
+    name: 'loadConfig ignores a bgpextras ConfigMap in another namespace',
+    objects: [buildBgpExtras({ extras: 'x' }, otherNamespace)],
+    expected: [],
+  },
+  {
+    name: 'loadConfig ignores other ConfigMaps',
+    objects: [buildCoreObject('ConfigMap', 'metallb-excludel2', { data: { extras: 'x' } })],
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts a missing spec where it is optional',
+    objects: ['BFDProfile', 'Community', 'BGPAdvertisement', 'L2Advertisement'].map((kind) => {
       const { spec: _, ...object } = buildMetallbObject(kind, 'a', {})
       return object
     }),
-    [],
-  ],
+    expected: [],
+  },
 ]
-for (const [name, objects, expected] of CASES) {
+for (const { name, objects, expected } of CASES) {
   test(name, () => {
     const { model, problems } = loadTestConfig(...objects)
     assert.deepEqual(problems.map(summarizeProblem), expected)
@@ -155,9 +155,9 @@ const BROKEN: readonly KubeObject[] = [
   buildBgpAdvertisement('four', { localPref: 9, asPrepend: { count: 1, asn: 64501 } }),
   buildMetallbObject('BFDProfile', 'fast', {}, otherNamespace),
 ]
-for (const [name, objects] of [
-  ['valid', VALID],
-  ['broken', BROKEN],
+for (const { name, objects } of [
+  { name: 'valid', objects: VALID },
+  { name: 'broken', objects: BROKEN },
 ] as const) {
   test(`loadConfig returns the same result for any object order of a ${name} configuration`, () => {
     const expected = loadTestConfig(...objects)

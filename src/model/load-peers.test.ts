@@ -27,256 +27,296 @@ const buildPeerObjects = (spec: object): KubeObject[] => [buildPeerObject('p', s
 const unset = undefined
 
 /** For each validation rule, an object that violates it and one that is just valid. */
-const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['loadConfig accepts a minimal BGPPeer', buildPeerObjects({}), []],
-  ['loadConfig rejects a BGPPeer without myASN', buildPeerObjects({ myASN: 0 }), ['spec.myASN missingMyAsn']],
-  ['loadConfig accepts the highest 32-bit ASN', buildPeerObjects({ myASN: 4294967295 }), []],
-  [
-    'loadConfig rejects a BGPPeer without peerASN or dynamicASN',
-    buildPeerObjects({ peerASN: unset }),
-    ['spec.peerASN missingPeerAsn'],
-  ],
-  ['loadConfig rejects a peerASN of 0', buildPeerObjects({ peerASN: 0 }), ['spec.peerASN missingPeerAsn']],
-  [
-    'loadConfig accepts dynamicASN instead of peerASN',
-    buildPeerObjects({ peerASN: unset, dynamicASN: 'external' }),
-    [],
-  ],
-  [
-    'loadConfig rejects peerASN together with dynamicASN',
-    buildPeerObjects({ dynamicASN: 'internal' }),
-    ['spec.dynamicASN conflictingPeerAsn'],
-  ],
-  [
-    'loadConfig rejects ebgpMultiHop for an iBGP peer',
-    buildPeerObjects({ peerASN: 64500, ebgpMultiHop: true }),
-    ['spec.ebgpMultiHop multihopToInternalPeer'],
-  ],
-  ['loadConfig accepts ebgpMultiHop for an eBGP peer', buildPeerObjects({ ebgpMultiHop: true }), []],
-  [
-    'loadConfig rejects a BGPPeer without peerAddress or interface',
-    buildPeerObjects({ peerAddress: unset }),
-    ['spec.peerAddress missingPeerAddress'],
-  ],
-  [
-    'loadConfig accepts interface instead of peerAddress',
-    buildPeerObjects({ peerAddress: unset, interface: 'eth0' }),
-    [],
-  ],
-  [
-    'loadConfig rejects peerAddress together with interface',
-    buildPeerObjects({ interface: 'eth0' }),
-    ['spec.interface conflictingPeerAddress'],
-  ],
-  [
-    'loadConfig rejects a hostname as peerAddress',
-    buildPeerObjects({ peerAddress: 'router1' }),
-    ['spec.peerAddress invalidIp'],
-  ],
-  [
-    'loadConfig rejects a CIDR as peerAddress',
-    buildPeerObjects({ peerAddress: '192.0.2.254/24' }),
-    ['spec.peerAddress invalidIp'],
-  ],
-  ['loadConfig accepts an IPv6 peerAddress', buildPeerObjects({ peerAddress: '2001:db8::1' }), []],
-  [
-    'loadConfig rejects a malformed sourceAddress',
-    buildPeerObjects({ sourceAddress: '192.0.2.256' }),
-    ['spec.sourceAddress invalidIp'],
-  ],
-  ['loadConfig rejects a malformed routerID', buildPeerObjects({ routerID: '1' }), ['spec.routerID invalidIp']],
-  ['loadConfig rejects an IPv6 routerID', buildPeerObjects({ routerID: '2001:db8::1' }), ['spec.routerID invalidIp']],
-  ['loadConfig accepts an IPv4 routerID', buildPeerObjects({ routerID: '10.0.0.1' }), []],
-  [
-    'loadConfig rejects a holdTime without a unit',
-    buildPeerObjects({ holdTime: '90' }),
-    ['spec.holdTime invalidDuration'],
-  ],
-  [
-    'loadConfig rejects a malformed keepaliveTime',
-    buildPeerObjects({ keepaliveTime: 'soon' }),
-    ['spec.keepaliveTime invalidDuration'],
-  ],
-  [
-    'loadConfig rejects a holdTime just below 3 s',
-    buildPeerObjects({ holdTime: '2999ms' }),
-    ['spec.holdTime invalidHoldTime'],
-  ],
-  ['loadConfig accepts a holdTime of 3 s', buildPeerObjects({ holdTime: '3s' }), []],
-  ['loadConfig accepts a holdTime of 0 s', buildPeerObjects({ holdTime: '0s' }), []],
-  ['loadConfig accepts a holdTime of 500 ms, which is truncated to 0 s', buildPeerObjects({ holdTime: '500ms' }), []],
-  [
-    'loadConfig rejects a holdTime of -500 ms',
-    buildPeerObjects({ holdTime: '-500ms' }),
-    ['spec.holdTime invalidHoldTime'],
-  ],
-  ['loadConfig rejects a holdTime of -5 s', buildPeerObjects({ holdTime: '-5s' }), ['spec.holdTime invalidHoldTime']],
-  [
-    'loadConfig rejects a holdTime above 65535 s',
-    buildPeerObjects({ holdTime: '65536s' }),
-    ['spec.holdTime invalidHoldTime'],
-  ],
-  ['loadConfig accepts a holdTime of 65535 s', buildPeerObjects({ holdTime: '65535s' }), []],
-  [
-    'loadConfig rejects a keepaliveTime that implies a hold time below 3 s',
-    buildPeerObjects({ keepaliveTime: '900ms' }),
-    ['spec.keepaliveTime invalidHoldTime'],
-  ],
-  [
-    'loadConfig rejects a keepaliveTime above the holdTime',
-    buildPeerObjects({ holdTime: '9s', keepaliveTime: '10s' }),
-    ['spec.keepaliveTime invalidKeepaliveTime'],
-  ],
-  [
-    'loadConfig accepts a keepaliveTime equal to the holdTime',
-    buildPeerObjects({ holdTime: '9s', keepaliveTime: '9s' }),
-    [],
-  ],
-  [
-    'loadConfig rejects a negative keepaliveTime',
-    buildPeerObjects({ holdTime: '9s', keepaliveTime: '-1s' }),
-    ['spec.keepaliveTime invalidKeepaliveTime'],
-  ],
-  [
-    'loadConfig rejects a connectTime of 0 s',
-    buildPeerObjects({ connectTime: '0s' }),
-    ['spec.connectTime invalidConnectTime'],
-  ],
-  ['loadConfig accepts a connectTime of 1 s', buildPeerObjects({ connectTime: '1s' }), []],
-  ['loadConfig accepts a connectTime of 65535 s', buildPeerObjects({ connectTime: '65535s' }), []],
-  [
-    'loadConfig rejects a connectTime of 65536 s',
-    buildPeerObjects({ connectTime: '65536s' }),
-    ['spec.connectTime invalidConnectTime'],
-  ],
-  [
-    'loadConfig accepts a connectTime with a sub-millisecond remainder',
-    buildPeerObjects({ connectTime: '1000000001ns' }),
-    [],
-  ],
-  [
-    'loadConfig rejects a connectTime with fractional seconds',
-    buildPeerObjects({ connectTime: '1500ms' }),
-    ['spec.connectTime invalidConnectTime'],
-  ],
-  [
-    'loadConfig rejects enableGracefulRestart that conflicts with gracefulRestart.enabled',
-    buildPeerObjects({ enableGracefulRestart: false, gracefulRestart: { enabled: true } }),
-    ['spec.gracefulRestart.enabled conflictingGracefulRestart'],
-  ],
-  [
-    'loadConfig accepts enableGracefulRestart that matches gracefulRestart.enabled',
-    buildPeerObjects({ enableGracefulRestart: true, gracefulRestart: { enabled: true } }),
-    [],
-  ],
-  [
-    'loadConfig rejects a restartTime below 1 s',
-    buildPeerObjects({ gracefulRestart: { enabled: true, restartTime: '999ms' } }),
-    ['spec.gracefulRestart.restartTime invalidRestartTime'],
-  ],
-  [
-    'loadConfig accepts a restartTime of 4095 s',
-    buildPeerObjects({ gracefulRestart: { enabled: true, restartTime: '4095s' } }),
-    [],
-  ],
-  [
-    'loadConfig rejects a restartTime above 4095 s',
-    buildPeerObjects({ gracefulRestart: { enabled: true, restartTime: '4096s' } }),
-    ['spec.gracefulRestart.restartTime invalidRestartTime'],
-  ],
-  [
-    'loadConfig rejects password together with passwordSecret',
-    [buildPeerObject('p', { password: 'x', passwordSecret: { name: 'bgp' } }), buildSecret({})],
-    ['spec.password conflictingPassword'],
-  ],
-  [
-    'loadConfig reports a missing password Secret as transient',
-    withSecret({ name: 'bgp' }),
-    ['transient spec.passwordSecret.name unknownSecret'],
-  ],
-  [
-    'loadConfig treats a password Secret in another namespace as missing',
-    withSecret(
+const CASES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; expected: readonly string[] }>[] = [
+  { name: 'loadConfig accepts a minimal BGPPeer', objects: buildPeerObjects({}), expected: [] },
+  {
+    name: 'loadConfig rejects a BGPPeer without myASN',
+    objects: buildPeerObjects({ myASN: 0 }),
+    expected: ['spec.myASN missingMyAsn'],
+  },
+  { name: 'loadConfig accepts the highest 32-bit ASN', objects: buildPeerObjects({ myASN: 4294967295 }), expected: [] },
+  {
+    name: 'loadConfig rejects a BGPPeer without peerASN or dynamicASN',
+    objects: buildPeerObjects({ peerASN: unset }),
+    expected: ['spec.peerASN missingPeerAsn'],
+  },
+  {
+    name: 'loadConfig rejects a peerASN of 0',
+    objects: buildPeerObjects({ peerASN: 0 }),
+    expected: ['spec.peerASN missingPeerAsn'],
+  },
+  {
+    name: 'loadConfig accepts dynamicASN instead of peerASN',
+    objects: buildPeerObjects({ peerASN: unset, dynamicASN: 'external' }),
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects peerASN together with dynamicASN',
+    objects: buildPeerObjects({ dynamicASN: 'internal' }),
+    expected: ['spec.dynamicASN conflictingPeerAsn'],
+  },
+  {
+    name: 'loadConfig rejects ebgpMultiHop for an iBGP peer',
+    objects: buildPeerObjects({ peerASN: 64500, ebgpMultiHop: true }),
+    expected: ['spec.ebgpMultiHop multihopToInternalPeer'],
+  },
+  {
+    name: 'loadConfig accepts ebgpMultiHop for an eBGP peer',
+    objects: buildPeerObjects({ ebgpMultiHop: true }),
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a BGPPeer without peerAddress or interface',
+    objects: buildPeerObjects({ peerAddress: unset }),
+    expected: ['spec.peerAddress missingPeerAddress'],
+  },
+  {
+    name: 'loadConfig accepts interface instead of peerAddress',
+    objects: buildPeerObjects({ peerAddress: unset, interface: 'eth0' }),
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects peerAddress together with interface',
+    objects: buildPeerObjects({ interface: 'eth0' }),
+    expected: ['spec.interface conflictingPeerAddress'],
+  },
+  {
+    name: 'loadConfig rejects a hostname as peerAddress',
+    objects: buildPeerObjects({ peerAddress: 'router1' }),
+    expected: ['spec.peerAddress invalidIp'],
+  },
+  {
+    name: 'loadConfig rejects a CIDR as peerAddress',
+    objects: buildPeerObjects({ peerAddress: '192.0.2.254/24' }),
+    expected: ['spec.peerAddress invalidIp'],
+  },
+  {
+    name: 'loadConfig accepts an IPv6 peerAddress',
+    objects: buildPeerObjects({ peerAddress: '2001:db8::1' }),
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a malformed sourceAddress',
+    objects: buildPeerObjects({ sourceAddress: '192.0.2.256' }),
+    expected: ['spec.sourceAddress invalidIp'],
+  },
+  {
+    name: 'loadConfig rejects a malformed routerID',
+    objects: buildPeerObjects({ routerID: '1' }),
+    expected: ['spec.routerID invalidIp'],
+  },
+  {
+    name: 'loadConfig rejects an IPv6 routerID',
+    objects: buildPeerObjects({ routerID: '2001:db8::1' }),
+    expected: ['spec.routerID invalidIp'],
+  },
+  { name: 'loadConfig accepts an IPv4 routerID', objects: buildPeerObjects({ routerID: '10.0.0.1' }), expected: [] },
+  {
+    name: 'loadConfig rejects a holdTime without a unit',
+    objects: buildPeerObjects({ holdTime: '90' }),
+    expected: ['spec.holdTime invalidDuration'],
+  },
+  {
+    name: 'loadConfig rejects a malformed keepaliveTime',
+    objects: buildPeerObjects({ keepaliveTime: 'soon' }),
+    expected: ['spec.keepaliveTime invalidDuration'],
+  },
+  {
+    name: 'loadConfig rejects a holdTime just below 3 s',
+    objects: buildPeerObjects({ holdTime: '2999ms' }),
+    expected: ['spec.holdTime invalidHoldTime'],
+  },
+  { name: 'loadConfig accepts a holdTime of 3 s', objects: buildPeerObjects({ holdTime: '3s' }), expected: [] },
+  { name: 'loadConfig accepts a holdTime of 0 s', objects: buildPeerObjects({ holdTime: '0s' }), expected: [] },
+  {
+    name: 'loadConfig accepts a holdTime of 500 ms, which is truncated to 0 s',
+    objects: buildPeerObjects({ holdTime: '500ms' }),
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a holdTime of -500 ms',
+    objects: buildPeerObjects({ holdTime: '-500ms' }),
+    expected: ['spec.holdTime invalidHoldTime'],
+  },
+  {
+    name: 'loadConfig rejects a holdTime of -5 s',
+    objects: buildPeerObjects({ holdTime: '-5s' }),
+    expected: ['spec.holdTime invalidHoldTime'],
+  },
+  {
+    name: 'loadConfig rejects a holdTime above 65535 s',
+    objects: buildPeerObjects({ holdTime: '65536s' }),
+    expected: ['spec.holdTime invalidHoldTime'],
+  },
+  { name: 'loadConfig accepts a holdTime of 65535 s', objects: buildPeerObjects({ holdTime: '65535s' }), expected: [] },
+  {
+    name: 'loadConfig rejects a keepaliveTime that implies a hold time below 3 s',
+    objects: buildPeerObjects({ keepaliveTime: '900ms' }),
+    expected: ['spec.keepaliveTime invalidHoldTime'],
+  },
+  {
+    name: 'loadConfig rejects a keepaliveTime above the holdTime',
+    objects: buildPeerObjects({ holdTime: '9s', keepaliveTime: '10s' }),
+    expected: ['spec.keepaliveTime invalidKeepaliveTime'],
+  },
+  {
+    name: 'loadConfig accepts a keepaliveTime equal to the holdTime',
+    objects: buildPeerObjects({ holdTime: '9s', keepaliveTime: '9s' }),
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a negative keepaliveTime',
+    objects: buildPeerObjects({ holdTime: '9s', keepaliveTime: '-1s' }),
+    expected: ['spec.keepaliveTime invalidKeepaliveTime'],
+  },
+  {
+    name: 'loadConfig rejects a connectTime of 0 s',
+    objects: buildPeerObjects({ connectTime: '0s' }),
+    expected: ['spec.connectTime invalidConnectTime'],
+  },
+  { name: 'loadConfig accepts a connectTime of 1 s', objects: buildPeerObjects({ connectTime: '1s' }), expected: [] },
+  {
+    name: 'loadConfig accepts a connectTime of 65535 s',
+    objects: buildPeerObjects({ connectTime: '65535s' }),
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a connectTime of 65536 s',
+    objects: buildPeerObjects({ connectTime: '65536s' }),
+    expected: ['spec.connectTime invalidConnectTime'],
+  },
+  {
+    name: 'loadConfig accepts a connectTime with a sub-millisecond remainder',
+    objects: buildPeerObjects({ connectTime: '1000000001ns' }),
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a connectTime with fractional seconds',
+    objects: buildPeerObjects({ connectTime: '1500ms' }),
+    expected: ['spec.connectTime invalidConnectTime'],
+  },
+  {
+    name: 'loadConfig rejects enableGracefulRestart that conflicts with gracefulRestart.enabled',
+    objects: buildPeerObjects({ enableGracefulRestart: false, gracefulRestart: { enabled: true } }),
+    expected: ['spec.gracefulRestart.enabled conflictingGracefulRestart'],
+  },
+  {
+    name: 'loadConfig accepts enableGracefulRestart that matches gracefulRestart.enabled',
+    objects: buildPeerObjects({ enableGracefulRestart: true, gracefulRestart: { enabled: true } }),
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a restartTime below 1 s',
+    objects: buildPeerObjects({ gracefulRestart: { enabled: true, restartTime: '999ms' } }),
+    expected: ['spec.gracefulRestart.restartTime invalidRestartTime'],
+  },
+  {
+    name: 'loadConfig accepts a restartTime of 4095 s',
+    objects: buildPeerObjects({ gracefulRestart: { enabled: true, restartTime: '4095s' } }),
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a restartTime above 4095 s',
+    objects: buildPeerObjects({ gracefulRestart: { enabled: true, restartTime: '4096s' } }),
+    expected: ['spec.gracefulRestart.restartTime invalidRestartTime'],
+  },
+  {
+    name: 'loadConfig rejects password together with passwordSecret',
+    objects: [buildPeerObject('p', { password: 'x', passwordSecret: { name: 'bgp' } }), buildSecret({})],
+    expected: ['spec.password conflictingPassword'],
+  },
+  {
+    name: 'loadConfig reports a missing password Secret as transient',
+    objects: withSecret({ name: 'bgp' }),
+    expected: ['transient spec.passwordSecret.name unknownSecret'],
+  },
+  {
+    name: 'loadConfig treats a password Secret in another namespace as missing',
+    objects: withSecret(
       { name: 'bgp', namespace: 'x' },
       { ...buildSecret({}), metadata: { name: 'bgp', namespace: 'x', labels: {}, annotations: {} } },
     ),
-    ['transient spec.passwordSecret.name unknownSecret'],
-  ],
-  [
-    'loadConfig accepts a password Secret of type basic-auth',
-    withSecret({ name: 'bgp' }, buildSecret({ type: 'kubernetes.io/basic-auth' })),
-    [],
-  ],
-  [
-    'loadConfig accepts a password Secret of type Opaque',
-    withSecret({ name: 'bgp' }, buildSecret({ type: 'Opaque' })),
-    [],
-  ],
-  [
-    'loadConfig rejects a password Secret of another type',
-    withSecret({ name: 'bgp' }, buildSecret({ type: 'kubernetes.io/tls' })),
-    ['spec.passwordSecret.name invalidSecret'],
-  ],
-  [
-    'loadConfig rejects a password Secret without the referenced key',
-    withSecret({ name: 'bgp', key: 'pw' }, buildSecret({})),
-    ['spec.passwordSecret.key invalidSecret'],
-  ],
-  [
-    'loadConfig rejects a password Secret with invalid base64',
-    withSecret({ name: 'bgp' }, buildSecret({ data: { password: 's3cret!' } })),
-    ['spec.passwordSecret.key invalidSecret'],
-  ],
-  [
-    'loadConfig rejects a password Secret whose data is a list',
-    withSecret({ name: 'bgp' }, buildSecret({ data: ['x'] })),
-    ['spec.passwordSecret.key invalidSecret'],
-  ],
-  [
-    'loadConfig reports a missing BFDProfile as transient',
-    buildPeerObjects({ bfdProfile: 'fast' }),
-    ['transient spec.bfdProfile unknownBfdProfile'],
-  ],
-  [
-    'loadConfig accepts a BGPPeer with an existing BFDProfile',
-    [buildPeerObject('p', { bfdProfile: 'fast' }), buildBfdProfile('fast')],
-    [],
-  ],
-  [
-    'loadConfig rejects a duplicate node selector in a BGPPeer',
-    buildPeerObjects({
+    expected: ['transient spec.passwordSecret.name unknownSecret'],
+  },
+  {
+    name: 'loadConfig accepts a password Secret of type basic-auth',
+    objects: withSecret({ name: 'bgp' }, buildSecret({ type: 'kubernetes.io/basic-auth' })),
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts a password Secret of type Opaque',
+    objects: withSecret({ name: 'bgp' }, buildSecret({ type: 'Opaque' })),
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a password Secret of another type',
+    objects: withSecret({ name: 'bgp' }, buildSecret({ type: 'kubernetes.io/tls' })),
+    expected: ['spec.passwordSecret.name invalidSecret'],
+  },
+  {
+    name: 'loadConfig rejects a password Secret without the referenced key',
+    objects: withSecret({ name: 'bgp', key: 'pw' }, buildSecret({})),
+    expected: ['spec.passwordSecret.key invalidSecret'],
+  },
+  {
+    name: 'loadConfig rejects a password Secret with invalid base64',
+    objects: withSecret({ name: 'bgp' }, buildSecret({ data: { password: 's3cret!' } })),
+    expected: ['spec.passwordSecret.key invalidSecret'],
+  },
+  {
+    name: 'loadConfig rejects a password Secret whose data is a list',
+    objects: withSecret({ name: 'bgp' }, buildSecret({ data: ['x'] })),
+    expected: ['spec.passwordSecret.key invalidSecret'],
+  },
+  {
+    name: 'loadConfig reports a missing BFDProfile as transient',
+    objects: buildPeerObjects({ bfdProfile: 'fast' }),
+    expected: ['transient spec.bfdProfile unknownBfdProfile'],
+  },
+  {
+    name: 'loadConfig accepts a BGPPeer with an existing BFDProfile',
+    objects: [buildPeerObject('p', { bfdProfile: 'fast' }), buildBfdProfile('fast')],
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a duplicate node selector in a BGPPeer',
+    objects: buildPeerObjects({
       nodeSelectors: [buildHostnameSelector('n1'), buildHostnameSelector('n2'), buildHostnameSelector('n1')],
     }),
-    ['spec.nodeSelectors[2] duplicateEntry'],
-  ],
-  [
-    'loadConfig rejects an unknown selector operator',
-    buildPeerObjects({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Like', values: ['x'] }] }] }),
-    ['spec.nodeSelectors[0].matchExpressions[0] invalidSelector'],
-  ],
-  [
-    'loadConfig rejects the operator In without values',
-    buildPeerObjects({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'In' }] }] }),
-    ['spec.nodeSelectors[0].matchExpressions[0] invalidSelector'],
-  ],
-  [
-    'loadConfig rejects the operator Exists with values',
-    buildPeerObjects({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Exists', values: ['x'] }] }] }),
-    ['spec.nodeSelectors[0].matchExpressions[0] invalidSelector'],
-  ],
-  [
-    'loadConfig rejects an invalid label value in a selector',
-    buildPeerObjects({ nodeSelectors: [{ matchLabels: { a: 'x y' } }] }),
-    ['spec.nodeSelectors[0].matchLabels.a invalidSelector'],
-  ],
-  [
-    'loadConfig rejects an invalid label key in a selector',
-    buildPeerObjects({ nodeSelectors: [{ matchLabels: { 'a/b/c': 'x' } }] }),
-    ['spec.nodeSelectors[0].matchLabels["a/b/c"] invalidSelector'],
-  ],
-  [
-    'loadConfig rejects a duplicate match expression',
-    buildPeerObjects({
+    expected: ['spec.nodeSelectors[2] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig rejects an unknown selector operator',
+    objects: buildPeerObjects({
+      nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Like', values: ['x'] }] }],
+    }),
+    expected: ['spec.nodeSelectors[0].matchExpressions[0] invalidSelector'],
+  },
+  {
+    name: 'loadConfig rejects the operator In without values',
+    objects: buildPeerObjects({ nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'In' }] }] }),
+    expected: ['spec.nodeSelectors[0].matchExpressions[0] invalidSelector'],
+  },
+  {
+    name: 'loadConfig rejects the operator Exists with values',
+    objects: buildPeerObjects({
+      nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Exists', values: ['x'] }] }],
+    }),
+    expected: ['spec.nodeSelectors[0].matchExpressions[0] invalidSelector'],
+  },
+  {
+    name: 'loadConfig rejects an invalid label value in a selector',
+    objects: buildPeerObjects({ nodeSelectors: [{ matchLabels: { a: 'x y' } }] }),
+    expected: ['spec.nodeSelectors[0].matchLabels.a invalidSelector'],
+  },
+  {
+    name: 'loadConfig rejects an invalid label key in a selector',
+    objects: buildPeerObjects({ nodeSelectors: [{ matchLabels: { 'a/b/c': 'x' } }] }),
+    expected: ['spec.nodeSelectors[0].matchLabels["a/b/c"] invalidSelector'],
+  },
+  {
+    name: 'loadConfig rejects a duplicate match expression',
+    objects: buildPeerObjects({
       nodeSelectors: [
         {
           matchExpressions: [
@@ -286,31 +326,31 @@ const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[
         },
       ],
     }),
-    ['spec.nodeSelectors[0].matchExpressions[1] duplicateEntry'],
-  ],
-  [
-    'loadConfig rejects a duplicate value in a match expression',
-    buildPeerObjects({ nodeSelectors: [buildHostnameSelector('n1', 'n2', 'n1')] }),
-    ['spec.nodeSelectors[0].matchExpressions[0].values[2] duplicateEntry'],
-  ],
-  [
-    'loadConfig still validates a BGPPeer that sets disableMP',
-    buildPeerObjects({ disableMP: true, myASN: 0 }),
-    ['spec.myASN missingMyAsn'],
-  ],
-  [
-    'loadConfig reports every error in a BGPPeer',
-    buildPeerObjects({ myASN: 0, peerASN: unset, peerAddress: unset, holdTime: '1s', routerID: 'x' }),
-    [
+    expected: ['spec.nodeSelectors[0].matchExpressions[1] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig rejects a duplicate value in a match expression',
+    objects: buildPeerObjects({ nodeSelectors: [buildHostnameSelector('n1', 'n2', 'n1')] }),
+    expected: ['spec.nodeSelectors[0].matchExpressions[0].values[2] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig still validates a BGPPeer that sets disableMP',
+    objects: buildPeerObjects({ disableMP: true, myASN: 0 }),
+    expected: ['spec.myASN missingMyAsn'],
+  },
+  {
+    name: 'loadConfig reports every error in a BGPPeer',
+    objects: buildPeerObjects({ myASN: 0, peerASN: unset, peerAddress: unset, holdTime: '1s', routerID: 'x' }),
+    expected: [
       'spec.myASN missingMyAsn',
       'spec.peerASN missingPeerAsn',
       'spec.peerAddress missingPeerAddress',
       'spec.holdTime invalidHoldTime',
       'spec.routerID invalidIp',
     ],
-  ],
+  },
 ]
-for (const [name, objects, expected] of CASES) {
+for (const { name, objects, expected } of CASES) {
   test(name, () => {
     const { model, problems } = loadTestConfig(buildNodeObject('n1'), ...objects)
     assert.deepEqual(
@@ -322,111 +362,131 @@ for (const [name, objects, expected] of CASES) {
 }
 
 /** Each case has two peers, a and b, in a cluster with the nodes n1 and n2. */
-const PAIRS: readonly (readonly [string, object, object, readonly string[]])[] = [
-  ['loadConfig rejects two peers with the same address', {}, {}, ['BGPPeer/b spec.peerAddress peersShareAddress']],
-  [
-    'loadConfig rejects two peers with the same address in different notations',
-    { peerAddress: '2001:db8::1' },
-    { peerAddress: '2001:DB8:0::1' },
-    ['BGPPeer/b spec.peerAddress peersShareAddress'],
-  ],
-  ['loadConfig accepts two peers with the same address and different ports', {}, { peerPort: 1179 }, []],
-  ['loadConfig accepts two peers with the same address in different VRFs', {}, { vrf: 'red' }, []],
-  [
-    'loadConfig rejects two peers with the same address in the same VRF',
-    { vrf: 'red' },
-    { vrf: 'red' },
-    ['BGPPeer/b spec.peerAddress peersShareAddress'],
-  ],
-  [
-    'loadConfig rejects two peers on the same interface',
-    { peerAddress: unset, interface: 'eth0' },
-    { peerAddress: unset, interface: 'eth0' },
-    ['BGPPeer/b spec.interface peersShareAddress'],
-  ],
-  [
-    'loadConfig accepts two peers with the same address on different nodes',
-    { nodeSelectors: [buildHostnameSelector('n1')] },
-    { nodeSelectors: [buildHostnameSelector('n2')] },
-    [],
-  ],
-  [
-    'loadConfig rejects two peers with the same address on overlapping nodes',
-    { nodeSelectors: [buildHostnameSelector('n1')] },
-    {},
-    ['BGPPeer/b spec.peerAddress peersShareAddress'],
-  ],
-  [
-    'loadConfig accepts two ports of one peer address with the same BFDProfile',
-    { bfdProfile: 'fast' },
-    { bfdProfile: 'fast', peerPort: 1179 },
-    [],
-  ],
-  [
-    'loadConfig accepts two ports of one peer address when only one uses BFD',
-    { bfdProfile: 'fast' },
-    { peerPort: 1179 },
-    [],
-  ],
-  [
-    'loadConfig rejects two ports of one peer address with different BFDProfiles',
-    { bfdProfile: 'fast' },
-    { bfdProfile: 'slow', peerPort: 1179 },
-    ['BGPPeer/b spec.bfdProfile conflictingBfdProfiles'],
-  ],
-  [
-    'loadConfig reports only the address conflict for identical peers with different BFDProfiles',
-    { bfdProfile: 'fast' },
-    { bfdProfile: 'slow' },
-    ['BGPPeer/b spec.peerAddress peersShareAddress'],
-  ],
-  [
-    'loadConfig rejects two ports on one interface with different BFDProfiles',
-    { bfdProfile: 'fast', peerAddress: unset, interface: 'eth0' },
-    { bfdProfile: 'slow', peerAddress: unset, interface: 'eth0', peerPort: 1179 },
-    ['BGPPeer/b spec.bfdProfile conflictingBfdProfiles'],
-  ],
-  [
-    'loadConfig accepts different BFDProfiles in different VRFs',
-    { bfdProfile: 'fast' },
-    { bfdProfile: 'slow', peerPort: 1179, vrf: 'red' },
-    [],
-  ],
-  [
-    'loadConfig accepts different BFDProfiles for different source addresses',
-    { bfdProfile: 'fast' },
-    { bfdProfile: 'slow', peerPort: 1179, sourceAddress: '192.0.2.9' },
-    [],
-  ],
-  [
-    'loadConfig accepts different BFDProfiles for a single-hop and a multihop peer',
-    { bfdProfile: 'fast' },
-    { bfdProfile: 'slow', peerPort: 1179, ebgpMultiHop: true },
-    [],
-  ],
-  [
-    'loadConfig accepts different BFDProfiles on different nodes',
-    { bfdProfile: 'fast', nodeSelectors: [buildHostnameSelector('n1')] },
-    { bfdProfile: 'slow', peerPort: 1179, nodeSelectors: [buildHostnameSelector('n2')] },
-    [],
-  ],
-  ['loadConfig accepts two local ASNs on one node', { myASN: 1 }, { myASN: 2, peerAddress: '192.0.2.1' }, []],
-  [
-    'loadConfig accepts two router IDs on one node',
-    { routerID: '10.0.0.1' },
-    { routerID: '10.0.0.2', peerAddress: '192.0.2.1' },
-    [],
-  ],
+const PAIRS: readonly Readonly<{ name: string; first: object; second: object; expected: readonly string[] }>[] = [
+  {
+    name: 'loadConfig rejects two peers with the same address',
+    first: {},
+    second: {},
+    expected: ['BGPPeer/b spec.peerAddress peersShareAddress'],
+  },
+  {
+    name: 'loadConfig rejects two peers with the same address in different notations',
+    first: { peerAddress: '2001:db8::1' },
+    second: { peerAddress: '2001:DB8:0::1' },
+    expected: ['BGPPeer/b spec.peerAddress peersShareAddress'],
+  },
+  {
+    name: 'loadConfig accepts two peers with the same address and different ports',
+    first: {},
+    second: { peerPort: 1179 },
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts two peers with the same address in different VRFs',
+    first: {},
+    second: { vrf: 'red' },
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects two peers with the same address in the same VRF',
+    first: { vrf: 'red' },
+    second: { vrf: 'red' },
+    expected: ['BGPPeer/b spec.peerAddress peersShareAddress'],
+  },
+  {
+    name: 'loadConfig rejects two peers on the same interface',
+    first: { peerAddress: unset, interface: 'eth0' },
+    second: { peerAddress: unset, interface: 'eth0' },
+    expected: ['BGPPeer/b spec.interface peersShareAddress'],
+  },
+  {
+    name: 'loadConfig accepts two peers with the same address on different nodes',
+    first: { nodeSelectors: [buildHostnameSelector('n1')] },
+    second: { nodeSelectors: [buildHostnameSelector('n2')] },
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects two peers with the same address on overlapping nodes',
+    first: { nodeSelectors: [buildHostnameSelector('n1')] },
+    second: {},
+    expected: ['BGPPeer/b spec.peerAddress peersShareAddress'],
+  },
+  {
+    name: 'loadConfig accepts two ports of one peer address with the same BFDProfile',
+    first: { bfdProfile: 'fast' },
+    second: { bfdProfile: 'fast', peerPort: 1179 },
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts two ports of one peer address when only one uses BFD',
+    first: { bfdProfile: 'fast' },
+    second: { peerPort: 1179 },
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects two ports of one peer address with different BFDProfiles',
+    first: { bfdProfile: 'fast' },
+    second: { bfdProfile: 'slow', peerPort: 1179 },
+    expected: ['BGPPeer/b spec.bfdProfile conflictingBfdProfiles'],
+  },
+  {
+    name: 'loadConfig reports only the address conflict for identical peers with different BFDProfiles',
+    first: { bfdProfile: 'fast' },
+    second: { bfdProfile: 'slow' },
+    expected: ['BGPPeer/b spec.peerAddress peersShareAddress'],
+  },
+  {
+    name: 'loadConfig rejects two ports on one interface with different BFDProfiles',
+    first: { bfdProfile: 'fast', peerAddress: unset, interface: 'eth0' },
+    second: { bfdProfile: 'slow', peerAddress: unset, interface: 'eth0', peerPort: 1179 },
+    expected: ['BGPPeer/b spec.bfdProfile conflictingBfdProfiles'],
+  },
+  {
+    name: 'loadConfig accepts different BFDProfiles in different VRFs',
+    first: { bfdProfile: 'fast' },
+    second: { bfdProfile: 'slow', peerPort: 1179, vrf: 'red' },
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts different BFDProfiles for different source addresses',
+    first: { bfdProfile: 'fast' },
+    second: { bfdProfile: 'slow', peerPort: 1179, sourceAddress: '192.0.2.9' },
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts different BFDProfiles for a single-hop and a multihop peer',
+    first: { bfdProfile: 'fast' },
+    second: { bfdProfile: 'slow', peerPort: 1179, ebgpMultiHop: true },
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts different BFDProfiles on different nodes',
+    first: { bfdProfile: 'fast', nodeSelectors: [buildHostnameSelector('n1')] },
+    second: { bfdProfile: 'slow', peerPort: 1179, nodeSelectors: [buildHostnameSelector('n2')] },
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts two local ASNs on one node',
+    first: { myASN: 1 },
+    second: { myASN: 2, peerAddress: '192.0.2.1' },
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts two router IDs on one node',
+    first: { routerID: '10.0.0.1' },
+    second: { routerID: '10.0.0.2', peerAddress: '192.0.2.1' },
+    expected: [],
+  },
 ]
-for (const [name, a, b, expected] of PAIRS) {
+for (const { name, first, second, expected } of PAIRS) {
   test(name, () => {
     const { problems } = loadTestConfig(
       buildNodeObject('n1'),
       buildNodeObject('n2'),
       buildBfdProfile('fast'),
       buildBfdProfile('slow'),
-      buildPeerObject('b', b),
-      buildPeerObject('a', a),
+      buildPeerObject('b', second),
+      buildPeerObject('a', first),
     )
     assert.deepEqual(problems.map(summarizeProblem), expected)
   })
@@ -449,17 +509,47 @@ test('loadConfig assumes that peers share a node while no Node is known', () => 
 })
 
 /** Each case expects the hold time and the keepalive time in milliseconds. */
-const TIMERS: readonly (readonly [string, object, number | null, number | null])[] = [
-  ['unset', {}, null, null],
-  ['the keepalive time is derived from the hold time', { holdTime: '90s' }, 90_000, 30_000],
-  ['the hold time is derived from the keepalive time', { keepaliveTime: '10s' }, 30_000, 10_000],
-  ['explicit values are kept', { holdTime: '1m30s', keepaliveTime: '5s' }, 90_000, 5000],
-  ['the hold time is truncated to whole seconds', { holdTime: '3900ms', keepaliveTime: '1s' }, 3000, 1000],
-  ['a hold time of 0 s disables both timers', { holdTime: '0s' }, 0, 0],
-  ['a hold time that is truncated to 0 s disables keepalives', { holdTime: '500ms' }, 0, 0],
-  ['a derived hold time that is truncated to 0 s disables keepalives', { keepaliveTime: '100ms' }, 0, 0],
+const TIMERS: readonly Readonly<{ name: string; spec: object; holdMs: number | null; keepaliveMs: number | null }>[] = [
+  { name: 'unset', spec: {}, holdMs: null, keepaliveMs: null },
+  {
+    name: 'the keepalive time is derived from the hold time',
+    spec: { holdTime: '90s' },
+    holdMs: 90_000,
+    keepaliveMs: 30_000,
+  },
+  {
+    name: 'the hold time is derived from the keepalive time',
+    spec: { keepaliveTime: '10s' },
+    holdMs: 30_000,
+    keepaliveMs: 10_000,
+  },
+  {
+    name: 'explicit values are kept',
+    spec: { holdTime: '1m30s', keepaliveTime: '5s' },
+    holdMs: 90_000,
+    keepaliveMs: 5000,
+  },
+  {
+    name: 'the hold time is truncated to whole seconds',
+    spec: { holdTime: '3900ms', keepaliveTime: '1s' },
+    holdMs: 3000,
+    keepaliveMs: 1000,
+  },
+  { name: 'a hold time of 0 s disables both timers', spec: { holdTime: '0s' }, holdMs: 0, keepaliveMs: 0 },
+  {
+    name: 'a hold time that is truncated to 0 s disables keepalives',
+    spec: { holdTime: '500ms' },
+    holdMs: 0,
+    keepaliveMs: 0,
+  },
+  {
+    name: 'a derived hold time that is truncated to 0 s disables keepalives',
+    spec: { keepaliveTime: '100ms' },
+    holdMs: 0,
+    keepaliveMs: 0,
+  },
 ]
-for (const [name, spec, holdMs, keepaliveMs] of TIMERS) {
+for (const { name, spec, holdMs, keepaliveMs } of TIMERS) {
   test(`loadConfig parses BGP timers: ${name}`, () => {
     const loaded = loadTestConfig(buildPeerObject('p', spec)).model?.peers[0]
     assert.deepEqual([loaded?.holdMs, loaded?.keepaliveMs], [holdMs, keepaliveMs])
@@ -475,62 +565,77 @@ test('loadConfig leaves the timers of a v1beta1 BGPPeer unset and maps port 0 to
 })
 
 /** Each case provides the password in a different way. */
-const PASSWORDS: readonly (readonly [string, object, object, string | null])[] = [
-  ['none', {}, {}, null],
-  ['from spec.password', { password: 'open' }, {}, 'open'],
-  ['from a Secret', { passwordSecret: { name: 'bgp' } }, {}, 's3cret'],
-  [
-    'from a custom Secret key',
-    { passwordSecret: { name: 'bgp', key: 'k' } },
-    { data: { k: toBase64('other') } },
-    'other',
-  ],
-  [
-    'from base64 with line breaks, as in a YAML block',
-    { passwordSecret: { name: 'bgp' } },
-    { data: { password: 'czNj\ncmV0\n' } },
-    's3cret',
-  ],
-  [
-    'from stringData, which overrides data',
-    { passwordSecret: { name: 'bgp' } },
-    { stringData: { password: 'plain' } },
-    'plain',
-  ],
+const PASSWORDS: readonly Readonly<{ name: string; spec: object; sections: object; expected: string | null }>[] = [
+  { name: 'none', spec: {}, sections: {}, expected: null },
+  { name: 'from spec.password', spec: { password: 'open' }, sections: {}, expected: 'open' },
+  { name: 'from a Secret', spec: { passwordSecret: { name: 'bgp' } }, sections: {}, expected: 's3cret' },
+  {
+    name: 'from a custom Secret key',
+    spec: { passwordSecret: { name: 'bgp', key: 'k' } },
+    sections: { data: { k: toBase64('other') } },
+    expected: 'other',
+  },
+  {
+    name: 'from base64 with line breaks, as in a YAML block',
+    spec: { passwordSecret: { name: 'bgp' } },
+    sections: { data: { password: 'czNj\ncmV0\n' } },
+    expected: 's3cret',
+  },
+  {
+    name: 'from stringData, which overrides data',
+    spec: { passwordSecret: { name: 'bgp' } },
+    sections: { stringData: { password: 'plain' } },
+    expected: 'plain',
+  },
   // These match what FRR reads from the line `neighbor 192.0.2.1 password …` that MetalLB generates.
-  [
-    'without the trailing newline from `echo`',
-    { passwordSecret: { name: 'bgp' } },
-    { data: { password: toBase64('hunter2\n') } },
-    'hunter2',
-  ],
-  ['without a trailing CRLF', { passwordSecret: { name: 'bgp' } }, { stringData: { password: 'a\r\n' } }, 'a'],
-  ['without the whitespace of a YAML block in spec.password', { password: ' open\n\n' }, {}, 'open'],
-  [
-    'as unset if it is an empty line',
-    { passwordSecret: { name: 'bgp' } },
-    { data: { password: toBase64('\n') } },
-    null,
-  ],
+  {
+    name: 'without the trailing newline from `echo`',
+    spec: { passwordSecret: { name: 'bgp' } },
+    sections: { data: { password: toBase64('hunter2\n') } },
+    expected: 'hunter2',
+  },
+  {
+    name: 'without a trailing CRLF',
+    spec: { passwordSecret: { name: 'bgp' } },
+    sections: { stringData: { password: 'a\r\n' } },
+    expected: 'a',
+  },
+  {
+    name: 'without the whitespace of a YAML block in spec.password',
+    spec: { password: ' open\n\n' },
+    sections: {},
+    expected: 'open',
+  },
+  {
+    name: 'as unset if it is an empty line',
+    spec: { passwordSecret: { name: 'bgp' } },
+    sections: { data: { password: toBase64('\n') } },
+    expected: null,
+  },
 ]
-for (const [name, spec, sections, expected] of PASSWORDS) {
+for (const { name, spec, sections, expected } of PASSWORDS) {
   test(`loadConfig reads the BGP password: ${name}`, () =>
     assert.equal(loadTestConfig(buildPeerObject('p', spec), buildSecret(sections)).model?.peers[0]?.password, expected))
 }
 
 /** A password of 80 bytes, and one of 81 bytes in 41 characters. */
 const [MAX_LENGTH_PASSWORD, TOO_LONG_PASSWORD] = ['p'.repeat(80), `${'ü'.repeat(40)}p`]
-const LENGTHS: readonly (readonly [string, object, object, readonly string[]])[] = [
-  ['80 bytes', { password: MAX_LENGTH_PASSWORD }, {}, []],
-  ['81 bytes', { password: TOO_LONG_PASSWORD }, {}, ['warning BGPPeer/p spec.password passwordTooLong']],
-  [
-    '81 bytes in a Secret',
-    { passwordSecret: { name: 'bgp' } },
-    { data: { password: toBase64(TOO_LONG_PASSWORD) } },
-    ['warning BGPPeer/p spec.passwordSecret passwordTooLong'],
-  ],
+const LENGTHS: readonly Readonly<{ name: string; spec: object; sections: object; expected: readonly string[] }>[] = [
+  { name: '80 bytes', spec: { password: MAX_LENGTH_PASSWORD }, sections: {}, expected: [] },
+  {
+    name: '81 bytes',
+    spec: { password: TOO_LONG_PASSWORD },
+    sections: {},
+    expected: ['warning BGPPeer/p spec.password passwordTooLong'],
+  },
+  {
+    name: '81 bytes in a Secret',
+    spec: { passwordSecret: { name: 'bgp' } },
+    sections: { data: { password: toBase64(TOO_LONG_PASSWORD) } },
+    expected: ['warning BGPPeer/p spec.passwordSecret passwordTooLong'],
+  },
 ]
-for (const [name, spec, sections, expected] of LENGTHS) {
+for (const { name, spec, sections, expected } of LENGTHS) {
   test(`loadConfig reports ${expected.length === 0 ? 'no problem' : 'a warning'} for a BGP password of ${name}`, () => {
     const { problems } = loadTestConfig(buildPeerObject('p', spec), buildSecret(sections))
     assert.deepEqual(problems.map(summarizeProblem), expected)
@@ -538,12 +643,16 @@ for (const [name, spec, sections, expected] of LENGTHS) {
   })
 }
 
-const LISTENING: readonly (readonly [string, { listens?: boolean }, readonly string[]])[] = [
-  ['speakers do not listen', { listens: false }, ['warning BGPPeer/p spec.passive notListening']],
-  ['speakers listen', { listens: true }, []],
-  ['it is unknown whether speakers listen', {}, []],
+const LISTENING: readonly Readonly<{ name: string; options: { listens?: boolean }; expected: readonly string[] }>[] = [
+  {
+    name: 'speakers do not listen',
+    options: { listens: false },
+    expected: ['warning BGPPeer/p spec.passive notListening'],
+  },
+  { name: 'speakers listen', options: { listens: true }, expected: [] },
+  { name: 'it is unknown whether speakers listen', options: {}, expected: [] },
 ]
-for (const [name, options, expected] of LISTENING) {
+for (const { name, options, expected } of LISTENING) {
   test(`loadConfig reports ${expected.length === 0 ? 'no problem' : 'a warning'} for a passive peer when ${name}`, () => {
     const { problems } = loadConfig([buildPeerObject('p', { passive: true })], { namespace: NAMESPACE, ...options })
     assert.deepEqual(problems.map(summarizeProblem), expected)
@@ -570,54 +679,55 @@ test('loadConfig disables graceful restart by default and defaults restartTime t
 })
 
 /** Cases for Community objects. */
-const COMMUNITIES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
+const COMMUNITIES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; expected: readonly string[] }>[] =
   [
-    'accepts standard and large communities',
-    [buildCommunity('c', { name: 'a', value: '65535:65535' }, { name: 'b', value: 'large:4294967295:0:1' })],
-    [],
-  ],
-  [
-    'rejects a duplicate community name in one object',
-    [buildCommunity('c', { name: 'a', value: '1:1' }, { name: 'a', value: '1:2' })],
-    ['Community/c spec.communities[1].name duplicateCommunity'],
-  ],
-  [
-    'rejects the same community name in two objects',
-    [buildCommunity('d', { name: 'a', value: '1:1' }), buildCommunity('c', { name: 'a', value: '1:1' })],
-    ['Community/d spec.communities[0].name duplicateCommunity'],
-  ],
-  [
-    'rejects a standard community field above 16 bits',
-    [buildCommunity('c', { name: 'a', value: '65536:1' })],
-    ['Community/c spec.communities[0].value invalidCommunity'],
-  ],
-  [
-    'rejects a large community field above 32 bits',
-    [buildCommunity('c', { name: 'a', value: 'large:4294967296:0:1' })],
-    ['Community/c spec.communities[0].value invalidCommunity'],
-  ],
-  [
-    'rejects a community prefix other than "large"',
-    [buildCommunity('c', { name: 'a', value: 'huge:1:1:1' })],
-    ['Community/c spec.communities[0].value invalidCommunity'],
-  ],
-  [
-    'rejects a community with one field',
-    [buildCommunity('c', { name: 'a', value: '1' })],
-    ['Community/c spec.communities[0].value invalidCommunity'],
-  ],
-  [
-    'rejects a community with three fields',
-    [buildCommunity('c', { name: 'a', value: '1:2:3' })],
-    ['Community/c spec.communities[0].value invalidCommunity'],
-  ],
-  [
-    'rejects a community with five fields',
-    [buildCommunity('c', { name: 'a', value: 'large:1:2:3:4' })],
-    ['Community/c spec.communities[0].value invalidCommunity'],
-  ],
-]
-for (const [name, objects, expected] of COMMUNITIES) {
+    {
+      name: 'accepts standard and large communities',
+      objects: [buildCommunity('c', { name: 'a', value: '65535:65535' }, { name: 'b', value: 'large:4294967295:0:1' })],
+      expected: [],
+    },
+    {
+      name: 'rejects a duplicate community name in one object',
+      objects: [buildCommunity('c', { name: 'a', value: '1:1' }, { name: 'a', value: '1:2' })],
+      expected: ['Community/c spec.communities[1].name duplicateCommunity'],
+    },
+    {
+      name: 'rejects the same community name in two objects',
+      objects: [buildCommunity('d', { name: 'a', value: '1:1' }), buildCommunity('c', { name: 'a', value: '1:1' })],
+      expected: ['Community/d spec.communities[0].name duplicateCommunity'],
+    },
+    {
+      name: 'rejects a standard community field above 16 bits',
+      objects: [buildCommunity('c', { name: 'a', value: '65536:1' })],
+      expected: ['Community/c spec.communities[0].value invalidCommunity'],
+    },
+    {
+      name: 'rejects a large community field above 32 bits',
+      objects: [buildCommunity('c', { name: 'a', value: 'large:4294967296:0:1' })],
+      expected: ['Community/c spec.communities[0].value invalidCommunity'],
+    },
+    {
+      name: 'rejects a community prefix other than "large"',
+      objects: [buildCommunity('c', { name: 'a', value: 'huge:1:1:1' })],
+      expected: ['Community/c spec.communities[0].value invalidCommunity'],
+    },
+    {
+      name: 'rejects a community with one field',
+      objects: [buildCommunity('c', { name: 'a', value: '1' })],
+      expected: ['Community/c spec.communities[0].value invalidCommunity'],
+    },
+    {
+      name: 'rejects a community with three fields',
+      objects: [buildCommunity('c', { name: 'a', value: '1:2:3' })],
+      expected: ['Community/c spec.communities[0].value invalidCommunity'],
+    },
+    {
+      name: 'rejects a community with five fields',
+      objects: [buildCommunity('c', { name: 'a', value: 'large:1:2:3:4' })],
+      expected: ['Community/c spec.communities[0].value invalidCommunity'],
+    },
+  ]
+for (const { name, objects, expected } of COMMUNITIES) {
   test(`loadConfig ${name}`, () =>
     assert.deepEqual(loadTestConfig(...objects).problems.map(summarizeProblem), expected))
 }

@@ -16,107 +16,120 @@ const buildSelector = (key: string, ...values: string[]) => ({ matchExpressions:
 const buildPinnedPool = (serviceAllocation: object) => [buildPoolObject('a', lan, { serviceAllocation })]
 
 /** Each case has the objects to load and the expected problems. */
-const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['loadConfig accepts a pool with a CIDR', [buildPoolObject('a', lan)], []],
-  [
-    'loadConfig accepts an address range with spaces around the dash',
-    [buildPoolObject('a', ['192.0.2.1 - 192.0.2.9'])],
-    [],
-  ],
-  ['loadConfig accepts a pool with both IP families', [buildPoolObject('a', ['192.0.2.0/28', '2001:db8::/64'])], []],
-  ['loadConfig accepts a range of one address', [buildPoolObject('a', ['192.0.2.1-192.0.2.1'])], []],
-  [
-    'loadConfig rejects a pool without addresses',
-    [buildPoolObject('a', [])],
-    ['IPAddressPool/a spec.addresses noAddresses'],
-  ],
-  [
-    'loadConfig rejects a pool address without a prefix length',
-    [buildPoolObject('a', ['192.0.2.1'])],
-    ['IPAddressPool/a spec.addresses[0] invalidAddress'],
-  ],
-  [
-    'loadConfig rejects an IPv4 prefix length above 32',
-    [buildPoolObject('a', ['192.0.2.0/33'])],
-    ['IPAddressPool/a spec.addresses[0] invalidAddress'],
-  ],
-  [
-    'loadConfig rejects a range with a malformed end',
-    [buildPoolObject('a', [...lan, '192.0.2.32-192.0.2.x'])],
-    ['IPAddressPool/a spec.addresses[1] invalidAddress'],
-  ],
-  [
-    'loadConfig rejects a reversed range',
-    [buildPoolObject('a', ['192.0.2.9-192.0.2.1'])],
-    ['IPAddressPool/a spec.addresses[0] reversedRange'],
-  ],
-  [
-    'loadConfig rejects a range from IPv4 to IPv6',
-    [buildPoolObject('a', ['192.0.2.1-2001:db8::1'])],
-    ['IPAddressPool/a spec.addresses[0] mixedRange'],
-  ],
-  [
-    'loadConfig reports every invalid address entry',
-    [buildPoolObject('a', ['x', '192.0.2.0/28', 'y'])],
-    ['IPAddressPool/a spec.addresses[0] invalidAddress', 'IPAddressPool/a spec.addresses[2] invalidAddress'],
-  ],
-  [
-    'loadConfig accepts adjacent ranges',
-    [buildPoolObject('a', ['192.0.2.0/28', '192.0.2.16/28']), buildPoolObject('b', ['192.0.2.32-192.0.2.40'])],
-    [],
-  ],
-  [
-    'loadConfig rejects an overlap within one pool',
-    [buildPoolObject('a', ['192.0.2.0/28', '192.0.2.15-192.0.2.20'])],
-    ['IPAddressPool/a spec.addresses[1] poolOverlap'],
-  ],
-  [
-    'loadConfig reports an overlap of two pools on the later pool by name',
-    [buildPoolObject('b', ['192.0.2.0/24']), buildPoolObject('a', ['192.0.2.9/32'])],
-    ['IPAddressPool/b spec.addresses[0] poolOverlap'],
-  ],
-  [
-    'loadConfig counts invalid entries in the field index of an overlap',
-    [buildPoolObject('a', ['x', '192.0.2.0/28', '192.0.2.0/30'])],
-    ['IPAddressPool/a spec.addresses[0] invalidAddress', 'IPAddressPool/a spec.addresses[2] poolOverlap'],
-  ],
-  [
-    'loadConfig reports two overlaps with one wide entry',
-    [buildPoolObject('a', ['192.0.2.0/24']), buildPoolObject('b', ['192.0.2.1/32', '192.0.3.0/24', '192.0.2.9/32'])],
-    ['IPAddressPool/b spec.addresses[0] poolOverlap', 'IPAddressPool/b spec.addresses[2] poolOverlap'],
-  ],
-  [
-    'loadConfig rejects overlapping IPv6 entries',
-    [buildPoolObject('a', ['2001:db8::/64']), buildPoolObject('b', ['2001:db8::ffff/128'])],
-    ['IPAddressPool/b spec.addresses[0] poolOverlap'],
-  ],
-  [
-    'loadConfig accepts numerically equal IPv4 and IPv6 addresses',
-    [buildPoolObject('a', ['0.0.0.1/32', '::1/128'])],
-    [],
-  ],
-  [
-    'loadConfig rejects a duplicate namespace in serviceAllocation',
-    buildPinnedPool({ namespaces: ['x', 'y', 'x'] }),
-    ['IPAddressPool/a spec.serviceAllocation.namespaces[2] duplicateEntry'],
-  ],
-  [
-    'loadConfig rejects a duplicate service selector with reordered values',
-    buildPinnedPool({ serviceSelectors: [buildSelector('a', 'x', 'y'), buildSelector('a', 'y', 'x')] }),
-    ['IPAddressPool/a spec.serviceAllocation.serviceSelectors[1] duplicateEntry'],
-  ],
-  [
-    'loadConfig rejects a duplicate namespace selector',
-    buildPinnedPool({ namespaceSelectors: [{ matchLabels: { a: '1', b: '2' } }, { matchLabels: { b: '2', a: '1' } }] }),
-    ['IPAddressPool/a spec.serviceAllocation.namespaceSelectors[1] duplicateEntry'],
-  ],
-  [
-    'loadConfig accepts different service selectors in serviceAllocation',
-    buildPinnedPool({ serviceSelectors: [buildSelector('a', 'x'), buildSelector('a', 'y')] }),
-    [],
-  ],
+const CASES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; expected: readonly string[] }>[] = [
+  { name: 'loadConfig accepts a pool with a CIDR', objects: [buildPoolObject('a', lan)], expected: [] },
+  {
+    name: 'loadConfig accepts an address range with spaces around the dash',
+    objects: [buildPoolObject('a', ['192.0.2.1 - 192.0.2.9'])],
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts a pool with both IP families',
+    objects: [buildPoolObject('a', ['192.0.2.0/28', '2001:db8::/64'])],
+    expected: [],
+  },
+  {
+    name: 'loadConfig accepts a range of one address',
+    objects: [buildPoolObject('a', ['192.0.2.1-192.0.2.1'])],
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a pool without addresses',
+    objects: [buildPoolObject('a', [])],
+    expected: ['IPAddressPool/a spec.addresses noAddresses'],
+  },
+  {
+    name: 'loadConfig rejects a pool address without a prefix length',
+    objects: [buildPoolObject('a', ['192.0.2.1'])],
+    expected: ['IPAddressPool/a spec.addresses[0] invalidAddress'],
+  },
+  {
+    name: 'loadConfig rejects an IPv4 prefix length above 32',
+    objects: [buildPoolObject('a', ['192.0.2.0/33'])],
+    expected: ['IPAddressPool/a spec.addresses[0] invalidAddress'],
+  },
+  {
+    name: 'loadConfig rejects a range with a malformed end',
+    objects: [buildPoolObject('a', [...lan, '192.0.2.32-192.0.2.x'])],
+    expected: ['IPAddressPool/a spec.addresses[1] invalidAddress'],
+  },
+  {
+    name: 'loadConfig rejects a reversed range',
+    objects: [buildPoolObject('a', ['192.0.2.9-192.0.2.1'])],
+    expected: ['IPAddressPool/a spec.addresses[0] reversedRange'],
+  },
+  {
+    name: 'loadConfig rejects a range from IPv4 to IPv6',
+    objects: [buildPoolObject('a', ['192.0.2.1-2001:db8::1'])],
+    expected: ['IPAddressPool/a spec.addresses[0] mixedRange'],
+  },
+  {
+    name: 'loadConfig reports every invalid address entry',
+    objects: [buildPoolObject('a', ['x', '192.0.2.0/28', 'y'])],
+    expected: ['IPAddressPool/a spec.addresses[0] invalidAddress', 'IPAddressPool/a spec.addresses[2] invalidAddress'],
+  },
+  {
+    name: 'loadConfig accepts adjacent ranges',
+    objects: [buildPoolObject('a', ['192.0.2.0/28', '192.0.2.16/28']), buildPoolObject('b', ['192.0.2.32-192.0.2.40'])],
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects an overlap within one pool',
+    objects: [buildPoolObject('a', ['192.0.2.0/28', '192.0.2.15-192.0.2.20'])],
+    expected: ['IPAddressPool/a spec.addresses[1] poolOverlap'],
+  },
+  {
+    name: 'loadConfig reports an overlap of two pools on the later pool by name',
+    objects: [buildPoolObject('b', ['192.0.2.0/24']), buildPoolObject('a', ['192.0.2.9/32'])],
+    expected: ['IPAddressPool/b spec.addresses[0] poolOverlap'],
+  },
+  {
+    name: 'loadConfig counts invalid entries in the field index of an overlap',
+    objects: [buildPoolObject('a', ['x', '192.0.2.0/28', '192.0.2.0/30'])],
+    expected: ['IPAddressPool/a spec.addresses[0] invalidAddress', 'IPAddressPool/a spec.addresses[2] poolOverlap'],
+  },
+  {
+    name: 'loadConfig reports two overlaps with one wide entry',
+    objects: [
+      buildPoolObject('a', ['192.0.2.0/24']),
+      buildPoolObject('b', ['192.0.2.1/32', '192.0.3.0/24', '192.0.2.9/32']),
+    ],
+    expected: ['IPAddressPool/b spec.addresses[0] poolOverlap', 'IPAddressPool/b spec.addresses[2] poolOverlap'],
+  },
+  {
+    name: 'loadConfig rejects overlapping IPv6 entries',
+    objects: [buildPoolObject('a', ['2001:db8::/64']), buildPoolObject('b', ['2001:db8::ffff/128'])],
+    expected: ['IPAddressPool/b spec.addresses[0] poolOverlap'],
+  },
+  {
+    name: 'loadConfig accepts numerically equal IPv4 and IPv6 addresses',
+    objects: [buildPoolObject('a', ['0.0.0.1/32', '::1/128'])],
+    expected: [],
+  },
+  {
+    name: 'loadConfig rejects a duplicate namespace in serviceAllocation',
+    objects: buildPinnedPool({ namespaces: ['x', 'y', 'x'] }),
+    expected: ['IPAddressPool/a spec.serviceAllocation.namespaces[2] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig rejects a duplicate service selector with reordered values',
+    objects: buildPinnedPool({ serviceSelectors: [buildSelector('a', 'x', 'y'), buildSelector('a', 'y', 'x')] }),
+    expected: ['IPAddressPool/a spec.serviceAllocation.serviceSelectors[1] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig rejects a duplicate namespace selector',
+    objects: buildPinnedPool({
+      namespaceSelectors: [{ matchLabels: { a: '1', b: '2' } }, { matchLabels: { b: '2', a: '1' } }],
+    }),
+    expected: ['IPAddressPool/a spec.serviceAllocation.namespaceSelectors[1] duplicateEntry'],
+  },
+  {
+    name: 'loadConfig accepts different service selectors in serviceAllocation',
+    objects: buildPinnedPool({ serviceSelectors: [buildSelector('a', 'x'), buildSelector('a', 'y')] }),
+    expected: [],
+  },
 ]
-for (const [name, objects, expected] of CASES) {
+for (const { name, objects, expected } of CASES) {
   test(name, () => {
     const { model, problems } = loadTestConfig(...objects)
     assert.deepEqual(problems.map(summarizeProblem), expected)
@@ -181,31 +194,56 @@ test('loadConfig handles thousands of ranges that span many prefixes quickly, be
 })
 
 /** Each case resolves a serviceAllocation against the namespaces web (team=a), db (team=b) and bare. */
-const ALLOCATIONS: readonly (readonly [string, object, readonly string[], readonly object[]])[] = [
-  ['namespace names only', { namespaces: ['web'] }, ['web'], []],
-  ['a named namespace need not exist', { namespaces: ['ghost'] }, ['ghost'], []],
-  [
-    'names and selectors form a union',
-    { namespaces: ['bare'], namespaceSelectors: [{ matchLabels: { team: 'b' } }] },
-    ['bare', 'db'],
-    [],
-  ],
-  ['an empty selector matches every namespace', { namespaceSelectors: [{}] }, ['bare', 'db', 'web'], []],
-  [
-    'selectors that match nothing select no namespace',
-    { namespaceSelectors: [{ matchLabels: { team: 'c' } }] },
-    [],
-    [],
-  ],
-  ['no conditions select every Service', { priority: 7 }, [], [MATCH_ALL_SELECTOR]],
-  [
-    'service selectors are preserved',
-    { serviceSelectors: [{ matchLabels: { a: 'b' } }] },
-    [],
-    [{ requirements: [{ key: 'a', operator: 'In', values: ['b'] }] }],
-  ],
+const ALLOCATIONS: readonly Readonly<{
+  name: string
+  serviceAllocation: object
+  namespaces: readonly string[]
+  serviceSelectors: readonly object[]
+}>[] = [
+  {
+    name: 'namespace names only',
+    serviceAllocation: { namespaces: ['web'] },
+    namespaces: ['web'],
+    serviceSelectors: [],
+  },
+  {
+    name: 'a named namespace need not exist',
+    serviceAllocation: { namespaces: ['ghost'] },
+    namespaces: ['ghost'],
+    serviceSelectors: [],
+  },
+  {
+    name: 'names and selectors form a union',
+    serviceAllocation: { namespaces: ['bare'], namespaceSelectors: [{ matchLabels: { team: 'b' } }] },
+    namespaces: ['bare', 'db'],
+    serviceSelectors: [],
+  },
+  {
+    name: 'an empty selector matches every namespace',
+    serviceAllocation: { namespaceSelectors: [{}] },
+    namespaces: ['bare', 'db', 'web'],
+    serviceSelectors: [],
+  },
+  {
+    name: 'selectors that match nothing select no namespace',
+    serviceAllocation: { namespaceSelectors: [{ matchLabels: { team: 'c' } }] },
+    namespaces: [],
+    serviceSelectors: [],
+  },
+  {
+    name: 'no conditions select every Service',
+    serviceAllocation: { priority: 7 },
+    namespaces: [],
+    serviceSelectors: [MATCH_ALL_SELECTOR],
+  },
+  {
+    name: 'service selectors are preserved',
+    serviceAllocation: { serviceSelectors: [{ matchLabels: { a: 'b' } }] },
+    namespaces: [],
+    serviceSelectors: [{ requirements: [{ key: 'a', operator: 'In', values: ['b'] }] }],
+  },
 ]
-for (const [name, serviceAllocation, namespaces, serviceSelectors] of ALLOCATIONS) {
+for (const { name, serviceAllocation, namespaces, serviceSelectors } of ALLOCATIONS) {
   test(`loadConfig resolves serviceAllocation: ${name}`, () => {
     const namespaceObjects = [
       buildNamespaceObject('web', { team: 'a' }),

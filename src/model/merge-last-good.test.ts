@@ -74,15 +74,19 @@ const summarizeStaleParts = ({ staleParts }: MergedConfig) =>
 const N1 = 'n1 one@10.0.0.1 all+a'
 const N2 = 'n2 two@10.0.0.2 all+a'
 
-const CASES: [
-  name: string,
-  steps: Step[],
-  expected: { pools?: string; layer2?: string; bgp?: string[]; held: string[] },
-][] = [
-  ['applies a valid configuration completely', [START], { pools: 'a', layer2: 'all+a', bgp: [N1, N2], held: [] }],
-  [
-    'blocks all pool changes on an invalid pool and applies the other parts',
-    [
+const CASES: Readonly<{
+  name: string
+  steps: Step[]
+  expected: { pools?: string; layer2?: string; bgp?: string[]; held: string[] }
+}>[] = [
+  {
+    name: 'applies a valid configuration completely',
+    steps: [START],
+    expected: { pools: 'a', layer2: 'all+a', bgp: [N1, N2], held: [] },
+  },
+  {
+    name: 'blocks all pool changes on an invalid pool and applies the other parts',
+    steps: [
       START,
       [
         buildPoolObject('b', ['x']),
@@ -91,21 +95,21 @@ const CASES: [
         buildPeerObject('three', { ...onNodes('n2'), ...withPeerAddress(3) }),
       ],
     ],
-    {
+    expected: {
       pools: 'a',
       layer2: 'all+a,new+a',
       bgp: [N1, 'n2 three@10.0.0.3 two@10.0.0.2 all+a'],
       held: ['pools everywhere'],
     },
-  ],
-  [
-    'keeps the last good Layer 2 advertisements on an error and applies them to a new pool',
-    [START, [buildL2Advertisement('new', invalidSelector), buildPoolObject('b', ['10.1.0.0/24'])]],
-    { pools: 'a,b', layer2: 'all+a,all+b', bgp: [`${N1} all+b`, `${N2} all+b`], held: ['layer2 everywhere'] },
-  ],
-  [
-    'keeps the last good BGP configuration only on the nodes that an invalid BGPPeer selects, and adds a new pool',
-    [
+  },
+  {
+    name: 'keeps the last good Layer 2 advertisements on an error and applies them to a new pool',
+    steps: [START, [buildL2Advertisement('new', invalidSelector), buildPoolObject('b', ['10.1.0.0/24'])]],
+    expected: { pools: 'a,b', layer2: 'all+a,all+b', bgp: [`${N1} all+b`, `${N2} all+b`], held: ['layer2 everywhere'] },
+  },
+  {
+    name: 'keeps the last good BGP configuration only on the nodes that an invalid BGPPeer selects, and adds a new pool',
+    steps: [
       START,
       [
         buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(9), bfdProfile: 'x' }),
@@ -113,46 +117,51 @@ const CASES: [
         buildPoolObject('b', ['10.1.0.0/24']),
       ],
     ],
-    { pools: 'a,b', bgp: [`${N1} all+b`, 'n2 two@10.0.0.8 all+a all+b'], held: ['bgp n1'] },
-  ],
-  [
-    'keeps the last good BGP configuration on all nodes for an invalid Community',
-    [
+    expected: { pools: 'a,b', bgp: [`${N1} all+b`, 'n2 two@10.0.0.8 all+a all+b'], held: ['bgp n1'] },
+  },
+  {
+    name: 'keeps the last good BGP configuration on all nodes for an invalid Community',
+    steps: [
       START,
       [
         buildCommunity('c', { name: 'gold', value: 'x' }),
         buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) }),
       ],
     ],
-    { bgp: [N1, N2], held: ['bgp everywhere'] },
-  ],
-  [
-    'keeps the last good BGP configuration on all nodes for an invalid node selector',
-    [
+    expected: { bgp: [N1, N2], held: ['bgp everywhere'] },
+  },
+  {
+    name: 'keeps the last good BGP configuration on all nodes for an invalid node selector',
+    steps: [
       START,
       [buildPeerObject('three', invalidSelector), buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) })],
     ],
-    { bgp: [N1, N2], held: ['bgp everywhere'] },
-  ],
-  [
-    'keeps each node at its own last good state when errors arrive one node at a time',
-    [
+    expected: { bgp: [N1, N2], held: ['bgp everywhere'] },
+  },
+  {
+    name: 'keeps each node at its own last good state when errors arrive one node at a time',
+    steps: [
       START,
       [buildPeerObject('one', { ...onNodes('n1'), ...withPeerAddress(1), bfdProfile: 'x' })],
       [buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) })],
       [buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(9), bfdProfile: 'x' })],
       [buildPoolObject('b', ['x'])],
     ],
-    { bgp: [N1, 'n2 two@10.0.0.8 all+a'], held: ['pools everywhere', 'bgp everywhere'] },
-  ],
-  [
-    'restores the last good state for a Node that is deleted and recreated',
-    [START, [buildPeerObject('one', { ...onNodes('n1'), bfdProfile: 'x' })], ['Node//n1'], [buildNodeObject('n1')]],
-    { bgp: [N1, N2], held: ['bgp n1'] },
-  ],
-  [
-    'keeps a peer when its BFDProfile is deleted',
-    [
+    expected: { bgp: [N1, 'n2 two@10.0.0.8 all+a'], held: ['pools everywhere', 'bgp everywhere'] },
+  },
+  {
+    name: 'restores the last good state for a Node that is deleted and recreated',
+    steps: [
+      START,
+      [buildPeerObject('one', { ...onNodes('n1'), bfdProfile: 'x' })],
+      ['Node//n1'],
+      [buildNodeObject('n1')],
+    ],
+    expected: { bgp: [N1, N2], held: ['bgp n1'] },
+  },
+  {
+    name: 'keeps a peer when its BFDProfile is deleted',
+    steps: [
       [
         ...START,
         buildBfdProfile('x'),
@@ -160,21 +169,27 @@ const CASES: [
       ],
       [buildDeletion('BFDProfile', 'x')],
     ],
-    { bgp: [N1, N2], held: ['bgp n1'] },
-  ],
-  [
-    'keeps an advertisement without a new pool that is narrower than its aggregate',
-    [[...START, buildBgpAdvertisement('all', { aggregationLength: 24 })], [buildPoolObject('b', ['10.1.0.0/28'])]],
-    { pools: 'a,b', bgp: [N1, N2], held: ['bgp everywhere'] },
-  ],
-  [
-    'keeps an advertisement when its pool shrinks below its aggregate',
-    [[...START, buildBgpAdvertisement('all', { aggregationLength: 24 })], [buildPoolObject('a', ['192.0.2.0/28'])]],
-    { bgp: [N1, N2], held: ['bgp everywhere'] },
-  ],
-  [
-    "keeps a node's peer when a new label makes two peers conflict on it",
-    [
+    expected: { bgp: [N1, N2], held: ['bgp n1'] },
+  },
+  {
+    name: 'keeps an advertisement without a new pool that is narrower than its aggregate',
+    steps: [
+      [...START, buildBgpAdvertisement('all', { aggregationLength: 24 })],
+      [buildPoolObject('b', ['10.1.0.0/28'])],
+    ],
+    expected: { pools: 'a,b', bgp: [N1, N2], held: ['bgp everywhere'] },
+  },
+  {
+    name: 'keeps an advertisement when its pool shrinks below its aggregate',
+    steps: [
+      [...START, buildBgpAdvertisement('all', { aggregationLength: 24 })],
+      [buildPoolObject('a', ['192.0.2.0/28'])],
+    ],
+    expected: { bgp: [N1, N2], held: ['bgp everywhere'] },
+  },
+  {
+    name: "keeps a node's peer when a new label makes two peers conflict on it",
+    steps: [
       [
         ...START,
         buildPeerObject('one', { nodeSelectors: [{ matchLabels: { a: 'y' } }] }),
@@ -182,39 +197,43 @@ const CASES: [
       ],
       [buildNodeObject('n2', { a: 'y', b: 'y' })],
     ],
-    { bgp: ['n1 one@192.0.2.254 all+a', 'n2 two@192.0.2.254 all+a'], held: ['bgp n2'] },
-  ],
-  [
-    'keeps the last good BGP configuration on all nodes for a bgpextras ConfigMap',
-    [
+    expected: { bgp: ['n1 one@192.0.2.254 all+a', 'n2 two@192.0.2.254 all+a'], held: ['bgp n2'] },
+  },
+  {
+    name: 'keeps the last good BGP configuration on all nodes for a bgpextras ConfigMap',
+    steps: [
       START,
       [
         buildCoreObject('ConfigMap', 'bgpextras', { data: { extras: 'x' } }),
         buildPeerObject('two', { ...onNodes('n2'), ...withPeerAddress(8) }),
       ],
     ],
-    { bgp: [N1, N2], held: ['bgp everywhere'] },
-  ],
-  [
-    'returns no model when the pools were never valid',
-    [[...START, buildPoolObject('b', [])]],
-    { pools: 'none', held: ['pools everywhere (nothing)'] },
-  ],
-  [
-    'announces nothing over Layer 2 when that part was never valid',
-    [[...START, buildL2Advertisement('z', invalidSelector)]],
-    { pools: 'a', layer2: '', bgp: [N1, N2], held: ['layer2 everywhere (nothing)'] },
-  ],
-  [
-    'announces nothing over BGP on a node where it was never valid, also after the next change',
-    [
+    expected: { bgp: [N1, N2], held: ['bgp everywhere'] },
+  },
+  {
+    name: 'returns no model when the pools were never valid',
+    steps: [[...START, buildPoolObject('b', [])]],
+    expected: { pools: 'none', held: ['pools everywhere (nothing)'] },
+  },
+  {
+    name: 'announces nothing over Layer 2 when that part was never valid',
+    steps: [[...START, buildL2Advertisement('z', invalidSelector)]],
+    expected: { pools: 'a', layer2: '', bgp: [N1, N2], held: ['layer2 everywhere (nothing)'] },
+  },
+  {
+    name: 'announces nothing over BGP on a node where it was never valid, also after the next change',
+    steps: [
       [...START, buildPeerObject('three', { ...onNodes('n1'), bfdProfile: 'x' })],
       [buildPoolObject('b', ['10.1.0.0/24'])],
     ],
-    { layer2: 'all+a,all+b', bgp: ['n1', `${N2} all+b`], held: ['bgp n1 (nothing)'] },
-  ],
+    expected: { layer2: 'all+a,all+b', bgp: ['n1', `${N2} all+b`], held: ['bgp n1 (nothing)'] },
+  },
 ]
-for (const [name, steps, { pools, layer2, bgp: expectedBgp, held }] of CASES) {
+for (const {
+  name,
+  steps,
+  expected: { pools, layer2, bgp: expectedBgp, held },
+} of CASES) {
   test(`mergeLastGood ${name}`, () => {
     const merged = applySteps(...steps)
     assert.deepEqual(summarizeStaleParts(merged), held)

@@ -3,40 +3,40 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { formatList, joinClauses, quote, suggestAlternatives } from './message-format.ts'
 
-const LISTS: readonly (readonly [readonly string[], string])[] = [
-  [[], ''],
-  [['a'], 'a'],
-  [['a', 'b'], 'a and b'],
-  [['a', 'b', 'c'], 'a, b and c'],
-  [['a', 'b', 'c', 'd', 'e'], 'a, b, c and 2 more'],
+const LISTS: readonly Readonly<{ names: readonly string[]; expected: string }>[] = [
+  { names: [], expected: '' },
+  { names: ['a'], expected: 'a' },
+  { names: ['a', 'b'], expected: 'a and b' },
+  { names: ['a', 'b', 'c'], expected: 'a, b and c' },
+  { names: ['a', 'b', 'c', 'd', 'e'], expected: 'a, b, c and 2 more' },
 ]
-for (const [names, expected] of LISTS) {
+for (const { names, expected } of LISTS) {
   test(`formatList formats a list of ${names.length} names`, () => assert.equal(formatList(names), expected))
 }
 
-const CLAUSES: readonly (readonly [readonly string[], string, string])[] = [
-  [[], '; ', ''],
-  [['a, b', 'c'], '; ', 'a, b; c'],
-  [['a', 'b', 'c'], ' or ', 'a or b or c'],
-  [['a', 'b', 'c', 'd', 'e'], '; ', 'a; b; c; 2 more'],
+const CLAUSES: readonly Readonly<{ clauses: readonly string[]; separator: string; expected: string }>[] = [
+  { clauses: [], separator: '; ', expected: '' },
+  { clauses: ['a, b', 'c'], separator: '; ', expected: 'a, b; c' },
+  { clauses: ['a', 'b', 'c'], separator: ' or ', expected: 'a or b or c' },
+  { clauses: ['a', 'b', 'c', 'd', 'e'], separator: '; ', expected: 'a; b; c; 2 more' },
 ]
-for (const [clauses, separator, expected] of CLAUSES) {
+for (const { clauses, separator, expected } of CLAUSES) {
   test(`joinClauses joins ${clauses.length} clauses with "${separator}"`, () =>
     assert.equal(joinClauses(clauses, separator), expected))
 }
 
-const ALTERNATIVES: readonly (readonly [string, readonly string[], string])[] = [
-  ['rotuer-1', ['router-1', 'router-2'], 'did you mean router-1?'],
-  ['router1', ['router-1'], 'did you mean router-1?'],
-  ['node-1.example.com', ['a', 'b'], 'available peers: a and b'],
-  ['rotuer-1', ['router-0-x', 'router-1'], 'did you mean router-1?'],
-  ['staging-pool', ['testing-pool'], 'available peers: testing-pool'],
-  ['x', ['y'], 'available peers: y'],
-  ['x', [], 'there are no peers, create one'],
+const ALTERNATIVES: readonly Readonly<{ name: string; knownNames: readonly string[]; expected: string }>[] = [
+  { name: 'rotuer-1', knownNames: ['router-1', 'router-2'], expected: 'did you mean router-1?' },
+  { name: 'router1', knownNames: ['router-1'], expected: 'did you mean router-1?' },
+  { name: 'node-1.example.com', knownNames: ['a', 'b'], expected: 'available peers: a and b' },
+  { name: 'rotuer-1', knownNames: ['router-0-x', 'router-1'], expected: 'did you mean router-1?' },
+  { name: 'staging-pool', knownNames: ['testing-pool'], expected: 'available peers: testing-pool' },
+  { name: 'x', knownNames: ['y'], expected: 'available peers: y' },
+  { name: 'x', knownNames: [], expected: 'there are no peers, create one' },
 ]
-for (const [name, known, expected] of ALTERNATIVES) {
-  test(`suggestAlternatives returns a hint for ${name} given ${known.join(', ') || 'nothing'}`, () => {
-    assert.equal(suggestAlternatives(name, known, 'peers'), expected)
+for (const { name, knownNames, expected } of ALTERNATIVES) {
+  test(`suggestAlternatives returns a hint for ${name} given ${knownNames.join(', ') || 'nothing'}`, () => {
+    assert.equal(suggestAlternatives(name, knownNames, 'peers'), expected)
   })
 }
 

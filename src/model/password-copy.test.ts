@@ -30,30 +30,50 @@ const loadPasswords = (peers: readonly KubeObject[], ...secrets: readonly KubeOb
     return { problems, password: model?.peers[0]?.password }
   })
 
-const CASES: [name: string, peers: KubeObject[], secrets: KubeObject[]][] = [
-  ['one Secret', [buildPeerWithSecret('bgp')], [buildBgpSecret()]],
-  [
-    'two peers that use different keys of one Secret',
-    [buildPeerWithSecret('bgp'), buildPeerWithSecret('bgp', 'pw')],
-    [buildBgpSecret()],
-  ],
-  ['a missing Secret', [buildPeerWithSecret('bgp'), buildPeerWithSecret('none')], [buildBgpSecret()]],
-  ['a missing key, whose error lists the other keys', [buildPeerWithSecret('bgp', 'x')], [buildBgpSecret()]],
-  ['a Secret without data', [buildPeerWithSecret('bgp')], [buildBgpSecret({ data: undefined })]],
-  ['a Secret of an unsupported type', [buildPeerWithSecret('bgp')], [buildBgpSecret({ type: 'kubernetes.io/tls' })]],
-  [
-    'a Secret of an unsupported type without the key',
-    [buildPeerWithSecret('bgp', 'x')],
-    [buildBgpSecret({ type: 'kubernetes.io/tls' })],
-  ],
-  ['an empty password', [buildPeerWithSecret('bgp')], [buildBgpSecret({ data: { password: '' } })]],
-  [
-    'a password of maximum length with a trailing newline',
-    [buildPeerWithSecret('bgp')],
-    [buildBgpSecret({ data: { password: toBase64(`${'p'.repeat(80)}\n`) } })],
-  ],
+const CASES: Readonly<{ name: string; peers: KubeObject[]; secrets: KubeObject[] }>[] = [
+  { name: 'one Secret', peers: [buildPeerWithSecret('bgp')], secrets: [buildBgpSecret()] },
+  {
+    name: 'two peers that use different keys of one Secret',
+    peers: [buildPeerWithSecret('bgp'), buildPeerWithSecret('bgp', 'pw')],
+    secrets: [buildBgpSecret()],
+  },
+  {
+    name: 'a missing Secret',
+    peers: [buildPeerWithSecret('bgp'), buildPeerWithSecret('none')],
+    secrets: [buildBgpSecret()],
+  },
+  {
+    name: 'a missing key, whose error lists the other keys',
+    peers: [buildPeerWithSecret('bgp', 'x')],
+    secrets: [buildBgpSecret()],
+  },
+  {
+    name: 'a Secret without data',
+    peers: [buildPeerWithSecret('bgp')],
+    secrets: [buildBgpSecret({ data: undefined })],
+  },
+  {
+    name: 'a Secret of an unsupported type',
+    peers: [buildPeerWithSecret('bgp')],
+    secrets: [buildBgpSecret({ type: 'kubernetes.io/tls' })],
+  },
+  {
+    name: 'a Secret of an unsupported type without the key',
+    peers: [buildPeerWithSecret('bgp', 'x')],
+    secrets: [buildBgpSecret({ type: 'kubernetes.io/tls' })],
+  },
+  {
+    name: 'an empty password',
+    peers: [buildPeerWithSecret('bgp')],
+    secrets: [buildBgpSecret({ data: { password: '' } })],
+  },
+  {
+    name: 'a password of maximum length with a trailing newline',
+    peers: [buildPeerWithSecret('bgp')],
+    secrets: [buildBgpSecret({ data: { password: toBase64(`${'p'.repeat(80)}\n`) } })],
+  },
 ]
-for (const [name, peers, secrets] of CASES) {
+for (const { name, peers, secrets } of CASES) {
   test(`the password copy gives a speaker the same result as the original Secrets for ${name}`, () => {
     assert.deepEqual(
       loadPasswords(peers, ...listCopiedSecrets(buildCopy(peers, ...secrets))),

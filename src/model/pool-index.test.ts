@@ -9,22 +9,22 @@ const { model } = loadTestConfig(
   buildPoolObject('high', ['192.0.2.16/28', '198.51.100.0/24', '2001:db8::/64']),
 )
 
-const CASES: readonly (readonly [string, string | undefined])[] = [
-  ['192.0.1.255', undefined],
-  ['192.0.2.0', 'low'],
-  ['192.0.2.15', 'low'],
-  ['192.0.2.16', 'high'],
-  ['192.0.2.31', 'high'],
-  ['192.0.2.40', 'low'],
-  ['192.0.2.41', undefined],
-  ['198.51.100.255', 'high'],
-  ['255.255.255.255', undefined],
-  ['0.0.0.1', undefined],
-  ['::1', 'low'],
-  ['2001:db8::ffff:ffff:ffff:ffff', 'high'],
-  ['2001:db8:0:1::', undefined],
+const CASES: readonly Readonly<{ text: string; expected: string | undefined }>[] = [
+  { text: '192.0.1.255', expected: undefined },
+  { text: '192.0.2.0', expected: 'low' },
+  { text: '192.0.2.15', expected: 'low' },
+  { text: '192.0.2.16', expected: 'high' },
+  { text: '192.0.2.31', expected: 'high' },
+  { text: '192.0.2.40', expected: 'low' },
+  { text: '192.0.2.41', expected: undefined },
+  { text: '198.51.100.255', expected: 'high' },
+  { text: '255.255.255.255', expected: undefined },
+  { text: '0.0.0.1', expected: undefined },
+  { text: '::1', expected: 'low' },
+  { text: '2001:db8::ffff:ffff:ffff:ffff', expected: 'high' },
+  { text: '2001:db8:0:1::', expected: undefined },
 ]
-for (const [text, expected] of CASES) {
+for (const { text, expected } of CASES) {
   test(`PoolIndex.find maps ${text} to ${expected ?? 'no pool'}`, () => {
     const ip = parseIp(text)
     assert.ok(ip)
@@ -32,13 +32,13 @@ for (const [text, expected] of CASES) {
   })
 }
 
-const GROUPS: readonly (readonly [readonly string[], string | undefined])[] = [
-  [['192.0.2.1', '::1'], 'low'],
-  [['192.0.2.1', '2001:db8::1'], undefined],
-  [['192.0.2.1', '10.0.0.1'], undefined],
-  [[], undefined],
+const GROUPS: readonly Readonly<{ texts: readonly string[]; expected: string | undefined }>[] = [
+  { texts: ['192.0.2.1', '::1'], expected: 'low' },
+  { texts: ['192.0.2.1', '2001:db8::1'], expected: undefined },
+  { texts: ['192.0.2.1', '10.0.0.1'], expected: undefined },
+  { texts: [], expected: undefined },
 ]
-for (const [texts, expected] of GROUPS) {
+for (const { texts, expected } of GROUPS) {
   test(`PoolIndex.findAll maps ${texts.join(' and ') || 'nothing'} to ${expected ?? 'no common pool'}`, () => {
     assert.equal(model?.poolIndex.findAll(texts.flatMap((text) => parseIp(text) ?? []))?.name, expected)
   })

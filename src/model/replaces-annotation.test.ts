@@ -30,66 +30,66 @@ function loadValidModel(...objects: readonly KubeObject[]): ConfigModel {
 }
 
 /** Each case is [name, objects, each pool as `name: blocks (overlapping pools)`]. */
-const POOLS: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  [
-    'splits an address off a pool',
-    [lan, withReplacesAnnotation(gateway, 'lan')],
-    ['gateway: 192.0.2.129/32 (lan)', 'lan: 192.0.2.2-192.0.2.128 192.0.2.130-192.0.2.254 (gateway)'],
-  ],
-  [
-    'renames a pool',
-    [buildSubnetPool('a'), withReplacesAnnotation(buildSubnetPool('b'), 'a')],
-    ['a:  (b)', 'b: 192.0.2.0/24 (a)'],
-  ],
-  [
-    'renames a pool to a name that sorts earlier',
-    [buildSubnetPool('b'), withReplacesAnnotation(buildSubnetPool('a'), 'b')],
-    ['a: 192.0.2.0/24 (b)', 'b:  (a)'],
-  ],
-  [
-    'merges two pools into one',
-    [
+const POOLS: readonly Readonly<{ title: string; objects: readonly KubeObject[]; expected: readonly string[] }>[] = [
+  {
+    title: 'splits an address off a pool',
+    objects: [lan, withReplacesAnnotation(gateway, 'lan')],
+    expected: ['gateway: 192.0.2.129/32 (lan)', 'lan: 192.0.2.2-192.0.2.128 192.0.2.130-192.0.2.254 (gateway)'],
+  },
+  {
+    title: 'renames a pool',
+    objects: [buildSubnetPool('a'), withReplacesAnnotation(buildSubnetPool('b'), 'a')],
+    expected: ['a:  (b)', 'b: 192.0.2.0/24 (a)'],
+  },
+  {
+    title: 'renames a pool to a name that sorts earlier',
+    objects: [buildSubnetPool('b'), withReplacesAnnotation(buildSubnetPool('a'), 'b')],
+    expected: ['a: 192.0.2.0/24 (b)', 'b:  (a)'],
+  },
+  {
+    title: 'merges two pools into one',
+    objects: [
       buildPoolObject('a', ['192.0.2.0/25']),
       buildPoolObject('b', ['192.0.2.128/25', 'fd00::/64']),
       withReplacesAnnotation(buildSubnetPool('c'), ' a, b '),
     ],
-    ['a:  (c)', 'b: fd00::/64 (c)', 'c: 192.0.2.0/24 (a,b)'],
-  ],
-  [
-    'splits one pool into two',
-    [
+    expected: ['a:  (c)', 'b: fd00::/64 (c)', 'c: 192.0.2.0/24 (a,b)'],
+  },
+  {
+    title: 'splits one pool into two',
+    objects: [
       buildSubnetPool('a'),
       withReplacesAnnotation(buildPoolObject('b', ['192.0.2.128/25']), 'a'),
       withReplacesAnnotation(buildPoolObject('c', ['192.0.2.0/26']), 'a'),
     ],
-    ['a: 192.0.2.64-192.0.2.127 (b,c)', 'b: 192.0.2.128/25 (a)', 'c: 192.0.2.0/26 (a)'],
-  ],
-  [
-    'has no effect once the old pool is narrowed',
-    [buildPoolObject('lan', ['192.0.2.0/25']), withReplacesAnnotation(gateway, 'lan')],
-    ['gateway: 192.0.2.129/32 ()', 'lan: 192.0.2.0/25 ()'],
-  ],
-  [
-    'follows a chain of pools',
-    [
+    expected: ['a: 192.0.2.64-192.0.2.127 (b,c)', 'b: 192.0.2.128/25 (a)', 'c: 192.0.2.0/26 (a)'],
+  },
+  {
+    title: 'has no effect once the old pool is narrowed',
+    objects: [buildPoolObject('lan', ['192.0.2.0/25']), withReplacesAnnotation(gateway, 'lan')],
+    expected: ['gateway: 192.0.2.129/32 ()', 'lan: 192.0.2.0/25 ()'],
+  },
+  {
+    title: 'follows a chain of pools',
+    objects: [
       buildSubnetPool('a'),
       withReplacesAnnotation(buildSubnetPool('b'), 'a'),
       withReplacesAnnotation(buildSubnetPool('c'), 'b'),
     ],
-    ['a:  (b,c)', 'b:  (a,c)', 'c: 192.0.2.0/24 (a,b)'],
-  ],
-  [
-    'has no effect once the old pool is deleted',
-    [withReplacesAnnotation(gateway, 'lan')],
-    ['gateway: 192.0.2.129/32 ()'],
-  ],
-  [
-    'has no effect when a pool names itself',
-    [withReplacesAnnotation(gateway, 'gateway')],
-    ['gateway: 192.0.2.129/32 ()'],
-  ],
+    expected: ['a:  (b,c)', 'b:  (a,c)', 'c: 192.0.2.0/24 (a,b)'],
+  },
+  {
+    title: 'has no effect once the old pool is deleted',
+    objects: [withReplacesAnnotation(gateway, 'lan')],
+    expected: ['gateway: 192.0.2.129/32 ()'],
+  },
+  {
+    title: 'has no effect when a pool names itself',
+    objects: [withReplacesAnnotation(gateway, 'gateway')],
+    expected: ['gateway: 192.0.2.129/32 ()'],
+  },
 ]
-for (const [title, objects, expected] of POOLS) {
+for (const { title, objects, expected } of POOLS) {
   test(`metallb.io/replaces ${title}`, () => {
     const described = loadValidModel(...objects).pools.map(({ name, blocks, overlapsWith = [] }) => {
       return `${name}: ${blocks.map(({ text }) => text).join(' ')} (${overlapsWith.join()})`
@@ -99,81 +99,96 @@ for (const [title, objects, expected] of POOLS) {
 }
 
 const SIX = ['a', 'b', 'c', 'd', 'e', 'f']
-const REJECTED_CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  ['an overlap when it names another pool', [lan, withReplacesAnnotation(gateway, 'lann')], [formatOverlap('lan')]],
-  [
-    'an overlap with a third pool',
-    [
+const REJECTED_CASES: readonly Readonly<{
+  name: string
+  objects: readonly KubeObject[]
+  expected: readonly string[]
+}>[] = [
+  {
+    name: 'an overlap when it names another pool',
+    objects: [lan, withReplacesAnnotation(gateway, 'lann')],
+    expected: [formatOverlap('lan')],
+  },
+  {
+    name: 'an overlap with a third pool',
+    objects: [
       buildPoolObject('a', ['192.0.2.0/25']),
       buildPoolObject('b', ['192.0.2.128/25']),
       withReplacesAnnotation(buildSubnetPool('c'), 'a'),
     ],
-    [formatOverlap('c')],
-  ],
-  [
-    'two replacing pools with the same addresses',
-    [
+    expected: [formatOverlap('c')],
+  },
+  {
+    name: 'two replacing pools with the same addresses',
+    objects: [
       buildSubnetPool('a'),
       withReplacesAnnotation(buildSubnetPool('b'), 'a'),
       withReplacesAnnotation(buildSubnetPool('c'), 'a'),
     ],
-    [formatOverlap('c')],
-  ],
-  [
-    'an overlap across a chain with a missing link',
-    [buildSubnetPool('a'), withReplacesAnnotation(buildSubnetPool('c'), 'b')],
-    [formatOverlap('c')],
-  ],
-  [
-    'an overlap that is hidden among many permitted ones',
-    [
+    expected: [formatOverlap('c')],
+  },
+  {
+    name: 'an overlap across a chain with a missing link',
+    objects: [buildSubnetPool('a'), withReplacesAnnotation(buildSubnetPool('c'), 'b')],
+    expected: [formatOverlap('c')],
+  },
+  {
+    name: 'an overlap that is hidden among many permitted ones',
+    objects: [
       buildPoolObject('x', ['192.0.2.0-192.0.2.9']),
       buildPoolObject('y', ['192.0.2.9/32']),
       ...SIX.map((name, at) => withReplacesAnnotation(buildSubnetPool(name), ['x', 'y', ...SIX.slice(0, at)].join())),
     ],
-    [formatOverlap('y')],
-  ],
-  [
-    'a duplicate address in the old pool',
-    [buildPoolObject('a', ['192.0.2.1/32', '192.0.2.1/32']), withReplacesAnnotation(buildSubnetPool('b'), 'a')],
-    ['IPAddressPool/a spec.addresses[1] poolOverlap'],
-  ],
-  [
-    'two pools that replace each other',
-    [withReplacesAnnotation(buildSubnetPool('a'), 'b'), withReplacesAnnotation(buildSubnetPool('b'), 'a')],
-    [`IPAddressPool/a ${ANNOTATION}`, `IPAddressPool/b ${ANNOTATION}`, formatOverlap('b')],
-  ],
-  [
-    'a cycle of three peers',
-    [
+    expected: [formatOverlap('y')],
+  },
+  {
+    name: 'a duplicate address in the old pool',
+    objects: [
+      buildPoolObject('a', ['192.0.2.1/32', '192.0.2.1/32']),
+      withReplacesAnnotation(buildSubnetPool('b'), 'a'),
+    ],
+    expected: ['IPAddressPool/a spec.addresses[1] poolOverlap'],
+  },
+  {
+    name: 'two pools that replace each other',
+    objects: [withReplacesAnnotation(buildSubnetPool('a'), 'b'), withReplacesAnnotation(buildSubnetPool('b'), 'a')],
+    expected: [`IPAddressPool/a ${ANNOTATION}`, `IPAddressPool/b ${ANNOTATION}`, formatOverlap('b')],
+  },
+  {
+    name: 'a cycle of three peers',
+    objects: [
       withReplacesAnnotation(buildPeerObject('a', { peerPort: 1 }), 'b'),
       withReplacesAnnotation(buildPeerObject('b', { peerPort: 2 }), 'c'),
       withReplacesAnnotation(buildPeerObject('c'), 'a'),
     ],
-    ['a', 'b', 'c'].map((name) => `BGPPeer/${name} ${ANNOTATION}`),
-  ],
-  [
-    'a value above the length limit',
-    [withReplacesAnnotation(gateway, 'a,'.repeat(1001))],
-    [`IPAddressPool/gateway ${ANNOTATION}`],
-  ],
-  [
-    'a conflict with a third peer',
-    [buildPeerObject('a'), withReplacesAnnotation(buildPeerObject('b'), 'a'), buildPeerObject('c')],
-    ['BGPPeer/c spec.peerAddress peersShareAddress'],
-  ],
-  [
-    'a pool overlap when it is set on a peer',
-    [buildSubnetPool('a'), buildSubnetPool('b'), withReplacesAnnotation(buildPeerObject('b'), 'a')],
-    [formatOverlap('b')],
-  ],
-  [
-    'an aggregate that is also wider than the old pool',
-    [buildSubnetPool('a'), withReplacesAnnotation(gateway, 'a'), buildBgpAdvertisement('x', { aggregationLength: 23 })],
-    Array.from({ length: 2 }, () => 'BGPAdvertisement/x spec.aggregationLength aggregationExceedsPool'),
-  ],
+    expected: ['a', 'b', 'c'].map((name) => `BGPPeer/${name} ${ANNOTATION}`),
+  },
+  {
+    name: 'a value above the length limit',
+    objects: [withReplacesAnnotation(gateway, 'a,'.repeat(1001))],
+    expected: [`IPAddressPool/gateway ${ANNOTATION}`],
+  },
+  {
+    name: 'a conflict with a third peer',
+    objects: [buildPeerObject('a'), withReplacesAnnotation(buildPeerObject('b'), 'a'), buildPeerObject('c')],
+    expected: ['BGPPeer/c spec.peerAddress peersShareAddress'],
+  },
+  {
+    name: 'a pool overlap when it is set on a peer',
+    objects: [buildSubnetPool('a'), buildSubnetPool('b'), withReplacesAnnotation(buildPeerObject('b'), 'a')],
+    expected: [formatOverlap('b')],
+  },
+  {
+    name: 'an aggregate that is also wider than the old pool',
+    objects: [
+      buildSubnetPool('a'),
+      withReplacesAnnotation(gateway, 'a'),
+      buildBgpAdvertisement('x', { aggregationLength: 23 }),
+    ],
+    expected: Array.from({ length: 2 }, () => 'BGPAdvertisement/x spec.aggregationLength aggregationExceedsPool'),
+  },
 ]
-for (const [name, objects, expected] of REJECTED_CASES) {
+for (const { name, objects, expected } of REJECTED_CASES) {
   test(`metallb.io/replaces does not permit ${name}`, () =>
     assert.deepEqual(loadTestConfig(...objects).problems.map(summarizeProblem), expected))
 }
@@ -223,17 +238,22 @@ test('metallb.io/replaces keeps the aggregate of a whole pool valid while a part
 })
 
 /** Each case is [name, spec of the new peer, nodes of both peers, peers that get an advertisement for the old peer]. */
-const PEERS: readonly (readonly [string, object, string, string])[] = [
-  ['moves all nodes to a renamed peer', {}, 'new: n1,n2; old: ', 'old,new'],
-  [
-    'moves only the nodes that the new peer selects',
-    { nodeSelectors: [buildHostnameSelector('n2')] },
-    'new: n2; old: n1',
-    'old,new',
-  ],
-  ['has no effect for a peer with another address', { peerAddress: '192.0.2.253' }, 'new: n1,n2; old: n1,n2', 'old'],
+const PEERS: readonly Readonly<{ name: string; spec: object; nodes: string; expectedPeers: string }>[] = [
+  { name: 'moves all nodes to a renamed peer', spec: {}, nodes: 'new: n1,n2; old: ', expectedPeers: 'old,new' },
+  {
+    name: 'moves only the nodes that the new peer selects',
+    spec: { nodeSelectors: [buildHostnameSelector('n2')] },
+    nodes: 'new: n2; old: n1',
+    expectedPeers: 'old,new',
+  },
+  {
+    name: 'has no effect for a peer with another address',
+    spec: { peerAddress: '192.0.2.253' },
+    nodes: 'new: n1,n2; old: n1,n2',
+    expectedPeers: 'old',
+  },
 ]
-for (const [name, spec, nodes, expectedPeers] of PEERS) {
+for (const { name, spec, nodes, expectedPeers } of PEERS) {
   test(`metallb.io/replaces on a BGPPeer ${name}`, () => {
     const peers = [buildPeerObject('old'), withReplacesAnnotation(buildPeerObject('new', spec), 'old')]
     const model = loadValidModel(...NODES, ...peers, lan, buildBgpAdvertisement('x', { peers: ['old'] }))

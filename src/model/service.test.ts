@@ -81,37 +81,62 @@ test('parseService applies defaults to unset fields', () => {
 })
 
 /** Each case expects the cluster IP families for a Service from a file, and for a Service from the API server. */
-const FAMILIES: readonly (readonly [string, object, readonly string[], readonly string[]])[] = [
-  ['an empty spec', {}, ['ipv4'], []],
-  ['RequireDualStack only', { ipFamilyPolicy: 'RequireDualStack' }, ['ipv4', 'ipv6'], []],
-  ['PreferDualStack only', { ipFamilyPolicy: 'PreferDualStack' }, ['ipv4'], []],
-  ['families', { ipFamilies: ['IPv6'] }, ['ipv6'], []],
-  ['ipFamilies keep their order', { ipFamilies: ['IPv6', 'IPv4'] }, ['ipv6', 'ipv4'], []],
-  ['clusterIPs keep their order', { clusterIPs: ['fd00::1', '10.0.0.1'] }, ['ipv6', 'ipv4'], ['ipv6', 'ipv4']],
-  [
-    'RequireDualStack with one family adds the other one second',
-    { ipFamilies: ['IPv6'], ipFamilyPolicy: 'RequireDualStack' },
-    ['ipv6', 'ipv4'],
-    [],
-  ],
-  ['PreferDualStack with one family', { ipFamilies: ['IPv6'], ipFamilyPolicy: 'PreferDualStack' }, ['ipv6'], []],
-  [
-    'RequireDualStack with one cluster IP',
-    { clusterIPs: ['10.0.0.1'], ipFamilyPolicy: 'RequireDualStack' },
-    ['ipv4'],
-    ['ipv4'],
-  ],
-  ['the singular clusterIP field', { clusterIP: 'fd00::1' }, ['ipv6'], ['ipv6']],
-  [
-    'ipFamilies override clusterIPs in a file',
-    { ipFamilies: ['IPv4', 'IPv6'], clusterIPs: ['10.0.0.1'] },
-    ['ipv4', 'ipv6'],
-    ['ipv4'],
-  ],
-  ['headless', { clusterIP: 'None', ipFamilies: ['IPv4'] }, [], []],
-  ['headless through clusterIPs', { clusterIPs: ['None'] }, [], []],
+const FAMILIES: readonly Readonly<{
+  name: string
+  spec: object
+  fromFile: readonly string[]
+  inCluster: readonly string[]
+}>[] = [
+  { name: 'an empty spec', spec: {}, fromFile: ['ipv4'], inCluster: [] },
+  {
+    name: 'RequireDualStack only',
+    spec: { ipFamilyPolicy: 'RequireDualStack' },
+    fromFile: ['ipv4', 'ipv6'],
+    inCluster: [],
+  },
+  { name: 'PreferDualStack only', spec: { ipFamilyPolicy: 'PreferDualStack' }, fromFile: ['ipv4'], inCluster: [] },
+  { name: 'families', spec: { ipFamilies: ['IPv6'] }, fromFile: ['ipv6'], inCluster: [] },
+  {
+    name: 'ipFamilies keep their order',
+    spec: { ipFamilies: ['IPv6', 'IPv4'] },
+    fromFile: ['ipv6', 'ipv4'],
+    inCluster: [],
+  },
+  {
+    name: 'clusterIPs keep their order',
+    spec: { clusterIPs: ['fd00::1', '10.0.0.1'] },
+    fromFile: ['ipv6', 'ipv4'],
+    inCluster: ['ipv6', 'ipv4'],
+  },
+  {
+    name: 'RequireDualStack with one family adds the other one second',
+    spec: { ipFamilies: ['IPv6'], ipFamilyPolicy: 'RequireDualStack' },
+    fromFile: ['ipv6', 'ipv4'],
+    inCluster: [],
+  },
+  {
+    name: 'PreferDualStack with one family',
+    spec: { ipFamilies: ['IPv6'], ipFamilyPolicy: 'PreferDualStack' },
+    fromFile: ['ipv6'],
+    inCluster: [],
+  },
+  {
+    name: 'RequireDualStack with one cluster IP',
+    spec: { clusterIPs: ['10.0.0.1'], ipFamilyPolicy: 'RequireDualStack' },
+    fromFile: ['ipv4'],
+    inCluster: ['ipv4'],
+  },
+  { name: 'the singular clusterIP field', spec: { clusterIP: 'fd00::1' }, fromFile: ['ipv6'], inCluster: ['ipv6'] },
+  {
+    name: 'ipFamilies override clusterIPs in a file',
+    spec: { ipFamilies: ['IPv4', 'IPv6'], clusterIPs: ['10.0.0.1'] },
+    fromFile: ['ipv4', 'ipv6'],
+    inCluster: ['ipv4'],
+  },
+  { name: 'headless', spec: { clusterIP: 'None', ipFamilies: ['IPv4'] }, fromFile: [], inCluster: [] },
+  { name: 'headless through clusterIPs', spec: { clusterIPs: ['None'] }, fromFile: [], inCluster: [] },
 ]
-for (const [name, spec, fromFile, inCluster] of FAMILIES) {
+for (const { name, spec, fromFile, inCluster } of FAMILIES) {
   test(`parseService derives the cluster IP families: ${name}`, () => {
     assert.deepEqual(parseSpec(spec).clusterFamilies, fromFile)
     assert.deepEqual(parseSpec(spec, false).clusterFamilies, inCluster)
@@ -125,40 +150,40 @@ test('parseService infers RequireDualStack from two IP families, as Kubernetes d
 })
 
 /** Each case is a spec and a status with one invalid field, and the path of that field. */
-const INVALID_FIELD_CASES: readonly (readonly [unknown, unknown, string])[] = [
-  ['x', {}, 'spec'],
-  [[], {}, 'spec'],
-  [{ type: 7 }, {}, 'spec.type'],
-  [{ type: 'Loadbalancer' }, {}, 'spec.type'],
-  [{ loadBalancerClass: {} }, {}, 'spec.loadBalancerClass'],
-  [{ ipFamilyPolicy: 'DualStack' }, {}, 'spec.ipFamilyPolicy'],
-  [{ ipFamilies: 'IPv4' }, {}, 'spec.ipFamilies'],
-  [{ ipFamilies: ['IPv4', 6] }, {}, 'spec.ipFamilies[1]'],
-  [{ ipFamilies: ['constructor'] }, {}, 'spec.ipFamilies[0]'],
-  [{ clusterIP: 10 }, {}, 'spec.clusterIP'],
-  [{ clusterIP: 'some' }, {}, 'spec.clusterIP'],
-  [{ clusterIPs: {} }, {}, 'spec.clusterIPs'],
-  [{ clusterIPs: ['10.0.0.1', '10.0.0.256'] }, {}, 'spec.clusterIPs[1]'],
-  [{ externalTrafficPolicy: 'local' }, {}, 'spec.externalTrafficPolicy'],
-  [{ selector: ['app'] }, {}, 'spec.selector'],
-  [{ selector: { app: 1 } }, {}, 'spec.selector'],
-  [{ ports: { port: 80 } }, {}, 'spec.ports'],
-  [{ ports: [{ port: 80 }, null] }, {}, 'spec.ports[1]'],
-  [{ ports: [{ port: '80' }] }, {}, 'spec.ports[0].port'],
-  [{ ports: [{ port: 0 }] }, {}, 'spec.ports[0].port'],
-  [{ ports: [{ port: 65536 }] }, {}, 'spec.ports[0].port'],
-  [{ ports: [{ port: 1.5 }] }, {}, 'spec.ports[0].port'],
-  [{ ports: [{}] }, {}, 'spec.ports[0].port'],
-  [{ ports: [{ port: 80, protocol: 'HTTP' }] }, {}, 'spec.ports[0].protocol'],
-  [{ loadBalancerIP: [] }, {}, 'spec.loadBalancerIP'],
-  [{ healthCheckNodePort: 'x' }, {}, 'spec.healthCheckNodePort'],
-  [{}, 5, 'status'],
-  [{}, { loadBalancer: [] }, 'status.loadBalancer'],
-  [{}, { loadBalancer: { ingress: 'x' } }, 'status.loadBalancer.ingress'],
-  [{}, { loadBalancer: { ingress: ['192.0.2.1'] } }, 'status.loadBalancer.ingress[0]'],
-  [{}, { loadBalancer: { ingress: [{ ip: 1 }] } }, 'status.loadBalancer.ingress[0].ip'],
+const INVALID_FIELD_CASES: readonly Readonly<{ spec: unknown; status: unknown; field: string }>[] = [
+  { spec: 'x', status: {}, field: 'spec' },
+  { spec: [], status: {}, field: 'spec' },
+  { spec: { type: 7 }, status: {}, field: 'spec.type' },
+  { spec: { type: 'Loadbalancer' }, status: {}, field: 'spec.type' },
+  { spec: { loadBalancerClass: {} }, status: {}, field: 'spec.loadBalancerClass' },
+  { spec: { ipFamilyPolicy: 'DualStack' }, status: {}, field: 'spec.ipFamilyPolicy' },
+  { spec: { ipFamilies: 'IPv4' }, status: {}, field: 'spec.ipFamilies' },
+  { spec: { ipFamilies: ['IPv4', 6] }, status: {}, field: 'spec.ipFamilies[1]' },
+  { spec: { ipFamilies: ['constructor'] }, status: {}, field: 'spec.ipFamilies[0]' },
+  { spec: { clusterIP: 10 }, status: {}, field: 'spec.clusterIP' },
+  { spec: { clusterIP: 'some' }, status: {}, field: 'spec.clusterIP' },
+  { spec: { clusterIPs: {} }, status: {}, field: 'spec.clusterIPs' },
+  { spec: { clusterIPs: ['10.0.0.1', '10.0.0.256'] }, status: {}, field: 'spec.clusterIPs[1]' },
+  { spec: { externalTrafficPolicy: 'local' }, status: {}, field: 'spec.externalTrafficPolicy' },
+  { spec: { selector: ['app'] }, status: {}, field: 'spec.selector' },
+  { spec: { selector: { app: 1 } }, status: {}, field: 'spec.selector' },
+  { spec: { ports: { port: 80 } }, status: {}, field: 'spec.ports' },
+  { spec: { ports: [{ port: 80 }, null] }, status: {}, field: 'spec.ports[1]' },
+  { spec: { ports: [{ port: '80' }] }, status: {}, field: 'spec.ports[0].port' },
+  { spec: { ports: [{ port: 0 }] }, status: {}, field: 'spec.ports[0].port' },
+  { spec: { ports: [{ port: 65536 }] }, status: {}, field: 'spec.ports[0].port' },
+  { spec: { ports: [{ port: 1.5 }] }, status: {}, field: 'spec.ports[0].port' },
+  { spec: { ports: [{}] }, status: {}, field: 'spec.ports[0].port' },
+  { spec: { ports: [{ port: 80, protocol: 'HTTP' }] }, status: {}, field: 'spec.ports[0].protocol' },
+  { spec: { loadBalancerIP: [] }, status: {}, field: 'spec.loadBalancerIP' },
+  { spec: { healthCheckNodePort: 'x' }, status: {}, field: 'spec.healthCheckNodePort' },
+  { spec: {}, status: 5, field: 'status' },
+  { spec: {}, status: { loadBalancer: [] }, field: 'status.loadBalancer' },
+  { spec: {}, status: { loadBalancer: { ingress: 'x' } }, field: 'status.loadBalancer.ingress' },
+  { spec: {}, status: { loadBalancer: { ingress: ['192.0.2.1'] } }, field: 'status.loadBalancer.ingress[0]' },
+  { spec: {}, status: { loadBalancer: { ingress: [{ ip: 1 }] } }, field: 'status.loadBalancer.ingress[0].ip' },
 ]
-for (const [spec, status, field] of INVALID_FIELD_CASES) {
+for (const { spec, status, field } of INVALID_FIELD_CASES) {
   test(`parseService rejects ${JSON.stringify({ spec, status })}`, () => {
     const result = parseService(buildService(spec, status), { fillDefaults: true })
     assert.ok(!result.ok)
@@ -202,38 +227,50 @@ test('parseService ignores inherited properties', () => {
 })
 
 /** Each case is the value of --lb-class, the class of the Service, and whether the Service is handled. */
-const CLASSES: readonly (readonly [readonly string[], string | undefined, boolean])[] = [
-  [[], undefined, true],
-  [[], 'metallb.io/internal', true],
-  [[], 'example.com/other', false],
-  [[], 'metallb.iox/internal', false],
-  [['a'], undefined, false],
-  [['a'], 'a', true],
-  [['none', 'a'], undefined, true],
-  [['none', 'a'], 'a', true],
-  [['none', 'a'], 'metallb.io/internal', false],
-  [['a', 'b'], 'b', true],
-  [['a'], 'metallb.io/internal', false],
+const CLASSES: readonly Readonly<{
+  classes: readonly string[]
+  loadBalancerClass: string | undefined
+  expected: boolean
+}>[] = [
+  { classes: [], loadBalancerClass: undefined, expected: true },
+  { classes: [], loadBalancerClass: 'metallb.io/internal', expected: true },
+  { classes: [], loadBalancerClass: 'example.com/other', expected: false },
+  { classes: [], loadBalancerClass: 'metallb.iox/internal', expected: false },
+  { classes: ['a'], loadBalancerClass: undefined, expected: false },
+  { classes: ['a'], loadBalancerClass: 'a', expected: true },
+  { classes: ['none', 'a'], loadBalancerClass: undefined, expected: true },
+  { classes: ['none', 'a'], loadBalancerClass: 'a', expected: true },
+  { classes: ['none', 'a'], loadBalancerClass: 'metallb.io/internal', expected: false },
+  { classes: ['a', 'b'], loadBalancerClass: 'b', expected: true },
+  { classes: ['a'], loadBalancerClass: 'metallb.io/internal', expected: false },
 ]
-for (const [classes, loadBalancerClass, expected] of CLASSES) {
+for (const { classes, loadBalancerClass, expected } of CLASSES) {
   test(`isHandledClass with --lb-class ${classes.join(',') || 'unset'} treats class ${loadBalancerClass ?? 'unset'} as ${expected ? 'handled' : 'foreign'}`, () => {
     assert.equal(isHandledClass(classes, parseSpec({ loadBalancerClass })), expected)
   })
 }
 
 /** Each case has the annotations and the expected value of address-pool. */
-const ANNOTATIONS: readonly (readonly [string, Record<string, string>, string | undefined])[] = [
-  ['returns undefined without either key', {}, undefined],
-  ['reads the current key', { 'metallb.io/address-pool': 'a' }, 'a'],
-  ['reads the legacy key', { 'metallb.universe.tf/address-pool': 'b' }, 'b'],
-  ['prefers the current key', { 'metallb.universe.tf/address-pool': 'b', 'metallb.io/address-pool': 'a' }, 'a'],
-  [
-    'prefers the current key even if it is empty',
-    { 'metallb.universe.tf/address-pool': 'b', 'metallb.io/address-pool': '' },
-    '',
-  ],
+const ANNOTATIONS: readonly Readonly<{
+  name: string
+  annotations: Record<string, string>
+  expected: string | undefined
+}>[] = [
+  { name: 'returns undefined without either key', annotations: {}, expected: undefined },
+  { name: 'reads the current key', annotations: { 'metallb.io/address-pool': 'a' }, expected: 'a' },
+  { name: 'reads the legacy key', annotations: { 'metallb.universe.tf/address-pool': 'b' }, expected: 'b' },
+  {
+    name: 'prefers the current key',
+    annotations: { 'metallb.universe.tf/address-pool': 'b', 'metallb.io/address-pool': 'a' },
+    expected: 'a',
+  },
+  {
+    name: 'prefers the current key even if it is empty',
+    annotations: { 'metallb.universe.tf/address-pool': 'b', 'metallb.io/address-pool': '' },
+    expected: '',
+  },
 ]
-for (const [name, annotations, expected] of ANNOTATIONS) {
+for (const { name, annotations, expected } of ANNOTATIONS) {
   test(`getAnnotation ${name}`, () => {
     assert.equal(getAnnotation({ annotations }, 'address-pool'), expected)
     assert.equal(hasAnnotation({ annotations }, 'address-pool'), expected !== undefined)

@@ -3,16 +3,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { asByteView, formatMac, fromHex, parseMac, toHex } from './bytes.ts'
 
-const MAC_CASES: [string, string | undefined][] = [
-  ['02:00:00:00:00:01', '02:00:00:00:00:01'],
-  ['AA:bb:0c:DD:ee:ff', 'aa:bb:0c:dd:ee:ff'],
-  ['02:00:00:00:00', undefined],
-  ['02:00:00:00:00:01:02', undefined],
-  ['2:0:0:0:0:1', undefined],
-  ['02-00-00-00-00-01', undefined],
-  ['', undefined],
+const MAC_CASES: Readonly<{ text: string; expected: string | undefined }>[] = [
+  { text: '02:00:00:00:00:01', expected: '02:00:00:00:00:01' },
+  { text: 'AA:bb:0c:DD:ee:ff', expected: 'aa:bb:0c:dd:ee:ff' },
+  { text: '02:00:00:00:00', expected: undefined },
+  { text: '02:00:00:00:00:01:02', expected: undefined },
+  { text: '2:0:0:0:0:1', expected: undefined },
+  { text: '02-00-00-00-00-01', expected: undefined },
+  { text: '', expected: undefined },
 ]
-for (const [text, expected] of MAC_CASES) {
+for (const { text, expected } of MAC_CASES) {
   test(`parseMac: '${text}' ${expected ? `is accepted and formats as ${expected}` : 'is rejected'}`, () => {
     const mac = parseMac(text)
     assert.equal(mac && formatMac(mac), expected)

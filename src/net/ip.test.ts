@@ -10,113 +10,143 @@ import { cidrToRange, findWidestPrefixLength, formatCidr, maskIp, parseCidr } fr
 const v4 = (bits: bigint): Ip => ({ family: 'ipv4', bits })
 const v6 = (bits: bigint): Ip => ({ family: 'ipv6', bits })
 
-const ADDRESS_CASES: [name: string, text: string, ip: Ip | undefined, canonical?: string][] = [
-  ['dotted decimal', '192.0.2.1', v4(0xc000_0201n), '192.0.2.1'],
-  ['the lowest IPv4 address', '0.0.0.0', v4(0n), '0.0.0.0'],
-  ['the highest IPv4 address', '255.255.255.255', v4(0xffff_ffffn), '255.255.255.255'],
-  ['an octet above 255', '192.0.2.256', undefined],
-  ['an octet with a leading zero', '192.0.2.010', undefined],
-  ['three octets', '192.0.2', undefined],
-  ['five octets', '192.0.2.1.1', undefined],
-  ['an empty octet', '192..2.1', undefined],
-  ['a trailing dot', '192.0.2.1.', undefined],
-  ['a leading dot', '.192.0.2', undefined],
-  ['hexadecimal', '0xc0.0.2.1', undefined],
-  ['a plus sign', '+1.2.3.4', undefined],
-  ['a leading space', ' 192.0.2.1', undefined],
-  ['nothing', '', undefined],
-  ['a host name', 'localhost', undefined],
-  ['non-ASCII digits', '１.2.3.4', undefined],
-  ['the unspecified IPv6 address', '::', v6(0n), '::'],
-  ['loopback', '::1', v6(1n), '::1'],
-  ['uppercase hexadecimal digits', '2001:DB8::A', v6((0x2001_0db8n << 96n) | 0xan), '2001:db8::a'],
-  ['leading zeros in a group', '2001:0db8:0:0:0:0:0:1', v6((0x2001_0db8n << 96n) | 1n), '2001:db8::1'],
-  [
-    'a single zero group, which is not compressed (RFC 5952 §4.2.2)',
-    '1:0:2:3:4:5:6:7',
-    v6(0x1_0000_0002_0003_0004_0005_0006_0007n),
-    '1:0:2:3:4:5:6:7',
-  ],
-  [
-    'two equal zero runs, of which the first is compressed (RFC 5952 §4.2.3)',
-    '1:0:0:2:0:0:3:4',
-    v6(0x1_0000_0000_0002_0000_0000_0003_0004n),
-    '1::2:0:0:3:4',
-  ],
-  [
-    'two zero runs, of which the longer is compressed (RFC 5952 §4.2.3)',
-    '1:0:0:2:0:0:0:3',
-    v6(0x1_0000_0000_0002_0000_0000_0000_0003n),
-    '1:0:0:2::3',
-  ],
-  ['a trailing zero run', '1:2::', v6(0x1_0002n << 96n), '1:2::'],
-  ['a :: that replaces one group', '1:2:3:4:5:6:7::', v6(0x1_0002_0003_0004_0005_0006_0007_0000n), '1:2:3:4:5:6:7:0'],
-  [
-    'an embedded dotted-decimal suffix',
-    '64:ff9b::192.0.2.1',
-    v6((0x64_ff9bn << 96n) | 0xc000_0201n),
-    '64:ff9b::c000:201',
-  ],
-  ['an IPv4-mapped address, which is IPv4 as in Go', '::ffff:192.0.2.1', v4(0xc000_0201n), '192.0.2.1'],
-  ['an IPv4-mapped address in hexadecimal', '::ffff:c000:0201', v4(0xc000_0201n), '192.0.2.1'],
-  ['an IPv4-compatible address, which stays IPv6', '::192.0.2.1', v6(0xc000_0201n), '::c000:201'],
-  ['a :: that replaces no group', '1:2:3:4::5:6:7:8', undefined],
-  ['two occurrences of ::', '1::2::3', undefined],
-  ['three colons', ':::', undefined],
-  ['a single colon', ':', undefined],
-  ['nine groups', '1:2:3:4:5:6:7:8:9', undefined],
-  ['seven groups', '1:2:3:4:5:6:7', undefined],
-  ['a five-digit group', '12345::', undefined],
-  ['a non-hexadecimal letter', '2001:db8::g', undefined],
-  ['a zone suffix', 'fe80::1%eth0', undefined],
-  ['brackets', '[::1]', undefined],
-  ['dotted decimal in the middle', '1:192.0.2.1::', undefined],
-  ['dotted decimal before ::', '192.0.2.1::', undefined],
-  ['a trailing colon', '1:2:3:4:5:6:7:', undefined],
-  ['a leading colon', ':1:2:3:4:5:6:7', undefined],
-  ['an overlong string', `${'0'.repeat(1000)}:`, undefined],
+const ADDRESS_CASES: Readonly<{ name: string; text: string; ip: Ip | undefined; canonical?: string }>[] = [
+  { name: 'dotted decimal', text: '192.0.2.1', ip: v4(0xc000_0201n), canonical: '192.0.2.1' },
+  { name: 'the lowest IPv4 address', text: '0.0.0.0', ip: v4(0n), canonical: '0.0.0.0' },
+  { name: 'the highest IPv4 address', text: '255.255.255.255', ip: v4(0xffff_ffffn), canonical: '255.255.255.255' },
+  { name: 'an octet above 255', text: '192.0.2.256', ip: undefined },
+  { name: 'an octet with a leading zero', text: '192.0.2.010', ip: undefined },
+  { name: 'three octets', text: '192.0.2', ip: undefined },
+  { name: 'five octets', text: '192.0.2.1.1', ip: undefined },
+  { name: 'an empty octet', text: '192..2.1', ip: undefined },
+  { name: 'a trailing dot', text: '192.0.2.1.', ip: undefined },
+  { name: 'a leading dot', text: '.192.0.2', ip: undefined },
+  { name: 'hexadecimal', text: '0xc0.0.2.1', ip: undefined },
+  { name: 'a plus sign', text: '+1.2.3.4', ip: undefined },
+  { name: 'a leading space', text: ' 192.0.2.1', ip: undefined },
+  { name: 'nothing', text: '', ip: undefined },
+  { name: 'a host name', text: 'localhost', ip: undefined },
+  { name: 'non-ASCII digits', text: '１.2.3.4', ip: undefined },
+  { name: 'the unspecified IPv6 address', text: '::', ip: v6(0n), canonical: '::' },
+  { name: 'loopback', text: '::1', ip: v6(1n), canonical: '::1' },
+  {
+    name: 'uppercase hexadecimal digits',
+    text: '2001:DB8::A',
+    ip: v6((0x2001_0db8n << 96n) | 0xan),
+    canonical: '2001:db8::a',
+  },
+  {
+    name: 'leading zeros in a group',
+    text: '2001:0db8:0:0:0:0:0:1',
+    ip: v6((0x2001_0db8n << 96n) | 1n),
+    canonical: '2001:db8::1',
+  },
+  {
+    name: 'a single zero group, which is not compressed (RFC 5952 §4.2.2)',
+    text: '1:0:2:3:4:5:6:7',
+    ip: v6(0x1_0000_0002_0003_0004_0005_0006_0007n),
+    canonical: '1:0:2:3:4:5:6:7',
+  },
+  {
+    name: 'two equal zero runs, of which the first is compressed (RFC 5952 §4.2.3)',
+    text: '1:0:0:2:0:0:3:4',
+    ip: v6(0x1_0000_0000_0002_0000_0000_0003_0004n),
+    canonical: '1::2:0:0:3:4',
+  },
+  {
+    name: 'two zero runs, of which the longer is compressed (RFC 5952 §4.2.3)',
+    text: '1:0:0:2:0:0:0:3',
+    ip: v6(0x1_0000_0000_0002_0000_0000_0000_0003n),
+    canonical: '1:0:0:2::3',
+  },
+  { name: 'a trailing zero run', text: '1:2::', ip: v6(0x1_0002n << 96n), canonical: '1:2::' },
+  {
+    name: 'a :: that replaces one group',
+    text: '1:2:3:4:5:6:7::',
+    ip: v6(0x1_0002_0003_0004_0005_0006_0007_0000n),
+    canonical: '1:2:3:4:5:6:7:0',
+  },
+  {
+    name: 'an embedded dotted-decimal suffix',
+    text: '64:ff9b::192.0.2.1',
+    ip: v6((0x64_ff9bn << 96n) | 0xc000_0201n),
+    canonical: '64:ff9b::c000:201',
+  },
+  {
+    name: 'an IPv4-mapped address, which is IPv4 as in Go',
+    text: '::ffff:192.0.2.1',
+    ip: v4(0xc000_0201n),
+    canonical: '192.0.2.1',
+  },
+  {
+    name: 'an IPv4-mapped address in hexadecimal',
+    text: '::ffff:c000:0201',
+    ip: v4(0xc000_0201n),
+    canonical: '192.0.2.1',
+  },
+  {
+    name: 'an IPv4-compatible address, which stays IPv6',
+    text: '::192.0.2.1',
+    ip: v6(0xc000_0201n),
+    canonical: '::c000:201',
+  },
+  { name: 'a :: that replaces no group', text: '1:2:3:4::5:6:7:8', ip: undefined },
+  { name: 'two occurrences of ::', text: '1::2::3', ip: undefined },
+  { name: 'three colons', text: ':::', ip: undefined },
+  { name: 'a single colon', text: ':', ip: undefined },
+  { name: 'nine groups', text: '1:2:3:4:5:6:7:8:9', ip: undefined },
+  { name: 'seven groups', text: '1:2:3:4:5:6:7', ip: undefined },
+  { name: 'a five-digit group', text: '12345::', ip: undefined },
+  { name: 'a non-hexadecimal letter', text: '2001:db8::g', ip: undefined },
+  { name: 'a zone suffix', text: 'fe80::1%eth0', ip: undefined },
+  { name: 'brackets', text: '[::1]', ip: undefined },
+  { name: 'dotted decimal in the middle', text: '1:192.0.2.1::', ip: undefined },
+  { name: 'dotted decimal before ::', text: '192.0.2.1::', ip: undefined },
+  { name: 'a trailing colon', text: '1:2:3:4:5:6:7:', ip: undefined },
+  { name: 'a leading colon', text: ':1:2:3:4:5:6:7', ip: undefined },
+  { name: 'an overlong string', text: `${'0'.repeat(1000)}:`, ip: undefined },
 ]
-for (const [name, text, ip, canonical] of ADDRESS_CASES) {
+for (const { name, text, ip, canonical } of ADDRESS_CASES) {
   test(`parseIp accepts valid and rejects invalid addresses: ${name}`, () => {
     assert.deepEqual(parseIp(text), ip)
     if (ip) assert.equal(formatIp(ip), canonical)
   })
 }
 
-const CIDR_CASES: [name: string, text: string, canonical: string | undefined][] = [
-  ['clears the host bits', '198.51.100.10/24', '198.51.100.0/24'],
-  ['accepts a /32', '192.0.2.1/32', '192.0.2.1/32'],
-  ['accepts an IPv4 /0', '192.0.2.1/0', '0.0.0.0/0'],
-  ['accepts an IPv6 /0', '2001:db8::1/0', '::/0'],
-  ['IPv6', '2001:db8:1::1/48', '2001:db8:1::/48'],
-  ['rejects an IPv4 prefix length above 32', '192.0.2.0/33', undefined],
-  ['rejects an IPv6 prefix length above 128', '::/129', undefined],
-  ['rejects an empty prefix length', '192.0.2.0/', undefined],
-  ['rejects an address without a slash', '192.0.2.0', undefined],
-  ['rejects a signed prefix length', '192.0.2.0/+8', undefined],
-  ['rejects a netmask', '192.0.2.0/255.255.255.0', undefined],
-  ['rejects two slashes', '192.0.2.0/24/24', undefined],
-  ['rejects a space before the prefix length', '192.0.2.0/ 24', undefined],
-  ['rejects an IPv4-mapped address with an ambiguous /24', '::ffff:192.0.2.0/24', undefined],
-  ['rejects an IPv4-mapped address with /120', '::ffff:192.0.2.0/120', undefined],
+const CIDR_CASES: Readonly<{ name: string; text: string; canonical: string | undefined }>[] = [
+  { name: 'clears the host bits', text: '198.51.100.10/24', canonical: '198.51.100.0/24' },
+  { name: 'accepts a /32', text: '192.0.2.1/32', canonical: '192.0.2.1/32' },
+  { name: 'accepts an IPv4 /0', text: '192.0.2.1/0', canonical: '0.0.0.0/0' },
+  { name: 'accepts an IPv6 /0', text: '2001:db8::1/0', canonical: '::/0' },
+  { name: 'IPv6', text: '2001:db8:1::1/48', canonical: '2001:db8:1::/48' },
+  { name: 'rejects an IPv4 prefix length above 32', text: '192.0.2.0/33', canonical: undefined },
+  { name: 'rejects an IPv6 prefix length above 128', text: '::/129', canonical: undefined },
+  { name: 'rejects an empty prefix length', text: '192.0.2.0/', canonical: undefined },
+  { name: 'rejects an address without a slash', text: '192.0.2.0', canonical: undefined },
+  { name: 'rejects a signed prefix length', text: '192.0.2.0/+8', canonical: undefined },
+  { name: 'rejects a netmask', text: '192.0.2.0/255.255.255.0', canonical: undefined },
+  { name: 'rejects two slashes', text: '192.0.2.0/24/24', canonical: undefined },
+  { name: 'rejects a space before the prefix length', text: '192.0.2.0/ 24', canonical: undefined },
+  { name: 'rejects an IPv4-mapped address with an ambiguous /24', text: '::ffff:192.0.2.0/24', canonical: undefined },
+  { name: 'rejects an IPv4-mapped address with /120', text: '::ffff:192.0.2.0/120', canonical: undefined },
 ]
-for (const [name, text, canonical] of CIDR_CASES) {
+for (const { name, text, canonical } of CIDR_CASES) {
   test(`parseCidr: ${name}`, () => {
     const cidr = parseCidr(text)
     assert.equal(cidr && formatCidr(cidr), canonical)
   })
 }
 
-const RANGE_CASES: [name: string, first: string, last: string, widest: number][] = [
-  ['a single address', '192.0.2.7', '192.0.2.7', 32],
-  ['a range that equals a prefix', '192.0.2.0', '192.0.2.255', 24],
-  ['a range with unaligned ends', '192.0.2.10', '192.0.2.20', 30],
-  ['two addresses across a /25 boundary', '192.0.2.127', '192.0.2.128', 32],
-  ['all of IPv4', '0.0.0.0', '255.255.255.255', 0],
-  ['all of IPv6', '::', 'ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff', 0],
-  ['a range that ends at the highest address', '255.255.255.254', '255.255.255.255', 31],
+const RANGE_CASES: Readonly<{ name: string; first: string; last: string; widest: number }>[] = [
+  { name: 'a single address', first: '192.0.2.7', last: '192.0.2.7', widest: 32 },
+  { name: 'a range that equals a prefix', first: '192.0.2.0', last: '192.0.2.255', widest: 24 },
+  { name: 'a range with unaligned ends', first: '192.0.2.10', last: '192.0.2.20', widest: 30 },
+  { name: 'two addresses across a /25 boundary', first: '192.0.2.127', last: '192.0.2.128', widest: 32 },
+  { name: 'all of IPv4', first: '0.0.0.0', last: '255.255.255.255', widest: 0 },
+  { name: 'all of IPv6', first: '::', last: 'ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff', widest: 0 },
+  { name: 'a range that ends at the highest address', first: '255.255.255.254', last: '255.255.255.255', widest: 31 },
 ]
-for (const [name, first, last, widest] of RANGE_CASES) {
+for (const { name, first, last, widest } of RANGE_CASES) {
   test(`findWidestPrefixLength finds the largest CIDR within ${name}`, () => {
     const [from, to] = [parseIp(first), parseIp(last)]
     assert.ok(from && to)

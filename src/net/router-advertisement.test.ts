@@ -27,61 +27,123 @@ const buildAdvertisement = (lifetimeS: number, linkLayer: string | null): Router
 })
 const buildSolicitation = (linkLayer: string | null): RouterMessage => ({ type: 'solicitation', linkLayer })
 
-const VALID_CASES: [string, string, string, RouterMessage][] = [
-  ['an advertisement from FRR', FRR, PEER, buildAdvertisement(30, MAC_TEXT)],
-  ['an advertisement with lifetime 0 and no options', ZERO_LIFETIME_RA, PEER, buildAdvertisement(0, null)],
-  ['the maximum router lifetime', buildAdvertisementHex('ffff'), PEER, buildAdvertisement(65_535, null)],
-  [
-    'MTU and prefix options',
-    `${ZERO_LIFETIME_RA} 0501 0000000005dc 0304${'00'.repeat(30)}`,
-    PEER,
-    buildAdvertisement(0, null),
-  ],
-  [
-    'a link-layer address after an unknown option',
-    `${ZERO_LIFETIME_RA} fd01 000000000000 ${MAC}`,
-    PEER,
-    buildAdvertisement(0, MAC_TEXT),
-  ],
-  [
-    'a 14-byte link-layer address, which it ignores',
-    `${ZERO_LIFETIME_RA} 0102 ${'00'.repeat(14)}`,
-    PEER,
-    buildAdvertisement(0, null),
-  ],
-  [
-    'two link-layer addresses, using the first',
-    `${ZERO_LIFETIME_RA} ${MAC} 0101 020000000001`,
-    PEER,
-    buildAdvertisement(0, MAC_TEXT),
-  ],
-  ['a source at the end of fe80::/10', ZERO_LIFETIME_RA, 'febf:ffff::1', buildAdvertisement(0, null)],
-  ['a solicitation', SOLICITATION, PEER, buildSolicitation(null)],
-  ['a solicitation with a link-layer address', `${SOLICITATION} ${MAC}`, PEER, buildSolicitation(MAC_TEXT)],
-  ['a solicitation from the unspecified address', SOLICITATION, '::', buildSolicitation(null)],
-  ['a solicitation from a global address', SOLICITATION, '2001:db8::1', buildSolicitation(null)],
+const VALID_CASES: Readonly<{ name: string; hex: string; from: string; expected: RouterMessage }>[] = [
+  { name: 'an advertisement from FRR', hex: FRR, from: PEER, expected: buildAdvertisement(30, MAC_TEXT) },
+  {
+    name: 'an advertisement with lifetime 0 and no options',
+    hex: ZERO_LIFETIME_RA,
+    from: PEER,
+    expected: buildAdvertisement(0, null),
+  },
+  {
+    name: 'the maximum router lifetime',
+    hex: buildAdvertisementHex('ffff'),
+    from: PEER,
+    expected: buildAdvertisement(65_535, null),
+  },
+  {
+    name: 'MTU and prefix options',
+    hex: `${ZERO_LIFETIME_RA} 0501 0000000005dc 0304${'00'.repeat(30)}`,
+    from: PEER,
+    expected: buildAdvertisement(0, null),
+  },
+  {
+    name: 'a link-layer address after an unknown option',
+    hex: `${ZERO_LIFETIME_RA} fd01 000000000000 ${MAC}`,
+    from: PEER,
+    expected: buildAdvertisement(0, MAC_TEXT),
+  },
+  {
+    name: 'a 14-byte link-layer address, which it ignores',
+    hex: `${ZERO_LIFETIME_RA} 0102 ${'00'.repeat(14)}`,
+    from: PEER,
+    expected: buildAdvertisement(0, null),
+  },
+  {
+    name: 'two link-layer addresses, using the first',
+    hex: `${ZERO_LIFETIME_RA} ${MAC} 0101 020000000001`,
+    from: PEER,
+    expected: buildAdvertisement(0, MAC_TEXT),
+  },
+  {
+    name: 'a source at the end of fe80::/10',
+    hex: ZERO_LIFETIME_RA,
+    from: 'febf:ffff::1',
+    expected: buildAdvertisement(0, null),
+  },
+  { name: 'a solicitation', hex: SOLICITATION, from: PEER, expected: buildSolicitation(null) },
+  {
+    name: 'a solicitation with a link-layer address',
+    hex: `${SOLICITATION} ${MAC}`,
+    from: PEER,
+    expected: buildSolicitation(MAC_TEXT),
+  },
+  {
+    name: 'a solicitation from the unspecified address',
+    hex: SOLICITATION,
+    from: '::',
+    expected: buildSolicitation(null),
+  },
+  {
+    name: 'a solicitation from a global address',
+    hex: SOLICITATION,
+    from: '2001:db8::1',
+    expected: buildSolicitation(null),
+  },
 ]
-for (const [name, hex, from, expected] of VALID_CASES)
+for (const { name, hex, from, expected } of VALID_CASES)
   test(`decodeRouterMessage accepts ${name}`, () => assert.deepEqual(decode(hex, { from }), expected))
 
-const MALFORMED_CASES: [string, ReturnType<typeof decode>, MalformedRouterMessage['malformed']][] = [
-  ['nothing', decode(''), 'truncated'],
-  ['an advertisement of 15 bytes', decode(ZERO_LIFETIME_RA.slice(0, -2)), 'truncated'],
-  ['a solicitation of 7 bytes', decode(SOLICITATION.slice(0, -2)), 'truncated'],
-  ['a neighbor solicitation', decode(ZERO_LIFETIME_RA.replace('86', '87')), 'type'],
-  ['ICMPv6 code 1', decode(ZERO_LIFETIME_RA.replace('8600', '8601')), 'code'],
-  ['a hop limit of 254', decode(ZERO_LIFETIME_RA, { hopLimit: 254 }), 'hopLimit'],
-  ['an advertisement from a global address', decode(ZERO_LIFETIME_RA, { from: '2001:db8::1' }), 'source'],
-  ['an advertisement from fe8::1, which is not link-local', decode(ZERO_LIFETIME_RA, { from: 'fe8::1' }), 'source'],
-  ['an advertisement from fec0::1, which is not link-local', decode(ZERO_LIFETIME_RA, { from: 'fec0::1' }), 'source'],
-  ['an advertisement from an IPv4 address', decode(ZERO_LIFETIME_RA, { from: '192.0.2.1' }), 'source'],
-  ['a source that is not an IP address', decode(ZERO_LIFETIME_RA, { from: 'router' }), 'source'],
-  ['an option of length 0', decode(`${ZERO_LIFETIME_RA} 0100 020000000001`), 'option'],
-  ['an option that is longer than the message', decode(`${ZERO_LIFETIME_RA} 0102 020000000001`), 'option'],
-  ['a truncated option', decode(`${ZERO_LIFETIME_RA} 01`), 'option'],
-  ['a solicitation from :: with a link-layer address', decode(`${SOLICITATION} ${MAC}`, { from: '::' }), 'option'],
+const MALFORMED_CASES: Readonly<{
+  name: string
+  outcome: ReturnType<typeof decode>
+  malformed: MalformedRouterMessage['malformed']
+}>[] = [
+  { name: 'nothing', outcome: decode(''), malformed: 'truncated' },
+  { name: 'an advertisement of 15 bytes', outcome: decode(ZERO_LIFETIME_RA.slice(0, -2)), malformed: 'truncated' },
+  { name: 'a solicitation of 7 bytes', outcome: decode(SOLICITATION.slice(0, -2)), malformed: 'truncated' },
+  { name: 'a neighbor solicitation', outcome: decode(ZERO_LIFETIME_RA.replace('86', '87')), malformed: 'type' },
+  { name: 'ICMPv6 code 1', outcome: decode(ZERO_LIFETIME_RA.replace('8600', '8601')), malformed: 'code' },
+  { name: 'a hop limit of 254', outcome: decode(ZERO_LIFETIME_RA, { hopLimit: 254 }), malformed: 'hopLimit' },
+  {
+    name: 'an advertisement from a global address',
+    outcome: decode(ZERO_LIFETIME_RA, { from: '2001:db8::1' }),
+    malformed: 'source',
+  },
+  {
+    name: 'an advertisement from fe8::1, which is not link-local',
+    outcome: decode(ZERO_LIFETIME_RA, { from: 'fe8::1' }),
+    malformed: 'source',
+  },
+  {
+    name: 'an advertisement from fec0::1, which is not link-local',
+    outcome: decode(ZERO_LIFETIME_RA, { from: 'fec0::1' }),
+    malformed: 'source',
+  },
+  {
+    name: 'an advertisement from an IPv4 address',
+    outcome: decode(ZERO_LIFETIME_RA, { from: '192.0.2.1' }),
+    malformed: 'source',
+  },
+  {
+    name: 'a source that is not an IP address',
+    outcome: decode(ZERO_LIFETIME_RA, { from: 'router' }),
+    malformed: 'source',
+  },
+  { name: 'an option of length 0', outcome: decode(`${ZERO_LIFETIME_RA} 0100 020000000001`), malformed: 'option' },
+  {
+    name: 'an option that is longer than the message',
+    outcome: decode(`${ZERO_LIFETIME_RA} 0102 020000000001`),
+    malformed: 'option',
+  },
+  { name: 'a truncated option', outcome: decode(`${ZERO_LIFETIME_RA} 01`), malformed: 'option' },
+  {
+    name: 'a solicitation from :: with a link-layer address',
+    outcome: decode(`${SOLICITATION} ${MAC}`, { from: '::' }),
+    malformed: 'option',
+  },
 ]
-for (const [name, outcome, malformed] of MALFORMED_CASES)
+for (const { name, outcome, malformed } of MALFORMED_CASES)
   test(`decodeRouterMessage drops ${name} with reason ${malformed}`, () => assert.deepEqual(outcome, { malformed }))
 
 test('decodeRouterMessage rejects a truncated message unless it ends at an option boundary', () => {
@@ -92,12 +154,24 @@ test('decodeRouterMessage rejects a truncated message unless it ends at an optio
   }
 })
 
-const ROUND_TRIP_CASES: [string, RouterMessage, string][] = [
-  ['an advertisement with a link-layer address', buildAdvertisement(0, MAC_TEXT), `${ZERO_LIFETIME_RA} ${MAC}`],
-  ['an advertisement with a router lifetime', buildAdvertisement(1800, null), buildAdvertisementHex('0708')],
-  ['a solicitation with a link-layer address', buildSolicitation(MAC_TEXT), `${SOLICITATION} ${MAC}`],
+const ROUND_TRIP_CASES: Readonly<{ name: string; message: RouterMessage; hex: string }>[] = [
+  {
+    name: 'an advertisement with a link-layer address',
+    message: buildAdvertisement(0, MAC_TEXT),
+    hex: `${ZERO_LIFETIME_RA} ${MAC}`,
+  },
+  {
+    name: 'an advertisement with a router lifetime',
+    message: buildAdvertisement(1800, null),
+    hex: buildAdvertisementHex('0708'),
+  },
+  {
+    name: 'a solicitation with a link-layer address',
+    message: buildSolicitation(MAC_TEXT),
+    hex: `${SOLICITATION} ${MAC}`,
+  },
 ]
-for (const [name, message, hex] of ROUND_TRIP_CASES) {
+for (const { name, message, hex } of ROUND_TRIP_CASES) {
   test(`encodeRouterMessage and decodeRouterMessage round-trip ${name}`, () => {
     const bytes = encodeRouterMessage(message)
     assert.equal(toHex(bytes), hex.replaceAll(' ', ''))

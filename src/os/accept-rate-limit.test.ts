@@ -5,28 +5,32 @@ import { AcceptRateLimiter, buildThrottleFilter } from './accept-rate-limit.ts'
 import { encodeBpfProgram } from './bpf-filter.ts'
 
 /** Each case gives a name, the connections as (source, count, time in ms), and the sources that must be throttled. */
-const CASES: readonly (readonly [string, readonly (readonly [string, number, number])[], readonly string[]])[] = [
-  ['allows 127 connections per second', [['a', 127, 0]], []],
-  ['throttles a source at 128 connections within a second', [['a', 128, 999]], ['a']],
-  [
-    'resets the count in the next window',
-    [
+const CASES: readonly Readonly<{
+  name: string
+  connections: readonly (readonly [string, number, number])[]
+  expected: readonly string[]
+}>[] = [
+  { name: 'allows 127 connections per second', connections: [['a', 127, 0]], expected: [] },
+  { name: 'throttles a source at 128 connections within a second', connections: [['a', 128, 999]], expected: ['a'] },
+  {
+    name: 'resets the count in the next window',
+    connections: [
       ['a', 100, 0],
       ['a', 100, 1000],
     ],
-    [],
-  ],
-  [
-    'counts each source separately',
-    [
+    expected: [],
+  },
+  {
+    name: 'counts each source separately',
+    connections: [
       ['a', 1200, 0],
       ['b', 100, 0],
       ['c', 128, 0],
     ],
-    ['a', 'c'],
-  ],
+    expected: ['a', 'c'],
+  },
 ]
-for (const [name, connections, expected] of CASES) {
+for (const { name, connections, expected } of CASES) {
   test(`AcceptRateLimiter ${name}`, () => {
     const limiter = new AcceptRateLimiter()
     for (const [source, count, atMs] of connections)

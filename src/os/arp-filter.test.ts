@@ -65,47 +65,63 @@ test('ARP socket filter passes exactly the frames within a covering prefix when 
 
 const buildAddressRange = (count: number, step: number) =>
   Uint32Array.from({ length: count }, (_, i) => 0x0a00_0000 + i * step)
-const COVERS: [string, Uint32Array, number, number, number][] = [
-  ['no addresses', buildAddressRange(0, 1), 256, 32, 0],
-  ['exactly as many addresses as the limit', buildAddressRange(256, 7), 256, 32, 256],
-  ['one address more than the limit', buildAddressRange(257, 1), 256, 31, 129],
-  ['10,000 consecutive addresses', buildAddressRange(10_000, 1), 256, 26, 157],
-  ['a limit of 1', buildAddressRange(10, 1), 1, 28, 1],
-  ['a limit of 0', buildAddressRange(10, 1), 0, 0, 1],
-  ['the lowest and highest IPv4 address with a limit of 1', Uint32Array.of(0, 0xffff_ffff), 1, 0, 1],
+const COVERS: Readonly<{ name: string; ips: Uint32Array; limit: number; prefixBits: number; count: number }>[] = [
+  { name: 'no addresses', ips: buildAddressRange(0, 1), limit: 256, prefixBits: 32, count: 0 },
+  {
+    name: 'exactly as many addresses as the limit',
+    ips: buildAddressRange(256, 7),
+    limit: 256,
+    prefixBits: 32,
+    count: 256,
+  },
+  { name: 'one address more than the limit', ips: buildAddressRange(257, 1), limit: 256, prefixBits: 31, count: 129 },
+  { name: '10,000 consecutive addresses', ips: buildAddressRange(10_000, 1), limit: 256, prefixBits: 26, count: 157 },
+  { name: 'a limit of 1', ips: buildAddressRange(10, 1), limit: 1, prefixBits: 28, count: 1 },
+  { name: 'a limit of 0', ips: buildAddressRange(10, 1), limit: 0, prefixBits: 0, count: 1 },
+  {
+    name: 'the lowest and highest IPv4 address with a limit of 1',
+    ips: Uint32Array.of(0, 0xffff_ffff),
+    limit: 1,
+    prefixBits: 0,
+    count: 1,
+  },
 ]
-for (const [name, ips, limit, prefixBits, count] of COVERS) {
+for (const { name, ips, limit, prefixBits, count } of COVERS) {
   test(`computePrefixCover returns ${count} prefixes of length ${prefixBits} for ${name}`, () => {
     const { prefixBits: bits, values } = computePrefixCover(ips, limit)
     assert.deepEqual([bits, values.length], [prefixBits, count])
   })
 }
 
-const ARP_FRAMES: [string, string, boolean][] = [
-  ['an IPv4 packet', `ffffffffffff 020000000001 0800 ${'c6336401'.repeat(10)}`, false],
-  ['a frame with a VLAN tag', `ffffffffffff 020000000001 8100 0005 0806 ${'c6336401'.repeat(10)}`, false],
-  [
-    'an ARP frame truncated within the target address',
-    'ffffffffffff 020000000001 0806 000108000604 0001 020000000001 c6336402 000000000000 c633',
-    false,
-  ],
-  [
-    'ARP for a claimed address',
-    'ffffffffffff 020000000001 0806 000108000604 0001 020000000001 c6336402 000000000000 c6336401',
-    true,
-  ],
-  [
-    'ARP from a claimed address',
-    'ffffffffffff 020000000001 0806 000108000604 0002 020000000001 c6336401 000000000000 c6336409',
-    true,
-  ],
-  [
-    'ARP between other hosts',
-    'ffffffffffff 020000000001 0806 000108000604 0001 020000000001 c6336402 000000000000 c6336403',
-    false,
-  ],
+const ARP_FRAMES: Readonly<{ name: string; hex: string; expected: boolean }>[] = [
+  { name: 'an IPv4 packet', hex: `ffffffffffff 020000000001 0800 ${'c6336401'.repeat(10)}`, expected: false },
+  {
+    name: 'a frame with a VLAN tag',
+    hex: `ffffffffffff 020000000001 8100 0005 0806 ${'c6336401'.repeat(10)}`,
+    expected: false,
+  },
+  {
+    name: 'an ARP frame truncated within the target address',
+    hex: 'ffffffffffff 020000000001 0806 000108000604 0001 020000000001 c6336402 000000000000 c633',
+    expected: false,
+  },
+  {
+    name: 'ARP for a claimed address',
+    hex: 'ffffffffffff 020000000001 0806 000108000604 0001 020000000001 c6336402 000000000000 c6336401',
+    expected: true,
+  },
+  {
+    name: 'ARP from a claimed address',
+    hex: 'ffffffffffff 020000000001 0806 000108000604 0002 020000000001 c6336401 000000000000 c6336409',
+    expected: true,
+  },
+  {
+    name: 'ARP between other hosts',
+    hex: 'ffffffffffff 020000000001 0806 000108000604 0001 020000000001 c6336402 000000000000 c6336403',
+    expected: false,
+  },
 ]
-for (const [name, hex, expected] of ARP_FRAMES) {
+for (const { name, hex, expected } of ARP_FRAMES) {
   test(`ARP socket filter: ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
     assert.equal(
       passesFilter(buildArpFilter(computePrefixCover(Uint32Array.of(0xc633_6401), 256)), fromHex(hex)),

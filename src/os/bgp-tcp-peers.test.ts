@@ -13,19 +13,19 @@ const PEERS: ReadonlyMap<string, BgpPeerSecurity> = new Map([
   ['fe80::2', { md5: 'any link' }],
 ])
 
-const LOOKUP_CASES: readonly (readonly [string, string | null])[] = [
-  ['10.9.9.9', 'wide'],
-  ['10.1.9.9', 'narrow'],
-  ['10.1.2.3', 'one'],
-  ['::ffff:10.1.2.3', 'one'],
-  ['11.0.0.1', null],
-  ['2001:db8::7', 'no password'],
-  ['2001:db9::7', null],
-  ['fe80::1%eth0', 'left'],
-  ['fe80::1%eth1', null],
-  ['fe80::2%eth1', 'any link'],
+const LOOKUP_CASES: readonly Readonly<{ address: string; expected: string | null }>[] = [
+  { address: '10.9.9.9', expected: 'wide' },
+  { address: '10.1.9.9', expected: 'narrow' },
+  { address: '10.1.2.3', expected: 'one' },
+  { address: '::ffff:10.1.2.3', expected: 'one' },
+  { address: '11.0.0.1', expected: null },
+  { address: '2001:db8::7', expected: 'no password' },
+  { address: '2001:db9::7', expected: null },
+  { address: 'fe80::1%eth0', expected: 'left' },
+  { address: 'fe80::1%eth1', expected: null },
+  { address: 'fe80::2%eth1', expected: 'any link' },
 ]
-for (const [address, expected] of LOOKUP_CASES) {
+for (const { address, expected } of LOOKUP_CASES) {
   test(`findPeerRule selects the most specific rule, if any, for ${address}`, () => {
     const rule = findPeerRule(parsePeerRules(PEERS), address)
     const password = rule?.key ? new TextDecoder().decode(rule.key) : 'no password'
@@ -46,14 +46,14 @@ test('parsePeerRules merges two spellings of a prefix, and collectMd5Keys return
   assert.deepEqual([...collectMd5Keys(rules, ['ipv6']).keys()], ['fe80::1/128', 'fe80::2/128'])
 })
 
-const INVALID_CASES: readonly (readonly [string, BgpPeerSecurity, RegExp])[] = [
-  ['10.0.0.0/33', {}, /^'10\.0\.0\.0\/33' is not an IP prefix$/],
-  ['::ffff:10.0.0.0/104', {}, /is not an IP prefix$/],
-  ['router', {}, /^'router' is not an IP address$/],
-  ['10.0.0.1', { md5: '' }, /^the password cannot be used: it is empty$/],
-  ['10.0.0.1', { md5: 'ü'.repeat(41) }, /it has 82 bytes, and TCP MD5 allows at most 80$/],
+const INVALID_CASES: readonly Readonly<{ address: string; peer: BgpPeerSecurity; message: RegExp }>[] = [
+  { address: '10.0.0.0/33', peer: {}, message: /^'10\.0\.0\.0\/33' is not an IP prefix$/ },
+  { address: '::ffff:10.0.0.0/104', peer: {}, message: /is not an IP prefix$/ },
+  { address: 'router', peer: {}, message: /^'router' is not an IP address$/ },
+  { address: '10.0.0.1', peer: { md5: '' }, message: /^the password cannot be used: it is empty$/ },
+  { address: '10.0.0.1', peer: { md5: 'ü'.repeat(41) }, message: /it has 82 bytes, and TCP MD5 allows at most 80$/ },
 ]
-for (const [address, peer, message] of INVALID_CASES) {
+for (const { address, peer, message } of INVALID_CASES) {
   test(`parsePeerRules rejects an invalid peer with the error ${message.source}`, () => {
     assert.throws(() => parsePeerRules(new Map([[address, peer]])), { name: 'OperationalError', message })
   })

@@ -13,46 +13,78 @@ const tcp = (headerWords: string) => `b0c4 00b3 00000001 00000000 ${headerWords}
 const MSS = '0204ffd7'
 const SIGNED = `0101 1312 ${'ab'.repeat(16)}`
 
-const HEADERS: readonly (readonly [string, string, SynInfo | null])[] = [
-  ['parseSyn parses an IPv4 SYN without TCP options', `${IPV4} ${tcp('50')}`, { ttl: 255, isSigned: false }],
-  ['parseSyn parses an unsigned IPv4 SYN', `${IPV4} ${tcp('60')} ${MSS}`, { ttl: 255, isSigned: false }],
-  ['parseSyn detects the MD5 signature of an IPv4 SYN', `${IPV4} ${tcp('a0')} ${SIGNED}`, { ttl: 255, isSigned: true }],
-  [
-    'parseSyn detects the MD5 signature of an IPv4 SYN with IP options',
-    `${IPV4_LONG} ${tcp('b0')} ${MSS} ${SIGNED}`,
-    { ttl: 254, isSigned: true },
-  ],
-  ['parseSyn detects the MD5 signature of an IPv6 SYN', `${IPV6} ${tcp('a0')} ${SIGNED}`, { ttl: 1, isSigned: true }],
-  ['parseSyn parses an unsigned IPv6 SYN', `${IPV6} ${tcp('60')} ${MSS}`, { ttl: 1, isSigned: false }],
-  [
-    'parseSyn ignores an MD5 signature after the end-of-options marker',
-    `${IPV4} ${tcp('b0')} 00000000 ${SIGNED}`,
-    { ttl: 255, isSigned: false },
-  ],
-  [
-    'parseSyn ignores an MD5 option of the wrong length',
-    `${IPV4} ${tcp('60')} 13040000`,
-    { ttl: 255, isSigned: false },
-  ],
-  [
-    'parseSyn treats a SYN whose last option has no length byte as unsigned',
-    `${IPV4} ${tcp('60')} 01010102`,
-    { ttl: 255, isSigned: false },
-  ],
-  [
-    'parseSyn treats a SYN with an option of length 0 as unsigned',
-    `${IPV4} ${tcp('60')} 02000000`,
-    { ttl: 255, isSigned: false },
-  ],
-  ['UDP', `${IPV4.replace('ff06', 'ff11')} ${tcp('50')}`, null],
-  ['parseSyn rejects IPv6 with an extension header', `${IPV6.replace(' 06 ', ' 00 ')} ${tcp('50')}`, null],
-  ['parseSyn rejects an IPv4 header length below 20 bytes', `${IPV4.replace('45c0', '44c0')} ${tcp('50')}`, null],
-  ['parseSyn rejects a TCP header length below 20 bytes', `${IPV4} ${tcp('40')}`, null],
-  ['parseSyn rejects a TCP header length beyond the end of the data', `${IPV4} ${tcp('60')}`, null],
-  ['parseSyn rejects an unknown IP version', `70${IPV4.slice(2)} ${tcp('50')}`, null],
-  ['nothing', '', null],
+const HEADERS: readonly Readonly<{ name: string; text: string; expected: SynInfo | null }>[] = [
+  {
+    name: 'parseSyn parses an IPv4 SYN without TCP options',
+    text: `${IPV4} ${tcp('50')}`,
+    expected: { ttl: 255, isSigned: false },
+  },
+  {
+    name: 'parseSyn parses an unsigned IPv4 SYN',
+    text: `${IPV4} ${tcp('60')} ${MSS}`,
+    expected: { ttl: 255, isSigned: false },
+  },
+  {
+    name: 'parseSyn detects the MD5 signature of an IPv4 SYN',
+    text: `${IPV4} ${tcp('a0')} ${SIGNED}`,
+    expected: { ttl: 255, isSigned: true },
+  },
+  {
+    name: 'parseSyn detects the MD5 signature of an IPv4 SYN with IP options',
+    text: `${IPV4_LONG} ${tcp('b0')} ${MSS} ${SIGNED}`,
+    expected: { ttl: 254, isSigned: true },
+  },
+  {
+    name: 'parseSyn detects the MD5 signature of an IPv6 SYN',
+    text: `${IPV6} ${tcp('a0')} ${SIGNED}`,
+    expected: { ttl: 1, isSigned: true },
+  },
+  {
+    name: 'parseSyn parses an unsigned IPv6 SYN',
+    text: `${IPV6} ${tcp('60')} ${MSS}`,
+    expected: { ttl: 1, isSigned: false },
+  },
+  {
+    name: 'parseSyn ignores an MD5 signature after the end-of-options marker',
+    text: `${IPV4} ${tcp('b0')} 00000000 ${SIGNED}`,
+    expected: { ttl: 255, isSigned: false },
+  },
+  {
+    name: 'parseSyn ignores an MD5 option of the wrong length',
+    text: `${IPV4} ${tcp('60')} 13040000`,
+    expected: { ttl: 255, isSigned: false },
+  },
+  {
+    name: 'parseSyn treats a SYN whose last option has no length byte as unsigned',
+    text: `${IPV4} ${tcp('60')} 01010102`,
+    expected: { ttl: 255, isSigned: false },
+  },
+  {
+    name: 'parseSyn treats a SYN with an option of length 0 as unsigned',
+    text: `${IPV4} ${tcp('60')} 02000000`,
+    expected: { ttl: 255, isSigned: false },
+  },
+  { name: 'UDP', text: `${IPV4.replace('ff06', 'ff11')} ${tcp('50')}`, expected: null },
+  {
+    name: 'parseSyn rejects IPv6 with an extension header',
+    text: `${IPV6.replace(' 06 ', ' 00 ')} ${tcp('50')}`,
+    expected: null,
+  },
+  {
+    name: 'parseSyn rejects an IPv4 header length below 20 bytes',
+    text: `${IPV4.replace('45c0', '44c0')} ${tcp('50')}`,
+    expected: null,
+  },
+  { name: 'parseSyn rejects a TCP header length below 20 bytes', text: `${IPV4} ${tcp('40')}`, expected: null },
+  {
+    name: 'parseSyn rejects a TCP header length beyond the end of the data',
+    text: `${IPV4} ${tcp('60')}`,
+    expected: null,
+  },
+  { name: 'parseSyn rejects an unknown IP version', text: `70${IPV4.slice(2)} ${tcp('50')}`, expected: null },
+  { name: 'nothing', text: '', expected: null },
 ]
-for (const [name, text, expected] of HEADERS) {
+for (const { name, text, expected } of HEADERS) {
   test(name, () => {
     const bytes = hex(text)
     assert.deepEqual(parseSyn(bytes), expected)
@@ -62,7 +94,7 @@ for (const [name, text, expected] of HEADERS) {
 }
 
 test('parseSyn never throws on randomly mutated headers', () => {
-  const vectors = HEADERS.map(([, text]) => hex(text)).filter(({ length }) => length > 0)
+  const vectors = HEADERS.map(({ text }) => hex(text)).filter(({ length }) => length > 0)
   let state = 1
   const random = (below: number) => (state = (state * 48_271) % 2_147_483_647) % below
   for (let round = 0; round < 20_000; round++) {

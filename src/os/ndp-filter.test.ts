@@ -26,32 +26,36 @@ const toFilterKeys = (keys: readonly Uint8Array[]) => Uint32Array.from(keys, toN
 const buildFilter = (keys: readonly Uint8Array[], limit = 256) =>
   buildNdpFilter(computePrefixCover(toFilterKeys(keys), limit))
 
-const FRAMES: [string, Uint8Array, boolean][] = [
-  ['a solicitation for a claimed address', buildFrame(CLAIMED), true],
-  ['an advertisement of a claimed address', buildFrame(CLAIMED, 136), true],
-  ['a router solicitation', buildFrame(CLAIMED, 133), false],
-  ['a redirect', buildFrame(CLAIMED, 137), false],
-  ['an echo request', buildFrame(CLAIMED, 128), false],
-  ['a solicitation for another address', buildFrame(parseAddressKey('2001:db8::2')), false],
-  [
-    'a solicitation for another address in the same multicast group',
-    buildFrame(parseAddressKey('2001:db8::1:0:1')),
-    false,
-  ],
-  [
-    'an address whose 32-bit words are a permutation of a claimed one',
-    buildFrame(parseAddressKey('0:1:2001:db8::')),
-    true,
-  ],
-  ['UDP', withByte(20, 17), false],
-  ['a frame with a hop-by-hop options header', withByte(20, 0), false],
-  ['IPv4', withByte(12, 0x08), false],
-  ['a frame with a wrong hop limit, which the fast path counts as a drop,', withByte(21, 64), true],
-  ['a frame truncated within the target address', buildFrame(CLAIMED).subarray(0, 77), false],
-  ['a frame truncated after the target address', buildFrame(CLAIMED).subarray(0, 78), true],
-  ['nothing', new Uint8Array(0), false],
+const FRAMES: Readonly<{ name: string; frame: Uint8Array; expected: boolean }>[] = [
+  { name: 'a solicitation for a claimed address', frame: buildFrame(CLAIMED), expected: true },
+  { name: 'an advertisement of a claimed address', frame: buildFrame(CLAIMED, 136), expected: true },
+  { name: 'a router solicitation', frame: buildFrame(CLAIMED, 133), expected: false },
+  { name: 'a redirect', frame: buildFrame(CLAIMED, 137), expected: false },
+  { name: 'an echo request', frame: buildFrame(CLAIMED, 128), expected: false },
+  { name: 'a solicitation for another address', frame: buildFrame(parseAddressKey('2001:db8::2')), expected: false },
+  {
+    name: 'a solicitation for another address in the same multicast group',
+    frame: buildFrame(parseAddressKey('2001:db8::1:0:1')),
+    expected: false,
+  },
+  {
+    name: 'an address whose 32-bit words are a permutation of a claimed one',
+    frame: buildFrame(parseAddressKey('0:1:2001:db8::')),
+    expected: true,
+  },
+  { name: 'UDP', frame: withByte(20, 17), expected: false },
+  { name: 'a frame with a hop-by-hop options header', frame: withByte(20, 0), expected: false },
+  { name: 'IPv4', frame: withByte(12, 0x08), expected: false },
+  {
+    name: 'a frame with a wrong hop limit, which the fast path counts as a drop,',
+    frame: withByte(21, 64),
+    expected: true,
+  },
+  { name: 'a frame truncated within the target address', frame: buildFrame(CLAIMED).subarray(0, 77), expected: false },
+  { name: 'a frame truncated after the target address', frame: buildFrame(CLAIMED).subarray(0, 78), expected: true },
+  { name: 'nothing', frame: new Uint8Array(0), expected: false },
 ]
-for (const [name, frame, expected] of FRAMES) {
+for (const { name, frame, expected } of FRAMES) {
   test(`NDP socket filter: ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
     assert.equal(runBpfFilter(buildFilter([CLAIMED]), frame), expected)
   })

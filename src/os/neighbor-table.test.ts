@@ -6,9 +6,9 @@ import { toHex } from '../net/bytes.ts'
 import type { LinkSelection } from '../net/neighbor-fast-path.ts'
 import { NeighborTable } from './neighbor-table.ts'
 
-const WIDTHS: [string, number][] = [
-  ['IPv4', 4],
-  ['IPv6', 16],
+const WIDTHS: Readonly<{ name: string; width: number }>[] = [
+  { name: 'IPv4', width: 4 },
+  { name: 'IPv6', width: 16 },
 ]
 
 /** Builds one of a small set of addresses that differ in their first byte, their last byte, or both. */
@@ -36,7 +36,7 @@ const linkChoice = fc.oneof(
   fc.array(fc.integer({ min: 1, max: 9 }), { maxLength: 3 }),
 )
 
-for (const [name, width] of WIDTHS) {
+for (const { name, width } of WIDTHS) {
   test(`NeighborTable matches a sorted Map after arbitrary changes to ${name} addresses`, () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.integer({ min: 0, max: 255 }), linkChoice), { maxLength: 400 }), (changes) => {
@@ -77,7 +77,7 @@ test('NeighborTable compacts link lists that are no longer used', () => {
   ])
 })
 
-for (const [name, width] of WIDTHS) {
+for (const { name, width } of WIDTHS) {
   test(`NeighborTable updates one of 10,000 ${name} addresses in under 0.5 ms`, () => {
     const buildWideKey = (number: number) => {
       const key = new Uint8Array(width)

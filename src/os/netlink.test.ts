@@ -42,59 +42,63 @@ const named = (text: string) => attribute(3, textHex(text))
  * Links that are stacked on or enslaved to other links. The vectors were written by hand from linux/if_link.h, because
  * the test kernels have no 802.1Q, bonding or VRF support.
  */
-const STACKED: [string, string, Link][] = [
-  [
-    'the MTU of a link',
-    linkMessage('02000000', '43100100', `${named('eth0')}${MAC}${attribute(4, '28230000')}`),
-    { ...ETHERNET, mtu: 9000 },
-  ],
-  [
-    'a VLAN on an Ethernet link as a separate link',
-    linkMessage('05000000', '43100100', `${named('eth0.5')}${MAC}${ON_LINK_2}${kind('vlan')}`),
-    { ...ETHERNET, index: 5, name: 'eth0.5' },
-  ],
-  [
-    'a VLAN whose parent link has lost carrier',
-    linkMessage('05000000', '03100000', `${named('eth0.5')}${MAC}${ON_LINK_2}${kind('vlan')}`),
-    { ...ETHERNET, index: 5, name: 'eth0.5', carrier: false },
-  ],
-  [
-    'a bond as an ordinary Ethernet link',
-    linkMessage('09000000', '43140100', `${named('bond0')}${MAC}${kind('bond')}`),
-    { ...ETHERNET, index: 9, name: 'bond0' },
-  ],
-  [
-    'a bond without members as having no carrier',
-    linkMessage('09000000', '03140000', `${named('bond0')}${MAC}${kind('bond')}`),
-    { ...ETHERNET, index: 9, name: 'bond0', carrier: false },
-  ],
-  [
-    'a bond member with its master',
-    linkMessage('03000000', '43180100', `${named('eth1')}${MAC}${IN_LINK_9}${kind('', 'bond')}`),
-    { ...ETHERNET, index: 3, name: 'eth1', hasMaster: true, master: 9 },
-  ],
-  [
-    'a VLAN that is a bridge port',
-    linkMessage('05000000', '43110100', `${named('eth0.5')}${MAC}${ON_LINK_2}${IN_LINK_9}${kind('vlan', 'bridge')}`),
-    { ...ETHERNET, index: 5, name: 'eth0.5', hasMaster: true, master: 9 },
-  ],
-  [
-    'a macvlan link',
-    linkMessage('06000000', '43100100', `${named('mv0')}${MAC}${ON_LINK_2}${kind('macvlan')}`),
-    { ...ETHERNET, index: 6, name: 'mv0' },
-  ],
-  [
-    'a VRF member with its master',
-    linkMessage('03000000', '43100100', `${named('eth1')}${MAC}${IN_LINK_9}${kind('', 'vrf')}`),
-    { ...ETHERNET, index: 3, name: 'eth1', hasMaster: true, master: 9 },
-  ],
-  [
-    'a VRF device with the NOARP flag',
-    linkMessage('09000000', 'c1040100', `${named('red')}${MAC}${kind('vrf')}`),
-    { ...ETHERNET, index: 9, name: 'red', isVrf: true, broadcast: false, multicast: false, noArp: true },
-  ],
+const STACKED: Readonly<{ title: string; hex: string; expected: Link }>[] = [
+  {
+    title: 'the MTU of a link',
+    hex: linkMessage('02000000', '43100100', `${named('eth0')}${MAC}${attribute(4, '28230000')}`),
+    expected: { ...ETHERNET, mtu: 9000 },
+  },
+  {
+    title: 'a VLAN on an Ethernet link as a separate link',
+    hex: linkMessage('05000000', '43100100', `${named('eth0.5')}${MAC}${ON_LINK_2}${kind('vlan')}`),
+    expected: { ...ETHERNET, index: 5, name: 'eth0.5' },
+  },
+  {
+    title: 'a VLAN whose parent link has lost carrier',
+    hex: linkMessage('05000000', '03100000', `${named('eth0.5')}${MAC}${ON_LINK_2}${kind('vlan')}`),
+    expected: { ...ETHERNET, index: 5, name: 'eth0.5', carrier: false },
+  },
+  {
+    title: 'a bond as an ordinary Ethernet link',
+    hex: linkMessage('09000000', '43140100', `${named('bond0')}${MAC}${kind('bond')}`),
+    expected: { ...ETHERNET, index: 9, name: 'bond0' },
+  },
+  {
+    title: 'a bond without members as having no carrier',
+    hex: linkMessage('09000000', '03140000', `${named('bond0')}${MAC}${kind('bond')}`),
+    expected: { ...ETHERNET, index: 9, name: 'bond0', carrier: false },
+  },
+  {
+    title: 'a bond member with its master',
+    hex: linkMessage('03000000', '43180100', `${named('eth1')}${MAC}${IN_LINK_9}${kind('', 'bond')}`),
+    expected: { ...ETHERNET, index: 3, name: 'eth1', hasMaster: true, master: 9 },
+  },
+  {
+    title: 'a VLAN that is a bridge port',
+    hex: linkMessage(
+      '05000000',
+      '43110100',
+      `${named('eth0.5')}${MAC}${ON_LINK_2}${IN_LINK_9}${kind('vlan', 'bridge')}`,
+    ),
+    expected: { ...ETHERNET, index: 5, name: 'eth0.5', hasMaster: true, master: 9 },
+  },
+  {
+    title: 'a macvlan link',
+    hex: linkMessage('06000000', '43100100', `${named('mv0')}${MAC}${ON_LINK_2}${kind('macvlan')}`),
+    expected: { ...ETHERNET, index: 6, name: 'mv0' },
+  },
+  {
+    title: 'a VRF member with its master',
+    hex: linkMessage('03000000', '43100100', `${named('eth1')}${MAC}${IN_LINK_9}${kind('', 'vrf')}`),
+    expected: { ...ETHERNET, index: 3, name: 'eth1', hasMaster: true, master: 9 },
+  },
+  {
+    title: 'a VRF device with the NOARP flag',
+    hex: linkMessage('09000000', 'c1040100', `${named('red')}${MAC}${kind('vrf')}`),
+    expected: { ...ETHERNET, index: 9, name: 'red', isVrf: true, broadcast: false, multicast: false, noArp: true },
+  },
 ]
-for (const [title, hex, expected] of STACKED) {
+for (const { title, hex, expected } of STACKED) {
   test(`decodeLinks parses ${title}`, () => assert.deepEqual(decodeLinks(fromHex(hex)), [expected]))
 }
 
@@ -117,39 +121,71 @@ const FE80_1 = 'fe800000000000000000000000000001'
 const FE80_2 = 'fe800000000000000000000000000002'
 
 /** Address messages for ETH0, each with the expected link-local address. */
-const ADDRESSES: [string, string, string | null][] = [
-  ['uses a permanent address', address('80', 'fd', `${ip6('0100', FE80_2)} ${allFlags('80000000')}`), 'fe80::2'],
-  ['uses an address without the IFA_FLAGS attribute', address('80', 'fd', ip6('0100', FE80_2)), 'fe80::2'],
-  ['ignores a tentative address', address('c0', 'fd', `${ip6('0100', FE80_2)} ${allFlags('c0000000')}`), null],
-  ['ignores an address that the header flags mark as tentative', address('40', 'fd', ip6('0100', FE80_2)), null],
-  [
-    'ignores an address that failed duplicate address detection',
-    address('88', 'fd', `${ip6('0100', FE80_2)} ${allFlags('88000000')}`),
-    null,
-  ],
-  ['uses a deprecated address', address('a0', 'fd', `${ip6('0100', FE80_2)} ${allFlags('a0000000')}`), 'fe80::2'],
-  ['ignores a global address', address('80', '00', ip6('0100', '20010db8000000000000000000000001')), null],
-  [
-    'uses the local end of a point-to-point address',
-    address('80', 'fd', `${ip6('0100', FE80_1)} ${ip6('0200', FE80_2)}`),
-    'fe80::2',
-  ],
-  [
-    'uses the lower of two addresses, regardless of their order',
-    `${address('80', 'fd', ip6('0100', FE80_2))} ${address('80', 'fd', ip6('0100', FE80_1))}`,
-    'fe80::1',
-  ],
-  [
-    'uses the higher of two addresses if the lower one is tentative',
-    `${address('80', 'fd', ip6('0100', FE80_2))} ${address('40', 'fd', ip6('0100', FE80_1))}`,
-    'fe80::2',
-  ],
-  ['ignores an address of another link', address('80', 'fd', ip6('0100', FE80_2), '03000000'), null],
-  ['ignores an IPv4 address', address('80', 'fd', '0800 0100 a9fe0001', '02000000', '02'), null],
-  ['ignores an IPv6 address of four bytes', address('80', 'fd', '0800 0100 fe800001'), null],
-  ['ignores a message without an address', address('80', 'fd', ''), null],
+const ADDRESSES: Readonly<{ title: string; hex: string; linkLocal: string | null }>[] = [
+  {
+    title: 'uses a permanent address',
+    hex: address('80', 'fd', `${ip6('0100', FE80_2)} ${allFlags('80000000')}`),
+    linkLocal: 'fe80::2',
+  },
+  {
+    title: 'uses an address without the IFA_FLAGS attribute',
+    hex: address('80', 'fd', ip6('0100', FE80_2)),
+    linkLocal: 'fe80::2',
+  },
+  {
+    title: 'ignores a tentative address',
+    hex: address('c0', 'fd', `${ip6('0100', FE80_2)} ${allFlags('c0000000')}`),
+    linkLocal: null,
+  },
+  {
+    title: 'ignores an address that the header flags mark as tentative',
+    hex: address('40', 'fd', ip6('0100', FE80_2)),
+    linkLocal: null,
+  },
+  {
+    title: 'ignores an address that failed duplicate address detection',
+    hex: address('88', 'fd', `${ip6('0100', FE80_2)} ${allFlags('88000000')}`),
+    linkLocal: null,
+  },
+  {
+    title: 'uses a deprecated address',
+    hex: address('a0', 'fd', `${ip6('0100', FE80_2)} ${allFlags('a0000000')}`),
+    linkLocal: 'fe80::2',
+  },
+  {
+    title: 'ignores a global address',
+    hex: address('80', '00', ip6('0100', '20010db8000000000000000000000001')),
+    linkLocal: null,
+  },
+  {
+    title: 'uses the local end of a point-to-point address',
+    hex: address('80', 'fd', `${ip6('0100', FE80_1)} ${ip6('0200', FE80_2)}`),
+    linkLocal: 'fe80::2',
+  },
+  {
+    title: 'uses the lower of two addresses, regardless of their order',
+    hex: `${address('80', 'fd', ip6('0100', FE80_2))} ${address('80', 'fd', ip6('0100', FE80_1))}`,
+    linkLocal: 'fe80::1',
+  },
+  {
+    title: 'uses the higher of two addresses if the lower one is tentative',
+    hex: `${address('80', 'fd', ip6('0100', FE80_2))} ${address('40', 'fd', ip6('0100', FE80_1))}`,
+    linkLocal: 'fe80::2',
+  },
+  {
+    title: 'ignores an address of another link',
+    hex: address('80', 'fd', ip6('0100', FE80_2), '03000000'),
+    linkLocal: null,
+  },
+  {
+    title: 'ignores an IPv4 address',
+    hex: address('80', 'fd', '0800 0100 a9fe0001', '02000000', '02'),
+    linkLocal: null,
+  },
+  { title: 'ignores an IPv6 address of four bytes', hex: address('80', 'fd', '0800 0100 fe800001'), linkLocal: null },
+  { title: 'ignores a message without an address', hex: address('80', 'fd', ''), linkLocal: null },
 ]
-for (const [title, hex, linkLocal] of ADDRESSES) {
+for (const { title, hex, linkLocal } of ADDRESSES) {
   test(`decodeLinks, when selecting the link-local address, ${title}`, () => {
     const [decoded] = decodeLinks(fromHex(ETH0 + hex))
     assert.equal(decoded?.linkLocal, linkLocal)
@@ -157,56 +193,88 @@ for (const [title, hex, linkLocal] of ADDRESSES) {
 }
 
 /** Address messages for ETH0, each with the expected addresses other than IPv6 link-local. */
-const OTHER_ADDRESS_CASES: [string, string, readonly (readonly [string, number])[]][] = [
-  ['none', '', []],
-  ['IPv4', address4('18', '80', `${ip4('0100', 'c0000201')} ${ip4('0200', 'c0000201')}`), [['192.0.2.1', 24]]],
-  ['includes a secondary IPv4 address', address4('18', '81', ip4('0200', 'c0000201')), [['192.0.2.1', 24]]],
-  ['omits an IPv4 address that failed duplicate address detection', address4('18', '88', ip4('0200', 'c0000201')), []],
-  ['includes an IPv4 link-local address', address4('10', '80', ip4('0200', 'a9fe0001')), [['169.254.0.1', 16]]],
-  [
-    'keeps the prefix length of an IPv4 address whose peer is in the same subnet',
-    address4('1f', '80', `${ip4('0100', 'c0000201')} ${ip4('0200', 'c0000200')}`),
-    [['192.0.2.0', 31]],
-  ],
-  [
-    'uses /32 for an IPv4 address whose peer is in another subnet',
-    address4('18', '80', `${ip4('0100', 'c6336401')} ${ip4('0200', 'c0000201')}`),
-    [['192.0.2.1', 32]],
-  ],
-  [
-    'uses /32 for an invalid IPv4 prefix length of 33',
-    address4('21', '80', ip4('0200', 'c0000201')),
-    [['192.0.2.1', 32]],
-  ],
-  ['IPv6', address('80', '00', ip6('0100', GLOBAL_1)), [['2001:db8::1', 64]]],
-  [
-    'uses /128 for an IPv6 address whose peer is in another subnet',
-    address('80', '00', `${ip6('0100', GLOBAL_1)} ${ip6('0200', GLOBAL_2)}`),
-    [['2001:db8:0:1::2', 128]],
-  ],
-  ['omits a tentative IPv6 address', address('c0', '00', ip6('0100', GLOBAL_1)), []],
-  ['omits an IPv6 address that failed duplicate address detection', address('88', '00', ip6('0100', GLOBAL_1)), []],
-  ['omits an IPv6 link-local address', address('80', 'fd', ip6('0100', FE80_1)), []],
-  ['omits an address of another link', address('80', '00', ip6('0100', GLOBAL_1), '03000000'), []],
-  ['omits an address of an unknown family', address('80', '00', ip6('0100', GLOBAL_1), '02000000', '1c'), []],
-  ['omits an IPv4 address of 16 bytes', address4('18', '80', ip6('0200', GLOBAL_1)), []],
-  [
-    "preserves the kernel's order",
-    [
+const OTHER_ADDRESS_CASES: Readonly<{
+  title: string
+  hex: string
+  expected: readonly (readonly [string, number])[]
+}>[] = [
+  { title: 'none', hex: '', expected: [] },
+  {
+    title: 'IPv4',
+    hex: address4('18', '80', `${ip4('0100', 'c0000201')} ${ip4('0200', 'c0000201')}`),
+    expected: [['192.0.2.1', 24]],
+  },
+  {
+    title: 'includes a secondary IPv4 address',
+    hex: address4('18', '81', ip4('0200', 'c0000201')),
+    expected: [['192.0.2.1', 24]],
+  },
+  {
+    title: 'omits an IPv4 address that failed duplicate address detection',
+    hex: address4('18', '88', ip4('0200', 'c0000201')),
+    expected: [],
+  },
+  {
+    title: 'includes an IPv4 link-local address',
+    hex: address4('10', '80', ip4('0200', 'a9fe0001')),
+    expected: [['169.254.0.1', 16]],
+  },
+  {
+    title: 'keeps the prefix length of an IPv4 address whose peer is in the same subnet',
+    hex: address4('1f', '80', `${ip4('0100', 'c0000201')} ${ip4('0200', 'c0000200')}`),
+    expected: [['192.0.2.0', 31]],
+  },
+  {
+    title: 'uses /32 for an IPv4 address whose peer is in another subnet',
+    hex: address4('18', '80', `${ip4('0100', 'c6336401')} ${ip4('0200', 'c0000201')}`),
+    expected: [['192.0.2.1', 32]],
+  },
+  {
+    title: 'uses /32 for an invalid IPv4 prefix length of 33',
+    hex: address4('21', '80', ip4('0200', 'c0000201')),
+    expected: [['192.0.2.1', 32]],
+  },
+  { title: 'IPv6', hex: address('80', '00', ip6('0100', GLOBAL_1)), expected: [['2001:db8::1', 64]] },
+  {
+    title: 'uses /128 for an IPv6 address whose peer is in another subnet',
+    hex: address('80', '00', `${ip6('0100', GLOBAL_1)} ${ip6('0200', GLOBAL_2)}`),
+    expected: [['2001:db8:0:1::2', 128]],
+  },
+  { title: 'omits a tentative IPv6 address', hex: address('c0', '00', ip6('0100', GLOBAL_1)), expected: [] },
+  {
+    title: 'omits an IPv6 address that failed duplicate address detection',
+    hex: address('88', '00', ip6('0100', GLOBAL_1)),
+    expected: [],
+  },
+  { title: 'omits an IPv6 link-local address', hex: address('80', 'fd', ip6('0100', FE80_1)), expected: [] },
+  {
+    title: 'omits an address of another link',
+    hex: address('80', '00', ip6('0100', GLOBAL_1), '03000000'),
+    expected: [],
+  },
+  {
+    title: 'omits an address of an unknown family',
+    hex: address('80', '00', ip6('0100', GLOBAL_1), '02000000', '1c'),
+    expected: [],
+  },
+  { title: 'omits an IPv4 address of 16 bytes', hex: address4('18', '80', ip6('0200', GLOBAL_1)), expected: [] },
+  {
+    title: "preserves the kernel's order",
+    hex: [
       address4('18', '80', ip4('0200', 'c0000202')),
       address4('18', '80', ip4('0200', 'c0000201')),
       address('80', '00', ip6('0100', GLOBAL_2)),
       address('80', '00', ip6('0100', GLOBAL_1)),
     ].join(' '),
-    [
+    expected: [
       ['192.0.2.2', 24],
       ['192.0.2.1', 24],
       ['2001:db8:0:1::2', 64],
       ['2001:db8::1', 64],
     ],
-  ],
+  },
 ]
-for (const [title, hex, expected] of OTHER_ADDRESS_CASES) {
+for (const { title, hex, expected } of OTHER_ADDRESS_CASES) {
   test(`decodeLinks address list: ${title}`, () => {
     const [decoded] = decodeLinks(fromHex(ETH0 + hex))
     assert.deepEqual(
@@ -222,31 +290,37 @@ test('decodeLinks ignores a truncated address message without throwing', () => {
     assert.deepEqual(decodeLinks(whole.subarray(0, length)), [link({})])
 })
 
-const VECTORS: [string, string, Link[]][] = [
-  ['parses an Ethernet link with carrier', ETH0, [link({})]],
-  ['parses a bond member', BOND_MEMBER, [link({ index: 3, name: 'eth1', hasMaster: true, master: 9 })]],
-  [
-    'parses a tunnel without a MAC address and with NOARP',
-    TUNNEL,
-    [link({ index: 4, name: 'tun0', mac: null, carrier: false, broadcast: false, noArp: true, multicast: false })],
-  ],
-  [
-    'parses consecutive messages and skips the final NLMSG_DONE',
-    `${ETH0}${TUNNEL}${DONE}`,
-    [
+const VECTORS: Readonly<{ title: string; hex: string; expected: Link[] }>[] = [
+  { title: 'parses an Ethernet link with carrier', hex: ETH0, expected: [link({})] },
+  {
+    title: 'parses a bond member',
+    hex: BOND_MEMBER,
+    expected: [link({ index: 3, name: 'eth1', hasMaster: true, master: 9 })],
+  },
+  {
+    title: 'parses a tunnel without a MAC address and with NOARP',
+    hex: TUNNEL,
+    expected: [
+      link({ index: 4, name: 'tun0', mac: null, carrier: false, broadcast: false, noArp: true, multicast: false }),
+    ],
+  },
+  {
+    title: 'parses consecutive messages and skips the final NLMSG_DONE',
+    hex: `${ETH0}${TUNNEL}${DONE}`,
+    expected: [
       link({}),
       link({ index: 4, name: 'tun0', mac: null, carrier: false, broadcast: false, noArp: true, multicast: false }),
     ],
-  ],
-  ['nothing', '', []],
-  ['stops at a message with length 0', header('00000000', '1000'), []],
-  [
-    'stops at an attribute with length 0',
-    `${header('24000000', '1000')} ${info('0100', '02000000', '43100100')} 0000 0300`,
-    [],
-  ],
+  },
+  { title: 'nothing', hex: '', expected: [] },
+  { title: 'stops at a message with length 0', hex: header('00000000', '1000'), expected: [] },
+  {
+    title: 'stops at an attribute with length 0',
+    hex: `${header('24000000', '1000')} ${info('0100', '02000000', '43100100')} 0000 0300`,
+    expected: [],
+  },
 ]
-for (const [title, hex, expected] of VECTORS) {
+for (const { title, hex, expected } of VECTORS) {
   test(`decodeLinks: ${title}`, () => assert.deepEqual(decodeLinks(fromHex(hex)), expected))
 }
 

@@ -14,18 +14,18 @@ const NETWORK = 'eth1\t0001A8C0\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0\n'
 const formatDefaultRoute = (link: string, metric: number) =>
   `${link}\t00000000\t0101A8C0\t0003\t0\t0\t${metric}\t00000000\t0\t0\t0\n`
 
-const ROUTES: readonly (readonly [string, string, string | null])[] = [
-  ['none', HEAD, null],
-  ['only a subnet route', HEAD + NETWORK, null],
-  ['one default route', HEAD + NETWORK + formatDefaultRoute('eth0', 100), 'eth0'],
-  [
-    'two default routes with different metrics',
-    HEAD + formatDefaultRoute('wlan0', 600) + formatDefaultRoute('eth0', 100),
-    'eth0',
-  ],
-  ['a missing file', '', null],
+const ROUTES: readonly Readonly<{ name: string; text: string; expected: string | null }>[] = [
+  { name: 'none', text: HEAD, expected: null },
+  { name: 'only a subnet route', text: HEAD + NETWORK, expected: null },
+  { name: 'one default route', text: HEAD + NETWORK + formatDefaultRoute('eth0', 100), expected: 'eth0' },
+  {
+    name: 'two default routes with different metrics',
+    text: HEAD + formatDefaultRoute('wlan0', 600) + formatDefaultRoute('eth0', 100),
+    expected: 'eth0',
+  },
+  { name: 'a missing file', text: '', expected: null },
 ]
-for (const [name, text, expected] of ROUTES) {
+for (const { name, text, expected } of ROUTES) {
   test(`parseDefaultRouteInterface returns the interface of the best default route, if any (routes: ${name})`, () =>
     assert.equal(parseDefaultRouteInterface(text), expected))
 }

@@ -75,30 +75,38 @@ test('RouterDiscoverySession replies to a solicitation flood at most once per se
 type ReceivedAdvertisement = readonly [atS: number, router: string, lifetimeS?: number]
 
 const FULL: readonly ReceivedAdvertisement[] = ['a', 'b', 'c', 'd'].map((router) => [0, router])
-const CASES: [string, readonly ReceivedAdvertisement[], readonly string[]][] = [
-  ['records a router that advertises a lifetime of 0', [[0, 'a', 0]], ['a']],
-  [
-    'keeps a router despite a forged lifetime of 1 s',
-    [
+const CASES: Readonly<{
+  name: string
+  advertisements: readonly ReceivedAdvertisement[]
+  expected: readonly string[]
+}>[] = [
+  { name: 'records a router that advertises a lifetime of 0', advertisements: [[0, 'a', 0]], expected: ['a'] },
+  {
+    name: 'keeps a router despite a forged lifetime of 1 s',
+    advertisements: [
       [0, 'a'],
       [1, 'a', 1],
       [9, 'b'],
     ],
-    ['a', 'a b'],
-  ],
-  ['ignores a fifth router while the other four are active', [...FULL, [29, 'e']], ['a', 'a b', 'a b c', 'a b c d']],
-  [
-    'replaces a stale router with a fifth one',
-    [...FULL, [20, 'a'], [30, 'e']],
-    ['a', 'a b', 'a b c', 'a b c d', 'a c d e'],
-  ],
-  [
-    'tracks only four of 10,000 routers',
-    Array.from({ length: 10_000 }, (_, at): ReceivedAdvertisement => [at / 1000, `${at}`]),
-    ['0', '0 1', '0 1 2', '0 1 2 3'],
-  ],
+    expected: ['a', 'a b'],
+  },
+  {
+    name: 'ignores a fifth router while the other four are active',
+    advertisements: [...FULL, [29, 'e']],
+    expected: ['a', 'a b', 'a b c', 'a b c d'],
+  },
+  {
+    name: 'replaces a stale router with a fifth one',
+    advertisements: [...FULL, [20, 'a'], [30, 'e']],
+    expected: ['a', 'a b', 'a b c', 'a b c d', 'a c d e'],
+  },
+  {
+    name: 'tracks only four of 10,000 routers',
+    advertisements: Array.from({ length: 10_000 }, (_, at): ReceivedAdvertisement => [at / 1000, `${at}`]),
+    expected: ['0', '0 1', '0 1 2', '0 1 2 3'],
+  },
 ]
-for (const [name, advertisements, expected] of CASES) {
+for (const { name, advertisements, expected } of CASES) {
   test(`RouterDiscoverySession ${name}`, async () => {
     const { clock, link, changes } = setUp()
     for (const [atS, router, lifetimeS = 1800] of advertisements) {

@@ -54,21 +54,21 @@ function findAnnouncersAndReporters(
 const withoutSpeakers = (...gone: readonly string[]) => ({ speakers: new Set(NAMES).difference(new Set(gone)) })
 const NODE_ADDRESS = parseIp('192.168.1.10') ?? assert.fail()
 const addressed = NAMES.map((name) => buildNode(name, name === 'n3' ? { addresses: [NODE_ADDRESS] } : {}))
-const CASES: [string, Case][] = [
-  ['all nodes announce', {}],
-  ['few nodes have a peer', { spec: { peers: [buildPeer('tor', FEW)] } }],
-  ['few nodes have an advertisement', { spec: { bgp: [buildBgpAdvertisement(FEW)] } }],
-  [
-    'few nodes have an endpoint under policy Local',
-    { serviceFields: { externalTrafficPolicy: 'Local' }, endpoints: FEW.map(buildReadyEndpoint) },
-  ],
-  ['few nodes have a speaker', { fields: { speakers: new Set(FEW) } }],
-  [
-    'most nodes are excluded',
-    { spec: { nodes: NAMES.map((name) => buildNode(name, { excluded: !FEW.includes(name) })) } },
-  ],
+const CASES: Readonly<{ name: string; testCase: Case }>[] = [
+  { name: 'all nodes announce', testCase: {} },
+  { name: 'few nodes have a peer', testCase: { spec: { peers: [buildPeer('tor', FEW)] } } },
+  { name: 'few nodes have an advertisement', testCase: { spec: { bgp: [buildBgpAdvertisement(FEW)] } } },
+  {
+    name: 'few nodes have an endpoint under policy Local',
+    testCase: { serviceFields: { externalTrafficPolicy: 'Local' }, endpoints: FEW.map(buildReadyEndpoint) },
+  },
+  { name: 'few nodes have a speaker', testCase: { fields: { speakers: new Set(FEW) } } },
+  {
+    name: 'most nodes are excluded',
+    testCase: { spec: { nodes: NAMES.map((name) => buildNode(name, { excluded: !FEW.includes(name) })) } },
+  },
 ]
-for (const [name, testCase] of CASES) {
+for (const { name, testCase } of CASES) {
   test(`isBgpStatusReporter picks one announcing node per Service and spreads the Services when ${name}`, () => {
     const results = SERVICES.map((baseService) => findAnnouncersAndReporters(baseService, testCase))
     assert.ok(results.every(({ reporting }) => reporting.length === 1))
@@ -92,35 +92,60 @@ test('isBgpStatusReporter reassigns only the Services of a node that leaves', ()
 })
 
 /** Case name, the cluster as n1 sees it, and the other node that definitely announces default/web. */
-const OTHER_ANNOUNCER_CASES: [string, ClusterStateSpec, Partial<ClusterState>, string | null][] = [
-  ['returns a node that has a BGP session', {}, { noBgpSession: new Set(['n1']) }, 'n2'],
-  ['skips a node without a BGP session', {}, { noBgpSession: new Set(['n1', 'n2']) }, 'n3'],
-  ['returns null if no node has a BGP session', {}, { noBgpSession: new Set(['n1', 'n2', 'n3']) }, null],
-  [
-    'ignores legacy speakers, whose session state is unknown',
-    {},
-    { noBgpSession: new Set(['n1']), legacySpeakers: new Set(['n2', 'n3']) },
-    null,
-  ],
-  ['skips a drained node', {}, { noBgpSession: new Set(['n1']), drained: new Set(['n2']) }, 'n3'],
-  [
-    'skips a node that does not announce the Service',
-    { bgp: [buildBgpAdvertisement(['n1', 'n3'])] },
-    { noBgpSession: new Set(['n1']) },
-    'n3',
-  ],
-  [
-    'skips a node whose only session may be with another peer',
-    {
+const OTHER_ANNOUNCER_CASES: Readonly<{
+  name: string
+  spec: ClusterStateSpec
+  fields: Partial<ClusterState>
+  expected: string | null
+}>[] = [
+  {
+    name: 'returns a node that has a BGP session',
+    spec: {},
+    fields: { noBgpSession: new Set(['n1']) },
+    expected: 'n2',
+  },
+  {
+    name: 'skips a node without a BGP session',
+    spec: {},
+    fields: { noBgpSession: new Set(['n1', 'n2']) },
+    expected: 'n3',
+  },
+  {
+    name: 'returns null if no node has a BGP session',
+    spec: {},
+    fields: { noBgpSession: new Set(['n1', 'n2', 'n3']) },
+    expected: null,
+  },
+  {
+    name: 'ignores legacy speakers, whose session state is unknown',
+    spec: {},
+    fields: { noBgpSession: new Set(['n1']), legacySpeakers: new Set(['n2', 'n3']) },
+    expected: null,
+  },
+  {
+    name: 'skips a drained node',
+    spec: {},
+    fields: { noBgpSession: new Set(['n1']), drained: new Set(['n2']) },
+    expected: 'n3',
+  },
+  {
+    name: 'skips a node that does not announce the Service',
+    spec: { bgp: [buildBgpAdvertisement(['n1', 'n3'])] },
+    fields: { noBgpSession: new Set(['n1']) },
+    expected: 'n3',
+  },
+  {
+    name: 'skips a node whose only session may be with another peer',
+    spec: {
       bgp: [buildBgpAdvertisement(THREE, { peers: new Set(['tor']) })],
       peers: [buildPeer('tor', THREE), buildPeer('spine', ['n1', 'n2'])],
     },
-    { noBgpSession: new Set(['n1']) },
-    'n3',
-  ],
-  ['returns null without a memberlist', {}, {}, null],
+    fields: { noBgpSession: new Set(['n1']) },
+    expected: 'n3',
+  },
+  { name: 'returns null without a memberlist', spec: {}, fields: {}, expected: null },
 ]
-for (const [name, spec, fields, expected] of OTHER_ANNOUNCER_CASES) {
+for (const { name, spec, fields, expected } of OTHER_ANNOUNCER_CASES) {
   test(`findOtherBgpAnnouncer ${name}`, () => {
     const fullSpec = {
       nodes: THREE.map((each) => buildNode(each)),

@@ -65,16 +65,16 @@ const ipv6Service = buildService({ ips: ['2001:db8::1'] })
 const failedHere = { failingHealthChecks: new Map([['8080/' as const, new Set(['n1'])]]) }
 const NODE_ADDRESS = parseIp('192.168.1.10') ?? assert.fail()
 const sourceBoundPeer = buildPeer('tor', BOTH, { sourceAddress: NODE_ADDRESS })
-const LAST_ANNOUNCER_CASES: [string, ClusterStateSpec][] = [
-  ['has no BGP peer', { peers: [buildPeer('tor', ['n1'])] }],
-  ['has no advertisement', { bgp: [buildBgpAdvertisement(['n1'])] }],
-  ['is NetworkUnavailable', { nodes: [buildNode('n1'), buildNode('n2', { networkUnavailable: true })] }],
-  [
-    "does not have the peer's sourceAddress",
-    { nodes: [buildNode('n1', { addresses: [NODE_ADDRESS] }), buildNode('n2')], peers: [sourceBoundPeer] },
-  ],
+const LAST_ANNOUNCER_CASES: Readonly<{ name: string; spec: ClusterStateSpec }>[] = [
+  { name: 'has no BGP peer', spec: { peers: [buildPeer('tor', ['n1'])] } },
+  { name: 'has no advertisement', spec: { bgp: [buildBgpAdvertisement(['n1'])] } },
+  { name: 'is NetworkUnavailable', spec: { nodes: [buildNode('n1'), buildNode('n2', { networkUnavailable: true })] } },
+  {
+    name: "does not have the peer's sourceAddress",
+    spec: { nodes: [buildNode('n1', { addresses: [NODE_ADDRESS] }), buildNode('n2')], peers: [sourceBoundPeer] },
+  },
 ]
-for (const [name, spec] of LAST_ANNOUNCER_CASES) {
+for (const { name, spec } of LAST_ANNOUNCER_CASES) {
   test(`planBgp keeps announcing despite a failed health check if the healthy node ${name}`, () => {
     assert.equal(planCase({ service: healthChecked, fields: failedHere, spec }).announce, true)
   })
@@ -83,30 +83,46 @@ for (const [name, spec] of LAST_ANNOUNCER_CASES) {
 /** Only n1 passes the health check. */
 const passedHere = { failingHealthChecks: new Map([['8080/' as const, new Set(['n2'])]]) }
 /** The nodes that announce while n1 is being deleted. */
-const LEAVING_CASES: [string, Case, readonly string[]][] = [
-  ['n2 stays', {}, ['n2']],
-  ['n2 is deleted too', { spec: { nodes: BOTH.map((name) => buildNode(name, { leaving: 'deleted' })) } }, BOTH],
-  ['n2 has no BGP session', { fields: { noBgpSession: new Set(['n2']) } }, BOTH],
-  ['n2 has no speaker', { fields: { speakers: new Set(N1) } }, N1],
-  ['n2 has no BGP peer', { spec: { peers: [buildPeer('tor', N1)] } }, N1],
-  ['n2 has no advertisement', { spec: { bgp: [buildBgpAdvertisement(N1)] } }, N1],
-  [
-    'no advertisement on n2 selects the Service',
-    { spec: { bgp: [buildBgpAdvertisement(N1), { ...selective, nodes: new Set(['n2']) }] } },
-    N1,
-  ],
-  [
-    'n2 has the exclude label',
-    { spec: { nodes: [buildNode('n1', { leaving: 'deleted' }), buildNode('n2', { excluded: true })] } },
-    N1,
-  ],
-  ['the only endpoint of a Local Service is on n1', { service: local, endpoints: [buildReadyEndpoint('n1')] }, N1],
-  ['a Local Service has endpoints on both nodes', { service: local, endpoints: BOTH.map(buildReadyEndpoint) }, ['n2']],
-  ['the only endpoint of a Local Service is not ready', { service: local, endpoints: [unready] }, []],
-  ['n2 fails the health check', { service: healthChecked, fields: passedHere }, N1],
-  ['n1 fails the health check', { service: healthChecked, fields: failedHere }, ['n2']],
+const LEAVING_CASES: Readonly<{ name: string; testCase: Case; announcers: readonly string[] }>[] = [
+  { name: 'n2 stays', testCase: {}, announcers: ['n2'] },
+  {
+    name: 'n2 is deleted too',
+    testCase: { spec: { nodes: BOTH.map((name) => buildNode(name, { leaving: 'deleted' })) } },
+    announcers: BOTH,
+  },
+  { name: 'n2 has no BGP session', testCase: { fields: { noBgpSession: new Set(['n2']) } }, announcers: BOTH },
+  { name: 'n2 has no speaker', testCase: { fields: { speakers: new Set(N1) } }, announcers: N1 },
+  { name: 'n2 has no BGP peer', testCase: { spec: { peers: [buildPeer('tor', N1)] } }, announcers: N1 },
+  { name: 'n2 has no advertisement', testCase: { spec: { bgp: [buildBgpAdvertisement(N1)] } }, announcers: N1 },
+  {
+    name: 'no advertisement on n2 selects the Service',
+    testCase: { spec: { bgp: [buildBgpAdvertisement(N1), { ...selective, nodes: new Set(['n2']) }] } },
+    announcers: N1,
+  },
+  {
+    name: 'n2 has the exclude label',
+    testCase: { spec: { nodes: [buildNode('n1', { leaving: 'deleted' }), buildNode('n2', { excluded: true })] } },
+    announcers: N1,
+  },
+  {
+    name: 'the only endpoint of a Local Service is on n1',
+    testCase: { service: local, endpoints: [buildReadyEndpoint('n1')] },
+    announcers: N1,
+  },
+  {
+    name: 'a Local Service has endpoints on both nodes',
+    testCase: { service: local, endpoints: BOTH.map(buildReadyEndpoint) },
+    announcers: ['n2'],
+  },
+  {
+    name: 'the only endpoint of a Local Service is not ready',
+    testCase: { service: local, endpoints: [unready] },
+    announcers: [],
+  },
+  { name: 'n2 fails the health check', testCase: { service: healthChecked, fields: passedHere }, announcers: N1 },
+  { name: 'n1 fails the health check', testCase: { service: healthChecked, fields: failedHere }, announcers: ['n2'] },
 ]
-for (const [name, testCase, announcers] of LEAVING_CASES) {
+for (const { name, testCase, announcers } of LEAVING_CASES) {
   test(`planBgp when n1 is being deleted and ${name}: ${announcers.join(' and ') || 'no node'} announces`, () => {
     const { spec, fields, endpoints = [buildReadyEndpoint('n2')], service: svc = buildService() } = testCase
     const nodes = [buildNode('n1', { leaving: 'deleted' }), buildNode('n2')]
@@ -130,117 +146,175 @@ test('filterUsablePeers removes the routes to unusable peers and keeps the other
   assert.equal(filterUsablePeers(skipped, new Map([['core', reason]])), skipped)
 })
 
-const SKIP_CASES: [string, Case, SkipReason, RegExp][] = [
-  ['that is not of type LoadBalancer', { service: buildService({ type: 'NodePort' }) }, 'notLoadBalancer', /NodePort/],
-  ['that has no address yet', { service: buildService({ ips: [] }) }, 'noIPAllocated', /no address/],
-  [
-    'whose ingress IP is malformed',
-    { service: buildService({ ips: ['web.example.org'] }) },
-    'invalidIP',
-    /web\.example\.org/,
-  ],
-  ['whose address is in no pool', { service: buildService({ ips: ['192.0.2.1'] }) }, 'ipNotAllowed', /192\.0\.2\.1/],
-  [
-    'whose pool has no BGPAdvertisement',
-    { spec: { bgp: [] } },
-    'notOwner',
-    /no BGPAdvertisement for pool a selects node n1/,
-  ],
-  [
-    'if no advertisement selects the local node',
-    { spec: { bgp: [buildBgpAdvertisement(['n2'])] } },
-    'notOwner',
-    /node n1/,
-  ],
-  [
-    'for the node selector before the Service selector is checked',
-    { spec: { bgp: [{ ...selective, nodes: new Set(['n2']) }] } },
-    'notOwner',
-    /n1/,
-  ],
-  ['that no advertisement selects', { spec: { bgp: [selective] } }, 'noMatchingAdvertisement', /selective/],
-  [
-    'whose advertisements have different localPref values',
-    { spec: { bgp: conflict } },
-    'conflictingAdvertisements',
-    /low \(localPref 100\) and high \(localPref 200\)/,
-  ],
-  [
-    'for a localPref conflict before NetworkUnavailable is checked',
-    { spec: { bgp: conflict, ...withNodeState({ networkUnavailable: true }) } },
-    'conflictingAdvertisements',
-    /localPref/,
-  ],
-  [
-    'that this cluster has withdrawn',
-    { service: buildFleetService('withdrawn') },
-    'clusterWithdrawn',
-    /^this cluster has withdrawn default\/web.*kubectl -n default get globalservice web/,
-  ],
-  [
-    'on a node with NetworkUnavailable',
-    { spec: withNodeState({ networkUnavailable: true, excluded: true }) },
-    'nodeNetworkUnavailable',
-    /n1/,
-  ],
-  [
-    'on a node with the exclude label',
-    { spec: withNodeState({ excluded: true }), endpoints: [] },
-    'nodeLabeledExcludeBalancers',
-    /n1/,
-  ],
-  [
-    'on a node that is being deleted',
-    { spec: withNodeState({ leaving: 'deleted' }) },
-    'nodeLeaving',
-    /n1 is being deleted/,
-  ],
-  [
-    'on a node that is shutting down',
-    { spec: withNodeState({ leaving: 'shuttingDown' }) },
-    'nodeLeaving',
-    /n1 is shutting down/,
-  ],
-  ['on a drained node', { fields: { drained: new Set(N1) } }, 'nodeLeaving', /n1 is drained, and others announce/],
-  [
-    'whose health check fails on the local node',
-    { service: healthChecked, fields: { failingHealthChecks: new Map([['8080/' as const, new Set(['n1'])]]) } },
-    'healthCheckFailing',
-    /n1 fails the health check of default\/web on port 8080/,
-  ],
-  ['with policy Local and no local endpoint', { service: local }, 'noLocalEndpoints', /Local.*on n1/],
-  ['with policy Local and no endpoints', { service: local, endpoints: [] }, 'noLocalEndpoints', /Local/],
-  [
-    'with policy Local whose local endpoint has no address',
-    { service: local, endpoints: [addressless] },
-    'noLocalEndpoints',
-    /Local/,
-  ],
-  [
-    'with policy Local whose local endpoint cannot serve',
-    { service: local, endpoints: [unready, buildReadyEndpoint('n2')] },
-    'noLocalEndpoints',
-    /Local/,
-  ],
-  ['without endpoints', { endpoints: [] }, 'noEndpoints', /no endpoint/],
-  ['whose endpoints cannot serve', { endpoints: [unready] }, 'noEndpoints', /no endpoint/],
-  ['whose endpoints have no address', { endpoints: [addressless] }, 'noEndpoints', /no endpoint/],
-  ['if no BGPPeer exists', { spec: { peers: [] } }, 'noPeer', /no BGPPeer selects node n1/],
-  [
-    'if no BGPPeer selects the local node',
-    { spec: { peers: [buildPeer('tor', ['n2'])] } },
-    'noPeer',
-    /no BGPPeer selects node n1/,
-  ],
-  [
-    'whose advertisement names only other peers',
-    { spec: { bgp: [buildBgpAdvertisement(N1, { peers: new Set(['core']) })] } },
-    'noPeer',
-    /peers core.*with tor/,
-  ],
-  ['whose address family no session carries', { service: ipv6Service }, 'noPeer', /\(tor\).*dualStackAddressFamily/],
+const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; message: RegExp }>[] = [
+  {
+    name: 'that is not of type LoadBalancer',
+    testCase: { service: buildService({ type: 'NodePort' }) },
+    reason: 'notLoadBalancer',
+    message: /NodePort/,
+  },
+  {
+    name: 'that has no address yet',
+    testCase: { service: buildService({ ips: [] }) },
+    reason: 'noIPAllocated',
+    message: /no address/,
+  },
+  {
+    name: 'whose ingress IP is malformed',
+    testCase: { service: buildService({ ips: ['web.example.org'] }) },
+    reason: 'invalidIP',
+    message: /web\.example\.org/,
+  },
+  {
+    name: 'whose address is in no pool',
+    testCase: { service: buildService({ ips: ['192.0.2.1'] }) },
+    reason: 'ipNotAllowed',
+    message: /192\.0\.2\.1/,
+  },
+  {
+    name: 'whose pool has no BGPAdvertisement',
+    testCase: { spec: { bgp: [] } },
+    reason: 'notOwner',
+    message: /no BGPAdvertisement for pool a selects node n1/,
+  },
+  {
+    name: 'if no advertisement selects the local node',
+    testCase: { spec: { bgp: [buildBgpAdvertisement(['n2'])] } },
+    reason: 'notOwner',
+    message: /node n1/,
+  },
+  {
+    name: 'for the node selector before the Service selector is checked',
+    testCase: { spec: { bgp: [{ ...selective, nodes: new Set(['n2']) }] } },
+    reason: 'notOwner',
+    message: /n1/,
+  },
+  {
+    name: 'that no advertisement selects',
+    testCase: { spec: { bgp: [selective] } },
+    reason: 'noMatchingAdvertisement',
+    message: /selective/,
+  },
+  {
+    name: 'whose advertisements have different localPref values',
+    testCase: { spec: { bgp: conflict } },
+    reason: 'conflictingAdvertisements',
+    message: /low \(localPref 100\) and high \(localPref 200\)/,
+  },
+  {
+    name: 'for a localPref conflict before NetworkUnavailable is checked',
+    testCase: { spec: { bgp: conflict, ...withNodeState({ networkUnavailable: true }) } },
+    reason: 'conflictingAdvertisements',
+    message: /localPref/,
+  },
+  {
+    name: 'that this cluster has withdrawn',
+    testCase: { service: buildFleetService('withdrawn') },
+    reason: 'clusterWithdrawn',
+    message: /^this cluster has withdrawn default\/web.*kubectl -n default get globalservice web/,
+  },
+  {
+    name: 'on a node with NetworkUnavailable',
+    testCase: { spec: withNodeState({ networkUnavailable: true, excluded: true }) },
+    reason: 'nodeNetworkUnavailable',
+    message: /n1/,
+  },
+  {
+    name: 'on a node with the exclude label',
+    testCase: { spec: withNodeState({ excluded: true }), endpoints: [] },
+    reason: 'nodeLabeledExcludeBalancers',
+    message: /n1/,
+  },
+  {
+    name: 'on a node that is being deleted',
+    testCase: { spec: withNodeState({ leaving: 'deleted' }) },
+    reason: 'nodeLeaving',
+    message: /n1 is being deleted/,
+  },
+  {
+    name: 'on a node that is shutting down',
+    testCase: { spec: withNodeState({ leaving: 'shuttingDown' }) },
+    reason: 'nodeLeaving',
+    message: /n1 is shutting down/,
+  },
+  {
+    name: 'on a drained node',
+    testCase: { fields: { drained: new Set(N1) } },
+    reason: 'nodeLeaving',
+    message: /n1 is drained, and others announce/,
+  },
+  {
+    name: 'whose health check fails on the local node',
+    testCase: {
+      service: healthChecked,
+      fields: { failingHealthChecks: new Map([['8080/' as const, new Set(['n1'])]]) },
+    },
+    reason: 'healthCheckFailing',
+    message: /n1 fails the health check of default\/web on port 8080/,
+  },
+  {
+    name: 'with policy Local and no local endpoint',
+    testCase: { service: local },
+    reason: 'noLocalEndpoints',
+    message: /Local.*on n1/,
+  },
+  {
+    name: 'with policy Local and no endpoints',
+    testCase: { service: local, endpoints: [] },
+    reason: 'noLocalEndpoints',
+    message: /Local/,
+  },
+  {
+    name: 'with policy Local whose local endpoint has no address',
+    testCase: { service: local, endpoints: [addressless] },
+    reason: 'noLocalEndpoints',
+    message: /Local/,
+  },
+  {
+    name: 'with policy Local whose local endpoint cannot serve',
+    testCase: { service: local, endpoints: [unready, buildReadyEndpoint('n2')] },
+    reason: 'noLocalEndpoints',
+    message: /Local/,
+  },
+  { name: 'without endpoints', testCase: { endpoints: [] }, reason: 'noEndpoints', message: /no endpoint/ },
+  {
+    name: 'whose endpoints cannot serve',
+    testCase: { endpoints: [unready] },
+    reason: 'noEndpoints',
+    message: /no endpoint/,
+  },
+  {
+    name: 'whose endpoints have no address',
+    testCase: { endpoints: [addressless] },
+    reason: 'noEndpoints',
+    message: /no endpoint/,
+  },
+  {
+    name: 'if no BGPPeer exists',
+    testCase: { spec: { peers: [] } },
+    reason: 'noPeer',
+    message: /no BGPPeer selects node n1/,
+  },
+  {
+    name: 'if no BGPPeer selects the local node',
+    testCase: { spec: { peers: [buildPeer('tor', ['n2'])] } },
+    reason: 'noPeer',
+    message: /no BGPPeer selects node n1/,
+  },
+  {
+    name: 'whose advertisement names only other peers',
+    testCase: { spec: { bgp: [buildBgpAdvertisement(N1, { peers: new Set(['core']) })] } },
+    reason: 'noPeer',
+    message: /peers core.*with tor/,
+  },
+  {
+    name: 'whose address family no session carries',
+    testCase: { service: ipv6Service },
+    reason: 'noPeer',
+    message: /\(tor\).*dualStackAddressFamily/,
+  },
 ]
-for (const [name, testCase, reason, message] of SKIP_CASES) {
+for (const { name, testCase, reason, message } of SKIP_CASES) {
   test(`planBgp skips a Service ${name}`, () => {
     const result = planCase(testCase)
     assert.equal(result.announce, false)
@@ -280,206 +354,220 @@ const ipv6Pools = { pools: [buildPool('a', '2001:db8::/64')] }
 const buildLocalPrefAd = (localPref: number | null, fields: Parameters<typeof buildBgpAdvertisement>[1] = {}) =>
   buildBgpAdvertisement(N1, { localPref, ...fields })
 
-const ROUTE_CASES: [string, Case, string[]][] = [
-  ['announces one host route for one address and one peer', {}, ['tor 10.0.0.1/32']],
-  [
-    'announces to every peer of the local node',
-    { spec: { peers: [core, buildPeer('far', ['n2']), tor] } },
-    ['core 10.0.0.1/32', 'tor 10.0.0.1/32'],
-  ],
-  [
-    'announces only to the peers that the advertisement names',
-    { spec: { peers: [core, tor], bgp: [buildBgpAdvertisement(N1, toPeers('tor'))] } },
-    ['tor 10.0.0.1/32'],
-  ],
-  [
-    'announces a Service that serviceSelectors match',
-    { service: buildService({ labels: { app: 'web' } }), spec: { bgp: [selective] } },
-    ['tor 10.0.0.1/32'],
-  ],
-  [
-    'announces a Local Service that has a local endpoint',
-    { service: local, endpoints: [buildReadyEndpoint('n2'), buildReadyEndpoint('n1')] },
-    ['tor 10.0.0.1/32'],
-  ],
-  [
-    'announces a Service with one ready endpoint among unusable ones',
-    { endpoints: [unready, addressless, buildReadyEndpoint(null)] },
-    ['tor 10.0.0.1/32'],
-  ],
-  [
-    'ignores the exclude label with --ignore-exclude-lb',
-    { spec: withNodeState({ excluded: true }), fields: { ignoreExcludeLabel: true } },
-    ['tor 10.0.0.1/32'],
-  ],
-  [
-    'keeps announcing on a leaving node during graceful shutdown',
-    { spec: withNodeState({ excluded: true, leaving: 'deleted' }), fields: { draining: true } },
-    ['tor 10.0.0.1/32'],
-  ],
-  ['announces regardless of which speakers are alive', { fields: { speakers: new Set() } }, ['tor 10.0.0.1/32']],
-  [
-    'announces on a node whose speaker has Layer 2 disabled',
-    { fields: { l2Disabled: new Set(['n1']) } },
-    ['tor 10.0.0.1/32'],
-  ],
+const ROUTE_CASES: Readonly<{ name: string; testCase: Case; expected: string[] }>[] = [
+  { name: 'announces one host route for one address and one peer', testCase: {}, expected: ['tor 10.0.0.1/32'] },
+  {
+    name: 'announces to every peer of the local node',
+    testCase: { spec: { peers: [core, buildPeer('far', ['n2']), tor] } },
+    expected: ['core 10.0.0.1/32', 'tor 10.0.0.1/32'],
+  },
+  {
+    name: 'announces only to the peers that the advertisement names',
+    testCase: { spec: { peers: [core, tor], bgp: [buildBgpAdvertisement(N1, toPeers('tor'))] } },
+    expected: ['tor 10.0.0.1/32'],
+  },
+  {
+    name: 'announces a Service that serviceSelectors match',
+    testCase: { service: buildService({ labels: { app: 'web' } }), spec: { bgp: [selective] } },
+    expected: ['tor 10.0.0.1/32'],
+  },
+  {
+    name: 'announces a Local Service that has a local endpoint',
+    testCase: { service: local, endpoints: [buildReadyEndpoint('n2'), buildReadyEndpoint('n1')] },
+    expected: ['tor 10.0.0.1/32'],
+  },
+  {
+    name: 'announces a Service with one ready endpoint among unusable ones',
+    testCase: { endpoints: [unready, addressless, buildReadyEndpoint(null)] },
+    expected: ['tor 10.0.0.1/32'],
+  },
+  {
+    name: 'ignores the exclude label with --ignore-exclude-lb',
+    testCase: { spec: withNodeState({ excluded: true }), fields: { ignoreExcludeLabel: true } },
+    expected: ['tor 10.0.0.1/32'],
+  },
+  {
+    name: 'keeps announcing on a leaving node during graceful shutdown',
+    testCase: { spec: withNodeState({ excluded: true, leaving: 'deleted' }), fields: { draining: true } },
+    expected: ['tor 10.0.0.1/32'],
+  },
+  {
+    name: 'announces regardless of which speakers are alive',
+    testCase: { fields: { speakers: new Set() } },
+    expected: ['tor 10.0.0.1/32'],
+  },
+  {
+    name: 'announces on a node whose speaker has Layer 2 disabled',
+    testCase: { fields: { l2Disabled: new Set(['n1']) } },
+    expected: ['tor 10.0.0.1/32'],
+  },
   // Address families.
-  ['sends only IPv4 routes on an IPv4 session', { service: dual }, ['tor 10.0.0.1/32']],
-  [
-    'sends only IPv6 routes on an IPv6 session',
-    { service: dual, spec: { peers: [{ ...tor, ...ipv6PeerAddress }] } },
-    ['tor 2001:db8::1/128'],
-  ],
-  [
-    'sends both families with dualStackAddressFamily',
-    { service: dual, spec: { peers: [{ ...tor, dualStackAddressFamily: true }] } },
-    ['tor 10.0.0.1/32', 'tor 2001:db8::1/128'],
-  ],
-  [
-    'sends both families to an unnumbered peer',
-    { service: dual, spec: { peers: [{ ...tor, address: null, interface: 'eth0' }] } },
-    ['tor 10.0.0.1/32', 'tor 2001:db8::1/128'],
-  ],
+  { name: 'sends only IPv4 routes on an IPv4 session', testCase: { service: dual }, expected: ['tor 10.0.0.1/32'] },
+  {
+    name: 'sends only IPv6 routes on an IPv6 session',
+    testCase: { service: dual, spec: { peers: [{ ...tor, ...ipv6PeerAddress }] } },
+    expected: ['tor 2001:db8::1/128'],
+  },
+  {
+    name: 'sends both families with dualStackAddressFamily',
+    testCase: { service: dual, spec: { peers: [{ ...tor, dualStackAddressFamily: true }] } },
+    expected: ['tor 10.0.0.1/32', 'tor 2001:db8::1/128'],
+  },
+  {
+    name: 'sends both families to an unnumbered peer',
+    testCase: { service: dual, spec: { peers: [{ ...tor, address: null, interface: 'eth0' }] } },
+    expected: ['tor 10.0.0.1/32', 'tor 2001:db8::1/128'],
+  },
   // Route aggregation.
-  [
-    'aggregates an IPv4 address to aggregationLength',
-    {
+  {
+    name: 'aggregates an IPv4 address to aggregationLength',
+    testCase: {
       service: buildService({ ips: ['10.0.5.77'] }),
       spec: { bgp: [buildBgpAdvertisement(N1, { aggregationLength: 26 })] },
     },
-    ['tor 10.0.5.64/26'],
-  ],
-  [
-    'aggregates an IPv6 address to aggregationLengthV6',
-    {
+    expected: ['tor 10.0.5.64/26'],
+  },
+  {
+    name: 'aggregates an IPv6 address to aggregationLengthV6',
+    testCase: {
       service: ipv6Service,
       spec: { bgp: [buildBgpAdvertisement(N1, { aggregationLengthV6: 64 })], peers: [{ ...tor, ...ipv6PeerAddress }] },
     },
-    ['tor 2001:db8::/64'],
-  ],
-  [
-    'announces one aggregate for two addresses that it covers',
-    {
+    expected: ['tor 2001:db8::/64'],
+  },
+  {
+    name: 'announces one aggregate for two addresses that it covers',
+    testCase: {
       service: buildService({ ips: ['10.0.5.1', '10.0.5.2'] }),
       spec: { bgp: [buildBgpAdvertisement(N1, { aggregationLength: 24 })] },
     },
-    ['tor 10.0.5.0/24'],
-  ],
-  [
-    'announces both the host route and the aggregate',
-    { spec: { ...ipv4Pools, bgp: [buildLocalPrefAd(100), buildLocalPrefAd(200, { aggregationLength: 24 })] } },
-    ['tor 10.0.0.1/32 localPref=100', 'tor 10.0.0.0/24 localPref=200'],
-  ],
+    expected: ['tor 10.0.5.0/24'],
+  },
+  {
+    name: 'announces both the host route and the aggregate',
+    testCase: {
+      spec: { ...ipv4Pools, bgp: [buildLocalPrefAd(100), buildLocalPrefAd(200, { aggregationLength: 24 })] },
+    },
+    expected: ['tor 10.0.0.1/32 localPref=100', 'tor 10.0.0.0/24 localPref=200'],
+  },
   // Path attributes.
-  [
-    'sorts and deduplicates communities',
-    {
+  {
+    name: 'sorts and deduplicates communities',
+    testCase: {
       spec: {
         bgp: [
           buildBgpAdvertisement(N1, { communities: ['65000:10', '65000:9', '1:1', '65000:9'].map(buildCommunity) }),
         ],
       },
     },
-    [`tor 10.0.0.1/32 communities=65537,${65_000 * 65_536 + 9},${65_000 * 65_536 + 10}`],
-  ],
-  [
-    'sorts large communities numerically',
-    {
+    expected: [`tor 10.0.0.1/32 communities=65537,${65_000 * 65_536 + 9},${65_000 * 65_536 + 10}`],
+  },
+  {
+    name: 'sorts large communities numerically',
+    testCase: {
       spec: {
         bgp: [
           buildBgpAdvertisement(N1, { communities: ['large:10:1:1', '65000:1', 'large:9:1:1'].map(buildCommunity) }),
         ],
       },
     },
-    [`tor 10.0.0.1/32 communities=${65_000 * 65_536 + 1} large=9:1:1,10:1:1`],
-  ],
-  [
-    'sets localPref regardless of the peer type',
-    { spec: { bgp: [buildLocalPrefAd(150)] } },
-    ['tor 10.0.0.1/32 localPref=150'],
-  ],
-  ['sets a MED of 0', { spec: { bgp: [buildBgpAdvertisement(N1, { med: 0 })] } }, ['tor 10.0.0.1/32 med=0']],
-  [
-    'prepends the local AS number by default',
-    { spec: { bgp: [buildPrependAd(2)] } },
-    ['tor 10.0.0.1/32 prepend=64500,64500'],
-  ],
-  [
-    'prepends the configured AS number',
-    { spec: { bgp: [buildPrependAd(1, 65_010)] } },
-    ['tor 10.0.0.1/32 prepend=65010'],
-  ],
-  [
-    'prepends towards a dynamic external peer',
-    { spec: { bgp: [buildPrependAd(1)], peers: [{ ...tor, remoteAs: 'external' }] } },
-    ['tor 10.0.0.1/32 prepend=64500'],
-  ],
-  [
-    'does not prepend towards a dynamic internal peer',
-    { spec: { bgp: [buildPrependAd(1)], peers: [{ ...tor, remoteAs: 'internal' }] } },
-    ['tor 10.0.0.1/32'],
-  ],
-  [
-    'does not prepend towards a peer in the local AS',
-    { spec: { bgp: [buildPrependAd(1)], peers: [{ ...tor, remoteAs: 64_500 }] } },
-    ['tor 10.0.0.1/32'],
-  ],
-  [
-    'prepends localASN if it is set',
-    { spec: { bgp: [buildPrependAd(1)], peers: [{ ...tor, localAsn: 64_510, remoteAs: 64_500 }] } },
-    ['tor 10.0.0.1/32 prepend=64510'],
-  ],
-  [
-    "does not prepend if localASN equals the peer's AS number",
-    { spec: { bgp: [buildPrependAd(1)], peers: [{ ...tor, localAsn: 64_501 }] } },
-    ['tor 10.0.0.1/32'],
-  ],
-  [
-    "prepends each session's local AS number",
-    { spec: { bgp: [buildPrependAd(1)], peers: [core, { ...tor, myAsn: 64_510 }] } },
-    ['core 10.0.0.1/32 prepend=64500', 'tor 10.0.0.1/32 prepend=64510'],
-  ],
+    expected: [`tor 10.0.0.1/32 communities=${65_000 * 65_536 + 1} large=9:1:1,10:1:1`],
+  },
+  {
+    name: 'sets localPref regardless of the peer type',
+    testCase: { spec: { bgp: [buildLocalPrefAd(150)] } },
+    expected: ['tor 10.0.0.1/32 localPref=150'],
+  },
+  {
+    name: 'sets a MED of 0',
+    testCase: { spec: { bgp: [buildBgpAdvertisement(N1, { med: 0 })] } },
+    expected: ['tor 10.0.0.1/32 med=0'],
+  },
+  {
+    name: 'prepends the local AS number by default',
+    testCase: { spec: { bgp: [buildPrependAd(2)] } },
+    expected: ['tor 10.0.0.1/32 prepend=64500,64500'],
+  },
+  {
+    name: 'prepends the configured AS number',
+    testCase: { spec: { bgp: [buildPrependAd(1, 65_010)] } },
+    expected: ['tor 10.0.0.1/32 prepend=65010'],
+  },
+  {
+    name: 'prepends towards a dynamic external peer',
+    testCase: { spec: { bgp: [buildPrependAd(1)], peers: [{ ...tor, remoteAs: 'external' }] } },
+    expected: ['tor 10.0.0.1/32 prepend=64500'],
+  },
+  {
+    name: 'does not prepend towards a dynamic internal peer',
+    testCase: { spec: { bgp: [buildPrependAd(1)], peers: [{ ...tor, remoteAs: 'internal' }] } },
+    expected: ['tor 10.0.0.1/32'],
+  },
+  {
+    name: 'does not prepend towards a peer in the local AS',
+    testCase: { spec: { bgp: [buildPrependAd(1)], peers: [{ ...tor, remoteAs: 64_500 }] } },
+    expected: ['tor 10.0.0.1/32'],
+  },
+  {
+    name: 'prepends localASN if it is set',
+    testCase: { spec: { bgp: [buildPrependAd(1)], peers: [{ ...tor, localAsn: 64_510, remoteAs: 64_500 }] } },
+    expected: ['tor 10.0.0.1/32 prepend=64510'],
+  },
+  {
+    name: "does not prepend if localASN equals the peer's AS number",
+    testCase: { spec: { bgp: [buildPrependAd(1)], peers: [{ ...tor, localAsn: 64_501 }] } },
+    expected: ['tor 10.0.0.1/32'],
+  },
+  {
+    name: "prepends each session's local AS number",
+    testCase: { spec: { bgp: [buildPrependAd(1)], peers: [core, { ...tor, myAsn: 64_510 }] } },
+    expected: ['core 10.0.0.1/32 prepend=64500', 'tor 10.0.0.1/32 prepend=64510'],
+  },
   // Addresses that several clusters share.
-  [
-    'sets the best attributes for the cluster with rank 0',
-    { service: buildFleetService('0') },
-    ['tor 10.0.0.1/32 localPref=100 med=0'],
-  ],
-  [
-    'lowers localPref, raises MED and prepends twice for the cluster with rank 2',
-    { service: buildFleetService('2') },
-    ['tor 10.0.0.1/32 localPref=98 med=2 prepend=64500,64500'],
-  ],
-  [
-    'does not prepend for a cluster rank towards an internal peer',
-    { service: buildFleetService('1'), spec: { peers: [{ ...tor, remoteAs: 'internal' }] } },
-    ['tor 10.0.0.1/32 localPref=99 med=1'],
-  ],
-  [
-    'prepends localASN for a cluster rank',
-    { service: buildFleetService('1'), spec: { peers: [{ ...tor, localAsn: 64_510, remoteAs: 64_500 }] } },
-    ['tor 10.0.0.1/32 localPref=99 med=1 prepend=64510'],
-  ],
-  [
-    'lets a cluster rank override localPref, MED and prepend, but not communities',
-    {
+  {
+    name: 'sets the best attributes for the cluster with rank 0',
+    testCase: { service: buildFleetService('0') },
+    expected: ['tor 10.0.0.1/32 localPref=100 med=0'],
+  },
+  {
+    name: 'lowers localPref, raises MED and prepends twice for the cluster with rank 2',
+    testCase: { service: buildFleetService('2') },
+    expected: ['tor 10.0.0.1/32 localPref=98 med=2 prepend=64500,64500'],
+  },
+  {
+    name: 'does not prepend for a cluster rank towards an internal peer',
+    testCase: { service: buildFleetService('1'), spec: { peers: [{ ...tor, remoteAs: 'internal' }] } },
+    expected: ['tor 10.0.0.1/32 localPref=99 med=1'],
+  },
+  {
+    name: 'prepends localASN for a cluster rank',
+    testCase: { service: buildFleetService('1'), spec: { peers: [{ ...tor, localAsn: 64_510, remoteAs: 64_500 }] } },
+    expected: ['tor 10.0.0.1/32 localPref=99 med=1 prepend=64510'],
+  },
+  {
+    name: 'lets a cluster rank override localPref, MED and prepend, but not communities',
+    testCase: {
       service: buildFleetService('1'),
       spec: {
         bgp: [buildLocalPrefAd(7, { med: 9, communities: [buildCommunity('0:1')], asPrepend: { count: 5, asn: 7 } })],
       },
     },
-    ['tor 10.0.0.1/32 localPref=99 med=1 communities=1 prepend=64500'],
-  ],
-  ['ignores a malformed cluster rank', { service: buildFleetService('first') }, ['tor 10.0.0.1/32']],
-  [
-    'ignores a withdrawn rank while the Service does not have the shared address',
-    { service: buildFleetService('withdrawn', '10.0.0.9') },
-    ['tor 10.0.0.1/32'],
-  ],
+    expected: ['tor 10.0.0.1/32 localPref=99 med=1 communities=1 prepend=64500'],
+  },
+  {
+    name: 'ignores a malformed cluster rank',
+    testCase: { service: buildFleetService('first') },
+    expected: ['tor 10.0.0.1/32'],
+  },
+  {
+    name: 'ignores a withdrawn rank while the Service does not have the shared address',
+    testCase: { service: buildFleetService('withdrawn', '10.0.0.9') },
+    expected: ['tor 10.0.0.1/32'],
+  },
   // Several advertisements for one prefix.
-  [
-    'merges the attributes of several advertisements for one prefix',
-    {
+  {
+    name: 'merges the attributes of several advertisements for one prefix',
+    testCase: {
       spec: {
         bgp: [
           buildBgpAdvertisement(N1, {
@@ -496,16 +584,16 @@ const ROUTE_CASES: [string, Case, string[]][] = [
         ],
       },
     },
-    ['tor 10.0.0.1/32 med=10 communities=1,2 prepend=7,7,7'],
-  ],
-  [
-    'picks the lower AS number among equally long prepends',
-    { spec: { bgp: [buildPrependAd(2, 9), buildPrependAd(2, 7), buildPrependAd(2, 8)] } },
-    ['tor 10.0.0.1/32 prepend=7,7'],
-  ],
-  [
-    'merges advertisements separately for each peer',
-    {
+    expected: ['tor 10.0.0.1/32 med=10 communities=1,2 prepend=7,7,7'],
+  },
+  {
+    name: 'picks the lower AS number among equally long prepends',
+    testCase: { spec: { bgp: [buildPrependAd(2, 9), buildPrependAd(2, 7), buildPrependAd(2, 8)] } },
+    expected: ['tor 10.0.0.1/32 prepend=7,7'],
+  },
+  {
+    name: 'merges advertisements separately for each peer',
+    testCase: {
       spec: {
         peers: [core, tor],
         bgp: [
@@ -514,82 +602,84 @@ const ROUTE_CASES: [string, Case, string[]][] = [
         ],
       },
     },
-    ['core 10.0.0.1/32 communities=1', 'tor 10.0.0.1/32 communities=1,2'],
-  ],
+    expected: ['core 10.0.0.1/32 communities=1', 'tor 10.0.0.1/32 communities=1,2'],
+  },
   // Advertisements conflict if they have the same peers, nodes and prefixes, but different localPref values.
-  [
-    'accepts advertisements with equal localPref values',
-    { spec: { bgp: [buildLocalPrefAd(100), buildLocalPrefAd(100)] } },
-    ['tor 10.0.0.1/32 localPref=100'],
-  ],
-  [
-    'reports a conflict between a set and an unset localPref',
-    { spec: { bgp: [buildLocalPrefAd(100), buildLocalPrefAd(null)] } },
-    ['silent: conflictingAdvertisements'],
-  ],
-  [
-    'reports a localPref conflict with the third of three advertisements',
-    { spec: { bgp: [buildLocalPrefAd(1), buildLocalPrefAd(1), buildLocalPrefAd(2)] } },
-    ['silent: conflictingAdvertisements'],
-  ],
-  [
-    'accepts different localPref values for different peers',
-    {
+  {
+    name: 'accepts advertisements with equal localPref values',
+    testCase: { spec: { bgp: [buildLocalPrefAd(100), buildLocalPrefAd(100)] } },
+    expected: ['tor 10.0.0.1/32 localPref=100'],
+  },
+  {
+    name: 'reports a conflict between a set and an unset localPref',
+    testCase: { spec: { bgp: [buildLocalPrefAd(100), buildLocalPrefAd(null)] } },
+    expected: ['silent: conflictingAdvertisements'],
+  },
+  {
+    name: 'reports a localPref conflict with the third of three advertisements',
+    testCase: { spec: { bgp: [buildLocalPrefAd(1), buildLocalPrefAd(1), buildLocalPrefAd(2)] } },
+    expected: ['silent: conflictingAdvertisements'],
+  },
+  {
+    name: 'accepts different localPref values for different peers',
+    testCase: {
       spec: {
         peers: [core, tor],
         bgp: [buildLocalPrefAd(100, toPeers('core')), buildLocalPrefAd(200, toPeers('tor'))],
       },
     },
-    ['core 10.0.0.1/32 localPref=100', 'tor 10.0.0.1/32 localPref=200'],
-  ],
-  [
-    'reports a localPref conflict on one common peer',
-    { spec: { bgp: [buildLocalPrefAd(100, toPeers('core', 'tor')), buildLocalPrefAd(200, toPeers('tor'))] } },
-    ['silent: conflictingAdvertisements'],
-  ],
-  [
-    'reports a localPref conflict between a named peer and all peers',
-    { spec: { bgp: [buildLocalPrefAd(100, toPeers('tor')), buildLocalPrefAd(200)] } },
-    ['silent: conflictingAdvertisements'],
-  ],
-  [
-    'accepts a different localPref on another node',
-    { spec: { bgp: [buildLocalPrefAd(100), buildBgpAdvertisement(['n2'], { localPref: 200 })] } },
-    ['tor 10.0.0.1/32 localPref=100'],
-  ],
-  [
-    'accepts a different localPref for other Services',
-    { spec: { bgp: [buildLocalPrefAd(100), { ...selective, localPref: 200 }] } },
-    ['tor 10.0.0.1/32 localPref=100'],
-  ],
-  [
-    'reports a localPref conflict with an advertisement whose serviceSelectors match',
-    {
+    expected: ['core 10.0.0.1/32 localPref=100', 'tor 10.0.0.1/32 localPref=200'],
+  },
+  {
+    name: 'reports a localPref conflict on one common peer',
+    testCase: { spec: { bgp: [buildLocalPrefAd(100, toPeers('core', 'tor')), buildLocalPrefAd(200, toPeers('tor'))] } },
+    expected: ['silent: conflictingAdvertisements'],
+  },
+  {
+    name: 'reports a localPref conflict between a named peer and all peers',
+    testCase: { spec: { bgp: [buildLocalPrefAd(100, toPeers('tor')), buildLocalPrefAd(200)] } },
+    expected: ['silent: conflictingAdvertisements'],
+  },
+  {
+    name: 'accepts a different localPref on another node',
+    testCase: { spec: { bgp: [buildLocalPrefAd(100), buildBgpAdvertisement(['n2'], { localPref: 200 })] } },
+    expected: ['tor 10.0.0.1/32 localPref=100'],
+  },
+  {
+    name: 'accepts a different localPref for other Services',
+    testCase: { spec: { bgp: [buildLocalPrefAd(100), { ...selective, localPref: 200 }] } },
+    expected: ['tor 10.0.0.1/32 localPref=100'],
+  },
+  {
+    name: 'reports a localPref conflict with an advertisement whose serviceSelectors match',
+    testCase: {
       service: buildService({ labels: { app: 'web' } }),
       spec: { bgp: [buildLocalPrefAd(100), { ...selective, localPref: 200 }] },
     },
-    ['silent: conflictingAdvertisements'],
-  ],
-  [
-    'reports a localPref conflict in a dual-stack pool if only one aggregation length differs',
-    { spec: { bgp: [buildLocalPrefAd(100), buildLocalPrefAd(200, { aggregationLength: 24 })] } },
-    ['silent: conflictingAdvertisements'],
-  ],
-  [
-    'accepts different localPref values in a dual-stack pool if both aggregation lengths differ',
-    {
+    expected: ['silent: conflictingAdvertisements'],
+  },
+  {
+    name: 'reports a localPref conflict in a dual-stack pool if only one aggregation length differs',
+    testCase: { spec: { bgp: [buildLocalPrefAd(100), buildLocalPrefAd(200, { aggregationLength: 24 })] } },
+    expected: ['silent: conflictingAdvertisements'],
+  },
+  {
+    name: 'accepts different localPref values in a dual-stack pool if both aggregation lengths differ',
+    testCase: {
       spec: { bgp: [buildLocalPrefAd(100), buildLocalPrefAd(200, { aggregationLength: 24, aggregationLengthV6: 64 })] },
     },
-    ['tor 10.0.0.1/32 localPref=100', 'tor 10.0.0.0/24 localPref=200'],
-  ],
-  [
-    'ignores aggregationLengthV6 when checking an IPv4 pool for localPref conflicts',
-    { spec: { ...ipv4Pools, bgp: [buildLocalPrefAd(100), buildLocalPrefAd(200, { aggregationLengthV6: 64 })] } },
-    ['silent: conflictingAdvertisements'],
-  ],
-  [
-    'compares only aggregationLengthV6 when checking an IPv6 pool for localPref conflicts',
-    {
+    expected: ['tor 10.0.0.1/32 localPref=100', 'tor 10.0.0.0/24 localPref=200'],
+  },
+  {
+    name: 'ignores aggregationLengthV6 when checking an IPv4 pool for localPref conflicts',
+    testCase: {
+      spec: { ...ipv4Pools, bgp: [buildLocalPrefAd(100), buildLocalPrefAd(200, { aggregationLengthV6: 64 })] },
+    },
+    expected: ['silent: conflictingAdvertisements'],
+  },
+  {
+    name: 'compares only aggregationLengthV6 when checking an IPv6 pool for localPref conflicts',
+    testCase: {
       service: ipv6Service,
       spec: {
         ...ipv6Pools,
@@ -597,9 +687,9 @@ const ROUTE_CASES: [string, Case, string[]][] = [
         bgp: [buildLocalPrefAd(1), buildLocalPrefAd(2, { aggregationLengthV6: 64 })],
       },
     },
-    ['tor 2001:db8::1/128 localPref=1', 'tor 2001:db8::/64 localPref=2'],
-  ],
+    expected: ['tor 2001:db8::1/128 localPref=1', 'tor 2001:db8::/64 localPref=2'],
+  },
 ]
-for (const [name, testCase, expected] of ROUTE_CASES) {
+for (const { name, testCase, expected } of ROUTE_CASES) {
   test(`planBgp ${name}`, () => assert.deepEqual(formatRoutes(testCase), expected))
 }

@@ -86,58 +86,86 @@ function planCase({
   }
 }
 
-const CASES: readonly (readonly [string, ForwardingCase, readonly number[]])[] = [
-  ['forwards from a restarted owner to its successors in the election', { self: 0 }, [1, 1, 2]],
-  ['forwards from the successor to the drained former owner', { self: 1, owners: [0], drained: [0] }, [0, 0, 2]],
-  ['forwards to the previous owners first', { self: 0, owners: [20, 9] }, [20, 20, 9]],
-  ['lets a target continue with its local owner history', { self: 20, owners: [20, 9, 7] }, [0, 9, 7]],
-  ['forwards from any other node to the current owner', { self: 25 }, [0, 0, 0]],
-  ['forwards from a top-ranked node among 1,000 nodes', { self: 7, nodes: 1000 }, [0, 0, 0]],
-  ['does not forward from a lower-ranked node among 1,000 nodes', { self: 8, nodes: 1000 }, []],
-  ['forwards only to nodes with Pods under policy Local', { self: 3, pods: [3, 11, 17], owners: [5] }, [11, 11, 17]],
-  [
-    'forwards first to the owner for the previous Service under policy Local',
-    { self: 3, pods: [3, 11, 17], owners: [5], moved: true },
-    [5, 5, 11],
-  ],
-  [
-    'skips the owner for the previous Service if it has no forwarding rules',
-    { self: 3, pods: [3, 11, 17], owners: [5], moved: true, withoutRules: [5] },
-    [11, 11, 17],
-  ],
-  ['has no targets for a single Pod under policy Local', { self: 3, pods: [3] }, []],
-  [
-    'keeps the node of a terminating Pod as a target under policy Local',
-    { self: 17, pods: [3, 17], terminating: [3], owners: [3] },
-    [3, 3, 3],
-  ],
-  ['uses a node without the forwarding agent as the last hop', { self: 0, owners: [1], withoutRules: [1] }, [2, 2, 1]],
-  [
-    'uses a node without the forwarding agent as the first hop if there is no other',
-    { self: 0, nodes: 2, withoutRules: [1] },
-    [1, 1, 1],
-  ],
-  ['does not forward to a node in another subnet', { self: 0, owners: [1], offSegment: [1, 2] }, [3, 3, 4]],
-  ['forwards in a cycle among four BGP nodes', { self: 3, nodes: 4, routed: true }, [0, 0, 0]],
-  [
-    'ends the BGP cycle at a node without the forwarding agent',
-    { self: 3, nodes: 4, routed: true, withoutRules: [0] },
-    [1, 1, 0],
-  ],
-  [
-    'forwards in a cycle among the BGP nodes with Pods under policy Local',
-    { self: 9, routed: true, pods: [2, 9, 20] },
-    [20, 20, 20],
-  ],
-  ['forwards to the adjacent nodes among many BGP nodes', { self: 10, routed: true }, [9, 12, 7]],
-  [
-    'keeps the node of a terminating Pod as a target among many BGP nodes',
-    { self: 3, routed: true, pods: [1, 2, 3, 4, 5, 6, 7], terminating: [7] },
-    [2, 5, 7],
-  ],
-  ['uses a drained BGP node as the last hop', { self: 10, routed: true, drained: [9] }, [8, 12, 9]],
+const CASES: readonly Readonly<{ name: string; spec: ForwardingCase; expected: readonly number[] }>[] = [
+  { name: 'forwards from a restarted owner to its successors in the election', spec: { self: 0 }, expected: [1, 1, 2] },
+  {
+    name: 'forwards from the successor to the drained former owner',
+    spec: { self: 1, owners: [0], drained: [0] },
+    expected: [0, 0, 2],
+  },
+  { name: 'forwards to the previous owners first', spec: { self: 0, owners: [20, 9] }, expected: [20, 20, 9] },
+  {
+    name: 'lets a target continue with its local owner history',
+    spec: { self: 20, owners: [20, 9, 7] },
+    expected: [0, 9, 7],
+  },
+  { name: 'forwards from any other node to the current owner', spec: { self: 25 }, expected: [0, 0, 0] },
+  { name: 'forwards from a top-ranked node among 1,000 nodes', spec: { self: 7, nodes: 1000 }, expected: [0, 0, 0] },
+  { name: 'does not forward from a lower-ranked node among 1,000 nodes', spec: { self: 8, nodes: 1000 }, expected: [] },
+  {
+    name: 'forwards only to nodes with Pods under policy Local',
+    spec: { self: 3, pods: [3, 11, 17], owners: [5] },
+    expected: [11, 11, 17],
+  },
+  {
+    name: 'forwards first to the owner for the previous Service under policy Local',
+    spec: { self: 3, pods: [3, 11, 17], owners: [5], moved: true },
+    expected: [5, 5, 11],
+  },
+  {
+    name: 'skips the owner for the previous Service if it has no forwarding rules',
+    spec: { self: 3, pods: [3, 11, 17], owners: [5], moved: true, withoutRules: [5] },
+    expected: [11, 11, 17],
+  },
+  { name: 'has no targets for a single Pod under policy Local', spec: { self: 3, pods: [3] }, expected: [] },
+  {
+    name: 'keeps the node of a terminating Pod as a target under policy Local',
+    spec: { self: 17, pods: [3, 17], terminating: [3], owners: [3] },
+    expected: [3, 3, 3],
+  },
+  {
+    name: 'uses a node without the forwarding agent as the last hop',
+    spec: { self: 0, owners: [1], withoutRules: [1] },
+    expected: [2, 2, 1],
+  },
+  {
+    name: 'uses a node without the forwarding agent as the first hop if there is no other',
+    spec: { self: 0, nodes: 2, withoutRules: [1] },
+    expected: [1, 1, 1],
+  },
+  {
+    name: 'does not forward to a node in another subnet',
+    spec: { self: 0, owners: [1], offSegment: [1, 2] },
+    expected: [3, 3, 4],
+  },
+  { name: 'forwards in a cycle among four BGP nodes', spec: { self: 3, nodes: 4, routed: true }, expected: [0, 0, 0] },
+  {
+    name: 'ends the BGP cycle at a node without the forwarding agent',
+    spec: { self: 3, nodes: 4, routed: true, withoutRules: [0] },
+    expected: [1, 1, 0],
+  },
+  {
+    name: 'forwards in a cycle among the BGP nodes with Pods under policy Local',
+    spec: { self: 9, routed: true, pods: [2, 9, 20] },
+    expected: [20, 20, 20],
+  },
+  {
+    name: 'forwards to the adjacent nodes among many BGP nodes',
+    spec: { self: 10, routed: true },
+    expected: [9, 12, 7],
+  },
+  {
+    name: 'keeps the node of a terminating Pod as a target among many BGP nodes',
+    spec: { self: 3, routed: true, pods: [1, 2, 3, 4, 5, 6, 7], terminating: [7] },
+    expected: [2, 5, 7],
+  },
+  {
+    name: 'uses a drained BGP node as the last hop',
+    spec: { self: 10, routed: true, drained: [9] },
+    expected: [8, 12, 9],
+  },
 ]
-for (const [name, spec, expected] of CASES) {
+for (const { name, spec, expected } of CASES) {
   test(`planConnectionForwarding ${name}`, () => assert.deepEqual(planCase(spec).hops, expected))
 }
 

@@ -6,33 +6,48 @@ import { buildL2Advertisement } from '../../test/framework/builders/plan/cluster
 import { electWinner, rankCandidates } from './election.ts'
 
 // Test vectors that match upstream MetalLB's election: candidates with their scores, address, and expected order.
-const VECTORS: [string, Record<string, number>, string, string[]][] = [
-  ['three nodes', { 'node-a': 0, 'node-b': 0, 'node-c': 0 }, '10.0.0.1', ['node-b', 'node-a', 'node-c']],
-  [
-    'three nodes and the next address',
-    { 'node-a': 0, 'node-b': 0, 'node-c': 0 },
-    '10.0.0.2',
-    ['node-b', 'node-c', 'node-a'],
-  ],
-  ['equal scores, which the hash decides', { 'node-a': 70, 'node-b': 70 }, '10.20.30.1', ['node-b', 'node-a']],
-  [
-    'a score that overrides the hash',
-    { 'edge-a': 100, 'edge-b': 0, 'worker-a': 0, 'worker-b': 0 },
-    '10.20.30.1',
-    ['edge-a', 'edge-b', 'worker-a', 'worker-b'],
-  ],
-  [
-    'two preferred nodes',
-    { 'edge-a': 100, 'edge-b': 100, 'worker-a': 0 },
-    '10.20.30.1',
-    ['edge-b', 'edge-a', 'worker-a'],
-  ],
-  ['two nodes', { iris1: 0, iris2: 0 }, '10.20.30.1', ['iris2', 'iris1']],
-  ['two nodes and the next address', { iris1: 0, iris2: 0 }, '10.20.30.2', ['iris1', 'iris2']],
-  ['a single node', { only: 0 }, '10.20.30.1', ['only']],
-  ['no candidates', {}, '10.20.30.1', []],
+const VECTORS: Readonly<{ name: string; scores: Record<string, number>; ip: string; order: string[] }>[] = [
+  {
+    name: 'three nodes',
+    scores: { 'node-a': 0, 'node-b': 0, 'node-c': 0 },
+    ip: '10.0.0.1',
+    order: ['node-b', 'node-a', 'node-c'],
+  },
+  {
+    name: 'three nodes and the next address',
+    scores: { 'node-a': 0, 'node-b': 0, 'node-c': 0 },
+    ip: '10.0.0.2',
+    order: ['node-b', 'node-c', 'node-a'],
+  },
+  {
+    name: 'equal scores, which the hash decides',
+    scores: { 'node-a': 70, 'node-b': 70 },
+    ip: '10.20.30.1',
+    order: ['node-b', 'node-a'],
+  },
+  {
+    name: 'a score that overrides the hash',
+    scores: { 'edge-a': 100, 'edge-b': 0, 'worker-a': 0, 'worker-b': 0 },
+    ip: '10.20.30.1',
+    order: ['edge-a', 'edge-b', 'worker-a', 'worker-b'],
+  },
+  {
+    name: 'two preferred nodes',
+    scores: { 'edge-a': 100, 'edge-b': 100, 'worker-a': 0 },
+    ip: '10.20.30.1',
+    order: ['edge-b', 'edge-a', 'worker-a'],
+  },
+  { name: 'two nodes', scores: { iris1: 0, iris2: 0 }, ip: '10.20.30.1', order: ['iris2', 'iris1'] },
+  {
+    name: 'two nodes and the next address',
+    scores: { iris1: 0, iris2: 0 },
+    ip: '10.20.30.2',
+    order: ['iris1', 'iris2'],
+  },
+  { name: 'a single node', scores: { only: 0 }, ip: '10.20.30.1', order: ['only'] },
+  { name: 'no candidates', scores: {}, ip: '10.20.30.1', order: [] },
 ]
-for (const [name, scores, ip, order] of VECTORS) {
+for (const { name, scores, ip, order } of VECTORS) {
   test(`rankCandidates matches MetalLB's order for ${name}`, () => {
     const nodes = Object.keys(scores)
     const ads = [buildL2Advertisement(nodes, { scores: new Map(Object.entries(scores)) })]

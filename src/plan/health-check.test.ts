@@ -3,39 +3,66 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { formatHealthCheckKey, type NodeHealthCheck, parseServiceHealthCheck } from './health-check.ts'
 
-const CASES: [string, Record<string, string>, number | null, NodeHealthCheck | null][] = [
-  ['returns null without the annotation', {}, null, null],
-  ['returns the annotated port', { 'metallb.io/healthCheckNodePort': '8080' }, null, { port: 8080, path: '/' }],
-  [
-    'accepts MetalLB’s legacy annotation prefix',
-    { 'metallb.universe.tf/healthCheckNodePort': '8080' },
-    null,
-    { port: 8080, path: '/' },
-  ],
-  [
-    'uses /healthz for kube-proxy’s health check port',
-    { 'metallb.io/healthCheckNodePort': '32100' },
-    32_100,
-    { port: 32_100, path: '/healthz' },
-  ],
-  [
-    'uses / for a port other than kube-proxy’s',
-    { 'metallb.io/healthCheckNodePort': '8080' },
-    32_100,
-    { port: 8080, path: '/' },
-  ],
-  ['ignores spec.healthCheckNodePort without the annotation', {}, 32_100, null],
-  ['accepts the highest port', { 'metallb.io/healthCheckNodePort': '65535' }, null, { port: 65_535, path: '/' }],
+const CASES: Readonly<{
+  name: string
+  annotations: Record<string, string>
+  healthCheckNodePort: number | null
+  expected: NodeHealthCheck | null
+}>[] = [
+  { name: 'returns null without the annotation', annotations: {}, healthCheckNodePort: null, expected: null },
+  {
+    name: 'returns the annotated port',
+    annotations: { 'metallb.io/healthCheckNodePort': '8080' },
+    healthCheckNodePort: null,
+    expected: { port: 8080, path: '/' },
+  },
+  {
+    name: 'accepts MetalLB’s legacy annotation prefix',
+    annotations: { 'metallb.universe.tf/healthCheckNodePort': '8080' },
+    healthCheckNodePort: null,
+    expected: { port: 8080, path: '/' },
+  },
+  {
+    name: 'uses /healthz for kube-proxy’s health check port',
+    annotations: { 'metallb.io/healthCheckNodePort': '32100' },
+    healthCheckNodePort: 32_100,
+    expected: { port: 32_100, path: '/healthz' },
+  },
+  {
+    name: 'uses / for a port other than kube-proxy’s',
+    annotations: { 'metallb.io/healthCheckNodePort': '8080' },
+    healthCheckNodePort: 32_100,
+    expected: { port: 8080, path: '/' },
+  },
+  {
+    name: 'ignores spec.healthCheckNodePort without the annotation',
+    annotations: {},
+    healthCheckNodePort: 32_100,
+    expected: null,
+  },
+  {
+    name: 'accepts the highest port',
+    annotations: { 'metallb.io/healthCheckNodePort': '65535' },
+    healthCheckNodePort: null,
+    expected: { port: 65_535, path: '/' },
+  },
   ...['0', '65536', '080', '-1', '8080 ', 'http', '', '1e3', '99999'].map(
-    (value): [string, Record<string, string>, number | null, NodeHealthCheck | null] => [
-      `rejects the invalid port "${value}"`,
-      { 'metallb.io/healthCheckNodePort': value },
-      null,
-      null,
-    ],
+    (
+      value,
+    ): Readonly<{
+      name: string
+      annotations: Record<string, string>
+      healthCheckNodePort: number | null
+      expected: NodeHealthCheck | null
+    }> => ({
+      name: `rejects the invalid port "${value}"`,
+      annotations: { 'metallb.io/healthCheckNodePort': value },
+      healthCheckNodePort: null,
+      expected: null,
+    }),
   ),
 ]
-for (const [name, annotations, healthCheckNodePort, expected] of CASES) {
+for (const { name, annotations, healthCheckNodePort, expected } of CASES) {
   test(`parseServiceHealthCheck ${name}`, () =>
     assert.deepEqual(parseServiceHealthCheck({ annotations, healthCheckNodePort }), expected))
 }

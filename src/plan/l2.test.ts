@@ -66,164 +66,194 @@ const withNetworks = (testCase: Readonly<Record<string, string>>) => {
 }
 const ONLY_C = withNetworks({ 'node-a': '', 'node-b': '10.0.1.0/24 ::/0', 'node-c': '10.0.0.0/24' })
 
-const SKIP_CASES: [string, Case, SkipReason, RegExp][] = [
-  [
-    'that is not of type LoadBalancer',
-    { service: buildService({ type: 'ClusterIP' }) },
-    'notLoadBalancer',
-    /ClusterIP/,
-  ],
-  ['that has no address yet', { service: buildService({ ips: [] }) }, 'noIPAllocated', /no address/],
-  [
-    'with a malformed ingress IP',
-    { service: buildService({ ips: ['10.0.0.1', '10.0.0'] }) },
-    'invalidIP',
-    /"10\.0\.0"/,
-  ],
-  [
-    'whose ingress entry has only a hostname',
-    { service: buildService({ ips: [''] }) },
-    'invalidIP',
-    /entry without ip/,
-  ],
-  ['whose address is in no pool', { service: buildService({ ips: ['192.0.2.1'] }) }, 'ipNotAllowed', /192\.0\.2\.1/],
-  [
-    'whose addresses are in two pools',
-    {
+const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; message: RegExp }>[] = [
+  {
+    name: 'that is not of type LoadBalancer',
+    testCase: { service: buildService({ type: 'ClusterIP' }) },
+    reason: 'notLoadBalancer',
+    message: /ClusterIP/,
+  },
+  {
+    name: 'that has no address yet',
+    testCase: { service: buildService({ ips: [] }) },
+    reason: 'noIPAllocated',
+    message: /no address/,
+  },
+  {
+    name: 'with a malformed ingress IP',
+    testCase: { service: buildService({ ips: ['10.0.0.1', '10.0.0'] }) },
+    reason: 'invalidIP',
+    message: /"10\.0\.0"/,
+  },
+  {
+    name: 'whose ingress entry has only a hostname',
+    testCase: { service: buildService({ ips: [''] }) },
+    reason: 'invalidIP',
+    message: /entry without ip/,
+  },
+  {
+    name: 'whose address is in no pool',
+    testCase: { service: buildService({ ips: ['192.0.2.1'] }) },
+    reason: 'ipNotAllowed',
+    message: /192\.0\.2\.1/,
+  },
+  {
+    name: 'whose addresses are in two pools',
+    testCase: {
       service: buildService({ ips: ['10.0.0.1', '2001:db8::1'] }),
       spec: { pools: [buildPool('four', '10.0.0.0/24'), buildPool('six', '2001:db8::/64')] },
     },
-    'ipNotAllowed',
-    /10\.0\.0\.1 and 2001:db8::1/,
-  ],
-  [
-    'if one of its two addresses is in no pool',
-    { service: buildService({ ips: ['10.0.0.1', '192.0.2.1'] }) },
-    'ipNotAllowed',
-    /192/,
-  ],
-  ['without endpoints', { endpoints: [] }, 'notOwner', /no endpoint that can serve/],
-  ['whose endpoints cannot serve', { endpoints: [cannotServe] }, 'notOwner', /no endpoint that can serve/],
-  [
-    'for missing endpoints before advertisements are checked',
-    { endpoints: [], spec: { l2: [] } },
-    'notOwner',
-    /no endpoint/,
-  ],
-  [
-    'whose pool has no L2Advertisement',
-    { spec: { l2: [] } },
-    'noMatchingAdvertisement',
-    /no L2Advertisement selects pool a/,
-  ],
-  ['that no advertisement selects', { spec: { l2: [selective] } }, 'noMatchingAdvertisement', /selective/],
-  [
-    'if no advertisement selects the local node',
-    { spec: { l2: [buildL2Advertisement(['node-a'])] } },
-    'noMatchingAdvertisement',
-    /select node node-b/,
-  ],
-  [
-    'if only an advertisement for other Services selects the local node',
-    { spec: { l2: [buildL2Advertisement(['node-a']), selective] } },
-    'noMatchingAdvertisement',
-    /node-b/,
-  ],
-  [
-    'whose address several clusters share',
-    { service: buildService({ annotations: { 'fleet.metallb.io/address': '10.0.0.1' } }) },
-    'sharedByClusters',
-    /10\.0\.0\.1 of default\/web.*BGP only/,
-  ],
-  [
-    'with allow-shared-ip if its advertisement has serviceSelectors',
-    {
+    reason: 'ipNotAllowed',
+    message: /10\.0\.0\.1 and 2001:db8::1/,
+  },
+  {
+    name: 'if one of its two addresses is in no pool',
+    testCase: { service: buildService({ ips: ['10.0.0.1', '192.0.2.1'] }) },
+    reason: 'ipNotAllowed',
+    message: /192/,
+  },
+  { name: 'without endpoints', testCase: { endpoints: [] }, reason: 'notOwner', message: /no endpoint that can serve/ },
+  {
+    name: 'whose endpoints cannot serve',
+    testCase: { endpoints: [cannotServe] },
+    reason: 'notOwner',
+    message: /no endpoint that can serve/,
+  },
+  {
+    name: 'for missing endpoints before advertisements are checked',
+    testCase: { endpoints: [], spec: { l2: [] } },
+    reason: 'notOwner',
+    message: /no endpoint/,
+  },
+  {
+    name: 'whose pool has no L2Advertisement',
+    testCase: { spec: { l2: [] } },
+    reason: 'noMatchingAdvertisement',
+    message: /no L2Advertisement selects pool a/,
+  },
+  {
+    name: 'that no advertisement selects',
+    testCase: { spec: { l2: [selective] } },
+    reason: 'noMatchingAdvertisement',
+    message: /selective/,
+  },
+  {
+    name: 'if no advertisement selects the local node',
+    testCase: { spec: { l2: [buildL2Advertisement(['node-a'])] } },
+    reason: 'noMatchingAdvertisement',
+    message: /select node node-b/,
+  },
+  {
+    name: 'if only an advertisement for other Services selects the local node',
+    testCase: { spec: { l2: [buildL2Advertisement(['node-a']), selective] } },
+    reason: 'noMatchingAdvertisement',
+    message: /node-b/,
+  },
+  {
+    name: 'whose address several clusters share',
+    testCase: { service: buildService({ annotations: { 'fleet.metallb.io/address': '10.0.0.1' } }) },
+    reason: 'sharedByClusters',
+    message: /10\.0\.0\.1 of default\/web.*BGP only/,
+  },
+  {
+    name: 'with allow-shared-ip if its advertisement has serviceSelectors',
+    testCase: {
       service: buildService({ ...web, annotations: { 'metallb.io/allow-shared-ip': 'key' } }),
       spec: { l2: [selective] },
     },
-    'sharedIPWithServiceSelector',
-    /selective/,
-  ],
-  [
-    'with an empty legacy allow-shared-ip annotation if its advertisement has serviceSelectors',
-    {
+    reason: 'sharedIPWithServiceSelector',
+    message: /selective/,
+  },
+  {
+    name: 'with an empty legacy allow-shared-ip annotation if its advertisement has serviceSelectors',
+    testCase: {
       service: buildService({ ...web, annotations: { 'metallb.universe.tf/allow-shared-ip': '' } }),
       spec: { l2: [selective] },
     },
-    'sharedIPWithServiceSelector',
-    /allow-shared-ip/,
-  ],
-  [
-    'for a sharing conflict before the node selector is checked',
-    {
+    reason: 'sharedIPWithServiceSelector',
+    message: /allow-shared-ip/,
+  },
+  {
+    name: 'for a sharing conflict before the node selector is checked',
+    testCase: {
       service: buildService({ ...web, annotations: { 'metallb.io/allow-shared-ip': 'key' } }),
       spec: { l2: [{ ...selective, nodes: new Set() }] },
     },
-    'sharedIPWithServiceSelector',
-    /selective/,
-  ],
-  [
-    'with announceFailed on the would-be owner if no node has the interface',
-    { spec: { l2: [onEth1] }, fields: withoutEth1 },
-    'announceFailed',
-    /^no node that could answer for 10\.0\.0\.1 has interface eth1.*, which L2Advertisement \S+ asks for$/,
-  ],
-  [
-    'with notOwner on the other nodes if no node has the interface',
-    {
+    reason: 'sharedIPWithServiceSelector',
+    message: /selective/,
+  },
+  {
+    name: 'with announceFailed on the would-be owner if no node has the interface',
+    testCase: { spec: { l2: [onEth1] }, fields: withoutEth1 },
+    reason: 'announceFailed',
+    message: /^no node that could answer for 10\.0\.0\.1 has interface eth1.*, which L2Advertisement \S+ asks for$/,
+  },
+  {
+    name: 'with notOwner on the other nodes if no node has the interface',
+    testCase: {
       node: 'node-a',
       spec: { l2: [onEth1] },
       fields: withoutEth1,
     },
-    'notOwner',
-    /^no node can answer for 10\.0\.0\.1: node-a has none of the interfaces/,
-  ],
-  [
-    'if the local interface has no carrier',
-    { spec: { l2: [onEth1] }, fields: withoutCarrier('node-b') },
-    'notOwner',
-    /node-a answers.*; node-b has no carrier on eth1 and eth2$/,
-  ],
-  [
-    'with announceFailed on the would-be owner if no node has carrier',
-    { spec: { l2: [onEth1] }, fields: withoutCarrier(...NODES) },
-    'announceFailed',
-    /^no node that could answer for 10\.0\.0\.1 has a carrier on interface eth1/,
-  ],
-  [
-    'if the local node is in another subnet',
-    { fields: withNetworks({ 'node-b': '10.0.1.0/24' }) },
-    'notOwner',
-    /node-a answers for 10\.0\.0\.1; node-b has no address in that network/,
-  ],
-  ['if another node wins the election', { node: 'node-a' }, 'notOwner', /^node node-b answers for 10\.0\.0\.1$/],
-  [
-    'if the local speaker is not in the memberlist',
-    { fields: { speakers: new Set(['node-a']) } },
-    'notOwner',
-    /node-a answers.*node-b has no live/,
-  ],
-  [
-    'if no speaker is alive',
-    { fields: { speakers: new Set() } },
-    'notOwner',
-    /no node can answer.*node-a has no live speaker/,
-  ],
-  ['on a drained node', { fields: withDrained('node-b') }, 'notOwner', /node-a answers.*; node-b is drained$/],
-  [
-    'with policy Local and no local endpoint',
-    { service: buildService(local) },
-    'notOwner',
-    /node-c answers.*node-b has no ready endp/,
-  ],
-  [
-    'with policy Local whose endpoint has no node',
-    { service: buildService(local), endpoints: [buildReadyEndpoint(null)] },
-    'notOwner',
-    /no node can answer/,
-  ],
+    reason: 'notOwner',
+    message: /^no node can answer for 10\.0\.0\.1: node-a has none of the interfaces/,
+  },
+  {
+    name: 'if the local interface has no carrier',
+    testCase: { spec: { l2: [onEth1] }, fields: withoutCarrier('node-b') },
+    reason: 'notOwner',
+    message: /node-a answers.*; node-b has no carrier on eth1 and eth2$/,
+  },
+  {
+    name: 'with announceFailed on the would-be owner if no node has carrier',
+    testCase: { spec: { l2: [onEth1] }, fields: withoutCarrier(...NODES) },
+    reason: 'announceFailed',
+    message: /^no node that could answer for 10\.0\.0\.1 has a carrier on interface eth1/,
+  },
+  {
+    name: 'if the local node is in another subnet',
+    testCase: { fields: withNetworks({ 'node-b': '10.0.1.0/24' }) },
+    reason: 'notOwner',
+    message: /node-a answers for 10\.0\.0\.1; node-b has no address in that network/,
+  },
+  {
+    name: 'if another node wins the election',
+    testCase: { node: 'node-a' },
+    reason: 'notOwner',
+    message: /^node node-b answers for 10\.0\.0\.1$/,
+  },
+  {
+    name: 'if the local speaker is not in the memberlist',
+    testCase: { fields: { speakers: new Set(['node-a']) } },
+    reason: 'notOwner',
+    message: /node-a answers.*node-b has no live/,
+  },
+  {
+    name: 'if no speaker is alive',
+    testCase: { fields: { speakers: new Set() } },
+    reason: 'notOwner',
+    message: /no node can answer.*node-a has no live speaker/,
+  },
+  {
+    name: 'on a drained node',
+    testCase: { fields: withDrained('node-b') },
+    reason: 'notOwner',
+    message: /node-a answers.*; node-b is drained$/,
+  },
+  {
+    name: 'with policy Local and no local endpoint',
+    testCase: { service: buildService(local) },
+    reason: 'notOwner',
+    message: /node-c answers.*node-b has no ready endp/,
+  },
+  {
+    name: 'with policy Local whose endpoint has no node',
+    testCase: { service: buildService(local), endpoints: [buildReadyEndpoint(null)] },
+    reason: 'notOwner',
+    message: /no node can answer/,
+  },
 ]
-for (const [name, testCase, reason, message] of SKIP_CASES) {
+for (const { name, testCase, reason, message } of SKIP_CASES) {
   test(`planL2 skips a Service ${name}`, () => {
     const result = planCase(testCase)
     assert.equal(result.announce, false)
@@ -239,214 +269,251 @@ const healthChecked = { annotations: { 'metallb.io/healthCheckNodePort': '8080' 
 const withFailingHealthCheck = (checkKey: HealthCheckKey, ...names: string[]) => ({
   failingHealthChecks: new Map([[checkKey, new Set(names)]]),
 })
-const OWNER_CASES: [string, Case, string | null][] = [
-  ['elects by hash', {}, 'node-b'],
-  ['runs a separate election for each address', { service: buildService({ ips: ['10.0.0.3'] }) }, 'node-c'],
-  [
-    'uses the first address of a dual-stack Service',
-    { service: buildService({ ips: ['10.0.0.1', '2001:db8::4'] }) },
-    'node-b',
-  ],
-  ['hashes the canonical form of an IPv6 address', { service: buildService({ ips: ['2001:DB8::0004'] }) }, 'node-c'],
-  [
-    'skips a node with NetworkUnavailable',
-    { spec: { nodes: withNodeState('node-b', { networkUnavailable: true }) } },
-    'node-a',
-  ],
-  ['skips a node with the exclude label', { spec: { nodes: withNodeState('node-b', { excluded: true }) } }, 'node-a'],
-  [
-    'ignores the exclude label with --ignore-exclude-lb',
-    { spec: { nodes: withNodeState('node-b', { excluded: true }) }, fields: { ignoreExcludeLabel: true } },
-    'node-b',
-  ],
-  [
-    'skips a node with the out-of-service taint',
-    { spec: { nodes: withNodeState('node-b', { outOfService: true }) } },
-    'node-a',
-  ],
-  [
-    'keeps an unreachable node that has no out-of-service taint',
-    { spec: { nodes: withNodeState('node-b', { isUnreachable: true }) } },
-    'node-b',
-  ],
-  [
-    'ignores missing carrier on an interface that no advertisement names',
-    { fields: withoutCarrier('node-b') },
-    'node-b',
-  ],
-  [
-    'keeps a node that has carrier on one of two interfaces',
-    { spec: { l2: [buildL2Advertisement(NODES, { interfaces: ['eth0', 'eth1'] })] }, fields: withoutCarrier('node-b') },
-    'node-b',
-  ],
-  ["elects the only node in the address's subnet", { fields: ONLY_C }, 'node-c'],
-  [
-    'considers subnets of different prefix lengths',
-    { fields: withNetworks({ 'node-a': '10.0.0.0/8', 'node-b': '', 'node-c': '10.0.0.0/24' }) },
-    'node-a',
-  ],
-  [
-    'considers IPv6 subnets',
-    {
+const OWNER_CASES: Readonly<{ name: string; testCase: Case; owner: string | null }>[] = [
+  { name: 'elects by hash', testCase: {}, owner: 'node-b' },
+  {
+    name: 'runs a separate election for each address',
+    testCase: { service: buildService({ ips: ['10.0.0.3'] }) },
+    owner: 'node-c',
+  },
+  {
+    name: 'uses the first address of a dual-stack Service',
+    testCase: { service: buildService({ ips: ['10.0.0.1', '2001:db8::4'] }) },
+    owner: 'node-b',
+  },
+  {
+    name: 'hashes the canonical form of an IPv6 address',
+    testCase: { service: buildService({ ips: ['2001:DB8::0004'] }) },
+    owner: 'node-c',
+  },
+  {
+    name: 'skips a node with NetworkUnavailable',
+    testCase: { spec: { nodes: withNodeState('node-b', { networkUnavailable: true }) } },
+    owner: 'node-a',
+  },
+  {
+    name: 'skips a node with the exclude label',
+    testCase: { spec: { nodes: withNodeState('node-b', { excluded: true }) } },
+    owner: 'node-a',
+  },
+  {
+    name: 'ignores the exclude label with --ignore-exclude-lb',
+    testCase: { spec: { nodes: withNodeState('node-b', { excluded: true }) }, fields: { ignoreExcludeLabel: true } },
+    owner: 'node-b',
+  },
+  {
+    name: 'skips a node with the out-of-service taint',
+    testCase: { spec: { nodes: withNodeState('node-b', { outOfService: true }) } },
+    owner: 'node-a',
+  },
+  {
+    name: 'keeps an unreachable node that has no out-of-service taint',
+    testCase: { spec: { nodes: withNodeState('node-b', { isUnreachable: true }) } },
+    owner: 'node-b',
+  },
+  {
+    name: 'ignores missing carrier on an interface that no advertisement names',
+    testCase: { fields: withoutCarrier('node-b') },
+    owner: 'node-b',
+  },
+  {
+    name: 'keeps a node that has carrier on one of two interfaces',
+    testCase: {
+      spec: { l2: [buildL2Advertisement(NODES, { interfaces: ['eth0', 'eth1'] })] },
+      fields: withoutCarrier('node-b'),
+    },
+    owner: 'node-b',
+  },
+  { name: "elects the only node in the address's subnet", testCase: { fields: ONLY_C }, owner: 'node-c' },
+  {
+    name: 'considers subnets of different prefix lengths',
+    testCase: { fields: withNetworks({ 'node-a': '10.0.0.0/8', 'node-b': '', 'node-c': '10.0.0.0/24' }) },
+    owner: 'node-a',
+  },
+  {
+    name: 'considers IPv6 subnets',
+    testCase: {
       service: buildService({ ips: ['2001:db8::4'] }),
       fields: withNetworks({ 'node-a': '', 'node-b': '2001:db8::/64', 'node-c': '0.0.0.0/0' }),
     },
-    'node-b',
-  ],
-  [
-    'considers only the subnet of the first address',
-    { service: buildService({ ips: ['10.0.0.1', '2001:db8::4'] }), fields: ONLY_C },
-    'node-c',
-  ],
-  [
-    'ranks the subnet above a node preference',
-    { spec: { l2: [buildL2Advertisement(NODES, { scores: new Map([['node-a', 9]]) })] }, fields: ONLY_C },
-    'node-c',
-  ],
-  [
-    'ranks the subnet above the health check',
-    { service: buildService(healthChecked), fields: { ...ONLY_C, ...withFailingHealthCheck('8080/', 'node-c') } },
-    'node-c',
-  ],
-  [
-    'keeps a drained node that is the only one in the subnet',
-    { fields: { ...ONLY_C, ...withDrained('node-c') } },
-    'node-c',
-  ],
-  [
-    'ignores the subnet if its only node is not selected',
-    { spec: { l2: [buildL2Advertisement(['node-a', 'node-b'])] }, fields: ONLY_C },
-    'node-b',
-  ],
-  ['skips a node whose speaker is dead', { fields: { speakers: new Set(['node-a', 'node-c']) } }, 'node-a'],
-  ['ignores a speaker without a Node object', { fields: { speakers: new Set([...NODES, 'stray']) } }, 'node-b'],
-  [
-    'skips a node that nodeSelectors do not match',
-    { spec: { l2: [buildL2Advertisement(['node-a', 'node-c'])] } },
-    'node-a',
-  ],
-  [
-    'considers the nodes of all advertisements',
-    { spec: { l2: [buildL2Advertisement(['node-c']), buildL2Advertisement(['node-a'])] } },
-    'node-a',
-  ],
-  [
-    'ignores advertisements for other Services',
-    { spec: { l2: [selective, buildL2Advertisement(['node-c'])] } },
-    'node-c',
-  ],
-  [
-    'uses an advertisement whose serviceSelectors match',
-    { service: buildService(web), spec: { l2: [selective, buildL2Advertisement(['node-c'])] } },
-    'node-b',
-  ],
-  [
-    'elects a preferred node',
-    { spec: { l2: [buildL2Advertisement(NODES, { scores: new Map([['node-c', 1]]) })] } },
-    'node-c',
-  ],
-  [
-    'ignores the preference of an advertisement for other Services',
-    { spec: { l2: [everywhere, { ...selective, scores: new Map([['node-c', 1]]) }] } },
-    'node-b',
-  ],
-  ['elects the only node with an endpoint under policy Local', { service: buildService(local) }, 'node-c'],
-  [
-    'skips nodes with unready endpoints under policy Local',
-    {
+    owner: 'node-b',
+  },
+  {
+    name: 'considers only the subnet of the first address',
+    testCase: { service: buildService({ ips: ['10.0.0.1', '2001:db8::4'] }), fields: ONLY_C },
+    owner: 'node-c',
+  },
+  {
+    name: 'ranks the subnet above a node preference',
+    testCase: { spec: { l2: [buildL2Advertisement(NODES, { scores: new Map([['node-a', 9]]) })] }, fields: ONLY_C },
+    owner: 'node-c',
+  },
+  {
+    name: 'ranks the subnet above the health check',
+    testCase: {
+      service: buildService(healthChecked),
+      fields: { ...ONLY_C, ...withFailingHealthCheck('8080/', 'node-c') },
+    },
+    owner: 'node-c',
+  },
+  {
+    name: 'keeps a drained node that is the only one in the subnet',
+    testCase: { fields: { ...ONLY_C, ...withDrained('node-c') } },
+    owner: 'node-c',
+  },
+  {
+    name: 'ignores the subnet if its only node is not selected',
+    testCase: { spec: { l2: [buildL2Advertisement(['node-a', 'node-b'])] }, fields: ONLY_C },
+    owner: 'node-b',
+  },
+  {
+    name: 'skips a node whose speaker is dead',
+    testCase: { fields: { speakers: new Set(['node-a', 'node-c']) } },
+    owner: 'node-a',
+  },
+  {
+    name: 'ignores a speaker without a Node object',
+    testCase: { fields: { speakers: new Set([...NODES, 'stray']) } },
+    owner: 'node-b',
+  },
+  {
+    name: 'skips a node that nodeSelectors do not match',
+    testCase: { spec: { l2: [buildL2Advertisement(['node-a', 'node-c'])] } },
+    owner: 'node-a',
+  },
+  {
+    name: 'considers the nodes of all advertisements',
+    testCase: { spec: { l2: [buildL2Advertisement(['node-c']), buildL2Advertisement(['node-a'])] } },
+    owner: 'node-a',
+  },
+  {
+    name: 'ignores advertisements for other Services',
+    testCase: { spec: { l2: [selective, buildL2Advertisement(['node-c'])] } },
+    owner: 'node-c',
+  },
+  {
+    name: 'uses an advertisement whose serviceSelectors match',
+    testCase: { service: buildService(web), spec: { l2: [selective, buildL2Advertisement(['node-c'])] } },
+    owner: 'node-b',
+  },
+  {
+    name: 'elects a preferred node',
+    testCase: { spec: { l2: [buildL2Advertisement(NODES, { scores: new Map([['node-c', 1]]) })] } },
+    owner: 'node-c',
+  },
+  {
+    name: 'ignores the preference of an advertisement for other Services',
+    testCase: { spec: { l2: [everywhere, { ...selective, scores: new Map([['node-c', 1]]) }] } },
+    owner: 'node-b',
+  },
+  {
+    name: 'elects the only node with an endpoint under policy Local',
+    testCase: { service: buildService(local) },
+    owner: 'node-c',
+  },
+  {
+    name: 'skips nodes with unready endpoints under policy Local',
+    testCase: {
       service: buildService(local),
       endpoints: [cannotServe, buildReadyEndpoint('node-a'), buildReadyEndpoint('node-c')],
     },
-    'node-a',
-  ],
-  [
-    'accepts endpoints without addresses under policy Local',
-    { service: buildService(local), endpoints: [{ ...buildReadyEndpoint('node-a'), addresses: 0 }] },
-    'node-a',
-  ],
-  [
-    'allows a shared address without serviceSelectors',
-    { service: buildService({ annotations: { 'metallb.io/allow-shared-ip': 'k' } }) },
-    'node-b',
-  ],
-  [
-    'skips a node that fails the health check',
-    { service: buildService(healthChecked), fields: withFailingHealthCheck('8080/', 'node-b') },
-    'node-a',
-  ],
-  [
-    'ignores a health check that passes only on unselected nodes',
-    {
+    owner: 'node-a',
+  },
+  {
+    name: 'accepts endpoints without addresses under policy Local',
+    testCase: { service: buildService(local), endpoints: [{ ...buildReadyEndpoint('node-a'), addresses: 0 }] },
+    owner: 'node-a',
+  },
+  {
+    name: 'allows a shared address without serviceSelectors',
+    testCase: { service: buildService({ annotations: { 'metallb.io/allow-shared-ip': 'k' } }) },
+    owner: 'node-b',
+  },
+  {
+    name: 'skips a node that fails the health check',
+    testCase: { service: buildService(healthChecked), fields: withFailingHealthCheck('8080/', 'node-b') },
+    owner: 'node-a',
+  },
+  {
+    name: 'ignores a health check that passes only on unselected nodes',
+    testCase: {
       service: buildService(healthChecked),
       spec: { l2: [buildL2Advertisement(['node-a', 'node-b'])] },
       fields: withFailingHealthCheck('8080/', 'node-a', 'node-b'),
     },
-    'node-b',
-  ],
-  [
-    'ignores a health check that passes only on nodes without endpoints under policy Local',
-    { service: buildService({ ...local, ...healthChecked }), fields: withFailingHealthCheck('8080/', 'node-c') },
-    'node-c',
-  ],
-  [
-    'ignores a failed health check on another port',
-    { service: buildService(healthChecked), fields: withFailingHealthCheck('80/', 'node-b') },
-    'node-b',
-  ],
-  ['ignores a failed health check of another Service', { fields: withFailingHealthCheck('8080/', 'node-b') }, 'node-b'],
-  ['skips a drained node', { fields: withDrained('node-b') }, 'node-a'],
-  ['keeps the owner if another node is drained', { fields: withDrained('node-a') }, 'node-b'],
-  ['keeps the owner if all nodes are drained', { fields: withDrained(...NODES) }, 'node-b'],
-  [
-    'skips a successor that does not support draining',
-    { fields: { ...withDrained('node-b'), legacySpeakers: new Set(['node-a']) } },
-    'node-c',
-  ],
-  [
-    'keeps a drained owner if no other speaker supports draining',
-    { fields: { ...withDrained('node-b'), legacySpeakers: new Set(['node-a', 'node-c']) } },
-    'node-b',
-  ],
-  [
-    'keeps a drained node that is the only one to pass the health check',
-    {
+    owner: 'node-b',
+  },
+  {
+    name: 'ignores a health check that passes only on nodes without endpoints under policy Local',
+    testCase: {
+      service: buildService({ ...local, ...healthChecked }),
+      fields: withFailingHealthCheck('8080/', 'node-c'),
+    },
+    owner: 'node-c',
+  },
+  {
+    name: 'ignores a failed health check on another port',
+    testCase: { service: buildService(healthChecked), fields: withFailingHealthCheck('80/', 'node-b') },
+    owner: 'node-b',
+  },
+  {
+    name: 'ignores a failed health check of another Service',
+    testCase: { fields: withFailingHealthCheck('8080/', 'node-b') },
+    owner: 'node-b',
+  },
+  { name: 'skips a drained node', testCase: { fields: withDrained('node-b') }, owner: 'node-a' },
+  { name: 'keeps the owner if another node is drained', testCase: { fields: withDrained('node-a') }, owner: 'node-b' },
+  { name: 'keeps the owner if all nodes are drained', testCase: { fields: withDrained(...NODES) }, owner: 'node-b' },
+  {
+    name: 'skips a successor that does not support draining',
+    testCase: { fields: { ...withDrained('node-b'), legacySpeakers: new Set(['node-a']) } },
+    owner: 'node-c',
+  },
+  {
+    name: 'keeps a drained owner if no other speaker supports draining',
+    testCase: { fields: { ...withDrained('node-b'), legacySpeakers: new Set(['node-a', 'node-c']) } },
+    owner: 'node-b',
+  },
+  {
+    name: 'keeps a drained node that is the only one to pass the health check',
+    testCase: {
       service: buildService(healthChecked),
       fields: { ...withDrained('node-b'), ...withFailingHealthCheck('8080/', 'node-a', 'node-c') },
     },
-    'node-b',
-  ],
-  [
-    'skips a speaker that has Layer 2 disabled',
-    { spec: { l2: [everywhere] }, fields: { l2Disabled: new Set(['node-b']) } },
-    'node-a',
-  ],
-  [
-    'skips a node without the advertised interfaces',
-    { spec: { l2: [onEth1] }, fields: withInterfaces('node-b', 'eth0') },
-    'node-a',
-  ],
-  [
-    'keeps a node that has one of the advertised interfaces',
-    { spec: { l2: [onEth1] }, fields: withInterfaces('node-b', 'eth0', 'eth2') },
-    'node-b',
-  ],
-  [
-    'keeps a node if another advertisement requires no interface',
-    { spec: { l2: [onEth1, everywhere] }, fields: withInterfaces('node-b', 'eth0') },
-    'node-b',
-  ],
-  [
-    'skips a node if only an advertisement for other nodes requires no interface',
-    { spec: { l2: [onEth1, buildL2Advertisement(['node-c'])] }, fields: withInterfaces('node-b', 'eth0') },
-    'node-a',
-  ],
-  [
-    'elects no node if none has the advertised interfaces',
-    { spec: { l2: [onEth1] }, fields: { interfaces: new Map(NODES.map((n) => [n, new Set<string>()])) } },
-    null,
-  ],
+    owner: 'node-b',
+  },
+  {
+    name: 'skips a speaker that has Layer 2 disabled',
+    testCase: { spec: { l2: [everywhere] }, fields: { l2Disabled: new Set(['node-b']) } },
+    owner: 'node-a',
+  },
+  {
+    name: 'skips a node without the advertised interfaces',
+    testCase: { spec: { l2: [onEth1] }, fields: withInterfaces('node-b', 'eth0') },
+    owner: 'node-a',
+  },
+  {
+    name: 'keeps a node that has one of the advertised interfaces',
+    testCase: { spec: { l2: [onEth1] }, fields: withInterfaces('node-b', 'eth0', 'eth2') },
+    owner: 'node-b',
+  },
+  {
+    name: 'keeps a node if another advertisement requires no interface',
+    testCase: { spec: { l2: [onEth1, everywhere] }, fields: withInterfaces('node-b', 'eth0') },
+    owner: 'node-b',
+  },
+  {
+    name: 'skips a node if only an advertisement for other nodes requires no interface',
+    testCase: { spec: { l2: [onEth1, buildL2Advertisement(['node-c'])] }, fields: withInterfaces('node-b', 'eth0') },
+    owner: 'node-a',
+  },
+  {
+    name: 'elects no node if none has the advertised interfaces',
+    testCase: { spec: { l2: [onEth1] }, fields: { interfaces: new Map(NODES.map((n) => [n, new Set<string>()])) } },
+    owner: null,
+  },
 ]
-for (const [name, testCase, owner] of OWNER_CASES) {
+for (const { name, testCase, owner } of OWNER_CASES) {
   test(`electL2 ${name}`, () => {
     assert.equal(electOwner(testCase), owner)
     const announcers = NODES.filter((each) => planCase({ ...testCase, node: each }).announce)
@@ -455,43 +522,43 @@ for (const [name, testCase, owner] of OWNER_CASES) {
 }
 
 const buildInterfaceAd = (...names: string[]) => buildL2Advertisement(NODES, { interfaces: names })
-const CLAIM_CASES: [string, Case, unknown][] = [
-  ['on all interfaces by default', {}, [{ ip: '10.0.0.1', interfaces: 'all' }]],
-  [
-    'on the named interfaces, sorted',
-    { spec: { l2: [buildInterfaceAd('eth1', 'eth0')] } },
-    [{ ip: '10.0.0.1', interfaces: ['eth0', 'eth1'] }],
-  ],
-  [
-    "on the union of the advertisements' interfaces",
-    { spec: { l2: [buildInterfaceAd('eth2', 'eth1'), buildInterfaceAd('eth1', 'eth0')] } },
-    [{ ip: '10.0.0.1', interfaces: ['eth0', 'eth1', 'eth2'] }],
-  ],
-  [
-    'on all interfaces if one advertisement names none',
-    { spec: { l2: [buildInterfaceAd('eth1'), everywhere] } },
-    [{ ip: '10.0.0.1', interfaces: 'all' }],
-  ],
-  [
-    'on the named interfaces despite an unrestricted advertisement for other nodes',
-    { spec: { l2: [buildInterfaceAd('eth1'), buildL2Advertisement(['node-a'])] } },
-    [{ ip: '10.0.0.1', interfaces: ['eth1'] }],
-  ],
-  [
-    'both address families in canonical form and in status order',
-    { service: buildService({ ips: ['10.0.0.1', '2001:DB8::00A1'] }) },
-    [
+const CLAIM_CASES: Readonly<{ name: string; testCase: Case; claims: unknown }>[] = [
+  { name: 'on all interfaces by default', testCase: {}, claims: [{ ip: '10.0.0.1', interfaces: 'all' }] },
+  {
+    name: 'on the named interfaces, sorted',
+    testCase: { spec: { l2: [buildInterfaceAd('eth1', 'eth0')] } },
+    claims: [{ ip: '10.0.0.1', interfaces: ['eth0', 'eth1'] }],
+  },
+  {
+    name: "on the union of the advertisements' interfaces",
+    testCase: { spec: { l2: [buildInterfaceAd('eth2', 'eth1'), buildInterfaceAd('eth1', 'eth0')] } },
+    claims: [{ ip: '10.0.0.1', interfaces: ['eth0', 'eth1', 'eth2'] }],
+  },
+  {
+    name: 'on all interfaces if one advertisement names none',
+    testCase: { spec: { l2: [buildInterfaceAd('eth1'), everywhere] } },
+    claims: [{ ip: '10.0.0.1', interfaces: 'all' }],
+  },
+  {
+    name: 'on the named interfaces despite an unrestricted advertisement for other nodes',
+    testCase: { spec: { l2: [buildInterfaceAd('eth1'), buildL2Advertisement(['node-a'])] } },
+    claims: [{ ip: '10.0.0.1', interfaces: ['eth1'] }],
+  },
+  {
+    name: 'both address families in canonical form and in status order',
+    testCase: { service: buildService({ ips: ['10.0.0.1', '2001:DB8::00A1'] }) },
+    claims: [
       { ip: '10.0.0.1', interfaces: 'all' },
       { ip: '2001:db8::a1', interfaces: 'all' },
     ],
-  ],
-  [
-    'a duplicated address only once',
-    { service: buildService({ ips: ['10.0.0.1', '::ffff:10.0.0.1'] }) },
-    [{ ip: '10.0.0.1', interfaces: 'all' }],
-  ],
+  },
+  {
+    name: 'a duplicated address only once',
+    testCase: { service: buildService({ ips: ['10.0.0.1', '::ffff:10.0.0.1'] }) },
+    claims: [{ ip: '10.0.0.1', interfaces: 'all' }],
+  },
 ]
-for (const [name, testCase, claims] of CLAIM_CASES) {
+for (const { name, testCase, claims } of CLAIM_CASES) {
   test(`planL2 announces ${name}`, () => assert.deepEqual(planCase(testCase), { announce: true, claims }))
 }
 

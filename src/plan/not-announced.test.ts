@@ -30,105 +30,117 @@ const ON_A: readonly Endpoint[] = [buildReadyEndpoint('a')]
 const NAMES = ['a', 'b']
 const SHARED = { annotations: { 'fleet.metallb.io/address': '10.0.0.1' } }
 
-const REASON_CASES: [string, ClusterStateSpec, Partial<Service>, readonly Endpoint[], RegExp][] = [
-  [
-    'reports an address that is in no pool',
-    {},
-    { ingress: [{ ip: '192.0.2.1' }] },
-    ON_A,
-    /^ipNotAllowed: no single IPAddressPool/,
-  ],
-  [
-    'reports a pool without an advertisement',
-    { nodes: NODES },
-    {},
-    ON_A,
-    /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/,
-  ],
-  [
-    'reports a cluster without Nodes',
-    { l2: [buildL2Advertisement(NAMES)] },
-    {},
-    ON_A,
-    /^noMatchingAdvertisement: there are no Nodes/,
-  ],
-  [
-    'reports that the only advertisement selects other Services',
-    { nodes: NODES, l2: [buildL2Advertisement(NAMES, { serviceSelectors: [buildLabelSelector('app', 'x')] })] },
-    {},
-    ON_A,
-    /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/,
-  ],
-  [
-    'reports a Layer 2 Service without endpoints',
-    { nodes: NODES, l2: [buildL2Advertisement(NAMES)] },
-    {},
-    [],
-    /^noEndpoints: .* no endpoint that can serve/,
-  ],
-  [
-    'reports that all Layer 2 nodes have the exclude label',
-    { nodes: [buildNode('a', { excluded: true })], l2: [buildL2Advertisement(['a'])] },
-    {},
-    ON_A,
-    /^nodeLabeledExcludeBalancers: no node may announce default\/web: a carries the label/,
-  ],
-  ['returns null if a node announces on Layer 2', { nodes: NODES, l2: [buildL2Advertisement(['b'])] }, {}, ON_A, /^$/],
-  [
-    'returns null if nodes announce over BGP',
-    { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] },
-    {},
-    ON_A,
-    /^$/,
-  ],
-  [
-    'reports a BGP Service without a peer',
-    { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)] },
-    {},
-    ON_A,
-    /^noPeer: /,
-  ],
-  [
-    'reports a BGP Service without endpoints',
-    { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] },
-    {},
-    [],
-    /^noEndpoints: /,
-  ],
-  [
-    'reports a Service that other clusters serve',
-    { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] },
-    { annotations: { 'fleet.metallb.io/rank': 'withdrawn' } },
-    [],
-    /^clusterWithdrawn: /,
-  ],
-  [
-    'reports a multi-cluster address that is advertised only on Layer 2',
-    { nodes: NODES, l2: [buildL2Advertisement(NAMES)] },
-    SHARED,
-    ON_A,
-    /^sharedByClusters: /,
-  ],
-  [
-    'prefers the BGP reason for a multi-cluster address',
-    { nodes: NODES, l2: [buildL2Advertisement(NAMES)], bgp: [buildBgpAdvertisement(NAMES)] },
-    SHARED,
-    ON_A,
-    /^noPeer: /,
-  ],
-  [
-    'prefers a Layer 2 sharing conflict to the BGP reason',
-    {
+const REASON_CASES: Readonly<{
+  name: string
+  spec: ClusterStateSpec
+  fields: Partial<Service>
+  endpoints: readonly Endpoint[]
+  expected: RegExp
+}>[] = [
+  {
+    name: 'reports an address that is in no pool',
+    spec: {},
+    fields: { ingress: [{ ip: '192.0.2.1' }] },
+    endpoints: ON_A,
+    expected: /^ipNotAllowed: no single IPAddressPool/,
+  },
+  {
+    name: 'reports a pool without an advertisement',
+    spec: { nodes: NODES },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/,
+  },
+  {
+    name: 'reports a cluster without Nodes',
+    spec: { l2: [buildL2Advertisement(NAMES)] },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^noMatchingAdvertisement: there are no Nodes/,
+  },
+  {
+    name: 'reports that the only advertisement selects other Services',
+    spec: { nodes: NODES, l2: [buildL2Advertisement(NAMES, { serviceSelectors: [buildLabelSelector('app', 'x')] })] },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/,
+  },
+  {
+    name: 'reports a Layer 2 Service without endpoints',
+    spec: { nodes: NODES, l2: [buildL2Advertisement(NAMES)] },
+    fields: {},
+    endpoints: [],
+    expected: /^noEndpoints: .* no endpoint that can serve/,
+  },
+  {
+    name: 'reports that all Layer 2 nodes have the exclude label',
+    spec: { nodes: [buildNode('a', { excluded: true })], l2: [buildL2Advertisement(['a'])] },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^nodeLabeledExcludeBalancers: no node may announce default\/web: a carries the label/,
+  },
+  {
+    name: 'returns null if a node announces on Layer 2',
+    spec: { nodes: NODES, l2: [buildL2Advertisement(['b'])] },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^$/,
+  },
+  {
+    name: 'returns null if nodes announce over BGP',
+    spec: { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^$/,
+  },
+  {
+    name: 'reports a BGP Service without a peer',
+    spec: { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)] },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^noPeer: /,
+  },
+  {
+    name: 'reports a BGP Service without endpoints',
+    spec: { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] },
+    fields: {},
+    endpoints: [],
+    expected: /^noEndpoints: /,
+  },
+  {
+    name: 'reports a Service that other clusters serve',
+    spec: { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] },
+    fields: { annotations: { 'fleet.metallb.io/rank': 'withdrawn' } },
+    endpoints: [],
+    expected: /^clusterWithdrawn: /,
+  },
+  {
+    name: 'reports a multi-cluster address that is advertised only on Layer 2',
+    spec: { nodes: NODES, l2: [buildL2Advertisement(NAMES)] },
+    fields: SHARED,
+    endpoints: ON_A,
+    expected: /^sharedByClusters: /,
+  },
+  {
+    name: 'prefers the BGP reason for a multi-cluster address',
+    spec: { nodes: NODES, l2: [buildL2Advertisement(NAMES)], bgp: [buildBgpAdvertisement(NAMES)] },
+    fields: SHARED,
+    endpoints: ON_A,
+    expected: /^noPeer: /,
+  },
+  {
+    name: 'prefers a Layer 2 sharing conflict to the BGP reason',
+    spec: {
       nodes: NODES,
       l2: [buildL2Advertisement(NAMES, { serviceSelectors: [buildLabelSelector('app', 'x')] })],
       bgp: [buildBgpAdvertisement(NAMES)],
     },
-    { labels: { app: 'x' }, annotations: { 'metallb.io/allow-shared-ip': '' } },
-    ON_A,
-    /^sharedIPWithServiceSelector: /,
-  ],
+    fields: { labels: { app: 'x' }, annotations: { 'metallb.io/allow-shared-ip': '' } },
+    endpoints: ON_A,
+    expected: /^sharedIPWithServiceSelector: /,
+  },
 ]
-for (const [name, spec, fields, endpoints, expected] of REASON_CASES) {
+for (const { name, spec, fields, endpoints, expected } of REASON_CASES) {
   test(`checkAnnounced ${name}`, () => {
     const status = checkAnnounced(buildService(fields), endpoints, buildClusterState(spec))
     assert.match(status ? `${status.reason}: ${status.message}` : '', expected)
@@ -145,68 +157,86 @@ const buildSingleActiveFields = (rank: string) => ({
 })
 const ONLY_A = { ...WITH_MEMBERLIST, speakers: new Set(['a']) }
 
-const REPORT_CASES: [string, ClusterStateSpec, Partial<ClusterState>, Partial<Service>, RegExp][] = [
-  ['reports nothing if a node announces', BGP, WITH_MEMBERLIST, {}, /^$/],
-  ['leaves a missing advertisement to the leading controller', { nodes: NODES }, WITH_MEMBERLIST, {}, /^$/],
-  [
-    'reports a missing speaker on the only Layer 2 node',
-    { nodes: NODES, l2: [buildL2Advertisement(['b'])] },
-    ONLY_A,
-    {},
-    /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
-  ],
-  [
-    'reports a missing speaker on the only BGP node',
-    { ...BGP, bgp: [buildBgpAdvertisement(['b'])] },
-    ONLY_A,
-    {},
-    /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
-  ],
-  [
-    'reports that no node has the advertised interface',
-    ETH9,
-    { ...WITH_MEMBERLIST, interfaces: new Map([['a', new Set()]]) },
-    {},
-    /^announceFailed: .* eth9.*; a has eth0$/,
-  ],
-  ['reports a missing interface without a memberlist', ETH9, {}, {}, /^announceFailed: .* eth9.*; a has eth0$/],
-  [
-    'reports an unreachable owner without a memberlist',
-    { nodes: [buildNode('a'), buildNode('b', { isUnreachable: true })], l2: [buildL2Advertisement(['b'])] },
-    {},
-    {},
-    /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
-  ],
-  [
-    'reports a single-active Service on standby as withdrawn',
-    BGP,
-    WITH_MEMBERLIST,
-    buildSingleActiveFields('withdrawn'),
-    /^clusterWithdrawn: /,
-  ],
-  [
-    'reports that a standby cluster could not serve a single-active Service',
-    { ...BGP, peers: [] },
-    WITH_MEMBERLIST,
-    buildSingleActiveFields('withdrawn'),
-    /^noPeer: /,
-  ],
-  [
-    'reports a missing permit for a single-active Service that this cluster should serve',
-    BGP,
-    WITH_MEMBERLIST,
-    buildSingleActiveFields('0'),
-    /^noSpeakerOnEligibleNodes: the speakers have no permit/,
-  ],
-  [
-    'reports nothing for a single-active Service with a permit',
-    BGP,
-    { ...WITH_MEMBERLIST, permits: new Set(['default/web']) },
-    buildSingleActiveFields('0'),
-    /^$/,
-  ],
+const REPORT_CASES: Readonly<{
+  name: string
+  spec: ClusterStateSpec
+  stateFields: Partial<ClusterState>
+  fields: Partial<Service>
+  expected: RegExp
+}>[] = [
+  { name: 'reports nothing if a node announces', spec: BGP, stateFields: WITH_MEMBERLIST, fields: {}, expected: /^$/ },
+  {
+    name: 'leaves a missing advertisement to the leading controller',
+    spec: { nodes: NODES },
+    stateFields: WITH_MEMBERLIST,
+    fields: {},
+    expected: /^$/,
+  },
+  {
+    name: 'reports a missing speaker on the only Layer 2 node',
+    spec: { nodes: NODES, l2: [buildL2Advertisement(['b'])] },
+    stateFields: ONLY_A,
+    fields: {},
+    expected: /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
+  },
+  {
+    name: 'reports a missing speaker on the only BGP node',
+    spec: { ...BGP, bgp: [buildBgpAdvertisement(['b'])] },
+    stateFields: ONLY_A,
+    fields: {},
+    expected: /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
+  },
+  {
+    name: 'reports that no node has the advertised interface',
+    spec: ETH9,
+    stateFields: { ...WITH_MEMBERLIST, interfaces: new Map([['a', new Set()]]) },
+    fields: {},
+    expected: /^announceFailed: .* eth9.*; a has eth0$/,
+  },
+  {
+    name: 'reports a missing interface without a memberlist',
+    spec: ETH9,
+    stateFields: {},
+    fields: {},
+    expected: /^announceFailed: .* eth9.*; a has eth0$/,
+  },
+  {
+    name: 'reports an unreachable owner without a memberlist',
+    spec: { nodes: [buildNode('a'), buildNode('b', { isUnreachable: true })], l2: [buildL2Advertisement(['b'])] },
+    stateFields: {},
+    fields: {},
+    expected: /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
+  },
+  {
+    name: 'reports a single-active Service on standby as withdrawn',
+    spec: BGP,
+    stateFields: WITH_MEMBERLIST,
+    fields: buildSingleActiveFields('withdrawn'),
+    expected: /^clusterWithdrawn: /,
+  },
+  {
+    name: 'reports that a standby cluster could not serve a single-active Service',
+    spec: { ...BGP, peers: [] },
+    stateFields: WITH_MEMBERLIST,
+    fields: buildSingleActiveFields('withdrawn'),
+    expected: /^noPeer: /,
+  },
+  {
+    name: 'reports a missing permit for a single-active Service that this cluster should serve',
+    spec: BGP,
+    stateFields: WITH_MEMBERLIST,
+    fields: buildSingleActiveFields('0'),
+    expected: /^noSpeakerOnEligibleNodes: the speakers have no permit/,
+  },
+  {
+    name: 'reports nothing for a single-active Service with a permit',
+    spec: BGP,
+    stateFields: { ...WITH_MEMBERLIST, permits: new Set(['default/web']) },
+    fields: buildSingleActiveFields('0'),
+    expected: /^$/,
+  },
 ]
-for (const [name, spec, stateFields, fields, expected] of REPORT_CASES) {
+for (const { name, spec, stateFields, fields, expected } of REPORT_CASES) {
   test(`getNotAnnouncedReport ${name}`, () => {
     const reporter = {
       clusterState: buildClusterState(spec, stateFields),

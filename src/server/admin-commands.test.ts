@@ -25,17 +25,35 @@ function createRecordingCommands(): AdminCommands & Readonly<{ calls: [string, b
 }
 
 const PATH = '/api/v1/debug/bgp/neighbor/'
-const CASES: readonly (readonly [string, string, string, number | null, readonly [string, boolean][]])[] = [
-  ['on', 'POST', `${PATH}fe80%3A%3A1%25eth0`, 200, [['fe80::1%eth0', true]]],
-  ['off', 'DELETE', `${PATH}fe80::1%25eth0`, 200, [['fe80::1%eth0', false]]],
-  ['an unknown peer returns 404', 'POST', `${PATH}10.0.0.9`, 404, [['10.0.0.9', true]]],
-  ['an empty peer name returns 404', 'POST', PATH, 404, []],
-  ['malformed percent-encoding returns 404', 'POST', `${PATH}%ff`, 404, []],
-  ['PUT is not handled', 'PUT', `${PATH}10.0.0.9`, null, []],
-  ['a method named after an Object.prototype property is not handled', 'constructor', `${PATH}10.0.0.9`, null, []],
-  ['another path is not handled', 'POST', '/api/v1/peers', null, []],
+const CASES: readonly Readonly<{
+  name: string
+  method: string
+  path: string
+  status: number | null
+  calls: readonly [string, boolean][]
+}>[] = [
+  { name: 'on', method: 'POST', path: `${PATH}fe80%3A%3A1%25eth0`, status: 200, calls: [['fe80::1%eth0', true]] },
+  { name: 'off', method: 'DELETE', path: `${PATH}fe80::1%25eth0`, status: 200, calls: [['fe80::1%eth0', false]] },
+  {
+    name: 'an unknown peer returns 404',
+    method: 'POST',
+    path: `${PATH}10.0.0.9`,
+    status: 404,
+    calls: [['10.0.0.9', true]],
+  },
+  { name: 'an empty peer name returns 404', method: 'POST', path: PATH, status: 404, calls: [] },
+  { name: 'malformed percent-encoding returns 404', method: 'POST', path: `${PATH}%ff`, status: 404, calls: [] },
+  { name: 'PUT is not handled', method: 'PUT', path: `${PATH}10.0.0.9`, status: null, calls: [] },
+  {
+    name: 'a method named after an Object.prototype property is not handled',
+    method: 'constructor',
+    path: `${PATH}10.0.0.9`,
+    status: null,
+    calls: [],
+  },
+  { name: 'another path is not handled', method: 'POST', path: '/api/v1/peers', status: null, calls: [] },
 ]
-for (const [name, method, path, status, calls] of CASES) {
+for (const { name, method, path, status, calls } of CASES) {
   test(`handleAdminCommand for BGP debug logging: ${name}`, async () => {
     const commands = createRecordingCommands()
     assert.equal((await handleAdminCommand(commands, method, path))?.status ?? null, status)

@@ -191,19 +191,24 @@ test('--secure-port serves HTTPS in addition to the plain port, or instead of it
   }
 })
 
-const AUTHORIZATION_CASES: [string, string, string | undefined, number][] = [
-  ['serves /metrics for an authorized token', '/metrics', 'reader', 200],
-  ['returns 401 for /metrics with an unknown token', '/metrics', 'nobody', 401],
-  ['returns 401 for /metrics without a token', '/metrics', undefined, 401],
-  ['serves an admin endpoint for an authorized token', '/api/v1/state', 'reader', 200],
-  ['returns 403 for an admin endpoint without permission', '/api/v1/plan', 'reader', 403],
-  ['returns 403 for a path that uses .. to bypass authorization', '/api/v1/../v1/plan', 'reader', 403],
-  ['returns 403 for an unknown path without permission', '/secret', 'reader', 403],
+const AUTHORIZATION_CASES: Readonly<{ name: string; path: string; token: string | undefined; status: number }>[] = [
+  { name: 'serves /metrics for an authorized token', path: '/metrics', token: 'reader', status: 200 },
+  { name: 'returns 401 for /metrics with an unknown token', path: '/metrics', token: 'nobody', status: 401 },
+  { name: 'returns 401 for /metrics without a token', path: '/metrics', token: undefined, status: 401 },
+  { name: 'serves an admin endpoint for an authorized token', path: '/api/v1/state', token: 'reader', status: 200 },
+  { name: 'returns 403 for an admin endpoint without permission', path: '/api/v1/plan', token: 'reader', status: 403 },
+  {
+    name: 'returns 403 for a path that uses .. to bypass authorization',
+    path: '/api/v1/../v1/plan',
+    token: 'reader',
+    status: 403,
+  },
+  { name: 'returns 403 for an unknown path without permission', path: '/secret', token: 'reader', status: 403 },
 ]
 test('the HTTPS port serves metrics and the admin API to authorized clients only', async (t) => {
   const port = await findFreePort()
   const { close } = await startServers({ flags: { port, 'metrics-secure': true } })
-  for (const [name, path, token, status] of AUTHORIZATION_CASES) {
+  for (const { name, path, token, status } of AUTHORIZATION_CASES) {
     await t.test(name, async () => {
       const result = await get(path, { secure: true, port, ...(token !== undefined && { token }) })
       assert.equal(result.status, status, result.body)
@@ -390,15 +395,15 @@ test('the local socket falls back to an abstract name if the run directory is no
   await Promise.all([first.close(), second.close()])
 })
 
-const PEER_USER_CASES: [string, number | null, number, boolean][] = [
-  ['root', 0, 65_534, true],
-  ['the daemon’s user', 65_534, 65_534, true],
-  ['root when the daemon runs as root', 0, 0, true],
-  ['another user', 1000, 65_534, false],
-  ['another user when the daemon runs as root', 65_534, 0, false],
-  ['an unknown user', null, 0, false],
+const PEER_USER_CASES: Readonly<{ name: string; user: number | null; selfUser: number; expected: boolean }>[] = [
+  { name: 'root', user: 0, selfUser: 65_534, expected: true },
+  { name: 'the daemon’s user', user: 65_534, selfUser: 65_534, expected: true },
+  { name: 'root when the daemon runs as root', user: 0, selfUser: 0, expected: true },
+  { name: 'another user', user: 1000, selfUser: 65_534, expected: false },
+  { name: 'another user when the daemon runs as root', user: 65_534, selfUser: 0, expected: false },
+  { name: 'an unknown user', user: null, selfUser: 0, expected: false },
 ]
-for (const [name, user, selfUser, expected] of PEER_USER_CASES) {
+for (const { name, user, selfUser, expected } of PEER_USER_CASES) {
   test(`isTrustedUser returns ${expected} for ${name}`, () => assert.equal(isTrustedUser(user, selfUser), expected))
 }
 
@@ -425,29 +430,33 @@ for (const { flag, path, secure } of OPTIONAL_PORTS) {
   })
 }
 
-const STARTUP_ERROR_CASES: [string, (busyPort: number) => Partial<DaemonServersOptions['flags']>, RegExp][] = [
-  [
-    'fails if the health port is in use',
-    (busyPort) => ({ 'health-probe-port': busyPort }),
-    /^port \d+ for health probes: another process/,
-  ],
-  [
-    'fails if the metrics port is in use',
-    (busyPort) => ({ port: busyPort }),
-    /^port \d+ for metrics: another process is already listening on it$/,
-  ],
-  [
-    'fails if a TLS flag is invalid',
-    (busyPort) => ({ port: busyPort, 'tls-curve-preferences': '1' }),
-    /^--tls-curve-preferences /,
-  ],
+const STARTUP_ERROR_CASES: Readonly<{
+  name: string
+  flags: (busyPort: number) => Partial<DaemonServersOptions['flags']>
+  message: RegExp
+}>[] = [
+  {
+    name: 'fails if the health port is in use',
+    flags: (busyPort) => ({ 'health-probe-port': busyPort }),
+    message: /^port \d+ for health probes: another process/,
+  },
+  {
+    name: 'fails if the metrics port is in use',
+    flags: (busyPort) => ({ port: busyPort }),
+    message: /^port \d+ for metrics: another process is already listening on it$/,
+  },
+  {
+    name: 'fails if a TLS flag is invalid',
+    flags: (busyPort) => ({ port: busyPort, 'tls-curve-preferences': '1' }),
+    message: /^--tls-curve-preferences /,
+  },
 ]
 test('startDaemonServers reports startup errors', async (t) => {
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(0, resolve))
   const address = server.address()
   const busyPort = typeof address === 'object' ? (address?.port ?? 0) : 0
-  for (const [name, flags, message] of STARTUP_ERROR_CASES) {
+  for (const { name, flags, message } of STARTUP_ERROR_CASES) {
     await t.test(name, async () => {
       await assert.rejects(
         startServers({ flags: flags(busyPort) }),

@@ -38,17 +38,17 @@ function createFixture() {
   return { state, authorizer: new DelegatedAuthorizer(api, clock) }
 }
 
-const HEADER_CASES: [string, string | undefined, string, number][] = [
-  ['a token whose user has permission', 'Bearer user-may', 'allowed', 2],
-  ['a lower-case bearer scheme', 'bearer  user-may', 'allowed', 2],
-  ['a token whose user lacks permission', 'Bearer user-may-not', 'forbidden', 2],
-  ['an unknown token', 'Bearer nobody', 'unauthorized', 1],
-  ['a missing Authorization header', undefined, 'unauthorized', 0],
-  ['an empty Authorization header', '', 'unauthorized', 0],
-  ['the Basic scheme', 'Basic user-may', 'unauthorized', 0],
-  ['a header with two tokens', 'Bearer user-may user-may', 'unauthorized', 0],
+const HEADER_CASES: Readonly<{ name: string; header: string | undefined; decision: string; requests: number }>[] = [
+  { name: 'a token whose user has permission', header: 'Bearer user-may', decision: 'allowed', requests: 2 },
+  { name: 'a lower-case bearer scheme', header: 'bearer  user-may', decision: 'allowed', requests: 2 },
+  { name: 'a token whose user lacks permission', header: 'Bearer user-may-not', decision: 'forbidden', requests: 2 },
+  { name: 'an unknown token', header: 'Bearer nobody', decision: 'unauthorized', requests: 1 },
+  { name: 'a missing Authorization header', header: undefined, decision: 'unauthorized', requests: 0 },
+  { name: 'an empty Authorization header', header: '', decision: 'unauthorized', requests: 0 },
+  { name: 'the Basic scheme', header: 'Basic user-may', decision: 'unauthorized', requests: 0 },
+  { name: 'a header with two tokens', header: 'Bearer user-may user-may', decision: 'unauthorized', requests: 0 },
 ]
-for (const [name, header, decision, requests] of HEADER_CASES) {
+for (const { name, header, decision, requests } of HEADER_CASES) {
   test(`DelegatedAuthorizer returns ${decision} for ${name}`, async () => {
     const { state, authorizer } = createFixture()
     assert.equal(await authorizer.authorize(header, '/metrics', PROMETHEUS), decision)

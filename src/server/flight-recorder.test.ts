@@ -123,25 +123,29 @@ test('FlightRecorder reports a failed file write and keeps recording in memory',
  * Files that another user could plant at the recorder's path in a shared run directory. `target` stands for a file
  * owned by root.
  */
-const UNSAFE_FILE_CASES: readonly (readonly [
-  name: string,
-  set: (path: string, target: string) => void,
-  reason: RegExp,
-])[] = [
-  ['a symbolic link', (path, target) => symlinkSync(target, path), /ELOOP/],
-  ['a hard link to another file', (path, target) => linkSync(target, path), /has more than one hard link/],
-  ['a named pipe', (path) => execFileSync('mkfifo', [path]), /is not a regular file/],
-  ['a directory', (path) => mkdirSync(path), /is not a regular file/],
-  [
-    'a file that any user can write',
-    (path) => {
+const UNSAFE_FILE_CASES: readonly Readonly<{
+  name: string
+  plant: (path: string, target: string) => void
+  reason: RegExp
+}>[] = [
+  { name: 'a symbolic link', plant: (path, target) => symlinkSync(target, path), reason: /ELOOP/ },
+  {
+    name: 'a hard link to another file',
+    plant: (path, target) => linkSync(target, path),
+    reason: /has more than one hard link/,
+  },
+  { name: 'a named pipe', plant: (path) => execFileSync('mkfifo', [path]), reason: /is not a regular file/ },
+  { name: 'a directory', plant: (path) => mkdirSync(path), reason: /is not a regular file/ },
+  {
+    name: 'a file that any user can write',
+    plant: (path) => {
       writeFileSync(path, '')
       chmodSync(path, 0o666)
     },
-    /can be written by other users/,
-  ],
+    reason: /can be written by other users/,
+  },
 ]
-for (const [index, [name, plant, reason]] of UNSAFE_FILE_CASES.entries()) {
+for (const [index, { name, plant, reason }] of UNSAFE_FILE_CASES.entries()) {
   test(`FlightRecorder falls back to memory if its file path is ${name}`, async () => {
     const [directory, target] = [join(scratch, `trap-${index}`), join(scratch, `target-${index}`)]
     mkdirSync(directory)

@@ -34,10 +34,10 @@ function* generateFailingList(): Generator<number> {
 const component = `test-${process.pid}`
 
 const SOCKET_LOCATIONS = [
-  ['a socket file in the run directory', { usable: true, path: scratch }],
-  ['an abstract socket', { usable: false, path: '/nowhere', reason: '' }],
+  { name: 'a socket file in the run directory', directory: { usable: true, path: scratch } },
+  { name: 'an abstract socket', directory: { usable: false, path: '/nowhere', reason: '' } },
 ] as const
-for (const [name, directory] of SOCKET_LOCATIONS) {
+for (const { name, directory } of SOCKET_LOCATIONS) {
   test(`queryLocalDaemon reaches a daemon that listens on ${name}`, async () => {
     const sources = { metrics: new MetricRegistry(), adminHandlers: () => HANDLERS }
     const socket = await openLocalSocket({ component, directory }, createLocalAdminHandler(sources), log)
@@ -58,15 +58,15 @@ test('serveAdminEndpoint does not generate a list that the only parameter exclud
 })
 
 const ALL_FIELDS = ['', 'a', 'b', 'c', '%']
-const FIELD_FILTER_CASES: readonly (readonly [string, readonly string[]])[] = [
-  ['/api/v1/peers', ALL_FIELDS],
-  ['/api/v1/peers?', ALL_FIELDS],
-  ['/api/v1/peers?x=only', ALL_FIELDS],
-  ['/api/v1/peers?only=', ['']],
-  ['/api/v1/peers?only=a,b&only=c', ['a', 'b']],
-  ['/api/v1/peers?only=%', ['%']],
+const FIELD_FILTER_CASES: readonly Readonly<{ url: string; expected: readonly string[] }>[] = [
+  { url: '/api/v1/peers', expected: ALL_FIELDS },
+  { url: '/api/v1/peers?', expected: ALL_FIELDS },
+  { url: '/api/v1/peers?x=only', expected: ALL_FIELDS },
+  { url: '/api/v1/peers?only=', expected: [''] },
+  { url: '/api/v1/peers?only=a,b&only=c', expected: ['a', 'b'] },
+  { url: '/api/v1/peers?only=%', expected: ['%'] },
 ]
-for (const [url, expected] of FIELD_FILTER_CASES) {
+for (const { url, expected } of FIELD_FILTER_CASES) {
   test(`serveAdminEndpoint returns the fields selected by ${url}`, async () => {
     const handlers = { ...HANDLERS, peers: () => Object.fromEntries(ALL_FIELDS.map((field) => [field, 1])) }
     const { chunks } = await serveAdminEndpoint(handlers, 'peers', url)

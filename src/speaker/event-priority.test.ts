@@ -11,58 +11,64 @@ const buildSlice = (namespace: string, name: string) => ({
 })
 
 const CASES = [
-  [
-    'the speaker batches the watch event for a new Service without an address',
-    canBatchServiceEvent,
-    'ADDED',
-    PENDING,
-    true,
-  ],
-  [
-    'the speaker does not batch the watch event for a new Service with an address',
-    canBatchServiceEvent,
-    'ADDED',
-    WITH_ADDRESS,
-    false,
-  ],
-  [
-    'the speaker does not batch the watch event for a Service that lost its address',
-    canBatchServiceEvent,
-    'MODIFIED',
-    PENDING,
-    false,
-  ],
-  ['the speaker does not batch the watch event for a deleted Service', canBatchServiceEvent, 'DELETED', PENDING, false],
-  [
-    'the speaker does not batch an EndpointSlice update of a LoadBalancer Service',
-    canBatchEndpointSliceEvent,
-    'MODIFIED',
-    buildSlice('shop', 'web'),
-    false,
-  ],
-  [
-    'the speaker does not batch an EndpointSlice deletion of a LoadBalancer Service',
-    canBatchEndpointSliceEvent,
-    'DELETED',
-    buildSlice('shop', 'web'),
-    false,
-  ],
-  [
-    'the speaker batches an EndpointSlice update of a Service that is not a LoadBalancer',
-    canBatchEndpointSliceEvent,
-    'MODIFIED',
-    buildSlice('shop', 'database'),
-    true,
-  ],
-  [
-    'the speaker batches an EndpointSlice event of a same-named Service in another namespace',
-    canBatchEndpointSliceEvent,
-    'ADDED',
-    buildSlice('blog', 'web'),
-    true,
-  ],
+  {
+    name: 'the speaker batches the watch event for a new Service without an address',
+    canBatch: canBatchServiceEvent,
+    type: 'ADDED',
+    object: PENDING,
+    expected: true,
+  },
+  {
+    name: 'the speaker does not batch the watch event for a new Service with an address',
+    canBatch: canBatchServiceEvent,
+    type: 'ADDED',
+    object: WITH_ADDRESS,
+    expected: false,
+  },
+  {
+    name: 'the speaker does not batch the watch event for a Service that lost its address',
+    canBatch: canBatchServiceEvent,
+    type: 'MODIFIED',
+    object: PENDING,
+    expected: false,
+  },
+  {
+    name: 'the speaker does not batch the watch event for a deleted Service',
+    canBatch: canBatchServiceEvent,
+    type: 'DELETED',
+    object: PENDING,
+    expected: false,
+  },
+  {
+    name: 'the speaker does not batch an EndpointSlice update of a LoadBalancer Service',
+    canBatch: canBatchEndpointSliceEvent,
+    type: 'MODIFIED',
+    object: buildSlice('shop', 'web'),
+    expected: false,
+  },
+  {
+    name: 'the speaker does not batch an EndpointSlice deletion of a LoadBalancer Service',
+    canBatch: canBatchEndpointSliceEvent,
+    type: 'DELETED',
+    object: buildSlice('shop', 'web'),
+    expected: false,
+  },
+  {
+    name: 'the speaker batches an EndpointSlice update of a Service that is not a LoadBalancer',
+    canBatch: canBatchEndpointSliceEvent,
+    type: 'MODIFIED',
+    object: buildSlice('shop', 'database'),
+    expected: true,
+  },
+  {
+    name: 'the speaker batches an EndpointSlice event of a same-named Service in another namespace',
+    canBatch: canBatchEndpointSliceEvent,
+    type: 'ADDED',
+    object: buildSlice('blog', 'web'),
+    expected: true,
+  },
 ] as const
-for (const [name, canBatch, type, object, expected] of CASES) {
+for (const { name, canBatch, type, object, expected } of CASES) {
   test(name, () => {
     assert.equal(
       canBatch({ type, object }, (ref) => getRefKey(ref) === 'Service/shop/web'),

@@ -106,10 +106,10 @@ const endpoints = createSpeakerEndpoints({
   members: () => buildMembersResponse(VIEW, null),
   peers: NO_PEERS,
 })
-const RESPONSES: [DaemonAdminEndpoint, object][] = [
-  [
-    'plan',
-    {
+const RESPONSES: Readonly<{ name: DaemonAdminEndpoint; expected: object }>[] = [
+  {
+    name: 'plan',
+    expected: {
       node: 'iris1',
       services: [
         { service: 'default/web', protocol: 'layer2', announce: true, ips: ['192.0.2.1', '2001:db8::1'] },
@@ -123,10 +123,10 @@ const RESPONSES: [DaemonAdminEndpoint, object][] = [
         { service: 'default/web', protocol: 'bgp', announce: true, ips: ['192.0.2.1'] },
       ],
     },
-  ],
-  [
-    'members',
-    {
+  },
+  {
+    name: 'members',
+    expected: {
       memberlistEnabled: false,
       settings: null,
       members: ['iris1', 'iris2'].map((name) => ({
@@ -140,10 +140,10 @@ const RESPONSES: [DaemonAdminEndpoint, object][] = [
       })),
       leaders: [],
     },
-  ],
-  ['peers', { node: 'iris1', peers: [], bfd: [], routes: [], suppressedRoutes: [] }],
+  },
+  { name: 'peers', expected: { node: 'iris1', peers: [], bfd: [], routes: [], suppressedRoutes: [] } },
 ]
-for (const [name, expected] of RESPONSES) {
+for (const { name, expected } of RESPONSES) {
   test(`the speaker's admin API returns the expected JSON for the ${name} endpoint`, () => {
     assert.deepEqual(JSON.parse([...streamJsonObject(endpoints[name]())].join('')), expected)
   })

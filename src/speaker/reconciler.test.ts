@@ -71,9 +71,9 @@ async function startSpeaker(name: string, api: MemoryApiServer, source: ObjectSo
 }
 
 test('Speaker replies for an address on the elected node and not on the other node', async () => {
-  for (const [name, expected] of [
-    ['iris2', [1]],
-    ['iris1', []],
+  for (const { name, expected } of [
+    { name: 'iris2', expected: [1] },
+    { name: 'iris1', expected: [] },
   ] as const) {
     const { speaker, listOwned } = await createFixture(name, ...BASE_OBJECTS, buildService('10.20.30.1'))
     assert.deepEqual(await listOwned(), expected, name)
@@ -83,62 +83,78 @@ test('Speaker replies for an address on the elected node and not on the other no
 
 const moveAddressOutOfPool = (api: MemoryApiServer) => api.apply({ ...POOL, spec: { addresses: ['10.20.31.0/24'] } })
 
-const CHANGES: [string, (api: MemoryApiServer) => void, readonly number[]][] = [
-  ['no change', () => {}, [1]],
-  ['the Service is deleted', (api) => api.delete('Service', 'default', 'web'), []],
-  ['the Service gets an address that the other node wins', (api) => api.apply(buildService('10.20.30.2')), []],
-  ['the last endpoint is removed', (api) => api.apply(buildSlice()), []],
-  ['the EndpointSlice is deleted', (api) => api.delete('EndpointSlice', 'default', 'web-1'), []],
-  [
-    'externalTrafficPolicy becomes Local and the endpoint is on the other node',
-    (api) => api.apply(buildService('10.20.30.1', { externalTrafficPolicy: 'Local' })),
-    [],
-  ],
-  [
-    'the node gets the exclude-from-external-load-balancers label',
-    (api) => api.apply(buildNode('iris2', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' })),
-    [],
-  ],
-  ['the Node is deleted', (api) => api.delete('Node', '', 'iris2'), []],
-  ['the L2Advertisement is deleted', (api) => api.delete('L2Advertisement', 'metallb-system', 'a'), []],
-  [
-    'the pool becomes invalid (the last valid configuration stays in use)',
-    (api) => api.apply({ ...POOL, spec: { addresses: ['nonsense'] } }),
-    [1],
-  ],
-  ['the address leaves its pool (it stays announced until the controller reassigns it)', moveAddressOutOfPool, [1]],
-  [
-    'the pool is deleted (the address stays announced until the controller reassigns it)',
-    (api) => api.delete('IPAddressPool', 'metallb-system', 'a'),
-    [1],
-  ],
-  [
-    'the address leaves its pool and the Service gets a new address',
-    (api) => (moveAddressOutOfPool(api), api.apply(buildService('10.20.31.9'))),
-    [9],
-  ],
-  [
-    'the address leaves its pool and is removed from the Service',
-    (api) => (moveAddressOutOfPool(api), api.apply(buildService(''))),
-    [],
-  ],
-  [
-    'the address leaves its pool and the last endpoint is removed',
-    (api) => (moveAddressOutOfPool(api), api.apply(buildSlice())),
-    [],
-  ],
-  [
-    'the Service moves to another loadBalancerClass',
-    (api) => api.apply(buildService('10.20.30.1', { loadBalancerClass: 'example.com/x' })),
-    [],
-  ],
-  [
-    'the Service becomes unparsable (its last valid version stays announced)',
-    (api) => api.apply(buildService('10.20.30.1', { type: 7 })),
-    [1],
-  ],
+const CHANGES: Readonly<{ name: string; change: (api: MemoryApiServer) => void; expected: readonly number[] }>[] = [
+  { name: 'no change', change: () => {}, expected: [1] },
+  { name: 'the Service is deleted', change: (api) => api.delete('Service', 'default', 'web'), expected: [] },
+  {
+    name: 'the Service gets an address that the other node wins',
+    change: (api) => api.apply(buildService('10.20.30.2')),
+    expected: [],
+  },
+  { name: 'the last endpoint is removed', change: (api) => api.apply(buildSlice()), expected: [] },
+  {
+    name: 'the EndpointSlice is deleted',
+    change: (api) => api.delete('EndpointSlice', 'default', 'web-1'),
+    expected: [],
+  },
+  {
+    name: 'externalTrafficPolicy becomes Local and the endpoint is on the other node',
+    change: (api) => api.apply(buildService('10.20.30.1', { externalTrafficPolicy: 'Local' })),
+    expected: [],
+  },
+  {
+    name: 'the node gets the exclude-from-external-load-balancers label',
+    change: (api) => api.apply(buildNode('iris2', { 'node.kubernetes.io/exclude-from-external-load-balancers': '' })),
+    expected: [],
+  },
+  { name: 'the Node is deleted', change: (api) => api.delete('Node', '', 'iris2'), expected: [] },
+  {
+    name: 'the L2Advertisement is deleted',
+    change: (api) => api.delete('L2Advertisement', 'metallb-system', 'a'),
+    expected: [],
+  },
+  {
+    name: 'the pool becomes invalid (the last valid configuration stays in use)',
+    change: (api) => api.apply({ ...POOL, spec: { addresses: ['nonsense'] } }),
+    expected: [1],
+  },
+  {
+    name: 'the address leaves its pool (it stays announced until the controller reassigns it)',
+    change: moveAddressOutOfPool,
+    expected: [1],
+  },
+  {
+    name: 'the pool is deleted (the address stays announced until the controller reassigns it)',
+    change: (api) => api.delete('IPAddressPool', 'metallb-system', 'a'),
+    expected: [1],
+  },
+  {
+    name: 'the address leaves its pool and the Service gets a new address',
+    change: (api) => (moveAddressOutOfPool(api), api.apply(buildService('10.20.31.9'))),
+    expected: [9],
+  },
+  {
+    name: 'the address leaves its pool and is removed from the Service',
+    change: (api) => (moveAddressOutOfPool(api), api.apply(buildService(''))),
+    expected: [],
+  },
+  {
+    name: 'the address leaves its pool and the last endpoint is removed',
+    change: (api) => (moveAddressOutOfPool(api), api.apply(buildSlice())),
+    expected: [],
+  },
+  {
+    name: 'the Service moves to another loadBalancerClass',
+    change: (api) => api.apply(buildService('10.20.30.1', { loadBalancerClass: 'example.com/x' })),
+    expected: [],
+  },
+  {
+    name: 'the Service becomes unparsable (its last valid version stays announced)',
+    change: (api) => api.apply(buildService('10.20.30.1', { type: 7 })),
+    expected: [1],
+  },
 ]
-for (const [name, change, expected] of CHANGES) {
+for (const { name, change, expected } of CHANGES) {
   test(`Speaker reconciles the addresses that it announces after a change: ${name}`, async () => {
     const { api, speaker, listOwned } = await createFixture('iris2', ...BASE_OBJECTS, buildService('10.20.30.1'))
     change(api)

@@ -37,44 +37,86 @@ const formatEndpoints = (serviceCache: ServiceCache, key: string) =>
   serviceCache.get(key)?.endpoints.map(({ nodeName, canServe }) => `${nodeName} ${canServe}`)
 
 const A = { node: 'a' }
-const CHANGES: [string, KubeObject, 'applied' | 'deleted', readonly string[], readonly string[]][] = [
-  ['the same slice is applied again', buildSlice('s', 'web', A), 'applied', [], ['a true']],
-  [
-    'the endpoint changes its address',
-    buildSlice('s', 'web', { node: 'a', ip: '10.0.0.9' }),
-    'applied',
-    [],
-    ['a true'],
-  ],
-  [
-    'a second endpoint appears on the same node',
-    buildSlice('s', 'web', A, { node: 'a', ip: '10.0.0.2' }),
-    'applied',
-    [],
-    ['a true'],
-  ],
-  [
-    'the endpoint becomes unready',
-    buildSlice('s', 'web', { node: 'a', ready: false }),
-    'applied',
-    ['default/web'],
-    ['a false'],
-  ],
-  ['the endpoint moves to another node', buildSlice('s', 'web', { node: 'b' }), 'applied', ['default/web'], ['b true']],
-  ['the endpoint loses its nodeName', buildSlice('s', 'web', {}), 'applied', ['default/web'], ['null true']],
-  ['a second slice is added', buildSlice('t', 'web', { node: 'b' }), 'applied', ['default/web'], ['a true', 'b true']],
-  ['gone', buildSlice('s', 'web', A), 'deleted', ['default/web'], []],
-  [
-    'the slice moves to another managed Service',
-    buildSlice('s', 'api', A),
-    'applied',
-    ['default/web', 'default/api'],
-    [],
-  ],
-  ['the slice moves to an unmanaged Service', buildSlice('s', 'other', A), 'applied', ['default/web'], []],
-  ['a slice of an unmanaged Service is added', buildSlice('u', 'other', A), 'applied', [], ['a true']],
+const CHANGES: Readonly<{
+  name: string
+  object: KubeObject
+  type: 'applied' | 'deleted'
+  affected: readonly string[]
+  serving: readonly string[]
+}>[] = [
+  {
+    name: 'the same slice is applied again',
+    object: buildSlice('s', 'web', A),
+    type: 'applied',
+    affected: [],
+    serving: ['a true'],
+  },
+  {
+    name: 'the endpoint changes its address',
+    object: buildSlice('s', 'web', { node: 'a', ip: '10.0.0.9' }),
+    type: 'applied',
+    affected: [],
+    serving: ['a true'],
+  },
+  {
+    name: 'a second endpoint appears on the same node',
+    object: buildSlice('s', 'web', A, { node: 'a', ip: '10.0.0.2' }),
+    type: 'applied',
+    affected: [],
+    serving: ['a true'],
+  },
+  {
+    name: 'the endpoint becomes unready',
+    object: buildSlice('s', 'web', { node: 'a', ready: false }),
+    type: 'applied',
+    affected: ['default/web'],
+    serving: ['a false'],
+  },
+  {
+    name: 'the endpoint moves to another node',
+    object: buildSlice('s', 'web', { node: 'b' }),
+    type: 'applied',
+    affected: ['default/web'],
+    serving: ['b true'],
+  },
+  {
+    name: 'the endpoint loses its nodeName',
+    object: buildSlice('s', 'web', {}),
+    type: 'applied',
+    affected: ['default/web'],
+    serving: ['null true'],
+  },
+  {
+    name: 'a second slice is added',
+    object: buildSlice('t', 'web', { node: 'b' }),
+    type: 'applied',
+    affected: ['default/web'],
+    serving: ['a true', 'b true'],
+  },
+  { name: 'gone', object: buildSlice('s', 'web', A), type: 'deleted', affected: ['default/web'], serving: [] },
+  {
+    name: 'the slice moves to another managed Service',
+    object: buildSlice('s', 'api', A),
+    type: 'applied',
+    affected: ['default/web', 'default/api'],
+    serving: [],
+  },
+  {
+    name: 'the slice moves to an unmanaged Service',
+    object: buildSlice('s', 'other', A),
+    type: 'applied',
+    affected: ['default/web'],
+    serving: [],
+  },
+  {
+    name: 'a slice of an unmanaged Service is added',
+    object: buildSlice('u', 'other', A),
+    type: 'applied',
+    affected: [],
+    serving: ['a true'],
+  },
 ]
-for (const [name, object, type, affected, serving] of CHANGES) {
+for (const { name, object, type, affected, serving } of CHANGES) {
   test(`ServiceCache reports the affected Services and their endpoints after an EndpointSlice event: ${name}`, () => {
     const serviceCache = createCache(buildService('web'), buildService('api'), buildSlice('s', 'web', A))
     assert.deepEqual(serviceCache.apply({ type, object }), affected)

@@ -202,20 +202,24 @@ const withMissingInterfaces = (name: string, ...names: string[]) => ({
 })
 const buildStartingMember = (name: string) => ({ name, metadata: { ...DEFAULT_METADATA, announces: false } })
 const withL2Disabled = (name: string) => ({ name, metadata: { ...DEFAULT_METADATA, l2Disabled: true } })
-const CHANGES: [string, readonly (string | LiveMember)[], number][] = [
-  ['the higher-ranked peer is alive', ['iris1', 'iris2'], 0],
-  ['the higher-ranked peer is dead', ['iris1'], 1],
-  ['the higher-ranked peer is still starting', ['iris1', buildStartingMember('iris2')], 1],
-  [
-    'the higher-ranked peer is missing an interface that no advertisement uses',
-    ['iris1', withMissingInterfaces('iris2', 'eth9')],
-    0,
-  ],
-  ['the higher-ranked peer has Layer 2 disabled', ['iris1', withL2Disabled('iris2')], 1],
-  ['both nodes have Layer 2 disabled', [withL2Disabled('iris1'), withL2Disabled('iris2')], 0],
-  ['the only other member has no Node', ['iris1', 'nobody'], 1],
+const CHANGES: Readonly<{ name: string; members: readonly (string | LiveMember)[]; expected: number }>[] = [
+  { name: 'the higher-ranked peer is alive', members: ['iris1', 'iris2'], expected: 0 },
+  { name: 'the higher-ranked peer is dead', members: ['iris1'], expected: 1 },
+  { name: 'the higher-ranked peer is still starting', members: ['iris1', buildStartingMember('iris2')], expected: 1 },
+  {
+    name: 'the higher-ranked peer is missing an interface that no advertisement uses',
+    members: ['iris1', withMissingInterfaces('iris2', 'eth9')],
+    expected: 0,
+  },
+  { name: 'the higher-ranked peer has Layer 2 disabled', members: ['iris1', withL2Disabled('iris2')], expected: 1 },
+  {
+    name: 'both nodes have Layer 2 disabled',
+    members: [withL2Disabled('iris1'), withL2Disabled('iris2')],
+    expected: 0,
+  },
+  { name: 'the only other member has no Node', members: ['iris1', 'nobody'], expected: 1 },
 ]
-for (const [name, members, expected] of CHANGES) {
+for (const { name, members, expected } of CHANGES) {
   test(`Speaker elects the correct Layer 2 owner when ${name}`, async () => {
     const { speaker, started, countOwned, setMembers, completeJoin } = await createFixture()
     completeJoin()

@@ -30,23 +30,35 @@ const CONFLICTS: AddressConflictRow[] = [
 ]
 const USED_ADDRESSES = indexUsedAddresses(SERVICES, CONFLICTS)
 
-const CASES: [string, Partial<PoolStatusRow>, string][] = [
-  [
-    'draws one cell per address of a range',
-    { addresses: ['192.0.2.0-192.0.2.5'] },
-    'free used shared unhealthy conflict free',
-  ],
-  ['draws one cell per address of a CIDR', { addresses: ['192.0.2.2/31'] }, 'shared unhealthy'],
-  [
-    'marks the addresses that avoidBuggyIPs excludes',
-    { addresses: ['192.0.2.0/31'], avoidBuggyIps: true },
-    'never used',
-  ],
-  ['draws each address block separately', { addresses: ['192.0.2.1/32', '192.0.2.9/32'] }, 'used | free'],
-  ['draws only the used addresses of a very large block', { addresses: ['2001:db8::/64'] }, 'used'],
-  ['skips an invalid address block', { addresses: ['nonsense'] }, ''],
+const CASES: Readonly<{ name: string; fields: Partial<PoolStatusRow>; expected: string }>[] = [
+  {
+    name: 'draws one cell per address of a range',
+    fields: { addresses: ['192.0.2.0-192.0.2.5'] },
+    expected: 'free used shared unhealthy conflict free',
+  },
+  {
+    name: 'draws one cell per address of a CIDR',
+    fields: { addresses: ['192.0.2.2/31'] },
+    expected: 'shared unhealthy',
+  },
+  {
+    name: 'marks the addresses that avoidBuggyIPs excludes',
+    fields: { addresses: ['192.0.2.0/31'], avoidBuggyIps: true },
+    expected: 'never used',
+  },
+  {
+    name: 'draws each address block separately',
+    fields: { addresses: ['192.0.2.1/32', '192.0.2.9/32'] },
+    expected: 'used | free',
+  },
+  {
+    name: 'draws only the used addresses of a very large block',
+    fields: { addresses: ['2001:db8::/64'] },
+    expected: 'used',
+  },
+  { name: 'skips an invalid address block', fields: { addresses: ['nonsense'] }, expected: '' },
 ]
-for (const [name, fields, expected] of CASES) {
+for (const { name, fields, expected } of CASES) {
   test(`buildPoolBlocks ${name} (cells: ${expected})`, () => {
     const pool = { name: 'lan', addresses: [], autoAssign: true, avoidBuggyIps: false, ipv4: null, ipv6: null }
     const blocks = buildPoolBlocks({ ...pool, ...fields }, USED_ADDRESSES)

@@ -62,33 +62,33 @@ function formatEdges({ routers, nodes, addresses, links }: Topology): string[] {
     .toSorted()
 }
 
-const CASES: [string, string, string, string[]][] = [
-  [
-    'nothing',
-    '',
-    '',
-    ['Layer 2-n1', 'Layer 2-n2', 'n1-192.0.2.1', 'n1-192.0.2.2', 'n2-192.0.2.2', 'tor-n1', 'tor-n2!'],
-  ],
-  [
-    'a Layer 2 Service',
-    'service',
-    'a/web',
-    ['Layer 2-n1*', 'Layer 2-n2', 'n1-192.0.2.1*', 'n1-192.0.2.2', 'n2-192.0.2.2', 'tor-n1', 'tor-n2!'],
-  ],
-  [
-    'a BGP Service with one session down',
-    'service',
-    'a/shop',
-    ['Layer 2-n1', 'Layer 2-n2', 'n1-192.0.2.1', 'n1-192.0.2.2*', 'n2-192.0.2.2*', 'tor-n1*', 'tor-n2!'],
-  ],
-  [
-    'a router',
-    'peer',
-    'tor',
-    ['Layer 2-n1', 'Layer 2-n2', 'n1-192.0.2.1', 'n1-192.0.2.2', 'n2-192.0.2.2', 'tor-n1*', 'tor-n2*!'],
-  ],
+const CASES: Readonly<{ description: string; kind: string; name: string; expected: string[] }>[] = [
+  {
+    description: 'nothing',
+    kind: '',
+    name: '',
+    expected: ['Layer 2-n1', 'Layer 2-n2', 'n1-192.0.2.1', 'n1-192.0.2.2', 'n2-192.0.2.2', 'tor-n1', 'tor-n2!'],
+  },
+  {
+    description: 'a Layer 2 Service',
+    kind: 'service',
+    name: 'a/web',
+    expected: ['Layer 2-n1*', 'Layer 2-n2', 'n1-192.0.2.1*', 'n1-192.0.2.2', 'n2-192.0.2.2', 'tor-n1', 'tor-n2!'],
+  },
+  {
+    description: 'a BGP Service with one session down',
+    kind: 'service',
+    name: 'a/shop',
+    expected: ['Layer 2-n1', 'Layer 2-n2', 'n1-192.0.2.1', 'n1-192.0.2.2*', 'n2-192.0.2.2*', 'tor-n1*', 'tor-n2!'],
+  },
+  {
+    description: 'a router',
+    kind: 'peer',
+    name: 'tor',
+    expected: ['Layer 2-n1', 'Layer 2-n2', 'n1-192.0.2.1', 'n1-192.0.2.2', 'n2-192.0.2.2', 'tor-n1*', 'tor-n2*!'],
+  },
 ]
-for (const [description, kind, name, expected] of CASES) {
+for (const { description, kind, name, expected } of CASES) {
   test(`buildTopology highlights the expected edges when ${description} is selected`, () =>
     assert.deepEqual(formatEdges(buildTopology(STATUS, { kind, name })), expected))
 }

@@ -22,43 +22,103 @@ const sawtooth = (second: number, period: number) => (second % period) / period
 const MEMORY: GrowthAllowance = { perHour: 3, oscillation: { amplitude: 2, hours: 1 / 60 } }
 
 /** Each case has a name, a duration in seconds, the value at each second, and whether growth is detected. */
-const CASES: [string, number, (second: number) => number, boolean][] = [
-  ['ignores a constant value', HOUR_S, () => 70, false],
-  ['ignores noise around a constant value', HOUR_S, (s) => 70 + 2 * noise(s), false],
-  ['ignores a decreasing value', HOUR_S, (s) => 70 - (10 * s) / HOUR_S, false],
-  ['detects growth of 10 MB per hour', HOUR_S, (s) => 70 + (10 * s) / HOUR_S, true],
-  ['detects noisy growth of 10 MB per hour', HOUR_S, (s) => 70 + (10 * s) / HOUR_S + 2 * noise(s), true],
-  ['ignores growth of 2 MB per hour, which is below the allowance', HOUR_S, (s) => 70 + (2 * s) / HOUR_S, false],
-  ['ignores a sawtooth with a period of 30 s', HOUR_S, (s) => 70 + 8 * sawtooth(s, 30), false],
-  ['ignores a sawtooth with a period of seven minutes', HOUR_S, (s) => 70 + 8 * sawtooth(s, 420), false],
-  ['ignores a sawtooth with a period longer than half the run', HOUR_S, (s) => 70 + 8 * sawtooth(s + 300, 2400), false],
-  [
-    'detects growth of 20 MB per hour under a sawtooth',
-    HOUR_S,
-    (s) => 70 + 8 * sawtooth(s, 60) + (20 * s) / HOUR_S,
-    true,
-  ],
-  [
-    'ignores a ten-minute warm-up followed by a constant value',
-    HOUR_S,
-    (s) => 90 - 30 * Math.exp(-s / 200) + noise(s),
-    false,
-  ],
-  [
-    'detects a leak that continues after the warm-up',
-    HOUR_S,
-    (s) => 80 - 30 * Math.exp(-s / 200) + (12 * s) / HOUR_S + noise(s),
-    true,
-  ],
-  ['ignores a step in the first half of the run', HOUR_S, (s) => (s < 1700 ? 70 : 85) + noise(s), false],
-  ['detects repeated steps throughout the run', HOUR_S, (s) => 70 + 2 * Math.floor(s / 300) + noise(s), true],
-  ['ignores noise in a 30 s run', 30, (s) => 70 + noise(s), false],
-  ['ignores a 7 s sawtooth in a 30 s run', 30, (s) => 70 + 4 * sawtooth(s, 7), false],
-  ['ignores 0.1 MB per second in a 30 s run, which normal oscillation can explain', 30, (s) => 70 + 0.1 * s, false],
-  ['detects 0.1 MB per minute in a ten-minute run, which outlasts normal oscillation', 600, (s) => 70 + s / 600, true],
-  ['detects 1 MB per second in a 30 s run', 30, (s) => 70 + s + noise(s), true],
+const CASES: Readonly<{ name: string; seconds: number; getValue: (second: number) => number; isRising: boolean }>[] = [
+  { name: 'ignores a constant value', seconds: HOUR_S, getValue: () => 70, isRising: false },
+  {
+    name: 'ignores noise around a constant value',
+    seconds: HOUR_S,
+    getValue: (s) => 70 + 2 * noise(s),
+    isRising: false,
+  },
+  { name: 'ignores a decreasing value', seconds: HOUR_S, getValue: (s) => 70 - (10 * s) / HOUR_S, isRising: false },
+  {
+    name: 'detects growth of 10 MB per hour',
+    seconds: HOUR_S,
+    getValue: (s) => 70 + (10 * s) / HOUR_S,
+    isRising: true,
+  },
+  {
+    name: 'detects noisy growth of 10 MB per hour',
+    seconds: HOUR_S,
+    getValue: (s) => 70 + (10 * s) / HOUR_S + 2 * noise(s),
+    isRising: true,
+  },
+  {
+    name: 'ignores growth of 2 MB per hour, which is below the allowance',
+    seconds: HOUR_S,
+    getValue: (s) => 70 + (2 * s) / HOUR_S,
+    isRising: false,
+  },
+  {
+    name: 'ignores a sawtooth with a period of 30 s',
+    seconds: HOUR_S,
+    getValue: (s) => 70 + 8 * sawtooth(s, 30),
+    isRising: false,
+  },
+  {
+    name: 'ignores a sawtooth with a period of seven minutes',
+    seconds: HOUR_S,
+    getValue: (s) => 70 + 8 * sawtooth(s, 420),
+    isRising: false,
+  },
+  {
+    name: 'ignores a sawtooth with a period longer than half the run',
+    seconds: HOUR_S,
+    getValue: (s) => 70 + 8 * sawtooth(s + 300, 2400),
+    isRising: false,
+  },
+  {
+    name: 'detects growth of 20 MB per hour under a sawtooth',
+    seconds: HOUR_S,
+    getValue: (s) => 70 + 8 * sawtooth(s, 60) + (20 * s) / HOUR_S,
+    isRising: true,
+  },
+  {
+    name: 'ignores a ten-minute warm-up followed by a constant value',
+    seconds: HOUR_S,
+    getValue: (s) => 90 - 30 * Math.exp(-s / 200) + noise(s),
+    isRising: false,
+  },
+  {
+    name: 'detects a leak that continues after the warm-up',
+    seconds: HOUR_S,
+    getValue: (s) => 80 - 30 * Math.exp(-s / 200) + (12 * s) / HOUR_S + noise(s),
+    isRising: true,
+  },
+  {
+    name: 'ignores a step in the first half of the run',
+    seconds: HOUR_S,
+    getValue: (s) => (s < 1700 ? 70 : 85) + noise(s),
+    isRising: false,
+  },
+  {
+    name: 'detects repeated steps throughout the run',
+    seconds: HOUR_S,
+    getValue: (s) => 70 + 2 * Math.floor(s / 300) + noise(s),
+    isRising: true,
+  },
+  { name: 'ignores noise in a 30 s run', seconds: 30, getValue: (s) => 70 + noise(s), isRising: false },
+  {
+    name: 'ignores a 7 s sawtooth in a 30 s run',
+    seconds: 30,
+    getValue: (s) => 70 + 4 * sawtooth(s, 7),
+    isRising: false,
+  },
+  {
+    name: 'ignores 0.1 MB per second in a 30 s run, which normal oscillation can explain',
+    seconds: 30,
+    getValue: (s) => 70 + 0.1 * s,
+    isRising: false,
+  },
+  {
+    name: 'detects 0.1 MB per minute in a ten-minute run, which outlasts normal oscillation',
+    seconds: 600,
+    getValue: (s) => 70 + s / 600,
+    isRising: true,
+  },
+  { name: 'detects 1 MB per second in a 30 s run', seconds: 30, getValue: (s) => 70 + s + noise(s), isRising: true },
 ]
-for (const [name, seconds, getValue, rises] of CASES) {
+for (const { name, seconds, getValue, isRising: rises } of CASES) {
   test(`leak detection ${name}`, () => {
     const slope = computeSlope(generateSamples(seconds, getValue))
     assert.equal(isRising(slope, MEMORY), rises, JSON.stringify(slope))

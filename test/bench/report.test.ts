@@ -11,16 +11,46 @@ const buildMeasurement = (value: number, threshold: number | null): Measurement 
   threshold,
 })
 
-const CASES: [string, number, number | null, number, boolean][] = [
-  ['is false for a value equal to the threshold', 150, 150, 1, false],
-  ['is true for a value above the threshold', 151, 150, 1, true],
-  ['is false for twice the threshold with a tolerance of 2', 300, 150, 2, false],
-  ['is true above twice the threshold with a tolerance of 2', 301, 150, 2, true],
-  ['is false for a measurement without a threshold', 9000, null, 1, false],
-  ['is true for a failed measurement (NaN)', Number.NaN, 150, 2, true],
-  ['is true for any value above a threshold of 0, regardless of the tolerance', 1, 0, 2, true],
+const CASES: Readonly<{
+  name: string
+  value: number
+  threshold: number | null
+  tolerance: number
+  expected: boolean
+}>[] = [
+  { name: 'is false for a value equal to the threshold', value: 150, threshold: 150, tolerance: 1, expected: false },
+  { name: 'is true for a value above the threshold', value: 151, threshold: 150, tolerance: 1, expected: true },
+  {
+    name: 'is false for twice the threshold with a tolerance of 2',
+    value: 300,
+    threshold: 150,
+    tolerance: 2,
+    expected: false,
+  },
+  {
+    name: 'is true above twice the threshold with a tolerance of 2',
+    value: 301,
+    threshold: 150,
+    tolerance: 2,
+    expected: true,
+  },
+  {
+    name: 'is false for a measurement without a threshold',
+    value: 9000,
+    threshold: null,
+    tolerance: 1,
+    expected: false,
+  },
+  { name: 'is true for a failed measurement (NaN)', value: Number.NaN, threshold: 150, tolerance: 2, expected: true },
+  {
+    name: 'is true for any value above a threshold of 0, regardless of the tolerance',
+    value: 1,
+    threshold: 0,
+    tolerance: 2,
+    expected: true,
+  },
 ]
-for (const [name, value, threshold, tolerance, expected] of CASES) {
+for (const { name, value, threshold, tolerance, expected } of CASES) {
   test(`exceedsThreshold ${name}`, () =>
     assert.equal(exceedsThreshold(buildMeasurement(value, threshold), tolerance), expected))
 }
@@ -65,15 +95,15 @@ test('mergeRuns keeps the best value of each measurement and notes the number of
   )
 })
 
-const INVARIANT_CASES: [string, number[], number][] = [
-  ['violation in the first run', [1, 0, 0], 1],
-  ['worst violation in the second run', [0, 2, 1], 2],
-  ['violation in the last run', [0, 0, 3], 3],
-  ['no violation', [0, 0, 0], 0],
-  ['NaN in the first run', [Number.NaN, 0, 1], Number.NaN],
-  ['NaN in the last run', [0, 4, Number.NaN], Number.NaN],
+const INVARIANT_CASES: Readonly<{ name: string; values: number[]; worst: number }>[] = [
+  { name: 'violation in the first run', values: [1, 0, 0], worst: 1 },
+  { name: 'worst violation in the second run', values: [0, 2, 1], worst: 2 },
+  { name: 'violation in the last run', values: [0, 0, 3], worst: 3 },
+  { name: 'no violation', values: [0, 0, 0], worst: 0 },
+  { name: 'NaN in the first run', values: [Number.NaN, 0, 1], worst: Number.NaN },
+  { name: 'NaN in the last run', values: [0, 4, Number.NaN], worst: Number.NaN },
 ]
-for (const [name, values, worst] of INVARIANT_CASES) {
+for (const { name, values, worst } of INVARIANT_CASES) {
   test(`mergeRuns keeps the worst value of a measurement with a threshold of 0: ${name}`, () => {
     const [first = [], ...others] = values.map((value) => [{ ...buildMeasurement(value, 0), note: 'seen' }])
     const [merged] = others.reduce<readonly Measurement[]>(

@@ -55,25 +55,37 @@ const CATALOG: CommandCatalog = {
   exists: (path) => path === 'examples/basics' || path === 'demo/demo.ts',
   help: (subcommand) => (subcommand === 'fly' ? '' : 'Usage: metallb\n  --help\n  --manifests <dir>'),
 }
-const CASES: [string, string, RegExp | null][] = [
-  ['an existing make target', 'make demo', null],
-  ['a make target with a variable', 'make demo DEMO=--keep', null],
-  ['an unknown make target', 'make coffee', /no target coffee/],
-  ['a metallb subcommand', 'bin/metallb controller --manifests DIR', null],
-  ['an unknown metallb subcommand', 'bin/metallb fly', /no subcommand fly/],
-  ['an unknown subcommand flag', 'bin/metallb controller --manifest DIR --fast', /no flag --fast/],
-  ['a top-level flag that the help text does not list', 'metallb --version', /no flag --version/],
-  ['an environment variable before the command', 'CI=true make test', null],
-  ['an existing file argument', 'cat examples/basics', null],
-  ['a missing file argument', 'cat examples/bassics', /no examples\/bassics/],
-  ['a system command', 'sudo ip link', null],
-  ['an unknown command', 'frobnicate now', /frobnicate is not a known command/],
-  ['an error in the second command of a list', 'cd x && make coffee', /no target coffee/],
-  ['an unknown command at the end of a pipeline', 'make test | frobnicate', /frobnicate is not a known command/],
-  ['the header of a for loop', 'for node in a b; do', null],
-  ['an unknown make target inside a comment', 'make test # or make coffee', null],
+const CASES: Readonly<{ name: string; line: string; expected: RegExp | null }>[] = [
+  { name: 'an existing make target', line: 'make demo', expected: null },
+  { name: 'a make target with a variable', line: 'make demo DEMO=--keep', expected: null },
+  { name: 'an unknown make target', line: 'make coffee', expected: /no target coffee/ },
+  { name: 'a metallb subcommand', line: 'bin/metallb controller --manifests DIR', expected: null },
+  { name: 'an unknown metallb subcommand', line: 'bin/metallb fly', expected: /no subcommand fly/ },
+  {
+    name: 'an unknown subcommand flag',
+    line: 'bin/metallb controller --manifest DIR --fast',
+    expected: /no flag --fast/,
+  },
+  {
+    name: 'a top-level flag that the help text does not list',
+    line: 'metallb --version',
+    expected: /no flag --version/,
+  },
+  { name: 'an environment variable before the command', line: 'CI=true make test', expected: null },
+  { name: 'an existing file argument', line: 'cat examples/basics', expected: null },
+  { name: 'a missing file argument', line: 'cat examples/bassics', expected: /no examples\/bassics/ },
+  { name: 'a system command', line: 'sudo ip link', expected: null },
+  { name: 'an unknown command', line: 'frobnicate now', expected: /frobnicate is not a known command/ },
+  { name: 'an error in the second command of a list', line: 'cd x && make coffee', expected: /no target coffee/ },
+  {
+    name: 'an unknown command at the end of a pipeline',
+    line: 'make test | frobnicate',
+    expected: /frobnicate is not a known command/,
+  },
+  { name: 'the header of a for loop', line: 'for node in a b; do', expected: null },
+  { name: 'an unknown make target inside a comment', line: 'make test # or make coffee', expected: null },
 ]
-for (const [name, line, expected] of CASES) {
+for (const { name, line, expected } of CASES) {
   test(`checkCommandLine ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkCommandLine(line, CATALOG)
     if (expected === null) assert.deepEqual(problems, [])

@@ -21,16 +21,20 @@ const FILES: Readonly<Record<string, string>> = {
   'x.ts': '',
 }
 const FAKE_REPO = { exists: (path: string) => Object.hasOwn(FILES, path), read: (path: string) => FILES[path] ?? '' }
-const CASES: [name: string, text: string, expected: string[]][] = [
-  ['links to existing files', '[c](b/c.md) ![x](../x.ts#L1)', []],
-  ['a link to a heading in another file', '[c](b/c.md#two-a-thing)', []],
-  ['a link to a heading in the same file', '# Here\n[h](#here)', []],
-  ['an external link', '[w](https://example.org/#x)', []],
-  ['a link to a missing file', '[d](b/d.md)', ['links to b/d.md, which does not exist']],
-  ['a link to a missing heading', '[c](b/c.md#three)', ['links to b/c.md#three, but docs/b/c.md has no such heading']],
-  ['a broken link inside a code block', '```md\n[d](d.md)\n```\n', []],
+const CASES: Readonly<{ name: string; text: string; expected: string[] }>[] = [
+  { name: 'links to existing files', text: '[c](b/c.md) ![x](../x.ts#L1)', expected: [] },
+  { name: 'a link to a heading in another file', text: '[c](b/c.md#two-a-thing)', expected: [] },
+  { name: 'a link to a heading in the same file', text: '# Here\n[h](#here)', expected: [] },
+  { name: 'an external link', text: '[w](https://example.org/#x)', expected: [] },
+  { name: 'a link to a missing file', text: '[d](b/d.md)', expected: ['links to b/d.md, which does not exist'] },
+  {
+    name: 'a link to a missing heading',
+    text: '[c](b/c.md#three)',
+    expected: ['links to b/c.md#three, but docs/b/c.md has no such heading'],
+  },
+  { name: 'a broken link inside a code block', text: '```md\n[d](d.md)\n```\n', expected: [] },
 ]
-for (const [name, text, expected] of CASES) {
+for (const { name, text, expected } of CASES) {
   test(`checkLinks ${expected.length === 0 ? 'accepts' : 'rejects'} ${name}`, () => {
     assert.deepEqual(checkLinks('docs/a.md', text, FAKE_REPO), expected)
   })

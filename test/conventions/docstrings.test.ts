@@ -10,57 +10,93 @@ test('every function and class that another directory imports has a docstring', 
 })
 
 const CROSS_DIRECTORY_IMPORT = "import { type Other, add } from '../lib/a.ts'"
-const CASES: [string, string, string, string, boolean][] = [
-  ['a documented function', '/** Adds. */\nexport function add() {}', 'src/l2/b.ts', CROSS_DIRECTORY_IMPORT, true],
-  [
-    'a multi-line docstring',
-    '/**\n * Adds.\n */\nexport async function add() {}',
-    'src/l2/b.ts',
-    CROSS_DIRECTORY_IMPORT,
-    true,
-  ],
-  ['an undocumented function', 'export function add() {}', 'src/l2/b.ts', CROSS_DIRECTORY_IMPORT, false],
-  ['an undocumented generator', 'export function* add() {}', 'src/l2/b.ts', CROSS_DIRECTORY_IMPORT, false],
-  ['an undocumented async function', 'export async function add() {}', 'src/l2/b.ts', CROSS_DIRECTORY_IMPORT, false],
-  ['an undocumented class', 'export class add {}', 'src/l2/b.ts', CROSS_DIRECTORY_IMPORT, false],
-  [
-    'a class documented by the file header',
-    '// x\n/** Adds. */\nexport const b = 1\nexport class add {}',
-    'src/l2/b.ts',
-    CROSS_DIRECTORY_IMPORT,
-    true,
-  ],
-  [
-    'a line comment instead of a docstring',
-    '// Adds.\nexport function add() {}',
-    'src/l2/b.ts',
-    CROSS_DIRECTORY_IMPORT,
-    false,
-  ],
-  [
-    'a docstring that belongs to the previous declaration',
-    '/** One. */\nconst one = 1\n\nexport function add() {}',
-    'src/l2/b.ts',
-    CROSS_DIRECTORY_IMPORT,
-    false,
-  ],
-  [
-    'an undocumented function that is renamed on import',
-    'export function add() {}',
-    'src/l2/b.ts',
-    "import { add as plus } from '../lib/a.ts'",
-    false,
-  ],
-  [
-    'an undocumented function used only in its own directory',
-    'export function add() {}',
-    'src/lib/b.ts',
-    "import { add } from './a.ts'",
-    true,
-  ],
-  ['an undocumented function that is not exported', 'function add() {}', 'src/l2/b.ts', CROSS_DIRECTORY_IMPORT, true],
+const CASES: Readonly<{ name: string; source: string; importer: string; imports: string; isValid: boolean }>[] = [
+  {
+    name: 'a documented function',
+    source: '/** Adds. */\nexport function add() {}',
+    importer: 'src/l2/b.ts',
+    imports: CROSS_DIRECTORY_IMPORT,
+    isValid: true,
+  },
+  {
+    name: 'a multi-line docstring',
+    source: '/**\n * Adds.\n */\nexport async function add() {}',
+    importer: 'src/l2/b.ts',
+    imports: CROSS_DIRECTORY_IMPORT,
+    isValid: true,
+  },
+  {
+    name: 'an undocumented function',
+    source: 'export function add() {}',
+    importer: 'src/l2/b.ts',
+    imports: CROSS_DIRECTORY_IMPORT,
+    isValid: false,
+  },
+  {
+    name: 'an undocumented generator',
+    source: 'export function* add() {}',
+    importer: 'src/l2/b.ts',
+    imports: CROSS_DIRECTORY_IMPORT,
+    isValid: false,
+  },
+  {
+    name: 'an undocumented async function',
+    source: 'export async function add() {}',
+    importer: 'src/l2/b.ts',
+    imports: CROSS_DIRECTORY_IMPORT,
+    isValid: false,
+  },
+  {
+    name: 'an undocumented class',
+    source: 'export class add {}',
+    importer: 'src/l2/b.ts',
+    imports: CROSS_DIRECTORY_IMPORT,
+    isValid: false,
+  },
+  {
+    name: 'a class documented by the file header',
+    source: '// x\n/** Adds. */\nexport const b = 1\nexport class add {}',
+    importer: 'src/l2/b.ts',
+    imports: CROSS_DIRECTORY_IMPORT,
+    isValid: true,
+  },
+  {
+    name: 'a line comment instead of a docstring',
+    source: '// Adds.\nexport function add() {}',
+    importer: 'src/l2/b.ts',
+    imports: CROSS_DIRECTORY_IMPORT,
+    isValid: false,
+  },
+  {
+    name: 'a docstring that belongs to the previous declaration',
+    source: '/** One. */\nconst one = 1\n\nexport function add() {}',
+    importer: 'src/l2/b.ts',
+    imports: CROSS_DIRECTORY_IMPORT,
+    isValid: false,
+  },
+  {
+    name: 'an undocumented function that is renamed on import',
+    source: 'export function add() {}',
+    importer: 'src/l2/b.ts',
+    imports: "import { add as plus } from '../lib/a.ts'",
+    isValid: false,
+  },
+  {
+    name: 'an undocumented function used only in its own directory',
+    source: 'export function add() {}',
+    importer: 'src/lib/b.ts',
+    imports: "import { add } from './a.ts'",
+    isValid: true,
+  },
+  {
+    name: 'an undocumented function that is not exported',
+    source: 'function add() {}',
+    importer: 'src/l2/b.ts',
+    imports: CROSS_DIRECTORY_IMPORT,
+    isValid: true,
+  },
 ]
-for (const [name, source, importer, imports, isValid] of CASES) {
+for (const { name, source, importer, imports, isValid } of CASES) {
   test(`the docstring check ${isValid ? 'accepts' : 'rejects'} ${name}`, () => {
     const sources = new Map([
       ['src/lib/a.ts', source],

@@ -29,30 +29,38 @@ test('package.json and LICENSE declare the Apache 2.0 license', () => {
   assert.match(readRepoFile('LICENSE'), /Apache License\s+Version 2\.0, January 2004/)
 })
 
-const HEADER_CASES: [string, string, boolean][] = [
-  ['on the first line', '// SPDX-License-Identifier: Apache-2.0\nconst x = 1', true],
-  ['after the shebang', '#!/bin/sh\n# SPDX-License-Identifier: Apache-2.0\n', true],
-  ['after the first line of code', 'const x = 1\n// SPDX-License-Identifier: Apache-2.0', false],
-  ['for another license', '// SPDX-License-Identifier: MIT', false],
-  ['that is missing', '', false],
+const HEADER_CASES: Readonly<{ name: string; source: string; isValid: boolean }>[] = [
+  { name: 'on the first line', source: '// SPDX-License-Identifier: Apache-2.0\nconst x = 1', isValid: true },
+  { name: 'after the shebang', source: '#!/bin/sh\n# SPDX-License-Identifier: Apache-2.0\n', isValid: true },
+  {
+    name: 'after the first line of code',
+    source: 'const x = 1\n// SPDX-License-Identifier: Apache-2.0',
+    isValid: false,
+  },
+  { name: 'for another license', source: '// SPDX-License-Identifier: MIT', isValid: false },
+  { name: 'that is missing', source: '', isValid: false },
 ]
-for (const [name, source, isValid] of HEADER_CASES) {
+for (const { name, source, isValid } of HEADER_CASES) {
   test(`checkLicenseHeader ${isValid ? 'accepts' : 'rejects'} a header ${name}`, () => {
     assert.equal(checkLicenseHeader('src/a.ts', source).length, isValid ? 0 : 1)
   })
 }
 
-const PATH_CASES: [string, string, boolean][] = [
-  ["a user's home directory", 'cp /home/anna/x .', false],
-  ["root's home directory", "read('/root/.npmrc')", false],
-  ['a directory of a build machine', 'cd /work/main', false],
-  ['a corporate npm registry URL', '"resolved": "https://npm.corp.example/artifactory/x.tgz"', false],
-  ['the public npm registry URL', '"resolved": "https://registry.npmjs.org/x/-/x.tgz"', false],
-  ['work and home as parts of relative paths', 'src/work/queue.ts and ./home/x', true],
-  ['standard Linux paths', 'cat /proc/self/status /etc/os-release /tmp/x', true],
-  ['a documentation URL', 'https://kubernetes.io/docs', true],
+const PATH_CASES: Readonly<{ name: string; source: string; isValid: boolean }>[] = [
+  { name: "a user's home directory", source: 'cp /home/anna/x .', isValid: false },
+  { name: "root's home directory", source: "read('/root/.npmrc')", isValid: false },
+  { name: 'a directory of a build machine', source: 'cd /work/main', isValid: false },
+  {
+    name: 'a corporate npm registry URL',
+    source: '"resolved": "https://npm.corp.example/artifactory/x.tgz"',
+    isValid: false,
+  },
+  { name: 'the public npm registry URL', source: '"resolved": "https://registry.npmjs.org/x/-/x.tgz"', isValid: false },
+  { name: 'work and home as parts of relative paths', source: 'src/work/queue.ts and ./home/x', isValid: true },
+  { name: 'standard Linux paths', source: 'cat /proc/self/status /etc/os-release /tmp/x', isValid: true },
+  { name: 'a documentation URL', source: 'https://kubernetes.io/docs', isValid: true },
 ]
-for (const [name, source, isValid] of PATH_CASES) {
+for (const { name, source, isValid } of PATH_CASES) {
   test(`checkMachineSpecificPaths ${isValid ? 'accepts' : 'rejects'} ${name}`, () => {
     assert.equal(checkMachineSpecificPaths('a.md', source).length, isValid ? 0 : 1)
   })

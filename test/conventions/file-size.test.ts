@@ -10,14 +10,14 @@ test('no hand-written source file exceeds the line limit', () => {
   assert.deepEqual(findViolations(checkFileLength, isChecked), [])
 })
 
-const CASES: [string, string, number, boolean][] = [
-  ['a file of 400 lines', 'src/l2/a.ts', 400, true],
-  ['a file of 401 lines', 'src/l2/a.ts', 401, false],
-  ['a file of 150 lines in src/lib/', 'src/lib/a.ts', 150, true],
-  ['a file of 151 lines in src/lib/', 'src/lib/a.ts', 151, false],
-  ['a C file of 401 lines', 'src/os/native/a.c', 401, false],
+const CASES: Readonly<{ name: string; path: string; lines: number; isValid: boolean }>[] = [
+  { name: 'a file of 400 lines', path: 'src/l2/a.ts', lines: 400, isValid: true },
+  { name: 'a file of 401 lines', path: 'src/l2/a.ts', lines: 401, isValid: false },
+  { name: 'a file of 150 lines in src/lib/', path: 'src/lib/a.ts', lines: 150, isValid: true },
+  { name: 'a file of 151 lines in src/lib/', path: 'src/lib/a.ts', lines: 151, isValid: false },
+  { name: 'a C file of 401 lines', path: 'src/os/native/a.c', lines: 401, isValid: false },
 ]
-for (const [name, path, lines, isValid] of CASES) {
+for (const { name, path, lines, isValid } of CASES) {
   test(`checkFileLength ${isValid ? 'accepts' : 'rejects'} ${name}`, () => {
     assert.equal(checkFileLength(path, 'x\n'.repeat(lines)).length, isValid ? 0 : 1)
   })

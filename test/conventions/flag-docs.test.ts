@@ -48,12 +48,12 @@ function formatDeclaredFlag([name, { defaultValue, env = '', noEffectReason = ''
   })
 }
 
-const DAEMONS: readonly (readonly [string, Readonly<Record<string, Flag<unknown>>>])[] = [
-  ['controller', CONTROLLER_FLAGS],
-  ['speaker', SPEAKER_FLAGS],
-  ['fleet', FLEET_FLAGS],
+const DAEMONS: readonly Readonly<{ daemon: string; flags: Readonly<Record<string, Flag<unknown>>> }>[] = [
+  { daemon: 'controller', flags: CONTROLLER_FLAGS },
+  { daemon: 'speaker', flags: SPEAKER_FLAGS },
+  { daemon: 'fleet', flags: FLEET_FLAGS },
 ]
-for (const [daemon, flags] of DAEMONS) {
+for (const { daemon, flags } of DAEMONS) {
   test(`docs/flags.md lists every ${daemon} flag with its default and environment variable`, () => {
     const listed = rows.filter(
       ({ component }) => component === daemon || component === 'all' || (component === 'both' && daemon !== 'fleet'),

@@ -17,52 +17,62 @@ test('.npmrc omits registry URLs from the lockfile and sets no registry', () => 
 })
 
 const yaml = { version: '2.0.0', integrity: 'sha512-abc' }
-const CASES: [string, PackageJson, Lockfile['packages'], RegExp | null][] = [
-  [
-    'a pinned package',
-    { dependencies: { yaml: '2.0.0' } },
-    { '': { dependencies: { yaml: '2.0.0' } }, 'node_modules/yaml': yaml },
-    null,
-  ],
-  ['a package without a hash', {}, { '': {}, 'node_modules/yaml': { version: '2.0.0' } }, /no integrity/],
-  [
-    'a package with a SHA-1 hash',
-    {},
-    { '': {}, 'node_modules/yaml': { ...yaml, integrity: 'sha1-abc' } },
-    /no integrity/,
-  ],
-  [
-    'a package with a registry URL',
-    {},
-    { '': {}, 'node_modules/yaml': { ...yaml, resolved: 'https://r.example/y.tgz' } },
-    /resolved registry URL/,
-  ],
-  [
-    'a version range',
-    { dependencies: { yaml: '^2.0.0' } },
-    { '': { dependencies: { yaml: '^2.0.0' } }, 'node_modules/yaml': yaml },
-    /not an exact version/,
-  ],
-  [
-    'a locked version that differs from package.json',
-    { devDependencies: { yaml: '2.0.1' } },
-    { '': { devDependencies: { yaml: '2.0.1' } }, 'node_modules/yaml': yaml },
-    /2\.0\.0 in the lockfile/,
-  ],
-  [
-    'a dependency that is missing from the lockfile',
-    { dependencies: { ajv: '8.0.0' } },
-    { '': { dependencies: { ajv: '8.0.0' } } },
-    /nothing in the lockfile/,
-  ],
-  [
-    'a lockfile with an outdated dependency list',
-    { dependencies: { yaml: '2.0.0' } },
-    { '': {}, 'node_modules/yaml': yaml },
-    /differ from package/,
-  ],
+const CASES: Readonly<{
+  name: string
+  manifest: PackageJson
+  packages: Lockfile['packages']
+  expected: RegExp | null
+}>[] = [
+  {
+    name: 'a pinned package',
+    manifest: { dependencies: { yaml: '2.0.0' } },
+    packages: { '': { dependencies: { yaml: '2.0.0' } }, 'node_modules/yaml': yaml },
+    expected: null,
+  },
+  {
+    name: 'a package without a hash',
+    manifest: {},
+    packages: { '': {}, 'node_modules/yaml': { version: '2.0.0' } },
+    expected: /no integrity/,
+  },
+  {
+    name: 'a package with a SHA-1 hash',
+    manifest: {},
+    packages: { '': {}, 'node_modules/yaml': { ...yaml, integrity: 'sha1-abc' } },
+    expected: /no integrity/,
+  },
+  {
+    name: 'a package with a registry URL',
+    manifest: {},
+    packages: { '': {}, 'node_modules/yaml': { ...yaml, resolved: 'https://r.example/y.tgz' } },
+    expected: /resolved registry URL/,
+  },
+  {
+    name: 'a version range',
+    manifest: { dependencies: { yaml: '^2.0.0' } },
+    packages: { '': { dependencies: { yaml: '^2.0.0' } }, 'node_modules/yaml': yaml },
+    expected: /not an exact version/,
+  },
+  {
+    name: 'a locked version that differs from package.json',
+    manifest: { devDependencies: { yaml: '2.0.1' } },
+    packages: { '': { devDependencies: { yaml: '2.0.1' } }, 'node_modules/yaml': yaml },
+    expected: /2\.0\.0 in the lockfile/,
+  },
+  {
+    name: 'a dependency that is missing from the lockfile',
+    manifest: { dependencies: { ajv: '8.0.0' } },
+    packages: { '': { dependencies: { ajv: '8.0.0' } } },
+    expected: /nothing in the lockfile/,
+  },
+  {
+    name: 'a lockfile with an outdated dependency list',
+    manifest: { dependencies: { yaml: '2.0.0' } },
+    packages: { '': {}, 'node_modules/yaml': yaml },
+    expected: /differ from package/,
+  },
 ]
-for (const [name, manifest, packages, expected] of CASES) {
+for (const { name, manifest, packages, expected } of CASES) {
   test(`checkLockfile ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkLockfile(manifest, { packages })
     if (expected === null) assert.deepEqual(problems, [])

@@ -52,11 +52,11 @@ test('the Helm chart has the version of package.json', () => {
   assert.deepEqual([chart.version, chart.appVersion], [version, `v${version}`])
 })
 
-const WORKLOADS: [kind: string, component: string][] = [
-  ['Deployment', 'controller'],
-  ['DaemonSet', 'speaker'],
+const WORKLOADS: Readonly<{ kind: string; component: string }>[] = [
+  { kind: 'Deployment', component: 'controller' },
+  { kind: 'DaemonSet', component: 'speaker' },
 ]
-for (const [kind, component] of WORKLOADS) {
+for (const { kind, component } of WORKLOADS) {
   test(`${kind} ${component} has both the manifest and the Helm labels, and uses MetalLB's selector`, () => {
     const { spec, metadata } = getObject(kind, component)
     const selected = { app: 'metallb', component }

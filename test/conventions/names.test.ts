@@ -26,51 +26,51 @@ test('no file contains a to-do marker', () => {
   assert.deepEqual(findViolations(checkTodoMarkers, isText), [])
 })
 
-const PATH_CASES: [string, boolean][] = [
-  ['src/ipam/allocation-table.ts', true],
-  ['src/ipam/converge-all.test.ts', true],
-  ['src/model/resources.generated.ts', true],
-  ['src/os/native/neighbor-fast-path.c', true],
-  ['test/integration/contract/object-source-kill.long.test.ts', true],
-  ['src/ipam/Ledger.ts', false],
-  ['src/ipam/converge_all.ts', false],
-  ['src/model/pool-index.ts', true],
-  ['tools/emit-crd-types.ts', true],
-  ['src/ipam/index.ts', false],
-  ['src/model/types.ts', true],
-  ['src/lib/string-utils.ts', false],
-  ['src/helpers/range.ts', false],
-  ['src/bgp/session-manager.ts', true],
-  ['src/bgp/manager.ts', false],
-  ['src/Plan/l2.ts', false],
+const PATH_CASES: Readonly<{ path: string; isValid: boolean }>[] = [
+  { path: 'src/ipam/allocation-table.ts', isValid: true },
+  { path: 'src/ipam/converge-all.test.ts', isValid: true },
+  { path: 'src/model/resources.generated.ts', isValid: true },
+  { path: 'src/os/native/neighbor-fast-path.c', isValid: true },
+  { path: 'test/integration/contract/object-source-kill.long.test.ts', isValid: true },
+  { path: 'src/ipam/Ledger.ts', isValid: false },
+  { path: 'src/ipam/converge_all.ts', isValid: false },
+  { path: 'src/model/pool-index.ts', isValid: true },
+  { path: 'tools/emit-crd-types.ts', isValid: true },
+  { path: 'src/ipam/index.ts', isValid: false },
+  { path: 'src/model/types.ts', isValid: true },
+  { path: 'src/lib/string-utils.ts', isValid: false },
+  { path: 'src/helpers/range.ts', isValid: false },
+  { path: 'src/bgp/session-manager.ts', isValid: true },
+  { path: 'src/bgp/manager.ts', isValid: false },
+  { path: 'src/Plan/l2.ts', isValid: false },
 ]
-for (const [path, isValid] of PATH_CASES) {
+for (const { path, isValid } of PATH_CASES) {
   test(`checkPathNames ${isValid ? 'accepts' : 'rejects'} ${path}`, () =>
     assert.equal(checkPathNames(path).length === 0, isValid))
 }
 
-const SYNTAX_CASES: [string, string, RegExp | null][] = [
-  ['a named export', 'export function lease() {}', null],
-  ['a default export', 'export default function lease() {}', /default export/],
-  ['an enum', 'export enum State {}', /an enum/],
-  ['a const enum', 'const enum State {}', /an enum/],
-  ['any as a parameter type', 'function f(x: any) {}', /any: use unknown/],
-  ['any as a type argument', 'const x = new Map<string, any>()', /any: use unknown/],
-  ['any as a type alias', 'type X = any', /any: use unknown/],
-  ['any as a parameter name', 'test((any, b) => any === b)', null],
-  ['any in a type assertion', 'const x = y as any', /any: use unknown/],
-  ['the word any in a comment', '// as any reader sees, no such thing: any will do', null],
-  ['any as an object key', "const x = { any: 1, b: 'any' }", null],
-  ['an interface name that starts with the letter I', 'interface Iterable {}', null],
-  ['an interface name with an I prefix', 'interface ISource {}', /an I before/],
-  ['a #private member', 'class A { #x = 1 }', null],
-  ['a member with an underscore prefix', 'class A { f() { return this._x } }', /#name/],
-  ['a member with the private keyword', 'class A {\n  private x = 1\n}', /#name/],
-  ['a suppressed type error', '// @ts-expect-error\nf(1)', /suppressed/],
-  ['a TODO comment', '// TODO: tomorrow', /contains TODO/],
-  ['a FIXME comment', '# FIXME', /contains FIXME/],
+const SYNTAX_CASES: Readonly<{ name: string; source: string; expected: RegExp | null }>[] = [
+  { name: 'a named export', source: 'export function lease() {}', expected: null },
+  { name: 'a default export', source: 'export default function lease() {}', expected: /default export/ },
+  { name: 'an enum', source: 'export enum State {}', expected: /an enum/ },
+  { name: 'a const enum', source: 'const enum State {}', expected: /an enum/ },
+  { name: 'any as a parameter type', source: 'function f(x: any) {}', expected: /any: use unknown/ },
+  { name: 'any as a type argument', source: 'const x = new Map<string, any>()', expected: /any: use unknown/ },
+  { name: 'any as a type alias', source: 'type X = any', expected: /any: use unknown/ },
+  { name: 'any as a parameter name', source: 'test((any, b) => any === b)', expected: null },
+  { name: 'any in a type assertion', source: 'const x = y as any', expected: /any: use unknown/ },
+  { name: 'the word any in a comment', source: '// as any reader sees, no such thing: any will do', expected: null },
+  { name: 'any as an object key', source: "const x = { any: 1, b: 'any' }", expected: null },
+  { name: 'an interface name that starts with the letter I', source: 'interface Iterable {}', expected: null },
+  { name: 'an interface name with an I prefix', source: 'interface ISource {}', expected: /an I before/ },
+  { name: 'a #private member', source: 'class A { #x = 1 }', expected: null },
+  { name: 'a member with an underscore prefix', source: 'class A { f() { return this._x } }', expected: /#name/ },
+  { name: 'a member with the private keyword', source: 'class A {\n  private x = 1\n}', expected: /#name/ },
+  { name: 'a suppressed type error', source: '// @ts-expect-error\nf(1)', expected: /suppressed/ },
+  { name: 'a TODO comment', source: '// TODO: tomorrow', expected: /contains TODO/ },
+  { name: 'a FIXME comment', source: '# FIXME', expected: /contains FIXME/ },
 ]
-for (const [name, source, expected] of SYNTAX_CASES) {
+for (const { name, source, expected } of SYNTAX_CASES) {
   test(`checkForbiddenSyntax ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkForbiddenSyntax('src/l2/a.ts', source)
     if (expected === null) assert.deepEqual(problems, [])

@@ -8,20 +8,24 @@ test('the pure modules use no clocks, timers, sockets or randomness', () => {
   assert.deepEqual(findViolations(checkPurity, isPure), [])
 })
 
-const CASES: [string, string, RegExp | null][] = [
-  ['an import of a hash function', "import { createHash } from 'node:crypto'", null],
-  ['a type-only import of node:net', "import type { Socket } from 'node:net'", null],
-  ['an import of node:net', "import net from 'node:net'", /imports node:net/],
-  ['an import of an npm package', "import Ajv from 'ajv'", /imports ajv/],
-  ['a Date built from a given timestamp', 'const at = new Date(atMs)', null],
-  ['Date.now()', 'const at = Date.now()', /uses Date\.now/],
-  ['new Date() without an argument', 'const at = new Date().getTime()', /uses new Date/],
-  ['a timer', 'setTimeout(fire, 5)', /uses setTimeout/],
-  ['Math.random()', 'const port = Math.random()', /uses Math\.random/],
-  ['access to process.env', "const node = process.env['NODE']", /uses process\./],
-  ['impure calls mentioned in comments', '// unlike Date.now() this is given\n/* Math.random */', null],
+const CASES: Readonly<{ name: string; source: string; expected: RegExp | null }>[] = [
+  { name: 'an import of a hash function', source: "import { createHash } from 'node:crypto'", expected: null },
+  { name: 'a type-only import of node:net', source: "import type { Socket } from 'node:net'", expected: null },
+  { name: 'an import of node:net', source: "import net from 'node:net'", expected: /imports node:net/ },
+  { name: 'an import of an npm package', source: "import Ajv from 'ajv'", expected: /imports ajv/ },
+  { name: 'a Date built from a given timestamp', source: 'const at = new Date(atMs)', expected: null },
+  { name: 'Date.now()', source: 'const at = Date.now()', expected: /uses Date\.now/ },
+  { name: 'new Date() without an argument', source: 'const at = new Date().getTime()', expected: /uses new Date/ },
+  { name: 'a timer', source: 'setTimeout(fire, 5)', expected: /uses setTimeout/ },
+  { name: 'Math.random()', source: 'const port = Math.random()', expected: /uses Math\.random/ },
+  { name: 'access to process.env', source: "const node = process.env['NODE']", expected: /uses process\./ },
+  {
+    name: 'impure calls mentioned in comments',
+    source: '// unlike Date.now() this is given\n/* Math.random */',
+    expected: null,
+  },
 ]
-for (const [name, source, expected] of CASES) {
+for (const { name, source, expected } of CASES) {
   test(`checkPurity ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkPurity('src/plan/a.ts', source)
     if (expected === null) assert.deepEqual(problems, [])

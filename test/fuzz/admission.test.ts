@@ -227,31 +227,31 @@ test(`the webhook server returns a review or a one-line error for every mutated 
 })
 
 /** Well-formed objects of one MB or more that are expensive to validate. */
-const LARGE_OBJECTS: readonly (readonly [string, object])[] = [
-  [
-    'a pool with 100,000 addresses',
-    buildPoolObject(
+const LARGE_OBJECTS: readonly Readonly<{ description: string; object: object }>[] = [
+  {
+    description: 'a pool with 100,000 addresses',
+    object: buildPoolObject(
       'z',
       Array.from({ length: 100_000 }, (_, i) => `10.${i >> 16}.${(i >> 8) & 255}.${i & 255}/32`),
     ),
-  ],
-  [
-    'a pool with 100,000 overlapping ranges',
-    buildPoolObject(
+  },
+  {
+    description: 'a pool with 100,000 overlapping ranges',
+    object: buildPoolObject(
       'z',
       Array.from({ length: 100_000 }, () => '10.0.0.0/8'),
     ),
-  ],
-  [
-    'an L2Advertisement with 50,000 pool names',
-    buildL2Advertisement('z', { ipAddressPools: Array.from({ length: 50_000 }, (_, i) => `pool-${i}`) }),
-  ],
-  [
-    'a Community with 50,000 entries',
-    buildCommunity('z', ...Array.from({ length: 50_000 }, (_, i) => ({ name: `c${i % 7}`, value: 'x' }))),
-  ],
+  },
+  {
+    description: 'an L2Advertisement with 50,000 pool names',
+    object: buildL2Advertisement('z', { ipAddressPools: Array.from({ length: 50_000 }, (_, i) => `pool-${i}`) }),
+  },
+  {
+    description: 'a Community with 50,000 entries',
+    object: buildCommunity('z', ...Array.from({ length: 50_000 }, (_, i) => ({ name: `c${i % 7}`, value: 'x' }))),
+  },
 ]
-for (const [description, object] of LARGE_OBJECTS) {
+for (const { description, object } of LARGE_OBJECTS) {
   test(`the webhook server validates ${description} within ${MS_PER_MB} ms of CPU time per MB`, async () => {
     const reviewRequest = { uid: 'u', operation: 'CREATE', namespace: NAMESPACE, object }
     const body = Buffer.from(

@@ -251,38 +251,45 @@ const maxPayloadBytes = MAX_MESSAGE_BYTES - 23
 const repeatHex = (hex: string, bytes: number): string => hex.repeat(Math.floor(bytes / (hex.length / 2)))
 const encodeAttribute = (head: string, value: string): string =>
   `${head}${(value.length / 2).toString(16).padStart(4, '0')}${value}`
-const WORST_CASE_UPDATES: [string, string, string][] = [
-  ['default routes', '40010100 400200 400304 0a090002', repeatHex('00', maxPayloadBytes - 40)],
-  ['empty attributes', repeatHex('c06300', maxPayloadBytes), ''],
-  [
-    'distinct attributes',
-    Array.from({ length: 200 }, (_, code) => encodeAttribute(`d0${(40 + code).toString(16)}`, '00'.repeat(300))).join(
-      '',
+const WORST_CASE_UPDATES: Readonly<{ description: string; attributes: string; reachable: string }>[] = [
+  {
+    description: 'default routes',
+    attributes: '40010100 400200 400304 0a090002',
+    reachable: repeatHex('00', maxPayloadBytes - 40),
+  },
+  { description: 'empty attributes', attributes: repeatHex('c06300', maxPayloadBytes), reachable: '' },
+  {
+    description: 'distinct attributes',
+    attributes: Array.from({ length: 200 }, (_, code) =>
+      encodeAttribute(`d0${(40 + code).toString(16)}`, '00'.repeat(300)),
+    ).join(''),
+    reachable: '',
+  },
+  {
+    description: 'AS_PATH segments with one AS number each',
+    attributes: encodeAttribute('5002', repeatHex('02010000fbf6', maxPayloadBytes - 10)),
+    reachable: '',
+  },
+  {
+    description: 'communities',
+    attributes: `40010100 400200 400304 0a090002 ${encodeAttribute('d008', repeatHex('0001fff1ffff0000', maxPayloadBytes - 40))}`,
+    reachable: '00',
+  },
+  {
+    description: 'large communities',
+    attributes: `40010100 400200 400304 0a090002 ${encodeAttribute('d020', Array.from({ length: 5400 }, (_, i) => (99999 - i).toString(16).padStart(24, '0')).join(''))}`,
+    reachable: '00',
+  },
+  {
+    description: 'IPv6 prefixes',
+    attributes: encodeAttribute(
+      '900e',
+      `00020110${'20'.repeat(16)}00${repeatHex('80'.padEnd(34, '1'), maxPayloadBytes - 40)}`,
     ),
-    '',
-  ],
-  [
-    'AS_PATH segments with one AS number each',
-    encodeAttribute('5002', repeatHex('02010000fbf6', maxPayloadBytes - 10)),
-    '',
-  ],
-  [
-    'communities',
-    `40010100 400200 400304 0a090002 ${encodeAttribute('d008', repeatHex('0001fff1ffff0000', maxPayloadBytes - 40))}`,
-    '00',
-  ],
-  [
-    'large communities',
-    `40010100 400200 400304 0a090002 ${encodeAttribute('d020', Array.from({ length: 5400 }, (_, i) => (99999 - i).toString(16).padStart(24, '0')).join(''))}`,
-    '00',
-  ],
-  [
-    'IPv6 prefixes',
-    encodeAttribute('900e', `00020110${'20'.repeat(16)}00${repeatHex('80'.padEnd(34, '1'), maxPayloadBytes - 40)}`),
-    '',
-  ],
+    reachable: '',
+  },
 ]
-for (const [description, attributes, reachable] of WORST_CASE_UPDATES) {
+for (const { description, attributes, reachable } of WORST_CASE_UPDATES) {
   test(`the BGP decoder reads a maximum-size UPDATE full of ${description} within the CPU time limit`, () => {
     const [path, nlri] = [fromHex(attributes), fromHex(reachable)]
     const body = Buffer.concat([Uint8Array.of(0, 0, path.length >> 8, path.length & 255), path, nlri])

@@ -101,63 +101,69 @@ const repeatToLength = (make: (index: number) => string): ((length: number) => s
 }
 
 /** Generators for manifests of about a given length that could make a validation rule take quadratic time. */
-const QUADRATIC_INPUTS: readonly (readonly [string, (length: number) => string])[] = [
-  ['unknown fields', (length) => SERVICE + repeatToLength((index) => `  loadBalancerI${index}: 1\n`)(length)],
-  ['ports', (length) => `${SERVICE}  ports:\n${repeatToLength(() => '  - {port: 80}\n')(length)}`],
-  ['source ranges', (length) => `${SERVICE}  loadBalancerSourceRanges:\n${repeatToLength(() => '  - x\n')(length)}`],
-  [
-    'selectors',
-    (length) => SELECTOR_PREAMBLE + repeatToLength((index) => `  - {matchLabels: {k${index}: v}}\n`)(length),
-  ],
-  [
-    'annotations',
-    (length) =>
+const QUADRATIC_INPUTS: readonly Readonly<{ name: string; buildText: (length: number) => string }>[] = [
+  {
+    name: 'unknown fields',
+    buildText: (length) => SERVICE + repeatToLength((index) => `  loadBalancerI${index}: 1\n`)(length),
+  },
+  { name: 'ports', buildText: (length) => `${SERVICE}  ports:\n${repeatToLength(() => '  - {port: 80}\n')(length)}` },
+  {
+    name: 'source ranges',
+    buildText: (length) => `${SERVICE}  loadBalancerSourceRanges:\n${repeatToLength(() => '  - x\n')(length)}`,
+  },
+  {
+    name: 'selectors',
+    buildText: (length) => SELECTOR_PREAMBLE + repeatToLength((index) => `  - {matchLabels: {k${index}: v}}\n`)(length),
+  },
+  {
+    name: 'annotations',
+    buildText: (length) =>
       `apiVersion: v1\nkind: Service\nmetadata:\n  name: s\n  annotations:\n${repeatToLength((index) => `    metallb.universe.tf/a${index}: b\n`)(length)}`,
-  ],
-  [
-    'GlobalServices',
-    repeatToLength(
+  },
+  {
+    name: 'GlobalServices',
+    buildText: repeatToLength(
       (index) =>
         `---\napiVersion: fleet.metallb.io/v1alpha1\nkind: GlobalService\nmetadata: {name: g${index}}\nspec: {address: 10.0.0.1}\n---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: p${index}}\nspec: {addresses: [10.${index >> 8}.${index % 256}.0/24]}\n`,
     ),
-  ],
-  [
-    'pools',
-    repeatToLength(
+  },
+  {
+    name: 'pools',
+    buildText: repeatToLength(
       (index) =>
         `---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: p${index}}\nspec: {addresses: [10.0.0.0/8]}\n`,
     ),
-  ],
-  [
-    'peers',
-    repeatToLength(
+  },
+  {
+    name: 'peers',
+    buildText: repeatToLength(
       (index) =>
         `---\napiVersion: metallb.io/v1beta2\nkind: BGPPeer\nmetadata: {name: p${index}}\nspec: {myASN: 1, peerASN: 2, peerAddress: 10.0.0.${index % 256}, peerPort: ${1 + (index >> 8)}}\n`,
     ),
-  ],
-  [
-    'advertisements',
-    repeatToLength(
+  },
+  {
+    name: 'advertisements',
+    buildText: repeatToLength(
       (index) =>
         `---\napiVersion: metallb.io/v1beta1\nkind: BGPAdvertisement\nmetadata: {name: b${index}}\nspec: {peers: [x], ipAddressPools: [y]}\n`,
     ),
-  ],
-  [
-    'Services that request the same address',
-    repeatToLength(
+  },
+  {
+    name: 'Services that request the same address',
+    buildText: repeatToLength(
       (index) =>
         `---\napiVersion: v1\nkind: Service\nmetadata: {name: s${index}}\nspec: {type: LoadBalancer, loadBalancerIP: 10.0.0.1, ports: [{port: 80}]}\n`,
     ),
-  ],
-  [
-    'single-line JSON',
-    (length) =>
+  },
+  {
+    name: 'single-line JSON',
+    buildText: (length) =>
       `{"apiVersion":"v1","kind":"List","items":[${repeatToLength(() => '{"apiVersion":"v1","kind":"Service","metadata":{}},')(length)}{}]}`,
-  ],
+  },
 ]
-for (const [name, make] of QUADRATIC_INPUTS) {
+for (const { name, buildText } of QUADRATIC_INPUTS) {
   test(`metallb check needs no more CPU time for 0.5 MB of ${name} than parsing ${MAX_COST_RATIO / 2} MB of ordinary Services`, async () => {
-    const bytes = Buffer.from(make(2 ** 19))
+    const bytes = Buffer.from(buildText(2 ** 19))
     const mb = await measureCostInYamlMb(MAX_COST_RATIO / 2, async () =>
       assertValidOutput('text', await checkBytes(bytes, 'text')),
     )
@@ -165,9 +171,9 @@ for (const [name, make] of QUADRATIC_INPUTS) {
   })
 }
 
-for (const [name, make] of WORST_CASE_YAML) {
+for (const { name, buildText } of WORST_CASE_YAML) {
   test(`metallb check needs no more CPU time for 1 MB of the pattern ${name} than parsing ${MAX_COST_RATIO} MB of ordinary Services`, async () => {
-    const bytes = Buffer.from(make(2 ** 20))
+    const bytes = Buffer.from(buildText(2 ** 20))
     const mb = await measureCostInYamlMb(MAX_COST_RATIO, async () =>
       assertValidOutput('text', await checkBytes(bytes, 'text')),
     )

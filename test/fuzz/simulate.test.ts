@@ -62,9 +62,9 @@ test(`metallb simulate exits with 0 or 1 and prints the documented JSON for muta
   context.diagnostic(`${run} inputs`)
 })
 
-for (const [name, make] of WORST_CASE_YAML) {
+for (const { name, buildText } of WORST_CASE_YAML) {
   test(`metallb simulate needs no more CPU time for 1 MB of the pattern ${name} than parsing ${MAX_COST_RATIO} MB of ordinary Services`, async () => {
-    writeFileSync(FIRST_FILE, make(2 ** 20))
+    writeFileSync(FIRST_FILE, buildText(2 ** 20))
     const mb = await measureCostInYamlMb(MAX_COST_RATIO, async () => {
       const { text } = await simulate([FIRST_FILE])
       assert.deepEqual(Object.keys(JSON.parse(text)), OUTPUT_KEYS)

@@ -35,11 +35,11 @@ const INVALID_OBJECT_PATTERNS: readonly RepeatPattern[] = [
 ]
 
 /** Pairs of a description and a function that generates worst-case YAML of about a given length. */
-export const WORST_CASE_YAML: readonly (readonly [string, (length: number) => string])[] = [
+export const WORST_CASE_YAML: readonly Readonly<{ name: string; buildText: (length: number) => string }>[] = [
   ...BLOCK_PATTERNS,
   ...FLOW_PATTERNS,
   ...INVALID_OBJECT_PATTERNS,
-].map(([before, piece, after]) => [
-  JSON.stringify(`${before}${piece}`.slice(-40)),
-  (length) => before + piece.repeat(Math.ceil((length - before.length) / piece.length)) + after,
-])
+].map(([before, piece, after]) => ({
+  name: JSON.stringify(`${before}${piece}`.slice(-40)),
+  buildText: (length) => before + piece.repeat(Math.ceil((length - before.length) / piece.length)) + after,
+}))

@@ -16,11 +16,12 @@ import { getNestedField, getNestedList } from '../../src/lib/unstructured.ts'
 const ROOT = join(import.meta.dirname, '../..')
 
 /** The guides to check, with the number of files and of commands that each shows. */
-const GUIDES: readonly (readonly [name: string, files: number, commands: number])[] = [
-  ['docs/guides/dry-run', 1, 1],
-  ['test/golden/outputs', 5, 8],
+const GUIDES: readonly Readonly<{ name: string; fileCount: number; commandCount: number }>[] = [
+  { name: 'docs/guides/dry-run', fileCount: 1, commandCount: 1 },
+  { name: 'test/golden/outputs', fileCount: 5, commandCount: 8 },
 ]
-for (const [name, ...expected] of GUIDES) {
+for (const { name, fileCount, commandCount } of GUIDES) {
+  const expected = [fileCount, commandCount]
   const guide = readFileSync(join(ROOT, `${name}.md`), 'utf8')
   const blocks = [...guide.matchAll(/^```(\w+)\n(.*?)^```$/gms)].map(([, language, text = '']) => ({ language, text }))
   const files = blocks.flatMap(({ text }) => {

@@ -30,226 +30,226 @@ type ExpectedResult = Readonly<{
   l2Owners?: Readonly<Record<string, string>>
 }>
 
-const CASES: readonly (readonly [string, string, ExpectedResult])[] = [
+const CASES: readonly Readonly<{ name: string; files: string; expected: ExpectedResult }>[] = [
   ...(['a', 'b', 'c'] as const).map((cluster, at) => {
     const [ip, asn] = [`192.168.100.${[1, 51, 101][at]}`, [64500, 64502, 64503][at]]
     const routes = { 'demo-app': [`router-1 ${ip}/32 ${asn}:100 from 3`, `router-2 ${ip}/32 ${asn}:100 from 3`] }
     const files = `nodes+cluster-${cluster}+demo-app-${cluster}`
-    return [
-      `multi-cluster guide: cluster ${cluster} advertises its Service to both routers`,
+    return {
+      name: `multi-cluster guide: cluster ${cluster} advertises its Service to both routers`,
       files,
-      { warns: ['localPrefOnEbgp'], services: { 'demo-app': ip }, routes },
-    ] as const
+      expected: { warns: ['localPrefOnEbgp'], services: { 'demo-app': ip }, routes },
+    } as const
   }),
-  [
-    "multi-cluster guide: a pool for the global address is valid together with the cluster's pool",
-    'nodes+cluster-a+global-pool',
-    { services: {} },
-  ],
-  [
-    'multi-cluster guide: a global address that is in no pool is rejected',
-    'nodes+cluster-a+global-lb',
-    { services: { 'global-lb': 'addressInNoPool' } },
-  ],
-  [
-    'multi-cluster guide: the global address is assigned when a pool contains it',
-    'nodes+cluster-a+global-pool+global-lb',
-    { services: { 'global-lb': '192.168.100.200' } },
-  ],
+  {
+    name: "multi-cluster guide: a pool for the global address is valid together with the cluster's pool",
+    files: 'nodes+cluster-a+global-pool',
+    expected: { services: {} },
+  },
+  {
+    name: 'multi-cluster guide: a global address that is in no pool is rejected',
+    files: 'nodes+cluster-a+global-lb',
+    expected: { services: { 'global-lb': 'addressInNoPool' } },
+  },
+  {
+    name: 'multi-cluster guide: the global address is assigned when a pool contains it',
+    files: 'nodes+cluster-a+global-pool+global-lb',
+    expected: { services: { 'global-lb': '192.168.100.200' } },
+  },
 
-  [
-    'high availability guide: a Service gets an address from the Layer 2 pool',
-    'ha-nodes+ha-layer2+ha-service',
-    { services: { 'test-lb-service': '192.168.1.100' } },
-  ],
-  [
-    'high availability guide: the BGP pool skips .0, and three nodes advertise to two routers',
-    'ha-nodes+ha-bgp+ha-plain',
-    {
+  {
+    name: 'high availability guide: a Service gets an address from the Layer 2 pool',
+    files: 'ha-nodes+ha-layer2+ha-service',
+    expected: { services: { 'test-lb-service': '192.168.1.100' } },
+  },
+  {
+    name: 'high availability guide: the BGP pool skips .0, and three nodes advertise to two routers',
+    files: 'ha-nodes+ha-bgp+ha-plain',
+    expected: {
       services: { plain: '10.0.100.1' },
       routes: { plain: ['router-1 10.0.100.1/32 64512:100 from 3', 'router-2 10.0.100.1/32 64512:100 from 3'] },
     },
-  ],
-  [
-    'high availability guide: with Layer 2 and BGP pools, the first pool by name is used',
-    'ha-nodes+ha-layer2+ha-bgp+ha-plain',
-    { services: { plain: '10.0.100.1' } },
-  ],
+  },
+  {
+    name: 'high availability guide: with Layer 2 and BGP pools, the first pool by name is used',
+    files: 'ha-nodes+ha-layer2+ha-bgp+ha-plain',
+    expected: { services: { plain: '10.0.100.1' } },
+  },
 
-  [
-    'routers guide: one advertisement reaches three routers',
-    'nodes+routers-pools+routers-peers+routers-production+routers-critical',
-    {
+  {
+    name: 'routers guide: one advertisement reaches three routers',
+    files: 'nodes+routers-pools+routers-peers+routers-production+routers-critical',
+    expected: {
       services: { 'critical-service': '192.168.1.240' },
       routes: { 'critical-service': [1, 2, 3].map((at) => `router-${at} 192.168.1.240/32 64500:100 from 3`) },
     },
-  ],
-  [
-    'routers guide: an aggregate that is wider than the pool is rejected',
-    'nodes+routers-pools+routers-peers+routers-development',
-    {
+  },
+  {
+    name: 'routers guide: an aggregate that is wider than the pool is rejected',
+    files: 'nodes+routers-pools+routers-peers+routers-development',
+    expected: {
       errors: ['aggregationExceedsPool'],
       services: {},
     },
-  ],
-  [
-    'routers guide: a /24 aggregate is advertised when the pool is a /24',
-    'nodes+routers-wide-pool+routers-peers+routers-development+routers-development-service',
-    {
+  },
+  {
+    name: 'routers guide: a /24 aggregate is advertised when the pool is a /24',
+    files: 'nodes+routers-wide-pool+routers-peers+routers-development+routers-development-service',
+    expected: {
       services: { dev: '192.168.2.0' },
       routes: { dev: ['router-1 192.168.2.0/24 64500:50 from 3', 'router-2 192.168.2.0/24 64500:50 from 3'] },
     },
-  ],
-  [
-    'routers guide: each node advertises only to its own router',
-    'nodes+routers-pools+routers-node-peers+routers-production+routers-critical',
-    {
+  },
+  {
+    name: 'routers guide: each node advertises only to its own router',
+    files: 'nodes+routers-pools+routers-node-peers+routers-production+routers-critical',
+    expected: {
       services: { 'critical-service': '192.168.1.240' },
       routes: { 'critical-service': [1, 2, 3].map((at) => `node-${at}-router 192.168.1.240/32 64500:100 from 1`) },
     },
-  ],
-  [
-    'routers guide: BGPPeers with the same address are rejected',
-    'nodes+routers-peers+routers-node-peers',
-    {
+  },
+  {
+    name: 'routers guide: BGPPeers with the same address are rejected',
+    files: 'nodes+routers-peers+routers-node-peers',
+    expected: {
       errors: ['peersShareAddress', 'peersShareAddress', 'peersShareAddress'],
       services: {},
     },
-  ],
-  [
-    'routers guide: a second ECMP advertisement with the same localPref does not conflict',
-    'nodes+routers-pools+routers-peers+routers-production+routers-ecmp+routers-critical',
-    {
+  },
+  {
+    name: 'routers guide: a second ECMP advertisement with the same localPref does not conflict',
+    files: 'nodes+routers-pools+routers-peers+routers-production+routers-ecmp+routers-critical',
+    expected: {
       services: { 'critical-service': '192.168.1.240' },
       routes: { 'critical-service': [1, 2, 3].map((at) => `router-${at} 192.168.1.240/32 64500:100 from 3`) },
     },
-  ],
-  [
-    'routers guide: the graceful restart peer is invalid without its BFDProfile',
-    'nodes+routers-pools+routers-graceful',
-    {
+  },
+  {
+    name: 'routers guide: the graceful restart peer is invalid without its BFDProfile',
+    files: 'nodes+routers-pools+routers-graceful',
+    expected: {
       errors: ['unknownBfdProfile'],
       services: {},
     },
-  ],
-  [
-    'routers guide: the graceful restart peer is valid with its BFDProfile',
-    'nodes+routers-pools+routers-graceful+routers-default-profile+routers-production',
-    { services: {} },
-  ],
-  [
-    'routers guide: a peer with BFD receives the route',
-    'nodes+routers-pools+routers-bfd+routers-production+routers-plain',
-    {
+  },
+  {
+    name: 'routers guide: the graceful restart peer is valid with its BFDProfile',
+    files: 'nodes+routers-pools+routers-graceful+routers-default-profile+routers-production',
+    expected: { services: {} },
+  },
+  {
+    name: 'routers guide: a peer with BFD receives the route',
+    files: 'nodes+routers-pools+routers-bfd+routers-production+routers-plain',
+    expected: {
       services: { plain: '192.168.1.240' },
       routes: { plain: ['router-1-bfd 192.168.1.240/32 64500:100 from 3'] },
     },
-  ],
-  [
-    'routers guide: the BFD peer is rejected together with another peer at the same address',
-    'nodes+routers-bfd+routers-peers',
-    { errors: ['peersShareAddress'], services: {} },
-  ],
-  [
-    'routers guide: a filtered advertisement announces only the selected Service',
-    'nodes+routers-pools+routers-peers+routers-filtered+routers-critical+routers-plain',
-    {
+  },
+  {
+    name: 'routers guide: the BFD peer is rejected together with another peer at the same address',
+    files: 'nodes+routers-bfd+routers-peers',
+    expected: { errors: ['peersShareAddress'], services: {} },
+  },
+  {
+    name: 'routers guide: a filtered advertisement announces only the selected Service',
+    files: 'nodes+routers-pools+routers-peers+routers-filtered+routers-critical+routers-plain',
+    expected: {
       services: { 'critical-service': '192.168.1.240', plain: '192.168.1.241' },
       routes: {
         'critical-service': [1, 2].map((at) => `router-${at} 192.168.1.240/32 64500:100 from 3`),
         plain: [],
       },
     },
-  ],
-  [
-    'routers guide: a filtered advertisement with a conflicting localPref is accepted, but its Service is not announced',
-    'nodes+routers-pools+routers-peers+routers-production+routers-filtered+routers-critical',
-    {
+  },
+  {
+    name: 'routers guide: a filtered advertisement with a conflicting localPref is accepted, but its Service is not announced',
+    files: 'nodes+routers-pools+routers-peers+routers-production+routers-filtered+routers-critical',
+    expected: {
       services: { 'critical-service': '192.168.1.240' },
       routes: { 'critical-service': [] },
     },
-  ],
-  [
-    'routers guide: a prepending advertisement with a conflicting localPref is rejected',
-    'nodes+routers-pools+routers-peers+routers-production+routers-prepend',
-    {
+  },
+  {
+    name: 'routers guide: a prepending advertisement with a conflicting localPref is rejected',
+    files: 'nodes+routers-pools+routers-peers+routers-production+routers-prepend',
+    expected: {
       errors: ['localPrefConflict'],
       services: {},
     },
-  ],
-  [
-    'routers guide: a prepending advertisement on its own reaches only router-3',
-    'nodes+routers-pools+routers-peers+routers-prepend+routers-plain',
-    {
+  },
+  {
+    name: 'routers guide: a prepending advertisement on its own reaches only router-3',
+    files: 'nodes+routers-pools+routers-peers+routers-prepend+routers-plain',
+    expected: {
       services: { plain: '192.168.1.240' },
       routes: { plain: ['router-3 192.168.1.240/32 prepend 64500,64500 from 3'] },
     },
-  ],
-  [
-    'routers guide: a Service pinned to one node is advertised only from that node',
-    'nodes+routers-pools+routers-peers+routers-production+routers-pinned',
-    {
+  },
+  {
+    name: 'routers guide: a Service pinned to one node is advertised only from that node',
+    files: 'nodes+routers-pools+routers-peers+routers-production+routers-pinned',
+    expected: {
       services: { 'pinned-service': '192.168.1.241' },
       routes: { 'pinned-service': [1, 2, 3].map((at) => `router-${at} 192.168.1.241/32 64500:100 from 1`) },
     },
-  ],
+  },
 
-  [
-    'basics guide: a Service and an ingress get addresses from the Layer 2 pool',
-    'nodes+basics-layer2+basics-service+basics-ingress',
-    {
+  {
+    name: 'basics guide: a Service and an ingress get addresses from the Layer 2 pool',
+    files: 'nodes+basics-layer2+basics-service+basics-ingress',
+    expected: {
       services: { 'nginx-service': '192.168.1.240', 'nginx-ingress': '192.168.1.241' },
     },
-  ],
-  [
-    'basics guide: a health check annotation does not change the address',
-    'nodes+basics-layer2+basics-health',
-    { services: { 'nginx-service': '192.168.1.240' } },
-  ],
-  [
-    "basics guide: hostnames in an advertisement's peers cause a warning and no routes",
-    'basics-bgp-hosts+basics-service',
-    {
+  },
+  {
+    name: 'basics guide: a health check annotation does not change the address',
+    files: 'nodes+basics-layer2+basics-health',
+    expected: { services: { 'nginx-service': '192.168.1.240' } },
+  },
+  {
+    name: "basics guide: hostnames in an advertisement's peers cause a warning and no routes",
+    files: 'basics-bgp-hosts+basics-service',
+    expected: {
       warns: ['unknownPeer'],
       services: { 'nginx-service': '203.0.113.0' },
       routes: { 'nginx-service': [] },
     },
-  ],
-  [
-    "basics guide: BGPPeer names in an advertisement's peers select the router",
-    'basics-bgp+basics-service',
-    {
+  },
+  {
+    name: "basics guide: BGPPeer names in an advertisement's peers select the router",
+    files: 'basics-bgp+basics-service',
+    expected: {
       services: { 'nginx-service': '203.0.113.0' },
       routes: { 'nginx-service': ['router1 203.0.113.0/32 65000:100 from 1'] },
     },
-  ],
-  [
-    'basics guide: two pools with the same range are rejected',
-    'basics-layer2+basics-interface',
-    { errors: ['poolOverlap'], services: {} },
-  ],
-  [
-    'basics guide: a pool advertised on one interface assigns an address',
-    'basics-interface+basics-service',
-    { services: { 'nginx-service': '192.168.1.240' } },
-  ],
+  },
+  {
+    name: 'basics guide: two pools with the same range are rejected',
+    files: 'basics-layer2+basics-interface',
+    expected: { errors: ['poolOverlap'], services: {} },
+  },
+  {
+    name: 'basics guide: a pool advertised on one interface assigns an address',
+    files: 'basics-interface+basics-service',
+    expected: { services: { 'nginx-service': '192.168.1.240' } },
+  },
 
-  [
-    'enterprise guide: the Layer 2 and BGP pools assign an address',
-    'enterprise-nodes+enterprise-pools+enterprise-secret+routers-plain',
-    {
+  {
+    name: 'enterprise guide: the Layer 2 and BGP pools assign an address',
+    files: 'enterprise-nodes+enterprise-pools+enterprise-secret+routers-plain',
+    expected: {
       services: { plain: '10.0.3.200' },
     },
-  ],
-  [
-    'enterprise guide: the configuration is invalid without its Secret and BFDProfile',
-    'enterprise-nodes+enterprise-pools',
-    { errors: ['unknownBfdProfile', 'unknownSecret'], services: {} },
-  ],
-  [
-    'enterprise guide: the primary and the secondary router both receive the route',
-    'enterprise-nodes+enterprise-peers+enterprise-peer-secrets+enterprise-peer-pool+routers-plain',
-    {
+  },
+  {
+    name: 'enterprise guide: the configuration is invalid without its Secret and BFDProfile',
+    files: 'enterprise-nodes+enterprise-pools',
+    expected: { errors: ['unknownBfdProfile', 'unknownSecret'], services: {} },
+  },
+  {
+    name: 'enterprise guide: the primary and the secondary router both receive the route',
+    files: 'enterprise-nodes+enterprise-peers+enterprise-peer-secrets+enterprise-peer-pool+routers-plain',
+    expected: {
       services: { plain: '10.0.3.200' },
       routes: {
         plain: [
@@ -258,45 +258,45 @@ const CASES: readonly (readonly [string, string, ExpectedResult])[] = [
         ],
       },
     },
-  ],
-  [
-    'enterprise guide: each Service gets an address from the pool of its zone',
-    'enterprise-nodes+enterprise-zones+enterprise-zone-services',
-    {
+  },
+  {
+    name: 'enterprise guide: each Service gets an address from the pool of its zone',
+    files: 'enterprise-nodes+enterprise-zones+enterprise-zone-services',
+    expected: {
       services: { 'in-a': '10.0.3.100', 'in-b': '10.0.3.130', nowhere: 'noAvailablePool' },
     },
-  ],
-  [
-    'enterprise guide: the zone pools overlap the other pools and are rejected',
-    'enterprise-nodes+enterprise-zones+enterprise-pools+enterprise-secret',
-    {
+  },
+  {
+    name: 'enterprise guide: the zone pools overlap the other pools and are rejected',
+    files: 'enterprise-nodes+enterprise-zones+enterprise-pools+enterprise-secret',
+    expected: {
       errors: ['poolOverlap', 'poolOverlap'],
       services: {},
     },
-  ],
-  [
-    'enterprise guide: Services get addresses by class, and the frontend is announced from its dedicated node',
-    'enterprise-nodes+enterprise-classes>enterprise-frontends',
-    {
+  },
+  {
+    name: 'enterprise guide: Services get addresses by class, and the frontend is announced from its dedicated node',
+    files: 'enterprise-nodes+enterprise-classes>enterprise-frontends',
+    expected: {
       services: { 'api-gateway-lb': '10.0.3.101', 'internal-app': '10.0.3.100', 'web-frontend-lb': '192.168.1.100' },
       l2Owners: { 'web-frontend-lb': 'west' },
     },
-  ],
-  [
-    "enterprise guide: database Services without the pool's label get no address",
-    'enterprise-nodes+enterprise-classes+enterprise-databases',
-    {
+  },
+  {
+    name: "enterprise guide: database Services without the pool's label get no address",
+    files: 'enterprise-nodes+enterprise-classes+enterprise-databases',
+    expected: {
       services: {
         'internal-app': '10.0.3.100',
         'postgresql-primary-lb': 'poolNotForService',
         'postgresql-readonly-lb': 'poolNotForService',
       },
     },
-  ],
-  [
-    "enterprise guide: database Services with the pool's label get their addresses",
-    'enterprise-nodes+enterprise-classes+enterprise-databases-labelled',
-    {
+  },
+  {
+    name: "enterprise guide: database Services with the pool's label get their addresses",
+    files: 'enterprise-nodes+enterprise-classes+enterprise-databases-labelled',
+    expected: {
       services: {
         'internal-app': '10.0.3.100',
         'postgresql-primary-lb': '10.0.3.110',
@@ -304,7 +304,7 @@ const CASES: readonly (readonly [string, string, ExpectedResult])[] = [
       },
       l2Owners: { 'postgresql-primary-lb': 'east' },
     },
-  ],
+  },
 ]
 
 type RouteRow = { node: string; peer: string; prefix: string; communities: string[]; prepend: number[] }
@@ -324,7 +324,11 @@ function formatRoutes(rows: readonly RouteRow[]): string[] {
   return [...counts].map(([text, count]) => `${text} from ${count}`).toSorted()
 }
 
-for (const [name, files, { errors = [], warns = [], services, routes = {}, l2Owners = {} }] of CASES) {
+for (const {
+  name,
+  files,
+  expected: { errors = [], warns = [], services, routes = {}, l2Owners = {} },
+} of CASES) {
   test(name, async () => {
     const args = files
       .replaceAll(/[^+>]+/g, '$&.yaml')

@@ -93,11 +93,11 @@ async function listLoadedModules(daemon: DaemonProcess, file: string): Promise<r
 const buildProbeEnv = (file: string) => ({ NODE_OPTIONS: `--require=${PROBE}`, PROBE_FILE: file })
 const isUndici = (name: string) => name.includes('undici')
 
-const DAEMONS: [string, readonly string[]][] = [
-  ['controller', [LAUNCHER_PATH, 'controller']],
-  ['speaker', [...UNSHARE_NETNS_ARGS, LAUNCHER_PATH, 'speaker', '--node-name', 'node-1']],
+const DAEMONS: Readonly<{ name: string; command: readonly string[] }>[] = [
+  { name: 'controller', command: [LAUNCHER_PATH, 'controller'] },
+  { name: 'speaker', command: [...UNSHARE_NETNS_ARGS, LAUNCHER_PATH, 'speaker', '--node-name', 'node-1'] },
 ]
-for (const [name, command] of DAEMONS) {
+for (const { name, command } of DAEMONS) {
   test(`the running ${name} does not load undici and exits cleanly on SIGTERM`, async (t) => {
     const manifests = join(scratch, name)
     cpSync(join(ROOT, 'examples/basics'), manifests, { recursive: true })

@@ -93,18 +93,21 @@ function listRenderedAlerts(values: string): ReadonlySet<string> {
   return new Set([...text.matchAll(/alert: MetalLB(\w+)/g)].map(([, name = '']) => name))
 }
 
-const ALERTS: [values: string, missing: readonly string[]][] = [
-  [
-    'prometheus: {prometheusRule: {enabled: true, addressPoolUsage: {thresholds: []}}}',
-    [75, 85, 95].map((percent) => `AddressPoolUsage${percent}Percent`),
-  ],
-  ['prometheus: {prometheusRule: {enabled: true, bfdSessionDown: {enabled: false}}}', ['BFDSessionDown']],
-  [
-    '{prometheus: {prometheusRule: {enabled: true}}, speaker: {enabled: false}}',
-    ['ServiceNotAnnounced', 'SpeakerDown', 'SpeakerNotInMemberlist'],
-  ],
+const ALERTS: Readonly<{ values: string; missing: readonly string[] }>[] = [
+  {
+    values: 'prometheus: {prometheusRule: {enabled: true, addressPoolUsage: {thresholds: []}}}',
+    missing: [75, 85, 95].map((percent) => `AddressPoolUsage${percent}Percent`),
+  },
+  {
+    values: 'prometheus: {prometheusRule: {enabled: true, bfdSessionDown: {enabled: false}}}',
+    missing: ['BFDSessionDown'],
+  },
+  {
+    values: '{prometheus: {prometheusRule: {enabled: true}}, speaker: {enabled: false}}',
+    missing: ['ServiceNotAnnounced', 'SpeakerDown', 'SpeakerNotInMemberlist'],
+  },
 ]
-for (const [values, missing] of ALERTS) {
+for (const { values, missing } of ALERTS) {
   test(`the chart omits the alerts ${missing.join(', ')} with ${values}`, () => {
     const all = listRenderedAlerts('prometheus: {prometheusRule: {enabled: true}}')
     assert.deepEqual([...all.difference(listRenderedAlerts(values))].toSorted(), missing)
@@ -149,9 +152,9 @@ test('a new chart version, image or fleet values do not restart PowerDNS and HAP
 })
 
 test('the chart omits the ValidatingAdmissionPolicies before Kubernetes 1.30', () => {
-  for (const [version, count] of [
-    ['1.29.0', 0],
-    ['1.30.0', 2],
+  for (const { version, count } of [
+    { version: '1.29.0', count: 0 },
+    { version: '1.30.0', count: 2 },
   ] as const) {
     const text = renderChart('', '--kube-version', version)
     assert.equal(text.match(/^kind: ValidatingAdmissionPolicy$/gm)?.length ?? 0, count, version)
@@ -160,67 +163,95 @@ test('the chart omits the ValidatingAdmissionPolicies before Kubernetes 1.30', (
 
 const NODE_SELECTOR = 'nodeSelector: {a: b}'
 const MONITOR = 'serviceMonitor: {enabled: true}'
-const REJECTED: [name: string, values: string, says: RegExp][] = [
-  [
-    "a misspelled value that MetalLB's chart does not have",
-    'fleet: {dns: {enable: true}}',
-    /fleet.*dns.*'enable' not allowed/s,
-  ],
-  ['configInline from before MetalLB 0.13', 'configInline: {address-pools: []}', /Create an IPAddressPool/],
-  ['a string for a numeric value', 'controller: {replicas: three}', /controller.*replicas.*got string/s],
-  ['a string for a boolean value', 'crds: {enabled: "no"}', /crds.*enabled.*got string/s],
-  ['an unknown enum value', 'crds: {validationFailurePolicy: Maybe}', /validationFailurePolicy.*'Ignore', 'Fail'/s],
-  [
-    'a speaker nodeSelector with memberlist disabled',
-    `speaker: {memberlist: {enabled: false}, ${NODE_SELECTOR}}`,
-    /speaker.nodeSelector/,
-  ],
-  [
-    'prometheus.serviceAccount without prometheus.namespace',
-    `prometheus: {serviceAccount: prometheus, ${MONITOR}}`,
-    /prometheus.namespace is miss/,
-  ],
-  [
-    'prometheus.namespace without prometheus.serviceAccount',
-    `prometheus: {namespace: monitoring, ${MONITOR}}`,
-    /prometheus.serviceAccount is miss/,
-  ],
-  [
-    'a PodMonitor together with a ServiceMonitor',
-    `prometheus: {podMonitor: {enabled: true}, ${MONITOR}}`,
-    /podMonitor.*serviceMonitor.*twice/,
-  ],
-  ['a boolean as a label value', 'speaker: {nodeSelector: {worker: true}}', /nodeSelector.*worker.*got boolean/s],
-  ['fleet.enabled without fleet.cluster', 'fleet: {enabled: true}', /fleet\.cluster is missing: which name/],
-  [
-    'a cluster name that is not a valid label value',
-    'fleet: {enabled: true, cluster: "Berlin 1"}',
-    /fleet.*cluster.*pattern/s,
-  ],
-  ['a DNS server without zones', `fleet: {${FLEET}, dns: {enabled: true}}`, /fleet\.dns\.zones is missing/],
-  [
-    'a DNS server without an address',
-    `fleet: {${FLEET}, dns: {enabled: true, zones: [a.b], nameServers: {b: 192.0.2.53}}}`,
-    /fleet\.dns\.nameServers has no address for this cluster.*nameServers\.a=/s,
-  ],
-  [
-    'a fleet balancer without an address',
-    `fleet: {${FLEET}, balancer: {enabled: true}}`,
-    /fleet\.balancer needs an address/,
-  ],
-  [
-    'a fleet balancer port without a valid GlobalService reference',
-    `fleet: {${FLEET}, balancer: {enabled: true, address: 192.0.2.80, ports: {80: shop}}}`,
-    /fleet.*balancer.*ports.*pattern/s,
-  ],
-  [
-    '"on" as the connection mode, which YAML parses as true',
-    'speaker: {connectionMode: on}',
-    /speaker.*connectionMode.*reject.*forward/s,
-  ],
-  ['an image digest without its algorithm', 'speaker: {image: {digest: abc}}', /speaker.*image.*digest/s],
+const REJECTED: Readonly<{ name: string; values: string; error: RegExp }>[] = [
+  {
+    name: "a misspelled value that MetalLB's chart does not have",
+    values: 'fleet: {dns: {enable: true}}',
+    error: /fleet.*dns.*'enable' not allowed/s,
+  },
+  {
+    name: 'configInline from before MetalLB 0.13',
+    values: 'configInline: {address-pools: []}',
+    error: /Create an IPAddressPool/,
+  },
+  {
+    name: 'a string for a numeric value',
+    values: 'controller: {replicas: three}',
+    error: /controller.*replicas.*got string/s,
+  },
+  { name: 'a string for a boolean value', values: 'crds: {enabled: "no"}', error: /crds.*enabled.*got string/s },
+  {
+    name: 'an unknown enum value',
+    values: 'crds: {validationFailurePolicy: Maybe}',
+    error: /validationFailurePolicy.*'Ignore', 'Fail'/s,
+  },
+  {
+    name: 'a speaker nodeSelector with memberlist disabled',
+    values: `speaker: {memberlist: {enabled: false}, ${NODE_SELECTOR}}`,
+    error: /speaker.nodeSelector/,
+  },
+  {
+    name: 'prometheus.serviceAccount without prometheus.namespace',
+    values: `prometheus: {serviceAccount: prometheus, ${MONITOR}}`,
+    error: /prometheus.namespace is miss/,
+  },
+  {
+    name: 'prometheus.namespace without prometheus.serviceAccount',
+    values: `prometheus: {namespace: monitoring, ${MONITOR}}`,
+    error: /prometheus.serviceAccount is miss/,
+  },
+  {
+    name: 'a PodMonitor together with a ServiceMonitor',
+    values: `prometheus: {podMonitor: {enabled: true}, ${MONITOR}}`,
+    error: /podMonitor.*serviceMonitor.*twice/,
+  },
+  {
+    name: 'a boolean as a label value',
+    values: 'speaker: {nodeSelector: {worker: true}}',
+    error: /nodeSelector.*worker.*got boolean/s,
+  },
+  {
+    name: 'fleet.enabled without fleet.cluster',
+    values: 'fleet: {enabled: true}',
+    error: /fleet\.cluster is missing: which name/,
+  },
+  {
+    name: 'a cluster name that is not a valid label value',
+    values: 'fleet: {enabled: true, cluster: "Berlin 1"}',
+    error: /fleet.*cluster.*pattern/s,
+  },
+  {
+    name: 'a DNS server without zones',
+    values: `fleet: {${FLEET}, dns: {enabled: true}}`,
+    error: /fleet\.dns\.zones is missing/,
+  },
+  {
+    name: 'a DNS server without an address',
+    values: `fleet: {${FLEET}, dns: {enabled: true, zones: [a.b], nameServers: {b: 192.0.2.53}}}`,
+    error: /fleet\.dns\.nameServers has no address for this cluster.*nameServers\.a=/s,
+  },
+  {
+    name: 'a fleet balancer without an address',
+    values: `fleet: {${FLEET}, balancer: {enabled: true}}`,
+    error: /fleet\.balancer needs an address/,
+  },
+  {
+    name: 'a fleet balancer port without a valid GlobalService reference',
+    values: `fleet: {${FLEET}, balancer: {enabled: true, address: 192.0.2.80, ports: {80: shop}}}`,
+    error: /fleet.*balancer.*ports.*pattern/s,
+  },
+  {
+    name: '"on" as the connection mode, which YAML parses as true',
+    values: 'speaker: {connectionMode: on}',
+    error: /speaker.*connectionMode.*reject.*forward/s,
+  },
+  {
+    name: 'an image digest without its algorithm',
+    values: 'speaker: {image: {digest: abc}}',
+    error: /speaker.*image.*digest/s,
+  },
 ]
-for (const [name, values, error] of REJECTED) {
+for (const { name, values, error } of REJECTED) {
   test(`the chart rejects ${name} and names the value`, () => {
     assert.throws(() => renderChart(values), error)
   })
@@ -281,12 +312,22 @@ test('a parent chart enables and disables this chart with metallb.enabled', () =
 })
 
 /** Chart values, the expected numbers of the ports `monitoring` and `metricshttps`, and the flags that open them. */
-const NAMED_PORTS: [values: string, monitoring: number, metricshttps: number, ...flags: string[]][] = [
-  ['', 7472, 9120, '--port=9120', '--secure-port=7472'],
-  ['prometheus: {metricsPort: 7472}', 7472, 9120, '--port=7472', '--secure-port=9120'],
-  ['prometheus: {secureMetricsPort: 9121}', 9120, 9121, '--port=9121', '--secure-port=9120', '--metrics-secure'],
+const NAMED_PORTS: Readonly<{ values: string; monitoring: number; metricshttps: number; args: string[] }>[] = [
+  { values: '', monitoring: 7472, metricshttps: 9120, args: ['--port=9120', '--secure-port=7472'] },
+  {
+    values: 'prometheus: {metricsPort: 7472}',
+    monitoring: 7472,
+    metricshttps: 9120,
+    args: ['--port=7472', '--secure-port=9120'],
+  },
+  {
+    values: 'prometheus: {secureMetricsPort: 9121}',
+    monitoring: 9120,
+    metricshttps: 9121,
+    args: ['--port=9121', '--secure-port=9120', '--metrics-secure'],
+  },
 ]
-for (const [values, monitoring, metricshttps, ...args] of NAMED_PORTS) {
+for (const { values, monitoring, metricshttps, args } of NAMED_PORTS) {
   test(`the chart exposes both named metrics ports on Pods and Services: ${values || 'default values'}`, () => {
     const shown = ['controller', 'speaker', 'monitoring'].flatMap((name) => ['--show-only', `templates/${name}.yaml`])
     const objects = parseAllDocuments(renderChart(values, ...shown)).map((document): unknown => document.toJS())
@@ -316,111 +357,262 @@ for (const depth of [1, 2, 3, 4]) {
   })
 }
 
-const RENDER_CASES: [values: string, template: string, ...rendered: string[]][] = [
-  ['image: {registry: example.org/proxy}', 'speaker', 'example.org/proxy/metallb-ts/speaker:v'],
-  ['speaker: {image: {repository: "example.org:5000/speaker", tag: v9}}', 'speaker', ' example.org:5000/speaker:v9\n'],
-  ['image: {tag: v9}', 'speaker', 'localhost/metallb-ts/speaker:v9\n'],
-  [`speaker: {image: {digest: "sha256:${'a'.repeat(64)}"}}`, 'speaker', `@sha256:${'a'.repeat(64)}\n`],
-  ['speaker: {image: {repository: quay.io/metallb/speaker, tag: v9}}', 'speaker', 'localhost/metallb-ts/speaker:v0'],
-  ['speaker: {image: {repository: example.org/metallb/speaker}}', 'speaker', 'localhost/metallb-ts/speaker:v0.1.0\n'],
-  [
-    'speaker: {image: {repository: a.example/infra/metallb-speaker}}',
-    'speaker',
-    'localhost/metallb-ts/speaker:v0.1.0\n',
-  ],
-  ['speaker: {image: {repository: a.example/metallb-ts-speaker}}', 'speaker', ' a.example/metallb-ts-speaker:v0.1.0\n'],
-  ['speaker: {image: {tag: v0.14.9}}', 'speaker', 'localhost/metallb-ts/speaker:v0.1.0\n'],
-  ['controller: {image: {tag: v0.14.9}}', 'controller', '# controller.image has no effect: it names MetalLB'],
-  ['prometheus: {secureMetricsPort: 9121}', 'speaker', '--port=9121\n', '--metrics-secure\n'],
-  ['prometheus: {secureMetricsPort: 9121, podMonitor: {enabled: true}}', 'monitoring', 'scheme: https', 'key: token'],
-  ['speaker: {livenessProbe: {port: 17480}}', 'speaker', '--health-probe-port=17480\n', ...PROBE_PATHS],
-  ['controller: {readinessProbe: {port: 17480}}', 'controller', '--health-probe-port=17480\n', ...PROBE_PATHS],
-  ['{networkpolicies: {enabled: true}, controller: {livenessProbe: {port: 17480}}}', 'networkpolicies', '17480}\n'],
-  ['tls: {speakerMetricsTLSSecret: mine}', 'speaker', '--metrics-cert-dir=/etc/metrics\n', 'secretName: mine'],
-  ['speaker: {memberlist: {mlBindPort: 7999}}', 'speaker', 'value: "7999"', 'memberlist-udp, containerPort: 7999'],
-  ['controller: {strategy: {type: Recreate}}', 'controller', 'strategy:\n    type: Recreate\n  selector:'],
-  ['prometheus: {prometheusRule: {enabled: true}}', 'alerts', 'expr: metallb_bgp_session_up == 0\n'],
-  ['prometheus: {prometheusRule: {enabled: true, runbookUrl: https://a/b/}}', 'alerts', ' https://a/b/MetalLBSpeaker'],
-  [
-    'prometheus: {prometheusRule: {enabled: true, addressPoolFullSoon: {excludePools: a}}}',
-    'alerts',
-    '{pool!~"a"})[6d',
-  ],
-  [
-    'prometheus: {podMonitor: {enabled: true}}',
-    'monitoring',
-    '- replacement: metallb-speaker\n        targetLabel: job',
-  ],
-  ['prometheus: {podMonitor: {enabled: true, jobLabel: app}}', 'monitoring', '  jobLabel: app\n'],
-  ['prometheus: {serviceMonitor: {enabled: true, jobLabel: app}}', 'monitoring', '  jobLabel: app\n'],
-  [
-    'prometheus: {dashboards: {enabled: true, namespace: grafana}}',
-    'dashboards',
-    'namespace: grafana\n',
-    'grafana_dashboard: "1"\n',
-    'metallb-routers.json: |\n    {\n',
-  ],
-  [`fullnameOverride: ${'a'.repeat(56)}`, 'monitoring', `name: ${'a'.repeat(52)}-controller\n`],
-  ['controller: {podAnnotations: {kubectl.kubernetes.io/default-container: my}}', 'controller', 'container: my\n'],
-  [
-    '{prometheus: {scrapeAnnotations: true}, speaker: {podAnnotations: {prometheus.io/port: a}}}',
-    'speaker',
-    'port: a\n',
-  ],
-  ['securityContextConstraints: {enabled: true}', 'test', 'serviceAccountName: metallb-controller\n'],
-  ['speaker: {resources: {limits: {memory: 50Mi}}}', 'speaker', 'limits:\n              memory: 50Mi\n          sec'],
-  ['speaker: {serviceAccount: {create: false}}', 'speaker', 'serviceAccountName: default\n'],
-  ['networkpolicies: {enabled: true, defaultDeny: true}', 'networkpolicies', 'name: default-deny\n'],
-  [`fleet: {${FLEET}, witness: 192.0.2.1}`, 'fleet', 'value: "a"\n', 'value: "192.0.2.1"\n', 'metallb-ts/controller:v'],
-  [
-    `fleet: {${FLEET}, clusterNetworks: {b: "198.51.100.0/24, 2001:db8::/32"}, clusterNodeNetworks: {b: 10.2.0.0/16}}`,
-    'fleet',
-    'value: b=198.51.100.0/24,b=2001:db8::/32\n',
-    'value: b=10.2.0.0/16\n',
-  ],
-  [`fleet: {${FLEET}, replicas: 1, logLevel: debug}`, 'fleet', 'replicas: 1\n', '--log-level=debug\n'],
-  [
-    `fleet: {${DNS}}`,
-    'fleet',
-    '--dns-name-servers=a=192.0.2.53,a=2001:db8::53,b=198.51.100.53\n',
-    'secretName: metallb-control-keys\n',
-  ],
-  [`fleet: {${DNS}}`, 'fleet-dns', 'image: docker.io/powerdns/pdns-auth-', 'image: docker.io/library/haproxy:3.4\n'],
-  [
-    `{podDisruptionBudget: {enabled: true}, fleet: {${DNS}}}`,
-    'availability',
-    'name: metallb-dns\n',
-    'name: metallb-fleet\n',
-  ],
-  [`fleet: {${DNS}}`, 'fleet-dns', 'loadBalancerIPs: "192.0.2.53,2001:db8::53"\n', 'ipFamilies: [IPv4, IPv6]\n'],
-  [`{loadBalancerClass: 'lan,metallb.io/own', fleet: {${DNS}}}`, 'fleet-dns', 'loadBalancerClass: lan\n'],
-  [`{loadBalancerClass: 'lan,none', fleet: {${DNS}}}`, 'fleet-dns', 'type: LoadBalancer\n  selector:\n'],
-  [`{networkpolicies: {enabled: true}, fleet: {${DNS}}}`, 'networkpolicies', '{port: dns, protocol: UDP}\n'],
-  [
-    `fleet: {${FLEET}, externalDNS: {enabled: true}}`,
-    'fleet',
-    '--external-dns\n',
-    '-prefix=external-dns.kubernetes.io/\n',
-  ],
-  [`fleet: {${FLEET}, externalDNS: {enabled: true}}`, 'fleet-external-dns', '[dnsendpoints]\n', 'name: metallb-fleet,'],
-  [`{networkpolicies: {enabled: true}, fleet: {${FLEET}}}`, 'networkpolicies', 'name: metallb-fleet\n'],
-  [`{prometheus: {serviceMonitor: {enabled: true}}, fleet: {${FLEET}}}`, 'monitoring', 'name: metallb-fleet\n'],
-  [`fleet: {${FLEET}, ${BALANCER}}`, 'fleet', '--balancer\n'],
-  [
-    `fleet: {${FLEET}, ${BALANCER}}`,
-    'fleet-balancer',
-    'image: docker.io/library/haproxy:3.4\n',
-    '{name: balancer-443, containerPort: 20000}',
-    'metallb.io/loadBalancerIPs: "2001:db8::80"\n',
-    'ipFamilies: [IPv6]\n',
-    'port: 443, targetPort: balancer-443}',
-    'kind: GlobalService\n',
-    'address: "2001:db8::80"\n',
-  ],
-  [`{networkpolicies: {enabled: true}, fleet: {${FLEET}, ${BALANCER}}}`, 'networkpolicies', '{port: balancer-443}\n'],
-  ['securityContextConstraints: {enabled: true}', 'rbac', 'kind: SecurityContextConstraints\n'],
+const RENDER_CASES: Readonly<{ values: string; template: string; rendered: string[] }>[] = [
+  {
+    values: 'image: {registry: example.org/proxy}',
+    template: 'speaker',
+    rendered: ['example.org/proxy/metallb-ts/speaker:v'],
+  },
+  {
+    values: 'speaker: {image: {repository: "example.org:5000/speaker", tag: v9}}',
+    template: 'speaker',
+    rendered: [' example.org:5000/speaker:v9\n'],
+  },
+  { values: 'image: {tag: v9}', template: 'speaker', rendered: ['localhost/metallb-ts/speaker:v9\n'] },
+  {
+    values: `speaker: {image: {digest: "sha256:${'a'.repeat(64)}"}}`,
+    template: 'speaker',
+    rendered: [`@sha256:${'a'.repeat(64)}\n`],
+  },
+  {
+    values: 'speaker: {image: {repository: quay.io/metallb/speaker, tag: v9}}',
+    template: 'speaker',
+    rendered: ['localhost/metallb-ts/speaker:v0'],
+  },
+  {
+    values: 'speaker: {image: {repository: example.org/metallb/speaker}}',
+    template: 'speaker',
+    rendered: ['localhost/metallb-ts/speaker:v0.1.0\n'],
+  },
+  {
+    values: 'speaker: {image: {repository: a.example/infra/metallb-speaker}}',
+    template: 'speaker',
+    rendered: ['localhost/metallb-ts/speaker:v0.1.0\n'],
+  },
+  {
+    values: 'speaker: {image: {repository: a.example/metallb-ts-speaker}}',
+    template: 'speaker',
+    rendered: [' a.example/metallb-ts-speaker:v0.1.0\n'],
+  },
+  {
+    values: 'speaker: {image: {tag: v0.14.9}}',
+    template: 'speaker',
+    rendered: ['localhost/metallb-ts/speaker:v0.1.0\n'],
+  },
+  {
+    values: 'controller: {image: {tag: v0.14.9}}',
+    template: 'controller',
+    rendered: ['# controller.image has no effect: it names MetalLB'],
+  },
+  {
+    values: 'prometheus: {secureMetricsPort: 9121}',
+    template: 'speaker',
+    rendered: ['--port=9121\n', '--metrics-secure\n'],
+  },
+  {
+    values: 'prometheus: {secureMetricsPort: 9121, podMonitor: {enabled: true}}',
+    template: 'monitoring',
+    rendered: ['scheme: https', 'key: token'],
+  },
+  {
+    values: 'speaker: {livenessProbe: {port: 17480}}',
+    template: 'speaker',
+    rendered: ['--health-probe-port=17480\n', ...PROBE_PATHS],
+  },
+  {
+    values: 'controller: {readinessProbe: {port: 17480}}',
+    template: 'controller',
+    rendered: ['--health-probe-port=17480\n', ...PROBE_PATHS],
+  },
+  {
+    values: '{networkpolicies: {enabled: true}, controller: {livenessProbe: {port: 17480}}}',
+    template: 'networkpolicies',
+    rendered: ['17480}\n'],
+  },
+  {
+    values: 'tls: {speakerMetricsTLSSecret: mine}',
+    template: 'speaker',
+    rendered: ['--metrics-cert-dir=/etc/metrics\n', 'secretName: mine'],
+  },
+  {
+    values: 'speaker: {memberlist: {mlBindPort: 7999}}',
+    template: 'speaker',
+    rendered: ['value: "7999"', 'memberlist-udp, containerPort: 7999'],
+  },
+  {
+    values: 'controller: {strategy: {type: Recreate}}',
+    template: 'controller',
+    rendered: ['strategy:\n    type: Recreate\n  selector:'],
+  },
+  {
+    values: 'prometheus: {prometheusRule: {enabled: true}}',
+    template: 'alerts',
+    rendered: ['expr: metallb_bgp_session_up == 0\n'],
+  },
+  {
+    values: 'prometheus: {prometheusRule: {enabled: true, runbookUrl: https://a/b/}}',
+    template: 'alerts',
+    rendered: [' https://a/b/MetalLBSpeaker'],
+  },
+  {
+    values: 'prometheus: {prometheusRule: {enabled: true, addressPoolFullSoon: {excludePools: a}}}',
+    template: 'alerts',
+    rendered: ['{pool!~"a"})[6d'],
+  },
+  {
+    values: 'prometheus: {podMonitor: {enabled: true}}',
+    template: 'monitoring',
+    rendered: ['- replacement: metallb-speaker\n        targetLabel: job'],
+  },
+  {
+    values: 'prometheus: {podMonitor: {enabled: true, jobLabel: app}}',
+    template: 'monitoring',
+    rendered: ['  jobLabel: app\n'],
+  },
+  {
+    values: 'prometheus: {serviceMonitor: {enabled: true, jobLabel: app}}',
+    template: 'monitoring',
+    rendered: ['  jobLabel: app\n'],
+  },
+  {
+    values: 'prometheus: {dashboards: {enabled: true, namespace: grafana}}',
+    template: 'dashboards',
+    rendered: ['namespace: grafana\n', 'grafana_dashboard: "1"\n', 'metallb-routers.json: |\n    {\n'],
+  },
+  {
+    values: `fullnameOverride: ${'a'.repeat(56)}`,
+    template: 'monitoring',
+    rendered: [`name: ${'a'.repeat(52)}-controller\n`],
+  },
+  {
+    values: 'controller: {podAnnotations: {kubectl.kubernetes.io/default-container: my}}',
+    template: 'controller',
+    rendered: ['container: my\n'],
+  },
+  {
+    values: '{prometheus: {scrapeAnnotations: true}, speaker: {podAnnotations: {prometheus.io/port: a}}}',
+    template: 'speaker',
+    rendered: ['port: a\n'],
+  },
+  {
+    values: 'securityContextConstraints: {enabled: true}',
+    template: 'test',
+    rendered: ['serviceAccountName: metallb-controller\n'],
+  },
+  {
+    values: 'speaker: {resources: {limits: {memory: 50Mi}}}',
+    template: 'speaker',
+    rendered: ['limits:\n              memory: 50Mi\n          sec'],
+  },
+  {
+    values: 'speaker: {serviceAccount: {create: false}}',
+    template: 'speaker',
+    rendered: ['serviceAccountName: default\n'],
+  },
+  {
+    values: 'networkpolicies: {enabled: true, defaultDeny: true}',
+    template: 'networkpolicies',
+    rendered: ['name: default-deny\n'],
+  },
+  {
+    values: `fleet: {${FLEET}, witness: 192.0.2.1}`,
+    template: 'fleet',
+    rendered: ['value: "a"\n', 'value: "192.0.2.1"\n', 'metallb-ts/controller:v'],
+  },
+  {
+    values: `fleet: {${FLEET}, clusterNetworks: {b: "198.51.100.0/24, 2001:db8::/32"}, clusterNodeNetworks: {b: 10.2.0.0/16}}`,
+    template: 'fleet',
+    rendered: ['value: b=198.51.100.0/24,b=2001:db8::/32\n', 'value: b=10.2.0.0/16\n'],
+  },
+  {
+    values: `fleet: {${FLEET}, replicas: 1, logLevel: debug}`,
+    template: 'fleet',
+    rendered: ['replicas: 1\n', '--log-level=debug\n'],
+  },
+  {
+    values: `fleet: {${DNS}}`,
+    template: 'fleet',
+    rendered: [
+      '--dns-name-servers=a=192.0.2.53,a=2001:db8::53,b=198.51.100.53\n',
+      'secretName: metallb-control-keys\n',
+    ],
+  },
+  {
+    values: `fleet: {${DNS}}`,
+    template: 'fleet-dns',
+    rendered: ['image: docker.io/powerdns/pdns-auth-', 'image: docker.io/library/haproxy:3.4\n'],
+  },
+  {
+    values: `{podDisruptionBudget: {enabled: true}, fleet: {${DNS}}}`,
+    template: 'availability',
+    rendered: ['name: metallb-dns\n', 'name: metallb-fleet\n'],
+  },
+  {
+    values: `fleet: {${DNS}}`,
+    template: 'fleet-dns',
+    rendered: ['loadBalancerIPs: "192.0.2.53,2001:db8::53"\n', 'ipFamilies: [IPv4, IPv6]\n'],
+  },
+  {
+    values: `{loadBalancerClass: 'lan,metallb.io/own', fleet: {${DNS}}}`,
+    template: 'fleet-dns',
+    rendered: ['loadBalancerClass: lan\n'],
+  },
+  {
+    values: `{loadBalancerClass: 'lan,none', fleet: {${DNS}}}`,
+    template: 'fleet-dns',
+    rendered: ['type: LoadBalancer\n  selector:\n'],
+  },
+  {
+    values: `{networkpolicies: {enabled: true}, fleet: {${DNS}}}`,
+    template: 'networkpolicies',
+    rendered: ['{port: dns, protocol: UDP}\n'],
+  },
+  {
+    values: `fleet: {${FLEET}, externalDNS: {enabled: true}}`,
+    template: 'fleet',
+    rendered: ['--external-dns\n', '-prefix=external-dns.kubernetes.io/\n'],
+  },
+  {
+    values: `fleet: {${FLEET}, externalDNS: {enabled: true}}`,
+    template: 'fleet-external-dns',
+    rendered: ['[dnsendpoints]\n', 'name: metallb-fleet,'],
+  },
+  {
+    values: `{networkpolicies: {enabled: true}, fleet: {${FLEET}}}`,
+    template: 'networkpolicies',
+    rendered: ['name: metallb-fleet\n'],
+  },
+  {
+    values: `{prometheus: {serviceMonitor: {enabled: true}}, fleet: {${FLEET}}}`,
+    template: 'monitoring',
+    rendered: ['name: metallb-fleet\n'],
+  },
+  { values: `fleet: {${FLEET}, ${BALANCER}}`, template: 'fleet', rendered: ['--balancer\n'] },
+  {
+    values: `fleet: {${FLEET}, ${BALANCER}}`,
+    template: 'fleet-balancer',
+    rendered: [
+      'image: docker.io/library/haproxy:3.4\n',
+      '{name: balancer-443, containerPort: 20000}',
+      'metallb.io/loadBalancerIPs: "2001:db8::80"\n',
+      'ipFamilies: [IPv6]\n',
+      'port: 443, targetPort: balancer-443}',
+      'kind: GlobalService\n',
+      'address: "2001:db8::80"\n',
+    ],
+  },
+  {
+    values: `{networkpolicies: {enabled: true}, fleet: {${FLEET}, ${BALANCER}}}`,
+    template: 'networkpolicies',
+    rendered: ['{port: balancer-443}\n'],
+  },
+  {
+    values: 'securityContextConstraints: {enabled: true}',
+    template: 'rbac',
+    rendered: ['kind: SecurityContextConstraints\n'],
+  },
 ]
-for (const [values, template, ...rendered] of RENDER_CASES) {
+for (const { values, template, rendered } of RENDER_CASES) {
   test(`the chart applies ${values}`, () => {
     const text = renderChart(values, '--show-only', `templates/${template}.yaml`)
     for (const part of rendered) assert.ok(text.includes(part), part)

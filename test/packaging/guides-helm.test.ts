@@ -42,22 +42,22 @@ const SCRAPED = 'prometheus: {scrapeAnnotations: true, metricsPort: 7472}'
 const MONITOR = { metadata: { namespace: 'monitoring', labels: { 'app.kubernetes.io/name': 'metallb' } } }
 const HTTP = { spec: { endpoints: [{ port: 'metrics', scheme: 'http', interval: '30s' }] } }
 
-const RENDERED: [title: string, values: string, objects: Record<string, object>, ...notices: string[]][] = [
-  [
-    '0.2, 0.3, 0.4: the chart renders the objects that the guides name, without an FRR container',
-    `speaker: {frr: {enabled: true}}\n${SCRAPED}`,
-    {
+const RENDERED: Readonly<{ title: string; values: string; objects: Record<string, object>; notices: string[] }>[] = [
+  {
+    title: '0.2, 0.3, 0.4: the chart renders the objects that the guides name, without an FRR container',
+    values: `speaker: {frr: {enabled: true}}\n${SCRAPED}`,
+    objects: {
       'Deployment metallb-controller': { spec: buildPodTemplate({ containers: [{ name: 'controller' }] }) },
       'DaemonSet metallb-speaker': {
         spec: buildPodTemplate({ containers: [{ name: 'speaker' }] }, { 'prometheus.io/port': '7472' }),
       },
     },
-    'speaker.frr has no effect',
-  ],
-  [
-    "1.21: the chart applies the guide's resource limits to the controller and the speaker",
-    'controller: {resources: {limits: {cpu: 200m}}}\nspeaker: {resources: {limits: {cpu: 300m}}}',
-    {
+    notices: ['speaker.frr has no effect'],
+  },
+  {
+    title: "1.21: the chart applies the guide's resource limits to the controller and the speaker",
+    values: 'controller: {resources: {limits: {cpu: 200m}}}\nspeaker: {resources: {limits: {cpu: 300m}}}',
+    objects: {
       'Deployment metallb-controller': {
         spec: buildPodTemplate({ containers: [{ resources: { limits: { cpu: '200m' } } }] }),
       },
@@ -65,11 +65,12 @@ const RENDERED: [title: string, values: string, objects: Record<string, object>,
         spec: buildPodTemplate({ containers: [{ resources: { limits: { cpu: '300m' } } }] }),
       },
     },
-  ],
-  [
-    '4.3: the chart accepts legacy value names and prints notices for values without effect',
-    readGuideBlock('4.3-values.yaml'),
-    {
+    notices: [],
+  },
+  {
+    title: '4.3: the chart accepts legacy value names and prints notices for values without effect',
+    values: readGuideBlock('4.3-values.yaml'),
+    objects: {
       'Deployment metallb-controller': {
         spec: {
           replicas: 2,
@@ -88,12 +89,14 @@ const RENDERED: [title: string, values: string, objects: Record<string, object>,
       'ServiceMonitor metallb-controller': { ...MONITOR, ...HTTP },
       'ServiceMonitor metallb-speaker': { ...MONITOR, ...HTTP },
     },
-    'speaker.frr has no effect',
-    'speaker.securityContext.runAsUser has no effect',
-    'speaker.image has no effect',
-  ],
+    notices: [
+      'speaker.frr has no effect',
+      'speaker.securityContext.runAsUser has no effect',
+      'speaker.image has no effect',
+    ],
+  },
 ]
-for (const [title, values, objects, ...notices] of RENDERED) {
+for (const { title, values, objects, notices } of RENDERED) {
   test(title, () => {
     const text = renderChart(values)
     const found = parseAllDocuments(text).map((document): unknown => document.toJS())

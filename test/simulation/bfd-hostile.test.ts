@@ -45,27 +45,77 @@ const forgeAuthenticated: PacketForger = (up) => {
 /**
  * Spoofed packets for a single-hop session that is Up: case name, forger, TTL, and the drop counter that must increase.
  */
-const DROPPED: readonly (readonly [string, PacketForger, number, string])[] = [
-  ['version 0', forgeByte(0, (byte) => byte & 0x1f), 255, 'version'],
-  ['version 2', forgeByte(0, (byte) => (byte & 0x1f) | 0x40), 255, 'version'],
-  ['a truncated payload', (up) => encodeControlPacket(up).subarray(0, 23), 255, 'truncated'],
-  ['a length below 24', forgeByte(3, () => 23), 255, 'length'],
-  ['a length greater than the datagram', forgeByte(3, () => 25), 255, 'length'],
-  ['a detect multiplier of 0', forgeFields({ detectMult: 0, state: 'Down' }), 255, 'detectMult'],
-  ['My Discriminator 0', forgeFields({ myId: 0, state: 'Down' }), 255, 'myDiscriminator'],
-  ['Your Discriminator 0 in state Up', forgeFields({ yourId: 0 }), 255, 'yourDiscriminator'],
-  ['Your Discriminator 0 in state Init', forgeFields({ yourId: 0, state: 'Init' }), 255, 'yourDiscriminator'],
-  ['an unknown Your Discriminator', forgeFields({ yourId: 0xdead_beef, state: 'Down' }), 255, 'unknownSession'],
-  ['the Multipoint bit', forgeByte(1, (byte) => byte | 0x01), 255, 'multipoint'],
-  ['the A bit and no authentication section', forgeByte(1, (byte) => byte | 0x04), 255, 'length'],
-  ['the A bit and an authentication section', forgeAuthenticated, 255, 'authentication'],
-  ['both the Poll and the Final bit', forgeByte(1, (byte) => byte | 0x30), 255, 'pollAndFinal'],
-  ['state Down and a TTL of 254', forgeFields({ state: 'Down' }), 254, 'ttl'],
-  ['state AdminDown and a TTL of 254', forgeFields({ state: 'AdminDown', yourId: 0 }), 254, 'ttl'],
-  ['a TTL of 0', forgeFields({ state: 'Down' }), 0, 'ttl'],
-  ['a 257-byte payload', () => new Uint8Array(257), 255, 'oversized'],
+const DROPPED: readonly Readonly<{ name: string; forgePacket: PacketForger; ttl: number; reason: string }>[] = [
+  { name: 'version 0', forgePacket: forgeByte(0, (byte) => byte & 0x1f), ttl: 255, reason: 'version' },
+  { name: 'version 2', forgePacket: forgeByte(0, (byte) => (byte & 0x1f) | 0x40), ttl: 255, reason: 'version' },
+  {
+    name: 'a truncated payload',
+    forgePacket: (up) => encodeControlPacket(up).subarray(0, 23),
+    ttl: 255,
+    reason: 'truncated',
+  },
+  { name: 'a length below 24', forgePacket: forgeByte(3, () => 23), ttl: 255, reason: 'length' },
+  { name: 'a length greater than the datagram', forgePacket: forgeByte(3, () => 25), ttl: 255, reason: 'length' },
+  {
+    name: 'a detect multiplier of 0',
+    forgePacket: forgeFields({ detectMult: 0, state: 'Down' }),
+    ttl: 255,
+    reason: 'detectMult',
+  },
+  {
+    name: 'My Discriminator 0',
+    forgePacket: forgeFields({ myId: 0, state: 'Down' }),
+    ttl: 255,
+    reason: 'myDiscriminator',
+  },
+  {
+    name: 'Your Discriminator 0 in state Up',
+    forgePacket: forgeFields({ yourId: 0 }),
+    ttl: 255,
+    reason: 'yourDiscriminator',
+  },
+  {
+    name: 'Your Discriminator 0 in state Init',
+    forgePacket: forgeFields({ yourId: 0, state: 'Init' }),
+    ttl: 255,
+    reason: 'yourDiscriminator',
+  },
+  {
+    name: 'an unknown Your Discriminator',
+    forgePacket: forgeFields({ yourId: 0xdead_beef, state: 'Down' }),
+    ttl: 255,
+    reason: 'unknownSession',
+  },
+  { name: 'the Multipoint bit', forgePacket: forgeByte(1, (byte) => byte | 0x01), ttl: 255, reason: 'multipoint' },
+  {
+    name: 'the A bit and no authentication section',
+    forgePacket: forgeByte(1, (byte) => byte | 0x04),
+    ttl: 255,
+    reason: 'length',
+  },
+  {
+    name: 'the A bit and an authentication section',
+    forgePacket: forgeAuthenticated,
+    ttl: 255,
+    reason: 'authentication',
+  },
+  {
+    name: 'both the Poll and the Final bit',
+    forgePacket: forgeByte(1, (byte) => byte | 0x30),
+    ttl: 255,
+    reason: 'pollAndFinal',
+  },
+  { name: 'state Down and a TTL of 254', forgePacket: forgeFields({ state: 'Down' }), ttl: 254, reason: 'ttl' },
+  {
+    name: 'state AdminDown and a TTL of 254',
+    forgePacket: forgeFields({ state: 'AdminDown', yourId: 0 }),
+    ttl: 254,
+    reason: 'ttl',
+  },
+  { name: 'a TTL of 0', forgePacket: forgeFields({ state: 'Down' }), ttl: 0, reason: 'ttl' },
+  { name: 'a 257-byte payload', forgePacket: () => new Uint8Array(257), ttl: 255, reason: 'oversized' },
 ]
-for (const [name, forgePacket, ttl, reason] of DROPPED) {
+for (const { name, forgePacket, ttl, reason } of DROPPED) {
   test(`BFD drops a packet with ${name} (reason ${reason}) and stays Up`, async () => {
     const { clock, a, b } = await startBfdPair()
     const before = a.sessions.getDropCounts()[reason] ?? 0
@@ -79,19 +129,39 @@ for (const [name, forgePacket, ttl, reason] of DROPPED) {
 /**
  * Unusual but valid packets: case name, fields, and the resulting transmit interval and detection time in milliseconds.
  */
-const ACCEPTED: readonly (readonly [string, Partial<BfdControlPacket>, number, number])[] = [
-  ['a Required Min RX Interval of 0', { requiredMinRxUs: 0 }, 0, 300],
-  ['a Required Min RX Interval of 1 µs', { requiredMinRxUs: 1 }, 100, 300],
-  ['a Desired Min TX Interval of 0', { desiredMinTxUs: 0 }, 100, 300],
-  ['the maximum Desired Min TX Interval', { desiredMinTxUs: 0xffff_ffff }, 100, 12_884_901.885],
-  ['the maximum Required Min RX Interval', { requiredMinRxUs: 0xffff_ffff }, 4_294_967.295, 300],
-  ['a detect multiplier of 255', { detectMult: 255 }, 100, 25_500],
-  ['a changed My Discriminator', { myId: 7 }, 100, 300],
-  ['a Required Min Echo RX Interval of 1 µs while Echo is disabled', { requiredMinEchoRxUs: 1 }, 100, 300],
-  ['a reserved diagnostic code', { diag: 'reserved' }, 100, 300],
-  ['an unsolicited Final bit', { final: true }, 100, 300],
+const ACCEPTED: readonly Readonly<{
+  name: string
+  fields: Partial<BfdControlPacket>
+  intervalMs: number
+  detectMs: number
+}>[] = [
+  { name: 'a Required Min RX Interval of 0', fields: { requiredMinRxUs: 0 }, intervalMs: 0, detectMs: 300 },
+  { name: 'a Required Min RX Interval of 1 µs', fields: { requiredMinRxUs: 1 }, intervalMs: 100, detectMs: 300 },
+  { name: 'a Desired Min TX Interval of 0', fields: { desiredMinTxUs: 0 }, intervalMs: 100, detectMs: 300 },
+  {
+    name: 'the maximum Desired Min TX Interval',
+    fields: { desiredMinTxUs: 0xffff_ffff },
+    intervalMs: 100,
+    detectMs: 12_884_901.885,
+  },
+  {
+    name: 'the maximum Required Min RX Interval',
+    fields: { requiredMinRxUs: 0xffff_ffff },
+    intervalMs: 4_294_967.295,
+    detectMs: 300,
+  },
+  { name: 'a detect multiplier of 255', fields: { detectMult: 255 }, intervalMs: 100, detectMs: 25_500 },
+  { name: 'a changed My Discriminator', fields: { myId: 7 }, intervalMs: 100, detectMs: 300 },
+  {
+    name: 'a Required Min Echo RX Interval of 1 µs while Echo is disabled',
+    fields: { requiredMinEchoRxUs: 1 },
+    intervalMs: 100,
+    detectMs: 300,
+  },
+  { name: 'a reserved diagnostic code', fields: { diag: 'reserved' }, intervalMs: 100, detectMs: 300 },
+  { name: 'an unsolicited Final bit', fields: { final: true }, intervalMs: 100, detectMs: 300 },
 ]
-for (const [name, fields, intervalMs, detectMs] of ACCEPTED) {
+for (const { name, fields, intervalMs, detectMs } of ACCEPTED) {
   test(`BFD accepts a packet with ${name}, and the peer's next packet restores the timers`, async () => {
     const { clock, a, b } = await startBfdPair()
     b.forge(ADDRESS_A, encodeControlPacket({ ...getLastSentPacket(b), ...fields }))
@@ -123,7 +193,7 @@ test('BFD stays Up during a flood of 20,000 packets in 2 s and still detects a d
 async function sendFlood({ clock, a, b }: BfdRouterPair, attacker: SimBfdRouter): Promise<void> {
   const random = createSeededRandom(5880)
   const up = getLastSentPacket(b)
-  const hostile = DROPPED.map(([, forgePacket, ttl]) => ({ bytes: forgePacket(up), ttl }))
+  const hostile = DROPPED.map(({ forgePacket, ttl }) => ({ bytes: forgePacket(up), ttl }))
   const initialDown = { ...up, state: 'Down', yourId: 0, myId: 66 } as const
   for (let round = 0; round < 2000; round++) {
     for (let each = 0; each < 5; each++) {
@@ -160,15 +230,18 @@ test('BFD drops replayed packets of an earlier session as unknownSession', async
 })
 
 /** Packets that an attacker on the link can spoof from the peer's address without knowing both discriminators. */
-const SPOOFED: readonly (readonly [string, Partial<BfdControlPacket>])[] = [
-  ['Down of a restarted peer', { state: 'Down', yourId: 0, myId: 66 }],
-  ['Down with the diagnostic Control Detection Time Expired', { state: 'Down', diag: 'timeExpired', yourId: 0 }],
-  ['"AdminDown"', { state: 'AdminDown', diag: 'adminDown', yourId: 0 }],
-  ['Down with a guessed Your Discriminator', { state: 'Down', myId: 66 }],
-  ['Up with a guessed Your Discriminator', { myId: 66, requiredMinRxUs: 0, detectMult: 255 }],
-  ['Poll', { state: 'Down', yourId: 0, poll: true, detectMult: 255 }],
+const SPOOFED: readonly Readonly<{ name: string; fields: Partial<BfdControlPacket> }>[] = [
+  { name: 'Down of a restarted peer', fields: { state: 'Down', yourId: 0, myId: 66 } },
+  {
+    name: 'Down with the diagnostic Control Detection Time Expired',
+    fields: { state: 'Down', diag: 'timeExpired', yourId: 0 },
+  },
+  { name: '"AdminDown"', fields: { state: 'AdminDown', diag: 'adminDown', yourId: 0 } },
+  { name: 'Down with a guessed Your Discriminator', fields: { state: 'Down', myId: 66 } },
+  { name: 'Up with a guessed Your Discriminator', fields: { myId: 66, requiredMinRxUs: 0, detectMult: 255 } },
+  { name: 'Poll', fields: { state: 'Down', yourId: 0, poll: true, detectMult: 255 } },
 ]
-for (const [name, fields] of SPOOFED) {
+for (const { name, fields } of SPOOFED) {
   test(`a spoofed BFD ${name} neither disturbs a live session nor delays failure detection`, async () => {
     const { clock, a, b } = await startBfdPair()
     const [before, sentCount] = [a.view, a.sent.length]

@@ -46,46 +46,90 @@ const afterEstablished = (after: (peer: ScriptedBgpPeer) => void) => (peer: Scri
 
 // Each case gives the expected NOTIFICATION as code/subcode (RFC 4271 §6, RFC 6608), or null if the session must stay
 // up.
-const PROTOCOL_ERROR_CASES: [string, (peer: ScriptedBgpPeer) => void, string | null][] = [
-  ['a marker that is not all ones', (peer) => peer.sendRaw(fromHex(`00${'ff'.repeat(15)}001304`)), '1/1'],
-  ['an HTTP request', (peer) => peer.sendRaw(Buffer.from('GET / HTTP/1.1\r\nHost: router\r\n\r\n')), '1/1'],
-  ['message length 0', (peer) => peer.sendRaw(buildRawMessage('0000 04')), '1/2'],
-  ['message length 18', (peer) => peer.sendRaw(buildRawMessage('0012 04')), '1/2'],
-  ['message length 4097', (peer) => peer.sendRaw(buildRawMessage('1001 02')), '1/2'],
-  ['message length 65535', (peer) => peer.sendRaw(buildRawMessage('ffff 02')), '1/2'],
-  ['an unknown message type', (peer) => peer.sendRaw(buildRawMessage('0013 09')), '1/3'],
-  ['message type 0', (peer) => peer.sendRaw(buildRawMessage('0013 00')), '1/3'],
-  ['an OPEN with version 3', (peer) => peer.sendRaw(buildRawMessage('001d 01 03 fbf5 005a 0a000002 00')), '2/1'],
-  ['an OPEN with an unexpected AS', (peer) => peer.sendHandshake({ ...PEER_OPEN, asn: 1, capabilities: [] }), '2/2'],
-  ['an OPEN with router ID 0', (peer) => peer.sendRaw(buildRawMessage('001d 01 04 fbf5 005a 00000000 00')), '2/3'],
-  ['an OPEN with hold time 1', (peer) => peer.sendRaw(buildRawMessage('001d 01 04 fbf5 0001 0a000002 00')), '2/6'],
-  ['an OPEN with hold time 2', (peer) => peer.sendRaw(buildRawMessage('001d 01 04 fbf5 0002 0a000002 00')), '2/6'],
-  ['a KEEPALIVE before the OPEN', (peer) => peer.sendMessages(keepalive), '5/1'],
-  ['an UPDATE before the OPEN', (peer) => peer.sendMessages(endOfRib), '5/1'],
-  ['two OPENs', (peer) => peer.sendMessages(PEER_OPEN, PEER_OPEN), '5/2'],
-  ['an UPDATE before the KEEPALIVE', (peer) => peer.sendMessages(PEER_OPEN, endOfRib), '5/2'],
-  ['a second OPEN while Established', afterEstablished((peer) => peer.sendMessages(PEER_OPEN)), '5/3'],
-  ['an unrecoverably malformed UPDATE', afterEstablished((peer) => peer.sendRaw(BROKEN_UPDATE)), '3/1'],
-  ['a KEEPALIVE with a body', afterEstablished((peer) => peer.sendRaw(buildRawMessage('0014 04 00'))), '1/2'],
-  [
-    'a ROUTE-REFRESH for an unknown address family',
-    afterEstablished((peer) => peer.sendRaw(buildRawMessage('0017 05 4004 00 47'))),
-    null,
-  ],
-  ['an empty UPDATE', afterEstablished((peer) => peer.sendMessages(endOfRib)), null],
-  [
-    'a thousand KEEPALIVEs at once',
-    afterEstablished((peer) => peer.sendMessages(...Array.from({ length: 1000 }, () => keepalive))),
-    null,
-  ],
-  [
-    'valid messages one byte at a time',
-    (peer) =>
+const PROTOCOL_ERROR_CASES: Readonly<{
+  name: string
+  behave: (peer: ScriptedBgpPeer) => void
+  expected: string | null
+}>[] = [
+  {
+    name: 'a marker that is not all ones',
+    behave: (peer) => peer.sendRaw(fromHex(`00${'ff'.repeat(15)}001304`)),
+    expected: '1/1',
+  },
+  {
+    name: 'an HTTP request',
+    behave: (peer) => peer.sendRaw(Buffer.from('GET / HTTP/1.1\r\nHost: router\r\n\r\n')),
+    expected: '1/1',
+  },
+  { name: 'message length 0', behave: (peer) => peer.sendRaw(buildRawMessage('0000 04')), expected: '1/2' },
+  { name: 'message length 18', behave: (peer) => peer.sendRaw(buildRawMessage('0012 04')), expected: '1/2' },
+  { name: 'message length 4097', behave: (peer) => peer.sendRaw(buildRawMessage('1001 02')), expected: '1/2' },
+  { name: 'message length 65535', behave: (peer) => peer.sendRaw(buildRawMessage('ffff 02')), expected: '1/2' },
+  { name: 'an unknown message type', behave: (peer) => peer.sendRaw(buildRawMessage('0013 09')), expected: '1/3' },
+  { name: 'message type 0', behave: (peer) => peer.sendRaw(buildRawMessage('0013 00')), expected: '1/3' },
+  {
+    name: 'an OPEN with version 3',
+    behave: (peer) => peer.sendRaw(buildRawMessage('001d 01 03 fbf5 005a 0a000002 00')),
+    expected: '2/1',
+  },
+  {
+    name: 'an OPEN with an unexpected AS',
+    behave: (peer) => peer.sendHandshake({ ...PEER_OPEN, asn: 1, capabilities: [] }),
+    expected: '2/2',
+  },
+  {
+    name: 'an OPEN with router ID 0',
+    behave: (peer) => peer.sendRaw(buildRawMessage('001d 01 04 fbf5 005a 00000000 00')),
+    expected: '2/3',
+  },
+  {
+    name: 'an OPEN with hold time 1',
+    behave: (peer) => peer.sendRaw(buildRawMessage('001d 01 04 fbf5 0001 0a000002 00')),
+    expected: '2/6',
+  },
+  {
+    name: 'an OPEN with hold time 2',
+    behave: (peer) => peer.sendRaw(buildRawMessage('001d 01 04 fbf5 0002 0a000002 00')),
+    expected: '2/6',
+  },
+  { name: 'a KEEPALIVE before the OPEN', behave: (peer) => peer.sendMessages(keepalive), expected: '5/1' },
+  { name: 'an UPDATE before the OPEN', behave: (peer) => peer.sendMessages(endOfRib), expected: '5/1' },
+  { name: 'two OPENs', behave: (peer) => peer.sendMessages(PEER_OPEN, PEER_OPEN), expected: '5/2' },
+  { name: 'an UPDATE before the KEEPALIVE', behave: (peer) => peer.sendMessages(PEER_OPEN, endOfRib), expected: '5/2' },
+  {
+    name: 'a second OPEN while Established',
+    behave: afterEstablished((peer) => peer.sendMessages(PEER_OPEN)),
+    expected: '5/3',
+  },
+  {
+    name: 'an unrecoverably malformed UPDATE',
+    behave: afterEstablished((peer) => peer.sendRaw(BROKEN_UPDATE)),
+    expected: '3/1',
+  },
+  {
+    name: 'a KEEPALIVE with a body',
+    behave: afterEstablished((peer) => peer.sendRaw(buildRawMessage('0014 04 00'))),
+    expected: '1/2',
+  },
+  {
+    name: 'a ROUTE-REFRESH for an unknown address family',
+    behave: afterEstablished((peer) => peer.sendRaw(buildRawMessage('0017 05 4004 00 47'))),
+    expected: null,
+  },
+  { name: 'an empty UPDATE', behave: afterEstablished((peer) => peer.sendMessages(endOfRib)), expected: null },
+  {
+    name: 'a thousand KEEPALIVEs at once',
+    behave: afterEstablished((peer) => peer.sendMessages(...Array.from({ length: 1000 }, () => keepalive))),
+    expected: null,
+  },
+  {
+    name: 'valid messages one byte at a time',
+    behave: (peer) =>
       Buffer.concat([PEER_OPEN, keepalive].map(encodeTestMessage)).forEach((byte) => peer.sendRaw(Uint8Array.of(byte))),
-    null,
-  ],
+    expected: null,
+  },
 ]
-for (const [name, behave, expected] of PROTOCOL_ERROR_CASES) {
+for (const { name, behave, expected } of PROTOCOL_ERROR_CASES) {
   test(`a BGP session that receives ${name} ${expected === null ? 'stays up' : `sends NOTIFICATION ${expected} and reconnects`}`, async () => {
     const sim = new BgpSessionSimulation()
     const { near, peers } = await startWithScriptedPeer(sim, (peer, nth) => {

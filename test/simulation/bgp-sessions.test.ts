@@ -101,10 +101,10 @@ test('BGP collision resolution leaves exactly one connection under random networ
 })
 
 test('BGP collision resolution keeps the connection initiated by the side with the higher router ID', async () => {
-  for (const [nearView, farView] of [
-    [1, 2],
-    [2, 1],
-    [0xff_00_00_00, 1],
+  for (const { nearView, farView } of [
+    { nearView: 1, farView: 2 },
+    { nearView: 2, farView: 1 },
+    { nearView: 0xff_00_00_00, farView: 1 },
   ] as const) {
     const sim = new BgpSessionSimulation()
     const near = { listens: true, config: { ...LOCAL_SESSION_CONFIG, routerId: nearView } }
@@ -172,9 +172,9 @@ test('a BGP session with hold time 0 sends no periodic KEEPALIVEs and never time
 })
 
 test('a BGP session survives a partition of 55 s but not one of 95 s', async () => {
-  for (const [cutMs, log] of [
-    [55_000, ['up']],
-    [95_000, ['up', 'down: hold time expired: no message received from the peer for 90 s', 'up']],
+  for (const { cutMs, log } of [
+    { cutMs: 55_000, log: ['up'] },
+    { cutMs: 95_000, log: ['up', 'down: hold time expired: no message received from the peer for 90 s', 'up'] },
   ] as const) {
     const sim = new BgpSessionSimulation()
     const { near, far } = await startEstablishedPair(sim)
@@ -216,13 +216,19 @@ test('stopped BGP sessions leave no pending timers', async () => {
 })
 
 test('a BGP session sends the matching Cease subcode for removal, reconfiguration and BFD failure', async () => {
-  for (const [end, subcode] of [
-    [(speaker: BgpSessionHost) => speaker.session.stop({ kind: 'removed', text: '' }), 'peer de-configured'],
-    [
-      (speaker: BgpSessionHost) => speaker.session.stop({ kind: 'reconfigured', text: '' }),
-      'other configuration change',
-    ],
-    [(speaker: BgpSessionHost) => speaker.session.peerDown('BFD: detection time expired', false), 'BFD down'],
+  for (const { end, subcode } of [
+    {
+      end: (speaker: BgpSessionHost) => speaker.session.stop({ kind: 'removed', text: '' }),
+      subcode: 'peer de-configured',
+    },
+    {
+      end: (speaker: BgpSessionHost) => speaker.session.stop({ kind: 'reconfigured', text: '' }),
+      subcode: 'other configuration change',
+    },
+    {
+      end: (speaker: BgpSessionHost) => speaker.session.peerDown('BFD: detection time expired', false),
+      subcode: 'BFD down',
+    },
   ] as const) {
     const sim = new BgpSessionSimulation()
     const { near, far } = await startEstablishedPair(sim)

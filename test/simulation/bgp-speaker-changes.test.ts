@@ -62,17 +62,20 @@ test('BgpSpeaker sends nothing when the same peer configurations are applied aga
   )
 })
 
-const RESETTING_CHANGES: readonly (readonly [string, BgpPeerConfig])[] = [
-  ['hold time', buildPeerConfig('tor1', ADDRESSES[1], { holdMs: 30_000 })],
-  ['router ID', buildPeerConfig('tor1', ADDRESSES[1], { routerId: 7 })],
-  ['remote AS', buildPeerConfig('tor1', ADDRESSES[1], { remoteAs: 64_600 })],
-  ['address family list', buildPeerConfig('tor1', ADDRESSES[1], { families: ['ipv4', 'ipv6'] })],
-  ['extended next hop setting', buildPeerConfig('tor1', ADDRESSES[1], { extendedNextHop: true })],
-  ['graceful restart setting', buildPeerConfig('tor1', ADDRESSES[1], { gracefulRestart: { restartSeconds: 60 } })],
-  ['hostname', buildPeerConfig('tor1', ADDRESSES[1], { hostname: 'node1' })],
-  ['source address', buildDialConfig({ from: NODE })],
-  ['device', buildDialConfig({ device: 'vrf1' })],
-  ['minimum TTL', buildDialConfig({ minTtl: 254 })],
+const RESETTING_CHANGES: readonly Readonly<{ field: string; peerConfig: BgpPeerConfig }>[] = [
+  { field: 'hold time', peerConfig: buildPeerConfig('tor1', ADDRESSES[1], { holdMs: 30_000 }) },
+  { field: 'router ID', peerConfig: buildPeerConfig('tor1', ADDRESSES[1], { routerId: 7 }) },
+  { field: 'remote AS', peerConfig: buildPeerConfig('tor1', ADDRESSES[1], { remoteAs: 64_600 }) },
+  { field: 'address family list', peerConfig: buildPeerConfig('tor1', ADDRESSES[1], { families: ['ipv4', 'ipv6'] }) },
+  { field: 'extended next hop setting', peerConfig: buildPeerConfig('tor1', ADDRESSES[1], { extendedNextHop: true }) },
+  {
+    field: 'graceful restart setting',
+    peerConfig: buildPeerConfig('tor1', ADDRESSES[1], { gracefulRestart: { restartSeconds: 60 } }),
+  },
+  { field: 'hostname', peerConfig: buildPeerConfig('tor1', ADDRESSES[1], { hostname: 'node1' }) },
+  { field: 'source address', peerConfig: buildDialConfig({ from: NODE }) },
+  { field: 'device', peerConfig: buildDialConfig({ device: 'vrf1' }) },
+  { field: 'minimum TTL', peerConfig: buildDialConfig({ minTtl: 254 }) },
 ]
 
 function buildDialConfig(fields: object): BgpPeerConfig {
@@ -80,7 +83,7 @@ function buildDialConfig(fields: object): BgpPeerConfig {
   return { ...buildPeerConfig('tor1', ADDRESSES[1]), transport: { dial, dialBlocker: null } }
 }
 
-for (const [field, peerConfig] of RESETTING_CHANGES) {
+for (const { field, peerConfig } of RESETTING_CHANGES) {
   test(`BgpSpeaker immediately resets only the affected session when a peer's ${field} changes`, async () => {
     const { sim, node, received } = await startWithThreeRouters()
     const before = received.map(({ receivedMessageCount }) => receivedMessageCount)

@@ -201,9 +201,9 @@ test('BgpSpeaker.listen rejects with an OperationalError if binding fails, and c
   assert.deepEqual(near.sockets.devices, [''])
 })
 
-for (const [signed, unsigned] of [
-  ['a', 'b'],
-  ['b', 'a'],
+for (const { signed, unsigned } of [
+  { signed: 'a', unsigned: 'b' },
+  { signed: 'b', unsigned: 'a' },
 ] as const) {
   test(`two BGP peers share an address and only ${signed} has a password: the listener requires it for both`, async () => {
     const { sim, near, far, buildFarConfig } = createPeeredNodes()

@@ -104,9 +104,9 @@ test('BgpSpeaker resends all routes on ROUTE-REFRESH (RFC 2918) and only counts 
 })
 
 test('draining adds the GRACEFUL_SHUTDOWN community, sets LOCAL_PREF 0 for iBGP (RFC 8326), and is reversible', async () => {
-  for (const [asn, localPref, drained] of [
-    [64_600, undefined, undefined],
-    [64_500, 100, 0],
+  for (const { asn, localPref, drained } of [
+    { asn: 64_600, localPref: undefined, drained: undefined },
+    { asn: 64_500, localPref: 100, drained: 0 },
   ] as const) {
     const { sim, node, routerSession } = await startWithRouter({ localAsn: asn, remoteAs: 64_500 })
     node.speaker.set('a', buildPeerRoutes(['tor'], PREFIX_A, { communities: [7] }))

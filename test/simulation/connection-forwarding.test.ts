@@ -14,25 +14,37 @@ const LAYER2 = { nodes: 30, pods: 10, routed: false, nodesWithoutAgent: 0, seeds
 const BGP = { nodes: 4, pods: 4, routed: true, nodesWithoutAgent: 0, seeds: 40 }
 
 /** Each case gives the minimum share of lookups that must succeed, among connections whose Pod and node are alive. */
-const CASES: readonly (readonly [string, ForwardingSimulationOptions, number])[] = [
-  ['Layer 2, Cluster, 30 nodes', { ...LAYER2, policy: 'Cluster' }, 0.999],
-  ['Layer 2, Local, 10 Pods on 30 nodes', { ...LAYER2, policy: 'Local' }, 0.999],
-  ['Layer 2, Local, 60 Pods on 30 nodes', { ...LAYER2, policy: 'Local', pods: 60 }, 0.999],
-  [
-    'Layer 2, Cluster, 30 nodes, 3 of them without the forwarding agent',
-    { ...LAYER2, policy: 'Cluster', nodesWithoutAgent: 3 },
-    0.999,
-  ],
-  ['Layer 2, Local, 4 nodes', { ...LAYER2, policy: 'Local', nodes: 4, pods: 4 }, 0.999],
-  ['Layer 2, Cluster, 3 nodes', { ...LAYER2, policy: 'Cluster', nodes: 3 }, 0.999],
-  ['BGP, Cluster, 4 nodes', { ...BGP, policy: 'Cluster' }, 0.999],
-  ['BGP, Local, 4 nodes', { ...BGP, policy: 'Local' }, 0.999],
-  ['BGP, Local, 3 Pods on 30 nodes', { ...BGP, policy: 'Local', nodes: 30, pods: 3 }, 0.999],
-  ['BGP, Cluster, 30 nodes', { ...BGP, policy: 'Cluster', nodes: 30, seeds: 10 }, 0.99],
-  ['BGP, Local, 10 Pods on 30 nodes', { ...BGP, policy: 'Local', nodes: 30, pods: 10, seeds: 10 }, 0.99],
+const CASES: readonly Readonly<{ name: string; trial: ForwardingSimulationOptions; minFoundRatio: number }>[] = [
+  { name: 'Layer 2, Cluster, 30 nodes', trial: { ...LAYER2, policy: 'Cluster' }, minFoundRatio: 0.999 },
+  { name: 'Layer 2, Local, 10 Pods on 30 nodes', trial: { ...LAYER2, policy: 'Local' }, minFoundRatio: 0.999 },
+  {
+    name: 'Layer 2, Local, 60 Pods on 30 nodes',
+    trial: { ...LAYER2, policy: 'Local', pods: 60 },
+    minFoundRatio: 0.999,
+  },
+  {
+    name: 'Layer 2, Cluster, 30 nodes, 3 of them without the forwarding agent',
+    trial: { ...LAYER2, policy: 'Cluster', nodesWithoutAgent: 3 },
+    minFoundRatio: 0.999,
+  },
+  { name: 'Layer 2, Local, 4 nodes', trial: { ...LAYER2, policy: 'Local', nodes: 4, pods: 4 }, minFoundRatio: 0.999 },
+  { name: 'Layer 2, Cluster, 3 nodes', trial: { ...LAYER2, policy: 'Cluster', nodes: 3 }, minFoundRatio: 0.999 },
+  { name: 'BGP, Cluster, 4 nodes', trial: { ...BGP, policy: 'Cluster' }, minFoundRatio: 0.999 },
+  { name: 'BGP, Local, 4 nodes', trial: { ...BGP, policy: 'Local' }, minFoundRatio: 0.999 },
+  {
+    name: 'BGP, Local, 3 Pods on 30 nodes',
+    trial: { ...BGP, policy: 'Local', nodes: 30, pods: 3 },
+    minFoundRatio: 0.999,
+  },
+  { name: 'BGP, Cluster, 30 nodes', trial: { ...BGP, policy: 'Cluster', nodes: 30, seeds: 10 }, minFoundRatio: 0.99 },
+  {
+    name: 'BGP, Local, 10 Pods on 30 nodes',
+    trial: { ...BGP, policy: 'Local', nodes: 30, pods: 10, seeds: 10 },
+    minFoundRatio: 0.99,
+  },
 ]
 
-for (const [name, trial, minFoundRatio] of CASES) {
+for (const { name, trial, minFoundRatio } of CASES) {
   test(`connection forwarding finds at least ${minFoundRatio * 100} % of connections within four nodes, even with inconsistent views (${name})`, (t) => {
     const { packets, elsewhere, lost } = simulateConnectionForwarding(trial)
     t.diagnostic(`${packets} lookups, ${elsewhere} arrived at another node, ${lost} not found`)

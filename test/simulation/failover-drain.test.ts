@@ -8,10 +8,10 @@ import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
 /** Maximum time in milliseconds for which both nodes announce an address during a handover. */
 const HANDOVER_MS = 3_100
 
-for (const [nodes, loss] of [
-  [2, 0],
-  [10, 0],
-  [5, 0.2],
+for (const { nodes, loss } of [
+  { nodes: 2, loss: 0 },
+  { nodes: 10, loss: 0 },
+  { nodes: 5, loss: 0.2 },
 ] as const) {
   test(`draining and undraining one of ${nodes} nodes with ${loss * 100} % packet loss leaves no address unannounced`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes, seed: nodes })
@@ -87,9 +87,9 @@ test('a drained node announces again when the last other node crashes', async ()
 })
 
 // The legacy speaker expects the drained node to announce, so only a metallb-ts speaker may take over.
-for (const [name, speakerCount] of [
-  ['a drained node hands its addresses to another metallb-ts speaker', 2],
-  ['a drained node keeps its addresses if it is the only metallb-ts speaker', 1],
+for (const { name, speakerCount } of [
+  { name: 'a drained node hands its addresses to another metallb-ts speaker', speakerCount: 2 },
+  { name: 'a drained node keeps its addresses if it is the only metallb-ts speaker', speakerCount: 1 },
 ] as const) {
   test(`with a legacy MetalLB speaker in the memberlist, ${name}`, async () => {
     const cluster = new SimSpeakerCluster({ nodes: speakerCount + 1, services: 12 })

@@ -5,12 +5,12 @@ import { test } from 'node:test'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
 // The leaving speaker notifies all members and keeps announcing for 500 ms while they replan and take over.
-for (const [nodes, loss] of [
-  [2, 0],
-  [3, 0],
-  [10, 0],
-  [3, 0.2],
-  [5, 0.3],
+for (const { nodes, loss } of [
+  { nodes: 2, loss: 0 },
+  { nodes: 3, loss: 0 },
+  { nodes: 10, loss: 0 },
+  { nodes: 3, loss: 0.2 },
+  { nodes: 5, loss: 0.3 },
 ] as const) {
   test(`SIGTERM on one of ${nodes} nodes with ${loss * 100} % packet loss causes no outage and at most 510 ms of overlap`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes, seed: nodes })
@@ -57,9 +57,9 @@ test('a new node takes over its share of addresses with no outage and at most 20
   assert.ok(record.maxDuplicateMs <= 20, `${record.maxDuplicateMs} ms`)
 })
 
-for (const [name, betweenMs] of [
-  ['with pauses of 2 s', 2_000],
-  ['without pauses', 0],
+for (const { name, betweenMs } of [
+  { name: 'with pauses of 2 s', betweenMs: 2_000 },
+  { name: 'without pauses', betweenMs: 0 },
 ] as const) {
   test(`a rolling restart of five speakers ${name} causes no outage and at most 510 ms of overlap`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 5 })

@@ -90,11 +90,11 @@ test('a shared address has one owner, and its health check applies only while al
   await cluster.advance(RISE_MS + FALL_MS)
   const second = cluster.getOwner(ip)
   assert.notEqual(second, first)
-  for (const [port, owner] of [
-    [PORT, second],
-    [PORT + 1, first],
-    [PORT, second],
-    [undefined, first],
+  for (const { port, owner } of [
+    { port: PORT, owner: second },
+    { port: PORT + 1, owner: first },
+    { port: PORT, owner: second },
+    { port: undefined, owner: first },
   ] as const) {
     for (const each of buildServiceObjects(ip, buildSharedIpAnnotations(port)))
       cluster.api.put({ ...each, metadata: { ...each.metadata, namespace: 'other' } })
@@ -110,9 +110,9 @@ test('a shared address has one owner, and its health check applies only while al
  * A node publishes as many health check results as fit in its metadata. All nodes, including itself, treat the omitted
  * checks as failed.
  */
-for (const [checkCount, minPublished] of [
-  [240, 120],
-  [400, 150],
+for (const { checkCount, minPublished } of [
+  { checkCount: 240, minPublished: 120 },
+  { checkCount: 400, minPublished: 150 },
 ] as const) {
   test(`with ${checkCount} health checks, half of which pass on one node only, that node owns at least ${minPublished} of those addresses`, async () => {
     const cluster = await SimSpeakerCluster.startAll({

@@ -9,11 +9,11 @@ import { SimSpeakerCluster, type SpeakerNodeSettings } from '../framework/fake/s
 
 const CLUSTER_KEY = { key: new Uint8Array(32).fill(7) }
 
-const MISMATCHED_KEYS: [string, SpeakerNodeSettings][] = [
-  ['a different memberlist key', { key: new Uint8Array(32).fill(8) }],
-  ['no memberlist key', { key: null }],
+const MISMATCHED_KEYS: Readonly<{ description: string; settings: SpeakerNodeSettings }>[] = [
+  { description: 'a different memberlist key', settings: { key: new Uint8Array(32).fill(8) } },
+  { description: 'no memberlist key', settings: { key: null } },
 ]
-for (const [description, settings] of MISMATCHED_KEYS) {
+for (const { description, settings } of MISMATCHED_KEYS) {
   test(`a node with ${description} announces every address itself, and all nodes log the split brain within a minute`, async () => {
     const cluster = new SimSpeakerCluster({ nodes: 3 })
     await cluster.start([CLUSTER_KEY, CLUSTER_KEY, settings])

@@ -135,9 +135,9 @@ test('a speaker that restarts after a crash is not elected by a legacy speaker b
   assert.ok(cluster.hasUniqueOwners())
 })
 
-for (const [predecessor, meta] of [
-  ['the last MetalLB speaker', ''],
-  ['a metallb-ts speaker without BFD', '4d6201 01 0001 01'],
+for (const { predecessor, meta } of [
+  { predecessor: 'the last MetalLB speaker', meta: '' },
+  { predecessor: 'a metallb-ts speaker without BFD', meta: '4d6201 01 0001 01' },
 ] as const) {
   test(`no address moves when a speaker replaces ${predecessor} before its failure is detected`, async () => {
     const [cluster, legacy] = await startMixedCluster(6, fromHex(meta))

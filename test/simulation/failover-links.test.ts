@@ -23,21 +23,25 @@ function assertElectedAmong(cluster: SimSpeakerCluster, names: readonly string[]
 }
 
 /** Case name, the interfaces of the L2Advertisement, and the change to eth1. */
-const LOSSES: [string, string[], Parameters<typeof buildLinks>[0]][] = [
-  ['the advertised interface loses its carrier', ['eth1'], { carrier: false }],
-  ['the advertised interface is set down', ['eth1'], { up: false, carrier: false }],
-  ['the advertised interface gets a VRRP MAC address', ['eth1'], { mac: '00:00:5e:00:01:33' }],
-  ["the interface in the pool's subnet loses its carrier", [], { carrier: false }],
-  ["the node loses its address in the pool's subnet", [], { addresses: [] }],
+const LOSSES: Readonly<{ name: string; interfaces: string[]; loss: Parameters<typeof buildLinks>[0] }>[] = [
+  { name: 'the advertised interface loses its carrier', interfaces: ['eth1'], loss: { carrier: false } },
+  { name: 'the advertised interface is set down', interfaces: ['eth1'], loss: { up: false, carrier: false } },
+  {
+    name: 'the advertised interface gets a VRRP MAC address',
+    interfaces: ['eth1'],
+    loss: { mac: '00:00:5e:00:01:33' },
+  },
+  { name: "the interface in the pool's subnet loses its carrier", interfaces: [], loss: { carrier: false } },
+  { name: "the node loses its address in the pool's subnet", interfaces: [], loss: { addresses: [] } },
 ]
-for (const [name, interfaces, loss] of LOSSES) {
+for (const { name, interfaces, loss } of LOSSES) {
   test(`peers take over immediately when ${name}, and hand the addresses back on recovery`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 3, services: 12, interfaces }, { links: buildLinks() })
     const node = cluster.getNode(0)
     assert.notDeepEqual(cluster.listOwnedAddresses(node), [])
-    for (const [currentLinks, elected] of [
-      [buildLinks(loss), ALL.slice(1)],
-      [buildLinks(), ALL],
+    for (const { currentLinks, elected } of [
+      { currentLinks: buildLinks(loss), elected: ALL.slice(1) },
+      { currentLinks: buildLinks(), elected: ALL },
     ] as const) {
       cluster.setLinks(node, currentLinks)
       await cluster.advance(20)
@@ -77,12 +81,24 @@ test("nodes outside the pool's subnet take over when the only node in it crashes
 })
 
 /** Case name, the interfaces of the L2Advertisement, and the change that makes node 0 ineligible. */
-const INELIGIBILITY_CASES: [string, string[], (cluster: SimSpeakerCluster) => void][] = [
-  ['has no carrier', ['eth1'], (cluster) => cluster.setLinks(cluster.getNode(0), buildLinks({ carrier: false }))],
-  ['is in another subnet', [], (cluster) => cluster.setLinks(cluster.getNode(0), ['eth0'])],
-  ['is out of service', [], (cluster) => cluster.putOutOfService(0)],
+const INELIGIBILITY_CASES: Readonly<{
+  condition: string
+  interfaces: string[]
+  makeIneligible: (cluster: SimSpeakerCluster) => void
+}>[] = [
+  {
+    condition: 'has no carrier',
+    interfaces: ['eth1'],
+    makeIneligible: (cluster) => cluster.setLinks(cluster.getNode(0), buildLinks({ carrier: false })),
+  },
+  {
+    condition: 'is in another subnet',
+    interfaces: [],
+    makeIneligible: (cluster) => cluster.setLinks(cluster.getNode(0), ['eth0']),
+  },
+  { condition: 'is out of service', interfaces: [], makeIneligible: (cluster) => cluster.putOutOfService(0) },
 ]
-for (const [condition, interfaces, makeIneligible] of INELIGIBILITY_CASES) {
+for (const { condition, interfaces, makeIneligible } of INELIGIBILITY_CASES) {
   test(`with a node ${condition}, MetalLB's election applies until the MetalLB speaker leaves`, async () => {
     const cluster = new SimSpeakerCluster({ nodes: 3, services: 12, interfaces })
     await cluster.start([{ links: buildLinks() }, { links: buildLinks() }])

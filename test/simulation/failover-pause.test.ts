@@ -7,26 +7,26 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
-const PAUSES: ['stop' | 'sleep', number][] = [
-  ['stop', 290],
-  ['stop', 310],
-  ['stop', 390],
-  ['stop', 450],
-  ['stop', 1_000],
-  ['stop', 60_000],
-  ['sleep', 290],
-  ['sleep', 450],
-  ['sleep', 600_000],
+const PAUSES: Readonly<{ pauseKind: 'stop' | 'sleep'; pausedMs: number }>[] = [
+  { pauseKind: 'stop', pausedMs: 290 },
+  { pauseKind: 'stop', pausedMs: 310 },
+  { pauseKind: 'stop', pausedMs: 390 },
+  { pauseKind: 'stop', pausedMs: 450 },
+  { pauseKind: 'stop', pausedMs: 1_000 },
+  { pauseKind: 'stop', pausedMs: 60_000 },
+  { pauseKind: 'sleep', pausedMs: 290 },
+  { pauseKind: 'sleep', pausedMs: 450 },
+  { pauseKind: 'sleep', pausedMs: 600_000 },
 ]
-for (const [how, pausedMs] of PAUSES) {
+for (const { pauseKind, pausedMs } of PAUSES) {
   const description =
-    how === 'stop' ? `a process is suspended for ${pausedMs} ms` : `a machine sleeps for ${pausedMs / 1000} s`
+    pauseKind === 'stop' ? `a process is suspended for ${pausedMs} ms` : `a machine sleeps for ${pausedMs / 1000} s`
   test(`when ${description}, failover takes at most 410 ms and failback overlaps for at most 5 ms`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: pausedMs })
     const owner = cluster.getOwner(cluster.ips[0] ?? '')
     const owned = cluster.listOwnedAddresses(owner)
     const before = cluster.startRecording(cluster.ips, 2)
-    cluster[how](owner)
+    cluster[pauseKind](owner)
     await cluster.advance(Math.min(pausedMs, 1_000))
     before.stop()
     await cluster.advance(Math.max(0, pausedMs - 1_000))

@@ -167,9 +167,9 @@ test('a moved node keeps its name when an attacker at its old address replays it
   )
 })
 
-for (const [clocks, behindMs, maxDisruptionMs] of [
-  ['right', 0, 0],
-  ['an hour behind', 3_600_000, 1000],
+for (const { clocks, behindMs, maxDisruptionMs } of [
+  { clocks: 'right', behindMs: 0, maxDisruptionMs: 0 },
+  { clocks: 'an hour behind', behindMs: 3_600_000, maxDisruptionMs: 1000 },
 ] as const) {
   test(`replaying all gossip about crashes and restarts in random order leaves the owners unchanged (clocks: ${clocks})`, async (context) => {
     const cluster = new SimSpeakerCluster({ nodes: 4 })

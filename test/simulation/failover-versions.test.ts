@@ -11,17 +11,25 @@ import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
 
 const ANNOUNCING_META = '4d6201 01 0001 01'
 const STARTING_META = '4d6201 01 0001 00'
-const VERSIONS: [string, string, boolean][] = [
-  ['version 0.1.0', `${ANNOUNCING_META} 02 0005 302e312e30 03 0002 0000 08 0008 0123456789abcdef`, true],
-  [
-    'version 0.1.0 that is still starting',
-    `${STARTING_META} 02 0005 302e312e30 03 0002 0000 08 0008 0123456789abcdef`,
-    false,
-  ],
-  ['a later version with an unknown field and flag', '4d6201 01 0001 81 02 0005 302e322e30 63 0003 616263', true],
-  ['a later version without BFD, instance ID or health check fields', ANNOUNCING_META, true],
+const VERSIONS: Readonly<{ name: string; meta: string; announces: boolean }>[] = [
+  {
+    name: 'version 0.1.0',
+    meta: `${ANNOUNCING_META} 02 0005 302e312e30 03 0002 0000 08 0008 0123456789abcdef`,
+    announces: true,
+  },
+  {
+    name: 'version 0.1.0 that is still starting',
+    meta: `${STARTING_META} 02 0005 302e312e30 03 0002 0000 08 0008 0123456789abcdef`,
+    announces: false,
+  },
+  {
+    name: 'a later version with an unknown field and flag',
+    meta: '4d6201 01 0001 81 02 0005 302e322e30 63 0003 616263',
+    announces: true,
+  },
+  { name: 'a later version without BFD, instance ID or health check fields', meta: ANNOUNCING_META, announces: true },
 ]
-for (const [name, meta, announces] of VERSIONS) {
+for (const { name, meta, announces } of VERSIONS) {
   test(`a speaker of ${name} is ${announces ? 'also' : 'not yet'} a candidate in the Layer 2 election`, async () => {
     const cluster = new SimSpeakerCluster({ nodes: 3, services: 12 })
     await cluster.start([{}, {}])

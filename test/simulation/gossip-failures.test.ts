@@ -19,11 +19,11 @@ function isDeadEverywhere(cluster: SimMemberlistCluster, node: SimMemberlistNode
 
 // A probe of the node starts within two rounds and fails after one interval. The node is then suspect for 4 × max(1,
 // log10 n) intervals.
-for (const [nodes, withinMs] of [
-  [2, 7_000],
-  [3, 9_000],
-  [5, 15_000],
-  [20, 20_000],
+for (const { nodes, withinMs } of [
+  { nodes: 2, withinMs: 7_000 },
+  { nodes: 3, withinMs: 9_000 },
+  { nodes: 5, withinMs: 15_000 },
+  { nodes: 20, withinMs: 20_000 },
 ] as const) {
   test(`memberlist declares a crashed node of ${nodes} dead everywhere within ${withinMs / 1000} s, without false positives`, async () => {
     const cluster = await SimMemberlistCluster.start(nodes, { seed: nodes })
@@ -228,11 +228,11 @@ test('a member that can send but not receive is declared dead, and the other mem
 
 test('under 30 % packet loss for 10 minutes, a member falsely declared dead is alive again within 2 s', async (context) => {
   let deaths = 0
-  for (const [nodes, seed] of [
-    [5, 1],
-    [5, 2],
-    [5, 3],
-    [3, 4],
+  for (const { nodes, seed } of [
+    { nodes: 5, seed: 1 },
+    { nodes: 5, seed: 2 },
+    { nodes: 5, seed: 3 },
+    { nodes: 3, seed: 4 },
   ] as const) {
     const cluster = await SimMemberlistCluster.start(nodes, { seed })
     cluster.network.setLoss('*', '*', 0.3)

@@ -336,9 +336,9 @@ test("with encryption, slow connections from a Node's address that send a byte e
   cluster.close()
 })
 
-for (const [client, hosts, answered] of [
-  ['a cluster node', new Set([ATTACKER_ADDRESS]), true],
-  ['an external host', new Set<string>(), false],
+for (const { client, hosts, answered } of [
+  { client: 'a cluster node', hosts: new Set([ATTACKER_ADDRESS]), answered: true },
+  { client: 'an external host', hosts: new Set<string>(), answered: false },
 ] as const) {
   test(`with encryption and connections from 300 external addresses, ${client} ${answered ? 'can' : 'cannot'} complete a slow push/pull`, async () => {
     const cluster = await SimMemberlistCluster.start(2, { key: KEY, hosts: () => hosts })

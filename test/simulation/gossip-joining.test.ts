@@ -42,10 +42,10 @@ test('join contacts all seeds concurrently, skips the local node and returns the
   cluster.close()
 })
 
-for (const [mismatch, options] of [
-  ['a different key', { key: new Uint8Array(32).fill(8) }],
-  ['no key', { key: null }],
-  ['a different label', { key: KEY, label: 'other' }],
+for (const { mismatch, options } of [
+  { mismatch: 'a different key', options: { key: new Uint8Array(32).fill(8) } },
+  { mismatch: 'no key', options: { key: null } },
+  { mismatch: 'a different label', options: { key: KEY, label: 'other' } },
 ] as const) {
   test(`a node with ${mismatch} can neither join the memberlist nor be joined by it`, async () => {
     const cluster = await SimMemberlistCluster.start(2, { key: KEY })

@@ -26,12 +26,27 @@ function buildFakeMembers(from: number, count: number, metaBytes = 0): NonNullab
  * Case name, members that each side knows beforehand, whether the sides also know the cluster's host addresses, and
  * metadata bytes per member.
  */
-const MERGE_CASES: readonly (readonly [string, readonly [number, number], boolean, number])[] = [
-  ['two memberlists of 500 with maximum metadata', [500, 500], false, 512],
-  ['a new node and a memberlist of 1,000 with typical metadata', [0, 1000], false, 80],
-  ['a new node that knows 2,000 hosts and a memberlist of 2,000 with maximum metadata', [0, 2000], true, 512],
+const MERGE_CASES: readonly Readonly<{
+  name: string
+  counts: readonly [number, number]
+  knowsHosts: boolean
+  metaBytes: number
+}>[] = [
+  { name: 'two memberlists of 500 with maximum metadata', counts: [500, 500], knowsHosts: false, metaBytes: 512 },
+  {
+    name: 'a new node and a memberlist of 1,000 with typical metadata',
+    counts: [0, 1000],
+    knowsHosts: false,
+    metaBytes: 80,
+  },
+  {
+    name: 'a new node that knows 2,000 hosts and a memberlist of 2,000 with maximum metadata',
+    counts: [0, 2000],
+    knowsHosts: true,
+    metaBytes: 512,
+  },
 ]
-for (const [name, counts, knowsHosts, metaBytes] of MERGE_CASES) {
+for (const { name, counts, knowsHosts, metaBytes } of MERGE_CASES) {
   test(`one encrypted push/pull merges ${name}`, async () => {
     const cluster = new SimMemberlistCluster()
     const total = counts[0] + counts[1]

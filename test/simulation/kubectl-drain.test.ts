@@ -71,53 +71,59 @@ const INITIAL_STATUSES: StatusSnapshot = ['d/a n1', 'd/b n1', 'd/other n2']
 const FIVE_STATUSES: StatusSnapshot = ['d/a n1', 'd/b n1', 'd/c n1', 'd/d n1', 'd/e n1']
 
 /** Case name, the speaker's drain message, successive status objects, the exit status, and the expected output. */
-const CASES: [string, string, readonly StatusSnapshot[], number, readonly string[]][] = [
-  [
-    'waits for successors that report one after the other',
-    NOTHING,
-    [
+const CASES: Readonly<{
+  name: string
+  says: string
+  snapshots: readonly StatusSnapshot[]
+  status: number
+  printed: readonly string[]
+}>[] = [
+  {
+    name: 'waits for successors that report one after the other',
+    says: NOTHING,
+    snapshots: [
       INITIAL_STATUSES,
       INITIAL_STATUSES,
       ['d/a n2', 'd/b n1', 'd/other n2'],
       ['d/other n2', 'd/a n2'],
       ['d/a n2', 'd/b n3'],
     ],
-    0,
-    ['moved  d/a (layer2): announced by n2', 'moved  d/b (layer2): announced by n3'],
-  ],
-  [
-    'reports a Service whose successor does not report in time',
-    NOTHING,
-    [INITIAL_STATUSES, ['d/a n2', 'd/b n1']],
-    0,
-    ['moved  d/a (layer2): announced by n2', 'moved  d/b (layer2): no other node has reported it yet'],
-  ],
-  [
-    'distinguishes a Service that stays from a stale status that is not deleted yet',
-    'True|1|false|d/b|',
-    [INITIAL_STATUSES, INITIAL_STATUSES, ['d/a n1', 'd/a n2', 'd/b n1']],
-    1,
-    ['moved  d/a (layer2): announced by n2', 'stays  d/b (layer2): no other node can announce it'],
-  ],
-  [
-    "lists all Services that stay, even if the speaker's message omits some",
-    'True|4|false|d/a d/b d/c|',
-    [FIVE_STATUSES, FIVE_STATUSES, [...FIVE_STATUSES, 'd/e n2']],
-    1,
-    [
+    status: 0,
+    printed: ['moved  d/a (layer2): announced by n2', 'moved  d/b (layer2): announced by n3'],
+  },
+  {
+    name: 'reports a Service whose successor does not report in time',
+    says: NOTHING,
+    snapshots: [INITIAL_STATUSES, ['d/a n2', 'd/b n1']],
+    status: 0,
+    printed: ['moved  d/a (layer2): announced by n2', 'moved  d/b (layer2): no other node has reported it yet'],
+  },
+  {
+    name: 'distinguishes a Service that stays from a stale status that is not deleted yet',
+    says: 'True|1|false|d/b|',
+    snapshots: [INITIAL_STATUSES, INITIAL_STATUSES, ['d/a n1', 'd/a n2', 'd/b n1']],
+    status: 1,
+    printed: ['moved  d/a (layer2): announced by n2', 'stays  d/b (layer2): no other node can announce it'],
+  },
+  {
+    name: "lists all Services that stay, even if the speaker's message omits some",
+    says: 'True|4|false|d/a d/b d/c|',
+    snapshots: [FIVE_STATUSES, FIVE_STATUSES, [...FIVE_STATUSES, 'd/e n2']],
+    status: 1,
+    printed: [
       ...['a', 'b', 'c', 'd'].map((name) => `stays  d/${name} (layer2): no other node can announce it`),
       'moved  d/e (layer2): announced by n2',
     ].toSorted(),
-  ],
-  [
-    'reports that Layer 2 is not drained without a memberlist',
-    'True|2|true|d/a d/b|',
-    [INITIAL_STATUSES, INITIAL_STATUSES],
-    1,
-    ['a', 'b'].map((name) => `stays  d/${name} (layer2): Layer 2 is not drained without a member list`),
-  ],
+  },
+  {
+    name: 'reports that Layer 2 is not drained without a memberlist',
+    says: 'True|2|true|d/a d/b|',
+    snapshots: [INITIAL_STATUSES, INITIAL_STATUSES],
+    status: 1,
+    printed: ['a', 'b'].map((name) => `stays  d/${name} (layer2): Layer 2 is not drained without a member list`),
+  },
 ]
-for (const [name, says, snapshots, status, printed] of CASES) {
+for (const { name, says, snapshots, status, printed } of CASES) {
   test(`kubectl metallb drain ${name}`, () => {
     assert.deepEqual(runDrain({ says, snapshots }), { status, printed, stderr: '' })
   })
@@ -197,28 +203,38 @@ const CLEAN_RESULT = '900 connections, 0 failed, longest gap 40 ms'
 /**
  * Case name, each client's last output line by node, the exit status, and the expected output. The Service moved to n2.
  */
-const FAILOVER_TEST_CASES: readonly (readonly [string, Readonly<Record<string, string>>, number, RegExp])[] = [
-  [
-    'uses the result of a client on a node that did not take over',
-    { n2: 'no route', n3: CLEAN_RESULT },
-    0,
-    /^n3: 900 connections/,
-  ],
-  [
-    "is inconclusive if the only client's node took over",
-    { n2: CLEAN_RESULT },
-    2,
-    /moved to the only node that could be the client; use --client/,
-  ],
-  [
-    'fails if the longest gap exceeds the limit',
-    { n3: CLEAN_RESULT.replace('40', '1001') },
-    1,
-    /that is more than 1000 ms/,
-  ],
-  ['is inconclusive if the client produced no result', { n3: 'no such program' }, 2, /the client could not measure/],
+const FAILOVER_TEST_CASES: readonly Readonly<{
+  name: string
+  clients: Readonly<Record<string, string>>
+  status: number
+  printed: RegExp
+}>[] = [
+  {
+    name: 'uses the result of a client on a node that did not take over',
+    clients: { n2: 'no route', n3: CLEAN_RESULT },
+    status: 0,
+    printed: /^n3: 900 connections/,
+  },
+  {
+    name: "is inconclusive if the only client's node took over",
+    clients: { n2: CLEAN_RESULT },
+    status: 2,
+    printed: /moved to the only node that could be the client; use --client/,
+  },
+  {
+    name: 'fails if the longest gap exceeds the limit',
+    clients: { n3: CLEAN_RESULT.replace('40', '1001') },
+    status: 1,
+    printed: /that is more than 1000 ms/,
+  },
+  {
+    name: 'is inconclusive if the client produced no result',
+    clients: { n3: 'no such program' },
+    status: 2,
+    printed: /the client could not measure/,
+  },
 ]
-for (const [name, clients, status, printed] of FAILOVER_TEST_CASES) {
+for (const { name, clients, status, printed } of FAILOVER_TEST_CASES) {
   test(`kubectl metallb failover-test ${name}`, () => {
     const files = createScratchDirectory('kubectl-evaluate')
     for (const [node, last] of Object.entries({ ...clients, '.drain': 'moved  d/a (layer2): announced by n2' })) {

@@ -23,41 +23,45 @@ const MEASURE_FUNCTIONS = ['measure', 'measured'].map(
  * Case name, requests as `<start in ms> <HTTP status>`, and the expected summary for the window from second 1 to second
  * 9.
  */
-const CASES: readonly (readonly [string, readonly string[], string])[] = [
-  [
-    'fleet failover-test reports no loss if every request gets a response',
-    ['1000 200', '1200 200', '1400 404'],
-    '3 requests, none lost',
-  ],
-  ['fleet failover-test reports zero requests for an empty log', [], '0 requests, none lost'],
-  [
-    'fleet failover-test ignores requests outside the measurement window',
-    ['999 0', '1000 200', '8999 200', '9000 0'],
-    '2 requests, none lost',
-  ],
-  [
-    'fleet failover-test measures the gap from the first lost request to the next response',
-    ['1000 200', '1200 0', '1400 0', '1600 200'],
-    '4 requests, 2 lost, no answer for 0.4 s',
-  ],
-  [
-    'fleet failover-test counts 5xx responses as lost requests',
-    ['1000 503', '1200 500', '2100 200'],
-    '3 requests, 2 lost, no answer for 1.1 s',
-  ],
-  [
-    'fleet failover-test reports the longest of several gaps even if responses are logged out of order',
-    ['1000 200', '1400 200', '2600 200', '3000 200', '1200 0', '2000 0', '2200 0', '2800 0'],
-    '8 requests, 4 lost, no answer for 0.6 s',
-  ],
-  [
-    'fleet failover-test measures a gap that lasts until the last request',
-    ['1000 200', '1200 0', '4000 0', '8200 0'],
-    '4 requests, 3 lost, no answer for 7.0 s',
-  ],
+const CASES: readonly Readonly<{ name: string; requests: readonly string[]; expected: string }>[] = [
+  {
+    name: 'fleet failover-test reports no loss if every request gets a response',
+    requests: ['1000 200', '1200 200', '1400 404'],
+    expected: '3 requests, none lost',
+  },
+  {
+    name: 'fleet failover-test reports zero requests for an empty log',
+    requests: [],
+    expected: '0 requests, none lost',
+  },
+  {
+    name: 'fleet failover-test ignores requests outside the measurement window',
+    requests: ['999 0', '1000 200', '8999 200', '9000 0'],
+    expected: '2 requests, none lost',
+  },
+  {
+    name: 'fleet failover-test measures the gap from the first lost request to the next response',
+    requests: ['1000 200', '1200 0', '1400 0', '1600 200'],
+    expected: '4 requests, 2 lost, no answer for 0.4 s',
+  },
+  {
+    name: 'fleet failover-test counts 5xx responses as lost requests',
+    requests: ['1000 503', '1200 500', '2100 200'],
+    expected: '3 requests, 2 lost, no answer for 1.1 s',
+  },
+  {
+    name: 'fleet failover-test reports the longest of several gaps even if responses are logged out of order',
+    requests: ['1000 200', '1400 200', '2600 200', '3000 200', '1200 0', '2000 0', '2200 0', '2800 0'],
+    expected: '8 requests, 4 lost, no answer for 0.6 s',
+  },
+  {
+    name: 'fleet failover-test measures a gap that lasts until the last request',
+    requests: ['1000 200', '1200 0', '4000 0', '8200 0'],
+    expected: '4 requests, 3 lost, no answer for 7.0 s',
+  },
 ]
 
-for (const [name, requests, expected] of CASES) {
+for (const { name, requests, expected } of CASES) {
   test(name, () => {
     const script = [...MEASURE_FUNCTIONS, 'measure 1000 9000 | measured now'].join('\n')
     const input = requests.map((line) => `${line}\n`).join('')
@@ -92,19 +96,23 @@ function startFailoverTest(files: Readonly<Record<string, string>> = {}) {
   return { child, scaled: () => readFileSync(join(directory, 'scaled'), 'utf8').trim().split('\n').join() }
 }
 
-const PRECONDITION_FAILURES: readonly (readonly [string, Readonly<Record<string, string>>, RegExp])[] = [
-  [
-    'no other cluster can serve',
-    { now: 'a|2|a serves; b has no endpoints\n' },
-    /: a serves; b has no endpoints\. .* --force/,
-  ],
-  [
-    'another cluster is serving',
-    { now: 'b|2|b serves; a stands by\n' },
-    /do not reach cluster a, .*: b serves; a stands by/,
-  ],
+const PRECONDITION_FAILURES: readonly Readonly<{
+  name: string
+  files: Readonly<Record<string, string>>
+  expected: RegExp
+}>[] = [
+  {
+    name: 'no other cluster can serve',
+    files: { now: 'a|2|a serves; b has no endpoints\n' },
+    expected: /: a serves; b has no endpoints\. .* --force/,
+  },
+  {
+    name: 'another cluster is serving',
+    files: { now: 'b|2|b serves; a stands by\n' },
+    expected: /do not reach cluster a, .*: b serves; a stands by/,
+  },
 ]
-for (const [name, files, expected] of PRECONDITION_FAILURES) {
+for (const { name, files, expected } of PRECONDITION_FAILURES) {
   test(`fleet failover-test refuses to start if ${name}`, async () => {
     const { child, scaled } = startFailoverTest(files)
     assert.match(await text(child.stderr), expected)

@@ -56,122 +56,129 @@ function runPlugin(shell: string, args: readonly string[], forged: Readonly<Reco
  * Case name, arguments, forged replies, the exit status, the expected output, and a pattern of kubectl calls that must
  * not happen.
  */
-type InjectionCase = readonly [string, readonly string[], Readonly<Record<string, string>>, number, RegExp, RegExp?]
+type InjectionCase = Readonly<{
+  name: string
+  args: readonly string[]
+  forged: Readonly<Record<string, string>>
+  expected: number
+  printed: RegExp
+  forbidden?: RegExp
+}>
 const CASES: readonly InjectionCase[] = [
-  [
-    'kubectl metallb strips control sequences from an API server error',
-    ['undrain', 'n1'],
-    { annotate: `!no${TERMINAL_INJECTION}pe` },
-    2,
-    /^no.*pe\n$/,
-  ],
-  [
-    'kubectl metallb fleet status sanitizes the stored statuses that it shows if no fleet controller responds',
-    ['fleet', 'status'],
-    { exec: '!no answer within 5 s', 'get globalservices': `UPDATED\\n5m${TERMINAL_INJECTION}\\n` },
-    1,
-    /no answer within 5 s\n.*UPDATED is their age:\nUPDATED\n5m/,
-  ],
-  [
-    "kubectl metallb strips control sequences from a Pod's output",
-    ['status'],
-    { exec: `a${TERMINAL_INJECTION}b\\n\\033[31mred\\033[39m\\n` },
-    0,
-    /^a.*b\n\[31mred\[39m\n$/,
-  ],
-  [
-    'kubectl metallb strips control sequences from a node name argument',
-    ['drain', '\u001b[2J'],
-    {},
-    2,
-    /^kubectl metallb: .*\n$/,
-  ],
-  [
-    'kubectl metallb logs strips control sequences from a log line',
-    ['logs', 'x'],
-    { logs: `[pod/s/s] {"ts":"T","level":"info","msg":"${TERMINAL_INJECTION}","a":"x"}\\n` },
-    0,
-    /^T s /,
-  ],
-  [
-    'kubectl metallb fleet drain does not let a status message forge an output line',
-    ['fleet', 'drain', 'a'],
-    { 'get globalservices.*message': `d/a\\ta\\t"a serves${TERMINAL_INJECTION}\\\\nmoved  d/b: b"\\n` },
-    1,
-    /^stays {2}d\/a: a serves[^\n]*\n$/,
-  ],
-  [
-    'kubectl metallb fleet failover-test does not let a status message forge an output line',
-    ['fleet', 'failover-test', 'shop'],
-    { 'status.traffic}|': 'b|2|b serves\\npassed: others took over' },
-    2,
-    /^kubectl metallb: [^\n]*passed: others took over\n$/,
-  ],
-  [
-    'kubectl metallb rejects a Service name that looks like a flag',
-    ['failover-test', 'service', 'd/-A'],
-    {},
-    2,
-    /name of the Service is refused/,
-    /./,
-  ],
-  [
-    'kubectl metallb rejects a GlobalService name that looks like a flag',
-    ['fleet', 'failover-test', 'd/-A'],
-    {},
-    2,
-    /GlobalService is refused/,
-    /./,
-  ],
-  [
-    'kubectl metallb rejects a node name that looks like a flag',
-    ['undrain', '--all'],
-    {},
-    2,
-    /name of the node is refused/,
-    /./,
-  ],
-  [
-    'kubectl metallb rejects a Pod name from the Lease that looks like a flag',
-    ['status'],
-    { 'get lease': '--kubeconfig=/x' },
-    2,
-    /Pod is refused/,
-    /^exec/m,
-  ],
-  [
-    'kubectl metallb rejects a node name from a status that contains a path',
-    ['failover-test', 'service', 'd/a'],
-    { servicel2: 'layer2 d/a ../x\\n' },
-    2,
-    /node is refused/,
-    /^ann/m,
-  ],
-  [
-    'kubectl metallb rejects a Service address that contains a shell command',
-    ['failover-test', 'service', 'd/a', '--client', 'ssh client'],
-    { 'get service .*ingress': '192.0.2.1;id:80' },
-    2,
-    /address of d\/a is refused/,
-  ],
-  [
-    'kubectl metallb rejects a Deployment name that contains a shell command',
-    ['fleet', 'failover-test', 'shop'],
-    { 'get deployments,': 'Deployment/shop;id=2 app=shop\\n' },
-    2,
-    /name of a Deployment or StatefulSet is refused/,
-    /^scale/m,
-  ],
-  [
-    'kubectl metallb rejects a hostname that contains URL or glob syntax',
-    ['fleet', 'failover-test', 'shop'],
-    { 'status.cluster}|': 'default|a|||{x,y}.example/?|' },
-    2,
-    /address or name of default\/shop is refused/,
-  ],
+  {
+    name: 'kubectl metallb strips control sequences from an API server error',
+    args: ['undrain', 'n1'],
+    forged: { annotate: `!no${TERMINAL_INJECTION}pe` },
+    expected: 2,
+    printed: /^no.*pe\n$/,
+  },
+  {
+    name: 'kubectl metallb fleet status sanitizes the stored statuses that it shows if no fleet controller responds',
+    args: ['fleet', 'status'],
+    forged: { exec: '!no answer within 5 s', 'get globalservices': `UPDATED\\n5m${TERMINAL_INJECTION}\\n` },
+    expected: 1,
+    printed: /no answer within 5 s\n.*UPDATED is their age:\nUPDATED\n5m/,
+  },
+  {
+    name: "kubectl metallb strips control sequences from a Pod's output",
+    args: ['status'],
+    forged: { exec: `a${TERMINAL_INJECTION}b\\n\\033[31mred\\033[39m\\n` },
+    expected: 0,
+    printed: /^a.*b\n\[31mred\[39m\n$/,
+  },
+  {
+    name: 'kubectl metallb strips control sequences from a node name argument',
+    args: ['drain', '\u001b[2J'],
+    forged: {},
+    expected: 2,
+    printed: /^kubectl metallb: .*\n$/,
+  },
+  {
+    name: 'kubectl metallb logs strips control sequences from a log line',
+    args: ['logs', 'x'],
+    forged: { logs: `[pod/s/s] {"ts":"T","level":"info","msg":"${TERMINAL_INJECTION}","a":"x"}\\n` },
+    expected: 0,
+    printed: /^T s /,
+  },
+  {
+    name: 'kubectl metallb fleet drain does not let a status message forge an output line',
+    args: ['fleet', 'drain', 'a'],
+    forged: { 'get globalservices.*message': `d/a\\ta\\t"a serves${TERMINAL_INJECTION}\\\\nmoved  d/b: b"\\n` },
+    expected: 1,
+    printed: /^stays {2}d\/a: a serves[^\n]*\n$/,
+  },
+  {
+    name: 'kubectl metallb fleet failover-test does not let a status message forge an output line',
+    args: ['fleet', 'failover-test', 'shop'],
+    forged: { 'status.traffic}|': 'b|2|b serves\\npassed: others took over' },
+    expected: 2,
+    printed: /^kubectl metallb: [^\n]*passed: others took over\n$/,
+  },
+  {
+    name: 'kubectl metallb rejects a Service name that looks like a flag',
+    args: ['failover-test', 'service', 'd/-A'],
+    forged: {},
+    expected: 2,
+    printed: /name of the Service is refused/,
+    forbidden: /./,
+  },
+  {
+    name: 'kubectl metallb rejects a GlobalService name that looks like a flag',
+    args: ['fleet', 'failover-test', 'd/-A'],
+    forged: {},
+    expected: 2,
+    printed: /GlobalService is refused/,
+    forbidden: /./,
+  },
+  {
+    name: 'kubectl metallb rejects a node name that looks like a flag',
+    args: ['undrain', '--all'],
+    forged: {},
+    expected: 2,
+    printed: /name of the node is refused/,
+    forbidden: /./,
+  },
+  {
+    name: 'kubectl metallb rejects a Pod name from the Lease that looks like a flag',
+    args: ['status'],
+    forged: { 'get lease': '--kubeconfig=/x' },
+    expected: 2,
+    printed: /Pod is refused/,
+    forbidden: /^exec/m,
+  },
+  {
+    name: 'kubectl metallb rejects a node name from a status that contains a path',
+    args: ['failover-test', 'service', 'd/a'],
+    forged: { servicel2: 'layer2 d/a ../x\\n' },
+    expected: 2,
+    printed: /node is refused/,
+    forbidden: /^ann/m,
+  },
+  {
+    name: 'kubectl metallb rejects a Service address that contains a shell command',
+    args: ['failover-test', 'service', 'd/a', '--client', 'ssh client'],
+    forged: { 'get service .*ingress': '192.0.2.1;id:80' },
+    expected: 2,
+    printed: /address of d\/a is refused/,
+  },
+  {
+    name: 'kubectl metallb rejects a Deployment name that contains a shell command',
+    args: ['fleet', 'failover-test', 'shop'],
+    forged: { 'get deployments,': 'Deployment/shop;id=2 app=shop\\n' },
+    expected: 2,
+    printed: /name of a Deployment or StatefulSet is refused/,
+    forbidden: /^scale/m,
+  },
+  {
+    name: 'kubectl metallb rejects a hostname that contains URL or glob syntax',
+    args: ['fleet', 'failover-test', 'shop'],
+    forged: { 'status.cluster}|': 'default|a|||{x,y}.example/?|' },
+    expected: 2,
+    printed: /address or name of default\/shop is refused/,
+  },
 ]
 
-for (const [name, args, forged, expected, printed, forbidden] of CASES) {
+for (const { name, args, forged, expected, printed, forbidden } of CASES) {
   test(name, () => {
     for (const shell of SHELLS) {
       const { status, stdout, stderr, calls } = runPlugin(shell, args, forged)

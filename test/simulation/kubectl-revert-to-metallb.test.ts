@@ -74,10 +74,10 @@ test('revert-to-metallb stops at a node that has not sent routes to every router
   assert.deepEqual(done, [onDeleteUpgrade, 'delete old-n1', onDeleteUpgrade, onDeleteUpgrade, 'delete old-n2', upgrade])
 })
 
-for (const [args, expectedError] of [
-  ['lb chart', /the values for MetalLB are missing/],
-  ['lb chart -f old --wait', /leave out --wait/],
-  ['--within', /--within needs a whole number/],
+for (const { args, expectedError } of [
+  { args: 'lb chart', expectedError: /the values for MetalLB are missing/ },
+  { args: 'lb chart -f old --wait', expectedError: /leave out --wait/ },
+  { args: '--within', expectedError: /--within needs a whole number/ },
 ] as const) {
   test(`revert-to-metallb rejects the arguments ${args}`, () => {
     const { status, stderr } = spawnSync(PLUGIN, ['revert-to-metallb', ...args.split(' ')], { encoding: 'utf8' })

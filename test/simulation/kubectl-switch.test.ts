@@ -87,111 +87,169 @@ const SWITCHED_TO_B: GlobalServiceStub = {
 const withMemberState = (b: string): GlobalServiceStub => ({ in: { c: { members: `a=Up=,b=${b},c=Up=,` } } })
 
 /** Case name, arguments, the GlobalService, the expected start of the output, and an optional unreachable cluster. */
-const PREVIEWS: readonly (readonly [string, string, GlobalServiceStub, string, string?])[] = [
-  ['shows a move to the target cluster', '--to b', {}, 'move   d/shop: from a to b\n'],
-  [
-    'warns of the gap for a strict GlobalService',
-    '--to b',
-    { strict: 'true' },
-    'move   d/shop: from a to b; no cluster serves in between',
-  ],
-  [
-    'skips a GlobalService that is already switched to the target',
-    '--to b',
-    SWITCHED_TO_B,
-    'stays  d/shop: b serves already',
-  ],
-  [
-    'pins a GlobalService that has already failed over to the target',
-    '--to b',
-    { traffic: 'b' },
-    'move   d/shop: b serves already, and goes on',
-  ],
-  ['moves back to the first cluster with --back', '--back', SWITCHED_TO_B, 'move   d/shop: from b to a'],
-  [
-    'moves a weighted GlobalService back to all clusters with --back',
-    '--back',
-    { ...SWITCHED_TO_B, policy: 'weighted' },
-    'move   d/shop: from b to all its clusters',
-  ],
-  ['skips a GlobalService that is not switched with --back', '--back', {}, 'stays  d/shop: it is not switched'],
-  [
-    'skips a GlobalService whose switch-order is never',
-    '--to b',
-    { order: 'never' },
-    'stays  d/shop: its switch-order is never',
-  ],
-  [
-    'moves a GlobalService whose switch-order is never if it is named',
-    '--to b d/shop',
-    { order: 'never' },
-    'move   d/shop',
-  ],
-  [
-    'rejects a switch-order that is not a number',
-    '--to b',
-    { order: 'first' },
-    'cannot d/shop: its switch-order must be a whole number',
-  ],
-  [
-    'skips a GlobalService of which the target is not a member',
-    '--to b',
-    { members: 'a=Up=,c=Up=,' },
-    'stays  d/shop: b is not one of its clusters',
-  ],
-  [
-    'rejects a named GlobalService of which the target is not a member',
-    '--to b d/shop',
-    { members: 'a=Up=,' },
-    'cannot d/shop: b is not one of its clusters',
-  ],
-  ['rejects an unknown GlobalService', '--to b d/shoe', {}, 'cannot d/shoe: no cluster has this GlobalService'],
-  ['rejects a drained target', '--to b', { in: { b: { drain: 'true' } } }, 'cannot d/shop: b is drained'],
-  [
-    'rejects a target whose health check fails from one cluster',
-    '--to b',
-    withMemberState('Down='),
-    'cannot d/shop: c sees b fail the health check',
-  ],
-  [
-    'rejects a target whose state is unknown to one cluster',
-    '--to b',
-    withMemberState('Unknown='),
-    'cannot d/shop: c sees b not at all',
-  ],
-  [
-    'rejects a target that has the address in no pool',
-    '--to b',
-    withMemberState('Up=addressInNoPool'),
-    'cannot d/shop: c reports addressInNoPool',
-  ],
-  [
-    'accepts a target that cannot reach one of three Leases',
-    '--to b',
-    withMemberState('Up=quorumAtRisk'),
-    'move   d/shop',
-  ],
-  ['rejects a target without quorum', '--to b', withMemberState('Up=noQuorum'), 'cannot d/shop: c reports noQuorum'],
-  ['accepts a target with clock skew', '--to b', withMemberState('Up=clockSkew'), 'move   d/shop'],
-  [
-    'accepts a GlobalService that is not applied in a third cluster',
-    '--to b',
-    { members: 'a=Up=,b=Up=,c=Down=notApplied,', in: { c: null } },
-    'move ',
-  ],
-  ['rejects the switch if a cluster is unreachable', '--to b', {}, 'cannot d/shop: cluster c cannot be asked', 'c'],
-  ['ignores an unreachable cluster named by --without', '--to b --without c', {}, 'move   d/shop', 'c'],
-  [
-    'fails if the target is unreachable',
-    '--to b',
-    {},
-    'kubectl metallb: b does not lead to a cluster of the fleet',
-    'b',
-  ],
-  ['fails without a target', '--yes', {}, 'kubectl metallb: fleet switch: where to?'],
+const PREVIEWS: readonly Readonly<{
+  name: string
+  commandLine: string
+  global: GlobalServiceStub
+  expected: string
+  unreachable?: string
+}>[] = [
+  {
+    name: 'shows a move to the target cluster',
+    commandLine: '--to b',
+    global: {},
+    expected: 'move   d/shop: from a to b\n',
+  },
+  {
+    name: 'warns of the gap for a strict GlobalService',
+    commandLine: '--to b',
+    global: { strict: 'true' },
+    expected: 'move   d/shop: from a to b; no cluster serves in between',
+  },
+  {
+    name: 'skips a GlobalService that is already switched to the target',
+    commandLine: '--to b',
+    global: SWITCHED_TO_B,
+    expected: 'stays  d/shop: b serves already',
+  },
+  {
+    name: 'pins a GlobalService that has already failed over to the target',
+    commandLine: '--to b',
+    global: { traffic: 'b' },
+    expected: 'move   d/shop: b serves already, and goes on',
+  },
+  {
+    name: 'moves back to the first cluster with --back',
+    commandLine: '--back',
+    global: SWITCHED_TO_B,
+    expected: 'move   d/shop: from b to a',
+  },
+  {
+    name: 'moves a weighted GlobalService back to all clusters with --back',
+    commandLine: '--back',
+    global: { ...SWITCHED_TO_B, policy: 'weighted' },
+    expected: 'move   d/shop: from b to all its clusters',
+  },
+  {
+    name: 'skips a GlobalService that is not switched with --back',
+    commandLine: '--back',
+    global: {},
+    expected: 'stays  d/shop: it is not switched',
+  },
+  {
+    name: 'skips a GlobalService whose switch-order is never',
+    commandLine: '--to b',
+    global: { order: 'never' },
+    expected: 'stays  d/shop: its switch-order is never',
+  },
+  {
+    name: 'moves a GlobalService whose switch-order is never if it is named',
+    commandLine: '--to b d/shop',
+    global: { order: 'never' },
+    expected: 'move   d/shop',
+  },
+  {
+    name: 'rejects a switch-order that is not a number',
+    commandLine: '--to b',
+    global: { order: 'first' },
+    expected: 'cannot d/shop: its switch-order must be a whole number',
+  },
+  {
+    name: 'skips a GlobalService of which the target is not a member',
+    commandLine: '--to b',
+    global: { members: 'a=Up=,c=Up=,' },
+    expected: 'stays  d/shop: b is not one of its clusters',
+  },
+  {
+    name: 'rejects a named GlobalService of which the target is not a member',
+    commandLine: '--to b d/shop',
+    global: { members: 'a=Up=,' },
+    expected: 'cannot d/shop: b is not one of its clusters',
+  },
+  {
+    name: 'rejects an unknown GlobalService',
+    commandLine: '--to b d/shoe',
+    global: {},
+    expected: 'cannot d/shoe: no cluster has this GlobalService',
+  },
+  {
+    name: 'rejects a drained target',
+    commandLine: '--to b',
+    global: { in: { b: { drain: 'true' } } },
+    expected: 'cannot d/shop: b is drained',
+  },
+  {
+    name: 'rejects a target whose health check fails from one cluster',
+    commandLine: '--to b',
+    global: withMemberState('Down='),
+    expected: 'cannot d/shop: c sees b fail the health check',
+  },
+  {
+    name: 'rejects a target whose state is unknown to one cluster',
+    commandLine: '--to b',
+    global: withMemberState('Unknown='),
+    expected: 'cannot d/shop: c sees b not at all',
+  },
+  {
+    name: 'rejects a target that has the address in no pool',
+    commandLine: '--to b',
+    global: withMemberState('Up=addressInNoPool'),
+    expected: 'cannot d/shop: c reports addressInNoPool',
+  },
+  {
+    name: 'accepts a target that cannot reach one of three Leases',
+    commandLine: '--to b',
+    global: withMemberState('Up=quorumAtRisk'),
+    expected: 'move   d/shop',
+  },
+  {
+    name: 'rejects a target without quorum',
+    commandLine: '--to b',
+    global: withMemberState('Up=noQuorum'),
+    expected: 'cannot d/shop: c reports noQuorum',
+  },
+  {
+    name: 'accepts a target with clock skew',
+    commandLine: '--to b',
+    global: withMemberState('Up=clockSkew'),
+    expected: 'move   d/shop',
+  },
+  {
+    name: 'accepts a GlobalService that is not applied in a third cluster',
+    commandLine: '--to b',
+    global: { members: 'a=Up=,b=Up=,c=Down=notApplied,', in: { c: null } },
+    expected: 'move ',
+  },
+  {
+    name: 'rejects the switch if a cluster is unreachable',
+    commandLine: '--to b',
+    global: {},
+    expected: 'cannot d/shop: cluster c cannot be asked',
+    unreachable: 'c',
+  },
+  {
+    name: 'ignores an unreachable cluster named by --without',
+    commandLine: '--to b --without c',
+    global: {},
+    expected: 'move   d/shop',
+    unreachable: 'c',
+  },
+  {
+    name: 'fails if the target is unreachable',
+    commandLine: '--to b',
+    global: {},
+    expected: 'kubectl metallb: b does not lead to a cluster of the fleet',
+    unreachable: 'b',
+  },
+  {
+    name: 'fails without a target',
+    commandLine: '--yes',
+    global: {},
+    expected: 'kubectl metallb: fleet switch: where to?',
+  },
 ]
 
-for (const [name, commandLine, global, expected, unreachable] of PREVIEWS) {
+for (const { name, commandLine, global, expected, unreachable } of PREVIEWS) {
   test(`fleet switch --dry-run ${name}`, () => {
     const { status, output, written } = runSwitch(`${commandLine} --dry-run`, [global], unreachable)
     assert.equal(output.slice(0, expected.length), expected, output)

@@ -229,9 +229,9 @@ test('L2 probes detect a split brain and report the other node and the cause, a 
   const keyMismatch = await ProbeFixture.start([{ key: first }, { key: second }])
   const port = await ProbeFixture.start([{}, {}])
   port.cluster.isolate(port.cluster.getNode(0))
-  for (const [fixture, reason] of [
-    [keyMismatch, /with a different key/],
-    [port, /open port 7946/],
+  for (const { fixture, reason } of [
+    { fixture: keyMismatch, reason: /with a different key/ },
+    { fixture: port, reason: /open port 7946/ },
   ] as const) {
     await fixture.cluster.advance(45_000)
     assert.deepEqual(fixture.progress, { failed: 16 })

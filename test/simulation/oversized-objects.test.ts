@@ -64,14 +64,20 @@ function allocate(configuration: readonly KubeObject[], ...services: readonly Pa
 const createPool = (spec: object = {}) => buildPoolObject('a', [`${ADDRESS}/32`], spec)
 const WITHOUT_LAST_LABEL = [{ matchExpressions: [{ key: 'k199', operator: 'DoesNotExist' }] }]
 
-for (const [name, parts] of [
-  ['labels', { metadata: { labels: createMap() } }],
-  ['MetalLB annotations', { metadata: { annotations: createMap('metallb.io/') } }],
-  ['ports and a sharing key', { metadata: { annotations: SHARING_ANNOTATIONS }, spec: { ports: MANY_PORTS } }],
-  [
-    'selector entries and a sharing key',
-    { metadata: { annotations: SHARING_ANNOTATIONS }, spec: { selector: createMap(), externalTrafficPolicy: 'Local' } },
-  ],
+for (const { name, parts } of [
+  { name: 'labels', parts: { metadata: { labels: createMap() } } },
+  { name: 'MetalLB annotations', parts: { metadata: { annotations: createMap('metallb.io/') } } },
+  {
+    name: 'ports and a sharing key',
+    parts: { metadata: { annotations: SHARING_ANNOTATIONS }, spec: { ports: MANY_PORTS } },
+  },
+  {
+    name: 'selector entries and a sharing key',
+    parts: {
+      metadata: { annotations: SHARING_ANNOTATIONS },
+      spec: { selector: createMap(), externalTrafficPolicy: 'Local' },
+    },
+  },
 ] as const) {
   test(`a Service with too many ${name} gets no new address, but keeps an assigned one`, () => {
     assert.deepEqual(allocate([createPool()], parts), ['objectTooLarge'])
@@ -114,17 +120,27 @@ test("a Namespace with too many labels neither matches a pool's selector nor fal
 
 const MANY_ADDRESSES = { loadBalancer: { ingress: Array.from({ length: 300 }, () => ({ ip: ADDRESS })) } }
 
-for (const [name, parts, advertisement, expected] of [
-  ['labels that no selector uses', { metadata: { labels: createMap() } }, {}, 'announced'],
-  [
-    "labels for an advertisement's selector",
-    { metadata: { labels: createMap() } },
-    { serviceSelectors: WITHOUT_LAST_LABEL },
-    'objectTooLarge',
-  ],
-  ['MetalLB annotations', { metadata: { annotations: createMap('fleet.metallb.io/') } }, {}, 'objectTooLarge'],
-  ['addresses', { status: MANY_ADDRESSES }, {}, 'objectTooLarge'],
-  ['ports', { spec: { ports: MANY_PORTS } }, {}, 'announced'],
+for (const { name, parts, advertisement, expected } of [
+  {
+    name: 'labels that no selector uses',
+    parts: { metadata: { labels: createMap() } },
+    advertisement: {},
+    expected: 'announced',
+  },
+  {
+    name: "labels for an advertisement's selector",
+    parts: { metadata: { labels: createMap() } },
+    advertisement: { serviceSelectors: WITHOUT_LAST_LABEL },
+    expected: 'objectTooLarge',
+  },
+  {
+    name: 'MetalLB annotations',
+    parts: { metadata: { annotations: createMap('fleet.metallb.io/') } },
+    advertisement: {},
+    expected: 'objectTooLarge',
+  },
+  { name: 'addresses', parts: { status: MANY_ADDRESSES }, advertisement: {}, expected: 'objectTooLarge' },
+  { name: 'ports', parts: { spec: { ports: MANY_PORTS } }, advertisement: {}, expected: 'announced' },
 ] as const) {
   test(`the speaker's plan for a checkpointed Service with too many ${name} is ${expected}`, () => {
     const stored = JSON.parse(

@@ -195,14 +195,18 @@ const removeAddresses = (...addresses: readonly string[]) => ({
   ...ETH0,
   addresses: ETH0.addresses.filter(({ address }) => !addresses.includes(address)),
 })
-const LINK_FAILURES: readonly (readonly [string, object, readonly Link[]])[] = [
-  ['the carrier is lost', {}, [{ ...ETH0, carrier: false }]],
-  ['the local address of an eBGP session is removed', {}, [removeAddresses(NODE_IPV4)]],
-  ['the local address of an iBGP session is removed', { peerASN: LOCAL_ASN }, [removeAddresses(NODE_IPV4)]],
-  ['the sourceAddress is removed', { sourceAddress: NODE_IPV4 }, [removeAddresses(NODE_IPV4)]],
-  ['the interface is deleted', {}, []],
+const LINK_FAILURES: readonly Readonly<{ name: string; spec: object; links: readonly Link[] }>[] = [
+  { name: 'the carrier is lost', spec: {}, links: [{ ...ETH0, carrier: false }] },
+  { name: 'the local address of an eBGP session is removed', spec: {}, links: [removeAddresses(NODE_IPV4)] },
+  {
+    name: 'the local address of an iBGP session is removed',
+    spec: { peerASN: LOCAL_ASN },
+    links: [removeAddresses(NODE_IPV4)],
+  },
+  { name: 'the sourceAddress is removed', spec: { sourceAddress: NODE_IPV4 }, links: [removeAddresses(NODE_IPV4)] },
+  { name: 'the interface is deleted', spec: {}, links: [] },
 ]
-for (const [name, spec, links] of LINK_FAILURES) {
+for (const { name, spec, links } of LINK_FAILURES) {
   test(`the BGP session closes within the BFD detection time when ${name}`, async () => {
     const fixture = await startWithBfdUp(spec, 'peerASN' in spec ? { localAsn: LOCAL_ASN } : {})
     const { sim, node } = fixture
@@ -221,9 +225,9 @@ for (const [name, spec, links] of LINK_FAILURES) {
   })
 }
 
-for (const [name, links] of [
-  ['the carrier is lost', [{ ...ETH0, carrier: false }]],
-  ['the interface is recreated', [{ ...ETH0, index: 9 }]],
+for (const { name, links } of [
+  { name: 'the carrier is lost', links: [{ ...ETH0, carrier: false }] },
+  { name: 'the interface is recreated', links: [{ ...ETH0, index: 9 }] },
 ] as const) {
   test(`the BGP session still closes after 3 s if ${name} while the router's BFD restarts`, async () => {
     const fixture = await startWithBfdUp()
@@ -298,14 +302,14 @@ test('the BFD fast path is not started if no BGPPeer has a bfdProfile', async ()
   await node.stop()
 })
 
-for (const [name, spec, link] of [
-  ['a BGPPeer uses single-hop BFD by default', {}, 'eth0'],
-  ['a BGPPeer with ebgpMultiHop uses multihop BFD', { ebgpMultiHop: true }, null],
-  [
-    'an iBGP peer that is not directly connected uses multihop BFD',
-    { peerASN: LOCAL_ASN, peerAddress: '198.51.100.1' },
-    null,
-  ],
+for (const { name, spec, link } of [
+  { name: 'a BGPPeer uses single-hop BFD by default', spec: {}, link: 'eth0' },
+  { name: 'a BGPPeer with ebgpMultiHop uses multihop BFD', spec: { ebgpMultiHop: true }, link: null },
+  {
+    name: 'an iBGP peer that is not directly connected uses multihop BFD',
+    spec: { peerASN: LOCAL_ASN, peerAddress: '198.51.100.1' },
+    link: null,
+  },
 ] as const) {
   test(name, async () => {
     const { sim, node } = await startFixture(spec)
@@ -383,9 +387,9 @@ test("a BFD failure (C=0) right after a router's graceful restart is tolerated o
   await node.stop()
 })
 
-for (const [name, sendsEndOfRib, limitMs] of [
-  ['the router sends End-of-RIB', true, 1000],
-  ['the grace period expires', false, 11_000],
+for (const { name, sendsEndOfRib, limitMs } of [
+  { name: 'the router sends End-of-RIB', sendsEndOfRib: true, limitMs: 1000 },
+  { name: 'the grace period expires', sendsEndOfRib: false, limitMs: 11_000 },
 ] as const) {
   test(`if BFD (C=0) stays down after a router's graceful restart, the session closes when ${name}`, async () => {
     const fixture = await startWithBfdUp(RESTART, RESTARTABLE)
@@ -416,9 +420,9 @@ async function blockBfdWithCBit(fixture: BfdPeeringFixture): Promise<void> {
 }
 
 // RFC 5882 §4.3.1 and §4.3.2.
-for (const [bit, block, stale] of [
-  ['C=1 aborts the restart', blockBfdWithCBit, []],
-  ['C=0 keeps the stale routes', blockBfd, ['ipv4']],
+for (const { bit, block, stale } of [
+  { bit: 'C=1 aborts the restart', block: blockBfdWithCBit, stale: [] },
+  { bit: 'C=0 keeps the stale routes', block: blockBfd, stale: ['ipv4'] },
 ] as const) {
   test(`while a router restarts gracefully, a BFD failure with ${bit}`, async () => {
     const fixture = await startWithBfdUp(RESTART, RESTARTABLE)

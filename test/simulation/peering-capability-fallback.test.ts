@@ -80,65 +80,73 @@ async function startFixture(initialQuirks: Partial<RouterQuirks>, spec: object =
   return { sim, node, router, opens, waitForSession, getStatusMessage, countWarnings }
 }
 
-const QUICK_FALLBACKS: readonly (readonly [string, Partial<RouterQuirks>, readonly string[]])[] = [
-  [
-    'rejects the hostname capability with NOTIFICATION 2/0',
-    { rejectOpen: rejectCapability(73, '0200') },
-    [ALL_CODES, REDUCED_CODES],
-  ],
-  [
-    'sends NOTIFICATION 2/0 after its own OPEN',
-    { rejectOpen: rejectCapability(73, '0200'), sendsOpenFirst: true },
-    [ALL_CODES, REDUCED_CODES],
-  ],
-  [
-    'rejects extended messages with NOTIFICATION 2/4',
-    { rejectOpen: rejectCapability(6, '0204') },
-    [ALL_CODES, REDUCED_CODES],
-  ],
-  ['sends NOTIFICATION 2/7 without data', { rejectOpen: rejectCapability(64, '0207') }, [ALL_CODES, REDUCED_CODES]],
-  [
-    'sends NOTIFICATION 2/7 for a capability that was not offered',
-    { rejectOpen: rejectCapability(73, '02074600') },
-    [ALL_CODES, REDUCED_CODES],
-  ],
-  [
-    'closes the connection on the hostname capability',
-    { rejectOpen: rejectCapability(73, 'close') },
-    [ALL_CODES, REDUCED_CODES],
-  ],
-  [
-    'rejects route refresh with NOTIFICATION 2/0',
-    { rejectOpen: rejectCapability(2, '0200') },
-    [ALL_CODES, REDUCED_CODES, BASIC_CODES],
-  ],
-  [
-    'closes the connection on route refresh',
-    { rejectOpen: rejectCapability(2, 'close') },
-    [ALL_CODES, REDUCED_CODES, BASIC_CODES],
-  ],
-  [
-    'names the hostname capability in NOTIFICATION 2/7',
-    { rejectOpen: rejectCapability(73, '020749020000') },
-    [ALL_CODES, '1 1 2 6 64 65'],
-  ],
-  [
-    'sends NOTIFICATION 2/7 with only a capability code',
-    { rejectOpen: rejectCapability(6, '020706') },
-    [ALL_CODES, '1 1 2 64 65 73'],
-  ],
-  [
-    'names two capabilities in NOTIFICATION 2/7',
-    { rejectOpen: rejectCapability(65, '020702004104') },
-    [ALL_CODES, '1 1 6 64 73'],
-  ],
-  [
-    'names IPv6 in NOTIFICATION 2/7',
-    { rejectOpen: (all) => (all.includes(IPV6) ? `0207${IPV6}` : undefined) },
-    [ALL_CODES, '1 2 6 64 65 73'],
-  ],
+const QUICK_FALLBACKS: readonly Readonly<{
+  name: string
+  quirks: Partial<RouterQuirks>
+  expected: readonly string[]
+}>[] = [
+  {
+    name: 'rejects the hostname capability with NOTIFICATION 2/0',
+    quirks: { rejectOpen: rejectCapability(73, '0200') },
+    expected: [ALL_CODES, REDUCED_CODES],
+  },
+  {
+    name: 'sends NOTIFICATION 2/0 after its own OPEN',
+    quirks: { rejectOpen: rejectCapability(73, '0200'), sendsOpenFirst: true },
+    expected: [ALL_CODES, REDUCED_CODES],
+  },
+  {
+    name: 'rejects extended messages with NOTIFICATION 2/4',
+    quirks: { rejectOpen: rejectCapability(6, '0204') },
+    expected: [ALL_CODES, REDUCED_CODES],
+  },
+  {
+    name: 'sends NOTIFICATION 2/7 without data',
+    quirks: { rejectOpen: rejectCapability(64, '0207') },
+    expected: [ALL_CODES, REDUCED_CODES],
+  },
+  {
+    name: 'sends NOTIFICATION 2/7 for a capability that was not offered',
+    quirks: { rejectOpen: rejectCapability(73, '02074600') },
+    expected: [ALL_CODES, REDUCED_CODES],
+  },
+  {
+    name: 'closes the connection on the hostname capability',
+    quirks: { rejectOpen: rejectCapability(73, 'close') },
+    expected: [ALL_CODES, REDUCED_CODES],
+  },
+  {
+    name: 'rejects route refresh with NOTIFICATION 2/0',
+    quirks: { rejectOpen: rejectCapability(2, '0200') },
+    expected: [ALL_CODES, REDUCED_CODES, BASIC_CODES],
+  },
+  {
+    name: 'closes the connection on route refresh',
+    quirks: { rejectOpen: rejectCapability(2, 'close') },
+    expected: [ALL_CODES, REDUCED_CODES, BASIC_CODES],
+  },
+  {
+    name: 'names the hostname capability in NOTIFICATION 2/7',
+    quirks: { rejectOpen: rejectCapability(73, '020749020000') },
+    expected: [ALL_CODES, '1 1 2 6 64 65'],
+  },
+  {
+    name: 'sends NOTIFICATION 2/7 with only a capability code',
+    quirks: { rejectOpen: rejectCapability(6, '020706') },
+    expected: [ALL_CODES, '1 1 2 64 65 73'],
+  },
+  {
+    name: 'names two capabilities in NOTIFICATION 2/7',
+    quirks: { rejectOpen: rejectCapability(65, '020702004104') },
+    expected: [ALL_CODES, '1 1 6 64 73'],
+  },
+  {
+    name: 'names IPv6 in NOTIFICATION 2/7',
+    quirks: { rejectOpen: (all) => (all.includes(IPV6) ? `0207${IPV6}` : undefined) },
+    expected: [ALL_CODES, '1 2 6 64 65 73'],
+  },
 ]
-for (const [name, quirks, expected] of QUICK_FALLBACKS) {
+for (const { name, quirks, expected } of QUICK_FALLBACKS) {
   test(`the BGP capability fallback connects within 5 s to a router that ${name}`, async () => {
     const { node, opens, waitForSession } = await startFixture(quirks)
     await waitForSession(1, 5000)
@@ -147,11 +155,14 @@ for (const [name, quirks, expected] of QUICK_FALLBACKS) {
   })
 }
 
-for (const [name, quirks] of [
-  ['NOTIFICATION 2/2 (Bad Peer AS)', { rejectOpen: alwaysReject('0202') }],
-  ['NOTIFICATION 2/6 (Unacceptable Hold Time)', { rejectOpen: alwaysReject('0206') }],
-  ['Cease', { rejectOpen: alwaysReject('0605') }],
-  ["a connection closed after the router's OPEN", { rejectOpen: alwaysReject('close'), sendsOpenFirst: true }],
+for (const { name, quirks } of [
+  { name: 'NOTIFICATION 2/2 (Bad Peer AS)', quirks: { rejectOpen: alwaysReject('0202') } },
+  { name: 'NOTIFICATION 2/6 (Unacceptable Hold Time)', quirks: { rejectOpen: alwaysReject('0206') } },
+  { name: 'Cease', quirks: { rejectOpen: alwaysReject('0605') } },
+  {
+    name: "a connection closed after the router's OPEN",
+    quirks: { rejectOpen: alwaysReject('close'), sendsOpenFirst: true },
+  },
 ] as const) {
   test(`${name} does not trigger the BGP capability fallback`, async () => {
     const { sim, node, opens } = await startFixture(quirks)

@@ -54,13 +54,13 @@ const buildDrainedNode = (): KubeObject => {
   return { ...rest, metadata: { ...metadata, annotations: { 'metallb.io/drain': 'new kernel' } } }
 }
 
-const LEAVING_CASES: readonly (readonly [string, () => KubeObject])[] = [
-  ['has the exclude label', () => EXCLUDED_NODE],
-  ['is being deleted', buildDeletedNode],
-  ['is drained', buildDrainedNode],
-  ['is shutting down', buildShuttingDownNode],
+const LEAVING_CASES: readonly Readonly<{ name: string; object: () => KubeObject }>[] = [
+  { name: 'has the exclude label', object: () => EXCLUDED_NODE },
+  { name: 'is being deleted', object: buildDeletedNode },
+  { name: 'is drained', object: buildDrainedNode },
+  { name: 'is shutting down', object: buildShuttingDownNode },
 ]
-for (const [name, object] of LEAVING_CASES) {
+for (const { name, object } of LEAVING_CASES) {
   test(`a node that ${name} sends GRACEFUL_SHUTDOWN for the drain time, withdraws its routes and closes the session`, async () => {
     const { sim, node, tor } = await startConnectedNode()
     sim.api.apply(object())
@@ -98,11 +98,11 @@ const TWO_NODE_SERVICE = LOCAL_ONLY_SERVICE.map((object) =>
     : object,
 )
 
-for (const [name, object] of [
-  ['marked by an autoscaler', () => buildTaintedNode('ToBeDeletedByClusterAutoscaler')],
-  ['being deleted', buildDeletedNode],
-  ['drained', buildDrainedNode],
-  ['shutting down', buildShuttingDownNode],
+for (const { name, object } of [
+  { name: 'marked by an autoscaler', object: () => buildTaintedNode('ToBeDeletedByClusterAutoscaler') },
+  { name: 'being deleted', object: buildDeletedNode },
+  { name: 'drained', object: buildDrainedNode },
+  { name: 'shutting down', object: buildShuttingDownNode },
 ] as const) {
   test(`a node that is ${name} keeps announcing routes that no other node can, until the speaker stops`, async () => {
     const { sim, node, tor } = await startConnectedNode(
@@ -246,9 +246,9 @@ test('a BGP session established during a drain receives its routes with GRACEFUL
   await node.stop()
 })
 
-for (const [name, object] of [
-  ['cordoned', { ...buildLocalNode(), spec: { unschedulable: true } }],
-  ['tainted', buildTaintedNode('node.kubernetes.io/unschedulable')],
+for (const { name, object } of [
+  { name: 'cordoned', object: { ...buildLocalNode(), spec: { unschedulable: true } } },
+  { name: 'tainted', object: buildTaintedNode('node.kubernetes.io/unschedulable') },
 ] as const) {
   test(`a node that is only ${name} withdraws no BGP routes`, async () => {
     const { sim, node, tor } = await startConnectedNode()

@@ -60,79 +60,164 @@ const TESTED_SEPARATELY = null
  * Field name, BGPPeer spec, router configuration, observer, expected value, and whether editing the field resets the
  * session.
  */
-const PEER_FIELDS: readonly (readonly [
-  string,
-  object,
-  object,
-  Observer | typeof TESTED_SEPARATELY,
-  unknown,
-  'reset' | 'keep',
-])[] = [
-  ['myASN', { myASN: 64_999 }, { remoteAs: 64_999 }, observeOpenField('asn'), 64_999, 'reset'],
-  ['localASN', { localASN: 64_998 }, { remoteAs: 64_998 }, observeOpenField('asn'), 64_998, 'reset'],
-  [
-    'peerASN',
-    { peerASN: 64_777 },
-    { localAsn: 64_777 },
-    ({ session }) => session.getStatus().sent.asn,
-    64_777,
-    'reset',
-  ],
-  ['dynamicASN', { peerASN: 0, dynamicASN: 'external' }, {}, ({ log }) => log.at(-1), 'up', 'reset'],
-  ['holdTime', { holdTime: '9s' }, {}, observeOpenField('holdSeconds'), 9, 'reset'],
-  [
-    'keepaliveTime',
-    { holdTime: '90s', keepaliveTime: '7s' },
-    {},
-    (_, node) => getTorStatus(node)?.session.keepaliveMs,
-    7000,
-    'keep',
-  ],
-  ['connectTime', { connectTime: '5s' }, {}, TESTED_SEPARATELY, null, 'keep'],
-  ['routerID', { routerID: '192.0.2.99' }, {}, observeOpenField('routerId'), 0xc0_00_02_63, 'reset'],
-  ['sourceAddress', { sourceAddress: NODE_IPV4 }, {}, observeDialOption('from'), NODE_IPV4, 'reset'],
-  ['password', { password: 'secret' }, {}, TESTED_SEPARATELY, null, 'reset'],
-  ['ttlSecurityHops', { ttlSecurityHops: 1 }, {}, observeDialOption('minTtl'), 255, 'reset'],
-  ['vrf', { vrf: 'red' }, {}, observeDialOption('device'), 'red', 'reset'],
-  [
-    'gracefulRestart',
-    { gracefulRestart: { enabled: true, restartTime: '90s' } },
-    {},
-    observeCapability('gracefulRestart'),
-    [{ ...GRACEFUL, families }],
-    'reset',
-  ],
-  [
-    'enableGracefulRestart',
-    { enableGracefulRestart: true },
-    {},
-    observeCapability('gracefulRestart'),
-    [{ ...GRACEFUL, restartSeconds: 120, families }],
-    'reset',
-  ],
-  [
-    'dualStackAddressFamily',
-    { dualStackAddressFamily: true },
-    {},
-    ({ session }) => session.getStatus().received?.capabilities.filter(({ type }) => type === 'multiprotocol').length,
-    2,
-    'reset',
-  ],
-  ['nodeSelectors', { nodeSelectors: [buildHostnameSelector('iris1')] }, {}, TESTED_SEPARATELY, null, 'keep'],
-  ['ebgpMultiHop', { ebgpMultiHop: true }, {}, TESTED_SEPARATELY, null, 'keep'],
-  [
-    'disableMP',
-    { disableMP: true },
-    {},
-    observeCapability('multiprotocol'),
-    [{ type: 'multiprotocol', family: 'ipv4' }],
-    'keep',
-  ],
+const PEER_FIELDS: readonly Readonly<{
+  name: string
+  spec: object
+  config: object
+  observe: Observer | typeof TESTED_SEPARATELY
+  expected: unknown
+  effect: 'reset' | 'keep'
+}>[] = [
+  {
+    name: 'myASN',
+    spec: { myASN: 64_999 },
+    config: { remoteAs: 64_999 },
+    observe: observeOpenField('asn'),
+    expected: 64_999,
+    effect: 'reset',
+  },
+  {
+    name: 'localASN',
+    spec: { localASN: 64_998 },
+    config: { remoteAs: 64_998 },
+    observe: observeOpenField('asn'),
+    expected: 64_998,
+    effect: 'reset',
+  },
+  {
+    name: 'peerASN',
+    spec: { peerASN: 64_777 },
+    config: { localAsn: 64_777 },
+    observe: ({ session }) => session.getStatus().sent.asn,
+    expected: 64_777,
+    effect: 'reset',
+  },
+  {
+    name: 'dynamicASN',
+    spec: { peerASN: 0, dynamicASN: 'external' },
+    config: {},
+    observe: ({ log }) => log.at(-1),
+    expected: 'up',
+    effect: 'reset',
+  },
+  {
+    name: 'holdTime',
+    spec: { holdTime: '9s' },
+    config: {},
+    observe: observeOpenField('holdSeconds'),
+    expected: 9,
+    effect: 'reset',
+  },
+  {
+    name: 'keepaliveTime',
+    spec: { holdTime: '90s', keepaliveTime: '7s' },
+    config: {},
+    observe: (_, node) => getTorStatus(node)?.session.keepaliveMs,
+    expected: 7000,
+    effect: 'keep',
+  },
+  {
+    name: 'connectTime',
+    spec: { connectTime: '5s' },
+    config: {},
+    observe: TESTED_SEPARATELY,
+    expected: null,
+    effect: 'keep',
+  },
+  {
+    name: 'routerID',
+    spec: { routerID: '192.0.2.99' },
+    config: {},
+    observe: observeOpenField('routerId'),
+    expected: 0xc0_00_02_63,
+    effect: 'reset',
+  },
+  {
+    name: 'sourceAddress',
+    spec: { sourceAddress: NODE_IPV4 },
+    config: {},
+    observe: observeDialOption('from'),
+    expected: NODE_IPV4,
+    effect: 'reset',
+  },
+  {
+    name: 'password',
+    spec: { password: 'secret' },
+    config: {},
+    observe: TESTED_SEPARATELY,
+    expected: null,
+    effect: 'reset',
+  },
+  {
+    name: 'ttlSecurityHops',
+    spec: { ttlSecurityHops: 1 },
+    config: {},
+    observe: observeDialOption('minTtl'),
+    expected: 255,
+    effect: 'reset',
+  },
+  {
+    name: 'vrf',
+    spec: { vrf: 'red' },
+    config: {},
+    observe: observeDialOption('device'),
+    expected: 'red',
+    effect: 'reset',
+  },
+  {
+    name: 'gracefulRestart',
+    spec: { gracefulRestart: { enabled: true, restartTime: '90s' } },
+    config: {},
+    observe: observeCapability('gracefulRestart'),
+    expected: [{ ...GRACEFUL, families }],
+    effect: 'reset',
+  },
+  {
+    name: 'enableGracefulRestart',
+    spec: { enableGracefulRestart: true },
+    config: {},
+    observe: observeCapability('gracefulRestart'),
+    expected: [{ ...GRACEFUL, restartSeconds: 120, families }],
+    effect: 'reset',
+  },
+  {
+    name: 'dualStackAddressFamily',
+    spec: { dualStackAddressFamily: true },
+    config: {},
+    observe: ({ session }) =>
+      session.getStatus().received?.capabilities.filter(({ type }) => type === 'multiprotocol').length,
+    expected: 2,
+    effect: 'reset',
+  },
+  {
+    name: 'nodeSelectors',
+    spec: { nodeSelectors: [buildHostnameSelector('iris1')] },
+    config: {},
+    observe: TESTED_SEPARATELY,
+    expected: null,
+    effect: 'keep',
+  },
+  {
+    name: 'ebgpMultiHop',
+    spec: { ebgpMultiHop: true },
+    config: {},
+    observe: TESTED_SEPARATELY,
+    expected: null,
+    effect: 'keep',
+  },
+  {
+    name: 'disableMP',
+    spec: { disableMP: true },
+    config: {},
+    observe: observeCapability('multiprotocol'),
+    expected: [{ type: 'multiprotocol', family: 'ipv4' }],
+    effect: 'keep',
+  },
 ]
 
 const getTorStatus = (node: PeeringNode) => [...node.peering.stats.peers()].find(({ name }) => name === 'tor')
 
-for (const [name, spec, config, observe, expected, effect] of PEER_FIELDS) {
+for (const { name, spec, config, observe, expected, effect } of PEER_FIELDS) {
   if (observe !== TESTED_SEPARATELY) {
     test(`BGPPeer ${name} takes effect on the session`, async () => {
       const { node, tor } = await startConnectedNode(spec, config)
@@ -230,9 +315,9 @@ function listDialledAddresses({ sockets }: PeeringNode): string[] {
 }
 
 test('BGPPeer connectTime sets the retry interval after a refused dial, reduced by up to 25 % jitter', async () => {
-  for (const [connectTime, minMs, maxMs] of [
-    ['20s', 15_000, 20_000],
-    ['60s', 45_000, 60_000],
+  for (const { connectTime, minMs, maxMs } of [
+    { connectTime: '20s', minMs: 15_000, maxMs: 20_000 },
+    { connectTime: '60s', minMs: 45_000, maxMs: 60_000 },
   ] as const) {
     const gaps = await measureDialGaps({ connectTime }, 5)
     assert.ok(
@@ -265,11 +350,11 @@ async function measureDialGaps(spec: object, count: number): Promise<number[]> {
 }
 
 const [SINGLE_HOP, MULTIHOP] = ['eth0', null]
-for (const [spec, link, state] of [
-  [{}, SINGLE_HOP, 'Up'],
-  [{}, MULTIHOP, 'Down'],
-  [{ ebgpMultiHop: true }, MULTIHOP, 'Up'],
-  [{ ebgpMultiHop: true }, SINGLE_HOP, 'Down'],
+for (const { spec, link, state } of [
+  { spec: {}, link: SINGLE_HOP, state: 'Up' },
+  { spec: {}, link: MULTIHOP, state: 'Down' },
+  { spec: { ebgpMultiHop: true }, link: MULTIHOP, state: 'Up' },
+  { spec: { ebgpMultiHop: true }, link: SINGLE_HOP, state: 'Down' },
 ] as const) {
   const mode = link === MULTIHOP ? 'multihop' : 'single-hop'
   test(`with BGPPeer spec ${JSON.stringify(spec)} and a ${mode} BFD router, BFD is ${state} and BGP is up`, async () => {
@@ -293,96 +378,145 @@ const buildAsPath = (...asns: number[]) => [{ type: 'sequence', asns }]
  * Case name, BGPAdvertisement spec, additional objects, BGPPeer spec, observer, and the value that the router must
  * receive.
  */
-const AD_FIELDS: readonly (readonly [
-  string,
-  object,
-  readonly KubeObject[],
-  object,
-  (tor: SimRouterSession) => unknown,
-  unknown,
-])[] = [
-  ['no fields', {}, [], {}, (tor) => getRouteAttributes(tor), { origin: 'igp', asPath: buildAsPath(LOCAL_ASN) }],
-  [
-    'communities',
-    { communities: ['64500:7', 'large:1:2:3', 'vpn'] },
-    [buildCommunity('names', { name: 'vpn', value: '64500:8' })],
-    {},
-    (tor) => [getRouteAttributes(tor)?.communities, getRouteAttributes(tor)?.largeCommunities],
-    [[0xfbf4_0007, 0xfbf4_0008], ['1:2:3']],
-  ],
-  [
-    'localPref for an iBGP peer',
-    { localPref: 300 },
-    [],
-    { peerASN: LOCAL_ASN },
-    (tor) => getRouteAttributes(tor)?.localPref,
-    300,
-  ],
-  ['localPref for an eBGP peer', { localPref: 300 }, [], {}, (tor) => getRouteAttributes(tor)?.localPref, undefined],
-  ['med', { med: 50 }, [], {}, (tor) => getRouteAttributes(tor)?.med, 50],
-  [
-    'asPrepend',
-    { asPrepend: { count: 2 } },
-    [],
-    {},
-    (tor) => getRouteAttributes(tor)?.asPath,
-    buildAsPath(LOCAL_ASN, LOCAL_ASN, LOCAL_ASN),
-  ],
-  [
-    'asPrepend with another AS',
-    { asPrepend: { count: 1, asn: 7 } },
-    [],
-    {},
-    (tor) => getRouteAttributes(tor)?.asPath,
-    buildAsPath(LOCAL_ASN, 7),
-  ],
-  ['aggregationLength', { aggregationLength: 24 }, [], {}, ({ prefixes }) => prefixes, ['192.0.2.0/24']],
-  [
-    'aggregationLengthV6',
-    { aggregationLengthV6: 124 },
-    IPV6_OBJECTS,
-    { dualStackAddressFamily: true },
-    ({ prefixes }) => prefixes,
-    [SERVICE_PREFIX, 'fd11::/124'],
-  ],
-  [
-    'ipAddressPools',
-    { ipAddressPools: ['v6'] },
-    IPV6_OBJECTS,
-    { dualStackAddressFamily: true },
-    ({ prefixes }) => prefixes,
-    ['fd11::7/128'],
-  ],
-  [
-    'ipAddressPoolSelectors',
-    { ipAddressPoolSelectors: [{ matchLabels: { a: 'b' } }] },
-    [buildPoolObject('v4', ['192.0.2.0/24'], {}, { a: 'b' }), ...IPV6_OBJECTS],
-    { dualStackAddressFamily: true },
-    ({ prefixes }) => prefixes,
-    [SERVICE_PREFIX],
-  ],
-  [
-    'nodeSelectors for another node',
-    { nodeSelectors: [buildHostnameSelector('iris2')] },
-    [],
-    {},
-    ({ prefixes }) => prefixes,
-    [],
-  ],
-  [
-    'nodeSelectors for this node',
-    { nodeSelectors: [buildHostnameSelector('iris1')] },
-    [],
-    {},
-    ({ prefixes }) => prefixes,
-    [SERVICE_PREFIX],
-  ],
-  ['peers that names another peer', { peers: ['spine'] }, [], {}, ({ prefixes }) => prefixes, []],
-  ['peers that names this peer', { peers: ['tor'] }, [], {}, ({ prefixes }) => prefixes, [SERVICE_PREFIX]],
-  ['serviceSelectors', { serviceSelectors: [{ matchLabels: { no: 'such' } }] }, [], {}, ({ prefixes }) => prefixes, []],
+const AD_FIELDS: readonly Readonly<{
+  name: string
+  spec: object
+  objects: readonly KubeObject[]
+  peer: object
+  observe: (tor: SimRouterSession) => unknown
+  expected: unknown
+}>[] = [
+  {
+    name: 'no fields',
+    spec: {},
+    objects: [],
+    peer: {},
+    observe: (tor) => getRouteAttributes(tor),
+    expected: { origin: 'igp', asPath: buildAsPath(LOCAL_ASN) },
+  },
+  {
+    name: 'communities',
+    spec: { communities: ['64500:7', 'large:1:2:3', 'vpn'] },
+    objects: [buildCommunity('names', { name: 'vpn', value: '64500:8' })],
+    peer: {},
+    observe: (tor) => [getRouteAttributes(tor)?.communities, getRouteAttributes(tor)?.largeCommunities],
+    expected: [[0xfbf4_0007, 0xfbf4_0008], ['1:2:3']],
+  },
+  {
+    name: 'localPref for an iBGP peer',
+    spec: { localPref: 300 },
+    objects: [],
+    peer: { peerASN: LOCAL_ASN },
+    observe: (tor) => getRouteAttributes(tor)?.localPref,
+    expected: 300,
+  },
+  {
+    name: 'localPref for an eBGP peer',
+    spec: { localPref: 300 },
+    objects: [],
+    peer: {},
+    observe: (tor) => getRouteAttributes(tor)?.localPref,
+    expected: undefined,
+  },
+  {
+    name: 'med',
+    spec: { med: 50 },
+    objects: [],
+    peer: {},
+    observe: (tor) => getRouteAttributes(tor)?.med,
+    expected: 50,
+  },
+  {
+    name: 'asPrepend',
+    spec: { asPrepend: { count: 2 } },
+    objects: [],
+    peer: {},
+    observe: (tor) => getRouteAttributes(tor)?.asPath,
+    expected: buildAsPath(LOCAL_ASN, LOCAL_ASN, LOCAL_ASN),
+  },
+  {
+    name: 'asPrepend with another AS',
+    spec: { asPrepend: { count: 1, asn: 7 } },
+    objects: [],
+    peer: {},
+    observe: (tor) => getRouteAttributes(tor)?.asPath,
+    expected: buildAsPath(LOCAL_ASN, 7),
+  },
+  {
+    name: 'aggregationLength',
+    spec: { aggregationLength: 24 },
+    objects: [],
+    peer: {},
+    observe: ({ prefixes }) => prefixes,
+    expected: ['192.0.2.0/24'],
+  },
+  {
+    name: 'aggregationLengthV6',
+    spec: { aggregationLengthV6: 124 },
+    objects: IPV6_OBJECTS,
+    peer: { dualStackAddressFamily: true },
+    observe: ({ prefixes }) => prefixes,
+    expected: [SERVICE_PREFIX, 'fd11::/124'],
+  },
+  {
+    name: 'ipAddressPools',
+    spec: { ipAddressPools: ['v6'] },
+    objects: IPV6_OBJECTS,
+    peer: { dualStackAddressFamily: true },
+    observe: ({ prefixes }) => prefixes,
+    expected: ['fd11::7/128'],
+  },
+  {
+    name: 'ipAddressPoolSelectors',
+    spec: { ipAddressPoolSelectors: [{ matchLabels: { a: 'b' } }] },
+    objects: [buildPoolObject('v4', ['192.0.2.0/24'], {}, { a: 'b' }), ...IPV6_OBJECTS],
+    peer: { dualStackAddressFamily: true },
+    observe: ({ prefixes }) => prefixes,
+    expected: [SERVICE_PREFIX],
+  },
+  {
+    name: 'nodeSelectors for another node',
+    spec: { nodeSelectors: [buildHostnameSelector('iris2')] },
+    objects: [],
+    peer: {},
+    observe: ({ prefixes }) => prefixes,
+    expected: [],
+  },
+  {
+    name: 'nodeSelectors for this node',
+    spec: { nodeSelectors: [buildHostnameSelector('iris1')] },
+    objects: [],
+    peer: {},
+    observe: ({ prefixes }) => prefixes,
+    expected: [SERVICE_PREFIX],
+  },
+  {
+    name: 'peers that names another peer',
+    spec: { peers: ['spine'] },
+    objects: [],
+    peer: {},
+    observe: ({ prefixes }) => prefixes,
+    expected: [],
+  },
+  {
+    name: 'peers that names this peer',
+    spec: { peers: ['tor'] },
+    objects: [],
+    peer: {},
+    observe: ({ prefixes }) => prefixes,
+    expected: [SERVICE_PREFIX],
+  },
+  {
+    name: 'serviceSelectors',
+    spec: { serviceSelectors: [{ matchLabels: { no: 'such' } }] },
+    objects: [],
+    peer: {},
+    observe: ({ prefixes }) => prefixes,
+    expected: [],
+  },
 ]
 
-for (const [name, spec, objects, peer, observe, expected] of AD_FIELDS) {
+for (const { name, spec, objects, peer, observe, expected } of AD_FIELDS) {
   test(`a BGPAdvertisement edited to set ${name} yields the expected routes without a session reset`, async () => {
     const { sim, node, tor } = await startConnectedNode(peer, {
       ...('peerASN' in peer && { localAsn: LOCAL_ASN }),

@@ -20,23 +20,23 @@ const listAddresses = ({ services }: AllocatorFixture) =>
   Object.fromEntries([...services.values()].map(({ name, ingress }) => [name, ingress.map(({ ip }) => ip).join()]))
 
 const [LOW, HIGH] = [['192.0.2.0/31'], ['198.51.100.0/31']]
-const POOL_EDITS: [name: string, steps: [type: 'applied' | 'deleted', object: KubeObject][]][] = [
-  [
-    'two pools swap their ranges',
-    [
+const POOL_EDITS: Readonly<{ name: string; steps: [type: 'applied' | 'deleted', object: KubeObject][] }>[] = [
+  {
+    name: 'two pools swap their ranges',
+    steps: [
       ['applied', buildPoolObject('a', HIGH)],
       ['applied', buildPoolObject('b', LOW)],
     ],
-  ],
-  [
-    'a pool is renamed and the old pool is deleted last',
-    [
+  },
+  {
+    name: 'a pool is renamed and the old pool is deleted last',
+    steps: [
       ['applied', buildPoolObject('c', LOW)],
       ['deleted', buildPoolObject('a', LOW)],
     ],
-  ],
+  },
 ]
-for (const [name, steps] of POOL_EDITS) {
+for (const { name, steps } of POOL_EDITS) {
   test(`no Service loses its address when ${name}, although the objects arrive one at a time`, () => {
     const configuration = new ConfigStore(NAMESPACE)
     for (const object of [buildPoolObject('a', LOW), buildPoolObject('b', HIGH)])
@@ -56,15 +56,15 @@ for (const [name, steps] of POOL_EDITS) {
 }
 
 const shared = withMetallbAnnotations({ 'allow-shared-ip': 'guessed' })
-const SHARING_VIOLATIONS: [name: string, fields: object][] = [
-  ["adds the other Service's port", { ...shared, ...withPorts('TCP/80', 'TCP/81') }],
-  [
-    'adds ten thousand ports',
-    { ...shared, ...withPorts(...Array.from({ length: 10_000 }, (_, at) => `TCP/${at + 1}`)) },
-  ],
-  ['changes its sharing key', withMetallbAnnotations({ 'allow-shared-ip': 'mine' })],
+const SHARING_VIOLATIONS: Readonly<{ name: string; fields: object }>[] = [
+  { name: "adds the other Service's port", fields: { ...shared, ...withPorts('TCP/80', 'TCP/81') } },
+  {
+    name: 'adds ten thousand ports',
+    fields: { ...shared, ...withPorts(...Array.from({ length: 10_000 }, (_, at) => `TCP/${at + 1}`)) },
+  },
+  { name: 'changes its sharing key', fields: withMetallbAnnotations({ 'allow-shared-ip': 'mine' }) },
 ]
-for (const [name, fields] of SHARING_VIOLATIONS) {
+for (const { name, fields } of SHARING_VIOLATIONS) {
   test(`a Service that shares an address and ${name} is the one that moves, even though it is older`, () => {
     const pools = [buildIpamPool('a', '192.0.2.0/31')]
     const cluster = new AllocatorFixture(pools)

@@ -37,27 +37,62 @@ function decodeAttributes(more: string): PathAttributes | string {
 }
 
 /** Each case has a name, AS_PATH, AS4_PATH and the expected merged path (RFC 6793 §4.2.3). */
-const MERGE_CASES: [string, string, string, string][] = [
-  ['AS4_PATH covers the whole path', '23456', '4200000001', '4200000001'],
-  ['2-octet speakers prepended hops', '1 2 23456 3', '4200000001 3', '1 2 4200000001 3'],
-  ['equal length but different numbers', '1 2', '3 4', '3 4'],
-  ['AS4_PATH is longer than AS_PATH', '1 23456', '2 3 4200000001', '1 23456'],
-  ['a set is one hop', '1 {23456 2}', '{4200000001 2 3}', '1 {4200000001 2 3}'],
-  ['2-octet speakers prepended a set', '{1 2} 3 23456', '4200000001', '{1 2} 3 4200000001'],
-  [
-    'a set in AS4_PATH',
-    '1 2 {23456 23456}',
-    '4200000001 {4200000002 4200000003}',
-    '1 4200000001 {4200000002 4200000003}',
-  ],
-  ['a leading confederation segment', '(5 6) 1 23456', '4200000001', '(5 6) 1 4200000001'],
-  ['a confederation segment after the retained hops', '1 (5) 23456', '4200000001', '1 (5) 4200000001'],
-  ['a confederation segment after the replaced hops', '1 2 23456 (5)', '4200000001', '1 2 4200000001'],
-  ['AS4_PATH replaces a set', '{1 2} 23456', '4200000001 4200000002', '4200000001 4200000002'],
-  ['a confederation segment in AS4_PATH is dropped', '1 23456', '(7) 4200000001', '1 4200000001'],
-  ['AS4_PATH has only a confederation segment', '1 23456', '(7)', '1 23456'],
+const MERGE_CASES: Readonly<{ name: string; asPath: string; as4Path: string; merged: string }>[] = [
+  { name: 'AS4_PATH covers the whole path', asPath: '23456', as4Path: '4200000001', merged: '4200000001' },
+  {
+    name: '2-octet speakers prepended hops',
+    asPath: '1 2 23456 3',
+    as4Path: '4200000001 3',
+    merged: '1 2 4200000001 3',
+  },
+  { name: 'equal length but different numbers', asPath: '1 2', as4Path: '3 4', merged: '3 4' },
+  { name: 'AS4_PATH is longer than AS_PATH', asPath: '1 23456', as4Path: '2 3 4200000001', merged: '1 23456' },
+  { name: 'a set is one hop', asPath: '1 {23456 2}', as4Path: '{4200000001 2 3}', merged: '1 {4200000001 2 3}' },
+  {
+    name: '2-octet speakers prepended a set',
+    asPath: '{1 2} 3 23456',
+    as4Path: '4200000001',
+    merged: '{1 2} 3 4200000001',
+  },
+  {
+    name: 'a set in AS4_PATH',
+    asPath: '1 2 {23456 23456}',
+    as4Path: '4200000001 {4200000002 4200000003}',
+    merged: '1 4200000001 {4200000002 4200000003}',
+  },
+  {
+    name: 'a leading confederation segment',
+    asPath: '(5 6) 1 23456',
+    as4Path: '4200000001',
+    merged: '(5 6) 1 4200000001',
+  },
+  {
+    name: 'a confederation segment after the retained hops',
+    asPath: '1 (5) 23456',
+    as4Path: '4200000001',
+    merged: '1 (5) 4200000001',
+  },
+  {
+    name: 'a confederation segment after the replaced hops',
+    asPath: '1 2 23456 (5)',
+    as4Path: '4200000001',
+    merged: '1 2 4200000001',
+  },
+  {
+    name: 'AS4_PATH replaces a set',
+    asPath: '{1 2} 23456',
+    as4Path: '4200000001 4200000002',
+    merged: '4200000001 4200000002',
+  },
+  {
+    name: 'a confederation segment in AS4_PATH is dropped',
+    asPath: '1 23456',
+    as4Path: '(7) 4200000001',
+    merged: '1 4200000001',
+  },
+  { name: 'AS4_PATH has only a confederation segment', asPath: '1 23456', as4Path: '(7)', merged: '1 23456' },
 ]
-for (const [name, asPath, as4Path, merged] of MERGE_CASES) {
+for (const { name, asPath, as4Path, merged } of MERGE_CASES) {
   test(`AS_PATH ${asPath} and AS4_PATH ${as4Path} merge to ${merged} (${name})`, () => {
     const old = encodeAttribute('40 02', encodeAsPath(parsePath(asPath), 2))
     const result = decodeAttributes(`${old} ${encodeAttribute('c0 11', encodeAsPath(parsePath(as4Path), 4))}`)
@@ -69,45 +104,65 @@ const OLD_PATH = encodeAttribute('40 02', encodeAsPath(parsePath('1 23456'), 2))
 const NEW_PATH = encodeAttribute('c0 11', encodeAsPath(parsePath('4200000001'), 4))
 const TRANS = 'c0 07 06 5ba00a090002'
 const NEW_AGGREGATOR = 'c0 12 08 fa56ea010a090003'
-const AGGREGATORS: [string, string, PathAttributes][] = [
-  [
-    'replaces an AGGREGATOR of AS_TRANS with AS4_AGGREGATOR',
-    `${TRANS} ${NEW_AGGREGATOR} ${NEW_PATH}`,
-    { asPath: parsePath('1 4200000001'), aggregator: { asn: 4_200_000_001, address: 0x0a09_0003 } },
-  ],
-  [
-    'ignores AS4_AGGREGATOR and AS4_PATH if AGGREGATOR is not AS_TRANS',
-    `c0 07 06 fbf60a090002 ${NEW_AGGREGATOR} ${NEW_PATH}`,
-    { asPath: parsePath('1 23456'), aggregator: { asn: 64502, address: 0x0a09_0002 } },
-  ],
-  [
-    'keeps an AGGREGATOR of AS_TRANS without AS4_AGGREGATOR',
-    `${TRANS} ${NEW_PATH}`,
-    { asPath: parsePath('1 4200000001'), aggregator: { asn: 23456, address: 0x0a09_0002 } },
-  ],
-  ['ignores AS4_AGGREGATOR without AGGREGATOR', `${NEW_AGGREGATOR} ${NEW_PATH}`, { asPath: parsePath('1 4200000001') }],
+const AGGREGATORS: Readonly<{ name: string; extraAttributes: string; expected: PathAttributes }>[] = [
+  {
+    name: 'replaces an AGGREGATOR of AS_TRANS with AS4_AGGREGATOR',
+    extraAttributes: `${TRANS} ${NEW_AGGREGATOR} ${NEW_PATH}`,
+    expected: { asPath: parsePath('1 4200000001'), aggregator: { asn: 4_200_000_001, address: 0x0a09_0003 } },
+  },
+  {
+    name: 'ignores AS4_AGGREGATOR and AS4_PATH if AGGREGATOR is not AS_TRANS',
+    extraAttributes: `c0 07 06 fbf60a090002 ${NEW_AGGREGATOR} ${NEW_PATH}`,
+    expected: { asPath: parsePath('1 23456'), aggregator: { asn: 64502, address: 0x0a09_0002 } },
+  },
+  {
+    name: 'keeps an AGGREGATOR of AS_TRANS without AS4_AGGREGATOR',
+    extraAttributes: `${TRANS} ${NEW_PATH}`,
+    expected: { asPath: parsePath('1 4200000001'), aggregator: { asn: 23456, address: 0x0a09_0002 } },
+  },
+  {
+    name: 'ignores AS4_AGGREGATOR without AGGREGATOR',
+    extraAttributes: `${NEW_AGGREGATOR} ${NEW_PATH}`,
+    expected: { asPath: parsePath('1 4200000001') },
+  },
 ]
-for (const [name, more, expected] of AGGREGATORS) {
+for (const { name, extraAttributes, expected } of AGGREGATORS) {
   test(`UPDATE decoder ${name}`, () => {
-    assert.deepEqual(decodeAttributes(`${OLD_PATH} ${more}`), { origin: 'igp', ...expected })
+    assert.deepEqual(decodeAttributes(`${OLD_PATH} ${extraAttributes}`), { origin: 'igp', ...expected })
   })
 }
 
-const ERROR_CASES: [string, string, string][] = [
-  ['a truncated AS4_PATH', 'c0 11 07 0202fa56ea0100', 'attributeDiscard as4Path: empty or truncated segment'],
-  ['an AS4_PATH with segment type 9', 'c0 11 06 0901fa56ea01', 'attributeDiscard as4Path: segment type 9'],
-  ['an AS4_PATH with AS number 0', 'c0 11 06 020100000000', 'attributeDiscard as4Path: AS number 0'],
-  ['an empty AS4_PATH', 'c0 11 00', 'attributeDiscard as4Path: 0 bytes'],
-  ['an AS4_AGGREGATOR of 6 bytes', `${TRANS} c0 12 06 fbf60a090003`, 'attributeDiscard as4Aggregator: 6 bytes'],
-  [
-    'an AS4_AGGREGATOR with AS number 0',
-    `${TRANS} c0 12 08 000000000a090003`,
-    'attributeDiscard as4Aggregator: AS number 0',
-  ],
+const ERROR_CASES: Readonly<{ name: string; extraAttributes: string; outcome: string }>[] = [
+  {
+    name: 'a truncated AS4_PATH',
+    extraAttributes: 'c0 11 07 0202fa56ea0100',
+    outcome: 'attributeDiscard as4Path: empty or truncated segment',
+  },
+  {
+    name: 'an AS4_PATH with segment type 9',
+    extraAttributes: 'c0 11 06 0901fa56ea01',
+    outcome: 'attributeDiscard as4Path: segment type 9',
+  },
+  {
+    name: 'an AS4_PATH with AS number 0',
+    extraAttributes: 'c0 11 06 020100000000',
+    outcome: 'attributeDiscard as4Path: AS number 0',
+  },
+  { name: 'an empty AS4_PATH', extraAttributes: 'c0 11 00', outcome: 'attributeDiscard as4Path: 0 bytes' },
+  {
+    name: 'an AS4_AGGREGATOR of 6 bytes',
+    extraAttributes: `${TRANS} c0 12 06 fbf60a090003`,
+    outcome: 'attributeDiscard as4Aggregator: 6 bytes',
+  },
+  {
+    name: 'an AS4_AGGREGATOR with AS number 0',
+    extraAttributes: `${TRANS} c0 12 08 000000000a090003`,
+    outcome: 'attributeDiscard as4Aggregator: AS number 0',
+  },
 ]
-for (const [name, more, outcome] of ERROR_CASES) {
+for (const { name, extraAttributes, outcome } of ERROR_CASES) {
   test(`UPDATE decoder discards only the attribute for ${name}`, () =>
-    assert.equal(decodeAttributes(`${OLD_PATH} ${more}`), outcome))
+    assert.equal(decodeAttributes(`${OLD_PATH} ${extraAttributes}`), outcome))
 }
 
 test('UPDATE decoder treats the route as withdrawn if AS4_PATH is flagged well-known (RFC 7606 §3 c)', () => {

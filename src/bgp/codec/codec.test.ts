@@ -315,28 +315,38 @@ test('decodeBgpMessage returns messages that do not alias the input buffer', () 
 })
 
 /** Each case has a name, the message in hex, and the expected error code/subcode and data. */
-const MALFORMED: [string, string, string, string][] = [
-  ['nothing', '', '1/2', ''],
-  ['a marker that ends with a zero byte', `${'ff'.repeat(15)}00 0013 04`, '1/1', ''],
-  ['a marker of zeros', `${'00'.repeat(16)} 0013 04`, '1/1', ''],
-  ['length 0', `${'ff'.repeat(16)} 0000 04`, '1/2', '0000'],
-  ['length 18', `${'ff'.repeat(16)} 0012 04`, '1/2', '0012'],
-  ['length 4097', `${'ff'.repeat(16)} 1001 02`, '1/2', '1001'],
-  ['length 65535', `${'ff'.repeat(16)} ffff 02`, '1/2', 'ffff'],
-  ['more bytes than the header length', `${'ff'.repeat(16)} 0013 04 00`, '1/2', '0013'],
-  ['length 0 of type 0', `${'ff'.repeat(16)} 0000 00`, '1/2', '0000'],
-  ['type 0', `${'ff'.repeat(16)} 0013 00`, '1/3', '00'],
-  ['type 6', `${'ff'.repeat(16)} 0013 06`, '1/3', '06'],
-  ['type 255', `${'ff'.repeat(16)} 0013 ff`, '1/3', 'ff'],
-  ['a KEEPALIVE with a body', `${'ff'.repeat(16)} 0014 04 00`, '1/2', '0014'],
-  ['an OPEN of 28 bytes', `${'ff'.repeat(16)} 001c 01 04fbf6005a0a090002`, '1/2', '001c'],
-  ['an UPDATE of 22 bytes', `${'ff'.repeat(16)} 0016 02 000000`, '1/2', '0016'],
-  ['a NOTIFICATION of 20 bytes', `${'ff'.repeat(16)} 0014 03 06`, '1/2', '0014'],
-  ['a ROUTE-REFRESH of 22 bytes', `${'ff'.repeat(16)} 0016 05 000100`, '1/2', '0016'],
-  ['a Beginning of Route Refresh with an extra byte', `${'ff'.repeat(16)} 0018 05 0001 01 01 00`, '7/1', ''],
-  ['an End of Route Refresh with route filters', `${'ff'.repeat(16)} 001b 05 0001 02 01 01 40 0000`, '7/1', ''],
+const MALFORMED: Readonly<{ name: string; hex: string; expected: string; data: string }>[] = [
+  { name: 'nothing', hex: '', expected: '1/2', data: '' },
+  { name: 'a marker that ends with a zero byte', hex: `${'ff'.repeat(15)}00 0013 04`, expected: '1/1', data: '' },
+  { name: 'a marker of zeros', hex: `${'00'.repeat(16)} 0013 04`, expected: '1/1', data: '' },
+  { name: 'length 0', hex: `${'ff'.repeat(16)} 0000 04`, expected: '1/2', data: '0000' },
+  { name: 'length 18', hex: `${'ff'.repeat(16)} 0012 04`, expected: '1/2', data: '0012' },
+  { name: 'length 4097', hex: `${'ff'.repeat(16)} 1001 02`, expected: '1/2', data: '1001' },
+  { name: 'length 65535', hex: `${'ff'.repeat(16)} ffff 02`, expected: '1/2', data: 'ffff' },
+  { name: 'more bytes than the header length', hex: `${'ff'.repeat(16)} 0013 04 00`, expected: '1/2', data: '0013' },
+  { name: 'length 0 of type 0', hex: `${'ff'.repeat(16)} 0000 00`, expected: '1/2', data: '0000' },
+  { name: 'type 0', hex: `${'ff'.repeat(16)} 0013 00`, expected: '1/3', data: '00' },
+  { name: 'type 6', hex: `${'ff'.repeat(16)} 0013 06`, expected: '1/3', data: '06' },
+  { name: 'type 255', hex: `${'ff'.repeat(16)} 0013 ff`, expected: '1/3', data: 'ff' },
+  { name: 'a KEEPALIVE with a body', hex: `${'ff'.repeat(16)} 0014 04 00`, expected: '1/2', data: '0014' },
+  { name: 'an OPEN of 28 bytes', hex: `${'ff'.repeat(16)} 001c 01 04fbf6005a0a090002`, expected: '1/2', data: '001c' },
+  { name: 'an UPDATE of 22 bytes', hex: `${'ff'.repeat(16)} 0016 02 000000`, expected: '1/2', data: '0016' },
+  { name: 'a NOTIFICATION of 20 bytes', hex: `${'ff'.repeat(16)} 0014 03 06`, expected: '1/2', data: '0014' },
+  { name: 'a ROUTE-REFRESH of 22 bytes', hex: `${'ff'.repeat(16)} 0016 05 000100`, expected: '1/2', data: '0016' },
+  {
+    name: 'a Beginning of Route Refresh with an extra byte',
+    hex: `${'ff'.repeat(16)} 0018 05 0001 01 01 00`,
+    expected: '7/1',
+    data: '',
+  },
+  {
+    name: 'an End of Route Refresh with route filters',
+    hex: `${'ff'.repeat(16)} 001b 05 0001 02 01 01 40 0000`,
+    expected: '7/1',
+    data: '',
+  },
 ]
-for (const [name, hex, expected, data] of MALFORMED) {
+for (const { name, hex, expected, data } of MALFORMED) {
   test(`decodeBgpMessage rejects ${name} with NOTIFICATION ${expected}`, () => {
     const result = decodeBgpMessage(fromHex(hex), FOUR_OCTET_AS_OPTIONS)
     assert('malformed' in result)

@@ -79,16 +79,16 @@ test('BgpMessageFramer buffers at most twice the size of a message that arrives 
   assert(found.buffer.byteLength <= 2 * long.length)
 })
 
-const LENGTHS: [string, number, number, boolean][] = [
-  ['0', 0, STANDARD_MAX_BYTES, false],
-  ['18', 18, STANDARD_MAX_BYTES, false],
-  ['4096', 4096, STANDARD_MAX_BYTES, true],
-  ['4097', 4097, STANDARD_MAX_BYTES, false],
-  ['4097 with extended messages', 4097, 65_535, true],
-  ['65535', 65_535, STANDARD_MAX_BYTES, false],
-  ['65535 with extended messages', 65_535, 65_535, true],
+const LENGTHS: Readonly<{ name: string; length: number; maxBytes: number; waits: boolean }>[] = [
+  { name: '0', length: 0, maxBytes: STANDARD_MAX_BYTES, waits: false },
+  { name: '18', length: 18, maxBytes: STANDARD_MAX_BYTES, waits: false },
+  { name: '4096', length: 4096, maxBytes: STANDARD_MAX_BYTES, waits: true },
+  { name: '4097', length: 4097, maxBytes: STANDARD_MAX_BYTES, waits: false },
+  { name: '4097 with extended messages', length: 4097, maxBytes: 65_535, waits: true },
+  { name: '65535', length: 65_535, maxBytes: STANDARD_MAX_BYTES, waits: false },
+  { name: '65535 with extended messages', length: 65_535, maxBytes: 65_535, waits: true },
 ]
-for (const [name, length, maxBytes, waits] of LENGTHS) {
+for (const { name, length, maxBytes, waits } of LENGTHS) {
   test(`BgpMessageFramer given a header with length ${name} ${waits ? 'waits for the body' : 'reports an error without waiting for the body'}`, () => {
     const framer = new BgpMessageFramer()
     framer.push(Uint8Array.of(...new Uint8Array(16).fill(255), length >> 8, length & 255, 2))

@@ -24,41 +24,45 @@ function decodeCapabilities(body: string): readonly BgpCapability[] | string {
 }
 
 /** Invalid OPENs from hostile peers, each with the expected error code and subcode. */
-const REJECTED_CASES: [string, string, string][] = [
-  ['version 3', '03 fbf6 005a 0a090002 00', '2/1'],
-  ['version 5', '05 fbf6 005a 0a090002 00', '2/1'],
-  ['version 3 and other errors', '03 0000 0001 00000000 07', '2/1'],
-  ['AS number 0', '04 0000 005a 0a090002 00', '2/2'],
-  ['AS number 0 in the 4-octet capability', buildOpenBody('41 04 00000000'), '2/2'],
-  ['hold time 1', '04 fbf6 0001 0a090002 00', '2/6'],
-  ['hold time 2', '04 fbf6 0002 0a090002 00', '2/6'],
-  ['BGP identifier 0', '04 fbf6 005a 00000000 00', '2/3'],
-  ['a trailing byte after empty parameters', `${FIXED} 00 00`, '2/0'],
-  ['a trailing byte after a parameter', `${buildOpenBody(AS4)} 00`, '2/0'],
-  ['parameters longer than the message', `${FIXED} 09 02 06 ${AS4}`, '2/0'],
-  ['parameters shorter than the message', `${FIXED} 07 02 06 ${AS4}`, '2/0'],
-  ['a parameter longer than the total parameters length', `${FIXED} 08 02 07 ${AS4}`, '2/0'],
-  ['a parameter without a length', `${FIXED} 09 02 06 ${AS4} 02`, '2/0'],
-  ['a capability longer than its parameter', buildOpenBody('41 05 0000fbf6'), '2/0'],
-  ['a capability without a length', buildOpenBody(`${AS4} 41`), '2/0'],
-  ['a 4-octet AS capability of length 0', buildOpenBody('41 00'), '2/0'],
-  ['a 4-octet AS capability of length 1', buildOpenBody('41 01 00'), '2/0'],
-  ['a 4-octet AS capability of length 5', buildOpenBody('41 05 0000fbf600'), '2/0'],
-  ['a multiprotocol capability of length 3', buildOpenBody('01 03 000100'), '2/0'],
-  ['a multiprotocol capability of length 0', buildOpenBody('01 00'), '2/0'],
-  ['an authentication parameter (type 1)', buildOpenBody('00', 1), '2/4'],
-  ['an unknown parameter', buildOpenBody('', 99), '2/4'],
-  ['a parameter of type 0 and length 0', `${FIXED} 02 00 00`, '2/4'],
-  ['extended parameters after a length of 0', `${FIXED} 00 ff 0000`, '2/0'],
-  ['extended parameters without a length', `${FIXED} ff ff`, '2/0'],
-  ['extended parameters with a truncated length', `${FIXED} ff ff 00`, '2/0'],
-  ['extended parameters shorter than their length', `${FIXED} ff ff 000a 02 0006 ${AS4}`, '2/0'],
-  ['a trailing byte after extended parameters', `${FIXED} ff ff 0009 02 0006 ${AS4} 00`, '2/0'],
-  ['a truncated extended parameter', `${FIXED} ff ff 0009 02 0007 ${AS4}`, '2/0'],
-  ['an extended parameter with a truncated length', `${FIXED} ff ff 0002 02 00`, '2/0'],
-  ['a second parameter of type 255', `${FIXED} ff ff 0003 ff 0000`, '2/4'],
+const REJECTED_CASES: Readonly<{ name: string; body: string; expected: string }>[] = [
+  { name: 'version 3', body: '03 fbf6 005a 0a090002 00', expected: '2/1' },
+  { name: 'version 5', body: '05 fbf6 005a 0a090002 00', expected: '2/1' },
+  { name: 'version 3 and other errors', body: '03 0000 0001 00000000 07', expected: '2/1' },
+  { name: 'AS number 0', body: '04 0000 005a 0a090002 00', expected: '2/2' },
+  { name: 'AS number 0 in the 4-octet capability', body: buildOpenBody('41 04 00000000'), expected: '2/2' },
+  { name: 'hold time 1', body: '04 fbf6 0001 0a090002 00', expected: '2/6' },
+  { name: 'hold time 2', body: '04 fbf6 0002 0a090002 00', expected: '2/6' },
+  { name: 'BGP identifier 0', body: '04 fbf6 005a 00000000 00', expected: '2/3' },
+  { name: 'a trailing byte after empty parameters', body: `${FIXED} 00 00`, expected: '2/0' },
+  { name: 'a trailing byte after a parameter', body: `${buildOpenBody(AS4)} 00`, expected: '2/0' },
+  { name: 'parameters longer than the message', body: `${FIXED} 09 02 06 ${AS4}`, expected: '2/0' },
+  { name: 'parameters shorter than the message', body: `${FIXED} 07 02 06 ${AS4}`, expected: '2/0' },
+  { name: 'a parameter longer than the total parameters length', body: `${FIXED} 08 02 07 ${AS4}`, expected: '2/0' },
+  { name: 'a parameter without a length', body: `${FIXED} 09 02 06 ${AS4} 02`, expected: '2/0' },
+  { name: 'a capability longer than its parameter', body: buildOpenBody('41 05 0000fbf6'), expected: '2/0' },
+  { name: 'a capability without a length', body: buildOpenBody(`${AS4} 41`), expected: '2/0' },
+  { name: 'a 4-octet AS capability of length 0', body: buildOpenBody('41 00'), expected: '2/0' },
+  { name: 'a 4-octet AS capability of length 1', body: buildOpenBody('41 01 00'), expected: '2/0' },
+  { name: 'a 4-octet AS capability of length 5', body: buildOpenBody('41 05 0000fbf600'), expected: '2/0' },
+  { name: 'a multiprotocol capability of length 3', body: buildOpenBody('01 03 000100'), expected: '2/0' },
+  { name: 'a multiprotocol capability of length 0', body: buildOpenBody('01 00'), expected: '2/0' },
+  { name: 'an authentication parameter (type 1)', body: buildOpenBody('00', 1), expected: '2/4' },
+  { name: 'an unknown parameter', body: buildOpenBody('', 99), expected: '2/4' },
+  { name: 'a parameter of type 0 and length 0', body: `${FIXED} 02 00 00`, expected: '2/4' },
+  { name: 'extended parameters after a length of 0', body: `${FIXED} 00 ff 0000`, expected: '2/0' },
+  { name: 'extended parameters without a length', body: `${FIXED} ff ff`, expected: '2/0' },
+  { name: 'extended parameters with a truncated length', body: `${FIXED} ff ff 00`, expected: '2/0' },
+  {
+    name: 'extended parameters shorter than their length',
+    body: `${FIXED} ff ff 000a 02 0006 ${AS4}`,
+    expected: '2/0',
+  },
+  { name: 'a trailing byte after extended parameters', body: `${FIXED} ff ff 0009 02 0006 ${AS4} 00`, expected: '2/0' },
+  { name: 'a truncated extended parameter', body: `${FIXED} ff ff 0009 02 0007 ${AS4}`, expected: '2/0' },
+  { name: 'an extended parameter with a truncated length', body: `${FIXED} ff ff 0002 02 00`, expected: '2/0' },
+  { name: 'a second parameter of type 255', body: `${FIXED} ff ff 0003 ff 0000`, expected: '2/4' },
 ]
-for (const [name, body, expected] of REJECTED_CASES) {
+for (const { name, body, expected } of REJECTED_CASES) {
   test(`decodeOpen rejects an OPEN with ${name} (NOTIFICATION ${expected})`, () =>
     assert.equal(decodeCapabilities(body), expected))
 }
@@ -80,70 +84,122 @@ const makeRestartCapability = (restartSeconds: number): BgpCapability => ({
 })
 const MAX_LENGTH_NAME = '61'.repeat(64)
 
-const ACCEPTED_CASES: [string, string, readonly BgpCapability[]][] = [
-  ['no parameters', `${FIXED} 00`, []],
-  ['an empty parameter', buildOpenBody(''), []],
-  ['several capabilities in one parameter', buildOpenBody(`${AS4} 02 00`), [as4, { type: 'routeRefresh' }]],
-  ['several parameters', `${FIXED} 0c 02 06 ${AS4} 02 02 02 00`, [as4, { type: 'routeRefresh' }]],
-  ['extended parameters', `${FIXED} ff ff 000e 02 0006 ${AS4} 02 0002 0200`, [as4, { type: 'routeRefresh' }]],
-  ['extended parameters after a length other than 255', `${FIXED} 01 ff 0009 02 0006 ${AS4}`, [as4]],
-  ['an empty list of extended parameters', `${FIXED} ff ff 0000`, []],
-  ['an unsupported address family', buildOpenBody('01 04 0019 00 46'), [{ type: 'otherFamily', afi: 25, safi: 70 }]],
-  ['multicast', buildOpenBody('01 04 0001 00 02'), [{ type: 'otherFamily', afi: 1, safi: 2 }]],
-  ['a route refresh capability with an extra byte', buildOpenBody('02 01 00'), [unknown(2, '00')]],
-  ['an extended message capability with an extra byte', buildOpenBody('06 01 00'), [unknown(6, '00')]],
-  ['an enhanced route refresh capability with an extra byte', buildOpenBody('46 01 00'), [unknown(70, '00')]],
-  ['a truncated extended next hop capability', buildOpenBody('05 05 0001000100'), [unknown(5, '0001000100')]],
-  ['an empty extended next hop capability', buildOpenBody('05 00'), [unknown(5, '')]],
-  [
-    'extended next hops for supported and unsupported families',
-    buildOpenBody('05 18 0001 0001 0002  0001 0080 0002  0002 0001 0002  0001 0001 0001'),
-    [
+const ACCEPTED_CASES: Readonly<{ name: string; body: string; capabilities: readonly BgpCapability[] }>[] = [
+  { name: 'no parameters', body: `${FIXED} 00`, capabilities: [] },
+  { name: 'an empty parameter', body: buildOpenBody(''), capabilities: [] },
+  {
+    name: 'several capabilities in one parameter',
+    body: buildOpenBody(`${AS4} 02 00`),
+    capabilities: [as4, { type: 'routeRefresh' }],
+  },
+  {
+    name: 'several parameters',
+    body: `${FIXED} 0c 02 06 ${AS4} 02 02 02 00`,
+    capabilities: [as4, { type: 'routeRefresh' }],
+  },
+  {
+    name: 'extended parameters',
+    body: `${FIXED} ff ff 000e 02 0006 ${AS4} 02 0002 0200`,
+    capabilities: [as4, { type: 'routeRefresh' }],
+  },
+  {
+    name: 'extended parameters after a length other than 255',
+    body: `${FIXED} 01 ff 0009 02 0006 ${AS4}`,
+    capabilities: [as4],
+  },
+  { name: 'an empty list of extended parameters', body: `${FIXED} ff ff 0000`, capabilities: [] },
+  {
+    name: 'an unsupported address family',
+    body: buildOpenBody('01 04 0019 00 46'),
+    capabilities: [{ type: 'otherFamily', afi: 25, safi: 70 }],
+  },
+  {
+    name: 'multicast',
+    body: buildOpenBody('01 04 0001 00 02'),
+    capabilities: [{ type: 'otherFamily', afi: 1, safi: 2 }],
+  },
+  {
+    name: 'a route refresh capability with an extra byte',
+    body: buildOpenBody('02 01 00'),
+    capabilities: [unknown(2, '00')],
+  },
+  {
+    name: 'an extended message capability with an extra byte',
+    body: buildOpenBody('06 01 00'),
+    capabilities: [unknown(6, '00')],
+  },
+  {
+    name: 'an enhanced route refresh capability with an extra byte',
+    body: buildOpenBody('46 01 00'),
+    capabilities: [unknown(70, '00')],
+  },
+  {
+    name: 'a truncated extended next hop capability',
+    body: buildOpenBody('05 05 0001000100'),
+    capabilities: [unknown(5, '0001000100')],
+  },
+  { name: 'an empty extended next hop capability', body: buildOpenBody('05 00'), capabilities: [unknown(5, '')] },
+  {
+    name: 'extended next hops for supported and unsupported families',
+    body: buildOpenBody('05 18 0001 0001 0002  0001 0080 0002  0002 0001 0002  0001 0001 0001'),
+    capabilities: [
       { type: 'extendedNextHop', family: 'ipv4' },
       { type: 'extendedNextHop', family: 'ipv6' },
     ],
-  ],
-  ['a graceful restart capability without a restart time', buildOpenBody('40 01 00'), [unknown(64, '00')]],
-  [
-    'a graceful restart capability with a truncated family',
-    buildOpenBody('40 04 0078 0001'),
-    [unknown(64, '00780001')],
-  ],
-  [
-    'several graceful restart capabilities, keeping the last',
-    buildOpenBody('40 02 0078 40 02 000a'),
-    [makeRestartCapability(10)],
-  ],
-  [
-    'the maximum restart time and an unsupported family',
-    buildOpenBody('40 06 0fff 0019 46 80'),
-    [makeRestartCapability(4095)],
-  ],
-  ['an empty hostname', buildOpenBody('49 02 00 00'), [{ type: 'hostname', host: '', domain: '' }]],
-  ['a hostname capability without lengths', buildOpenBody('49 00'), [unknown(73, '')]],
-  ['a hostname capability without a domain', buildOpenBody('49 02 01 61'), [unknown(73, '0161')]],
-  ['a truncated hostname', buildOpenBody('49 03 40 61 00'), [unknown(73, '406100')]],
-  ['a truncated domain', buildOpenBody('49 04 01 61 02 62'), [unknown(73, '01610262')]],
-  [
-    'terminal control characters in the hostname',
-    buildOpenBody('49 07 04 1b5b324a 01 ff'),
-    [{ type: 'hostname', host: '\u{fffd}[2J', domain: '\u{fffd}' }],
-  ],
-  ['a software version of 0 bytes', buildOpenBody('4b 01 00'), [unknown(75, '00')]],
-  ['a software version without a length', buildOpenBody('4b 00'), [unknown(75, '')]],
-  ['a truncated software version', buildOpenBody('4b 02 02 61'), [unknown(75, '0261')]],
-  [
-    'a software version of 64 bytes',
-    buildOpenBody(`4b 41 40 ${MAX_LENGTH_NAME}`),
-    [{ type: 'softwareVersion', version: 'a'.repeat(64) }],
-  ],
-  [
-    'a software version of 65 bytes',
-    buildOpenBody(`4b 42 41 ${MAX_LENGTH_NAME} 61`),
-    [unknown(75, `41 ${MAX_LENGTH_NAME} 61`)],
-  ],
+  },
+  {
+    name: 'a graceful restart capability without a restart time',
+    body: buildOpenBody('40 01 00'),
+    capabilities: [unknown(64, '00')],
+  },
+  {
+    name: 'a graceful restart capability with a truncated family',
+    body: buildOpenBody('40 04 0078 0001'),
+    capabilities: [unknown(64, '00780001')],
+  },
+  {
+    name: 'several graceful restart capabilities, keeping the last',
+    body: buildOpenBody('40 02 0078 40 02 000a'),
+    capabilities: [makeRestartCapability(10)],
+  },
+  {
+    name: 'the maximum restart time and an unsupported family',
+    body: buildOpenBody('40 06 0fff 0019 46 80'),
+    capabilities: [makeRestartCapability(4095)],
+  },
+  {
+    name: 'an empty hostname',
+    body: buildOpenBody('49 02 00 00'),
+    capabilities: [{ type: 'hostname', host: '', domain: '' }],
+  },
+  { name: 'a hostname capability without lengths', body: buildOpenBody('49 00'), capabilities: [unknown(73, '')] },
+  {
+    name: 'a hostname capability without a domain',
+    body: buildOpenBody('49 02 01 61'),
+    capabilities: [unknown(73, '0161')],
+  },
+  { name: 'a truncated hostname', body: buildOpenBody('49 03 40 61 00'), capabilities: [unknown(73, '406100')] },
+  { name: 'a truncated domain', body: buildOpenBody('49 04 01 61 02 62'), capabilities: [unknown(73, '01610262')] },
+  {
+    name: 'terminal control characters in the hostname',
+    body: buildOpenBody('49 07 04 1b5b324a 01 ff'),
+    capabilities: [{ type: 'hostname', host: '\u{fffd}[2J', domain: '\u{fffd}' }],
+  },
+  { name: 'a software version of 0 bytes', body: buildOpenBody('4b 01 00'), capabilities: [unknown(75, '00')] },
+  { name: 'a software version without a length', body: buildOpenBody('4b 00'), capabilities: [unknown(75, '')] },
+  { name: 'a truncated software version', body: buildOpenBody('4b 02 02 61'), capabilities: [unknown(75, '0261')] },
+  {
+    name: 'a software version of 64 bytes',
+    body: buildOpenBody(`4b 41 40 ${MAX_LENGTH_NAME}`),
+    capabilities: [{ type: 'softwareVersion', version: 'a'.repeat(64) }],
+  },
+  {
+    name: 'a software version of 65 bytes',
+    body: buildOpenBody(`4b 42 41 ${MAX_LENGTH_NAME} 61`),
+    capabilities: [unknown(75, `41 ${MAX_LENGTH_NAME} 61`)],
+  },
 ]
-for (const [name, body, capabilities] of ACCEPTED_CASES) {
+for (const { name, body, capabilities } of ACCEPTED_CASES) {
   test(`decodeOpen accepts an OPEN with ${name}`, () => assert.deepEqual(decodeCapabilities(body), capabilities))
 }
 
@@ -161,10 +217,10 @@ test('encodeOpen writes no optional parameter if there are no capabilities', () 
   assert.deepEqual(encodeBgpMessage(open, FOUR_OCTET_AS_OPTIONS), frameBgpMessage(1, `${FIXED} 00`))
 })
 
-for (const [length, format] of [
-  [250, `fe 02 fc 80 fa`],
-  [251, `ff ff 0100 02 00fd 80 fb`],
-  [255, `ff ff 0104 02 0101 80 ff`],
+for (const { length, format } of [
+  { length: 250, format: `fe 02 fc 80 fa` },
+  { length: 251, format: `ff ff 0100 02 00fd 80 fb` },
+  { length: 255, format: `ff ff 0104 02 0101 80 ff` },
 ] as const) {
   test(`encodeOpen wraps a capability of ${length} bytes in ${length > 250 ? 'extended' : 'plain'} optional parameters`, () => {
     const capabilities = [unknown(128, '00'.repeat(length))]

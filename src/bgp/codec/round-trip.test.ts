@@ -148,13 +148,13 @@ const endOfRib = family.map(
   (of): BgpMessage => ({ type: 'update', reach: [], unreach: [], attributes: {}, endOfRib: of, updateError: null }),
 )
 
-const PEER_CASES: [string, CodecOptions][] = [
-  ['an external peer', FOUR_OCTET_AS_OPTIONS],
-  ['an internal peer', IBGP_OPTIONS],
-  ['a peer with 2-octet AS numbers', TWO_OCTET_AS_OPTIONS],
-  ['a peer with extended messages', EXTENDED_MESSAGES],
+const PEER_CASES: Readonly<{ peerKind: string; codecOptions: CodecOptions }>[] = [
+  { peerKind: 'an external peer', codecOptions: FOUR_OCTET_AS_OPTIONS },
+  { peerKind: 'an internal peer', codecOptions: IBGP_OPTIONS },
+  { peerKind: 'a peer with 2-octet AS numbers', codecOptions: TWO_OCTET_AS_OPTIONS },
+  { peerKind: 'a peer with extended messages', codecOptions: EXTENDED_MESSAGES },
 ]
-for (const [peerKind, codecOptions] of PEER_CASES) {
+for (const { peerKind, codecOptions } of PEER_CASES) {
   test(`BGP messages round-trip through the codec for ${peerKind}`, () => {
     const message: fc.Arbitrary<BgpMessage> = fc.oneof(
       { arbitrary: update(codecOptions), weight: 6 },

@@ -60,28 +60,33 @@ test('UPDATE encoder writes MP_REACH_NLRI first and the other attributes in type
 })
 
 /** Each case has a name, a prefix, its next hops and the expected MP_REACH_NLRI in hex. */
-const HOPS: [string, string, string[], string][] = [
-  [
-    'IPv6 with global and link-local next hops',
-    '2001:db8:c::/48',
-    ['2001:db8:9::2', 'fe80::2'],
-    `800e2c 0002 01 20 ${HOP6} ${LINK6} 00 30 20010db8000c`,
-  ],
-  ['IPv4 with an IPv6 next hop', '192.0.2.0/24', ['2001:db8:9::2'], `800e19 0001 01 10 ${HOP6} 00 18 c00002`],
-  [
-    'IPv4 with global and link-local IPv6 next hops',
-    '192.0.2.0/24',
-    ['2001:db8:9::2', 'fe80::2'],
-    `800e29 0001 01 20 ${HOP6} ${LINK6} 00 18 c00002`,
-  ],
-  [
-    'IPv6 with an IPv4 next hop as ::ffff:10.9.0.2',
-    '2001:db8:c::/48',
-    ['10.9.0.2'],
-    `800e1c 0002 01 10 00000000000000000000ffff0a090002 00 30 20010db8000c`,
-  ],
+const HOPS: Readonly<{ name: string; prefix: string; nextHops: string[]; attribute: string }>[] = [
+  {
+    name: 'IPv6 with global and link-local next hops',
+    prefix: '2001:db8:c::/48',
+    nextHops: ['2001:db8:9::2', 'fe80::2'],
+    attribute: `800e2c 0002 01 20 ${HOP6} ${LINK6} 00 30 20010db8000c`,
+  },
+  {
+    name: 'IPv4 with an IPv6 next hop',
+    prefix: '192.0.2.0/24',
+    nextHops: ['2001:db8:9::2'],
+    attribute: `800e19 0001 01 10 ${HOP6} 00 18 c00002`,
+  },
+  {
+    name: 'IPv4 with global and link-local IPv6 next hops',
+    prefix: '192.0.2.0/24',
+    nextHops: ['2001:db8:9::2', 'fe80::2'],
+    attribute: `800e29 0001 01 20 ${HOP6} ${LINK6} 00 18 c00002`,
+  },
+  {
+    name: 'IPv6 with an IPv4 next hop as ::ffff:10.9.0.2',
+    prefix: '2001:db8:c::/48',
+    nextHops: ['10.9.0.2'],
+    attribute: `800e1c 0002 01 10 00000000000000000000ffff0a090002 00 30 20010db8000c`,
+  },
 ]
-for (const [name, prefix, nextHops, attribute] of HOPS) {
+for (const { name, prefix, nextHops, attribute } of HOPS) {
   test(`packAnnouncements and encodeBgpMessage produce the same MP_REACH_NLRI for ${name}`, () => {
     const prefixes = [cidr(prefix)]
     const reach: ReachableNlri = { family: prefixes[0]?.family ?? 'ipv4', nextHops: nextHops.map(ip), prefixes }
@@ -109,12 +114,12 @@ function generatePrefixes(family: 'ipv4' | 'ipv6', count: number): Cidr[] {
   )
 }
 
-const ENCODING_CASES: [string, ReachableNlri['family'], string[]][] = [
-  ['IPv4', 'ipv4', ['10.9.0.2']],
-  ['IPv4 over IPv6', 'ipv4', ['2001:db8:9::2', 'fe80::2']],
-  ['IPv6', 'ipv6', ['2001:db8:9::2']],
+const ENCODING_CASES: Readonly<{ name: string; family: ReachableNlri['family']; nextHops: string[] }>[] = [
+  { name: 'IPv4', family: 'ipv4', nextHops: ['10.9.0.2'] },
+  { name: 'IPv4 over IPv6', family: 'ipv4', nextHops: ['2001:db8:9::2', 'fe80::2'] },
+  { name: 'IPv6', family: 'ipv6', nextHops: ['2001:db8:9::2'] },
 ]
-for (const [name, family, nextHops] of ENCODING_CASES) {
+for (const { name, family, nextHops } of ENCODING_CASES) {
   for (const codecOptions of [FOUR_OCTET_AS_OPTIONS, EXTENDED]) {
     const prefixes = generatePrefixes(family, 20_000)
 
@@ -168,9 +173,9 @@ test('UPDATE packing produces no message for an empty prefix list', () => {
   assert.deepEqual([...packWithdrawals({ family: 'ipv6', prefixes: [] }, FOUR_OCTET_AS_OPTIONS)], [])
 })
 
-for (const [length, head] of [
-  [255, 'c063ff'],
-  [256, 'd0630100'],
+for (const { length, header } of [
+  { length: 255, header: 'c063ff' },
+  { length: 256, header: 'd0630100' },
 ] as const) {
   test(`UPDATE encoder gives an attribute of ${length} bytes a length field of ${length < 256 ? 'one byte' : 'two bytes'}`, () => {
     const unknown = [{ flags: 0xc0, code: 99, value: new Uint8Array(length).fill(7) }]
@@ -180,14 +185,14 @@ for (const [length, head] of [
       { ...LOCAL_ATTRIBUTES, unknown },
       FOUR_OCTET_AS_OPTIONS,
     )
-    assert.ok(toHex(bytes).includes(`0a090002${head}07`))
+    assert.ok(toHex(bytes).includes(`0a090002${header}07`))
     const result = decodeBgpMessage(bytes, FOUR_OCTET_AS_OPTIONS)
     assert(!('malformed' in result) && result.type === 'update')
     assert.deepEqual(result.attributes.unknown?.[0]?.value, unknown[0]?.value)
   })
 }
 
-for (const [name, family, nextHops] of ENCODING_CASES) {
+for (const { name, family, nextHops } of ENCODING_CASES) {
   test(`canAttributesFitInUpdate predicts exactly whether the longest ${name} prefix can be packed`, () => {
     const longest = cidr(family === 'ipv4' ? '192.0.2.1/32' : '2001:db8::1/128')
     const reach: ReachableNlri = { family, nextHops: nextHops.map(ip), prefixes: [longest, longest] }

@@ -33,86 +33,90 @@ const externalIpService = buildService('gw', { spec: EXTERNAL })
 const IGNORED = 'Service/gw spec.externalIPs externalIPIgnored'
 
 const CASES: readonly WarningCase[] = [
-  [
-    'check warns about a MetalLB annotation on a Service of another loadBalancerClass',
-    [buildLanPool(), requestingService],
-    [`Service/gw ${IPS} otherClass`],
-  ],
-  [
-    'check warns about a MetalLB annotation on a Service of another loadBalancerClass when there are no pools',
-    [requestingService],
-    [`Service/gw ${IPS} otherClass`],
-  ],
-  [
-    "check accepts a MetalLB annotation on a Service whose class is in a pool's announceClasses",
-    [buildLanPool(ANNOUNCES_CLASS), requestingService],
-    [],
-  ],
-  [
-    'check ignores a Service of another loadBalancerClass with an address outside the pools',
-    [buildLanPool(), buildService('gw', { assignedIp: '203.0.113.1', spec: FOREIGN_CLASS })],
-    [],
-  ],
-  [
-    'check warns about a Service of another loadBalancerClass that has a pool address',
-    [buildLanPool(), assignedService],
-    ['Service/gw status.loadBalancer otherClass'],
-  ],
-  [
-    "check accepts a pool address on a Service whose class is in the pool's announceClasses",
-    [buildLanPool(ANNOUNCES_CLASS), assignedService],
-    [],
-  ],
-  [
-    'check warns about a Service of another loadBalancerClass with addresses from two pools that announce its class',
-    [
+  {
+    name: 'check warns about a MetalLB annotation on a Service of another loadBalancerClass',
+    objects: [buildLanPool(), requestingService],
+    expected: [`Service/gw ${IPS} otherClass`],
+  },
+  {
+    name: 'check warns about a MetalLB annotation on a Service of another loadBalancerClass when there are no pools',
+    objects: [requestingService],
+    expected: [`Service/gw ${IPS} otherClass`],
+  },
+  {
+    name: "check accepts a MetalLB annotation on a Service whose class is in a pool's announceClasses",
+    objects: [buildLanPool(ANNOUNCES_CLASS), requestingService],
+    expected: [],
+  },
+  {
+    name: 'check ignores a Service of another loadBalancerClass with an address outside the pools',
+    objects: [buildLanPool(), buildService('gw', { assignedIp: '203.0.113.1', spec: FOREIGN_CLASS })],
+    expected: [],
+  },
+  {
+    name: 'check warns about a Service of another loadBalancerClass that has a pool address',
+    objects: [buildLanPool(), assignedService],
+    expected: ['Service/gw status.loadBalancer otherClass'],
+  },
+  {
+    name: "check accepts a pool address on a Service whose class is in the pool's announceClasses",
+    objects: [buildLanPool(ANNOUNCES_CLASS), assignedService],
+    expected: [],
+  },
+  {
+    name: 'check warns about a Service of another loadBalancerClass with addresses from two pools that announce its class',
+    objects: [
       buildLanPool(ANNOUNCES_CLASS),
       buildPoolObject('six', ['fd00::/64'], ANNOUNCES_CLASS),
       { ...assignedService, status: { loadBalancer: { ingress: [{ ip: IP }, { ip: 'fd00::5' }] } } },
     ],
-    ['Service/gw status.loadBalancer otherClass'],
-  ],
-  [
-    'check reports a request for an address that a Service of another loadBalancerClass uses',
-    [buildLanPool(ANNOUNCES_CLASS), assignedService, buildService('web', { requestedIp: IP })],
-    [`Service/web ${IPS} addressInUse`],
-  ],
-  [
-    'check reports an address that appears in the status of two Services',
-    [buildLanPool(ANNOUNCES_CLASS), assignedService, buildService('web', { assignedIp: IP })],
-    ['Service/web  duplicateAddress'],
-  ],
-  ['check warns about externalIPs in a pool without allowExternalIPs', [buildLanPool(), externalIpService], [IGNORED]],
-  [
-    'check accepts externalIPs in a pool with allowExternalIPs',
-    [buildLanPool(ALLOWS_EXTERNAL_IPS), externalIpService],
-    [],
-  ],
-  [
-    'check ignores externalIPs outside the pools',
-    [buildLanPool(), buildService('gw', { spec: { externalIPs: ['203.0.113.1'] } })],
-    [],
-  ],
-  [
-    'check accepts externalIPs that repeat the loadBalancerIPs annotation',
-    [buildLanPool(), buildService('gw', { requestedIp: IP, spec: EXTERNAL })],
-    [],
-  ],
-  [
-    'check warns about externalIPs in a pool on a ClusterIP Service',
-    [buildLanPool(ALLOWS_EXTERNAL_IPS), buildService('gw', { spec: { ...EXTERNAL, type: 'ClusterIP' } })],
-    [IGNORED],
-  ],
-  [
-    'check reports a duplicate address when another Service requests an ignored external IP',
-    [buildLanPool(), externalIpService, buildService('web', { requestedIp: IP })],
-    [IGNORED, 'Service/web  duplicateAddress'],
-  ],
-  [
-    'check reports a duplicate request when another Service requests an allowed external IP',
-    [buildLanPool(ALLOWS_EXTERNAL_IPS), externalIpService, buildService('web', { requestedIp: IP })],
-    [`Service/web ${IPS} duplicateAddressRequest`],
-  ],
+    expected: ['Service/gw status.loadBalancer otherClass'],
+  },
+  {
+    name: 'check reports a request for an address that a Service of another loadBalancerClass uses',
+    objects: [buildLanPool(ANNOUNCES_CLASS), assignedService, buildService('web', { requestedIp: IP })],
+    expected: [`Service/web ${IPS} addressInUse`],
+  },
+  {
+    name: 'check reports an address that appears in the status of two Services',
+    objects: [buildLanPool(ANNOUNCES_CLASS), assignedService, buildService('web', { assignedIp: IP })],
+    expected: ['Service/web  duplicateAddress'],
+  },
+  {
+    name: 'check warns about externalIPs in a pool without allowExternalIPs',
+    objects: [buildLanPool(), externalIpService],
+    expected: [IGNORED],
+  },
+  {
+    name: 'check accepts externalIPs in a pool with allowExternalIPs',
+    objects: [buildLanPool(ALLOWS_EXTERNAL_IPS), externalIpService],
+    expected: [],
+  },
+  {
+    name: 'check ignores externalIPs outside the pools',
+    objects: [buildLanPool(), buildService('gw', { spec: { externalIPs: ['203.0.113.1'] } })],
+    expected: [],
+  },
+  {
+    name: 'check accepts externalIPs that repeat the loadBalancerIPs annotation',
+    objects: [buildLanPool(), buildService('gw', { requestedIp: IP, spec: EXTERNAL })],
+    expected: [],
+  },
+  {
+    name: 'check warns about externalIPs in a pool on a ClusterIP Service',
+    objects: [buildLanPool(ALLOWS_EXTERNAL_IPS), buildService('gw', { spec: { ...EXTERNAL, type: 'ClusterIP' } })],
+    expected: [IGNORED],
+  },
+  {
+    name: 'check reports a duplicate address when another Service requests an ignored external IP',
+    objects: [buildLanPool(), externalIpService, buildService('web', { requestedIp: IP })],
+    expected: [IGNORED, 'Service/web  duplicateAddress'],
+  },
+  {
+    name: 'check reports a duplicate request when another Service requests an allowed external IP',
+    objects: [buildLanPool(ALLOWS_EXTERNAL_IPS), externalIpService, buildService('web', { requestedIp: IP })],
+    expected: [`Service/web ${IPS} duplicateAddressRequest`],
+  },
 ]
 runWarningCases(collectProblems, CODES, { cases: CASES })
 

@@ -19,63 +19,70 @@ const buildConfigMap = (config: string) => buildCoreObject('ConfigMap', 'config'
 const CONFIG_MAP = 'ConfigMap/config data.config legacyConfigMap'
 
 const CASES: readonly WarningCase[] = [
-  ['check accepts a metallb.io annotation', buildAnnotatedService({ 'metallb.io/address-pool': 'a' }), []],
-  [
-    'check warns about a legacy metallb.universe.tf annotation',
-    buildAnnotatedService({ 'metallb.universe.tf/address-pool': 'a' }),
-    [formatDeprecationWarning('address-pool')],
-  ],
-  [
-    'check warns about a legacy annotation that is also set in its current form',
-    buildAnnotatedService({ 'metallb.universe.tf/address-pool': 'a', 'metallb.io/address-pool': 'a' }),
-    [formatDeprecationWarning('address-pool')],
-  ],
-  [
-    'check warns about each of two legacy annotations',
-    buildAnnotatedService({ 'metallb.universe.tf/address-pool': 'a', 'metallb.universe.tf/allow-shared-ip': 'k' }),
-    [formatDeprecationWarning('address-pool'), formatDeprecationWarning('allow-shared-ip')],
-  ],
-  [
-    "check accepts the legacy annotation that MetalLB's controller writes",
-    buildAnnotatedService({ 'metallb.universe.tf/ip-allocated-from-pool': 'a' }),
-    [],
-  ],
-  [
-    'check does not report a truncated legacy annotation as deprecated',
-    buildAnnotatedService({ 'metallb.universe.tf/allow-shared': 'k' }),
-    [],
-  ],
-  [
-    'check ignores a legacy annotation on a ClusterIP Service',
-    buildAnnotatedService({ 'metallb.universe.tf/address-pool': 'a' }, 'ClusterIP'),
-    [],
-  ],
-  [
-    'check ignores an annotation with an unrelated prefix',
-    buildAnnotatedService({ 'example.com/metallb.universe.tf': 'a' }),
-    [],
-  ],
-  ['check accepts BGPPeer v1beta2', [buildPeerObject('p')], []],
-  [
-    'check warns that BGPPeer v1beta1 is deprecated',
-    [{ ...buildPeerObject('p'), apiVersion: 'metallb.io/v1beta1' }],
-    ['BGPPeer/p apiVersion deprecatedVersion'],
-  ],
-  [
-    'check warns about the legacy ConfigMap of MetalLB 0.12',
-    [buildConfigMap('address-pools:\n- name: a\n')],
-    [CONFIG_MAP],
-  ],
-  [
-    'check warns about a legacy ConfigMap that lists only peers',
-    [buildConfigMap('# routers\npeers: []\n')],
-    [CONFIG_MAP],
-  ],
-  [
-    'check ignores the ConfigMap of another application',
-    [buildConfigMap('upstream: x'), buildCoreObject('ConfigMap', 'b', { data: 7 })],
-    [],
-  ],
+  {
+    name: 'check accepts a metallb.io annotation',
+    objects: buildAnnotatedService({ 'metallb.io/address-pool': 'a' }),
+    expected: [],
+  },
+  {
+    name: 'check warns about a legacy metallb.universe.tf annotation',
+    objects: buildAnnotatedService({ 'metallb.universe.tf/address-pool': 'a' }),
+    expected: [formatDeprecationWarning('address-pool')],
+  },
+  {
+    name: 'check warns about a legacy annotation that is also set in its current form',
+    objects: buildAnnotatedService({ 'metallb.universe.tf/address-pool': 'a', 'metallb.io/address-pool': 'a' }),
+    expected: [formatDeprecationWarning('address-pool')],
+  },
+  {
+    name: 'check warns about each of two legacy annotations',
+    objects: buildAnnotatedService({
+      'metallb.universe.tf/address-pool': 'a',
+      'metallb.universe.tf/allow-shared-ip': 'k',
+    }),
+    expected: [formatDeprecationWarning('address-pool'), formatDeprecationWarning('allow-shared-ip')],
+  },
+  {
+    name: "check accepts the legacy annotation that MetalLB's controller writes",
+    objects: buildAnnotatedService({ 'metallb.universe.tf/ip-allocated-from-pool': 'a' }),
+    expected: [],
+  },
+  {
+    name: 'check does not report a truncated legacy annotation as deprecated',
+    objects: buildAnnotatedService({ 'metallb.universe.tf/allow-shared': 'k' }),
+    expected: [],
+  },
+  {
+    name: 'check ignores a legacy annotation on a ClusterIP Service',
+    objects: buildAnnotatedService({ 'metallb.universe.tf/address-pool': 'a' }, 'ClusterIP'),
+    expected: [],
+  },
+  {
+    name: 'check ignores an annotation with an unrelated prefix',
+    objects: buildAnnotatedService({ 'example.com/metallb.universe.tf': 'a' }),
+    expected: [],
+  },
+  { name: 'check accepts BGPPeer v1beta2', objects: [buildPeerObject('p')], expected: [] },
+  {
+    name: 'check warns that BGPPeer v1beta1 is deprecated',
+    objects: [{ ...buildPeerObject('p'), apiVersion: 'metallb.io/v1beta1' }],
+    expected: ['BGPPeer/p apiVersion deprecatedVersion'],
+  },
+  {
+    name: 'check warns about the legacy ConfigMap of MetalLB 0.12',
+    objects: [buildConfigMap('address-pools:\n- name: a\n')],
+    expected: [CONFIG_MAP],
+  },
+  {
+    name: 'check warns about a legacy ConfigMap that lists only peers',
+    objects: [buildConfigMap('# routers\npeers: []\n')],
+    expected: [CONFIG_MAP],
+  },
+  {
+    name: 'check ignores the ConfigMap of another application',
+    objects: [buildConfigMap('upstream: x'), buildCoreObject('ConfigMap', 'b', { data: 7 })],
+    expected: [],
+  },
 ]
 runWarningCases(collectProblems, ['deprecatedAnnotation', 'deprecatedVersion', 'legacyConfigMap'], { cases: CASES })
 
@@ -85,22 +92,22 @@ const getFirstMessage = (annotations: Record<string, string>) =>
   )[0] ?? ''
 
 /** Test cases: annotation key and the expected hint, which is empty if the key is valid. */
-const KEYS: readonly (readonly [string, string])[] = [
-  ['metallb.io/adress-pool', 'did you mean metallb.io/address-pool?'],
-  ['metallb.io/addressPool', 'did you mean metallb.io/address-pool?'],
-  ['metallb.io/loadBalancerIP', 'did you mean metallb.io/loadBalancerIPs?'],
-  ['metallb.universe.tf/loadBalancerISP', 'did you mean metallb.io/loadBalancerIPs?'],
-  ['metallb.universe.tf/allow-shared', 'did you mean metallb.io/allow-shared-ip?'],
-  ['metallb.io/helthCheckNodePort', 'did you mean metallb.io/healthCheckNodePort?'],
-  [
-    'metallb.io/team',
-    'available annotations: metallb.io/address-pool, metallb.io/allow-shared-ip, metallb.io/loadBalancerIPs and 1 more',
-  ],
-  ['metallb.io/ip-allocated-from-pool', ''],
-  ['metallb.io/allow-shared-ip', ''],
-  ['other.metallb.io/adress-pool', ''],
+const KEYS: readonly Readonly<{ key: string; hint: string }>[] = [
+  { key: 'metallb.io/adress-pool', hint: 'did you mean metallb.io/address-pool?' },
+  { key: 'metallb.io/addressPool', hint: 'did you mean metallb.io/address-pool?' },
+  { key: 'metallb.io/loadBalancerIP', hint: 'did you mean metallb.io/loadBalancerIPs?' },
+  { key: 'metallb.universe.tf/loadBalancerISP', hint: 'did you mean metallb.io/loadBalancerIPs?' },
+  { key: 'metallb.universe.tf/allow-shared', hint: 'did you mean metallb.io/allow-shared-ip?' },
+  { key: 'metallb.io/helthCheckNodePort', hint: 'did you mean metallb.io/healthCheckNodePort?' },
+  {
+    key: 'metallb.io/team',
+    hint: 'available annotations: metallb.io/address-pool, metallb.io/allow-shared-ip, metallb.io/loadBalancerIPs and 1 more',
+  },
+  { key: 'metallb.io/ip-allocated-from-pool', hint: '' },
+  { key: 'metallb.io/allow-shared-ip', hint: '' },
+  { key: 'other.metallb.io/adress-pool', hint: '' },
 ]
-for (const [key, hint] of KEYS) {
+for (const { key, hint } of KEYS) {
   test(`check validates the annotation key ${key} and suggests a correction if it is unknown`, () => {
     assert.equal(getFirstMessage({ [key]: 'a' }), hint === '' ? '' : `there is no annotation "${key}"; ${hint}`)
   })

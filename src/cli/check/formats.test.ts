@@ -121,46 +121,50 @@ test('formatSarif prints a SARIF 2.1.0 log with rules and result locations', () 
 })
 
 /** Requirements of SARIF 2.1.0 for the emitted objects and their values. */
-const SARIF_REQUIREMENTS: readonly (readonly [string, (run: SarifRun) => boolean])[] = [
-  ['§3.14.6: a run has a tool', ({ tool }) => typeof tool.driver === 'object'],
-  ['§3.19.8: a driver has a name', ({ tool }) => tool.driver.name !== ''],
-  [
-    '§3.19.12: semanticVersion is a valid semantic version',
-    ({ tool }) => /^\d+\.\d+\.\d+(?:-[\w.]+)?$/.test(tool.driver.semanticVersion),
-  ],
-  ['§3.49.3: each rule has an id', ({ tool }) => tool.driver.rules.every(({ id }) => id !== '')],
-  [
-    '§3.19.23: rules are distinct',
-    ({ tool: { driver } }) => new Set(driver.rules.map(({ id }) => id)).size === driver.rules.length,
-  ],
-  [
-    '§3.27.11: each result has a message with text',
-    ({ results }) => results.every(({ message }) => message.text !== ''),
-  ],
-  [
-    '§3.27.6: ruleIndex refers to the rule named by ruleId',
-    ({ results, tool }) => results.every(({ ruleId, ruleIndex }) => tool.driver.rules[ruleIndex]?.id === ruleId),
-  ],
-  [
-    '§3.27.10: level is none, note, warning or error',
-    ({ results }) => results.every(({ level }) => ['none', 'note', 'warning', 'error'].includes(level)),
-  ],
-  [
-    '§3.14.17: columnKind is utf16CodeUnits or unicodeCodePoints',
-    ({ columnKind }) => ['utf16CodeUnits', 'unicodeCodePoints'].includes(columnKind),
-  ],
-  [
-    '§3.4.3: uri is an RFC 3986 URI reference',
-    (run) =>
+const SARIF_REQUIREMENTS: readonly Readonly<{ requirement: string; isSatisfied: (run: SarifRun) => boolean }>[] = [
+  { requirement: '§3.14.6: a run has a tool', isSatisfied: ({ tool }) => typeof tool.driver === 'object' },
+  { requirement: '§3.19.8: a driver has a name', isSatisfied: ({ tool }) => tool.driver.name !== '' },
+  {
+    requirement: '§3.19.12: semanticVersion is a valid semantic version',
+    isSatisfied: ({ tool }) => /^\d+\.\d+\.\d+(?:-[\w.]+)?$/.test(tool.driver.semanticVersion),
+  },
+  {
+    requirement: '§3.49.3: each rule has an id',
+    isSatisfied: ({ tool }) => tool.driver.rules.every(({ id }) => id !== ''),
+  },
+  {
+    requirement: '§3.19.23: rules are distinct',
+    isSatisfied: ({ tool: { driver } }) => new Set(driver.rules.map(({ id }) => id)).size === driver.rules.length,
+  },
+  {
+    requirement: '§3.27.11: each result has a message with text',
+    isSatisfied: ({ results }) => results.every(({ message }) => message.text !== ''),
+  },
+  {
+    requirement: '§3.27.6: ruleIndex refers to the rule named by ruleId',
+    isSatisfied: ({ results, tool }) =>
+      results.every(({ ruleId, ruleIndex }) => tool.driver.rules[ruleIndex]?.id === ruleId),
+  },
+  {
+    requirement: '§3.27.10: level is none, note, warning or error',
+    isSatisfied: ({ results }) => results.every(({ level }) => ['none', 'note', 'warning', 'error'].includes(level)),
+  },
+  {
+    requirement: '§3.14.17: columnKind is utf16CodeUnits or unicodeCodePoints',
+    isSatisfied: ({ columnKind }) => ['utf16CodeUnits', 'unicodeCodePoints'].includes(columnKind),
+  },
+  {
+    requirement: '§3.4.3: uri is an RFC 3986 URI reference',
+    isSatisfied: (run) =>
       getPhysicalLocations(run).every(
         ({ artifactLocation: { uri } }) => URL.canParse(uri, 'file:///') && !/[ \\]/.test(uri),
       ),
-  ],
-  [
-    '§3.30.5, §3.30.6: lines and columns are 1-based',
-    (run) =>
+  },
+  {
+    requirement: '§3.30.5, §3.30.6: lines and columns are 1-based',
+    isSatisfied: (run) =>
       getPhysicalLocations(run).every(({ region }) => !region || (region.startLine >= 1 && region.startColumn >= 1)),
-  ],
+  },
 ]
 type PhysicalLocation = { artifactLocation: { uri: string }; region?: { startLine: number; startColumn: number } }
 type SarifResult = {
@@ -188,7 +192,7 @@ const SARIF_LOGS: Record<string, CheckReport> = {
   'without problems': EMPTY_REPORT,
 }
 for (const [name, findings] of Object.entries(SARIF_LOGS)) {
-  for (const [requirement, isSatisfied] of SARIF_REQUIREMENTS) {
+  for (const { requirement, isSatisfied } of SARIF_REQUIREMENTS) {
     test(`formatSarif output ${name} satisfies SARIF ${requirement}`, () => {
       const { version, runs }: { version: string; runs: SarifRun[] } = JSON.parse(formatSarif(findings))
       assert.equal(version, '2.1.0')
@@ -203,37 +207,52 @@ test('formatSarif converts an absolute path to a file URI', () => {
   assert.match(text, /"uri": "file:\/\/\/a%20b\/x\.yaml"/)
 })
 
-const EXCERPT_CASES: readonly (readonly [string, string, number, string])[] = [
-  ['keeps the caret aligned after a tab', 'a:\tb', 4, '  7 | a: b\n    |    ^\n'],
-  [
-    'shows a line of 100 characters in full',
-    'x'.repeat(100),
-    100,
-    `  7 | ${'x'.repeat(100)}\n    | ${' '.repeat(99)}^\n`,
-  ],
-  [
-    "trims a longer line to the part around the problem's column",
-    `${'x'.repeat(500)}y${'z'.repeat(500)}`,
-    501,
-    `  7 | …${'x'.repeat(40)}y${'z'.repeat(59)}…\n    | ${' '.repeat(41)}^\n`,
-  ],
-  ['redacts a password in YAML', '  password: "s3cr3t, x"', 3, `  7 |   password: ${'*'.repeat(11)}\n    |   ^\n`],
-  ['redacts a password in JSON', '{"password":"s3cr3t"}', 2, `  7 | {"password":${'*'.repeat(9)}\n    |  ^\n`],
-  [
-    'does not redact the Secret name in passwordSecret',
-    '  passwordSecret: {name: x}',
-    3,
-    '  7 |   passwordSecret: {name: x}\n    |   ^\n',
-  ],
-  [
-    'redacts a plain string given as passwordSecret',
-    '  passwordSecret: s3cr3t',
-    3,
-    `  7 |   passwordSecret: ******\n    |   ^\n`,
-  ],
-  ['replaces terminal control characters', 'a: \u009b31m\u202e', 1, '  7 | a: \ufffd31m\ufffd\n    | ^\n'],
+const EXCERPT_CASES: readonly Readonly<{ name: string; line: string; column: number; expected: string }>[] = [
+  { name: 'keeps the caret aligned after a tab', line: 'a:\tb', column: 4, expected: '  7 | a: b\n    |    ^\n' },
+  {
+    name: 'shows a line of 100 characters in full',
+    line: 'x'.repeat(100),
+    column: 100,
+    expected: `  7 | ${'x'.repeat(100)}\n    | ${' '.repeat(99)}^\n`,
+  },
+  {
+    name: "trims a longer line to the part around the problem's column",
+    line: `${'x'.repeat(500)}y${'z'.repeat(500)}`,
+    column: 501,
+    expected: `  7 | …${'x'.repeat(40)}y${'z'.repeat(59)}…\n    | ${' '.repeat(41)}^\n`,
+  },
+  {
+    name: 'redacts a password in YAML',
+    line: '  password: "s3cr3t, x"',
+    column: 3,
+    expected: `  7 |   password: ${'*'.repeat(11)}\n    |   ^\n`,
+  },
+  {
+    name: 'redacts a password in JSON',
+    line: '{"password":"s3cr3t"}',
+    column: 2,
+    expected: `  7 | {"password":${'*'.repeat(9)}\n    |  ^\n`,
+  },
+  {
+    name: 'does not redact the Secret name in passwordSecret',
+    line: '  passwordSecret: {name: x}',
+    column: 3,
+    expected: '  7 |   passwordSecret: {name: x}\n    |   ^\n',
+  },
+  {
+    name: 'redacts a plain string given as passwordSecret',
+    line: '  passwordSecret: s3cr3t',
+    column: 3,
+    expected: `  7 |   passwordSecret: ******\n    |   ^\n`,
+  },
+  {
+    name: 'replaces terminal control characters',
+    line: 'a: \u009b31m\u202e',
+    column: 1,
+    expected: '  7 | a: \ufffd31m\ufffd\n    | ^\n',
+  },
 ]
-for (const [name, line, column, expected] of EXCERPT_CASES) {
+for (const { name, line, column, expected } of EXCERPT_CASES) {
   test(`formatText source excerpt ${name}`, () => {
     const text = formatText({
       problems: [{ ...OVERLAP, column }],

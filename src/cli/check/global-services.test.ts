@@ -34,72 +34,76 @@ const globalWeb = buildGlobalService('web', { address: '203.0.113.10' })
 const GLOBAL = 'GlobalService/web'
 
 const CASES: readonly WarningCase[] = [
-  [
-    'check accepts a GlobalService with a Service, a shared pool and a BGPAdvertisement',
-    [globalWeb, buildWebService(), sharedPool, buildBgpAdvertisement('b')],
-    [],
-  ],
-  [
-    'check warns about a GlobalService without a Service',
-    [globalWeb, sharedPool, buildBgpAdvertisement('b')],
-    [`${GLOBAL} metadata.name memberMissing`],
-  ],
-  [
-    'check warns about a GlobalService whose Service is in another namespace',
-    [globalWeb, buildCoreObject('Service', 'web', { spec: {} }), sharedPool, buildBgpAdvertisement('b')],
-    [`${GLOBAL} metadata.name memberMissing`],
-  ],
-  [
-    'check warns about a GlobalService whose Service is not a LoadBalancer',
-    [globalWeb, buildWebService({ type: 'ClusterIP' }), sharedPool, buildBgpAdvertisement('b')],
-    [`${GLOBAL} metadata.name memberWithoutAddress`],
-  ],
-  [
-    'check warns about a GlobalService address outside all pools',
-    [globalWeb, buildWebService(), poolOf('lan', ['192.0.2.0/24']), buildBgpAdvertisement('b')],
-    [`${GLOBAL} spec.address addressInNoPool`],
-  ],
-  [
-    'check warns about a GlobalService address in a pool that is not marked as shared',
-    [globalWeb, buildWebService(), poolOf('lan', ['203.0.113.0/24']), buildBgpAdvertisement('b')],
-    [`${GLOBAL} spec.address poolNotShared`],
-  ],
-  [
-    'check treats a pool as not shared unless its shared annotation is "true"',
-    [globalWeb, buildWebService(), buildAnnotatedPool('yes'), buildBgpAdvertisement('b')],
-    [`${GLOBAL} spec.address poolNotShared`],
-  ],
-  [
-    'check warns about a GlobalService address that has only an L2Advertisement',
-    [globalWeb, buildWebService(), sharedPool, buildL2Advertisement('l')],
-    [`${GLOBAL} spec.address needsBgp`],
-  ],
-  [
-    'check warns about a GlobalService address when the BGPAdvertisement selects another pool',
-    [globalWeb, buildWebService(), sharedPool, buildBgpAdvertisement('b', { ipAddressPools: ['lan'] })],
-    [`${GLOBAL} spec.address needsBgp`],
-  ],
-  [
-    'check warns about a shared pool with autoAssign enabled',
-    [buildAnnotatedPool('true', true)],
-    ['IPAddressPool/anycast spec.autoAssign sharedPoolAutoAssign'],
-  ],
-  ['check skips the GlobalService validates when the manifests contain no pools', [globalWeb], []],
-  [
-    'check accepts a GlobalService without an address',
-    [buildGlobalService('web'), buildWebService(), poolOf('lan', ['192.0.2.0/24']), buildL2Advertisement('l')],
-    [],
-  ],
-  [
-    'check warns when the GlobalService address and the Service have different IP families',
-    [globalWeb, buildWebService({ ipFamilies: ['IPv6'] }), sharedPool, buildBgpAdvertisement('b')],
-    ['Service/web spec.type familyMismatch'],
-  ],
-  [
-    'check reports a schema error for a GlobalService address that is not an IP address',
-    [buildGlobalService('web', { address: 'web.example.com' }), buildWebService()],
-    [`error ${GLOBAL} spec.address schema`],
-  ],
+  {
+    name: 'check accepts a GlobalService with a Service, a shared pool and a BGPAdvertisement',
+    objects: [globalWeb, buildWebService(), sharedPool, buildBgpAdvertisement('b')],
+    expected: [],
+  },
+  {
+    name: 'check warns about a GlobalService without a Service',
+    objects: [globalWeb, sharedPool, buildBgpAdvertisement('b')],
+    expected: [`${GLOBAL} metadata.name memberMissing`],
+  },
+  {
+    name: 'check warns about a GlobalService whose Service is in another namespace',
+    objects: [globalWeb, buildCoreObject('Service', 'web', { spec: {} }), sharedPool, buildBgpAdvertisement('b')],
+    expected: [`${GLOBAL} metadata.name memberMissing`],
+  },
+  {
+    name: 'check warns about a GlobalService whose Service is not a LoadBalancer',
+    objects: [globalWeb, buildWebService({ type: 'ClusterIP' }), sharedPool, buildBgpAdvertisement('b')],
+    expected: [`${GLOBAL} metadata.name memberWithoutAddress`],
+  },
+  {
+    name: 'check warns about a GlobalService address outside all pools',
+    objects: [globalWeb, buildWebService(), poolOf('lan', ['192.0.2.0/24']), buildBgpAdvertisement('b')],
+    expected: [`${GLOBAL} spec.address addressInNoPool`],
+  },
+  {
+    name: 'check warns about a GlobalService address in a pool that is not marked as shared',
+    objects: [globalWeb, buildWebService(), poolOf('lan', ['203.0.113.0/24']), buildBgpAdvertisement('b')],
+    expected: [`${GLOBAL} spec.address poolNotShared`],
+  },
+  {
+    name: 'check treats a pool as not shared unless its shared annotation is "true"',
+    objects: [globalWeb, buildWebService(), buildAnnotatedPool('yes'), buildBgpAdvertisement('b')],
+    expected: [`${GLOBAL} spec.address poolNotShared`],
+  },
+  {
+    name: 'check warns about a GlobalService address that has only an L2Advertisement',
+    objects: [globalWeb, buildWebService(), sharedPool, buildL2Advertisement('l')],
+    expected: [`${GLOBAL} spec.address needsBgp`],
+  },
+  {
+    name: 'check warns about a GlobalService address when the BGPAdvertisement selects another pool',
+    objects: [globalWeb, buildWebService(), sharedPool, buildBgpAdvertisement('b', { ipAddressPools: ['lan'] })],
+    expected: [`${GLOBAL} spec.address needsBgp`],
+  },
+  {
+    name: 'check warns about a shared pool with autoAssign enabled',
+    objects: [buildAnnotatedPool('true', true)],
+    expected: ['IPAddressPool/anycast spec.autoAssign sharedPoolAutoAssign'],
+  },
+  {
+    name: 'check skips the GlobalService validates when the manifests contain no pools',
+    objects: [globalWeb],
+    expected: [],
+  },
+  {
+    name: 'check accepts a GlobalService without an address',
+    objects: [buildGlobalService('web'), buildWebService(), poolOf('lan', ['192.0.2.0/24']), buildL2Advertisement('l')],
+    expected: [],
+  },
+  {
+    name: 'check warns when the GlobalService address and the Service have different IP families',
+    objects: [globalWeb, buildWebService({ ipFamilies: ['IPv6'] }), sharedPool, buildBgpAdvertisement('b')],
+    expected: ['Service/web spec.type familyMismatch'],
+  },
+  {
+    name: 'check reports a schema error for a GlobalService address that is not an IP address',
+    objects: [buildGlobalService('web', { address: 'web.example.com' }), buildWebService()],
+    expected: [`error ${GLOBAL} spec.address schema`],
+  },
 ]
 const CODES = [
   'memberMissing',

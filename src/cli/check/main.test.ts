@@ -49,79 +49,84 @@ const PEER_WITH_SECRET = buildManifest(
 )
 
 /** Test cases: name, file content, and the expected problems in order as `line:column severity code`. */
-const CASES: readonly (readonly [string, string, readonly string[]])[] = [
-  ['check warns about an empty file', '', ['0:0 warning nothingFound']],
-  ['check warns about a pool without an advertisement', POOL, ['4:3 warning unadvertisedPool']],
-  [
-    'check only warns about a missing BFDProfile and community alias, which another file may define',
-    POOL + PEER + BGP_ADVERTISEMENT,
-    ['11:65 warning unknownBfdProfile', '17:22 warning unknownCommunity'],
-  ],
-  [
-    'check only warns about a missing Secret, which another file may define',
-    POOL + PEER_WITH_SECRET + buildManifest('BGPAdvertisement', 'b', '{}'),
-    ['11:82 warning unknownSecret'],
-  ],
-  [
-    'check does not report an invalid pool as missing or unadvertised',
-    buildManifest('IPAddressPool', 'lan', '{addresses: 7}') +
+const CASES: readonly Readonly<{ name: string; text: string; expected: readonly string[] }>[] = [
+  { name: 'check warns about an empty file', text: '', expected: ['0:0 warning nothingFound'] },
+  { name: 'check warns about a pool without an advertisement', text: POOL, expected: ['4:3 warning unadvertisedPool'] },
+  {
+    name: 'check only warns about a missing BFDProfile and community alias, which another file may define',
+    text: POOL + PEER + BGP_ADVERTISEMENT,
+    expected: ['11:65 warning unknownBfdProfile', '17:22 warning unknownCommunity'],
+  },
+  {
+    name: 'check only warns about a missing Secret, which another file may define',
+    text: POOL + PEER_WITH_SECRET + buildManifest('BGPAdvertisement', 'b', '{}'),
+    expected: ['11:82 warning unknownSecret'],
+  },
+  {
+    name: 'check does not report an invalid pool as missing or unadvertised',
+    text:
+      buildManifest('IPAddressPool', 'lan', '{addresses: 7}') +
       buildManifest('L2Advertisement', 'l', '{ipAddressPools: [lan]}'),
-    ['5:8 error schema'],
-  ],
-  [
-    'check does not report a pool as unadvertised when an invalid advertisement may select it',
-    POOL + buildManifest('L2Advertisement', 'l', '{ipAddressPools: 7}'),
-    ['11:8 error schema'],
-  ],
-  [
-    'check reports configuration errors and lint warnings in one run',
-    buildManifest('IPAddressPool', 'lan', '{addresses: [192.0.2.9]}') + PEER,
-    [
+    expected: ['5:8 error schema'],
+  },
+  {
+    name: 'check does not report a pool as unadvertised when an invalid advertisement may select it',
+    text: POOL + buildManifest('L2Advertisement', 'l', '{ipAddressPools: 7}'),
+    expected: ['11:8 error schema'],
+  },
+  {
+    name: 'check reports configuration errors and lint warnings in one run',
+    text: buildManifest('IPAddressPool', 'lan', '{addresses: [192.0.2.9]}') + PEER,
+    expected: [
       '4:3 warning unadvertisedPool',
       '5:20 error invalidAddress',
       '10:3 warning unusedPeer',
       '11:65 warning unknownBfdProfile',
     ],
-  ],
-  [
-    'check warns about duplicate keys when a --- separator is missing',
-    POOL.replace('---\n', '') + buildManifest('L2Advertisement', 'l', '{}'),
-    ['6:1 warning duplicateKey', '9:3 warning advertisesNoPool'],
-  ],
-  [
-    'check reports a Service field with an invalid value',
-    'apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec: {type: LoadBalancer, externalTrafficPolicy: Foo}\n',
-    ['4:28 error schema'],
-  ],
-  [
-    'check rejects annotations outside metadata, as kubectl does',
-    `${POOL}${buildManifest('L2Advertisement', 'l', '{}')}apiVersion: v1\nkind: Service\nmetadata: {name: s}\nannotations: {metallb.io/address-pool: lan}\nspec: {type: LoadBalancer, ports: [{port: 80}]}\n`,
-    ['16:1 error unknownField'],
-  ],
-  [
-    'check reports misspelled fields in a Service and its ports',
-    `apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec:\n  type: LoadBalancer\n  loadBalancerIp: 192.0.2.1\n  ports: [{port: 80, protocl: TCP}]\n`,
-    ['6:3 error unknownField', '7:22 error unknownField'],
-  ],
-  [
-    'check does not report Service errors that only the API server validates',
-    'apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec: {type: LoadBalancer, ports: [{port: 80}, {port: 81}]}\n',
-    [],
-  ],
-  [
-    'check rejects the obsolete AddressPool kind',
-    buildManifest('AddressPool', 'lan', '{protocol: layer2}'),
-    ['2:1 error unknownKind'],
-  ],
-  ['check reports invalid YAML', '- metallb.io: [', ['1:16 error notYaml']],
-  ['check warns about a file that contains only comments', '# to be written\n---\n', ['0:0 warning nothingFound']],
-  [
-    'check accepts a file that contains only objects unrelated to MetalLB',
-    'apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d}\n',
-    [],
-  ],
+  },
+  {
+    name: 'check warns about duplicate keys when a --- separator is missing',
+    text: POOL.replace('---\n', '') + buildManifest('L2Advertisement', 'l', '{}'),
+    expected: ['6:1 warning duplicateKey', '9:3 warning advertisesNoPool'],
+  },
+  {
+    name: 'check reports a Service field with an invalid value',
+    text: 'apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec: {type: LoadBalancer, externalTrafficPolicy: Foo}\n',
+    expected: ['4:28 error schema'],
+  },
+  {
+    name: 'check rejects annotations outside metadata, as kubectl does',
+    text: `${POOL}${buildManifest('L2Advertisement', 'l', '{}')}apiVersion: v1\nkind: Service\nmetadata: {name: s}\nannotations: {metallb.io/address-pool: lan}\nspec: {type: LoadBalancer, ports: [{port: 80}]}\n`,
+    expected: ['16:1 error unknownField'],
+  },
+  {
+    name: 'check reports misspelled fields in a Service and its ports',
+    text: `apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec:\n  type: LoadBalancer\n  loadBalancerIp: 192.0.2.1\n  ports: [{port: 80, protocl: TCP}]\n`,
+    expected: ['6:3 error unknownField', '7:22 error unknownField'],
+  },
+  {
+    name: 'check does not report Service errors that only the API server validates',
+    text: 'apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec: {type: LoadBalancer, ports: [{port: 80}, {port: 81}]}\n',
+    expected: [],
+  },
+  {
+    name: 'check rejects the obsolete AddressPool kind',
+    text: buildManifest('AddressPool', 'lan', '{protocol: layer2}'),
+    expected: ['2:1 error unknownKind'],
+  },
+  { name: 'check reports invalid YAML', text: '- metallb.io: [', expected: ['1:16 error notYaml'] },
+  {
+    name: 'check warns about a file that contains only comments',
+    text: '# to be written\n---\n',
+    expected: ['0:0 warning nothingFound'],
+  },
+  {
+    name: 'check accepts a file that contains only objects unrelated to MetalLB',
+    text: 'apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d}\n',
+    expected: [],
+  },
 ]
-for (const [name, text, expected] of CASES) {
+for (const { name, text, expected } of CASES) {
   test(name, () =>
     withTempFile(text, async (file) => {
       const { text: json, status } = await runCheck([file], { ...OPTIONS, output: 'json' })
@@ -167,63 +172,99 @@ for (const name of ['basics', 'basics-bgp', 'basics-health', 'basics-ingress', '
 }
 
 /** Test cases: name, arguments, stdin, exit code, and the expected stdout or stderr. */
-const COMMANDS: readonly (readonly [string, readonly string[], string, number, RegExp])[] = [
-  [
-    'exits with 1 on an error',
-    ['-'],
-    '- metallb.io: [',
-    1,
-    /^-:1:16: error: .*\[notYaml\]\n {2}1 \| - metallb.io: \[\n/,
-  ],
-  ['exits with 0 on a warning', ['-'], POOL, 0, /^-:4:3: warning: .*\n1 warning in 1 object\n$/s],
-  ['exits with 1 on a warning with --strict', ['--strict', '-'], POOL, 1, /1 warning/],
-  [
-    'prints the format selected with -o',
-    ['-o', 'github', '-'],
-    POOL,
-    0,
-    /^::warning file=-,line=4,col=3,title=unadvertisedPool::/,
-  ],
-  [
-    'reports a pool that overlaps --pod-network',
-    ['--pod-network', '192.0.2.0/28', '-'],
-    POOL,
-    0,
-    /\[poolOverlapsNetwork\]/,
-  ],
-  [
-    'reports objects outside --namespace',
-    ['--namespace', 'lb', '-'],
-    POOL.replace('lan', 'lan\n  namespace: metallb-system'),
-    1,
-    /wrongNamespace/,
-  ],
-  ['exits with 2 without a path', [], '', 2, /^metallb check: expected PATH\.\.\., got none\n/],
-  [
-    'exits with 2 for a path that does not exist',
-    ['no/such/path'],
-    '',
-    2,
-    /^metallb check: cannot read no\/such\/path: it does not exist\n$/,
-  ],
-  [
-    'exits with 2 for an unknown output format',
-    ['-o', 'xml', '-'],
-    '',
-    2,
-    /invalid value "xml" for --output: expected one of text, json, sarif, github/,
-  ],
-  ['exits with 2 for an unknown flag', ['--fast', '-'], '', 2, /unknown flag --fast/],
-  [
-    'exits with 2 for an invalid --pod-network',
-    ['--pod-network', 'x', '-'],
-    '',
-    2,
-    /invalid --pod-network "x": expected a CIDR/,
-  ],
-  ['prints its usage with --help', ['--help'], '', 0, /^Usage: metallb check/],
+const COMMANDS: readonly Readonly<{
+  name: string
+  args: readonly string[]
+  input: string
+  status: number
+  expectedOutput: RegExp
+}>[] = [
+  {
+    name: 'exits with 1 on an error',
+    args: ['-'],
+    input: '- metallb.io: [',
+    status: 1,
+    expectedOutput: /^-:1:16: error: .*\[notYaml\]\n {2}1 \| - metallb.io: \[\n/,
+  },
+  {
+    name: 'exits with 0 on a warning',
+    args: ['-'],
+    input: POOL,
+    status: 0,
+    expectedOutput: /^-:4:3: warning: .*\n1 warning in 1 object\n$/s,
+  },
+  {
+    name: 'exits with 1 on a warning with --strict',
+    args: ['--strict', '-'],
+    input: POOL,
+    status: 1,
+    expectedOutput: /1 warning/,
+  },
+  {
+    name: 'prints the format selected with -o',
+    args: ['-o', 'github', '-'],
+    input: POOL,
+    status: 0,
+    expectedOutput: /^::warning file=-,line=4,col=3,title=unadvertisedPool::/,
+  },
+  {
+    name: 'reports a pool that overlaps --pod-network',
+    args: ['--pod-network', '192.0.2.0/28', '-'],
+    input: POOL,
+    status: 0,
+    expectedOutput: /\[poolOverlapsNetwork\]/,
+  },
+  {
+    name: 'reports objects outside --namespace',
+    args: ['--namespace', 'lb', '-'],
+    input: POOL.replace('lan', 'lan\n  namespace: metallb-system'),
+    status: 1,
+    expectedOutput: /wrongNamespace/,
+  },
+  {
+    name: 'exits with 2 without a path',
+    args: [],
+    input: '',
+    status: 2,
+    expectedOutput: /^metallb check: expected PATH\.\.\., got none\n/,
+  },
+  {
+    name: 'exits with 2 for a path that does not exist',
+    args: ['no/such/path'],
+    input: '',
+    status: 2,
+    expectedOutput: /^metallb check: cannot read no\/such\/path: it does not exist\n$/,
+  },
+  {
+    name: 'exits with 2 for an unknown output format',
+    args: ['-o', 'xml', '-'],
+    input: '',
+    status: 2,
+    expectedOutput: /invalid value "xml" for --output: expected one of text, json, sarif, github/,
+  },
+  {
+    name: 'exits with 2 for an unknown flag',
+    args: ['--fast', '-'],
+    input: '',
+    status: 2,
+    expectedOutput: /unknown flag --fast/,
+  },
+  {
+    name: 'exits with 2 for an invalid --pod-network',
+    args: ['--pod-network', 'x', '-'],
+    input: '',
+    status: 2,
+    expectedOutput: /invalid --pod-network "x": expected a CIDR/,
+  },
+  {
+    name: 'prints its usage with --help',
+    args: ['--help'],
+    input: '',
+    status: 0,
+    expectedOutput: /^Usage: metallb check/,
+  },
 ]
-for (const [name, args, input, status, expectedOutput] of COMMANDS) {
+for (const { name, args, input, status, expectedOutput } of COMMANDS) {
   test(`metallb check ${name}`, () => {
     const result = runCheckCommand(args, input)
     assert.match(status === 2 ? result.stderr : result.stdout, expectedOutput)

@@ -43,16 +43,16 @@ const TEMPLATE_PLACEHOLDERS = [
   '{{ range }}',
 ]
 
-const CASES: readonly (readonly [string, Files, readonly string[], number])[] = [
-  [
-    'check allows a pool to overlap the pool that it replaces',
-    { 'pools.yaml': LAN + buildPoolYaml('new, annotations: {metallb.io/replaces: lan}', '192.0.2.0/27') },
-    [],
-    0,
-  ],
-  [
-    'check counts the configuration files of other tools as skipped',
-    {
+const CASES: readonly Readonly<{ name: string; files: Files; expected: readonly string[]; skippedCount: number }>[] = [
+  {
+    name: 'check allows a pool to overlap the pool that it replaces',
+    files: { 'pools.yaml': LAN + buildPoolYaml('new, annotations: {metallb.io/replaces: lan}', '192.0.2.0/27') },
+    expected: [],
+    skippedCount: 0,
+  },
+  {
+    name: 'check counts the configuration files of other tools as skipped',
+    files: {
       'apps/Chart.yaml': 'apiVersion: v2\nname: app\n',
       'apps/values.yaml': 'controller: {service: {type: LoadBalancer}}\n',
       'renovate.json': '{"extends": []}',
@@ -61,62 +61,62 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
       'broken.yaml': 'a: [\n',
       'pools.yaml': LAN,
     },
-    [],
-    6,
-  ],
-  [
-    'check reports an error for invalid YAML that mentions metallb.io',
-    { 'a.yaml': `${LAN}a: [\n  metallb.io/x\n` },
-    ['a.yaml:13 error notYaml'],
-    0,
-  ],
-  [
-    'check reports a metallb.io object without a kind',
-    { 'a.yaml': LAN.replace('kind: L2Advertisement\n', '') },
-    ['a.yaml:3 warning unadvertisedPool', 'a.yaml:6 error notAnObject'],
-    0,
-  ],
-  [
-    'check ignores errors in a Service that is not a LoadBalancer',
-    { 'a.yaml': `${LAN}apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec: {ports: [{port: x}]}\n` },
-    [],
-    0,
-  ],
-  [
-    'check accepts the same Namespace in two cluster directories',
-    { 'a/n.yaml': NAMESPACE, 'b/n.yaml': NAMESPACE, 'a/p.yaml': LAN },
-    [],
-    0,
-  ],
-  [
-    'check warns once about Helm templates and does not report objects that they may define as missing',
-    {
+    expected: [],
+    skippedCount: 6,
+  },
+  {
+    name: 'check reports an error for invalid YAML that mentions metallb.io',
+    files: { 'a.yaml': `${LAN}a: [\n  metallb.io/x\n` },
+    expected: ['a.yaml:13 error notYaml'],
+    skippedCount: 0,
+  },
+  {
+    name: 'check reports a metallb.io object without a kind',
+    files: { 'a.yaml': LAN.replace('kind: L2Advertisement\n', '') },
+    expected: ['a.yaml:3 warning unadvertisedPool', 'a.yaml:6 error notAnObject'],
+    skippedCount: 0,
+  },
+  {
+    name: 'check ignores errors in a Service that is not a LoadBalancer',
+    files: { 'a.yaml': `${LAN}apiVersion: v1\nkind: Service\nmetadata: {name: s}\nspec: {ports: [{port: x}]}\n` },
+    expected: [],
+    skippedCount: 0,
+  },
+  {
+    name: 'check accepts the same Namespace in two cluster directories',
+    files: { 'a/n.yaml': NAMESPACE, 'b/n.yaml': NAMESPACE, 'a/p.yaml': LAN },
+    expected: [],
+    skippedCount: 0,
+  },
+  {
+    name: 'check warns once about Helm templates and does not report objects that they may define as missing',
+    files: {
       'c/templates/a.yaml': CHART,
       'c/templates/b.yaml': CHART,
       'c/templates/deployment.yaml': '{{- if .Values.on }}\nkind: Deployment\n{{- end }}\n',
       'p.yaml': buildPoolYaml('lan', '192.0.2.0/28'),
     },
-    ['c/templates/a.yaml:1 warning unrendered'],
-    3,
-  ],
-  [
-    'check warns once per kind about unsubstituted variables and does not report their objects as missing',
-    {
+    expected: ['c/templates/a.yaml:1 warning unrendered'],
+    skippedCount: 3,
+  },
+  {
+    name: 'check warns once per kind about unsubstituted variables and does not report their objects as missing',
+    files: {
       'p.yaml': `${buildPoolYaml('lan', '"${RANGE}"')}${buildPoolYaml('b', '"${RANGE}"')}${L2.replace('{}', '{ipAddressPools: [lan]}')}`,
       'a.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: "${IP}"'),
     },
-    ['a.yaml:1 warning unrendered', 'p.yaml:1 warning unrendered'],
-    0,
-  ],
-  ...TEMPLATE_PLACEHOLDERS.map((value): (typeof CASES)[number] => [
-    `check treats ${value} as an unrendered placeholder`,
-    { 'p.yaml': buildPoolYaml('lan', JSON.stringify(value)) + L2 },
-    ['p.yaml:1 warning unrendered'],
-    0,
-  ]),
-  [
-    'check treats a dollar sign in a password as a literal',
-    {
+    expected: ['a.yaml:1 warning unrendered', 'p.yaml:1 warning unrendered'],
+    skippedCount: 0,
+  },
+  ...TEMPLATE_PLACEHOLDERS.map((value): (typeof CASES)[number] => ({
+    name: `check treats ${value} as an unrendered placeholder`,
+    files: { 'p.yaml': buildPoolYaml('lan', JSON.stringify(value)) + L2 },
+    expected: ['p.yaml:1 warning unrendered'],
+    skippedCount: 0,
+  })),
+  {
+    name: 'check treats a dollar sign in a password as a literal',
+    files: {
       'p.yaml': LAN,
       's.yaml': buildManifest(
         'BGPPeer',
@@ -124,144 +124,144 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
         '{peerAddress: 192.0.2.99, peerASN: 1, myASN: 2, password: a$B}',
       ).replace('beta1', 'beta2'),
     },
-    ['s.yaml:3 warning unusedPeer'],
-    0,
-  ],
-  [
-    'check ignores placeholders in unrelated annotations',
-    { 'a.yaml': `${LAN}${buildServiceYaml('dns/name: "a.${DOMAIN}"')}` },
-    [],
-    0,
-  ],
-  [
-    'check accepts two clusters with same-named pools and Services that request addresses from their local pool',
-    {
+    expected: ['s.yaml:3 warning unusedPeer'],
+    skippedCount: 0,
+  },
+  {
+    name: 'check ignores placeholders in unrelated annotations',
+    files: { 'a.yaml': `${LAN}${buildServiceYaml('dns/name: "a.${DOMAIN}"')}` },
+    expected: [],
+    skippedCount: 0,
+  },
+  {
+    name: 'check accepts two clusters with same-named pools and Services that request addresses from their local pool',
+    files: {
       'clusters/a/p.yaml': LAN,
       'clusters/a/s.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: 192.0.2.1'),
       'clusters/b/p.yaml': buildPoolYaml('lan', '198.51.100.0/28') + L2,
       'clusters/b/s.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: 198.51.100.1'),
       'base/s.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: 198.51.100.2').replace('web', 'base'),
     },
-    [],
-    0,
-  ],
-  [
-    'check accepts two cluster directories that each define a BGPPeer for the same router',
-    {
+    expected: [],
+    skippedCount: 0,
+  },
+  {
+    name: 'check accepts two cluster directories that each define a BGPPeer for the same router',
+    files: {
       'clusters/a/pools/p.yaml': LAN,
       'clusters/a/peers/p.yaml': buildPeerYaml('a'),
       'clusters/b/pools/p.yaml': LAN,
       'clusters/b/peers/p.yaml': buildPeerYaml('b'),
     },
-    [],
-    0,
-  ],
-  [
-    'check reports an error in one of several cluster directories',
-    {
+    expected: [],
+    skippedCount: 0,
+  },
+  {
+    name: 'check reports an error in one of several cluster directories',
+    files: {
       'clusters/a/p.yaml': LAN,
       'clusters/b/p.yaml': buildPoolYaml('lan', '198.51.100.0/28') + L2.replace('{}', '{nodeSelectors: 7}'),
       'base/s.yaml': buildServiceYaml('metallb.io/loadBalancerIPs: 203.0.113.1'),
     },
-    ['clusters/b/p.yaml:9 error schema'],
-    0,
-  ],
-  [
-    'check reports overlapping pools in one directory as an error when another cluster directory exists',
-    {
+    expected: ['clusters/b/p.yaml:9 error schema'],
+    skippedCount: 0,
+  },
+  {
+    name: 'check reports overlapping pools in one directory as an error when another cluster directory exists',
+    files: {
       'a/p.yaml': LAN + buildPoolYaml('second', '192.0.2.8/29'),
       'b/p.yaml': buildPoolYaml('lan', '198.51.100.0/28') + L2,
     },
-    ['a/p.yaml:14 error poolOverlap'],
-    0,
-  ],
-  [
-    'check only warns about overlapping pools in different directories, which may target different clusters',
-    { 'a/p.yaml': LAN, 'b/p.yaml': buildPoolYaml('office', '192.0.2.0/28') + L2.replace('all', 'office') },
-    ['b/p.yaml:4 warning poolOverlap'],
-    0,
-  ],
-  [
-    'check reports an object defined twice in one file as an error',
-    { 'a.yaml': LAN + L2 },
-    ['a.yaml:11 error duplicateObject'],
-    0,
-  ],
-  [
-    'check only warns about an object defined in two files of a directory, because one may be an example',
-    { 'a.yaml': LAN, 'b.yaml': L2 },
-    ['b.yaml:1 warning duplicateObject'],
-    0,
-  ],
-  [
-    'check ignores duplicates of unrelated kinds and of Services that are not LoadBalancers',
-    {
+    expected: ['a/p.yaml:14 error poolOverlap'],
+    skippedCount: 0,
+  },
+  {
+    name: 'check only warns about overlapping pools in different directories, which may target different clusters',
+    files: { 'a/p.yaml': LAN, 'b/p.yaml': buildPoolYaml('office', '192.0.2.0/28') + L2.replace('all', 'office') },
+    expected: ['b/p.yaml:4 warning poolOverlap'],
+    skippedCount: 0,
+  },
+  {
+    name: 'check reports an object defined twice in one file as an error',
+    files: { 'a.yaml': LAN + L2 },
+    expected: ['a.yaml:11 error duplicateObject'],
+    skippedCount: 0,
+  },
+  {
+    name: 'check only warns about an object defined in two files of a directory, because one may be an example',
+    files: { 'a.yaml': LAN, 'b.yaml': L2 },
+    expected: ['b.yaml:1 warning duplicateObject'],
+    skippedCount: 0,
+  },
+  {
+    name: 'check ignores duplicates of unrelated kinds and of Services that are not LoadBalancers',
+    files: {
       'a.yaml': LAN + OTHERS,
       'b.yaml': OTHERS + OTHERS,
     },
-    [],
-    0,
-  ],
-  [
-    'check does not report missing references when the files target several clusters',
-    {
+    expected: [],
+    skippedCount: 0,
+  },
+  {
+    name: 'check does not report missing references when the files target several clusters',
+    files: {
       'a/p.yaml': buildPoolYaml('lan', '192.0.2.0/28'),
       'b/p.yaml': buildPoolYaml('lan', '192.0.2.0/28'),
       'c/l.yaml': buildManifest('L2Advertisement', 'name: l', '{ipAddressPools: [other]}'),
     },
-    [],
-    0,
-  ],
-  [
-    "check ignores the MetalLB operator's custom resource",
-    { 'a.yaml': LAN + buildManifest('MetalLB', 'name: metallb', '{}') },
-    [],
-    0,
-  ],
-  [
-    'check skips Kustomize patches',
-    {
+    expected: [],
+    skippedCount: 0,
+  },
+  {
+    name: "check ignores the MetalLB operator's custom resource",
+    files: { 'a.yaml': LAN + buildManifest('MetalLB', 'name: metallb', '{}') },
+    expected: [],
+    skippedCount: 0,
+  },
+  {
+    name: 'check skips Kustomize patches',
+    files: {
       'base/p.yaml': LAN,
       'over/kustomization.yaml': 'resources: [../base]\npatches:\n- path: p.yaml\n- patch: |\n    a: b\n',
       'over/p.yaml': buildManifest('IPAddressPool', 'name: lan', '{autoAssign: false}'),
     },
-    [],
-    1,
-  ],
-  [
-    'check only warns when all metallb.io objects are in another namespace',
-    { 'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2 },
-    ['a.yaml:3 warning wrongNamespace'],
-    0,
-  ],
-  [
-    'check only warns about another namespace when a policy merely mentions metallb-system',
-    {
+    expected: [],
+    skippedCount: 1,
+  },
+  {
+    name: 'check only warns when all metallb.io objects are in another namespace',
+    files: { 'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2 },
+    expected: ['a.yaml:3 warning wrongNamespace'],
+    skippedCount: 0,
+  },
+  {
+    name: 'check only warns about another namespace when a policy merely mentions metallb-system',
+    files: {
       'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2,
       'b.yaml':
         'apiVersion: kyverno.io/v1\nkind: ClusterPolicy\nmetadata: {name: x}\nspec: {exclude: [metallb-system]}\n',
     },
-    ['a.yaml:3 warning wrongNamespace'],
-    0,
-  ],
-  [
-    'check reports an error for a pool outside the namespace in which MetalLB is deployed',
-    {
+    expected: ['a.yaml:3 warning wrongNamespace'],
+    skippedCount: 0,
+  },
+  {
+    name: 'check reports an error for a pool outside the namespace in which MetalLB is deployed',
+    files: {
       'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}'),
       'b.yaml': 'apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: controller\n  namespace: metallb-system\n',
     },
-    ['a.yaml:3 error wrongNamespace'],
-    0,
-  ],
-  [
-    'check reports an error for a pool in the default namespace',
-    { 'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: default', '{addresses: [192.0.2.0/28]}') },
-    ['a.yaml:3 error wrongNamespace'],
-    0,
-  ],
-  [
-    'check ignores application ConfigMaps and Secrets that are defined in two files',
-    {
+    expected: ['a.yaml:3 error wrongNamespace'],
+    skippedCount: 0,
+  },
+  {
+    name: 'check reports an error for a pool in the default namespace',
+    files: { 'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: default', '{addresses: [192.0.2.0/28]}') },
+    expected: ['a.yaml:3 error wrongNamespace'],
+    skippedCount: 0,
+  },
+  {
+    name: 'check ignores application ConfigMaps and Secrets that are defined in two files',
+    files: {
       'base/all.yaml': LAN,
       'extra/secret.example.yaml':
         'apiVersion: v1\nkind: Secret\nmetadata: {name: app, namespace: app}\nstringData: {a: b}\n',
@@ -269,17 +269,17 @@ const CASES: readonly (readonly [string, Files, readonly string[], number])[] = 
       'extra/try-1.yaml': 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {a: b}\n',
       'extra/try-2.yaml': 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {a: c}\n',
     },
-    [],
-    0,
-  ],
-  [
-    'check warns when a directory contains only Helm values',
-    { 'values.yaml': 'a: b\n' },
-    [': warning nothingFound'],
-    1,
-  ],
+    expected: [],
+    skippedCount: 0,
+  },
+  {
+    name: 'check warns when a directory contains only Helm values',
+    files: { 'values.yaml': 'a: b\n' },
+    expected: [': warning nothingFound'],
+    skippedCount: 1,
+  },
 ]
-for (const [name, files, expected, skippedCount] of CASES) {
+for (const { name, files, expected, skippedCount } of CASES) {
   test(name, async () => {
     const directory = mkdtempSync(join(tmpdir(), 'metallb-repository-'))
     try {

@@ -3,21 +3,21 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseExplainTarget } from './main.ts'
 
-const CASES: [typed: string, namespace: string, meant: string | RegExp][] = [
-  ['service shop/web', '', 'service shop/web'],
-  ['svc web', '', 'service web'],
-  ['service/web', 'shop', 'service shop/web'],
-  ['Services web', 'shop', 'service shop/web'],
-  ['svc/shop/web', 'other', 'service shop/web'],
-  ['ipaddresspools.metallb.io/lan', 'shop', 'pool lan'],
-  ['addresses 2001:db8::1', '', 'address 2001:db8::1'],
-  ['no node-1', '', 'node node-1'],
-  ['192.0.2.1', '', 'address 192.0.2.1'],
-  ['svc', '', /missing service name; usage: explain service NAME/],
-  ['servce web', '', /did you mean service\?/],
-  ['web', '', /unknown kind "web"; expected one of: service, /],
+const CASES: Readonly<{ input: string; namespace: string; expected: string | RegExp }>[] = [
+  { input: 'service shop/web', namespace: '', expected: 'service shop/web' },
+  { input: 'svc web', namespace: '', expected: 'service web' },
+  { input: 'service/web', namespace: 'shop', expected: 'service shop/web' },
+  { input: 'Services web', namespace: 'shop', expected: 'service shop/web' },
+  { input: 'svc/shop/web', namespace: 'other', expected: 'service shop/web' },
+  { input: 'ipaddresspools.metallb.io/lan', namespace: 'shop', expected: 'pool lan' },
+  { input: 'addresses 2001:db8::1', namespace: '', expected: 'address 2001:db8::1' },
+  { input: 'no node-1', namespace: '', expected: 'node node-1' },
+  { input: '192.0.2.1', namespace: '', expected: 'address 192.0.2.1' },
+  { input: 'svc', namespace: '', expected: /missing service name; usage: explain service NAME/ },
+  { input: 'servce web', namespace: '', expected: /did you mean service\?/ },
+  { input: 'web', namespace: '', expected: /unknown kind "web"; expected one of: service, / },
 ]
-for (const [input, namespace, expected] of CASES) {
+for (const { input, namespace, expected } of CASES) {
   test(`parseExplainTarget resolves or rejects the arguments "${input}${namespace && ` -n ${namespace}`}"`, () => {
     const args = input.split(' ')
     if (typeof expected === 'string')

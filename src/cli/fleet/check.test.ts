@@ -19,71 +19,71 @@ const SHARED = '{fleet.metallb.io/shared: "true"}'
  * Test cases: name, the pools of each cluster, and the expected problems as `cluster:line code: ranges named in the
  * message`.
  */
-const CASES: readonly (readonly [string, readonly string[], readonly string[]])[] = [
-  [
-    'checkFleet accepts adjacent ranges in different clusters',
-    [buildPoolYaml('lan', '10.0.0.0/25'), buildPoolYaml('lan', '10.0.0.128/25')],
-    [],
-  ],
-  [
-    'checkFleet reports an address that is in the pools of two clusters',
-    [buildPoolYaml('lan', '10.0.0.1-10.0.0.9'), buildPoolYaml('lan', '10.0.0.9-10.0.0.20')],
-    ['1:6 poolOverlapsCluster: 10.0.0.9-10.0.0.20 10.0.0.1-10.0.0.9'],
-  ],
-  [
-    'checkFleet reports an overlap on the later cluster, regardless of which range starts first',
-    [buildPoolYaml('lan', '10.0.0.9-10.0.0.20'), buildPoolYaml('lan', '10.0.0.1-10.0.0.9')],
-    ['1:6 poolOverlapsCluster: 10.0.0.1-10.0.0.9 10.0.0.9-10.0.0.20'],
-  ],
-  [
-    'checkFleet reports the overlap for each pair of three clusters',
-    [buildPoolYaml('a', '10.0.0.0/24'), buildPoolYaml('b', '10.0.0.0/24'), buildPoolYaml('c', '10.0.0.0/24')],
-    [
+const CASES: readonly Readonly<{ name: string; clusters: readonly string[]; expected: readonly string[] }>[] = [
+  {
+    name: 'checkFleet accepts adjacent ranges in different clusters',
+    clusters: [buildPoolYaml('lan', '10.0.0.0/25'), buildPoolYaml('lan', '10.0.0.128/25')],
+    expected: [],
+  },
+  {
+    name: 'checkFleet reports an address that is in the pools of two clusters',
+    clusters: [buildPoolYaml('lan', '10.0.0.1-10.0.0.9'), buildPoolYaml('lan', '10.0.0.9-10.0.0.20')],
+    expected: ['1:6 poolOverlapsCluster: 10.0.0.9-10.0.0.20 10.0.0.1-10.0.0.9'],
+  },
+  {
+    name: 'checkFleet reports an overlap on the later cluster, regardless of which range starts first',
+    clusters: [buildPoolYaml('lan', '10.0.0.9-10.0.0.20'), buildPoolYaml('lan', '10.0.0.1-10.0.0.9')],
+    expected: ['1:6 poolOverlapsCluster: 10.0.0.1-10.0.0.9 10.0.0.9-10.0.0.20'],
+  },
+  {
+    name: 'checkFleet reports the overlap for each pair of three clusters',
+    clusters: [buildPoolYaml('a', '10.0.0.0/24'), buildPoolYaml('b', '10.0.0.0/24'), buildPoolYaml('c', '10.0.0.0/24')],
+    expected: [
       '1:6 poolOverlapsCluster: 10.0.0.0/24 10.0.0.0/24',
       '2:6 poolOverlapsCluster: 10.0.0.0/24 10.0.0.0/24 10.0.0.0/24',
     ],
-  ],
-  [
-    "checkFleet reports every small range inside another cluster's large range",
-    [
+  },
+  {
+    name: "checkFleet reports every small range inside another cluster's large range",
+    clusters: [
       buildPoolYaml('wide', '10.0.0.0/16'),
       buildPoolYaml('b', '10.0.1.0/24, 10.0.2.0/24'),
       buildPoolYaml('c', '10.0.3.0/24'),
     ],
-    [
+    expected: [
       '1:6 poolOverlapsCluster: 10.0.1.0/24 10.0.0.0/16',
       '1:6 poolOverlapsCluster: 10.0.2.0/24 10.0.0.0/16',
       '2:6 poolOverlapsCluster: 10.0.3.0/24 10.0.0.0/16',
     ],
-  ],
-  [
-    'checkFleet accepts an overlap if both pools are marked as shared',
-    [buildPoolYaml('any', '192.0.2.1/32', SHARED), buildPoolYaml('any', '192.0.2.1/32', SHARED)],
-    [],
-  ],
-  [
-    'checkFleet reports an overlap if only one pool is marked as shared',
-    [buildPoolYaml('any', '192.0.2.1/32', SHARED), buildPoolYaml('any', '192.0.2.1/32')],
-    ['1:6 poolOverlapsCluster: 192.0.2.1/32 192.0.2.1/32'],
-  ],
-  [
-    'checkFleet does not compare IPv4 ranges with IPv6 ranges',
-    [buildPoolYaml('lan', '::a00:0/120'), buildPoolYaml('lan', '10.0.0.0/24')],
-    [],
-  ],
-  [
-    'checkFleet reports a reversed range and invalid YAML',
-    [buildPoolYaml('lan', '10.0.0.9-10.0.0.1'), '- metallb.io: ['],
-    ['0:6 reversedRange: 10.0.0.9-10.0.0.1 10.0.0.1-10.0.0.9', '1:1 notYaml: '],
-  ],
-  [
-    'checkFleet warns about a cluster without pools',
-    [buildPoolYaml('lan', '10.0.0.0/24'), '# none yet\n'],
-    ['1:0 nothingFound: '],
-  ],
+  },
+  {
+    name: 'checkFleet accepts an overlap if both pools are marked as shared',
+    clusters: [buildPoolYaml('any', '192.0.2.1/32', SHARED), buildPoolYaml('any', '192.0.2.1/32', SHARED)],
+    expected: [],
+  },
+  {
+    name: 'checkFleet reports an overlap if only one pool is marked as shared',
+    clusters: [buildPoolYaml('any', '192.0.2.1/32', SHARED), buildPoolYaml('any', '192.0.2.1/32')],
+    expected: ['1:6 poolOverlapsCluster: 192.0.2.1/32 192.0.2.1/32'],
+  },
+  {
+    name: 'checkFleet does not compare IPv4 ranges with IPv6 ranges',
+    clusters: [buildPoolYaml('lan', '::a00:0/120'), buildPoolYaml('lan', '10.0.0.0/24')],
+    expected: [],
+  },
+  {
+    name: 'checkFleet reports a reversed range and invalid YAML',
+    clusters: [buildPoolYaml('lan', '10.0.0.9-10.0.0.1'), '- metallb.io: ['],
+    expected: ['0:6 reversedRange: 10.0.0.9-10.0.0.1 10.0.0.1-10.0.0.9', '1:1 notYaml: '],
+  },
+  {
+    name: 'checkFleet warns about a cluster without pools',
+    clusters: [buildPoolYaml('lan', '10.0.0.0/24'), '# none yet\n'],
+    expected: ['1:0 nothingFound: '],
+  },
 ]
 
-for (const [at, [name, clusters, expected]] of CASES.entries()) {
+for (const [at, { name, clusters, expected }] of CASES.entries()) {
   test(name, async () => {
     const paths = clusters.map((text, cluster) => {
       const directory = join(ROOT, `${at}-${cluster}`)

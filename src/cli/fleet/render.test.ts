@@ -50,11 +50,11 @@ const UNREACHABLE_CLUSTER = {
 }
 const DOWN = { health: 'down', sinceMs: NOW_MS - 230_000, announces: false, endpoints: null } as const
 
-const CASES: [string, Partial<FleetStatusResponse>, string][] = [
-  [
-    'renderFleetStatus summarizes a healthy fleet',
-    {},
-    `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
+const CASES: Readonly<{ name: string; changes: Partial<FleetStatusResponse>; expected: string }>[] = [
+  {
+    name: 'renderFleetStatus summarizes a healthy fleet',
+    changes: {},
+    expected: `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
 SERVICES       1 healthy
   default/shop 203.0.113.10: a serves; b stands by
@@ -66,10 +66,10 @@ FAILOVER
   without a: the remaining clusters have at least as many endpoints
   without b: no impact
 `,
-  ],
-  [
-    'renderFleetStatus shows an unreachable cluster and lists unavailable Services first',
-    {
+  },
+  {
+    name: 'renderFleetStatus shows an unreachable cluster and lists unavailable Services first',
+    changes: {
       clusters: [buildCluster('a', ['lan: 10.1.0.0/24']), UNREACHABLE_CLUSTER],
       services: [
         {
@@ -108,7 +108,7 @@ FAILOVER
         },
       ],
     },
-    `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
+    expected: `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
 SERVICES       1 unavailable, 2 degraded, 1 healthy
   default/mail: no cluster serves; a has no endpoints
@@ -128,10 +128,10 @@ WITNESS        192.0.2.1 is reachable
 FAILOVER
   without a: no cluster can serve default/shop, default/blog and default/docs
 `,
-  ],
-  [
-    'renderFleetStatus shows the endpoints lost on failover and treats a drained cluster as healthy',
-    {
+  },
+  {
+    name: 'renderFleetStatus shows the endpoints lost on failover and treats a drained cluster as healthy',
+    changes: {
       witness: null,
       services: [
         { ...SHOP, members: [buildMember('a'), buildMember('b', { endpoints: 1 })] },
@@ -152,7 +152,7 @@ FAILOVER
         },
       ],
     },
-    `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
+    expected: `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
 SERVICES       3 healthy
   default/shop 203.0.113.10: a serves; b stands by
@@ -166,21 +166,21 @@ FAILOVER
   without a: default/shop has 1 endpoint instead of 3; 1 more has fewer endpoints
   without b: default/cdn has 3 endpoints instead of 6
 `,
-  ],
-  [
-    'renderFleetStatus shows setup hints for an empty fleet',
-    { witness: null, clusters: [buildCluster('a', [])], services: [] },
-    `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
+  },
+  {
+    name: 'renderFleetStatus shows setup hints for an empty fleet',
+    changes: { witness: null, clusters: [buildCluster('a', [])], services: [] },
+    expected: `Fleet status from cluster a, 2026-12-21 03:12:40 UTC
 
 SERVICES       none: create a GlobalService
 CLUSTERS       no remote clusters: add one with \`kubectl metallb fleet join\`
   a  no pools
 WITNESS        none
 `,
-  ],
+  },
 ]
 const plain = { width: 100, paint: (_: unknown, text: string) => text }
-for (const [name, changes, expected] of CASES) {
+for (const { name, changes, expected } of CASES) {
   test(name, () => assert.equal(renderFleetStatus({ ...HEALTHY_FLEET, ...changes }, NOW_MS, plain).text, expected))
 }
 
@@ -207,11 +207,11 @@ test('renderFleetStatus shows an unreachable cluster as not serving a strict Glo
   assert.match(text, /^ +b does not serve$/m)
 })
 
-for (const [code, impact] of [
-  ['noQuorum', 'no cluster can serve default/shop'],
-  ['permitNotRequested', 'no cluster can serve default/shop'],
-  ['quorumAtRisk', 'no cluster can serve default/shop'],
-  ['clockSkew', 'the remaining clusters have at least as many endpoints'],
+for (const { code, impact } of [
+  { code: 'noQuorum', impact: 'no cluster can serve default/shop' },
+  { code: 'permitNotRequested', impact: 'no cluster can serve default/shop' },
+  { code: 'quorumAtRisk', impact: 'no cluster can serve default/shop' },
+  { code: 'clockSkew', impact: 'the remaining clusters have at least as many endpoints' },
 ] as const) {
   test(`renderFleetStatus shows the failover impact for a strict GlobalService whose standby reports ${code}: ${impact}`, () => {
     const text = renderStrictService(buildMember('a'), buildMember('b', { announces: false, code, problem: 'why' }))

@@ -43,27 +43,27 @@ test('renderPeersTable lists all peers and the number of suppressed routes', () 
  * Test cases for a lost session that does not recover: name, peer fields, the end of the table row, and the expected
  * detail view.
  */
-const LOST_SESSION_CASES: readonly (readonly [string, object, string, RegExp])[] = [
-  [
-    'reconnecting fails',
-    {},
-    'maximum number of prefixes reached; now: cannot connect to fd00::2: connection refused',
-    /session lost +maximum number of prefixes reached \(00:01:05 ago\)\n +last error +cannot connect/,
-  ],
-  [
-    'reconnecting is blocked by BFD',
-    { dialBlocker: { reason: 'waitsForBfd', message: 'BFD is not up yet' } },
-    'maximum number of prefixes reached; now: BFD is not up yet',
-    /blocked by +BFD is not up yet/,
-  ],
-  [
-    'no reconnect has been attempted yet',
-    { lastError: { reason: 'maximum number of prefixes reached', at: '2026-01-01T23:58:55.000Z' } },
-    'maximum number of prefixes reached',
-    /(?<!session lost.*\n)  last error +maximum number of prefixes reached/,
-  ],
+const LOST_SESSION_CASES: readonly Readonly<{ name: string; fields: object; rowSuffix: string; details: RegExp }>[] = [
+  {
+    name: 'reconnecting fails',
+    fields: {},
+    rowSuffix: 'maximum number of prefixes reached; now: cannot connect to fd00::2: connection refused',
+    details: /session lost +maximum number of prefixes reached \(00:01:05 ago\)\n +last error +cannot connect/,
+  },
+  {
+    name: 'reconnecting is blocked by BFD',
+    fields: { dialBlocker: { reason: 'waitsForBfd', message: 'BFD is not up yet' } },
+    rowSuffix: 'maximum number of prefixes reached; now: BFD is not up yet',
+    details: /blocked by +BFD is not up yet/,
+  },
+  {
+    name: 'no reconnect has been attempted yet',
+    fields: { lastError: { reason: 'maximum number of prefixes reached', at: '2026-01-01T23:58:55.000Z' } },
+    rowSuffix: 'maximum number of prefixes reached',
+    details: /(?<!session lost.*\n)  last error +maximum number of prefixes reached/,
+  },
 ]
-for (const [name, fields, rowSuffix, details] of LOST_SESSION_CASES) {
+for (const { name, fields, rowSuffix, details } of LOST_SESSION_CASES) {
   test(`metallb peers keeps showing why a session was lost when ${name}`, () => {
     const at = new Date(NOW_MS - 65_000).toISOString()
     const lastDown = { reason: 'maximum number of prefixes reached', at }
@@ -146,27 +146,36 @@ test('metallb peers tolerates missing or malformed fields in the response and es
   assert.doesNotMatch(renderPeerDetails(details, NOW_MS), /(?!\n)\p{Cc}|undefined|NaN/u)
 })
 
-const UNKNOWN: readonly (readonly [string, unknown, string])[] = [
-  ['tor-c', RESPONSE, 'BGP peer "tor-c" not found on this node; did you mean tor-a?'],
-  ['leaf', RESPONSE, 'BGP peer "leaf" not found on this node; available peers: tor-a, tor-b, uplink'],
-  ['leaf', { peers: [] }, 'BGP peer "leaf" not found on this node: no BGPPeer selects this node'],
+const UNKNOWN: readonly Readonly<{ name: string; response: unknown; expected: string }>[] = [
+  { name: 'tor-c', response: RESPONSE, expected: 'BGP peer "tor-c" not found on this node; did you mean tor-a?' },
+  {
+    name: 'leaf',
+    response: RESPONSE,
+    expected: 'BGP peer "leaf" not found on this node; available peers: tor-a, tor-b, uplink',
+  },
+  {
+    name: 'leaf',
+    response: { peers: [] },
+    expected: 'BGP peer "leaf" not found on this node: no BGPPeer selects this node',
+  },
 ]
-for (const [name, response, expected] of UNKNOWN) {
+for (const { name, response, expected } of UNKNOWN) {
   test(`formatUnknownPeerError returns: ${expected}`, () =>
     assert.equal(formatUnknownPeerError(response, name), expected))
 }
 
-const ELAPSED: readonly (readonly [number, string])[] = [
-  [0, '00:00:00'],
-  [-5, '00:00:00'],
-  [86_399_999, '23:59:59'],
-  [86_400_000, '1d00h00m'],
-  [604_799_000, '6d23h59m'],
-  [604_800_000, '1w0d00h'],
-  [Number.NaN, ''],
+const ELAPSED: readonly Readonly<{ durationMs: number; expected: string }>[] = [
+  { durationMs: 0, expected: '00:00:00' },
+  { durationMs: -5, expected: '00:00:00' },
+  { durationMs: 86_399_999, expected: '23:59:59' },
+  { durationMs: 86_400_000, expected: '1d00h00m' },
+  { durationMs: 604_799_000, expected: '6d23h59m' },
+  { durationMs: 604_800_000, expected: '1w0d00h' },
+  { durationMs: Number.NaN, expected: '' },
 ]
-for (const [ms, expected] of ELAPSED) {
-  test(`formatUptime formats ${ms} ms as ${JSON.stringify(expected)}`, () => assert.equal(formatUptime(ms), expected))
+for (const { durationMs, expected } of ELAPSED) {
+  test(`formatUptime formats ${durationMs} ms as ${JSON.stringify(expected)}`, () =>
+    assert.equal(formatUptime(durationMs), expected))
 }
 test('formatUptimeSince returns an empty string for an invalid timestamp', () =>
   assert.equal(formatUptimeSince('', NOW_MS), ''))
@@ -212,18 +221,36 @@ test("metallb peers -o json prints the speaker's response, filtered to one peer 
   assert.deepEqual(one, filterResponseByPeer(RESPONSE, 'tor-b'))
 })
 
-const FAILURES: readonly (readonly [string, readonly string[], AdminApiHandlers | null, number, RegExp])[] = [
-  ['an unknown peer', ['tor-c'], HANDLERS, 1, /^metallb peers: BGP peer "tor-c" not found on this node; did you/],
-  [
-    'a speaker that is still starting',
-    [],
-    null,
-    2,
-    /^metallb peers: the speaker responded: the daemon is still starting/,
-  ],
-  ['an unknown output format', ['-o', 'xml'], HANDLERS, 2, /expected one of table, json/],
+const FAILURES: readonly Readonly<{
+  name: string
+  args: readonly string[]
+  documents: AdminApiHandlers | null
+  expected: number
+  expectedError: RegExp
+}>[] = [
+  {
+    name: 'an unknown peer',
+    args: ['tor-c'],
+    documents: HANDLERS,
+    expected: 1,
+    expectedError: /^metallb peers: BGP peer "tor-c" not found on this node; did you/,
+  },
+  {
+    name: 'a speaker that is still starting',
+    args: [],
+    documents: null,
+    expected: 2,
+    expectedError: /^metallb peers: the speaker responded: the daemon is still starting/,
+  },
+  {
+    name: 'an unknown output format',
+    args: ['-o', 'xml'],
+    documents: HANDLERS,
+    expected: 2,
+    expectedError: /expected one of table, json/,
+  },
 ]
-for (const [name, args, documents, expected, expectedError] of FAILURES) {
+for (const { name, args, documents, expected, expectedError } of FAILURES) {
   test(`metallb peers exits with ${expected} and writes only to stderr for ${name}`, async () => {
     const { status, stdout, stderr } = await runPeersCommand(args, documents)
     assert.deepEqual([status, stdout], [expected, ''])

@@ -26,23 +26,24 @@ test('metallb prefix-list reads pools from stdin and prints a BIRD prefix set', 
 })
 
 /** These inputs must fail, because an incomplete list would make routers reject addresses that are in use. */
-const ERROR_CASES: readonly (readonly [string, readonly object[], RegExp])[] = [
-  ['manifests without a pool', [], /no IPAddressPool found/],
-  [
-    'an invalid pool',
-    [buildObject('IPAddressPool', { addresses: ['192.0.2.0/28', '192.0.2.300/32'] })],
-    /^metallb prefix-list: IPAddressPool lan spec.addresses\[1\]: .* \(run "metallb check" to list all problems\)\n$/,
-  ],
-  [
-    'pools that no BGPAdvertisement selects',
-    [
+const ERROR_CASES: readonly Readonly<{ name: string; objects: readonly object[]; expected: RegExp }>[] = [
+  { name: 'manifests without a pool', objects: [], expected: /no IPAddressPool found/ },
+  {
+    name: 'an invalid pool',
+    objects: [buildObject('IPAddressPool', { addresses: ['192.0.2.0/28', '192.0.2.300/32'] })],
+    expected:
+      /^metallb prefix-list: IPAddressPool lan spec.addresses\[1\]: .* \(run "metallb check" to list all problems\)\n$/,
+  },
+  {
+    name: 'pools that no BGPAdvertisement selects',
+    objects: [
       buildObject('IPAddressPool', { addresses: ['192.0.2.0/28'] }),
       buildObject('BGPAdvertisement', { ipAddressPools: ['wan'] }),
     ],
-    /none of the BGPAdvertisements/,
-  ],
+    expected: /none of the BGPAdvertisements/,
+  },
 ]
-for (const [name, objects, expected] of ERROR_CASES) {
+for (const { name, objects, expected } of ERROR_CASES) {
   test(`metallb prefix-list exits with 2 and prints no list for ${name}`, () => {
     const { status, stdout, stderr } = runPrefixList(['-'], objects)
     assert.deepEqual([status, stdout], [2, ''])

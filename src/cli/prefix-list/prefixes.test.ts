@@ -22,77 +22,77 @@ function formatLines(objects: readonly KubeObject[], syntax: RouterSyntax): read
  * Test cases: name, objects, and the text expected after `ip prefix-list metallb-ipv4 seq N permit` or its IPv6
  * equivalent.
  */
-const CASES: readonly (readonly [string, readonly KubeObject[], readonly string[]])[] = [
-  [
-    'formatPrefixLists permits the host routes within a CIDR pool',
-    [buildPoolObject('a', ['192.0.2.0/28'])],
-    ['192.0.2.0/28 ge 32'],
-  ],
-  [
-    'formatPrefixLists permits a single address without a length range',
-    [buildPoolObject('a', ['192.0.2.7/32'])],
-    ['192.0.2.7/32'],
-  ],
-  [
-    'formatPrefixLists splits an address range into CIDRs',
-    [buildPoolObject('a', ['192.168.1.240-192.168.1.250'])],
-    ['192.168.1.240/29 ge 32', '192.168.1.248/31 ge 32', '192.168.1.250/32'],
-  ],
-  [
-    'formatPrefixLists merges adjacent ranges, including those of different pools',
-    [buildPoolObject('a', ['192.0.2.0/29', '192.0.2.12-192.0.2.15']), buildPoolObject('b', ['192.0.2.8/30'])],
-    ['192.0.2.0/28 ge 32'],
-  ],
-  [
-    'formatPrefixLists emits entries for IPv4 and IPv6',
-    [buildPoolObject('a', ['2001:db8::/64', '192.0.2.0/28'])],
-    ['192.0.2.0/28 ge 32', '2001:db8::/64 ge 128'],
-  ],
-  [
-    'formatPrefixLists handles a pool of the entire IPv4 address space',
-    [buildPoolObject('a', ['0.0.0.0/0'])],
-    ['0.0.0.0/0 ge 32'],
-  ],
-  [
-    'formatPrefixLists omits a pool that no BGPAdvertisement selects when another pool is advertised',
-    [
+const CASES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; expected: readonly string[] }>[] = [
+  {
+    name: 'formatPrefixLists permits the host routes within a CIDR pool',
+    objects: [buildPoolObject('a', ['192.0.2.0/28'])],
+    expected: ['192.0.2.0/28 ge 32'],
+  },
+  {
+    name: 'formatPrefixLists permits a single address without a length range',
+    objects: [buildPoolObject('a', ['192.0.2.7/32'])],
+    expected: ['192.0.2.7/32'],
+  },
+  {
+    name: 'formatPrefixLists splits an address range into CIDRs',
+    objects: [buildPoolObject('a', ['192.168.1.240-192.168.1.250'])],
+    expected: ['192.168.1.240/29 ge 32', '192.168.1.248/31 ge 32', '192.168.1.250/32'],
+  },
+  {
+    name: 'formatPrefixLists merges adjacent ranges, including those of different pools',
+    objects: [buildPoolObject('a', ['192.0.2.0/29', '192.0.2.12-192.0.2.15']), buildPoolObject('b', ['192.0.2.8/30'])],
+    expected: ['192.0.2.0/28 ge 32'],
+  },
+  {
+    name: 'formatPrefixLists emits entries for IPv4 and IPv6',
+    objects: [buildPoolObject('a', ['2001:db8::/64', '192.0.2.0/28'])],
+    expected: ['192.0.2.0/28 ge 32', '2001:db8::/64 ge 128'],
+  },
+  {
+    name: 'formatPrefixLists handles a pool of the entire IPv4 address space',
+    objects: [buildPoolObject('a', ['0.0.0.0/0'])],
+    expected: ['0.0.0.0/0 ge 32'],
+  },
+  {
+    name: 'formatPrefixLists omits a pool that no BGPAdvertisement selects when another pool is advertised',
+    objects: [
       buildPoolObject('a', ['192.0.2.0/28']),
       buildPoolObject('b', ['198.51.100.0/28']),
       buildBgpAdvertisement('b', { ipAddressPools: ['b'] }),
     ],
-    ['198.51.100.0/28 ge 32'],
-  ],
-  [
-    "formatPrefixLists permits one route when aggregationLength equals the pool's prefix length",
-    [buildPoolObject('a', ['192.0.2.0/24']), buildBgpAdvertisement('a', { aggregationLength: 24 })],
-    ['192.0.2.0/24'],
-  ],
-  [
-    'formatPrefixLists permits aggregates that are smaller than the pool',
-    [buildPoolObject('a', ['192.0.2.0/24']), buildBgpAdvertisement('a', { aggregationLength: 26 })],
-    ['192.0.2.0/24 ge 26 le 26'],
-  ],
-  [
-    'formatPrefixLists permits aggregates that extend beyond the ends of a range',
-    [buildPoolObject('a', ['192.0.2.3-192.0.2.17']), buildBgpAdvertisement('a', { aggregationLength: 29 })],
-    ['192.0.2.0/28 ge 29 le 29', '192.0.2.16/29'],
-  ],
-  [
-    'formatPrefixLists permits both prefix lengths when two advertisements select a pool',
-    [
+    expected: ['198.51.100.0/28 ge 32'],
+  },
+  {
+    name: "formatPrefixLists permits one route when aggregationLength equals the pool's prefix length",
+    objects: [buildPoolObject('a', ['192.0.2.0/24']), buildBgpAdvertisement('a', { aggregationLength: 24 })],
+    expected: ['192.0.2.0/24'],
+  },
+  {
+    name: 'formatPrefixLists permits aggregates that are smaller than the pool',
+    objects: [buildPoolObject('a', ['192.0.2.0/24']), buildBgpAdvertisement('a', { aggregationLength: 26 })],
+    expected: ['192.0.2.0/24 ge 26 le 26'],
+  },
+  {
+    name: 'formatPrefixLists permits aggregates that extend beyond the ends of a range',
+    objects: [buildPoolObject('a', ['192.0.2.3-192.0.2.17']), buildBgpAdvertisement('a', { aggregationLength: 29 })],
+    expected: ['192.0.2.0/28 ge 29 le 29', '192.0.2.16/29'],
+  },
+  {
+    name: 'formatPrefixLists permits both prefix lengths when two advertisements select a pool',
+    objects: [
       buildPoolObject('a', ['192.0.2.0/24']),
       buildBgpAdvertisement('a', { aggregationLength: 24 }),
       buildBgpAdvertisement('b'),
     ],
-    ['192.0.2.0/24', '192.0.2.0/24 ge 32'],
-  ],
-  [
-    'formatPrefixLists applies aggregationLengthV6 to IPv6 pools',
-    [buildPoolObject('a', ['2001:db8::/48']), buildBgpAdvertisement('a', { aggregationLengthV6: 64 })],
-    ['2001:db8::/48 ge 64 le 64'],
-  ],
+    expected: ['192.0.2.0/24', '192.0.2.0/24 ge 32'],
+  },
+  {
+    name: 'formatPrefixLists applies aggregationLengthV6 to IPv6 pools',
+    objects: [buildPoolObject('a', ['2001:db8::/48']), buildBgpAdvertisement('a', { aggregationLengthV6: 64 })],
+    expected: ['2001:db8::/48 ge 64 le 64'],
+  },
 ]
-for (const [name, objects, expected] of CASES) {
+for (const { name, objects, expected } of CASES) {
   test(name, () => {
     const lines = formatLines(objects, 'frr')
     assert.deepEqual(

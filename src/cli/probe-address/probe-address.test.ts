@@ -26,31 +26,35 @@ test('encodeTcpSegment encodes a SYN with the given addresses and ports and vali
 })
 
 const ETHERNET = '02000000000b02000000000c0800'
-const REPLY_CASES: [string, string, number | null][] = [
-  [
-    'SYN-ACK',
-    `${ETHERNET}4500002c000040004006b67ac0a801f0c0a8010b00509c40000000010000000260 12faf0000000000204 05b4`,
-    40_000,
-  ],
-  [
-    'SYN-ACK with IP options',
-    `${ETHERNET}46000030000040004006b67ac0a801f0c0a8010b01010101 00509c4000000001000000026012faf00000000002 0405b4`,
-    40_000,
-  ],
-  ['RST', `${ETHERNET}45000028000040004006b67ac0a801f0c0a8010b00509c400000000100000002 5014faf000000000`, null],
-  [
-    'non-TCP packet',
-    `${ETHERNET}45000028000040004011b67ac0a801f0c0a8010b00509c400000000100000002 5012faf000000000`,
-    null,
-  ],
-  ['truncated frame', `${ETHERNET}4500002c00004000`, null],
-  [
-    'headers longer than the frame',
-    `${ETHERNET}4f000028000040004006b67ac0a801f0c0a8010b00509c4000000001000000025012faf000000000`,
-    null,
-  ],
+const REPLY_CASES: Readonly<{ name: string; hex: string; port: number | null }>[] = [
+  {
+    name: 'SYN-ACK',
+    hex: `${ETHERNET}4500002c000040004006b67ac0a801f0c0a8010b00509c40000000010000000260 12faf0000000000204 05b4`,
+    port: 40_000,
+  },
+  {
+    name: 'SYN-ACK with IP options',
+    hex: `${ETHERNET}46000030000040004006b67ac0a801f0c0a8010b01010101 00509c4000000001000000026012faf00000000002 0405b4`,
+    port: 40_000,
+  },
+  {
+    name: 'RST',
+    hex: `${ETHERNET}45000028000040004006b67ac0a801f0c0a8010b00509c400000000100000002 5014faf000000000`,
+    port: null,
+  },
+  {
+    name: 'non-TCP packet',
+    hex: `${ETHERNET}45000028000040004011b67ac0a801f0c0a8010b00509c400000000100000002 5012faf000000000`,
+    port: null,
+  },
+  { name: 'truncated frame', hex: `${ETHERNET}4500002c00004000`, port: null },
+  {
+    name: 'headers longer than the frame',
+    hex: `${ETHERNET}4f000028000040004006b67ac0a801f0c0a8010b00509c4000000001000000025012faf000000000`,
+    port: null,
+  },
 ]
-for (const [name, hex, port] of REPLY_CASES) {
+for (const { name, hex, port } of REPLY_CASES) {
   test(`parseSynAckPort returns the local port only for a complete SYN-ACK: ${name}`, () =>
     assert.equal(parseSynAckPort(fromHex(hex.replaceAll(' ', ''))), port))
 }
@@ -58,16 +62,16 @@ for (const [name, hex, port] of REPLY_CASES) {
 /** Builds connection attempts 10 ms apart from a string in which `+` is accepted and `-` is lost. */
 const parseAttempts = (signs: string): ConnectionAttempt[] =>
   signs.split('').map((sign, at) => ({ atMs: at * 10, isAccepted: sign === '+' }))
-const GAPS: [string, number][] = [
-  ['', 0],
-  ['++++', 0],
-  ['+-+', 20],
-  ['+-++---+', 40],
-  ['--+', 20],
-  ['++--', 20],
-  ['----', 30],
+const GAPS: Readonly<{ attempts: string; gapMs: number }>[] = [
+  { attempts: '', gapMs: 0 },
+  { attempts: '++++', gapMs: 0 },
+  { attempts: '+-+', gapMs: 20 },
+  { attempts: '+-++---+', gapMs: 40 },
+  { attempts: '--+', gapMs: 20 },
+  { attempts: '++--', gapMs: 20 },
+  { attempts: '----', gapMs: 30 },
 ]
-for (const [signs, gapMs] of GAPS) {
-  test(`computeLongestOutageMs for the attempts "${signs}" is ${gapMs} ms`, () =>
-    assert.equal(computeLongestOutageMs(parseAttempts(signs)), gapMs))
+for (const { attempts, gapMs } of GAPS) {
+  test(`computeLongestOutageMs for the attempts "${attempts}" is ${gapMs} ms`, () =>
+    assert.equal(computeLongestOutageMs(parseAttempts(attempts)), gapMs))
 }

@@ -7,28 +7,28 @@ import { parseSimulateArguments } from './arguments.ts'
 
 const splitArgs = (line: string): string[] => line.split(' ').filter((word) => word !== '')
 
-const STEPS: readonly (readonly [string, string, unknown])[] = [
-  ['parses paths without --then as one step', 'a.yaml b', [[['a.yaml', 'b'], []]]],
-  [
-    'assigns the paths and --delete flags after each --then to a new step',
-    'a --then b c --delete Service/x/y --then --delete Node/n - -o json d',
-    [
+const STEPS: readonly Readonly<{ name: string; line: string; expected: unknown }>[] = [
+  { name: 'parses paths without --then as one step', line: 'a.yaml b', expected: [[['a.yaml', 'b'], []]] },
+  {
+    name: 'assigns the paths and --delete flags after each --then to a new step',
+    line: 'a --then b c --delete Service/x/y --then --delete Node/n - -o json d',
+    expected: [
       [['a'], []],
       [['b', 'c'], ['Service/x/y']],
       [['-', 'd'], ['Node//n']],
     ],
-  ],
-  [
-    'accepts global flags at any position',
-    '-o table a --lb-class x --then b',
-    [
+  },
+  {
+    name: 'accepts global flags at any position',
+    line: '-o table a --lb-class x --then b',
+    expected: [
       [['a'], []],
       [['b'], []],
     ],
-  ],
+  },
 ]
 
-for (const [name, line, expected] of STEPS) {
+for (const { name, line, expected } of STEPS) {
   test(`parseSimulateArguments ${name}`, () => {
     const { steps } = parseSimulateArguments(...parseSimulateArgs(splitArgs(line)))
     assert.deepEqual(
@@ -64,31 +64,47 @@ test('parseSimulateArguments parses every option', () => {
   })
 })
 
-const ERROR_CASES: readonly (readonly [string, string, RegExp])[] = [
-  ['an empty command line', '', /^expected PATH\.\.\., got none$/],
-  ['a missing path before --then', '--then a', /^you must specify a manifest file, a directory/],
-  ['an unknown flag', 'a --foo', /^unknown flag --foo$/],
-  ['a flag without its value', 'a --namespace', /^--namespace needs a value/],
-  ['an unknown output format', 'a -o yaml', /^invalid value "yaml" for --output: expected one of json, table$/],
-  ['--delete in the first step', 'a --delete Node/n', /^--delete must follow a --then/],
-  ['an empty --then step', 'a --then --then b', /^--then must be followed by a file/],
-  ['stdin specified twice', '- --then -', /^"-" \(stdin\) may be specified only once/],
-  ['--delete of an unsupported kind', 'a --then --delete Deployment/x/y', /unsupported kind "Deployment"/],
-  [
-    '--delete of a namespaced object without a namespace',
-    'a --then --delete Service/x',
-    /expected Service\/NAMESPACE\/NAME/,
-  ],
-  ['--delete of a Node with a namespace', 'a --then --delete Node/x/y', /expected Node\/NAME/],
-  [
-    '--networks without a prefix length',
-    'a --networks n1=10.0.0.1',
-    /^--networks: invalid CIDR "10\.0\.0\.1"; expected/,
-  ],
-  ['--interfaces without a node name', 'a --interfaces eth0', /^--interfaces eth0: expected NODE=eth0,eth1/],
+const ERROR_CASES: readonly Readonly<{ name: string; line: string; expected: RegExp }>[] = [
+  { name: 'an empty command line', line: '', expected: /^expected PATH\.\.\., got none$/ },
+  {
+    name: 'a missing path before --then',
+    line: '--then a',
+    expected: /^you must specify a manifest file, a directory/,
+  },
+  { name: 'an unknown flag', line: 'a --foo', expected: /^unknown flag --foo$/ },
+  { name: 'a flag without its value', line: 'a --namespace', expected: /^--namespace needs a value/ },
+  {
+    name: 'an unknown output format',
+    line: 'a -o yaml',
+    expected: /^invalid value "yaml" for --output: expected one of json, table$/,
+  },
+  { name: '--delete in the first step', line: 'a --delete Node/n', expected: /^--delete must follow a --then/ },
+  { name: 'an empty --then step', line: 'a --then --then b', expected: /^--then must be followed by a file/ },
+  { name: 'stdin specified twice', line: '- --then -', expected: /^"-" \(stdin\) may be specified only once/ },
+  {
+    name: '--delete of an unsupported kind',
+    line: 'a --then --delete Deployment/x/y',
+    expected: /unsupported kind "Deployment"/,
+  },
+  {
+    name: '--delete of a namespaced object without a namespace',
+    line: 'a --then --delete Service/x',
+    expected: /expected Service\/NAMESPACE\/NAME/,
+  },
+  { name: '--delete of a Node with a namespace', line: 'a --then --delete Node/x/y', expected: /expected Node\/NAME/ },
+  {
+    name: '--networks without a prefix length',
+    line: 'a --networks n1=10.0.0.1',
+    expected: /^--networks: invalid CIDR "10\.0\.0\.1"; expected/,
+  },
+  {
+    name: '--interfaces without a node name',
+    line: 'a --interfaces eth0',
+    expected: /^--interfaces eth0: expected NODE=eth0,eth1/,
+  },
 ]
 
-for (const [name, line, expected] of ERROR_CASES) {
+for (const { name, line, expected } of ERROR_CASES) {
   test(`parseSimulateArguments rejects ${name}`, () => {
     assert.throws(
       () => parseSimulateArguments(...parseSimulateArgs(splitArgs(line))),

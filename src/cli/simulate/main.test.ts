@@ -54,28 +54,32 @@ test("metallb simulate never allocates a Node's address or the network address o
   assert.match(JSON.stringify(services), /"ips":\["192\.0\.2\.2"\]/)
 })
 
-const USAGE_ERRORS: readonly (readonly [string, readonly string[], RegExp])[] = [
-  ['a missing path', [], /^metallb simulate: expected PATH\.\.\., got none\n/],
-  ['an unknown flag', ['steps.yaml', '--foo'], /^metallb simulate: unknown flag --foo\n/],
-  [
-    'a file that does not exist',
-    ['nowhere.yaml'],
-    /^metallb simulate: cannot read nowhere\.yaml: it does not exist\n$/,
-  ],
-  [
-    '--delete of an unknown object',
-    ['steps.yaml', '--then', '--delete', 'Service/default/fist'],
-    /did you mean Service\/default\/first\?/,
-  ],
-  [
-    'an unknown node in --speakers',
-    ['announcing.yaml', '--speakers', 'n9'],
-    /^metallb simulate: --speakers n9: Node not found/,
-  ],
-  ['an unknown node in --interfaces', ['steps.yaml', '--interfaces', 'n9=eth0'], /--interfaces n9: Node not found/],
+const USAGE_ERRORS: readonly Readonly<{ name: string; args: readonly string[]; expected: RegExp }>[] = [
+  { name: 'a missing path', args: [], expected: /^metallb simulate: expected PATH\.\.\., got none\n/ },
+  { name: 'an unknown flag', args: ['steps.yaml', '--foo'], expected: /^metallb simulate: unknown flag --foo\n/ },
+  {
+    name: 'a file that does not exist',
+    args: ['nowhere.yaml'],
+    expected: /^metallb simulate: cannot read nowhere\.yaml: it does not exist\n$/,
+  },
+  {
+    name: '--delete of an unknown object',
+    args: ['steps.yaml', '--then', '--delete', 'Service/default/fist'],
+    expected: /did you mean Service\/default\/first\?/,
+  },
+  {
+    name: 'an unknown node in --speakers',
+    args: ['announcing.yaml', '--speakers', 'n9'],
+    expected: /^metallb simulate: --speakers n9: Node not found/,
+  },
+  {
+    name: 'an unknown node in --interfaces',
+    args: ['steps.yaml', '--interfaces', 'n9=eth0'],
+    expected: /--interfaces n9: Node not found/,
+  },
 ]
 
-for (const [name, args, expected] of USAGE_ERRORS) {
+for (const { name, args, expected } of USAGE_ERRORS) {
   test(`metallb simulate exits with 2 and writes only to stderr for ${name}`, () => {
     const { status, stdout, stderr } = runSimulateCommand(args)
     assert.deepEqual([status, stdout], [2, ''])

@@ -69,11 +69,11 @@ const DB: ServiceStatusRow = {
   message: 'no available IPs',
 }
 
-const CASES: [string, Partial<StatusResponse>, string][] = [
-  [
-    'renderClusterStatus prints one summary line per section for a healthy cluster',
-    {},
-    `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
+const CASES: Readonly<{ name: string; changes: Partial<StatusResponse>; expected: string }>[] = [
+  {
+    name: 'renderClusterStatus prints one summary line per section for a healthy cluster',
+    changes: {},
+    expected: `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
 SERVICES       1 Announced
 BGP SESSIONS   1 of 1 established
@@ -81,10 +81,10 @@ NODES          1 of 1 can announce
 POOLS
   lan  [#...................]  1 of 40 IPv4 addresses in use
 `,
-  ],
-  [
-    'renderClusterStatus lists sections with problems first',
-    {
+  },
+  {
+    name: 'renderClusterStatus lists sections with problems first',
+    changes: {
       services: [DB, WEB],
       staleConfig: [{ part: 'pools', nodes: null, message: 'the last valid pools stay in use', errors: [] }],
       sessions: [{ ...TOR, state: 'Active' }],
@@ -107,7 +107,7 @@ POOLS
         },
       ],
     },
-    `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
+    expected: `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
 CLUSTER        1 problem
       a kind is left (obsoleteKind)
@@ -125,17 +125,17 @@ NODES          1 of 1 can announce
 POOLS
   lan  [#...................]  1 of 40 IPv4 addresses in use
 `,
-  ],
-  [
-    'renderClusterStatus shows which clusters serve each GlobalService',
-    {
+  },
+  {
+    name: 'renderClusterStatus shows which clusters serve each GlobalService',
+    changes: {
       services: [{ ...WEB, state: 'Standby' }],
       globalServices: [
         { service: 'default/web', address: '192.0.2.1', traffic: 'b,c', message: 'a is drained' },
         { service: 'default/x', address: '', traffic: '', message: '' },
       ],
     },
-    `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
+    expected: `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
 SERVICES       1 Standby
 CLUSTERS       share 2 Services
@@ -146,11 +146,11 @@ NODES          1 of 1 can announce
 POOLS
   lan  [#...................]  1 of 40 IPv4 addresses in use
 `,
-  ],
-  [
-    'renderClusterStatus lists the checks that could not run',
-    { unchecked: ['the events of the cluster could not be read'], sessions: [] },
-    `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
+  },
+  {
+    name: 'renderClusterStatus lists the checks that could not run',
+    changes: { unchecked: ['the events of the cluster could not be read'], sessions: [] },
+    expected: `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
 SERVICES       1 Announced
 NODES          1 of 1 can announce
@@ -159,20 +159,20 @@ POOLS
 NOT CHECKED
   the events of the cluster could not be read
 `,
-  ],
-  [
-    'renderClusterStatus shows setup hints for an unconfigured cluster',
-    { leader: null, nodes: [], pools: [], services: [], sessions: null, conflicts: null },
-    `metallb-ts 1.0.0, 2026-12-21 12:00:00 UTC
+  },
+  {
+    name: 'renderClusterStatus shows setup hints for an unconfigured cluster',
+    changes: { leader: null, nodes: [], pools: [], services: [], sessions: null, conflicts: null },
+    expected: `metallb-ts 1.0.0, 2026-12-21 12:00:00 UTC
 
 SERVICES       none of type LoadBalancer
 NODES          0 of 0 can announce
 POOLS          none: create an IPAddressPool
 `,
-  ],
+  },
 ]
 const plain = { width: 80, paint: (_: unknown, text: string) => text }
-for (const [name, changes, expected] of CASES) {
+for (const { name, changes, expected } of CASES) {
   test(name, () => assert.equal(renderClusterStatus({ ...HEALTHY_STATUS, ...changes }, plain).text, expected))
 }
 
@@ -197,14 +197,14 @@ test('renderClusterStatus omits the total for an IPv6 pool that is too large to 
   assert.match(renderClusterStatus({ ...HEALTHY_STATUS, pools: [pool] }, plain).text, /  5 IPv6 addresses in use$/m)
 })
 
-const USAGE_BAR_CASES: [number, number | null, string][] = [
-  [0, 10, '[....................]'],
-  [1, 1000, '[#...................]'],
-  [999, 1000, '[###################.]'],
-  [10, 10, '[####################]'],
-  [5, null, '[#...................]'],
+const USAGE_BAR_CASES: Readonly<{ used: number; total: number | null; bar: string }>[] = [
+  { used: 0, total: 10, bar: '[....................]' },
+  { used: 1, total: 1000, bar: '[#...................]' },
+  { used: 999, total: 1000, bar: '[###################.]' },
+  { used: 10, total: 10, bar: '[####################]' },
+  { used: 5, total: null, bar: '[#...................]' },
 ]
-for (const [used, total, bar] of USAGE_BAR_CASES) {
+for (const { used, total, bar } of USAGE_BAR_CASES) {
   test(`renderClusterStatus draws the usage bar for ${used} of ${total ?? 'unlimited'} addresses`, () => {
     const pool = {
       name: 'lan',

@@ -19,43 +19,46 @@ import { parseVtyshCommand, type VtyshCommand } from './parse-command.ts'
 
 const RESPONSE: unknown = JSON.parse([...streamJsonObject(buildPeersResponse(SAMPLE_PEER_STATS))].join(''))
 
-const PARSE_CASES: readonly (readonly [string, VtyshCommand | null])[] = [
-  ['show bgp summary', { what: 'summary', family: null, unicast: false, json: false }],
-  ['  SHOW  bgp   Summary json ', { what: 'summary', family: null, unicast: false, json: true }],
-  ['show ip bgp summary', { what: 'summary', family: 'ipv4', unicast: false, json: false }],
-  ['show bgp ipv6 unicast summary json', { what: 'summary', family: 'ipv6', unicast: true, json: true }],
-  ['show ip bgp', { what: 'routes', family: 'ipv4', json: false }],
-  ['show bgp', { what: 'routes', family: null, json: false }],
-  ['show bgp ipv6 json', { what: 'routes', family: 'ipv6', json: true }],
-  ['show bgp neighbors', { what: 'neighbours', neighbour: null, json: false }],
-  ['show bgp neighbors json', { what: 'neighbours', neighbour: null, json: true }],
-  ['show ip bgp neighbors 10.0.0.1', { what: 'neighbours', neighbour: '10.0.0.1', json: false }],
-  [
-    'show bgp neighbor Eth1 advertised-routes json',
-    { what: 'advertised', neighbour: 'Eth1', family: null, json: true },
-  ],
-  ['show bfd peers', { what: 'bfd', json: false }],
-  ['show bfd peers json', { what: 'bfd', json: true }],
-  ['show bfd peers Counters', { what: 'bfdCounters', json: false }],
-  ['debug bgp neighbor 10.0.0.1', { what: 'debug', neighbour: '10.0.0.1', on: true }],
-  ['no debug bgp neighbor Eth1', { what: 'debug', neighbour: 'Eth1', on: false }],
-  ['', null],
-  ['json', null],
-  ['show', null],
-  ['show json', null],
-  ['show version', null],
-  ['show bgp summary please', null],
-  ['show bgp neighbors a received-routes', null],
-  ['show bfd peers brief', null],
-  ['show bfd peers counters brief', null],
-  ['show ip route', null],
-  ['debug bgp neighbor', null],
-  ['debug bgp updates', null],
-  ['no bgp neighbor 10.0.0.1', null],
-  ['debug bgp neighbor a b', null],
-  ['configure terminal', null],
+const PARSE_CASES: readonly Readonly<{ text: string; expected: VtyshCommand | null }>[] = [
+  { text: 'show bgp summary', expected: { what: 'summary', family: null, unicast: false, json: false } },
+  { text: '  SHOW  bgp   Summary json ', expected: { what: 'summary', family: null, unicast: false, json: true } },
+  { text: 'show ip bgp summary', expected: { what: 'summary', family: 'ipv4', unicast: false, json: false } },
+  {
+    text: 'show bgp ipv6 unicast summary json',
+    expected: { what: 'summary', family: 'ipv6', unicast: true, json: true },
+  },
+  { text: 'show ip bgp', expected: { what: 'routes', family: 'ipv4', json: false } },
+  { text: 'show bgp', expected: { what: 'routes', family: null, json: false } },
+  { text: 'show bgp ipv6 json', expected: { what: 'routes', family: 'ipv6', json: true } },
+  { text: 'show bgp neighbors', expected: { what: 'neighbours', neighbour: null, json: false } },
+  { text: 'show bgp neighbors json', expected: { what: 'neighbours', neighbour: null, json: true } },
+  { text: 'show ip bgp neighbors 10.0.0.1', expected: { what: 'neighbours', neighbour: '10.0.0.1', json: false } },
+  {
+    text: 'show bgp neighbor Eth1 advertised-routes json',
+    expected: { what: 'advertised', neighbour: 'Eth1', family: null, json: true },
+  },
+  { text: 'show bfd peers', expected: { what: 'bfd', json: false } },
+  { text: 'show bfd peers json', expected: { what: 'bfd', json: true } },
+  { text: 'show bfd peers Counters', expected: { what: 'bfdCounters', json: false } },
+  { text: 'debug bgp neighbor 10.0.0.1', expected: { what: 'debug', neighbour: '10.0.0.1', on: true } },
+  { text: 'no debug bgp neighbor Eth1', expected: { what: 'debug', neighbour: 'Eth1', on: false } },
+  { text: '', expected: null },
+  { text: 'json', expected: null },
+  { text: 'show', expected: null },
+  { text: 'show json', expected: null },
+  { text: 'show version', expected: null },
+  { text: 'show bgp summary please', expected: null },
+  { text: 'show bgp neighbors a received-routes', expected: null },
+  { text: 'show bfd peers brief', expected: null },
+  { text: 'show bfd peers counters brief', expected: null },
+  { text: 'show ip route', expected: null },
+  { text: 'debug bgp neighbor', expected: null },
+  { text: 'debug bgp updates', expected: null },
+  { text: 'no bgp neighbor 10.0.0.1', expected: null },
+  { text: 'debug bgp neighbor a b', expected: null },
+  { text: 'configure terminal', expected: null },
 ]
-for (const [text, expected] of PARSE_CASES) {
+for (const { text, expected } of PARSE_CASES) {
   test(`parseVtyshCommand parses ${JSON.stringify(text)} as ${expected === null ? 'unsupported' : expected.what}`, () => {
     assert.deepEqual(parseVtyshCommand(text), expected)
   })
@@ -344,15 +347,19 @@ test('metallb vtysh forwards "debug" and "no debug" to the speaker and prints it
   ])
 })
 
-const ERROR_CASES: readonly (readonly [string, readonly string[], RegExp])[] = [
-  [
-    'an unknown command',
-    ['-c', 'show running-config'],
-    /^vtysh: unknown command "show running-config"; supported commands: "show bgp summary", /,
-  ],
-  ['a missing -c flag', [], /^vtysh: interactive mode is not supported; use -c with "show bgp summary"/],
+const ERROR_CASES: readonly Readonly<{ name: string; args: readonly string[]; expected: RegExp }>[] = [
+  {
+    name: 'an unknown command',
+    args: ['-c', 'show running-config'],
+    expected: /^vtysh: unknown command "show running-config"; supported commands: "show bgp summary", /,
+  },
+  {
+    name: 'a missing -c flag',
+    args: [],
+    expected: /^vtysh: interactive mode is not supported; use -c with "show bgp summary"/,
+  },
 ]
-for (const [name, args, expected] of ERROR_CASES) {
+for (const { name, args, expected } of ERROR_CASES) {
   test(`metallb vtysh exits with 1 and prints an error for ${name}`, async () => {
     const { status, stdout, stderr } = await runVtysh(args)
     assert.deepEqual([status, stdout], [1, ''])

@@ -60,29 +60,50 @@ async function runExplain(
   return response
 }
 
-const SUMMARY_CASES: [string, string, boolean, RegExp][] = [
-  ['service', 'shop/a', true, /^it has 192\.0\.2\.1 from pool lan; the announcing node is not known here$/],
-  ['service', 'b', true, /^it has no address: no available IPs/],
-  ['service', 'shop/bb', false, /did you mean shop\/b\?$|there are shop\/a and shop\/b$/],
-  ['address', '192.0.2.1', true, /^it is of pool lan, and shop\/a has it$/],
-  ['address', '192.0.2.9', true, /^it is in no pool, and no Service has it$/],
-  ['address', '192.0.2', false, /^"192\.0\.2" is not an IP address$/],
-  ['pool', 'lan', true, /^1 of 1 IPv4 addresses in use$/],
-  [
-    'pool',
-    'vip',
-    true,
-    /^0 of 1 IPv4 addresses in use; only Services that name the pool get its addresses; the next free address is \S+$/,
-  ],
-  ['pool', 'vpi', false, /did you mean vip\?$/],
-  ['peer', 'tor', false, /^there is no BGPPeer in use with the name "tor", nor any other$/],
-  ['node', 'node-1', true, /^it can announce$/],
-  ['node', 'node-2', true, /^nothing new is announced from it: it is excluded by its label/],
+const SUMMARY_CASES: Readonly<{ kind: string; name: string; isFound: boolean; summary: RegExp }>[] = [
+  {
+    kind: 'service',
+    name: 'shop/a',
+    isFound: true,
+    summary: /^it has 192\.0\.2\.1 from pool lan; the announcing node is not known here$/,
+  },
+  { kind: 'service', name: 'b', isFound: true, summary: /^it has no address: no available IPs/ },
+  {
+    kind: 'service',
+    name: 'shop/bb',
+    isFound: false,
+    summary: /did you mean shop\/b\?$|there are shop\/a and shop\/b$/,
+  },
+  { kind: 'address', name: '192.0.2.1', isFound: true, summary: /^it is of pool lan, and shop\/a has it$/ },
+  { kind: 'address', name: '192.0.2.9', isFound: true, summary: /^it is in no pool, and no Service has it$/ },
+  { kind: 'address', name: '192.0.2', isFound: false, summary: /^"192\.0\.2" is not an IP address$/ },
+  { kind: 'pool', name: 'lan', isFound: true, summary: /^1 of 1 IPv4 addresses in use$/ },
+  {
+    kind: 'pool',
+    name: 'vip',
+    isFound: true,
+    summary:
+      /^0 of 1 IPv4 addresses in use; only Services that name the pool get its addresses; the next free address is \S+$/,
+  },
+  { kind: 'pool', name: 'vpi', isFound: false, summary: /did you mean vip\?$/ },
+  {
+    kind: 'peer',
+    name: 'tor',
+    isFound: false,
+    summary: /^there is no BGPPeer in use with the name "tor", nor any other$/,
+  },
+  { kind: 'node', name: 'node-1', isFound: true, summary: /^it can announce$/ },
+  {
+    kind: 'node',
+    name: 'node-2',
+    isFound: true,
+    summary: /^nothing new is announced from it: it is excluded by its label/,
+  },
 ]
-for (const [kind, name, found, summary] of SUMMARY_CASES) {
+for (const { kind, name, isFound, summary } of SUMMARY_CASES) {
   test(`explain returns the expected summary for ${kind} ${name}`, async () => {
     const response = await runExplain(kind, name)
-    assert.equal(response.found, found)
+    assert.equal(response.found, isFound)
     assert.match(response.summary, summary)
   })
 }
@@ -150,15 +171,18 @@ test('explain shows which clusters receive the traffic of a shared Service and w
 test('explain does not expect a cordoned node to announce if its speaker runs with --drain-on-cordon', async () => {
   const cordoned = buildCoreObject('Node', 'node-1', { spec: { unschedulable: true } }, { namespace: '' })
   const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Node'), cordoned, buildNodeObject('node-2')]
-  for (const [drainsOnCordon, facts] of [
-    [
-      true,
-      [
+  for (const { drainsOnCordon, facts } of [
+    {
+      drainsOnCordon: true,
+      facts: [
         'null node-1: node node-2 answers for 192.0.2.1; node-1 is drained',
         'null node-2: should answer ARP and NDP requests',
       ],
-    ],
-    [false, ['null node-1: should answer ARP and NDP requests', 'null node-2: node node-1 answers for 192.0.2.1']],
+    },
+    {
+      drainsOnCordon: false,
+      facts: ['null node-1: should answer ARP and NDP requests', 'null node-2: node node-1 answers for 192.0.2.1'],
+    },
   ] as const) {
     const speakers = new Map(['node-1', 'node-2'].map((name) => [name, { drainsOnCordon }]))
     const cluster = { ...NOOP_CLUSTER_READER, speakers: () => Promise.resolve(speakers) }
@@ -172,62 +196,69 @@ const OFF = { spec: { taints: [{ key: 'node.kubernetes.io/out-of-service' }] } }
  * Each case has a name, the fields of node-1 (the hash winner), its speaker's findings, the announcing node, and the
  * expected facts.
  */
-const SKIPPED_NODE_CASES: [string, object, LinkFindings, string | null, string[], flags?: object][] = [
-  [
-    'is waiting for failback',
-    {},
-    {},
-    'node-2',
-    [
+const SKIPPED_NODE_CASES: Readonly<{
+  name: string
+  winnerFields: object
+  links: LinkFindings
+  answering: string | null
+  facts: string[]
+  flags?: object
+}>[] = [
+  {
+    name: 'is waiting for failback',
+    winnerFields: {},
+    links: {},
+    answering: 'node-2',
+    facts: [
       'null node-1: comes first by the hash, but node-2 answers, as --l2-failback allows',
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
-    { failbackFlag: '--l2-failback' },
-  ],
-  [
-    'has no carrier',
-    {},
-    { noCarrier: NO_CARRIER },
-    'node-2',
-    [
+    flags: { failbackFlag: '--l2-failback' },
+  },
+  {
+    name: 'has no carrier',
+    winnerFields: {},
+    links: { noCarrier: NO_CARRIER },
+    answering: 'node-2',
+    facts: [
       `false node-1: comes first in the election, but node-2 answers; its speaker reports: ${NO_CARRIER}`,
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
-  ],
-  [
-    'does not announce and has reported no reason',
-    {},
-    {},
-    'node-2',
-    [
+  },
+  {
+    name: 'does not announce and has reported no reason',
+    winnerFields: {},
+    links: {},
+    answering: 'node-2',
+    facts: [
       'false node-1: comes first in the election, but node-2 answers; its speaker may be down, or lack a carrier, a network or a health check',
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
-  ],
-  [
-    'has no carrier and no other node announces',
-    {},
-    { noCarrier: NO_CARRIER },
-    null,
-    [
+  },
+  {
+    name: 'has no carrier and no other node announces',
+    winnerFields: {},
+    links: { noCarrier: NO_CARRIER },
+    answering: null,
+    facts: [
       `false node-1: should answer ARP and NDP requests, but its speaker does not confirm it; its speaker reports: ${NO_CARRIER}`,
       'null node-2: node node-1 answers for 192.0.2.1',
     ],
-  ],
-  [
-    'is out of service',
-    { ...OFF, status: { conditions: [{ type: 'Ready', status: 'False' }] } },
-    {},
-    'node-2',
-    [
+  },
+  {
+    name: 'is out of service',
+    winnerFields: { ...OFF, status: { conditions: [{ type: 'Ready', status: 'False' }] } },
+    links: {},
+    answering: 'node-2',
+    facts: [
       'null node-1: node node-2 answers for 192.0.2.1; node-1 is not ready and has the taint node.kubernetes.io/out-of-service',
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
-  ],
+  },
 ]
-for (const [name, first, links, answering, facts, flags] of SKIPPED_NODE_CASES) {
+for (const { name, winnerFields, links, answering, facts, flags } of SKIPPED_NODE_CASES) {
   test(`explain gives the reason when the Layer 2 hash winner ${name}`, async () => {
-    const nodes = [buildCoreObject('Node', 'node-1', first, { namespace: '' }), buildNodeObject('node-2')]
+    const nodes = [buildCoreObject('Node', 'node-1', winnerFields, { namespace: '' }), buildNodeObject('node-2')]
     const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Node'), ...nodes]
     const speakers = new Map([
       ['node-1', { drainsOnCordon: false, links, ...flags }],
@@ -245,32 +276,50 @@ for (const [name, first, links, answering, facts, flags] of SKIPPED_NODE_CASES) 
 
 const POOL = { 'metallb.io/address-pool': 'lan' }
 const CLASS = (loadBalancerClass: string) => ({ type: 'LoadBalancer', loadBalancerClass })
-const UNHANDLED_CASES: [
-  name: string,
-  spec: object,
-  annotations: Record<string, string>,
-  summary: RegExp,
-  codes: string[],
-][] = [
-  [
-    'a ClusterIP Service with a pool annotation',
-    { type: 'ClusterIP' },
-    POOL,
-    /^it is of type ClusterIP, /,
-    ['notLoadBalancer'],
-  ],
-  ['a NodePort Service without annotations', { type: 'NodePort' }, {}, /^it is of type NodePort, /, []],
-  ['a Service with externalIPs', { externalIPs: ['203.0.113.1'] }, POOL, /^it is of type ClusterIP, /, []],
-  ['a Service with the mistaken class "metallb"', CLASS('metallb'), {}, /create it again without/, ['otherClass']],
-  [
-    'a Service of another class that has no address',
-    CLASS('example.org/lb'),
-    {},
-    /no other controller has assigned it an/,
-    [],
-  ],
+const UNHANDLED_CASES: Readonly<{
+  name: string
+  spec: object
+  annotations: Record<string, string>
+  summary: RegExp
+  codes: string[]
+}>[] = [
+  {
+    name: 'a ClusterIP Service with a pool annotation',
+    spec: { type: 'ClusterIP' },
+    annotations: POOL,
+    summary: /^it is of type ClusterIP, /,
+    codes: ['notLoadBalancer'],
+  },
+  {
+    name: 'a NodePort Service without annotations',
+    spec: { type: 'NodePort' },
+    annotations: {},
+    summary: /^it is of type NodePort, /,
+    codes: [],
+  },
+  {
+    name: 'a Service with externalIPs',
+    spec: { externalIPs: ['203.0.113.1'] },
+    annotations: POOL,
+    summary: /^it is of type ClusterIP, /,
+    codes: [],
+  },
+  {
+    name: 'a Service with the mistaken class "metallb"',
+    spec: CLASS('metallb'),
+    annotations: {},
+    summary: /create it again without/,
+    codes: ['otherClass'],
+  },
+  {
+    name: 'a Service of another class that has no address',
+    spec: CLASS('example.org/lb'),
+    annotations: {},
+    summary: /no other controller has assigned it an/,
+    codes: [],
+  },
 ]
-for (const [name, spec, annotations, summary, codes] of UNHANDLED_CASES) {
+for (const { name, spec, annotations, summary, codes } of UNHANDLED_CASES) {
   test(`explain describes ${name}`, async () => {
     const sections = { spec: { ports: [{ port: 80 }], ...spec } }
     const objects = [...OBJECTS, buildCoreObject('Service', 'c', sections, { namespace: 'shop', annotations })]
@@ -288,16 +337,16 @@ test('explain lists the reservation annotation among the requests of a Service',
   assert.match(String(listFacts(await runExplain('service', 'c', { objects }))[0]), /requests \S+reservation: door/)
 })
 
-const OUTSIDE: [kind: string, name: string, pools: string, announcer: string, isReported: boolean][] = [
-  ['service', 'a', 'lan', 'node-1', true],
-  ['service', 'a', 'far and lan', 'node-1', true],
-  ['service', 'a', 'lan-2', 'node-1', false],
-  ['service', 'a', 'lan', 'node-2', false],
-  ['address', '192.0.2.1', 'lan', 'node-1', true],
-  ['pool', 'lan', 'lan', 'node-2', true],
-  ['pool', 'vip', 'lan', 'node-1', false],
+const OUTSIDE: Readonly<{ kind: string; name: string; pools: string; announcer: string; isIncluded: boolean }>[] = [
+  { kind: 'service', name: 'a', pools: 'lan', announcer: 'node-1', isIncluded: true },
+  { kind: 'service', name: 'a', pools: 'far and lan', announcer: 'node-1', isIncluded: true },
+  { kind: 'service', name: 'a', pools: 'lan-2', announcer: 'node-1', isIncluded: false },
+  { kind: 'service', name: 'a', pools: 'lan', announcer: 'node-2', isIncluded: false },
+  { kind: 'address', name: '192.0.2.1', pools: 'lan', announcer: 'node-1', isIncluded: true },
+  { kind: 'pool', name: 'lan', pools: 'lan', announcer: 'node-2', isIncluded: true },
+  { kind: 'pool', name: 'vip', pools: 'lan', announcer: 'node-1', isIncluded: false },
 ]
-for (const [kind, name, pools, announcer, isIncluded] of OUTSIDE) {
+for (const { kind, name, pools, announcer, isIncluded } of OUTSIDE) {
   test(`explain ${kind} ${name} filters the finding that node-1 is outside the network of pool ${pools} (announcer ${announcer})`, async () => {
     const message = `pool ${pools} is announced on Layer 2, and no network of this node contains it`
     const conditions = [{ type: 'metallb.io/poolOutsideNetworks', status: 'True', message }]

@@ -38,65 +38,75 @@ const buildService = (name: string, port: object = {}, namespace = 'shop') => {
 }
 const createApi = (stream: KubeApi['stream']): KubeApi => ({ stream, request: () => assert.fail(), close() {} })
 
-const CASES: [name: string, pods: readonly object[], port: object, expected: RegExp][] = [
-  [
-    'Pod check reports ready Pods and an open target port',
-    [buildReadyPod(), buildPod({})],
-    { targetPort: OPEN },
-    /^true 1 of 2 is ready,true a Pod answers on port \d+$/,
-  ],
-  [
-    'Pod check resolves a named target port',
-    [buildReadyPod(HTTP)],
-    { targetPort: 'http' },
-    /true a Pod answers on port http$/,
-  ],
-  [
-    'Pod check reports a target port name that no Pod declares',
-    [buildReadyPod(HTTP)],
-    { targetPort: 'web' },
-    /false no Pod has a port with the name "web"/,
-  ],
-  [
-    'Pod check reports that the Pods listen on a different port than the target port',
-    [buildReadyPod(HTTP)],
-    { targetPort: 1 },
-    /false no Pod answers on port 1, but on port \d+/,
-  ],
-  [
-    'Pod check reports that the Pods listen on the Service port instead of the target port',
-    [buildReadyPod()],
-    { port: OPEN, targetPort: 1 },
-    /false .* but on port \d+/,
-  ],
-  ['Pod check does not probe UDP ports', [buildReadyPod()], { protocol: 'UDP' }, /^true 1 of 1 is ready$/],
-  [
-    'Pod check does not resolve a hostname in podIP',
-    [{ ...buildReadyPod(), status: { ...buildReadyPod().status, podIP: 'localhost' } }],
-    {},
-    /ready$/,
-  ],
-  ['Pod check reports that no Pod matches the selector', [], {}, /^false no Pod has the labels app=web/],
-  [
-    'Pod check reports an image pull error',
-    [buildPod({ containerStatuses: [{ state: { waiting: { reason: 'ErrImagePull' } } }] })],
-    {},
-    /p is in ErrImagePull/,
-  ],
-  [
-    'Pod check reports a Pod that is pending on a cordoned node',
-    [buildPendingPod('2 node(s) were unschedulable', { nodeSelector: { name: 'n2' } })],
-    {},
-    /^false its Pod p is Pending: n2 is cordoned: run kubectl uncordon n2$/,
-  ],
-  [
-    "Pod check quotes the scheduler's message for an unschedulable Pod",
-    [buildPendingPod('2 Insufficient cpu')],
-    {},
-    /the scheduler says "2 Insufficient cpu"$/,
-  ],
+const CASES: Readonly<{ name: string; items: readonly object[]; port: object; expected: RegExp }>[] = [
+  {
+    name: 'Pod check reports ready Pods and an open target port',
+    items: [buildReadyPod(), buildPod({})],
+    port: { targetPort: OPEN },
+    expected: /^true 1 of 2 is ready,true a Pod answers on port \d+$/,
+  },
+  {
+    name: 'Pod check resolves a named target port',
+    items: [buildReadyPod(HTTP)],
+    port: { targetPort: 'http' },
+    expected: /true a Pod answers on port http$/,
+  },
+  {
+    name: 'Pod check reports a target port name that no Pod declares',
+    items: [buildReadyPod(HTTP)],
+    port: { targetPort: 'web' },
+    expected: /false no Pod has a port with the name "web"/,
+  },
+  {
+    name: 'Pod check reports that the Pods listen on a different port than the target port',
+    items: [buildReadyPod(HTTP)],
+    port: { targetPort: 1 },
+    expected: /false no Pod answers on port 1, but on port \d+/,
+  },
+  {
+    name: 'Pod check reports that the Pods listen on the Service port instead of the target port',
+    items: [buildReadyPod()],
+    port: { port: OPEN, targetPort: 1 },
+    expected: /false .* but on port \d+/,
+  },
+  {
+    name: 'Pod check does not probe UDP ports',
+    items: [buildReadyPod()],
+    port: { protocol: 'UDP' },
+    expected: /^true 1 of 1 is ready$/,
+  },
+  {
+    name: 'Pod check does not resolve a hostname in podIP',
+    items: [{ ...buildReadyPod(), status: { ...buildReadyPod().status, podIP: 'localhost' } }],
+    port: {},
+    expected: /ready$/,
+  },
+  {
+    name: 'Pod check reports that no Pod matches the selector',
+    items: [],
+    port: {},
+    expected: /^false no Pod has the labels app=web/,
+  },
+  {
+    name: 'Pod check reports an image pull error',
+    items: [buildPod({ containerStatuses: [{ state: { waiting: { reason: 'ErrImagePull' } } }] })],
+    port: {},
+    expected: /p is in ErrImagePull/,
+  },
+  {
+    name: 'Pod check reports a Pod that is pending on a cordoned node',
+    items: [buildPendingPod('2 node(s) were unschedulable', { nodeSelector: { name: 'n2' } })],
+    port: {},
+    expected: /^false its Pod p is Pending: n2 is cordoned: run kubectl uncordon n2$/,
+  },
+  {
+    name: "Pod check quotes the scheduler's message for an unschedulable Pod",
+    items: [buildPendingPod('2 Insufficient cpu')],
+    port: {},
+    expected: /the scheduler says "2 Insufficient cpu"$/,
+  },
 ]
-for (const [name, items, port, expected] of CASES) {
+for (const { name, items, port, expected } of CASES) {
   test(name, async () => {
     const backends = (
       await createPodReader(

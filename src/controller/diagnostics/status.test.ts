@@ -59,65 +59,70 @@ async function buildStatus(objects: readonly KubeObject[], overrides: Partial<Cl
 const LAN = buildPoolObject('lan', ['192.0.2.10/32'])
 const BAD = buildPoolObject('wrong', ['192.0.2.10'])
 
-const CASES: [string, readonly KubeObject[], (document: StatusResponse) => unknown, unknown][] = [
-  [
-    'status lists unhealthy Services first, with the reason and message of their conditions',
-    [LAN, buildService('a'), buildService('b')],
-    ({ services }) => services.map(({ service: name, state, code, message }) => [name, state, code, message]),
-    [
+const CASES: Readonly<{
+  name: string
+  objects: readonly KubeObject[]
+  select: (document: StatusResponse) => unknown
+  expected: unknown
+}>[] = [
+  {
+    name: 'status lists unhealthy Services first, with the reason and message of their conditions',
+    objects: [LAN, buildService('a'), buildService('b')],
+    select: ({ services }) => services.map(({ service: name, state, code, message }) => [name, state, code, message]),
+    expected: [
       ['default/b', 'Pending', 'poolExhausted', 'no available IPs: pool lan is full: 1 of 1 in use'],
       ['default/a', 'Assigned', null, ''],
     ],
-  ],
-  [
-    'status reports the usage of each pool by IP family',
-    [LAN, buildPoolObject('vast', ['2001:db8::/48']), buildService('a')],
-    ({ pools }) => pools.map(({ name, ipv4, ipv6 }) => [name, ipv4, ipv6]),
-    [
+  },
+  {
+    name: 'status reports the usage of each pool by IP family',
+    objects: [LAN, buildPoolObject('vast', ['2001:db8::/48']), buildService('a')],
+    select: ({ pools }) => pools.map(({ name, ipv4, ipv6 }) => [name, ipv4, ipv6]),
+    expected: [
       ['lan', { used: 1, total: 1 }, null],
       ['vast', null, { used: 0, total: null }],
     ],
-  ],
-  [
-    'status reports which part of the configuration is stale and the error that causes it',
-    [BAD, buildL2Advertisement('lan')],
-    ({ staleConfig, warnings }) => [
+  },
+  {
+    name: 'status reports which part of the configuration is stale and the error that causes it',
+    objects: [BAD, buildL2Advertisement('lan')],
+    select: ({ staleConfig, warnings }) => [
       staleConfig.map(({ part, message, errors }) => [part, message, errors[0]?.code]),
       warnings,
     ],
-    [[['pools', 'no pools are in use, because of an error', 'invalidAddress']], []],
-  ],
-  [
-    'status lists nodes that cannot announce first',
-    [
+    expected: [[['pools', 'no pools are in use, because of an error', 'invalidAddress']], []],
+  },
+  {
+    name: 'status lists nodes that cannot announce first',
+    objects: [
       LAN,
       buildNodeObject('a'),
       buildNodeObject('b', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] }),
       buildNodeObject('c'),
     ],
-    ({ nodes }) => nodes.map(({ name, ready, speaker }) => [name, ready, speaker]),
-    [
+    select: ({ nodes }) => nodes.map(({ name, ready, speaker }) => [name, ready, speaker]),
+    expected: [
       ['b', false, true],
       ['c', true, false],
       ['a', true, true],
     ],
-  ],
-  [
-    'status shows a cordoned node as drained only if its speaker runs with --drain-on-cordon',
-    [
+  },
+  {
+    name: 'status shows a cordoned node as drained only if its speaker runs with --drain-on-cordon',
+    objects: [
       LAN,
       ...['a', 'd'].map((name) => buildCoreObject('Node', name, { spec: { unschedulable: true } }, { namespace: '' })),
     ],
-    ({ nodes }) => nodes.map(({ name, drained }) => [name, drained]),
-    [
+    select: ({ nodes }) => nodes.map(({ name, drained }) => [name, drained]),
+    expected: [
       ['d', 'cordoned'],
       ['a', null],
     ],
-  ],
+  },
 ]
-for (const [name, objects, part, expected] of CASES) {
+for (const { name, objects, select, expected } of CASES) {
   test(name, async () => {
-    assert.deepEqual(part(await buildStatus(objects, { speakers: SPEAKERS })), expected)
+    assert.deepEqual(select(await buildStatus(objects, { speakers: SPEAKERS })), expected)
   })
 }
 
@@ -188,16 +193,41 @@ test("status ignores forged text and other Services' addresses in conflict event
 const WITH_ADDRESS = { ips: ['192.0.2.1'], pool: 'lan', condition: null, announced: null }
 const NOT_ANNOUNCED = { status: 'False', reason: 'notOwner', message: 'no endpoint' } as const
 const REJECTED = { status: 'True', reason: 'invalidRequest', message: 'no IP address' } as const
-const STATE_CASES: [string, object, readonly { node: string; protocol: 'layer2' }[] | null, string][] = [
-  ['a node reports announcing it', {}, [{ node: 'a', protocol: 'layer2' }], 'Announced'],
-  ['no node has reported announcing it yet', {}, [], 'Assigned'],
-  ['the announcing nodes are unknown', {}, null, 'Assigned'],
-  ['its Announced condition is False', { announced: NOT_ANNOUNCED }, [], 'NotAnnounced'],
-  ['other clusters serve it', { announced: { ...NOT_ANNOUNCED, reason: 'clusterWithdrawn' } }, [], 'Standby'],
-  ['it keeps its address after a rejected request', { condition: REJECTED }, null, 'RequestRejected'],
-  ['it has no address', { ips: [], condition: REJECTED }, null, 'Pending'],
+const STATE_CASES: Readonly<{
+  name: string
+  statusFields: object
+  announcers: readonly { node: string; protocol: 'layer2' }[] | null
+  state: string
+}>[] = [
+  {
+    name: 'a node reports announcing it',
+    statusFields: {},
+    announcers: [{ node: 'a', protocol: 'layer2' }],
+    state: 'Announced',
+  },
+  { name: 'no node has reported announcing it yet', statusFields: {}, announcers: [], state: 'Assigned' },
+  { name: 'the announcing nodes are unknown', statusFields: {}, announcers: null, state: 'Assigned' },
+  {
+    name: 'its Announced condition is False',
+    statusFields: { announced: NOT_ANNOUNCED },
+    announcers: [],
+    state: 'NotAnnounced',
+  },
+  {
+    name: 'other clusters serve it',
+    statusFields: { announced: { ...NOT_ANNOUNCED, reason: 'clusterWithdrawn' } },
+    announcers: [],
+    state: 'Standby',
+  },
+  {
+    name: 'it keeps its address after a rejected request',
+    statusFields: { condition: REJECTED },
+    announcers: null,
+    state: 'RequestRejected',
+  },
+  { name: 'it has no address', statusFields: { ips: [], condition: REJECTED }, announcers: null, state: 'Pending' },
 ]
-for (const [name, statusFields, announcers, state] of STATE_CASES) {
+for (const { name, statusFields, announcers, state } of STATE_CASES) {
   test(`buildServiceRow gives a Service the state ${state} if ${name}`, () => {
     const entry = {
       service: { key: 'default/web' },

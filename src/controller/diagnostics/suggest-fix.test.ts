@@ -31,12 +31,21 @@ const [LAN, FULL, HERE] = [
 const restrictToNamespace = (namespace: string) => ({ serviceAllocation: { namespaces: [namespace] } })
 
 /** Each case has a name, the existing objects, the commands of the smallest fix, and an optional caution. */
-const CASES: [string, readonly KubeObject[], readonly string[], caution?: string][] = [
-  ['the Service is healthy', [LAN, buildL2Advertisement('all'), HERE, buildService('web')], []],
-  [
-    'there is no pool and no advertisement',
-    [HERE, buildService('web')],
-    [
+const CASES: Readonly<{
+  name: string
+  objects: readonly KubeObject[]
+  expected: readonly string[]
+  caution?: string
+}>[] = [
+  {
+    name: 'the Service is healthy',
+    objects: [LAN, buildL2Advertisement('all'), HERE, buildService('web')],
+    expected: [],
+  },
+  {
+    name: 'there is no pool and no advertisement',
+    objects: [HERE, buildService('web')],
+    expected: [
       `kubectl apply -f - <<'END'
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
@@ -50,22 +59,22 @@ metadata: {name: first, namespace: metallb-system}
 spec: {"ipAddressPools":["first"]}
 END`,
     ],
-  ],
-  [
-    'the requested address has a prefix length',
-    [LAN, buildL2Advertisement('all'), HERE, buildAnnotatedService('loadBalancerIPs', '192.0.2.7/32')],
-    ['kubectl annotate -n shop service web --overwrite metallb.io/loadBalancerIPs=192.0.2.7'],
-  ],
-  [
-    'the pool is full',
-    [FULL, buildL2Advertisement('all'), HERE, buildService('a'), buildService('web')],
-    [
+  },
+  {
+    name: 'the requested address has a prefix length',
+    objects: [LAN, buildL2Advertisement('all'), HERE, buildAnnotatedService('loadBalancerIPs', '192.0.2.7/32')],
+    expected: ['kubectl annotate -n shop service web --overwrite metallb.io/loadBalancerIPs=192.0.2.7'],
+  },
+  {
+    name: 'the pool is full',
+    objects: [FULL, buildL2Advertisement('all'), HERE, buildService('a'), buildService('web')],
+    expected: [
       `kubectl patch -n metallb-system ipaddresspool lan --type merge -p '{"spec":{"addresses":["192.0.2.1/32","192.0.2.2-192.0.2.9"]}}'`,
     ],
-  ],
-  [
-    'the pool is full and another pool has autoAssign off',
-    [
+  },
+  {
+    name: 'the pool is full and another pool has autoAssign off',
+    objects: [
       FULL,
       buildPoolObject('spare', ['198.51.100.0/28'], { autoAssign: false }),
       buildL2Advertisement('all'),
@@ -73,51 +82,51 @@ END`,
       buildService('a'),
       buildService('web'),
     ],
-    ['kubectl annotate -n shop service web --overwrite metallb.io/address-pool=spare'],
-  ],
-  [
-    'the pool is restricted to another namespace',
-    [
+    expected: ['kubectl annotate -n shop service web --overwrite metallb.io/address-pool=spare'],
+  },
+  {
+    name: 'the pool is restricted to another namespace',
+    objects: [
       buildPoolObject('lan', ['192.0.2.1-192.0.2.9'], restrictToNamespace('bank')),
       buildL2Advertisement('all'),
       HERE,
       buildService('web'),
     ],
-    [
+    expected: [
       `kubectl patch -n metallb-system ipaddresspool lan --type merge -p '{"spec":{"serviceAllocation":{"namespaces":["bank","shop"]}}}'`,
     ],
-    'Pool lan is reserved: check with its owners first.',
-  ],
-  [
-    'the pool name is misspelled',
-    [LAN, buildL2Advertisement('all'), HERE, buildAnnotatedService('address-pool', 'lam')],
-    ['kubectl annotate -n shop service web --overwrite metallb.io/address-pool=lan'],
-  ],
-  [
-    'an annotation key is misspelled',
-    [
+    caution: 'Pool lan is reserved: check with its owners first.',
+  },
+  {
+    name: 'the pool name is misspelled',
+    objects: [LAN, buildL2Advertisement('all'), HERE, buildAnnotatedService('address-pool', 'lam')],
+    expected: ['kubectl annotate -n shop service web --overwrite metallb.io/address-pool=lan'],
+  },
+  {
+    name: 'an annotation key is misspelled',
+    objects: [
       LAN,
       buildPoolObject('wan', ['198.51.100.0/28']),
       buildL2Advertisement('all'),
       HERE,
       buildAnnotatedService('adress-pool', 'wan'),
     ],
-    ['kubectl annotate -n shop service web --overwrite metallb.io/adress-pool- metallb.io/address-pool=wan'],
-  ],
-  [
-    'the annotation requests an address outside all pools',
-    [LAN, buildL2Advertisement('all'), HERE, buildAnnotatedService('loadBalancerIPs', '203.0.113.1')],
-    ['kubectl annotate -n shop service web --overwrite metallb.io/loadBalancerIPs-'],
-  ],
-  [
-    'spec.loadBalancerIP requests an address outside all pools',
-    [LAN, buildL2Advertisement('all'), HERE, buildService('web', {}, { loadBalancerIP: '203.0.113.1' })],
-    [`kubectl patch -n shop service web --type merge -p '{"spec":{"loadBalancerIP":null}}'`],
-  ],
-  [
-    'the pool has no advertisement',
-    [LAN, HERE, buildService('web')],
-    [
+    expected: ['kubectl annotate -n shop service web --overwrite metallb.io/adress-pool- metallb.io/address-pool=wan'],
+  },
+  {
+    name: 'the annotation requests an address outside all pools',
+    objects: [LAN, buildL2Advertisement('all'), HERE, buildAnnotatedService('loadBalancerIPs', '203.0.113.1')],
+    expected: ['kubectl annotate -n shop service web --overwrite metallb.io/loadBalancerIPs-'],
+  },
+  {
+    name: 'spec.loadBalancerIP requests an address outside all pools',
+    objects: [LAN, buildL2Advertisement('all'), HERE, buildService('web', {}, { loadBalancerIP: '203.0.113.1' })],
+    expected: [`kubectl patch -n shop service web --type merge -p '{"spec":{"loadBalancerIP":null}}'`],
+  },
+  {
+    name: 'the pool has no advertisement',
+    objects: [LAN, HERE, buildService('web')],
+    expected: [
       `kubectl apply -f - <<'END'
 apiVersion: metallb.io/v1beta1
 kind: L2Advertisement
@@ -125,17 +134,17 @@ metadata: {name: lan, namespace: metallb-system}
 spec: {"ipAddressPools":["lan"]}
 END`,
     ],
-  ],
-  [
-    'the pool has no advertisement and its name is used by another one',
-    [
+  },
+  {
+    name: 'the pool has no advertisement and its name is used by another one',
+    objects: [
       LAN,
       buildPoolObject('wan', ['198.51.100.0/28'], { autoAssign: false }),
       buildL2Advertisement('lan', { ipAddressPools: ['wan'] }),
       HERE,
       buildService('web'),
     ],
-    [
+    expected: [
       `kubectl apply -f - <<'END'
 apiVersion: metallb.io/v1beta1
 kind: L2Advertisement
@@ -143,11 +152,11 @@ metadata: {name: lan-too, namespace: metallb-system}
 spec: {"ipAddressPools":["lan"]}
 END`,
     ],
-  ],
-  [
-    'the pool has no advertisement and BGPPeers exist',
-    [LAN, HERE, buildPeerObject('tor'), buildService('web')],
-    [
+  },
+  {
+    name: 'the pool has no advertisement and BGPPeers exist',
+    objects: [LAN, HERE, buildPeerObject('tor'), buildService('web')],
+    expected: [
       `kubectl apply -f - <<'END'
 apiVersion: metallb.io/v1beta1
 kind: BGPAdvertisement
@@ -155,27 +164,32 @@ metadata: {name: lan, namespace: metallb-system}
 spec: {"ipAddressPools":["lan"]}
 END`,
     ],
-  ],
-  [
-    'all nodes are excluded',
-    [
+  },
+  {
+    name: 'all nodes are excluded',
+    objects: [
       LAN,
       buildL2Advertisement('all'),
       buildNodeObject('node-1', EXCLUDED),
       buildNodeObject('node-2', EXCLUDED),
       buildService('web'),
     ],
-    ['kubectl label node node-1 --overwrite node.kubernetes.io/exclude-from-external-load-balancers-'],
-  ],
-  [
-    'the advertisement selects no node',
-    [LAN, buildL2Advertisement('all', { nodeSelectors: [{ matchLabels: { rack: 'b' } }] }), HERE, buildService('web')],
-    [`kubectl patch -n metallb-system l2advertisement all --type merge -p '{"spec":{"nodeSelectors":null}}'`],
-    'This changes L2Advertisement all for other Services, too.',
-  ],
-  [
-    'the sharing key contains a line that looks like a command',
-    [
+    expected: ['kubectl label node node-1 --overwrite node.kubernetes.io/exclude-from-external-load-balancers-'],
+  },
+  {
+    name: 'the advertisement selects no node',
+    objects: [
+      LAN,
+      buildL2Advertisement('all', { nodeSelectors: [{ matchLabels: { rack: 'b' } }] }),
+      HERE,
+      buildService('web'),
+    ],
+    expected: [`kubectl patch -n metallb-system l2advertisement all --type merge -p '{"spec":{"nodeSelectors":null}}'`],
+    caution: 'This changes L2Advertisement all for other Services, too.',
+  },
+  {
+    name: 'the sharing key contains a line that looks like a command',
+    objects: [
       LAN,
       buildL2Advertisement('all'),
       HERE,
@@ -185,15 +199,15 @@ END`,
       }),
       buildService('web', { 'metallb.io/loadBalancerIPs': '192.0.2.1' }, { ports: [{ port: 81 }] }),
     ],
-    ['kubectl annotate -n shop service web --overwrite metallb.io/loadBalancerIPs-'],
-  ],
-  [
-    'the Service is announced only by BGP',
-    [LAN, buildBgpAdvertisement('all'), buildPeerObject('tor'), HERE, buildService('web')],
-    [],
-  ],
+    expected: ['kubectl annotate -n shop service web --overwrite metallb.io/loadBalancerIPs-'],
+  },
+  {
+    name: 'the Service is announced only by BGP',
+    objects: [LAN, buildBgpAdvertisement('all'), buildPeerObject('tor'), HERE, buildService('web')],
+    expected: [],
+  },
 ]
-for (const [name, objects, expected, caution] of CASES) {
+for (const { name, objects, expected, caution } of CASES) {
   test(`suggestFix returns ${expected.length === 0 ? 'nothing' : 'the smallest fix'} when ${name}`, async () => {
     const api = new MemoryApiServer()
     api.apply(...objects)

@@ -36,16 +36,28 @@ const YIELDED = [
 ]
 
 /** In the steps of a case, `c` is an overwrite by another writer and a number is a pause in seconds. */
-const CASES: readonly (readonly [name: string, steps: readonly ('c' | number)[], happened: readonly string[]])[] = [
-  ['keeps reconciling after two overwrites', ['c', 'c', 1000], []],
-  ['yields the Service after the third overwrite', ['c', 'c', 'c', 2], YIELDED],
-  ['counts overwrites that are up to an hour apart', ['c', 3600, 'c', 3600, 'c', 2], YIELDED],
-  ['ignores occasional manual edits', ['c', 7200, 'c', 7200, 'c', 2], []],
-  ['does not report further overwrites while the Service is yielded', ['c', 'c', 'c', 'c', 'c', 2, 'c', 2], YIELDED],
-  ['retries the Service after five minutes', ['c', 'c', 'c', 302], [...YIELDED, `${KEY} again`]],
-  ['yields again after one more overwrite', ['c', 'c', 'c', 302, 'c', 2], [...YIELDED, `${KEY} again`, ...YIELDED]],
+const CASES: readonly Readonly<{ name: string; steps: readonly ('c' | number)[]; expected: readonly string[] }>[] = [
+  { name: 'keeps reconciling after two overwrites', steps: ['c', 'c', 1000], expected: [] },
+  { name: 'yields the Service after the third overwrite', steps: ['c', 'c', 'c', 2], expected: YIELDED },
+  { name: 'counts overwrites that are up to an hour apart', steps: ['c', 3600, 'c', 3600, 'c', 2], expected: YIELDED },
+  { name: 'ignores occasional manual edits', steps: ['c', 7200, 'c', 7200, 'c', 2], expected: [] },
+  {
+    name: 'does not report further overwrites while the Service is yielded',
+    steps: ['c', 'c', 'c', 'c', 'c', 2, 'c', 2],
+    expected: YIELDED,
+  },
+  {
+    name: 'retries the Service after five minutes',
+    steps: ['c', 'c', 'c', 302],
+    expected: [...YIELDED, `${KEY} again`],
+  },
+  {
+    name: 'yields again after one more overwrite',
+    steps: ['c', 'c', 'c', 302, 'c', 2],
+    expected: [...YIELDED, `${KEY} again`, ...YIELDED],
+  },
 ]
-for (const [name, steps, expected] of CASES) {
+for (const { name, steps, expected } of CASES) {
   test(`CompetingControllerGuard ${name}`, async () => {
     const { clock, guard, happened } = createFixture()
     for (const step of steps) {

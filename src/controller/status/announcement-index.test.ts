@@ -50,11 +50,11 @@ test('AnnouncementIndex ignores an identical relist and follows a status object 
   assert.deepEqual(takeChanges(), ['default/db begins', 'default/web ends'])
 })
 
-for (const [name, object] of [
-  ['without peers', buildStatus('one', 'web', { status: { peers: [] } })],
-  ['without Service labels', { metadata: { name: 'one' } }],
-  ['without a name', { metadata: { labels: buildStatus('one', 'web').metadata.labels } }],
-  ['that is null', null],
+for (const { name, object } of [
+  { name: 'without peers', object: buildStatus('one', 'web', { status: { peers: [] } }) },
+  { name: 'without Service labels', object: { metadata: { name: 'one' } } },
+  { name: 'without a name', object: { metadata: { labels: buildStatus('one', 'web').metadata.labels } } },
+  { name: 'that is null', object: null },
 ] as const) {
   test(`AnnouncementIndex ignores a status object ${name}`, () => {
     const { announcers, takeChanges } = createFixture()
@@ -120,22 +120,26 @@ test('AnnouncementIndex reports a BGP announcement while any listed BGPPeer has 
   )
   relist(l2, buildStatus('three', 'both'))
   takeChanges()
-  for (const [all, changes] of [
-    [[buildSession('node-1', 'tor')], []], // The other sessions have no BGPSessionState, as with MetalLB's speakers.
-    [[buildSession('node-1', 'tor'), buildSession('node-1', 'spine')], []],
-    [
-      [buildSession('node-1', 'tor'), buildSession('node-1', 'spine'), buildSession('node-2', 'tor')],
-      ['default/web ends'],
-    ],
-    [
-      [buildSession('node-1', 'tor'), buildSession('node-1', 'spine', 'Established'), buildSession('node-2', 'tor')],
-      ['default/web begins'],
-    ],
-    [
-      [buildSession('node-1', 'tor'), buildSession('node-1', 'spine'), buildSession('node-2', 'tor')],
-      ['default/web ends'],
-    ],
-    [[], ['default/web begins']],
+  for (const { sessions: all, changes } of [
+    { sessions: [buildSession('node-1', 'tor')], changes: [] }, // The other sessions have no BGPSessionState, as with MetalLB's speakers.
+    { sessions: [buildSession('node-1', 'tor'), buildSession('node-1', 'spine')], changes: [] },
+    {
+      sessions: [buildSession('node-1', 'tor'), buildSession('node-1', 'spine'), buildSession('node-2', 'tor')],
+      changes: ['default/web ends'],
+    },
+    {
+      sessions: [
+        buildSession('node-1', 'tor'),
+        buildSession('node-1', 'spine', 'Established'),
+        buildSession('node-2', 'tor'),
+      ],
+      changes: ['default/web begins'],
+    },
+    {
+      sessions: [buildSession('node-1', 'tor'), buildSession('node-1', 'spine'), buildSession('node-2', 'tor')],
+      changes: ['default/web ends'],
+    },
+    { sessions: [], changes: ['default/web begins'] },
   ] as const) {
     relist(sessions, ...all)
     assert.deepEqual(takeChanges(), changes)
@@ -186,11 +190,11 @@ test('AnnouncementIndex follows changes to the peers of a ServiceBGPStatus and i
   const [bgp, sessions] = [announcers.createStatusStore('bgp'), announcers.sessions]
   relist(sessions, buildSession('node-1', 'tor'))
   relist(bgp, buildStatus('one', 'web'))
-  for (const [names, changes] of [
-    [['spine'], ['default/web begins']],
-    [['spine', 'tor'], []],
-    [['tor'], ['default/web ends']],
-    [[], []],
+  for (const { names, changes } of [
+    { names: ['spine'], changes: ['default/web begins'] },
+    { names: ['spine', 'tor'], changes: [] },
+    { names: ['tor'], changes: ['default/web ends'] },
+    { names: [], changes: [] },
   ] as const) {
     const object = bgp.trim(buildStatus('one', 'web', withPeers(...names))) ?? assert.fail()
     assert.equal(bgp.apply(object), null)

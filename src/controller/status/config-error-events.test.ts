@@ -18,35 +18,42 @@ const buildProblem = (name: string, fields: Partial<Problem> = {}): Problem => (
 const A = 'a spec.addresses: a overlaps (poolOverlap)'
 const B = 'b spec.addresses: b overlaps (poolOverlap)'
 /** Each case lists the problems reported at one-second intervals and the events expected in the end. */
-const CASES: readonly (readonly [name: string, reports: readonly (readonly Problem[])[], events: readonly string[]])[] =
-  [
-    ['records no Event if there are no problems', [[]], []],
-    [
-      'records a persistent error once',
-      [[buildProblem('a')], [buildProblem('a')], [buildProblem('a')], [buildProblem('a')]],
-      [A],
-    ],
-    ['skips an error that another object of the same apply resolves', [[buildProblem('a')], []], []],
-    [
-      'records each new error',
-      [[buildProblem('a')], [buildProblem('a')], [buildProblem('a')], [buildProblem('a'), buildProblem('b')]],
-      [A, B],
-    ],
-    [
-      'records an error again when it recurs',
-      [[buildProblem('a')], [buildProblem('a')], [buildProblem('a')], [], [buildProblem('a')]],
-      [A, A],
-    ],
-    ['ignores warnings', [[buildProblem('a', { severity: 'warning' })]], []],
-    [
-      'omits the field for an error of the whole object',
-      [[buildProblem('a', { field: '' })]],
-      ['a a overlaps (poolOverlap)'],
-    ],
-    ['skips an object that is not in the API server', [[buildProblem('file')]], []],
-  ]
+const CASES: readonly Readonly<{
+  name: string
+  reports: readonly (readonly Problem[])[]
+  expected: readonly string[]
+}>[] = [
+  { name: 'records no Event if there are no problems', reports: [[]], expected: [] },
+  {
+    name: 'records a persistent error once',
+    reports: [[buildProblem('a')], [buildProblem('a')], [buildProblem('a')], [buildProblem('a')]],
+    expected: [A],
+  },
+  {
+    name: 'skips an error that another object of the same apply resolves',
+    reports: [[buildProblem('a')], []],
+    expected: [],
+  },
+  {
+    name: 'records each new error',
+    reports: [[buildProblem('a')], [buildProblem('a')], [buildProblem('a')], [buildProblem('a'), buildProblem('b')]],
+    expected: [A, B],
+  },
+  {
+    name: 'records an error again when it recurs',
+    reports: [[buildProblem('a')], [buildProblem('a')], [buildProblem('a')], [], [buildProblem('a')]],
+    expected: [A, A],
+  },
+  { name: 'ignores warnings', reports: [[buildProblem('a', { severity: 'warning' })]], expected: [] },
+  {
+    name: 'omits the field for an error of the whole object',
+    reports: [[buildProblem('a', { field: '' })]],
+    expected: ['a a overlaps (poolOverlap)'],
+  },
+  { name: 'skips an object that is not in the API server', reports: [[buildProblem('file')]], expected: [] },
+]
 
-for (const [name, reports, expected] of CASES) {
+for (const { name, reports, expected } of CASES) {
   test(`ConfigErrorEventRecorder: ${name}`, async () => {
     const clock = new SimClock()
     const events: string[] = []

@@ -36,23 +36,31 @@ async function collectWrites(...lists: Problem[][]) {
   return api.statusWrites.map((write) => write.status)
 }
 
-const SUMMARIES: [name: string, problems: Problem[], summary: string][] = [
-  ['no problems', [], ''],
-  ['is empty for warnings', [buildProblem({ severity: 'warning' })], ''],
-  ['names the object and field', [buildProblem({})], 'IPAddressPool a spec.addresses: wrong'],
-  ['names only the object if there is no field', [buildProblem({ field: '' })], 'IPAddressPool a: wrong'],
-  [
-    'names the file and line if there is no object',
-    [buildProblem({ object: NO_OBJECT, field: '', file: 'a.yaml', line: 7 })],
-    'a.yaml:7: wrong',
-  ],
-  [
-    'names only the file if there is no line',
-    [buildProblem({ object: NO_OBJECT, field: '', file: 'a.yaml' })],
-    'a.yaml: wrong',
-  ],
+const SUMMARIES: Readonly<{ name: string; problems: Problem[]; summary: string }>[] = [
+  { name: 'no problems', problems: [], summary: '' },
+  { name: 'is empty for warnings', problems: [buildProblem({ severity: 'warning' })], summary: '' },
+  {
+    name: 'names the object and field',
+    problems: [buildProblem({})],
+    summary: 'IPAddressPool a spec.addresses: wrong',
+  },
+  {
+    name: 'names only the object if there is no field',
+    problems: [buildProblem({ field: '' })],
+    summary: 'IPAddressPool a: wrong',
+  },
+  {
+    name: 'names the file and line if there is no object',
+    problems: [buildProblem({ object: NO_OBJECT, field: '', file: 'a.yaml', line: 7 })],
+    summary: 'a.yaml:7: wrong',
+  },
+  {
+    name: 'names only the file if there is no line',
+    problems: [buildProblem({ object: NO_OBJECT, field: '', file: 'a.yaml' })],
+    summary: 'a.yaml: wrong',
+  },
 ]
-for (const [name, problems, summary] of SUMMARIES) {
+for (const { name, problems, summary } of SUMMARIES) {
   test(`ConfigurationState errorSummary: ${name}`, async () => {
     const [status] = await collectWrites(problems)
     assert.equal(status?.['errorSummary'], summary)

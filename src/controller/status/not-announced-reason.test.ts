@@ -34,68 +34,88 @@ type Fixture = Readonly<{
   fields?: Partial<Service>
 }>
 
-const CASES: [name: string, Fixture, expected: RegExp, requests: number][] = [
-  ['returns null before any speaker has reported', { sketch: L2 }, /^$/, 0],
-  [
-    'returns the reason that a speaker reports',
-    { sketch: L2, reported: 'noEndpoints' },
-    /^noEndpoints from the speaker$/,
-    0,
-  ],
-  [
-    'ignores the report of a speaker that no longer runs',
-    { sketch: L2, reported: 'noEndpoints', running: ['b'] },
-    /^$/,
-    0,
-  ],
-  [
-    'reports a missing advertisement',
-    { sketch: { nodes }, reported: 'noPeer' },
-    /^noMatchingAdvertisement .*; create an L2Adv/,
-    0,
-  ],
-  [
-    'reports that no speaker is running',
-    { sketch: L2, running: [] },
-    /^noSpeakerOnEligibleNodes no speaker runs on a and b, where default\/web/,
-    0,
-  ],
-  [
-    'reports noSession when all BGP sessions are down',
-    { sketch: BGP, down: BOTH },
-    /^noSession .* a and b have no session .*; check the BGPPeer/,
-    0,
-  ],
-  ['returns null while one BGP session is up', { sketch: BGP, down: ['a'] }, /^$/, 0],
-  [
-    'reports noSession when the only node with a speaker has no session',
-    { sketch: BGP, down: ['a'], running: ['a'] },
-    /^noSession .* a has no/,
-    0,
-  ],
-  ['ignores down BGP sessions if Layer 2 announces the Service', { sketch: { ...BGP, ...L2 }, down: BOTH }, /^$/, 0],
-  [
-    'reports noSession when the node with the local endpoint has no session',
-    { sketch: BGP, down: ['a'], fields: LOCAL },
-    /^noSession /,
-    1,
-  ],
-  ['ignores a down session on a node without a local endpoint', { sketch: BGP, down: ['b'], fields: LOCAL }, /^$/, 1],
-  [
-    'keeps clusterWithdrawn for a standby that has a BGP session',
-    { sketch: BGP, reported: 'clusterWithdrawn', down: ['a'], fields: STRICT },
-    /^clusterWithdrawn/,
-    0,
-  ],
-  [
-    'reports noSession for a standby without BGP sessions',
-    { sketch: BGP, reported: 'clusterWithdrawn', down: BOTH, fields: STRICT },
-    /^noSession /,
-    0,
-  ],
+const CASES: Readonly<{ name: string; fixture: Fixture; expected: RegExp; requests: number }>[] = [
+  { name: 'returns null before any speaker has reported', fixture: { sketch: L2 }, expected: /^$/, requests: 0 },
+  {
+    name: 'returns the reason that a speaker reports',
+    fixture: { sketch: L2, reported: 'noEndpoints' },
+    expected: /^noEndpoints from the speaker$/,
+    requests: 0,
+  },
+  {
+    name: 'ignores the report of a speaker that no longer runs',
+    fixture: { sketch: L2, reported: 'noEndpoints', running: ['b'] },
+    expected: /^$/,
+    requests: 0,
+  },
+  {
+    name: 'reports a missing advertisement',
+    fixture: { sketch: { nodes }, reported: 'noPeer' },
+    expected: /^noMatchingAdvertisement .*; create an L2Adv/,
+    requests: 0,
+  },
+  {
+    name: 'reports that no speaker is running',
+    fixture: { sketch: L2, running: [] },
+    expected: /^noSpeakerOnEligibleNodes no speaker runs on a and b, where default\/web/,
+    requests: 0,
+  },
+  {
+    name: 'reports noSession when all BGP sessions are down',
+    fixture: { sketch: BGP, down: BOTH },
+    expected: /^noSession .* a and b have no session .*; check the BGPPeer/,
+    requests: 0,
+  },
+  {
+    name: 'returns null while one BGP session is up',
+    fixture: { sketch: BGP, down: ['a'] },
+    expected: /^$/,
+    requests: 0,
+  },
+  {
+    name: 'reports noSession when the only node with a speaker has no session',
+    fixture: { sketch: BGP, down: ['a'], running: ['a'] },
+    expected: /^noSession .* a has no/,
+    requests: 0,
+  },
+  {
+    name: 'ignores down BGP sessions if Layer 2 announces the Service',
+    fixture: { sketch: { ...BGP, ...L2 }, down: BOTH },
+    expected: /^$/,
+    requests: 0,
+  },
+  {
+    name: 'reports noSession when the node with the local endpoint has no session',
+    fixture: { sketch: BGP, down: ['a'], fields: LOCAL },
+    expected: /^noSession /,
+    requests: 1,
+  },
+  {
+    name: 'ignores a down session on a node without a local endpoint',
+    fixture: { sketch: BGP, down: ['b'], fields: LOCAL },
+    expected: /^$/,
+    requests: 1,
+  },
+  {
+    name: 'keeps clusterWithdrawn for a standby that has a BGP session',
+    fixture: { sketch: BGP, reported: 'clusterWithdrawn', down: ['a'], fields: STRICT },
+    expected: /^clusterWithdrawn/,
+    requests: 0,
+  },
+  {
+    name: 'reports noSession for a standby without BGP sessions',
+    fixture: { sketch: BGP, reported: 'clusterWithdrawn', down: BOTH, fields: STRICT },
+    expected: /^noSession /,
+    requests: 0,
+  },
 ]
 
-for (const [name, { sketch, reported, down = [], running = BOTH, fields }, expected, requests] of CASES) {
+for (const {
+  name,
+  fixture: { sketch, reported, down = [], running = BOTH, fields },
+  expected,
+  requests,
+} of CASES) {
   test(`findNotAnnouncedReason ${name}`, async () => {
     let requestCount = 0
     const endpoints = [{ addresses: ['10.9.0.1'], conditions: { ready: true }, nodeName: 'a' }]

@@ -11,24 +11,32 @@ const SECURITY =
   'Error creating: pods "speaker-x" is forbidden: violates PodSecurity "baseline:latest": host namespaces (hostNetwork=true)'
 const QUOTA = 'Error creating: pods "speaker-x" is forbidden: exceeded quota: small'
 
-const CASES: readonly (readonly [name: string, events: readonly unknown[], message: RegExp | null])[] = [
-  ['no Events', [], null],
-  ['ignores an event of another DaemonSet', [buildEvent('metallb-frr-k8s', SECURITY)], null],
-  [
-    'suggests the namespace label for a Pod Security violation',
-    [buildEvent('speaker', SECURITY)],
-    /run kubectl label namespace here pod-security\.kubernetes\.io\/enforce=privileged$/,
-  ],
-  [
-    'recognizes the DaemonSet name of the Helm chart',
-    [buildEvent('metallb-speaker', SECURITY)],
-    /^Pod Security forbids the speakers/,
-  ],
-  ['quotes the Kubernetes message for any other failure', [buildEvent('speaker', QUOTA)], /exceeded quota: small$/],
-  ['uses the latest event', [buildEvent('speaker', QUOTA), buildEvent('speaker', SECURITY)], /^Pod Security/],
-  ['malformed input', [null, 7, { involvedObject: 'speaker' }], null],
+const CASES: readonly Readonly<{ name: string; events: readonly unknown[]; message: RegExp | null }>[] = [
+  { name: 'no Events', events: [], message: null },
+  { name: 'ignores an event of another DaemonSet', events: [buildEvent('metallb-frr-k8s', SECURITY)], message: null },
+  {
+    name: 'suggests the namespace label for a Pod Security violation',
+    events: [buildEvent('speaker', SECURITY)],
+    message: /run kubectl label namespace here pod-security\.kubernetes\.io\/enforce=privileged$/,
+  },
+  {
+    name: 'recognizes the DaemonSet name of the Helm chart',
+    events: [buildEvent('metallb-speaker', SECURITY)],
+    message: /^Pod Security forbids the speakers/,
+  },
+  {
+    name: 'quotes the Kubernetes message for any other failure',
+    events: [buildEvent('speaker', QUOTA)],
+    message: /exceeded quota: small$/,
+  },
+  {
+    name: 'uses the latest event',
+    events: [buildEvent('speaker', QUOTA), buildEvent('speaker', SECURITY)],
+    message: /^Pod Security/,
+  },
+  { name: 'malformed input', events: [null, 7, { involvedObject: 'speaker' }], message: null },
 ]
-for (const [name, events, message] of CASES) {
+for (const { name, events, message } of CASES) {
   test(`findSpeakerCreationFailure: ${name}`, () => {
     const found = findSpeakerCreationFailure(events, 'here')
     if (message === null) assert.equal(found, null)

@@ -19,26 +19,30 @@ const buildPod = (nodeName: string, labels: object, status: object = RUNS) => ({
 })
 const buildState = (name: string) => ({ metadata: { name } })
 
-const CASES: readonly (readonly [string, readonly object[], readonly string[]])[] = [
-  [
-    'finds speakers with the labels of the manifests',
-    [buildPod('a', MANIFEST_LABELS), buildPod('b', MANIFEST_LABELS)],
-    ['a', 'b'],
-  ],
-  ['finds speakers with the labels of the Helm chart', [buildPod('a', CHART_LABELS)], ['a']],
-  [
-    'includes a speaker whose container is running',
-    [buildPod('a', MANIFEST_LABELS, withContainerState({ running: {} }))],
-    ['a'],
-  ],
-  [
-    'skips a speaker in CrashLoopBackOff',
-    [buildPod('a', MANIFEST_LABELS, withContainerState({ waiting: { reason: 'CrashLoopBackOff' } }))],
-    [],
-  ],
-  ['skips a Pending speaker Pod', [buildPod('a', MANIFEST_LABELS, { phase: 'Pending' })], []],
-  ['skips Pods of other components', [buildPod('a', { app: 'metallb', component: 'controller' })], []],
-  ['returns no nodes if there are no Pods', [], []],
+const CASES: readonly Readonly<{ name: string; pods: readonly object[]; nodes: readonly string[] }>[] = [
+  {
+    name: 'finds speakers with the labels of the manifests',
+    pods: [buildPod('a', MANIFEST_LABELS), buildPod('b', MANIFEST_LABELS)],
+    nodes: ['a', 'b'],
+  },
+  { name: 'finds speakers with the labels of the Helm chart', pods: [buildPod('a', CHART_LABELS)], nodes: ['a'] },
+  {
+    name: 'includes a speaker whose container is running',
+    pods: [buildPod('a', MANIFEST_LABELS, withContainerState({ running: {} }))],
+    nodes: ['a'],
+  },
+  {
+    name: 'skips a speaker in CrashLoopBackOff',
+    pods: [buildPod('a', MANIFEST_LABELS, withContainerState({ waiting: { reason: 'CrashLoopBackOff' } }))],
+    nodes: [],
+  },
+  { name: 'skips a Pending speaker Pod', pods: [buildPod('a', MANIFEST_LABELS, { phase: 'Pending' })], nodes: [] },
+  {
+    name: 'skips Pods of other components',
+    pods: [buildPod('a', { app: 'metallb', component: 'controller' })],
+    nodes: [],
+  },
+  { name: 'returns no nodes if there are no Pods', pods: [], nodes: [] },
 ]
 
 function createInventory(pods: readonly object[], states: readonly object[]) {
@@ -57,7 +61,7 @@ function createInventory(pods: readonly object[], states: readonly object[]) {
   return { speakers, requests, clock }
 }
 
-for (const [name, pods, nodes] of CASES) {
+for (const { name, pods, nodes } of CASES) {
   test(`SpeakerInventory ${name}`, async () => {
     assert.deepEqual([...(await createInventory(pods, []).speakers.listRunning()).keys()], nodes)
   })

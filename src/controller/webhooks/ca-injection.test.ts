@@ -24,34 +24,42 @@ const buildCrd = (strategy: string, caBundle?: string): KubeObject => ({
 const clientConfig = { caBundle: base64(PEM) }
 
 /** Each case has a name, the object, and the expected patch content apart from metadata when the bundle is PEM. */
-const PATCHES: readonly (readonly [string, KubeObject, object | null])[] = [
-  ['returns null if all webhooks have the bundle', buildWithBundles(base64(PEM), base64(PEM)), null],
-  ['returns null if there are no webhooks', buildWithBundles(), null],
-  ['returns null if the webhooks field is not a list', buildConfiguration('x'), null],
-  [
-    'patches a webhook without a bundle',
-    buildWithBundles(base64(PEM), undefined),
-    { webhooks: [{ name: 'w1', clientConfig }] },
-  ],
-  [
-    'patches a webhook with a different bundle',
-    buildWithBundles(base64(OTHER)),
-    { webhooks: [{ name: 'w0', clientConfig }] },
-  ],
-  [
-    'patches a webhook whose bundle has an extra CA',
-    buildWithBundles(base64(PEM + OTHER)),
-    { webhooks: [{ name: 'w0', clientConfig }] },
-  ],
-  [
-    'patches a conversion webhook without a bundle',
-    buildCrd('Webhook'),
-    { spec: { conversion: { webhook: { clientConfig } } } },
-  ],
-  ['returns null if the conversion webhook has the bundle', buildCrd('Webhook', base64(PEM)), null],
-  ['returns null for a CRD without webhook conversion', buildCrd('None'), null],
+const PATCHES: readonly Readonly<{ name: string; object: KubeObject; content: object | null }>[] = [
+  {
+    name: 'returns null if all webhooks have the bundle',
+    object: buildWithBundles(base64(PEM), base64(PEM)),
+    content: null,
+  },
+  { name: 'returns null if there are no webhooks', object: buildWithBundles(), content: null },
+  { name: 'returns null if the webhooks field is not a list', object: buildConfiguration('x'), content: null },
+  {
+    name: 'patches a webhook without a bundle',
+    object: buildWithBundles(base64(PEM), undefined),
+    content: { webhooks: [{ name: 'w1', clientConfig }] },
+  },
+  {
+    name: 'patches a webhook with a different bundle',
+    object: buildWithBundles(base64(OTHER)),
+    content: { webhooks: [{ name: 'w0', clientConfig }] },
+  },
+  {
+    name: 'patches a webhook whose bundle has an extra CA',
+    object: buildWithBundles(base64(PEM + OTHER)),
+    content: { webhooks: [{ name: 'w0', clientConfig }] },
+  },
+  {
+    name: 'patches a conversion webhook without a bundle',
+    object: buildCrd('Webhook'),
+    content: { spec: { conversion: { webhook: { clientConfig } } } },
+  },
+  {
+    name: 'returns null if the conversion webhook has the bundle',
+    object: buildCrd('Webhook', base64(PEM)),
+    content: null,
+  },
+  { name: 'returns null for a CRD without webhook conversion', object: buildCrd('None'), content: null },
 ]
-for (const [name, object, content] of PATCHES) {
+for (const { name, object, content } of PATCHES) {
   test(`buildCaInjectionPatch ${name}`, () => {
     assert.deepEqual(buildCaInjectionPatch(object, PEM), content && { metadata: { resourceVersion: '7' }, ...content })
     assert.equal(buildCaInjectionPatch(object, ''), null, 'externally managed bundles must not be patched')
@@ -88,15 +96,23 @@ test('buildCaInjectionPatch sets a new random secret path with a new bundle or f
 })
 
 /** Each case has a name, the object, and whether all its bundles contain PEM. */
-const TRUST: readonly (readonly [string, KubeObject, boolean])[] = [
-  ['is true if every bundle contains the CA', buildWithBundles(base64(PEM), base64(OTHER + PEM)), true],
-  ['is false if one bundle has only another CA', buildWithBundles(base64(PEM), base64(OTHER)), false],
-  ['is false if a webhook has no bundle', buildWithBundles(undefined), false],
-  ['ignores line endings', buildWithBundles(base64(PEM.replaceAll('\n', '\r\n'))), true],
-  ['is true if there are no webhooks', buildWithBundles(), true],
-  ['is false if the conversion webhook has no bundle', buildCrd('Webhook'), false],
-  ['is true for a CRD without webhook conversion', buildCrd('None'), true],
+const TRUST: readonly Readonly<{ name: string; object: KubeObject; expected: boolean }>[] = [
+  {
+    name: 'is true if every bundle contains the CA',
+    object: buildWithBundles(base64(PEM), base64(OTHER + PEM)),
+    expected: true,
+  },
+  {
+    name: 'is false if one bundle has only another CA',
+    object: buildWithBundles(base64(PEM), base64(OTHER)),
+    expected: false,
+  },
+  { name: 'is false if a webhook has no bundle', object: buildWithBundles(undefined), expected: false },
+  { name: 'ignores line endings', object: buildWithBundles(base64(PEM.replaceAll('\n', '\r\n'))), expected: true },
+  { name: 'is true if there are no webhooks', object: buildWithBundles(), expected: true },
+  { name: 'is false if the conversion webhook has no bundle', object: buildCrd('Webhook'), expected: false },
+  { name: 'is true for a CRD without webhook conversion', object: buildCrd('None'), expected: true },
 ]
-for (const [name, object, expected] of TRUST) {
+for (const { name, object, expected } of TRUST) {
   test(`hasCaInAllBundles ${name}`, () => assert.equal(hasCaInAllBundles(object, PEM), expected))
 }

@@ -53,24 +53,39 @@ function createMetallbCertificate(): StoredCertificate {
 const metallbCertificate = createMetallbCertificate()
 
 /** Each case has a description, the Secret's content, the current day, and whether renewal is expected. */
-const CASES: readonly (readonly [string, StoredCertificate, number, boolean])[] = [
-  ['no data', EMPTY, 0, true],
-  ['a new certificate', fresh, 0, false],
-  ['a certificate with 91 days left', fresh, 3650 - 91, false],
-  ['a certificate with 89 days left', fresh, 3650 - 89, true],
-  ['a certificate that has expired', fresh, 3651, true],
-  ['a certificate that is not valid yet', fresh, -1, true],
-  ['no certificate', { ...fresh, 'tls.crt': '' }, 0, true],
-  ['a certificate with a mismatched key', { ...fresh, 'tls.key': other['tls.key'] }, 0, true],
-  ['a certificate from an unknown CA', { ...fresh, 'ca.crt': other['ca.crt'] }, 0, true],
-  ['no CA', { ...fresh, 'ca.crt': '' }, 0, true],
-  ['malformed data', { 'ca.crt': 'x', 'ca.key': 'x', 'tls.crt': 'x', 'tls.key': 'y' }, 0, true],
-  ['a certificate created by MetalLB', metallbCertificate, 1, false],
-  ['a certificate created by MetalLB with 89 days left', metallbCertificate, 365 - 89, true],
+const CASES: readonly Readonly<{ name: string; stored: StoredCertificate; days: number; isDue: boolean }>[] = [
+  { name: 'no data', stored: EMPTY, days: 0, isDue: true },
+  { name: 'a new certificate', stored: fresh, days: 0, isDue: false },
+  { name: 'a certificate with 91 days left', stored: fresh, days: 3650 - 91, isDue: false },
+  { name: 'a certificate with 89 days left', stored: fresh, days: 3650 - 89, isDue: true },
+  { name: 'a certificate that has expired', stored: fresh, days: 3651, isDue: true },
+  { name: 'a certificate that is not valid yet', stored: fresh, days: -1, isDue: true },
+  { name: 'no certificate', stored: { ...fresh, 'tls.crt': '' }, days: 0, isDue: true },
+  {
+    name: 'a certificate with a mismatched key',
+    stored: { ...fresh, 'tls.key': other['tls.key'] },
+    days: 0,
+    isDue: true,
+  },
+  { name: 'a certificate from an unknown CA', stored: { ...fresh, 'ca.crt': other['ca.crt'] }, days: 0, isDue: true },
+  { name: 'no CA', stored: { ...fresh, 'ca.crt': '' }, days: 0, isDue: true },
+  {
+    name: 'malformed data',
+    stored: { 'ca.crt': 'x', 'ca.key': 'x', 'tls.crt': 'x', 'tls.key': 'y' },
+    days: 0,
+    isDue: true,
+  },
+  { name: 'a certificate created by MetalLB', stored: metallbCertificate, days: 1, isDue: false },
+  {
+    name: 'a certificate created by MetalLB with 89 days left',
+    stored: metallbCertificate,
+    days: 365 - 89,
+    isDue: true,
+  },
 ]
-for (const [name, stored, days, due] of CASES) {
-  test(`certificate renewal is ${due ? 'due' : 'not due'} if the Secret holds ${name}`, () => {
-    assert.equal(needsRenewal(stored, at(days)), due)
+for (const { name, stored, days, isDue } of CASES) {
+  test(`certificate renewal is ${isDue ? 'due' : 'not due'} if the Secret holds ${name}`, () => {
+    assert.equal(needsRenewal(stored, at(days)), isDue)
   })
 }
 

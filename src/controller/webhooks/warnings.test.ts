@@ -44,39 +44,57 @@ const secret: KubeObject = {
   metadata: { name: 's', namespace: NAMESPACE, labels: {}, annotations: {} },
   data: { password: 'eA==' },
 }
-const REFERENCE_CASES: [
-  name: string,
-  objects: readonly KubeObject[],
-  object: KubeObject,
-  code: string | null,
-  asked: string,
-][] = [
-  ['a missing BFD profile', [], buildPeerObject('p', { bfdProfile: 'fast' }), 'unknownBfdProfile', 'bfdprofiles'],
-  [
-    'an existing BFD profile',
-    [buildBfdProfile('fast')],
-    buildPeerObject('p', { bfdProfile: 'fast' }),
-    null,
-    'bfdprofiles',
-  ],
-  ['a missing Secret', [], buildPeerObject('p', { passwordSecret: { name: 's' } }), 'unknownSecret', 'secrets'],
-  ['an existing Secret', [secret], buildPeerObject('p', { passwordSecret: { name: 's' } }), null, 'secrets'],
-  [
-    'a missing key of a Secret',
-    [secret],
-    buildPeerObject('p', { passwordSecret: { name: 's', key: 'x' } }),
-    'invalidSecret',
-    'secrets',
-  ],
-  [
-    'a missing community alias',
-    [],
-    buildBgpAdvertisement('x', { communities: ['red'] }),
-    'unknownCommunity',
-    'communities',
-  ],
+const REFERENCE_CASES: Readonly<{
+  name: string
+  objects: readonly KubeObject[]
+  object: KubeObject
+  code: string | null
+  lastRequest: string
+}>[] = [
+  {
+    name: 'a missing BFD profile',
+    objects: [],
+    object: buildPeerObject('p', { bfdProfile: 'fast' }),
+    code: 'unknownBfdProfile',
+    lastRequest: 'bfdprofiles',
+  },
+  {
+    name: 'an existing BFD profile',
+    objects: [buildBfdProfile('fast')],
+    object: buildPeerObject('p', { bfdProfile: 'fast' }),
+    code: null,
+    lastRequest: 'bfdprofiles',
+  },
+  {
+    name: 'a missing Secret',
+    objects: [],
+    object: buildPeerObject('p', { passwordSecret: { name: 's' } }),
+    code: 'unknownSecret',
+    lastRequest: 'secrets',
+  },
+  {
+    name: 'an existing Secret',
+    objects: [secret],
+    object: buildPeerObject('p', { passwordSecret: { name: 's' } }),
+    code: null,
+    lastRequest: 'secrets',
+  },
+  {
+    name: 'a missing key of a Secret',
+    objects: [secret],
+    object: buildPeerObject('p', { passwordSecret: { name: 's', key: 'x' } }),
+    code: 'invalidSecret',
+    lastRequest: 'secrets',
+  },
+  {
+    name: 'a missing community alias',
+    objects: [],
+    object: buildBgpAdvertisement('x', { communities: ['red'] }),
+    code: 'unknownCommunity',
+    lastRequest: 'communities',
+  },
 ]
-for (const [name, objects, object, code, last] of REFERENCE_CASES) {
+for (const { name, objects, object, code, lastRequest } of REFERENCE_CASES) {
   test(`webhook admits an object that references ${name}, and warns only if the reference is unresolved`, async () => {
     const requests: string[] = []
     const route = createRoute(objects, requests)
@@ -86,6 +104,6 @@ for (const [name, objects, object, code, last] of REFERENCE_CASES) {
     const codes = warnings.map((warning) => /\((\w+)\); until then BGP stays as it was/.exec(warning)?.[1])
     assert.deepEqual(codes, code === null ? [] : [code])
     assert.ok(warnings.every(({ length }) => length <= 256))
-    assert.equal(requests.at(-1), last)
+    assert.equal(requests.at(-1), lastRequest)
   })
 }

@@ -15,34 +15,42 @@ const gold = { ipAddressPoolSelectors: [{ matchLabels: { tier: 'gold' } }] }
 const silver = { ipAddressPoolSelectors: [{ matchLabels: { tier: 'silver' } }] }
 
 const POOLS: readonly WarningCase[] = [
-  ['accepts an advertisement for all pools if a pool exists', [a, buildL2Advertisement('l')], []],
-  [
-    'warns about an advertisement for all pools if no pool exists',
-    [buildL2Advertisement('l')],
-    ['L2Advertisement/l metadata.name advertisesNoPool'],
-  ],
-  ['accepts a pool selector that matches a pool', [a, buildL2Advertisement('l', gold)], []],
-  [
-    'warns about an L2Advertisement whose pool selector matches no pool',
-    [a, buildL2Advertisement('l', silver)],
-    ['L2Advertisement/l spec.ipAddressPoolSelectors advertisesNoPool'],
-  ],
-  [
-    'warns about a BGPAdvertisement whose pool selector matches no pool',
-    [a, buildPeerObject('p'), buildBgpAdvertisement('b', silver)],
-    ['BGPAdvertisement/b spec.ipAddressPoolSelectors advertisesNoPool'],
-  ],
-  [
-    'accepts an unmatched pool selector if a named pool exists',
-    [a, buildL2Advertisement('l', { ...silver, ipAddressPools: ['a'] })],
-    [],
-  ],
-  [
-    'reports an unknown pool name only once',
-    [a, buildL2Advertisement('l', { ipAddressPools: ['b'] })],
-    ['L2Advertisement/l spec.ipAddressPools[0] unknownPool'],
-  ],
-  ['accepts two equivalent advertisements for one pool', [a, buildL2Advertisement('l'), buildL2Advertisement('m')], []],
+  {
+    name: 'accepts an advertisement for all pools if a pool exists',
+    objects: [a, buildL2Advertisement('l')],
+    expected: [],
+  },
+  {
+    name: 'warns about an advertisement for all pools if no pool exists',
+    objects: [buildL2Advertisement('l')],
+    expected: ['L2Advertisement/l metadata.name advertisesNoPool'],
+  },
+  { name: 'accepts a pool selector that matches a pool', objects: [a, buildL2Advertisement('l', gold)], expected: [] },
+  {
+    name: 'warns about an L2Advertisement whose pool selector matches no pool',
+    objects: [a, buildL2Advertisement('l', silver)],
+    expected: ['L2Advertisement/l spec.ipAddressPoolSelectors advertisesNoPool'],
+  },
+  {
+    name: 'warns about a BGPAdvertisement whose pool selector matches no pool',
+    objects: [a, buildPeerObject('p'), buildBgpAdvertisement('b', silver)],
+    expected: ['BGPAdvertisement/b spec.ipAddressPoolSelectors advertisesNoPool'],
+  },
+  {
+    name: 'accepts an unmatched pool selector if a named pool exists',
+    objects: [a, buildL2Advertisement('l', { ...silver, ipAddressPools: ['a'] })],
+    expected: [],
+  },
+  {
+    name: 'reports an unknown pool name only once',
+    objects: [a, buildL2Advertisement('l', { ipAddressPools: ['b'] })],
+    expected: ['L2Advertisement/l spec.ipAddressPools[0] unknownPool'],
+  },
+  {
+    name: 'accepts two equivalent advertisements for one pool',
+    objects: [a, buildL2Advertisement('l'), buildL2Advertisement('m')],
+    expected: [],
+  },
 ]
 runWarningCases(collectProblems, ['advertisesNoPool', 'unknownPool'], { cases: POOLS })
 
@@ -53,63 +61,76 @@ const disjointNodes = [
   buildPeerObject('p', { nodeSelectors: [buildHostnameSelector('n2')] }),
 ]
 const PEERS: readonly WarningCase[] = [
-  [
-    'accepts an advertisement to all peers if a BGPPeer exists',
-    [a, buildBgpAdvertisement('b'), buildPeerObject('p')],
-    [],
-  ],
-  [
-    'warns about an advertisement to all peers if no BGPPeer exists',
-    [a, buildBgpAdvertisement('b')],
-    ['BGPAdvertisement/b metadata.name reachesNoPeer'],
-  ],
-  [
-    'accepts an advertisement to a named BGPPeer',
-    [a, buildBgpAdvertisement('b', { peers: ['p'] }), buildPeerObject('p')],
-    [],
-  ],
-  [
-    'reports an unknown peer name only once',
-    [a, buildBgpAdvertisement('b', { peers: ['q'] }), buildPeerObject('p')],
-    ['BGPAdvertisement/b spec.peers[0] unknownPeer', 'BGPPeer/p metadata.name unusedPeer'],
-  ],
-  [
-    'warns about an advertisement and a BGPPeer that select disjoint nodes',
-    [a, ...disjointNodes],
-    ['BGPAdvertisement/b metadata.name reachesNoPeer', 'BGPPeer/p metadata.name unusedPeer'],
-  ],
-  ['ignores disjoint node selectors if the input has no Nodes', [a, ...disjointNodes.slice(2)], []],
-  [
-    'warns about an advertisement whose nodes have no session with its named peer',
-    [
+  {
+    name: 'accepts an advertisement to all peers if a BGPPeer exists',
+    objects: [a, buildBgpAdvertisement('b'), buildPeerObject('p')],
+    expected: [],
+  },
+  {
+    name: 'warns about an advertisement to all peers if no BGPPeer exists',
+    objects: [a, buildBgpAdvertisement('b')],
+    expected: ['BGPAdvertisement/b metadata.name reachesNoPeer'],
+  },
+  {
+    name: 'accepts an advertisement to a named BGPPeer',
+    objects: [a, buildBgpAdvertisement('b', { peers: ['p'] }), buildPeerObject('p')],
+    expected: [],
+  },
+  {
+    name: 'reports an unknown peer name only once',
+    objects: [a, buildBgpAdvertisement('b', { peers: ['q'] }), buildPeerObject('p')],
+    expected: ['BGPAdvertisement/b spec.peers[0] unknownPeer', 'BGPPeer/p metadata.name unusedPeer'],
+  },
+  {
+    name: 'warns about an advertisement and a BGPPeer that select disjoint nodes',
+    objects: [a, ...disjointNodes],
+    expected: ['BGPAdvertisement/b metadata.name reachesNoPeer', 'BGPPeer/p metadata.name unusedPeer'],
+  },
+  {
+    name: 'ignores disjoint node selectors if the input has no Nodes',
+    objects: [a, ...disjointNodes.slice(2)],
+    expected: [],
+  },
+  {
+    name: 'warns about an advertisement whose nodes have no session with its named peer',
+    objects: [
       a,
       disjointNodes[0] ?? a,
       disjointNodes[1] ?? a,
       buildBgpAdvertisement('b', { peers: ['p'], nodeSelectors: [buildHostnameSelector('n1')] }),
       disjointNodes[3] ?? a,
     ],
-    ['BGPAdvertisement/b spec.peers reachesNoPeer', 'BGPPeer/p metadata.name unusedPeer'],
-  ],
-  [
-    'warns about a BGPPeer that no advertisement names',
-    [a, buildBgpAdvertisement('b', { peers: ['p'] }), buildPeerObject('p'), buildPeerObject('q', { peerPort: 1179 })],
-    ['BGPPeer/q metadata.name unusedPeer'],
-  ],
-  ['warns about a BGPPeer if no advertisement exists', [buildPeerObject('p')], ['BGPPeer/p metadata.name unusedPeer']],
-  [
-    'reports only the selector of a BGPPeer that selects no Node',
-    [
+    expected: ['BGPAdvertisement/b spec.peers reachesNoPeer', 'BGPPeer/p metadata.name unusedPeer'],
+  },
+  {
+    name: 'warns about a BGPPeer that no advertisement names',
+    objects: [
+      a,
+      buildBgpAdvertisement('b', { peers: ['p'] }),
+      buildPeerObject('p'),
+      buildPeerObject('q', { peerPort: 1179 }),
+    ],
+    expected: ['BGPPeer/q metadata.name unusedPeer'],
+  },
+  {
+    name: 'warns about a BGPPeer if no advertisement exists',
+    objects: [buildPeerObject('p')],
+    expected: ['BGPPeer/p metadata.name unusedPeer'],
+  },
+  {
+    name: 'reports only the selector of a BGPPeer that selects no Node',
+    objects: [
       a,
       buildNodeObject('n1'),
       buildBgpAdvertisement('b'),
       buildPeerObject('p', { nodeSelectors: [buildHostnameSelector('n9')] }),
     ],
-    ['BGPPeer/p spec.nodeSelectors[0].matchExpressions[0] unknownLabel'],
-  ],
-  [
-    'does not report an invalid BGPPeer as missing',
-    [a, buildBgpAdvertisement('b', { peers: ['p'] }), buildPeerObject('p', { peerASN: 0 })],
-    [],
-  ],
+    expected: ['BGPPeer/p spec.nodeSelectors[0].matchExpressions[0] unknownLabel'],
+  },
+  {
+    name: 'does not report an invalid BGPPeer as missing',
+    objects: [a, buildBgpAdvertisement('b', { peers: ['p'] }), buildPeerObject('p', { peerASN: 0 })],
+    expected: [],
+  },
 ]
 runWarningCases(collectProblems, ['reachesNoPeer', 'unusedPeer', 'unknownPeer', 'unknownLabel'], { cases: PEERS })

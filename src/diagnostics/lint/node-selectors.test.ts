@@ -27,122 +27,133 @@ const n1 = buildNodeObject('n1', { rack: 'r1', zone: 'a' })
 const n2 = buildNodeObject('n2', { rack: 'r2', zone: 'b' })
 
 const CASES: readonly WarningCase[] = [
-  ['accepts a node selector for a label that a Node has', [n1, buildL2Advertisement('l', selectRack('r1'))], []],
-  [
-    'warns about a label value that no Node has',
-    [n1, buildL2Advertisement('l', selectRack('r9'))],
-    ['L2Advertisement/l spec.nodeSelectors[0].matchLabels.rack unknownLabel'],
-  ],
-  ['ignores an unknown label value if the input has no Nodes', [buildL2Advertisement('l', selectRack('r9'))], []],
-  [
-    'warns about an unknown label value in a BGPPeer',
-    [n1, buildPeerObject('p', selectRack('r9'))],
-    ['BGPPeer/p spec.nodeSelectors[0].matchLabels.rack unknownLabel'],
-  ],
-  [
-    'warns about an unknown label value in a BGPAdvertisement',
-    [n1, buildBgpAdvertisement('b', selectRack('r9'))],
-    ['BGPAdvertisement/b spec.nodeSelectors[0].matchLabels.rack unknownLabel'],
-  ],
-  [
-    'quotes a prefixed label key in the field path',
-    [n1, buildL2Advertisement('l', { nodeSelectors: [{ matchLabels: { 'x.io/y': '1' } }] })],
-    ['L2Advertisement/l spec.nodeSelectors[0].matchLabels["x.io/y"] unknownLabel'],
-  ],
-  [
-    'accepts an In expression if one of its values exists',
-    [n1, buildL2Advertisement('l', selectByExpression('rack', 'In', 'r9', 'r1'))],
-    [],
-  ],
-  [
-    'warns about an In expression if none of its values exists',
-    [n1, buildL2Advertisement('l', selectByExpression('rack', 'In', 'r8', 'r9'))],
-    ['L2Advertisement/l spec.nodeSelectors[0].matchExpressions[0] unknownLabel'],
-  ],
-  [
-    'accepts an Exists expression for a label key that a Node has',
-    [n1, buildL2Advertisement('l', selectByExpression('rack', 'Exists'))],
-    [],
-  ],
-  [
-    'warns about an Exists expression for an unknown label key',
-    [n1, buildL2Advertisement('l', selectByExpression('row', 'Exists'))],
-    ['L2Advertisement/l spec.nodeSelectors[0].matchExpressions[0] unknownLabel'],
-  ],
-  [
-    'accepts a DoesNotExist expression for an unknown label key',
-    [n1, buildL2Advertisement('l', selectByExpression('row', 'DoesNotExist'))],
-    [],
-  ],
-  [
-    'warns about an unknown label value in preferredNodeSelectors',
-    [
+  {
+    name: 'accepts a node selector for a label that a Node has',
+    objects: [n1, buildL2Advertisement('l', selectRack('r1'))],
+    expected: [],
+  },
+  {
+    name: 'warns about a label value that no Node has',
+    objects: [n1, buildL2Advertisement('l', selectRack('r9'))],
+    expected: ['L2Advertisement/l spec.nodeSelectors[0].matchLabels.rack unknownLabel'],
+  },
+  {
+    name: 'ignores an unknown label value if the input has no Nodes',
+    objects: [buildL2Advertisement('l', selectRack('r9'))],
+    expected: [],
+  },
+  {
+    name: 'warns about an unknown label value in a BGPPeer',
+    objects: [n1, buildPeerObject('p', selectRack('r9'))],
+    expected: ['BGPPeer/p spec.nodeSelectors[0].matchLabels.rack unknownLabel'],
+  },
+  {
+    name: 'warns about an unknown label value in a BGPAdvertisement',
+    objects: [n1, buildBgpAdvertisement('b', selectRack('r9'))],
+    expected: ['BGPAdvertisement/b spec.nodeSelectors[0].matchLabels.rack unknownLabel'],
+  },
+  {
+    name: 'quotes a prefixed label key in the field path',
+    objects: [n1, buildL2Advertisement('l', { nodeSelectors: [{ matchLabels: { 'x.io/y': '1' } }] })],
+    expected: ['L2Advertisement/l spec.nodeSelectors[0].matchLabels["x.io/y"] unknownLabel'],
+  },
+  {
+    name: 'accepts an In expression if one of its values exists',
+    objects: [n1, buildL2Advertisement('l', selectByExpression('rack', 'In', 'r9', 'r1'))],
+    expected: [],
+  },
+  {
+    name: 'warns about an In expression if none of its values exists',
+    objects: [n1, buildL2Advertisement('l', selectByExpression('rack', 'In', 'r8', 'r9'))],
+    expected: ['L2Advertisement/l spec.nodeSelectors[0].matchExpressions[0] unknownLabel'],
+  },
+  {
+    name: 'accepts an Exists expression for a label key that a Node has',
+    objects: [n1, buildL2Advertisement('l', selectByExpression('rack', 'Exists'))],
+    expected: [],
+  },
+  {
+    name: 'warns about an Exists expression for an unknown label key',
+    objects: [n1, buildL2Advertisement('l', selectByExpression('row', 'Exists'))],
+    expected: ['L2Advertisement/l spec.nodeSelectors[0].matchExpressions[0] unknownLabel'],
+  },
+  {
+    name: 'accepts a DoesNotExist expression for an unknown label key',
+    objects: [n1, buildL2Advertisement('l', selectByExpression('row', 'DoesNotExist'))],
+    expected: [],
+  },
+  {
+    name: 'warns about an unknown label value in preferredNodeSelectors',
+    objects: [
       n1,
       buildL2Advertisement('l', {
         preferredNodeSelectors: [{ weight: 1, preference: { matchLabels: { rack: 'r9' } } }],
       }),
     ],
-    ['L2Advertisement/l spec.preferredNodeSelectors[0].preference.matchLabels.rack unknownLabel'],
-  ],
-  [
-    'warns about one selector that requires the labels of two different Nodes',
-    [n1, n2, buildL2Advertisement('l', { nodeSelectors: [{ matchLabels: { rack: 'r1', zone: 'b' } }] })],
-    ['L2Advertisement/l spec.nodeSelectors selectsNoNode'],
-  ],
-  [
-    'accepts two selectors that each match a different Node',
-    [
+    expected: ['L2Advertisement/l spec.preferredNodeSelectors[0].preference.matchLabels.rack unknownLabel'],
+  },
+  {
+    name: 'warns about one selector that requires the labels of two different Nodes',
+    objects: [n1, n2, buildL2Advertisement('l', { nodeSelectors: [{ matchLabels: { rack: 'r1', zone: 'b' } }] })],
+    expected: ['L2Advertisement/l spec.nodeSelectors selectsNoNode'],
+  },
+  {
+    name: 'accepts two selectors that each match a different Node',
+    objects: [
       n1,
       n2,
       buildL2Advertisement('l', { nodeSelectors: [{ matchLabels: { rack: 'r1' } }, { matchLabels: { zone: 'b' } }] }),
     ],
-    [],
-  ],
-  [
-    'warns about a selector that excludes every Node',
-    [n1, buildL2Advertisement('l', selectByExpression('rack', 'NotIn', 'r1'))],
-    ['L2Advertisement/l spec.nodeSelectors selectsNoNode'],
-  ],
-  [
-    'warns about a Node that one selector excludes and another selects',
-    [
+    expected: [],
+  },
+  {
+    name: 'warns about a selector that excludes every Node',
+    objects: [n1, buildL2Advertisement('l', selectByExpression('rack', 'NotIn', 'r1'))],
+    expected: ['L2Advertisement/l spec.nodeSelectors selectsNoNode'],
+  },
+  {
+    name: 'warns about a Node that one selector excludes and another selects',
+    objects: [
       n1,
       n2,
       buildL2Advertisement('l', { nodeSelectors: [buildNotInSelector('rack', 'r1'), { matchLabels: { zone: 'a' } }] }),
     ],
-    ['L2Advertisement/l spec.nodeSelectors[0] ineffectiveExclusion'],
-  ],
-  [
-    'warns about two exclusion selectors that cancel each other out',
-    [
+    expected: ['L2Advertisement/l spec.nodeSelectors[0] ineffectiveExclusion'],
+  },
+  {
+    name: 'warns about two exclusion selectors that cancel each other out',
+    objects: [
       n1,
       n2,
       buildPeerObject('p', { nodeSelectors: [buildNotInSelector('rack', 'r1'), buildNotInSelector('rack', 'r2')] }),
     ],
-    ['BGPPeer/p spec.nodeSelectors[0] ineffectiveExclusion', 'BGPPeer/p spec.nodeSelectors[1] ineffectiveExclusion'],
-  ],
-  [
-    'accepts a match and an exclusion in the same selector',
-    [
+    expected: [
+      'BGPPeer/p spec.nodeSelectors[0] ineffectiveExclusion',
+      'BGPPeer/p spec.nodeSelectors[1] ineffectiveExclusion',
+    ],
+  },
+  {
+    name: 'accepts a match and an exclusion in the same selector',
+    objects: [
       n1,
       n2,
       buildL2Advertisement('l', {
         nodeSelectors: [{ matchLabels: { zone: 'b' }, ...buildNotInSelector('rack', 'r1') }],
       }),
     ],
-    [],
-  ],
-  [
-    'accepts an exclusion within one rack combined with a selector for another rack',
-    [
+    expected: [],
+  },
+  {
+    name: 'accepts an exclusion within one rack combined with a selector for another rack',
+    objects: [
       n1,
       n2,
       buildL2Advertisement('l', {
         nodeSelectors: [{ matchLabels: { rack: 'r2' }, ...buildNotInSelector('zone', 'a') }, buildRackSelector('r1')],
       }),
     ],
-    [],
-  ],
+    expected: [],
+  },
 ]
 runWarningCases(collectProblems, ['unknownLabel', 'selectsNoNode', 'ineffectiveExclusion'], { cases: CASES })
 

@@ -31,96 +31,109 @@ const UNUSABLE = 'AddressReservation/door spec invalidReservation'
 const BINDING = `metadata.annotations["${RESERVATION_ANNOTATION}"]`
 
 const CASES: readonly WarningCase[] = [
-  ['accepts a reservation and the Service that binds it', [lan, buildDoorReservation(), buildService('shop/web')], []],
-  [
-    'accepts a pool reservation whose address is not chosen yet',
-    [lan, buildDoorReservation({ addresses: [], pool: 'lan' }), buildService('shop/web')],
-    [],
-  ],
-  [
-    'reports a reserved address outside every pool only once',
-    [lan, buildDoorReservation({ addresses: ['203.0.113.1'] }), buildService('shop/web')],
-    [UNUSABLE],
-  ],
-  [
-    'ignores a reserved address outside every pool if the input has no pools',
-    [buildDoorReservation({ addresses: ['203.0.113.1'] })],
-    [],
-  ],
-  [
-    'warns about a reservation of an unknown pool',
-    [lan, buildDoorReservation({ addresses: [], pool: 'wan' })],
-    [UNUSABLE],
-  ],
-  [
-    'warns about a reserved address that is not in the named pool',
-    [lan, buildPoolObject('wan', ['203.0.113.0/28']), buildDoorReservation({ pool: 'wan' })],
-    [UNUSABLE],
-  ],
-  [
-    'warns about two reservations of one address',
-    [lan, buildDoorReservation(), buildReservation('back', { addresses: [IP] })],
-    [UNUSABLE],
-  ],
-  [
-    'prefers an existing reservation to a new one for the same address',
-    [
+  {
+    name: 'accepts a reservation and the Service that binds it',
+    objects: [lan, buildDoorReservation(), buildService('shop/web')],
+    expected: [],
+  },
+  {
+    name: 'accepts a pool reservation whose address is not chosen yet',
+    objects: [lan, buildDoorReservation({ addresses: [], pool: 'lan' }), buildService('shop/web')],
+    expected: [],
+  },
+  {
+    name: 'reports a reserved address outside every pool only once',
+    objects: [lan, buildDoorReservation({ addresses: ['203.0.113.1'] }), buildService('shop/web')],
+    expected: [UNUSABLE],
+  },
+  {
+    name: 'ignores a reserved address outside every pool if the input has no pools',
+    objects: [buildDoorReservation({ addresses: ['203.0.113.1'] })],
+    expected: [],
+  },
+  {
+    name: 'warns about a reservation of an unknown pool',
+    objects: [lan, buildDoorReservation({ addresses: [], pool: 'wan' })],
+    expected: [UNUSABLE],
+  },
+  {
+    name: 'warns about a reserved address that is not in the named pool',
+    objects: [lan, buildPoolObject('wan', ['203.0.113.0/28']), buildDoorReservation({ pool: 'wan' })],
+    expected: [UNUSABLE],
+  },
+  {
+    name: 'warns about two reservations of one address',
+    objects: [lan, buildDoorReservation(), buildReservation('back', { addresses: [IP] })],
+    expected: [UNUSABLE],
+  },
+  {
+    name: 'prefers an existing reservation to a new one for the same address',
+    objects: [
       lan,
       buildDoorReservation(),
       buildReservation('window', { addresses: [IP] }, { creationTimestamp: '2026-01-01T00:00:00Z' }),
     ],
-    [UNUSABLE],
-  ],
-  [
-    'warns about two reservations for one Service',
-    [
+    expected: [UNUSABLE],
+  },
+  {
+    name: 'warns about two reservations for one Service',
+    objects: [
       lan,
       buildDoorReservation({ service: 'shop/web' }),
       buildReservation('back', { pool: 'lan', service: 'shop/web' }),
     ],
-    [UNUSABLE],
-  ],
-  [
-    'rejects a reservation with a malformed address',
-    [lan, buildDoorReservation({ addresses: ['x'] })],
-    ['error AddressReservation/door spec.addresses invalidReservation'],
-  ],
-  [
-    'warns about a Service that binds a reservation for another namespace',
-    [lan, buildDoorReservation(), buildService('bank/web')],
-    [`Service/web ${BINDING} addressReserved`],
-  ],
-  [
-    'warns about a Service that requests an address reserved for another namespace',
-    [lan, buildDoorReservation(), buildService('bank/web', { 'metallb.io/loadBalancerIPs': IP })],
-    ['Service/web metadata.annotations["metallb.io/loadBalancerIPs"] addressReserved'],
-  ],
-  [
-    'warns about a misspelled reservation name',
-    [lan, buildDoorReservation(), buildService('shop/web', { [RESERVATION_ANNOTATION]: 'dor' })],
-    [`Service/web ${BINDING} unknownReservation`],
-  ],
-  ['ignores an unknown reservation name if the input has no reservations', [lan, buildService('shop/web')], []],
-  [
-    'warns about two Services that bind one reservation',
-    [lan, buildDoorReservation(), buildService('shop/a'), buildService('shop/b')],
-    [`Service/b ${BINDING} duplicateAddressRequest`],
-  ],
-  [
-    'warns about two Services that bind one reservation whose address is not chosen yet',
-    [lan, buildDoorReservation({ addresses: [], pool: 'lan' }), buildService('shop/a'), buildService('shop/b')],
-    [`Service/b ${BINDING} duplicateAddressRequest`],
-  ],
-  [
-    'accepts a reservation that moves an address from the Service that has it',
-    [
+    expected: [UNUSABLE],
+  },
+  {
+    name: 'rejects a reservation with a malformed address',
+    objects: [lan, buildDoorReservation({ addresses: ['x'] })],
+    expected: ['error AddressReservation/door spec.addresses invalidReservation'],
+  },
+  {
+    name: 'warns about a Service that binds a reservation for another namespace',
+    objects: [lan, buildDoorReservation(), buildService('bank/web')],
+    expected: [`Service/web ${BINDING} addressReserved`],
+  },
+  {
+    name: 'warns about a Service that requests an address reserved for another namespace',
+    objects: [lan, buildDoorReservation(), buildService('bank/web', { 'metallb.io/loadBalancerIPs': IP })],
+    expected: ['Service/web metadata.annotations["metallb.io/loadBalancerIPs"] addressReserved'],
+  },
+  {
+    name: 'warns about a misspelled reservation name',
+    objects: [lan, buildDoorReservation(), buildService('shop/web', { [RESERVATION_ANNOTATION]: 'dor' })],
+    expected: [`Service/web ${BINDING} unknownReservation`],
+  },
+  {
+    name: 'ignores an unknown reservation name if the input has no reservations',
+    objects: [lan, buildService('shop/web')],
+    expected: [],
+  },
+  {
+    name: 'warns about two Services that bind one reservation',
+    objects: [lan, buildDoorReservation(), buildService('shop/a'), buildService('shop/b')],
+    expected: [`Service/b ${BINDING} duplicateAddressRequest`],
+  },
+  {
+    name: 'warns about two Services that bind one reservation whose address is not chosen yet',
+    objects: [
+      lan,
+      buildDoorReservation({ addresses: [], pool: 'lan' }),
+      buildService('shop/a'),
+      buildService('shop/b'),
+    ],
+    expected: [`Service/b ${BINDING} duplicateAddressRequest`],
+  },
+  {
+    name: 'accepts a reservation that moves an address from the Service that has it',
+    objects: [
       lan,
       buildDoorReservation({ service: 'shop/new', takeFrom: 'shop/old' }),
       { ...buildService('shop/old', {}), status: { loadBalancer: { ingress: [{ ip: IP }] } } },
       buildService('shop/new', {}),
     ],
-    [],
-  ],
+    expected: [],
+  },
 ]
 const CODES = [
   'invalidReservation',

@@ -28,15 +28,44 @@ function createFixture(...initialPods: readonly Pod[]) {
 }
 
 const NONE = 'none of its Pods is running'
-const CASES: readonly (readonly [name: string, warning: string, ...pods: Pod[]])[] = [
-  ['reports no failure if all Pods work', '', [READY, ''], [UNREADY, '']],
-  ['reports the failure of a ready Pod', 'Pod p1 (10.0.0.1): no', [READY, ''], [READY, 'no']],
-  ['ignores the failure of an unready Pod while another Pod works', '', [READY, ''], [UNREADY, 'no']],
-  ['reports the failure of the only Pod even if it is unready', 'Pod p0 (10.0.0.1): no', [UNREADY, 'no']],
-  ['reports a failure if no Pod has an IP address', NONE, [{}, '']],
-  ['reports a failure if the only Pod has terminated', NONE, [{ ...UNREADY, phase: 'Failed' }, '']],
+const CASES: readonly Readonly<{ name: string; failure: string; pods: Pod[] }>[] = [
+  {
+    name: 'reports no failure if all Pods work',
+    failure: '',
+    pods: [
+      [READY, ''],
+      [UNREADY, ''],
+    ],
+  },
+  {
+    name: 'reports the failure of a ready Pod',
+    failure: 'Pod p1 (10.0.0.1): no',
+    pods: [
+      [READY, ''],
+      [READY, 'no'],
+    ],
+  },
+  {
+    name: 'ignores the failure of an unready Pod while another Pod works',
+    failure: '',
+    pods: [
+      [READY, ''],
+      [UNREADY, 'no'],
+    ],
+  },
+  {
+    name: 'reports the failure of the only Pod even if it is unready',
+    failure: 'Pod p0 (10.0.0.1): no',
+    pods: [[UNREADY, 'no']],
+  },
+  { name: 'reports a failure if no Pod has an IP address', failure: NONE, pods: [[{}, '']] },
+  {
+    name: 'reports a failure if the only Pod has terminated',
+    failure: NONE,
+    pods: [[{ ...UNREADY, phase: 'Failed' }, '']],
+  },
 ]
-for (const [name, failure, ...pods] of CASES) {
+for (const { name, failure, pods } of CASES) {
   test(`PodSyncerSet ${name}`, async () => {
     const { clock, syncers } = createFixture(...pods)
     await clock.advance(2900)

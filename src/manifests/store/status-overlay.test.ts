@@ -12,45 +12,57 @@ const buildService = (annotations: Readonly<Record<string, string>>): KubeObject
   status: 'of the file',
 })
 
-const CASES: readonly (readonly [
-  string,
-  Readonly<Record<string, string>>,
-  readonly Annotations[],
-  kept: Annotations,
-  seen: Annotations,
-])[] = [
-  [
-    'status overlay adds a written annotation to those of the manifest',
-    { own: '1' },
-    [{ ours: 'a' }],
-    { ours: 'a' },
-    { own: '1', ours: 'a' },
-  ],
-  [
-    'status overlay keeps an annotation that a later write omits',
-    {},
-    [{ ours: 'a' }, {}],
-    { ours: 'a' },
-    { ours: 'a' },
-  ],
-  ['status overlay updates a changed annotation', {}, [{ ours: 'a' }, { ours: 'b' }], { ours: 'b' }, { ours: 'b' }],
-  ['status overlay drops a removed annotation', {}, [{ ours: 'a' }, { ours: null }], {}, {}],
-  [
-    'status overlay hides a manifest annotation that the controller removed',
-    { ours: 'old' },
-    [{ ours: null }],
-    { ours: null },
-    {},
-  ],
-  [
-    'status overlay overrides a manifest annotation that the controller set',
-    { ours: 'old' },
-    [{ ours: 'new' }],
-    { ours: 'new' },
-    { ours: 'new' },
-  ],
+const CASES: readonly Readonly<{
+  name: string
+  manifestAnnotations: Readonly<Record<string, string>>
+  writes: readonly Annotations[]
+  expectedWritten: Annotations
+  expectedMerged: Annotations
+}>[] = [
+  {
+    name: 'status overlay adds a written annotation to those of the manifest',
+    manifestAnnotations: { own: '1' },
+    writes: [{ ours: 'a' }],
+    expectedWritten: { ours: 'a' },
+    expectedMerged: { own: '1', ours: 'a' },
+  },
+  {
+    name: 'status overlay keeps an annotation that a later write omits',
+    manifestAnnotations: {},
+    writes: [{ ours: 'a' }, {}],
+    expectedWritten: { ours: 'a' },
+    expectedMerged: { ours: 'a' },
+  },
+  {
+    name: 'status overlay updates a changed annotation',
+    manifestAnnotations: {},
+    writes: [{ ours: 'a' }, { ours: 'b' }],
+    expectedWritten: { ours: 'b' },
+    expectedMerged: { ours: 'b' },
+  },
+  {
+    name: 'status overlay drops a removed annotation',
+    manifestAnnotations: {},
+    writes: [{ ours: 'a' }, { ours: null }],
+    expectedWritten: {},
+    expectedMerged: {},
+  },
+  {
+    name: 'status overlay hides a manifest annotation that the controller removed',
+    manifestAnnotations: { ours: 'old' },
+    writes: [{ ours: null }],
+    expectedWritten: { ours: null },
+    expectedMerged: {},
+  },
+  {
+    name: 'status overlay overrides a manifest annotation that the controller set',
+    manifestAnnotations: { ours: 'old' },
+    writes: [{ ours: 'new' }],
+    expectedWritten: { ours: 'new' },
+    expectedMerged: { ours: 'new' },
+  },
 ]
-for (const [name, manifestAnnotations, writes, expectedWritten, expectedMerged] of CASES) {
+for (const { name, manifestAnnotations, writes, expectedWritten, expectedMerged } of CASES) {
   test(name, () => {
     const file = buildService(manifestAnnotations)
     let written: WrittenStatus | undefined

@@ -59,56 +59,109 @@ const UNNUMBERED = { address: null, interface: 'eth0' }
 const discovered = { neighbour: 'fe80::1' }
 const OFF_LINK = { address: mustParseIp('198.51.100.1') }
 const ON_LINK = { link: 'eth0', isOnLink: true, source: '192.168.1.10' }
-const ENDPOINT_CASES: readonly (readonly [string, Partial<Peer>, Partial<BfdPathState>, string | null])[] = [
-  ['uses single-hop BFD for a directly connected peer', {}, {}, '192.168.1.1 192.168.1.10 eth0 -'],
-  ['uses multihop BFD if ebgpMultiHop is set', { ebgpMultiHop: true }, {}, '192.168.1.1 0.0.0.0 - -'],
-  ['uses multihop BFD for a peer that is not on a local link', OFF_LINK, {}, '198.51.100.1 0.0.0.0 - -'],
-  [
-    'uses single-hop BFD for a peer with an on-link route',
-    OFF_LINK,
-    { route: ON_LINK },
-    '198.51.100.1 192.168.1.10 eth0 -',
-  ],
-  [
-    'uses multihop BFD if the route has a gateway although the peer is in a local prefix',
-    {},
-    { route: { ...ON_LINK, isOnLink: false } },
-    '192.168.1.1 0.0.0.0 - -',
-  ],
-  [
-    'uses sourceAddress as the local address',
-    { ...OFF_LINK, sourceAddress: mustParseIp('192.168.1.10') },
-    {},
-    '198.51.100.1 192.168.1.10 - -',
-  ],
-  ['returns null if sourceAddress is not a local address', { sourceAddress: mustParseIp('192.168.1.99') }, {}, null],
-  ['uses link-local addresses for an unnumbered peer', UNNUMBERED, discovered, 'fe80::1 fe80::5 eth0 -'],
-  ['returns null for an unnumbered peer whose router is not discovered', UNNUMBERED, {}, null],
-  [
-    "uses the VRF's link for a peer in a VRF",
-    { vrf: 'red' },
-    { links: [ETH0, RED, IN_RED] },
-    '192.168.1.1 192.168.1.10 eth8 red',
-  ],
+const ENDPOINT_CASES: readonly Readonly<{
+  name: string
+  fields: Partial<Peer>
+  path: Partial<BfdPathState>
+  expected: string | null
+}>[] = [
+  {
+    name: 'uses single-hop BFD for a directly connected peer',
+    fields: {},
+    path: {},
+    expected: '192.168.1.1 192.168.1.10 eth0 -',
+  },
+  {
+    name: 'uses multihop BFD if ebgpMultiHop is set',
+    fields: { ebgpMultiHop: true },
+    path: {},
+    expected: '192.168.1.1 0.0.0.0 - -',
+  },
+  {
+    name: 'uses multihop BFD for a peer that is not on a local link',
+    fields: OFF_LINK,
+    path: {},
+    expected: '198.51.100.1 0.0.0.0 - -',
+  },
+  {
+    name: 'uses single-hop BFD for a peer with an on-link route',
+    fields: OFF_LINK,
+    path: { route: ON_LINK },
+    expected: '198.51.100.1 192.168.1.10 eth0 -',
+  },
+  {
+    name: 'uses multihop BFD if the route has a gateway although the peer is in a local prefix',
+    fields: {},
+    path: { route: { ...ON_LINK, isOnLink: false } },
+    expected: '192.168.1.1 0.0.0.0 - -',
+  },
+  {
+    name: 'uses sourceAddress as the local address',
+    fields: { ...OFF_LINK, sourceAddress: mustParseIp('192.168.1.10') },
+    path: {},
+    expected: '198.51.100.1 192.168.1.10 - -',
+  },
+  {
+    name: 'returns null if sourceAddress is not a local address',
+    fields: { sourceAddress: mustParseIp('192.168.1.99') },
+    path: {},
+    expected: null,
+  },
+  {
+    name: 'uses link-local addresses for an unnumbered peer',
+    fields: UNNUMBERED,
+    path: discovered,
+    expected: 'fe80::1 fe80::5 eth0 -',
+  },
+  {
+    name: 'returns null for an unnumbered peer whose router is not discovered',
+    fields: UNNUMBERED,
+    path: {},
+    expected: null,
+  },
+  {
+    name: "uses the VRF's link for a peer in a VRF",
+    fields: { vrf: 'red' },
+    path: { links: [ETH0, RED, IN_RED] },
+    expected: '192.168.1.1 192.168.1.10 eth8 red',
+  },
 ]
-for (const [name, fields, path, expected] of ENDPOINT_CASES) {
+for (const { name, fields, path, expected } of ENDPOINT_CASES) {
   test(`buildBfdSessionConfig ${name}`, () => assert.equal(formatEndpoints(buildConfig(fields, path)), expected))
 }
 
-const CHANGE_CASES: readonly (readonly [string, Partial<Peer>, Partial<BfdPathState>, Partial<Peer>, boolean])[] = [
-  ['its link disappears', {}, { links: [] }, {}, true],
-  ['the unnumbered router stops advertising', UNNUMBERED, { ...discovered, neighbour: null }, UNNUMBERED, true],
-  ['the peer address changes', {}, { links: [] }, OFF_LINK, false],
-  ['ebgpMultiHop is set', {}, {}, { ebgpMultiHop: true }, false],
-  ['sourceAddress changes', {}, {}, { sourceAddress: mustParseIp('192.168.1.99') }, false],
-  ['a VRF is set', {}, {}, { vrf: 'red' }, false],
+const CHANGE_CASES: readonly Readonly<{
+  name: string
+  before: Partial<Peer>
+  path: Partial<BfdPathState>
+  after: Partial<Peer>
+  keepsSession: boolean
+}>[] = [
+  { name: 'its link disappears', before: {}, path: { links: [] }, after: {}, keepsSession: true },
+  {
+    name: 'the unnumbered router stops advertising',
+    before: UNNUMBERED,
+    path: { ...discovered, neighbour: null },
+    after: UNNUMBERED,
+    keepsSession: true,
+  },
+  { name: 'the peer address changes', before: {}, path: { links: [] }, after: OFF_LINK, keepsSession: false },
+  { name: 'ebgpMultiHop is set', before: {}, path: {}, after: { ebgpMultiHop: true }, keepsSession: false },
+  {
+    name: 'sourceAddress changes',
+    before: {},
+    path: {},
+    after: { sourceAddress: mustParseIp('192.168.1.99') },
+    keepsSession: false,
+  },
+  { name: 'a VRF is set', before: {}, path: {}, after: { vrf: 'red' }, keepsSession: false },
 ]
-for (const [name, before, path, after, stays] of CHANGE_CASES) {
-  test(`a BFD session that is Up ${stays ? 'keeps its endpoints' : 'ends'} when ${name}`, () => {
+for (const { name, before, path, after, keepsSession } of CHANGE_CASES) {
+  test(`a BFD session that is Up ${keepsSession ? 'keeps its endpoints' : 'ends'} when ${name}`, () => {
     const live = buildConfig(before, discovered)
     assert.ok(live)
     const now = buildConfig(after, { ...path, live }, { transmitMs: 50 })
-    assert.equal(formatEndpoints(now) === formatEndpoints(live), stays)
-    if (stays) assert.equal(now?.timers.transmitMs, 50)
+    assert.equal(formatEndpoints(now) === formatEndpoints(live), keepsSession)
+    if (keepsSession) assert.equal(now?.timers.transmitMs, 50)
   })
 }

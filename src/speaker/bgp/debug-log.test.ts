@@ -22,15 +22,15 @@ function createDebugLog(peerStats = SAMPLE_PEER_STATS): { bgp: BgpDebugLog; line
 
 const KEEPALIVE = { type: 'keepalive' } as const
 
-const NEIGHBOR_CASES: readonly (readonly [string, readonly string[]])[] = [
-  ['10.0.0.1', ['tor-a']],
-  ['fd00::2', ['tor-b']],
-  ['eth1', ['uplink']],
-  ['tor-b', ['tor-b']],
-  ['10.0.0.10', []],
-  ['', []],
+const NEIGHBOR_CASES: readonly Readonly<{ neighbour: string; expected: readonly string[] }>[] = [
+  { neighbour: '10.0.0.1', expected: ['tor-a'] },
+  { neighbour: 'fd00::2', expected: ['tor-b'] },
+  { neighbour: 'eth1', expected: ['uplink'] },
+  { neighbour: 'tor-b', expected: ['tor-b'] },
+  { neighbour: '10.0.0.10', expected: [] },
+  { neighbour: '', expected: [] },
 ]
-for (const [neighbour, expected] of NEIGHBOR_CASES) {
+for (const { neighbour, expected } of NEIGHBOR_CASES) {
   test(`BgpDebugLog selects the peers that match the neighbor ${JSON.stringify(neighbour)}`, () =>
     assert.deepEqual(createDebugLog().bgp.debugBgp(neighbour, true), expected))
 }
@@ -104,44 +104,52 @@ test('BgpDebugLog lists the first 20 prefixes of a large UPDATE and counts the r
   assert.deepEqual([announced.length, announcedMore], [20, 80])
 })
 
-const MESSAGE_CASES: readonly (readonly [string, Parameters<BgpDebugLog['message']>[2], Line])[] = [
-  [
-    'a withdrawal',
-    {
+const MESSAGE_CASES: readonly Readonly<{
+  name: string
+  message: Parameters<BgpDebugLog['message']>[2]
+  expected: Line
+}>[] = [
+  {
+    name: 'a withdrawal',
+    message: {
       ...makeUpdate(0),
       reach: [],
       unreach: [{ family: 'ipv4', prefixes: [parseCidr('10.0.0.0/24') ?? assert.fail()] }],
     },
-    { type: 'update', withdrawn: ['10.0.0.0/24'] },
-  ],
-  ['an End-of-RIB marker', { ...makeUpdate(0), reach: [], endOfRib: 'ipv6' }, { type: 'update', endOfRib: 'ipv6' }],
-  [
-    'the attribute error of an UPDATE',
-    { ...makeUpdate(0), reach: [], updateError: { treatment: 'attributeDiscard', reason: 'odd' } },
-    { type: 'update', error: 'odd' },
-  ],
-  [
-    'a NOTIFICATION',
-    { type: 'notification', code: 6, subcode: 2, data: new Uint8Array(0), reason: 'bye' },
-    { type: 'notification', reason: 'Cease: administrative shutdown ("bye")' },
-  ],
-  [
-    'a ROUTE-REFRESH',
-    { type: 'routeRefresh', afi: 1, safi: 1, family: 'ipv4', subtype: 0 },
-    { type: 'routeRefresh', family: 'ipv4', afi: 1, safi: 1, subtype: 0 },
-  ],
-  [
-    'a malformed message',
-    { malformed: { code: 1, subcode: 2, data: new Uint8Array(0), reason: 'too short' } },
-    { type: 'malformed', reason: 'too short' },
-  ],
-  [
-    'undecodable bytes as a malformed message',
-    new Uint8Array(3),
-    { type: 'malformed', reason: 'invalid message length 3' },
-  ],
+    expected: { type: 'update', withdrawn: ['10.0.0.0/24'] },
+  },
+  {
+    name: 'an End-of-RIB marker',
+    message: { ...makeUpdate(0), reach: [], endOfRib: 'ipv6' },
+    expected: { type: 'update', endOfRib: 'ipv6' },
+  },
+  {
+    name: 'the attribute error of an UPDATE',
+    message: { ...makeUpdate(0), reach: [], updateError: { treatment: 'attributeDiscard', reason: 'odd' } },
+    expected: { type: 'update', error: 'odd' },
+  },
+  {
+    name: 'a NOTIFICATION',
+    message: { type: 'notification', code: 6, subcode: 2, data: new Uint8Array(0), reason: 'bye' },
+    expected: { type: 'notification', reason: 'Cease: administrative shutdown ("bye")' },
+  },
+  {
+    name: 'a ROUTE-REFRESH',
+    message: { type: 'routeRefresh', afi: 1, safi: 1, family: 'ipv4', subtype: 0 },
+    expected: { type: 'routeRefresh', family: 'ipv4', afi: 1, safi: 1, subtype: 0 },
+  },
+  {
+    name: 'a malformed message',
+    message: { malformed: { code: 1, subcode: 2, data: new Uint8Array(0), reason: 'too short' } },
+    expected: { type: 'malformed', reason: 'too short' },
+  },
+  {
+    name: 'undecodable bytes as a malformed message',
+    message: new Uint8Array(3),
+    expected: { type: 'malformed', reason: 'invalid message length 3' },
+  },
 ]
-for (const [name, message, expected] of MESSAGE_CASES) {
+for (const { name, message, expected } of MESSAGE_CASES) {
   test(`BgpDebugLog logs ${name}`, () => assert.deepEqual(logMessage('received', message), expected))
 }
 

@@ -23,48 +23,83 @@ const DEFAULTS = { ignoreExcludeLabel: false, daemonSetDeleted: false, drainOnCo
 const IGNORE_LABEL = { ...DEFAULTS, ignoreExcludeLabel: true }
 const DAEMON_SET_DELETED = { ...DEFAULTS, daemonSetDeleted: true }
 
-const REASONS: readonly (readonly [string, Node | undefined, typeof DEFAULTS, NodeDrainReason['code'] | null])[] = [
-  ['an ordinary node', makeNode(), DEFAULTS, null],
-  ['null for an unknown Node', undefined, DEFAULTS, null],
-  ['null for a Node whose network is unavailable', makeNode({ networkUnavailable: true }), DEFAULTS, null],
-  ['nodeBeingDeleted for a Node that is being deleted', makeNode({ leaving: 'deleted' }), DEFAULTS, 'nodeBeingDeleted'],
-  [
-    'nodeShuttingDown for a Node that is shutting down',
-    makeNode({ leaving: 'shuttingDown', excluded: true }),
-    DEFAULTS,
-    'nodeShuttingDown',
-  ],
-  [
-    'nodeLabeledExcludeBalancers for a Node with the exclude label',
-    makeNode({ excluded: true }),
-    DEFAULTS,
-    'nodeLabeledExcludeBalancers',
-  ],
-  ['null if the exclude label is ignored', makeNode({ excluded: true }), IGNORE_LABEL, null],
-  [
-    'nodeBeingDeleted even if the exclude label is ignored',
-    makeNode({ excluded: true, leaving: 'deleted' }),
-    IGNORE_LABEL,
-    'nodeBeingDeleted',
-  ],
-  ['nodeDrained for a Node with the drain annotation', makeNode({ drain: 'new kernel' }), DEFAULTS, 'nodeDrained'],
-  [
-    'nodeDrained for an empty drain annotation on a Node with the exclude label',
-    makeNode({ drain: '', excluded: true }),
-    DEFAULTS,
-    'nodeDrained',
-  ],
-  ['null for a cordoned Node by default', makeNode({ cordoned: true }), DEFAULTS, null],
-  [
-    'nodeDrained for a cordoned Node with --drain-on-cordon',
-    makeNode({ cordoned: true }),
-    { ...DEFAULTS, drainOnCordon: true },
-    'nodeDrained',
-  ],
-  ['daemonSetDeleted if the DaemonSet is deleted', makeNode(), DAEMON_SET_DELETED, 'daemonSetDeleted'],
-  ['daemonSetDeleted even for an unknown Node', undefined, DAEMON_SET_DELETED, 'daemonSetDeleted'],
+const REASONS: readonly Readonly<{
+  name: string
+  input: Node | undefined
+  settings: typeof DEFAULTS
+  code: NodeDrainReason['code'] | null
+}>[] = [
+  { name: 'an ordinary node', input: makeNode(), settings: DEFAULTS, code: null },
+  { name: 'null for an unknown Node', input: undefined, settings: DEFAULTS, code: null },
+  {
+    name: 'null for a Node whose network is unavailable',
+    input: makeNode({ networkUnavailable: true }),
+    settings: DEFAULTS,
+    code: null,
+  },
+  {
+    name: 'nodeBeingDeleted for a Node that is being deleted',
+    input: makeNode({ leaving: 'deleted' }),
+    settings: DEFAULTS,
+    code: 'nodeBeingDeleted',
+  },
+  {
+    name: 'nodeShuttingDown for a Node that is shutting down',
+    input: makeNode({ leaving: 'shuttingDown', excluded: true }),
+    settings: DEFAULTS,
+    code: 'nodeShuttingDown',
+  },
+  {
+    name: 'nodeLabeledExcludeBalancers for a Node with the exclude label',
+    input: makeNode({ excluded: true }),
+    settings: DEFAULTS,
+    code: 'nodeLabeledExcludeBalancers',
+  },
+  {
+    name: 'null if the exclude label is ignored',
+    input: makeNode({ excluded: true }),
+    settings: IGNORE_LABEL,
+    code: null,
+  },
+  {
+    name: 'nodeBeingDeleted even if the exclude label is ignored',
+    input: makeNode({ excluded: true, leaving: 'deleted' }),
+    settings: IGNORE_LABEL,
+    code: 'nodeBeingDeleted',
+  },
+  {
+    name: 'nodeDrained for a Node with the drain annotation',
+    input: makeNode({ drain: 'new kernel' }),
+    settings: DEFAULTS,
+    code: 'nodeDrained',
+  },
+  {
+    name: 'nodeDrained for an empty drain annotation on a Node with the exclude label',
+    input: makeNode({ drain: '', excluded: true }),
+    settings: DEFAULTS,
+    code: 'nodeDrained',
+  },
+  { name: 'null for a cordoned Node by default', input: makeNode({ cordoned: true }), settings: DEFAULTS, code: null },
+  {
+    name: 'nodeDrained for a cordoned Node with --drain-on-cordon',
+    input: makeNode({ cordoned: true }),
+    settings: { ...DEFAULTS, drainOnCordon: true },
+    code: 'nodeDrained',
+  },
+  {
+    name: 'daemonSetDeleted if the DaemonSet is deleted',
+    input: makeNode(),
+    settings: DAEMON_SET_DELETED,
+    code: 'daemonSetDeleted',
+  },
+  {
+    name: 'daemonSetDeleted even for an unknown Node',
+    input: undefined,
+    settings: DAEMON_SET_DELETED,
+    code: 'daemonSetDeleted',
+  },
 ]
-for (const [name, input, settings, code] of REASONS) {
+for (const { name, input, settings, code } of REASONS) {
   test(`getNodeDrainReason returns ${name}`, () => {
     const leaving = getNodeDrainReason(input, settings)
     assert.equal(leaving?.code ?? null, code)

@@ -26,13 +26,13 @@ const NARROW = makeLink('eth1', 'fe80::2', '10.1.0.5/24')
 const SIX = makeLink('eth2', 'fe80::3', '2001:db8:2::5/64')
 const LINKS = [LO, WIDE, NARROW, SIX]
 
-const ON_LINK_CASES: [string, string, string | null][] = [
-  ['by the only prefix that contains it', '10.9.9.9', 'eth0 10.0.0.5'],
-  ['by the longest matching prefix', '10.1.0.1', 'eth1 10.1.0.5'],
-  ['IPv6', '2001:db8:2::1', 'eth2 2001:db8:2::5'],
-  ['behind a router as not on a link', '192.0.2.1', null],
+const ON_LINK_CASES: Readonly<{ name: string; address: string; expected: string | null }>[] = [
+  { name: 'by the only prefix that contains it', address: '10.9.9.9', expected: 'eth0 10.0.0.5' },
+  { name: 'by the longest matching prefix', address: '10.1.0.1', expected: 'eth1 10.1.0.5' },
+  { name: 'IPv6', address: '2001:db8:2::1', expected: 'eth2 2001:db8:2::5' },
+  { name: 'behind a router as not on a link', address: '192.0.2.1', expected: null },
 ]
-for (const [name, address, expected] of ON_LINK_CASES) {
+for (const { name, address, expected } of ON_LINK_CASES) {
   test(`onLink resolves an address: ${name}`, () => {
     const found = findOnLinkInterface(mustParseIp(address), LINKS)
     assert.equal(found && `${found.link.name} ${formatIp(found.localIp)}`, expected)
@@ -65,25 +65,45 @@ const makePeer = (text: string, fields: Partial<Peer> = {}) =>
 const unnumbered = buildPeer('tor', ['n1'], { address: null, interface: 'eth0' })
 
 /** Next hop cases. The expected value lists the IPv4, IPv6 and link-local next hops. */
-const NEXT_HOPS: [string, Peer, string, string][] = [
-  ["adds the link's IPv6 address for an IPv4 session", makePeer('10.9.9.9'), '10.0.0.5', '10.0.0.5 2001:db8::5 -'],
-  ['returns only IPv4 on a link without IPv6', makePeer('10.1.0.1'), '10.1.0.5', '10.1.0.5 - -'],
-  [
-    'includes the link-local address for an on-link IPv6 peer',
-    makePeer('2001:db8::1'),
-    '2001:db8::5',
-    '10.0.0.5 2001:db8::5 fe80::1',
-  ],
-  [
-    'omits the link-local address for an IPv6 peer behind a router',
-    makePeer('2001:db8:9::1'),
-    '2001:db8::5',
-    '10.0.0.5 2001:db8::5 -',
-  ],
-  ["uses the interface's addresses for an unnumbered peer", unnumbered, 'fe80::1%eth0', '10.0.0.5 2001:db8::5 fe80::1'],
-  ['keeps a local address that is no longer on any link', makePeer('10.9.9.9'), '10.0.0.99', '10.0.0.99 - -'],
+const NEXT_HOPS: Readonly<{ name: string; bgpPeer: Peer; local: string; expected: string }>[] = [
+  {
+    name: "adds the link's IPv6 address for an IPv4 session",
+    bgpPeer: makePeer('10.9.9.9'),
+    local: '10.0.0.5',
+    expected: '10.0.0.5 2001:db8::5 -',
+  },
+  {
+    name: 'returns only IPv4 on a link without IPv6',
+    bgpPeer: makePeer('10.1.0.1'),
+    local: '10.1.0.5',
+    expected: '10.1.0.5 - -',
+  },
+  {
+    name: 'includes the link-local address for an on-link IPv6 peer',
+    bgpPeer: makePeer('2001:db8::1'),
+    local: '2001:db8::5',
+    expected: '10.0.0.5 2001:db8::5 fe80::1',
+  },
+  {
+    name: 'omits the link-local address for an IPv6 peer behind a router',
+    bgpPeer: makePeer('2001:db8:9::1'),
+    local: '2001:db8::5',
+    expected: '10.0.0.5 2001:db8::5 -',
+  },
+  {
+    name: "uses the interface's addresses for an unnumbered peer",
+    bgpPeer: unnumbered,
+    local: 'fe80::1%eth0',
+    expected: '10.0.0.5 2001:db8::5 fe80::1',
+  },
+  {
+    name: 'keeps a local address that is no longer on any link',
+    bgpPeer: makePeer('10.9.9.9'),
+    local: '10.0.0.99',
+    expected: '10.0.0.99 - -',
+  },
 ]
-for (const [name, bgpPeer, local, expected] of NEXT_HOPS) {
+for (const { name, bgpPeer, local, expected } of NEXT_HOPS) {
   test(`selectNextHops ${name}`, () => {
     const route = bgpPeer.address && new SimLinks(LINKS).lookUpRoute({ to: bgpPeer.address, from: null, device: null })
     const { ipv4, ipv6, linkLocal } = selectNextHops(bgpPeer, local, { links: LINKS, route })
@@ -92,16 +112,46 @@ for (const [name, bgpPeer, local, expected] of NEXT_HOPS) {
 }
 
 const NODE = buildNode('n1', { addresses: [mustParseIp('2001:db8::5'), mustParseIp('198.51.100.7')] })
-const ROUTER_IDS: [string, Peer, readonly Link[], string][] = [
-  ['the configured routerID', makePeer('10.1.0.1', { routerId: mustParseIp('192.0.2.9') }), LINKS, '192.0.2.9'],
-  ['the sourceAddress', makePeer('10.1.0.1', { sourceAddress: mustParseIp('10.0.0.5') }), LINKS, '10.0.0.5'],
-  ["the local address on the peer's link", makePeer('10.1.0.1'), LINKS, '10.1.0.5'],
-  ["the link's IPv4 address for an IPv6 peer", makePeer('2001:db8::1'), LINKS, '10.0.0.5'],
-  ["the interface's IPv4 address for an unnumbered peer", unnumbered, LINKS, '10.0.0.5'],
-  ["the Node's IPv4 address if the link has none", makePeer('2001:db8:2::1'), LINKS, '198.51.100.7'],
-  ["the Node's IPv4 address for a peer behind a router", makePeer('192.0.2.1'), LINKS, '198.51.100.7'],
+const ROUTER_IDS: Readonly<{ name: string; bgpPeer: Peer; links: readonly Link[]; expected: string }>[] = [
+  {
+    name: 'the configured routerID',
+    bgpPeer: makePeer('10.1.0.1', { routerId: mustParseIp('192.0.2.9') }),
+    links: LINKS,
+    expected: '192.0.2.9',
+  },
+  {
+    name: 'the sourceAddress',
+    bgpPeer: makePeer('10.1.0.1', { sourceAddress: mustParseIp('10.0.0.5') }),
+    links: LINKS,
+    expected: '10.0.0.5',
+  },
+  { name: "the local address on the peer's link", bgpPeer: makePeer('10.1.0.1'), links: LINKS, expected: '10.1.0.5' },
+  {
+    name: "the link's IPv4 address for an IPv6 peer",
+    bgpPeer: makePeer('2001:db8::1'),
+    links: LINKS,
+    expected: '10.0.0.5',
+  },
+  {
+    name: "the interface's IPv4 address for an unnumbered peer",
+    bgpPeer: unnumbered,
+    links: LINKS,
+    expected: '10.0.0.5',
+  },
+  {
+    name: "the Node's IPv4 address if the link has none",
+    bgpPeer: makePeer('2001:db8:2::1'),
+    links: LINKS,
+    expected: '198.51.100.7',
+  },
+  {
+    name: "the Node's IPv4 address for a peer behind a router",
+    bgpPeer: makePeer('192.0.2.1'),
+    links: LINKS,
+    expected: '198.51.100.7',
+  },
 ]
-for (const [name, bgpPeer, links, expected] of ROUTER_IDS) {
+for (const { name, bgpPeer, links, expected } of ROUTER_IDS) {
   test(`selectRouterId uses ${name}`, () => {
     const getRouterId = selectRouterId(bgpPeer, { name: 'n1', known: NODE }, links)
     assert.equal(formatIp({ family: 'ipv4', bits: BigInt(getRouterId) }), expected)

@@ -44,35 +44,39 @@ test("buildBgpPeerConfig defaults to MetalLB's hold time and the peer's address 
 })
 
 const IPV6 = { address: mustParseIp('2001:db8::1') }
-const CONFIGS: [string, Partial<Peer>, Partial<BgpPeerConfig['config']>][] = [
-  ['localASN in place of myASN', { localAsn: 64_999 }, { localAsn: 64_999 }],
-  ['dynamicASN', { remoteAs: 'external' }, { remoteAs: 'external' }],
-  ['a hold time of 0', { holdMs: 0, keepaliveMs: 0 }, { holdMs: 0, keepaliveMs: 0 }],
-  [
-    'timers',
-    { holdMs: 9000, keepaliveMs: 3000, connectMs: 5000 },
-    { holdMs: 9000, keepaliveMs: 3000, connectMs: 5000 },
-  ],
-  ['IPv6', IPV6, { families: ['ipv6'], extendedNextHop: false }],
-  [
-    'both address families for a dual-stack peer',
-    { dualStackAddressFamily: true },
-    { families: ['ipv4', 'ipv6'], extendedNextHop: false },
-  ],
-  [
-    'extended next hop for IPv4 routes over an IPv6 session',
-    { ...IPV6, dualStackAddressFamily: true },
-    { families: ['ipv4', 'ipv6'], extendedNextHop: true },
-  ],
-  [
-    'both address families for an unnumbered peer',
-    { address: null, interface: 'eth0' },
-    { families: ['ipv4', 'ipv6'], extendedNextHop: true },
-  ],
-  ['graceful restart', { gracefulRestart: { restartMs: 90_000 } }, { gracefulRestart: { restartSeconds: 90 } }],
-  ['passive', { passive: true }, { passive: true }],
+const CONFIGS: Readonly<{ name: string; fields: Partial<Peer>; expected: Partial<BgpPeerConfig['config']> }>[] = [
+  { name: 'localASN in place of myASN', fields: { localAsn: 64_999 }, expected: { localAsn: 64_999 } },
+  { name: 'dynamicASN', fields: { remoteAs: 'external' }, expected: { remoteAs: 'external' } },
+  { name: 'a hold time of 0', fields: { holdMs: 0, keepaliveMs: 0 }, expected: { holdMs: 0, keepaliveMs: 0 } },
+  {
+    name: 'timers',
+    fields: { holdMs: 9000, keepaliveMs: 3000, connectMs: 5000 },
+    expected: { holdMs: 9000, keepaliveMs: 3000, connectMs: 5000 },
+  },
+  { name: 'IPv6', fields: IPV6, expected: { families: ['ipv6'], extendedNextHop: false } },
+  {
+    name: 'both address families for a dual-stack peer',
+    fields: { dualStackAddressFamily: true },
+    expected: { families: ['ipv4', 'ipv6'], extendedNextHop: false },
+  },
+  {
+    name: 'extended next hop for IPv4 routes over an IPv6 session',
+    fields: { ...IPV6, dualStackAddressFamily: true },
+    expected: { families: ['ipv4', 'ipv6'], extendedNextHop: true },
+  },
+  {
+    name: 'both address families for an unnumbered peer',
+    fields: { address: null, interface: 'eth0' },
+    expected: { families: ['ipv4', 'ipv6'], extendedNextHop: true },
+  },
+  {
+    name: 'graceful restart',
+    fields: { gracefulRestart: { restartMs: 90_000 } },
+    expected: { gracefulRestart: { restartSeconds: 90 } },
+  },
+  { name: 'passive', fields: { passive: true }, expected: { passive: true } },
 ]
-for (const [name, fields, expected] of CONFIGS) {
+for (const { name, fields, expected } of CONFIGS) {
   test(`buildBgpPeerConfig configures the session with ${name}`, () => {
     const { config } = buildConfig(fields)
     assert.deepEqual({ ...config, ...expected }, config)
@@ -82,23 +86,48 @@ for (const [name, fields, expected] of CONFIGS) {
 const LOCAL_SOURCE = { sourceAddress: mustParseIp('192.168.1.10') }
 const discovered = { neighbour: 'fe80::1' }
 const unnumbered = { address: null, interface: 'eth0' }
-const DIALS: [string, Partial<Peer>, Partial<BgpPeerContext>, object][] = [
-  ['on the configured port', { port: 1790 }, {}, { to: { address: '192.168.1.1', port: 1790 } }],
-  ['from a local sourceAddress', LOCAL_SOURCE, {}, { from: '192.168.1.10' }],
-  ['with a TCP MD5 password', { password: 'secret' }, {}, { md5: 'secret' }],
-  ['with a minimum TTL of 255 for one GTSM hop', { ttlSecurityHops: 1 }, {}, { minTtl: 255 }],
-  ['with a minimum TTL of 253 for three GTSM hops', { ttlSecurityHops: 3 }, {}, { minTtl: 253 }],
-  ['through the VRF device', { vrf: 'red' }, {}, { device: 'red' }],
-  [
-    'at the discovered link-local address if it is unnumbered',
-    unnumbered,
-    discovered,
-    { to: { address: 'fe80::1%eth0', port: 179 } },
-  ],
-  ['with strictStart once BFD is up', { bfdProfile: 'fast' }, { bfdUp: true, strictStart: true }, {}],
-  ['while BFD is down if strictStart is off', { bfdProfile: 'fast' }, { bfdUp: false }, {}],
+const DIALS: Readonly<{ name: string; fields: Partial<Peer>; context: Partial<BgpPeerContext>; expected: object }>[] = [
+  {
+    name: 'on the configured port',
+    fields: { port: 1790 },
+    context: {},
+    expected: { to: { address: '192.168.1.1', port: 1790 } },
+  },
+  { name: 'from a local sourceAddress', fields: LOCAL_SOURCE, context: {}, expected: { from: '192.168.1.10' } },
+  { name: 'with a TCP MD5 password', fields: { password: 'secret' }, context: {}, expected: { md5: 'secret' } },
+  {
+    name: 'with a minimum TTL of 255 for one GTSM hop',
+    fields: { ttlSecurityHops: 1 },
+    context: {},
+    expected: { minTtl: 255 },
+  },
+  {
+    name: 'with a minimum TTL of 253 for three GTSM hops',
+    fields: { ttlSecurityHops: 3 },
+    context: {},
+    expected: { minTtl: 253 },
+  },
+  { name: 'through the VRF device', fields: { vrf: 'red' }, context: {}, expected: { device: 'red' } },
+  {
+    name: 'at the discovered link-local address if it is unnumbered',
+    fields: unnumbered,
+    context: discovered,
+    expected: { to: { address: 'fe80::1%eth0', port: 179 } },
+  },
+  {
+    name: 'with strictStart once BFD is up',
+    fields: { bfdProfile: 'fast' },
+    context: { bfdUp: true, strictStart: true },
+    expected: {},
+  },
+  {
+    name: 'while BFD is down if strictStart is off',
+    fields: { bfdProfile: 'fast' },
+    context: { bfdUp: false },
+    expected: {},
+  },
 ]
-for (const [name, fields, context, expected] of DIALS) {
+for (const { name, fields, context, expected } of DIALS) {
   test(`buildBgpPeerConfig dials the peer ${name}`, () => {
     const { dial } = buildConfig(fields, context).transport
     assert.ok(dial)
@@ -106,20 +135,50 @@ for (const [name, fields, context, expected] of DIALS) {
   })
 }
 
-const BLOCKED_CASES: [string, Partial<Peer>, Partial<BgpPeerContext>, string, RegExp][] = [
-  [
-    'a sourceAddress that the node does not have',
-    { sourceAddress: mustParseIp('192.168.1.99') },
-    {},
-    'sourceAddressMissing',
-    /node n1 does not have the sourceAddress 192\.168\.1\.99/,
-  ],
-  ['a passive peer without --bgp-listen', { passive: true }, { listens: false }, 'notListening', /no --bgp-listen/],
-  ['a missing interface', { address: null, interface: 'eth9' }, discovered, 'interfaceMissing', /no interface eth9/],
-  ['an interface without a discovered router', unnumbered, {}, 'noNeighbour', /interface eth0/],
-  ['strictStart', { bfdProfile: 'fast' }, { bfdUp: false, strictStart: true }, 'waitsForBfd', /fast has strictStart/],
+const BLOCKED_CASES: Readonly<{
+  name: string
+  fields: Partial<Peer>
+  context: Partial<BgpPeerContext>
+  reason: string
+  message: RegExp
+}>[] = [
+  {
+    name: 'a sourceAddress that the node does not have',
+    fields: { sourceAddress: mustParseIp('192.168.1.99') },
+    context: {},
+    reason: 'sourceAddressMissing',
+    message: /node n1 does not have the sourceAddress 192\.168\.1\.99/,
+  },
+  {
+    name: 'a passive peer without --bgp-listen',
+    fields: { passive: true },
+    context: { listens: false },
+    reason: 'notListening',
+    message: /no --bgp-listen/,
+  },
+  {
+    name: 'a missing interface',
+    fields: { address: null, interface: 'eth9' },
+    context: discovered,
+    reason: 'interfaceMissing',
+    message: /no interface eth9/,
+  },
+  {
+    name: 'an interface without a discovered router',
+    fields: unnumbered,
+    context: {},
+    reason: 'noNeighbour',
+    message: /interface eth0/,
+  },
+  {
+    name: 'strictStart',
+    fields: { bfdProfile: 'fast' },
+    context: { bfdUp: false, strictStart: true },
+    reason: 'waitsForBfd',
+    message: /fast has strictStart/,
+  },
 ]
-for (const [name, fields, context, reason, message] of BLOCKED_CASES) {
+for (const { name, fields, context, reason, message } of BLOCKED_CASES) {
   test(`buildBgpPeerConfig blocks dialing because of ${name}`, () => {
     const { dialBlocker } = buildConfig(fields, context).transport
     assert.equal(dialBlocker?.reason, reason)

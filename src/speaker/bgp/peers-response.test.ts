@@ -161,37 +161,37 @@ test('buildPeersResponse streams 10,000 routes in small chunks', () => {
 })
 
 const CAPABILITIES = [
-  [{ type: 'otherFamily', afi: 25, safi: 70 }, 'multiprotocol AFI 25 SAFI 70'],
-  [{ type: 'enhancedRouteRefresh' }, 'enhanced route refresh'],
-  [{ type: 'extendedNextHop', family: 'ipv4' }, 'extended next hop ipv4'],
-  [{ type: 'extendedMessage' }, 'extended message'],
-  [{ type: 'softwareVersion', version: 'x/1' }, 'software version x/1'],
-  [
-    {
+  { capability: { type: 'otherFamily', afi: 25, safi: 70 }, expected: 'multiprotocol AFI 25 SAFI 70' },
+  { capability: { type: 'enhancedRouteRefresh' }, expected: 'enhanced route refresh' },
+  { capability: { type: 'extendedNextHop', family: 'ipv4' }, expected: 'extended next hop ipv4' },
+  { capability: { type: 'extendedMessage' }, expected: 'extended message' },
+  { capability: { type: 'softwareVersion', version: 'x/1' }, expected: 'software version x/1' },
+  {
+    capability: {
       type: 'gracefulRestart',
       restarting: true,
       notification: true,
       restartSeconds: 120,
       families: [{ family: 'ipv6', preserved: true }],
     },
-    'graceful restart (120 s, ipv6 preserved, restarting, over notifications)',
-  ],
-  [
-    { type: 'gracefulRestart', restarting: false, notification: false, restartSeconds: 0, families: [] },
-    'graceful restart (as helper)',
-  ],
+    expected: 'graceful restart (120 s, ipv6 preserved, restarting, over notifications)',
+  },
+  {
+    capability: { type: 'gracefulRestart', restarting: false, notification: false, restartSeconds: 0, families: [] },
+    expected: 'graceful restart (as helper)',
+  },
 ] as const
-for (const [capability, expected] of CAPABILITIES) {
+for (const { capability, expected } of CAPABILITIES) {
   test(`a BGP capability is formatted as "${expected}"`, () => assert.equal(formatCapability(capability), expected))
 }
 
-const COMMUNITIES: readonly (readonly [number, string])[] = [
-  [0xffff_ff01, 'no-export'],
-  [0xffff_ff02, 'no-advertise'],
-  [0xffff_029a, 'blackhole'],
-  [0xffff_1234, '65535:4660'],
-  [0x0000_ff01, '0:65281'],
+const COMMUNITIES: readonly Readonly<{ value: number; expected: string }>[] = [
+  { value: 0xffff_ff01, expected: 'no-export' },
+  { value: 0xffff_ff02, expected: 'no-advertise' },
+  { value: 0xffff_029a, expected: 'blackhole' },
+  { value: 0xffff_1234, expected: '65535:4660' },
+  { value: 0x0000_ff01, expected: '0:65281' },
 ]
-for (const [value, expected] of COMMUNITIES) {
+for (const { value, expected } of COMMUNITIES) {
   test(`a BGP community is formatted as "${expected}"`, () => assert.equal(formatCommunity(value), expected))
 }

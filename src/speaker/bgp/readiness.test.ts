@@ -5,12 +5,12 @@ import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
 import { areAllBgpSessionsDown } from './readiness.ts'
 
 type State = BgpPeerStatus['session']['state']
-const CASES: [string, readonly State[], boolean][] = [
-  ['is false without peers', [], false],
-  ['is true if no session is established', ['Active', 'OpenConfirm'], true],
-  ['is false if one of two sessions is established', ['Idle', 'Established'], false],
+const CASES: Readonly<{ name: string; states: readonly State[]; expected: boolean }>[] = [
+  { name: 'is false without peers', states: [], expected: false },
+  { name: 'is true if no session is established', states: ['Active', 'OpenConfirm'], expected: true },
+  { name: 'is false if one of two sessions is established', states: ['Idle', 'Established'], expected: false },
 ]
-for (const [name, states, expected] of CASES) {
+for (const { name, states, expected } of CASES) {
   test(`areAllBgpSessionsDown ${name}`, () => {
     const peers = states.map((state) => ({ session: { state } }))
     assert.equal(areAllBgpSessionsDown(peers), expected)

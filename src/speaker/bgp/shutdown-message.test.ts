@@ -50,14 +50,14 @@ test('chooseSessionStopReason drains with a message if graceful restart is off o
   }
 })
 
-const LENGTH_CASES: readonly (readonly [string, string, number])[] = [
-  ['a message of exactly the maximum length', 'a'.repeat(119), 128],
-  ['a message that is one byte too long', 'a'.repeat(120), 128],
-  ['a node name of maximum length', `node ${'a'.repeat(253)} is being deleted`, 128],
-  ['two-byte UTF-8 characters', 'é'.repeat(100), 127],
-  ['four-byte UTF-8 characters', '🛑'.repeat(50), 125],
+const LENGTH_CASES: readonly Readonly<{ name: string; message: string; bytes: number }>[] = [
+  { name: 'a message of exactly the maximum length', message: 'a'.repeat(119), bytes: 128 },
+  { name: 'a message that is one byte too long', message: 'a'.repeat(120), bytes: 128 },
+  { name: 'a node name of maximum length', message: `node ${'a'.repeat(253)} is being deleted`, bytes: 128 },
+  { name: 'two-byte UTF-8 characters', message: 'é'.repeat(100), bytes: 127 },
+  { name: 'four-byte UTF-8 characters', message: '🛑'.repeat(50), bytes: 125 },
 ]
-for (const [name, message, bytes] of LENGTH_CASES) {
+for (const { name, message, bytes } of LENGTH_CASES) {
   test(`the BGP shutdown communication fits the 128 bytes of RFC 8203 with ${name}`, () => {
     const { text } = chooseSessionStopReason(WITHOUT_GRACEFUL_RESTART, makeDrainReason(message), CAPABLE_SESSION)
     assert.equal(Buffer.byteLength(text), bytes)

@@ -43,24 +43,52 @@ test('isDaemonSetDeleted requests only the Pod and its owning DaemonSet', async 
   assert.deepEqual([deleted, paths, lines], [false, [POD_PATH, SET_PATH], []])
 })
 
-const DELETION_CASES: readonly (readonly [string, readonly (KubeError | object)[], boolean])[] = [
-  ['is false if the DaemonSet exists', [SPEAKER_POD, makeDaemonSet()], false],
-  ['is true if the DaemonSet has a deletionTimestamp', [SPEAKER_POD, makeDaemonSet(TERMINATING)], true],
-  ['is true if the DaemonSet is not found', [SPEAKER_POD, createApiError('notFound')], true],
-  ['is false if a new DaemonSet has the same name', [SPEAKER_POD, makeDaemonSet({ uid: 'u2' })], false],
-  [
-    'is false if a new DaemonSet of the same name is being deleted',
-    [SPEAKER_POD, makeDaemonSet({ uid: 'u2', ...TERMINATING })],
-    false,
-  ],
-  ['is false if the Pod has no owner', [makePod()], false],
-  ['is false if the Pod is owned by a ReplicaSet', [makePod(makeOwner('ReplicaSet'))], false],
-  ['is false if the response is not a Pod', [[]], false],
-  ['is false if ownerReferences is not a list', [{ metadata: { ownerReferences: 'DaemonSet' } }], false],
-  ['is false if the response is not a DaemonSet', [SPEAKER_POD, [TERMINATING]], false],
-  ['is false if deletionTimestamp is not a string', [SPEAKER_POD, makeDaemonSet({ deletionTimestamp: 7 })], false],
+const DELETION_CASES: readonly Readonly<{
+  name: string
+  responses: readonly (KubeError | object)[]
+  expected: boolean
+}>[] = [
+  { name: 'is false if the DaemonSet exists', responses: [SPEAKER_POD, makeDaemonSet()], expected: false },
+  {
+    name: 'is true if the DaemonSet has a deletionTimestamp',
+    responses: [SPEAKER_POD, makeDaemonSet(TERMINATING)],
+    expected: true,
+  },
+  {
+    name: 'is true if the DaemonSet is not found',
+    responses: [SPEAKER_POD, createApiError('notFound')],
+    expected: true,
+  },
+  {
+    name: 'is false if a new DaemonSet has the same name',
+    responses: [SPEAKER_POD, makeDaemonSet({ uid: 'u2' })],
+    expected: false,
+  },
+  {
+    name: 'is false if a new DaemonSet of the same name is being deleted',
+    responses: [SPEAKER_POD, makeDaemonSet({ uid: 'u2', ...TERMINATING })],
+    expected: false,
+  },
+  { name: 'is false if the Pod has no owner', responses: [makePod()], expected: false },
+  {
+    name: 'is false if the Pod is owned by a ReplicaSet',
+    responses: [makePod(makeOwner('ReplicaSet'))],
+    expected: false,
+  },
+  { name: 'is false if the response is not a Pod', responses: [[]], expected: false },
+  {
+    name: 'is false if ownerReferences is not a list',
+    responses: [{ metadata: { ownerReferences: 'DaemonSet' } }],
+    expected: false,
+  },
+  { name: 'is false if the response is not a DaemonSet', responses: [SPEAKER_POD, [TERMINATING]], expected: false },
+  {
+    name: 'is false if deletionTimestamp is not a string',
+    responses: [SPEAKER_POD, makeDaemonSet({ deletionTimestamp: 7 })],
+    expected: false,
+  },
 ]
-for (const [name, responses, expected] of DELETION_CASES) {
+for (const { name, responses, expected } of DELETION_CASES) {
   test(`isDaemonSetDeleted ${name}`, async () => {
     const { deleted, lines } = await runLookup(responses)
     assert.deepEqual([deleted, lines], [expected, []])
@@ -71,19 +99,28 @@ const withContainers = (...names: readonly string[]) => ({
   ...makeDaemonSet(),
   spec: { template: { spec: { containers: names.map((name) => ({ name })) } } },
 })
-const SUCCESSORS: readonly (readonly [string, readonly (KubeError | object)[], boolean])[] = [
+const SUCCESSORS: readonly Readonly<{ name: string; responses: readonly (KubeError | object)[]; expected: boolean }>[] =
   [
-    'is false if the Pod template still has the container',
-    [SPEAKER_POD, withContainers('speaker', 'connections')],
-    false,
-  ],
-  ['is true if the container was removed from the Pod template', [SPEAKER_POD, withContainers('speaker')], true],
-  ['is true if the DaemonSet is not found', [SPEAKER_POD, createApiError('notFound')], true],
-  ['is true if the request is forbidden', [createApiError('forbidden')], true],
-  ['is true if the request is unauthorized', [createApiError('unauthorized')], true],
-  ['is false if the API server is unavailable', [createApiError('unavailable')], false],
-]
-for (const [name, responses, expected] of SUCCESSORS) {
+    {
+      name: 'is false if the Pod template still has the container',
+      responses: [SPEAKER_POD, withContainers('speaker', 'connections')],
+      expected: false,
+    },
+    {
+      name: 'is true if the container was removed from the Pod template',
+      responses: [SPEAKER_POD, withContainers('speaker')],
+      expected: true,
+    },
+    {
+      name: 'is true if the DaemonSet is not found',
+      responses: [SPEAKER_POD, createApiError('notFound')],
+      expected: true,
+    },
+    { name: 'is true if the request is forbidden', responses: [createApiError('forbidden')], expected: true },
+    { name: 'is true if the request is unauthorized', responses: [createApiError('unauthorized')], expected: true },
+    { name: 'is false if the API server is unavailable', responses: [createApiError('unavailable')], expected: false },
+  ]
+for (const { name, responses, expected } of SUCCESSORS) {
   test(`isLastPodWithContainer ${name}`, async () => {
     const api = new ScriptedKubeApi()
     api.responses.push(...responses)
@@ -141,9 +178,9 @@ class UnresponsiveApi implements KubeApi {
   close(): void {}
 }
 
-for (const [name, first] of [
-  ['the Pod request hangs', null],
-  ['the DaemonSet request hangs', SPEAKER_POD],
+for (const { name, firstResponse } of [
+  { name: 'the Pod request hangs', firstResponse: null },
+  { name: 'the DaemonSet request hangs', firstResponse: SPEAKER_POD },
 ] as const) {
   test(`isDaemonSetDeleted times out after 500 ms if ${name}`, async () => {
     const clock = new SimClock()
@@ -152,7 +189,7 @@ for (const [name, first] of [
     const log = createLog('info', (line) => lines.push(line))
     let isResolved = false
     const lookUp = async () => {
-      const deleted = await isDaemonSetDeleted({ ...options, api: new UnresponsiveApi(first), log })
+      const deleted = await isDaemonSetDeleted({ ...options, api: new UnresponsiveApi(firstResponse), log })
       isResolved = true
       return deleted
     }

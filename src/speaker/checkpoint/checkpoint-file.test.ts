@@ -56,21 +56,41 @@ function readValues(path: string): readonly unknown[] {
   }
 }
 
-const HISTORIES: [string, readonly (readonly ObjectEvent[])[], readonly unknown[]][] = [
-  ['no objects', [], []],
-  ['the objects of the first write', [[applyEvent('a', 1), applyEvent('b', 2)]], [1, 2]],
-  ['an object added by a later write', [[applyEvent('a', 1)], [applyEvent('b', 2)]], [1, 2]],
-  ['the latest version of a changed object', [[applyEvent('a', 1), applyEvent('b', 2)], [applyEvent('a', 3)]], [3, 2]],
-  ['only the remaining object after a deletion', [[applyEvent('a', 1), applyEvent('b', 2)], [deleteEvent('a')]], [2]],
-  [
-    'an object that was deleted and created again',
-    [[applyEvent('a', 1)], [deleteEvent('a')], [applyEvent('a', 4)]],
-    [4],
-  ],
-  ['the same objects after the deletion of an unknown object', [[applyEvent('a', 1)], [deleteEvent('x')]], [1]],
-  ['non-ASCII and control characters unchanged', [[applyEvent('a', 'häß\u2028\n\t"\\')]], ['häß\u2028\n\t"\\']],
+const HISTORIES: Readonly<{
+  name: string
+  steps: readonly (readonly ObjectEvent[])[]
+  expected: readonly unknown[]
+}>[] = [
+  { name: 'no objects', steps: [], expected: [] },
+  { name: 'the objects of the first write', steps: [[applyEvent('a', 1), applyEvent('b', 2)]], expected: [1, 2] },
+  { name: 'an object added by a later write', steps: [[applyEvent('a', 1)], [applyEvent('b', 2)]], expected: [1, 2] },
+  {
+    name: 'the latest version of a changed object',
+    steps: [[applyEvent('a', 1), applyEvent('b', 2)], [applyEvent('a', 3)]],
+    expected: [3, 2],
+  },
+  {
+    name: 'only the remaining object after a deletion',
+    steps: [[applyEvent('a', 1), applyEvent('b', 2)], [deleteEvent('a')]],
+    expected: [2],
+  },
+  {
+    name: 'an object that was deleted and created again',
+    steps: [[applyEvent('a', 1)], [deleteEvent('a')], [applyEvent('a', 4)]],
+    expected: [4],
+  },
+  {
+    name: 'the same objects after the deletion of an unknown object',
+    steps: [[applyEvent('a', 1)], [deleteEvent('x')]],
+    expected: [1],
+  },
+  {
+    name: 'non-ASCII and control characters unchanged',
+    steps: [[applyEvent('a', 'häß\u2028\n\t"\\')]],
+    expected: ['häß\u2028\n\t"\\'],
+  },
 ]
-for (const [name, steps, expected] of HISTORIES) {
+for (const { name, steps, expected } of HISTORIES) {
   test(`CheckpointFile reads back ${name}`, async () => {
     const path = createTempPath()
     await writeCheckpoint(path, ...steps)
@@ -108,23 +128,35 @@ test('CheckpointFile creates its file with mode 0600', async () => {
   assert.equal(statSync(path).mode & 0o777, 0o600)
 })
 
-const UNUSABLE_FILES: [string, (path: string) => void, RegExp][] = [
-  ['contains plain text', (path) => writeFileSync(path, 'hello\n'.repeat(1000)), /file is not a database$/],
-  [
-    'is overwritten with zeros',
-    (path) => writeFileSync(path, Buffer.alloc(5000), { flag: 'r+' }),
-    /file is not a database$/,
-  ],
-  ['is writable by other users', (path) => chmodSync(path, 0o622), /can be written by other users$/],
-  ['is a directory', (path) => (rmSync(path), mkdirSync(path)), /is not a regular file$/],
-  ['is a symlink', (path) => (rmSync(path), symlinkSync('/etc/passwd', path)), /is not a regular file$/],
-  [
-    'has a symlink as its journal',
-    (path) => symlinkSync('/etc/passwd', `${path}-journal`),
-    /-journal is not a regular file$/,
-  ],
+const UNUSABLE_FILES: Readonly<{ name: string; damage: (path: string) => void; expected: RegExp }>[] = [
+  {
+    name: 'contains plain text',
+    damage: (path) => writeFileSync(path, 'hello\n'.repeat(1000)),
+    expected: /file is not a database$/,
+  },
+  {
+    name: 'is overwritten with zeros',
+    damage: (path) => writeFileSync(path, Buffer.alloc(5000), { flag: 'r+' }),
+    expected: /file is not a database$/,
+  },
+  {
+    name: 'is writable by other users',
+    damage: (path) => chmodSync(path, 0o622),
+    expected: /can be written by other users$/,
+  },
+  { name: 'is a directory', damage: (path) => (rmSync(path), mkdirSync(path)), expected: /is not a regular file$/ },
+  {
+    name: 'is a symlink',
+    damage: (path) => (rmSync(path), symlinkSync('/etc/passwd', path)),
+    expected: /is not a regular file$/,
+  },
+  {
+    name: 'has a symlink as its journal',
+    damage: (path) => symlinkSync('/etc/passwd', `${path}-journal`),
+    expected: /-journal is not a regular file$/,
+  },
 ]
-for (const [name, damage, expected] of UNUSABLE_FILES) {
+for (const { name, damage, expected } of UNUSABLE_FILES) {
   test(`CheckpointFile fails to read a file that ${name} and replaces it on write`, async () => {
     const path = createTempPath()
     await writeCheckpoint(path, [applyEvent('a', 1)])

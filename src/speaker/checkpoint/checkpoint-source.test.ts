@@ -193,11 +193,19 @@ test('CheckpointSource flushes pending changes when it stops', async () => {
   assert.deepEqual(objects.map(getObjectKey), ['Service/default/a', 'Service/default/b'])
 })
 
-const UNUSABLE_CHECKPOINTS: [string, (path: string) => void, RegExp][] = [
-  ['is missing', () => {}, /and there is no last known state: nothing is announced until it does/],
-  ['is corrupt', (path) => writeFileSync(path, 'x'.repeat(5000)), /the last known state is unusable \(cannot read /],
+const UNUSABLE_CHECKPOINTS: Readonly<{ name: string; write: (path: string) => void; expectedLog: RegExp }>[] = [
+  {
+    name: 'is missing',
+    write: () => {},
+    expectedLog: /and there is no last known state: nothing is announced until it does/,
+  },
+  {
+    name: 'is corrupt',
+    write: (path) => writeFileSync(path, 'x'.repeat(5000)),
+    expectedLog: /the last known state is unusable \(cannot read /,
+  },
 ]
-for (const [name, write, expectedLog] of UNUSABLE_CHECKPOINTS) {
+for (const { name, write, expectedLog } of UNUSABLE_CHECKPOINTS) {
   test(`CheckpointSource logs a warning and waits for an unavailable API server if the checkpoint ${name}`, async () => {
     const path = createTempPath()
     write(path)
@@ -312,9 +320,9 @@ test('CheckpointSource abandons the checkpoint and logs once after more than 20,
   await stop()
 })
 
-for (const [isApiUnavailable, timeoutMs] of [
-  [false, 5000],
-  [true, 500],
+for (const { isApiUnavailable, timeoutMs } of [
+  { isApiUnavailable: false, timeoutMs: 5000 },
+  { isApiUnavailable: true, timeoutMs: 500 },
 ] as const) {
   test(`CheckpointSource.refresh waits at most ${timeoutMs} ms if the API server ${isApiUnavailable ? 'is known to be unavailable' : 'hangs'}`, async () => {
     const waits: number[] = []
@@ -339,14 +347,14 @@ for (const [isApiUnavailable, timeoutMs] of [
 
 const makePeer = (spec: object): KubeObject => ({ ...makeService('peer', ''), kind: 'BGPPeer', spec })
 const secret: KubeObject = { ...makeService('secret', ''), kind: 'Secret', data: { password: 'c2VjcmV0' } }
-const ON_DISK: [string, KubeObject, boolean][] = [
-  ['a BGPPeer without a password', makePeer({ myASN: 1 }), true],
-  ['a BGPPeer with an empty password', makePeer({ password: '', passwordSecret: {} }), true],
-  ['a BGPPeer with an inline password', makePeer({ password: 'secret' }), false],
-  ['a BGPPeer with a passwordSecret', makePeer({ passwordSecret: { name: 's' } }), false],
-  ['a Secret', secret, false],
+const ON_DISK: Readonly<{ name: string; object: KubeObject; isStored: boolean }>[] = [
+  { name: 'a BGPPeer without a password', object: makePeer({ myASN: 1 }), isStored: true },
+  { name: 'a BGPPeer with an empty password', object: makePeer({ password: '', passwordSecret: {} }), isStored: true },
+  { name: 'a BGPPeer with an inline password', object: makePeer({ password: 'secret' }), isStored: false },
+  { name: 'a BGPPeer with a passwordSecret', object: makePeer({ passwordSecret: { name: 's' } }), isStored: false },
+  { name: 'a Secret', object: secret, isStored: false },
 ]
-for (const [name, object, isStored] of ON_DISK) {
+for (const { name, object, isStored } of ON_DISK) {
   test(`the checkpoint stores ${name} on a memory-backed volume and ${isStored ? 'also' : 'not'} on disk`, async () => {
     for (const storesSecrets of [true, false]) {
       const path = createTempPath()

@@ -17,75 +17,91 @@ type ProbeResult = 'refused' | 'timeout' | 'unreachable' | 'linkDown'
 /** A test step: the memberlist state of node `a`, or the result of its probes for the next `forMs` milliseconds. */
 type Step = ForwardTargetWithMetadata['metadata'] | 'gone' | 'expected' | readonly [answer: ProbeResult, forMs: number]
 
-const CASES: readonly (readonly [string, readonly Step[], boolean | undefined])[] = [
-  ['NodeReachability treats a speaker with forwarding rules as able to forward', [FORWARDING], true],
-  ['NodeReachability treats a speaker without forwarding rules as unable to forward', [{ announces: true }], false],
-  ['NodeReachability treats an upstream MetalLB speaker as unable to forward', [null], false],
-  ['NodeReachability excludes a node that never had a speaker', ['gone'], undefined],
-  [
-    'NodeReachability keeps forwarding through a running node after its speaker exits',
-    [FORWARDING, 'gone', ['refused', 60_000]],
-    true,
-  ],
-  [
-    'NodeReachability keeps forwarding through a node while its next speaker starts',
-    [FORWARDING, 'gone', ['refused', 5000], STARTING],
-    true,
-  ],
-  [
-    'NodeReachability treats a node as unable to forward once its next speaker announces without rules',
-    [FORWARDING, 'gone', STARTING, { announces: true }],
-    false,
-  ],
-  [
-    'NodeReachability drops a powered-off node after 3 s of probe timeouts',
-    [FORWARDING, 'gone', ['timeout', 3001]],
-    undefined,
-  ],
-  [
-    'NodeReachability keeps a node through a link flap',
-    [FORWARDING, 'gone', ['timeout', 2400], ['refused', 5000]],
-    true,
-  ],
-  [
-    'NodeReachability keeps a node through a link flap with ICMP errors',
-    [FORWARDING, 'gone', ['unreachable', 2400], ['refused', 5000]],
-    true,
-  ],
-  ['NodeReachability drops a node after 3 s of ICMP errors', [FORWARDING, 'gone', ['unreachable', 3001]], undefined],
-  [
-    'NodeReachability ignores failed probes while the local link is down',
-    [FORWARDING, 'gone', ['linkDown', 60_000], ['timeout', 2400]],
-    true,
-  ],
-  [
-    'NodeReachability counts failed probes again when the local link is back up',
-    [FORWARDING, 'gone', ['linkDown', 60_000], ['timeout', 3001]],
-    undefined,
-  ],
-  ['NodeReachability tolerates a single lost probe', [FORWARDING, 'gone', ['timeout', 400], ['refused', 5000]], true],
-  [
-    'NodeReachability assumes that a rebooted node has no forwarding rules',
-    [FORWARDING, 'gone', ['timeout', 3001], 'expected', STARTING],
-    false,
-  ],
-  [
-    'NodeReachability stops probing a node when its speaker rejoins',
-    [FORWARDING, 'gone', FORWARDING, ['timeout', 5000]],
-    true,
-  ],
-  [
-    'NodeReachability forwards through a node whose speaker exited before the local speaker started',
-    ['expected', ['refused', 5000]],
-    true,
-  ],
-  [
-    'NodeReachability drops an unreachable node whose speaker exited before the local speaker started',
-    ['expected', ['timeout', 3001], 'expected'],
-    undefined,
-  ],
+const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; expected: boolean | undefined }>[] = [
+  {
+    name: 'NodeReachability treats a speaker with forwarding rules as able to forward',
+    steps: [FORWARDING],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability treats a speaker without forwarding rules as unable to forward',
+    steps: [{ announces: true }],
+    expected: false,
+  },
+  { name: 'NodeReachability treats an upstream MetalLB speaker as unable to forward', steps: [null], expected: false },
+  { name: 'NodeReachability excludes a node that never had a speaker', steps: ['gone'], expected: undefined },
+  {
+    name: 'NodeReachability keeps forwarding through a running node after its speaker exits',
+    steps: [FORWARDING, 'gone', ['refused', 60_000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability keeps forwarding through a node while its next speaker starts',
+    steps: [FORWARDING, 'gone', ['refused', 5000], STARTING],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability treats a node as unable to forward once its next speaker announces without rules',
+    steps: [FORWARDING, 'gone', STARTING, { announces: true }],
+    expected: false,
+  },
+  {
+    name: 'NodeReachability drops a powered-off node after 3 s of probe timeouts',
+    steps: [FORWARDING, 'gone', ['timeout', 3001]],
+    expected: undefined,
+  },
+  {
+    name: 'NodeReachability keeps a node through a link flap',
+    steps: [FORWARDING, 'gone', ['timeout', 2400], ['refused', 5000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability keeps a node through a link flap with ICMP errors',
+    steps: [FORWARDING, 'gone', ['unreachable', 2400], ['refused', 5000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability drops a node after 3 s of ICMP errors',
+    steps: [FORWARDING, 'gone', ['unreachable', 3001]],
+    expected: undefined,
+  },
+  {
+    name: 'NodeReachability ignores failed probes while the local link is down',
+    steps: [FORWARDING, 'gone', ['linkDown', 60_000], ['timeout', 2400]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability counts failed probes again when the local link is back up',
+    steps: [FORWARDING, 'gone', ['linkDown', 60_000], ['timeout', 3001]],
+    expected: undefined,
+  },
+  {
+    name: 'NodeReachability tolerates a single lost probe',
+    steps: [FORWARDING, 'gone', ['timeout', 400], ['refused', 5000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability assumes that a rebooted node has no forwarding rules',
+    steps: [FORWARDING, 'gone', ['timeout', 3001], 'expected', STARTING],
+    expected: false,
+  },
+  {
+    name: 'NodeReachability stops probing a node when its speaker rejoins',
+    steps: [FORWARDING, 'gone', FORWARDING, ['timeout', 5000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability forwards through a node whose speaker exited before the local speaker started',
+    steps: ['expected', ['refused', 5000]],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability drops an unreachable node whose speaker exited before the local speaker started',
+    steps: ['expected', ['timeout', 3001], 'expected'],
+    expected: undefined,
+  },
 ]
-for (const [name, steps, expected] of CASES) {
+for (const { name, steps, expected } of CASES) {
   test(name, async () => {
     const clock = new SimClock()
     let code = 'refused'

@@ -6,44 +6,65 @@ import { ADDRESS_BITS } from '../../net/ip.ts'
 import { cidrContains, cidrToRange, formatCidr, parseCidr } from '../../net/prefix.ts'
 import { listAdmittedLinks, listAdmittedSources, MAX_SOURCE_ENTRIES } from './packet-admission.ts'
 
-type LinkCase = [
-  title: string,
-  ingress: string[],
-  own: string,
-  egress: string[],
-  isAsymmetric: boolean,
-  expected: string,
-]
+type LinkCase = Readonly<{
+  title: string
+  ingress: string[]
+  internalIpLink: string
+  egress: string[]
+  isAsymmetric: boolean
+  expected: string
+}>
 const LINK_CASES: readonly LinkCase[] = [
-  ['admits no transit interface on a single network', ['eth0'], 'eth0', ['eth0'], false, 'ingress eth0'],
-  [
-    'adds a transit interface when forwarding falls back to the InternalIP',
-    ['ext'],
-    'mgmt',
-    ['mgmt'],
-    false,
-    'ingress ext,transit mgmt',
-  ],
-  [
-    'admits no transit interface if a copy would leave its network',
-    ['ext'],
-    'mgmt',
-    ['mgmt', 'ext'],
-    false,
-    'ingress ext',
-  ],
-  ['allows asymmetric routing within one network', ['ext'], 'ext', ['ext'], true, 'asymmetric ext'],
-  [
-    'requires the strict reverse-path check to forward into another network',
-    ['ext'],
-    'ext',
-    ['ext', 'mgmt'],
-    true,
-    'ingress ext',
-  ],
-  ['omits interface names that nft cannot print', ['a"b', 'eth*', 'x'.repeat(16)], 'mgmt', ['ext'], false, ''],
+  {
+    title: 'admits no transit interface on a single network',
+    ingress: ['eth0'],
+    internalIpLink: 'eth0',
+    egress: ['eth0'],
+    isAsymmetric: false,
+    expected: 'ingress eth0',
+  },
+  {
+    title: 'adds a transit interface when forwarding falls back to the InternalIP',
+    ingress: ['ext'],
+    internalIpLink: 'mgmt',
+    egress: ['mgmt'],
+    isAsymmetric: false,
+    expected: 'ingress ext,transit mgmt',
+  },
+  {
+    title: 'admits no transit interface if a copy would leave its network',
+    ingress: ['ext'],
+    internalIpLink: 'mgmt',
+    egress: ['mgmt', 'ext'],
+    isAsymmetric: false,
+    expected: 'ingress ext',
+  },
+  {
+    title: 'allows asymmetric routing within one network',
+    ingress: ['ext'],
+    internalIpLink: 'ext',
+    egress: ['ext'],
+    isAsymmetric: true,
+    expected: 'asymmetric ext',
+  },
+  {
+    title: 'requires the strict reverse-path check to forward into another network',
+    ingress: ['ext'],
+    internalIpLink: 'ext',
+    egress: ['ext', 'mgmt'],
+    isAsymmetric: true,
+    expected: 'ingress ext',
+  },
+  {
+    title: 'omits interface names that nft cannot print',
+    ingress: ['a"b', 'eth*', 'x'.repeat(16)],
+    internalIpLink: 'mgmt',
+    egress: ['ext'],
+    isAsymmetric: false,
+    expected: '',
+  },
 ]
-for (const [title, ingress, internalIpLink, egress, isAsymmetric, expected] of LINK_CASES) {
+for (const { title, ingress, internalIpLink, egress, isAsymmetric, expected } of LINK_CASES) {
   test(`listAdmittedLinks: ${title}`, () => {
     const links = listAdmittedLinks({ ingress, internalIpLink, egress, isAsymmetric: () => isAsymmetric })
     assert.equal(links.map(({ role, name }) => `${role} ${name}`).join(), expected)
@@ -83,14 +104,22 @@ test('listAdmittedSources allows exactly the addresses of a range, for every pre
   }
 })
 
-const SOURCE_CASES: readonly [title: string, texts: string[], expected: string[] | undefined][] = [
-  ['allows any source if there are no ranges', [], undefined],
-  ['allows any source if a range is 0.0.0.0/0', ['10.0.0.0/8', '0.0.0.0/0'], undefined],
-  ['allows no source if all ranges are of the other IP family', ['::/0'], []],
-  ['allows no source if all ranges are malformed', ['', '10.0.0.0', '10.0.0.0/33'], []],
-  ['removes duplicate ranges', ['10.0.0.0/8', '10.1.0.0/8'], ['10.0.0.0/8']],
+const SOURCE_CASES: readonly Readonly<{ title: string; sourceRanges: string[]; expected: string[] | undefined }>[] = [
+  { title: 'allows any source if there are no ranges', sourceRanges: [], expected: undefined },
+  {
+    title: 'allows any source if a range is 0.0.0.0/0',
+    sourceRanges: ['10.0.0.0/8', '0.0.0.0/0'],
+    expected: undefined,
+  },
+  { title: 'allows no source if all ranges are of the other IP family', sourceRanges: ['::/0'], expected: [] },
+  {
+    title: 'allows no source if all ranges are malformed',
+    sourceRanges: ['', '10.0.0.0', '10.0.0.0/33'],
+    expected: [],
+  },
+  { title: 'removes duplicate ranges', sourceRanges: ['10.0.0.0/8', '10.1.0.0/8'], expected: ['10.0.0.0/8'] },
 ]
-for (const [title, sourceRanges, expected] of SOURCE_CASES) {
+for (const { title, sourceRanges, expected } of SOURCE_CASES) {
   test(`listAdmittedSources: ${title}`, () => {
     assert.deepEqual(listAdmittedSources(sourceRanges, 'ipv4', 1).ranges?.map(formatCidr), expected)
   })

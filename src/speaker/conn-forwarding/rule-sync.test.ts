@@ -235,14 +235,20 @@ test('ForwardingRuleSync applies loadBalancerSourceRanges of a cached Service an
 })
 
 const makeLink = (name: string): Link => ({ ...UPLINK, index: 3, name, addresses: [] })
-const DISABLING_LINKS: readonly (readonly [readonly Link[], RegExp])[] = [
-  [[UPLINK, makeLink('kube-ipvs0')], /^kube-proxy is in IPVS mode/],
-  [[UPLINK, makeLink('cilium_host')], /^Cilium forwards with eBPF/],
-  [[UPLINK, makeLink('bpfin.cali')], /^Calico forwards with eBPF/],
-  [[{ ...UPLINK, addresses: [{ address: '192.168.1.1', prefixBits: 32 }] }], /^no other node has its InternalIP/],
-  [[{ ...UPLINK, name: 'wg0', mac: null, noArp: true }], /^no other node has its InternalIP/],
+const DISABLING_LINKS: readonly Readonly<{ changedLinks: readonly Link[]; expectedReason: RegExp }>[] = [
+  { changedLinks: [UPLINK, makeLink('kube-ipvs0')], expectedReason: /^kube-proxy is in IPVS mode/ },
+  { changedLinks: [UPLINK, makeLink('cilium_host')], expectedReason: /^Cilium forwards with eBPF/ },
+  { changedLinks: [UPLINK, makeLink('bpfin.cali')], expectedReason: /^Calico forwards with eBPF/ },
+  {
+    changedLinks: [{ ...UPLINK, addresses: [{ address: '192.168.1.1', prefixBits: 32 }] }],
+    expectedReason: /^no other node has its InternalIP/,
+  },
+  {
+    changedLinks: [{ ...UPLINK, name: 'wg0', mac: null, noArp: true }],
+    expectedReason: /^no other node has its InternalIP/,
+  },
 ]
-for (const [changedLinks, expectedReason] of DISABLING_LINKS) {
+for (const { changedLinks, expectedReason } of DISABLING_LINKS) {
   test(`ForwardingRuleSync disables forwarding while the node has the unsupported links ${changedLinks.map(({ name }) => name).join()}, then re-enables it`, async (t) => {
     const { started, finishWrite, links, finder, listRules } = await beginSpeakerStart(t, [2])
     finishWrite()

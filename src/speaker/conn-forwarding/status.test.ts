@@ -14,48 +14,68 @@ const HEALTHY: ForwardingStatus = {
 const RISK = { resetRisk: { service: 'shop/web', cause: 'tooManyNodes' } } as const
 const withBlocked = (count: number) => ({ counters: { ...counters, blocked: count } })
 
-const CASES: readonly (readonly [string, Partial<ForwardingStatus>, Partial<ForwardingStatus>, RegExp])[] = [
-  ['has only the connection count when healthy', {}, {}, /^12 forwarded$/],
-  ['is empty when only the reject rule is enabled', {}, { isForwardingEnabled: false }, /^$/],
-  [
-    'gives the reason why forwarding is disabled',
-    {},
-    { disabledReason: 'IPVS' },
-    /^forwardingDisabled connection forwarding is disabled: IPVS$/,
-  ],
-  ['ignores an agent restart', {}, { agentError: 'absent' }, /^12 forwarded$/],
-  [
-    'reports an agent that stays unavailable',
-    { agentError: 'absent' },
-    { agentError: 'absent' },
-    /^forwardingAgentMissing absent$/,
-  ],
-  [
-    'reports a firewall that drops forwarded packets',
-    withBlocked(1),
-    withBlocked(2),
-    /^12 forwarded,forwardingDisabled .* `ct state untracked` in OUTPUT$/,
-  ],
-  ['ignores a limitation seen in only one poll', {}, { limitation: 'strict' }, /^12 forwarded$/],
-  [
-    'reports a limitation seen in two polls',
-    { limitation: 'strict' },
-    { limitation: 'strict' },
-    /^12 forwarded,forwardingDisabled strict$/,
-  ],
-  ['ignores a reset risk seen in only one poll', {}, RISK, /^12 forwarded$/],
-  [
-    'reports a reset risk seen in two polls',
-    RISK,
-    RISK,
-    /,forwardingResetRisk a connection to shop\/web .* at most 4 nodes/,
-  ],
-  ['clears the firewall finding when packets are no longer dropped', withBlocked(2), withBlocked(2), /^12 forwarded$/],
+const CASES: readonly Readonly<{
+  name: string
+  before: Partial<ForwardingStatus>
+  after: Partial<ForwardingStatus>
+  expected: RegExp
+}>[] = [
+  { name: 'has only the connection count when healthy', before: {}, after: {}, expected: /^12 forwarded$/ },
+  {
+    name: 'is empty when only the reject rule is enabled',
+    before: {},
+    after: { isForwardingEnabled: false },
+    expected: /^$/,
+  },
+  {
+    name: 'gives the reason why forwarding is disabled',
+    before: {},
+    after: { disabledReason: 'IPVS' },
+    expected: /^forwardingDisabled connection forwarding is disabled: IPVS$/,
+  },
+  { name: 'ignores an agent restart', before: {}, after: { agentError: 'absent' }, expected: /^12 forwarded$/ },
+  {
+    name: 'reports an agent that stays unavailable',
+    before: { agentError: 'absent' },
+    after: { agentError: 'absent' },
+    expected: /^forwardingAgentMissing absent$/,
+  },
+  {
+    name: 'reports a firewall that drops forwarded packets',
+    before: withBlocked(1),
+    after: withBlocked(2),
+    expected: /^12 forwarded,forwardingDisabled .* `ct state untracked` in OUTPUT$/,
+  },
+  {
+    name: 'ignores a limitation seen in only one poll',
+    before: {},
+    after: { limitation: 'strict' },
+    expected: /^12 forwarded$/,
+  },
+  {
+    name: 'reports a limitation seen in two polls',
+    before: { limitation: 'strict' },
+    after: { limitation: 'strict' },
+    expected: /^12 forwarded,forwardingDisabled strict$/,
+  },
+  { name: 'ignores a reset risk seen in only one poll', before: {}, after: RISK, expected: /^12 forwarded$/ },
+  {
+    name: 'reports a reset risk seen in two polls',
+    before: RISK,
+    after: RISK,
+    expected: /,forwardingResetRisk a connection to shop\/web .* at most 4 nodes/,
+  },
+  {
+    name: 'clears the firewall finding when packets are no longer dropped',
+    before: withBlocked(2),
+    after: withBlocked(2),
+    expected: /^12 forwarded$/,
+  },
 ]
-for (const [name, before, now, expected] of CASES) {
+for (const { name, before, after, expected } of CASES) {
   test(`connection forwarding status ${name}`, () => {
-    const findings = listForwardingFindings({ ...HEALTHY, ...before }, { ...HEALTHY, ...now })
-    const count = countForwarded({ ...HEALTHY, ...before }, { ...HEALTHY, ...now })
+    const findings = listForwardingFindings({ ...HEALTHY, ...before }, { ...HEALTHY, ...after })
+    const count = countForwarded({ ...HEALTHY, ...before }, { ...HEALTHY, ...after })
     const parts = findings.map(({ code, message }) => `${code} ${message}`)
     assert.match([...(count === null ? [] : [`${count} forwarded`]), ...parts].join(), expected)
   })

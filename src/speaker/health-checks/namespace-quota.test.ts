@@ -4,22 +4,34 @@ import { test } from 'node:test'
 import type { HealthCheckKey } from '../../plan/health-check.ts'
 import { HealthCheckQuota } from './namespace-quota.ts'
 
-const CASES: [string, Readonly<Record<string, readonly HealthCheckKey[]>>, readonly HealthCheckKey[]][] = [
-  ['yields nothing without requests', {}, []],
-  ['orders the checks of one namespace by port', { a: ['100/', '80/healthz', '80/'] }, ['80/', '80/healthz', '100/']],
-  [
-    'interleaves a large namespace with a small one',
-    { a: ['10/', '11/', '12/', '13/'], b: ['80/'] },
-    ['10/', '80/', '11/', '12/', '13/'],
-  ],
-  ['ignores the order in which namespaces were added', { b: ['80/'], a: ['11/', '10/'] }, ['10/', '80/', '11/']],
-  [
-    'yields a check that several namespaces request once',
-    { a: ['80/', '81/'], b: ['10/', '80/'] },
-    ['80/', '10/', '81/'],
-  ],
+const CASES: Readonly<{
+  name: string
+  requested: Readonly<Record<string, readonly HealthCheckKey[]>>
+  expected: readonly HealthCheckKey[]
+}>[] = [
+  { name: 'yields nothing without requests', requested: {}, expected: [] },
+  {
+    name: 'orders the checks of one namespace by port',
+    requested: { a: ['100/', '80/healthz', '80/'] },
+    expected: ['80/', '80/healthz', '100/'],
+  },
+  {
+    name: 'interleaves a large namespace with a small one',
+    requested: { a: ['10/', '11/', '12/', '13/'], b: ['80/'] },
+    expected: ['10/', '80/', '11/', '12/', '13/'],
+  },
+  {
+    name: 'ignores the order in which namespaces were added',
+    requested: { b: ['80/'], a: ['11/', '10/'] },
+    expected: ['10/', '80/', '11/'],
+  },
+  {
+    name: 'yields a check that several namespaces request once',
+    requested: { a: ['80/', '81/'], b: ['10/', '80/'] },
+    expected: ['80/', '10/', '81/'],
+  },
 ]
-for (const [name, requested, expected] of CASES) {
+for (const { name, requested, expected } of CASES) {
   test(`HealthCheckQuota.listRoundRobin ${name}`, () => {
     const quota = new HealthCheckQuota()
     for (const [namespace, checks] of Object.entries(requested)) {

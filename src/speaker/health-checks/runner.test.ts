@@ -284,114 +284,126 @@ const replan = ({ runner }: Fixture) => runner.onPlanned(buildAnnounced('a/web')
  * Each case has a name, the setup before the first probe, the number of probe intervals to wait, a later change, and
  * the expected warnings.
  */
-const WARNINGS: [
-  string,
-  (createFixture: Fixture) => void,
-  number,
-  (createFixture: Fixture) => void | Promise<void>,
-  readonly string[],
-][] = [
-  ['is recorded once per Service, however often it is replanned', replan, 3, replan, [WARNING]],
-  ['is not recorded before three probes have failed', replan, 1.9, ({ runner }) => runner.close(), []],
-  [
-    'is not recorded by a node that does not announce the Service',
-    ({ runner }) => runner.onPlanned(buildNotOwned('a/web')),
-    3,
-    () => {},
-    [],
-  ],
-  [
-    'is recorded by a node that announces the Service later',
-    ({ runner }) => runner.onPlanned(buildNotOwned('a/web')),
-    3,
-    replan,
-    [WARNING],
-  ],
-  [
-    'is recorded for each Service',
-    ({ runner }) => {
+const WARNINGS: Readonly<{
+  name: string
+  setUp: (createFixture: Fixture) => void
+  intervals: number
+  change: (createFixture: Fixture) => void | Promise<void>
+  expected: readonly string[]
+}>[] = [
+  {
+    name: 'is recorded once per Service, however often it is replanned',
+    setUp: replan,
+    intervals: 3,
+    change: replan,
+    expected: [WARNING],
+  },
+  {
+    name: 'is not recorded before three probes have failed',
+    setUp: replan,
+    intervals: 1.9,
+    change: ({ runner }) => runner.close(),
+    expected: [],
+  },
+  {
+    name: 'is not recorded by a node that does not announce the Service',
+    setUp: ({ runner }) => runner.onPlanned(buildNotOwned('a/web')),
+    intervals: 3,
+    change: () => {},
+    expected: [],
+  },
+  {
+    name: 'is recorded by a node that announces the Service later',
+    setUp: ({ runner }) => runner.onPlanned(buildNotOwned('a/web')),
+    intervals: 3,
+    change: replan,
+    expected: [WARNING],
+  },
+  {
+    name: 'is recorded for each Service',
+    setUp: ({ runner }) => {
       runner.onPlanned(buildAnnounced('a/web'))
       runner.onPlanned(buildAnnounced('a/dns'))
     },
-    3,
-    () => {},
-    [WARNING, WARNING.replaceAll('web', 'dns')],
-  ],
-  [
-    'is recorded again when the Service switches to another check',
-    replan,
-    3,
-    ({ runner }) => runner.onPlanned(buildAnnounced('a/web', HEALTHZ)),
-    [WARNING, WARNING],
-  ],
-  [
-    'is recorded again for a recreated Service',
-    replan,
-    3,
-    ({ runner }) => {
+    intervals: 3,
+    change: () => {},
+    expected: [WARNING, WARNING.replaceAll('web', 'dns')],
+  },
+  {
+    name: 'is recorded again when the Service switches to another check',
+    setUp: replan,
+    intervals: 3,
+    change: ({ runner }) => runner.onPlanned(buildAnnounced('a/web', HEALTHZ)),
+    expected: [WARNING, WARNING],
+  },
+  {
+    name: 'is recorded again for a recreated Service',
+    setUp: replan,
+    intervals: 3,
+    change: ({ runner }) => {
       runner.onPlanned(buildDeleted('a/web'))
       runner.onPlanned(buildAnnounced('a/web'))
     },
-    [WARNING, WARNING],
-  ],
-  [
-    'is not recorded if the check passed on this node before',
-    (fixture) => {
+    expected: [WARNING, WARNING],
+  },
+  {
+    name: 'is not recorded if the check passed on this node before',
+    setUp: (fixture) => {
       fixture.healthy.add('8080/')
       replan(fixture)
     },
-    2,
-    ({ healthy }) => healthy.clear(),
-    [],
-  ],
-  [
-    'is not recorded if the check has passed on another node',
-    replan,
-    1,
-    ({ runner }) => {
+    intervals: 2,
+    change: ({ healthy }) => healthy.clear(),
+    expected: [],
+  },
+  {
+    name: 'is not recorded if the check has passed on another node',
+    setUp: replan,
+    intervals: 1,
+    change: ({ runner }) => {
       runner.updateClusterResults(buildPeerResults('8080/'))
       runner.updateClusterResults(buildPeerResults())
     },
-    [],
-  ],
-  [
-    'is not recorded if another node passed the check before this node saw the Service',
-    (fixture) => {
+    expected: [],
+  },
+  {
+    name: 'is not recorded if another node passed the check before this node saw the Service',
+    setUp: (fixture) => {
       fixture.runner.updateClusterResults(buildPeerResults('8080/'))
       replan(fixture)
       fixture.runner.updateClusterResults(buildPeerResults())
     },
-    3,
-    () => {},
-    [],
-  ],
-  [
-    'is recorded if the check passed only before its last Service was deleted',
-    (fixture) => {
+    intervals: 3,
+    change: () => {},
+    expected: [],
+  },
+  {
+    name: 'is recorded if the check passed only before its last Service was deleted',
+    setUp: (fixture) => {
       fixture.healthy.add('8080/')
       replan(fixture)
     },
-    2,
-    async ({ runner, healthy, clock }) => {
+    intervals: 2,
+    change: async ({ runner, healthy, clock }) => {
       healthy.clear()
       runner.onPlanned(buildDeleted('a/web'))
       await clock.advance(0)
       runner.onPlanned(buildAnnounced('a/web'))
     },
-    [WARNING],
-  ],
-  [
-    'is recorded if another node passes only a different check',
-    (fixture) => {
+    expected: [WARNING],
+  },
+  {
+    name: 'is recorded if another node passes only a different check',
+    setUp: (fixture) => {
       fixture.runner.updateClusterResults(buildPeerResults('8080/healthz'))
       replan(fixture)
     },
-    3,
-    () => {},
-    [WARNING],
-  ],
+    intervals: 3,
+    change: () => {},
+    expected: [WARNING],
+  },
 ]
-for (const [name, setUp, intervals, change, expected] of WARNINGS) {
+for (const { name, setUp, intervals, change, expected } of WARNINGS) {
   test(`the healthCheckNeverPassed Event ${name}`, async () => {
     const fixture = createFixture()
     setUp(fixture)

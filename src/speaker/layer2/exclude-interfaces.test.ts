@@ -49,21 +49,41 @@ test('readExcludedInterfaces parses the list in the shipped manifest without loa
   assert.deepEqual([remaining, imported], [omitNames('docker0', 'lo', 'cali12'), []])
 })
 
-const FILES: [string, string, readonly string[]][] = [
-  ['the list that MetalLB ships', SHIPPED, omitNames('docker0', 'lo', 'cali12')],
-  ['a flow sequence', 'announcedInterfacesToExclude: ["^docker.*", ^lo$]', omitNames('docker0', 'lo')],
-  ['quotes', `announcedInterfacesToExclude:\n  - "^docker.*"\n  - '^lo$'\n`, omitNames('docker0', 'lo')],
-  ['escapes in a quoted string', 'announcedInterfacesToExclude:\n- "^docker\\\\d$"\n', omitNames('docker0')],
-  ['comments', `# ours\nannouncedInterfacesToExclude:\n# bridges\n- ^docker # and others\n`, omitNames('docker0')],
-  ['a hash sign that does not start a comment', `announcedInterfacesToExclude:\n- a#b\n`, omitNames('a#b')],
-  ['a quoted YAML boolean', `announcedInterfacesToExclude:\n- "true"\n`, omitNames('true')],
-  ['CRLF line endings', 'announcedInterfacesToExclude:\r\n- ^lo$\r\n', omitNames('lo')],
-  ['an empty list', 'announcedInterfacesToExclude: []\n', NAMES],
-  ['a null list', 'announcedInterfacesToExclude:\n', NAMES],
-  ['only an unrelated key', 'other: [a]\n', NAMES],
-  ['an empty file', '', NAMES],
+const FILES: Readonly<{ name: string; text: string; expected: readonly string[] }>[] = [
+  { name: 'the list that MetalLB ships', text: SHIPPED, expected: omitNames('docker0', 'lo', 'cali12') },
+  {
+    name: 'a flow sequence',
+    text: 'announcedInterfacesToExclude: ["^docker.*", ^lo$]',
+    expected: omitNames('docker0', 'lo'),
+  },
+  {
+    name: 'quotes',
+    text: `announcedInterfacesToExclude:\n  - "^docker.*"\n  - '^lo$'\n`,
+    expected: omitNames('docker0', 'lo'),
+  },
+  {
+    name: 'escapes in a quoted string',
+    text: 'announcedInterfacesToExclude:\n- "^docker\\\\d$"\n',
+    expected: omitNames('docker0'),
+  },
+  {
+    name: 'comments',
+    text: `# ours\nannouncedInterfacesToExclude:\n# bridges\n- ^docker # and others\n`,
+    expected: omitNames('docker0'),
+  },
+  {
+    name: 'a hash sign that does not start a comment',
+    text: `announcedInterfacesToExclude:\n- a#b\n`,
+    expected: omitNames('a#b'),
+  },
+  { name: 'a quoted YAML boolean', text: `announcedInterfacesToExclude:\n- "true"\n`, expected: omitNames('true') },
+  { name: 'CRLF line endings', text: 'announcedInterfacesToExclude:\r\n- ^lo$\r\n', expected: omitNames('lo') },
+  { name: 'an empty list', text: 'announcedInterfacesToExclude: []\n', expected: NAMES },
+  { name: 'a null list', text: 'announcedInterfacesToExclude:\n', expected: NAMES },
+  { name: 'only an unrelated key', text: 'other: [a]\n', expected: NAMES },
+  { name: 'an empty file', text: '', expected: NAMES },
 ]
-for (const [name, text, expected] of FILES) {
+for (const { name, text, expected } of FILES) {
   test(`readExcludedInterfaces parses an excludel2.yaml that contains ${name}`, async () => {
     assert.deepEqual(await listRemaining(text), expected)
   })
@@ -73,27 +93,27 @@ test('readExcludedInterfaces returns no patterns if the file does not exist', as
   assert.deepEqual(await readExcludedInterfaces('/nonexistent/excludel2.yaml'), [])
 })
 
-const INVALID_FILES: [string, string, RegExp][] = [
-  [
-    'an invalid regular expression',
-    'announcedInterfacesToExclude: ["("]',
-    /the regular expression "\(" cannot be used: error parsing regexp: missing closing \): `\(`$/,
-  ],
-  [
-    'a number as an entry',
-    'announcedInterfacesToExclude:\n- 12\n',
-    /contains 12; each regular expression must be a string/,
-  ],
-  ['true', 'announcedInterfacesToExclude:\n- true\n', /contains true/],
-  [
-    'a string instead of a list',
-    'announcedInterfacesToExclude: ^lo$\n',
-    /expected one document with announcedInterfacesToExclude/,
-  ],
-  ['a top-level list', '- ^lo$\n', /expected one document/],
-  ['invalid YAML', 'announcedInterfacesToExclude: [', /not valid YAML/],
+const INVALID_FILES: Readonly<{ name: string; text: string; expected: RegExp }>[] = [
+  {
+    name: 'an invalid regular expression',
+    text: 'announcedInterfacesToExclude: ["("]',
+    expected: /the regular expression "\(" cannot be used: error parsing regexp: missing closing \): `\(`$/,
+  },
+  {
+    name: 'a number as an entry',
+    text: 'announcedInterfacesToExclude:\n- 12\n',
+    expected: /contains 12; each regular expression must be a string/,
+  },
+  { name: 'true', text: 'announcedInterfacesToExclude:\n- true\n', expected: /contains true/ },
+  {
+    name: 'a string instead of a list',
+    text: 'announcedInterfacesToExclude: ^lo$\n',
+    expected: /expected one document with announcedInterfacesToExclude/,
+  },
+  { name: 'a top-level list', text: '- ^lo$\n', expected: /expected one document/ },
+  { name: 'invalid YAML', text: 'announcedInterfacesToExclude: [', expected: /not valid YAML/ },
 ]
-for (const [name, text, expected] of INVALID_FILES) {
+for (const { name, text, expected } of INVALID_FILES) {
   test(`readExcludedInterfaces rejects an excludel2.yaml that contains ${name}, and names the file`, async () => {
     const path = writeExcludeFile(text)
     await assert.rejects(readExcludedInterfaces(path), (error: Error) => {
@@ -104,17 +124,17 @@ for (const [name, text, expected] of INVALID_FILES) {
 }
 
 /** Each case has a pattern in Go syntax, names that it matches, and names that it does not match. */
-const PATTERNS: [string, readonly string[], readonly string[]][] = [
-  ['^docker.*', ['docker0', 'docker'], ['mydocker0', 'Docker0']],
-  ['^lo$', ['lo'], ['lo1', 'slo', '']],
-  ['lxc', ['lxcbr0', 'my-lxc'], ['lx', 'LXC']],
-  ['^cali.*|^tunl.*', ['cali12', 'tunl0'], ['eth0']],
-  ['^[[:alpha:]]+[[:digit:]]{2,3}$', ['eth12', 'eth123'], ['eth1', 'eth1234', '12']],
-  ['^(?i)ETH0$', ['eth0', 'EtH0'], ['eth1']],
-  ['^(?P<kind>eth|ens)(?:\\d+)$', ['eth0', 'ens192'], ['enp3']],
-  ['(a|a|a|a|a|a|a|a)*b$', ['aaab'], ['a'.repeat(1000)]],
+const PATTERNS: Readonly<{ source: string; matching: readonly string[]; nonMatching: readonly string[] }>[] = [
+  { source: '^docker.*', matching: ['docker0', 'docker'], nonMatching: ['mydocker0', 'Docker0'] },
+  { source: '^lo$', matching: ['lo'], nonMatching: ['lo1', 'slo', ''] },
+  { source: 'lxc', matching: ['lxcbr0', 'my-lxc'], nonMatching: ['lx', 'LXC'] },
+  { source: '^cali.*|^tunl.*', matching: ['cali12', 'tunl0'], nonMatching: ['eth0'] },
+  { source: '^[[:alpha:]]+[[:digit:]]{2,3}$', matching: ['eth12', 'eth123'], nonMatching: ['eth1', 'eth1234', '12'] },
+  { source: '^(?i)ETH0$', matching: ['eth0', 'EtH0'], nonMatching: ['eth1'] },
+  { source: '^(?P<kind>eth|ens)(?:\\d+)$', matching: ['eth0', 'ens192'], nonMatching: ['enp3'] },
+  { source: '(a|a|a|a|a|a|a|a)*b$', matching: ['aaab'], nonMatching: ['a'.repeat(1000)] },
 ]
-for (const [source, matching, nonMatching] of PATTERNS) {
+for (const { source, matching, nonMatching } of PATTERNS) {
   test(`readExcludedInterfaces matches interface names against the Go regular expression ${source}`, async () => {
     const [pattern] = await readExcludedInterfaces(writeExcludeFile(`announcedInterfacesToExclude: ['${source}']`))
     const matched = [...matching, ...nonMatching].filter((name) => pattern && name.search(pattern) >= 0)

@@ -68,22 +68,42 @@ test('BfdFailureDetector has sessions with 6 neighbors in a memberlist of 60', (
   assert.equal(createFixture(METADATA).state.meshPeers.length, 6)
 })
 
-const FAILURE_CASES: [string, Readonly<{ lost: number; answers?: boolean; bringSessionsUp?: boolean }>, number][] = [
-  ['BfdFailureDetector declares unresponsive new neighbors dead after losing three at once', { lost: 3 }, 6],
-  ['BfdFailureDetector keeps new neighbors that respond to a ping but not to BFD', { lost: 3, answers: true }, 3],
-  [
-    'BfdFailureDetector keeps new neighbors that respond to BFD but not to a ping',
-    { lost: 3, bringSessionsUp: true },
-    3,
-  ],
-  ['BfdFailureDetector does not verify new neighbors after losing only two', { lost: 2 }, 2],
-  [
-    'BfdFailureDetector declares no more members dead after losing all six neighbors, since it may be isolated',
-    { lost: 6 },
-    6,
-  ],
+const FAILURE_CASES: Readonly<{
+  name: string
+  scenario: Readonly<{ lost: number; answers?: boolean; bringSessionsUp?: boolean }>
+  expected: number
+}>[] = [
+  {
+    name: 'BfdFailureDetector declares unresponsive new neighbors dead after losing three at once',
+    scenario: { lost: 3 },
+    expected: 6,
+  },
+  {
+    name: 'BfdFailureDetector keeps new neighbors that respond to a ping but not to BFD',
+    scenario: { lost: 3, answers: true },
+    expected: 3,
+  },
+  {
+    name: 'BfdFailureDetector keeps new neighbors that respond to BFD but not to a ping',
+    scenario: { lost: 3, bringSessionsUp: true },
+    expected: 3,
+  },
+  {
+    name: 'BfdFailureDetector does not verify new neighbors after losing only two',
+    scenario: { lost: 2 },
+    expected: 2,
+  },
+  {
+    name: 'BfdFailureDetector declares no more members dead after losing all six neighbors, since it may be isolated',
+    scenario: { lost: 6 },
+    expected: 6,
+  },
 ]
-for (const [name, { lost, answers = false, bringSessionsUp }, expected] of FAILURE_CASES) {
+for (const {
+  name,
+  scenario: { lost, answers = false, bringSessionsUp },
+  expected,
+} of FAILURE_CASES) {
   test(name, async () => {
     const fixture = createFixture(METADATA, { answers })
     const { clock, dead, lose } = fixture

@@ -9,14 +9,14 @@ const buildNodeNames = (count: number): string[] => Array.from({ length: count }
 
 const hashName = (name: string): string => hash('sha256', name)
 
-const SIZES: [string, number, number][] = [
-  ['selectBfdMeshPeers returns no peer for a single member', 1, 0],
-  ['selectBfdMeshPeers pairs two members with each other', 2, 1],
-  ['selectBfdMeshPeers builds a full mesh for up to 32 members', 32, 31],
-  ['selectBfdMeshPeers returns 3 neighbors on each side for 33 members', 33, 6],
-  ['selectBfdMeshPeers returns only 6 neighbors for 1,000 members', 1000, 6],
+const SIZES: Readonly<{ name: string; members: number; expected: number }>[] = [
+  { name: 'selectBfdMeshPeers returns no peer for a single member', members: 1, expected: 0 },
+  { name: 'selectBfdMeshPeers pairs two members with each other', members: 2, expected: 1 },
+  { name: 'selectBfdMeshPeers builds a full mesh for up to 32 members', members: 32, expected: 31 },
+  { name: 'selectBfdMeshPeers returns 3 neighbors on each side for 33 members', members: 33, expected: 6 },
+  { name: 'selectBfdMeshPeers returns only 6 neighbors for 1,000 members', members: 1000, expected: 6 },
 ]
-for (const [name, members, expected] of SIZES) {
+for (const { name, members, expected } of SIZES) {
   test(name, () => {
     const peers = selectBfdMeshPeers('node0', buildNodeNames(members))
     assert.equal(peers.length, expected)

@@ -83,61 +83,78 @@ const UNENCRYPTED_WARNING =
 const withConfigFile = (content: unknown) => ({ files: { [FILE]: JSON.stringify(content) } })
 const buildWarnings = (message: string) => [`warn: ${message}`, UNENCRYPTED_WARNING]
 
-const GOSSIP: readonly [string, ConfigInput, GossipConfig, readonly string[]][] = [
-  ['only the required flags', {}, LAN_GOSSIP_CONFIG, [UNENCRYPTED_WARNING]],
-  ['--ml-wan-config', { argv: [...MEMBER, '--ml-wan-config'] }, WAN_GOSSIP_CONFIG, [UNENCRYPTED_WARNING]],
-  ['a complete config file', withConfigFile(FULL_CONFIG), LAN_GOSSIP_CONFIG, [UNENCRYPTED_WARNING]],
-  [
-    'a config file that overrides --ml-wan-config',
-    { ...withConfigFile(FULL_CONFIG), argv: [...MEMBER, '--ml-wan-config'] },
-    LAN_GOSSIP_CONFIG,
-    [UNENCRYPTED_WARNING],
-  ],
-  [
-    'a changed duration in the config file',
-    withConfigFile({ ...FULL_CONFIG, ProbeInterval: '1m30s' }),
-    { ...LAN_GOSSIP_CONFIG, probeIntervalMs: 90_000 },
-    [UNENCRYPTED_WARNING],
-  ],
-  [
-    'a changed boolean in the config file',
-    withConfigFile({ ...FULL_CONFIG, DisableTcpPings: true }),
-    { ...LAN_GOSSIP_CONFIG, disableTcpPings: true },
-    [UNENCRYPTED_WARNING],
-  ],
-  [
-    'config file keys in a different case',
-    withConfigFile({ ...omitKeys('GossipNodes'), gossipnodes: 9 }),
-    { ...LAN_GOSSIP_CONFIG, gossipNodes: 9 },
-    [UNENCRYPTED_WARNING],
-  ],
-  [
-    'an interval that is disabled with "0"',
-    withConfigFile({ ...FULL_CONFIG, PushPullInterval: '0' }),
-    { ...LAN_GOSSIP_CONFIG, pushPullIntervalMs: 0 },
-    [UNENCRYPTED_WARNING],
-  ],
-  [
-    'missing numbers and booleans, which become 0 and false',
-    withConfigFile(omitKeys('IndirectChecks', 'EnableCompression')),
-    { ...LAN_GOSSIP_CONFIG, indirectChecks: 0, enableCompression: false },
-    buildWarnings(`${FILE} lacks IndirectChecks, EnableCompression: using 0 or false, not the memberlist default`),
-  ],
-  [
-    'a null value, which is treated as missing',
-    withConfigFile({ ...FULL_CONFIG, GossipNodes: null }),
-    { ...LAN_GOSSIP_CONFIG, gossipNodes: 0 },
-    buildWarnings(`${FILE} lacks GossipNodes: using 0 or false, not the memberlist default`),
-  ],
-  [
-    'unknown keys in the config file',
-    withConfigFile({ ...FULL_CONFIG, SecretKey: 'x', constructor: 1 }),
-    LAN_GOSSIP_CONFIG,
-    buildWarnings(`${FILE} has unknown keys: "SecretKey", "constructor"`),
-  ],
-  [
-    'environment variables that override the config file',
-    {
+const GOSSIP: readonly Readonly<{
+  name: string
+  input: ConfigInput
+  gossip: GossipConfig
+  lines: readonly string[]
+}>[] = [
+  { name: 'only the required flags', input: {}, gossip: LAN_GOSSIP_CONFIG, lines: [UNENCRYPTED_WARNING] },
+  {
+    name: '--ml-wan-config',
+    input: { argv: [...MEMBER, '--ml-wan-config'] },
+    gossip: WAN_GOSSIP_CONFIG,
+    lines: [UNENCRYPTED_WARNING],
+  },
+  {
+    name: 'a complete config file',
+    input: withConfigFile(FULL_CONFIG),
+    gossip: LAN_GOSSIP_CONFIG,
+    lines: [UNENCRYPTED_WARNING],
+  },
+  {
+    name: 'a config file that overrides --ml-wan-config',
+    input: { ...withConfigFile(FULL_CONFIG), argv: [...MEMBER, '--ml-wan-config'] },
+    gossip: LAN_GOSSIP_CONFIG,
+    lines: [UNENCRYPTED_WARNING],
+  },
+  {
+    name: 'a changed duration in the config file',
+    input: withConfigFile({ ...FULL_CONFIG, ProbeInterval: '1m30s' }),
+    gossip: { ...LAN_GOSSIP_CONFIG, probeIntervalMs: 90_000 },
+    lines: [UNENCRYPTED_WARNING],
+  },
+  {
+    name: 'a changed boolean in the config file',
+    input: withConfigFile({ ...FULL_CONFIG, DisableTcpPings: true }),
+    gossip: { ...LAN_GOSSIP_CONFIG, disableTcpPings: true },
+    lines: [UNENCRYPTED_WARNING],
+  },
+  {
+    name: 'config file keys in a different case',
+    input: withConfigFile({ ...omitKeys('GossipNodes'), gossipnodes: 9 }),
+    gossip: { ...LAN_GOSSIP_CONFIG, gossipNodes: 9 },
+    lines: [UNENCRYPTED_WARNING],
+  },
+  {
+    name: 'an interval that is disabled with "0"',
+    input: withConfigFile({ ...FULL_CONFIG, PushPullInterval: '0' }),
+    gossip: { ...LAN_GOSSIP_CONFIG, pushPullIntervalMs: 0 },
+    lines: [UNENCRYPTED_WARNING],
+  },
+  {
+    name: 'missing numbers and booleans, which become 0 and false',
+    input: withConfigFile(omitKeys('IndirectChecks', 'EnableCompression')),
+    gossip: { ...LAN_GOSSIP_CONFIG, indirectChecks: 0, enableCompression: false },
+    lines: buildWarnings(
+      `${FILE} lacks IndirectChecks, EnableCompression: using 0 or false, not the memberlist default`,
+    ),
+  },
+  {
+    name: 'a null value, which is treated as missing',
+    input: withConfigFile({ ...FULL_CONFIG, GossipNodes: null }),
+    gossip: { ...LAN_GOSSIP_CONFIG, gossipNodes: 0 },
+    lines: buildWarnings(`${FILE} lacks GossipNodes: using 0 or false, not the memberlist default`),
+  },
+  {
+    name: 'unknown keys in the config file',
+    input: withConfigFile({ ...FULL_CONFIG, SecretKey: 'x', constructor: 1 }),
+    gossip: LAN_GOSSIP_CONFIG,
+    lines: buildWarnings(`${FILE} has unknown keys: "SecretKey", "constructor"`),
+  },
+  {
+    name: 'environment variables that override the config file',
+    input: {
       ...withConfigFile({ ...FULL_CONFIG, TCPTimeout: '1s' }),
       env: {
         MEMBERLIST_TCP_TIMEOUT: '11s',
@@ -148,7 +165,7 @@ const GOSSIP: readonly [string, ConfigInput, GossipConfig, readonly string[]][] 
         MEMBERLIST_PROBE_TIMEOUT: '0.7s',
       },
     },
-    {
+    gossip: {
       ...LAN_GOSSIP_CONFIG,
       tcpTimeoutMs: 11_000,
       pushPullIntervalMs: 60_000,
@@ -157,11 +174,16 @@ const GOSSIP: readonly [string, ConfigInput, GossipConfig, readonly string[]][] 
       probeIntervalMs: 2000,
       probeTimeoutMs: 700,
     },
-    [UNENCRYPTED_WARNING],
-  ],
-  ['an empty environment variable', { env: { MEMBERLIST_TCP_TIMEOUT: '' } }, LAN_GOSSIP_CONFIG, [UNENCRYPTED_WARNING]],
+    lines: [UNENCRYPTED_WARNING],
+  },
+  {
+    name: 'an empty environment variable',
+    input: { env: { MEMBERLIST_TCP_TIMEOUT: '' } },
+    gossip: LAN_GOSSIP_CONFIG,
+    lines: [UNENCRYPTED_WARNING],
+  },
 ]
-for (const [name, input, gossip, lines] of GOSSIP) {
+for (const { name, input, gossip, lines } of GOSSIP) {
   test(`readMemberlistConfig resolves the gossip settings with ${name}`, async () => {
     const { config, lines: logged } = await read(input)
     assert.deepEqual(config?.gossip, gossip)
@@ -170,22 +192,22 @@ for (const [name, input, gossip, lines] of GOSSIP) {
 }
 
 const TIME = 'a duration such as "10s", from 1ms to 24h'
-const VARIABLES: readonly [string, string, string][] = [
-  ['MEMBERLIST_TCP_TIMEOUT', '10', `${TIME}; using 10s`],
-  ['MEMBERLIST_TCP_TIMEOUT', '0s', `${TIME}; using 10s`],
-  ['MEMBERLIST_TCP_TIMEOUT', '-1s', `${TIME}; using 10s`],
-  ['MEMBERLIST_PROBE_TIMEOUT', '25h', `${TIME}; using 500ms`],
-  ['MEMBERLIST_GOSSIP_INTERVAL', '1ns', `${TIME}, or "0"; using 200ms`],
-  ['MEMBERLIST_PUSH_PULL_INTERVAL', 'often', `${TIME}, or "0"; using 30s`],
-  ['MEMBERLIST_PROBE_INTERVAL', '\n', `${TIME}, or "0"; using 1s`],
-  ['MEMBERLIST_SUSPICION_MULT', '4.5', 'a whole number from 1 to 1000; using 4'],
-  ['MEMBERLIST_SUSPICION_MULT', '0', 'a whole number from 1 to 1000; using 4'],
+const VARIABLES: readonly Readonly<{ name: string; text: string; warningSuffix: string }>[] = [
+  { name: 'MEMBERLIST_TCP_TIMEOUT', text: '10', warningSuffix: `${TIME}; using 10s` },
+  { name: 'MEMBERLIST_TCP_TIMEOUT', text: '0s', warningSuffix: `${TIME}; using 10s` },
+  { name: 'MEMBERLIST_TCP_TIMEOUT', text: '-1s', warningSuffix: `${TIME}; using 10s` },
+  { name: 'MEMBERLIST_PROBE_TIMEOUT', text: '25h', warningSuffix: `${TIME}; using 500ms` },
+  { name: 'MEMBERLIST_GOSSIP_INTERVAL', text: '1ns', warningSuffix: `${TIME}, or "0"; using 200ms` },
+  { name: 'MEMBERLIST_PUSH_PULL_INTERVAL', text: 'often', warningSuffix: `${TIME}, or "0"; using 30s` },
+  { name: 'MEMBERLIST_PROBE_INTERVAL', text: '\n', warningSuffix: `${TIME}, or "0"; using 1s` },
+  { name: 'MEMBERLIST_SUSPICION_MULT', text: '4.5', warningSuffix: 'a whole number from 1 to 1000; using 4' },
+  { name: 'MEMBERLIST_SUSPICION_MULT', text: '0', warningSuffix: 'a whole number from 1 to 1000; using 4' },
 ]
-for (const [name, text, rest] of VARIABLES) {
+for (const { name, text, warningSuffix } of VARIABLES) {
   test(`readMemberlistConfig warns about ${name}=${JSON.stringify(text)} and keeps the default`, async () => {
     const { config, lines } = await read({ env: { [name]: text } })
     assert.deepEqual(config?.gossip, LAN_GOSSIP_CONFIG)
-    assert.deepEqual(lines, buildWarnings(`${name} is ${JSON.stringify(text)}, which is not ${rest}`))
+    assert.deepEqual(lines, buildWarnings(`${name} is ${JSON.stringify(text)}, which is not ${warningSuffix}`))
   })
 }
 
@@ -196,100 +218,136 @@ test('readFlags warns about an invalid METALLB_ML_BIND_PORT and uses port 7946',
 })
 
 const withRawFile = (content: string) => ({ files: { [FILE]: content } })
-const INVALID_CASES: readonly [string, ConfigInput, RegExp][] = [
-  [
-    'a bind address that is not an IP address',
-    { argv: [...MEMBER, '--ml-bindaddr=node-1'] },
-    /^--ml-bindaddr .* is "node-1", which is not an IP address$/,
-  ],
-  [
-    'the unspecified IPv4 bind address',
-    { argv: [...MEMBER, '--ml-bindaddr=0.0.0.0'] },
-    /0\.0\.0\.0, at which peers cannot reach .* status\.podIP\)$/,
-  ],
-  [
-    'the unspecified IPv6 bind address',
-    { argv: [...MEMBER, '--ml-bindaddr=::'] },
-    /is ::, at which peers cannot reach/,
-  ],
-  ['an IPv4 multicast bind address', { argv: [...MEMBER, '--ml-bindaddr=224.0.0.1'] }, /at which peers cannot reach/],
-  ['a link-local bind address', { argv: [...MEMBER, '--ml-bindaddr=fe80::1'] }, /at which peers cannot reach/],
-  ['an IPv6 multicast bind address', { argv: [...MEMBER, '--ml-bindaddr=ff02::1'] }, /at which peers cannot reach/],
-  [
-    'the same port for gossip and BFD',
-    { argv: [...MEMBER, '--l2-bfd-port=7946'] },
-    /^--l2-bfd-port and --ml-bindport are both 7946/,
-  ],
-  ['an empty config file', withRawFile(''), /config\.json is not valid JSON: /],
-  ['a truncated config file', withRawFile('{"TCPTimeout": '), /config\.json is not valid JSON: /],
-  ['a JSON array as the config file', withRawFile('[]'), /config\.json is not a JSON object$/],
-  ['a deeply nested config file', withRawFile('['.repeat(60_000)), /config\.json is not valid JSON/],
-  [
-    'a config file with missing durations',
-    withConfigFile(omitKeys('TCPTimeout', 'ProbeInterval')),
-    /config\.json lacks TCPTimeout, ProbeInterval, a duration such as "10s" each$/,
-  ],
-  [
-    'an empty JSON object as the config file',
-    withRawFile('{}'),
-    /lacks TCPTimeout, PushPullInterval, ProbeTimeout, ProbeInterval, GossipInterval, Goss/,
-  ],
-  [
-    'a null duration',
-    withConfigFile({ ...FULL_CONFIG, TCPTimeout: null }),
-    /lacks TCPTimeout, a duration such as "10s"$/,
-  ],
-  [
-    'a duration given as a number',
-    withConfigFile({ ...FULL_CONFIG, TCPTimeout: 10 }),
-    /has TCPTimeout: 10, which is not a duration such as/,
-  ],
-  [
-    'a duration without a unit',
-    withConfigFile({ ...FULL_CONFIG, TCPTimeout: '10' }),
-    /has TCPTimeout: "10", which is not a duration/,
-  ],
-  ['a timeout of zero', withConfigFile({ ...FULL_CONFIG, ProbeTimeout: '0s' }), /has ProbeTimeout: "0s", which is not/],
-  [
-    'a number given as a string',
-    withConfigFile({ ...FULL_CONFIG, GossipNodes: '3' }),
-    /GossipNodes: "3", which is not a whole number from 0 to/,
-  ],
-  [
-    'a fraction for an integer setting',
-    withConfigFile({ ...FULL_CONFIG, GossipNodes: 1.5 }),
-    /has GossipNodes: 1\.5, which is not a whole number/,
-  ],
-  ['a negative number', withConfigFile({ ...FULL_CONFIG, SuspicionMult: -1 }), /has SuspicionMult: -1, which is not/],
-  [
-    'a UDPBufferSize above 65535',
-    withConfigFile({ ...FULL_CONFIG, UDPBufferSize: 65_536 }),
-    /UDPBufferSize: 65536, .* to 65535$/,
-  ],
-  [
-    'a boolean given as a string',
-    withConfigFile({ ...FULL_CONFIG, EnableCompression: 'yes' }),
-    /EnableCompression: "yes", which is not true or false$/,
-  ],
-  [
-    'a long invalid value, truncating it in the message',
-    withConfigFile({ ...FULL_CONFIG, TCPTimeout: 'x'.repeat(500) }),
-    /has TCPTimeout: "x{59}…, which/,
-  ],
-  ['an unreadable config file', { files: { [FILE]: new Error('EACCES') } }, /config\.json cannot be read: EACCES$/],
-  [
-    'a missing key file',
-    { argv: [...MEMBER, ...SECRET] },
-    /^the memberlist key does not exist: \/etc\/ml_secret_key\/secretkey$/,
-  ],
-  [
-    'an unreadable key file',
-    { argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: new Error('EACCES') } },
-    /^the memberlist key \/etc\/ml_secret_key\/secretkey cannot be read: EACCES$/,
-  ],
-  ['an empty key file', { argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: '' } }, /secretkey is empty$/],
+const INVALID_CASES: readonly Readonly<{ name: string; input: ConfigInput; message: RegExp }>[] = [
+  {
+    name: 'a bind address that is not an IP address',
+    input: { argv: [...MEMBER, '--ml-bindaddr=node-1'] },
+    message: /^--ml-bindaddr .* is "node-1", which is not an IP address$/,
+  },
+  {
+    name: 'the unspecified IPv4 bind address',
+    input: { argv: [...MEMBER, '--ml-bindaddr=0.0.0.0'] },
+    message: /0\.0\.0\.0, at which peers cannot reach .* status\.podIP\)$/,
+  },
+  {
+    name: 'the unspecified IPv6 bind address',
+    input: { argv: [...MEMBER, '--ml-bindaddr=::'] },
+    message: /is ::, at which peers cannot reach/,
+  },
+  {
+    name: 'an IPv4 multicast bind address',
+    input: { argv: [...MEMBER, '--ml-bindaddr=224.0.0.1'] },
+    message: /at which peers cannot reach/,
+  },
+  {
+    name: 'a link-local bind address',
+    input: { argv: [...MEMBER, '--ml-bindaddr=fe80::1'] },
+    message: /at which peers cannot reach/,
+  },
+  {
+    name: 'an IPv6 multicast bind address',
+    input: { argv: [...MEMBER, '--ml-bindaddr=ff02::1'] },
+    message: /at which peers cannot reach/,
+  },
+  {
+    name: 'the same port for gossip and BFD',
+    input: { argv: [...MEMBER, '--l2-bfd-port=7946'] },
+    message: /^--l2-bfd-port and --ml-bindport are both 7946/,
+  },
+  { name: 'an empty config file', input: withRawFile(''), message: /config\.json is not valid JSON: / },
+  {
+    name: 'a truncated config file',
+    input: withRawFile('{"TCPTimeout": '),
+    message: /config\.json is not valid JSON: /,
+  },
+  { name: 'a JSON array as the config file', input: withRawFile('[]'), message: /config\.json is not a JSON object$/ },
+  {
+    name: 'a deeply nested config file',
+    input: withRawFile('['.repeat(60_000)),
+    message: /config\.json is not valid JSON/,
+  },
+  {
+    name: 'a config file with missing durations',
+    input: withConfigFile(omitKeys('TCPTimeout', 'ProbeInterval')),
+    message: /config\.json lacks TCPTimeout, ProbeInterval, a duration such as "10s" each$/,
+  },
+  {
+    name: 'an empty JSON object as the config file',
+    input: withRawFile('{}'),
+    message: /lacks TCPTimeout, PushPullInterval, ProbeTimeout, ProbeInterval, GossipInterval, Goss/,
+  },
+  {
+    name: 'a null duration',
+    input: withConfigFile({ ...FULL_CONFIG, TCPTimeout: null }),
+    message: /lacks TCPTimeout, a duration such as "10s"$/,
+  },
+  {
+    name: 'a duration given as a number',
+    input: withConfigFile({ ...FULL_CONFIG, TCPTimeout: 10 }),
+    message: /has TCPTimeout: 10, which is not a duration such as/,
+  },
+  {
+    name: 'a duration without a unit',
+    input: withConfigFile({ ...FULL_CONFIG, TCPTimeout: '10' }),
+    message: /has TCPTimeout: "10", which is not a duration/,
+  },
+  {
+    name: 'a timeout of zero',
+    input: withConfigFile({ ...FULL_CONFIG, ProbeTimeout: '0s' }),
+    message: /has ProbeTimeout: "0s", which is not/,
+  },
+  {
+    name: 'a number given as a string',
+    input: withConfigFile({ ...FULL_CONFIG, GossipNodes: '3' }),
+    message: /GossipNodes: "3", which is not a whole number from 0 to/,
+  },
+  {
+    name: 'a fraction for an integer setting',
+    input: withConfigFile({ ...FULL_CONFIG, GossipNodes: 1.5 }),
+    message: /has GossipNodes: 1\.5, which is not a whole number/,
+  },
+  {
+    name: 'a negative number',
+    input: withConfigFile({ ...FULL_CONFIG, SuspicionMult: -1 }),
+    message: /has SuspicionMult: -1, which is not/,
+  },
+  {
+    name: 'a UDPBufferSize above 65535',
+    input: withConfigFile({ ...FULL_CONFIG, UDPBufferSize: 65_536 }),
+    message: /UDPBufferSize: 65536, .* to 65535$/,
+  },
+  {
+    name: 'a boolean given as a string',
+    input: withConfigFile({ ...FULL_CONFIG, EnableCompression: 'yes' }),
+    message: /EnableCompression: "yes", which is not true or false$/,
+  },
+  {
+    name: 'a long invalid value, truncating it in the message',
+    input: withConfigFile({ ...FULL_CONFIG, TCPTimeout: 'x'.repeat(500) }),
+    message: /has TCPTimeout: "x{59}…, which/,
+  },
+  {
+    name: 'an unreadable config file',
+    input: { files: { [FILE]: new Error('EACCES') } },
+    message: /config\.json cannot be read: EACCES$/,
+  },
+  {
+    name: 'a missing key file',
+    input: { argv: [...MEMBER, ...SECRET] },
+    message: /^the memberlist key does not exist: \/etc\/ml_secret_key\/secretkey$/,
+  },
+  {
+    name: 'an unreadable key file',
+    input: { argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: new Error('EACCES') } },
+    message: /^the memberlist key \/etc\/ml_secret_key\/secretkey cannot be read: EACCES$/,
+  },
+  {
+    name: 'an empty key file',
+    input: { argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: '' } },
+    message: /secretkey is empty$/,
+  },
 ]
-for (const [name, input, message] of INVALID_CASES) {
+for (const { name, input, message } of INVALID_CASES) {
   test(`readMemberlistConfig rejects ${name}`, async () => {
     await assert.rejects(read(input), (thrown) => {
       assert.ok(thrown instanceof OperationalError)
@@ -301,29 +359,29 @@ for (const [name, input, message] of INVALID_CASES) {
 }
 
 const ASSUMPTION = 'all nodes are assumed to run a speaker'
-const OFF: readonly [string, readonly string[], string][] = [
-  [
-    'nothing',
-    [],
-    `warn: memberlist is disabled without --ml-bindaddr (METALLB_ML_BIND_ADDR) and --ml-labels (METALLB_ML_LABELS): ${ASSUMPTION}`,
-  ],
-  [
-    'a bind address',
-    MEMBER.slice(0, 1),
-    `warn: memberlist is disabled without --ml-labels (METALLB_ML_LABELS): ${ASSUMPTION}`,
-  ],
-  [
-    'labels',
-    MEMBER.slice(1),
-    `warn: memberlist is disabled without --ml-bindaddr (METALLB_ML_BIND_ADDR): ${ASSUMPTION}`,
-  ],
-  [
-    'a manifest directory',
-    ['--manifests=x'],
-    `info: memberlist is disabled without --ml-bindaddr (METALLB_ML_BIND_ADDR): ${ASSUMPTION}`,
-  ],
+const OFF: readonly Readonly<{ name: string; argv: readonly string[]; line: string }>[] = [
+  {
+    name: 'nothing',
+    argv: [],
+    line: `warn: memberlist is disabled without --ml-bindaddr (METALLB_ML_BIND_ADDR) and --ml-labels (METALLB_ML_LABELS): ${ASSUMPTION}`,
+  },
+  {
+    name: 'a bind address',
+    argv: MEMBER.slice(0, 1),
+    line: `warn: memberlist is disabled without --ml-labels (METALLB_ML_LABELS): ${ASSUMPTION}`,
+  },
+  {
+    name: 'labels',
+    argv: MEMBER.slice(1),
+    line: `warn: memberlist is disabled without --ml-bindaddr (METALLB_ML_BIND_ADDR): ${ASSUMPTION}`,
+  },
+  {
+    name: 'a manifest directory',
+    argv: ['--manifests=x'],
+    line: `info: memberlist is disabled without --ml-bindaddr (METALLB_ML_BIND_ADDR): ${ASSUMPTION}`,
+  },
 ]
-for (const [name, argv, line] of OFF) {
+for (const { name, argv, line } of OFF) {
   test(`readMemberlistConfig disables the memberlist without reading files when given ${name} and no other flag`, async () => {
     const { config, lines } = await read({ argv, files: { [FILE]: 'broken' } })
     assert.equal(config, null)
@@ -335,10 +393,10 @@ for (const [name, argv, line] of OFF) {
 function deriveExpectedKey(secret: string): Uint8Array {
   return Buffer.concat([Buffer.from(secret), createHash('sha256').digest()]).subarray(0, 32)
 }
-for (const [name, secret] of [
-  ['a 22-character secret', 'abcdefghijklmnopqrstuv'],
-  ['a secret longer than 32 bytes', 'x'.repeat(44)],
-  ['a secret including its trailing newline', 'abc\n'],
+for (const { name, secret } of [
+  { name: 'a 22-character secret', secret: 'abcdefghijklmnopqrstuv' },
+  { name: 'a secret longer than 32 bytes', secret: 'x'.repeat(44) },
+  { name: 'a secret including its trailing newline', secret: 'abc\n' },
 ] as const) {
   test(`readMemberlistConfig derives the gossip key from ${name}`, async () => {
     const { config, lines } = await read({ argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: secret } })
@@ -370,29 +428,43 @@ for (const { name, flags, cpuLimitMillicores, intervalMs, warns } of INTERVALS) 
   })
 }
 
-const BIND_CASES: readonly [string, readonly string[], Pick<MemberlistConfig, 'bind' | 'bfd'>][] = [
-  [
-    'the flags of the shipped manifests',
-    MEMBER,
-    { bind: { address: '192.0.2.1', port: 7946 }, bfd: { intervalMs: 100, detectMult: 4, port: 7947 } },
-  ],
-  [
-    'the memberlist on the default BFD port',
-    [...MEMBER, '--ml-bindport=7947'],
-    { bind: { address: '192.0.2.1', port: 7947 }, bfd: { intervalMs: 100, detectMult: 4, port: 7949 } },
-  ],
-  [
-    'a manifest directory and no labels',
-    ['--manifests=x', '--ml-bindaddr=192.0.2.1', '--ml-bindport=17946', '--l2-bfd-interval=50ms', '--l2-bfd-port=1'],
-    { bind: { address: '192.0.2.1', port: 17_946 }, bfd: { intervalMs: 50, detectMult: 4, port: 1 } },
-  ],
-  [
-    'a non-canonical IPv6 address and BFD disabled',
-    ['--ml-bindaddr=2001:DB8:0::1', '--ml-labels=a=b', '--l2-bfd-interval=0', '--l2-bfd-port=7946'],
-    { bind: { address: '2001:db8::1', port: 7946 }, bfd: null },
-  ],
+const BIND_CASES: readonly Readonly<{
+  name: string
+  argv: readonly string[]
+  expected: Pick<MemberlistConfig, 'bind' | 'bfd'>
+}>[] = [
+  {
+    name: 'the flags of the shipped manifests',
+    argv: MEMBER,
+    expected: { bind: { address: '192.0.2.1', port: 7946 }, bfd: { intervalMs: 100, detectMult: 4, port: 7947 } },
+  },
+  {
+    name: 'the memberlist on the default BFD port',
+    argv: [...MEMBER, '--ml-bindport=7947'],
+    expected: { bind: { address: '192.0.2.1', port: 7947 }, bfd: { intervalMs: 100, detectMult: 4, port: 7949 } },
+  },
+  {
+    name: 'a manifest directory and no labels',
+    argv: [
+      '--manifests=x',
+      '--ml-bindaddr=192.0.2.1',
+      '--ml-bindport=17946',
+      '--l2-bfd-interval=50ms',
+      '--l2-bfd-port=1',
+    ],
+    expected: { bind: { address: '192.0.2.1', port: 17_946 }, bfd: { intervalMs: 50, detectMult: 4, port: 1 } },
+  },
+  {
+    name: 'a non-canonical IPv6 address and BFD disabled',
+    argv: ['--ml-bindaddr=2001:DB8:0::1', '--ml-labels=a=b', '--l2-bfd-interval=0', '--l2-bfd-port=7946'],
+    expected: { bind: { address: '2001:db8::1', port: 7946 }, bfd: null },
+  },
 ]
-for (const [name, argv, { bind, bfd }] of BIND_CASES) {
+for (const {
+  name,
+  argv,
+  expected: { bind, bfd },
+} of BIND_CASES) {
   test(`readMemberlistConfig resolves the bind address and BFD settings with ${name}`, async () => {
     const { config } = await read({ argv })
     assert.deepEqual([config?.bind, config?.bfd], [bind, bfd])

@@ -80,52 +80,72 @@ const RUNNING = [
   buildPod('node-3', { phase: 'Running', podIP: '192.0.2.3' }),
 ]
 
-const LISTS: readonly [string, readonly unknown[], typeof LOCAL, readonly string[]][] = [
-  ['returns all Pods except the local one', RUNNING, LOCAL, ['192.0.2.2 7946', '192.0.2.3 7946']],
-  [
-    'excludes the local address under another node name',
-    RUNNING,
-    { ...LOCAL, node: 'other' },
-    ['192.0.2.2 7946', '192.0.2.3 7946'],
-  ],
-  ['no Pods', [], LOCAL, []],
-  [
-    'returns only addresses of the local IP family',
-    RUNNING,
-    { ...LOCAL, address: '2001:db8::1' },
-    ['2001:db8::2 7946', '2001:db8::3 7946'],
-  ],
-  [
-    'skips terminated Pods',
-    [
+const LISTS: readonly Readonly<{
+  name: string
+  items: readonly unknown[]
+  local: typeof LOCAL
+  expected: readonly string[]
+}>[] = [
+  {
+    name: 'returns all Pods except the local one',
+    items: RUNNING,
+    local: LOCAL,
+    expected: ['192.0.2.2 7946', '192.0.2.3 7946'],
+  },
+  {
+    name: 'excludes the local address under another node name',
+    items: RUNNING,
+    local: { ...LOCAL, node: 'other' },
+    expected: ['192.0.2.2 7946', '192.0.2.3 7946'],
+  },
+  { name: 'no Pods', items: [], local: LOCAL, expected: [] },
+  {
+    name: 'returns only addresses of the local IP family',
+    items: RUNNING,
+    local: { ...LOCAL, address: '2001:db8::1' },
+    expected: ['2001:db8::2 7946', '2001:db8::3 7946'],
+  },
+  {
+    name: 'skips terminated Pods',
+    items: [
       buildPod('node-2', { phase: 'Failed', podIP: '192.0.2.2' }),
       buildPod('node-3', { phase: 'Succeeded', podIP: '192.0.2.3' }),
     ],
-    LOCAL,
-    [],
-  ],
-  [
-    'uses the Node address for a Pod without an IP',
-    [buildPod('node-3', { phase: 'Pending' })],
-    LOCAL,
-    ['192.0.2.3 7946'],
-  ],
-  ['skips a Pod without an IP on an unknown Node', [buildPod('node-9', { phase: 'Pending' })], LOCAL, []],
-  ['deduplicates Pods with the same address', [RUNNING[1], RUNNING[1]], LOCAL, ['192.0.2.2 7946']],
-  [
-    'tolerates malformed Pods',
-    [
+    local: LOCAL,
+    expected: [],
+  },
+  {
+    name: 'uses the Node address for a Pod without an IP',
+    items: [buildPod('node-3', { phase: 'Pending' })],
+    local: LOCAL,
+    expected: ['192.0.2.3 7946'],
+  },
+  {
+    name: 'skips a Pod without an IP on an unknown Node',
+    items: [buildPod('node-9', { phase: 'Pending' })],
+    local: LOCAL,
+    expected: [],
+  },
+  {
+    name: 'deduplicates Pods with the same address',
+    items: [RUNNING[1], RUNNING[1]],
+    local: LOCAL,
+    expected: ['192.0.2.2 7946'],
+  },
+  {
+    name: 'tolerates malformed Pods',
+    items: [
       'x',
       null,
       {},
       buildPod('node-3', { podIP: 7, podIPs: 'x' }),
       buildPod('node-2', { podIP: 'no', podIPs: [3, { ip: 'no' }] }),
     ],
-    LOCAL,
-    ['192.0.2.3 7946', '192.0.2.2 7946'],
-  ],
+    local: LOCAL,
+    expected: ['192.0.2.3 7946', '192.0.2.2 7946'],
+  },
 ]
-for (const [name, items, local, expected] of LISTS) {
+for (const { name, items, local, expected } of LISTS) {
   test(`speaker Pod discovery: ${name}`, async () => {
     const { discovery, lines } = createFixture([items], local)
     assert.deepEqual(await formatPeers(discovery), expected)
@@ -148,17 +168,17 @@ test('SpeakerPodDiscovery lists Pods by label in its namespace on first use and 
 })
 
 const ALL_NODES = ['192.0.2.2 7946', '192.0.2.3 7946']
-const FAILURES: readonly [KubeErrorCode | 'is cut', readonly string[]][] = [
-  ['unavailable', ['cannot list speaker Pods; falling back to the Node addresses']],
-  [
-    'forbidden',
-    ['cannot list speaker Pods (missing RBAC permission to list pods); falling back to the Node addresses'],
-  ],
-  ['invalid', ['cannot list speaker Pods; falling back to the Node addresses']],
-  ['is cut', ['cannot list speaker Pods; falling back to the Node addresses']],
-  ['aborted', []],
+const FAILURES: readonly Readonly<{ code: KubeErrorCode | 'is cut'; expected: readonly string[] }>[] = [
+  { code: 'unavailable', expected: ['cannot list speaker Pods; falling back to the Node addresses'] },
+  {
+    code: 'forbidden',
+    expected: ['cannot list speaker Pods (missing RBAC permission to list pods); falling back to the Node addresses'],
+  },
+  { code: 'invalid', expected: ['cannot list speaker Pods; falling back to the Node addresses'] },
+  { code: 'is cut', expected: ['cannot list speaker Pods; falling back to the Node addresses'] },
+  { code: 'aborted', expected: [] },
 ]
-for (const [code, expected] of FAILURES) {
+for (const { code, expected } of FAILURES) {
   test(`SpeakerPodDiscovery falls back to the Nodes, retries after 10 s and logs at most once (list error: ${code})`, async () => {
     const { api, clock, lines, discovery } = createFixture([code])
     assert.deepEqual(await formatPeers(discovery), ALL_NODES)
@@ -200,16 +220,20 @@ test('SpeakerPodDiscovery waits at most one second for a hanging API server and 
   assert.equal(api.requests.length, 1)
 })
 
-const BY_NODES: readonly [string, typeof LOCAL, readonly string[]][] = [
-  ['returns all Nodes except the local one', LOCAL, ALL_NODES],
-  ['excludes the local address under another node name', { ...LOCAL, node: 'other' }, ALL_NODES],
-  [
-    'returns only addresses of the local IP family',
-    { ...LOCAL, address: '2001:db8::1' },
-    ['2001:db8::2 7946', '2001:db8::3 7946'],
-  ],
+const BY_NODES: readonly Readonly<{ name: string; local: typeof LOCAL; expected: readonly string[] }>[] = [
+  { name: 'returns all Nodes except the local one', local: LOCAL, expected: ALL_NODES },
+  {
+    name: 'excludes the local address under another node name',
+    local: { ...LOCAL, node: 'other' },
+    expected: ALL_NODES,
+  },
+  {
+    name: 'returns only addresses of the local IP family',
+    local: { ...LOCAL, address: '2001:db8::1' },
+    expected: ['2001:db8::2 7946', '2001:db8::3 7946'],
+  },
 ]
-for (const [name, local, expected] of BY_NODES) {
+for (const { name, local, expected } of BY_NODES) {
   test(`speaker discovery from Nodes ${name}`, async () => {
     assert.deepEqual(await formatPeers(createNodeDiscovery({ nodes: () => NODES, port: 7946, local })), expected)
   })

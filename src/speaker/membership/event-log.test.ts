@@ -20,17 +20,17 @@ function createFixture() {
   return { clock, lines, eventLog }
 }
 
-const CASES: [string, MemberView['state'][], string[]][] = [
-  [
-    'logs a member that joins, dies and leaves',
-    ['alive', 'dead', 'alive', 'left', 'alive'],
-    ['alive', 'dead', 'alive', 'gone', 'alive'],
-  ],
-  ['does not log repeated alive messages', ['alive', 'alive', 'alive'], ['alive']],
-  ['does not log a refuted suspicion', ['alive', 'suspect', 'alive'], ['alive']],
-  ['logs the death of a suspected member', ['alive', 'suspect', 'dead'], ['alive', 'dead']],
+const CASES: Readonly<{ name: string; states: MemberView['state'][]; expected: string[] }>[] = [
+  {
+    name: 'logs a member that joins, dies and leaves',
+    states: ['alive', 'dead', 'alive', 'left', 'alive'],
+    expected: ['alive', 'dead', 'alive', 'gone', 'alive'],
+  },
+  { name: 'does not log repeated alive messages', states: ['alive', 'alive', 'alive'], expected: ['alive'] },
+  { name: 'does not log a refuted suspicion', states: ['alive', 'suspect', 'alive'], expected: ['alive'] },
+  { name: 'logs the death of a suspected member', states: ['alive', 'suspect', 'dead'], expected: ['alive', 'dead'] },
 ]
-for (const [name, states, expected] of CASES) {
+for (const { name, states, expected } of CASES) {
   test(`MembershipEventLog ${name}`, () => {
     const { lines, eventLog } = createFixture()
     for (const state of states) eventLog.logMemberUpdate(buildMember(state))

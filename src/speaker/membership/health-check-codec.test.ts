@@ -13,21 +13,21 @@ import {
 } from './health-check-codec.ts'
 import { MAX_HEALTH_CHECK_BYTES } from './node-meta.ts'
 
-const VECTORS: [string, [HealthCheckKey, HealthCheckResult][], string][] = [
-  ['none', [], ''],
-  ['the lowest port', [['1/', 'passing']], '04'],
-  [
-    'neighbours',
-    [
+const VECTORS: Readonly<{ name: string; checks: [HealthCheckKey, HealthCheckResult][]; hex: string }>[] = [
+  { name: 'none', checks: [], hex: '' },
+  { name: 'the lowest port', checks: [['1/', 'passing']], hex: '04' },
+  {
+    name: 'neighbours',
+    checks: [
       ['2/', 'passing'],
       ['2/healthz', 'failing'],
       ['34/', 'passing'],
     ],
-    '08 03 7e',
-  ],
-  ['the highest port', [['65535/healthz', 'failing']], 'ffff0f'],
+    hex: '08 03 7e',
+  },
+  { name: 'the highest port', checks: [['65535/healthz', 'failing']], hex: 'ffff0f' },
 ]
-for (const [name, checks, hex] of VECTORS) {
+for (const { name, checks, hex } of VECTORS) {
   test(`the health check codec encodes and decodes a test vector: ${name}`, () => {
     assert.equal(
       toHex(Uint8Array.from(encodeHealthCheckResults(new Map(checks.toReversed())))),
@@ -48,12 +48,12 @@ test('encodeHealthCheckResults omits pending checks', () => {
   )
 })
 
-const MALFORMED: [string, string][] = [
-  ['an unterminated varint', '04 80'],
-  ['an overlong varint', '04 80808001 04'],
-  ['a port above 65535', '04 ffff0f 04'],
+const MALFORMED: Readonly<{ name: string; hex: string }>[] = [
+  { name: 'an unterminated varint', hex: '04 80' },
+  { name: 'an overlong varint', hex: '04 80808001 04' },
+  { name: 'a port above 65535', hex: '04 ffff0f 04' },
 ]
-for (const [name, hex] of MALFORMED) {
+for (const { name, hex } of MALFORMED) {
   test(`decodeHealthCheckResults stops at ${name}`, () =>
     assert.deepEqual(decodeHealthCheckResults(fromHex(hex)), new Map([['1/', 'passing']])))
 }
@@ -95,9 +95,9 @@ test('selectHealthChecksThatFit returns the longest prefix that fits, regardless
   )
 })
 
-for (const [spacing, minCount] of [
-  [163, 190],
-  [30, 380],
+for (const { spacing, minCount } of [
+  { spacing: 163, minCount: 190 },
+  { spacing: 30, minCount: 380 },
 ] as const) {
   test(`the memberlist metadata holds at least ${minCount} health checks whose ports are ${spacing} apart`, () => {
     const checks = Array.from({ length: 400 }, (_, at) => formatHealthCheckKey({ port: 1 + at * spacing, path: '/' }))

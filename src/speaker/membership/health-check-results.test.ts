@@ -17,22 +17,52 @@ function parseResults(text: string): HealthCheckResults {
 const NO_EXCEPTIONS = { startingMember: null, noBgpSession: new Set<string>() }
 
 /** Each step has a name, the results of members a and b, the starting member, and the checks that the step affects. */
-const STEPS: [string, string, string, string | null, readonly HealthCheckKey[]][] = [
-  ['both members pass a check', '80 ok', '80 ok', null, []],
-  ['one member fails a second check that no member passes', '80 ok, 81 ill', '80 ok', null, []],
-  ['one member fails a check that the other passes', '80 ill, 81 ill', '80 ok', null, ['80/']],
-  ['the results are unchanged', '80 ill, 81 ill', '80 ok', null, []],
-  ['a member starts passing the second check', '80 ill, 81 ill', '80 ok, 81 ok', null, ['81/']],
-  ['both checks recover', '80 ok, 81 ok', '80 ok, 81 ok', null, ['80/', '81/']],
-  ['one member stops publishing results', '80 ok, 81 ok', '', null, []],
-  ['one member is starting', '80 ok, 81 ok', '', 'b', ['80/', '81/']],
-  ['the starting member has published its results', '80 ok, 81 ok', '81 ok', null, ['81/', '80/']],
-  ['no member publishes results', '', '', null, []],
+const STEPS: Readonly<{
+  name: string
+  a: string
+  b: string
+  startingMember: string | null
+  expected: readonly HealthCheckKey[]
+}>[] = [
+  { name: 'both members pass a check', a: '80 ok', b: '80 ok', startingMember: null, expected: [] },
+  {
+    name: 'one member fails a second check that no member passes',
+    a: '80 ok, 81 ill',
+    b: '80 ok',
+    startingMember: null,
+    expected: [],
+  },
+  {
+    name: 'one member fails a check that the other passes',
+    a: '80 ill, 81 ill',
+    b: '80 ok',
+    startingMember: null,
+    expected: ['80/'],
+  },
+  { name: 'the results are unchanged', a: '80 ill, 81 ill', b: '80 ok', startingMember: null, expected: [] },
+  {
+    name: 'a member starts passing the second check',
+    a: '80 ill, 81 ill',
+    b: '80 ok, 81 ok',
+    startingMember: null,
+    expected: ['81/'],
+  },
+  { name: 'both checks recover', a: '80 ok, 81 ok', b: '80 ok, 81 ok', startingMember: null, expected: ['80/', '81/'] },
+  { name: 'one member stops publishing results', a: '80 ok, 81 ok', b: '', startingMember: null, expected: [] },
+  { name: 'one member is starting', a: '80 ok, 81 ok', b: '', startingMember: 'b', expected: ['80/', '81/'] },
+  {
+    name: 'the starting member has published its results',
+    a: '80 ok, 81 ok',
+    b: '81 ok',
+    startingMember: null,
+    expected: ['81/', '80/'],
+  },
+  { name: 'no member publishes results', a: '', b: '', startingMember: null, expected: [] },
 ]
 
 test('HealthCheckAggregator reports which health checks each update affects', () => {
   const aggregator = new HealthCheckAggregator()
-  for (const [name, a, b, startingMember, expected] of STEPS) {
+  for (const { name, a, b, startingMember, expected } of STEPS) {
     const results = { a: parseResults(a), b: parseResults(b) }
     aggregator.update(new Map(Object.entries(results)), { ...NO_EXCEPTIONS, startingMember })
     assert.deepEqual(new Set(aggregator.takeChanged()), new Set(expected), name)

@@ -18,14 +18,29 @@ const buildMeshPeer = ({ name, address }: MemberView, port = 7947): MeshPeer | n
 const updateMember = (lost: LostMemberTracker, view: MemberView, port?: number): void =>
   lost.update(view, buildMeshPeer(view, port))
 
-const STATES: [string, MemberView['state'][], number, boolean][] = [
-  ['LostMemberTracker keeps a BFD session to a dead member', ['alive', 'dead'], 7947, true],
-  ['LostMemberTracker forgets a dead member that is alive again', ['dead', 'alive'], 7947, false],
-  ['LostMemberTracker does not track a suspected member', ['suspect'], 7947, false],
-  ['LostMemberTracker does not track a member that left gracefully', ['left'], 7947, false],
-  ['LostMemberTracker does not track a dead member without BFD', ['dead'], 0, false],
+const STATES: Readonly<{ name: string; states: MemberView['state'][]; port: number; expected: boolean }>[] = [
+  {
+    name: 'LostMemberTracker keeps a BFD session to a dead member',
+    states: ['alive', 'dead'],
+    port: 7947,
+    expected: true,
+  },
+  {
+    name: 'LostMemberTracker forgets a dead member that is alive again',
+    states: ['dead', 'alive'],
+    port: 7947,
+    expected: false,
+  },
+  { name: 'LostMemberTracker does not track a suspected member', states: ['suspect'], port: 7947, expected: false },
+  {
+    name: 'LostMemberTracker does not track a member that left gracefully',
+    states: ['left'],
+    port: 7947,
+    expected: false,
+  },
+  { name: 'LostMemberTracker does not track a dead member without BFD', states: ['dead'], port: 0, expected: false },
 ]
-for (const [name, states, port, expected] of STATES) {
+for (const { name, states, port, expected } of STATES) {
   test(name, () => {
     const lost = new LostMemberTracker()
     for (const state of states) updateMember(lost, buildMember(1, state), port)

@@ -79,36 +79,72 @@ test('the membership view lists drained members, and lists members without metad
   assert.deepEqual([[...drained], [...legacySpeakers]], [['a'], ['c']])
 })
 
-const HEALTH_CHECK_CASES: [string, readonly LiveMember[], readonly string[] | null][] = [
-  ['excludes no member when all pass', [passing('a', '80/'), passing('b', '80/')], []],
-  ['excludes a failing member', [passing('a', '80/'), failing('b', '80/')], ['b']],
-  ['has no effect when all members fail', [failing('a', '80/'), failing('b', '80/')], null],
-  ['does not exclude a member without a result', [passing('a', '80/'), buildMember('b'), failing('c', '80/')], ['c']],
-  ['has no effect when the only other member has no result', [failing('a', '80/'), buildMember('b')], null],
-  ['does not exclude a legacy speaker', [failing('a', '80/'), passing('b', '80/'), buildLegacyMember('c')], ['a']],
-  ['has no effect when the only other member is a legacy speaker', [failing('a', '80/'), buildLegacyMember('c')], null],
-  ['ignores a passing result for another port', [passing('a', '81/'), failing('b', '80/')], null],
-  ['ignores a passing result for another path', [passing('a', '80/healthz'), failing('b', '80/')], null],
-  [
-    'has no effect when the only other member is starting',
-    [failing('a', '80/'), { ...buildMember('b', { announces: false }) }],
-    null,
-  ],
-  [
-    'does not exclude a member whose result is pending',
-    [passing('a', '80/'), pending('b', '80/'), failing('c', '80/')],
-    ['c'],
-  ],
-  ['has no effect when the only other result is pending', [failing('a', '80/'), pending('b', '80/')], null],
-  ['excludes the starting local node while a peer passes', [passing('a', '80/'), buildStartingMember('b')], ['b']],
-  [
-    'does not exclude the starting local node while peers are pending',
-    [pending('a', '80/'), buildStartingMember('b')],
-    null,
-  ],
-  ['no members', [], null],
+const HEALTH_CHECK_CASES: Readonly<{
+  name: string
+  members: readonly LiveMember[]
+  expected: readonly string[] | null
+}>[] = [
+  { name: 'excludes no member when all pass', members: [passing('a', '80/'), passing('b', '80/')], expected: [] },
+  { name: 'excludes a failing member', members: [passing('a', '80/'), failing('b', '80/')], expected: ['b'] },
+  { name: 'has no effect when all members fail', members: [failing('a', '80/'), failing('b', '80/')], expected: null },
+  {
+    name: 'does not exclude a member without a result',
+    members: [passing('a', '80/'), buildMember('b'), failing('c', '80/')],
+    expected: ['c'],
+  },
+  {
+    name: 'has no effect when the only other member has no result',
+    members: [failing('a', '80/'), buildMember('b')],
+    expected: null,
+  },
+  {
+    name: 'does not exclude a legacy speaker',
+    members: [failing('a', '80/'), passing('b', '80/'), buildLegacyMember('c')],
+    expected: ['a'],
+  },
+  {
+    name: 'has no effect when the only other member is a legacy speaker',
+    members: [failing('a', '80/'), buildLegacyMember('c')],
+    expected: null,
+  },
+  {
+    name: 'ignores a passing result for another port',
+    members: [passing('a', '81/'), failing('b', '80/')],
+    expected: null,
+  },
+  {
+    name: 'ignores a passing result for another path',
+    members: [passing('a', '80/healthz'), failing('b', '80/')],
+    expected: null,
+  },
+  {
+    name: 'has no effect when the only other member is starting',
+    members: [failing('a', '80/'), { ...buildMember('b', { announces: false }) }],
+    expected: null,
+  },
+  {
+    name: 'does not exclude a member whose result is pending',
+    members: [passing('a', '80/'), pending('b', '80/'), failing('c', '80/')],
+    expected: ['c'],
+  },
+  {
+    name: 'has no effect when the only other result is pending',
+    members: [failing('a', '80/'), pending('b', '80/')],
+    expected: null,
+  },
+  {
+    name: 'excludes the starting local node while a peer passes',
+    members: [passing('a', '80/'), buildStartingMember('b')],
+    expected: ['b'],
+  },
+  {
+    name: 'does not exclude the starting local node while peers are pending',
+    members: [pending('a', '80/'), buildStartingMember('b')],
+    expected: null,
+  },
+  { name: 'no members', members: [], expected: null },
 ]
-for (const [name, members, expected] of HEALTH_CHECK_CASES) {
+for (const { name, members, expected } of HEALTH_CHECK_CASES) {
   test(`a health check in the membership view: ${name}`, () => {
     const aggregator = new HealthCheckAggregator()
     const view = buildMembershipView(members, aggregator)

@@ -64,11 +64,11 @@ const DISABLED_NOTICE = 'The memberlist is disabled: all nodes are assumed to ru
 const MEMBER_HEADER = '  NAME    ADDRESS    STATE  INCARNATION  BFD  SPEAKER\n'
 const EMPTY_TABLES = 'MEMBERS\n  none\n\nLEADERS\n  none\n\n'
 
-const CASES: readonly [string, unknown, string][] = [
-  ['a response with a memberlist', RESPONSE, PRINTED],
-  [
-    'a response without a memberlist, listing the Nodes',
-    {
+const CASES: readonly Readonly<{ name: string; response: unknown; expected: string }>[] = [
+  { name: 'a response with a memberlist', response: RESPONSE, expected: PRINTED },
+  {
+    name: 'a response without a memberlist, listing the Nodes',
+    response: {
       memberlistEnabled: false,
       settings: null,
       members: [
@@ -77,17 +77,22 @@ const CASES: readonly [string, unknown, string][] = [
       ],
       leaders: [],
     },
-    `${DISABLED_NOTICE}MEMBERS\n${MEMBER_HEADER}  node-1  192.0.2.1  -\n  node-2             -\n\nLEADERS\n  none\n\n`,
-  ],
-  ['a response with fields of the wrong type', { memberlistEnabled: true, members: 'x', leaders: 3 }, EMPTY_TABLES],
-  ['a null response', null, DISABLED_NOTICE + EMPTY_TABLES],
-  [
-    'a response with malformed rows',
-    { memberlistEnabled: true, members: [7], leaders: [null, { ip: 'x' }] },
-    'MEMBERS\n  NAME  ADDRESS  STATE  INCARNATION  BFD  SPEAKER\n\n\nLEADERS\n  ADDRESS  SERVICE  LEADER\n                    <none>\n  x                 <none>\n\n',
-  ],
+    expected: `${DISABLED_NOTICE}MEMBERS\n${MEMBER_HEADER}  node-1  192.0.2.1  -\n  node-2             -\n\nLEADERS\n  none\n\n`,
+  },
+  {
+    name: 'a response with fields of the wrong type',
+    response: { memberlistEnabled: true, members: 'x', leaders: 3 },
+    expected: EMPTY_TABLES,
+  },
+  { name: 'a null response', response: null, expected: DISABLED_NOTICE + EMPTY_TABLES },
+  {
+    name: 'a response with malformed rows',
+    response: { memberlistEnabled: true, members: [7], leaders: [null, { ip: 'x' }] },
+    expected:
+      'MEMBERS\n  NAME  ADDRESS  STATE  INCARNATION  BFD  SPEAKER\n\n\nLEADERS\n  ADDRESS  SERVICE  LEADER\n                    <none>\n  x                 <none>\n\n',
+  },
 ]
-for (const [name, response, expected] of CASES) {
+for (const { name, response, expected } of CASES) {
   test(`formatMemberTables renders ${name}`, () =>
     assert.equal(formatMemberTables(response).replaceAll(/ +$/gm, ''), expected))
 }

@@ -8,17 +8,25 @@ import { NameConflictDetector, type NodeNameHolder, winsNameConflict } from './n
 
 const FIRST: NodeNameHolder = { address: '10.0.0.1', incarnation: 5, announces: true }
 
-const PRECEDENCE_CASES: readonly (readonly [string, Partial<NodeNameHolder>, Partial<NodeNameHolder>])[] = [
-  ['the speaker that announces, regardless of start time', { incarnation: 9 }, { incarnation: 5, announces: false }],
-  ['the speaker that started earlier', { address: '10.0.0.9' }, { incarnation: 6 }],
-  [
-    'the speaker that started earlier if neither announces yet',
-    { announces: false },
-    { announces: false, incarnation: 6 },
-  ],
-  ['the lower address if both started at the same time', {}, { address: '10.0.0.2' }],
+const PRECEDENCE_CASES: readonly Readonly<{
+  name: string
+  winner: Partial<NodeNameHolder>
+  loser: Partial<NodeNameHolder>
+}>[] = [
+  {
+    name: 'the speaker that announces, regardless of start time',
+    winner: { incarnation: 9 },
+    loser: { incarnation: 5, announces: false },
+  },
+  { name: 'the speaker that started earlier', winner: { address: '10.0.0.9' }, loser: { incarnation: 6 } },
+  {
+    name: 'the speaker that started earlier if neither announces yet',
+    winner: { announces: false },
+    loser: { announces: false, incarnation: 6 },
+  },
+  { name: 'the lower address if both started at the same time', winner: {}, loser: { address: '10.0.0.2' } },
 ]
-for (const [name, winner, loser] of PRECEDENCE_CASES) {
+for (const { name, winner, loser } of PRECEDENCE_CASES) {
   test(`winsNameConflict gives the node name to ${name}`, () => {
     const [a, b] = [
       { ...FIRST, ...winner },

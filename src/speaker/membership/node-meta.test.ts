@@ -30,50 +30,66 @@ const HEALTH_CHECKS: HealthCheckResults = new Map([
 
 const parseNetworks = (...texts: readonly string[]) => texts.flatMap((text) => parseCidr(text) ?? [])
 
-const VECTORS: [string, Partial<SpeakerMetadata>, string][] = [
-  ['default values', {}, '4d6201 01 0001 00 03 0002 0000'],
-  ['the announcing flag', { announces: true }, '4d6201 01 0001 01 03 0002 0000'],
-  ['the Layer 2 disabled flag', { announces: true, l2Disabled: true }, '4d6201 01 0001 05 03 0002 0000'],
-  ['the drained flag', { announces: true, drained: true }, '4d6201 01 0001 09 03 0002 0000'],
-  ['the no-BGP-session flag', { announces: true, noBgpSession: true }, '4d6201 01 0001 11 03 0002 0000'],
-  ['the prefersReady field', { prefersReady: true }, '4d6201 01 0001 00 03 0002 0000 15 0001 01'],
-  ['a version', { version: '0.2.0' }, '4d6201 01 0001 00 02 0005 302e322e30 03 0002 0000'],
-  ['a BFD port', { bfdPort: 7947 }, '4d6201 01 0001 00 03 0002 1f0b'],
-  ['an instance ID', { instanceId: '0123456789abcdef' }, '4d6201 01 0001 00 03 0002 0000 08 0008 0123456789abcdef'],
-  ['health check results', { healthChecks: HEALTH_CHECKS }, '4d6201 01 0001 00 03 0002 0000 04 0004 c0fc01 03'],
-  [
-    'interfaces',
-    { missingInterfaces: new Set(['eth1', 'b']) },
-    '4d6201 01 0001 00 03 0002 0000 05 0007 6200 6574683100',
-  ],
-  [
-    'interfaces without a carrier',
-    { noCarrierInterfaces: new Set(['b']) },
-    '4d6201 01 0001 00 03 0002 0000 0a 0002 6200',
-  ],
-  [
-    'unusable interfaces',
-    {
+const VECTORS: Readonly<{ name: string; fields: Partial<SpeakerMetadata>; hex: string }>[] = [
+  { name: 'default values', fields: {}, hex: '4d6201 01 0001 00 03 0002 0000' },
+  { name: 'the announcing flag', fields: { announces: true }, hex: '4d6201 01 0001 01 03 0002 0000' },
+  {
+    name: 'the Layer 2 disabled flag',
+    fields: { announces: true, l2Disabled: true },
+    hex: '4d6201 01 0001 05 03 0002 0000',
+  },
+  { name: 'the drained flag', fields: { announces: true, drained: true }, hex: '4d6201 01 0001 09 03 0002 0000' },
+  {
+    name: 'the no-BGP-session flag',
+    fields: { announces: true, noBgpSession: true },
+    hex: '4d6201 01 0001 11 03 0002 0000',
+  },
+  { name: 'the prefersReady field', fields: { prefersReady: true }, hex: '4d6201 01 0001 00 03 0002 0000 15 0001 01' },
+  { name: 'a version', fields: { version: '0.2.0' }, hex: '4d6201 01 0001 00 02 0005 302e322e30 03 0002 0000' },
+  { name: 'a BFD port', fields: { bfdPort: 7947 }, hex: '4d6201 01 0001 00 03 0002 1f0b' },
+  {
+    name: 'an instance ID',
+    fields: { instanceId: '0123456789abcdef' },
+    hex: '4d6201 01 0001 00 03 0002 0000 08 0008 0123456789abcdef',
+  },
+  {
+    name: 'health check results',
+    fields: { healthChecks: HEALTH_CHECKS },
+    hex: '4d6201 01 0001 00 03 0002 0000 04 0004 c0fc01 03',
+  },
+  {
+    name: 'interfaces',
+    fields: { missingInterfaces: new Set(['eth1', 'b']) },
+    hex: '4d6201 01 0001 00 03 0002 0000 05 0007 6200 6574683100',
+  },
+  {
+    name: 'interfaces without a carrier',
+    fields: { noCarrierInterfaces: new Set(['b']) },
+    hex: '4d6201 01 0001 00 03 0002 0000 0a 0002 6200',
+  },
+  {
+    name: 'unusable interfaces',
+    fields: {
       unusable: [
         { protocol: 'arp', name: 'a', reason: 'port', master: 'b', replacement: 'c', isNodeWide: false },
         { protocol: 'ndp', name: 'a', reason: 'noLinkLocal', master: '', replacement: '', isNodeWide: true },
       ],
     },
-    '4d6201 01 0001 00 03 0002 0000 14 000c 03610062006300 c961000000',
-  ],
-  [
-    'networks',
-    { networks: parseNetworks('192.0.2.0/24', '10.128.0.0/9', '2001:db8::/64') },
-    '4d6201 01 0001 00 03 0002 0000 0b 0010 18c00002 090a80 c020010db800000000',
-  ],
-  ['an MTU', { mtu: 9000 }, '4d6201 01 0001 00 03 0002 0000 09 0002 2328'],
-  [
-    'MAC addresses',
-    { macs: ['02:00:00:00:00:01', '02:00:00:00:00:02'] },
-    '4d6201 01 0001 00 03 0002 0000 06 000c 020000000001 020000000002',
-  ],
+    hex: '4d6201 01 0001 00 03 0002 0000 14 000c 03610062006300 c961000000',
+  },
+  {
+    name: 'networks',
+    fields: { networks: parseNetworks('192.0.2.0/24', '10.128.0.0/9', '2001:db8::/64') },
+    hex: '4d6201 01 0001 00 03 0002 0000 0b 0010 18c00002 090a80 c020010db800000000',
+  },
+  { name: 'an MTU', fields: { mtu: 9000 }, hex: '4d6201 01 0001 00 03 0002 0000 09 0002 2328' },
+  {
+    name: 'MAC addresses',
+    fields: { macs: ['02:00:00:00:00:01', '02:00:00:00:00:02'] },
+    hex: '4d6201 01 0001 00 03 0002 0000 06 000c 020000000001 020000000002',
+  },
 ]
-for (const [name, fields, hex] of VECTORS) {
+for (const { name, fields, hex } of VECTORS) {
   test(`speaker metadata encodes and decodes ${name}`, () => {
     const metadata = { ...EMPTY_METADATA, ...fields }
     assert.equal(toHex(encodeSpeakerMetadata(metadata)), hex.replaceAll(' ', ''))
@@ -81,14 +97,14 @@ for (const [name, fields, hex] of VECTORS) {
   })
 }
 
-const INVALID: [string, string][] = [
-  ['empty metadata, as sent by MetalLB', ''],
-  ['the metadata of another application', '7b7d'],
-  ['an unknown format version', '4d6202'],
-  ['a field that extends past the end', '4d6201 01 0002 00'],
-  ['a truncated field header', '4d6201 01 00'],
+const INVALID: Readonly<{ name: string; hex: string }>[] = [
+  { name: 'empty metadata, as sent by MetalLB', hex: '' },
+  { name: 'the metadata of another application', hex: '7b7d' },
+  { name: 'an unknown format version', hex: '4d6202' },
+  { name: 'a field that extends past the end', hex: '4d6201 01 0002 00' },
+  { name: 'a truncated field header', hex: '4d6201 01 00' },
 ]
-for (const [name, hex] of INVALID)
+for (const { name, hex } of INVALID)
   test(`decodeSpeakerMetadata returns null for ${name}`, () => assert.equal(decodeSpeakerMetadata(fromHex(hex)), null))
 
 test('decodeSpeakerMetadata skips unknown fields', () => {

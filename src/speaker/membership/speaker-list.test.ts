@@ -354,15 +354,15 @@ test('SpeakerList.leave closes BFD, broadcasts the leave, waits 500 ms plus time
   assert.deepEqual(takeCalls(), [], 'no join may be attempted after leaving')
 })
 
-const NO_SUCCESSOR_CASES: [string, MemberView[]][] = [
-  ['there is no peer', []],
-  ['the only peer is dead', [buildMember('b', 2, { state: 'dead' })]],
-  [
-    'the only peer is still starting',
-    [buildMember('b', 2, { meta: encodeSpeakerMetadata({ ...METADATA, announces: false }) })],
-  ],
+const NO_SUCCESSOR_CASES: Readonly<{ name: string; others: MemberView[] }>[] = [
+  { name: 'there is no peer', others: [] },
+  { name: 'the only peer is dead', others: [buildMember('b', 2, { state: 'dead' })] },
+  {
+    name: 'the only peer is still starting',
+    others: [buildMember('b', 2, { meta: encodeSpeakerMetadata({ ...METADATA, announces: false }) })],
+  },
 ]
-for (const [name, others] of NO_SUCCESSOR_CASES) {
+for (const { name, others } of NO_SUCCESSOR_CASES) {
   test(`SpeakerList.leave skips the handover delay when ${name}`, async () => {
     const { speakerList, clock, setMembers } = await createFixture()
     await speakerList.join()

@@ -57,174 +57,205 @@ const FAR = buildPoolObject('far', ['203.0.113.0/28'])
  * A test case: name, differences from a healthy node, objects in addition to the Nodes, and the expected messages by
  * finding code.
  */
-type Case = readonly [string, Partial<NodeCheckInput>, readonly KubeObject[], Readonly<Record<string, RegExp>>]
+type Case = Readonly<{
+  name: string
+  fields: Partial<NodeCheckInput>
+  objects: readonly KubeObject[]
+  expected: Readonly<Record<string, RegExp>>
+}>
 const CASES: readonly Case[] = [
-  ['a healthy node', {}, [LAN, buildL2Advertisement('lan')], {}],
-  [
-    "noCarrier if the link to a pool's network has no carrier",
-    { links: [{ ...ETH0, carrier: false }, ETH1] },
-    [LAN, buildL2Advertisement('lan')],
-    { noCarrier: /^there is no carrier on eth0, so clients of pool lan do not reach this node; check the cable/ },
-  ],
-  [
-    'noCarrier if the interface named by an L2Advertisement has no carrier',
-    { links: [ETH0, { ...ETH1, carrier: false }] },
-    [LAN, buildL2Advertisement('lan', { interfaces: ['eth1'] })],
-    { noCarrier: /^there is no carrier on eth1,/ },
-  ],
-  [
-    'nothing if a link that no pool uses has no carrier',
-    { links: [ETH0, { ...ETH1, carrier: false }] },
-    [LAN, buildL2Advertisement('lan')],
-    {},
-  ],
-  [
-    'hostPortInUse with both of two conflicting ports',
-    { portConflicts: ['port 1', 'port 2'] },
-    [],
-    { hostPortInUse: /^port 1; port 2$/ },
-  ],
-  ['nothing if the memberlist is disabled', { memberlist: null }, [], {}],
-  [
-    'speakerUnreachable for speakers missing from the memberlist',
-    withPeerSpeaker({}, ['192.168.1.12', '192.168.1.99']),
-    [],
-    {
+  { name: 'a healthy node', fields: {}, objects: [LAN, buildL2Advertisement('lan')], expected: {} },
+  {
+    name: "noCarrier if the link to a pool's network has no carrier",
+    fields: { links: [{ ...ETH0, carrier: false }, ETH1] },
+    objects: [LAN, buildL2Advertisement('lan')],
+    expected: {
+      noCarrier: /^there is no carrier on eth0, so clients of pool lan do not reach this node; check the cable/,
+    },
+  },
+  {
+    name: 'noCarrier if the interface named by an L2Advertisement has no carrier',
+    fields: { links: [ETH0, { ...ETH1, carrier: false }] },
+    objects: [LAN, buildL2Advertisement('lan', { interfaces: ['eth1'] })],
+    expected: { noCarrier: /^there is no carrier on eth1,/ },
+  },
+  {
+    name: 'nothing if a link that no pool uses has no carrier',
+    fields: { links: [ETH0, { ...ETH1, carrier: false }] },
+    objects: [LAN, buildL2Advertisement('lan')],
+    expected: {},
+  },
+  {
+    name: 'hostPortInUse with both of two conflicting ports',
+    fields: { portConflicts: ['port 1', 'port 2'] },
+    objects: [],
+    expected: { hostPortInUse: /^port 1; port 2$/ },
+  },
+  { name: 'nothing if the memberlist is disabled', fields: { memberlist: null }, objects: [], expected: {} },
+  {
+    name: 'speakerUnreachable for speakers missing from the memberlist',
+    fields: withPeerSpeaker({}, ['192.168.1.12', '192.168.1.99']),
+    objects: [],
+    expected: {
       speakerUnreachable:
         /^no speaker answers on n2 and 192\.168\.1\.99; check .* Pod runs there, then open port 7946 \(TCP and UDP\)/,
     },
-  ],
-  [
-    'a key mismatch for a missing speaker if undecryptable gossip arrives',
-    { memberlist: { ...withPeerSpeaker({}, ['192.168.1.12']).memberlist, hasKeyMismatch: true } },
-    [],
-    { speakerUnreachable: /^no speaker answers on n2; .*another key arrive: restart the speakers/ },
-  ],
-  [
-    'nothing for a missing speaker whose Node has Ready=Unknown',
-    withPeerSpeaker({}, ['192.168.1.13']),
-    [makeNode('n3', '192.168.1.13', LOST)],
-    {},
-  ],
-  [
-    'speakerUnreachable for a speaker that responds only over TCP',
-    withPeerSpeaker({ isUdpBlocked: true }),
-    [],
-    { speakerUnreachable: /n2 answer.* 7946\/UDP/ },
-  ],
-  [
-    'speakerBfdDown for a speaker whose BFD session is down',
-    withPeerSpeaker({ isBfdUp: false }),
-    [],
-    { speakerBfdDown: /from n2, .*7947\/UDP/ },
-  ],
-  ['nothing for a speaker with which no BFD session is expected', withPeerSpeaker({ isBfdUp: null }), [], {}],
-  [
-    'a strict rp_filter on a second interface',
-    { links: [ETH0, ETH1], ...withStrictFilter('eth0', 'eth1') },
-    [],
-    {
+  },
+  {
+    name: 'a key mismatch for a missing speaker if undecryptable gossip arrives',
+    fields: { memberlist: { ...withPeerSpeaker({}, ['192.168.1.12']).memberlist, hasKeyMismatch: true } },
+    objects: [],
+    expected: { speakerUnreachable: /^no speaker answers on n2; .*another key arrive: restart the speakers/ },
+  },
+  {
+    name: 'nothing for a missing speaker whose Node has Ready=Unknown',
+    fields: withPeerSpeaker({}, ['192.168.1.13']),
+    objects: [makeNode('n3', '192.168.1.13', LOST)],
+    expected: {},
+  },
+  {
+    name: 'speakerUnreachable for a speaker that responds only over TCP',
+    fields: withPeerSpeaker({ isUdpBlocked: true }),
+    objects: [],
+    expected: { speakerUnreachable: /n2 answer.* 7946\/UDP/ },
+  },
+  {
+    name: 'speakerBfdDown for a speaker whose BFD session is down',
+    fields: withPeerSpeaker({ isBfdUp: false }),
+    objects: [],
+    expected: { speakerBfdDown: /from n2, .*7947\/UDP/ },
+  },
+  {
+    name: 'nothing for a speaker with which no BFD session is expected',
+    fields: withPeerSpeaker({ isBfdUp: null }),
+    objects: [],
+    expected: {},
+  },
+  {
+    name: 'a strict rp_filter on a second interface',
+    fields: { links: [ETH0, ETH1], ...withStrictFilter('eth0', 'eth1') },
+    objects: [],
+    expected: {
       reversePathFilter:
         /filter of eth1 is strict.* reached by eth0: run sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/,
     },
-  ],
-  ['nothing for a strict rp_filter on the only interface', withStrictFilter('eth0'), [], {}],
-  ['nothing for a loose rp_filter on a second interface', { links: [ETH0, ETH1] }, [], {}],
-  [
-    'a strict rp_filter on a VLAN with its escaped sysctl name',
-    { links: [ETH0, makeLink('eth0.5', '10.0.5.11')], ...withStrictFilter('eth0.5') },
-    [],
-    { reversePathFilter: / net\.ipv4\.conf\.eth0\/5\.rp_filter=2$/ },
-  ],
-  [
-    "mtuMismatch if the local MTU is larger than another node's",
-    { links: [makeLink('eth0', '192.168.1.11', 9000)] },
-    [],
-    { mtuMismatch: /up to 9000 bytes, and n2 .* 1500 at most: run ip link set dev eth0 mtu 1500$/ },
-  ],
-  ["nothing if the local MTU is smaller than another node's", withPeerSpeaker({ mtu: 9000 }), [], {}],
-  ["nothing if another node's MTU is unknown", withPeerSpeaker({ mtu: 0 }), [], {}],
-  [
-    'nothing for a smaller MTU on a node behind a router',
-    withPeerSpeaker({ mtu: 1400, address: '192.168.2.12' }),
-    [],
-    {},
-  ],
-  [
-    'conflicting sessions of another BGP daemon',
-    {
+  },
+  {
+    name: 'nothing for a strict rp_filter on the only interface',
+    fields: withStrictFilter('eth0'),
+    objects: [],
+    expected: {},
+  },
+  {
+    name: 'nothing for a loose rp_filter on a second interface',
+    fields: { links: [ETH0, ETH1] },
+    objects: [],
+    expected: {},
+  },
+  {
+    name: 'a strict rp_filter on a VLAN with its escaped sysctl name',
+    fields: { links: [ETH0, makeLink('eth0.5', '10.0.5.11')], ...withStrictFilter('eth0.5') },
+    objects: [],
+    expected: { reversePathFilter: / net\.ipv4\.conf\.eth0\/5\.rp_filter=2$/ },
+  },
+  {
+    name: "mtuMismatch if the local MTU is larger than another node's",
+    fields: { links: [makeLink('eth0', '192.168.1.11', 9000)] },
+    objects: [],
+    expected: { mtuMismatch: /up to 9000 bytes, and n2 .* 1500 at most: run ip link set dev eth0 mtu 1500$/ },
+  },
+  {
+    name: "nothing if the local MTU is smaller than another node's",
+    fields: withPeerSpeaker({ mtu: 9000 }),
+    objects: [],
+    expected: {},
+  },
+  { name: "nothing if another node's MTU is unknown", fields: withPeerSpeaker({ mtu: 0 }), objects: [], expected: {} },
+  {
+    name: 'nothing for a smaller MTU on a node behind a router',
+    fields: withPeerSpeaker({ mtu: 1400, address: '192.168.2.12' }),
+    objects: [],
+    expected: {},
+  },
+  {
+    name: 'conflicting sessions of another BGP daemon',
+    fields: {
       bgpConflicts: new Map([
         ['tor', 'first'],
         ['tor%2', 'second'],
         ['spine', 'third'],
       ]),
     },
-    [],
-    { bgpSessionConflict: /^BGPPeer tor and spine: first$/ },
-  ],
-  [
-    'a failure to check for conflicting BGP sessions',
-    { bgpConflictCheckFailure: 'why' },
-    [],
-    { bgpSessionsNotChecked: /^why$/ },
-  ],
-  [
-    'interfaceMissing if an L2Advertisement names an absent interface',
-    {},
-    [LAN, buildL2Advertisement('lan', { interfaces: ['eth9'] })],
-    { interfaceMissing: /^L2Advertisement lan is only for interface eth9, .* it has eth0$/ },
-  ],
-  [
-    'the absent interfaces of two L2Advertisements in one finding',
-    {},
-    [LAN, buildL2Advertisement('dmz', { interfaces: ['eth8'] }), buildL2Advertisement('lan', { interfaces: ['eth9'] })],
-    { interfaceMissing: /^L2Advertisement dmz and lan is only for interface eth8 and eth9, / },
-  ],
-  [
-    'interfaceMissing if the named interface is a bridge port',
-    {
+    objects: [],
+    expected: { bgpSessionConflict: /^BGPPeer tor and spine: first$/ },
+  },
+  {
+    name: 'a failure to check for conflicting BGP sessions',
+    fields: { bgpConflictCheckFailure: 'why' },
+    objects: [],
+    expected: { bgpSessionsNotChecked: /^why$/ },
+  },
+  {
+    name: 'interfaceMissing if an L2Advertisement names an absent interface',
+    fields: {},
+    objects: [LAN, buildL2Advertisement('lan', { interfaces: ['eth9'] })],
+    expected: { interfaceMissing: /^L2Advertisement lan is only for interface eth9, .* it has eth0$/ },
+  },
+  {
+    name: 'the absent interfaces of two L2Advertisements in one finding',
+    fields: {},
+    objects: [
+      LAN,
+      buildL2Advertisement('dmz', { interfaces: ['eth8'] }),
+      buildL2Advertisement('lan', { interfaces: ['eth9'] }),
+    ],
+    expected: { interfaceMissing: /^L2Advertisement dmz and lan is only for interface eth8 and eth9, / },
+  },
+  {
+    name: 'interfaceMissing if the named interface is a bridge port',
+    fields: {
       unusable: [
         { protocol: 'arp', name: 'eth0', reason: 'port', master: 'br0', replacement: 'br0', isNodeWide: false },
       ],
     },
-    [LAN, buildL2Advertisement('lan', { interfaces: ['eth0'] })],
-    {
+    objects: [LAN, buildL2Advertisement('lan', { interfaces: ['eth0'] })],
+    expected: {
       interfaceMissing:
         /^this node cannot answer ARP for L2Advertisement lan: eth0 is a port of br0; name br0 in spec\.interfaces instead$/,
     },
-  ],
-  [
-    'nothing if one of several named interfaces exists',
-    {},
-    [LAN, buildL2Advertisement('lan', { interfaces: ['eth9', 'eth0'] })],
-    {},
-  ],
-  [
-    'a Layer 2 pool outside all local networks',
-    {},
-    [LAN, FAR, buildL2Advertisement('all')],
-    { poolOutsideNetworks: /^pool far is .* no network of this node contains it \(192\.168\.1\.0\/24\)/ },
-  ],
-  [
-    'nothing for an off-link Layer 2 pool that only other nodes announce',
-    {},
-    [FAR, buildL2Advertisement('all', { nodeSelectors: [{ matchLabels: { rack: '2' } }] })],
-    {},
-  ],
-  [
-    'a BGP-only pool inside a local network',
-    {},
-    [LAN, FAR, buildBgpAdvertisement('all')],
-    { poolInsideNetwork: /^pool lan is announced by BGP only and lies in 192\.168\.1\.0\/24,/ },
-  ],
-  [
-    'nothing for an on-link pool announced by both Layer 2 and BGP',
-    {},
-    [LAN, buildL2Advertisement('lan'), buildBgpAdvertisement('lan')],
-    {},
-  ],
+  },
+  {
+    name: 'nothing if one of several named interfaces exists',
+    fields: {},
+    objects: [LAN, buildL2Advertisement('lan', { interfaces: ['eth9', 'eth0'] })],
+    expected: {},
+  },
+  {
+    name: 'a Layer 2 pool outside all local networks',
+    fields: {},
+    objects: [LAN, FAR, buildL2Advertisement('all')],
+    expected: { poolOutsideNetworks: /^pool far is .* no network of this node contains it \(192\.168\.1\.0\/24\)/ },
+  },
+  {
+    name: 'nothing for an off-link Layer 2 pool that only other nodes announce',
+    fields: {},
+    objects: [FAR, buildL2Advertisement('all', { nodeSelectors: [{ matchLabels: { rack: '2' } }] })],
+    expected: {},
+  },
+  {
+    name: 'a BGP-only pool inside a local network',
+    fields: {},
+    objects: [LAN, FAR, buildBgpAdvertisement('all')],
+    expected: { poolInsideNetwork: /^pool lan is announced by BGP only and lies in 192\.168\.1\.0\/24,/ },
+  },
+  {
+    name: 'nothing for an on-link pool announced by both Layer 2 and BGP',
+    fields: {},
+    objects: [LAN, buildL2Advertisement('lan'), buildBgpAdvertisement('lan')],
+    expected: {},
+  },
 ]
-for (const [name, fields, objects, expected] of CASES) {
+for (const { name, fields, objects, expected } of CASES) {
   test(`runNodeChecks reports ${name}`, () => {
     const { model } = loadTestConfig(makeNode('n1', '192.168.1.11'), makeNode('n2', '192.168.1.12'), ...objects)
     const found = new Map(

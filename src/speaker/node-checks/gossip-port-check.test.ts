@@ -14,33 +14,46 @@ const PORT_BLOCKED =
   'error gossipPortBlocked: n1 and n2 reach each other only by BFD, so a restart or a drain gives addresses two owners'
 
 /** Test cases: name, the other members as n2 sees them, and the expected findings without the common remediation. */
-const CASES: readonly (readonly [string, readonly MemberReachability[], readonly string[]])[] = [
-  ['reports nothing if all members are directly reachable', [directMember('n1'), directMember('n3')], []],
+const CASES: readonly Readonly<{ name: string; others: readonly MemberReachability[]; expected: readonly string[] }>[] =
   [
-    'leaves a member that responds only over TCP to another check',
-    [{ ...directMember('n1'), reachableVia: { way: 'tcp' } }],
-    [],
-  ],
-  [
-    'warns about a member that is reachable only through a relay',
-    [relayedMember('n1'), directMember('n3')],
-    ['warning speakerIndirectOnly: n1 and n2 reach each other only through n3'],
-  ],
-  [
-    'lists several blocked paths and relays in one warning',
-    [relayedMember('n5'), relayedMember('n1'), directMember('n4'), directMember('n3')],
-    ['warning speakerIndirectOnly: n2 reaches n1 and n5 only through n3 and n4'],
-  ],
-  ['reports an error when the last relay dies', [relayedMember('n1'), { name: 'n3', state: 'dead' }], [PORT_BLOCKED]],
-  [
-    'reports an error for a member that is reachable only by BFD',
-    [bfdOnlyMember('n1'), directMember('n3')],
-    [PORT_BLOCKED],
-  ],
-  ['ignores a relayed member that has left', [{ ...relayedMember('n1'), state: 'left' }, directMember('n3')], []],
-]
+    {
+      name: 'reports nothing if all members are directly reachable',
+      others: [directMember('n1'), directMember('n3')],
+      expected: [],
+    },
+    {
+      name: 'leaves a member that responds only over TCP to another check',
+      others: [{ ...directMember('n1'), reachableVia: { way: 'tcp' } }],
+      expected: [],
+    },
+    {
+      name: 'warns about a member that is reachable only through a relay',
+      others: [relayedMember('n1'), directMember('n3')],
+      expected: ['warning speakerIndirectOnly: n1 and n2 reach each other only through n3'],
+    },
+    {
+      name: 'lists several blocked paths and relays in one warning',
+      others: [relayedMember('n5'), relayedMember('n1'), directMember('n4'), directMember('n3')],
+      expected: ['warning speakerIndirectOnly: n2 reaches n1 and n5 only through n3 and n4'],
+    },
+    {
+      name: 'reports an error when the last relay dies',
+      others: [relayedMember('n1'), { name: 'n3', state: 'dead' }],
+      expected: [PORT_BLOCKED],
+    },
+    {
+      name: 'reports an error for a member that is reachable only by BFD',
+      others: [bfdOnlyMember('n1'), directMember('n3')],
+      expected: [PORT_BLOCKED],
+    },
+    {
+      name: 'ignores a relayed member that has left',
+      others: [{ ...relayedMember('n1'), state: 'left' }, directMember('n3')],
+      expected: [],
+    },
+  ]
 
-for (const [name, others, expected] of CASES) {
+for (const { name, others, expected } of CASES) {
   test(`checkGossipPort ${name}`, () => {
     const found = checkGossipPort('n2', 7946, [directMember('n2'), ...others])
     assert.deepEqual(

@@ -36,29 +36,44 @@ function listReported(
   return buildNetworksStatus({ node: name, model, links: [{ ...ETH0, addresses }], memberlist }, () => SETTINGS)
 }
 
-const CASES: readonly (readonly [string, keyof typeof ADDRESSES, MemberlistOptions, readonly string[]])[] = [
-  ['buildNetworksStatus reports nothing on the second speaker of a network', 'b', {}, []],
-  ["buildNetworksStatus reports a rack's network on the first speaker of that rack", 'c', {}, ['10.2.0.0/24']],
-  [
-    'buildNetworksStatus reports on the next speaker when the first one is dead',
-    'b',
-    { live: ['b', 'c'] },
-    ['10.1.0.0/24', '10.9.0.0/24'],
-  ],
-  [
-    'buildNetworksStatus ignores upstream MetalLB speakers when choosing the reporter',
-    'b',
-    { metallb: ['a'] },
-    ['10.1.0.0/24', '10.9.0.0/24'],
-  ],
-  [
-    'buildNetworksStatus uses memberlist metadata to find the speakers in a network with a pool',
-    'b',
-    { withPool: ['b', 'c'] },
-    ['10.9.0.0/24'],
-  ],
+const CASES: readonly Readonly<{
+  title: string
+  name: keyof typeof ADDRESSES
+  memberlist: MemberlistOptions
+  expected: readonly string[]
+}>[] = [
+  {
+    title: 'buildNetworksStatus reports nothing on the second speaker of a network',
+    name: 'b',
+    memberlist: {},
+    expected: [],
+  },
+  {
+    title: "buildNetworksStatus reports a rack's network on the first speaker of that rack",
+    name: 'c',
+    memberlist: {},
+    expected: ['10.2.0.0/24'],
+  },
+  {
+    title: 'buildNetworksStatus reports on the next speaker when the first one is dead',
+    name: 'b',
+    memberlist: { live: ['b', 'c'] },
+    expected: ['10.1.0.0/24', '10.9.0.0/24'],
+  },
+  {
+    title: 'buildNetworksStatus ignores upstream MetalLB speakers when choosing the reporter',
+    name: 'b',
+    memberlist: { metallb: ['a'] },
+    expected: ['10.1.0.0/24', '10.9.0.0/24'],
+  },
+  {
+    title: 'buildNetworksStatus uses memberlist metadata to find the speakers in a network with a pool',
+    name: 'b',
+    memberlist: { withPool: ['b', 'c'] },
+    expected: ['10.9.0.0/24'],
+  },
 ]
-for (const [title, name, memberlist, expected] of CASES) {
+for (const { title, name, memberlist, expected } of CASES) {
   test(title, () =>
     assert.deepEqual(
       listReported(name, memberlist).map(({ prefix }) => prefix),

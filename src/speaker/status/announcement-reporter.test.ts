@@ -66,36 +66,40 @@ function createFixture(...local: readonly string[]) {
   }
 }
 
-const ROWS: [string, PlannedService, readonly string[]][] = [
-  [
-    'sets the Layer 2 status of a Service announced on all interfaces',
-    makeL2Plan(makeClaim('192.0.2.1')),
-    ['answer all'],
-  ],
-  [
-    'lists the named interfaces if one of them exists',
-    makeL2Plan(makeClaim('192.0.2.1', ['eth0', 'eth9'])),
-    ['answer eth0,eth9'],
-  ],
-  [
-    'emits announceFailed if the named interface does not exist',
-    makeL2Plan(makeClaim('192.0.2.1', ['eth9'])),
-    ['no answer', 'Warning announceFailed a/web u 192.0.2.1'],
-  ],
-  ['sets the Layer 2 status of an IPv6-only Service', makeL2Plan(makeClaim('2001:db8::1')), ['answer all']],
-  [
-    'uses the interfaces of the first address if it is IPv6',
-    makeL2Plan(makeClaim('2001:db8::1', ['eth0']), makeClaim('192.0.2.1')),
-    ['answer eth0'],
-  ],
-  [
-    'emits announceFailed for an IPv6 address whose interface does not exist',
-    makeL2Plan(makeClaim('2001:db8::1', ['eth9'])),
-    ['no answer', 'Warning announceFailed a/web u 2001:db8::1'],
-  ],
-  ['clears the Layer 2 status of a deleted Service', DELETED, ['no answer']],
+const ROWS: Readonly<{ name: string; plan: PlannedService; expected: readonly string[] }>[] = [
+  {
+    name: 'sets the Layer 2 status of a Service announced on all interfaces',
+    plan: makeL2Plan(makeClaim('192.0.2.1')),
+    expected: ['answer all'],
+  },
+  {
+    name: 'lists the named interfaces if one of them exists',
+    plan: makeL2Plan(makeClaim('192.0.2.1', ['eth0', 'eth9'])),
+    expected: ['answer eth0,eth9'],
+  },
+  {
+    name: 'emits announceFailed if the named interface does not exist',
+    plan: makeL2Plan(makeClaim('192.0.2.1', ['eth9'])),
+    expected: ['no answer', 'Warning announceFailed a/web u 192.0.2.1'],
+  },
+  {
+    name: 'sets the Layer 2 status of an IPv6-only Service',
+    plan: makeL2Plan(makeClaim('2001:db8::1')),
+    expected: ['answer all'],
+  },
+  {
+    name: 'uses the interfaces of the first address if it is IPv6',
+    plan: makeL2Plan(makeClaim('2001:db8::1', ['eth0']), makeClaim('192.0.2.1')),
+    expected: ['answer eth0'],
+  },
+  {
+    name: 'emits announceFailed for an IPv6 address whose interface does not exist',
+    plan: makeL2Plan(makeClaim('2001:db8::1', ['eth9'])),
+    expected: ['no answer', 'Warning announceFailed a/web u 2001:db8::1'],
+  },
+  { name: 'clears the Layer 2 status of a deleted Service', plan: DELETED, expected: ['no answer'] },
 ]
-for (const [name, plan, expected] of ROWS) {
+for (const { name, plan, expected } of ROWS) {
   test(`AnnouncementReporter ${name}`, () => {
     const { reporter, takeCalls } = createFixture('eth0')
     reporter.onServicePlanned(plan)

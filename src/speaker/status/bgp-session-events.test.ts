@@ -65,55 +65,59 @@ test('BgpSessionEventRecorder emits BGPSessionDown if the configuration allows n
 })
 
 /** Cases of failed attempts: the timeline and the expected Events, with times in seconds. */
-const ATTEMPTS: [
-  name: string,
-  happens: readonly [number, 'up' | 'down' | 'failed', string][],
-  expected: readonly string[],
-][] = [
-  [
-    'ignores a failure if the second attempt succeeds',
-    [
+const ATTEMPTS: Readonly<{
+  name: string
+  timeline: readonly [number, 'up' | 'down' | 'failed', string][]
+  expected: readonly string[]
+}>[] = [
+  {
+    name: 'ignores a failure if the second attempt succeeds',
+    timeline: [
       [0, 'failed', 'refused'],
       [5, 'up', ''],
     ],
-    ['5 Up'],
-  ],
-  [
-    'reports a repeated failure cause once',
-    [
+    expected: ['5 Up'],
+  },
+  {
+    name: 'reports a repeated failure cause once',
+    timeline: [
       [0, 'failed', 'refused'],
       [7, 'failed', 'refused'],
       [90, 'failed', 'refused'],
     ],
-    ['10 Down refused'],
-  ],
-  [
-    'reports each of two alternating failure causes once',
-    Array.from({ length: 20 }, (_, attempt) => [attempt * 10, 'failed', attempt % 2 === 0 ? 'refused' : 'bad AS']),
-    ['10 Down refused', '70 Down bad AS'],
-  ],
-  [
-    'reports a failure cause that differs from the reason why the session went down',
-    [
+    expected: ['10 Down refused'],
+  },
+  {
+    name: 'reports each of two alternating failure causes once',
+    timeline: Array.from({ length: 20 }, (_, attempt) => [
+      attempt * 10,
+      'failed',
+      attempt % 2 === 0 ? 'refused' : 'bad AS',
+    ]),
+    expected: ['10 Down refused', '70 Down bad AS'],
+  },
+  {
+    name: 'reports a failure cause that differs from the reason why the session went down',
+    timeline: [
       [0, 'up', ''],
       [100, 'down', 'closed'],
       [101, 'failed', 'no answer'],
       [130, 'failed', 'no answer'],
     ],
-    ['0 Up', '100 Down closed', '160 Down no answer'],
-  ],
-  [
-    'reports the same failure cause again after the session was up',
-    [
+    expected: ['0 Up', '100 Down closed', '160 Down no answer'],
+  },
+  {
+    name: 'reports the same failure cause again after the session was up',
+    timeline: [
       [0, 'failed', 'refused'],
       [100, 'up', ''],
       [200, 'down', 'closed'],
       [201, 'failed', 'refused'],
     ],
-    ['10 Down refused', '100 Up', '200 Down closed', '260 Down refused'],
-  ],
+    expected: ['10 Down refused', '100 Up', '200 Down closed', '260 Down refused'],
+  },
 ]
-for (const [name, timeline, expected] of ATTEMPTS) {
+for (const { name, timeline, expected } of ATTEMPTS) {
   test(`BgpSessionEventRecorder ${name}`, async () => {
     const { clock, events, takeEvents } = createFixture()
     const actual: string[] = []
@@ -132,67 +136,71 @@ for (const [name, timeline, expected] of ATTEMPTS) {
 }
 
 /** Cases of session transitions: the timeline and the expected Events, with times in seconds. */
-const FLAP_CASES: [name: string, happens: readonly [number, 'up' | 'down'][], expected: readonly string[]][] = [
-  ['reports a stable session once', [[0, 'up']], ['0 Up']],
-  [
-    'ignores a duplicate up notification',
-    [
+const FLAP_CASES: Readonly<{
+  name: string
+  timeline: readonly [number, 'up' | 'down'][]
+  expected: readonly string[]
+}>[] = [
+  { name: 'reports a stable session once', timeline: [[0, 'up']], expected: ['0 Up'] },
+  {
+    name: 'ignores a duplicate up notification',
+    timeline: [
       [0, 'up'],
       [90, 'up'],
     ],
-    ['0 Up'],
-  ],
-  [
-    'reports a single short flap',
-    [
+    expected: ['0 Up'],
+  },
+  {
+    name: 'reports a single short flap',
+    timeline: [
       [0, 'up'],
       [100, 'down'],
       [105, 'up'],
     ],
-    ['0 Up', '100 Down', '105 Up'],
-  ],
-  [
-    'suppresses a second flap within a minute',
-    [
+    expected: ['0 Up', '100 Down', '105 Up'],
+  },
+  {
+    name: 'suppresses a second flap within a minute',
+    timeline: [
       [0, 'up'],
       [100, 'down'],
       [105, 'up'],
       [110, 'down'],
       [115, 'up'],
     ],
-    ['0 Up', '100 Down', '105 Up'],
-  ],
-  [
-    'reports a session that stays down after flapping when the minute ends',
-    [
+    expected: ['0 Up', '100 Down', '105 Up'],
+  },
+  {
+    name: 'reports a session that stays down after flapping when the minute ends',
+    timeline: [
       [0, 'up'],
       [100, 'down'],
       [105, 'up'],
       [110, 'down'],
     ],
-    ['0 Up', '100 Down', '105 Up', '160 Down'],
-  ],
-  [
-    'reports a session that stays up after flapping when the minute ends',
-    [
+    expected: ['0 Up', '100 Down', '105 Up', '160 Down'],
+  },
+  {
+    name: 'reports a session that stays up after flapping when the minute ends',
+    timeline: [
       [0, 'up'],
       [10, 'down'],
       [20, 'up'],
     ],
-    ['0 Up', '10 Down', '60 Up'],
-  ],
-  [
-    'reports a second outage exactly one minute after the first',
-    [
+    expected: ['0 Up', '10 Down', '60 Up'],
+  },
+  {
+    name: 'reports a second outage exactly one minute after the first',
+    timeline: [
       [0, 'up'],
       [10, 'down'],
       [60, 'up'],
       [70, 'down'],
     ],
-    ['0 Up', '10 Down', '60 Up', '70 Down'],
-  ],
+    expected: ['0 Up', '10 Down', '60 Up', '70 Down'],
+  },
 ]
-for (const [name, timeline, expected] of FLAP_CASES) {
+for (const { name, timeline, expected } of FLAP_CASES) {
   test(`BgpSessionEventRecorder ${name}`, async () => {
     const { clock, events, takeEvents } = createFixture()
     const actual: string[] = []

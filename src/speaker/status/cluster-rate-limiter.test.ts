@@ -20,15 +20,31 @@ function startCallers(
   return { clock, slots }
 }
 
-const ROWS: [string, Partial<ClusterRateLimiterOptions>, readonly number[]][] = [
-  ['every slot to a single speaker', { liveSpeakers: () => new Set(['a']) }, [0, 1, 2, 3]],
-  ['every third slot to the first of three speakers', {}, [0, 3, 6, 9]],
-  ['every third slot, offset by one, to the second of three speakers', { node: 'b' }, [1, 4, 7, 10]],
-  ['every third slot, offset by two, to the third of three speakers', { node: 'c' }, [2, 5, 8, 11]],
-  ["another member's slots to a speaker that has not joined yet", { node: 'bb' }, [2, 5, 8, 11]],
-  ['every slot to a speaker without a memberlist', { liveSpeakers: () => new Set() }, [0, 1, 2, 3]],
+const ROWS: Readonly<{ name: string; options: Partial<ClusterRateLimiterOptions>; expected: readonly number[] }>[] = [
+  { name: 'every slot to a single speaker', options: { liveSpeakers: () => new Set(['a']) }, expected: [0, 1, 2, 3] },
+  { name: 'every third slot to the first of three speakers', options: {}, expected: [0, 3, 6, 9] },
+  {
+    name: 'every third slot, offset by one, to the second of three speakers',
+    options: { node: 'b' },
+    expected: [1, 4, 7, 10],
+  },
+  {
+    name: 'every third slot, offset by two, to the third of three speakers',
+    options: { node: 'c' },
+    expected: [2, 5, 8, 11],
+  },
+  {
+    name: "another member's slots to a speaker that has not joined yet",
+    options: { node: 'bb' },
+    expected: [2, 5, 8, 11],
+  },
+  {
+    name: 'every slot to a speaker without a memberlist',
+    options: { liveSpeakers: () => new Set() },
+    expected: [0, 1, 2, 3],
+  },
 ]
-for (const [name, options, expected] of ROWS) {
+for (const { name, options, expected } of ROWS) {
   test(`ClusterRateLimiter grants ${name}`, async () => {
     const { clock, slots } = startCallers(4, options)
     await clock.advance(1000)

@@ -13,29 +13,39 @@ const UNDRAINED = 'Layer 2 cannot be drained without a memberlist'
  * Each case has a name, whether the memberlist is enabled, the Services that are still announced, and the end of the
  * expected message.
  */
-const CASES: [string, boolean, Readonly<Partial<Record<AnnounceProtocol, readonly string[]>>>, string][] = [
-  ['no remaining Services', true, {}, ' and announces nothing'],
-  [
-    'remaining Services on both protocols',
-    true,
-    { layer2: ['a/web'], bgp: ['a/db', 'a/web'] },
-    `, but ${NO_SUCCESSOR}: a/db and a/web`,
-  ],
-  ['remaining BGP Services without a memberlist', false, { bgp: ['a/db'] }, `, but ${NO_SUCCESSOR}: a/db`],
-  [
-    'remaining Layer 2 Services without a memberlist',
-    false,
-    { layer2: ['a/web'] },
-    `, but still announces a/web, because ${UNDRAINED}`,
-  ],
-  [
-    'remaining Services on both protocols without a memberlist',
-    false,
-    { layer2: ['a/web'], bgp: ['a/db'] },
-    `, but still announces a/web, because ${UNDRAINED}, and Services that no other node can take over: a/db`,
-  ],
+const CASES: Readonly<{
+  name: string
+  hasMemberlist: boolean
+  announced: Readonly<Partial<Record<AnnounceProtocol, readonly string[]>>>
+  expected: string
+}>[] = [
+  { name: 'no remaining Services', hasMemberlist: true, announced: {}, expected: ' and announces nothing' },
+  {
+    name: 'remaining Services on both protocols',
+    hasMemberlist: true,
+    announced: { layer2: ['a/web'], bgp: ['a/db', 'a/web'] },
+    expected: `, but ${NO_SUCCESSOR}: a/db and a/web`,
+  },
+  {
+    name: 'remaining BGP Services without a memberlist',
+    hasMemberlist: false,
+    announced: { bgp: ['a/db'] },
+    expected: `, but ${NO_SUCCESSOR}: a/db`,
+  },
+  {
+    name: 'remaining Layer 2 Services without a memberlist',
+    hasMemberlist: false,
+    announced: { layer2: ['a/web'] },
+    expected: `, but still announces a/web, because ${UNDRAINED}`,
+  },
+  {
+    name: 'remaining Services on both protocols without a memberlist',
+    hasMemberlist: false,
+    announced: { layer2: ['a/web'], bgp: ['a/db'] },
+    expected: `, but still announces a/web, because ${UNDRAINED}, and Services that no other node can take over: a/db`,
+  },
 ]
-for (const [name, hasMemberlist, announced, expected] of CASES) {
+for (const { name, hasMemberlist, announced, expected } of CASES) {
   test(`DrainStatusTracker reports a drained node with ${name}`, () => {
     const options = { node: 'n1', log: createLog('error', () => {}), membership: hasMemberlist ? {} : null }
     const decisions = { layer2: new DecisionLog(options, 'layer2'), bgp: new DecisionLog(options, 'bgp') }

@@ -21,68 +21,117 @@ const writeAction = (name: string, content: L2StatusContent): ServiceStatusActio
   content,
 })
 
-const ROWS: [
-  string,
-  L2StatusContent | null,
-  readonly ServiceStatusObject<L2StatusContent>[],
-  readonly ServiceStatusAction<L2StatusContent>[],
-][] = [
-  ['creates the object if the node announces and none exists', ALL, [], [{ type: 'create' }]],
-  ['does nothing if the object is up to date', ALL, [makeLocal('a')], []],
-  ['writes the status of an object that has none', ALL, [makeLocal('a', null)], [writeAction('a', ALL)]],
-  ['writes the status if the interfaces differ', ETH, [makeLocal('a')], [writeAction('a', ETH)]],
-  ['writes the status if the interface restriction was removed', ALL, [makeLocal('a', ETH)], [writeAction('a', ALL)]],
-  ['ignores the order of interfaces', ETH, [makeLocal('a', { interfaces: ['eth1', 'eth0'] })], []],
-  ['deletes a duplicate object', ALL, [makeLocal('b'), makeLocal('a')], [deleteAction('b')]],
-  ['keeps the duplicate that has a status', ALL, [makeLocal('a', null), makeLocal('b')], [deleteAction('a')]],
-  [
-    "replaces another node's object if this node announces",
-    ALL,
-    [makeRemote('y')],
-    [{ type: 'create' }, deleteAction('y')],
-  ],
-  ["deletes another node's object if both nodes have one", ALL, [makeRemote('y'), makeLocal('a')], [deleteAction('y')]],
-  ['does nothing if the node does not announce and no object exists', null, [], []],
-  [
-    "deletes all of the node's objects if it does not announce",
-    null,
-    [makeLocal('a'), makeLocal('b', null)],
-    [deleteAction('a'), deleteAction('b')],
-  ],
-  ["keeps another node's object if this node does not announce", null, [makeRemote('y')], []],
-  [
-    'deletes only the local object if this node does not announce',
-    null,
-    [makeRemote('y'), makeLocal('a')],
-    [deleteAction('a')],
-  ],
+const ROWS: Readonly<{
+  name: string
+  content: L2StatusContent | null
+  existing: readonly ServiceStatusObject<L2StatusContent>[]
+  steps: readonly ServiceStatusAction<L2StatusContent>[]
+}>[] = [
+  {
+    name: 'creates the object if the node announces and none exists',
+    content: ALL,
+    existing: [],
+    steps: [{ type: 'create' }],
+  },
+  { name: 'does nothing if the object is up to date', content: ALL, existing: [makeLocal('a')], steps: [] },
+  {
+    name: 'writes the status of an object that has none',
+    content: ALL,
+    existing: [makeLocal('a', null)],
+    steps: [writeAction('a', ALL)],
+  },
+  {
+    name: 'writes the status if the interfaces differ',
+    content: ETH,
+    existing: [makeLocal('a')],
+    steps: [writeAction('a', ETH)],
+  },
+  {
+    name: 'writes the status if the interface restriction was removed',
+    content: ALL,
+    existing: [makeLocal('a', ETH)],
+    steps: [writeAction('a', ALL)],
+  },
+  {
+    name: 'ignores the order of interfaces',
+    content: ETH,
+    existing: [makeLocal('a', { interfaces: ['eth1', 'eth0'] })],
+    steps: [],
+  },
+  {
+    name: 'deletes a duplicate object',
+    content: ALL,
+    existing: [makeLocal('b'), makeLocal('a')],
+    steps: [deleteAction('b')],
+  },
+  {
+    name: 'keeps the duplicate that has a status',
+    content: ALL,
+    existing: [makeLocal('a', null), makeLocal('b')],
+    steps: [deleteAction('a')],
+  },
+  {
+    name: "replaces another node's object if this node announces",
+    content: ALL,
+    existing: [makeRemote('y')],
+    steps: [{ type: 'create' }, deleteAction('y')],
+  },
+  {
+    name: "deletes another node's object if both nodes have one",
+    content: ALL,
+    existing: [makeRemote('y'), makeLocal('a')],
+    steps: [deleteAction('y')],
+  },
+  { name: 'does nothing if the node does not announce and no object exists', content: null, existing: [], steps: [] },
+  {
+    name: "deletes all of the node's objects if it does not announce",
+    content: null,
+    existing: [makeLocal('a'), makeLocal('b', null)],
+    steps: [deleteAction('a'), deleteAction('b')],
+  },
+  {
+    name: "keeps another node's object if this node does not announce",
+    content: null,
+    existing: [makeRemote('y')],
+    steps: [],
+  },
+  {
+    name: 'deletes only the local object if this node does not announce',
+    content: null,
+    existing: [makeRemote('y'), makeLocal('a')],
+    steps: [deleteAction('a')],
+  },
 ]
-for (const [name, content, known, steps] of ROWS) {
+for (const { name, content, existing, steps } of ROWS) {
   test(`diffServiceStatus ${name}`, () => {
-    assert.deepEqual(diffServiceStatus(content, { statusKind: L2_STATUS_KIND, node: 'me', known }), steps)
+    assert.deepEqual(diffServiceStatus(content, { statusKind: L2_STATUS_KIND, node: 'me', known: existing }), steps)
   })
 }
 
 const PEERS: BgpStatusContent = { peers: ['tor-a', 'tor-b'] }
-const PEER_CASES: [string, BgpStatusContent, readonly ServiceStatusAction<BgpStatusContent>[]][] = [
-  ['keeps a ServiceBGPStatus with the expected peers', PEERS, []],
-  [
-    'rewrites a ServiceBGPStatus with a missing peer',
-    { peers: ['tor-a'] },
-    [{ type: 'write', name: 'a', content: PEERS }],
-  ],
-  [
-    'rewrites a ServiceBGPStatus with a different peer',
-    { peers: ['tor-a', 'tor-c'] },
-    [{ type: 'write', name: 'a', content: PEERS }],
-  ],
-  [
-    'rewrites a ServiceBGPStatus with unsorted peers',
-    { peers: ['tor-b', 'tor-a'] },
-    [{ type: 'write', name: 'a', content: PEERS }],
-  ],
+const PEER_CASES: Readonly<{
+  name: string
+  status: BgpStatusContent
+  steps: readonly ServiceStatusAction<BgpStatusContent>[]
+}>[] = [
+  { name: 'keeps a ServiceBGPStatus with the expected peers', status: PEERS, steps: [] },
+  {
+    name: 'rewrites a ServiceBGPStatus with a missing peer',
+    status: { peers: ['tor-a'] },
+    steps: [{ type: 'write', name: 'a', content: PEERS }],
+  },
+  {
+    name: 'rewrites a ServiceBGPStatus with a different peer',
+    status: { peers: ['tor-a', 'tor-c'] },
+    steps: [{ type: 'write', name: 'a', content: PEERS }],
+  },
+  {
+    name: 'rewrites a ServiceBGPStatus with unsorted peers',
+    status: { peers: ['tor-b', 'tor-a'] },
+    steps: [{ type: 'write', name: 'a', content: PEERS }],
+  },
 ]
-for (const [name, status, steps] of PEER_CASES) {
+for (const { name, status, steps } of PEER_CASES) {
   test(`diffServiceStatus ${name}`, () => {
     const known = [{ name: 'a', node: 'me', status }]
     assert.deepEqual(diffServiceStatus(PEERS, { statusKind: BGP_STATUS_KIND, node: 'me', known }), steps)

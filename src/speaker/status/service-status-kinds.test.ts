@@ -26,15 +26,15 @@ const makeRoute = (name: string): PeerRoute => ({
 })
 const makePlan = (...peers: readonly string[]): BgpPlan => ({ announce: true, routes: peers.map(makeRoute) })
 
-const ROWS: [string, BgpPlan | null, readonly string[] | null][] = [
-  ['no plan', null, null],
-  ['a plan that does not announce', { announce: false, reason: 'noPeer', message: '' }, null],
-  ['no routes', makePlan(), null],
-  ['one peer', makePlan('tor'), ['tor']],
-  ['unsorted peers', makePlan('tor-b', 'tor-a', 'spine'), ['spine', 'tor-a', 'tor-b']],
-  ['two prefixes for one peer', makePlan('tor', 'tor'), ['tor']],
+const ROWS: Readonly<{ name: string; bgpPlan: BgpPlan | null; peers: readonly string[] | null }>[] = [
+  { name: 'no plan', bgpPlan: null, peers: null },
+  { name: 'a plan that does not announce', bgpPlan: { announce: false, reason: 'noPeer', message: '' }, peers: null },
+  { name: 'no routes', bgpPlan: makePlan(), peers: null },
+  { name: 'one peer', bgpPlan: makePlan('tor'), peers: ['tor'] },
+  { name: 'unsorted peers', bgpPlan: makePlan('tor-b', 'tor-a', 'spine'), peers: ['spine', 'tor-a', 'tor-b'] },
+  { name: 'two prefixes for one peer', bgpPlan: makePlan('tor', 'tor'), peers: ['tor'] },
 ]
-for (const [name, bgpPlan, peers] of ROWS) {
+for (const { name, bgpPlan, peers } of ROWS) {
   test(`buildBgpStatusContent returns ${peers?.join() ?? 'null'} for ${name}`, () => {
     assert.deepEqual(buildBgpStatusContent(bgpPlan), peers && { peers })
   })

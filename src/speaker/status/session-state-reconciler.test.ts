@@ -129,81 +129,84 @@ test('SessionStateReconciler writes BFD timers that change without an event', as
 })
 
 /** Cases of session states: the timeline and the expected writes, with times in seconds. */
-const TIMELINE_CASES: [
-  name: string,
-  happens: readonly [number, BgpSessionStatus | null][],
-  written: readonly string[],
-][] = [
-  [
-    'writes only Established for a session that comes up immediately',
-    [
+const TIMELINE_CASES: Readonly<{
+  name: string
+  timeline: readonly [number, BgpSessionStatus | null][]
+  written: readonly string[]
+}>[] = [
+  {
+    name: 'writes only Established for a session that comes up immediately',
+    timeline: [
       [0, makeDownState('')],
       [1, UP],
     ],
-    ['1 Established'],
-  ],
-  [
-    'writes a session that never comes up after 3 s',
-    [
+    written: ['1 Established'],
+  },
+  {
+    name: 'writes a session that never comes up after 3 s',
+    timeline: [
       [0, makeDownState('')],
       [1, makeDownState('refused')],
     ],
-    ['3 Active refused'],
-  ],
-  [
-    'adds the failure reason when a connection attempt times out',
-    [
+    written: ['3 Active refused'],
+  },
+  {
+    name: 'adds the failure reason when a connection attempt times out',
+    timeline: [
       [0, makeDownState('')],
       [10, makeDownState('no answer')],
     ],
-    ['3 Active', '13 Active no answer'],
-  ],
-  [
-    'does not write an outage shorter than 3 s',
-    [
+    written: ['3 Active', '13 Active no answer'],
+  },
+  {
+    name: 'does not write an outage shorter than 3 s',
+    timeline: [
       [0, UP],
       [100, makeDownState('closed')],
       [102, UP],
     ],
-    ['0 Established'],
-  ],
-  [
-    'writes a lost session after 3 s',
-    [
+    written: ['0 Established'],
+  },
+  {
+    name: 'writes a lost session after 3 s',
+    timeline: [
       [0, UP],
       [100, makeDownState('closed')],
     ],
-    ['0 Established', '103 Active closed'],
-  ],
-  [
-    'writes repeated outages and each recovery',
-    Array.from({ length: 5 }, (_, step) => [step * 10, step % 2 === 0 ? UP : makeDownState('closed')]),
-    ['0 Established', '13 Active closed', '20 Established', '33 Active closed', '40 Established'],
-  ],
-  [
-    'deletes the object of a removed session',
-    [
+    written: ['0 Established', '103 Active closed'],
+  },
+  {
+    name: 'writes repeated outages and each recovery',
+    timeline: Array.from({ length: 5 }, (_, step) => [step * 10, step % 2 === 0 ? UP : makeDownState('closed')]),
+    written: ['0 Established', '13 Active closed', '20 Established', '33 Active closed', '40 Established'],
+  },
+  {
+    name: 'deletes the object of a removed session',
+    timeline: [
       [0, UP],
       [100, null],
     ],
-    ['0 Established', '100 delete n-tor'],
-  ],
-  [
-    'writes a new failure reason after a minute',
-    [
+    written: ['0 Established', '100 delete n-tor'],
+  },
+  {
+    name: 'writes a new failure reason after a minute',
+    timeline: [
       [0, makeDownState('refused')],
       [100, makeDownState('bad AS')],
       [110, makeDownState('bad AS')],
     ],
-    ['3 Active refused', '160 Active bad AS'],
-  ],
-  [
-    'debounces two alternating failure reasons',
-    Array.from({ length: 20 }, (_, step) => [step * 10, makeDownState(step % 2 === 0 ? 'refused' : 'closed')]),
-    ['3 Active refused', '250 Active closed'],
-  ],
+    written: ['3 Active refused', '160 Active bad AS'],
+  },
+  {
+    name: 'debounces two alternating failure reasons',
+    timeline: Array.from({ length: 20 }, (_, step) => [
+      step * 10,
+      makeDownState(step % 2 === 0 ? 'refused' : 'closed'),
+    ]),
+    written: ['3 Active refused', '250 Active closed'],
+  },
 ]
-for (const [name, timeline, written] of TIMELINE_CASES) {
+for (const { name, timeline, written } of TIMELINE_CASES) {
   test(`SessionStateReconciler ${name}`, async () => {
     const { clock, states, setState, takeCalls } = createFixture()
     states.start()

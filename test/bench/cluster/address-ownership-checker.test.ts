@@ -15,49 +15,49 @@ const buildEvent = (type: WatchEvent['type'], name: string, ip?: string): WatchE
 })
 
 /** Each case has a name, the watch events, and the expected violations. */
-const CASES: [string, WatchEvent[], string[]][] = [
-  [
-    'accepts two Services with different addresses',
-    [buildEvent('ADDED', 'a'), buildEvent('MODIFIED', 'a', '1'), buildEvent('ADDED', 'b', '2')],
-    [],
-  ],
-  [
-    'accepts a repeated event with the same address',
-    [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a', '1')],
-    [],
-  ],
-  [
-    'accepts the reuse of an address after its Service is deleted',
-    [buildEvent('ADDED', 'a', '1'), buildEvent('DELETED', 'a', '1'), buildEvent('ADDED', 'b', '1')],
-    [],
-  ],
-  [
-    'reports an address that two Services hold',
-    [buildEvent('ADDED', 'a', '1'), buildEvent('ADDED', 'b', '1')],
-    ['1 went to b while a held it'],
-  ],
-  [
-    'reports a Service that loses its address',
-    [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a')],
-    ['a lost 1'],
-  ],
-  [
-    'reports a Service whose address changes',
-    [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a', '2')],
-    ['a lost 1 and got 2'],
-  ],
-  [
-    'keeps tracking a duplicate address after its first holder is deleted',
-    [
+const CASES: Readonly<{ name: string; events: WatchEvent[]; violations: string[] }>[] = [
+  {
+    name: 'accepts two Services with different addresses',
+    events: [buildEvent('ADDED', 'a'), buildEvent('MODIFIED', 'a', '1'), buildEvent('ADDED', 'b', '2')],
+    violations: [],
+  },
+  {
+    name: 'accepts a repeated event with the same address',
+    events: [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a', '1')],
+    violations: [],
+  },
+  {
+    name: 'accepts the reuse of an address after its Service is deleted',
+    events: [buildEvent('ADDED', 'a', '1'), buildEvent('DELETED', 'a', '1'), buildEvent('ADDED', 'b', '1')],
+    violations: [],
+  },
+  {
+    name: 'reports an address that two Services hold',
+    events: [buildEvent('ADDED', 'a', '1'), buildEvent('ADDED', 'b', '1')],
+    violations: ['1 went to b while a held it'],
+  },
+  {
+    name: 'reports a Service that loses its address',
+    events: [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a')],
+    violations: ['a lost 1'],
+  },
+  {
+    name: 'reports a Service whose address changes',
+    events: [buildEvent('ADDED', 'a', '1'), buildEvent('MODIFIED', 'a', '2')],
+    violations: ['a lost 1 and got 2'],
+  },
+  {
+    name: 'keeps tracking a duplicate address after its first holder is deleted',
+    events: [
       buildEvent('ADDED', 'a', '1'),
       buildEvent('ADDED', 'b', '1'),
       buildEvent('DELETED', 'a', '1'),
       buildEvent('ADDED', 'c', '1'),
     ],
-    ['1 went to b while a held it', '1 went to c while b held it'],
-  ],
+    violations: ['1 went to b while a held it', '1 went to c while b held it'],
+  },
 ]
-for (const [name, events, violations] of CASES) {
+for (const { name, events, violations } of CASES) {
   test(`AddressOwnershipChecker: ${name}`, () => {
     const checker = new AddressOwnershipChecker()
     for (const event of events) checker.onEvent(event)

@@ -7,24 +7,54 @@ import { FAILURE_SCENARIOS } from './scenarios.ts'
 
 const NO_IMPACT: TrafficImpact = { sent: 100, lost: 0, retried: 0, maxGapMs: 20, lossMs: 0, reason: '', arpMs: 10 }
 
-const CASES: readonly [
-  name: string,
-  seen: Partial<TrafficImpact>,
-  mostMs: number | null,
-  tolerance: number,
-  kept: boolean,
-][] = [
-  ['no client impact', {}, 0, 1, true],
-  ['one lost request if none is allowed', { lost: 1 }, 0, 1, false],
-  ['an ARP retransmission if no impact is allowed', { arpMs: 1100 }, 0, 1, false],
-  ['an outage below the limit', { lost: 40, maxGapMs: 450, lossMs: 400 }, 1000, 1, true],
-  ['an outage above the limit', { maxGapMs: 1100 }, 1000, 1, false],
-  ['partial request loss for longer than the limit', { lost: 9, lossMs: 1100 }, 1000, 1, false],
-  ['an ARP outage above the limit', { arpMs: 1100 }, 1000, 1, false],
-  ['an outage above the limit but within the tolerance', { maxGapMs: 1100 }, 1000, 2, true],
-  ['any impact if there is no limit', { lost: 50, lossMs: 9000 }, null, 1, true],
+const CASES: readonly Readonly<{
+  name: string
+  observed: Partial<TrafficImpact>
+  maxMs: number | null
+  tolerance: number
+  isAccepted: boolean
+}>[] = [
+  { name: 'no client impact', observed: {}, maxMs: 0, tolerance: 1, isAccepted: true },
+  { name: 'one lost request if none is allowed', observed: { lost: 1 }, maxMs: 0, tolerance: 1, isAccepted: false },
+  {
+    name: 'an ARP retransmission if no impact is allowed',
+    observed: { arpMs: 1100 },
+    maxMs: 0,
+    tolerance: 1,
+    isAccepted: false,
+  },
+  {
+    name: 'an outage below the limit',
+    observed: { lost: 40, maxGapMs: 450, lossMs: 400 },
+    maxMs: 1000,
+    tolerance: 1,
+    isAccepted: true,
+  },
+  { name: 'an outage above the limit', observed: { maxGapMs: 1100 }, maxMs: 1000, tolerance: 1, isAccepted: false },
+  {
+    name: 'partial request loss for longer than the limit',
+    observed: { lost: 9, lossMs: 1100 },
+    maxMs: 1000,
+    tolerance: 1,
+    isAccepted: false,
+  },
+  { name: 'an ARP outage above the limit', observed: { arpMs: 1100 }, maxMs: 1000, tolerance: 1, isAccepted: false },
+  {
+    name: 'an outage above the limit but within the tolerance',
+    observed: { maxGapMs: 1100 },
+    maxMs: 1000,
+    tolerance: 2,
+    isAccepted: true,
+  },
+  {
+    name: 'any impact if there is no limit',
+    observed: { lost: 50, lossMs: 9000 },
+    maxMs: null,
+    tolerance: 1,
+    isAccepted: true,
+  },
 ]
-for (const [name, observed, maxMs, tolerance, isAccepted] of CASES) {
+for (const { name, observed, maxMs, tolerance, isAccepted } of CASES) {
   test(`isWithinLimit for ${name}: limit ${isAccepted ? 'kept' : 'broken'}`, () => {
     assert.equal(isWithinLimit({ ...NO_IMPACT, ...observed }, { guide: '', maxMs }, tolerance), isAccepted)
   })

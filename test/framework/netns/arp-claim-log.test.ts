@@ -25,23 +25,29 @@ test('parseArpClaim parses replies and gratuitous ARPs and ignores other arp-pro
     assert.equal(parseArpClaim(other), undefined)
 })
 
-const REPLY_GAP_CASES: readonly (readonly [
-  name: string,
-  claims: string[],
-  fromMs: number,
-  toMs: number,
-  expected: number,
-])[] = [
-  ['returns the whole span if there are no replies', [], 10, 110, 100],
-  ['finds a gap in the middle of the span', ['A10', 'A15', 'A65', 'A70'], 10, 70, 50],
-  ['finds a gap at the end of the span', ['A10', 'A15'], 10, 100, 85],
-  ['finds a gap at the start of the span', ['A60', 'A65'], 10, 65, 50],
-  ['counts replies from any host', ['A10', 'B20', 'A30'], 10, 30, 10],
-  ['ignores gratuitous ARPs', ['A10', 'b20', 'A40'], 10, 40, 30],
-  ['ignores replies outside the span', ['A5', 'A20', 'A90', 'A95'], 10, 30, 10],
+const REPLY_GAP_CASES: readonly Readonly<{
+  name: string
+  claims: string[]
+  fromMs: number
+  toMs: number
+  expected: number
+}>[] = [
+  { name: 'returns the whole span if there are no replies', claims: [], fromMs: 10, toMs: 110, expected: 100 },
+  {
+    name: 'finds a gap in the middle of the span',
+    claims: ['A10', 'A15', 'A65', 'A70'],
+    fromMs: 10,
+    toMs: 70,
+    expected: 50,
+  },
+  { name: 'finds a gap at the end of the span', claims: ['A10', 'A15'], fromMs: 10, toMs: 100, expected: 85 },
+  { name: 'finds a gap at the start of the span', claims: ['A60', 'A65'], fromMs: 10, toMs: 65, expected: 50 },
+  { name: 'counts replies from any host', claims: ['A10', 'B20', 'A30'], fromMs: 10, toMs: 30, expected: 10 },
+  { name: 'ignores gratuitous ARPs', claims: ['A10', 'b20', 'A40'], fromMs: 10, toMs: 40, expected: 30 },
+  { name: 'ignores replies outside the span', claims: ['A5', 'A20', 'A90', 'A95'], fromMs: 10, toMs: 30, expected: 10 },
 ]
 
-for (const [name, claims, fromMs, toMs, expected] of REPLY_GAP_CASES) {
+for (const { name, claims, fromMs, toMs, expected } of REPLY_GAP_CASES) {
   test(`ArpClaimLog.measureMaxReplyGapMs ${name}`, () => {
     assert.equal(buildClaimLog(...claims).measureMaxReplyGapMs(IP, { fromMs, toMs }), expected)
   })
@@ -55,14 +61,18 @@ test('ArpClaimLog finds the first reply and the first claim from a different MAC
   assert.equal(claimLog.findFirstReplyFromOther('198.18.0.2', A, 0), undefined)
 })
 
-const NON_OWNER_CLAIM_CASES: readonly (readonly [name: string, claims: string[], expected: number | null])[] = [
-  ['returns null if only one host claims the address', ['A10', 'A20'], null],
-  ['returns the last claim of the host that lost the address', ['A10', 'B11', 'A20', 'B21', 'B30'], 20],
-  ['counts gratuitous ARPs', ['B10', 'B15', 'a18', 'B20'], 18],
-  ['ignores claims after the span', ['B10', 'B15', 'A200'], null],
+const NON_OWNER_CLAIM_CASES: readonly Readonly<{ name: string; claims: string[]; expected: number | null }>[] = [
+  { name: 'returns null if only one host claims the address', claims: ['A10', 'A20'], expected: null },
+  {
+    name: 'returns the last claim of the host that lost the address',
+    claims: ['A10', 'B11', 'A20', 'B21', 'B30'],
+    expected: 20,
+  },
+  { name: 'counts gratuitous ARPs', claims: ['B10', 'B15', 'a18', 'B20'], expected: 18 },
+  { name: 'ignores claims after the span', claims: ['B10', 'B15', 'A200'], expected: null },
 ]
 
-for (const [name, claims, expected] of NON_OWNER_CLAIM_CASES) {
+for (const { name, claims, expected } of NON_OWNER_CLAIM_CASES) {
   test(`ArpClaimLog.findLastNonOwnerClaimMs ${name}`, () => {
     assert.equal(buildClaimLog(...claims).findLastNonOwnerClaimMs(IP, { fromMs: 0, toMs: 100 }), expected)
   })

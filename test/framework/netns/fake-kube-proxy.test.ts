@@ -11,35 +11,35 @@ const buildHttpFrontend = (...backends: ReturnType<typeof buildBackend>[]): Serv
   backends,
 })
 
-const CASES: [string, ServiceFrontend[], string[]][] = [
-  ['renderKubeProxyRules generates no DNAT or reject rules without Services', [], []],
-  [
-    'renderKubeProxyRules balances round-robin across two Pods and rejects other ports',
-    [buildHttpFrontend(buildBackend('10.0.0.1'), buildBackend('10.0.0.2', 8080))],
-    [
+const CASES: Readonly<{ name: string; frontends: ServiceFrontend[]; rules: string[] }>[] = [
+  { name: 'renderKubeProxyRules generates no DNAT or reject rules without Services', frontends: [], rules: [] },
+  {
+    name: 'renderKubeProxyRules balances round-robin across two Pods and rejects other ports',
+    frontends: [buildHttpFrontend(buildBackend('10.0.0.1'), buildBackend('10.0.0.2', 8080))],
+    rules: [
       'ip daddr 192.0.2.1 tcp dport 80 dnat ip to numgen inc mod 2 map { 0 : 10.0.0.1 . 80, 1 : 10.0.0.2 . 8080 }',
       'ip daddr { 192.0.2.1 } meta l4proto tcp reject with tcp reset',
     ],
-  ],
-  [
-    'renderKubeProxyRules rejects connections to a Service without Pods',
-    [buildHttpFrontend()],
-    ['ip daddr { 192.0.2.1 } meta l4proto tcp reject with tcp reset'],
-  ],
-  [
-    'renderKubeProxyRules generates two DNAT rules and one reject rule for Services that share an address',
-    [
+  },
+  {
+    name: 'renderKubeProxyRules rejects connections to a Service without Pods',
+    frontends: [buildHttpFrontend()],
+    rules: ['ip daddr { 192.0.2.1 } meta l4proto tcp reject with tcp reset'],
+  },
+  {
+    name: 'renderKubeProxyRules generates two DNAT rules and one reject rule for Services that share an address',
+    frontends: [
       buildHttpFrontend(buildBackend('10.0.0.1')),
       { ...buildHttpFrontend(buildBackend('10.0.0.1', 53)), protocol: 'UDP', port: 53 },
     ],
-    [
+    rules: [
       'ip daddr 192.0.2.1 tcp dport 80 dnat ip to numgen inc mod 1 map { 0 : 10.0.0.1 . 80 }',
       'ip daddr 192.0.2.1 udp dport 53 dnat ip to numgen inc mod 1 map { 0 : 10.0.0.1 . 53 }',
       'ip daddr { 192.0.2.1 } meta l4proto tcp reject with tcp reset',
     ],
-  ],
+  },
 ]
-for (const [name, frontends, rules] of CASES) {
+for (const { name, frontends, rules } of CASES) {
   test(name, () => {
     const lines = renderKubeProxyRules(frontends).split('\n')
     assert.deepEqual(

@@ -6,35 +6,40 @@ import { parseNeighborEvent } from './neighbor-monitor.ts'
 const MAC = '02:00:00:00:00:12'
 
 // Sample output of iproute2 6.1.
-const CASES: [string, string, { ip: string; mac: string; state: string } | undefined][] = [
+const CASES: Readonly<{ name: string; line: string; event: { ip: string; mac: string; state: string } | undefined }>[] =
   [
-    'parseNeighborEvent parses a REACHABLE entry (ARP reply)',
-    `192.0.2.1 dev eth0 lladdr ${MAC} REACHABLE`,
-    { ip: '192.0.2.1', mac: MAC, state: 'REACHABLE' },
-  ],
-  [
-    'parseNeighborEvent parses a STALE entry (gratuitous ARP)',
-    `192.0.2.1 dev eth0 lladdr ${MAC} STALE `,
-    { ip: '192.0.2.1', mac: MAC, state: 'STALE' },
-  ],
-  [
-    'parseNeighborEvent parses a FAILED entry without a MAC address',
-    '192.0.2.1 dev eth0  FAILED',
-    { ip: '192.0.2.1', mac: '', state: 'FAILED' },
-  ],
-  [
-    'parseNeighborEvent parses a deleted entry',
-    `Deleted 192.0.2.1 dev eth0 lladdr ${MAC} STALE`,
-    { ip: '192.0.2.1', mac: MAC, state: 'DELETED' },
-  ],
-  [
-    'parseNeighborEvent parses an entry with the router flag',
-    `192.0.2.1 dev eth0 lladdr ${MAC} router STALE`,
-    { ip: '192.0.2.1', mac: MAC, state: 'STALE' },
-  ],
-  ['parseNeighborEvent ignores an IPv6 entry', `fe80::1 dev eth0 lladdr ${MAC} REACHABLE`, undefined],
-  ['parseNeighborEvent ignores an empty line', '', undefined],
-]
-for (const [name, line, event] of CASES) {
+    {
+      name: 'parseNeighborEvent parses a REACHABLE entry (ARP reply)',
+      line: `192.0.2.1 dev eth0 lladdr ${MAC} REACHABLE`,
+      event: { ip: '192.0.2.1', mac: MAC, state: 'REACHABLE' },
+    },
+    {
+      name: 'parseNeighborEvent parses a STALE entry (gratuitous ARP)',
+      line: `192.0.2.1 dev eth0 lladdr ${MAC} STALE `,
+      event: { ip: '192.0.2.1', mac: MAC, state: 'STALE' },
+    },
+    {
+      name: 'parseNeighborEvent parses a FAILED entry without a MAC address',
+      line: '192.0.2.1 dev eth0  FAILED',
+      event: { ip: '192.0.2.1', mac: '', state: 'FAILED' },
+    },
+    {
+      name: 'parseNeighborEvent parses a deleted entry',
+      line: `Deleted 192.0.2.1 dev eth0 lladdr ${MAC} STALE`,
+      event: { ip: '192.0.2.1', mac: MAC, state: 'DELETED' },
+    },
+    {
+      name: 'parseNeighborEvent parses an entry with the router flag',
+      line: `192.0.2.1 dev eth0 lladdr ${MAC} router STALE`,
+      event: { ip: '192.0.2.1', mac: MAC, state: 'STALE' },
+    },
+    {
+      name: 'parseNeighborEvent ignores an IPv6 entry',
+      line: `fe80::1 dev eth0 lladdr ${MAC} REACHABLE`,
+      event: undefined,
+    },
+    { name: 'parseNeighborEvent ignores an empty line', line: '', event: undefined },
+  ]
+for (const { name, line, event } of CASES) {
   test(name, () => assert.deepEqual(parseNeighborEvent(line, 7), event && { ...event, atMs: 7 }))
 }

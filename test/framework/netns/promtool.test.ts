@@ -3,14 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { formatSeriesValues, testAlertRules, toInputSeries } from './promtool.ts'
 
-const TIMELINES: [title: string, values: (number | string | undefined)[], text: string][] = [
-  ['values', [1, '2.5', '+Inf'], '1 2.5 +Inf'],
-  ['a series that starts late', [undefined, undefined, 1], '_ _ 1'],
-  ['a series that ends', [1, undefined, undefined], '1 stale _'],
-  ['a series that ends and reappears', [1, undefined, 0], '1 stale 0'],
-  ['a series without samples', [undefined], '_'],
+const TIMELINES: Readonly<{ title: string; values: (number | string | undefined)[]; text: string }>[] = [
+  { title: 'values', values: [1, '2.5', '+Inf'], text: '1 2.5 +Inf' },
+  { title: 'a series that starts late', values: [undefined, undefined, 1], text: '_ _ 1' },
+  { title: 'a series that ends', values: [1, undefined, undefined], text: '1 stale _' },
+  { title: 'a series that ends and reappears', values: [1, undefined, 0], text: '1 stale 0' },
+  { title: 'a series without samples', values: [undefined], text: '_' },
 ]
-for (const [title, values, text] of TIMELINES) {
+for (const { title, values, text } of TIMELINES) {
   test(`formatSeriesValues formats ${title}`, () => assert.equal(formatSeriesValues(values), text))
 }
 

@@ -31,25 +31,29 @@ const cluster = {
   ],
 }
 
-const MONITORS: [title: string, spec: string, targets: string[]][] = [
-  [
-    'targets all Pods of the selected Service and uses its name as the job',
-    'selector: { matchLabels: { of: one } }',
-    ['one one-1', 'one one-2'],
-  ],
-  [
-    'takes the job name from jobLabel',
-    '{ jobLabel: app, selector: { matchLabels: { of: one } } }',
-    ['a one-1', 'a one-2'],
-  ],
-  [
-    'yields no targets for a Service without the named port',
-    'selector: { matchLabels: { app: a } }',
-    ['one one-1', 'one one-2'],
-  ],
-  ['yields no targets if the selector matches no Service', 'selector: { matchLabels: { app: b } }', []],
+const MONITORS: Readonly<{ title: string; text: string; expected: string[] }>[] = [
+  {
+    title: 'targets all Pods of the selected Service and uses its name as the job',
+    text: 'selector: { matchLabels: { of: one } }',
+    expected: ['one one-1', 'one one-2'],
+  },
+  {
+    title: 'takes the job name from jobLabel',
+    text: '{ jobLabel: app, selector: { matchLabels: { of: one } } }',
+    expected: ['a one-1', 'a one-2'],
+  },
+  {
+    title: 'yields no targets for a Service without the named port',
+    text: 'selector: { matchLabels: { app: a } }',
+    expected: ['one one-1', 'one one-2'],
+  },
+  {
+    title: 'yields no targets if the selector matches no Service',
+    text: 'selector: { matchLabels: { app: b } }',
+    expected: [],
+  },
 ]
-for (const [title, text, expected] of MONITORS) {
+for (const { title, text, expected } of MONITORS) {
   test(`buildScrapeConfigs ${title}`, () => {
     const spec = { namespaceSelector: { matchNames: ['home'] }, endpoints: [{ port: 'metrics' }], ...parse(text) }
     const monitor = { apiVersion: 'v1', kind: 'ServiceMonitor', metadata: { name: 'm', namespace: 'n' }, spec }

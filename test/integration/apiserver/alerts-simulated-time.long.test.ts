@@ -110,9 +110,9 @@ test('MetalLBAllocationFailure fires when a Service has no address for five minu
   controller.delete('third')
   const after = await controller.advance(10)
   const usage = [75, 85, 95].map((percent) => `MetalLBAddressPoolUsage${percent}Percent`)
-  for (const [ruleSet, others] of [
-    ['chart', ['MetalLBAddressPoolExhausted', ...usage]],
-    ['availability', ['MetalLBPoolExhaustion']],
+  for (const { ruleSet, others } of [
+    { ruleSet: 'chart', others: ['MetalLBAddressPoolExhausted', ...usage] },
+    { ruleSet: 'availability', others: ['MetalLBPoolExhaustion'] },
   ] as const) {
     await t.test(ruleSet, async () => {
       const withoutAlert = [full, early, after].map((at) => ({ at, alerts: others }))
@@ -177,9 +177,9 @@ const OUTAGES: readonly Outage[] = [
   { name: 'is down for four minutes while its node reboots', isUp: (at) => at < BEGIN || at >= BEGIN + 4 },
 ]
 for (const { name, isUp, ...fires } of OUTAGES) {
-  for (const [program, alert] of [
-    ['speaker', 'MetalLBSpeakerDown'],
-    ['controller', 'MetalLBControllerDown'],
+  for (const { program, alert } of [
+    { program: 'speaker', alert: 'MetalLBSpeakerDown' },
+    { program: 'controller', alert: 'MetalLBControllerDown' },
   ] as const) {
     const [first, last] = fires[program] ?? [LAST + 1, LAST]
     test(`when a ${program} ${name}, the chart's rules fire ${first > last ? 'no alert' : alert}`, async () => {

@@ -81,9 +81,9 @@ async function runOutage(
 
 describe('API server outages and Service churn of 30 s', { concurrency: true }, () => {
   for (const outage of OUTAGES) {
-    for (const [jitter, random] of [
-      ['short', 0],
-      ['long', 0.999],
+    for (const { jitter, random } of [
+      { jitter: 'short', random: 0 },
+      { jitter: 'long', random: 0.999 },
     ] as const) {
       test(`an informer with ${jitter} jitter backs off during an outage with HTTP ${outage.name} and resyncs promptly`, (context) =>
         testInformerOutage(outage, { jitter, random, diagnose: (message) => context.diagnostic(message) }))

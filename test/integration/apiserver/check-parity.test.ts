@@ -116,33 +116,37 @@ const buildListYaml = (items: string) => `apiVersion: v1\nkind: List\nitems:\n${
 const ITEM = `- ${POOL.trimEnd().replaceAll('\n', '\n  ')}\n`
 
 /** Each case has a name, the YAML text, and whether it is rejected. */
-const YAML_CASES: readonly (readonly [string, string, boolean])[] = [
-  ['a valid pool', POOL, false],
-  ['an empty status as Go programs print it', buildPoolYaml('name: a, creationTimestamp: null', 'status: {}\n'), false],
-  ['an unknown status field', buildPoolYaml('name: a', 'status: {a: b}\n'), true],
-  ['an unknown spec field', POOL.replace('addresses', 'auto: true, addresses'), true],
-  ['annotations outside metadata', buildServiceYaml('', '', 'annotations: {a: b}\n'), true],
-  ['a misspelt metadata field', buildServiceYaml(', anotations: {a: b}', ''), true],
-  ['a misspelt spec field', buildServiceYaml('', ', loadBalancerIp: 192.0.2.1'), true],
-  ['a valid Service', buildServiceYaml('', ''), false],
-  ['a numeric annotation value', buildServiceYaml(', annotations: {a: 7}', ''), true],
-  ['a tab used as indentation', POOL.replace('spec: {', 'spec:\n\t{'), true],
-  ['a tab inside a flow mapping', POOL.replace('spec: {', 'spec: {\n\t\n  '), false],
-  ['a List', buildListYaml(ITEM), false],
-  [
-    'a nested List',
-    buildListYaml(`- apiVersion: v1\n  kind: List\n  items:\n  ${ITEM.replaceAll('\n', '\n  ')}`),
-    true,
-  ],
-  ['a %YAML 1.1 directive', `%YAML 1.1\n---\n${POOL}`, true],
-  ['a %YAML 1.2 directive', `%YAML 1.2\n---\n${POOL}`, true],
-  ['a comment after the document separator', `--- # a\n${POOL}`, false],
-  ['a missing kind', POOL.replace(/kind.*\n/, ''), true],
-  ['an unknown kind', POOL.replace('IPAddressPool', 'IPAdressPool'), true],
-  ['a missing name', buildPoolYaml('labels: {}'), true],
-  ['a duplicate key', `${POOL}kind: IPAddressPool\n`, false],
+const YAML_CASES: readonly Readonly<{ name: string; text: string; isRejected: boolean }>[] = [
+  { name: 'a valid pool', text: POOL, isRejected: false },
+  {
+    name: 'an empty status as Go programs print it',
+    text: buildPoolYaml('name: a, creationTimestamp: null', 'status: {}\n'),
+    isRejected: false,
+  },
+  { name: 'an unknown status field', text: buildPoolYaml('name: a', 'status: {a: b}\n'), isRejected: true },
+  { name: 'an unknown spec field', text: POOL.replace('addresses', 'auto: true, addresses'), isRejected: true },
+  { name: 'annotations outside metadata', text: buildServiceYaml('', '', 'annotations: {a: b}\n'), isRejected: true },
+  { name: 'a misspelt metadata field', text: buildServiceYaml(', anotations: {a: b}', ''), isRejected: true },
+  { name: 'a misspelt spec field', text: buildServiceYaml('', ', loadBalancerIp: 192.0.2.1'), isRejected: true },
+  { name: 'a valid Service', text: buildServiceYaml('', ''), isRejected: false },
+  { name: 'a numeric annotation value', text: buildServiceYaml(', annotations: {a: 7}', ''), isRejected: true },
+  { name: 'a tab used as indentation', text: POOL.replace('spec: {', 'spec:\n\t{'), isRejected: true },
+  { name: 'a tab inside a flow mapping', text: POOL.replace('spec: {', 'spec: {\n\t\n  '), isRejected: false },
+  { name: 'a List', text: buildListYaml(ITEM), isRejected: false },
+  {
+    name: 'a nested List',
+    text: buildListYaml(`- apiVersion: v1\n  kind: List\n  items:\n  ${ITEM.replaceAll('\n', '\n  ')}`),
+    isRejected: true,
+  },
+  { name: 'a %YAML 1.1 directive', text: `%YAML 1.1\n---\n${POOL}`, isRejected: true },
+  { name: 'a %YAML 1.2 directive', text: `%YAML 1.2\n---\n${POOL}`, isRejected: true },
+  { name: 'a comment after the document separator', text: `--- # a\n${POOL}`, isRejected: false },
+  { name: 'a missing kind', text: POOL.replace(/kind.*\n/, ''), isRejected: true },
+  { name: 'an unknown kind', text: POOL.replace('IPAddressPool', 'IPAdressPool'), isRejected: true },
+  { name: 'a missing name', text: buildPoolYaml('labels: {}'), isRejected: true },
+  { name: 'a duplicate key', text: `${POOL}kind: IPAddressPool\n`, isRejected: false },
 ]
-for (const [name, text, isRejected] of YAML_CASES) {
+for (const { name, text, isRejected } of YAML_CASES) {
   test(`check and kubectl agree on the validity of ${name}`, async () => {
     const offline = await getCheckErrors(text, 'text.yaml')
     const args = ['apply', '--dry-run=server', '--validate=strict', `--kubeconfig=${server.kubeconfig}`, '-f', '-']

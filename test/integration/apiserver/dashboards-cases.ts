@@ -79,20 +79,20 @@ for (const dashboard of [OVERVIEW, ROUTERS]) {
   }
 }
 
-const STATS: readonly (readonly [GrafanaDashboard, title: string, value: number])[] = [
-  [OVERVIEW, 'Services without IP', 1],
-  [OVERVIEW, 'Not announced', 0], // A Service without endpoints is intentionally not announced.
-  [OVERVIEW, 'BGP sessions down', 2],
-  [OVERVIEW, 'Speakers missing', 1],
-  [OVERVIEW, 'Configuration', 0],
-  [OVERVIEW, 'Fullest pool', 0.35],
-  [OVERVIEW, 'Leader missing', 0],
-  [ROUTERS, 'BGP sessions up', 4],
-  [ROUTERS, 'BFD sessions down', 2],
+const STATS: readonly Readonly<{ dashboard: GrafanaDashboard; title: string; value: number }>[] = [
+  { dashboard: OVERVIEW, title: 'Services without IP', value: 1 },
+  { dashboard: OVERVIEW, title: 'Not announced', value: 0 }, // A Service without endpoints is intentionally not announced.
+  { dashboard: OVERVIEW, title: 'BGP sessions down', value: 2 },
+  { dashboard: OVERVIEW, title: 'Speakers missing', value: 1 },
+  { dashboard: OVERVIEW, title: 'Configuration', value: 0 },
+  { dashboard: OVERVIEW, title: 'Fullest pool', value: 0.35 },
+  { dashboard: OVERVIEW, title: 'Leader missing', value: 0 },
+  { dashboard: ROUTERS, title: 'BGP sessions up', value: 4 },
+  { dashboard: ROUTERS, title: 'BFD sessions down', value: 2 },
   // Services api and old, each from two nodes to two routers.
-  [ROUTERS, 'Routes sent', 8],
+  { dashboard: ROUTERS, title: 'Routes sent', value: 8 },
 ]
-for (const [dashboard, title, value] of STATS) {
+for (const { dashboard, title, value } of STATS) {
   test(`the dashboard stat ${title} shows ${value}`, async () => {
     assert.deepEqual(await queryTableRows(dashboard, title), [['', value]])
   })

@@ -77,20 +77,20 @@ const buildAnnotatedService = (name: string, annotations: Record<string, string>
  * Each case has the problem, the Service that stays without an address because of it, and the expected `explain`
  * output.
  */
-const PENDING_SERVICE_CASES: [string, Manifest, RegExp][] = [
-  ['there is no pool', buildService('first'), /no IPAddressPool is configured/],
-  [
-    'the requested pool does not exist',
-    buildAnnotatedService('second', { 'metallb.io/address-pool': 'frist' }),
-    /unknown pool "frist"; did you mean first\?/,
-  ],
-  [
-    'the requested address is in no pool',
-    buildAnnotatedService('third', { 'metallb.io/loadBalancerIPs': '203.0.113.7' }),
-    /no pool contains 203\.0\.113\.7/,
-  ],
+const PENDING_SERVICE_CASES: Readonly<{ name: string; pending: Manifest; expectedReason: RegExp }>[] = [
+  { name: 'there is no pool', pending: buildService('first'), expectedReason: /no IPAddressPool is configured/ },
+  {
+    name: 'the requested pool does not exist',
+    pending: buildAnnotatedService('second', { 'metallb.io/address-pool': 'frist' }),
+    expectedReason: /unknown pool "frist"; did you mean first\?/,
+  },
+  {
+    name: 'the requested address is in no pool',
+    pending: buildAnnotatedService('third', { 'metallb.io/loadBalancerIPs': '203.0.113.7' }),
+    expectedReason: /no pool contains 203\.0\.113\.7/,
+  },
 ]
-for (const [name, pending, expectedReason] of PENDING_SERVICE_CASES) {
+for (const { name, pending, expectedReason } of PENDING_SERVICE_CASES) {
   test(`explain prints the reason and a working fix when ${name}`, async () => {
     await server.client.create(pending)
     const explainArgs = ['explain', 'service', `default/${pending.metadata.name}`]

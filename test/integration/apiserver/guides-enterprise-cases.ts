@@ -218,9 +218,9 @@ test('4.9: the NetworkPolicies select the MetalLB Pods, and are accepted as writ
   }
 })
 
-for (const [block, file, name] of [
-  ['4.11', '4.11-speaker-hardened.yaml', 'metallb-speaker-hardened'],
-  ['4.20', '4.20-speaker-optimized.yaml', 'metallb-speaker-optimized'],
+for (const { block, file, name } of [
+  { block: '4.11', file: '4.11-speaker-hardened.yaml', name: 'metallb-speaker-hardened' },
+  { block: '4.20', file: '4.20-speaker-optimized.yaml', name: 'metallb-speaker-optimized' },
 ] as const) {
   test(`${block}: a partial DaemonSet is rejected as an object but works as a patch`, async () => {
     const { status, stderr } = await cluster.apply(readGuideBlock(file))

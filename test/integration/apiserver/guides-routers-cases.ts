@@ -156,11 +156,11 @@ test('2.15: the monitoring script lists peers, Services and pools', async () => 
   for (const range of ['192.168.1.240-192.168.1.250', '192.168.2.240-192.168.2.250']) assert.ok(stdout.includes(range))
 })
 
-for (const [when, others] of [
-  ['alone', ''],
-  ['together with another localPref', `---\n${PRODUCTION}`],
+for (const { name, others } of [
+  { name: 'alone', others: '' },
+  { name: 'together with another localPref', others: `---\n${PRODUCTION}` },
 ] as const) {
-  test(`2.17, 2.18: an advertisement with a Service selector is admitted ${when}, and its Service gets the requested address`, async () => {
+  test(`2.17, 2.18: an advertisement with a Service selector is admitted ${name}, and its Service gets the requested address`, async () => {
     await cluster.applyOrFail(
       [readGuideBlock('2.4-pools.yaml'), readGuideBlock('2.6-peers.yaml')].join('---\n') + others,
     )

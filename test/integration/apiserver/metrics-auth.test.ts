@@ -121,22 +121,32 @@ async function getHttpStatus(path: string, token: string | undefined): Promise<n
 const getToken = (name: string) => server.getToken(name, MONITORING)
 
 test('the metrics server authorizes requests through the API server', async (t) => {
-  const cases: [string, string, string | undefined, number][] = [
-    ['allows /metrics with permission for it', '/metrics', getToken('prometheus'), 200],
-    [
-      'allows the admin API with the /metrics permission and the default /api/* permission',
-      '/api/v1/state',
-      getToken('prometheus'),
-      200,
-    ],
-    ['denies the admin API with only the default /api/* permission', '/api/v1/state', getToken('other'), 403],
-    ['denies a path that no role grants', '/secret', getToken('prometheus'), 403],
-    ['denies /metrics to an account without permissions', '/metrics', getToken('other'), 403],
-    ['rejects an invalid token', '/metrics', 'made-up', 401],
-    ['rejects a request without a token', '/metrics', undefined, 401],
-    ['allows the administrator', '/api/v1/plan', server.adminToken, 200],
+  const cases: Readonly<{ name: string; path: string; token: string | undefined; status: number }>[] = [
+    { name: 'allows /metrics with permission for it', path: '/metrics', token: getToken('prometheus'), status: 200 },
+    {
+      name: 'allows the admin API with the /metrics permission and the default /api/* permission',
+      path: '/api/v1/state',
+      token: getToken('prometheus'),
+      status: 200,
+    },
+    {
+      name: 'denies the admin API with only the default /api/* permission',
+      path: '/api/v1/state',
+      token: getToken('other'),
+      status: 403,
+    },
+    { name: 'denies a path that no role grants', path: '/secret', token: getToken('prometheus'), status: 403 },
+    {
+      name: 'denies /metrics to an account without permissions',
+      path: '/metrics',
+      token: getToken('other'),
+      status: 403,
+    },
+    { name: 'rejects an invalid token', path: '/metrics', token: 'made-up', status: 401 },
+    { name: 'rejects a request without a token', path: '/metrics', token: undefined, status: 401 },
+    { name: 'allows the administrator', path: '/api/v1/plan', token: server.adminToken, status: 200 },
   ]
-  for (const [name, path, token, status] of cases) {
+  for (const { name, path, token, status } of cases) {
     await t.test(name, async () => assert.equal(await getHttpStatus(path, token), status))
   }
 })

@@ -77,50 +77,50 @@ const USED = [
   'create things.x.io/status home t 201',
 ]
 
-const CASES: [name: string, events: readonly string[], wrong: readonly string[]][] = [
-  ['findPermissionMismatches reports nothing when every permission is used', USED, []],
-  [
-    'findPermissionMismatches reports an unused permission',
-    USED.slice(1),
-    ['robot may list services everywhere and never does'],
-  ],
-  [
-    'findPermissionMismatches tracks each resource name of a permission separately',
-    USED.toSpliced(2, 1),
-    ['robot may get secrets b in home and never does'],
-  ],
-  [
-    'findPermissionMismatches tracks a subresource separately from its resource',
-    USED.slice(0, -1),
-    ['robot may create things/status.x.io in home and never does'],
-  ],
-  [
-    "findPermissionMismatches reports a cluster-wide permission that is used only in the account's namespace",
-    USED.with(0, 'list services home -'),
-    ['robot may list services everywhere and does so in home only'],
-  ],
-  [
-    'findPermissionMismatches accepts a cluster-wide permission that is used in another namespace',
-    USED.with(0, 'list services shop -'),
-    [],
-  ],
-  [
-    'findPermissionMismatches reports each distinct denied request once',
-    [...USED, 'patch nodes - n 403', 'patch nodes - n 403', 'get secrets home c 403'],
-    ['robot was refused to patch nodes n everywhere', 'robot was refused to get secrets c in home'],
-  ],
-  [
-    'findPermissionMismatches treats an apply that creates the object as a use of create',
-    USED.with(3, 'patch things.x.io home t 201'),
-    [],
-  ],
-  [
-    'findPermissionMismatches does not treat an apply that updates the object as a use of create',
-    USED.with(3, 'patch things.x.io home t 200'),
-    ['robot may create things.x.io in home and never does'],
-  ],
+const CASES: Readonly<{ name: string; events: readonly string[]; mismatches: readonly string[] }>[] = [
+  { name: 'findPermissionMismatches reports nothing when every permission is used', events: USED, mismatches: [] },
+  {
+    name: 'findPermissionMismatches reports an unused permission',
+    events: USED.slice(1),
+    mismatches: ['robot may list services everywhere and never does'],
+  },
+  {
+    name: 'findPermissionMismatches tracks each resource name of a permission separately',
+    events: USED.toSpliced(2, 1),
+    mismatches: ['robot may get secrets b in home and never does'],
+  },
+  {
+    name: 'findPermissionMismatches tracks a subresource separately from its resource',
+    events: USED.slice(0, -1),
+    mismatches: ['robot may create things/status.x.io in home and never does'],
+  },
+  {
+    name: "findPermissionMismatches reports a cluster-wide permission that is used only in the account's namespace",
+    events: USED.with(0, 'list services home -'),
+    mismatches: ['robot may list services everywhere and does so in home only'],
+  },
+  {
+    name: 'findPermissionMismatches accepts a cluster-wide permission that is used in another namespace',
+    events: USED.with(0, 'list services shop -'),
+    mismatches: [],
+  },
+  {
+    name: 'findPermissionMismatches reports each distinct denied request once',
+    events: [...USED, 'patch nodes - n 403', 'patch nodes - n 403', 'get secrets home c 403'],
+    mismatches: ['robot was refused to patch nodes n everywhere', 'robot was refused to get secrets c in home'],
+  },
+  {
+    name: 'findPermissionMismatches treats an apply that creates the object as a use of create',
+    events: USED.with(3, 'patch things.x.io home t 201'),
+    mismatches: [],
+  },
+  {
+    name: 'findPermissionMismatches does not treat an apply that updates the object as a use of create',
+    events: USED.with(3, 'patch things.x.io home t 200'),
+    mismatches: ['robot may create things.x.io in home and never does'],
+  },
 ]
-for (const [name, events, mismatches] of CASES) {
+for (const { name, events, mismatches } of CASES) {
   test(name, () => {
     const uses = listAuditedRequests(
       USER,

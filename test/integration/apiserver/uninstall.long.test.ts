@@ -130,25 +130,28 @@ async function deleteClusterRbac(): Promise<void> {
   for (const object of rbacObjects) await server.client.delete(object)
 }
 
-const UNINSTALL_METHODS: readonly [name: string, work: () => Promise<void>][] = [
-  ['kubectl delete -k removes the manifests (run 1)', deleteManifests],
-  ['kubectl delete -k removes the manifests (run 2)', deleteManifests],
-  ['kubectl delete -k removes the manifests (run 3)', deleteManifests],
-  ['only the CRDs are deleted, as in the upgrade of an old chart', () => removeCrds(server.client)],
-  [
-    'the RBAC objects are deleted before the CRDs',
-    async () => {
+const UNINSTALL_METHODS: readonly Readonly<{ name: string; uninstall: () => Promise<void> }>[] = [
+  { name: 'kubectl delete -k removes the manifests (run 1)', uninstall: deleteManifests },
+  { name: 'kubectl delete -k removes the manifests (run 2)', uninstall: deleteManifests },
+  { name: 'kubectl delete -k removes the manifests (run 3)', uninstall: deleteManifests },
+  { name: 'only the CRDs are deleted, as in the upgrade of an old chart', uninstall: () => removeCrds(server.client) },
+  {
+    name: 'the RBAC objects are deleted before the CRDs',
+    uninstall: async () => {
       await deleteClusterRbac()
       await removeCrds(server.client)
     },
-  ],
-  ['the namespace is deleted with its pools first', () => emptyNamespace(NAMES.map((name) => `${POOLS}/${name}`))],
-  ['the namespace is deleted with its pools last', () => emptyNamespace([])],
+  },
+  {
+    name: 'the namespace is deleted with its pools first',
+    uninstall: () => emptyNamespace(NAMES.map((name) => `${POOLS}/${name}`)),
+  },
+  { name: 'the namespace is deleted with its pools last', uninstall: () => emptyNamespace([]) },
 ]
-for (const [name, work] of UNINSTALL_METHODS) {
+for (const { name, uninstall } of UNINSTALL_METHODS) {
   test(`no Service loses its address when ${name}`, async () => {
     const addresses = await startWithServices()
-    assert.deepEqual(await recordAddressLosses(work), [])
+    assert.deepEqual(await recordAddressLosses(uninstall), [])
     assert.deepEqual(await listAssignedAddresses(server), addresses)
   })
 }

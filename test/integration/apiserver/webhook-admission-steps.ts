@@ -164,24 +164,26 @@ export const ADMISSION_STEPS: readonly AdmissionStep[] = [
 ]
 
 /** Pairs of an annotation key on a LoadBalancer Service and the warning that kubectl must show, or '' for none. */
-export const ANNOTATION_WARNING_CASES: readonly (readonly [string, string])[] = [
-  [
-    'metallb.io/adress-pool',
-    'Warning: there is no annotation "metallb.io/adress-pool"; did you mean metallb.io/address-pool?\n',
-  ],
-  [
-    'metallb.universe.tf/allow-shared',
-    'Warning: there is no annotation "metallb.universe.tf/allow-shared"; did you mean metallb.io/allow-shared-ip?\n',
-  ],
-  [
-    'metalb.io/address-pool',
-    'Warning: there is no annotation "metalb.io/address-pool"; did you mean metallb.io/address-pool?\n',
-  ],
-  [
-    'ipam.metallb.io/resevation',
-    'Warning: there is no annotation "ipam.metallb.io/resevation"; did you mean ipam.metallb.io/reservation?\n',
-  ],
-  ['metallb.io/address-pool', ''],
-  ['metallb.universe.tf/ip-allocated-from-pool', ''],
-  ['example.com/adress-pool', ''],
+export const ANNOTATION_WARNING_CASES: readonly Readonly<{ key: string; warning: string }>[] = [
+  {
+    key: 'metallb.io/adress-pool',
+    warning: 'Warning: there is no annotation "metallb.io/adress-pool"; did you mean metallb.io/address-pool?\n',
+  },
+  {
+    key: 'metallb.universe.tf/allow-shared',
+    warning:
+      'Warning: there is no annotation "metallb.universe.tf/allow-shared"; did you mean metallb.io/allow-shared-ip?\n',
+  },
+  {
+    key: 'metalb.io/address-pool',
+    warning: 'Warning: there is no annotation "metalb.io/address-pool"; did you mean metallb.io/address-pool?\n',
+  },
+  {
+    key: 'ipam.metallb.io/resevation',
+    warning:
+      'Warning: there is no annotation "ipam.metallb.io/resevation"; did you mean ipam.metallb.io/reservation?\n',
+  },
+  { key: 'metallb.io/address-pool', warning: '' },
+  { key: 'metallb.universe.tf/ip-allocated-from-pool', warning: '' },
+  { key: 'example.com/adress-pool', warning: '' },
 ]

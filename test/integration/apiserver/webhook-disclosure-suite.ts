@@ -28,21 +28,25 @@ const EXISTING_OBJECTS = [
 ]
 
 /** Admission requests, each named after what it would disclose if it got the same response as the API server. */
-const DISCLOSURE_CASES: readonly (readonly [tells: string, operation: string, object: Manifest])[] = [
-  ['the Services of other tenants', 'DELETE', buildPool('used')],
-  ['the addresses of a pool', 'CREATE', buildPool('new', '10.66.0.7/32')],
-  [
-    'whether a Secret exists',
-    'CREATE',
-    buildPeer('new', { peerAddress: '10.9.9.2', passwordSecret: { name: 'known' } }),
-  ],
-  [
-    'that a Secret does not exist',
-    'CREATE',
-    buildPeer('new', { peerAddress: '10.9.9.2', passwordSecret: { name: 'x' } }),
-  ],
-  ['the router of another peer', 'CREATE', buildPeer('new', { peerAddress: '10.9.9.1' })],
-  ['which peer uses a BFDProfile', 'DELETE', profile],
+const DISCLOSURE_CASES: readonly Readonly<{ disclosure: string; operation: string; object: Manifest }>[] = [
+  { disclosure: 'the Services of other tenants', operation: 'DELETE', object: buildPool('used') },
+  { disclosure: 'the addresses of a pool', operation: 'CREATE', object: buildPool('new', '10.66.0.7/32') },
+  {
+    disclosure: 'whether a Secret exists',
+    operation: 'CREATE',
+    object: buildPeer('new', { peerAddress: '10.9.9.2', passwordSecret: { name: 'known' } }),
+  },
+  {
+    disclosure: 'that a Secret does not exist',
+    operation: 'CREATE',
+    object: buildPeer('new', { peerAddress: '10.9.9.2', passwordSecret: { name: 'x' } }),
+  },
+  {
+    disclosure: 'the router of another peer',
+    operation: 'CREATE',
+    object: buildPeer('new', { peerAddress: '10.9.9.1' }),
+  },
+  { disclosure: 'which peer uses a BFDProfile', operation: 'DELETE', object: profile },
 ]
 
 /**
@@ -79,7 +83,7 @@ export function testWebhookDisclosure(
     await eventually(async () => (await dryRunViaApiServer('CREATE', buildPool('new', '10.66.0.7/32'))).status === 403)
   })
 
-  for (const [disclosure, operation, object] of DISCLOSURE_CASES) {
+  for (const { disclosure, operation, object } of DISCLOSURE_CASES) {
     test(`the webhooks do not disclose ${disclosure} to a Pod that calls them directly`, async () => {
       for (const path of PATHS)
         assert.deepEqual(await callWebhookDirectly(path, operation, object), { uid: 'u', allowed: true }, path)

@@ -25,7 +25,7 @@ export function testWebhookWarnings(
   server: () => ApiServer,
   eventually: (holds: () => Promise<boolean>) => Promise<void>,
 ): void {
-  for (const [key, warning] of ANNOTATION_WARNING_CASES) {
+  for (const { key, warning } of ANNOTATION_WARNING_CASES) {
     test(`a user who creates a Service with the annotation ${key} is ${warning === '' ? 'not warned' : 'warned'}`, () => {
       const metadata = { name: 'annotated', namespace: 'default', annotations: { [key]: 'a' } }
       const service = {

@@ -64,20 +64,28 @@ const buildRequestWithUint16 = (offset: number, value: number) => {
 }
 
 /** Frames that pass the kernel's socket filter but must get no reply, each with the drop reason that is counted. */
-const DROPS: [string, (near: Link) => Uint8Array, ArpDropReason][] = [
-  ['a reply', () => buildRequest({ operation: 'reply' }), 'operation'],
-  ['operation 3', () => buildRequestWithUint16(20, 3), 'operation'],
-  ['a request sent to another MAC address', () => buildRequest({ destination: '02:00:00:00:00:77' }), 'destination'],
-  ['a request sent to a multicast address', () => buildRequest({ destination: '01:00:5e:00:00:01' }), 'destination'],
-  [
-    'a request from the claimed address for an unclaimed one',
-    () => buildRequest({ senderIp: CLAIMED_IP, targetIp: OTHER_IP }),
-    'notAnnounced',
-  ],
-  ['hardware type 6', () => buildRequestWithUint16(14, 6), 'malformed'],
-  ['protocol type IPv6', () => buildRequestWithUint16(16, 0x86dd), 'malformed'],
-  ['hardware length 8', () => buildRequestWithUint16(18, 0x0804), 'malformed'],
-  ['protocol length 16', () => buildRequestWithUint16(18, 0x0610), 'malformed'],
+const DROPS: Readonly<{ title: string; frame: (near: Link) => Uint8Array; drop: ArpDropReason }>[] = [
+  { title: 'a reply', frame: () => buildRequest({ operation: 'reply' }), drop: 'operation' },
+  { title: 'operation 3', frame: () => buildRequestWithUint16(20, 3), drop: 'operation' },
+  {
+    title: 'a request sent to another MAC address',
+    frame: () => buildRequest({ destination: '02:00:00:00:00:77' }),
+    drop: 'destination',
+  },
+  {
+    title: 'a request sent to a multicast address',
+    frame: () => buildRequest({ destination: '01:00:5e:00:00:01' }),
+    drop: 'destination',
+  },
+  {
+    title: 'a request from the claimed address for an unclaimed one',
+    frame: () => buildRequest({ senderIp: CLAIMED_IP, targetIp: OTHER_IP }),
+    drop: 'notAnnounced',
+  },
+  { title: 'hardware type 6', frame: () => buildRequestWithUint16(14, 6), drop: 'malformed' },
+  { title: 'protocol type IPv6', frame: () => buildRequestWithUint16(16, 0x86dd), drop: 'malformed' },
+  { title: 'hardware length 8', frame: () => buildRequestWithUint16(18, 0x0804), drop: 'malformed' },
+  { title: 'protocol length 16', frame: () => buildRequestWithUint16(18, 0x0610), drop: 'malformed' },
 ]
 
 /**
@@ -138,7 +146,7 @@ export function defineArpAndLinkTests(name: string, createFixture: () => Promise
     )
   })
 
-  for (const [title, frame, drop] of DROPS) {
+  for (const { title, frame, drop } of DROPS) {
     defineTest(`ARP fast path drops ${title} with reason ${drop}`, async (fixture) => {
       claimAddress(fixture)
       fixture.inject(frame(fixture.near()))

@@ -210,15 +210,35 @@ export function defineBfdFastPathTests(name: string, createFixture: () => Promis
     assert.ok(received.length - before <= 8, 'only packets already in flight are delivered')
   })
 
-  const UNUSUAL_PACKETS: [string, Uint8Array, 'far' | 'farther', boolean][] = [
-    ['with a zero discriminator', buildPacket(7, 0), 'far', true],
-    ['with an unknown discriminator', buildPacket(7, DISCRIMINATOR + 1), 'far', false],
-    ['from the wrong source port', buildPacket(7), 'farther', false],
-    ['truncated before the discriminator', buildPacket(7).subarray(0, 11), 'far', false],
-    ['of a single byte', Uint8Array.of(1), 'far', false],
-    ['of 256 bytes', Uint8Array.of(...buildPacket(7), ...new Uint8Array(232)), 'far', true],
+  const UNUSUAL_PACKETS: Readonly<{
+    title: string
+    bytes: Uint8Array
+    from: 'far' | 'farther'
+    matchesSession: boolean
+  }>[] = [
+    { title: 'with a zero discriminator', bytes: buildPacket(7, 0), from: 'far', matchesSession: true },
+    {
+      title: 'with an unknown discriminator',
+      bytes: buildPacket(7, DISCRIMINATOR + 1),
+      from: 'far',
+      matchesSession: false,
+    },
+    { title: 'from the wrong source port', bytes: buildPacket(7), from: 'farther', matchesSession: false },
+    {
+      title: 'truncated before the discriminator',
+      bytes: buildPacket(7).subarray(0, 11),
+      from: 'far',
+      matchesSession: false,
+    },
+    { title: 'of a single byte', bytes: Uint8Array.of(1), from: 'far', matchesSession: false },
+    {
+      title: 'of 256 bytes',
+      bytes: Uint8Array.of(...buildPacket(7), ...new Uint8Array(232)),
+      from: 'far',
+      matchesSession: true,
+    },
   ]
-  for (const [title, bytes, from, matchesSession] of UNUSUAL_PACKETS) {
+  for (const { title, bytes, from, matchesSession } of UNUSUAL_PACKETS) {
     defineTest(`assigns a packet ${title} to ${matchesSession ? 'the' : 'no'} session`, async (fixture) => {
       const { nearSession, farSession, received } = connect(fixture)
       fixture.near.setSession(nearSession, { ...IDLE_SESSION, expected: buildPacket(7) }, false)

@@ -168,13 +168,13 @@ export function defineBfdRouterTests(name: string, createFixture: () => Promise<
     const { near, far, addresses } = fixture
     const { nearSocket, nearSession, farSession, received } = await connect(fixture)
     const other = near.openSession(nearSocket, buildBfdPeer(addresses.far, addresses.near, NEAR_DISCRIMINATOR + 1))
-    const cases: [number, readonly (FastPathId | null)[]][] = [
-      [NEAR_DISCRIMINATOR, [nearSession]],
-      [NEAR_DISCRIMINATOR + 1, [other]],
-      [NEAR_DISCRIMINATOR + 2, [null]],
-      [0, [nearSession, other]],
+    const cases: Readonly<{ discriminator: number; sessions: readonly (FastPathId | null)[] }>[] = [
+      { discriminator: NEAR_DISCRIMINATOR, sessions: [nearSession] },
+      { discriminator: NEAR_DISCRIMINATOR + 1, sessions: [other] },
+      { discriminator: NEAR_DISCRIMINATOR + 2, sessions: [null] },
+      { discriminator: 0, sessions: [nearSession, other] },
     ]
-    for (const [discriminator, sessions] of cases) {
+    for (const { discriminator, sessions } of cases) {
       const before = received.length
       await far.send(farSession, buildPacket(7, discriminator))
       assert.ok(await fixture.waitUntil(() => received.length > before))
@@ -202,13 +202,13 @@ export function defineBfdRouterTests(name: string, createFixture: () => Promise<
     assert.deepEqual(near.sessionCounters(nearSession), ZERO_COUNTERS)
   })
 
-  const TTL_CASES: [number, number, boolean][] = [
-    [255, 255, true],
-    [254, 255, false],
-    [254, 254, true],
-    [253, 254, false],
+  const TTL_CASES: Readonly<{ ttl: number; minTtl: number; isAccepted: boolean }>[] = [
+    { ttl: 255, minTtl: 255, isAccepted: true },
+    { ttl: 254, minTtl: 255, isAccepted: false },
+    { ttl: 254, minTtl: 254, isAccepted: true },
+    { ttl: 253, minTtl: 254, isAccepted: false },
   ]
-  for (const [ttl, minTtl, isAccepted] of TTL_CASES) {
+  for (const { ttl, minTtl, isAccepted } of TTL_CASES) {
     defineTest(
       `handles a packet with TTL ${ttl} as ${isAccepted ? 'heard' : 'dropped'} when the minimum TTL is ${minTtl}`,
       async (fixture) => {

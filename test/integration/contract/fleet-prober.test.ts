@@ -78,21 +78,41 @@ async function waitForResult(
   return { health, reason }
 }
 
-const CASES: readonly (readonly [string, HealthCheckConfig, ((socket: Socket) => void) | null, string])[] = [
-  ['an HTTP server that returns 200', HTTP, respondWith('200 OK'), ''],
-  ['an HTTP server that returns 500', HTTP, respondWith('500 Internal Server Error'), 'HTTP status 500'],
-  ['an HTTP server that redirects', HTTP, respondWith('302 Found\r\nLocation: /'), 'HTTP status 302'],
-  ['an HTTP server that never responds', { ...HTTP, timeoutMs: 300 }, neverRespond, 'no response within 300 ms'],
-  ['a closed HTTP port', HTTP, null, 'connection refused'],
-  ['a TCP port that accepts connections', TCP, neverRespond, ''],
-  ['a closed TCP port', TCP, null, 'connection refused'],
+const CASES: readonly Readonly<{
+  name: string
+  check: HealthCheckConfig
+  onConnection: ((socket: Socket) => void) | null
+  reason: string
+}>[] = [
+  { name: 'an HTTP server that returns 200', check: HTTP, onConnection: respondWith('200 OK'), reason: '' },
+  {
+    name: 'an HTTP server that returns 500',
+    check: HTTP,
+    onConnection: respondWith('500 Internal Server Error'),
+    reason: 'HTTP status 500',
+  },
+  {
+    name: 'an HTTP server that redirects',
+    check: HTTP,
+    onConnection: respondWith('302 Found\r\nLocation: /'),
+    reason: 'HTTP status 302',
+  },
+  {
+    name: 'an HTTP server that never responds',
+    check: { ...HTTP, timeoutMs: 300 },
+    onConnection: neverRespond,
+    reason: 'no response within 300 ms',
+  },
+  { name: 'a closed HTTP port', check: HTTP, onConnection: null, reason: 'connection refused' },
+  { name: 'a TCP port that accepts connections', check: TCP, onConnection: neverRespond, reason: '' },
+  { name: 'a closed TCP port', check: TCP, onConnection: null, reason: 'connection refused' },
 ]
 
-for (const [name, check, onConnection, why] of CASES) {
-  test(`Prober reports ${name} as ${why === '' ? 'up' : `down (${why})`}`, async (context) => {
+for (const { name, check, onConnection, reason } of CASES) {
+  test(`Prober reports ${name} as ${reason === '' ? 'up' : `down (${reason})`}`, async (context) => {
     const endpoint = onConnection ? await serve(context, onConnection) : await findClosedEndpoint()
     const prober = createProber(context, { member: { check, probeAddresses: [endpoint], tenant: '' } })
-    assert.deepEqual(await waitForResult(prober, 'member'), { health: why === '' ? 'up' : 'down', reason: why })
+    assert.deepEqual(await waitForResult(prober, 'member'), { health: reason === '' ? 'up' : 'down', reason: reason })
   })
 }
 

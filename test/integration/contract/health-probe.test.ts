@@ -70,45 +70,85 @@ const sendRepeatedly = (first: string, piece: string, everyMs: number): Responde
   }
 }
 
-const RESPONSES: [string, Responder, string][] = [
-  ['200', sendAndClose(OK_RESPONSE), 'ok'],
-  ['200 on a connection that stays open', sendAndKeepOpen(OK_RESPONSE), 'ok'],
-  ['200 without a body', sendStatus('200 OK'), 'ok'],
-  ['200 with a custom reason phrase', sendStatus('200 All is well'), 'ok'],
-  ['an HTTP/1.0 200 that ends with the connection', sendAndClose('HTTP/1.0 200 OK\r\n\r\nfine'), 'ok'],
-  [
-    '200 with a chunked body',
-    sendAndClose('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n'),
-    'ok',
-  ],
-  ['200 after 100 Continue', sendAndClose(`HTTP/1.1 100 Continue\r\n\r\n${OK_RESPONSE}`), 'ok'],
-  ['200 with a truncated body', sendAndClose('HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf'), 'ok'],
-  ['200 with a body that is never sent', sendAndKeepOpen('HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n'), 'ok'],
-  ['200 with malformed chunks', sendAndClose('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nnonsense'), 'ok'],
-  [
-    '200 with two Content-Length headers',
-    sendAndClose('HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 3\r\n\r\nok'),
-    'ok',
-  ],
-  ['204', sendStatus('204 No Content'), 'HTTP status 204'],
-  ['302', sendStatus('302 Found', 'Location: http://127.0.0.1:1/\r\n'), 'HTTP status 302'],
-  ['404', sendStatus('404 Not Found'), 'HTTP status 404'],
-  ['503', sendStatus('503 Service Unavailable'), 'HTTP status 503'],
-  ['101', sendStatus('101 Switching Protocols', 'Upgrade: x\r\nConnection: upgrade\r\n'), 'HTTP status 101'],
-  ['nothing', () => undefined, NO_RESPONSE],
-  ['headers that trickle in byte by byte', sendRepeatedly('HTTP/1.1 200 OK\r\n', 'x', 5), NO_RESPONSE],
-  ['an endless series of 100 Continue', sendRepeatedly('', 'HTTP/1.1 100 Continue\r\n\r\n'.repeat(50), 1), TOO_LARGE],
-  ['an immediate close', (socket) => void socket.end(), CLOSED],
-  ['a TCP reset', (socket) => void socket.resetAndDestroy(), CLOSED],
-  ['truncated headers', sendAndClose('HTTP/1.1 200 OK\r\nContent-Le'), CLOSED],
-  ['a header of 1 MiB', sendAndClose(`HTTP/1.1 200 OK\r\nX: ${'x'.repeat(2 ** 20)}\r\n\r\n`), TOO_LARGE],
-  ['100,000 headers', sendAndClose(`HTTP/1.1 200 OK\r\n${'A: b\r\n'.repeat(100_000)}\r\n`), TOO_LARGE],
-  ['garbage', sendAndClose('\0\x01\xff garbage'), NOT_HTTP],
-  ['TLS', sendAndClose('\x15\x03\x01\0\x02\x02\x46'), NOT_HTTP],
-  ['status 2000', sendAndClose('HTTP/1.1 2000 OK\r\n\r\n'), NOT_HTTP],
+const RESPONSES: Readonly<{ name: string; respond: Responder; expected: string }>[] = [
+  { name: '200', respond: sendAndClose(OK_RESPONSE), expected: 'ok' },
+  { name: '200 on a connection that stays open', respond: sendAndKeepOpen(OK_RESPONSE), expected: 'ok' },
+  { name: '200 without a body', respond: sendStatus('200 OK'), expected: 'ok' },
+  { name: '200 with a custom reason phrase', respond: sendStatus('200 All is well'), expected: 'ok' },
+  {
+    name: 'an HTTP/1.0 200 that ends with the connection',
+    respond: sendAndClose('HTTP/1.0 200 OK\r\n\r\nfine'),
+    expected: 'ok',
+  },
+  {
+    name: '200 with a chunked body',
+    respond: sendAndClose('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n'),
+    expected: 'ok',
+  },
+  {
+    name: '200 after 100 Continue',
+    respond: sendAndClose(`HTTP/1.1 100 Continue\r\n\r\n${OK_RESPONSE}`),
+    expected: 'ok',
+  },
+  {
+    name: '200 with a truncated body',
+    respond: sendAndClose('HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf'),
+    expected: 'ok',
+  },
+  {
+    name: '200 with a body that is never sent',
+    respond: sendAndKeepOpen('HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n'),
+    expected: 'ok',
+  },
+  {
+    name: '200 with malformed chunks',
+    respond: sendAndClose('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nnonsense'),
+    expected: 'ok',
+  },
+  {
+    name: '200 with two Content-Length headers',
+    respond: sendAndClose('HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 3\r\n\r\nok'),
+    expected: 'ok',
+  },
+  { name: '204', respond: sendStatus('204 No Content'), expected: 'HTTP status 204' },
+  { name: '302', respond: sendStatus('302 Found', 'Location: http://127.0.0.1:1/\r\n'), expected: 'HTTP status 302' },
+  { name: '404', respond: sendStatus('404 Not Found'), expected: 'HTTP status 404' },
+  { name: '503', respond: sendStatus('503 Service Unavailable'), expected: 'HTTP status 503' },
+  {
+    name: '101',
+    respond: sendStatus('101 Switching Protocols', 'Upgrade: x\r\nConnection: upgrade\r\n'),
+    expected: 'HTTP status 101',
+  },
+  { name: 'nothing', respond: () => undefined, expected: NO_RESPONSE },
+  {
+    name: 'headers that trickle in byte by byte',
+    respond: sendRepeatedly('HTTP/1.1 200 OK\r\n', 'x', 5),
+    expected: NO_RESPONSE,
+  },
+  {
+    name: 'an endless series of 100 Continue',
+    respond: sendRepeatedly('', 'HTTP/1.1 100 Continue\r\n\r\n'.repeat(50), 1),
+    expected: TOO_LARGE,
+  },
+  { name: 'an immediate close', respond: (socket) => void socket.end(), expected: CLOSED },
+  { name: 'a TCP reset', respond: (socket) => void socket.resetAndDestroy(), expected: CLOSED },
+  { name: 'truncated headers', respond: sendAndClose('HTTP/1.1 200 OK\r\nContent-Le'), expected: CLOSED },
+  {
+    name: 'a header of 1 MiB',
+    respond: sendAndClose(`HTTP/1.1 200 OK\r\nX: ${'x'.repeat(2 ** 20)}\r\n\r\n`),
+    expected: TOO_LARGE,
+  },
+  {
+    name: '100,000 headers',
+    respond: sendAndClose(`HTTP/1.1 200 OK\r\n${'A: b\r\n'.repeat(100_000)}\r\n`),
+    expected: TOO_LARGE,
+  },
+  { name: 'garbage', respond: sendAndClose('\0\x01\xff garbage'), expected: NOT_HTTP },
+  { name: 'TLS', respond: sendAndClose('\x15\x03\x01\0\x02\x02\x46'), expected: NOT_HTTP },
+  { name: 'status 2000', respond: sendAndClose('HTTP/1.1 2000 OK\r\n\r\n'), expected: NOT_HTTP },
 ]
 
-for (const [name, respond, expected] of RESPONSES) {
+for (const { name, respond, expected } of RESPONSES) {
   test(`HTTP probe classifies a server that responds with ${name}`, async (context) => {
     const { port, sockets } = await serve(context, respond)
     const startMs = performance.now()

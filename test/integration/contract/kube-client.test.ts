@@ -103,49 +103,112 @@ test('Kubernetes client sends the path, query, body, bearer token and User-Agent
   ])
 })
 
-const ERROR_RESPONSES: [string, number, Record<string, string>, string, Partial<KubeError['kind']>, RegExp][] = [
-  [
-    '401',
-    401,
-    {},
-    buildStatusBody(401, 'Unauthorized'),
-    { code: 'unauthorized' },
-    /^GET \/api\/v1\/services: Unauthorized \(status 401\)$/,
-  ],
-  ['403', 403, {}, buildStatusBody(403, 'services is forbidden'), { code: 'forbidden' }, /services is forbidden/],
-  ['404', 404, {}, '404 page not found\n', { code: 'notFound' }, /: 404 page not found \(status 404\)$/],
-  ['409', 409, {}, buildStatusBody(409, 'changed', { reason: 'Conflict' }), { code: 'conflict' }, /changed/],
-  [
-    '409 AlreadyExists',
-    409,
-    {},
-    buildStatusBody(409, 'there', { reason: 'AlreadyExists' }),
-    { code: 'alreadyExists' },
-    /there/,
-  ],
-  ['410', 410, {}, buildStatusBody(410, 'too old'), { code: 'expired' }, /too old/],
-  ['422', 422, {}, buildStatusBody(422, 'spec.ports: Required'), { code: 'invalid' }, /Required/],
-  ['429', 429, { 'Retry-After': '3' }, '', { code: 'throttled', retryAfterMs: 3000 }, /no reason given/],
-  [
-    '429 with retryAfterSeconds in the body',
-    429,
-    {},
-    buildStatusBody(429, 'slow', { details: { retryAfterSeconds: 2 } }),
-    { code: 'throttled', retryAfterMs: 2000 },
-    /slow/,
-  ],
-  ['500', 500, {}, buildStatusBody(500, 'etcd is away'), { code: 'unavailable', retryAfterMs: null }, /etcd is away/],
-  [
-    '503 from a proxy',
-    503,
-    { 'Retry-After': '1' },
-    '<html>\u0007',
-    { code: 'unavailable', retryAfterMs: 1000 },
-    /: <html> \(/,
-  ],
-  ['302', 302, { Location: 'http://192.0.2.1/' }, '', { code: 'invalid', status: 302 }, /status 302/],
+const ERROR_RESPONSES: Readonly<{
+  name: string
+  code: number
+  headers: Record<string, string>
+  body: string
+  kind: Partial<KubeError['kind']>
+  message: RegExp
+}>[] = [
+  {
+    name: '401',
+    code: 401,
+    headers: {},
+    body: buildStatusBody(401, 'Unauthorized'),
+    kind: { code: 'unauthorized' },
+    message: /^GET \/api\/v1\/services: Unauthorized \(status 401\)$/,
+  },
+  {
+    name: '403',
+    code: 403,
+    headers: {},
+    body: buildStatusBody(403, 'services is forbidden'),
+    kind: { code: 'forbidden' },
+    message: /services is forbidden/,
+  },
+  {
+    name: '404',
+    code: 404,
+    headers: {},
+    body: '404 page not found\n',
+    kind: { code: 'notFound' },
+    message: /: 404 page not found \(status 404\)$/,
+  },
+  {
+    name: '409',
+    code: 409,
+    headers: {},
+    body: buildStatusBody(409, 'changed', { reason: 'Conflict' }),
+    kind: { code: 'conflict' },
+    message: /changed/,
+  },
+  {
+    name: '409 AlreadyExists',
+    code: 409,
+    headers: {},
+    body: buildStatusBody(409, 'there', { reason: 'AlreadyExists' }),
+    kind: { code: 'alreadyExists' },
+    message: /there/,
+  },
+  {
+    name: '410',
+    code: 410,
+    headers: {},
+    body: buildStatusBody(410, 'too old'),
+    kind: { code: 'expired' },
+    message: /too old/,
+  },
+  {
+    name: '422',
+    code: 422,
+    headers: {},
+    body: buildStatusBody(422, 'spec.ports: Required'),
+    kind: { code: 'invalid' },
+    message: /Required/,
+  },
+  {
+    name: '429',
+    code: 429,
+    headers: { 'Retry-After': '3' },
+    body: '',
+    kind: { code: 'throttled', retryAfterMs: 3000 },
+    message: /no reason given/,
+  },
+  {
+    name: '429 with retryAfterSeconds in the body',
+    code: 429,
+    headers: {},
+    body: buildStatusBody(429, 'slow', { details: { retryAfterSeconds: 2 } }),
+    kind: { code: 'throttled', retryAfterMs: 2000 },
+    message: /slow/,
+  },
+  {
+    name: '500',
+    code: 500,
+    headers: {},
+    body: buildStatusBody(500, 'etcd is away'),
+    kind: { code: 'unavailable', retryAfterMs: null },
+    message: /etcd is away/,
+  },
+  {
+    name: '503 from a proxy',
+    code: 503,
+    headers: { 'Retry-After': '1' },
+    body: '<html>\u0007',
+    kind: { code: 'unavailable', retryAfterMs: 1000 },
+    message: /: <html> \(/,
+  },
+  {
+    name: '302',
+    code: 302,
+    headers: { Location: 'http://192.0.2.1/' },
+    body: '',
+    kind: { code: 'invalid', status: 302 },
+    message: /status 302/,
+  },
 ]
-for (const [name, code, headers, body, kind, message] of ERROR_RESPONSES) {
+for (const { name, code, headers, body, kind, message } of ERROR_RESPONSES) {
   test(`Kubernetes client maps status ${name} to a typed error`, async (context) => {
     const api = await startClient(context, (_, response) => response.writeHead(code, headers).end(body))
     for (const pending of [api.request(GET), collect(api.stream(GET))]) {
@@ -157,29 +220,49 @@ for (const [name, code, headers, body, kind, message] of ERROR_RESPONSES) {
   })
 }
 
-const BROKEN_RESPONSES: [string, Handler, KubeError['kind']['code'], RegExp][] = [
-  ['a response that is not JSON', (_, response) => response.end('<html>'), 'unavailable', /the response is not JSON/],
-  [
-    'an endless response',
-    (_, response) => {
+const BROKEN_RESPONSES: Readonly<{
+  name: string
+  handler: Handler
+  code: KubeError['kind']['code']
+  message: RegExp
+}>[] = [
+  {
+    name: 'a response that is not JSON',
+    handler: (_, response) => response.end('<html>'),
+    code: 'unavailable',
+    message: /the response is not JSON/,
+  },
+  {
+    name: 'an endless response',
+    handler: (_, response) => {
       const chunk = Buffer.alloc(2 ** 20, 'x')
       const pump = (): unknown => response.write(chunk, (error) => error ?? pump())
       pump()
     },
-    'unavailable',
-    /larger than 8 MiB/,
-  ],
-  ['a server that never responds', () => {}, 'timeout', /no data received for 0\.2 s/],
-  ['a response that stalls halfway', (_, response) => response.write('{"a":'), 'timeout', /no data received/],
-  [
-    'a response that is cut off halfway',
-    (_, response) => void response.write('{"a":', () => response.destroy()),
-    'unavailable',
-    /no response from 127\.0\.0\.1:\d+: connection reset/,
-  ],
-  ['a connection closed without a response', (request) => request.destroy(), 'unavailable', /connection reset/],
+    code: 'unavailable',
+    message: /larger than 8 MiB/,
+  },
+  { name: 'a server that never responds', handler: () => {}, code: 'timeout', message: /no data received for 0\.2 s/ },
+  {
+    name: 'a response that stalls halfway',
+    handler: (_, response) => response.write('{"a":'),
+    code: 'timeout',
+    message: /no data received/,
+  },
+  {
+    name: 'a response that is cut off halfway',
+    handler: (_, response) => void response.write('{"a":', () => response.destroy()),
+    code: 'unavailable',
+    message: /no response from 127\.0\.0\.1:\d+: connection reset/,
+  },
+  {
+    name: 'a connection closed without a response',
+    handler: (request) => request.destroy(),
+    code: 'unavailable',
+    message: /connection reset/,
+  },
 ]
-for (const [name, handler, code, message] of BROKEN_RESPONSES) {
+for (const { name, handler, code, message } of BROKEN_RESPONSES) {
   test(`Kubernetes client throws a typed error for ${name}`, async (context) => {
     const api = await startClient(context, handler)
     const error = await captureError(api.request({ ...GET, timeoutMs: code === 'timeout' ? 200 : 10_000 }))
@@ -329,16 +412,16 @@ test('Kubernetes client aborts requests on an AbortSignal or close(), and sends 
   assert.equal(requests, before)
 })
 
-const RETRY_AFTER: [string | undefined, number | null][] = [
-  [undefined, null],
-  ['', null],
-  ['0', 0],
-  ['120', 120_000],
-  ['soon', null],
-  ['-1', null],
-  ['Thu, 01 Jan 1970 00:00:05 GMT', 4000],
-  ['Thu, 01 Jan 1970 00:00:00 GMT', 0],
+const RETRY_AFTER: Readonly<{ text: string | undefined; expected: number | null }>[] = [
+  { text: undefined, expected: null },
+  { text: '', expected: null },
+  { text: '0', expected: 0 },
+  { text: '120', expected: 120_000 },
+  { text: 'soon', expected: null },
+  { text: '-1', expected: null },
+  { text: 'Thu, 01 Jan 1970 00:00:05 GMT', expected: 4000 },
+  { text: 'Thu, 01 Jan 1970 00:00:00 GMT', expected: 0 },
 ]
-for (const [text, expected] of RETRY_AFTER) {
+for (const { text, expected } of RETRY_AFTER) {
   test(`parseRetryAfter handles the header value "${text}"`, () => assert.equal(parseRetryAfter(text, 1000), expected))
 }

@@ -129,10 +129,10 @@ async function restoreFromBackup(fixture: InformerFixture, version: number): Pro
   server.injectError = () => null
 }
 
-const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<void>])[] = [
-  [
-    'informer delivers a paginated list as one batch and watches from its resourceVersion',
-    async (fixture) => {
+const CASES: readonly Readonly<{ name: string; run: (fixture: InformerFixture) => Promise<void> }>[] = [
+  {
+    name: 'informer delivers a paginated list as one batch and watches from its resourceVersion',
+    run: async (fixture) => {
       fixture.server.pageSize = 2
       for (const name of ['a', 'b', 'c', 'd', 'e']) fixture.server.apply(name)
       const { version } = fixture.server
@@ -146,10 +146,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       fixture.server.apply('f')
       await fixture.recorder.waitForApplied('f')
     },
-  ],
-  [
-    'informer restarts the list when the continue token expires, without duplicates',
-    async (fixture) => {
+  },
+  {
+    name: 'informer restarts the list when the continue token expires, without duplicates',
+    run: async (fixture) => {
       fixture.server.pageSize = 2
       for (const name of ['a', 'b', 'c']) fixture.server.apply(name)
       fixture.server.injectError = (what) => {
@@ -162,10 +162,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       assert.deepEqual(fixture.recorder.drainEvents(), ['applied a', 'applied b', 'applied c', 'applied d'])
       assert.deepEqual(fixture.server.requests.slice(0, 4), ['list', 'list+', 'list', 'list+'])
     },
-  ],
-  [
-    'informer resumes a watch that is cut at any byte without relisting',
-    async (fixture) => {
+  },
+  {
+    name: 'informer resumes a watch that is cut at any byte without relisting',
+    run: async (fixture) => {
       await fixture.startSource()
       fixture.server.cutAfterBytes = 250 // This spans one to four events and usually ends within a line.
       const names = Array.from({ length: 40 }, (_, index) => `ä-${index}`)
@@ -180,10 +180,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       )
       assert.equal(fixture.server.requests.filter((what) => what === 'list').length, 1)
     },
-  ],
-  [
-    'informer relists after compaction and delivers only the differences',
-    async (fixture) => {
+  },
+  {
+    name: 'informer relists after compaction and delivers only the differences',
+    run: async (fixture) => {
       for (const name of ['stays', 'changes', 'goes']) fixture.server.apply(name)
       await fixture.startSource()
       fixture.server.injectError = () => ({ status: 503 })
@@ -196,10 +196,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       await fixture.recorder.waitForApplied('comes')
       assert.deepEqual(fixture.recorder.drainEvents(), ['deleted goes', 'applied changes', 'applied comes'])
     },
-  ],
-  [
-    'informer accepts lower resourceVersions after the API server is restored from a backup',
-    async (fixture) => {
+  },
+  {
+    name: 'informer accepts lower resourceVersions after the API server is restored from a backup',
+    run: async (fixture) => {
       for (const name of ['kept', 'lost', 'more']) fixture.server.apply(name)
       await fixture.startSource()
       await restoreFromBackup(fixture, 10)
@@ -210,10 +210,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       fixture.server.apply('more')
       await fixture.recorder.waitForApplied('more')
     },
-  ],
-  [
-    'informer detects a restore to a version between its list and its last watch event',
-    async (fixture) => {
+  },
+  {
+    name: 'informer detects a restore to a version between its list and its last watch event',
+    run: async (fixture) => {
       fixture.server.apply('a')
       await fixture.startSource()
       const listed = fixture.server.version
@@ -224,10 +224,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       fixture.server.apply('a')
       await fixture.recorder.waitForApplied('a')
     },
-  ],
-  [
-    'informer backs off between lists when every watch fails with 410 Gone',
-    async (fixture) => {
+  },
+  {
+    name: 'informer backs off between lists when every watch fails with 410 Gone',
+    run: async (fixture) => {
       await fixture.startSource()
       fixture.server.injectError = (what) => (what.startsWith('watch') ? { status: 410 } : null)
       fixture.server.endWatches({ cut: true })
@@ -238,10 +238,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       )
       assert.equal(Math.max(...fixture.clock.delays), 15_000)
     },
-  ],
-  [
-    'informer backs off exponentially when watches keep ending immediately',
-    async (fixture) => {
+  },
+  {
+    name: 'informer backs off exponentially when watches keep ending immediately',
+    run: async (fixture) => {
       await fixture.startSource()
       for (let round = 0; round < 5; round++) {
         await fixture.waitForWatch()
@@ -250,10 +250,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       await fixture.waitUntil('pauses', () => fixture.clock.delays.length >= 5)
       assert.deepEqual(fixture.clock.delays.slice(0, 5), [0, 250, 500, 1000, 2000])
     },
-  ],
-  [
-    'informer reopens a long-lived watch without backoff when the server ends it',
-    async (fixture) => {
+  },
+  {
+    name: 'informer reopens a long-lived watch without backoff when the server ends it',
+    run: async (fixture) => {
       await fixture.startSource()
       for (let round = 0; round < 5; round++) {
         await fixture.waitForWatch()
@@ -266,10 +266,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       }
       assert.deepEqual(fixture.clock.delays, [])
     },
-  ],
-  [
-    'informer resumes a watch from the resourceVersion of a bookmark',
-    async (fixture) => {
+  },
+  {
+    name: 'informer resumes a watch from the resourceVersion of a bookmark',
+    run: async (fixture) => {
       await fixture.startSource()
       const bookmark = { type: 'BOOKMARK', object: { kind: 'Service', metadata: { resourceVersion: '4711' } } }
       fixture.server.write(`${JSON.stringify(bookmark)}\n`)
@@ -278,10 +278,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       await fixture.waitUntil('the watch resumes', () => fixture.server.requests.includes('watch 4711'))
       assert.deepEqual(fixture.recorder.drainEvents(), [])
     },
-  ],
-  [
-    'informer backs off through thirty 500 responses without losing events',
-    async (fixture) => {
+  },
+  {
+    name: 'informer backs off through thirty 500 responses without losing events',
+    run: async (fixture) => {
       await fixture.startSource()
       fixture.server.injectError = failTimes(30, { status: 500 })
       fixture.server.endWatches({ cut: true })
@@ -292,20 +292,20 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       const waitedMs = fixture.clock.delays.reduce((sum, delay) => sum + delay, 0)
       assert(waitedMs > 300_000, `30 tries within ${waitedMs} ms`)
     },
-  ],
-  [
-    'informer honors Retry-After from the first failure',
-    async (fixture) => {
+  },
+  {
+    name: 'informer honors Retry-After from the first failure',
+    run: async (fixture) => {
       fixture.server.apply('a')
       fixture.server.injectError = failTimes(3, { status: 429, headers: { 'Retry-After': '7' } })
       await fixture.createSource().start(fixture.recorder)
       assert.deepEqual(fixture.clock.delays, [7000, 7000, 7000])
       assert.deepEqual(fixture.recorder.drainEvents(), ['applied a'])
     },
-  ],
-  [
-    'informer logs a missing RBAC permission once, and start() waits until it is granted',
-    async (fixture) => {
+  },
+  {
+    name: 'informer logs a missing RBAC permission once, and start() waits until it is granted',
+    run: async (fixture) => {
       fixture.server.apply('a')
       fixture.server.injectError = failTimes(5, { status: 403, message: 'User "x" cannot list resource "services"' })
       await fixture.createSource().start(fixture.recorder)
@@ -319,10 +319,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       assert.deepEqual(fixture.recorder.drainEvents(), ['applied a'])
       assert(fixture.log.some(({ msg }) => msg === 'services can be read now'))
     },
-  ],
-  [
-    'informer does not log an error for brief 403s from an API server that is starting',
-    async (fixture) => {
+  },
+  {
+    name: 'informer does not log an error for brief 403s from an API server that is starting',
+    run: async (fixture) => {
       await fixture.startSource()
       fixture.server.injectError = failTimes(4, { status: 403 })
       fixture.server.endWatches({ cut: true })
@@ -333,10 +333,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
         [],
       )
     },
-  ],
-  [
-    'informer logs each time an RBAC permission is revoked and restored',
-    async (fixture) => {
+  },
+  {
+    name: 'informer logs each time an RBAC permission is revoked and restored',
+    run: async (fixture) => {
       await fixture.startSource()
       for (const name of ['a', 'b']) {
         fixture.server.injectError = failTimes(6, { status: 403 })
@@ -349,10 +349,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       assert.match(failure ?? '', /^cannot watch services: the service account is missing an RBAC permission/)
       assert.deepEqual(messages, [failure, 'services can be read now', failure, 'services can be read now'])
     },
-  ],
-  [
-    'informer names the watch verb when it may list but not watch',
-    async (fixture) => {
+  },
+  {
+    name: 'informer names the watch verb when it may list but not watch',
+    run: async (fixture) => {
       await fixture.startSource()
       fixture.server.injectError = (what) => (what.startsWith('watch') ? { status: 403 } : null)
       fixture.server.endWatches({ cut: true })
@@ -360,10 +360,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
         fixture.log.some(({ msg }) => msg.startsWith('cannot watch services: ')),
       )
     },
-  ],
-  [
-    'informer starts without an optional resource and picks it up once it is served',
-    async (fixture) => {
+  },
+  {
+    name: 'informer starts without an optional resource and picks it up once it is served',
+    run: async (fixture) => {
       fixture.server.apply('a')
       let isInstalled = false
       fixture.server.injectError = () => (isInstalled ? null : { status: 404 })
@@ -375,10 +375,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       isInstalled = true
       await fixture.recorder.waitForApplied('a')
     },
-  ],
-  [
-    'informer with optional: ifUndefined blocks start() on a 403 but not on a 404',
-    async (fixture) => {
+  },
+  {
+    name: 'informer with optional: ifUndefined blocks start() on a 403 but not on a 404',
+    run: async (fixture) => {
       let [status, isStarted] = [403, false]
       fixture.server.injectError = () => ({ status })
       const start = fixture.createSource({ optional: 'ifUndefined' }).start(fixture.recorder)
@@ -390,10 +390,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       status = 404
       await started
     },
-  ],
-  [
-    'informer filters on the client when the server rejects the field selector',
-    async (fixture) => {
+  },
+  {
+    name: 'informer filters on the client when the server rejects the field selector',
+    run: async (fixture) => {
       fixture.server.apply('ours', { spec: { type: 'LoadBalancer' } })
       fixture.server.apply('other', { spec: { type: 'ClusterIP' } })
       fixture.server.injectError = (_, query) => (query.has('fieldSelector') ? { status: 400 } : null)
@@ -407,10 +407,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       await fixture.recorder.waitForApplied('fence')
       assert.deepEqual(fixture.recorder.drainEvents(), ['applied other', 'deleted ours', 'applied fence'])
     },
-  ],
-  [
-    "informer drops watch events that are older than this process's last write",
-    async (fixture) => {
+  },
+  {
+    name: "informer drops watch events that are older than this process's last write",
+    run: async (fixture) => {
       fixture.server.apply('a')
       await fixture.startSource()
       fixture.versions.recordWrite(buildObjectKey('Service', 'default', 'a'), String(fixture.server.version + 2))
@@ -422,10 +422,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
         ['ours'],
       )
     },
-  ],
-  [
-    'informer refresh() recovers events from a silently dead watch without relisting',
-    async (fixture) => {
+  },
+  {
+    name: 'informer refresh() recovers events from a silently dead watch without relisting',
+    run: async (fixture) => {
       fixture.server.apply('a')
       const source = await fixture.startSource()
       await source.refresh()
@@ -440,10 +440,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
         ['list'],
       )
     },
-  ],
-  [
-    'informer refresh() relists if its last resourceVersion has been compacted',
-    async (fixture) => {
+  },
+  {
+    name: 'informer refresh() relists if its last resourceVersion has been compacted',
+    run: async (fixture) => {
       fixture.server.apply('a')
       const source = await fixture.startSource()
       fixture.server.silenceWatches()
@@ -453,10 +453,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       await source.refresh()
       assert.deepEqual(fixture.listKnownNames(), ['b'])
     },
-  ],
-  [
-    'informer refresh() before start() resolves once the initial list is delivered',
-    async (fixture) => {
+  },
+  {
+    name: 'informer refresh() before start() resolves once the initial list is delivered',
+    run: async (fixture) => {
       fixture.server.apply('a')
       const source = fixture.createSource()
       const refreshed = source.refresh().then(() => fixture.recorder.drainEvents())
@@ -465,10 +465,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       await fixture.waitForWatch()
       assert.equal(fixture.server.requests.filter((what) => what === 'list').length, 1)
     },
-  ],
-  [
-    'informer logs an API server outage once and its recovery once',
-    async (fixture) => {
+  },
+  {
+    name: 'informer logs an API server outage once and its recovery once',
+    run: async (fixture) => {
       const source = await fixture.startSource()
       assert.deepEqual(source.connection, { up: true })
       fixture.server.injectError = failTimes(12, { status: 503, message: 'etcd is away' })
@@ -483,10 +483,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       )
       assert.match(messages[0]?.error ?? '', /etcd is away/)
     },
-  ],
-  [
-    'informer notifies waiters only once the API server responds successfully',
-    async (fixture) => {
+  },
+  {
+    name: 'informer notifies waiters only once the API server responds successfully',
+    run: async (fixture) => {
       let notified = 0
       const [refuse, notifiedBefore] = [failTimes(4, { status: 503 }), new Array<number>()]
       fixture.server.injectError = () => {
@@ -500,19 +500,19 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       await source.waitForApiServer()
       assert.deepEqual(notifiedBefore.slice(0, 5), [0, 0, 0, 0, 0])
     },
-  ],
-  [
-    'informer retries when the response is not a list',
-    async (fixture) => {
+  },
+  {
+    name: 'informer retries when the response is not a list',
+    run: async (fixture) => {
       fixture.server.apply('a')
       fixture.server.injectError = failTimes(2, { status: 200 })
       await fixture.createSource().start(fixture.recorder)
       assert.deepEqual(fixture.recorder.drainEvents(), ['applied a'])
     },
-  ],
-  [
-    'informer stop() ends a pending start() and all requests',
-    async (fixture) => {
+  },
+  {
+    name: 'informer stop() ends a pending start() and all requests',
+    run: async (fixture) => {
       fixture.server.injectError = () => ({ status: 503 })
       const source = fixture.createSource()
       const starting = source.start(fixture.recorder)
@@ -525,10 +525,10 @@ const CASES: readonly (readonly [string, (fixture: InformerFixture) => Promise<v
       assert(fixture.server.requests.length <= before + 1, 'at most one request was in flight')
       assert.deepEqual(fixture.recorder.batches, [])
     },
-  ],
+  },
 ]
 
-for (const [name, run] of CASES) {
+for (const { name, run } of CASES) {
   test(name, async () => {
     const fixture = new InformerFixture(await FakeKubeServer.start(SERVICES))
     try {

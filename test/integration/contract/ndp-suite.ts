@@ -58,42 +58,62 @@ function buildCorruptSolicitation(offset: number): Uint8Array {
 }
 
 /** Frames that pass the kernel's socket filter but must get no reply, each with the drop reason that is counted. */
-const DROPS: [string, (near: Link) => Uint8Array, NdpDropReason][] = [
-  ['an advertisement', () => buildAdvertisement(), 'operation'],
-  ['a hop limit of 254', () => patchByte(buildSolicitation(), 21, 254), 'hopLimit'],
-  ['a wrong checksum', () => buildCorruptSolicitation(56), 'checksum'],
-  ['a source address that does not match the checksum', () => buildCorruptSolicitation(37), 'checksum'],
-  ['ICMPv6 code 1', () => patchByte(buildSolicitation(), 55, 1), 'malformed'],
-  ['IP version 4', () => patchByte(buildSolicitation(), 14, 0x40), 'malformed'],
-  ['a payload longer than the frame', () => patchByte(buildSolicitation(), 19, 33), 'malformed'],
-  ['a payload shorter than the message', () => patchByte(buildSolicitation(), 19, 23), 'malformed'],
-  ['an option of length 0', () => patchByte(buildSolicitation(), 79, 0), 'option'],
-  ['an option longer than the packet', () => patchByte(buildSolicitation(), 79, 2), 'option'],
-  [
-    'a multicast MAC address in the link-layer option',
-    () => buildSolicitation({ linkLayer: '33:33:00:00:00:01' }),
-    'option',
-  ],
-  ['a DAD probe with a source link-layer option', () => buildDadProbe({ linkLayer: HOST_MAC }), 'source'],
-  ['a solicitation from a multicast IP address', () => buildSolicitation({ sourceIp: 'ff02::5' }), 'source'],
-  ['a solicitation from a multicast MAC address', () => buildSolicitation({ source: '33:33:00:00:00:01' }), 'source'],
-  [
-    'a solicitation to the solicited-node group of another address',
-    () => buildSolicitation(getSolicitedNodeGroup(OTHER_IP)),
-    'destination',
-  ],
-  ['a solicitation to the all-nodes group', () => buildSolicitation(ALL_NODES), 'destination'],
-  [
-    'a solicitation to another MAC address',
-    () => buildSolicitation({ destination: '02:00:00:00:00:77' }),
-    'destination',
-  ],
-  [
-    'a solicitation to another IP address',
-    (near) => buildSolicitation({ ...buildUnicastDestination(near), destinationIp: OTHER_IP }),
-    'destination',
-  ],
-  ['a unicast DAD probe', (near) => buildDadProbe(buildUnicastDestination(near)), 'destination'],
+const DROPS: Readonly<{ title: string; frame: (near: Link) => Uint8Array; drop: NdpDropReason }>[] = [
+  { title: 'an advertisement', frame: () => buildAdvertisement(), drop: 'operation' },
+  { title: 'a hop limit of 254', frame: () => patchByte(buildSolicitation(), 21, 254), drop: 'hopLimit' },
+  { title: 'a wrong checksum', frame: () => buildCorruptSolicitation(56), drop: 'checksum' },
+  {
+    title: 'a source address that does not match the checksum',
+    frame: () => buildCorruptSolicitation(37),
+    drop: 'checksum',
+  },
+  { title: 'ICMPv6 code 1', frame: () => patchByte(buildSolicitation(), 55, 1), drop: 'malformed' },
+  { title: 'IP version 4', frame: () => patchByte(buildSolicitation(), 14, 0x40), drop: 'malformed' },
+  { title: 'a payload longer than the frame', frame: () => patchByte(buildSolicitation(), 19, 33), drop: 'malformed' },
+  {
+    title: 'a payload shorter than the message',
+    frame: () => patchByte(buildSolicitation(), 19, 23),
+    drop: 'malformed',
+  },
+  { title: 'an option of length 0', frame: () => patchByte(buildSolicitation(), 79, 0), drop: 'option' },
+  { title: 'an option longer than the packet', frame: () => patchByte(buildSolicitation(), 79, 2), drop: 'option' },
+  {
+    title: 'a multicast MAC address in the link-layer option',
+    frame: () => buildSolicitation({ linkLayer: '33:33:00:00:00:01' }),
+    drop: 'option',
+  },
+  {
+    title: 'a DAD probe with a source link-layer option',
+    frame: () => buildDadProbe({ linkLayer: HOST_MAC }),
+    drop: 'source',
+  },
+  {
+    title: 'a solicitation from a multicast IP address',
+    frame: () => buildSolicitation({ sourceIp: 'ff02::5' }),
+    drop: 'source',
+  },
+  {
+    title: 'a solicitation from a multicast MAC address',
+    frame: () => buildSolicitation({ source: '33:33:00:00:00:01' }),
+    drop: 'source',
+  },
+  {
+    title: 'a solicitation to the solicited-node group of another address',
+    frame: () => buildSolicitation(getSolicitedNodeGroup(OTHER_IP)),
+    drop: 'destination',
+  },
+  { title: 'a solicitation to the all-nodes group', frame: () => buildSolicitation(ALL_NODES), drop: 'destination' },
+  {
+    title: 'a solicitation to another MAC address',
+    frame: () => buildSolicitation({ destination: '02:00:00:00:00:77' }),
+    drop: 'destination',
+  },
+  {
+    title: 'a solicitation to another IP address',
+    frame: (near) => buildSolicitation({ ...buildUnicastDestination(near), destinationIp: OTHER_IP }),
+    drop: 'destination',
+  },
+  { title: 'a unicast DAD probe', frame: (near) => buildDadProbe(buildUnicastDestination(near)), drop: 'destination' },
 ]
 
 const buildExpectedAdvertisement = (near: Link, fields: Partial<NeighborAdvertisement>): NdpFrame => ({
@@ -110,34 +130,42 @@ const buildExpectedAdvertisement = (near: Link, fields: Partial<NeighborAdvertis
   ...fields,
 })
 
-const REPLY_CASES: [string, (near: Link) => Uint8Array, Partial<NeighborAdvertisement>][] = [
-  ['a solicitation to the solicited-node group', () => buildSolicitation(), {}],
-  [
-    'a unicast solicitation (neighbor unreachability detection)',
-    (near) => buildSolicitation(buildUnicastDestination(near)),
-    {},
-  ],
-  [
-    'a unicast solicitation without a link-layer option',
-    (near) => buildSolicitation({ ...buildUnicastDestination(near), linkLayer: null }),
-    {},
-  ],
-  [
-    'a multicast solicitation sent to the local MAC address',
-    (near) => buildSolicitation({ destination: near.mac ?? '' }),
-    {},
-  ],
-  [
-    'a solicitation at the MAC address in its link-layer option',
-    () => buildSolicitation({ linkLayer: '02:00:00:00:00:88' }),
-    { destination: '02:00:00:00:00:88' },
-  ],
-  [
-    'a solicitation from a link-local address',
-    () => buildSolicitation({ sourceIp: 'fe80::99' }),
-    { destinationIp: 'fe80::99' },
-  ],
-  ['a DAD probe with an advertisement to all nodes', () => buildDadProbe(), { ...ALL_NODES, solicited: false }],
+const REPLY_CASES: Readonly<{
+  title: string
+  frame: (near: Link) => Uint8Array
+  expected: Partial<NeighborAdvertisement>
+}>[] = [
+  { title: 'a solicitation to the solicited-node group', frame: () => buildSolicitation(), expected: {} },
+  {
+    title: 'a unicast solicitation (neighbor unreachability detection)',
+    frame: (near) => buildSolicitation(buildUnicastDestination(near)),
+    expected: {},
+  },
+  {
+    title: 'a unicast solicitation without a link-layer option',
+    frame: (near) => buildSolicitation({ ...buildUnicastDestination(near), linkLayer: null }),
+    expected: {},
+  },
+  {
+    title: 'a multicast solicitation sent to the local MAC address',
+    frame: (near) => buildSolicitation({ destination: near.mac ?? '' }),
+    expected: {},
+  },
+  {
+    title: 'a solicitation at the MAC address in its link-layer option',
+    frame: () => buildSolicitation({ linkLayer: '02:00:00:00:00:88' }),
+    expected: { destination: '02:00:00:00:00:88' },
+  },
+  {
+    title: 'a solicitation from a link-local address',
+    frame: () => buildSolicitation({ sourceIp: 'fe80::99' }),
+    expected: { destinationIp: 'fe80::99' },
+  },
+  {
+    title: 'a DAD probe with an advertisement to all nodes',
+    frame: () => buildDadProbe(),
+    expected: { ...ALL_NODES, solicited: false },
+  },
 ]
 
 const formatNthAddress = (i: number, offset = 0) => `2001:db8::${(5 * i + offset + 0x10).toString(16)}`
@@ -164,7 +192,7 @@ export function defineNdpTests(name: string, createFixture: () => Promise<LinkFi
       }
     })
   }
-  for (const [title, frame, expected] of REPLY_CASES) {
+  for (const { title, frame, expected } of REPLY_CASES) {
     defineTest(`replies to ${title}`, async (fixture) => {
       claimAddress(fixture)
       fixture.inject(frame(fixture.near()))
@@ -176,7 +204,7 @@ export function defineNdpTests(name: string, createFixture: () => Promise<LinkFi
     })
   }
 
-  for (const [title, frame, drop] of DROPS) {
+  for (const { title, frame, drop } of DROPS) {
     defineTest(`drops ${title} with reason ${drop}`, async (fixture) => {
       claimAddress(fixture)
       fixture.inject(frame(fixture.near()))

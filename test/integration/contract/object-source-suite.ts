@@ -148,7 +148,7 @@ type ContractFixture = Readonly<{
 
 /** Registers the contract tests for one object source. `createBackend` is called once per test. */
 export function defineObjectSourceTests(name: string, createBackend: () => Promise<ObjectBackend>): void {
-  for (const [title, run] of CASES) {
+  for (const { title, run } of CASES) {
     test(`object source (${name}) ${title}`, async () => {
       const backend = await createBackend()
       const started: ObjectSource[] = []
@@ -175,10 +175,10 @@ async function waitForBarrier(backend: ObjectBackend, recorder: RecordingObjectL
   await recorder.waitForApplied('fence')
 }
 
-const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<void>])[] = [
-  [
-    'delivers the initial objects as one batch before start() resolves',
-    async ({ backend, start }) => {
+const CASES: readonly Readonly<{ title: string; run: (fixture: ContractFixture) => Promise<void> }>[] = [
+  {
+    title: 'delivers the initial objects as one batch before start() resolves',
+    run: async ({ backend, start }) => {
       await backend.apply(buildServiceManifest('web'))
       await backend.apply(buildPoolManifest('a', ['192.0.2.0/24']))
       const { batches } = await start(backend.openSpeaker())
@@ -188,31 +188,31 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
         'applied Service',
       ])
     },
-  ],
-  [
-    'delivers one empty batch if there are no objects',
-    async ({ backend, start }) => assert.deepEqual((await start(backend.openSpeaker())).batches, [[]]),
-  ],
-  [
-    'fills in the namespace, labels and annotations of each object',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'delivers one empty batch if there are no objects',
+    run: async ({ backend, start }) => assert.deepEqual((await start(backend.openSpeaker())).batches, [[]]),
+  },
+  {
+    title: 'fills in the namespace, labels and annotations of each object',
+    run: async ({ backend, start }) => {
       await backend.apply(buildServiceManifest('web'))
       const { metadata } = await (await start(backend.openSpeaker())).waitForApplied('web')
       assert.equal(metadata.namespace, 'default')
       assert.deepEqual([metadata.labels, metadata.annotations], [{}, {}])
     },
-  ],
-  [
-    'applies the CRD defaults to metallb.io objects',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'applies the CRD defaults to metallb.io objects',
+    run: async ({ backend, start }) => {
       await backend.apply(buildPoolManifest('a', ['192.0.2.0/24']))
       const object = await (await start(backend.openSpeaker())).waitForApplied('a')
       assert.deepEqual(object['spec'], { addresses: ['192.0.2.0/24'], autoAssign: true, avoidBuggyIPs: false })
     },
-  ],
-  [
-    'delivers one event each for a creation, an update and a deletion',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'delivers one event each for a creation, an update and a deletion',
+    run: async ({ backend, start }) => {
       const recorder = await start(backend.openSpeaker())
       await backend.apply(buildServiceManifest('web'))
       await recorder.waitForApplied('web')
@@ -226,10 +226,10 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
       await recorder.waitUntil('web is deleted', () => recorder.events.length > 0)
       assert.deepEqual(recorder.drainEvents(), ['deleted web'])
     },
-  ],
-  [
-    'delivers no event for an object that is reapplied unchanged',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'delivers no event for an object that is reapplied unchanged',
+    run: async ({ backend, start }) => {
       await backend.apply(buildServiceManifest('web'))
       const recorder = await start(backend.openSpeaker())
       recorder.drainEvents()
@@ -237,10 +237,10 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
       await waitForBarrier(backend, recorder)
       assert.deepEqual(recorder.drainEvents(), ['applied fence'])
     },
-  ],
-  [
-    'delivers a written status and annotation to other readers as one event',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'delivers a written status and annotation to other readers as one event',
+    run: async ({ backend, start }) => {
       await backend.apply(buildServiceManifest('web'))
       const controller = backend.openController()
       await start(controller)
@@ -259,10 +259,10 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
       await waitForBarrier(backend, recorder)
       assert.deepEqual(recorder.drainEvents(), ['applied web', 'applied fence'])
     },
-  ],
-  [
-    'removes an annotation that is written as null, even one set by the user',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'removes an annotation that is written as null, even one set by the user',
+    run: async ({ backend, start }) => {
       const metadata = {
         name: 'web',
         namespace: 'default',
@@ -280,10 +280,10 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
       })
       assert.deepEqual((await recorder.waitForApplied('web')).metadata.annotations, { 'example.com/mine': 'yes' })
     },
-  ],
-  [
-    'never shows the writer a status older than its write, and includes it in the next update',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'never shows the writer a status older than its write, and includes it in the next update',
+    run: async ({ backend, start }) => {
       await backend.apply(buildServiceManifest('web'))
       const controller = backend.openController()
       const recorder = await start(controller)
@@ -300,10 +300,10 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
       await backend.apply(buildServiceManifest('web', { externalTrafficPolicy: 'Local' }))
       assert.deepEqual((await recorder.waitForApplied('web'))['status'], buildStatus('192.0.2.1'))
     },
-  ],
-  [
-    'keeps a written status and annotation across a restart',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'keeps a written status and annotation across a restart',
+    run: async ({ backend, start }) => {
       await backend.apply(buildServiceManifest('web'))
       const controller = backend.openController()
       await start(controller)
@@ -319,10 +319,10 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
         [buildStatus('192.0.2.1'), { [POOL_ANNOTATION]: 'a' }],
       )
     },
-  ],
-  [
-    'recreates a deleted object without its previous status and annotations',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'recreates a deleted object without its previous status and annotations',
+    run: async ({ backend, start }) => {
       await backend.apply(buildServiceManifest('web'))
       const controller = backend.openController()
       const recorder = await start(controller)
@@ -338,10 +338,10 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
       assert.equal(getIngress(object), undefined)
       assert.deepEqual(object.metadata.annotations, {})
     },
-  ],
-  [
-    'discards a status write for a deleted object',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'discards a status write for a deleted object',
+    run: async ({ backend, start }) => {
       const controller = backend.openController()
       const recorder = await start(controller)
       await controller.writeStatus({
@@ -352,10 +352,10 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
       await backend.apply(buildServiceManifest('gone'))
       assert.equal(getIngress(await recorder.waitForApplied('gone')), undefined)
     },
-  ],
-  [
-    'still writes statuses and events after stop()',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'still writes statuses and events after stop()',
+    run: async ({ backend, start }) => {
       await backend.apply(buildServiceManifest('web'))
       const controller = backend.openController()
       await start(controller)
@@ -374,10 +374,10 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
       const object = await (await start(backend.openSpeaker())).waitForApplied('web')
       assert.deepEqual(object['status'], buildStatus('192.0.2.1'))
     },
-  ],
-  [
-    'delivers all earlier changes before refresh() resolves',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'delivers all earlier changes before refresh() resolves',
+    run: async ({ backend, start }) => {
       await backend.apply(buildServiceManifest('held'))
       await backend.apply(buildServiceManifest('old'))
       const controller = backend.openController()
@@ -397,10 +397,10 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
         ['new', undefined, buildStatus('192.0.2.1')],
       )
     },
-  ],
-  [
-    'delivers no events after stop()',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'delivers no events after stop()',
+    run: async ({ backend, start }) => {
       const stopped = backend.openSpeaker()
       const stoppedRecorder = await start(stopped)
       const recorder = await start(backend.openSpeaker())
@@ -409,10 +409,10 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
       await waitForBarrier(backend, recorder)
       assert.deepEqual(stoppedRecorder.drainEvents(), [])
     },
-  ],
-  [
-    'keeps the last valid version of an invalid object and delivers other objects',
-    async ({ backend, start }) => {
+  },
+  {
+    title: 'keeps the last valid version of an invalid object and delivers other objects',
+    run: async ({ backend, start }) => {
       await backend.apply(buildPoolManifest('a', ['192.0.2.0/24']))
       const recorder = await start(backend.openSpeaker())
       await backend.apply({ ...buildPoolManifest('a', []), spec: { addresses: 7 } }).catch(() => {})
@@ -420,5 +420,5 @@ const CASES: readonly (readonly [string, (fixture: ContractFixture) => Promise<v
       await recorder.waitForApplied('web')
       assert.deepEqual(getNestedField(await recorder.waitForApplied('a'), 'spec', 'addresses'), ['192.0.2.0/24'])
     },
-  ],
+  },
 ]

@@ -85,10 +85,10 @@ const getPort = ({ recorder }: OpenedSource, name: string): unknown =>
 const listProblems = ({ recorder }: OpenedSource): unknown[] =>
   recorder.problems.map(({ code, file, line }) => [code, file?.split('/').at(-1), line])
 
-const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<void>])[] = [
-  [
-    'directory source reads YAML and JSON files recursively and skips hidden files and other extensions',
-    async (fixture) => {
+const CASES: readonly Readonly<{ name: string; run: (fixture: DirectoryFixture) => Promise<void> }>[] = [
+  {
+    name: 'directory source reads YAML and JSON files recursively and skips hidden files and other extensions',
+    run: async (fixture) => {
       fixture.write('a.yaml', buildServiceYaml('a'))
       fixture.write('deep/er/b.yml', buildServiceYaml('b'))
       fixture.write('c.json', JSON.stringify(buildServiceManifest('c')))
@@ -98,20 +98,20 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       assert.deepEqual(recorder.drainEvents().toSorted(), ['applied a', 'applied b', 'applied c'])
       assert.deepEqual(recorder.problems, [])
     },
-  ],
-  [
-    'directory source ignores a Service of another API group, even an invalid one with the same name',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source ignores a Service of another API group, even an invalid one with the same name',
+    run: async (fixture) => {
       fixture.write('a.yaml', buildServiceYaml('web'))
       fixture.write('b.yaml', 'apiVersion: serving.knative.dev/v1\nkind: Service\nmetadata: {name: web, labels: 7}\n')
       const opened = await fixture.open()
       assert.deepEqual(opened.recorder.drainEvents(), ['applied web'])
       assert.deepEqual(listProblems(opened), [])
     },
-  ],
-  [
-    "directory source reports the line of a syntax error, keeps that file's previous objects, and reads other files",
-    async (fixture) => {
+  },
+  {
+    name: "directory source reports the line of a syntax error, keeps that file's previous objects, and reads other files",
+    run: async (fixture) => {
       fixture.write('a.yaml', `${buildServiceYaml('a')}---\n${buildServiceYaml('b')}`)
       const opened = await fixture.open()
       fixture.write('a.yaml', `${buildServiceYaml('a', 81)}---\n${buildServiceYaml('b')}\tx: 1\n`)
@@ -124,19 +124,19 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       assert.equal(getPort(opened, 'a'), 82)
       assert.equal(opened.recorder.getLatest('b'), undefined)
     },
-  ],
-  [
-    'directory source loads the valid documents of a file that is broken at startup',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source loads the valid documents of a file that is broken at startup',
+    run: async (fixture) => {
       fixture.write('a.yaml', `${buildServiceYaml('a')}---\nkind: [\n---\n${buildServiceYaml('b')}`)
       const opened = await fixture.open()
       assert.deepEqual(opened.recorder.drainEvents().toSorted(), ['applied a', 'applied b'])
       assert.equal(opened.recorder.problems[0]?.code, 'notYaml')
     },
-  ],
-  [
-    'directory source keeps the last valid version of an invalid object and updates others in the same file',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source keeps the last valid version of an invalid object and updates others in the same file',
+    run: async (fixture) => {
       fixture.write('a.yaml', `${buildPoolYaml('pool', '[192.0.2.0/24]')}---\n${buildServiceYaml('web')}`)
       const opened = await fixture.open()
       fixture.write('a.yaml', `${buildPoolYaml('pool', '7')}---\n${buildServiceYaml('web', 81)}`)
@@ -144,10 +144,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       assert.deepEqual(listProblems(opened), [['schema', 'a.yaml', 6]])
       assert.deepEqual(getNestedField(opened.recorder.getLatest('pool'), 'spec', 'addresses'), ['192.0.2.0/24'])
     },
-  ],
-  [
-    'directory source uses the later path for a duplicate object and reports both locations',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source uses the later path for a duplicate object and reports both locations',
+    run: async (fixture) => {
       fixture.write('b.yaml', `# second\n${buildServiceYaml('web', 2)}`)
       fixture.write('a.yaml', buildServiceYaml('web', 1))
       const opened = await fixture.open()
@@ -158,19 +158,19 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       await opened.recorder.waitUntil('the remaining definition applies', () => getPort(opened, 'web') === 1)
       assert.deepEqual(opened.recorder.problems, [])
     },
-  ],
-  [
-    'directory source orders paths bytewise, so a-b.yaml precedes a/b.yaml and Z precedes a',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source orders paths bytewise, so a-b.yaml precedes a/b.yaml and Z precedes a',
+    run: async (fixture) => {
       fixture.write('a/b.yaml', buildServiceYaml('web', 2))
       fixture.write('a-b.yaml', buildServiceYaml('web', 1))
       fixture.write('Z.yaml', buildServiceYaml('web', 3))
       assert.equal(getPort(await fixture.open(), 'web'), 2)
     },
-  ],
-  [
-    'directory source skips and reports a metallb.io object in another namespace',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source skips and reports a metallb.io object in another namespace',
+    run: async (fixture) => {
       fixture.write(
         'a.yaml',
         buildPoolYaml('pool', '[192.0.2.0/24]').replace('name: pool', 'name: pool\n  namespace: other'),
@@ -179,10 +179,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       assert.deepEqual(listProblems(opened), [['wrongNamespace', 'a.yaml', 5]])
       assert.deepEqual(opened.recorder.drainEvents(), [])
     },
-  ],
-  [
-    'directory source emits one event when an editor renames a temporary file into place',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source emits one event when an editor renames a temporary file into place',
+    run: async (fixture) => {
       fixture.write('a.yaml', buildServiceYaml('a'))
       const opened = await fixture.open()
       opened.recorder.drainEvents()
@@ -193,10 +193,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       await fixture.waitForBarrier(opened)
       assert.deepEqual(opened.recorder.drainEvents(), ['applied a', 'applied fence'])
     },
-  ],
-  [
-    'directory source waits until a file that is written in pieces is complete',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source waits until a file that is written in pieces is complete',
+    run: async (fixture) => {
       const opened = await fixture.open()
       let reports = 0
       const original = opened.recorder.onProblems.bind(opened.recorder)
@@ -210,10 +210,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       await opened.recorder.waitForApplied('a')
       assert.equal(reports, 0)
     },
-  ],
-  [
-    'directory source keeps the objects of a truncated file until new content arrives',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source keeps the objects of a truncated file until new content arrives',
+    run: async (fixture) => {
       fixture.write('a.yaml', buildServiceYaml('a'))
       const opened = await fixture.open()
       fixture.write('a.yaml', '')
@@ -224,10 +224,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       await opened.recorder.waitUntil('a changed', () => getPort(opened, 'a') === 81)
       assert.deepEqual(opened.recorder.problems, [])
     },
-  ],
-  [
-    'directory source tracks a subdirectory that is moved in, modified and removed',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source tracks a subdirectory that is moved in, modified and removed',
+    run: async (fixture) => {
       const opened = await fixture.open()
       mkdirSync(join(fixture.dir, '../new/sub'), { recursive: true })
       writeFileSync(join(fixture.dir, '../new/sub/a.yaml'), buildServiceYaml('a'))
@@ -240,10 +240,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
         ['a', 'b'].every((name) => opened.recorder.getLatest(name) === undefined),
       )
     },
-  ],
-  [
-    'directory source tracks a subdirectory that is replaced by another of the same name',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source tracks a subdirectory that is replaced by another of the same name',
+    run: async (fixture) => {
       fixture.write('sub/a.yaml', buildServiceYaml('a'))
       const opened = await fixture.open()
       renameSync(fixture.path('sub'), join(fixture.dir, '../old'))
@@ -253,10 +253,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       fixture.write('sub/b.yaml', buildServiceYaml('b', 81))
       await opened.recorder.waitUntil('b changed', () => getPort(opened, 'b') === 81)
     },
-  ],
-  [
-    'directory source keeps its objects while the root directory is missing and loads its replacement',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source keeps its objects while the root directory is missing and loads its replacement',
+    run: async (fixture) => {
       fixture.write('a.yaml', buildServiceYaml('a'))
       const opened = await fixture.open('speaker', `${fixture.dir}/`)
       renameSync(fixture.dir, `${fixture.dir}-away`)
@@ -270,10 +270,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       await opened.recorder.waitUntil('a is deleted', () => opened.recorder.getLatest('a') === undefined)
       assert.deepEqual(opened.recorder.problems, [])
     },
-  ],
-  [
-    'directory source reloads a mounted ConfigMap when the kubelet swaps ..data',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source reloads a mounted ConfigMap when the kubelet swaps ..data',
+    run: async (fixture) => {
       fixture.write('..1/a.yaml', buildServiceYaml('a'))
       fixture.write('..2/a.yaml', buildServiceYaml('a', 81))
       symlinkSync('..1', fixture.path('..data'))
@@ -284,10 +284,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       renameSync(fixture.path('..data_tmp'), fixture.path('..data'))
       await opened.recorder.waitUntil('a changed', () => getPort(opened, 'a') === 81)
     },
-  ],
-  [
-    'directory source follows symlinks to directories without looping',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source follows symlinks to directories without looping',
+    run: async (fixture) => {
       mkdirSync(join(fixture.dir, '../elsewhere'))
       writeFileSync(join(fixture.dir, '../elsewhere/a.yaml'), buildServiceYaml('a'))
       symlinkSync('../elsewhere', fixture.path('link'))
@@ -298,20 +298,20 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       assert.equal(getPort(opened, 'a'), 80)
       assert.deepEqual(opened.recorder.problems, [])
     },
-  ],
-  [
-    'directory source reports a named pipe without blocking on it',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source reports a named pipe without blocking on it',
+    run: async (fixture) => {
       execFileSync('mkfifo', [fixture.path('pipe.yaml')])
       fixture.write('a.yaml', buildServiceYaml('a'))
       const opened = await fixture.open()
       assert.deepEqual(opened.recorder.drainEvents(), ['applied a'])
       assert.deepEqual(listProblems(opened), [['unreadable', 'pipe.yaml', undefined]])
     },
-  ],
-  [
-    'directory source sees 10,000 files created at once, which overflows the inotify queue',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source sees 10,000 files created at once, which overflows the inotify queue',
+    run: async (fixture) => {
       const opened = await fixture.open()
       fixture.write('a.json', JSON.stringify(buildServiceManifest('a')))
       for (let index = 0; index < 10_000; index++)
@@ -319,10 +319,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       const countSeen = (): number => new Set(opened.recorder.events.map(({ object }) => object.metadata.name)).size
       await opened.recorder.waitUntil('all are seen', () => countSeen() === 10_001)
     },
-  ],
-  [
-    'directory source locates a problem at its field, or at the nearest parent in the file',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source locates a problem at its field, or at the nearest parent in the file',
+    run: async (fixture) => {
       fixture.write('a.yaml', `# pools\n---\n${buildPoolYaml('pool', '\n  - 192.0.2.0/24\n  - 192.0.3.0/24')}`)
       fixture.write(
         'b.json',
@@ -345,20 +345,20 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       const missing = { kind: 'Service', namespace: 'default', name: 'nobody' }
       assert.equal(directory.locate({ ...problem, object: missing, field: '' }).file, undefined)
     },
-  ],
-  [
-    'directory source delivers a spec as written, without defaults or a status',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source delivers a spec as written, without defaults or a status',
+    run: async (fixture) => {
       fixture.write('a.json', JSON.stringify(buildServiceManifest('a', { externalTrafficPolicy: 'Local' })))
       const { recorder } = await fixture.open()
       const object = await recorder.waitForApplied('a')
       assert.deepEqual(object['spec'], { type: 'LoadBalancer', externalTrafficPolicy: 'Local' })
       assert.equal(object['status'], undefined)
     },
-  ],
-  [
-    "directory source emits no event for the controller's own status write",
-    async (fixture) => {
+  },
+  {
+    name: "directory source emits no event for the controller's own status write",
+    run: async (fixture) => {
       fixture.write('web.yaml', buildServiceYaml('web'))
       const opened = await fixture.open('controller')
       opened.recorder.drainEvents()
@@ -368,10 +368,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       await fixture.waitForBarrier(opened)
       assert.deepEqual(opened.recorder.drainEvents(), ['applied fence'])
     },
-  ],
-  [
-    'directory source uses the status in a manifest until the controller writes one',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source uses the status in a manifest until the controller writes one',
+    run: async (fixture) => {
       fixture.write('web.yaml', `${buildServiceYaml('web')}status: {loadBalancer: {ingress: [{ip: 192.0.2.9}]}}\n`)
       const opened = await fixture.open('controller')
       const formatStatus = () => JSON.stringify(opened.recorder.getLatest('web')?.['status'])
@@ -381,10 +381,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       await opened.recorder.waitUntil('web changed', () => getPort(opened, 'web') === 81)
       assert.match(formatStatus(), /192\.0\.2\.1"/)
     },
-  ],
-  [
-    'directory source of a running speaker sees .status being created, corrupted and removed',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source of a running speaker sees .status being created, corrupted and removed',
+    run: async (fixture) => {
       fixture.write('web.yaml', buildServiceYaml('web'))
       const speaker = await fixture.open()
       const controller = await fixture.open('controller')
@@ -400,10 +400,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       await controller.directory.writeStatus(webStatus)
       await speaker.recorder.waitUntil('the address is back', () => getStatus() !== undefined)
     },
-  ],
-  [
-    'directory store removes the status of objects deleted while no controller ran, unless a manifest is broken',
-    async (fixture) => {
+  },
+  {
+    name: 'directory store removes the status of objects deleted while no controller ran, unless a manifest is broken',
+    run: async (fixture) => {
       fixture.write('web.yaml', buildServiceYaml('web'))
       fixture.write('broken.yaml', 'a: [')
       const first = await fixture.open('controller')
@@ -425,10 +425,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       await second.recorder.waitUntil('the problem is gone', () => second.recorder.problems.length === 0)
       assert.deepEqual(files.map(existsSync), [false, false])
     },
-  ],
-  [
-    'directory store aggregates identical events in one file and keeps only the newest files',
-    async (fixture) => {
+  },
+  {
+    name: 'directory store aggregates identical events in one file and keeps only the newest files',
+    run: async (fixture) => {
       const { directory } = await fixture.open('controller')
       const event = { object: webStatus.object, type: 'Warning', reason: 'AllocationFailed', message: 'full' } as const
       for (let index = 0; index < MAX_EVENT_FILES + 20; index++)
@@ -449,19 +449,19 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       assert(!Number.isNaN(Date.parse(String(getNestedField(written, 'lastTimestamp')))))
       assert.equal(files().length, MAX_EVENT_FILES)
     },
-  ],
-  [
-    'directory source rejects an object name with path traversal',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source rejects an object name with path traversal',
+    run: async (fixture) => {
       fixture.write('a.yaml', buildServiceYaml('"../../evil"'))
       const opened = await fixture.open('controller')
       assert.deepEqual(listProblems(opened), [['invalidName', 'a.yaml', 4]])
       assert.deepEqual(opened.recorder.drainEvents(), [])
     },
-  ],
-  [
-    'directory store writes the status of an object whose name has the maximum length',
-    async (fixture) => {
+  },
+  {
+    name: 'directory store writes the status of an object whose name has the maximum length',
+    run: async (fixture) => {
       const { directory } = await fixture.open('controller')
       const name = `${'a.'.repeat(126)}b`
       await directory.writeStatus({
@@ -471,10 +471,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       })
       assert.equal(readdirSync(fixture.path('.status/ipaddresspools')).length, 1)
     },
-  ],
-  [
-    'directory source reports a copied file as a duplicate instead of a change',
-    async (fixture) => {
+  },
+  {
+    name: 'directory source reports a copied file as a duplicate instead of a change',
+    run: async (fixture) => {
       fixture.write('a.yaml', buildServiceYaml('a'))
       const opened = await fixture.open()
       opened.recorder.drainEvents()
@@ -484,10 +484,10 @@ const CASES: readonly (readonly [string, (fixture: DirectoryFixture) => Promise<
       await opened.recorder.waitUntil('the problem is gone', () => opened.recorder.problems.length === 0)
       assert.deepEqual(opened.recorder.drainEvents(), [])
     },
-  ],
+  },
 ]
 
-for (const [name, run] of CASES) {
+for (const { name, run } of CASES) {
   test(name, async () => {
     const fixture = new DirectoryFixture()
     try {
@@ -498,27 +498,32 @@ for (const [name, run] of CASES) {
   })
 }
 
-const STARTUP_ERRORS: readonly (readonly [string, (dir: string) => string, Role, RegExp])[] = [
-  [
-    'a missing directory',
-    (dir) => join(dir, 'none'),
-    'speaker',
-    /none: it does not exist; expected a directory of manifests/,
-  ],
-  [
-    'a path that is a file',
-    (dir) => join(dir, 'file'),
-    'controller',
-    /file: it is not a directory; expected a directory of manifests/,
-  ],
-  [
-    'a .status directory that cannot be created',
-    (dir) => dir,
-    'controller',
-    /^cannot write .*\.status.*: it is not a directory$/,
-  ],
+const STARTUP_ERRORS: readonly Readonly<{
+  name: string
+  resolvePath: (dir: string) => string
+  role: Role
+  message: RegExp
+}>[] = [
+  {
+    name: 'a missing directory',
+    resolvePath: (dir) => join(dir, 'none'),
+    role: 'speaker',
+    message: /none: it does not exist; expected a directory of manifests/,
+  },
+  {
+    name: 'a path that is a file',
+    resolvePath: (dir) => join(dir, 'file'),
+    role: 'controller',
+    message: /file: it is not a directory; expected a directory of manifests/,
+  },
+  {
+    name: 'a .status directory that cannot be created',
+    resolvePath: (dir) => dir,
+    role: 'controller',
+    message: /^cannot write .*\.status.*: it is not a directory$/,
+  },
 ]
-for (const [name, resolvePath, role, message] of STARTUP_ERRORS) {
+for (const { name, resolvePath, role, message } of STARTUP_ERRORS) {
   test(`directory source fails to start with a clear error for ${name}`, async () => {
     const dir = mkdtempSync(join(tmpdir(), 'metallb-fault-'))
     writeFileSync(join(dir, 'file'), '')

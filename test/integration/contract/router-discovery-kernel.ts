@@ -85,26 +85,38 @@ test('router discovery in two namespaces finds the peer, loses it on link down, 
 
 const PEER = 'fe800000000000000000000000000001'
 const ADVERTISEMENT_HEX = '8600 0000 40 00 001e 00000000 00000000'
-const INVALID_MESSAGES: [string, Icmpv6MessageSpec][] = [
-  ['an advertisement with hop limit 254', { from: PEER, hopLimit: 254, message: ADVERTISEMENT_HEX }],
-  ['an advertisement with hop limit 0', { from: PEER, hopLimit: 0, message: ADVERTISEMENT_HEX }],
-  ['an advertisement from a global address', { from: '20010db8000000000000000000000001', message: ADVERTISEMENT_HEX }],
-  ['an advertisement with a wrong checksum', { from: PEER, message: ADVERTISEMENT_HEX, corruptChecksum: true }],
-  ['an advertisement with ICMPv6 code 1', { from: PEER, message: ADVERTISEMENT_HEX.replace('8600', '8601') }],
-  ['a truncated advertisement', { from: PEER, message: ADVERTISEMENT_HEX.slice(0, -3) }],
-  ['an advertisement with a zero-length option', { from: PEER, message: `${ADVERTISEMENT_HEX} 0100 000000000000` }],
-  ['a neighbor advertisement', { from: PEER, message: `8800 0000 e0000000 ${PEER} 0201 020000000001` }],
-  ['a redirect', { from: PEER, message: `8900 0000 00000000 ${PEER} ${PEER}` }],
+const INVALID_MESSAGES: Readonly<{ name: string; sent: Icmpv6MessageSpec }>[] = [
+  { name: 'an advertisement with hop limit 254', sent: { from: PEER, hopLimit: 254, message: ADVERTISEMENT_HEX } },
+  { name: 'an advertisement with hop limit 0', sent: { from: PEER, hopLimit: 0, message: ADVERTISEMENT_HEX } },
+  {
+    name: 'an advertisement from a global address',
+    sent: { from: '20010db8000000000000000000000001', message: ADVERTISEMENT_HEX },
+  },
+  {
+    name: 'an advertisement with a wrong checksum',
+    sent: { from: PEER, message: ADVERTISEMENT_HEX, corruptChecksum: true },
+  },
+  {
+    name: 'an advertisement with ICMPv6 code 1',
+    sent: { from: PEER, message: ADVERTISEMENT_HEX.replace('8600', '8601') },
+  },
+  { name: 'a truncated advertisement', sent: { from: PEER, message: ADVERTISEMENT_HEX.slice(0, -3) } },
+  {
+    name: 'an advertisement with a zero-length option',
+    sent: { from: PEER, message: `${ADVERTISEMENT_HEX} 0100 000000000000` },
+  },
+  { name: 'a neighbor advertisement', sent: { from: PEER, message: `8800 0000 e0000000 ${PEER} 0201 020000000001` } },
+  { name: 'a redirect', sent: { from: PEER, message: `8900 0000 00000000 ${PEER} ${PEER}` } },
 ]
 
 test('router discovery accepts a valid advertisement that follows invalid messages', async () => {
   const { tap, routers, neighborChanges } = await createTappedFixture()
-  for (const [, sent] of INVALID_MESSAGES) tap.send(buildIcmpv6Frame(sent))
+  for (const { sent } of INVALID_MESSAGES) tap.send(buildIcmpv6Frame(sent))
   tap.send(buildIcmpv6Frame({ from: `${PEER.slice(0, -1)}2`, message: ADVERTISEMENT_HEX }))
   await waitUntil(() => neighborChanges.length > 0, 'the valid advertisement', TIMEOUT_MS)
   assert.deepEqual([neighborChanges, routers.listRouters('near')], [['fe80::2'], ['fe80::2']])
 })
-for (const [name, sent] of INVALID_MESSAGES) {
+for (const { name, sent } of INVALID_MESSAGES) {
   test(`router discovery ignores ${name}`, async () => {
     const { tap, neighborChanges } = await createTappedFixture()
     tap.send(buildIcmpv6Frame(sent))

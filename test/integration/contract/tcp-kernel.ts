@@ -91,88 +91,99 @@ test('a BGP TCP stream reports unacknowledged data while it retransmits, and rec
 
 const CLOSED_IPV4 = { address: '127.0.0.1', port: 9 }
 const CLOSED_IPV6 = { address: 'fd00::1', port: 9 }
-const DIAL_ERRORS: readonly (readonly [string, Parameters<typeof dialTcp>[0], string, RegExp])[] = [
-  [
-    'a closed port',
-    { to: CLOSED_IPV4, timeoutMs: TIMEOUT_MS },
-    'refused',
-    /^cannot connect to 127\.0\.0\.1 port 9: connection refused$/,
-  ],
-  [
-    'a non-local IPv4 source address',
-    { to: CLOSED_IPV4, from: '192.0.2.77', timeoutMs: TIMEOUT_MS },
-    'noAddress',
-    /from 192\.0\.2\.77: this machine has no such address$/,
-  ],
-  [
-    'a non-local IPv6 source address',
-    { to: CLOSED_IPV6, from: 'fd00::77', timeoutMs: TIMEOUT_MS },
-    'noAddress',
-    /from fd00::77: this machine has no such address$/,
-  ],
-  [
-    'a source address of the other IP family',
-    { to: CLOSED_IPV4, from: 'fd00::1', timeoutMs: TIMEOUT_MS },
-    'noAddress',
-    /the source and destination are in different IP families$/,
-  ],
-  [
-    'a link-local source without an interface',
-    { to: CLOSED_IPV6, from: 'fe80::1', timeoutMs: TIMEOUT_MS },
-    'noAddress',
-    /the link-local address fe80::1 needs an interface, as in fe80::1%eth0$/,
-  ],
-  [
-    'a link-local source on a missing interface',
-    { to: CLOSED_IPV6, from: 'fe80::1%absent', timeoutMs: TIMEOUT_MS },
-    'noLink',
-    /there is no such interface$/,
-  ],
-  [
-    'a missing device',
-    { to: CLOSED_IPV4, device: 'absent', timeoutMs: TIMEOUT_MS },
-    'noLink',
-    /on interface absent: there is no such interface$/,
-  ],
-  [
-    'an overlong device name',
-    { to: CLOSED_IPV4, device: 'x'.repeat(99), timeoutMs: TIMEOUT_MS },
-    'noLink',
-    /no such interface$/,
-  ],
-  [
-    'a host name instead of an address',
-    { to: { address: 'router', port: 9 }, timeoutMs: TIMEOUT_MS },
-    'noAddress',
-    /^'router' is not an IP address$/,
-  ],
-  [
-    'an overlong password',
-    { to: CLOSED_IPV4, md5: 'x'.repeat(81), timeoutMs: TIMEOUT_MS },
-    'badPassword',
-    /has 81 bytes, and TCP MD5 allows at most 80$/,
-  ],
-  ['an empty password', { to: CLOSED_IPV4, md5: '', timeoutMs: TIMEOUT_MS }, 'badPassword', /it is empty$/],
-  [
-    'a link-local peer without an interface',
-    { to: { address: 'fe80::1', port: 9 }, timeoutMs: TIMEOUT_MS },
-    'noAddress',
-    /fe80::1 port 9: a link-local address needs an interface, as in fe80::1%eth0$/,
-  ],
-  [
-    'a destination without a route',
-    { to: { address: '192.0.2.1', port: 9 }, timeoutMs: TIMEOUT_MS },
-    'unreachable',
-    /no route to the destination network$/,
-  ],
-  [
-    'a closed port with a password',
-    { to: CLOSED_IPV4, md5: 'x', timeoutMs: 100 },
-    'timeout',
-    /within 100 ms; the cause may be a firewall, or another password; open the port, and compare the passwords$/,
-  ],
+const DIAL_ERRORS: readonly Readonly<{
+  name: string
+  dial: Parameters<typeof dialTcp>[0]
+  code: string
+  message: RegExp
+}>[] = [
+  {
+    name: 'a closed port',
+    dial: { to: CLOSED_IPV4, timeoutMs: TIMEOUT_MS },
+    code: 'refused',
+    message: /^cannot connect to 127\.0\.0\.1 port 9: connection refused$/,
+  },
+  {
+    name: 'a non-local IPv4 source address',
+    dial: { to: CLOSED_IPV4, from: '192.0.2.77', timeoutMs: TIMEOUT_MS },
+    code: 'noAddress',
+    message: /from 192\.0\.2\.77: this machine has no such address$/,
+  },
+  {
+    name: 'a non-local IPv6 source address',
+    dial: { to: CLOSED_IPV6, from: 'fd00::77', timeoutMs: TIMEOUT_MS },
+    code: 'noAddress',
+    message: /from fd00::77: this machine has no such address$/,
+  },
+  {
+    name: 'a source address of the other IP family',
+    dial: { to: CLOSED_IPV4, from: 'fd00::1', timeoutMs: TIMEOUT_MS },
+    code: 'noAddress',
+    message: /the source and destination are in different IP families$/,
+  },
+  {
+    name: 'a link-local source without an interface',
+    dial: { to: CLOSED_IPV6, from: 'fe80::1', timeoutMs: TIMEOUT_MS },
+    code: 'noAddress',
+    message: /the link-local address fe80::1 needs an interface, as in fe80::1%eth0$/,
+  },
+  {
+    name: 'a link-local source on a missing interface',
+    dial: { to: CLOSED_IPV6, from: 'fe80::1%absent', timeoutMs: TIMEOUT_MS },
+    code: 'noLink',
+    message: /there is no such interface$/,
+  },
+  {
+    name: 'a missing device',
+    dial: { to: CLOSED_IPV4, device: 'absent', timeoutMs: TIMEOUT_MS },
+    code: 'noLink',
+    message: /on interface absent: there is no such interface$/,
+  },
+  {
+    name: 'an overlong device name',
+    dial: { to: CLOSED_IPV4, device: 'x'.repeat(99), timeoutMs: TIMEOUT_MS },
+    code: 'noLink',
+    message: /no such interface$/,
+  },
+  {
+    name: 'a host name instead of an address',
+    dial: { to: { address: 'router', port: 9 }, timeoutMs: TIMEOUT_MS },
+    code: 'noAddress',
+    message: /^'router' is not an IP address$/,
+  },
+  {
+    name: 'an overlong password',
+    dial: { to: CLOSED_IPV4, md5: 'x'.repeat(81), timeoutMs: TIMEOUT_MS },
+    code: 'badPassword',
+    message: /has 81 bytes, and TCP MD5 allows at most 80$/,
+  },
+  {
+    name: 'an empty password',
+    dial: { to: CLOSED_IPV4, md5: '', timeoutMs: TIMEOUT_MS },
+    code: 'badPassword',
+    message: /it is empty$/,
+  },
+  {
+    name: 'a link-local peer without an interface',
+    dial: { to: { address: 'fe80::1', port: 9 }, timeoutMs: TIMEOUT_MS },
+    code: 'noAddress',
+    message: /fe80::1 port 9: a link-local address needs an interface, as in fe80::1%eth0$/,
+  },
+  {
+    name: 'a destination without a route',
+    dial: { to: { address: '192.0.2.1', port: 9 }, timeoutMs: TIMEOUT_MS },
+    code: 'unreachable',
+    message: /no route to the destination network$/,
+  },
+  {
+    name: 'a closed port with a password',
+    dial: { to: CLOSED_IPV4, md5: 'x', timeoutMs: 100 },
+    code: 'timeout',
+    message:
+      /within 100 ms; the cause may be a firewall, or another password; open the port, and compare the passwords$/,
+  },
 ]
-for (const [name, dial, code, message] of DIAL_ERRORS) {
+for (const { name, dial, code, message } of DIAL_ERRORS) {
   test(`dialTcp fails with ${code} for ${name}`, () => assertRejectsWithCode(dialTcp(dial), code, message))
 }
 

@@ -23,26 +23,59 @@ import {
  * and an address outside that prefix.
  */
 const FAMILIES = [
-  ['IPv4', '127.0.0.1', '127.0.0.1', '127.0.0.9', '127.0.0.0/16', '127.9.0.1'],
-  ['IPv6', 'fd00::1', 'fd00::1', 'fd00::2', 'fd00::/64', 'fd00:1::1'],
-  ['IPv4 on a dual-stack socket', '::', '127.0.0.1', '127.0.0.9', '127.0.0.0/16', '127.9.0.1'],
-  ['IPv6 on a dual-stack socket', '::', 'fd00::1', 'fd00::2', 'fd00::/64', 'fd00:1::1'],
+  {
+    family: 'IPv4',
+    listenAddress: '127.0.0.1',
+    address: '127.0.0.1',
+    from: '127.0.0.9',
+    prefix: '127.0.0.0/16',
+    outsider: '127.9.0.1',
+  },
+  {
+    family: 'IPv6',
+    listenAddress: 'fd00::1',
+    address: 'fd00::1',
+    from: 'fd00::2',
+    prefix: 'fd00::/64',
+    outsider: 'fd00:1::1',
+  },
+  {
+    family: 'IPv4 on a dual-stack socket',
+    listenAddress: '::',
+    address: '127.0.0.1',
+    from: '127.0.0.9',
+    prefix: '127.0.0.0/16',
+    outsider: '127.9.0.1',
+  },
+  {
+    family: 'IPv6 on a dual-stack socket',
+    listenAddress: '::',
+    address: 'fd00::1',
+    from: 'fd00::2',
+    prefix: 'fd00::/64',
+    outsider: 'fd00:1::1',
+  },
 ] as const
 
-const KEY_CASES: readonly (readonly [string, string | undefined, string | undefined, 'talks' | 'dropped'])[] = [
-  ['matching passwords', MD5_PASSWORD, MD5_PASSWORD, 'talks'],
-  ['no password on either side', undefined, undefined, 'talks'],
-  ['a password only on the listener', MD5_PASSWORD, undefined, 'dropped'],
-  ['a password only on the dialer', undefined, MD5_PASSWORD, 'dropped'],
-  ['different passwords', MD5_PASSWORD, `${MD5_PASSWORD}!`, 'dropped'],
-  ['matching 80-byte passwords', 'ü'.repeat(40), 'ü'.repeat(40), 'talks'],
+const KEY_CASES: readonly Readonly<{
+  name: string
+  listenerKey: string | undefined
+  dialerKey: string | undefined
+  outcome: 'talks' | 'dropped'
+}>[] = [
+  { name: 'matching passwords', listenerKey: MD5_PASSWORD, dialerKey: MD5_PASSWORD, outcome: 'talks' },
+  { name: 'no password on either side', listenerKey: undefined, dialerKey: undefined, outcome: 'talks' },
+  { name: 'a password only on the listener', listenerKey: MD5_PASSWORD, dialerKey: undefined, outcome: 'dropped' },
+  { name: 'a password only on the dialer', listenerKey: undefined, dialerKey: MD5_PASSWORD, outcome: 'dropped' },
+  { name: 'different passwords', listenerKey: MD5_PASSWORD, dialerKey: `${MD5_PASSWORD}!`, outcome: 'dropped' },
+  { name: 'matching 80-byte passwords', listenerKey: 'ü'.repeat(40), dialerKey: 'ü'.repeat(40), outcome: 'talks' },
 ]
 const buildKeyOption = (md5: string | undefined) => (md5 === undefined ? {} : { md5 })
 
 /** Registers the TCP MD5 tests: keys for addresses and prefixes, and key changes on a running listener. */
 export function defineMd5Tests(): void {
-  for (const [family, listenAddress, address, from, prefix, outsider] of FAMILIES) {
-    for (const [name, listenerKey, dialerKey, outcome] of KEY_CASES) {
+  for (const { family, listenAddress, address, from, prefix, outsider } of FAMILIES) {
+    for (const { name, listenerKey, dialerKey, outcome } of KEY_CASES) {
       for (const peer of [from, prefix]) {
         test(`TCP MD5 (${family}, peer ${peer}) with ${name} has the outcome "${outcome}"`, async () => {
           const server = await startTcpServer({ peers: new Map([[peer, buildKeyOption(listenerKey)]]) }, listenAddress)
@@ -109,7 +142,7 @@ export function defineMd5Tests(): void {
 
 /** Registers the GTSM tests: packets with a low TTL are dropped, for the whole listener or for one peer. */
 export function defineGtsmTests(): void {
-  for (const [family, listenAddress, address, from, , outsider] of FAMILIES) {
+  for (const { family, listenAddress, address, from, outsider } of FAMILIES) {
     test(`GTSM (${family}) enforces the minimum TTL per listener, per peer and on outgoing connections`, async () => {
       const listenerWide = await startTcpServer({ peers: new Map([[from, {}]]), minTtl: 255 }, listenAddress)
       await assertDropped(listenerWide, { address, from, ttl: 254 })

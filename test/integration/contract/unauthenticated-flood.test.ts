@@ -58,15 +58,19 @@ function buildAdmissionReview(addresses: readonly string[]): string {
 }
 
 /** Each entry is a description, one pool address entry, and how often the entry is repeated. */
-const ATTACKS: readonly (readonly [string, string, number])[] = [
-  ['invalid addresses', '', 700_000],
-  ['overlapping addresses', '10.0.0.0-10.0.0.9', 100_000],
-  ['the maximum number of pool addresses', '::1-ffff:ffff:ffff:ffff:ffff:ffff:ffff:fffe', 10_000],
+const ATTACKS: readonly Readonly<{ payload: string; address: string; count: number }>[] = [
+  { payload: 'invalid addresses', address: '', count: 700_000 },
+  { payload: 'overlapping addresses', address: '10.0.0.0-10.0.0.9', count: 100_000 },
+  {
+    payload: 'the maximum number of pool addresses',
+    address: '::1-ffff:ffff:ffff:ffff:ffff:ffff:ffff:fffe',
+    count: 10_000,
+  },
 ]
-for (const [payload, address, times] of ATTACKS) {
+for (const { payload, address, count } of ATTACKS) {
   test(`admission webhook responds within ${MAX_LATENCY_MS} ms while eight connections send pools with ${payload}`, async (context) => {
     const [start = '', end = ''] = buildAdmissionReview(['|']).split('"|"')
-    const body = { start: `${start}""`, repeated: `,${JSON.stringify(address)}`, times, end }
+    const body = { start: `${start}""`, repeated: `,${JSON.stringify(address)}`, times: count, end }
     const flood = { secure: true, port, path: PATH, localAddress: '127.0.0.2', connections: 8, body }
     const maxLatencyMs = await measureMaxLatency(flood, async () => {
       assert.match(await postReview(buildAdmissionReview(['198.51.100.0/24'])), /"allowed":true/)
@@ -88,9 +92,9 @@ after(() => metricsServer.close())
 const health = await startHealthServer(new ReadinessChecks(), { port: 0, host: '127.0.0.1' })
 after(() => health.close())
 
-for (const [path, target] of [
-  ['/metrics', metricsServer],
-  ['/healthz', health],
+for (const { path, target } of [
+  { path: '/metrics', target: metricsServer },
+  { path: '/healthz', target: health },
 ] as const) {
   test(`health and metrics endpoints keep responding while 16 connections flood ${path}`, async (context) => {
     const flood = { secure: false, port: target.port, path, localAddress: '127.0.0.2', connections: 16, body: null }

@@ -131,7 +131,7 @@ async function findUpSession(): Promise<RouterSessionState | undefined> {
 const MIN_BACKOFFS_MS = [0, 700, 1400, 2900]
 
 await suite('BGP speaker with a peer that sends malformed messages', () => {
-  for (const [name, , expected] of MALFORMED_MESSAGE_CASES) {
+  for (const { name, expected } of MALFORMED_MESSAGE_CASES) {
     test(name, async () => {
       const found = await pollUntilDefined(
         () => Promise.resolve(findFirstResult(name)),
@@ -143,7 +143,7 @@ await suite('BGP speaker with a peer that sends malformed messages', () => {
 
   test('prefixes that lack mandatory attributes are treated as withdrawn', async () => {
     const withdrawn = new Map<string, number>()
-    for (const [index, [name, sent]] of MALFORMED_MESSAGE_CASES.entries()) {
+    for (const [index, { name, sent }] of MALFORMED_MESSAGE_CASES.entries()) {
       if (!/prefixes without|^no (?:attributes|ORIGIN)/.test(name)) continue
       const status = await fetchPeerStatus(index)
       assert.deepEqual(
@@ -164,7 +164,7 @@ await suite('BGP speaker with a peer that sends malformed messages', () => {
 
   test('the speaker backs off from failing peers and keeps its session with a well-behaved peer', async () => {
     const upSince = await waitForGoodSession()
-    const failing = MALFORMED_MESSAGE_CASES.filter(([, , expected]) => expected !== 'kept').map(([name]) => name)
+    const failing = MALFORMED_MESSAGE_CASES.filter(({ expected }) => expected !== 'kept').map(({ name }) => name)
     const listAttempts = () => failing.map((name) => listOutcomes(name).filter(({ type }) => type === 'connected'))
     const hasEnoughAttempts = async () =>
       listAttempts().every(({ length }) => length >= MIN_ATTEMPTS) ? true : undefined

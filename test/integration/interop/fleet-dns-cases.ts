@@ -154,9 +154,9 @@ test('10,000 DNS queries through a shuffling resolver match the weights within 2
 })
 
 test('DNS serves a wildcard hostname and the zone apex', async () => {
-  for (const [hostname, name] of [
-    [`*.${ZONE}`, `any.${ZONE}`],
-    [ZONE, ZONE],
+  for (const { hostname, name } of [
+    { hostname: `*.${ZONE}`, name: `any.${ZONE}` },
+    { hostname: ZONE, name: ZONE },
   ] as const) {
     publisher.publish('default/other', evaluateGlobalService({ ...SHOP, hostname }))
     const hasAddress = async () =>
@@ -284,10 +284,14 @@ test('the PowerDNS control port rejects every client except the fleet controller
 })
 
 const OTHER_KEYS = /the keys of the Pod do not match those of the fleet controller/
-for (const [name, file, expected] of [
-  ['another server has the address of the Pod', 'server.crt', OTHER_KEYS],
-  ["the Pod does not trust the controller's certificate", 'fleet.pem', OTHER_KEYS],
-  ['the API key is wrong', 'pdns.conf', /PowerDNS rejected the API key; if the Secret has changed, restart the Pod$/],
+for (const { name, file, expected } of [
+  { name: 'another server has the address of the Pod', file: 'server.crt', expected: OTHER_KEYS },
+  { name: "the Pod does not trust the controller's certificate", file: 'fleet.pem', expected: OTHER_KEYS },
+  {
+    name: 'the API key is wrong',
+    file: 'pdns.conf',
+    expected: /PowerDNS rejected the API key; if the Secret has changed, restart the Pod$/,
+  },
 ] as const) {
   test(`the dnsUnreachable message names the cause if ${name}`, async (context) => {
     const keys = join(fixture.directory, `wrong-${file}`)

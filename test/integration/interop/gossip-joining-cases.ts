@@ -42,11 +42,16 @@ async function assertUnderstood({ local, serf }: MemberPair): Promise<void> {
   )
 }
 
-type KeyMismatchCase = readonly [string, Uint8Array | null, Uint8Array | undefined, GossipDropReason]
+type KeyMismatchCase = Readonly<{
+  name: string
+  key: Uint8Array | null
+  serfKey: Uint8Array | undefined
+  drop: GossipDropReason
+}>
 const KEY_MISMATCHES: readonly KeyMismatchCase[] = [
-  ['the encryption keys differ', GOSSIP_KEY.toReversed(), GOSSIP_KEY, 'notDecrypted'],
-  ['only the local member has a key', GOSSIP_KEY, undefined, 'notEncrypted'],
-  ['only serf has a key', null, GOSSIP_KEY, 'notDecrypted'],
+  { name: 'the encryption keys differ', key: GOSSIP_KEY.toReversed(), serfKey: GOSSIP_KEY, drop: 'notDecrypted' },
+  { name: 'only the local member has a key', key: GOSSIP_KEY, serfKey: undefined, drop: 'notEncrypted' },
+  { name: 'only serf has a key', key: null, serfKey: GOSSIP_KEY, drop: 'notDecrypted' },
 ]
 
 function listNames(members: readonly Readonly<{ name: string }>[]): string[] {
@@ -126,7 +131,7 @@ await suite('joining a memberlist with serf', { concurrency: 3 }, () => {
     )
   })
 
-  for (const [name, key, serfKey, drop] of KEY_MISMATCHES) {
+  for (const { name, key, serfKey, drop } of KEY_MISMATCHES) {
     test(`joining fails both ways and undecodable messages are counted if ${name}`, async (t) => {
       const cluster = fixture.createCluster(t)
       const [local, serf] = await Promise.all([cluster.startMember({ key }), cluster.startSerf({ key: serfKey })])

@@ -50,43 +50,83 @@ const HTTPS = { scheme: 'HTTPS' }
 const UNKNOWN_NAME = 'the server rejects TLS for this host name, or without a host name'
 
 /** `why` is the expected failure reason, or an empty string if the cluster is up. */
-const CASES: readonly (readonly [name: string, http: object, place: string, why: string])[] = [
-  ['an HTTP health check without a host fails on the default backend', {}, '127.0.0.1:80', 'HTTP status 404'],
-  ['an HTTP health check with a host passes', SHOP, '127.0.0.1:80', ''],
-  ['an HTTP health check fails on a redirect', { host: 'ill.example.com' }, '127.0.0.1:80', 'HTTP status 308'],
-  ['an HTTPS health check sends its host as SNI and passes', { ...HTTPS, ...SHOP }, '127.0.0.1:443', ''],
-  ['an HTTPS health check passes over IPv6', { ...HTTPS, ...SHOP }, '[::1]:443', ''],
-  ['an HTTPS health check fails on a 503', { ...HTTPS, host: 'ill.example.com' }, '127.0.0.1:443', 'HTTP status 503'],
-  [
-    'an HTTPS health check requests the configured path',
-    { ...HTTPS, ...SHOP, path: '/' },
-    '127.0.0.1:443',
-    'HTTP status 403',
-  ],
-  [
-    'an HTTPS health check fails for an unknown host',
-    { ...HTTPS, host: 'no.example.com' },
-    '127.0.0.1:443',
-    UNKNOWN_NAME,
-  ],
-  ['an HTTPS health check without a host fails if SNI is required', HTTPS, '127.0.0.1:443', UNKNOWN_NAME],
-  ['an HTTPS health check without a host fails on the default backend', HTTPS, '127.0.0.1:8443', 'HTTP status 404'],
-  [
-    'an HTTPS health check with an IP address as host reaches the default backend',
-    { ...HTTPS, host: '192.0.2.1' },
-    '127.0.0.1:8443',
-    'HTTP status 404',
-  ],
-  [
-    'an HTTPS health check fails on a plain HTTP port',
-    { ...HTTPS, ...SHOP },
-    '127.0.0.1:80',
-    'the response is not TLS',
-  ],
-  ['an HTTP health check fails on an HTTPS port', SHOP, '127.0.0.1:443', 'HTTP status 400'],
-  ['an HTTPS health check fails on a closed port', HTTPS, '127.0.0.1:444', 'connection refused'],
+const CASES: readonly Readonly<{ name: string; http: object; endpoint: string; reason: string }>[] = [
+  {
+    name: 'an HTTP health check without a host fails on the default backend',
+    http: {},
+    endpoint: '127.0.0.1:80',
+    reason: 'HTTP status 404',
+  },
+  { name: 'an HTTP health check with a host passes', http: SHOP, endpoint: '127.0.0.1:80', reason: '' },
+  {
+    name: 'an HTTP health check fails on a redirect',
+    http: { host: 'ill.example.com' },
+    endpoint: '127.0.0.1:80',
+    reason: 'HTTP status 308',
+  },
+  {
+    name: 'an HTTPS health check sends its host as SNI and passes',
+    http: { ...HTTPS, ...SHOP },
+    endpoint: '127.0.0.1:443',
+    reason: '',
+  },
+  { name: 'an HTTPS health check passes over IPv6', http: { ...HTTPS, ...SHOP }, endpoint: '[::1]:443', reason: '' },
+  {
+    name: 'an HTTPS health check fails on a 503',
+    http: { ...HTTPS, host: 'ill.example.com' },
+    endpoint: '127.0.0.1:443',
+    reason: 'HTTP status 503',
+  },
+  {
+    name: 'an HTTPS health check requests the configured path',
+    http: { ...HTTPS, ...SHOP, path: '/' },
+    endpoint: '127.0.0.1:443',
+    reason: 'HTTP status 403',
+  },
+  {
+    name: 'an HTTPS health check fails for an unknown host',
+    http: { ...HTTPS, host: 'no.example.com' },
+    endpoint: '127.0.0.1:443',
+    reason: UNKNOWN_NAME,
+  },
+  {
+    name: 'an HTTPS health check without a host fails if SNI is required',
+    http: HTTPS,
+    endpoint: '127.0.0.1:443',
+    reason: UNKNOWN_NAME,
+  },
+  {
+    name: 'an HTTPS health check without a host fails on the default backend',
+    http: HTTPS,
+    endpoint: '127.0.0.1:8443',
+    reason: 'HTTP status 404',
+  },
+  {
+    name: 'an HTTPS health check with an IP address as host reaches the default backend',
+    http: { ...HTTPS, host: '192.0.2.1' },
+    endpoint: '127.0.0.1:8443',
+    reason: 'HTTP status 404',
+  },
+  {
+    name: 'an HTTPS health check fails on a plain HTTP port',
+    http: { ...HTTPS, ...SHOP },
+    endpoint: '127.0.0.1:80',
+    reason: 'the response is not TLS',
+  },
+  {
+    name: 'an HTTP health check fails on an HTTPS port',
+    http: SHOP,
+    endpoint: '127.0.0.1:443',
+    reason: 'HTTP status 400',
+  },
+  {
+    name: 'an HTTPS health check fails on a closed port',
+    http: HTTPS,
+    endpoint: '127.0.0.1:444',
+    reason: 'connection refused',
+  },
 ]
-for (const [name, http, endpoint, why] of CASES) {
+for (const { name, http, endpoint, reason } of CASES) {
   test(name, async (context) => {
     const healthCheck = { http: { path: '/health', ...http }, timeout: '10s', successThreshold: 1, failureThreshold: 1 }
     const parsed = parseGlobalService(buildGlobalService('shop', { healthCheck }))
@@ -100,6 +140,6 @@ for (const [name, http, endpoint, why] of CASES) {
     )
     const getResult = () => (prober.getHistory('a')?.health === 'unknown' ? undefined : prober.getHistory('a'))
     const result = await pollUntil(getResult, () => `the probe did not finish. ${nginx.describe()}`)
-    assert.deepEqual([result.health, result.reason], [why === '' ? 'up' : 'down', why])
+    assert.deepEqual([result.health, result.reason], [reason === '' ? 'up' : 'down', reason])
   })
 }

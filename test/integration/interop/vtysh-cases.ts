@@ -106,13 +106,19 @@ const queryShimShape = async (text: string) => describeShape(JSON.parse(await ru
  * Each entry is a command and the fields that MetalLB's tests and published scripts read from its output. `PEER` stands
  * for the remote address. FRR shows some fields only for the optional detail command.
  */
-const COMMANDS: readonly (readonly [text: string, read: readonly string[], details?: string])[] = [
-  ['show bgp summary json', ['.ipv4Unicast.peers.*.state string', '.ipv4Unicast.peers.*.pfxSnt number']],
-  ['show ip bgp summary json', ['.ipv4Unicast.peers.*.state string', '.ipv4Unicast.peers.*.peerUptime string']],
-  ['show bgp ipv4 unicast summary json', ['.peers.*.state string', '.totalPeers number']],
-  [
-    'show bgp neighbors json',
-    [
+const COMMANDS: readonly Readonly<{ text: string; requiredFields: readonly string[]; details?: string }>[] = [
+  {
+    text: 'show bgp summary json',
+    requiredFields: ['.ipv4Unicast.peers.*.state string', '.ipv4Unicast.peers.*.pfxSnt number'],
+  },
+  {
+    text: 'show ip bgp summary json',
+    requiredFields: ['.ipv4Unicast.peers.*.state string', '.ipv4Unicast.peers.*.peerUptime string'],
+  },
+  { text: 'show bgp ipv4 unicast summary json', requiredFields: ['.peers.*.state string', '.totalPeers number'] },
+  {
+    text: 'show bgp neighbors json',
+    requiredFields: [
       ...['remoteAs', 'localAs', 'bgpVersion', 'portForeign', 'messageStats.totalRecv', 'messageStats.updatesSent'].map(
         (name) => `.*.${name} number`,
       ),
@@ -120,19 +126,26 @@ const COMMANDS: readonly (readonly [text: string, read: readonly string[], detai
       '.*.addressFamilyInfo.ipv4Unicast.sentPrefixCounter number',
       '.*.addressFamilyInfo.ipv6Unicast.sentPrefixCounter number',
     ],
-  ],
-  ['show bgp neighbors PEER json', ['.*.bgpState string']],
-  [
-    'show ip bgp json',
-    ['.routes.*[].valid boolean', '.routes.*[].locPrf number', '.routes.*[].nexthops[].ip string'],
-    'show ip bgp json detail',
-  ],
-  ['show bgp ipv6 unicast json', ['.routes.*[].nexthops[].scope string'], 'show bgp ipv6 unicast json detail'],
-  ['show ip bgp neighbors PEER advertised-routes json', ['.advertisedRoutes.*.network string']],
-  ['show bgp ipv6 neighbors PEER advertised-routes json', ['.advertisedRoutes.*.network string']],
-  [
-    'show bfd peers json',
-    [
+  },
+  { text: 'show bgp neighbors PEER json', requiredFields: ['.*.bgpState string'] },
+  {
+    text: 'show ip bgp json',
+    requiredFields: ['.routes.*[].valid boolean', '.routes.*[].locPrf number', '.routes.*[].nexthops[].ip string'],
+    details: 'show ip bgp json detail',
+  },
+  {
+    text: 'show bgp ipv6 unicast json',
+    requiredFields: ['.routes.*[].nexthops[].scope string'],
+    details: 'show bgp ipv6 unicast json detail',
+  },
+  { text: 'show ip bgp neighbors PEER advertised-routes json', requiredFields: ['.advertisedRoutes.*.network string'] },
+  {
+    text: 'show bgp ipv6 neighbors PEER advertised-routes json',
+    requiredFields: ['.advertisedRoutes.*.network string'],
+  },
+  {
+    text: 'show bfd peers json',
+    requiredFields: [
       ...['peer', 'local', 'vrf', 'interface', 'status', 'diagnostic', 'remote-diagnostic'].map(
         (name) => `[].${name} string`,
       ),
@@ -144,10 +157,13 @@ const COMMANDS: readonly (readonly [text: string, read: readonly string[], detai
       ),
       ...['multihop', 'passive-mode'].map((name) => `[].${name} boolean`),
     ],
-  ],
-  ['show bfd peers counters json', ['[].peer string', '[].control-packet-input number', '[].session-down number']],
+  },
+  {
+    text: 'show bfd peers counters json',
+    requiredFields: ['[].peer string', '[].control-packet-input number', '[].session-down number'],
+  },
 ]
-for (const [text, requiredFields, details] of COMMANDS) {
+for (const { text, requiredFields, details } of COMMANDS) {
   test(`the vtysh shim's "${text}" has only FRR's fields and all that scripts read`, async () => {
     const frrFields = new Set(await queryFrrShape(router, text.replace('PEER', nodeAddress)))
     for (const field of details === undefined ? [] : await queryFrrShape(router, details)) frrFields.add(field)

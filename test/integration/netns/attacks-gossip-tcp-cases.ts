@@ -56,10 +56,10 @@ async function measureResourceUsage(pid: number, durationMs: number): Promise<Re
   return { residentBytes, cpuMs: readResourceUsage(pid).cpuMs - before.cpuMs }
 }
 
-for (const [source, from] of [
-  ['an external host', 'visitor'],
+for (const { source, from } of [
+  { source: 'an external host', from: 'visitor' },
   // Many cluster networks masquerade a Pod's traffic to other nodes with the address of its node.
-  ["the starting node's own address", 'node-3'],
+  { source: "the starting node's own address", from: 'node-3' },
 ] as const) {
   test(`a speaker joins despite ${IDLE_CONNECTIONS} idle connections from ${source}, and every address has one owner`, async (context) => {
     const fixture = await createFailoverFixture({ addresses: ADDRESSES })

@@ -217,10 +217,10 @@ test('the forwarding agent restores flushed sets and maps and removes foreign el
 test('forged segments with wrong sequence numbers do not break a forwarded connection', async () => {
   const { syn, ack, rst, fin } = TCP_FLAGS
   const attacks = [[syn], [syn, rst], [syn, ack], [syn, fin | ack], [ack, syn], [syn | ack]]
-  for (const [target, ttl] of [
-    [2, 64],
-    [2, 6],
-    [3, 64],
+  for (const { target, ttl } of [
+    { target: 2, ttl: 64 },
+    { target: 2, ttl: 6 },
+    { target: 3, ttl: 64 },
   ] as const) {
     const sockets = await openConnectionsViaNode(1, 4 * attacks.length)
     await routeServicesToNode(target)
@@ -255,10 +255,10 @@ test('a connection works even if its first packet after the SYN is a FIN', async
 })
 
 const LIMIT = 100
-for (const [title, sources, size, dataBytes] of [
-  ['IPv4 fragments', '203.0.113.', 1480, 20_000],
-  ['IPv6 fragments', 'fd03:', 1448, 20_000],
-  ['tiny IPv4 fragments', '203.0.113.', 24, 500],
+for (const { title, sources, size, dataBytes } of [
+  { title: 'IPv4 fragments', sources: '203.0.113.', size: 1480, dataBytes: 20_000 },
+  { title: 'IPv6 fragments', sources: 'fd03:', size: 1448, dataBytes: 20_000 },
+  { title: 'tiny IPv4 fragments', sources: '203.0.113.', size: 24, dataBytes: 500 },
 ] as const) {
   test(`the forwarding rate limit bounds the frames caused by segments in ${title}`, async () => {
     await routeServicesToNode(2)

@@ -126,9 +126,9 @@ test('streams of large packets continue while the address moves between nodes', 
 })
 
 const LIMIT = 400
-for (const [name, sources, share] of [
-  ['one address', 1, 1 / 4],
-  ['forged addresses', 100_000, 1],
+for (const { name, sources, share } of [
+  { name: 'one address', sources: 1, share: 1 / 4 },
+  { name: 'forged addresses', sources: 100_000, share: 1 },
 ] as const) {
   test(`connection forwarding stays within its rate limit and breaks no connection during a flood from ${name}`, async (t) => {
     await second.rules.remove() // This also removes the token buckets that have the old rate.

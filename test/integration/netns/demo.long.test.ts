@@ -7,29 +7,30 @@ import { test } from 'node:test'
 import { DEMO_STEPS } from '../../../demo/scenario.ts'
 import { assertDemoFailsAtStep, DemoProcess } from './demo-process.ts'
 
-const DISABLED_COMPONENTS: [string, string, RegExp][] = [
-  [
-    'controller',
-    'a Service gets an address',
-    /nginx-service was not assigned an address within 5 s\. Check the controller: controller is stopped/,
-  ],
-  [
-    'responder',
-    'a Service gets an address',
-    /The client received no gratuitous ARP for 192\.168\.1\.240 [^]*Check the ARP responder[^]*speaker-node-1 is stopped/,
-  ],
-  [
-    'forwarding',
-    'a request reaches the Pods',
-    /node-\d replies to ARP and reaches every Pod\. Check forwarding .* is not loaded/,
-  ],
-  [
-    'sessions',
-    'BGP sessions are established',
-    /router-\d: expected sessions with all nodes, got: node-1 \w+, [^]*Check:/,
-  ],
+const DISABLED_COMPONENTS: Readonly<{ component: string; step: string; message: RegExp }>[] = [
+  {
+    component: 'controller',
+    step: 'a Service gets an address',
+    message: /nginx-service was not assigned an address within 5 s\. Check the controller: controller is stopped/,
+  },
+  {
+    component: 'responder',
+    step: 'a Service gets an address',
+    message:
+      /The client received no gratuitous ARP for 192\.168\.1\.240 [^]*Check the ARP responder[^]*speaker-node-1 is stopped/,
+  },
+  {
+    component: 'forwarding',
+    step: 'a request reaches the Pods',
+    message: /node-\d replies to ARP and reaches every Pod\. Check forwarding .* is not loaded/,
+  },
+  {
+    component: 'sessions',
+    step: 'BGP sessions are established',
+    message: /router-\d: expected sessions with all nodes, got: node-1 \w+, [^]*Check:/,
+  },
 ]
-for (const [component, step, message] of DISABLED_COMPONENTS) {
+for (const { component, step, message } of DISABLED_COMPONENTS) {
   test(`with the ${component} disabled, the demo fails at "${step}" and names the component`, async () => {
     await assertDemoFailsAtStep(DEMO_STEPS, component, step, message)
   })

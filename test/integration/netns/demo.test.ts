@@ -73,28 +73,33 @@ test('SIGKILL of the demo also kills its processes, and the next run removes its
   next.assertCleanedUp()
 })
 
-const STARTUP_ERRORS: [string, Launch, number, RegExp][] = [
-  [
-    'the demo explains what to do if it cannot create namespaces',
-    [[], { wrapper: [...DISABLE_USER_NAMESPACES, ...DROP_CAPABILITIES] }],
-    1,
-    /Cannot create namespaces on this machine\. Run as root/,
-  ],
-  [
-    'the demo names the packages of missing tools',
-    [[], { env: { ...process.env, PATH: '/nonexistent' } }],
-    1,
-    /apt-get install util-linux mount\n/,
-  ],
-  ['the demo prints its usage for an unknown option', [['--brake', 'controller']], 2, /^usage: demo \[--keep\]/],
-  [
-    'the demo lists the valid components for an unknown --break value',
-    [['--break', 'network']],
-    2,
-    /controller\|responder\|forwarding\|sessions/,
-  ],
+const STARTUP_ERRORS: Readonly<{ name: string; launch: Launch; code: number; message: RegExp }>[] = [
+  {
+    name: 'the demo explains what to do if it cannot create namespaces',
+    launch: [[], { wrapper: [...DISABLE_USER_NAMESPACES, ...DROP_CAPABILITIES] }],
+    code: 1,
+    message: /Cannot create namespaces on this machine\. Run as root/,
+  },
+  {
+    name: 'the demo names the packages of missing tools',
+    launch: [[], { env: { ...process.env, PATH: '/nonexistent' } }],
+    code: 1,
+    message: /apt-get install util-linux mount\n/,
+  },
+  {
+    name: 'the demo prints its usage for an unknown option',
+    launch: [['--brake', 'controller']],
+    code: 2,
+    message: /^usage: demo \[--keep\]/,
+  },
+  {
+    name: 'the demo lists the valid components for an unknown --break value',
+    launch: [['--break', 'network']],
+    code: 2,
+    message: /controller\|responder\|forwarding\|sessions/,
+  },
 ]
-for (const [name, launch, code, message] of STARTUP_ERRORS) {
+for (const { name, launch, code, message } of STARTUP_ERRORS) {
   test(name, async () => {
     const demo = startDemo(...launch)
     assert.equal(await demo.waitForExit(), code)

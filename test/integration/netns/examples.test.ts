@@ -60,75 +60,75 @@ const NGINX_AT_240: Expected = {
 }
 const LOCAL_PREF = 'warning localPrefOnEbgp BGPAdvertisement/bgp-advertisement spec.localPref'
 
-const CASES: [string, string[], Expected][] = [
-  [
-    "example basics assigns the pool's first address and announces it from one node",
-    readExample('basics'),
-    NGINX_AT_240,
-  ],
-  [
-    'example basics-interface announces the address on eth0 only',
-    [...readExample('basics-interface'), ...BASICS_WITHOUT_POOL],
-    { ...NGINX_AT_240, answers: { 'default/nginx-service': [`${OWNER} 192.168.1.240 eth0`] } },
-  ],
-  [
-    'examples basics and basics-interface are rejected together because their pools overlap',
-    [...readExample('basics'), ...readExample('basics-interface')],
-    {
+const CASES: Readonly<{ name: string; files: string[]; expected: Expected }>[] = [
+  {
+    name: "example basics assigns the pool's first address and announces it from one node",
+    files: readExample('basics'),
+    expected: NGINX_AT_240,
+  },
+  {
+    name: 'example basics-interface announces the address on eth0 only',
+    files: [...readExample('basics-interface'), ...BASICS_WITHOUT_POOL],
+    expected: { ...NGINX_AT_240, answers: { 'default/nginx-service': [`${OWNER} 192.168.1.240 eth0`] } },
+  },
+  {
+    name: 'examples basics and basics-interface are rejected together because their pools overlap',
+    files: [...readExample('basics'), ...readExample('basics-interface')],
+    expected: {
       problems: ['error poolOverlap IPAddressPool/layer2-pool spec.addresses[0]'],
       addresses: {},
       answers: {},
       routes: [],
     },
-  ],
-  [
-    'example basics-health keeps the address and owner of basics',
-    [...BASICS_WITHOUT_SERVICE, ...readExample('basics-health')],
-    NGINX_AT_240,
-  ],
-  [
-    'example basics-ingress gets the next address after basics, and its Ingress is ignored',
-    [...readExample('basics'), ...readExample('basics-ingress')],
-    {
+  },
+  {
+    name: 'example basics-health keeps the address and owner of basics',
+    files: [...BASICS_WITHOUT_SERVICE, ...readExample('basics-health')],
+    expected: NGINX_AT_240,
+  },
+  {
+    name: 'example basics-ingress gets the next address after basics, and its Ingress is ignored',
+    files: [...readExample('basics'), ...readExample('basics-ingress')],
+    expected: {
       ...NGINX_AT_240,
       addresses: { ...NGINX_AT_240.addresses, 'ingress-nginx/nginx-ingress': '192.168.1.241' },
       answers: { ...NGINX_AT_240.answers, 'ingress-nginx/nginx-ingress': [] }, // It has no Pods here.
     },
-  ],
-  [
-    'example basics-bgp assigns the .0 address and advertises it with its community',
-    readExample('basics-bgp'),
-    {
+  },
+  {
+    name: 'example basics-bgp assigns the .0 address and advertises it with its community',
+    files: readExample('basics-bgp'),
+    expected: {
       problems: [],
       addresses: { 'default/nginx-service': '203.0.113.0' },
       answers: { 'default/nginx-service': [] },
       routes: ['node-1 → router1: 203.0.113.0/32 65000:100'],
     },
-  ],
-  [
-    'example basics-bgp with an eBGP localPref and the deprecated BGPPeer version works with a warning',
-    BGP_DEPRECATED,
-    {
+  },
+  {
+    name: 'example basics-bgp with an eBGP localPref and the deprecated BGPPeer version works with a warning',
+    files: BGP_DEPRECATED,
+    expected: {
       problems: [LOCAL_PREF],
       addresses: { 'default/nginx-service': '203.0.113.0' },
       answers: { 'default/nginx-service': [] },
       routes: ['node-1 → router1: 203.0.113.0/32 65000:100'],
     },
-  ],
-  [
-    'example basics-bgp with host names in peers advertises no route and warns about each name',
-    BGP_AS_PRINTED,
-    {
+  },
+  {
+    name: 'example basics-bgp with host names in peers advertises no route and warns about each name',
+    files: BGP_AS_PRINTED,
+    expected: {
       problems: [0, 1].map((index) => `warning unknownPeer BGPAdvertisement/bgp-advertisement spec.peers[${index}]`),
       addresses: { 'default/nginx-service': '203.0.113.0' },
       answers: { 'default/nginx-service': [] },
       routes: [],
     },
-  ],
-  [
-    'example bgp-multi-router advertises the first address from every node to every router',
-    readExample('bgp-multi-router'),
-    {
+  },
+  {
+    name: 'example bgp-multi-router advertises the first address from every node to every router',
+    files: readExample('bgp-multi-router'),
+    expected: {
       problems: [],
       addresses: { 'default/critical-service': '198.51.100.240' },
       answers: { 'default/critical-service': [] },
@@ -136,21 +136,21 @@ const CASES: [string, string[], Expected][] = [
         ['router-1', 'router-2', 'router-3'].map((router) => `${node} → ${router}: 198.51.100.240/32 64500:100`),
       ),
     },
-  ],
-  [
-    'example zones announces each address from a node in its zone',
-    readExample('zones'),
-    {
+  },
+  {
+    name: 'example zones announces each address from a node in its zone',
+    files: readExample('zones'),
+    expected: {
       problems: [],
       addresses: { 'default/shop': '192.168.1.240', 'default/blog': '192.168.1.245' },
       answers: { 'default/shop': ['node-2 192.168.1.240 all'], 'default/blog': ['node-3 192.168.1.245 all'] },
       routes: [],
     },
-  ],
-  [
-    "example zones-bgp advertises from each zone's nodes to that zone's router",
-    readExample('zones-bgp'),
-    {
+  },
+  {
+    name: "example zones-bgp advertises from each zone's nodes to that zone's router",
+    files: readExample('zones-bgp'),
+    expected: {
       problems: [],
       addresses: { 'default/shop': '198.51.100.0' },
       answers: { 'default/shop': [] },
@@ -158,24 +158,24 @@ const CASES: [string, string[], Expected][] = [
         (session) => `${session}: 198.51.100.0/32 `,
       ),
     },
-  ],
-  [
-    "example several-clusters assigns the GlobalService's address and advertises it by BGP only",
-    readExample('several-clusters'),
-    {
+  },
+  {
+    name: "example several-clusters assigns the GlobalService's address and advertises it by BGP only",
+    files: readExample('several-clusters'),
+    expected: {
       problems: [],
       addresses: { 'default/shop': '203.0.113.10' },
       answers: { 'default/shop': [] },
       routes: ['node-1 → router: 203.0.113.10/32 '],
     },
-  ],
-  [
-    'examples basics and basics-bgp can be combined because their pools do not overlap',
-    [...readExample('basics'), readExampleFile('basics-bgp/bgp.yaml')],
-    NGINX_AT_240,
-  ],
+  },
+  {
+    name: 'examples basics and basics-bgp can be combined because their pools do not overlap',
+    files: [...readExample('basics'), readExampleFile('basics-bgp/bgp.yaml')],
+    expected: NGINX_AT_240,
+  },
 ]
-for (const [name, files, expected] of CASES) {
+for (const { name, files, expected } of CASES) {
   test(name, () => {
     const outcome = evaluateManifests(...files)
     const { addresses, announcements, routes } = outcome

@@ -101,9 +101,9 @@ async function addSecondLinks(fixture: FailoverFixture, prefix: string): Promise
   await runIpBatch(fixture, SECOND, bridge, 'link set member master lan up', 'link set lan up')
 }
 
-for (const [description, prefix, interfaces] of [
-  ['the advertisement names', 'named', ['lan']],
-  ["is in the pool's subnet", 'numbered', []],
+for (const { description, prefix, interfaces } of [
+  { description: 'the advertisement names', prefix: 'named', interfaces: ['lan'] },
+  { description: "is in the pool's subnet", prefix: 'numbered', interfaces: [] },
 ] as const) {
   test(`the other node takes over when the interface that ${description} loses its carrier or last member`, async (context) => {
     const fixture = await createFailoverFixture({ nodes: NODES, interfaces })
@@ -113,9 +113,14 @@ for (const [description, prefix, interfaces] of [
     await fixture.startAll()
     const toggleLink = (state: 'up' | 'down') => () => fixture.setLinkState(`${prefix}1`, state)
     const changeBridgeMember = (change: string) => () => runIpBatch(fixture, SECOND, `link set member ${change}`)
-    for (const [owner, successor, breakLink, restoreLink] of [
-      [FIRST, SECOND, toggleLink('down'), toggleLink('up')],
-      [SECOND, FIRST, changeBridgeMember('nomaster'), changeBridgeMember('master lan')],
+    for (const { owner, successor, breakLink, restoreLink } of [
+      { owner: FIRST, successor: SECOND, breakLink: toggleLink('down'), restoreLink: toggleLink('up') },
+      {
+        owner: SECOND,
+        successor: FIRST,
+        breakLink: changeBridgeMember('nomaster'),
+        restoreLink: changeBridgeMember('master lan'),
+      },
     ] as const) {
       const prober = await startArpProber(fixture, fixture.findAddressesByRanking([owner], 3))
       await prober.waitForSoleOwner(LAN_MACS[owner], QUIET_MS)

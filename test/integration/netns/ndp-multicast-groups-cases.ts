@@ -231,16 +231,21 @@ const buildRecreateScript = ({ index, mac }: Link) => `
   ip link set near-far up`
 const runShell = (script: string) => execFileSync('sh', ['-ec', script])
 
-const RECREATIONS: [string, number, string, string][] = [
-  ['between two polls', 0, '', ''],
-  ['while the process is suspended', 300, `kill -STOP ${process.pid}`, `sleep 0.5; kill -CONT ${process.pid}`],
+const RECREATIONS: Readonly<{ name: string; pauseMs: number; scriptBefore: string; scriptAfter: string }>[] = [
+  { name: 'between two polls', pauseMs: 0, scriptBefore: '', scriptAfter: '' },
+  {
+    name: 'while the process is suspended',
+    pauseMs: 300,
+    scriptBefore: `kill -STOP ${process.pid}`,
+    scriptAfter: `sleep 0.5; kill -CONT ${process.pid}`,
+  },
 ]
-for (const [when, pauseMs, first, last] of RECREATIONS) {
-  test(`an interface recreated with the same index and MAC address ${when} rejoins its groups`, async () => {
+for (const { name, pauseMs, scriptBefore, scriptAfter } of RECREATIONS) {
+  test(`an interface recreated with the same index and MAC address ${name} rejoins its groups`, async () => {
     const { fastPath, near } = await setUp(pauseMs)
     fastPath.attach('ndp', near)
     fastPath.update([{ ip: '2001:db8::1', links: 'all' }])
-    runShell(`${first}\nip link del near${buildRecreateScript(near)}\n${last}`) // This thread blocks and sees no change meanwhile.
+    runShell(`${scriptBefore}\nip link del near${buildRecreateScript(near)}\n${scriptAfter}`) // This thread blocks and sees no change meanwhile.
     assert.deepEqual(listSolicitedNodeGroups('near'), [])
     await waitUntil(() => listSolicitedNodeGroups('near').length > 0, 'the group')
     assert.deepEqual(listSolicitedNodeGroups('near'), ['000001'])

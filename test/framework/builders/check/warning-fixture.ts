@@ -11,7 +11,7 @@ import { NAMESPACE } from '../model/kube-objects.ts'
  * A `check` test case: name, input objects, and the expected problems as `Kind/name field code`, prefixed with `error `
  * for errors.
  */
-export type WarningCase = readonly [string, readonly KubeObject[], readonly string[]]
+export type WarningCase = Readonly<{ name: string; objects: readonly KubeObject[]; expected: readonly string[] }>
 
 export type LoadedManifests = Readonly<{
   entries: readonly Readonly<{ key: string; ref: Problem['object']; object: KubeObject | null }>[]
@@ -52,7 +52,7 @@ export function runWarningCases(
   codes: readonly string[],
   { cases, options = DEFAULT_CHECK_OPTIONS }: Readonly<{ cases: readonly WarningCase[]; options?: Options }>,
 ): void {
-  for (const [name, objects, expected] of cases) {
+  for (const { name, objects, expected } of cases) {
     test(name, () => {
       const found = collect(toLoadedManifests(objects), options).filter(({ code }) => codes.includes(code))
       assert.deepEqual(found.map(summarizeProblem).toSorted(), expected.toSorted())
