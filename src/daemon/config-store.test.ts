@@ -239,7 +239,7 @@ test('ConfigStore applies Node changes to the model and its advertisements while
   const configuration = new ConfigStore(NAMESPACE)
   const listAdvertisingNodes = () => [...(configuration.model?.l2ByPool.get('a')?.[0]?.nodes ?? [])].toSorted()
   assert.ok(applyAndReload(configuration, a, buildL2Advertisement('x'), buildNodeObject('n1')))
-  const [, object] = SCHEMA_VIOLATIONS[0] ?? []
+  const object = SCHEMA_VIOLATIONS[0]?.object
   assert(object)
   applyAndReload(configuration, object, buildPoolObject('b', ['198.51.100.0/24']))
 
@@ -286,7 +286,7 @@ test('ConfigStore applies the exclusion of a Node while the labels of another No
 
 test('ConfigStore builds no model from Nodes alone if the pools were never valid', () => {
   const configuration = new ConfigStore(NAMESPACE)
-  const [, object] = SCHEMA_VIOLATIONS[0] ?? []
+  const object = SCHEMA_VIOLATIONS[0]?.object
   assert(object)
   configuration.apply({ type: 'applied', object })
   configuration.apply({ type: 'applied', object: buildNodeObject('n1') })

@@ -7,7 +7,7 @@ import { decrypt, deriveMemberlistKey, ENCRYPTION_OVERHEAD_BYTES, encrypt } from
 
 const LABEL = Buffer.from('blue')
 const HEADER_BYTES = 2 + LABEL.length
-const plainHex = MESSAGES[0]?.[1] ?? ''
+const plainHex = MESSAGES[0]?.hex ?? ''
 
 for (const { name, hex } of LABELLED_PACKETS.filter(({ name }) => name.startsWith('version'))) {
   const encrypted = fromHex(hex).subarray(HEADER_BYTES)

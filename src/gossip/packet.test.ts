@@ -26,7 +26,7 @@ import {
 const BARE: GossipWireConfig = { key: null, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
 const KEYED: GossipWireConfig = { ...BARE, key: fromHex(SERF_KEY) }
 const BLUE: GossipWireConfig = { ...BARE, label: 'blue' }
-const getVectorHex = (name: string): string => MESSAGES.find(([vector]) => vector === name)?.[1] ?? assert.fail(name)
+const getVectorHex = (name: string): string => MESSAGES.find((vector) => vector.name === name)?.hex ?? assert.fail(name)
 const PING = fromHex(getVectorHex('ping'))
 const SUSPECT = fromHex(getVectorHex('suspect'))
 const DEAD = fromHex(getVectorHex('dead'))

@@ -21,7 +21,7 @@ import { encodeGossipStream, GossipStreamReader } from './stream.ts'
 const BARE: GossipWireConfig = { key: null, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
 const PLAIN: GossipWireConfig = { ...BARE, compress: false }
 const SERF: GossipWireConfig = { ...BARE, key: fromHex(SERF_KEY) }
-const getVectorHex = (name: string): string => MESSAGES.find(([vector]) => vector === name)?.[1] ?? assert.fail(name)
+const getVectorHex = (name: string): string => MESSAGES.find((vector) => vector.name === name)?.hex ?? assert.fail(name)
 const THREE = getVectorHex('push/pull of three')
 const USER = { type: 'user', bytes: fromHex('7575757575') } as const
 const header = (label: string): string => toHex(encodeLabelHeader(label))
@@ -44,10 +44,10 @@ function readByteByByte(bytes: Uint8Array, envelope: GossipWireConfig): GossipMe
 
 /** The test vectors, each with the wire settings that were used to encode it. */
 const VECTORS: readonly Readonly<{ name: string; hex: string; envelope: GossipWireConfig }>[] = [
-  ...STREAMS.map(([name, hex]) => ({ name: `serf ${name}`, hex, envelope: BARE }) as const),
-  ...ENCRYPTED_STREAMS.map(([name, hex]) => ({ name: `serf, encrypted, ${name}`, hex, envelope: SERF }) as const),
-  ...COMPRESSED_STREAMS.map(([name, hex]) => ({ name, hex, envelope: name === 'push/pull' ? BARE : PLAIN }) as const),
-  ...ENCRYPTED_FRAMES.map(([name, hex]) => {
+  ...STREAMS.map(({ name, hex }) => ({ name: `serf ${name}`, hex, envelope: BARE }) as const),
+  ...ENCRYPTED_STREAMS.map(({ name, hex }) => ({ name: `serf, encrypted, ${name}`, hex, envelope: SERF }) as const),
+  ...COMPRESSED_STREAMS.map(({ name, hex }) => ({ name, hex, envelope: name === 'push/pull' ? BARE : PLAIN }) as const),
+  ...ENCRYPTED_FRAMES.map(({ name, hex }) => {
     const label = name.endsWith('blue') ? 'blue' : ''
     const key = Buffer.alloc(32, STREAM_KEY_BYTE)
     return { name: `encrypted, ${name}`, hex: `${header(label)}${hex}`, envelope: { ...BARE, label, key } } as const
@@ -75,7 +75,7 @@ for (const { name, hex, envelope } of VECTORS) {
 }
 
 test('GossipStreamReader decodes the member lists and user state of captured Serf joins', () => {
-  const summaries = STREAMS.map(([, hex]) => {
+  const summaries = STREAMS.map(({ hex }) => {
     const message = readAll(fromHex(hex), BARE)
     assert(message && 'nodes' in message)
     return [message.nodes.map(({ name, state }) => `${name} ${state}`).join(), message.join, message.userState.length]

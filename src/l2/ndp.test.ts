@@ -91,7 +91,7 @@ for (const { name, hex, expected } of CAPTURES) {
 const PROBE =
   '3333ff000001 020000000001 86dd 60000000 0020 3a ff 00000000000000000000000000000000' +
   'ff0200000000000000000001ff000001 87 00 fa12 00000000 20010db8000000000000000000000001 0e01 5085b7603ceb'
-const SOLICITATION = CAPTURES[0]?.[1] ?? ''
+const SOLICITATION = CAPTURES[0]?.hex ?? ''
 
 test('decodeNdpFrame parses a captured duplicate address detection probe and ignores its nonce option', () => {
   assert.deepEqual(decodeNdpFrame(fromHex(PROBE)), {

@@ -51,7 +51,7 @@ const ENVELOPES: readonly GossipWireConfig[] = [
 ]
 const CORPUS = [MESSAGES, PACKETS, ENCRYPTED_PACKETS, LABELLED_PACKETS, STREAMS, ENCRYPTED_STREAMS, COMPRESSED_STREAMS]
   .flat()
-  .map(([, hex]) => fromHex(hex))
+  .map(({ hex }) => fromHex(hex))
 const FRAGMENTS = `
   00 ff 80 81 8f 90 9f a0 bf c0 c1 c2 ca3f800000 d3ffffffffffffffff c4ff c6ffffffff daffff dbffffffff
   dcffff ddffffffff deffff dfffffffff c9ffffffff00 ceffffffff cf0000000100000000 d27fffffff cdffff

@@ -42,16 +42,16 @@ assert.equal(
   "the test messages use the node's address",
 )
 
-function buildScript([name, sent]: MalformedMessageCase, index: number): MalformedPeerScript {
+function buildScript({ name, sent }: MalformedMessageCase, index: number): MalformedPeerScript {
   const open = isGraceful(sent) ? GRACEFUL_RESTART_OPEN_HEX : VALID_OPEN_HEX
   return { name, port: FIRST_PORT + index, open, bytes: '', ...sent }
 }
 
-function isGraceful(sent: MalformedMessageCase[1]): boolean {
+function isGraceful(sent: MalformedMessageCase['sent']): boolean {
   return 'isGraceful' in sent
 }
 
-function buildHostilePeer([, sent]: MalformedMessageCase, index: number): ReturnType<typeof buildBgpPeerManifest> {
+function buildHostilePeer({ sent }: MalformedMessageCase, index: number): ReturnType<typeof buildBgpPeerManifest> {
   const [peerPort, enableGracefulRestart] = [FIRST_PORT + index, isGraceful(sent)]
   const endpoint = { peerAddress: fixture.ipv4('hostile'), peerPort }
   return buildBgpPeerManifest(`hostile-${peerPort}`, {
