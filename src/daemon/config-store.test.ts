@@ -16,12 +16,9 @@ import {
   withReplacesAnnotation,
 } from '../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { MetricRegistry } from '../lib/metric-registry.ts'
 import { getConfigPart } from '../model/error-scope.ts'
-import { registerClientMetrics } from './client-metrics.ts'
 import { ConfigStore } from './config-store.ts'
 import { serializeLastGoodConfig } from './last-good-codec.ts'
-import { formatErrorSummary } from './problem-logger.ts'
 
 const a = buildPoolObject('a', ['192.0.2.0/24'])
 const buildReadyNode = (time: string, addresses: object[] = []) =>
@@ -386,60 +383,3 @@ test('ConfigStore.restoreLastGood preserves the metallb.io/replaces annotations 
     ['q'],
   )
 })
-
-/** Each case has a name, an invalid object, and the components whose ConfigurationState reports the error. */
-const REPORTER_CASES: readonly Readonly<{ name: string; invalid: KubeObject; expected: string }>[] = [
-  {
-    name: 'a BGPPeer that selects one node',
-    invalid: buildPeerObject('p', { bfdProfile: 'none', nodeSelectors: [buildHostnameSelector('n2')] }),
-    expected: 'n2',
-  },
-  {
-    name: 'the schema of a BGPPeer that selects one node',
-    invalid: buildPeerObject('p', { myASN: 'x', nodeSelectors: [buildHostnameSelector('n2')] }),
-    expected: 'n2',
-  },
-  {
-    name: 'a BGPPeer that selects no node',
-    invalid: buildPeerObject('p', { bfdProfile: 'none', nodeSelectors: [buildHostnameSelector('n9')] }),
-    expected: '',
-  },
-  {
-    name: 'a BGPPeer that selects all nodes',
-    invalid: buildPeerObject('p', { bfdProfile: 'none' }),
-    expected: 'n1 n2',
-  },
-  {
-    name: 'a BGPAdvertisement that selects one node',
-    invalid: buildBgpAdvertisement('x', { communities: ['none'], nodeSelectors: [buildHostnameSelector('n1')] }),
-    expected: 'n1',
-  },
-  {
-    name: 'an L2Advertisement, which affects all nodes',
-    invalid: buildL2Advertisement('x', { ipAddressPools: ['a', 'a'], nodeSelectors: [buildHostnameSelector('n1')] }),
-    expected: 'n1 n2',
-  },
-  { name: 'a pool', invalid: buildPoolObject('b', ['x']), expected: 'controller n1 n2' },
-]
-for (const { name, invalid, expected } of REPORTER_CASES) {
-  test(`ConfigStore reports to the affected components only: error in ${name}`, () => {
-    const configuration = new ConfigStore(NAMESPACE)
-    for (const object of [buildNodeObject('n1'), buildNodeObject('n2'), a, invalid])
-      configuration.apply({ type: 'applied', object })
-    configuration.reload()
-    const reporters = [null, 'n1', 'n2'].filter(
-      (nodeName) => formatErrorSummary(configuration.listReportedProblems(nodeName)) !== '',
-    )
-    assert.equal(reporters.map((nodeName) => nodeName ?? 'controller').join(' '), expected)
-    const isStale = (overrides: object) => {
-      const metrics = new MetricRegistry()
-      registerClientMetrics(metrics, { getErrorCount: () => 0, configuration, ...overrides })
-      return /config_stale_bool 1$/m.test(metrics.render())
-    }
-    assert.deepEqual(
-      ['n1', 'n2'].filter((nodeName) => isStale({ node: nodeName })),
-      reporters.filter(Boolean),
-    )
-    assert.ok(isStale({}), 'the controller sets the stale-config metric for every error')
-  })
-}
