@@ -11,6 +11,7 @@ import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import { fromHex, toHex } from '../../../src/net/bytes.ts'
+import { buildNestedTestRun } from './nested-test-run.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const execute = promisify(execFile)
@@ -44,10 +45,9 @@ export function buildUnshareCommand(command: readonly string[]): [string, string
  */
 export async function runTestsInNamespace(file: string, wrapper: readonly string[] = []): Promise<void> {
   buildNativeTestTool('test/integration/netns/tap.c')
-  const tests = [process.execPath, '--test', '--test-reporter=spec', '--test-force-exit', file]
+  const { flags: testFlags, env } = buildNestedTestRun()
+  const tests = [process.execPath, '--test', ...testFlags, '--test-reporter=spec', '--test-force-exit', file]
   const [executable, args] = buildUnshareCommand([...wrapper, ...tests])
-  // Otherwise the inner test run would report to the outer one in Node's internal format.
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env
   try {
     await execute(executable, args, { cwd: ROOT, env, timeout: TIMEOUT_MS, maxBuffer: 1 << 24 })
   } catch (error) {

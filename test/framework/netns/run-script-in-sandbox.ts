@@ -5,6 +5,7 @@
  */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
+import { buildNestedTestRun } from './nested-test-run.ts'
 import { describeProcessFailure } from './network-namespace.ts'
 import { runInSandbox } from './sandbox.ts'
 
@@ -16,11 +17,10 @@ const DEFAULT_TIMEOUT_MS = 290_000
  * The sandbox is destroyed when this process exits.
  */
 export async function runScriptInSandbox(command: readonly string[], timeoutMs = DEFAULT_TIMEOUT_MS): Promise<string> {
-  // Otherwise the inner test run would report to the outer one in Node's internal format.
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env
+  const { flags, env } = buildNestedTestRun()
   const options = { env, timeout: timeoutMs, maxBuffer: 1 << 26 }
   try {
-    const launcher = ['--pdeathsig', 'TERM', process.execPath, import.meta.filename, ...command]
+    const launcher = ['--pdeathsig', 'TERM', process.execPath, import.meta.filename, ...flags, ...command]
     const { stdout } = await promisify(execFile)('setpriv', launcher, options)
     return stdout
   } catch (error) {

@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { buildNestedTestRun } from '../../framework/netns/nested-test-run.ts'
 import { buildNativeTestTool } from '../../framework/netns/network-namespace.ts'
 
 const MOUNT_PRIVATE_RUN = 'mount -t tmpfs lab /run && mkdir /run/netns && exec "$@"'
@@ -15,9 +16,8 @@ export async function runTestsWithHosts(file: string): Promise<void> {
   buildNativeTestTool('test/integration/netns/tap.c')
   const flags = [process.getuid?.() === 0 ? '-nm' : '-Urnm', '--kill-child', '--fork']
   const cases = join(import.meta.dirname, file)
-  const tests = [process.execPath, '--test', '--test-reporter=spec', '--test-force-exit', cases]
-  // Otherwise the inner test run would report to the outer one in the runner's internal format.
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env
+  const { flags: testFlags, env } = buildNestedTestRun()
+  const tests = [process.execPath, '--test', ...testFlags, '--test-reporter=spec', '--test-force-exit', cases]
   const options = { env, timeout: TIMEOUT_MS, maxBuffer: 1 << 24 }
   try {
     await promisify(execFile)('unshare', [...flags, 'sh', '-c', MOUNT_PRIVATE_RUN, 'sh', ...tests], options)
