@@ -124,21 +124,21 @@ describe('daemon startup with an unusable file', () => {
   })
 })
 
-test('a daemon exits with an error message for a missing or invalid flag', () => {
-  const cases = [
-    { args: ['speaker'], expectedMessage: /^metallb speaker: the speaker requires its node name/ },
-    { args: ['controller', '--port=x'], expectedMessage: /--port/ },
-    {
-      args: ['speaker', '--node-name=n', '--manifests=/', '--ml-bindaddr=x'],
-      expectedMessage: /^metallb speaker: --ml-bindaddr /m,
-    },
-  ] as const
-  for (const { args, expectedMessage } of cases) {
+const INVALID_FLAG_CASES = [
+  { args: ['speaker'], expectedMessage: /^metallb speaker: the speaker requires its node name/ },
+  { args: ['controller', '--port=x'], expectedMessage: /--port/ },
+  {
+    args: ['speaker', '--node-name=n', '--manifests=/', '--ml-bindaddr=x'],
+    expectedMessage: /^metallb speaker: --ml-bindaddr /m,
+  },
+] as const
+for (const { args, expectedMessage } of INVALID_FLAG_CASES) {
+  test(`a daemon exits with an error message for a missing or invalid flag: ${args.join(' ')}`, () => {
     const { status, stderr } = spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8', timeout: TIMEOUT_MS })
     assert.match(stderr, expectedMessage)
     assert.ok(status === 1 || status === 2)
-  }
-})
+  })
+}
 
 async function findFreePort(): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1')

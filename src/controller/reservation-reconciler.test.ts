@@ -203,25 +203,37 @@ test('a speaker on a manifest directory reads the retained and reserved addresse
   assert.deepEqual([...before, seen.get('service.shop.web')], [['192.0.2.1'], ['192.0.2.2'], 'deleted'])
 })
 
-const ADMISSION_CASES: readonly (readonly [KubeObject, RegExp])[] = [
-  [reservation('a', { pool: 'p' }), /^$/],
-  [reservation('a', { addresses: ['192.0.2.1/32'] }), /^refused: .*"192.0.2.1\/32" is not an IP address/],
-  [reservation('a', { addresses: ['192.0.2.1', '192.0.2.2'] }), /^refused: .*of the same family/],
-  [reservation('a', {}), /^refused: .*set spec.addresses or spec.pool/],
-  [reservation('a', { pool: 'p', service: 'web' }), /^refused: .*write NAMESPACE\/NAME/],
-  [reservation('a', { pool: 'p', service: 'a/b', takeFrom: 'a/c' }), /^refused: .*a move needs spec.addresses/],
-  [reservation('service.a', { pool: 'p' }), /^refused: .*are reserved for the controller/],
-  [reservation('a', { pool: 'p' }, 'shop'), /^refused: .*only takes effect in metallb-system/],
-  [reservation('a', { pool: 'q' }), /^AddressReservation.*there is no pool "q"/],
-  [reservation('a', { addresses: ['203.0.113.1'] }), /^AddressReservation.*no pool can assign 203.0.113.1/],
-  [reservation('a', { addresses: ['192.0.2.9'] }), /^AddressReservation.*192.0.2.9 is in AddressReservation door, too/],
+const ADMISSION_CASES: readonly Readonly<{ object: KubeObject; expected: RegExp }>[] = [
+  { object: reservation('a', { pool: 'p' }), expected: /^$/ },
+  {
+    object: reservation('a', { addresses: ['192.0.2.1/32'] }),
+    expected: /^refused: .*"192.0.2.1\/32" is not an IP address/,
+  },
+  { object: reservation('a', { addresses: ['192.0.2.1', '192.0.2.2'] }), expected: /^refused: .*of the same family/ },
+  { object: reservation('a', {}), expected: /^refused: .*set spec.addresses or spec.pool/ },
+  { object: reservation('a', { pool: 'p', service: 'web' }), expected: /^refused: .*write NAMESPACE\/NAME/ },
+  {
+    object: reservation('a', { pool: 'p', service: 'a/b', takeFrom: 'a/c' }),
+    expected: /^refused: .*a move needs spec.addresses/,
+  },
+  { object: reservation('service.a', { pool: 'p' }), expected: /^refused: .*are reserved for the controller/ },
+  { object: reservation('a', { pool: 'p' }, 'shop'), expected: /^refused: .*only takes effect in metallb-system/ },
+  { object: reservation('a', { pool: 'q' }), expected: /^AddressReservation.*there is no pool "q"/ },
+  {
+    object: reservation('a', { addresses: ['203.0.113.1'] }),
+    expected: /^AddressReservation.*no pool can assign 203.0.113.1/,
+  },
+  {
+    object: reservation('a', { addresses: ['192.0.2.9'] }),
+    expected: /^AddressReservation.*192.0.2.9 is in AddressReservation door, too/,
+  },
 ]
 
 test('validateReservation denies an invalid AddressReservation and warns about one that conflicts with other objects', async () => {
   const api = new MemoryApiServer({ versioned: true })
   api.apply(RETAINING_POOL, reservation('door', { addresses: ['192.0.2.9'] }))
   await run(api.createClient(), ({ view }) => {
-    for (const [object, expected] of ADMISSION_CASES) {
+    for (const { object, expected } of ADMISSION_CASES) {
       const { denial, warnings } = validateReservation(object, view)
       assert.match(denial ? `refused: ${denial.message}` : warnings.join(), expected)
     }

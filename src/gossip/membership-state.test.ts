@@ -662,11 +662,11 @@ for (const { state, expected } of [
   })
 }
 
-test('SwimMembership.reclaimName broadcasts a leave for the conflicting node, then an alive message with a higher incarnation', () => {
-  for (const { incarnation, localIncarnation } of [
-    { incarnation: 3, localIncarnation: 6 },
-    { incarnation: 9, localIncarnation: 10 },
-  ] as const) {
+for (const { incarnation, localIncarnation } of [
+  { incarnation: 3, localIncarnation: 6 },
+  { incarnation: 9, localIncarnation: 10 },
+] as const) {
+  test(`SwimMembership.reclaimName broadcasts a leave for the conflicting node, then an alive message with a higher incarnation: conflicting incarnation ${incarnation}`, () => {
     const membership = createMembership(null)
     assert.deepEqual(formatEffects(membership.reclaimName(incarnation)), [
       `dead! self ${incarnation}`,
@@ -674,8 +674,8 @@ test('SwimMembership.reclaimName broadcasts a leave for the conflicting node, th
     ])
     membership.leave(NOW)
     assert.deepEqual(membership.reclaimName(incarnation), [])
-  }
-})
+  })
+}
 
 test('SwimMembership stops adding members at MAX_MEMBERS and still updates known ones', () => {
   const membership = createMembership(null)

@@ -66,16 +66,16 @@ const COMPETITORS: readonly Readonly<{
 ]
 
 for (const { loss, fields, keepsAddress } of LOSSES) {
-  test(`Allocator does not give an older Service in another namespace the address of a Service that ${loss}`, () => {
-    for (const { name, before, change } of COMPETITORS) {
+  for (const { name, before, change } of COMPETITORS) {
+    test(`Allocator does not give an older Service in another namespace the address of a Service that ${loss}: ${name}`, () => {
       const { table } = reconcileBatches(
         [buildService('bank/web', { ...withIngressIps(OWNED), createdMs: 1 }), ...createCompetitor(before)],
         [buildService('bank/web', { ...fields, createdMs: 1 }), ...createCompetitor(change)],
       )
       assert.deepEqual([...table.listHolders(OWNED)], keepsAddress ? ['bank/web'] : [], `the other Service ${name}`)
       assert.equal(table.reservations.listRetainedRecords(OWNED).length, keepsAddress ? 0 : 1)
-    }
-  })
+    })
+  }
 }
 
 test('Allocator lets two namespaces swap addresses in one pass although the pool has retainFor', () => {

@@ -451,21 +451,20 @@ const STARTUP_ERROR_CASES: Readonly<{
     message: /^--tls-curve-preferences /,
   },
 ]
-test('startDaemonServers reports startup errors', async (t) => {
-  const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, resolve))
-  const address = server.address()
-  const busyPort = typeof address === 'object' ? (address?.port ?? 0) : 0
-  for (const { name, flags, message } of STARTUP_ERROR_CASES) {
-    await t.test(name, async () => {
-      await assert.rejects(
-        startServers({ flags: flags(busyPort) }),
-        (error) => error instanceof OperationalError && message.test(error.message),
-      )
-    })
-  }
-  await t.test('fails if HTTPS is enabled without an API server for token reviews', async () => {
-    await assert.rejects(startServers({ api: null, flags: { port: 9120 } }), /--metrics-secure=false/)
+for (const { name, flags, message } of STARTUP_ERROR_CASES) {
+  test(`startDaemonServers reports startup errors: ${name}`, async (t) => {
+    const server = createServer()
+    await new Promise<void>((resolve) => server.listen(0, resolve))
+    t.after(() => new Promise((resolve) => server.close(resolve)))
+    const address = server.address()
+    const busyPort = typeof address === 'object' ? (address?.port ?? 0) : 0
+    await assert.rejects(
+      startServers({ flags: flags(busyPort) }),
+      (error) => error instanceof OperationalError && message.test(error.message),
+    )
   })
-  await new Promise((resolve) => server.close(resolve))
+}
+
+test('startDaemonServers fails if HTTPS is enabled without an API server for token reviews', async () => {
+  await assert.rejects(startServers({ api: null, flags: { port: 9120 } }), /--metrics-secure=false/)
 })

@@ -70,16 +70,16 @@ async function startSpeaker(name: string, api: MemoryApiServer, source: ObjectSo
   return { api, fastPath, speaker, lines, listOwned }
 }
 
-test('Speaker replies for an address on the elected node and not on the other node', async () => {
-  for (const { name, expected } of [
-    { name: 'iris2', expected: [1] },
-    { name: 'iris1', expected: [] },
-  ] as const) {
+for (const { name, expected } of [
+  { name: 'iris2', expected: [1] },
+  { name: 'iris1', expected: [] },
+] as const) {
+  test(`Speaker replies for an address on the elected node and not on the other node: ${name}`, async () => {
     const { speaker, listOwned } = await createFixture(name, ...BASE_OBJECTS, buildService('10.20.30.1'))
     assert.deepEqual(await listOwned(), expected, name)
     await speaker.stop()
-  }
-})
+  })
+}
 
 const moveAddressOutOfPool = (api: MemoryApiServer) => api.apply({ ...POOL, spec: { addresses: ['10.20.31.0/24'] } })
 

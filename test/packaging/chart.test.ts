@@ -139,15 +139,15 @@ test('a new chart version, image or fleet values do not restart PowerDNS and HAP
   })
 })
 
-test('the chart omits the ValidatingAdmissionPolicies before Kubernetes 1.30', () => {
-  for (const { version, count } of [
-    { version: '1.29.0', count: 0 },
-    { version: '1.30.0', count: 2 },
-  ] as const) {
+for (const { version, count } of [
+  { version: '1.29.0', count: 0 },
+  { version: '1.30.0', count: 2 },
+] as const) {
+  test(`the chart omits the ValidatingAdmissionPolicies before Kubernetes 1.30: ${version}`, () => {
     const text = renderChart('', '--kube-version', version)
     assert.equal(text.match(/^kind: ValidatingAdmissionPolicy$/gm)?.length ?? 0, count, version)
-  }
-})
+  })
+}
 
 const NODE_SELECTOR = 'nodeSelector: {a: b}'
 const MONITOR = 'serviceMonitor: {enabled: true}'

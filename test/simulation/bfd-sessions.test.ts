@@ -334,20 +334,20 @@ test('peers with the same endpoint share one BFD session, which uses the first p
   )
 })
 
-test("multihop BFD uses port 4784 and enforces the profile's minimum TTL", async () => {
-  for (const { hops, minTtl, isUp } of [
-    { hops: 0, minTtl: 254, isUp: true },
-    { hops: 1, minTtl: 254, isUp: true },
-    { hops: 2, minTtl: 254, isUp: false },
-    { hops: 2, minTtl: 253, isUp: true },
-    { hops: 200, minTtl: 55, isUp: true },
-    { hops: 201, minTtl: 55, isUp: false },
-  ] as const) {
+for (const { hops, minTtl, isUp } of [
+  { hops: 0, minTtl: 254, isUp: true },
+  { hops: 1, minTtl: 254, isUp: true },
+  { hops: 2, minTtl: 254, isUp: false },
+  { hops: 2, minTtl: 253, isUp: true },
+  { hops: 200, minTtl: 55, isUp: true },
+  { hops: 201, minTtl: 55, isUp: false },
+] as const) {
+  test(`multihop BFD uses port 4784 and enforces the profile's minimum TTL: ${hops} hops, minimum TTL ${minTtl}`, async () => {
     const { a, b } = await startMultihopPair(hops, minTtl)
     assert.deepEqual([a.isUp, b.isUp], [isUp, isUp], `${hops} hops, minimum TTL ${minTtl}`)
     assert.ok(a.sent.length > 0 && a.sent.every(({ to }) => to.port === 4784))
-  }
-})
+  })
+}
 
 async function startMultihopPair(
   hops: number,

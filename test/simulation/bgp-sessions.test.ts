@@ -100,12 +100,12 @@ test('BGP collision resolution leaves exactly one connection under random networ
   assert.ok(collisions > 30, `${collisions} collisions`)
 })
 
-test('BGP collision resolution keeps the connection initiated by the side with the higher router ID', async () => {
-  for (const { nearView, farView } of [
-    { nearView: 1, farView: 2 },
-    { nearView: 2, farView: 1 },
-    { nearView: 0xff_00_00_00, farView: 1 },
-  ] as const) {
+for (const { nearView, farView } of [
+  { nearView: 1, farView: 2 },
+  { nearView: 2, farView: 1 },
+  { nearView: 0xff_00_00_00, farView: 1 },
+] as const) {
+  test(`BGP collision resolution keeps the connection initiated by the side with the higher router ID: IDs ${nearView} and ${farView}`, async () => {
     const sim = new BgpSessionSimulation()
     const near = { listens: true, config: { ...LOCAL_SESSION_CONFIG, routerId: nearView } }
     const far = { listens: true, config: { ...PEER_SESSION_CONFIG, routerId: farView } }
@@ -113,8 +113,8 @@ test('BGP collision resolution keeps the connection initiated by the side with t
     await sim.waitUntil(() => speakers.near.isUp && speakers.far.isUp, 10_000, 'both sessions are up')
     assert.equal(speakers.near.session.getStatus().isAccepted, farView > nearView)
     assert.deepEqual([speakers.near.log, speakers.far.log], [['up'], ['up']])
-  }
-})
+  })
+}
 
 test('two active BGP speakers reconnect after each of nine flaps although both back off', async () => {
   for (let seed = 1; seed <= 20; seed++) {
@@ -171,11 +171,11 @@ test('a BGP session with hold time 0 sends no periodic KEEPALIVEs and never time
   assert.deepEqual([near.isUp, near.session.getStatus().counters.sent.keepalive], [true, 1])
 })
 
-test('a BGP session survives a partition of 55 s but not one of 95 s', async () => {
-  for (const { cutMs, log } of [
-    { cutMs: 55_000, log: ['up'] },
-    { cutMs: 95_000, log: ['up', 'down: hold time expired: no message received from the peer for 90 s', 'up'] },
-  ] as const) {
+for (const { cutMs, log } of [
+  { cutMs: 55_000, log: ['up'] },
+  { cutMs: 95_000, log: ['up', 'down: hold time expired: no message received from the peer for 90 s', 'up'] },
+] as const) {
+  test(`a BGP session survives a partition of 55 s but not one of 95 s: ${cutMs / 1000} s`, async () => {
     const sim = new BgpSessionSimulation()
     const { near, far } = await startEstablishedPair(sim)
     sim.network.partition([LOCAL_ADDRESS], [PEER_ADDRESS])
@@ -187,8 +187,8 @@ test('a BGP session survives a partition of 55 s but not one of 95 s', async () 
       log,
     )
     assert.ok(near.isUp && far.isUp)
-  }
-})
+  })
+}
 
 test('draining a BGP session sends the shutdown communication and stops reconnecting until restarted', async () => {
   const sim = new BgpSessionSimulation()
@@ -215,28 +215,28 @@ test('stopped BGP sessions leave no pending timers', async () => {
   assert.equal(sim.clock.pendingTimerCount, 0)
 })
 
-test('a BGP session sends the matching Cease subcode for removal, reconfiguration and BFD failure', async () => {
-  for (const { end, subcode } of [
-    {
-      end: (speaker: BgpSessionHost) => speaker.session.stop({ kind: 'removed', text: '' }),
-      subcode: 'peer de-configured',
-    },
-    {
-      end: (speaker: BgpSessionHost) => speaker.session.stop({ kind: 'reconfigured', text: '' }),
-      subcode: 'other configuration change',
-    },
-    {
-      end: (speaker: BgpSessionHost) => speaker.session.peerDown('BFD: detection time expired', false),
-      subcode: 'BFD down',
-    },
-  ] as const) {
+for (const { end, subcode } of [
+  {
+    end: (speaker: BgpSessionHost) => speaker.session.stop({ kind: 'removed', text: '' }),
+    subcode: 'peer de-configured',
+  },
+  {
+    end: (speaker: BgpSessionHost) => speaker.session.stop({ kind: 'reconfigured', text: '' }),
+    subcode: 'other configuration change',
+  },
+  {
+    end: (speaker: BgpSessionHost) => speaker.session.peerDown('BFD: detection time expired', false),
+    subcode: 'BFD down',
+  },
+] as const) {
+  test(`a BGP session sends the matching Cease subcode for removal, reconfiguration and BFD failure: ${subcode}`, async () => {
     const sim = new BgpSessionSimulation()
     const { near, far } = await startEstablishedPair(sim)
     end(near)
     await sim.clock.advance(100)
     assert.equal(far.log[1], `down: received NOTIFICATION: Cease: ${subcode}`)
-  }
-})
+  })
+}
 
 test('a BGP session reconnects immediately after BFD takes it down', async () => {
   const sim = new BgpSessionSimulation()

@@ -103,11 +103,11 @@ test('BgpSpeaker resends all routes on ROUTE-REFRESH (RFC 2918) and only counts 
   assert.deepEqual(node.getPeerStatus('tor').received, { announced: 1, withdrawn: 0 })
 })
 
-test('draining adds the GRACEFUL_SHUTDOWN community, sets LOCAL_PREF 0 for iBGP (RFC 8326), and is reversible', async () => {
-  for (const { asn, localPref, drained } of [
-    { asn: 64_600, localPref: undefined, drained: undefined },
-    { asn: 64_500, localPref: 100, drained: 0 },
-  ] as const) {
+for (const { asn, localPref, drained } of [
+  { asn: 64_600, localPref: undefined, drained: undefined },
+  { asn: 64_500, localPref: 100, drained: 0 },
+] as const) {
+  test(`draining adds the GRACEFUL_SHUTDOWN community, sets LOCAL_PREF 0 for iBGP (RFC 8326), and is reversible: peer AS ${asn}`, async () => {
     const { sim, node, routerSession } = await startWithRouter({ localAsn: asn, remoteAs: 64_500 })
     node.speaker.set('a', buildPeerRoutes(['tor'], PREFIX_A, { communities: [7] }))
     await sim.clock.advance(50)
@@ -126,8 +126,8 @@ test('draining adds the GRACEFUL_SHUTDOWN community, sets LOCAL_PREF 0 for iBGP 
     node.speaker.drain(false)
     await sim.clock.advance(50)
     assert.equal(routerSession.updates.length, updates)
-  }
-})
+  })
+}
 
 test('a BGP session established during a drain carries GRACEFUL_SHUTDOWN from its first UPDATE', async () => {
   const { sim, node, routerSession } = await startWithRouter()

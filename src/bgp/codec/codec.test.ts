@@ -270,16 +270,16 @@ test('BGP test vectors and expected messages have the same names', () => {
   assert.deepEqual(BGP_TEST_VECTORS.map(({ name }) => name).toSorted(), Object.keys(EXPECTED_MESSAGES).toSorted())
 })
 
-test('decodeBgpMessage reports Bad Message Length for a message truncated at any byte', () => {
-  for (const { hex } of BGP_TEST_VECTORS) {
+for (const { name, hex } of BGP_TEST_VECTORS) {
+  test(`decodeBgpMessage reports Bad Message Length for a message truncated at any byte: ${name}`, () => {
     const bytes = prependBgpMarker(hex)
     for (let length = 0; length < bytes.length; length++) {
       const result = decodeBgpMessage(bytes.subarray(0, length), FOUR_OCTET_AS_OPTIONS)
       assert('malformed' in result, `${hex}: ${length}`)
       assert.deepEqual([result.malformed.code, result.malformed.subcode], [1, 2])
     }
-  }
-})
+  })
+}
 
 test('decodeBgpMessage never throws on a truncated body with a consistent header length', () => {
   const outcomes = new Set<string>()

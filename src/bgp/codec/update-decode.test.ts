@@ -146,19 +146,19 @@ for (const { name, extraAttributes, codecOptions, expected } of VALUES) {
   })
 }
 
-test('decodeUpdate accepts an AS path of 2,048 numbers and treats one of 2,049 as withdrawn', () => {
-  for (const { extraBytes, outcome } of [
-    { extraBytes: 0, outcome: 'fine +192.0.2.0/24' },
-    { extraBytes: 1, outcome: 'withdraw -192.0.2.0/24' },
-  ] as const) {
+for (const { extraBytes, outcome } of [
+  { extraBytes: 0, outcome: 'fine +192.0.2.0/24' },
+  { extraBytes: 1, outcome: 'withdraw -192.0.2.0/24' },
+] as const) {
+  test(`decodeUpdate accepts an AS path of 2,048 numbers and treats one of 2,049 as withdrawn: ${2048 + extraBytes} numbers`, () => {
     const segments = [...Array.from({ length: 8 }, () => 255), 8 + extraBytes]
       .map((count) => buildSegmentHex(count))
       .join('')
     const length = (segments.length / 2).toString(16).padStart(4, '0')
     const bytes = buildUpdateFromHex(`${ORIGIN} 50 02 ${length} ${segments} ${NEXT_HOP}`, NET)
     assert.equal(summarizeResult(decodeBgpMessage(bytes, EXTENDED)), outcome)
-  }
-})
+  })
+}
 
 function buildSegmentHex(count: number): string {
   return `02${count.toString(16).padStart(2, '0')}${'0000fbf6'.repeat(count)}`

@@ -184,28 +184,39 @@ async function waitForRouterLog(pair: BgpSessionFixture, text: string): Promise<
   )
 }
 
-type Step = readonly [title: string, step: (pair: BgpSessionFixture) => Promise<void>, except?: RouterKind]
+type Step = Readonly<{ title: string; step: (pair: BgpSessionFixture) => Promise<void>; except?: RouterKind }>
 
 /** The steps of each list run in order. The lists run concurrently, because most of the time is spent waiting. */
 const STEPS: Readonly<Record<string, readonly Step[]>> = {
   a: [
-    ['routes are added, updated and withdrawn without a session reset', testRouteChanges],
-    ['the speaker resends its routes on ROUTE-REFRESH', testRouteRefresh, 'gobgp'],
-    ['the router retains routes while a killed speaker restarts', testSpeakerCrash],
-    ['the speaker reconnects after the router is killed and restarted', testRouterCrash],
-    ["the speaker logs the router's shutdown communication and reconnects", testAdminShutdown, 'exabgp'],
-    ['the session recovers after the speaker is suspended past the hold time', testSpeakerHang],
+    { title: 'routes are added, updated and withdrawn without a session reset', step: testRouteChanges },
+    { title: 'the speaker resends its routes on ROUTE-REFRESH', step: testRouteRefresh, except: 'gobgp' },
+    { title: 'the router retains routes while a killed speaker restarts', step: testSpeakerCrash },
+    { title: 'the speaker reconnects after the router is killed and restarted', step: testRouterCrash },
+    {
+      title: "the speaker logs the router's shutdown communication and reconnects",
+      step: testAdminShutdown,
+      except: 'exabgp',
+    },
+    { title: 'the session recovers after the speaker is suspended past the hold time', step: testSpeakerHang },
   ],
   b: [
-    ['the speaker expires the hold timer of a suspended router and reconnects', testRouterHang],
-    ['SIGTERM with graceful restart leaves the routes in place for the next speaker', testGracefulRestart],
+    { title: 'the speaker expires the hold timer of a suspended router and reconnects', step: testRouterHang },
+    {
+      title: 'SIGTERM with graceful restart leaves the routes in place for the next speaker',
+      step: testGracefulRestart,
+    },
     // ExaBGP cannot parse the NOTIFICATION that ends the session, and accepts no connection afterwards.
-    ['excluding the node drains its routes, and including it restores them', testNodeExclusion, 'exabgp'],
-    [
-      'SIGTERM without graceful restart drains the routes and sends a shutdown communication',
-      testGracefulShutdown,
-      'exabgp',
-    ],
+    {
+      title: 'excluding the node drains its routes, and including it restores them',
+      step: testNodeExclusion,
+      except: 'exabgp',
+    },
+    {
+      title: 'SIGTERM without graceful restart drains the routes and sends a shutdown communication',
+      step: testGracefulShutdown,
+      except: 'exabgp',
+    },
   ],
 }
 const PAIRS = KINDS.flatMap((kind) =>
@@ -220,7 +231,7 @@ await suite('BGP session life cycle', { concurrency: PAIRS.length }, () => {
       await pair.startRouter()
       await pair.startSpeaker()
       let hasFailed = false
-      for (const [title, step, except] of steps) {
+      for (const { title, step, except } of steps) {
         if (except === kind) continue
         await context.test(title, async () => {
           assert.equal(hasFailed, false, 'the previous step failed')
