@@ -61,124 +61,124 @@ const mustNegotiate = (
 const OPEN_CASES: Readonly<{
   name: string
   overrides: Partial<BgpSessionConfig>
-  peerOpen: Partial<OpenMessage>
+  openFields: Partial<OpenMessage>
   expected: 'ok' | number
 }>[] = [
-  { name: 'the expected AS number', overrides: {}, peerOpen: {}, expected: 'ok' },
-  { name: 'an unexpected AS number', overrides: { remoteAs: 64_502 }, peerOpen: {}, expected: 2 },
+  { name: 'the expected AS number', overrides: {}, openFields: {}, expected: 'ok' },
+  { name: 'an unexpected AS number', overrides: { remoteAs: 64_502 }, openFields: {}, expected: 2 },
   {
     name: 'the expected 2-octet AS number and no 4-octet capability',
     overrides: {},
-    peerOpen: { capabilities: [] },
+    openFields: { capabilities: [] },
     expected: 'ok',
   },
   {
     name: 'an unexpected 2-octet AS number and no 4-octet capability',
     overrides: {},
-    peerOpen: { capabilities: [], asn: 1 },
+    openFields: { capabilities: [], asn: 1 },
     expected: 2,
   },
   {
     name: 'the expected 4-octet AS number',
     overrides: { remoteAs: 4_200_000_000 },
-    peerOpen: { asn: 23_456, capabilities: [ipv4, as4(4_200_000_000)] },
+    openFields: { asn: 23_456, capabilities: [ipv4, as4(4_200_000_000)] },
     expected: 'ok',
   },
   {
     name: 'an unexpected 4-octet AS number',
     overrides: { remoteAs: 4_200_000_000 },
-    peerOpen: { asn: 23_456, capabilities: [ipv4, as4(4_200_000_001)] },
+    openFields: { asn: 23_456, capabilities: [ipv4, as4(4_200_000_001)] },
     expected: 2,
   },
   {
     name: 'AS_TRANS and a small AS number in the 4-octet capability',
     overrides: {},
-    peerOpen: { asn: 23_456 },
+    openFields: { asn: 23_456 },
     expected: 'ok',
   },
-  { name: 'contradicting 2-octet and 4-octet AS numbers', overrides: {}, peerOpen: { asn: 64_502 }, expected: 2 },
+  { name: 'contradicting 2-octet and 4-octet AS numbers', overrides: {}, openFields: { asn: 64_502 }, expected: 2 },
   {
     name: 'AS_TRANS and no 4-octet capability',
     overrides: { remoteAs: 'external' },
-    peerOpen: { asn: 23_456, capabilities: [ipv4] },
+    openFields: { asn: 23_456, capabilities: [ipv4] },
     expected: 2,
   },
   {
     name: 'AS_TRANS in the 4-octet capability',
     overrides: { remoteAs: 'external' },
-    peerOpen: { asn: 23_456, capabilities: [ipv4, as4(23_456)] },
+    openFields: { asn: 23_456, capabilities: [ipv4, as4(23_456)] },
     expected: 2,
   },
   {
     name: 'AS 0 (RFC 7607)',
     overrides: { remoteAs: 'external' },
-    peerOpen: { asn: 0, capabilities: [ipv4] },
+    openFields: { asn: 0, capabilities: [ipv4] },
     expected: 2,
   },
   {
     name: 'AS 0 in the 4-octet capability (RFC 7607)',
     overrides: { remoteAs: 'external' },
-    peerOpen: { asn: 23_456, capabilities: [ipv4, as4(0)] },
+    openFields: { asn: 23_456, capabilities: [ipv4, as4(0)] },
     expected: 2,
   },
   {
     name: 'a foreign AS when any external AS is expected',
     overrides: { remoteAs: 'external' },
-    peerOpen: {},
+    openFields: {},
     expected: 'ok',
   },
   {
     name: 'the local AS when an external AS is expected',
     overrides: { remoteAs: 'external' },
-    peerOpen: { asn: 64_500, capabilities: [ipv4, as4(64_500)] },
+    openFields: { asn: 64_500, capabilities: [ipv4, as4(64_500)] },
     expected: 2,
   },
   {
     name: 'the local AS when an internal peer is expected',
     overrides: { remoteAs: 'internal' },
-    peerOpen: { asn: 64_500, capabilities: [ipv4, as4(64_500)] },
+    openFields: { asn: 64_500, capabilities: [ipv4, as4(64_500)] },
     expected: 'ok',
   },
   {
     name: 'a foreign AS when an internal peer is expected',
     overrides: { remoteAs: 'internal' },
-    peerOpen: {},
+    openFields: {},
     expected: 2,
   },
-  { name: 'router ID 0 (RFC 6286)', overrides: {}, peerOpen: { routerId: 0 }, expected: 3 },
+  { name: 'router ID 0 (RFC 6286)', overrides: {}, openFields: { routerId: 0 }, expected: 3 },
   {
     name: 'the local router ID from another AS (RFC 6286)',
     overrides: {},
-    peerOpen: { routerId: config.routerId },
+    openFields: { routerId: config.routerId },
     expected: 'ok',
   },
   {
     name: 'the local router ID from the local AS (RFC 6286)',
     overrides: { remoteAs: 'internal' },
-    peerOpen: { asn: 64_500, capabilities: [], routerId: config.routerId },
+    openFields: { asn: 64_500, capabilities: [], routerId: config.routerId },
     expected: 3,
   },
-  { name: 'a multicast address as router ID', overrides: {}, peerOpen: { routerId: 0xe0_00_00_01 }, expected: 'ok' },
-  { name: 'hold time 0', overrides: {}, peerOpen: { holdSeconds: 0 }, expected: 'ok' },
-  { name: 'hold time 1 s', overrides: {}, peerOpen: { holdSeconds: 1 }, expected: 6 },
-  { name: 'hold time 2 s', overrides: {}, peerOpen: { holdSeconds: 2 }, expected: 6 },
-  { name: 'hold time 3 s', overrides: {}, peerOpen: { holdSeconds: 3 }, expected: 'ok' },
+  { name: 'a multicast address as router ID', overrides: {}, openFields: { routerId: 0xe0_00_00_01 }, expected: 'ok' },
+  { name: 'hold time 0', overrides: {}, openFields: { holdSeconds: 0 }, expected: 'ok' },
+  { name: 'hold time 1 s', overrides: {}, openFields: { holdSeconds: 1 }, expected: 6 },
+  { name: 'hold time 2 s', overrides: {}, openFields: { holdSeconds: 2 }, expected: 6 },
+  { name: 'hold time 3 s', overrides: {}, openFields: { holdSeconds: 3 }, expected: 'ok' },
   {
     name: 'no common address family',
     overrides: {},
-    peerOpen: { capabilities: [{ type: 'otherFamily', afi: 25, safi: 65 }, as4(64_501)] },
+    openFields: { capabilities: [{ type: 'otherFamily', afi: 25, safi: 65 }, as4(64_501)] },
     expected: 7,
   },
   {
     name: 'no address families when only IPv6 is configured',
     overrides: { families: ['ipv6'] },
-    peerOpen: { capabilities: [] },
+    openFields: { capabilities: [] },
     expected: 7,
   },
 ]
-for (const { name, overrides, peerOpen, expected } of OPEN_CASES) {
+for (const { name, overrides, openFields, expected } of OPEN_CASES) {
   test(`negotiateOpen validates an OPEN with ${name} (result or error subcode: ${expected})`, () => {
-    const result = negotiateWith(overrides, peerOpen)
+    const result = negotiateWith(overrides, openFields)
     assert.equal(result.ok ? 'ok' : result.subcode, expected)
   })
 }

@@ -151,7 +151,7 @@ test('filterAllowedAddresses allows an address in a local pool if the clusters s
   )
 })
 
-for (const { address, description } of REJECTED.filter(({ description }) => !description.includes('local pool'))) {
+for (const { address, description } of REJECTED.filter((rejected) => !rejected.description.includes('local pool'))) {
   test(`filterAllowedAddresses rejects ${address}, which is ${description}, even if it is the shared spec.address`, () => {
     assert.equal(filterAddresses(address, buildAllowlist(), address).addresses, '')
   })

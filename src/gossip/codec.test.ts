@@ -99,7 +99,7 @@ test('gossip codec encodes a user message as the type byte followed by the raw p
 })
 
 test('decodeGossipMessage returns messages that do not share memory with the input buffer', () => {
-  for (const hex of [...MESSAGES.map(({ hex }) => hex), '080102']) {
+  for (const hex of [...MESSAGES.map((vector) => vector.hex), '080102']) {
     const arrived = Buffer.from(hex, 'hex')
     const message = decodeGossipMessage(arrived)
     arrived.fill(0xee)

@@ -9,7 +9,7 @@ const LABEL = Buffer.from('blue')
 const HEADER_BYTES = 2 + LABEL.length
 const plainHex = MESSAGES[0]?.hex ?? ''
 
-for (const { name, hex } of LABELLED_PACKETS.filter(({ name }) => name.startsWith('version'))) {
+for (const { name, hex } of LABELLED_PACKETS.filter((vector) => vector.name.startsWith('version'))) {
   const encrypted = fromHex(hex).subarray(HEADER_BYTES)
   const keyBytes = Number(/(\d+) bytes/.exec(name)?.[1])
   const params = { key: Buffer.alloc(keyBytes, PACKET_KEY_BYTE), additional: LABEL }

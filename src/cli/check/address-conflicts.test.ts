@@ -130,36 +130,36 @@ function buildSharingService(port: number, healthCheckPort?: string) {
 const formatMismatchWarning = (port: number) => `Service/s${port} metadata.annotations healthCheckMismatch`
 runWarningCases(collectProblems, ['healthCheckMismatch'], {
   cases: [
-    [
-      'check accepts Services that share an address and have the same health check',
-      [buildLanPool(), buildL2Advertisement('a'), buildSharingService(1, '80'), buildSharingService(2, '80')],
-      [],
-    ],
-    [
-      'check warns about Services that share an address and have different health checks',
-      [buildLanPool(), buildL2Advertisement('a'), buildSharingService(1, '80'), buildSharingService(2, '81')],
-      [formatMismatchWarning(1), formatMismatchWarning(2)],
-    ],
-    [
-      'check warns when only one of the Services that share an address has a health check',
-      [buildLanPool(), buildL2Advertisement('a'), buildSharingService(1, '80'), buildSharingService(2)],
-      [formatMismatchWarning(1)],
-    ],
-    [
-      'check accepts different health validates on a shared address without an L2Advertisement',
-      [buildLanPool(), buildSharingService(1, '80'), buildSharingService(2, '81')],
-      [],
-    ],
+    {
+      name: 'check accepts Services that share an address and have the same health check',
+      objects: [buildLanPool(), buildL2Advertisement('a'), buildSharingService(1, '80'), buildSharingService(2, '80')],
+      expected: [],
+    },
+    {
+      name: 'check warns about Services that share an address and have different health checks',
+      objects: [buildLanPool(), buildL2Advertisement('a'), buildSharingService(1, '80'), buildSharingService(2, '81')],
+      expected: [formatMismatchWarning(1), formatMismatchWarning(2)],
+    },
+    {
+      name: 'check warns when only one of the Services that share an address has a health check',
+      objects: [buildLanPool(), buildL2Advertisement('a'), buildSharingService(1, '80'), buildSharingService(2)],
+      expected: [formatMismatchWarning(1)],
+    },
+    {
+      name: 'check accepts different health validates on a shared address without an L2Advertisement',
+      objects: [buildLanPool(), buildSharingService(1, '80'), buildSharingService(2, '81')],
+      expected: [],
+    },
   ],
 })
 
 runWarningCases(collectProblems, CODES, {
   cases: [
-    [
-      'check accepts Services with and without a class when --lb-class lists both the class and none',
-      [buildLanPool(), requestingService, buildService('web', { requestedIp: '192.0.2.6' })],
-      [],
-    ],
+    {
+      name: 'check accepts Services with and without a class when --lb-class lists both the class and none',
+      objects: [buildLanPool(), requestingService, buildService('web', { requestedIp: '192.0.2.6' })],
+      expected: [],
+    },
   ],
   options: { ...DEFAULT_CHECK_OPTIONS, classes: ['none', FOREIGN_CLASS.loadBalancerClass] },
 })
