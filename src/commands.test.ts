@@ -59,7 +59,7 @@ class DaemonProcess {
   }
 }
 
-describe('daemon startup with an unusable file', () => {
+describe('startup behaviour of a daemon whose kubeconfig or another required file is missing or unusable', () => {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-start-'))
   after(() => rmSync(directory, { recursive: true }))
   const path = join(directory, 'kubeconfig')

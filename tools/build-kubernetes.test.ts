@@ -41,7 +41,7 @@ test('build-kubernetes takes the API server from KUBEBUILDER_ASSETS and node bin
   assert.deepEqual(runBuildScript('api', {}), { status: 0, stdout: cache, stderr: '' })
 })
 
-test('build-kubernetes rejects a directory with a missing binary and names both', () => {
+test('build-kubernetes rejects a directory that lacks a Kubernetes binary, and names the directory and the binary', () => {
   const incomplete = writeStubBinaries(join(scratch, 'poor'), ['etcd', 'kubectl'])
   const { status, stderr } = runBuildScript('api', { KUBEBUILDER_ASSETS: incomplete })
   assert.equal(status, 1)

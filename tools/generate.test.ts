@@ -77,7 +77,7 @@ const REJECTED_CASES: Readonly<{ name: string; from: string; to: string; message
   { name: 'a non-scalar default', from: 'default: 120s', to: 'default: {}', message: /restartTime.*scalar defaults/ },
 ]
 for (const { name, from, to, message } of REJECTED_CASES) {
-  test(`generate rejects a CRD with ${name}`, () => {
+  test(`the code generator rejects a CRD with ${name}`, () => {
     const root = createCheckout((crd) => crd.replace(from, to))
     try {
       const { status, output } = generate(root)

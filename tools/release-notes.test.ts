@@ -25,7 +25,7 @@ const CASES: Readonly<{ name: string; version: string; notes: string | undefined
   { name: 'a prefix of another version', version: '1.1', notes: undefined },
 ]
 for (const { name, version, notes } of CASES) {
-  test(`extractReleaseNotes returns ${notes === undefined ? 'nothing' : 'the notes'} for ${name}`, () => {
+  test(`extractReleaseNotes returns ${notes === undefined ? 'nothing' : 'the notes'} of a release for ${name}`, () => {
     assert.equal(extractReleaseNotes(CHANGELOG, version), notes)
   })
 }

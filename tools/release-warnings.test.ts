@@ -31,7 +31,7 @@ const NPM_CASES: Readonly<{ name: string; body: string; warning: RegExp | null }
   },
 ]
 for (const { name, body, warning } of NPM_CASES) {
-  test(`checkNodeVersion returns ${warning ? 'a warning' : 'no warning'} if ${name}`, () => {
+  test(`the release check of the pinned Node.js version returns ${warning ? 'a warning' : 'no warning'} if ${name}`, () => {
     writeFileSync(join(bin, 'npm'), `#!/bin/sh\n${body}\n`, { mode: 0o755 })
     const warnings = checkNodeVersion('24.21.0')
     assert.equal(warnings.length, warning ? 1 : 0)
@@ -46,11 +46,11 @@ const withLibc = (Version: string): ImageContents => ({
   system: [{ Package: 'libc6', Source: 'glibc', Version }],
 })
 
-test('checkLibraryVersions returns no warning if all platforms have the same libraries', () => {
+test('the release check returns no warning if the images of all platforms have the same library versions', () => {
   assert.deepEqual(checkLibraryVersions([withLibc('2.36-9'), withLibc('2.36-9')]), [])
 })
 
-test('checkLibraryVersions returns one warning with both versions if the libraries differ', () => {
+test("the release check returns one warning with both versions if the platforms' images have different library versions", () => {
   const [warning = '', ...others] = checkLibraryVersions([withLibc('2.36-9'), withLibc('2.36-9+deb12u15')])
   assert.match(warning, /libc6 2\.36-9; libc6 2\.36-9\+deb12u15/)
   assert.deepEqual(others, [])

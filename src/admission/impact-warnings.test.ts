@@ -145,7 +145,7 @@ const CASES: Readonly<{
   },
 ]
 for (const { name, others, old, updated, warning } of CASES) {
-  test(`buildImpactWarnings returns ${warning ? 'a' : 'no'} warning when ${name}`, () => {
+  test(`the admission webhook returns ${warning ? 'a' : 'no'} warning about affected Services when ${name}`, () => {
     const warnings = buildImpactWarnings(
       { old, updated },
       { objects: [buildNodeObject('n'), ...others, old], namespace: NAMESPACE, services },

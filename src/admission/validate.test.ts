@@ -575,7 +575,7 @@ const CASES: readonly TestCase[] = [
   },
 ]
 for (const { name, objects, operation, object, expected } of CASES) {
-  test(`webhook for ${operation} ${object.kind} ${name}`, async () => {
+  test(`on ${operation} of a ${object.kind}, the validating webhook ${name}`, async () => {
     const { codes, message, log } = await callWebhook({ objects, operation, object })
     assert.deepEqual(codes, expected)
     const outcome = expected.length === 0 ? 'admitted' : 'refused'
@@ -586,7 +586,7 @@ for (const { name, objects, operation, object, expected } of CASES) {
 }
 
 for (const { name, objects, operation, object, expected } of CASES) {
-  test(`webhook reveals nothing about other objects to an unauthenticated caller (case: ${operation} ${object.kind} ${name})`, async () => {
+  test(`the webhook reveals nothing about other objects to an unauthenticated caller (case: ${operation} ${object.kind} ${name})`, async () => {
     const requests: string[] = []
     const sameObject = objects.filter(
       ({ kind, metadata }) => kind === object.kind && metadata.name === object.metadata.name,
@@ -658,7 +658,7 @@ const MESSAGE_CASES: readonly Readonly<{
   },
 ]
 for (const { name, objects, operation, object, expectedMessage } of MESSAGE_CASES) {
-  test(`webhook denial message names ${name}`, async () => {
+  test(`the message with which the validating webhook denies an object names ${name}`, async () => {
     assert.equal((await callWebhook({ objects, operation, object })).message, expectedMessage)
   })
 }

@@ -95,7 +95,7 @@ const MALFORMED: Readonly<{ name: string; hex: string; malformed: MalformedPacke
   { name: 'both Poll and Final set', hex: UP.replace('c0', 'f0'), malformed: 'pollAndFinal' },
 ]
 for (const { name, hex, malformed } of MALFORMED) {
-  test(`decodeControlPacket rejects a packet with ${name} (reason: ${malformed})`, () =>
+  test(`the BFD decoder rejects a control packet with ${name} (reason: ${malformed})`, () =>
     assert.deepEqual(decodeControlPacket(fromHex(hex)), { malformed }))
 }
 
@@ -116,7 +116,7 @@ test('BFD codec decodes an undefined diagnostic code as reserved and encodes it 
   assert.equal(toHex(encodeControlPacket({ ...base, diag: 'reserved' })), UP.replaceAll(' ', ''))
 })
 
-test('clearPollAndFinalBits clears only those two bits and does not modify its input', () => {
+test('clearPollAndFinalBits clears only the Poll and Final bits of a BFD packet and does not modify its input', () => {
   const poll = fromHex(UP.replace('c0', 'ea'))
   assert.equal(toHex(clearPollAndFinalBits(poll)), UP.replace('c0', 'ca').replaceAll(' ', ''))
   assert.equal(toHex(poll), UP.replace('c0', 'ea').replaceAll(' ', ''))

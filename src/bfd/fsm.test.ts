@@ -96,7 +96,7 @@ const SPOOFING_CASES: Readonly<{
   { localState: 'Down', received: 'Down', fields: { yourId: 0 }, expected: true },
 ]
 for (const { localState, received, fields, expected } of SPOOFING_CASES) {
-  test(`BFD spoofing check in state ${localState}, received state ${received} with ${JSON.stringify(fields)}: packet ${expected ? 'counts' : 'may be spoofed'}`, () => {
+  test(`a BFD packet with state ${received} and ${JSON.stringify(fields)}, received in state ${localState}, ${expected ? 'counts' : 'may be spoofed'}`, () => {
     const event = makePacketEvent(received, fields)
     assert.equal(event.type === 'packet' && isPacketFromPeer(makeSession(localState), event.packet), expected)
   })
@@ -363,7 +363,7 @@ test('BFD FSM goes Down when the peer restarts with a new discriminator, and com
   assert.deepEqual([init.state, stepBfdSession(init, makePacketEvent('Init', { myId: 8 }))[0].state], ['Init', 'Up'])
 })
 
-test('buildControlPacket never sets the C or D bit, even if the peer does', () => {
+test('a BFD control packet never has the Control Plane Independent or Demand bit set, even if the peer sets it', () => {
   for (const state of STATES) {
     const demanding = makeSession(state, {
       remote: { ...remoteParameters, demand: true, controlPlaneIndependent: true },

@@ -146,7 +146,7 @@ test('BFD mesh session comes Up as soon as both speakers configure each other, a
   assert.deepEqual([...a.mesh.listStatuses()], [state])
 })
 
-test('BFD mesh reports nothing to JavaScript and repeats one packet in steady state', async () => {
+test('in steady state, the native thread of the BFD mesh repeats one packet and reports nothing to JavaScript', async () => {
   const { clock, a, b } = await startPair()
   const [reported, sent] = [a.mesh.counters().reported, b.sentDatagrams.length]
   await clock.advance(10_000)
@@ -344,7 +344,7 @@ const REPLAYS: Readonly<{ name: string; pick: (startPair: Pair, earlier: Pair) =
   { name: 'the packets of an earlier process of A', pick: (_, { a }) => a.sentDatagrams },
 ]
 for (const { name, pick } of REPLAYS) {
-  test(`BFD mesh fast path drops a replay flood without a state change: ${name}`, async () => {
+  test(`the native thread of the BFD mesh drops a flood of replayed packets without changing the session state: ${name}`, async () => {
     const earlier = await startPair()
     earlier.b.mesh.close()
     const all = await startPair()

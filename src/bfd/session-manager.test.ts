@@ -212,7 +212,7 @@ const ENDPOINT_CASES: readonly Readonly<{ name: string; config: BfdSessionConfig
   },
 ]
 for (const { name, config, socket, peer } of ENDPOINT_CASES) {
-  test(`BfdSessionManager opens the matching socket and session: ${name}`, () => {
+  test(`BfdSessionManager opens the socket and session that match the BFD configuration: ${name}`, () => {
     const { fastPath } = new Fixture(config)
     assert.deepEqual([...fastPath.sockets.values()], [socket])
     assert.deepEqual(
@@ -338,7 +338,7 @@ test('BFD session stays Up and restores the control packet detection time if no 
   assert.equal(findLogLines('bfdNoEcho').length, 1)
 })
 
-test('BFD session falls back to control packets if the fast path cannot send echo packets', () => {
+test('a BFD session falls back to control packets if the native BFD thread cannot send echo packets', () => {
   const { fastPath, sessions, reports, bringUp, receive, findLogLines } = bindMethods(new Fixture(makeEchoConfig()))
   fastPath.failures = { echo: 'CAP_NET_RAW is missing' }
   bringUp(ECHO_ACCEPTED)
@@ -384,7 +384,7 @@ test('BfdSessionManager keeps the session and its old minimum TTL if changing th
   assert.notEqual(fastPath.open[0]?.state, null)
 })
 
-test('BfdSessionManager ignores fast path events for removed and unknown sessions', () => {
+test('BfdSessionManager ignores events from the native BFD thread for removed and unknown sessions', () => {
   const { fastPath, sessions, reports, bringUp, receive } = bindMethods(new Fixture(makeConfig()))
   bringUp()
   const [id = 0] = [...fastPath.sessions.keys()]
@@ -408,7 +408,7 @@ test('BfdSessionManager ignores fast path events for removed and unknown session
   assert.equal(sessions.getDropCounts()['unknownSession'], 1)
 })
 
-test('BfdSessionManager logs the first stall and aggregates those of the next minute into one line', async () => {
+test('BfdSessionManager logs the first process stall and aggregates the stalls of the next minute into one line', async () => {
   const { clock, fastPath, reports, findLogLines } = bindMethods(new Fixture(makeConfig()))
   for (let i = 0; i < 100; i++) fastPath.listener?.onPaused(60)
   await clock.advance(60_000)

@@ -276,7 +276,7 @@ const ECHO_CASES: Readonly<{ name: string; variables: BfdStateVariables; expecte
   },
 ]
 for (const { name, variables, expected } of ECHO_CASES) {
-  test(`BFD echo ${name}`, () => {
+  test(`the transmission of BFD echo packets ${name}`, () => {
     const echo = computeEchoTimers(variables)
     assert.deepEqual(echo && [echo.intervalUs / MS, echo.detectUs / MS], expected)
   })

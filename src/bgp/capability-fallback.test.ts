@@ -92,7 +92,7 @@ const CASES: readonly Readonly<{
   },
 ]
 for (const { name, localCapabilities, rejections, expected } of CASES) {
-  test(`BGP capability fallback ${name}`, () => {
+  test(`when a BGP peer rejects the local OPEN, the capability fallback ${name}`, () => {
     let fallback = NO_CAPABILITY_FALLBACK
     for (const [at, [data, nowMs]] of rejections.entries())
       fallback = advanceFallbackOnRejection(fallback, {

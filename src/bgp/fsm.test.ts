@@ -434,12 +434,12 @@ const INTERVALS: readonly Readonly<{ name: string; session: BgpFsmSession; event
   },
 ]
 for (const { name, session, event, expected } of INTERVALS) {
-  test(`BGP FSM reconfigured with ${name} produces: ${expected}`, () => {
+  test(`when a BGP session is reconfigured with ${name}, the FSM produces these actions: ${expected}`, () => {
     assert.equal(formatStep(stepBgpSession(session, event)), expected)
   })
 }
 
-test('BGP FSM applies intervals changed in Idle to the next session', () => {
+test('BGP FSM applies timer intervals that were changed in the Idle state to the next session', () => {
   const { session } = run(S.idle, makeIntervalsEvent(4000, 7000), makeExpiredEvent('idleHold'))
   assert.deepEqual([session.config.keepaliveMs, session.config.connectMs], [4000, 7000])
   const { outcomes } = run(
@@ -618,7 +618,7 @@ const COLLISIONS: Readonly<{
   },
 ]
 for (const { name, localConfig, events, expected } of COLLISIONS) {
-  test(`BGP connection collision: ${name}`, () => {
+  test(`the BGP FSM resolves a connection collision: ${name}`, () => {
     assert.deepEqual(run({ ...inCollision, config: { ...config, ...localConfig } }, ...events).outcomes, expected)
   })
 }
@@ -670,11 +670,11 @@ const LATE: Readonly<{ name: string; from: BgpFsmSession; event: BgpFsmEvent; ex
   },
 ]
 for (const { name, from, event, expected } of LATE) {
-  test(`BGP connection collision in OpenConfirm: ${name}`, () =>
+  test(`the BGP FSM resolves a connection collision in the OpenConfirm state: ${name}`, () =>
     assert.equal(formatStep(stepBgpSession(from, event)), expected))
 }
 
-test('BGP FSM keeps a pending dial when the peer connects, and resolves the resulting collision', () => {
+test('BGP FSM keeps its pending outgoing connection when the peer connects, and resolves the resulting connection collision', () => {
   const { session, outcomes } = run(
     S.connect,
     accepted,
@@ -689,23 +689,23 @@ test('BGP FSM keeps a pending dial when the peer connects, and resolves the resu
   )
 })
 
-test('BGP FSM ignores a failed dial while an inbound connection is being opened', () => {
+test('BGP FSM ignores a failed outgoing connection while an inbound connection is being opened', () => {
   const { session, outcomes } = run(S.connect, accepted, { type: 'connectFailed', id: 1, reason: 'refused' })
   assert.deepEqual([outcomes[1], session.dialling], ['OpenSent', null])
 })
 
-test('BGP FSM cancels a pending dial when the inbound connection becomes Established', () => {
+test('BGP FSM cancels a pending outgoing connection when the inbound connection becomes Established', () => {
   const { session, outcomes } = run(S.connect, accepted, receiveOn(3, makePeerOpen()), receiveOn(3, keepalive))
   assert.match(outcomes[2] ?? '', /^Established, close #1,/)
   assert.equal(session.dialling, null)
 })
 
-test('BGP FSM returns to Connect if the inbound connection is lost while a dial is pending', () => {
+test('BGP FSM returns to Connect if the inbound connection is lost while an outgoing connection is pending', () => {
   const { outcomes } = run(S.connect, accepted, { type: 'closed', id: 3, reason: 'gone' })
   assert.equal(outcomes[1], 'Connect, close #3, disarm hold keepalive collisionHold, failed: gone, connectRetry 10 s')
 })
 
-test('BGP FSM closes a second connection on its OPEN while Established', () => {
+test('BGP FSM in the Established state closes a second connection from the peer when an OPEN arrives on it', () => {
   const { outcomes } = run(S.established, accepted, receiveOn(3, makePeerOpen()), receiveOn(2, keepalive))
   assert.deepEqual(outcomes.slice(1), [
     'Established, #3: NOTIFICATION 6/7, close #3, disarm collisionHold',
@@ -825,7 +825,7 @@ const STALE_ROUTE_CASES: Readonly<{
   },
 ]
 for (const { name, localConfig, peerOpen, event, expected } of STALE_ROUTE_CASES) {
-  test(`BGP graceful restart: stale families after ${name} are: ${expected || 'none'}`, () => {
+  test(`the address families marked stale by BGP graceful restart after ${name} are: ${expected || 'none'}`, () => {
     assert.equal(formatStaleFamilies(stepBgpSession(makeEstablished(localConfig, peerOpen), event)[0]), expected)
   })
 }
@@ -860,7 +860,7 @@ const BFD: readonly Readonly<{
   },
 ]
 for (const { name, independent, isBack, expected, isUp } of BFD) {
-  test(`on BFD down, the peer's graceful restart ${name} (RFC 5882 §4.3)`, () => {
+  test(`when BFD goes down, the BGP peer's graceful restart ${name} (RFC 5882 §4.3)`, () => {
     const before = { ...makeEstablished(restartable, makeRestartCapableOpen(['ipv4'])), stale: ['ipv4'] as const }
     const session = isBack ? before : { ...before, state: 'Idle' as const, primary: null }
     const [after, actions] = stepBgpSession(session, { type: 'peerDown', reason: 'BFD', independent })
@@ -957,7 +957,7 @@ const AFTER_RESTART: readonly Readonly<{
   },
 ]
 for (const { name, before, events, expected } of AFTER_RESTART) {
-  test(`BFD down during the peer's graceful restart ${name}`, () => {
+  test(`a BFD failure during the BGP peer's graceful restart ${name}`, () => {
     assert.deepEqual(run(before, ...events).outcomes, expected)
   })
 }
@@ -1068,7 +1068,7 @@ const collectRetryDelays = (localConfig: BgpSessionConfig): string[] => {
   })
 }
 
-test('BGP FSM retries failed dials after 1, 2, 4, 8 and 10 s, or at the configured interval', () => {
+test('BGP FSM retries failed connection attempts after 1, 2, 4, 8 and 10 s, or at the configured interval', () => {
   assert.deepEqual(
     collectRetryDelays(config),
     ['1', '2', '4', '8', '10', '10', '10'].map((s) => `connectRetry ${s} s`),
@@ -1091,7 +1091,7 @@ test('BGP FSM retries within 10 s while another process on this node holds the s
   )
 })
 
-test('BGP FSM never dials in passive mode', () => {
+test('BGP FSM never initiates a connection in passive mode', () => {
   const passive: BgpFsmSession = { ...S.stopped, config: { ...config, passive: true } }
   const { outcomes } = run(passive, { type: 'start' }, accepted, { type: 'closed', id: 1, reason: 'x' }, accepted, {
     ...malformed,
@@ -1147,7 +1147,7 @@ const REFRESHES: Readonly<{ name: string; peerOpen: OpenMessage; fields: object;
   },
 ]
 for (const { name, peerOpen, fields, isDelivered } of REFRESHES) {
-  test(`a ROUTE-REFRESH ${name} is ${isDelivered ? 'answered' : 'ignored'}`, () => {
+  test(`a BGP ROUTE-REFRESH message ${name} is ${isDelivered ? 'answered' : 'ignored'}`, () => {
     const [next, actions] = stepBgpSession(makeEstablished(config, peerOpen), makeMessageEvent(makeRefresh(fields)))
     assert.equal(next.state, 'Established')
     assert.equal(

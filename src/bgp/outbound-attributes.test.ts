@@ -116,7 +116,7 @@ const ATTRIBUTES: Readonly<{
   },
 ]
 for (const { name, egress, path, attributes } of ATTRIBUTES) {
-  test(`outbound BGP attributes: ${name}`, () => {
+  test(`when building the path attributes of an outgoing UPDATE, the BGP speaker ${name}`, () => {
     assert.deepEqual(mustBuildAttributes({ ...PATH, ...path }, 'ipv4', egress).attributes, attributes)
   })
 }
@@ -199,7 +199,7 @@ const NEXT_HOPS: Readonly<{
   },
 ]
 for (const { name, family, egress, expected } of NEXT_HOPS) {
-  test(`BGP next hop selection: ${name}`, () => {
+  test(`the speaker selects the next hop of an outgoing BGP route: ${name}`, () => {
     const outgoing = buildOutboundAttributes(PATH, family, egress)
     assert.deepEqual(typeof outgoing === 'string' ? outgoing : outgoing.nextHops, expected)
   })
@@ -222,7 +222,7 @@ const DIFFERENT: [string, Partial<BgpPath>][] = [
   ['large communities', { largeCommunities: ['1:2:3'] }],
   ['prepends', { prepend: [1] }],
 ]
-test('outbound attribute keys differ exactly when the advertised attributes differ', () => {
+test('the cache keys of outbound BGP path attributes differ exactly when the advertised attributes differ', () => {
   const keys = DIFFERENT.map(([, path]) => mustBuildAttributes({ ...PATH, ...path }, 'ipv4', EBGP).key)
   const sessions: EgressContext[] = [
     EBGP,

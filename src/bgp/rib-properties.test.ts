@@ -138,7 +138,7 @@ const commands = fc.oneof(
   { weight: 1, arbitrary: plan },
 )
 
-test('Rib converges every peer on the merged routes of all Services without redundant UPDATEs, for any command sequence', () => {
+test('the BGP RIB sends every peer the merged routes of all Services without redundant UPDATEs, for any sequence of operations', () => {
   fc.assert(
     fc.property(fc.array(commands, { maxLength: 40 }), (history) => {
       const model: Model = {

@@ -173,7 +173,7 @@ const SCENARIOS: Readonly<{ name: string; steps: readonly Step[]; log: readonly 
   },
 ]
 for (const { name, steps, log } of SCENARIOS) {
-  test(`Rib ${name}`, () => {
+  test(`when generating UPDATEs for a peer, the BGP RIB ${name}`, () => {
     const rib = new Rib()
     const peer = new FakeRibPeer()
     rib.establish('p', EGRESS)
@@ -183,7 +183,7 @@ for (const { name, steps, log } of SCENARIOS) {
   })
 }
 
-test('Rib merges the routes of several Services for one prefix', () => {
+test('the BGP RIB merges the routes of several Services for one prefix', () => {
   const rib = new Rib()
   const peer = new FakeRibPeer()
   rib.establish('p', EGRESS)
@@ -198,7 +198,7 @@ test('Rib merges the routes of several Services for one prefix', () => {
   })
 })
 
-test('Rib advertises to each peer only the routes intended for it', () => {
+test('the BGP RIB advertises to each peer only the routes intended for that peer', () => {
   const rib = new Rib()
   const [p, q] = [new FakeRibPeer(), new FakeRibPeer()]
   rib.establish('p', EGRESS)
@@ -212,7 +212,7 @@ test('Rib advertises to each peer only the routes intended for it', () => {
   assert.deepEqual([p.log.length, q.log.slice(2)], [1, [`-${A}`, `-${B}`]])
 })
 
-test('Rib produces the same tables regardless of the order of peers and routes', () => {
+test('the BGP RIB produces the same routing tables regardless of the order of peers and routes', () => {
   const [a, b, six] = [buildRoute(A), buildRoute(B, { med: 7 }), buildRoute(IPV6_PREFIX)]
   const orders = [
     [...routesForPeers(['p'], a, b, six), ...routesForPeers(['q'], a, b, six), ...routesForPeers(['r'], a, b, six)],
@@ -239,7 +239,7 @@ test('Rib produces the same tables regardless of the order of peers and routes',
   assert.deepEqual(tables[2], tables[0])
 })
 
-test('Rib lists suppressed routes with their reasons', () => {
+test('the BGP RIB lists the routes that it does not advertise to a peer, each with the reason', () => {
   const rib = new Rib()
   const large = Array.from({ length: 400 }, (_, at) => `1:1:${at}`)
   rib.set(
@@ -259,7 +259,7 @@ test('Rib lists suppressed routes with their reasons', () => {
   assert.equal(rib.isPending('p'), false)
 })
 
-test('Rib lists advertised routes with their attributes and counts', () => {
+test('the BGP RIB lists the advertised routes with their attributes and counts', () => {
   const rib = new Rib()
   rib.establish('p', EGRESS)
   rib.set('s', routesForPeers(['p'], buildRoute(A, { med: 9 })))
@@ -296,7 +296,7 @@ test('Rib stops a round of UPDATEs when its session ends, and sends all routes o
   assert.deepEqual([...rib.generateUpdates('p')], [])
 })
 
-test('Rib ends up advertising a route that is re-added while its withdrawal is in progress', () => {
+test('the BGP RIB ends up advertising a route that is re-added while its withdrawal is in progress', () => {
   const rib = new Rib({ slicePrefixes: 1 })
   const peer = new FakeRibPeer()
   rib.establish('p', EGRESS)
@@ -318,7 +318,7 @@ test('Rib ends up advertising a route that is re-added while its withdrawal is i
   assert.equal(rib.getCounts('p').pending, 1, 'the prefix must be removed once no scan is running')
 })
 
-test('Rib rejects two concurrent rounds of UPDATEs for one session', () => {
+test('the BGP RIB rejects two concurrent rounds of UPDATEs for one session', () => {
   const rib = new Rib({ slicePrefixes: 1 })
   rib.establish('p', EGRESS)
   rib.set('s', routesForPeers(['p'], buildRoute(A)))
@@ -328,7 +328,7 @@ test('Rib rejects two concurrent rounds of UPDATEs for one session', () => {
 
 const prefix = (at: number) => `10.0.${at >> 8}.${at & 255}/32`
 const FOUR_PEERS = ['p', 'q', 'r', 's']
-test('Rib evaluates one prefix when one of 2,000 Services changes, and interns attributes', () => {
+test('the BGP RIB re-evaluates only one prefix when one of 2,000 Services changes, and shares equal path attributes', () => {
   const rib = new Rib({ slicePrefixes: 1 })
   const peers = new Map(FOUR_PEERS.map((name) => [name, new FakeRibPeer()]))
   for (const name of FOUR_PEERS) rib.establish(name, EGRESS)
@@ -345,7 +345,7 @@ test('Rib evaluates one prefix when one of 2,000 Services changes, and interns a
   }
 })
 
-test('Rib removes prefixes that are neither originated nor advertised', () => {
+test('the BGP RIB removes prefixes that are neither originated nor advertised', () => {
   const rib = new Rib()
   rib.set('s', routesForPeers(['p'], buildRoute(A), buildRoute(B)))
   rib.establish('p', EGRESS)

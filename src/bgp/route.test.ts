@@ -52,7 +52,7 @@ const MERGE_CASES: Readonly<{ name: string; first: Fields; second: Fields; merge
   },
 ]
 for (const { name, first, second, merged } of MERGE_CASES) {
-  test(`mergeRoutes ${name}`, () => {
+  test(`when merging two BGP routes for the same prefix, mergeRoutes ${name}`, () => {
     assert.deepEqual(mergeRoutes({ ...BASE_ROUTE, ...first }, { ...BASE_ROUTE, ...second }), {
       ...BASE_ROUTE,
       ...merged,
@@ -64,7 +64,7 @@ for (const { name, first, second, merged } of MERGE_CASES) {
   })
 }
 
-test('mergeRoutes rejects routes with different prefixes', () => {
+test('mergeRoutes refuses to merge BGP routes with different prefixes', () => {
   const other = parseCidr('192.0.2.0/25') ?? assert.fail()
   assert.throws(() => mergeRoutes(BASE_ROUTE, { ...BASE_ROUTE, prefix: other }), assert.AssertionError)
 })
@@ -80,7 +80,7 @@ const CHANGES: Readonly<{ name: string; change: Fields }>[] = [
   { name: 'prepend', change: { prepend: [64_500] } },
 ]
 for (const { name, change } of CHANGES) {
-  test(`areRoutesEqual detects a difference in ${name}`, () => {
+  test(`areRoutesEqual detects that two BGP routes differ in ${name}`, () => {
     assert.equal(areRoutesEqual(BASE_ROUTE, { ...BASE_ROUTE, ...change }), false)
     assert.equal(areRoutesEqual({ ...BASE_ROUTE, ...change }, structuredClone({ ...BASE_ROUTE, ...change })), true)
   })
@@ -97,7 +97,7 @@ const routes: fc.Arbitrary<BgpRoute> = fc.record({
   med: fc.option(small),
   prepend: fc.array(small, { maxLength: 3 }),
 })
-test('mergeRoutes is commutative, associative and idempotent', () => {
+test('merging BGP routes for the same prefix is commutative, associative and idempotent', () => {
   fc.assert(
     fc.property(routes, routes, routes, (a, b, c) => {
       assert.deepEqual(mergeRoutes(a, b), mergeRoutes(b, a))

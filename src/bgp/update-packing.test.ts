@@ -40,11 +40,11 @@ test('UpdateBatch packs announcements first, then withdrawals, then End-of-RIB',
   assert.deepEqual(peer.log, ['+198.51.100.0/24', '-192.0.2.0/24', '-2001:db8::/64', 'end ipv4'])
 })
 
-test('UpdateBatch produces no messages when empty', () => {
+test('an empty UpdateBatch produces no BGP UPDATE messages', () => {
   assert.deepEqual([...new UpdateBatch().pack(DUAL_STACK_CODEC_OPTIONS)], [])
 })
 
-test('UpdateBatch packs prefixes with equal attributes together even if the objects differ', () => {
+test('UpdateBatch packs prefixes with equal path attributes into one BGP UPDATE even if the attributes are distinct objects', () => {
   const batch = new UpdateBatch()
   for (let at = 0; at < 300; at++) batch.announce(makePrefix('ipv4', at), mustBuildAttributes('ipv4', { med: at % 3 }))
   const peer = new FakeRibPeer()
@@ -87,7 +87,7 @@ for (const { name, family, maxBytes } of SIZES) {
   })
 }
 
-test('Rib packs 100,000 prefixes with 10 attribute sets compactly, within the CPU budget, and yields meanwhile', () => {
+test('the BGP RIB packs 100,000 prefixes with 10 attribute sets into few UPDATEs, within its CPU budget and without blocking the event loop', () => {
   const rib = new Rib()
   for (let at = 0; at < PREFIX_COUNT; at++) {
     const route = {

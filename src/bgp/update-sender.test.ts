@@ -59,7 +59,7 @@ test('UpdateSender polls a full socket with backoff and resumes below the low-wa
   assert.deepEqual([socket.sent, sender.isFlushed], [10, true])
 })
 
-test('UpdateSender sends changes made under backpressure in the following round', async () => {
+test('UpdateSender sends route changes that were made under TCP backpressure in the next round of BGP UPDATEs', async () => {
   const { rib, sender, socket, run, clock } = createFixture(3)
   socket.capacity = 1
   run()
@@ -88,7 +88,7 @@ test('UpdateSender.waitForFlush resolves when everything is sent or the session 
   }
 })
 
-test('UpdateSender stops sending when the session ends in the middle of a run', () => {
+test('UpdateSender stops sending BGP UPDATEs when the session ends in the middle of a batch', () => {
   const { rib, sender, socket, run } = createFixture(5)
   socket.capacity = 2
   const first = sender.run()

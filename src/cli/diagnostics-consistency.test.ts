@@ -286,7 +286,7 @@ async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promi
 }
 
 for (const { name, scenario, expected } of SCENARIOS) {
-  test(`status, doctor and explain report the same findings: ${name}`, async () => {
+  test(`metallb status, doctor and explain report the same findings for one cluster state: ${name}`, async () => {
     assert.deepEqual(
       (await assertCommandsAgree([scenario])).map((one) => `${one.code}: ${formatFindingSubject(one)}`),
       expected,

@@ -56,7 +56,7 @@ for (const { name, command, fitsWidth } of COMMANDS) {
   })
 }
 
-test('renderProblemItems lists findings without a headline before those with one', () => {
+test('the CLI lists diagnostic findings without a headline before findings that have one', () => {
   const items = [
     { headline: 'shop/web', messages: ['nothing advertises its pool'] },
     { headline: '', messages: ['BGPPeer tor hears no route'] },

@@ -52,7 +52,7 @@ async function createConnectedClient(t: TestContext) {
   return { rules, readCommit, sendReport }
 }
 
-test('ForwardingAgentClient resends the full list after the agent dropped entries with E2BIG, then returns to sending changes', async (t) => {
+test('the speaker resends all entries after the connection forwarding agent dropped some with E2BIG, then sends only changes again', async (t) => {
   const { rules, readCommit, sendReport } = await createConnectedClient(t)
   rules.set('b', buildPortList(2))
   sendReport(1, constants.errno.E2BIG)
@@ -62,7 +62,7 @@ test('ForwardingAgentClient resends the full list after the agent dropped entrie
   assert.deepEqual(await readCommit(), [-2, 3])
 })
 
-test('ForwardingAgentClient does not accumulate the removed ports of a Service while the agent is stalled', async (t) => {
+test("the client of the connection forwarding agent does not accumulate a Service's removed ports while the agent is stalled", async (t) => {
   const { rules, readCommit, sendReport } = await createConnectedClient(t)
   for (let port = 2; port <= 3000; port++) rules.set('a', buildPortList(port))
   sendReport(1)

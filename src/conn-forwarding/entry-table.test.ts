@@ -86,7 +86,7 @@ const CASES: Readonly<{ name: string; before: Step[]; step: Step; changes: strin
   },
 ]
 for (const { name, before, step, changes, allEntries } of CASES) {
-  test(`ForwardingEntryTable ${name}`, () => {
+  test(`the table of connection forwarding entries ${name}`, () => {
     const entries = new ForwardingEntryTable()
     for (const earlier of before) entries.set(...earlier)
     entries.drainChanges()
@@ -95,7 +95,7 @@ for (const { name, before, step, changes, allEntries } of CASES) {
   })
 }
 
-test('ForwardingEntryTable adds one entry for the ICMP errors of an address, regardless of its number of ports', () => {
+test('the connection forwarding table adds one entry for the ICMP errors of an address, regardless of its number of ports', () => {
   const entries = new ForwardingEntryTable()
   entries.set('a', {
     forwards: [80, 443].map((port) => ({ ip: ADDRESS, port, targets: [ip('10.0.0.2')] })),
@@ -106,7 +106,7 @@ test('ForwardingEntryTable adds one entry for the ICMP errors of an address, reg
   assert.deepEqual(entries.drainChanges().filter(isIcmp).map(formatRecord), ['delete 0 0'])
 })
 
-test('ForwardingEntryTable.retain keeps forwarding entries without the reject rule, and any Service takes precedence', () => {
+test('retained connection forwarding entries omit the reject rule, and the entries of any current Service take precedence over them', () => {
   const entries = new ForwardingEntryTable()
   entries.set('old', { ...forwardTo(1), rejects: [ADDRESS] })
   entries.retain('old', 'copy')
@@ -119,7 +119,7 @@ test('ForwardingEntryTable.retain keeps forwarding entries without the reject ru
   assert.deepEqual(entries.all(), [])
 })
 
-test('ForwardingEntryTable replaces the entry of a port when it gets source ranges, and deletes each range and interface by its key', () => {
+test("the connection forwarding table replaces a port's entry when it gets source ranges, and deletes each range and interface by key", () => {
   const entries = new ForwardingEntryTable()
   const [entry = assert.fail()] = forwardTo(1).forwards
   const set = (name: string, sourceRanges?: readonly Cidr[]) => {
@@ -137,12 +137,12 @@ test('ForwardingEntryTable replaces the entry of a port when it gets source rang
   assert.deepEqual(set('b'), ['0204 0a00 0', '0214 6200 0', '0344 0a01 16'])
 })
 
-test('encodePut produces the documented 84-byte record layout', () => {
+test('a connection forwarding entry is encoded in the documented 84-byte record layout', () => {
   const record = encodePut({ ip: ADDRESS, port: 443, targets: [ip('10.0.0.2')] })
   assert.equal(record.toString('hex'), `020401bb${'c0000201'.padEnd(32, '0')}${'0a000002'.padEnd(128, '0')}`)
 })
 
-test('encodePut throws a RangeError for a target in another IP family or for more than four targets', () => {
+test('encoding a connection forwarding entry throws a RangeError for a target in another IP family or for more than four targets', () => {
   assert.throws(() => encodePut({ ip: ADDRESS, port: 80, targets: [ip('fd00::1')] }), RangeError)
   assert.throws(
     () => encodePut({ ip: ADDRESS, port: 80, targets: Array.from({ length: 5 }, () => ADDRESS) }),
@@ -150,7 +150,7 @@ test('encodePut throws a RangeError for a target in another IP family or for mor
   )
 })
 
-test('decodeAgentReport parses the documented layout and rejects short reports and other protocol versions', () => {
+test("the decoder of the connection forwarding agent's reports parses the documented layout and rejects short reports and other versions", () => {
   const bytes = Buffer.from(
     `0300000200000003${['4', '5', '6', '7', '800000009'].map((n) => n.padStart(16, '0')).join('')}`,
     'hex',
@@ -167,7 +167,7 @@ const buildHostRules = (host: number): ServiceForwardingRules => {
   return { forwards: [80, 81].map((port) => ({ ip: address, port, targets: [ip('10.0.0.1')] })), rejects: [address] }
 }
 
-test('ForwardingEntryTable keeps only reject rules and no retained copies for a namespace at its quota, without affecting other namespaces', () => {
+test('the connection forwarding table keeps only the reject rules of a namespace that is at its quota, without affecting others', () => {
   const entries = new ForwardingEntryTable(10)
   for (const host of [1, 2, 3]) entries.set(`tenant/s${host}`, buildHostRules(host))
   entries.set('bank/db', buildHostRules(9))
@@ -190,7 +190,7 @@ const buildRulesWithRoles = (
 })
 
 for (const role of ['asymmetric', 'transit'] as const) {
-  test(`ForwardingEntryTable writes the interface role ${role} only while all Services that forward for the address have it`, () => {
+  test(`the connection forwarding table marks an interface as ${role} for an address only while all its forwarding Services agree`, () => {
     const key = getEntryKey(encodeLinkPut(ADDRESS, { name: 'ext', role }))
     const [loose, strict] = [buildRulesWithRoles(80, [role]), buildRulesWithRoles(81, ['ingress'])]
     const choices = [NONE, loose, strict, buildRulesWithRoles(82, [role], [])]

@@ -51,7 +51,7 @@ function setUp(context: TestContext, { hasPools = true, announceClasses = ['gate
   return { approver, state, claim, store, publish }
 }
 
-test('AddressApprover approves only listed classes, and reserved or retained addresses only for their owners', async (context) => {
+test('AddressApprover approves announcements only for the classes that a pool lists, and reserved or retained addresses only for their owners', async (context) => {
   const { state, claim, store, publish } = setUp(context)
   store('door', { spec: { addresses: ['fd00::1'], service: 'bank/door' } })
   const status = { state: 'InUse', addresses: ['fd00::2'], since: '2026-01-01T00:00:00Z', sharingKey: 'secret' }
@@ -68,14 +68,14 @@ test('AddressApprover approves only listed classes, and reserved or retained add
   assert.deepEqual(data, [{ addresses: 'bank/door fd00::1\nbank/retained fd00::2\ntenant/free fd00::3' }])
 })
 
-test('AddressApprover writes nothing while no pool lists a class', async (context) => {
+test('AddressApprover writes no address approvals while no pool lists a load balancer class to announce', async (context) => {
   const { state, claim, publish } = setUp(context, { announceClasses: [] })
   claim('tenant/gateway', 'fd00::1')
   await publish()
   assert.deepEqual(state.writes, [])
 })
 
-test('AddressApprover revokes an approval as soon as writes are permitted again', async (context) => {
+test('AddressApprover revokes an outdated approval to announce an address as soon as the controller may write again', async (context) => {
   const { state, claim, store, publish } = setUp(context)
   claim('tenant/gateway', 'fd00::1')
   await publish()
@@ -86,7 +86,7 @@ test('AddressApprover revokes an approval as soon as writes are permitted again'
   assert.deepEqual(await publish(), [])
 })
 
-test('AddressApprover only revokes approvals while it has no valid configuration', async (context) => {
+test('while it has no valid configuration, AddressApprover revokes address approvals but grants none', async (context) => {
   const { approver, claim, store, publish } = setUp(context, { hasPools: false })
   approver.apply({ type: 'applied', object: buildList('a/gw1 fd00::1\na/gw2 fd00::2') })
   for (const host of [1, 2, 3]) claim(`a/gw${host}`, `fd00::${host}`)
@@ -94,7 +94,7 @@ test('AddressApprover only revokes approvals while it has no valid configuration
   assert.deepEqual(await publish(), ['a/gw1 fd00::1'])
 })
 
-test('AddressApprover enforces the per-namespace and total limits and keeps published approvals', async (context) => {
+test('AddressApprover enforces the per-namespace and total limits on address approvals and keeps those already published', async (context) => {
   const { approver, state, claim, publish } = setUp(context)
   approver.apply({ type: 'applied', object: buildList('z/old fd00::1') })
   for (let tenant = 1; tenant <= 6; tenant++)
@@ -107,7 +107,7 @@ test('AddressApprover enforces the per-namespace and total limits and keeps publ
   assert.match(state.logLines.join(), /are not announced, such as t1\/gw1001/)
 })
 
-test('AddressApprover keeps a stored approval while the pool is missing, and revokes it if the pool drops the class', async (context) => {
+test('AddressApprover keeps an approval to announce an address while its pool is missing, and revokes it if the pool drops the class', async (context) => {
   const { approver, claim, publish } = setUp(context)
   claim('tenant/gateway', 'fd00::1')
   await publish()

@@ -55,7 +55,7 @@ for (const [name, claim] of Object.entries(CLAIMS)) {
     assert.equal(cluster.readAddress('tenant/web'), '192.0.2.2')
   })
 
-  test(`speaker announces an address that is ${name} for its owner's Gateway`, async (context) => {
+  test(`the speaker announces an address that is ${name} for the Gateway of the address's owner`, async (context) => {
     const cluster = await startCluster(context)
     await claim(cluster)
     await cluster.apply('bank/web', { spec: GATEWAY_CLASS_SPEC, address: FIRST })
@@ -153,7 +153,7 @@ async function moveAndUndo(cluster: ControllerFixture, oldAddress: string): Prom
 }
 
 for (const oldAddress of [FIRST, '192.0.2.7']) {
-  test(`Controller does not repeat a completed address move when the source Service has ${oldAddress}`, async (context) => {
+  test(`Controller does not repeat a completed move of an address between Services when the source Service has ${oldAddress}`, async (context) => {
     const cluster = await startCluster(context)
     await moveAndUndo(cluster, oldAddress)
     for (let restart = 0; restart < 2; restart++) {
@@ -164,7 +164,7 @@ for (const oldAddress of [FIRST, '192.0.2.7']) {
   })
 }
 
-test('Controller repeats a completed address move after the administrator clears movedFrom and movedTo', async (context) => {
+test('Controller repeats a completed address move between Services after the administrator clears movedFrom and movedTo', async (context) => {
   const cluster = await startCluster(context)
   await moveAndUndo(cluster, FIRST)
   await cluster.start()

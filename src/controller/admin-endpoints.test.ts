@@ -123,7 +123,7 @@ test('controller serves the admin endpoints "peers", "members" and "history"', a
 
 const name = (end: string) => `metallb_k8s_client_${end}`
 
-test('client metrics report updates, errors and a stale configuration', async () => {
+test("the controller's Kubernetes client metrics report updates, errors and a stale configuration", async () => {
   const { api, controller, metrics } = await createFixture(buildPoolObject('a', ['192.0.2.10/32']))
   const read = () => Object.fromEntries((metrics.render().match(/^m.*/gm) ?? []).map((line) => line.split(' ')))
   assert.deepEqual(read(), {

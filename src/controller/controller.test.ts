@@ -265,7 +265,7 @@ test('Controller keeps allocating from the last valid configuration while the cu
 })
 
 for (const selected of ['n2', 'nobody']) {
-  test(`Controller reports an error in a BGPPeer that selects node "${selected}" but keeps its ConfigurationState Valid`, async () => {
+  test(`Controller reports an error in a BGPPeer that selects node "${selected}", but its own ConfigurationState stays Valid`, async () => {
     const odd = buildPeerObject('odd', { bfdProfile: 'none', nodeSelectors: [buildHostnameSelector(selected)] })
     const { api, controller } = await createFixture(
       buildNodeObject('n1'),
@@ -495,7 +495,7 @@ const UNPARSABLE_CASES: Readonly<{
   },
 ]
 for (const { name, broken, others, expected } of UNPARSABLE_CASES) {
-  test(`Controller: an unparsable Service ${name}`, async () => {
+  test(`in the controller, a Service that cannot be parsed ${name}`, async () => {
     const before = parseServiceStatus(broken).ips
     const { api, getIps, controller } = await createFixture(
       buildPool('a', '192.0.2.10-192.0.2.11'),
@@ -538,7 +538,7 @@ test('deleting a replacement pool while the old pool exists warns only about Ser
 const buildFullRangePool = (name: string) => buildPool(name, '192.0.2.10-192.0.2.14')
 
 for (const [first, second] of ['ab', 'ba']) {
-  test(`Controller keeps a Service's address when a chain of replaced pools is deleted, pool ${first} first`, async () => {
+  test(`Controller keeps a Service's address when pools that were replaced in succession are deleted, starting with pool ${first}`, async () => {
     const { api, getIps, controller } = await createFixture(
       buildFullRangePool('a'),
       buildService('first'),

@@ -116,7 +116,7 @@ const LOAD_CASES: Readonly<{ name: string; responses: ScriptedKubeApi['responses
   },
 ]
 for (const { name, responses, requests } of LOAD_CASES) {
-  test(`LastGoodConfigWriter.load returns null if ${name}`, async () => {
+  test(`loading the stored last known good configuration returns null if ${name}`, async () => {
     const { api, writer } = createFixture()
     api.responses.push(...responses)
     assert.equal(await writer.load(), null)

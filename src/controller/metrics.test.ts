@@ -103,7 +103,7 @@ test('allocated address counter includes new allocations but not existing or ado
   assert.deepEqual(readSeries(ALLOCATED), [`${ALLOCATED}{pool="a"} 1`])
 })
 
-test('allocation failure counter increments on a failure and again every minute while it persists', () => {
+test('the allocation failure metric increments when a Service gets no address, and again every minute while the failure persists', () => {
   const { now, reconcile, readSeries, allocations } = createFixture(
     buildPool('a', '192.0.2.0/32'),
     buildPool('b', '198.51.100.1/32'),
@@ -126,7 +126,7 @@ test('allocation failure counter increments on a failure and again every minute 
   assert.deepEqual(readSeries(FAILURES), expectedSeries(12), 'the counter keeps its value after the Service is deleted')
 })
 
-test('allocation failure counter stops incrementing on allocation, on a new reason and at the end of leadership', () => {
+test('the allocation failure metric stops counting once the Service gets an address, the reason changes or leadership ends', () => {
   const { now, reconcile, readSeries, allocations, ledger: table } = createFixture(buildPool('a', '192.0.2.0/32'))
   reconcile(buildService('default/first'))
   const second = buildService('default/second')

@@ -58,12 +58,12 @@ const CASES = [
   { name: 'a speaker whose Node is gone', speakers: [{ ...SPEAKER, node: 'gone' }], now: [LAN], waits: false },
 ]
 for (const { name, speakers = [SPEAKER], initial = [], now, waits } of CASES) {
-  test(`ProbeWaiter ${waits ? 'waits' : 'does not wait'} for ${name}`, () => {
+  test(`before allocating addresses, the controller ${waits ? 'waits' : 'does not wait'} for the speakers to probe ${name}`, () => {
     assert.deepEqual(createWaiter(speakers, initial).update(now), waits ? ['lan'] : [])
   })
 }
 
-test('ProbeWaiter stops waiting within a second, even if the pool changes again meanwhile', async () => {
+test('the controller stops waiting for ARP/NDP probes of a pool within a second, even if the pool changes again meanwhile', async () => {
   const { clock, timeouts, update } = createWaiter([SPEAKER], [])
   assert.ok(MAX_PROBE_WAIT_MS < 1000)
   update([LAN])

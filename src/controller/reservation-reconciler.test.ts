@@ -99,7 +99,7 @@ test('ReservationReconciler releases a retained address when its retention recor
   assert.deepEqual([assignments, api.objects.has(RETENTION_RECORD)], [{ other: '192.0.2.1' }, false])
 })
 
-test('ReservationReconciler stores retention records once their CRD is installed', async () => {
+test('ReservationReconciler stores the records of retained addresses once their CRD is installed', async () => {
   const api = new MemoryApiServer({ versioned: true })
   const client = api.createClient()
   let hasCrd = false
@@ -143,7 +143,7 @@ test('ReservationReconciler restores addresses when a pool is recreated under an
   assert.equal(countRecords(), 0)
 })
 
-test('ReservationReconciler writes the user of a reservation to its status and records a Warning when its pool is deleted', async () => {
+test("ReservationReconciler records in a reservation's status which Service uses it, and emits a Warning when its pool is deleted", async () => {
   const api = new MemoryApiServer({ versioned: true })
   api.apply(
     RETAINING_POOL,

@@ -76,7 +76,7 @@ const AFTER_A_WRITE: Readonly<{
   { name: 'the newer version after a write conflict', spec: readable, ips: WRITTEN, isInTime: false, type: 'changed' },
 ]
 for (const { name, spec, ips, isInTime, type } of AFTER_A_WRITE) {
-  test(`ServiceCache with a pending write classifies an event with ${name} as "${type}"`, () => {
+  test(`while a status write is pending, ServiceCache classifies a watch event that contains ${name} as "${type}"`, () => {
     const { services, apply } = createFixture(buildService(readable, []))
     const entry = services.get(KEY)
     assert(entry)

@@ -158,7 +158,7 @@ const buildReport = (reason: string, message: string) => ({
   notAnnounced: [{ reason, message, services: ['default/web'] }],
 })
 
-test("Controller copies the reason that a Node's speaker reports, but reports a failed L2 probe only in metrics", async () => {
+test("Controller copies a speaker's reason for not announcing to the Service, but reports a failed ARP/NDP probe only in metrics", async () => {
   const api = new MemoryApiServer()
   const metadata = { labels: {}, annotations: {} }
   const buildState = (node: string, status: object): KubeObject => {

@@ -66,7 +66,7 @@ async function createFixture(...objects: readonly KubeObject[]) {
   return { api, presence, source, remove, listNames, lines }
 }
 
-test('ConfigDeletionGuard forwards deliberate deletions after checking the CRD', async () => {
+test('ConfigDeletionGuard passes on the deliberate deletion of a configuration object after checking that its CRD still exists', async () => {
   const { api, remove, listNames, presence } = await createFixture(
     buildPool('a'),
     buildPool('b'),
@@ -82,7 +82,7 @@ test('ConfigDeletionGuard forwards deliberate deletions after checking the CRD',
   assert.equal(presence.checks, checks, 'the deletion of a Service is not checked')
 })
 
-test('ConfigDeletionGuard suppresses cascading deletions, warns once and forwards other events', async () => {
+test('ConfigDeletionGuard suppresses cascading deletions of configuration objects, warns once, and passes on other watch events', async () => {
   const { api, remove, listNames, presence, lines } = await createFixture(
     buildPool('a'),
     buildPool('b'),
@@ -99,7 +99,7 @@ test('ConfigDeletionGuard suppresses cascading deletions, warns once and forward
   assert.match(lines[0] ?? '', /the previous configuration stays in use.*the CRD is being deleted/)
 })
 
-test('ConfigDeletionGuard discards a deletion if the object is recreated before the check completes', async () => {
+test('ConfigDeletionGuard ignores the deletion of a configuration object that is recreated before the CRD check completes', async () => {
   const { api, remove, listNames, presence } = await createFixture(buildPool('a'))
   const response = Promise.withResolvers<void>()
   presence.responded = response.promise
@@ -112,7 +112,7 @@ test('ConfigDeletionGuard discards a deletion if the object is recreated before 
   assert.equal(await listNames(), '')
 })
 
-test('ConfigDeletionGuard drops objects that are still missing 10 s after the last object was recreated', async () => {
+test('ConfigDeletionGuard drops configuration objects that are still missing 10 s after the last lost object was recreated', async () => {
   const { api, remove, listNames, presence } = await createFixture(buildPool('a'), buildPool('b'), buildPool('c'))
   presence.cause = 'the CRD is gone'
   remove('a', 'b', 'c')
@@ -138,7 +138,7 @@ test('ConfigDeletionGuard keeps all objects if the CRD is deleted again while th
   assert.equal(await listNames(20_000), 'a b')
 })
 
-test('ConfigDeletionGuard forwards no events after stop', async () => {
+test('ConfigDeletionGuard forwards no watch events after it is stopped', async () => {
   const { source, remove, listNames, presence } = await createFixture(buildPool('a'))
   const response = Promise.withResolvers<void>()
   presence.responded = response.promise

@@ -110,7 +110,7 @@ const CHANGES: Readonly<{ name: string; before: KubeObject | null; after: KubeOb
   },
 ]
 for (const { name, before, after, needsReload } of CHANGES) {
-  test(`ConfigStore ${needsReload ? 'needs a reload' : 'needs no reload'} when ${name}`, () => {
+  test(`the loaded configuration ${needsReload ? 'needs a reload' : 'needs no reload'} when ${name}`, () => {
     const configuration = new ConfigStore(NAMESPACE)
     if (before) assert.equal(configuration.apply({ type: 'applied', object: before }), true)
     configuration.reload()
@@ -232,7 +232,7 @@ function applyAndReload(configuration: ConfigStore, ...objects: readonly KubeObj
   return configuration.reload()
 }
 
-test('ConfigStore applies Node changes to the model and its advertisements while the pools are invalid', () => {
+test('ConfigStore applies Node changes to the active configuration and its advertisements while the pools are invalid', () => {
   const configuration = new ConfigStore(NAMESPACE)
   const listAdvertisingNodes = () => [...(configuration.model?.l2ByPool.get('a')?.[0]?.nodes ?? [])].toSorted()
   assert.ok(applyAndReload(configuration, a, buildL2Advertisement('x'), buildNodeObject('n1')))
@@ -281,7 +281,7 @@ test('ConfigStore applies the exclusion of a Node while the labels of another No
   assert.equal(configuration.model?.peers.length, 2)
 })
 
-test('ConfigStore builds no model from Nodes alone if the pools were never valid', () => {
+test('ConfigStore builds no configuration from Nodes alone if the pools have never been valid', () => {
   const configuration = new ConfigStore(NAMESPACE)
   const object = SCHEMA_VIOLATIONS[0]?.object
   assert(object)

@@ -95,7 +95,7 @@ const CASES: readonly Readonly<{ name: string; change: Record<string, ScriptedRe
     },
   ]
 for (const { name, change, expected } of CASES) {
-  test(`CrdPresenceChecker classifies the deletion of a pool when ${name}`, async () => {
+  test(`CrdPresenceChecker decides whether a pool was deleted deliberately or with its CRD or namespace when ${name}`, async () => {
     const { responses, checker, getCause, clock } = createFixture({})
     checker.start()
     await clock.advance(0)

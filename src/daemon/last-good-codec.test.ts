@@ -99,7 +99,7 @@ const listPeerPasswords = ({ model }: ConfigStore) =>
     .flatMap(({ name, password, nodes }) => [...nodes].map((nodeName) => `${nodeName} ${name}: ${password}`))
     .toSorted()
 
-test('restoreLastGood omits peers whose password is no longer available and keeps the others', () => {
+test('restoring the last known good configuration omits BGP peers whose password is no longer available and keeps the other peers', () => {
   const running = new ConfigStore(NAMESPACE)
   applyAndReload(running, INITIAL_OBJECTS)
   applyAndReload(running, [SECRET], 'deleted')
@@ -122,7 +122,7 @@ test('serializeLastGoodConfig is independent of object order, so that a restart 
   assert.equal(serializeLastGoodConfig(first.lastGood), serializeLastGoodConfig(second.lastGood))
 })
 
-test('restoreLastGood accepts arbitrary text and restores nothing from invalid content', () => {
+test('restoring the last known good configuration never fails on arbitrary text, and restores nothing from invalid content', () => {
   const started = new ConfigStore(NAMESPACE)
   applyAndReload(started, [...INITIAL_OBJECTS, buildPoolObject('b', [])])
   const initialError = started.getBlockingError(null)

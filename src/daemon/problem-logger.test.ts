@@ -65,7 +65,7 @@ const CASES: Readonly<{ name: string; lists: Problem[][]; expectedLines: string[
   },
 ]
 for (const { name, lists, expectedLines } of CASES) {
-  test(`ProblemLogger logs each change once when given ${name}`, () => {
+  test(`ProblemLogger logs each change in the configuration problems once when given ${name}`, () => {
     const lines: string[] = []
     const log = new ProblemLogger(
       createLog('info', (line) => lines.push(line)),

@@ -62,7 +62,7 @@ const POD_LIST_CASES: Readonly<{
   { name: 'unknown, because the response is malformed', response: 'x', expected: null },
 ]
 for (const { name, response, expected } of POD_LIST_CASES) {
-  test(`findSelfPod searches the node if no Pod name is set; speaker Pods on the node: ${name}`, async () => {
+  test(`without a Pod name, findSelfPod searches the node for the speaker's own Pod (speaker Pods on the node: ${name})`, async () => {
     const { found, requests, lines } = await runLookup([response])
     assert.deepEqual(found, expected)
     assert.deepEqual(requests[0]?.query, { fieldSelector: 'spec.nodeName=node-1' })

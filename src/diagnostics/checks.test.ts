@@ -291,7 +291,7 @@ const CASES: readonly Case[] = [
   },
 ]
 for (const { name, objects, fields, expected } of CASES) {
-  test(`doctor ${name}`, () => {
+  test(`when diagnosing a cluster, metallb doctor ${name}`, () => {
     const { checks, findings: all } = runChecks(buildSnapshot(objects, fields))
     assert.deepEqual(
       all.map(({ code, concerns }) => [code, concerns?.join()]),
@@ -306,7 +306,7 @@ const throwForbidden = () => {
   throw new OperationalError({ code: 'forbidden' }, 'kube-proxy is not to be read')
 }
 
-test('runChecks marks only the affected check as unknown when its input cannot be read', () => {
+test('doctor marks only the affected check as unknown when the input of that check cannot be read', () => {
   const { checks } = runChecks(buildSnapshot(HEALTHY, { kubeProxy: throwForbidden }))
   assert.deepEqual(
     checks.flatMap(({ unknown }) => (unknown === '' ? [] : unknown)),
@@ -329,12 +329,12 @@ test('runChecks merges 2,000 Services with the same cause into one finding with 
   )
 })
 
-test('DOCTOR_CHECKS lists the checks of each group contiguously', () => {
+test('the list of metallb doctor checks keeps the checks of each group together', () => {
   const groups = DOCTOR_CHECKS.map(({ group }) => group)
   assert.equal(groups.filter((group, index) => group !== groups[index - 1]).length, new Set(groups).size)
 })
 
-test('doctor qualifies the proxy ARP and probe check titles while a speaker sends no probes', () => {
+test('doctor marks its proxy ARP and probe reply checks as not checked while a speaker sends no ARP/NDP probes', () => {
   const { checks, findings } = runChecks(
     buildSnapshot(HEALTHY, withSpeakerFinding('probesSkipped', 'probes are turned off')),
   )
@@ -348,7 +348,7 @@ test('doctor qualifies the proxy ARP and probe check titles while a speaker send
   )
 })
 
-test('doctor recommends a CRD update and marks the probe check as unknown if status fields are pruned', () => {
+test('doctor recommends a CRD update and marks the ARP/NDP probe check as unknown if the API server prunes status fields', () => {
   const { checks, findings } = runChecks(buildSnapshot(HEALTHY, withSpeakerFinding('CRDOutdated', '')))
   assert.deepEqual(
     findings.map(({ code }) => code),

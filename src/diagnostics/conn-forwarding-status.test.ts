@@ -53,7 +53,7 @@ test('summarizeConnectionForwarding treats a node whose firewall drops forwarded
   assert.deepEqual(summary, { forwarded: 6, enabledNodes: 0, disabledNodes: ['a'], unconfiguredNodes: [] })
 })
 
-test('summarizeConnectionForwarding returns null if no speaker reports a numeric count', () => {
+test('summarizeConnectionForwarding returns null if no speaker reports a number of forwarded connections', () => {
   assert.equal(summarizeConnectionForwarding([buildCounterState('a', '6')], ROWS), null)
 })
 
@@ -120,7 +120,7 @@ const CASES: readonly Readonly<{
   { protocol: 'bgp', fields: {}, summary: ALL, expected: /^preserved only in part: 5 nodes announce/ },
 ]
 for (const { protocol, fields, summary, expected } of CASES) {
-  test(`explainConnectionForwarding for an ${protocol} Service matches ${expected.source}`, () => {
+  test(`the explanation of connection forwarding for an ${protocol} Service matches ${expected.source}`, () => {
     const ads =
       protocol === 'l2'
         ? { l2: [buildL2Advertisement(NAMES)] }

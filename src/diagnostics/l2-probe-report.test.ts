@@ -42,7 +42,7 @@ test('parseL2ProbeReport round-trips the status that a speaker writes', () => {
   assert.deepEqual(parseL2ProbeReport(buildConfigurationState(report)), report)
 })
 
-test('buildL2ProbeStatus truncates thousands of failures to the limits of the CRD', () => {
+test("a speaker's ARP/NDP probe status truncates thousands of failures to the limits of the CRD", () => {
   const ips = Array.from({ length: 5000 }, (_, at) => `2001:1db8:ffff:ffff:ffff:ffff:ffff:${1000 + at}`)
   const failures = new Map(ips.map((ip, at) => [ip, { ...UNRESPONSIVE, message: String(at % 20).repeat(900) }]))
   const read = parseL2ProbeReport(
@@ -52,7 +52,7 @@ test('buildL2ProbeStatus truncates thousands of failures to the limits of the CR
   assert.ok(read.values().every(({ message }) => message.length === 500))
 })
 
-test('an L2 probe report without addresses produces no findings and no status', () => {
+test("a speaker's ARP/NDP probe report without addresses produces no findings and no status", () => {
   const emptyReport = parseL2ProbeReport({ status: { l2Probe: { ok: -1 } } })
   assert.deepEqual([buildL2ProbeFindings(emptyReport), buildL2ProbeStatus(emptyReport)], [[], null])
 })

@@ -53,13 +53,13 @@ const CASES: Readonly<{ name: string; reports: L2ProbeReportsByNode; row: Servic
 ]
 
 for (const { name, reports, row, expected } of CASES) {
-  test(`createProbeResultMerger ${name}`, () => {
+  test(`when merging the speakers' ARP/NDP probe results, createProbeResultMerger ${name}`, () => {
     const { state, code } = createProbeResultMerger(reports)(row)
     assert.equal(`${state} ${code}`, expected)
   })
 }
 
-test('createProbeResultMerger marks an address as verified only if its current owner replied', () => {
+test('merged ARP/NDP probe results mark an address as verified only if the node that currently owns it replied', () => {
   const reports = buildReports('addressUnresponsive')
   const rows = ['::1', '::2', '::3', '::4', '::5']
     .map((ip) => buildServiceRow(ip))

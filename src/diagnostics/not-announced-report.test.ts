@@ -22,7 +22,7 @@ const COMMANDS = [
   { entry: { reason: 'noEndpoints', message: 'x: run kubectl uncordon a' }, command: '' },
 ]
 for (const { entry, command } of COMMANDS) {
-  test(`buildRemediation derives the command only from a validated reason and node: ${JSON.stringify(entry)}`, () => {
+  test(`the suggested command for an unannounced Service is built only from a validated reason and node: ${JSON.stringify(entry)}`, () => {
     const result = expandNotAnnouncedEntry(
       parseNotAnnounced([{ ...entry, services: ['a/b'] }]).get('a/b'),
       buildService(),
@@ -31,7 +31,7 @@ for (const { entry, command } of COMMANDS) {
   })
 }
 
-test('expandNotAnnouncedEntry restores the reason that the speaker wrote with placeholders', () => {
+test("expandNotAnnouncedEntry fills in the placeholders of a speaker's reason for not announcing a Service", () => {
   const web = buildService()
   const result = { reason: 'nodeLeaving', message: `a leaves, so ${web.key} is not announced`, nodes: ['a'] } as const
   const list = buildNotAnnounced(new Map([[web.key, toNotAnnouncedEntry(result, web)]]))
@@ -39,7 +39,7 @@ test('expandNotAnnouncedEntry restores the reason that the speaker wrote with pl
   assert.deepEqual(expandNotAnnouncedEntry(parseNotAnnounced(list).get(web.key), web), result)
 })
 
-test('expandNotAnnouncedEntry ignores clusterWithdrawn unless the Service is single-active, so a speaker cannot hide an outage', () => {
+test("a speaker's clusterWithdrawn reason is ignored unless the Service is single-active, so that a speaker cannot hide an outage", () => {
   const services = [buildService(), buildService({ annotations: { [FLEET_PERMITS_ANNOTATION]: 'x' } })]
   const reasons = services.map(
     (item) => expandNotAnnouncedEntry({ reason: 'clusterWithdrawn', message: 'others serve it' }, item)?.reason,

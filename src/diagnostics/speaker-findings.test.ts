@@ -17,18 +17,18 @@ const CASES = [
   { ...WARNING, code: 'noCarrier' },
 ] as const
 for (const finding of CASES) {
-  test(`parseSpeakerFinding returns what the speaker wrote: ${finding.code}`, () => {
+  test(`parseSpeakerFinding reads back the diagnostic finding ${finding.code} as the speaker wrote it`, () => {
     assert.deepEqual(parseSpeakerFinding({ status: buildStatus(finding) }, finding.code), finding)
   })
 }
 
-test('parseSpeakerFinding still reports a finding whose details are pruned', () => {
+test("parseSpeakerFinding still reports a speaker's diagnostic finding whose details the API server has pruned", () => {
   const status = { ...buildStatus(CASES[0]), findings: undefined }
   const { message, fix } = parseSpeakerFinding({ status }, 'mtuMismatch') ?? {}
   assert.deepEqual([message, fix], ['any wording: run ip link set dev eth0 mtu 1500', ''])
 })
 
-test('buildFindingDetails stays within the limits of the CRD', () => {
+test("the details of a speaker's diagnostic finding stay within the size limits of the CRD", () => {
   const pools = Array.from({ length: 1000 }, (_, at) => `p${at}`)
   const huge = { ...WARNING, code: 'poolInsideNetwork', message: 'x'.repeat(5000), fix: 'y'.repeat(5000), pools }
   assert.deepEqual(buildFindingDetails([huge]), [

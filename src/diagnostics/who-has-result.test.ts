@@ -54,13 +54,13 @@ const CASES: Readonly<{
   },
 ]
 for (const { name, overrides, users, expected } of CASES) {
-  test(`explainWhoHasResult ${name}`, () => {
+  test(`when explaining which hosts replied to an ARP/NDP probe for an address, explainWhoHasResult ${name}`, () => {
     const last = explainWhoHasResult({ ...BASE_RESULT, ...overrides }, users).facts.at(-1)
     assert.equal(`${last?.ok} ${last?.subject} ${last?.text}`, expected)
   })
 }
 
-test('parseWhoHasResult keeps only valid names and rejects malformed output', () => {
+test('the parser of "who has this address" probe results keeps only valid names and rejects malformed output', () => {
   assert.deepEqual(parseWhoHasResult(JSON.stringify({ ...BASE_RESULT, nodes: ['a', 'run this', 7] })), {
     ...BASE_RESULT,
     nodes: ['a'],

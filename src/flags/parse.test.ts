@@ -192,7 +192,7 @@ const PARSE_CASES: readonly ParseCase[] = [
   },
 ]
 for (const { name, argv, env, expected, warnings } of PARSE_CASES) {
-  test(`parseFlags accepts ${name}`, () => {
+  test(`the command-line flag parser accepts ${name}`, () => {
     const parsed = parseFlags(FLAGS, argv, env)
     assert.deepEqual([parsed.values, parsed.warnings], [{ ...DEFAULTS, ...expected }, warnings])
   })
@@ -249,7 +249,7 @@ const REJECTED_CASES: readonly Readonly<{ name: string; argv: readonly string[];
   },
 ]
 for (const { name, argv, message } of REJECTED_CASES) {
-  test(`parseFlags rejects ${name}`, () => {
+  test(`the command-line flag parser rejects ${name}`, () => {
     assert.throws(() => parseFlags(FLAGS, argv, {}), { kind: { code: 'badFlag' }, message })
   })
 }
@@ -282,7 +282,7 @@ const LISTEN_ADDRESS_CASES: readonly Readonly<{ value: string; expected: unknown
   { value: ':179 ', expected: undefined },
 ]
 for (const { value, expected } of LISTEN_ADDRESS_CASES) {
-  test(`a listen address flag parses or rejects ${JSON.stringify(value)}`, () => {
+  test(`a command-line flag for a listen address parses or rejects the value ${JSON.stringify(value)}`, () => {
     assert.deepEqual(defineListenAddressFlag({ help: 'where' }).parse(value), expected)
   })
 }
@@ -298,7 +298,7 @@ const REMOTE_ENDPOINT_CASES: readonly Readonly<{ value: string; expected: unknow
   { value: 'router.example.com', expected: undefined },
 ]
 for (const { value, expected } of REMOTE_ENDPOINT_CASES) {
-  test(`a remote endpoint flag parses or rejects ${JSON.stringify(value)}`, () => {
+  test(`a command-line flag for a remote endpoint parses or rejects the value ${JSON.stringify(value)}`, () => {
     assert.deepEqual(defineRemoteEndpointFlag({ help: 'where', port: 179 }).parse(value), expected)
   })
 }
@@ -384,7 +384,7 @@ const METALLB_ARGUMENTS: readonly Readonly<{
   },
 ]
 for (const { name, component, argv } of METALLB_ARGUMENTS) {
-  test(`the ${component} accepts the flags for ${name}`, () => {
+  test(`the ${component} accepts the command-line flags for ${name}`, () => {
     const flags = component === 'controller' ? CONTROLLER_FLAGS : SPEAKER_FLAGS
     assert.doesNotThrow(() => parseFlags(flags, argv, {}))
   })
@@ -396,7 +396,7 @@ test('a domain list flag normalizes case and trailing dots and rejects invalid d
   for (const invalid of ['*.example.com', 'a..b', 'a b']) assert.equal(parse(invalid), undefined, invalid)
 })
 
-test('a named address list flag allows several addresses per name and rejects malformed pairs', () => {
+test('a command-line flag that maps names to addresses allows several addresses per name and rejects malformed pairs', () => {
   const { parse } = defineNamedAddressListFlag({ help: '', defaultValue: [] })
   const formatted = parse('a=192.0.2.53, b=198.51.100.53,a=2001:db8::53')?.map(
     ({ name, value }) => `${name} ${formatIp(value)}`,

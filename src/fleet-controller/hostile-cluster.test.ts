@@ -205,7 +205,7 @@ const buildServingStatus = (address: string, cluster = 'evil') => ({
   members: [{ cluster, health: 'Up', addresses: [address] }],
 })
 
-test('the fleet controller resolves a remote hostname only to allowed addresses, even if the remote spec.address is another', async () => {
+test("the fleet controller resolves a remote cluster's hostname only to allowed addresses, even if its spec.address is not allowed", async () => {
   const fleet = await start()
   for (const { address, expected } of [
     { address: ALLOWED, expected: ALLOWED },
@@ -255,7 +255,7 @@ test('the fleet controller limits the number of DNS record sets that deeply nest
 const listDeepHostnames = (index: number) =>
   Array.from({ length: 8 }, (_, one) => `${'x.'.repeat(100)}n${index}-${one}.${SIM_DNS_ZONE}`)
 
-test("the fleet controller does not let a remote wildcard match another cluster's hostname that exceeded the storage limits", async () => {
+test("the fleet controller does not let a remote wildcard hostname match another cluster's hostname that was dropped by size limits", async () => {
   const spec = { clusters: [{ name: 'evil' }] }
   const status = { cluster: 'evil', traffic: 'evil', endpoints: 1, announces: true, rank: 0, connected: true }
   const members = [{ cluster: 'evil', health: 'Up', addresses: [ALLOWED] }]
@@ -278,7 +278,7 @@ test("the fleet controller does not let a remote wildcard match another cluster'
   }
 })
 
-test('buildFleetDnsConfig applies the allowlist to the DNS server address of a joined cluster', () => {
+test('the fleet controller applies its address allowlist to the DNS server address of a cluster that has joined the fleet', () => {
   const flags = {
     'dns-zones': [SIM_DNS_ZONE],
     'dns-name-servers': [{ name: 'a', value: { family: 'ipv4', bits: 1n } }],

@@ -101,7 +101,7 @@ test('LocalClusterCache reports a change when a Node becomes unreachable, but no
   assert.deepEqual(changed, [null])
 })
 
-test('LocalClusterCache protects the addresses of a Node until it is deleted', () => {
+test('the fleet controller treats the addresses of a local Node as protected until the Node is deleted', () => {
   const { cache } = createFixture()
   const ip = { family: 'ipv4', bits: 0x0a00_0001n } as const
   assert.deepEqual(cache.findProtectedNetworks(ip), [])

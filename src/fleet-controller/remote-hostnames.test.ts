@@ -22,7 +22,7 @@ async function resolveEverywhere(fleet: SimFleet, name: string): Promise<readonl
   return [...fleet.controllers.values()].map((controller) => controller.resolve(name))
 }
 
-test('fleet DNS resolves both hostnames everywhere while a hostname is renamed one cluster at a time', async () => {
+test('fleet DNS resolves the old and the new hostname in all clusters while a hostname is renamed one cluster at a time', async () => {
   const fleet = await start(['a', 'b', 'c'])
   for (const name of ['b', 'c', 'a']) {
     assert.deepEqual(await resolveEverywhere(fleet, SHOP), [A, A, A])
@@ -32,7 +32,7 @@ test('fleet DNS resolves both hostnames everywhere while a hostname is renamed o
   assert.deepEqual(await resolveEverywhere(fleet, SHOP), ['NXDOMAIN', 'NXDOMAIN', 'NXDOMAIN'])
 })
 
-test('fleet DNS limits the TTL of a hostname that exists only in a remote copy', async () => {
+test("fleet DNS limits the TTL of a hostname that only a remote cluster's GlobalService lists", async () => {
   const fleet = await start(['a', 'b'], { ...SPEC, ttl: '1h' })
   fleet.get('b').apply(KEY, { ...SPEC, ttl: '1h', hostnames: [STORE] })
   await fleet.settle()
@@ -54,7 +54,7 @@ test('fleet DNS does not return NXDOMAIN for the hostname of a cluster that serv
   assert.deepEqual(await resolveEverywhere(fleet, SHOP), [A, 'SERVFAIL', 'SERVFAIL'])
 })
 
-test('fleet DNS does not return NXDOMAIN for a remote hostname while the local copy has never been valid', async () => {
+test("fleet DNS does not return NXDOMAIN for a remote cluster's hostname while the local GlobalService has never been valid", async () => {
   const fleet = await start(['a', 'b'])
   fleet.get('c').apply(KEY, { ...SPEC, policy: 'none' })
   assert.deepEqual(await resolveEverywhere(fleet, SHOP), [A, A, 'SERVFAIL'])
@@ -67,7 +67,7 @@ for (const { title, clusters } of [
   { title: 'with the GlobalService', clusters: ['a', 'b', 'c'] },
   { title: 'without the GlobalService', clusters: ['a', 'b'] },
 ] as const) {
-  test(`fleet DNS in an isolated non-member cluster ${title} returns SERVFAIL and never the standby`, async () => {
+  test(`fleet DNS in an isolated cluster outside the member list ${title} returns SERVFAIL and never the standby cluster's address`, async () => {
     const fleet = await start(clusters)
     fleet.setPartitioned('c', 'a', true)
     assert.deepEqual(await resolveEverywhere(fleet, SHOP), [A, A, A])
@@ -77,7 +77,7 @@ for (const { title, clusters } of [
     assert.deepEqual(await resolveEverywhere(fleet, SHOP), [A, A, A])
   })
 
-  test(`fleet DNS in a non-member cluster ${title} does not return a drained member that is unreadable`, async () => {
+  test(`fleet DNS in a cluster outside a GlobalService's member list ${title} does not return a drained member cluster that it cannot read`, async () => {
     const fleet = await start(clusters)
     fleet.get('a').apply(KEY, SPEC, { annotations: { 'fleet.metallb.io/drain': 'true' } })
     await fleet.settle()
@@ -85,7 +85,7 @@ for (const { title, clusters } of [
     assert.deepEqual(await resolveEverywhere(fleet, SHOP), [B, B, B])
   })
 
-  test(`fleet DNS in a non-member cluster ${title} does not return the standby if it has never read the serving member`, async () => {
+  test(`fleet DNS in a cluster outside the member list ${title} does not return the standby cluster if it has never read the serving one`, async () => {
     const fleet = await start([])
     fleet.setPartitioned('c', 'a', true)
     for (const name of clusters) fleet.get(name).apply(KEY, SPEC)
@@ -93,7 +93,7 @@ for (const { title, clusters } of [
   })
 }
 
-test('fleet DNS in an isolated member without endpoints returns SERVFAIL', async () => {
+test('the fleet DNS server of an isolated cluster without endpoints returns SERVFAIL', async () => {
   const spec = { ...SPEC, clusters: [...SPEC.clusters, { name: 'c' }] }
   const fleet = await start(['a', 'b'], spec)
   fleet.get('c').apply(KEY, spec, { endpoints: 0 })
@@ -102,7 +102,7 @@ test('fleet DNS in an isolated member without endpoints returns SERVFAIL', async
   assert.deepEqual(await resolveEverywhere(fleet, SHOP), [A, A, 'SERVFAIL'])
 })
 
-test('fleet DNS in an isolated non-member cluster returns all members if it is the only DNS server', async () => {
+test('fleet DNS in an isolated cluster outside the member list returns all member clusters if it is the only DNS server', async () => {
   const fleet = await start(['a', 'b', 'c'])
   fleet.nameServers = ['c']
   for (const name of ['a', 'b']) fleet.setPartitioned('c', name, true)

@@ -85,7 +85,7 @@ const CASES: readonly Readonly<{ name: string; scenario: string; expected: numbe
   { name: 'writes a changed failure reason after 30 s', scenario: '+...1...2m', expected: 3 },
 ]
 for (const { name, scenario, expected } of CASES) {
-  test(`GlobalServiceStatusWriter ${name} (${scenario})`, async () => {
+  test(`when writing the status of a GlobalService, the fleet controller ${name} (${scenario})`, async () => {
     const clock = new SimClock()
     const writes: StatusWrite[] = []
     const writer = { enqueueStatus: (write: StatusWrite) => writes.push(write) }

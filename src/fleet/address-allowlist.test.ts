@@ -75,7 +75,7 @@ const REJECTED: readonly Readonly<{ address: string; description: string }>[] = 
   { address: '192.0.2.105', description: 'in the local pool lan' },
 ]
 for (const { address, description } of REJECTED) {
-  test(`filterAllowedAddresses rejects ${address}, which is ${description}`, () => {
+  test(`the fleet's address allowlist rejects ${address}, which is ${description}`, () => {
     const { violation, ...others } = filterAddresses(address, buildAllowlist())
     assert.deepEqual(others, { addresses: '', probeAddresses: '' })
     assert.ok(
@@ -142,7 +142,7 @@ for (const { name, address, allowlist, addresses, places } of CASES) {
   })
 }
 
-test('filterAllowedAddresses allows an address in a local pool if the clusters share it', () => {
+test("the fleet's address allowlist permits an address in a local pool if the clusters share that address", () => {
   const { addresses, probeAddresses, violation } = filterAddresses('192.0.2.7 192.0.2.8', buildAllowlist(), '192.0.2.7')
   assert.deepEqual([addresses, probeAddresses], ['192.0.2.7', ''])
   assert.match(
@@ -152,7 +152,7 @@ test('filterAllowedAddresses allows an address in a local pool if the clusters s
 })
 
 for (const { address, description } of REJECTED.filter((rejected) => !rejected.description.includes('local pool'))) {
-  test(`filterAllowedAddresses rejects ${address}, which is ${description}, even if it is the shared spec.address`, () => {
+  test(`the fleet's address allowlist rejects ${address}, which is ${description}, even if it is the GlobalService's spec.address`, () => {
     assert.equal(filterAddresses(address, buildAllowlist(), address).addresses, '')
   })
 }

@@ -31,7 +31,7 @@ const CASES: readonly Readonly<{ name: string; reads: string; expected: string }
   { name: 'reports rejected credentials after two denied reads', reads: 'rr!!', expected: '?++r' },
 ]
 for (const { name, reads, expected } of CASES) {
-  test(`updateClusterLiveness ${name} (${reads})`, () => {
+  test(`when tracking a remote cluster's liveness by its Lease, the fleet controller ${name} (${reads})`, () => {
     let liveness = createClusterLiveness(0)
     let renewals = 0
     let observed = ''

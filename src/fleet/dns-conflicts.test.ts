@@ -66,7 +66,7 @@ const ANNOTATIONS: readonly Readonly<{
   },
 ]
 for (const { name, prefix, annotations, expected } of ANNOTATIONS) {
-  test(`checkHostnameAnnotations ${name}`, () => {
+  test(`the check of a Service's ExternalDNS hostname annotations ${name}`, () => {
     const problem = checkHostnameAnnotations(GLOBAL, buildService(annotations), prefix)
     if (expected === null) assert.equal(problem, null)
     else assert.match(problem?.message ?? '', expected)

@@ -87,7 +87,7 @@ const NAMES: readonly Readonly<{ name: string; targets: readonly TrafficTarget[]
   },
 ]
 for (const { name, targets, expected } of NAMES) {
-  test(`buildHostnameRecords ${name}`, () => {
+  test(`when building the DNS records of a GlobalService hostname, buildHostnameRecords ${name}`, () => {
     const hostnameRecords = formatRecordSets(buildHostnameRecords(`shop.${ZONE}`, { ttlSeconds: 10, targets }))
     assert.deepEqual(
       hostnameRecords,
@@ -108,7 +108,7 @@ test('buildHostnameRecords splits the Lua script for many clusters into strings 
   assert.ok(texts.every((text) => text.length <= 255))
 })
 
-test('buildZoneContent merges the LUA records of a hostname at the zone apex with the NS script', () => {
+test('buildZoneContent merges the PowerDNS LUA records of a hostname at the zone apex with the Lua script for the NS records', () => {
   const hostnameRecords = buildHostnameRecords(ZONE, {
     ttlSeconds: 10,
     targets: [buildTarget('192.0.2.10'), buildTarget('192.0.2.60')],
@@ -175,7 +175,7 @@ const CHANGES: readonly Readonly<{ name: string; desired: Partial<DnsZoneContent
   },
 ]
 for (const { name, desired, expected } of CHANGES) {
-  test(`diffZoneRecords ${name}`, () => {
+  test(`when computing the changes to a DNS zone, diffZoneRecords ${name}`, () => {
     const content = { sets: [], preservedNames: new Set<string>(), ...desired }
     const changes = diffZoneRecords(CURRENT, content)
     assert.deepEqual(formatRecordSets(changes), expected)
@@ -187,7 +187,7 @@ for (const { name, desired, expected } of CHANGES) {
   })
 }
 
-test('contentOf keeps a wildcard in effect for the parents and children of another name below it', () => {
+test('the fleet DNS zone keeps a wildcard in effect for the parents and children of another name below the wildcard', () => {
   const names = [`*.${ZONE}`, `a.b.${ZONE}`].map((name, index) => {
     return [name, buildHostnameRecords(name, { ttlSeconds: 10, targets: [buildTarget(`192.0.2.${index}`)] })] as const
   })
@@ -203,7 +203,7 @@ test('contentOf keeps a wildcard in effect for the parents and children of anoth
   ])
 })
 
-test('contentOf adds no wildcard that is longer than a DNS name may be, which would make PowerDNS reject the zone', () => {
+test('the fleet DNS zone gets no wildcard that is longer than a DNS name may be, which would make PowerDNS reject the zone', () => {
   const name = `${`${'x'.repeat(58)}.`.repeat(4)}xx.${ZONE}`
   assert.equal(name.length, 253)
   const { sets } = buildZoneContent(ZONE, DNS_CONFIG, { names: new Map([[name, []]]), isComplete: false })

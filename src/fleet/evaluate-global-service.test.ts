@@ -217,7 +217,7 @@ const CASES: readonly Readonly<{
   },
 ]
 
-test('evaluateGlobalService annotates the Service of a non-member cluster only while it has the shared address', () => {
+test("a cluster outside a GlobalService's member list annotates its local Service only while that Service has the shared address", () => {
   const nonMember = { ...INPUT, members: ['b'] }
   assert.equal(evaluateGlobalService(nonMember).hasService, true)
   const other = { ...LOCAL, member: { ...MEMBER, ips: [] } }
@@ -229,7 +229,7 @@ test('evaluateGlobalService annotates the Service of a non-member cluster only w
 })
 
 for (const { name, fields, expected, message } of CASES) {
-  test(`evaluateGlobalService reports "${message}" when ${name}`, () => {
+  test(`evaluateGlobalService sets the status message of a GlobalService to "${message}" when ${name}`, () => {
     const { route, status } = evaluateGlobalService({ ...INPUT, ...fields })
     assert.equal(status.message, message)
     assert.equal(`${route.announces ? route.rank : '-'} ${status.report.rank ?? '-'}`, expected)

@@ -72,7 +72,7 @@ for (const { name, claims, expected, codes } of CASES) {
   })
 }
 
-test('assignHostnames includes a remediation in each problem message', () => {
+test('every problem that assignHostnames reports for a GlobalService hostname includes a suggested fix', () => {
   const claims = new Map([
     ['d/new', { createdMs: 2, hostnames: ['shop.lb.example.com'] }],
     ['d/old', { createdMs: 1, hostnames: ['shop.lb.example.com'] }],
@@ -89,7 +89,7 @@ test('assignHostnames includes a remediation in each problem message', () => {
   )
 })
 
-test('assignHostnames does not reveal the name of a GlobalService in another namespace', () => {
+test('a hostname conflict message does not reveal the name of a GlobalService in another namespace', () => {
   const claims = new Map([
     ['d/new', { createdMs: 2, hostnames: ['shop.lb.example.com'] }],
     ['dd/secret', { createdMs: 1, hostnames: ['shop.lb.example.com'] }],

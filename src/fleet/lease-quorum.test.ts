@@ -89,7 +89,7 @@ const WRITES: readonly Readonly<{ name: string; intent: LeaseIntent; found: stri
   { name: 'lets the holder change its set of API servers', intent: 'renew', found: 'b? b? _!', written: [0, 1, 2] },
 ]
 for (const { name, intent, found, written } of WRITES) {
-  test(`selectLeasesToWrite ${name}`, () => {
+  test(`when choosing which single-active Leases to write, selectLeasesToWrite ${name}`, () => {
     const leases = parseLeases(found)
     const due = selectLeasesToWrite(
       { members: ['a', 'b', 'c'], leases, nowMs: NOW_MS },
@@ -108,20 +108,20 @@ const observeRenewal = (uid: string, atMs: number) => {
   return recordLeaseRead(read, buildLease('2', uid), { sentMs: atMs + 100, receivedMs: atMs + 900 })
 }
 
-test('computeQuorumDeadlineMs starts at the read that preceded the second most recent renewal', () => {
+test('the deadline of a quorum of three Leases counts from the read that preceded the second most recent Lease renewal', () => {
   const leases = [observeRenewal('one', 5000), observeRenewal('two', 1000), observeRenewal('three', 3000)]
   assert.equal(computeQuorumDeadlineMs('a', leases), 3000 + RENEW_DEADLINE_MS)
   assert.equal(computeQuorumDeadlineMs('b', leases), Number.NEGATIVE_INFINITY)
 })
 
-test('computeQuorumDeadlineMs counts an API server that is configured under two names once', () => {
+test('the single-active Lease quorum counts an API server that is configured under two names only once', () => {
   assert.equal(
     computeQuorumDeadlineMs('a', [observeRenewal('one', 0), observeRenewal('one', 0)]),
     Number.NEGATIVE_INFINITY,
   )
 })
 
-test('computeQuorumDeadlineMs does not rely on Leases of unknown age found at startup, however often they are read', () => {
+test('the single-active quorum deadline does not rely on Leases of unknown age found at startup, however often they are read', () => {
   const found = ['one', 'two'].map((uid) => {
     const first = recordLeaseRead(undefined, buildLease('1', uid), { sentMs: 0, receivedMs: 10 })
     return recordLeaseRead(first, buildLease('1', uid), { sentMs: 2000, receivedMs: 2010 })

@@ -85,7 +85,7 @@ const CASES: readonly Readonly<{
 ]
 const SHARED = { isStrict: false, address: IPV4, healthCheck: null }
 for (const { name, port, ports, endpoints, expected } of CASES) {
-  test(`buildLocalMember: the probe address list ${name}`, () => {
+  test(`the list of addresses at which a GlobalService's local member is health-checked ${name}`, () => {
     const probe = { type: 'tcp', port } as const
     const healthCheck = { probe, intervalMs: 5000, timeoutMs: 1000, successThreshold: 2, failureThreshold: 3 }
     const global = { ...SHARED, healthCheck }
@@ -100,7 +100,7 @@ for (const { numbers, expected } of [
   { numbers: [80, 443], expected: 443 },
   { numbers: [8443, 80], expected: 8443 },
 ] as const) {
-  test(`buildLocalMember defaults an HTTPS health check to port ${expected} of the ports ${numbers.join(' and ')}`, () => {
+  test(`the HTTPS health check of a GlobalService member defaults to port ${expected} if its Service has ports ${numbers.join(' and ')}`, () => {
     const probe = { type: 'https', path: '/', host: null, port: null } as const
     const global = {
       ...SHARED,
@@ -117,7 +117,7 @@ for (const { numbers, expected } of [
   })
 }
 
-test('buildLocalMember uses the load balancer addresses for probes if each cluster has a separate address', () => {
+test('a GlobalService member is health-checked at its load balancer addresses if each cluster has a separate address', () => {
   const healthCheck = {
     probe: { type: 'tcp', port: 8080 },
     intervalMs: 5000,
@@ -135,7 +135,7 @@ test('buildLocalMember uses the load balancer addresses for probes if each clust
   assert.deepEqual(local?.probeAt, ['192.0.2.7:8080', '[2001:db8::7]:8080'])
 })
 
-test('buildLocalMember takes the allocation error from the AddressAssigned condition', () => {
+test("a GlobalService's local member takes its allocation error from the Service's AddressAssigned condition", () => {
   const condition = { type: 'metallb.io/AddressAssigned', status: 'False', reason: 'addressInNoPool', message: 'no' }
   const input = { endpoints: [], nodes: NODES, global: SHARED }
   const unallocated = buildLocalMember({ ...input, service: buildService(PORTS, { conditions: [condition] }) })
@@ -158,7 +158,7 @@ for (const { reason, expected } of [
   { reason: 'noPeer', expected: 'no session' },
   { reason: 'clusterWithdrawn', expected: null },
 ] as const) {
-  test(`buildLocalMember reports Announced=False unless the cluster has withdrawn the address (reason ${reason})`, () => {
+  test(`a cluster's GlobalService member reports its Service's Announced=False unless the cluster withdrew the address (reason ${reason})`, () => {
     const condition = { type: 'metallb.io/Announced', status: 'False', reason, message: 'no session' }
     const input = {
       endpoints: [],

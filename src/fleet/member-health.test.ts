@@ -59,7 +59,7 @@ for (const { name, probes, expected } of CASES) {
   })
 }
 
-test('observeMemberHealth does not report a member as down on the first successful probe after a partition', () => {
+test("a GlobalService's member cluster is not reported as down on the first successful probe after a partition", () => {
   let history = createProbeHistory(0)
   const observed = '++sss++'.split('').map((sign) => {
     const result = { reason: sign === 's' ? 'no answer' : '', isUnresponsive: sign === 's' }

@@ -149,7 +149,7 @@ const LOCAL_CASES: readonly Readonly<{
   },
 ]
 for (const { name, service, member, code, pattern = /^$/ } of LOCAL_CASES) {
-  test(`checkLocalMember reports ${code || 'no problem'} when ${name}`, () => {
+  test(`the check of a GlobalService's local member reports ${code || 'no problem'} when ${name}`, () => {
     const problem = checkLocalMember(
       { ...SERVICE, ...service },
       { member: member && { ...HEALTHY, ...member }, endpoints: 1 },
@@ -159,7 +159,7 @@ for (const { name, service, member, code, pattern = /^$/ } of LOCAL_CASES) {
   })
 }
 
-test('checkLocalMember reports no announcement or probe problem for a Service without endpoints', () => {
+test("the check of a GlobalService's local member reports no announcement or probe problem for a Service without endpoints", () => {
   const member = { ...HEALTHY, notAnnouncedReason: 'no endpoints' }
   assert.equal(checkLocalMember({ ...SERVICE, healthCheck: CHECK }, { member, endpoints: 0 }), null)
 })
@@ -232,7 +232,7 @@ const REMOTE_CASES: readonly Readonly<{
   { name: 'the remote clock is one minute ahead', other: { clockSkewMs: 60_000 }, code: '' },
 ]
 for (const { name, other, code, pattern = /^$/ } of REMOTE_CASES) {
-  test(`checkRemoteMember reports ${code || 'no problem'} when ${name}`, () => {
+  test(`checkRemoteMember reports ${code || 'no problem'} for a remote member cluster of a GlobalService when ${name}`, () => {
     const problem = checkRemoteMember('b', { ...READABLE, ...other })
     assert.equal(problem?.code ?? '', code)
     assert.match(problem?.message ?? '', pattern)

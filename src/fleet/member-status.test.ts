@@ -35,7 +35,7 @@ test('parseGlobalServiceStatus round-trips a serialized status', () => {
   assert.deepEqual(parseGlobalServiceStatus(JSON.parse(JSON.stringify(serializeGlobalServiceStatus(STATUS)))), STATUS)
 })
 
-test('serializeGlobalServiceStatus writes no rank for a cluster that has withdrawn its routes', () => {
+test('the GlobalService status contains no route preference rank for a cluster that has withdrawn its routes', () => {
   const status = serializeGlobalServiceStatus({ ...STATUS, report: { ...STATUS.report, rank: null } })
   assert.deepEqual([status['announces'], status['rank']], [false, null])
   assert.equal(parseGlobalServiceStatus(status)?.report.rank, null)

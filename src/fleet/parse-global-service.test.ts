@@ -100,7 +100,7 @@ const VALID: readonly Readonly<{ name: string; spec: object; expected: Partial<G
   { name: 'a failback delay', spec: buildFailoverSpec('5m'), expected: { ...ORDERED, failbackMs: 300_000 } },
 ]
 for (const { name, spec, expected } of VALID) {
-  test(`parseGlobalService accepts ${name}`, () =>
+  test(`parseGlobalService accepts a GlobalService spec with ${name}`, () =>
     assert.deepEqual(parse(spec), { ok: true, service: { ...DEFAULTS, ...expected } }))
 }
 
@@ -234,7 +234,7 @@ const INVALID: readonly Readonly<{ spec: unknown; field: string; problem: string
   },
 ]
 for (const { spec, field, problem } of INVALID) {
-  test(`parseGlobalService rejects ${JSON.stringify(spec).slice(0, 80)}`, () => {
+  test(`parseGlobalService rejects the invalid GlobalService spec ${JSON.stringify(spec).slice(0, 80)}`, () => {
     const parsed = parse(spec)
     const found = parsed.ok
       ? []

@@ -117,7 +117,7 @@ function* evaluateSteps(
 }
 
 for (const policy of ['all', 'failover', 'weighted'] as const) {
-  test(`policy ${policy}: statuses of remote clusters never worsen the route rank of a healthy cluster`, () => {
+  test(`with policy ${policy}, the statuses of remote clusters never lower the BGP route preference of a healthy cluster`, () => {
     const property = fc.property(scenarioArbitrary, fc.constantFrom(...NAMES), (scenario, self) => {
       const setup = { service: { ...SERVICE, policy }, self, previous: null }
       const baseline = evaluateSteps(scenario, setup, [])
@@ -141,7 +141,7 @@ const HOLDING = { route: { announces: true, rank: 1 }, healthySinceMs: new Map()
 const WAITING = { ...HOLDING, route: { announces: true, rank: 1 + NAMES.length } } as const
 
 for (const failbackMs of [60_000, 'manual'] as const) {
-  test(`failback ${failbackMs}: the preferred cluster keeps its traffic regardless of remote statuses`, () => {
+  test(`with a failback delay of ${failbackMs}, the preferred cluster keeps a GlobalService's traffic whatever remote clusters report`, () => {
     const setup = { service: { ...SERVICE, failbackMs }, self: 'a', previous: HOLDING }
     const property = fc.property(scenarioArbitrary, (scenario) => {
       for (const { route } of evaluateSteps(scenario, setup, NAMES)) assert.deepEqual(route, HOLDING.route)
@@ -161,7 +161,7 @@ test('a less preferred cluster that always claims to be active cannot prevent fa
   assert.deepEqual(ranks, [WAITING.route, WAITING.route, HOLDING.route])
 })
 
-test('DNS targets follow the order of spec.clusters even if a remote cluster reports a better rank', () => {
+test('the DNS targets of a GlobalService follow the order of spec.clusters even if a remote cluster claims a higher preference', () => {
   const scenario = [{ ...buildForgedStep(0), remoteStatuses: { b: { ...SERVES, rank: 1 }, c: SERVES } }]
   const setup = { service: { ...SERVICE, address: null }, self: 'd', previous: null }
   const [outcome] = evaluateSteps(scenario, setup, ['b', 'c'])

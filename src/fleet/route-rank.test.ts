@@ -137,10 +137,11 @@ function runScenario(names: readonly string[], service: Policy, scenario: string
 }
 
 for (const { name, service, scenario } of CASES) {
-  test(`${name} (${scenario})`, () => runScenario(['a', 'b', 'c'], service, scenario))
+  test(`GlobalService traffic moves between clusters as expected with ${name} (${scenario})`, () =>
+    runScenario(['a', 'b', 'c'], service, scenario))
 }
 
-test('two clusters without a witness: a partition moves no traffic although it resembles a lost cluster', () => {
+test('without an external witness address, a partition between two clusters moves no traffic although it resembles a lost cluster', () => {
   const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL })
   fleet.settle()
   applyFleetEvent(fleet, 'a/b')
@@ -189,10 +190,11 @@ const WITHOUT_WITNESS: readonly Case[] = [
   },
 ]
 for (const { name, service, scenario } of WITHOUT_WITNESS) {
-  test(`two clusters without a witness: ${name} (${scenario})`, () => runScenario(['a', 'b'], service, scenario))
+  test(`GlobalService routing between two clusters without an external witness address: ${name} (${scenario})`, () =>
+    runScenario(['a', 'b'], service, scenario))
 }
 
-test('two clusters with a witness: a partition between them moves no traffic', () => {
+test('a partition between two clusters moves no GlobalService traffic if both can reach an external witness address', () => {
   const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL, hasWitness: true })
   fleet.settle()
   applyFleetEvent(fleet, 'a/b')
@@ -200,7 +202,7 @@ test('two clusters with a witness: a partition between them moves no traffic', (
   assert.equal(fleet.serving, 'a')
 })
 
-test('two clusters with a witness: a cluster that reaches neither its peer nor the witness does not take traffic back', () => {
+test('a cluster that reaches neither the other cluster nor the external witness address does not take traffic back', () => {
   const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL, hasWitness: true })
   for (const step of ['-a', '+a']) {
     fleet.settle()
@@ -216,7 +218,7 @@ test('two clusters with a witness: a cluster that reaches neither its peer nor t
   assert.equal(fleet.serving, 'b')
 })
 
-test('manual failback: traffic stays moved even if the drain ends as soon as another cluster serves', () => {
+test("with manual failback, traffic stays with the new cluster even if the old cluster's drain ends as soon as the new one serves", () => {
   // Cluster b learns of the drain several rounds later.
   const fleet = new FleetModel({ names: ['a', 'b'], service: MANUAL, delay: () => 3 })
   fleet.settle()
@@ -231,7 +233,7 @@ test('manual failback: traffic stays moved even if the drain ends as soon as ano
 })
 
 for (const service of [ANYCAST, ORDERED, MANUAL]) {
-  test(`policy ${service.policy}, failback ${service.failbackMs}: the address stays reachable when all clusters are drained at once`, () => {
+  test(`with policy ${service.policy} and failback ${service.failbackMs}, a GlobalService stays reachable when all clusters are drained at once`, () => {
     const fleet = new FleetModel({ names: ['a', 'b'], service })
     fleet.settle()
     for (const step of ['~a', '~b']) applyFleetEvent(fleet, step)

@@ -69,7 +69,7 @@ const SESSIONS: readonly Readonly<{ name: string; status: object; expected: RegE
   { name: 'ignores a session that is down', status: { bgpStatus: 'Active', holdTime: '' }, expected: null },
 ]
 for (const { name, status, expected } of SESSIONS) {
-  test(`checkSessionWithdrawalTime ${name}`, () => {
+  test(`the check that a BGP session's timers withdraw routes fast enough after a failure ${name}`, () => {
     const { problem } = checkSessionWithdrawalTime({ ...UP, ...status })
     assert.match(problem ? `${problem.code}: ${problem.message}` : 'none', expected ?? /^none$/)
   })
@@ -132,12 +132,12 @@ const ADVERTISEMENTS: readonly Readonly<{ name: string; specs: readonly object[]
   { name: 'no readable advertisements', specs: [], reachesSlowPeer: true },
 ]
 for (const { name, specs, reachesSlowPeer } of ADVERTISEMENTS) {
-  test(`findWithdrawalProblem checks only the peers that can receive the Service's routes, given ${name}`, () => {
+  test(`the check for slow BGP route withdrawal considers only the peers that can receive the Service's routes, given ${name}`, () => {
     assert.equal(findCode([BFD, { bgpPeer: 'slow' }], specs), reachesSlowPeer ? 'slowWithdrawal' : undefined)
   })
 }
 
-test('findWithdrawalProblem returns null only if a session is established and all established sessions are known to be fast', () => {
+test('findWithdrawalProblem finds no problem only if a BGP session is established and all such sessions withdraw routes quickly', () => {
   const kinds = { fast: BFD, slow: {}, unknown: { holdTime: '' }, down: { bgpStatus: 'Active' } }
   const session = fc.record({
     kind: fc.constantFrom('fast', 'fast', 'slow', 'unknown', 'down'),

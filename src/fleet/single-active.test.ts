@@ -104,13 +104,13 @@ const INTENT_CASES: readonly Readonly<{ name: string; overrides: Case; intent: L
   { name: 'the local cluster is failing and isolated', overrides: { b: 'failing', a: null }, intent: 'release' },
 ]
 for (const { name, overrides, intent } of INTENT_CASES) {
-  test(`decideLeaseIntent returns ${intent} when ${name}`, () => {
+  test(`decideLeaseIntent decides to ${intent} the Leases of a single-active GlobalService when ${name}`, () => {
     const input = buildInput(overrides)
     assert.equal(decideLeaseIntent(evaluateGlobalService(input), input), intent)
   })
 }
 
-test('decideLeaseIntent yields to a cluster with a different spec only if that cluster serves', () => {
+test('a cluster releases its single-active Leases to a cluster with a different GlobalService spec only if that cluster serves traffic', () => {
   const problems = new Map([['a', { code: 'specMismatch', message: '' } as const]])
   const inputs = [{}, { a: { traffic: 'a' } }].map((overrides) => ({ ...buildInput(overrides), problems }))
   assert.deepEqual(
@@ -142,7 +142,7 @@ function summarizeRouting(overrides: Case) {
 
 const LUA_ERROR = "error('no cluster is known to hold the Leases of this name')"
 
-test('single-active: the Lease holder announces, and its DNS and balancer point to it until a deadline', () => {
+test("the cluster that holds a single-active GlobalService's Leases announces it, and its DNS and balancer point to it until a deadline", () => {
   assert.deepEqual(summarizeRouting({ leases: HELD_LOCALLY, a: null }), {
     announces: true,
     message: 'b serves; a cannot be reached',
@@ -151,7 +151,7 @@ test('single-active: the Lease holder announces, and its DNS and balancer point 
   })
 })
 
-test('single-active: the standby announces nothing, and its DNS and balancer point to the Lease holder', () => {
+test('the standby cluster of a single-active GlobalService announces nothing, and its DNS and balancer point to the Lease holder', () => {
   assert.deepEqual(summarizeRouting({ leases: { ...NO_HOLDER, leadingHolder: 'a' } }), {
     announces: false,
     message: 'a serves; b is on standby',
@@ -160,24 +160,24 @@ test('single-active: the standby announces nothing, and its DNS and balancer poi
   })
 })
 
-test('single-active: a returning preferred cluster does not acquire the Leases while a cluster with strict removed serves', () => {
+test('a returning preferred cluster does not acquire the single-active Leases while a cluster whose spec no longer has strict serves', () => {
   const problems = new Map([['a', { code: 'specMismatch', message: '' } as const]])
   const input = { ...buildInput({ a: { traffic: 'a' }, failback: 'manual' }), members: ['b', 'a'], problems }
   assert.equal(decideLeaseIntent(evaluateGlobalService(input), input), 'renew')
 })
 
-test('single-active: a cluster that cannot read the Leases points DNS to the member that reports serving', () => {
+test("a cluster that cannot read a single-active GlobalService's Leases points DNS to the cluster that reports that it serves", () => {
   const { announces, message, name } = summarizeRouting({ a: { traffic: 'a' } })
   assert.deepEqual([announces, message, name], [false, 'a serves; b is on standby', '192.0.2.1'])
 })
 
-test('single-active: a cluster does not serve on Leases in its name whose renewal is unconfirmed', () => {
+test('a cluster does not serve a single-active GlobalService while the renewal of its Leases is unconfirmed', () => {
   const { announces, message, name } = summarizeRouting({ leases: { ...NO_HOLDER, leadingHolder: 'b' } })
   assert.deepEqual([announces, name], [false, `A "${LUA_ERROR}"`])
   assert.equal(message, 'no cluster serves; a and b are on standby; the Leases have no holder yet')
 })
 
-test('single-active: a Lease holder without endpoints is not reported as serving', () => {
+test("a cluster that holds a single-active GlobalService's Leases but has no endpoints is not reported as serving", () => {
   const holders = [HELD_LOCALLY, { ...NO_HOLDER, leadingHolder: 'a' }].map((leases) =>
     buildInput({ leases, a: { endpoints: 0 } }),
   )

@@ -74,11 +74,11 @@ const CASES: readonly Readonly<{ name: string; local: object; remote: object; ex
   { name: 'an oversized remote spec', local: {}, remote: { colour: 'x'.repeat(50_000) }, expected: 'spec' },
 ]
 for (const { name, local, remote, expected } of CASES) {
-  test(`diffSpecFingerprints reports ${expected || 'nothing'} for ${name}`, () => {
+  test(`the comparison of two clusters' GlobalService specs reports ${expected || 'nothing'} for ${name}`, () => {
     assert.equal(diffSpecFingerprints(fingerprintSpec(local), fingerprintSpec(remote)).join(' '), expected)
   })
 }
 
-test('the GlobalService CRD declares no defaults, which releases that compare raw specs would report as a mismatch', () => {
+test('the GlobalService CRD declares no defaults, because releases that compare raw specs across clusters would report a mismatch', () => {
   assert.doesNotMatch(readFileSync(CRD, 'utf8'), /^\s*default:/m)
 })

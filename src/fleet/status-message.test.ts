@@ -76,7 +76,7 @@ const CASES: readonly Readonly<{
   },
 ]
 for (const { failbackMs, serving, members, expected } of CASES) {
-  test(`formatServingMessage returns "${expected}"`, () => {
+  test(`formatServingMessage describes which clusters serve a GlobalService as "${expected}"`, () => {
     const summaries = members.map((fields, index): MemberSummary => {
       return { cluster: 'abc'[index] ?? '', impairment: null, reason: '', code: null, ...fields }
     })

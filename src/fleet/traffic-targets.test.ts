@@ -96,7 +96,7 @@ const CASES: readonly Readonly<{ name: string; fields: Partial<TrafficTargetInpu
   { name: 'there are no targets if no address is known', fields: { addresses: new Map() }, expected: ' |' },
 ]
 for (const { name, fields, expected } of CASES) {
-  test(`selectTrafficTargets: ${name} (${expected})`, () => {
+  test(`selectTrafficTargets chooses the clusters that receive a GlobalService's traffic: ${name} (${expected})`, () => {
     const targets = selectTrafficTargets({ ...INPUT, ...fields })
     const serving = targets.flatMap(({ cluster, weight, isServing }) => (isServing ? `${cluster}${weight}` : []))
     const backups = targets.flatMap(({ cluster, isServing }) => (isServing ? [] : cluster))

@@ -15,7 +15,7 @@ const metadata = {
 const OBJECT = { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata }
 const EVALUATION = { candidates: [], targets: [] }
 
-test('UnreachableBackendTracker fails a balancer while a GlobalService behind it is missing in the local cluster', () => {
+test('UnreachableBackendTracker marks a balancer as failed while a GlobalService behind it is missing in the local cluster', () => {
   const local = new Set([SITE])
   const tracker = new UnreachableBackendTracker('metallb-system', (key) => local.has(key))
   assert.equal(tracker.checkBalancer(BALANCER, OBJECT), '')

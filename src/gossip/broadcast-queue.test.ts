@@ -64,7 +64,7 @@ const BUDGET_CASES: readonly Readonly<{ name: string; budgetBytes: number; expec
 ]
 
 for (const { name, budgetBytes, expected } of BUDGET_CASES) {
-  test(`BroadcastQueue selects from a 10-byte and a 100-byte message by byte budget: ${name}`, () => {
+  test(`the gossip broadcast queue chooses between a 10-byte and a 100-byte message according to the space left: ${name}`, () => {
     const queue = new BroadcastQueue()
     queue.enqueue('s', buildMessage('s', 10))
     queue.enqueue('l', buildMessage('l', 100))

@@ -235,7 +235,7 @@ test('decodeGossipMessage accepts the maximum 32-bit incarnation number', () => 
   assert.equal('incarnation' in message && message.incarnation, 4_294_967_295)
 })
 
-test('decodeGossipMessage truncates the version list to six numbers', () => {
+test("decodeGossipMessage truncates memberlist's list of protocol versions to six numbers", () => {
   const message = decodeGossipMessage(fromHex('0481a356736ea801020304050607 08'))
   assert.deepEqual('versions' in message && message.versions, fromHex('010203040506'))
 })

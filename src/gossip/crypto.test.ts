@@ -22,7 +22,7 @@ for (const { name, hex } of LABELLED_PACKETS.filter((vector) => vector.name.star
     assert.deepEqual(encrypt(plain, params, { version, nonce: encrypted.slice(1, 13) }), Buffer.from(encrypted))
   })
 
-  test(`decrypt rejects truncated or modified input and a wrong key or label for "${name}"`, () => {
+  test(`gossip decryption rejects truncated or modified input and a wrong key or label for the test vector "${name}"`, () => {
     for (let at = 0; at < encrypted.length; at++) {
       assert.equal(decrypt(encrypted.subarray(0, at), params), null)
       const changed = Uint8Array.from(encrypted)
@@ -39,13 +39,13 @@ for (const { name, hex } of LABELLED_PACKETS.filter((vector) => vector.name.star
 const key = Buffer.alloc(32, 7)
 const params = { key, additional: LABEL }
 
-test('encrypt and decrypt round-trip an empty plaintext', () => {
+test('gossip encryption and decryption round-trip an empty plaintext', () => {
   const encrypted = encrypt(new Uint8Array(0), params)
   assert.equal(encrypted.length, ENCRYPTION_OVERHEAD_BYTES)
   assert.deepEqual(decrypt(encrypted, params), Buffer.alloc(0))
 })
 
-test('encrypt uses a different nonce for each message', () => {
+test('gossip encryption uses a different nonce for each message', () => {
   const nonces = Array.from({ length: 100 }, () => toHex(encrypt(LABEL, params).subarray(1, 13)))
   assert.equal(new Set(nonces).size, 100)
 })
@@ -65,13 +65,13 @@ const PADDINGS: readonly Readonly<{ name: string; hex: string; expected: string 
   { name: 'rejects padding longer than the plaintext', hex: '05', expected: null },
 ]
 for (const { name, hex, expected } of PADDINGS) {
-  test(`decrypt of encryption version 0 ${name}`, () => {
+  test(`with memberlist encryption version 0, gossip decryption ${name}`, () => {
     const plain = decrypt(encryptPrepadded(hex), { key, additional: Uint8Array.of() })
     assert.equal(plain && toHex(plain), expected)
   })
 }
 
-test('encrypt throws an assertion error for a key of invalid length', () => {
+test('gossip encryption throws an assertion error for a key of invalid length', () => {
   assert.throws(() => encrypt(LABEL, { key: Buffer.alloc(15), additional: LABEL }), assert.AssertionError)
 })
 

@@ -134,7 +134,7 @@ for (const { name, receive, outcome, score } of OUTCOME_CASES) {
   })
 }
 
-test('SwimFailureDetector worsens the local health score by one for a failed probe without helpers', () => {
+test('SwimFailureDetector worsens the local health score by one for a failed probe if no member can relay an indirect ping', () => {
   const { prober, awareness } = createFixture(buildMember('x'))
   prober.advance(0)
   assert.deepEqual(formatActions(prober.advance(500)), ['tcp x 500'])
@@ -170,7 +170,7 @@ const TCP_PING_CASES: readonly Readonly<{
 ]
 
 for (const { name, target, config, sendsTcpPing } of TCP_PING_CASES) {
-  test(`SwimFailureDetector ${name}`, () => {
+  test(`when probing a memberlist member, the SWIM failure detector ${name}`, () => {
     const { prober } = createFixture(target, [], config)
     prober.advance(0)
     assert.equal(

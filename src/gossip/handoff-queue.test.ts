@@ -13,14 +13,14 @@ function buildAlive(node: string): MemberUpdate {
   return { type: 'alive', incarnation: 1, node, address: none, port: 1, meta: none, versions: none }
 }
 
-test('HandoffQueue returns alive messages before other updates, newest first', () => {
+test('the queue of received gossip messages returns alive messages before other updates, newest first', () => {
   const queue = new HandoffQueue(9)
   for (const update of [buildSuspect('1'), buildAlive('2'), buildSuspect('3'), buildAlive('4')]) queue.enqueue(update)
   const order = Array.from({ length: 5 }, () => queue.dequeue()?.node)
   assert.deepEqual(order, ['4', '2', '3', '1', undefined])
 })
 
-test('HandoffQueue limits alive messages and other updates separately to its depth', () => {
+test('the queue of received gossip messages applies its size limit separately to alive messages and to other updates', () => {
   const queue = new HandoffQueue(2)
   const accepted = [buildSuspect('1'), buildSuspect('2'), buildSuspect('3'), buildAlive('4')].map((update) =>
     queue.enqueue(update),

@@ -9,7 +9,7 @@ function buildRequest(sequence: number, wantsNack = true): { to: typeof TO; sequ
   return { to: TO, sequence, wantsNack }
 }
 
-test("IndirectPingTable returns an acked request once, with the requester's sequence number", () => {
+test("IndirectPingTable returns an acked indirect gossip ping once, with the requester's sequence number", () => {
   const table = new IndirectPingTable(500)
   table.add(7, buildRequest(1), 0)
   assert.equal(table.ack(8), undefined)
@@ -18,7 +18,7 @@ test("IndirectPingTable returns an acked request once, with the requester's sequ
   assert.equal(table.nextMs(), undefined)
 })
 
-test('IndirectPingTable emits a requested nack before the timeout and still accepts a later ack', () => {
+test('for an indirect gossip ping, IndirectPingTable sends the requested nack before the timeout and still accepts a later ack', () => {
   const table = new IndirectPingTable(500)
   table.add(7, buildRequest(1), 0)
   table.add(8, buildRequest(2, false), 100)
@@ -42,7 +42,7 @@ test('IndirectPingTable emits a requested nack before the timeout and still acce
   assert.deepEqual([table.expire(700), table.nextMs()], [[], undefined])
 })
 
-test('IndirectPingTable holds at most 512 requests and accepts new ones after they expire', () => {
+test('IndirectPingTable holds at most 512 indirect gossip pings and accepts new ones after they expire', () => {
   const table = new IndirectPingTable(500)
   let served = 0
   for (let localSequence = 0; localSequence < 1_000; localSequence++)
@@ -52,7 +52,7 @@ test('IndirectPingTable holds at most 512 requests and accepts new ones after th
   assert.ok(table.add(2_000, buildRequest(1), 500))
 })
 
-test('IndirectPingTable.clear drops pending requests without emitting acks or nacks', () => {
+test('IndirectPingTable.clear drops pending indirect gossip pings without sending acks or nacks', () => {
   const table = new IndirectPingTable(500)
   table.add(7, buildRequest(1), 0)
   table.clear()

@@ -88,7 +88,7 @@ for (const { name, bytes, expected } of CASES) {
   })
 }
 
-test('decompressLzw keeps a full table until it receives a clear code', () => {
+test('the LZW decompressor for gossip messages keeps a full code table until it receives a clear code', () => {
   // The input has 5,000 single-byte codes of 9 to 12 bits. Go's encoder would clear the table at 4,095.
   const bits: number[] = []
   let [width, next] = [9, 257]

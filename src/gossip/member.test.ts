@@ -38,7 +38,7 @@ function zeros(count: number): number[] {
 }
 
 for (const { name, bytes, text, usable } of ADDRESSES) {
-  test(`formatMemberAddress and isUnicastAddress format and classify an address: ${name}`, () => {
+  test(`formatMemberAddress and isUnicastAddress format and classify a memberlist member's address: ${name}`, () => {
     const address = Uint8Array.from(bytes)
     assert.deepEqual([formatMemberAddress(address), isUnicastAddress(address)], [text, usable])
     if (usable) assert.equal(formatMemberAddress(parseMemberAddress(text) ?? new Uint8Array(0)), text)
@@ -86,7 +86,7 @@ const VERSIONS: readonly Readonly<{ name: string; remoteVersions: readonly numbe
 ]
 
 for (const { name, remoteVersions, isCompatible } of VERSIONS) {
-  test(`areVersionsCompatible ${name}`, () => {
+  test(`the compatibility check of memberlist protocol versions ${name}`, () => {
     assert.equal(areVersionsCompatible(Uint8Array.from(remoteVersions), LOCAL_VERSIONS), isCompatible)
     assert.equal(getMaxProtocolVersion({ versions: Uint8Array.from(remoteVersions) }), remoteVersions[1] ?? 0)
   })

@@ -442,7 +442,7 @@ const UPDATE_CASES: readonly Readonly<{
 ]
 
 for (const { name, before, update, after, expected } of UPDATE_CASES) {
-  test(`SwimMembership.applyUpdate: ${name}`, () => {
+  test(`when it applies a gossiped state change of a member, SwimMembership ${name}`, () => {
     const membership = createMembership(before && buildMember('x', ...before))
     const effects = membership.applyUpdate(update, NOW)
     const x = membership.members.get('x')
@@ -490,7 +490,7 @@ const PROOF_OF_LIFE_CASES: readonly Readonly<{
 ]
 
 for (const { name, before, update, after, expected } of PROOF_OF_LIFE_CASES) {
-  test(`SwimMembership, while BFD considers the member alive: ${name}`, () => {
+  test(`while BFD considers a member alive, SwimMembership handles gossip about it: ${name}`, () => {
     const membership = createMembership(before && buildMember('x', ...before), true)
     const effects = membership.applyUpdate(update, NOW)
     const x = membership.members.get('x')
@@ -526,7 +526,7 @@ test('SwimMembership re-suspects a member every 3 s while BFD packets keep arriv
   assert.equal(membership.findMostUrgentSuspect(), undefined)
 })
 
-test('SwimMembership accepts a repeated dead message after 3 s without a refutation, even if BFD considers the member alive', () => {
+test('SwimMembership accepts a repeated dead message about a member that has not refuted it for 3 s, even if BFD sees it alive', () => {
   const membership = createMembership(buildMember('x', 'alive', 3), true)
   for (let atMs = NOW; atMs < NOW + 3_000; atMs += 100) {
     assert.ok(!formatEffects(membership.applyUpdate(buildDead('x', 3), atMs)).includes('report dead'))
@@ -558,7 +558,7 @@ test('SwimMembership rebroadcasts each independent confirmation that shortens th
   ])
 })
 
-test('SwimMembership declares a suspect dead at its deadline and broadcasts that immediately', () => {
+test('SwimMembership declares a suspected member dead when its suspicion times out, and broadcasts the death immediately', () => {
   const membership = createMembership(buildMember('x', 'alive', 3))
   membership.suspectMember('x', 3, NOW)
   assert.deepEqual(formatEffects(membership.expireSuspicions(NOW + 23_999)), [])
@@ -602,7 +602,7 @@ const DECLARE_DEAD_CASES: readonly Readonly<{ state: MemberState; expected: read
 ]
 
 for (const { state, expected } of DECLARE_DEAD_CASES) {
-  test(`SwimMembership.declareDead overrides proof of life and acts only on alive or suspect members (state ${state})`, () => {
+  test(`SwimMembership.declareDead overrides evidence that a member is alive, and acts only on alive or suspect members (state ${state})`, () => {
     assert.deepEqual(formatEffects(createMembership(buildMember('x', state, 3), true).declareDead('x', NOW)), expected)
   })
 }
@@ -684,7 +684,7 @@ test('SwimMembership stops adding members at MAX_MEMBERS and still updates known
   assert.equal(membership.applyUpdate(buildAlive('b', 2), NOW).length, 1)
 })
 
-test('SwimMembership challenges a replayed alive message of a reaped member once, and revives it on a higher incarnation', () => {
+test('SwimMembership challenges a replayed alive message about a dead and forgotten member once, and revives it on a higher incarnation', () => {
   const membership = createMembership(buildMember('x', 'dead', 5))
   for (let i = 0; i < 4; i++) membership.members.nextToProbe(NOW + 1, random)
   assert.equal(membership.members.get('x'), undefined)

@@ -88,7 +88,7 @@ const MAPS: readonly Readonly<{ name: string; hex: string; expected: [string, Ms
   { name: 'reports a raw value that declares 4 GiB as truncated', hex: '81a161dbffffffff', expected: 'truncated' },
 ]
 for (const { name, hex, expected } of MAPS) {
-  test(`unpackMap ${name}`, () => {
+  test(`the MessagePack map decoder for gossip messages ${name}`, () => {
     const unpacked = unpackMap(fromHex(hex), 0)
     assert.deepEqual(typeof unpacked === 'object' ? [...unpacked.fields] : unpacked, expected)
   })
@@ -146,7 +146,7 @@ const WRITTEN: readonly Readonly<{ name: string; write: (packer: MsgpackWriter) 
   { name: 'a map', write: (p) => p.map(2).boolean(true).boolean(false), hex: '82c3c2' },
 ]
 for (const { name, write, hex } of WRITTEN) {
-  test(`MsgpackWriter encodes ${name}`, () => {
+  test(`the MessagePack writer for gossip messages encodes ${name}`, () => {
     assert.equal(toHex(write(new MsgpackWriter()).finish()), hex)
   })
 }

@@ -350,7 +350,7 @@ test('encodeGossipPacket skips compression if it does not shrink the packet', ()
   assert.deepEqual(encodeGossipPacket([SUSPECT], BARE), SUSPECT)
 })
 
-test('computePayloadBudget returns the payload size that exactly fills a packet with all headers', () => {
+test('computePayloadBudget returns the payload size that, together with all headers, exactly fills a gossip packet', () => {
   for (const envelope of [BARE, KEYED, BLUE, { ...KEYED, label: 'é' }, { ...KEYED, verifyOutgoing: false }]) {
     const budget = computePayloadBudget(envelope, 1400)
     const half = new Uint8Array(budget / 2 - COMPOUND_BYTES_PER_MESSAGE).fill(8)

@@ -326,7 +326,7 @@ for (const { name, hex, envelope, expected } of CASES) {
   })
 }
 
-test('GossipStreamReader accepts a plaintext push/pull if verifyIncoming is off', () => {
+test('GossipStreamReader accepts an unencrypted memberlist push/pull if verifyIncoming is off', () => {
   assert.deepEqual(readAll(fromHex(THREE), { ...SERF, verifyIncoming: false }), decodeGossipMessage(fromHex(THREE)))
 })
 

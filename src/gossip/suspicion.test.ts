@@ -65,13 +65,13 @@ test('SuspicionTimer shortens the timeout logarithmically with each independent 
   assert.equal(suspicion.confirmations, 3)
 })
 
-test('SuspicionTimer uses the minimum timeout and ignores confirmations if none are expected', () => {
+test('the memberlist suspicion timer uses the minimum timeout and ignores confirmations if no confirmations are expected', () => {
   const suspicion = new SuspicionTimer('a', { expectedConfirmations: 0, minMs: 2_000, maxMs: 30_000 }, 0)
   assert.equal(suspicion.confirm('b'), false)
   assert.equal(suspicion.deadlineMs, 2_000)
 })
 
-test('SuspicionTimer.extend postpones the deadline by the length of a process pause', () => {
+test('SuspicionTimer.extend postpones the suspicion timeout of a memberlist member by the length of a process pause', () => {
   const suspicion = new SuspicionTimer('a', { expectedConfirmations: 0, minMs: 2_000, maxMs: 30_000 }, 0)
   suspicion.extend(5_000)
   assert.equal(suspicion.deadlineMs, 7_000)

@@ -150,10 +150,11 @@ const STEPS: Readonly<{
   },
 ]
 for (const { name, before, event, after, reason } of STEPS) {
-  test(`health check state machine ${name}`, () => assert.deepEqual(applyProbeResult(before, event), [after, reason]))
+  test(`the state machine of a Service health check ${name}`, () =>
+    assert.deepEqual(applyProbeResult(before, event), [after, reason]))
 }
 
-test('health check state machine keeps its status under alternating results and caps the streak at the threshold', () => {
+test('a health check keeps its status under alternating results and caps its count of consecutive results at the threshold', () => {
   for (const state of ['unknown', 'passing', 'failing'] as const) {
     let checkState = buildState(state, 0)
     for (let i = 0; i < 1000; i++) {

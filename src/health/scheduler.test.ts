@@ -68,7 +68,7 @@ test('HealthCheckScheduler reports passing after two successes and failing after
   assert.equal(scheduler.getStatus(ROOT_CHECK), 'passing')
 })
 
-test('HealthCheckScheduler fails both a check that never succeeds and one that stops succeeding', async () => {
+test('HealthCheckScheduler reports failure both for a health check that never succeeds and for one that stops succeeding', async () => {
   const { clock, scheduler } = setUp((target, before) => (target.path === '/' && before < 2 ? OK : BAD))
   scheduler.set([ROOT_CHECK, HEALTHZ])
   await clock.advance(6 * HEALTH_CHECK_INTERVAL_MS)
@@ -99,7 +99,7 @@ test('HealthCheckScheduler.set keeps the status of an existing check and resets 
   assert.equal(probes.length, 2)
 })
 
-test('HealthCheckScheduler spreads 200 checks over the interval and keeps the phase of each', async () => {
+test("HealthCheckScheduler spreads 200 health checks over the probe interval and keeps each check's offset in it", async () => {
   const { clock, probes, scheduler } = setUp(() => OK)
   await clock.advance(777)
   scheduler.set(buildChecks(200))
@@ -175,7 +175,7 @@ test('HealthCheckScheduler allows the onChange callback to replace the set of ch
   assert.equal(clock.pendingTimerCount, 0)
 })
 
-test('HealthCheckScheduler frees the phases of removed checks, so that a single check is probed immediately', async () => {
+test('HealthCheckScheduler frees the time slots of removed health checks, so that a single check is probed immediately', async () => {
   const { clock, probes, scheduler } = setUp(() => OK)
   scheduler.set(buildChecks(50))
   scheduler.set([ROOT_CHECK])
@@ -196,14 +196,14 @@ const PHASE_CASES: Readonly<{ name: string; phaseMs: number; before: number[]; e
   { name: 'wraps around if all later phases are in use', phaseMs: 1950, before: [1960, 1980], expected: [0] },
 ]
 for (const { name, phaseMs, before, expected } of PHASE_CASES) {
-  test(`PhaseAllocator ${name}`, () => {
+  test(`when spreading health check probes over the interval, PhaseAllocator ${name}`, () => {
     const allocator = new PhaseAllocator({ intervalMs: 2000, phaseCount: 100 })
     for (const atMs of before) assert.equal(allocator.allocate(atMs), atMs)
     assert.deepEqual([allocator.allocate(phaseMs)], expected)
   })
 }
 
-test('PhaseAllocator distributes 200 events evenly and reuses a released phase first', () => {
+test('the health check scheduler spreads 200 probes evenly over the interval and reuses a released time slot first', () => {
   const allocator = new PhaseAllocator({ intervalMs: 2000, phaseCount: 100 })
   const counts = new Map<number, number>()
   for (let i = 0; i < 200; i++) {

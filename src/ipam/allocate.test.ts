@@ -482,7 +482,7 @@ const SUCCESS_CASES: Readonly<{
   },
 ]
 for (const { name, fixture, fields, expectedPool, ips } of SUCCESS_CASES) {
-  test(`findAllocation assigns ${name}`, () => {
+  test(`when allocating addresses to a Service, findAllocation assigns ${name}`, () => {
     const found = allocateInFixture(fixture, fields)
     assert.ok(found.ok, found.ok ? '' : found.error.message)
     assert.deepEqual([found.candidate.pool, ...found.candidate.ips.map(formatIp)], [expectedPool, ...ips])
@@ -865,7 +865,7 @@ const FAILURE_CASES: Readonly<{
   },
 ]
 for (const { name, fixture, fields, code, message, waitsFor } of FAILURE_CASES) {
-  test(`findAllocation returns an error for ${name}`, () => {
+  test(`findAllocation fails to allocate an address and returns an error for ${name}`, () => {
     const found = allocateInFixture(fixture, fields)
     assert.deepEqual(found, { ok: false, error: { code, message }, waitsFor })
   })

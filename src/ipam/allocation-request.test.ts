@@ -134,7 +134,7 @@ const ADDRESS_CASES: Readonly<{
   },
 ]
 for (const { name, fields, expected } of ADDRESS_CASES) {
-  test(`parseAllocationRequest parses requested addresses: ${name}`, () => {
+  test(`parseAllocationRequest parses the addresses that a Service requests: ${name}`, () => {
     const { requested } = parseAllocationRequest(buildService('web', fields))
     if (requested.ok) return assert.deepEqual(requested.ips.map(formatIp), expected)
     const [code, pattern] = expected
@@ -160,7 +160,7 @@ const POOL_CASES: Readonly<{ name: string; annotations: Record<string, string>; 
   { name: 'a __proto__ key is ignored', annotations: JSON.parse('{"__proto__": "a"}'), pool: '' },
 ]
 for (const { name, annotations, pool } of POOL_CASES) {
-  test(`parseAllocationRequest parses the requested pool: ${name}`, () =>
+  test(`parseAllocationRequest reads which pool a Service requests: ${name}`, () =>
     assert.equal(parseAllocationRequest(buildService('web', { annotations })).pool, pool))
 }
 
@@ -179,7 +179,7 @@ const FAMILY_CASES: Readonly<{ name: string; fields: Partial<Service>; familySet
   { name: 'headless', fields: { headless: true }, familySet: null },
 ]
 for (const { name, fields, familySet } of FAMILY_CASES) {
-  test(`parseAllocationRequest derives the family set from the cluster IPs: ${name}`, () =>
+  test(`parseAllocationRequest derives a Service's IP families from its cluster IPs: ${name}`, () =>
     assert.equal(parseAllocationRequest(buildService('web', fields)).familySet, familySet))
 }
 
@@ -249,7 +249,7 @@ const SHARING_KEY_CASES: Readonly<{
   },
 ]
 for (const { name, first, second, isEqual } of SHARING_KEY_CASES) {
-  test(`parseAllocationRequest builds the sharing key: ${name}`, () => {
+  test(`parseAllocationRequest builds a Service's key for address sharing: ${name}`, () => {
     const [a, b] = [
       parseAllocationRequest(buildService('a', first)).sharing,
       parseAllocationRequest(buildService('b', second)).sharing,

@@ -74,7 +74,7 @@ const CHANGES: Readonly<{ name: string; pools: Pool[]; expectedPool: Allocation[
   },
 ]
 for (const { name, pools, expectedPool } of CHANGES) {
-  test(`AllocationTable.setPools ${name}`, () => {
+  test(`when the address pools are updated, AllocationTable.setPools ${name}`, () => {
     const table = new AllocationTable([both])
     convergeService(table, buildService('web', PREFER_DUAL_STACK))
     table.setPools(pools)
@@ -88,7 +88,7 @@ for (const { name, pools, expectedPool } of CHANGES) {
   })
 }
 
-test('AllocationTable.getCounters sorts by name, counts a shared address once and subtracts from an unbounded IPv6 capacity', () => {
+test('the pool counters are sorted by pool name, count a shared address once, and subtract from an unbounded IPv6 capacity', () => {
   const table = new AllocationTable([buildPool('b', '2001:db8::/64'), buildPool('a', '192.0.2.0/30')])
   const shared = withMetallbAnnotations({ 'allow-shared-ip': 'k' })
   convergeService(table, buildService('one', shared))
@@ -109,7 +109,7 @@ test('AllocationTable.release frees nothing for a Service without an allocation'
   assert.equal(new AllocationTable([both]).getAllocation('default/web'), null)
 })
 
-test('AllocationTable.claim throws on a sharing conflict or an unknown pool', () => {
+test('AllocationTable.claim throws when an address cannot be shared with its current users or its pool is unknown', () => {
   const table = new AllocationTable([both])
   const given = convergeService(table, buildService('web')).allocation
   assert.ok(given)

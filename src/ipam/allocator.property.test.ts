@@ -207,11 +207,11 @@ function assertCounters({ table, services }: AllocatorFixture): void {
   }
 }
 
-test('property: pool counters equal a recount of the allocations', () => {
+test('the address counters of each pool equal a recount of the allocations, for random inputs', () => {
   fc.assert(fc.property(historyArbitrary, (history) => void runHistory(history, assertCounters)))
 })
 
-test('property: the first usable address equals the result of a linear scan', () => {
+test('the allocator finds the same first usable pool address as a linear scan does, for random inputs', () => {
   const newcomer = serviceArbitrary.map((drawn) => ({ ...drawn, key: 'red/newcomer' }))
   fc.assert(
     fc.property(historyArbitrary, newcomer, (history, requester) => {
@@ -232,7 +232,7 @@ test('property: the first usable address equals the result of a linear scan', ()
   )
 })
 
-test('property: a restart changes no allocation, regardless of the order of the Services', () => {
+test('a controller restart changes no address allocation, regardless of the order of the Services', () => {
   fc.assert(
     fc.property(historyArbitrary, fc.infiniteStream(fc.nat()), (history, randomNumbers) => {
       const before = runHistory(history, () => {})
@@ -272,7 +272,7 @@ function runPass(history: Parameters<typeof runHistory>[0], changed: readonly Se
 const batchArbitrary = fc.uniqueArray(serviceArbitrary, { minLength: 2, maxLength: 6, selector: ({ key }) => key })
 const getIngressIps = (holder: Service | undefined) => holder?.ingress.map(({ ip }) => ip) ?? []
 
-test('property: a full resync changes nothing, because every pending Service that could be served was woken', () => {
+test('a full resync of the allocator changes nothing, because every pending Service that could get an address was already retried', () => {
   fc.assert(
     fc.property(historyArbitrary, batchArbitrary, (history, changed) => {
       const { cluster } = runPass(history, changed)
@@ -298,7 +298,7 @@ function assertKept({ before, cluster: { table, services } }: Pass): void {
   }
 }
 
-test('property: a Service loses a valid address in a pass only to another Service that also had it', () => {
+test('in an allocation pass, a Service loses a valid address only to another Service that also had that address', () => {
   fc.assert(
     fc.property(historyArbitrary, batchArbitrary, (history, changed) => assertKept(runPass(history, changed))),
     { numRuns: 2000 },
@@ -363,7 +363,7 @@ function assertFirstAddressesWin(pass: Pass): void {
   }
 }
 
-test('property: no Service waits for a first address that another Service got as a second address in the same pass', () => {
+test('no Service stays pending for its first address while another Service gets that address as its second in the same allocation pass', () => {
   fc.assert(
     fc.property(historyArbitrary, batchArbitrary, (history, changed) =>
       assertFirstAddressesWin(runPass(history, changed)),

@@ -72,7 +72,7 @@ test('Allocator lets an unparsable Service keep its valid address and assigns it
   assert.equal(allocator.table.getAllocation(lost.key), null)
 })
 
-test('Allocator updates the error of a Service when the not yet applied pool that it requests is deleted', () => {
+test("Allocator updates a Service's error when the pool that it requests is deleted before that pool has taken effect", () => {
   const requester = buildService('web', withMetallbAnnotations({ 'address-pool': 'b' }))
   const { entries, allocator, reconcile } = createFixture('192.0.2.0/30', buildEntry(requester))
   const pools = [buildPool('a', '192.0.2.0/30')]

@@ -241,7 +241,7 @@ const ORDER_CASES: Readonly<{ name: string; pools: Pool[]; services: Service[]; 
   },
 ]
 for (const { name, pools, services, result } of ORDER_CASES) {
-  test(`convergeAll ${name}`, () => {
+  test(`when reconciling the addresses of all Services in one pass, convergeAll ${name}`, () => {
     for (const given of [services, services.toReversed()]) {
       const results = [...convergeAll(new AllocationTable(pools), given)]
       const lines = results.map(([{ name: key }, { allocation, error }]) =>
@@ -264,7 +264,7 @@ test('convergeAll moves a Service whose pool was removed before it allocates to 
   assert.deepEqual(results.get('three')?.waitsFor, ['c'])
 })
 
-test('convergeAll swaps two already recorded allocations in one pass', () => {
+test('convergeAll lets two Services swap their already allocated addresses in one pass', () => {
   const table = new AllocationTable([tiny])
   const after = [...convergeAll(table, [buildService('a'), buildService('b')])].map(([before, result]) =>
     applyAllocationToService(before, result),
@@ -281,7 +281,7 @@ test('convergeAll swaps two already recorded allocations in one pass', () => {
   ])
 })
 
-test('convergeAll reports the pool in which a moved Service freed capacity', () => {
+test('convergeAll reports the pool in which a Service freed capacity by moving to another address', () => {
   const table = new AllocationTable([a, buildPool('b', '198.51.100.0/30')])
   const [[before, given] = assert.fail()] = convergeAll(table, [buildService('web')])
   const moved = { ...applyAllocationToService(before, given), ...withMetallbAnnotations({ 'address-pool': 'b' }) }
@@ -318,7 +318,7 @@ const buildSharers = (key: string): Service[] => {
   ]
 }
 
-test('convergeAll keeps a shared address from an older moving Service when both sharers change their key together', () => {
+test('convergeAll does not give a shared address to an older Service that changes pools when both sharers change their sharing key', () => {
   const web = withIngressIps('198.51.100.0')
   const table = new AllocationTable([a, buildPool('b', '198.51.100.0/32')])
   void [...convergeAll(table, [buildService('web', web), ...buildSharers('one')])]

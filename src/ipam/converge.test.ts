@@ -447,7 +447,7 @@ const RULE_CASES: Readonly<{
   },
 ]
 for (const { name, pools, fields, others, expected } of RULE_CASES) {
-  test(`convergeService rule ${name}`, () => {
+  test(`convergeService follows address allocation rule ${name}`, () => {
     const table = new AllocationTable([buildPool('a', '192.0.2.0/30'), buildPool('b', '198.51.100.0/30')])
     const before = buildService('web', fields)
     table.setPools(pools)
@@ -559,7 +559,7 @@ const MESSAGES: Readonly<{
   },
 ]
 for (const { name, fields, events } of MESSAGES) {
-  test(`convergeService emits the expected events for ${name}`, () => {
+  test(`convergeService emits the expected Kubernetes Events on the Service for ${name}`, () => {
     const table = new AllocationTable([both])
     convergeService(table, buildService('first'))
     const result = convergeService(table, buildService('web', fields))
@@ -728,7 +728,7 @@ const SHARING: Readonly<{ name: string; sharer: boolean; change: Partial<Service
   },
 ]
 for (const { name, sharer, change, expected } of SHARING) {
-  test(`address sharing: convergeService ${name}`, () => {
+  test(`with allow-shared-ip address sharing, convergeService ${name}`, () => {
     const table = new AllocationTable([a])
     const before = buildService('web', withSharingKey('k'))
     const given = convergeService(table, before)
@@ -752,7 +752,7 @@ test('AllocationTable.release frees the ports of a Service on a shared address',
   assert.deepEqual(table.release('default/one'), [], 'a second release must free nothing')
 })
 
-test('convergeService adopts a different address from the status and frees the recorded one', () => {
+test("convergeService adopts a different address that it finds in a Service's status and frees the address that it had recorded", () => {
   const table = new AllocationTable([a])
   convergeService(table, buildService('web'))
   const result = convergeService(table, buildService('web', withAllocation('a', '192.0.2.3')))

@@ -121,7 +121,7 @@ test('Allocator skips the IPv6 network address and the gateway', () => {
   assert.deepEqual(allocator.table.listFree('a', 'ipv6').next().value, parseIp('2001:db8::2'))
 })
 
-test("findMisassignedAddress reports gateway and name server addresses, but not hints or a DNS Service on the name server's address", () => {
+test('findMisassignedAddress flags Services on a gateway or name server address, but not a DNS Service on the latter or a mere in-use hint', () => {
   const services = [
     buildServiceWithAddress('192.0.2.1'),
     buildServiceWithAddress('192.0.2.2'),

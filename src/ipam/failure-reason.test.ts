@@ -174,7 +174,7 @@ for (const {
   code,
   messagePattern,
 } of CASES) {
-  test(`findAllocation reports ${name}`, () => {
+  test(`when no address can be allocated to a Service, findAllocation reports ${name}`, () => {
     const table = new AllocationTable(pools)
     if (pending) table.staleConfig = { pending: new AllocationTable(pending), error: 'IPAddressPool bad: x' }
     for (const other of others) assert.equal(convergeService(table, other).error, null, `${other.key} gets its address`)
@@ -185,7 +185,7 @@ for (const {
   })
 }
 
-test('findAllocation makes a Service that cannot share wait for capacity in the exhausted pool', () => {
+test('findAllocation makes a Service that cannot share an address wait for free capacity in the exhausted pool', () => {
   const table = new AllocationTable([poolOne])
   convergeService(table, ingress)
   const found = findAllocation(table, parseAllocationRequest(buildService('dns', { ...shared, ...local })))

@@ -150,7 +150,7 @@ const CAPACITIES: Readonly<{
   },
 ]
 for (const { name, addresses, family, capacity, capacityAvoidingBuggy } of CAPACITIES) {
-  test(`getPoolCapacity counts ${name}`, () => {
+  test(`getPoolCapacity counts the assignable addresses of a pool: ${name}`, () => {
     assert.equal(getPoolCapacity(buildPool('a', addresses), family), capacity)
     assert.equal(getPoolCapacity(buildPool('a', addresses, { avoidBuggyIps: true }), family), capacityAvoidingBuggy)
   })
@@ -214,7 +214,8 @@ const ORDERS: Readonly<{ name: string; from: Pool; family: IpFamily; assigned: s
   },
 ]
 for (const { name, from, family, assigned } of ORDERS) {
-  test(`FreeAddressRanges ${name}`, () => assert.deepEqual(allocateAddresses(from, family, 4), assigned))
+  test(`when picking free addresses from a pool, FreeAddressRanges ${name}`, () =>
+    assert.deepEqual(allocateAddresses(from, family, 4), assigned))
 }
 
 test('FreeAddressRanges allocates from an IPv6 /0 without enumerating it', () => {

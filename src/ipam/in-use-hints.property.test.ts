@@ -101,7 +101,7 @@ function listRetained({ table }: AllocatorFixture, key: string): readonly string
   return record?.state === 'Retained' ? record.addresses : []
 }
 
-test("Allocator never changes a Service's pool or reassigns a retained address because of an in-use hint", () => {
+test("Allocator never changes a Service's pool or reassigns a retained address because an address appears to be in use", () => {
   const coverage = { reordered: 0, waiting: 0, returned: 0 }
   const cases = fc.tuple(
     fc.constantFrom(0, HOUR_MS),
@@ -172,7 +172,7 @@ test("Allocator never changes a Service's pool or reassigns a retained address b
 
 const reportGateways = (...gateways: string[]) => buildExcludedAddresses(null, [{ prefix: '10.0.0.0/8', gateways }])
 
-test('Allocator keeps a Service pending while only reported gateways are left in its pool, until the report or the pool changes', () => {
+test("Allocator keeps a Service pending while its pool has only gateway addresses left, until the speakers' report or the pool changes", () => {
   const [internal, spare] = [buildPool('a', '192.0.2.1-192.0.2.2'), buildPool('b', '203.0.113.0/28')]
   const cluster = new AllocatorFixture([internal, spare])
   cluster.setExcludedAddresses(reportGateways('192.0.2.1', '192.0.2.2'))
@@ -188,7 +188,7 @@ test('Allocator keeps a Service pending while only reported gateways are left in
   assert.equal(cluster.table.getAllocation('default/second')?.pool, 'b')
 })
 
-test('Allocator keeps a Service in its pool ahead of an older Service despite a hint about its previous address', () => {
+test('Allocator keeps a Service in its previous pool, ahead of an older Service, even if its previous address replied to a probe', () => {
   const cluster = new AllocatorFixture(
     [buildPool('a', '192.0.2.1/32'), buildPool('b', '203.0.113.0/28')],
     [buildService('web', withIngressIps('192.0.2.1'))],

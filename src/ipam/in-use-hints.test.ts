@@ -49,13 +49,13 @@ function createAllocator(pools: readonly Pool[]) {
   return { allocator, reconcile, apply, remove, reportProbeReplies }
 }
 
-test('Allocator changes neither pool nor order when all addresses of a pool replied to probes', () => {
+test('Allocator changes neither the pool nor the allocation order when all addresses of a pool replied to ARP/NDP probes', () => {
   const { apply, reportProbeReplies } = createAllocator([INTERNAL, PUBLIC])
   reportProbeReplies('192.0.2.1', '192.0.2.2', '192.0.2.3')
   assert.deepEqual(apply(buildService('a'), buildService('b')), ['a=192.0.2.1', 'b=192.0.2.2'])
 })
 
-test('Allocator does not reassign a retained address because of probe replies', () => {
+test('Allocator does not reassign a retained address because of replies to ARP/NDP probes', () => {
   const { apply, remove, reportProbeReplies } = createAllocator([buildPool('lan', THREE, { retainMs: 60_000 })])
   apply(buildService('old'))
   remove('old')
@@ -72,7 +72,7 @@ test("Allocator assigns another address of the same pool when a Service's previo
   assert.deepEqual(apply(buildService('web')), ['web=203.0.113.1'])
 })
 
-test('Allocator assigns a reservation an address even if all addresses replied to probes', () => {
+test('Allocator assigns an address to an AddressReservation even if every address of the pool replied to ARP/NDP probes', () => {
   const { allocator, reconcile, reportProbeReplies } = createAllocator([buildPool('lan', THREE)])
   reportProbeReplies('192.0.2.1', '192.0.2.2', '192.0.2.3')
   allocator.reservations.set('r', buildReservation('r', '', { pool: 'lan' }))
@@ -80,13 +80,13 @@ test('Allocator assigns a reservation an address even if all addresses replied t
   assert.deepEqual(allocator.reservations.getStatus('r')?.addresses, ['192.0.2.1'])
 })
 
-test('Allocator gives a dual-stack Service free addresses before addresses that replied to probes', () => {
+test('Allocator gives a dual-stack Service free addresses before addresses that replied to ARP/NDP probes', () => {
   const { apply, reportProbeReplies } = createAllocator([buildPool('lan', `${THREE} 2001:db8::1-2001:db8::2`)])
   reportProbeReplies('192.0.2.1', '2001:db8::1')
   assert.deepEqual(apply(buildService('web', PREFER_DUAL_STACK)), ['web=192.0.2.2,2001:db8::2'])
 })
 
-test('Allocator prefers addresses behind proxy ARP over an address for which another host replied', () => {
+test('Allocator prefers addresses for which only an ARP proxy replied over an address for which another host replied', () => {
   const { allocator, apply } = createAllocator([buildPool('lan', '192.0.2.1-192.0.2.5')])
   const byProxy = [2, 3, 4, 5].map((host) => ({ address: `192.0.2.${host}`, mac: '02:00:00:00:00:fe' }))
   const replies = [{ address: '192.0.2.1', mac: '02:00:00:00:00:01' }, ...byProxy]
@@ -102,7 +102,7 @@ test("Allocator assigns an address that is on a node's interface last", () => {
   assert.deepEqual(apply(buildService('a'), buildService('b')), ['a=192.0.2.2', 'b=192.0.2.1'])
 })
 
-test("Allocator assigns a BGPPeer's address only on request, which is an error unless the Service is that peer", () => {
+test("Allocator assigns a BGPPeer's address only on explicit request, and reports an error unless the Service is that peer", () => {
   const { allocator, apply } = createAllocator([buildPool('lan', '192.0.2.1-192.0.2.2')])
   const peers = [{ name: 'tor', address: parseIp('192.0.2.1') ?? null, port: 179 }]
   const excluded = buildExcludedAddresses({ nodes: new Map(), peers })
@@ -119,7 +119,7 @@ test("Allocator assigns a BGPPeer's address only on request, which is an error u
   )
 })
 
-test('Allocator.setProbingPools defers only Services that need a free address of a probed pool, and keeps them in that pool', () => {
+test('Allocator defers only Services that need a free address of a pool that is being probed, and keeps them in that pool', () => {
   const { allocator, reconcile, apply, reportProbeReplies } = createAllocator([INTERNAL, PUBLIC])
   allocator.setProbingPools(new Set(['internal']))
   const others = [
@@ -138,7 +138,7 @@ test('Allocator.setProbingPools defers only Services that need a free address of
   assert.deepEqual(reconcile(), ['web=192.0.2.2'])
 })
 
-test('Allocator.setProbingPools defers a pending Service when its exhausted pool grows', () => {
+test('Allocator defers a pending Service while the addresses added to its exhausted pool are being probed with ARP/NDP', () => {
   const { allocator, reconcile, apply } = createAllocator([buildPool('lan', '192.0.2.1/32')])
   assert.deepEqual(apply(buildService('a'), buildService('b')), ['a=192.0.2.1', 'b='])
   allocator.setProbingPools(new Set(['lan']))
@@ -148,7 +148,7 @@ test('Allocator.setProbingPools defers a pending Service when its exhausted pool
   assert.deepEqual(reconcile(), ['b=192.0.2.2'])
 })
 
-test('Allocator.setProbingPools protects the old address of a deferred Service that changes its pool', () => {
+test('Allocator protects the old address of a Service that changes pools while it waits for the new pool to be probed', () => {
   const { allocator, reconcile, apply } = createAllocator([INTERNAL, PUBLIC])
   allocator.setProbingPools(new Set(['internal']))
   assert.deepEqual(
@@ -166,7 +166,7 @@ test('Allocator.setProbingPools protects the old address of a deferred Service t
   assert.deepEqual(apply(buildService('other/last')), ['last=203.0.113.0'])
 })
 
-test('Allocator.setProbingPools defers a reservation and its Service until probing ends', () => {
+test('Allocator defers an AddressReservation and its Service until the ARP/NDP probing of their pool ends', () => {
   const { allocator, reconcile, apply, reportProbeReplies } = createAllocator([buildPool('lan', THREE)])
   allocator.setProbingPools(new Set(['lan']))
   allocator.reservations.set('r', buildReservation('r', '', { pool: 'lan', service: 'default/web' }))
@@ -176,7 +176,7 @@ test('Allocator.setProbingPools defers a reservation and its Service until probi
   assert.deepEqual(new Set(reconcile()), new Set(['web=192.0.2.2']))
 })
 
-test('Allocator.setProbingPools lets Services reuse their previous addresses from a renamed pool', () => {
+test('Allocator lets Services reuse their previous addresses from a renamed pool while that pool is being probed', () => {
   const { allocator, reconcile, apply } = createAllocator([buildPool('old', '192.0.2.5-192.0.2.9')])
   apply(buildService('a'), buildService('b'))
   allocator.configure({ pools: [], pendingPools: [] }, '')

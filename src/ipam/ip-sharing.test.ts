@@ -17,7 +17,7 @@ const ARRIVALS: readonly (readonly string[])[] = [
   ['c', 'a', 'e', 'd', 'b'],
 ]
 for (const arrivals of ARRIVALS) {
-  test(`AddressUsers names conflicting users in key order when they were added as ${arrivals.join(', ')}`, () => {
+  test(`AddressUsers names the conflicting Services of an address in sorted order when they were added as ${arrivals.join(', ')}`, () => {
     const usage = new AddressUsers()
     for (const [index, user] of arrivals.entries()) usage.add(user, buildSharingParams('k', index))
     const conflict = usage.findConflict('b', buildSharingParams('', 80))

@@ -28,7 +28,7 @@ test('PendingServiceQueue wakes each Service that waits for a freed pool once, a
   assert.deepEqual(queue.wake(), [])
 })
 
-test('PendingServiceQueue.set replaces the awaited pools, and an empty list dequeues the Service', () => {
+test('PendingServiceQueue.set replaces the pools that a pending Service waits for, and an empty list dequeues the Service', () => {
   const queue = new PendingServiceQueue()
   queue.set(buildService('a'), ['blue'])
   queue.set(buildService('a'), ['green'])
@@ -37,7 +37,7 @@ test('PendingServiceQueue.set replaces the awaited pools, and an empty list dequ
   assert.deepEqual(freeAndWake(queue, 'green'), [])
 })
 
-test('PendingServiceQueue wakes only the two oldest Services with identical requests per release', () => {
+test('PendingServiceQueue wakes only the two oldest Services with identical requests for each released address', () => {
   const queue = new PendingServiceQueue()
   for (const day of [5, 3, 1, 4, 2]) queue.set(buildService(`s${day}`, { day }), ['blue'])
   assert.deepEqual(freeAndWake(queue, 'blue'), ['default/s1', 'default/s2'])
@@ -61,7 +61,7 @@ test('PendingServiceQueue keeps Services with different requests in separate que
   ])
 })
 
-test('PendingServiceQueue adds up releases in several pools for Services that accept any of them', () => {
+test('PendingServiceQueue adds up the addresses released in several pools when it wakes Services that accept any of those pools', () => {
   const queue = new PendingServiceQueue()
   for (const day of [1, 2, 3, 4, 5, 6, 7]) queue.set(buildService(`s${day}`, { day }), ['blue', 'green', 'red'])
   queue.set(buildService('other', { day: 8 }), ['green'])

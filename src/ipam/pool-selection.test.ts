@@ -30,7 +30,7 @@ const CASES = [
 ] as const
 
 for (const { allocation, expected } of CASES) {
-  test(`describeServiceAllocation returns "${expected}"`, () => {
+  test(`describeServiceAllocation describes a pool's serviceAllocation as "${expected}"`, () => {
     assert.equal(describeServiceAllocation(buildPool('p', '192.0.2.0/28', withServiceAllocation(allocation))), expected)
   })
 }

@@ -124,7 +124,7 @@ const BINDING_CASES: readonly Readonly<{
 ]
 
 for (const { name, reservation, binder, expected } of BINDING_CASES) {
-  test(`AddressReservation: ${name}`, () => {
+  test(`with an AddressReservation that sets an address aside, ${name}`, () => {
     const cluster = new AllocatorFixture(POOLS)
     cluster.reserve(reservation)
     cluster.apply(binder)
@@ -133,7 +133,7 @@ for (const { name, reservation, binder, expected } of BINDING_CASES) {
   })
 }
 
-test('AddressReservation: a second Service that binds it keeps its old address until the first is deleted', () => {
+test('a second Service that binds an AddressReservation keeps its old address until the first Service is deleted', () => {
   const cluster = new AllocatorFixture(POOLS, [buildService('shop/b', withIngressIps('192.0.2.5'))])
   cluster.reserve(door())
   cluster.apply(buildService('shop/a', bindReservation()))
@@ -152,7 +152,7 @@ test('AddressReservation: a second Service that binds it keeps its old address u
   })
 })
 
-test('AddressReservation: evicts no Service, is not reassigned by an exhausted pool, and frees its address on deletion', () => {
+test('an AddressReservation evicts no Service, keeps its address when the pool is exhausted, and frees the address on deletion', () => {
   const cluster = new AllocatorFixture([buildPool('p', '192.0.2.1/32')], [buildService('bank/web')])
   cluster.reserve(door())
   assert.equal(getAddresses(cluster, 'bank/web'), '192.0.2.1')
@@ -242,7 +242,7 @@ const MOVE_CASES: readonly Readonly<{ name: string; services: readonly Service[]
 ]
 
 for (const { name, services, error } of MOVE_CASES) {
-  test(`address move ${error ? 'changes nothing when ' : ''}${name}`, () => {
+  test(`moving an address to another Service ${error ? 'changes nothing when ' : ''}${name}`, () => {
     const cluster = new AllocatorFixture(POOLS, services)
     const listAddresses = () => services.map(({ key }) => getAddresses(cluster, key))
     const before = listAddresses()
@@ -255,7 +255,7 @@ for (const { name, services, error } of MOVE_CASES) {
   })
 }
 
-test('address move transfers the retained address of a deleted Service and can be reversed', () => {
+test('an address move gives the retained address of a deleted Service to another Service and can be reversed', () => {
   const cluster = new AllocatorFixture(POOLS, [buildSource(), buildTarget()])
   cluster.delete('shop/old')
   cluster.reserve(move)
@@ -265,7 +265,7 @@ test('address move transfers the retained address of a deleted Service and can b
   assert.deepEqual([getAddresses(cluster, 'edge/new'), getAddresses(cluster, 'shop/old')], ['192.0.2.2', '192.0.2.1'])
 })
 
-test("address move leaves one holder when the leader crashed with both Services on the target's old address and the move is then rejected", () => {
+test('an address keeps one holder if the leader crashed while both Services of an address move had it, and the move is then rejected', () => {
   const cluster = new AllocatorFixture(POOLS, [buildSource(withIngressIps('192.0.2.5'))])
   cluster.reserve(move)
   cluster.addWithStatus(buildTarget(withMetallbAnnotations({ loadBalancerIPs: '192.0.2.5' })))
@@ -274,7 +274,7 @@ test("address move leaves one holder when the leader crashed with both Services 
 
 const withSharedAddress = (port: string) => ({ ...withIngressIps('192.0.2.5'), ...withSharing('k', port) })
 
-test("address move that is rejected does not let the target take the source's port on a shared address", () => {
+test("a rejected address move does not let the target Service take the source Service's port on a shared address", () => {
   const cluster = new AllocatorFixture(POOLS, [
     buildSource(withSharedAddress('TCP/53')),
     buildTarget(withSharedAddress('UDP/53')),
@@ -292,7 +292,7 @@ test('AddressReservation: a dual-stack Service keeps its address of the family t
   assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.1,2001:db8::5')
 })
 
-test('AddressReservation: a sharing key alone does not grant the address of a family that the owner does not use', () => {
+test("a sharing key alone does not grant an AddressReservation's address of an IP family that the owning Service does not use", () => {
   const cluster = new AllocatorFixture(POOLS, [buildService('shop/web')])
   cluster.reserve(door({ addresses: ['192.0.2.1', '2001:db8::1'], service: 'shop/web' }))
   const annotations = withMetallbAnnotations({ 'allow-shared-ip': 'k', loadBalancerIPs: '2001:db8::1' })
@@ -302,7 +302,7 @@ test('AddressReservation: a sharing key alone does not grant the address of a fa
   assert.equal(getAddresses(cluster, 'shop/udp'), '2001:db8::1')
 })
 
-test('AddressReservation: a Service that binds it for sharing gets the address once the owner is created', () => {
+test('a Service that binds an AddressReservation in order to share it gets the address once the owning Service is created', () => {
   const cluster = new AllocatorFixture(POOLS)
   cluster.reserve(door({ service: 'shop/web' }))
   const udp = withSharing('k', 'UDP/53')

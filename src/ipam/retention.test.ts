@@ -72,14 +72,14 @@ const NEXT_SERVICE_CASES = [
 ] as const
 
 for (const { name, nextService, address } of NEXT_SERVICE_CASES) {
-  test(`address retention: ${name}`, () => {
+  test(`in a pool that retains the addresses of deleted Services, ${name}`, () => {
     const cluster = createClusterAfterDeletion([{ ...buildRetainingPool(), allowExternalIps: true }])
     cluster.apply(nextService)
     assert.equal(getAddresses(cluster, nextService.key), address)
   })
 }
 
-test("address retention: the error names the administrator's command and clears when retention expires", () => {
+test('the error for requesting a retained address names the command for the administrator and clears when the retention expires', () => {
   const cluster = createClusterAfterDeletion()
   cluster.apply(buildService('bank/web', requestFirstAddress))
   assert.deepEqual(cluster.results.get('bank/web')?.error, {
@@ -93,14 +93,14 @@ test("address retention: the error names the administrator's command and clears 
   assert.equal(getAddresses(cluster, 'bank/web'), '192.0.2.1')
 })
 
-test('address retention: an exhausted pool reassigns the address to a PreferDualStack Service even while another Service is pending', () => {
+test('an exhausted pool reassigns a retained address to a PreferDualStack Service even while another Service is pending', () => {
   const cluster = createClusterAfterDeletion([buildRetainingPool('192.0.2.1/32 2001:db8::1/128')])
   cluster.apply(buildService('bank/a', PREFER_DUAL_STACK), buildService('bank/b'))
   assert.equal(getAddresses(cluster, 'bank/a'), '192.0.2.1,2001:db8::1')
   assert.match(listEventMessages(cluster, 'retainedAddressReassigned').join(), /no other address was free/)
 })
 
-test('address retention: nothing is retained when retainFor is unset or removed', () => {
+test('a pool retains no addresses of deleted Services when retainFor is unset or removed', () => {
   const plain = [buildPool('p', '192.0.2.1-192.0.2.3')]
   const changed = createClusterAfterDeletion()
   changed.configure(plain)
@@ -111,7 +111,7 @@ test('address retention: nothing is retained when retainFor is unset or removed'
   }
 })
 
-test('address retention: survives deleting the pool before the Service and recreating both', () => {
+test('a retained address survives when the pool is deleted before the Service and both are recreated', () => {
   const cluster = new AllocatorFixture([buildRetainingPool()], [buildService('shop/web')])
   cluster.configure([])
   cluster.delete('shop/web')
@@ -121,7 +121,7 @@ test('address retention: survives deleting the pool before the Service and recre
   assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.1')
 })
 
-test('address retention: an exhausted pool reassigns the oldest address with an event, after other pools are used up', () => {
+test('an exhausted pool reassigns its oldest retained address and records an Event, but only after other pools are used up', () => {
   const cluster = new AllocatorFixture(
     [buildRetainingPool(), buildPool('q', '198.51.100.1/32')],
     ['a', 'b', 'c'].map((name) => buildService(name)),
@@ -142,7 +142,7 @@ test('address retention: an exhausted pool reassigns the oldest address with an 
   assert.equal(cluster.table.getUsage('p', 'ipv4').retained, 1)
 })
 
-test('address retention: in an exhausted pool, a recreated Service precedes a new Service in the same pass', () => {
+test('in an exhausted pool with address retention, a recreated Service is served before a new Service in the same pass', () => {
   const cluster = createClusterAfterDeletion([buildRetainingPool('192.0.2.1/32')])
   cluster.apply(buildService('bank/web'), buildService('shop/web', { createdMs: 1 }))
   assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.1')
@@ -157,7 +157,7 @@ const buildSharer = (key: string, port: string, sharing = 'dns') =>
     }),
   })
 
-test('address retention: a shared address is retained with its ports and sharing key', () => {
+test('the shared address of a deleted Service is retained together with its ports and sharing key', () => {
   const cluster = new AllocatorFixture(
     [buildRetainingPool()],
     [buildSharer('shop/tcp', 'TCP/53'), buildSharer('shop/udp', 'UDP/53')],
@@ -170,7 +170,7 @@ test('address retention: a shared address is retained with its ports and sharing
   assert.deepEqual([...cluster.table.listHolders('192.0.2.1')].toSorted(), ['bank/fits', 'shop/tcp', 'shop/udp'])
 })
 
-test("address retention: warns and does not restore an address that is in another Service's status in the namespace", () => {
+test('the allocator warns and does not restore a retained address that is in the status of another Service in the namespace', () => {
   const cluster = createClusterAfterDeletion()
   cluster.applyForeign(buildService('shop/gateway', withIngressIps('192.0.2.1')))
   cluster.apply(buildService('shop/web'))
@@ -181,7 +181,7 @@ test("address retention: warns and does not restore an address that is in anothe
   )
 })
 
-test('address retention: restores both IP families and adds a newly requested family', () => {
+test('a recreated Service gets its retained addresses of both IP families back, and an address of a newly requested family is added', () => {
   const cluster = new AllocatorFixture(
     [buildRetainingPool('192.0.2.1-192.0.2.3 2001:db8::/126')],
     [buildService('a', PREFER_DUAL_STACK), buildService('b', PREFER_DUAL_STACK), buildService('c')],
@@ -194,7 +194,7 @@ test('address retention: restores both IP families and adds a newly requested fa
   )
 })
 
-test('address retention: a tenant that churns Services evicts only its own retained addresses', () => {
+test('a tenant that repeatedly creates and deletes Services evicts only its own retained addresses', () => {
   const cluster = createClusterAfterDeletion([buildRetainingPool('10.0.0.0/8')])
   for (let count = 0; count < 2 * MAX_RETAINED.perNamespace; count++) {
     cluster.apply(buildService(`greedy/s${count}`))
@@ -204,7 +204,7 @@ test('address retention: a tenant that churns Services evicts only its own retai
   assert.equal(cluster.table.reservations.getRecord('shop/web')?.state, 'Retained')
 })
 
-test('previous address: Services keep their addresses when a pool is deleted and recreated under another name', () => {
+test('Services get their previous addresses back when a pool is deleted and recreated under another name', () => {
   const names = ['e', 'c', 'a', 'd', 'b']
   const cluster = new AllocatorFixture([buildPool('old', '192.0.2.0/28')])
   for (const name of names) cluster.apply(buildService(name))
@@ -218,7 +218,7 @@ test('previous address: Services keep their addresses when a pool is deleted and
   assert.equal(cluster.table.reservations.getRecord('default/a'), undefined)
 })
 
-test('previous address: is available to other Services and is forgotten when the Service is deleted', () => {
+test("the allocator may give a Service's previous address to other Services, and forgets it when the Service is deleted", () => {
   const cluster = new AllocatorFixture([buildPool('p', '192.0.2.0/28')], [buildService('a'), buildService('b')])
   cluster.apply(buildService('a', { type: 'ClusterIP' }), buildService('b', { type: 'ClusterIP' }))
   cluster.apply(buildService('c'))
@@ -245,7 +245,7 @@ const RENAME_CASES = [
 ] as const
 
 for (const { name, count, laterMs, renamed } of RENAME_CASES) {
-  test(`previous address: is restored when a pool with retainFor is recreated under another name and ${name}`, () => {
+  test(`a Service's previous address is restored when a pool with retainFor is recreated under another name and ${name}`, () => {
     const services = Array.from({ length: count }, (_, at) =>
       buildService(`s${at}`, withIngressIps(`10.0.${at >> 7}.${255 - (at % 128)}`)),
     )
@@ -258,7 +258,7 @@ for (const { name, count, laterMs, renamed } of RENAME_CASES) {
   })
 }
 
-test('address retention: the event names the sharing conflict when a Service is recreated with another sharing key', () => {
+test('when a Service with a retained address is recreated with another sharing key, the Event names the sharing conflict', () => {
   const cluster = new AllocatorFixture(
     [buildRetainingPool()],
     [buildSharer('shop/tcp', 'TCP/53'), buildSharer('shop/udp', 'UDP/53')],
@@ -282,7 +282,7 @@ function retain(cluster: AllocatorFixture, keys: readonly string[]): void {
 const isRetained = (cluster: AllocatorFixture, key: string) =>
   cluster.table.reservations.getRecord(key)?.state === 'Retained'
 
-test('address retention: an exhausted pool reassigns from the same namespace first, then from the namespace that retains most', () => {
+test("an exhausted pool reassigns retained addresses of the requester's namespace first, then of the namespace that retains the most", () => {
   const keys = ['bank/a', 'big/a', 'big/b', 'big/c', 'shop/a']
   const cluster = new AllocatorFixture([buildRetainingPool('192.0.2.1-192.0.2.5')])
   retain(cluster, keys)
@@ -298,7 +298,7 @@ for (const { requester, loser } of [
   { requester: 'shop/x', loser: 'shop/a' },
   { requester: 'other/x', loser: 'big/a' },
 ] as const) {
-  test(`address retention: with several exhausted pools, ${requester} gets the retained address of ${loser}`, () => {
+  test(`with several exhausted pools, the Service ${requester} gets the retained address of the deleted Service ${loser}`, () => {
     const ranges = ['192.0.2.1/32', '192.0.2.2/31', '192.0.2.4/32']
     const cluster = new AllocatorFixture(
       ranges.map((range, index) => buildPool(`p${index}`, range, { retainMs: HOUR_MS })),
@@ -313,7 +313,7 @@ for (const { requester, loser } of [
   })
 }
 
-test('address retention: two namespaces that churn shared addresses in an exhausted pool cost others only one retained address', () => {
+test('two namespaces that keep recreating Services with shared addresses in an exhausted pool evict only one retained address of others', () => {
   const cluster = new AllocatorFixture([buildRetainingPool('192.0.2.1-192.0.2.6')])
   const keys = [0, 1, 2, 3, 4, 5].map((index) => `bank/s${index}`)
   retain(cluster, keys)
@@ -328,7 +328,7 @@ test('address retention: two namespaces that churn shared addresses in an exhaus
   assert.equal(keys.filter((key) => !isRetained(cluster, key)).length, 1)
 })
 
-test("RetentionTracker evicts no other namespace's address at the total limit and leaves capacity for a new namespace", () => {
+test("at the total limit of retained addresses, RetentionTracker evicts no other namespace's address and leaves capacity for a new namespace", () => {
   const cluster = createClusterAfterDeletion([buildRetainingPool('10.0.0.0/8')])
   for (let count = 0; count < MAX_RETAINED.total + 500; count++) retain(cluster, [`greedy${count % 25}/s${count}`])
   retain(cluster, ['bank/web'])

@@ -102,7 +102,8 @@ const UPDATE_CASES: Readonly<{
   },
 ]
 for (const { name, current, desired, expected } of UPDATE_CASES) {
-  test(`needsStatusUpdate ${name}`, () => assert.equal(needsStatusUpdate(current, desired), expected))
+  test(`the check whether a Service's status must be rewritten (needsStatusUpdate) ${name}`, () =>
+    assert.equal(needsStatusUpdate(current, desired), expected))
 }
 
 const buildService = (status: unknown, annotations: Record<string, string> = {}): KubeObject => ({
@@ -140,7 +141,8 @@ const PARSE_CASES: Readonly<{ name: string; object: KubeObject; expected: Servic
   },
 ]
 for (const { name, object, expected } of PARSE_CASES) {
-  test(`parseServiceStatus ${name}`, () => assert.deepEqual(parseServiceStatus(object), expected))
+  test(`when reading the status of a Service, parseServiceStatus ${name}`, () =>
+    assert.deepEqual(parseServiceStatus(object), expected))
 }
 
 test('buildDesiredStatus keeps AddressAssigned True, with the error as reason, for an invalid request that keeps its address', () => {
@@ -178,7 +180,7 @@ test('buildStatusWrite preserves other conditions and updates lastTransitionTime
   assert.deepEqual(recovered.annotations, { [ALLOCATED_FROM_POOL_ANNOTATION]: 'a' })
 })
 
-test('parseServiceStatus round-trips the output of buildStatusWrite', () => {
+test('parseServiceStatus reads back the Service status that buildStatusWrite produces', () => {
   const write = buildStatusWrite(buildService({}), WITH_ADDRESS, 'now')
   assert.deepEqual(
     parseServiceStatus(buildService(write.status, { [ALLOCATED_FROM_POOL_ANNOTATION]: 'a' })),

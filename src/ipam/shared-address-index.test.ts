@@ -4,13 +4,13 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { SharedAddressIndex } from './pool-usage.ts'
 
-test('SharedAddressIndex finds no address when it is empty', () => {
+test('an empty SharedAddressIndex finds no address to share', () => {
   const shared = new SharedAddressIndex()
   assert.ok(shared.isEmpty)
   assert.equal(shared.findFirstWithFreePorts(['TCP/80']), null)
 })
 
-test('SharedAddressIndex returns the first address for a Service without ports', () => {
+test('SharedAddressIndex offers the first shareable address to a Service without ports', () => {
   const shared = new SharedAddressIndex()
   shared.occupy(7n, ['TCP/80'])
   shared.occupy(3n, ['TCP/80'])

@@ -115,7 +115,7 @@ test('parseAdmissionReview rejects an unterminated string in linear time', () =>
   assert.ok(performance.now() - started < 2000)
 })
 
-test('parseAdmissionReview returns the operation and both objects with normalized metadata', () => {
+test('parseAdmissionReview returns the operation and the new and old objects, with normalized metadata', () => {
   const body = buildAdmissionBody({
     uid: 'u',
     operation: 'UPDATE',
@@ -168,11 +168,11 @@ const INVALID_CONVERSION_CASES: readonly Readonly<{ name: string; body: string; 
   },
 ]
 for (const { name, body, message } of INVALID_CONVERSION_CASES) {
-  test(`parseConversionReview rejects ${name}`, () =>
+  test(`the conversion webhook's ConversionReview parser rejects ${name}`, () =>
     assert.deepEqual(parseConversionReview(body), { ok: false, message }))
 }
 
-test('parseConversionReview returns the objects unchanged', () => {
+test('parseConversionReview returns the objects of a ConversionReview unchanged', () => {
   const request = { uid: 'u', desiredAPIVersion: 'metallb.io/v1beta2', objects: [OBJECT] }
   assert.deepEqual(parseConversionReview(buildConversionBody(request)), {
     ok: true,

@@ -38,7 +38,7 @@ const TOKEN_REVIEW_CASES: Readonly<{ name: string; status: unknown; expected: Us
   },
 ]
 for (const { name, status, expected } of TOKEN_REVIEW_CASES) {
-  test(`reviewToken ${name}`, async () => {
+  test(`when authenticating a bearer token with a TokenReview, reviewToken ${name}`, async () => {
     const { api, requests } = createFakeApi(status)
     assert.deepEqual(await reviewToken(api, 'secret'), expected)
     const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenReview', spec: { token: 'secret' } }

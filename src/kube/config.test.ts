@@ -162,7 +162,7 @@ const TOKEN_CASES: Readonly<{ name: string; user: object; files: Readonly<Record
   { name: 'read from tokenFile', user: { tokenFile: 't' }, files: { t: 'x\r\n' } },
 ]
 for (const { name, user, files } of TOKEN_CASES) {
-  test(`Credentials strips the trailing newline from a token ${name}`, async () => {
+  test(`the Kubernetes client's credentials strip the trailing newline from a token ${name}`, async () => {
     const root = writeTempFiles({ ...files, config: JSON.stringify(buildKubeconfig(user, CLUSTER_WITHOUT_CA)) })
     const credentials = new Credentials(await readKubeconfig(join(root, 'config')), 0)
     assert.equal(credentials.authorization, 'Bearer x')

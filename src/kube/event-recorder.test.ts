@@ -92,7 +92,7 @@ test('EventRecorder allows a burst of 25 Events per object, then one every five 
   assert.equal(api.requests.length, 27)
 })
 
-test('EventRecorder drops an Event on a permanent error, and throws a transient error without consuming a token', async () => {
+test('EventRecorder drops an Event on a permanent error, and throws a transient error without using up its rate limit', async () => {
   const { api, recorder, sent: getSentMethods } = createFixture()
   api.responses.push(createApiError('forbidden'), ...Array.from({ length: 30 }, () => createApiError('unavailable')))
   await recorder.write(event)

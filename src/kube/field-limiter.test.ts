@@ -98,7 +98,7 @@ function trim(resource: ApiResource, object: unknown) {
 
 for (const { resource, sample, maxChars } of TENANT_KIND_CASES) {
   const paths = listPaths(sample)
-  test(`ObjectTrimmer bounds the size of a ${resource.kind} whichever field is inflated`, () => {
+  test(`ObjectTrimmer limits the size of a watched ${resource.kind} no matter which of its fields is oversized`, () => {
     for (const path of paths) {
       for (const [name, inflation] of Object.entries(INFLATIONS)) {
         const { length } = JSON.stringify(trim(resource, inflate(sample, path, inflation)))
@@ -107,7 +107,7 @@ for (const { resource, sample, maxChars } of TENANT_KIND_CASES) {
     }
   })
 
-  test(`ObjectTrimmer bounds the size of a ${resource.kind} with several inflated fields`, () => {
+  test(`ObjectTrimmer limits the size of a watched ${resource.kind} that has several oversized fields`, () => {
     const step = fc.tuple(fc.constantFrom(...paths), fc.constantFrom(...Object.values(INFLATIONS).slice(0, 3)))
     const property = fc.property(fc.array(step, { minLength: 2, maxLength: 8 }), (steps) => {
       const object = steps.reduce<unknown>((before, [path, inflation]) => inflate(before, path, inflation), sample)
@@ -134,7 +134,7 @@ for (const { field, create } of [
   { field: 'status.conditions', create: (count: number) => createList(count, { type: 'a' }) },
   { field: 'status.loadBalancer.ingress', create: (count: number) => createList(count, { ip: '192.0.2.1' }) },
 ] as const) {
-  test(`ObjectTrimmer keeps ${field} intact up to its limit and marks it as truncated beyond that`, () => {
+  test(`the trimming of watched Kubernetes objects keeps ${field} intact up to its size limit and marks it as truncated beyond that`, () => {
     const path = field.split('.')
     const trimWith = (count: number) =>
       trim(
@@ -155,7 +155,7 @@ test('ObjectTrimmer keeps MetalLB annotations among thousands of short third-par
   assert.equal(metadata.truncated, undefined)
 })
 
-test('ObjectTrimmer does not truncate an invalid address to a valid one, and keeps a padded source range', () => {
+test('ObjectTrimmer never turns an invalid address into a valid one by truncating it, and keeps a source range padded with whitespace', () => {
   const padding = ' '.repeat(1000)
   const spec = { loadBalancerIP: `192.0.2.1${padding}x`, loadBalancerSourceRanges: [`${padding}10.0.0.0/8`] }
   const trimmed = trim(SERVICES, { metadata: {}, spec })
@@ -175,7 +175,7 @@ test('ObjectTrimmer drops nodeName from endpoints once the node names exceed the
   assert.deepEqual(trimmed.metadata.truncated, ['endpoints'])
 })
 
-test('ObjectTrimmer retains no substring that keeps its original string in memory', () => {
+test('a trimmed Kubernetes object contains no substring that keeps the original long string in memory', () => {
   setFlagsFromString('--expose-gc')
   const collectGarbage: () => void = runInNewContext('gc')
   const measureHeap = () => {

@@ -19,7 +19,7 @@ const SELECTOR_CASES: Readonly<{ selector: string; expected: boolean }>[] = [
   { selector: 'spec.constructor=x', expected: false },
 ]
 for (const { selector, expected } of SELECTOR_CASES) {
-  test(`compileFieldSelector evaluates ${selector}`, () =>
+  test(`compileFieldSelector evaluates the Kubernetes field selector ${selector} against an object`, () =>
     assert.equal(compileFieldSelector(selector)(OBJECT), expected))
 }
 for (const object of [null, 'x', [], { spec: null }]) {

@@ -321,7 +321,7 @@ const TRANSITION_CASES: readonly TransitionCase[] = [
   },
 ]
 for (const { name, before, event, expected, wakeMs } of TRANSITION_CASES) {
-  test(`leader election state machine: ${name}`, () => {
+  test(`the state machine for Lease-based leader election makes the expected transition: ${name}`, () => {
     const [, actions] = stepLeaderElection(before, event)
     const actionTypes = actions.flatMap(({ type }) => (type === 'wake' ? [] : [type]))
     assert.equal(actionTypes.join(' '), expected)
@@ -338,7 +338,7 @@ test('holdsLease is true only for a leader strictly before the renew deadline', 
   assert.equal(holdsLease({ ...leading, role: 'follower' }, 0), false)
 })
 
-test("heldUntilMs follows the holder's last observed renewal or release and is not extended by failed acquisitions", () => {
+test("the time until which the leader Lease counts as held follows the holder's last renewal or release, not failed acquisitions", () => {
   const [held] = stepLeaderElection(fresh, { type: 'observed', record: buildLease('you', '5'), atMs: 3 })
   const [failed] = stepLeaderElection(stepLeaderElection(held, { type: 'timer', atMs: 4003 })[0], {
     type: 'failed',

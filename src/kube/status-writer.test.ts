@@ -84,7 +84,7 @@ const OUTCOME_CASES = [
   { code: 'conflict', type: 'outdated' },
 ] as const
 for (const { code, type } of OUTCOME_CASES) {
-  test(`KubeStatusWriter maps the error ${code} to the outcome ${type}`, async () => {
+  test(`KubeStatusWriter maps the API error ${code} of a status write to the outcome ${type}`, async () => {
     const { writer } = createFixture([createApiError(code)])
     assert.deepEqual(await writer.writeStatus(web), { type })
   })
@@ -95,7 +95,7 @@ test('KubeStatusWriter rethrows other API errors for the caller to retry', async
   await assert.rejects(writer.writeStatus(web), { kind: { code: 'unavailable', status: 503, retryAfterMs: null } })
 })
 
-test('KubeStatusWriter sends nothing without the Lease', async () => {
+test('KubeStatusWriter sends no status writes while this replica does not hold the leader Lease', async () => {
   const { api, writer, state: leadership } = createFixture()
   leadership.mayWrite = false
   await assert.rejects(writer.writeStatus(web), { kind: { code: 'notLeading' } })
@@ -133,7 +133,7 @@ test('KubeStatusWriter creates a missing ConfigurationState with labels and owne
   })
 })
 
-test('a ConfigurationState whose CRD lacks a field is written without our fields, and marked as outdated', async () => {
+test('a ConfigurationState whose CRD lacks a field is written without the metallb-ts fields and marked as outdated', async () => {
   const unknownField = new KubeError(createApiError('invalid').kind, '.status.drain: field not declared in schema')
   const { api, writer } = createFixture([unknownField, {}])
   const condition = { type: 'configReconcilerValid', lastTransitionTime: '2026-01-31T12:00:00Z' }

@@ -102,7 +102,7 @@ for (const { name, run, expected } of SCENARIOS) {
   test(name, () => assert.deepEqual(run(new StoreFixture()), expected))
 }
 
-test('ObjectVersionStore tracks at most maxObjects, and a deletion frees a slot', () => {
+test('ObjectVersionStore tracks at most maxObjects Kubernetes objects, and a deletion frees a slot', () => {
   const versions = new ResourceVersionTracker()
   const store = new ObjectVersionStore(versions, new ObjectTrimmer(SERVICES), 2)
   const delivered = ['a', 'b', 'c'].flatMap((name) => formatEvent(store.apply(buildService(name, 1))))
@@ -116,7 +116,7 @@ test('ObjectVersionStore tracks at most maxObjects, and a deletion frees a slot'
   )
 })
 
-test('applying the events of ObjectVersionStore always reproduces the last list', () => {
+test('replaying the events that ObjectVersionStore emits always reproduces the most recent list of Kubernetes objects', () => {
   const lists = fc.array(fc.dictionary(fc.constantFrom('a', 'b', 'c', 'd'), fc.boolean()), { maxLength: 8 })
   fc.assert(
     fc.property(lists, (rounds) => {

@@ -200,11 +200,11 @@ const KIND_CASES: Readonly<{ resource: ApiResource; object: object; expected: ob
   },
 ]
 for (const { resource, object, expected } of KIND_CASES) {
-  test(`ObjectTrimmer keeps only the needed fields of a ${resource.kind}`, () =>
+  test(`the trimming of watched Kubernetes objects keeps only the needed fields of a ${resource.kind}`, () =>
     assert.deepEqual(new ObjectTrimmer(resource).trim(object), expected))
 }
 
-test('ObjectTrimmer keeps the short and MetalLB annotations out of 250 kB of annotations', () => {
+test('out of 250 kB of annotations on a watched object, ObjectTrimmer keeps the short ones and the MetalLB ones', () => {
   const importantAnnotations = {
     'metallb.io/address-pool': 'gold',
     'external-dns.kubernetes.io/hostname': 'web.example.com',
@@ -285,7 +285,7 @@ test('ObjectTrimmer treats __proto__ and constructor as ordinary label keys', ()
 
 const FIELD_NAMES = ['spec', 'status', 'endpoints', 'conditions', 'addresses', 'ports', 'selector', 'data', 'nodeName']
 
-test('ObjectTrimmer returns well-formed metadata for any input that has a name', () => {
+test('ObjectTrimmer returns well-formed metadata for any Kubernetes object that has a name', () => {
   const anything = fc.oneof(
     fc.jsonValue({ maxDepth: 3 }),
     fc.dictionary(fc.constantFrom(...FIELD_NAMES), fc.jsonValue()),

@@ -90,7 +90,7 @@ const TIMEOUT_CASES: Readonly<{
   },
 ]
 for (const { name, options, timeoutSeconds, timeoutMs } of TIMEOUT_CASES) {
-  test(`ResourceWatch uses ${name}`, async () => {
+  test(`for its watch requests to the API server, ResourceWatch uses ${name}`, async () => {
     const { request } = await runWatch('', options)
     const query = {
       labelSelector: 'a=b',
@@ -142,7 +142,7 @@ const RESPONSE_CASES: Readonly<{
   },
 ]
 for (const { name, lines, expected } of RESPONSE_CASES) {
-  test(`ResourceWatch tracks its position when it receives ${name}`, async () => {
+  test(`ResourceWatch tracks the resourceVersion at which to resume when the watch stream contains ${name}`, async () => {
     const { position, sawBookmark, batches, failure } = await runWatch(lines, { hasBookmarks: false, random: 0 })
     assert.deepEqual({ position, sawBookmark, batches }, expected)
     const shouldFail = /oops|ERROR/.test(lines)
@@ -191,13 +191,13 @@ const BATCHING_CASES: Readonly<{
   },
 ]
 for (const { name, chunks, expected, expectedPosition } of BATCHING_CASES) {
-  test(`ResourceWatch delivers batchable events ${name}`, async () => {
+  test(`ResourceWatch delivers the Kubernetes watch events that it has batched ${name}`, async () => {
     const { delivered, position } = await runWatch(chunks)
     assert.deepEqual([delivered, position], [expected, expectedPosition])
   })
 }
 
-test('ResourceWatch batches at most 128 events', async () => {
+test('ResourceWatch delivers at most 128 Kubernetes watch events in one batch', async () => {
   const { delivered } = await runWatch([...Array.from({ length: 130 }, (_, at) => buildBatchableEvent(8 + at)), 5000])
   assert.deepEqual(delivered.slice(-2), ['136@0', '137@1000'])
 })

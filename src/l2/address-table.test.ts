@@ -90,7 +90,7 @@ for (const { name, steps } of SCENARIOS) {
   })
 }
 
-test('ClaimedAddressTable iterates over each claimed address once', () => {
+test("the Layer 2 responder's address table iterates over each announced address once", () => {
   const claims = new ClaimedAddressTable()
   claims.set('s', [buildClaim(A), buildClaim(B, ['eth0'])])
   claims.set('t', [buildClaim(A)])

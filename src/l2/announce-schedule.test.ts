@@ -12,7 +12,7 @@ function collectRounds(schedule: AnnounceSchedule, until = 20_000, from = 0): [n
   return sent
 }
 
-test('AnnounceSchedule sends five rounds per address, 1.1 s apart, the first immediately', () => {
+test('AnnounceSchedule sends five rounds of gratuitous announcements per address, 1.1 s apart, the first immediately', () => {
   const schedule = new AnnounceSchedule()
   schedule.announce('7', 0)
   assert.deepEqual(collectRounds(schedule), [
@@ -25,7 +25,7 @@ test('AnnounceSchedule sends five rounds per address, 1.1 s apart, the first imm
   assert.equal(schedule.nextMs(), undefined)
 })
 
-test('AnnounceSchedule restarts the rounds when an address is announced again', () => {
+test('AnnounceSchedule restarts the rounds of gratuitous announcements when an address is announced again', () => {
   const schedule = new AnnounceSchedule()
   schedule.announce('7', 0)
   assert.deepEqual(collectRounds(schedule, 1500), [
@@ -42,7 +42,7 @@ test('AnnounceSchedule restarts the rounds when an address is announced again', 
   ])
 })
 
-test('AnnounceSchedule.repeat adds one round only if no rounds are pending', () => {
+test('AnnounceSchedule.repeat adds one round of gratuitous announcements only if no rounds are pending', () => {
   const schedule = new AnnounceSchedule()
   schedule.repeat('7', 100)
   assert.deepEqual(collectRounds(schedule), [[100, '7']])
@@ -51,7 +51,7 @@ test('AnnounceSchedule.repeat adds one round only if no rounds are pending', () 
   assert.equal(collectRounds(schedule).length, 5)
 })
 
-test('AnnounceSchedule.cancel drops the remaining rounds of an address', () => {
+test('AnnounceSchedule.cancel drops the remaining rounds of gratuitous announcements for an address', () => {
   const schedule = new AnnounceSchedule()
   schedule.announce('7', 0)
   schedule.announce('8', 10)
@@ -63,7 +63,7 @@ test('AnnounceSchedule.cancel drops the remaining rounds of an address', () => {
   assert.deepEqual(collectRounds(schedule, 1200), [[1110, '8']])
 })
 
-test('AnnounceSchedule returns a long list of due addresses in batches', () => {
+test('AnnounceSchedule returns a long list of addresses that are due for a gratuitous announcement in batches', () => {
   const schedule = new AnnounceSchedule()
   for (let ip = 0; ip < 10; ip++) schedule.announce(String(ip), 0)
   assert.deepEqual(
@@ -77,7 +77,7 @@ test('AnnounceSchedule returns a long list of due addresses in batches', () => {
   )
 })
 
-test('AnnounceSchedule does not send missed rounds back to back', () => {
+test('AnnounceSchedule does not send missed rounds of gratuitous announcements back to back', () => {
   const schedule = new AnnounceSchedule()
   schedule.announce('7', 0)
   schedule.takeDue(0, 1)
@@ -85,7 +85,7 @@ test('AnnounceSchedule does not send missed rounds back to back', () => {
   assert.equal(schedule.nextMs(), 4550)
 })
 
-test('AnnounceSchedule returns no address before its round is due', () => {
+test('AnnounceSchedule returns no address before its next round of gratuitous announcements is due', () => {
   const schedule = new AnnounceSchedule()
   schedule.announce('7', 100)
   assert.deepEqual(schedule.takeDue(99, 10), [])

@@ -154,7 +154,7 @@ test('AddressConflictDetector.listActive returns confirmed conflicts of the last
   assert.deepEqual([...detector.listActive(5000)], [], 'the address was released')
 })
 
-test('AddressConflictDetector does not report two frames that are more than an hour apart', () => {
+test('AddressConflictDetector reports no conflict for two conflicting ARP/NDP frames that are more than an hour apart', () => {
   const detector = new AddressConflictDetector({ isMember: () => false })
   const claim = { ip: IP, mac: EXTERNAL_MAC, link: 'eth0' }
   detector.track(IP)

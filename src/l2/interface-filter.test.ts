@@ -37,7 +37,7 @@ const MACS: Readonly<{ name: string; mac: string; isUsed: boolean }>[] = [
   { name: 'a NIC just outside the HSRP range for IPv6', mac: '00:05:73:a0:10:00', isUsed: true },
 ]
 for (const { name, mac, isUsed } of MACS) {
-  test(`filterExcludedLinks: a link with the MAC address of ${name} is ${isUsed ? 'used' : 'not used'}`, () =>
+  test(`for Layer 2 announcements, an interface with the MAC address of ${name} is ${isUsed ? 'used' : 'not used'}`, () =>
     assert.equal(filterExcludedLinks([buildLink({ mac })], []).has('eth0'), isUsed))
 }
 
@@ -68,7 +68,7 @@ const EXCLUDES: Readonly<{ name: string; exclude: RegExp[]; expected: string[] }
   { name: 'matches a pattern with the global flag against every name', exclude: [/eth/g], expected: ['lo'] },
 ]
 for (const { name, exclude, expected } of EXCLUDES) {
-  test(`filterExcludedLinks ${name}`, () => {
+  test(`when excluding network interfaces from Layer 2 announcements, filterExcludedLinks ${name}`, () => {
     const links = ['eth0', 'veth12', 'lo'].map((of, index) => buildLink({ name: of, index, up: false }))
     assert.deepEqual([...filterExcludedLinks(links, exclude).keys()], expected)
   })
@@ -90,7 +90,7 @@ const UNUSABLE: readonly Readonly<{ fields: Partial<Link>; protocol?: 'ndp'; tex
   { fields: {}, text: /no packet socket/ },
 ]
 for (const { fields, protocol = 'arp', text } of UNUSABLE) {
-  test(`findUnusableInterfaces names the reason: ${text.source}`, () => {
+  test(`findUnusableInterfaces explains why an interface cannot be used for Layer 2 announcements: ${text.source}`, () => {
     const one = buildLink(fields)
     const node = { links: [one, BRIDGE, BOND, VRF], exclude: [/^veth/], hasSocket: (name: string) => name === 'br0' }
     assert.match(describeUnusableInterfaces(findUnusableInterfaces(protocol, [one.name, 'br0'], node)), text)

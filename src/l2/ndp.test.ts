@@ -104,7 +104,7 @@ test('decodeNdpFrame parses a captured duplicate address detection probe and ign
   })
 })
 
-test('buildUnsolicitedAdvertisement addresses all nodes from the link-local address and sets only the override flag', () => {
+test('an unsolicited neighbor advertisement goes to all nodes from the link-local address and has only the override flag set', () => {
   assert.deepEqual(decodeNdpFrame(encodeNdpFrame(buildUnsolicitedAdvertisement(VIP, A, 'fe80::1'))), {
     type: 'advertisement',
     destination: '33:33:00:00:00:01',
@@ -125,7 +125,7 @@ const GROUPS: Readonly<{ address: string; destinationIp: string; destination: st
   { address: 'fe80::ff:feab:cdef', destinationIp: 'ff02::1:ffab:cdef', destination: '33:33:ff:ab:cd:ef' },
 ]
 for (const { address, destinationIp, destination } of GROUPS) {
-  test(`getSolicitedNodeGroup maps ${address} to ${destinationIp}`, () =>
+  test(`getSolicitedNodeGroup maps the IPv6 address ${address} to the solicited-node multicast group ${destinationIp}`, () =>
     assert.deepEqual(getSolicitedNodeGroup(address), { destination, destinationIp }))
 }
 

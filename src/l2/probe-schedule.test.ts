@@ -66,7 +66,7 @@ for (const { name, replies, freeMs, expectedProbes } of CASES) {
   })
 }
 
-test('ProbeSchedule returns probes in batches and probes each address once before repeating any', () => {
+test('ProbeSchedule returns ARP/NDP probes in batches and probes each address once before repeating any', () => {
   const schedule = new ProbeSchedule(50)
   const ips = Array.from({ length: 10 }, (_, at) => `10.0.0.${at}`)
   for (const ip of ips) schedule.start(ip, 0)
@@ -75,7 +75,7 @@ test('ProbeSchedule returns probes in batches and probes each address once befor
   assert.deepEqual(schedule.takeDue(0, 4), [])
 })
 
-test('ProbeSchedule.recordReply returns true only for the first reply for an address that is being probed', () => {
+test('ProbeSchedule.recordReply returns true only for the first ARP/NDP reply for an address that is being probed', () => {
   const schedule = new ProbeSchedule(50)
   assert.equal(schedule.recordReply(IP, HOLDER), false)
   schedule.start(IP, 0)

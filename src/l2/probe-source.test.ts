@@ -100,7 +100,7 @@ const CASES: readonly Case[] = [
 ]
 
 for (const { name, addresses: texts = [], link, target = '192.0.2.100', expected } of CASES) {
-  test(`selectProbeSource ${name}`, () => {
+  test(`when choosing the source address of an ARP/NDP probe, selectProbeSource ${name}`, () => {
     const addresses = texts.map((text) => {
       const [address = '', bits] = text.split(/[/?]/)
       return { address, prefixBits: Number(bits), mayFloat: text.endsWith('?') }
@@ -110,7 +110,7 @@ for (const { name, addresses: texts = [], link, target = '192.0.2.100', expected
   })
 }
 
-test('selectProbeSource notices a changed Node address on an unchanged link', () => {
+test('the source address of ARP/NDP probes follows a changed Node address even if the link is unchanged', () => {
   const link = linkOf(0, { name: 'eth0', addresses: [{ address: NODE, prefixBits: 32 }] }, 0)
   const sources = [null, NODE].map((nodeAddress) =>
     selectProbeSource(link, '192.0.2.100', { nodeAddress, isServiceAddress: () => false }),

@@ -108,7 +108,7 @@ function setUp(links: Link[], { exclude = [], repeatMs = 0 }: { exclude?: RegExp
 
 const ROUND = ['eth1 request', 'eth1 reply']
 
-test('L2Responder applies a claim at the end of the tick, replies to ARP, and sends five rounds of gratuitous ARP', async () => {
+test('L2Responder starts serving a new address at the end of the tick, replies to ARP, and sends five rounds of gratuitous ARP', async () => {
   const { responder, sendArpRequest, sent, nextTick, clock } = setUp([link(1)])
   responder.set('ns/s', [buildClaim()])
   assert.deepEqual(sendArpRequest(1), [])
@@ -171,7 +171,7 @@ test('L2Responder stops replying and cancels pending announcements when an addre
   assert.deepEqual(responder.counters().addresses, [])
 })
 
-test('L2Responder.reannounce announces all addresses again, at most once per announcement sequence', async () => {
+test('L2Responder.reannounce announces all addresses again, at most once per sequence of gratuitous announcements', async () => {
   const { responder, sent, nextTick, clock } = setUp([link(1)])
   responder.set('ns/s', [buildClaim()])
   await nextTick()
@@ -227,7 +227,7 @@ test('L2Responder keeps replying but sends no announcements after stopAnnouncing
   assert.deepEqual([sent(), sendArpRequest(1)], [[], ['eth1 reply']])
 })
 
-test('L2Responder keeps an address without re-announcing it when another Service takes over the claim', async () => {
+test('L2Responder keeps an address without re-announcing it when another Service takes the address over', async () => {
   const { responder, sendArpRequest, sent, nextTick, clock } = setUp([link(1)])
   responder.set('ns/s', [buildClaim()])
   await nextTick()
@@ -239,7 +239,7 @@ test('L2Responder keeps an address without re-announcing it when another Service
   assert.deepEqual([sent(), sendArpRequest(1)], [[], ['eth1 reply']])
 })
 
-test('L2Responder replies and announces only on the interface that a claim names', async () => {
+test('L2Responder replies and announces only on the interface that is specified for an address', async () => {
   const { responder, sendArpRequest, sent, nextTick } = setUp([link(1), link(2)])
   responder.set('ns/s', [buildClaim(['eth1'])])
   await nextTick()
@@ -248,7 +248,7 @@ test('L2Responder replies and announces only on the interface that a claim names
   assert.equal(responder.counters().drops.arp.notOnInterface, 1)
 })
 
-test('L2Responder announces only on the new interface when one is added to a claim', async () => {
+test('L2Responder announces an address only on the new interface when an interface is added for that address', async () => {
   const { responder, sent, nextTick, sendArpRequest } = setUp([link(1), link(2)])
   responder.set('ns/s', [buildClaim(['eth1'])])
   await nextTick()
@@ -297,7 +297,7 @@ test('L2Responder treats different spellings of an IPv6 address as one address',
   )
 })
 
-test('L2Responder announces each family of a dual-stack claim only on the links that support it', async () => {
+test('L2Responder announces each address of a dual-stack Service only on the links that support its IP family', async () => {
   const { responder, sent, nextTick } = setUp([buildIpv6Link(), link(2)])
   responder.set('ns/s', [buildClaim(), buildClaim('all', VIP6)])
   await nextTick()
@@ -353,7 +353,7 @@ test('L2Responder does not re-announce when an unrelated address is added to a l
   assert.deepEqual(sent(), [])
 })
 
-test('L2Responder suspends ARP and NDP after a process pause until confirm is called', async () => {
+test('L2Responder suspends ARP and NDP replies after a process pause until the speaker confirms that it still owns its addresses', async () => {
   const { responder, fastPath, sendArpRequest, sendSolicitation, sent, nextTick } = setUp([buildIpv6Link()])
   responder.set('ns/s', [buildClaim(), buildClaim('all', VIP6)])
   await nextTick()
@@ -404,7 +404,7 @@ test('L2Responder neither replies nor announces on an excluded interface', async
   assert.deepEqual([sent(), sendArpRequest(2)], [ROUND, []])
 })
 
-test('L2Responder notifies its listener after a process pause, stays suspended, and re-announces on confirm', async () => {
+test('L2Responder reports a process pause to its listener, stays suspended, and re-announces once its addresses are confirmed', async () => {
   const { responder, fastPath, suspensions, sendArpRequest, sent, nextTick, clock } = setUp([link(1)])
   responder.set('ns/s', [buildClaim()])
   await nextTick()
@@ -416,7 +416,7 @@ test('L2Responder notifies its listener after a process pause, stays suspended, 
   assert.deepEqual([sent(), sendArpRequest(1)], [ROUND, ['eth1 reply']])
 })
 
-test('L2Responder resumes without confirmation after a pause that precedes the first claim', async () => {
+test('L2Responder resumes without confirmation after a process pause that occurs before it serves any address', async () => {
   const { responder, fastPath, suspensions, sendArpRequest, sent, nextTick } = setUp([link(1)])
   fastPath.wakeAfter(3000)
   responder.set('ns/s', [buildClaim()])
@@ -424,7 +424,7 @@ test('L2Responder resumes without confirmation after a pause that precedes the f
   assert.deepEqual([suspensions, sent(), sendArpRequest(1)], [[3000], ROUND, ['eth1 reply']])
 })
 
-test('L2Responder.confirm applies pending changes first, so that a released address gets no reply', async () => {
+test('when it resumes after a pause, L2Responder applies pending changes first, so that a released address gets no reply', async () => {
   const { responder, fastPath, nextTick } = setUp([link(1)])
   responder.set('a', [buildClaim()])
   await nextTick()
@@ -482,7 +482,7 @@ test('L2Responder does not re-announce on other links while it retries a failing
   assert.equal(sent().length, 5 * ROUND.length)
 })
 
-test('L2Responder logs one warning for a claim that has no usable interface', async () => {
+test('L2Responder logs one warning for an address that has no usable interface', async () => {
   const { responder, lines, nextTick } = setUp([link(1)])
   responder.set('ns/s', [buildClaim(['eth8', 'eth9'])])
   await nextTick()
@@ -545,7 +545,7 @@ const SPREAD: readonly Readonly<{ count: number; maxBatch: number }>[] = [
   { count: 10_000, maxBatch: 100 },
 ]
 for (const { count, maxBatch } of SPREAD) {
-  test(`RoundRobinPacer visits each of ${count} items once per interval, at most ${maxBatch} per step`, () => {
+  test(`the pacer of periodic Layer 2 announcements visits each of ${count} items once per interval, at most ${maxBatch} per step`, () => {
     const pacer = new RoundRobinPacer(numbers(count), 1000)
     for (const _ of [1, 2]) {
       const batches = advanceSteps(pacer, 100)
@@ -555,7 +555,7 @@ for (const { count, maxBatch } of SPREAD) {
   })
 }
 
-test('RoundRobinPacer includes added items and skips removed items in the current round', () => {
+test('the pacer of periodic Layer 2 announcements includes added items and skips removed items in the current round', () => {
   const all = numbers(10)
   const pacer = new RoundRobinPacer(all, 1000)
   assert.deepEqual(advanceSteps(pacer, 50).flat(), [0, 1, 2, 3, 4])
@@ -564,11 +564,11 @@ test('RoundRobinPacer includes added items and skips removed items in the curren
   assert.deepEqual(advanceSteps(pacer, 60).flat(), [5, 7, 8, 9, 10, 0])
 })
 
-test('RoundRobinPacer returns only a tenth of the items after a long pause', () => {
+test('the pacer of periodic Layer 2 announcements returns only a tenth of its items after a long pause', () => {
   assert.equal(new RoundRobinPacer(numbers(100), 1000).takeDue(60_000).length, 10)
 })
 
-test('RoundRobinPacer returns nothing for an empty collection and resumes when an item is added', () => {
+test('the pacer of periodic Layer 2 announcements returns nothing while it is empty and resumes when an item is added', () => {
   const all = numbers(0)
   const pacer = new RoundRobinPacer(all, 1000)
   assert.deepEqual(advanceSteps(pacer, 300).flat(), [])

@@ -12,7 +12,7 @@ const CASES = [
 ]
 
 for (const { name, code, reason } of CASES) {
-  test(`formatApiReason ${name}, and parseConditionReason returns the code`, () => {
+  test(`when formatting a code as a Kubernetes reason, formatApiReason ${name}, and parseConditionReason restores the code`, () => {
     assert.equal(formatApiReason(code), reason)
     assert.equal(parseConditionReason(reason), code)
   })

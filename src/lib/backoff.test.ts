@@ -11,7 +11,7 @@ const CASES = [
   { name: 'returns the maximum when the power of two overflows', retry: 5000, expectedMs: 1000 },
 ]
 for (const { name, retry, expectedMs } of CASES) {
-  test(`computeBackoffMs ${name}`, () => {
+  test(`when computing the exponential backoff delay of a retry, computeBackoffMs ${name}`, () => {
     assert.equal(computeBackoffMs(retry, { initialMs: 100, maxMs: 1000 }), expectedMs)
   })
 }

@@ -11,7 +11,7 @@ const CASES: Readonly<{ keys: string; expected: string }>[] = [
   { keys: 'abcad', expected: 'c2 a3 d4' },
 ]
 for (const { keys, expected } of CASES) {
-  test(`setBounded with a limit of three keeps ${expected} after inserting the keys ${keys}`, () => {
+  test(`a map bounded to three entries keeps the keys ${expected} after the keys ${keys} are inserted`, () => {
     const map = new Map<string, number>()
     for (const [value, key] of keys.split('').entries()) setBounded(map, { key, value, maxSize: 3 })
     assert.equal([...map].map((entry) => entry.join('')).join(' '), expected)

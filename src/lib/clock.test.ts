@@ -8,7 +8,7 @@ const DELAY_CASES = [
   { name: 'a delay beyond the range of setTimeout does not fire immediately', delayMs: 2 ** 40, fires: false },
 ]
 for (const { name, delayMs, fires } of DELAY_CASES) {
-  test(`systemClock.after: ${name}, without a process warning`, async (t) => {
+  test(`with the system clock's timer, ${name}, without a Node.js process warning`, async (t) => {
     const warnings: string[] = []
     const onWarning = (warning: Error) => warnings.push(warning.name)
     process.on('warning', onWarning)

@@ -11,7 +11,8 @@ const SOURCE_CASES: readonly Readonly<{ name: string; address: string; source: s
   { name: 'a Unix socket without an address', address: '', source: '' },
 ]
 for (const { name, address, source } of SOURCE_CASES) {
-  test(`getSourceKey derives the client key for ${name}`, () => assert.equal(getSourceKey(address), source))
+  test(`the connection limiter derives the key that identifies a client for ${name}`, () =>
+    assert.equal(getSourceKey(address), source))
 }
 
 /**
@@ -53,7 +54,7 @@ const CASES: readonly Readonly<{ name: string; steps: Step; expected: string }>[
   },
 ]
 for (const { name, steps, expected } of CASES) {
-  test(`ConnectionLimiter with a limit of 4 ${name}`, () => {
+  test(`ConnectionLimiter with a limit of 4 connections ${name}`, () => {
     const limiter = new ConnectionLimiter<string>(4)
     const evicted = steps.split(' ').flatMap((step) => {
       const [, key = '', signs = '', size = '1'] = /^(\w+)(\+*)(?::(\d))?$/.exec(step) ?? []

@@ -22,8 +22,9 @@ const CASES: Readonly<{ name: string; word: string; expected: string | undefined
   { name: 'finds nothing for an overlong word', word: 'a'.repeat(1_000_000), expected: undefined },
 ]
 for (const { name, word, expected } of CASES) {
-  test(`findClosestMatch ${name}`, () => assert.equal(findClosestMatch(word, FIELDS), expected))
+  test(`the "did you mean" lookup for misspelled names ${name}`, () =>
+    assert.equal(findClosestMatch(word, FIELDS), expected))
 }
 
-test('findClosestMatch finds nothing without candidates', () =>
+test('the "did you mean" lookup suggests nothing if there are no candidates', () =>
   assert.equal(findClosestMatch('addresses', []), undefined))

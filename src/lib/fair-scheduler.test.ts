@@ -52,7 +52,7 @@ test('FairScheduler alternates between sources however many tasks one of them qu
   assert.ok(seen.indexOf('b2') < seen.indexOf('a3'), seen.join())
 })
 
-test('FairScheduler runs cheap tasks before an expensive source, even one with a new address', async (t) => {
+test("FairScheduler runs a client's cheap tasks before those of an expensive client, even if that client uses a new source address", async (t) => {
   const { seen, submit } = createFixture(t)
   const cheap = async () => {
     for (const name of ['cheap 1', 'cheap 2', 'cheap 3']) await submit(name, '10.0.0.1', 0)

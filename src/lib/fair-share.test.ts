@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FairQueue, getTenant, interleaveByTenant, TenantQuota } from './fair-share.ts'
 
-test('getTenant returns the part of a key before its last slash', () => {
+test('getTenant returns the part of a work queue key before its last slash as the tenant', () => {
   assert.deepEqual(['shop/web', 'Service/shop/web', 'Node//a', 'all'].map(getTenant), [
     'shop',
     'Service/shop',

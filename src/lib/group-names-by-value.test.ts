@@ -26,12 +26,12 @@ test('groupNames puts names with equal values into one entry, in any input order
   assert.deepEqual(parse(group(reasons)), new Map(reasons))
 })
 
-test('groupNames keeps all of 10,000 Services', () => {
+test('groupNames drops no name when it groups the names of 10,000 Services', () => {
   const reasons = Array.from({ length: 10_000 }, (_, index) => [`some-namespace/some-service-${index}`, 'why'] as const)
   assert.deepEqual(parse(group(reasons)), new Map(reasons))
 })
 
-test('groupNames drops names only from the largest namespace, regardless of sort order', () => {
+test('groupNames truncates a list of object names only in the namespace with the most names, regardless of sort order', () => {
   const flood = Array.from({ length: 10_000 }, (_, index) => [`m/${'x'.repeat(58)}${index}`, 'why'] as const)
   const groups = group([...flood, ['a/db', 'first'], ['z/db', 'last']])
   const parsed = parse(groups)
@@ -39,11 +39,11 @@ test('groupNames drops names only from the largest namespace, regardless of sort
   assert.deepEqual([parsed.get('a/db'), parsed.get('z/db')], ['first', 'last'])
 })
 
-test('groupNames stays within the number of entries that the CRD allows', () => {
+test('groupNames produces no more groups of object names than the CRD allows', () => {
   assert.equal(group(Array.from({ length: 3000 }, (_, index) => [`a/${index}`, `${index}`])).length, 2000)
 })
 
-test('parseNameGroups skips malformed entries and limits the number of names', () => {
+test('parseNameGroups skips malformed entries in a grouped list of object names and limits the number of names', () => {
   const malformed = [null, { names: ['a'] }, { reason: 'x', names: [7, '-flag', 'a\nb', 'x'.repeat(254), 'good'] }]
   assert.deepEqual([...parse(malformed)], [['good', 'x']])
   assert.equal(parse([{ reason: 'x', names: Array.from({ length: 30_000 }, (_, index) => `${index}`) }]).size, 20_000)

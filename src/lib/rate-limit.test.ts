@@ -10,7 +10,7 @@ const CASES = [
   { name: 'caps the tokens at the burst size', bucket: { tokens: 2, atMs: 0 }, expected: 10 },
 ]
 for (const { name, bucket, expected } of CASES) {
-  test(`countTokens ${name}`, () => {
+  test(`the token bucket rate limiter (countTokens) ${name}`, () => {
     assert.equal(countTokens(bucket, { burst: 10, refillMs: 100 }, 5000), expected)
   })
 }

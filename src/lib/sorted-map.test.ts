@@ -61,7 +61,7 @@ test('SortedMap updates leave earlier versions unchanged', () => {
   assert.deepEqual([getEntryByIndex(before, 0)?.value, getEntryByIndex(before, 1)?.value], ['a', 'b'])
 })
 
-test('removeEntry returns the identical map for a missing key', () => {
+test('removing a missing key from a SortedMap returns the same map instance', () => {
   const tree = insertEntry(insertEntry(null, 1n, null), 3n, null)
   assert.equal(removeEntry(tree, 2n), tree)
 })

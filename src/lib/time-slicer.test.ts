@@ -14,7 +14,7 @@ async function runWorker(slicer: TimeSlicer, steps: number, iteration: () => num
   return iterations
 }
 
-test('TimeSlicer limits concurrent tasks to one shared slice per event loop iteration and lets all of them finish', async () => {
+test('TimeSlicer makes concurrent tasks share one time slice per event loop iteration and lets all of them finish', async () => {
   const slicer = new TimeSlicer()
   let iteration = 0
   let next = setImmediate(function count() {
@@ -35,7 +35,7 @@ test('TimeSlicer limits concurrent tasks to one shared slice per event loop iter
   )
 })
 
-test('TimeSlicer does not interrupt short work', async () => {
+test('TimeSlicer does not yield to the event loop during work that is shorter than a time slice', async () => {
   const slicer = new TimeSlicer()
   assert.equal(slicer.isExhausted, false)
   await new Promise(setImmediate)

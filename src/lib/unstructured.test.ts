@@ -16,10 +16,11 @@ const PATH_CASES: readonly Readonly<{ name: string; path: readonly string[]; exp
   { name: 'reads __proto__ as an ordinary key', path: ['__proto__', 'b'], expected: 'own' },
 ]
 for (const { name, path, expected } of PATH_CASES) {
-  test(`getNestedField ${name}`, () => assert.deepEqual(getNestedField(OBJECT, ...path), expected))
+  test(`when reading a field of an untyped Kubernetes object by path, getNestedField ${name}`, () =>
+    assert.deepEqual(getNestedField(OBJECT, ...path), expected))
 }
 
-test('unstructured accessors treat a value of the wrong type as absent', () => {
+test('the accessors for untyped Kubernetes objects treat a value of the wrong type as absent', () => {
   assert.equal(getNestedString(OBJECT, 'a', 'b'), 'text')
   assert.equal(getNestedString(OBJECT, 'a', 'd'), '')
   assert.deepEqual(getNestedList(OBJECT, 'a', 'c'), ['x'])

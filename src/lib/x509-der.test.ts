@@ -47,7 +47,8 @@ const ENCODING_CASES: readonly Readonly<{ name: string; encoded: Buffer; hex: st
   },
 ]
 for (const { name, encoded, hex } of ENCODING_CASES) {
-  test(`DER encoder encodes ${name}`, () => assert.equal(encoded.toString('hex'), hex.replaceAll(' ', '')))
+  test(`the ASN.1 DER encoder for X.509 certificates encodes ${name}`, () =>
+    assert.equal(encoded.toString('hex'), hex.replaceAll(' ', '')))
 }
 
 /** Each case is [content length, expected tag and length bytes]. */

@@ -27,7 +27,7 @@ const INVALID_CASES: readonly Readonly<{ name: string; input: Uint8Array; offset
   { name: 'a terminal escape sequence', input: toBytes('a: \u001b[1m'), offset: 3, message: /U\+001B/ },
 ]
 for (const { name, input, offset, message } of INVALID_CASES) {
-  test(`decodeManifestText rejects ${name}`, () => {
+  test(`decodeManifestText rejects a manifest file that contains ${name}`, () => {
     const { diagnostic } = decodeManifestText(input)
     assert.deepEqual([diagnostic?.code, diagnostic?.offset], ['notText', offset])
     assert.match(diagnostic?.message ?? '', message)

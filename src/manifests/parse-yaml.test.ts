@@ -183,7 +183,7 @@ const ERROR_CASES: readonly Readonly<{ name: string; text: string; code: string;
     },
   ]
 for (const { name, text, code, offset, message } of ERROR_CASES) {
-  test(`parseYamlDocument reports ${code} for ${name}`, () => {
+  test(`parseYamlDocument reports the error code ${code} for a YAML document with ${name}`, () => {
     const { value, diagnostics } = parseYamlDocument(text)
     assert.equal(value, null)
     assert.deepEqual({ ...diagnostics[0], message: '' }, { severity: 'error', code, offset, message: '' })

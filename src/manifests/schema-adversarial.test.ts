@@ -135,7 +135,7 @@ const ADVERSARIAL_CASES: Readonly<{ name: string; kind: string; sections: unknow
   },
 ]
 for (const { name, kind, sections, firstField } of ADVERSARIAL_CASES) {
-  test(`validateStructure handles ${name} within one second`, async () => {
+  test(`the manifest schema validator handles ${name} within one second`, async () => {
     assert.ok(await isWithinOneCpuSecond(() => validate(kind, sections)))
     const { problems } = validate(kind, sections)
     assert.equal(problems[0]?.field ?? '', firstField)
@@ -146,7 +146,7 @@ for (const { name, kind, sections, firstField } of ADVERSARIAL_CASES) {
   })
 }
 
-test('validateStructure lists 100 problems and summarizes the rest as a count', () => {
+test('the manifest schema validator lists the first 100 problems and reports only the number of the remaining ones', () => {
   const { problems } = validate('IPAddressPool', { spec: { addresses: buildHugeList((index) => index) } })
   assert.equal(problems.length, 101)
   assert.equal(

@@ -62,7 +62,7 @@ const DEFAULTING_CASES: Readonly<{ name: string; run: () => SchemaValidationResu
   { name: 'applies no defaults without a spec', run: () => validate('L2Advertisement', {}), spec: undefined },
 ]
 for (const { name, run, spec } of DEFAULTING_CASES) {
-  test(`validateStructure ${name}`, () => {
+  test(`when validating a manifest against its CRD schema, validateStructure ${name}`, () => {
     const result = run()
     assert.deepEqual(result.problems, [])
     assert.ok(result.ok)
@@ -314,7 +314,8 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
   },
 ]
 for (const { name, run, expected } of MESSAGE_CASES) {
-  test(`validateStructure explains ${name}`, () => assert.deepEqual(listMessages(run()), expected))
+  test(`the manifest schema validator gives an explanatory message for ${name}`, () =>
+    assert.deepEqual(listMessages(run()), expected))
 }
 
 test('validateStructure reports all problems of an object at once', () => {
@@ -335,7 +336,7 @@ test('validateStructure reports all problems of an object at once', () => {
   ])
 })
 
-test('validateStructure prunes unknown fields at every depth without modifying its input', () => {
+test('the manifest schema validator prunes unknown fields at every depth without modifying its input', () => {
   const spec = { addresses: [], serviceAllocation: { priority: 1, prio: 2 }, zone: { deep: {} } }
   const before = structuredClone(spec)
   const result = validatePool(spec)
@@ -356,13 +357,13 @@ test('validateStructure prunes unknown fields at every depth without modifying i
   assert.deepEqual(spec, before)
 })
 
-test('validateStructure defaults labels and annotations to empty maps', () => {
+test('the manifest schema validator defaults labels and annotations to empty maps', () => {
   const result = validate('L2Advertisement', { metadata: { name: 'a', labels: null, creationTimestamp: null } })
   assert.ok(result.ok)
   assert.deepEqual(result.object.metadata, { name: 'a', namespace: '', labels: {}, annotations: {} })
 })
 
-test('validateStructure attributes problems to the given reference, or to the object by default', () => {
+test('the manifest schema validator attributes problems to the given object reference, or by default to the validated object', () => {
   const ref = { kind: 'IPAddressPool', namespace: 'n', name: 'other' }
   const object: KubeObject = { apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata: META }
   assert.deepEqual(validateStructure(object, ref).problems[0]?.object, ref)
@@ -373,7 +374,7 @@ test('validateStructure attributes problems to the given reference, or to the ob
   })
 })
 
-test('validateStructure returns objects of other API groups unchanged', () => {
+test("the manifest schema validator returns objects of API groups other than MetalLB's unchanged", () => {
   for (const apiVersion of ['v1', 'apps/v1', 'frrk8s.metallb.io/v1beta1', 'metallb.io.example.com/v1']) {
     const object: KubeObject = { apiVersion, kind: 'BGPPeer', metadata: META, spec: null }
     assert.deepEqual(validateStructure(object), { ok: true, object, problems: [] })
@@ -385,7 +386,7 @@ test("validateStructure accepts the maximum int64 as a pool's available address 
   assert.deepEqual(validate('IPAddressPool', { spec: { addresses: [] }, status }).problems, [])
 })
 
-test('validateStructure reports exactly the codes in SCHEMA_PROBLEM_CODES', () => {
+test('the manifest schema validator reports exactly the error codes listed in SCHEMA_PROBLEM_CODES', () => {
   const codes = [validatePool({ x: 1 }), validate('Pool', {})].flatMap(({ problems }) =>
     problems.map(({ code }) => code),
   )

@@ -12,7 +12,8 @@ const FIELD_PATH_CASES: readonly Readonly<{ field: string; path: (string | numbe
   { field: 'metadata.annotations[metallb.io/pool]', path: ['metadata', 'annotations', 'metallb.io/pool'] },
 ]
 for (const { field, path } of FIELD_PATH_CASES)
-  test(`parseFieldPath parses '${field}'`, () => assert.deepEqual(parseFieldPath(field), path))
+  test(`parseFieldPath splits the manifest field path '${field}' into its segments`, () =>
+    assert.deepEqual(parseFieldPath(field), path))
 
 const YAML = `metadata:
   annotations:
@@ -54,7 +55,7 @@ const POSITION_CASES: readonly Readonly<{ name: string; document: string; field:
   },
 ]
 for (const { name, document, field, marker } of POSITION_CASES) {
-  test(`ManifestText locates ${name}`, () => {
+  test(`ManifestText finds the position in the manifest source of ${name}`, () => {
     const before = 'first: 1\n---\n'
     const text = new ManifestText(before + document)
     const location = { start: before.length, end: text.text.length, path: [] }

@@ -90,7 +90,7 @@ function measureCpuUs(buildKey: (at: number) => string): number {
 }
 
 for (const [name, buildKey] of Object.entries(HOSTILE)) {
-  test(`findUnknownAnnotations takes little extra CPU time for hostile labels with ${name}`, () => {
+  test(`findUnknownAnnotations takes little extra CPU time for maliciously crafted labels with ${name}`, () => {
     const [hostile, harmless] = [measureCpuUs(buildKey), measureCpuUs((at) => `x${buildKey(at)}`)]
     assert.ok(hostile < 10 * harmless + 20_000, `${hostile} µs against ${harmless} µs`)
   })

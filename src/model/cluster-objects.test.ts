@@ -162,7 +162,7 @@ const LABELS: readonly Readonly<{
   },
 ]
 for (const { name, labels, codes, isIgnored } of LABELS) {
-  test(`exclude-from-external-load-balancers label: ${name}`, () => {
+  test(`the Node label exclude-from-external-load-balancers ${name}`, () => {
     const objects = labels.map((nodeLabels, index) => buildNodeObject(`n${index}`, nodeLabels))
     assert.deepEqual(
       loadTestConfig(...objects).problems.map(({ code, object }) => [code, object.name]),
@@ -272,7 +272,8 @@ const LEAVING: readonly Readonly<{ name: string; object: KubeObject; leaving: No
   },
 ]
 for (const { name, object, leaving } of LEAVING) {
-  test(`parseNode detects deletion and shutdown: ${name}`, () => assert.equal(parseNode(object).leaving, leaving))
+  test(`parseNode detects that a Node is being deleted or shut down: ${name}`, () =>
+    assert.equal(parseNode(object).leaving, leaving))
 }
 
 test('parseNode tolerates a malformed status', () => {

@@ -46,7 +46,7 @@ const UPGRADE_CASES: readonly Readonly<{ name: string; from: Spec; to: Spec }>[]
   { name: 'ebgpMultiHop', from: { ebgpMultiHop: true }, to: { ebgpMultiHop: true } },
 ]
 for (const { name, from, to } of UPGRADE_CASES) {
-  test(`convertBgpPeer to v1beta2 converts ${name}`, () => {
+  test(`the conversion of a BGPPeer from v1beta1 to v1beta2 converts ${name}`, () => {
     assert.deepEqual(toV1Beta2(buildV1Beta1({ ...BASE, ...from })), buildV1Beta2({ ...BASE, ...to }))
   })
 }
@@ -121,7 +121,7 @@ const EDITS: readonly Readonly<{ name: string; spec: Spec; change: Spec; expecte
   },
 ]
 for (const { name, spec, change, expected } of EDITS) {
-  test(`after a v1beta1 edit, convertBgpPeer ${name}`, () => {
+  test(`after a BGPPeer is edited as v1beta1, the conversion to v1beta2 ${name}`, () => {
     assert.deepEqual(toV1Beta2(patchSpec(toV1Beta1(buildV1Beta2(spec)), change)), buildV1Beta2(expected))
   })
 }

@@ -37,6 +37,6 @@ const CASES: readonly Readonly<{ text: string; expected: number | undefined }>[]
   { text: '99999999999h', expected: undefined },
 ]
 for (const { text, expected } of CASES) {
-  test(`parseDuration(${JSON.stringify(text)}) returns ${expected ?? 'undefined'}`, () =>
+  test(`parseDuration parses the duration string ${JSON.stringify(text)} as ${expected ?? 'undefined'}`, () =>
     assert.equal(parseDuration(text), expected))
 }

@@ -79,7 +79,7 @@ for (const { name, requirements, expected } of CASES) {
   test(name, () => assert.equal(matchesSelector({ requirements }, LABELS), expected))
 }
 
-test('matchesAnySelector accepts one matching selector or an empty list', () => {
+test('matchesAnySelector accepts labels that match at least one selector, and any labels if the selector list is empty', () => {
   const other = { requirements: [buildRequirement('zone', 'In', 'b')] }
   assert.equal(matchesAnySelector([], LABELS), true)
   assert.equal(matchesAnySelector([other], LABELS), false)

@@ -414,7 +414,7 @@ const MESSAGES: readonly Readonly<{ name: string; objects: readonly KubeObject[]
   },
 ]
 for (const { name, objects, fragments } of MESSAGES) {
-  test(`a loadConfig problem message names ${name}`, () => {
+  test(`the message for an invalid advertisement configuration names ${name}`, () => {
     const [problem] = loadTestConfig(...BASE_OBJECTS, ...objects).problems
     for (const fragment of fragments) assert.ok(problem?.message.includes(fragment), problem?.message)
   })
@@ -440,7 +440,7 @@ const POOL_SELECTION_CASES: readonly Readonly<{ name: string; spec: object; expe
   { name: 'no pool for an unknown name', spec: { ipAddressPools: ['ghost'] }, expected: [] },
 ]
 for (const { name, spec, expected } of POOL_SELECTION_CASES) {
-  test(`loadConfig selects the pools of an advertisement: ${name}`, () => {
+  test(`loadConfig resolves which pools an advertisement selects: ${name}`, () => {
     const { model } = loadTestConfig(
       ...BASE_OBJECTS,
       buildL2Advertisement('l', spec),
@@ -514,7 +514,7 @@ const DEDUPLICATION_CASES: readonly Readonly<{
   },
 ]
 for (const { name, objects, expected } of DEDUPLICATION_CASES) {
-  test(`loadConfig ${name}`, () => {
+  test(`when loading advertisements, loadConfig ${name}`, () => {
     const { model } = loadTestConfig(...BASE_OBJECTS, ...objects)
     assert.deepEqual(
       model?.l2ByPool.get('wide')?.map(({ name: attached }) => attached),

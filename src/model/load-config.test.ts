@@ -173,7 +173,7 @@ for (const { name, objects } of [
   })
 }
 
-test('property: parsing core objects with arbitrary content never throws', () => {
+test('parsing core Kubernetes objects with arbitrary content never throws', () => {
   const section = jsonValue({ maxDepth: 4 })
   const sections = record({
     spec: section,

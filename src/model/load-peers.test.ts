@@ -498,7 +498,7 @@ test('loadConfig names both peers, the endpoint and the node in a peer conflict'
   assert.ok(problems[0]?.message.startsWith(expected), problems[0]?.message)
 })
 
-test('loadConfig assumes that peers share a node while no Node is known', () => {
+test('loadConfig assumes that BGPPeers select a common node while no Node is known', () => {
   assert.deepEqual(
     loadTestConfig(
       buildPeerObject('a', { nodeSelectors: [buildHostnameSelector('n1')] }),
@@ -550,7 +550,7 @@ const TIMERS: readonly Readonly<{ name: string; spec: object; holdMs: number | n
   },
 ]
 for (const { name, spec, holdMs, keepaliveMs } of TIMERS) {
-  test(`loadConfig parses BGP timers: ${name}`, () => {
+  test(`loadConfig parses the hold time and keepalive time of a BGPPeer: ${name}`, () => {
     const loaded = loadTestConfig(buildPeerObject('p', spec)).model?.peers[0]
     assert.deepEqual([loaded?.holdMs, loaded?.keepaliveMs], [holdMs, keepaliveMs])
   })
@@ -728,6 +728,6 @@ const COMMUNITIES: readonly Readonly<{ name: string; objects: readonly KubeObjec
     },
   ]
 for (const { name, objects, expected } of COMMUNITIES) {
-  test(`loadConfig ${name}`, () =>
+  test(`when validating the BGP configuration, loadConfig ${name}`, () =>
     assert.deepEqual(loadTestConfig(...objects).problems.map(summarizeProblem), expected))
 }

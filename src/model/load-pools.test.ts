@@ -244,7 +244,7 @@ const ALLOCATIONS: readonly Readonly<{
   },
 ]
 for (const { name, serviceAllocation, namespaces, serviceSelectors } of ALLOCATIONS) {
-  test(`loadConfig resolves serviceAllocation: ${name}`, () => {
+  test(`loadConfig resolves the namespaces and selectors in a pool's serviceAllocation: ${name}`, () => {
     const namespaceObjects = [
       buildNamespaceObject('web', { team: 'a' }),
       buildNamespaceObject('db', { team: 'b' }),

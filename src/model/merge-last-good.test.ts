@@ -234,7 +234,7 @@ for (const {
   steps,
   expected: { pools, layer2, bgp: expectedBgp, held },
 } of CASES) {
-  test(`mergeLastGood ${name}`, () => {
+  test(`when merging a new configuration with the last known good one, mergeLastGood ${name}`, () => {
     const merged = applySteps(...steps)
     assert.deepEqual(summarizeStaleParts(merged), held)
     if (pools !== undefined) assert.equal(summarizePools(merged), pools)
@@ -243,7 +243,7 @@ for (const {
   })
 }
 
-test('mergeLastGood applies a fix immediately and drops the stale snapshots', () => {
+test('mergeLastGood applies a corrected configuration immediately and drops the last known good snapshots', () => {
   const merged = applySteps(
     START,
     [buildPeerObject('one', { ...onNodes('n1'), bfdProfile: 'x' })],
@@ -253,7 +253,7 @@ test('mergeLastGood applies a fix immediately and drops the stale snapshots', ()
   assert.deepEqual(merged.lastGood.bgp.partiallyValid, [])
 })
 
-test('mergeLastGood exposes the latest specs of the pools whose changes are blocked', () => {
+test('mergeLastGood exposes the latest specs of pools whose changes are not applied because of a configuration error', () => {
   const { model } = applySteps(START, [buildPoolObject('b', ['x']), buildPoolObject('c', ['10.1.0.0/24'])])
   assert.deepEqual(
     model?.pendingPools.map(({ name, blocks }) => [name, ...blocks.map(({ text }) => text)]),
@@ -261,7 +261,7 @@ test('mergeLastGood exposes the latest specs of the pools whose changes are bloc
   )
 })
 
-test('mergeLastGood bounds its snapshots and falls back to the last valid one when errors arrive node by node', () => {
+test('mergeLastGood keeps a bounded number of BGP configuration snapshots and uses the last valid one when errors arrive node by node', () => {
   const names = Array.from({ length: 20 }, (_, index) => `m${index}`)
   const all = names.map((name) => buildPeerObject(name, { ...onNodes(name), ...withPeerAddress(1) }))
   const errors = names.map(

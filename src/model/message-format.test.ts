@@ -11,7 +11,8 @@ const LISTS: readonly Readonly<{ names: readonly string[]; expected: string }>[]
   { names: ['a', 'b', 'c', 'd', 'e'], expected: 'a, b, c and 2 more' },
 ]
 for (const { names, expected } of LISTS) {
-  test(`formatList formats a list of ${names.length} names`, () => assert.equal(formatList(names), expected))
+  test(`formatList formats a list of ${names.length} object names for a message`, () =>
+    assert.equal(formatList(names), expected))
 }
 
 const CLAUSES: readonly Readonly<{ clauses: readonly string[]; separator: string; expected: string }>[] = [
@@ -21,7 +22,7 @@ const CLAUSES: readonly Readonly<{ clauses: readonly string[]; separator: string
   { clauses: ['a', 'b', 'c', 'd', 'e'], separator: '; ', expected: 'a; b; c; 2 more' },
 ]
 for (const { clauses, separator, expected } of CLAUSES) {
-  test(`joinClauses joins ${clauses.length} clauses with "${separator}"`, () =>
+  test(`joinClauses joins ${clauses.length} clauses of a message with "${separator}"`, () =>
     assert.equal(joinClauses(clauses, separator), expected))
 }
 
@@ -40,12 +41,12 @@ for (const { name, knownNames, expected } of ALTERNATIVES) {
   })
 }
 
-test('quote escapes line breaks and truncates long input', () => {
+test('the quoting of user input in messages escapes line breaks and truncates long input', () => {
   assert.equal(quote('a\n"b'), '"a\\n\\"b"')
   assert.ok(quote('x'.repeat(10_000)).length < 70)
 })
 
-test('formatList keeps a name of maximum length and truncates a longer one', () => {
+test('formatList keeps a name of the maximum length in a message and truncates a longer name', () => {
   const longest = 'a'.repeat(253)
   assert.equal(formatList([longest]), longest)
   assert.ok(formatList(['x'.repeat(10_000), 'b']).length < 80)

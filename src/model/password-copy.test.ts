@@ -74,7 +74,7 @@ const CASES: Readonly<{ name: string; peers: KubeObject[]; secrets: KubeObject[]
   },
 ]
 for (const { name, peers, secrets } of CASES) {
-  test(`the password copy gives a speaker the same result as the original Secrets for ${name}`, () => {
+  test(`the copied BGP passwords give a speaker the same result as the original Secrets for ${name}`, () => {
     assert.deepEqual(
       loadPasswords(peers, ...listCopiedSecrets(buildCopy(peers, ...secrets))),
       loadPasswords(peers, ...secrets),
@@ -124,13 +124,13 @@ test('buildPasswordCopy does not copy a private key that a BGPPeer references', 
   )
 })
 
-test('buildPasswordCopy does not copy the copy when a peer references it', () => {
+test('buildPasswordCopy does not copy the Secret of copied BGP passwords into itself when a BGPPeer references it', () => {
   const peers = [buildPeerWithSecret(PASSWORDS_SECRET_NAME, PASSWORDS_SECRET_NAME)]
   const first = buildCopy(peers)
   assert.deepEqual(buildCopy(peers, first), first)
 })
 
-test('parsePasswordCopy yields no usable Secret for entries that the controller did not write', () => {
+test('the Secret with copied BGP passwords yields no usable password for entries that the controller did not write', () => {
   const data = { a: 'e', b: 7, c: toBase64('null'), d: toBase64('"x"') }
   const copy = buildCoreObject('Secret', PASSWORDS_SECRET_NAME, { data })
   const found = parsePasswordCopy(copy).map(({ type, object }) => `${type} ${object.metadata.name}`)
@@ -138,7 +138,7 @@ test('parsePasswordCopy yields no usable Secret for entries that the controller 
   assert.equal(loadTestConfig(buildPeerWithSecret('d'), ...listCopiedSecrets(copy)).problems.length, 1)
 })
 
-test('parsePasswordCopy skips an entry with a deeply nested type without crashing', () => {
+test('the parser of copied BGP passwords skips an entry whose type field is deeply nested, without crashing', () => {
   const type = `${'['.repeat(50_000)}${']'.repeat(50_000)}`
   const text = `{"type": ${type}, "data": {"password": "eA=="}}`
   const copy = buildCoreObject('Secret', PASSWORDS_SECRET_NAME, { data: { bgp: Buffer.from(text).toString('base64') } })
@@ -148,7 +148,7 @@ test('parsePasswordCopy skips an entry with a deeply nested type without crashin
   )
 })
 
-test('loadConfig reports a password that is not copied yet as a transient error', () => {
+test('loadConfig reports a transient error for a BGP password that the controller has not copied yet', () => {
   const [problem, ...others] = loadTestConfig(
     buildPeerWithSecret('bgp'),
     buildPendingSecret('bgp', 'metallb-system'),

@@ -25,7 +25,7 @@ const CASES: readonly Readonly<{ text: string; expected: string | undefined }>[]
   { text: '2001:db8:0:1::', expected: undefined },
 ]
 for (const { text, expected } of CASES) {
-  test(`PoolIndex.find maps ${text} to ${expected ?? 'no pool'}`, () => {
+  test(`PoolIndex.find looks up the pool that contains ${text} and finds ${expected ?? 'no pool'}`, () => {
     const ip = parseIp(text)
     assert.ok(ip)
     assert.equal(model?.poolIndex.find(ip)?.name, expected)
@@ -39,7 +39,7 @@ const GROUPS: readonly Readonly<{ texts: readonly string[]; expected: string | u
   { texts: [], expected: undefined },
 ]
 for (const { texts, expected } of GROUPS) {
-  test(`PoolIndex.findAll maps ${texts.join(' and ') || 'nothing'} to ${expected ?? 'no common pool'}`, () => {
+  test(`PoolIndex.findAll looks up the pool that contains ${texts.join(' and ') || 'nothing'} and finds ${expected ?? 'no common pool'}`, () => {
     assert.equal(model?.poolIndex.findAll(texts.flatMap((text) => parseIp(text) ?? []))?.name, expected)
   })
 }

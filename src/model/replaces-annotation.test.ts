@@ -90,7 +90,7 @@ const POOLS: readonly Readonly<{ title: string; objects: readonly KubeObject[]; 
   },
 ]
 for (const { title, objects, expected } of POOLS) {
-  test(`metallb.io/replaces ${title}`, () => {
+  test(`the metallb.io/replaces annotation on an IPAddressPool ${title}`, () => {
     const described = loadValidModel(...objects).pools.map(({ name, blocks, overlapsWith = [] }) => {
       return `${name}: ${blocks.map(({ text }) => text).join(' ')} (${overlapsWith.join()})`
     })
@@ -189,7 +189,7 @@ const REJECTED_CASES: readonly Readonly<{
   },
 ]
 for (const { name, objects, expected } of REJECTED_CASES) {
-  test(`metallb.io/replaces does not permit ${name}`, () =>
+  test(`the metallb.io/replaces annotation does not make the configuration valid for ${name}`, () =>
     assert.deepEqual(loadTestConfig(...objects).problems.map(summarizeProblem), expected))
 }
 
@@ -228,7 +228,7 @@ test('metallb.io/replaces applies an advertisement for either pool to both while
   assert.deepEqual(listAdvertisedPools(buildPoolObject('lan', ['192.0.2.0/25'])), ['lan', 'gateway'])
 })
 
-test('metallb.io/replaces keeps the aggregate of a whole pool valid while a part is split off', () => {
+test('metallb.io/replaces keeps a BGP aggregate that covers a whole pool valid while a part of the pool is split off', () => {
   const { problems } = loadTestConfig(
     buildSubnetPool('a'),
     withReplacesAnnotation(gateway, 'a'),
@@ -254,7 +254,7 @@ const PEERS: readonly Readonly<{ name: string; spec: object; nodes: string; expe
   },
 ]
 for (const { name, spec, nodes, expectedPeers } of PEERS) {
-  test(`metallb.io/replaces on a BGPPeer ${name}`, () => {
+  test(`the metallb.io/replaces annotation on a BGPPeer ${name}`, () => {
     const peers = [buildPeerObject('old'), withReplacesAnnotation(buildPeerObject('new', spec), 'old')]
     const model = loadValidModel(...NODES, ...peers, lan, buildBgpAdvertisement('x', { peers: ['old'] }))
     assert.equal(model.peers.map((item) => `${item.name}: ${[...item.nodes].join()}`).join('; '), nodes)
@@ -262,7 +262,7 @@ for (const { name, spec, nodes, expectedPeers } of PEERS) {
   })
 }
 
-test('metallb.io/replaces gives the last peer of a chain the nodes and the advertisements of the first', () => {
+test('in a chain of BGPPeers linked by metallb.io/replaces, the last peer inherits the nodes and advertisements of the first', () => {
   const peers = [
     buildPeerObject('a'),
     withReplacesAnnotation(buildPeerObject('b'), 'a'),

@@ -137,7 +137,7 @@ const FAMILIES: readonly Readonly<{
   { name: 'headless through clusterIPs', spec: { clusterIPs: ['None'] }, fromFile: [], inCluster: [] },
 ]
 for (const { name, spec, fromFile, inCluster } of FAMILIES) {
-  test(`parseService derives the cluster IP families: ${name}`, () => {
+  test(`parseService derives the IP families of a Service's cluster IPs: ${name}`, () => {
     assert.deepEqual(parseSpec(spec).clusterFamilies, fromFile)
     assert.deepEqual(parseSpec(spec, false).clusterFamilies, inCluster)
     assert.equal(parseSpec(spec).headless, name.startsWith('headless'))
@@ -184,7 +184,7 @@ const INVALID_FIELD_CASES: readonly Readonly<{ spec: unknown; status: unknown; f
   { spec: {}, status: { loadBalancer: { ingress: [{ ip: 1 }] } }, field: 'status.loadBalancer.ingress[0].ip' },
 ]
 for (const { spec, status, field } of INVALID_FIELD_CASES) {
-  test(`parseService rejects ${JSON.stringify({ spec, status })}`, () => {
+  test(`parseService rejects the malformed Service ${JSON.stringify({ spec, status })}`, () => {
     const result = parseService(buildService(spec, status), { fillDefaults: true })
     assert.ok(!result.ok)
     assert.deepEqual(
@@ -271,7 +271,7 @@ const ANNOTATIONS: readonly Readonly<{
   },
 ]
 for (const { name, annotations, expected } of ANNOTATIONS) {
-  test(`getAnnotation ${name}`, () => {
+  test(`when reading a MetalLB annotation that has a current and a legacy key, getAnnotation ${name}`, () => {
     assert.equal(getAnnotation({ annotations }, 'address-pool'), expected)
     assert.equal(hasAnnotation({ annotations }, 'address-pool'), expected !== undefined)
   })

@@ -24,6 +24,6 @@ test('fromHex and toHex convert between hexadecimal text and bytes', () => {
   assert.equal(toHex(Uint8Array.of(0, 255, 10, 7).subarray(1, 3)), 'ff0a')
 })
 
-test('asByteView of a subarray covers only that subarray', () => {
+test('asByteView returns a view of only the bytes of a subarray, not of its whole underlying buffer', () => {
   assert.equal(toHex(asByteView(Uint32Array.of(1, 2, 3).subarray(1, 2))), '02000000')
 })

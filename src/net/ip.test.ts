@@ -131,7 +131,7 @@ const CIDR_CASES: Readonly<{ name: string; text: string; canonical: string | und
   { name: 'rejects an IPv4-mapped address with /120', text: '::ffff:192.0.2.0/120', canonical: undefined },
 ]
 for (const { name, text, canonical } of CIDR_CASES) {
-  test(`parseCidr: ${name}`, () => {
+  test(`when parsing a prefix in CIDR notation, parseCidr ${name}`, () => {
     const cidr = parseCidr(text)
     assert.equal(cidr && formatCidr(cidr), canonical)
   })

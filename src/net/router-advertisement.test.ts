@@ -92,7 +92,8 @@ const VALID_CASES: Readonly<{ name: string; hex: string; from: string; expected:
   },
 ]
 for (const { name, hex, from, expected } of VALID_CASES)
-  test(`decodeRouterMessage accepts ${name}`, () => assert.deepEqual(decode(hex, { from }), expected))
+  test(`the decoder of IPv6 router advertisements and solicitations accepts ${name}`, () =>
+    assert.deepEqual(decode(hex, { from }), expected))
 
 const MALFORMED_CASES: Readonly<{
   name: string
@@ -144,9 +145,10 @@ const MALFORMED_CASES: Readonly<{
   },
 ]
 for (const { name, outcome, malformed } of MALFORMED_CASES)
-  test(`decodeRouterMessage drops ${name} with reason ${malformed}`, () => assert.deepEqual(outcome, { malformed }))
+  test(`the decoder of IPv6 router advertisements and solicitations drops ${name} with reason ${malformed}`, () =>
+    assert.deepEqual(outcome, { malformed }))
 
-test('decodeRouterMessage rejects a truncated message unless it ends at an option boundary', () => {
+test('the decoder of IPv6 router discovery messages rejects a truncated message unless it ends at an option boundary', () => {
   const message = fromHex(`${FRR} 0501 0000000005dc`)
   for (let length = 0; length < message.length; length++) {
     const decoded = decodeRouterMessage({ bytes: message.subarray(0, length), from: PEER, hopLimit: 255 })
@@ -172,7 +174,7 @@ const ROUND_TRIP_CASES: Readonly<{ name: string; message: RouterMessage; hex: st
   },
 ]
 for (const { name, message, hex } of ROUND_TRIP_CASES) {
-  test(`encodeRouterMessage and decodeRouterMessage round-trip ${name}`, () => {
+  test(`the codec for IPv6 router discovery messages round-trips ${name}`, () => {
     const bytes = encodeRouterMessage(message)
     assert.equal(toHex(bytes), hex.replaceAll(' ', ''))
     assert.deepEqual(decodeRouterMessage({ bytes, from: PEER, hopLimit: 255 }), message)

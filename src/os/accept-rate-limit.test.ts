@@ -31,7 +31,7 @@ const CASES: readonly Readonly<{
   },
 ]
 for (const { name, connections, expected } of CASES) {
-  test(`AcceptRateLimiter ${name}`, () => {
+  test(`the per-source rate limiter for incoming TCP connections ${name}`, () => {
     const limiter = new AcceptRateLimiter()
     for (const [source, count, atMs] of connections)
       for (let i = 0; i < count; i++) limiter.recordConnection(source, atMs)
@@ -47,7 +47,7 @@ test('AcceptRateLimiter stops throttling a source 10 s after it last exceeded th
   assert.deepEqual([limiter.listThrottledSources(14_999), limiter.listThrottledSources(15_000)], [['a'], []])
 })
 
-test('AcceptRateLimiter evicts the oldest source when more than 32 are throttled', () => {
+test('the rate limiter for incoming TCP connections evicts the oldest source address when more than 32 are throttled', () => {
   const limiter = new AcceptRateLimiter()
   for (let source = 0; source < 40; source++)
     for (let i = 0; i < 128; i++) limiter.recordConnection(`2001:db8:0:${source}::`, 0)

@@ -30,7 +30,7 @@ const address = fc.oneof(
   fc.integer({ min: 0, max: 0xffff_ffff }),
 )
 
-test('ARP socket filter passes exactly the frames whose target or sender is claimed, for up to 256 addresses', () => {
+test('the ARP socket filter passes exactly the frames whose target or sender is an announced address, for up to 256 addresses', () => {
   fc.assert(
     fc.property(fc.array(address, { maxLength: 256 }), fc.array(address, { maxLength: 20 }), (claimed, others) => {
       const ips = sorted(claimed)
@@ -44,7 +44,7 @@ test('ARP socket filter passes exactly the frames whose target or sender is clai
   )
 })
 
-test('ARP socket filter passes exactly the frames within a covering prefix when the addresses exceed the limit', () => {
+test('with too many addresses to list, the ARP socket filter passes exactly the frames whose address is in a covering prefix', () => {
   fc.assert(
     fc.property(
       fc.array(address, { minLength: 1 }),
@@ -87,7 +87,7 @@ const COVERS: Readonly<{ name: string; ips: Uint32Array; limit: number; prefixBi
   },
 ]
 for (const { name, ips, limit, prefixBits, count } of COVERS) {
-  test(`computePrefixCover returns ${count} prefixes of length ${prefixBits} for ${name}`, () => {
+  test(`the socket filter covers the announced addresses with ${count} prefixes of length ${prefixBits} for ${name}`, () => {
     const { prefixBits: bits, values } = computePrefixCover(ips, limit)
     assert.deepEqual([bits, values.length], [prefixBits, count])
   })
@@ -122,7 +122,7 @@ const ARP_FRAMES: Readonly<{ name: string; hex: string; expected: boolean }>[] =
   },
 ]
 for (const { name, hex, expected } of ARP_FRAMES) {
-  test(`ARP socket filter: ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
+  test(`in the kernel's ARP socket filter, ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
     assert.equal(
       passesFilter(buildArpFilter(computePrefixCover(Uint32Array.of(0xc633_6401), 256)), fromHex(hex)),
       expected,

@@ -93,7 +93,7 @@ for (const { name, text, expected } of HEADERS) {
   })
 }
 
-test('parseSyn never throws on randomly mutated headers', () => {
+test('the TCP SYN parser of the BGP listener never throws on randomly mutated headers', () => {
   const vectors = HEADERS.map(({ text }) => hex(text)).filter(({ length }) => length > 0)
   let state = 1
   const random = (below: number) => (state = (state * 48_271) % 2_147_483_647) % below

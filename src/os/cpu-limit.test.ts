@@ -44,7 +44,7 @@ const CASES: readonly Case[] = [
   },
 ]
 for (const { name, cgroup, files, millicores } of CASES) {
-  test(`readCpuLimitMillicores ${name}`, () => {
+  test(`when reading the process's CPU limit from cgroups, readCpuLimitMillicores ${name}`, () => {
     const contents: Case['files'] = { ...files, '/proc/self/cgroup': cgroup }
     assert.equal(
       readCpuLimitMillicores((path) => contents[path.replace('/sys/fs/cgroup/', '')] ?? ''),

@@ -56,12 +56,12 @@ const FRAMES: Readonly<{ name: string; frame: Uint8Array; expected: boolean }>[]
   { name: 'nothing', frame: new Uint8Array(0), expected: false },
 ]
 for (const { name, frame, expected } of FRAMES) {
-  test(`NDP socket filter: ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
+  test(`in the kernel's NDP socket filter, ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
     assert.equal(runBpfFilter(buildFilter([CLAIMED]), frame), expected)
   })
 }
 
-test('NDP socket filter drops solicitations if no address is claimed', () =>
+test('the NDP socket filter drops neighbor solicitations if the node announces no address', () =>
   assert.equal(runBpfFilter(buildFilter([]), buildFrame(CLAIMED)), false))
 
 /** Only a few bits vary, so that both hits and near misses are frequent. */
@@ -69,7 +69,7 @@ const address = fc
   .tuple(fc.constantFrom('2001:db8::', '2001:db8:0:1::', 'fd00::'), fc.integer({ min: 0, max: 0x3ff }))
   .map(([prefix, low]) => parseAddressKey(`${prefix}${low.toString(16)}`))
 
-test('NDP socket filter passes every claimed address at any prefix limit', () => {
+test('the NDP socket filter passes solicitations for every announced address, whatever the limit on the number of prefixes', () => {
   fc.assert(
     fc.property(
       fc.array(address, { minLength: 1, maxLength: 400 }),
@@ -85,7 +85,7 @@ test('NDP socket filter passes every claimed address at any prefix limit', () =>
 
 const key = (number: number) => parseAddressKey(`2001:db8::${number.toString(16)}`)
 
-test('NDP socket filter distinguishes up to 256 claimed addresses from all others in their subnet', () => {
+test('the NDP socket filter distinguishes up to 256 announced addresses from all other addresses in their subnet', () => {
   const low = fc.integer({ min: 0, max: 0xfff })
   fc.assert(
     fc.property(fc.uniqueArray(low, { maxLength: 256 }), low, (claimed, other) => {

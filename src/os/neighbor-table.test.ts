@@ -63,7 +63,7 @@ for (const { name, width } of WIDTHS) {
   })
 }
 
-test('NeighborTable compacts link lists that are no longer used', () => {
+test('the address table of the native ARP/NDP responder frees interface lists that are no longer used', () => {
   const table = new NeighborTable(4, toFilterKey)
   table.set(buildKey(4, 7), [1, 2])
   for (let i = 0; i < 3000; i++) {

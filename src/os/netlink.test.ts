@@ -99,7 +99,8 @@ const STACKED: Readonly<{ title: string; hex: string; expected: Link }>[] = [
   },
 ]
 for (const { title, hex, expected } of STACKED) {
-  test(`decodeLinks parses ${title}`, () => assert.deepEqual(decodeLinks(fromHex(hex)), [expected]))
+  test(`decodeLinks parses from the kernel's netlink link messages ${title}`, () =>
+    assert.deepEqual(decodeLinks(fromHex(hex)), [expected]))
 }
 
 const link = (fields: Partial<Link>): Link => ({ ...ETHERNET, ...fields })
@@ -186,7 +187,7 @@ const ADDRESSES: Readonly<{ title: string; hex: string; linkLocal: string | null
   { title: 'ignores a message without an address', hex: address('80', 'fd', ''), linkLocal: null },
 ]
 for (const { title, hex, linkLocal } of ADDRESSES) {
-  test(`decodeLinks, when selecting the link-local address, ${title}`, () => {
+  test(`when selecting an interface's link-local address from netlink messages, decodeLinks ${title}`, () => {
     const [decoded] = decodeLinks(fromHex(ETH0 + hex))
     assert.equal(decoded?.linkLocal, linkLocal)
   })
@@ -275,7 +276,7 @@ const OTHER_ADDRESS_CASES: Readonly<{
   },
 ]
 for (const { title, hex, expected } of OTHER_ADDRESS_CASES) {
-  test(`decodeLinks address list: ${title}`, () => {
+  test(`when listing an interface's addresses from netlink messages, decodeLinks ${title}`, () => {
     const [decoded] = decodeLinks(fromHex(ETH0 + hex))
     assert.deepEqual(
       decoded?.addresses.map((one) => [one.address, one.prefixBits]),
@@ -284,7 +285,7 @@ for (const { title, hex, expected } of OTHER_ADDRESS_CASES) {
   })
 }
 
-test('decodeLinks ignores a truncated address message without throwing', () => {
+test('decodeLinks ignores a truncated netlink address message without throwing', () => {
   const whole = fromHex(ETH0 + address('80', 'fd', ip6('0100', FE80_2)))
   for (let length = fromHex(ETH0).length; length < whole.length; length++)
     assert.deepEqual(decodeLinks(whole.subarray(0, length)), [link({})])
@@ -321,10 +322,11 @@ const VECTORS: Readonly<{ title: string; hex: string; expected: Link[] }>[] = [
   },
 ]
 for (const { title, hex, expected } of VECTORS) {
-  test(`decodeLinks: ${title}`, () => assert.deepEqual(decodeLinks(fromHex(hex)), expected))
+  test(`when decoding the kernel's netlink link messages, decodeLinks ${title}`, () =>
+    assert.deepEqual(decodeLinks(fromHex(hex)), expected))
 }
 
-test('decodeLinks ignores a truncated link message without throwing', () => {
+test('decodeLinks ignores a truncated netlink link message without throwing', () => {
   const whole = fromHex(ETH0)
   for (let length = 0; length < whole.length; length++) assert.deepEqual(decodeLinks(whole.subarray(0, length)), [])
 })
@@ -368,5 +370,6 @@ for (const { title, hex, hasVrrp = false, expected } of [
     expected: { addresses: [{ address: '192.0.2.1', prefixBits: 24 }] },
   },
 ]) {
-  test(`decodeLinks ${title}`, () => assert.deepEqual(decodeLinks(fromHex(ETH0 + hex), { hasVrrp }), [link(expected)]))
+  test(`when decoding the kernel's interface addresses from netlink, decodeLinks ${title}`, () =>
+    assert.deepEqual(decodeLinks(fromHex(ETH0 + hex), { hasVrrp }), [link(expected)]))
 }

@@ -21,7 +21,7 @@ function setUp(random = 0) {
   return { clock, link, changes, sent: () => sent.splice(0).join(' ') }
 }
 
-test('RouterDiscoverySession sends three initial messages of each type, then advertises every 10 s and solicits every 3 s', async () => {
+test('IPv6 router discovery sends three initial advertisements and solicitations, then advertises every 10 s and solicits every 3 s', async () => {
   const { clock, sent, changes } = setUp()
   assert.equal(sent(), 'A0 S0')
   await clock.advance(25_000)
@@ -29,13 +29,13 @@ test('RouterDiscoverySession sends three initial messages of each type, then adv
   assert.deepEqual(changes, [])
 })
 
-test('RouterDiscoverySession shortens the advertisement interval by up to a quarter as jitter', async () => {
+test('IPv6 router discovery shortens the router advertisement interval by up to a quarter as jitter', async () => {
   const { clock, sent } = setUp(0.999)
   await clock.advance(18_000)
   assert.match(sent().replaceAll(/S\S+ ?/g, ''), /A2 A9\.50\d+ A17\.0\d+ ?$/)
 })
 
-test('RouterDiscoverySession records a new router, advertises to it immediately, and stops soliciting', async () => {
+test('IPv6 router discovery records a new router, advertises to it immediately, and stops soliciting', async () => {
   const { clock, link, sent, changes } = setUp()
   await clock.advance(5000)
   sent()
@@ -49,7 +49,7 @@ test('RouterDiscoverySession records a new router, advertises to it immediately,
   assert.doesNotMatch(sent(), /S/)
 })
 
-test('RouterDiscoverySession delays its reply to a new router until 1 s after the previous advertisement', async () => {
+test('IPv6 router discovery delays its reply to a new router until 1 s after its previous router advertisement', async () => {
   const { clock, link, sent } = setUp()
   await clock.advance(12_400)
   sent()
@@ -59,7 +59,7 @@ test('RouterDiscoverySession delays its reply to a new router until 1 s after th
   assert.equal(sent(), 'A13')
 })
 
-test('RouterDiscoverySession replies to a solicitation flood at most once per second', async () => {
+test('IPv6 router discovery replies to a flood of router solicitations at most once per second', async () => {
   const { clock, link, sent } = setUp()
   await clock.advance(5000)
   sent()
@@ -107,7 +107,7 @@ const CASES: Readonly<{
   },
 ]
 for (const { name, advertisements, expected } of CASES) {
-  test(`RouterDiscoverySession ${name}`, async () => {
+  test(`IPv6 router discovery for unnumbered BGP ${name}`, async () => {
     const { clock, link, changes } = setUp()
     for (const [atS, router, lifetimeS = 1800] of advertisements) {
       await clock.advance(1000 * atS - clock.monotonicMs())
@@ -118,7 +118,7 @@ for (const { name, advertisements, expected } of CASES) {
   })
 }
 
-test('RouterDiscoverySession sends nothing after close', async () => {
+test('IPv6 router discovery sends nothing after its session is closed', async () => {
   const { clock, link, sent } = setUp()
   sent()
   link.close()

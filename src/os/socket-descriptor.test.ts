@@ -11,7 +11,7 @@ server.listen(path)
 await once(server, 'listening')
 after(() => server.close())
 
-test("getPeerUid returns the peer's user ID on both ends of a Unix socket", async () => {
+test('getPeerUid returns the user ID of the connected process on both ends of a Unix socket', async () => {
   const arrived = Promise.withResolvers<Socket>()
   server.once('connection', arrived.resolve)
   const client = connect(path)

@@ -28,7 +28,7 @@ const CASES = [
   },
 ] as const
 for (const { name, service, nodes, former } of CASES) {
-  test(`updateAnnouncerHistory ${name}`, () => {
+  test(`when tracking the nodes that formerly announced an address, updateAnnouncerHistory ${name}`, () => {
     const withoutEndpoints = updateAnnouncerHistory(updateAnnouncerHistory(undefined, OLD, ['a', 'b']), OLD, [])
     const changed = updateAnnouncerHistory(withoutEndpoints, service, nodes)
     assert.deepEqual(updateAnnouncerHistory(changed, service, nodes)?.former, former)

@@ -69,7 +69,7 @@ const CASES: Readonly<{ name: string; testCase: Case }>[] = [
   },
 ]
 for (const { name, testCase } of CASES) {
-  test(`isBgpStatusReporter picks one announcing node per Service and spreads the Services when ${name}`, () => {
+  test(`one announcing node per Service is picked to report its BGP status, and the Services are spread over the nodes, when ${name}`, () => {
     const results = SERVICES.map((baseService) => findAnnouncersAndReporters(baseService, testCase))
     assert.ok(results.every(({ reporting }) => reporting.length === 1))
     const reporters = new Set(results.flatMap(({ reporting }) => reporting))
@@ -77,13 +77,13 @@ for (const { name, testCase } of CASES) {
   })
 }
 
-test("isBgpStatusReporter picks the only node that has the peer's sourceAddress", () => {
+test("the only node that has the BGPPeer's sourceAddress is chosen to report a Service's BGP status", () => {
   const spec = { nodes: addressed, peers: [buildPeer('tor', NAMES, { sourceAddress: NODE_ADDRESS })] }
   for (const baseService of SERVICES)
     assert.ok(findAnnouncersAndReporters(baseService, { spec }).reporting.includes('n3'))
 })
 
-test('isBgpStatusReporter reassigns only the Services of a node that leaves', () => {
+test('when a node leaves, only the Services whose BGP status it reported get a new reporting node', () => {
   for (const baseService of SERVICES) {
     const [before] = findAnnouncersAndReporters(baseService, {}).reporting
     const [after] = findAnnouncersAndReporters(baseService, { fields: withoutSpeakers('n7') }).reporting
@@ -146,7 +146,7 @@ const OTHER_ANNOUNCER_CASES: Readonly<{
   { name: 'returns null without a memberlist', spec: {}, fields: {}, expected: null },
 ]
 for (const { name, spec, fields, expected } of OTHER_ANNOUNCER_CASES) {
-  test(`findOtherBgpAnnouncer ${name}`, () => {
+  test(`when looking for another node that announces a Service over BGP, findOtherBgpAnnouncer ${name}`, () => {
     const fullSpec = {
       nodes: THREE.map((each) => buildNode(each)),
       bgp: [buildBgpAdvertisement(THREE)],

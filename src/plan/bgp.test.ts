@@ -123,7 +123,7 @@ const LEAVING_CASES: Readonly<{ name: string; testCase: Case; announcers: readon
   { name: 'n1 fails the health check', testCase: { service: healthChecked, fields: failedHere }, announcers: ['n2'] },
 ]
 for (const { name, testCase, announcers } of LEAVING_CASES) {
-  test(`planBgp when n1 is being deleted and ${name}: ${announcers.join(' and ') || 'no node'} announces`, () => {
+  test(`when node n1 is being deleted and ${name}, ${announcers.join(' and ') || 'no node'} announces over BGP`, () => {
     const { spec, fields, endpoints = [buildReadyEndpoint('n2')], service: svc = buildService() } = testCase
     const nodes = [buildNode('n1', { leaving: 'deleted' }), buildNode('n2')]
     const clusterState = buildClusterState({ nodes, bgp: [buildBgpAdvertisement(BOTH)], peers: [tor], ...spec }, fields)
@@ -135,7 +135,7 @@ for (const { name, testCase, announcers } of LEAVING_CASES) {
   })
 }
 
-test('filterUsablePeers removes the routes to unusable peers and keeps the others', () => {
+test("filterUsablePeers removes a Service's routes for unusable BGP peers and keeps the routes for usable peers", () => {
   const result = planCase({ spec: { peers: [buildPeer('core', BOTH), tor] } })
   const reason = 'node n1 does not have the sourceAddress 192.0.2.9'
   const filtered = filterUsablePeers(result, new Map([['core', reason]]))
@@ -315,7 +315,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
   },
 ]
 for (const { name, testCase, reason, message } of SKIP_CASES) {
-  test(`planBgp skips a Service ${name}`, () => {
+  test(`planBgp advertises no BGP routes for a Service ${name}`, () => {
     const result = planCase(testCase)
     assert.equal(result.announce, false)
     assert.equal(result.reason, reason)
@@ -691,5 +691,6 @@ const ROUTE_CASES: Readonly<{ name: string; testCase: Case; expected: string[] }
   },
 ]
 for (const { name, testCase, expected } of ROUTE_CASES) {
-  test(`planBgp ${name}`, () => assert.deepEqual(formatRoutes(testCase), expected))
+  test(`when planning the BGP routes of a Service, planBgp ${name}`, () =>
+    assert.deepEqual(formatRoutes(testCase), expected))
 }

@@ -166,7 +166,8 @@ const CASES: readonly Readonly<{ name: string; spec: ForwardingCase; expected: r
   },
 ]
 for (const { name, spec, expected } of CASES) {
-  test(`planConnectionForwarding ${name}`, () => assert.deepEqual(planCase(spec).hops, expected))
+  test(`the plan for forwarding established connections between nodes ${name}`, () =>
+    assert.deepEqual(planCase(spec).hops, expected))
 }
 
 /** Follows a packet that no node claims, and returns the node whose kube-proxy gets it. */
@@ -182,7 +183,7 @@ function findLastNode(spec: ForwardingCase): number {
 }
 
 for (const nodes of [1, 2, 3, 4, 5, 6, 30]) {
-  test(`planConnectionForwarding returns an unclaimed packet to the ingress node among ${nodes} nodes`, () => {
+  test(`connection forwarding among ${nodes} nodes returns a packet to its ingress node if no node has the connection`, () => {
     const all = Array.from({ length: nodes }, (_, at) => at)
     assert.equal(findLastNode({ self: 0, nodes }), 0)
     assert.equal(findLastNode({ self: 0, nodes, pods: all, owners: all.toReversed() }), 0)
@@ -208,7 +209,7 @@ const RISKS: readonly Readonly<{ title: string; spec: ForwardingCase; risk?: Res
   { title: 'one of six Pods is terminating', spec: { ...SIX_PODS, terminating: [4] }, risk: 'tooManyNodes' },
 ]
 for (const { title, spec, risk } of RISKS) {
-  test(`planConnectionForwarding reports a reset risk only if an unclaimed packet does not return: ${title}`, () => {
+  test(`connection forwarding reports a risk of resets only if a packet that no node recognizes does not return to its ingress node: ${title}`, () => {
     assert.deepEqual([planCase(spec).resetRisk, findLastNode(spec) === spec.self], [risk, risk === undefined])
   })
 }

@@ -183,7 +183,7 @@ function buildMembers(states: ReadonlyMap<string, MemberState>): LiveMember[] {
 for (const [name, query] of Object.entries(QUERIES)) {
   const needsRoutes = name === 'bgp' || name === 'reports'
 
-  test(`PlanDependencyIndex gives the same results as a full replan after any membership changes (query: ${name})`, () => {
+  test(`replanning only the Services affected by membership changes gives the same results as a full replan (kind of plan: ${name})`, () => {
     // Connection forwarding has a shortcut above 64 nodes, which looks for eight nodes that outrank the local one.
     const [names, varyingNodes] =
       name === 'forwarding' ? [buildNodeNames(78), buildNodeNames(13)] : [buildNodeNames(23), buildNodeNames(6)]
@@ -211,7 +211,7 @@ for (const [name, query] of Object.entries(QUERIES)) {
     }
   })
 
-  test(`PlanDependencyIndex replans few Services when one of 200 speakers leaves and rejoins (query: ${name})`, () => {
+  test(`PlanDependencyIndex replans only a few Services when one of 200 speakers leaves and rejoins (kind of plan: ${name})`, () => {
     const names = buildNodeNames(200)
     const services = buildServices(names, 300).filter(({ endpoints }) => endpoints.length === 1)
     const ads = needsRoutes

@@ -64,7 +64,7 @@ const services = fc.tuple(fc.integer({ min: 1, max: 254 }), fc.boolean()).map(([
 })
 const ENDPOINTS = NAMES.slice(3).map(buildReadyEndpoint)
 
-test('with the election shortcut, only the winner of the full election announces and exactly one node probes its address', () => {
+test('the optimized Layer 2 election lets only the winner of the full election announce, and exactly one node probes the address', () => {
   fc.assert(
     fc.property(clusterStates, services, (clusterState, svc) => {
       const { owner } = electL2(svc, ENDPOINTS, clusterState)
@@ -82,7 +82,7 @@ test('with the election shortcut, only the winner of the full election announces
   )
 })
 
-test('planL2 on the successor names the owner as the outranking node, so the address is replanned first when the owner fails', () => {
+test('the Layer 2 plan of the next node in the election names the owner, so that the address is replanned first when the owner fails', () => {
   fc.assert(
     fc.property(clusterStates, services, (clusterState, svc) => {
       const { owner } = electL2(svc, ENDPOINTS, clusterState)

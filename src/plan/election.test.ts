@@ -48,7 +48,7 @@ const VECTORS: Readonly<{ name: string; scores: Record<string, number>; ip: stri
   { name: 'no candidates', scores: {}, ip: '10.20.30.1', order: [] },
 ]
 for (const { name, scores, ip, order } of VECTORS) {
-  test(`rankCandidates matches MetalLB's order for ${name}`, () => {
+  test(`rankCandidates orders the nodes of a Layer 2 election as MetalLB does for ${name}`, () => {
     const nodes = Object.keys(scores)
     const ads = [buildL2Advertisement(nodes, { scores: new Map(Object.entries(scores)) })]
     for (const candidates of [nodes, nodes.toReversed()]) {
@@ -60,7 +60,7 @@ for (const { name, scores, ip, order } of VECTORS) {
 
 const buildPreferenceAd = (node: string, weight: number) =>
   buildL2Advertisement(['a', 'b'], { scores: new Map([[node, weight]]) })
-test('electWinner adds up the scores of several advertisements', () => {
+test("the Layer 2 election adds up a node's preference scores from several advertisements", () => {
   const input = { candidates: ['a', 'b'], ip: '10.0.0.1' }
   const ads = [buildPreferenceAd('a', 60), buildPreferenceAd('b', 50), buildPreferenceAd('b', 20)]
   assert.equal(electWinner({ ...input, ads }), 'b')
@@ -78,7 +78,7 @@ const buildElectionInput = ({ candidates, weights, ip }: { candidates: string[];
   return { candidates, ads: [buildL2Advertisement(candidates, { scores })], ip }
 }
 
-test('electWinner returns the top-ranked node regardless of the order of candidates', () => {
+test('the Layer 2 election returns the top-ranked node regardless of the order of the candidates', () => {
   fc.assert(
     fc.property(elections, (election) => {
       const input = buildElectionInput(election)
@@ -89,7 +89,7 @@ test('electWinner returns the top-ranked node regardless of the order of candida
   )
 })
 
-test('rankCandidates keeps the order of the remaining nodes when any node leaves', () => {
+test('the Layer 2 election keeps the order of the remaining nodes when any node leaves', () => {
   fc.assert(
     fc.property(elections, fc.nat(), (election, pick) => {
       const input = buildElectionInput(election)

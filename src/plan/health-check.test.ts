@@ -63,11 +63,11 @@ const CASES: Readonly<{
   ),
 ]
 for (const { name, annotations, healthCheckNodePort, expected } of CASES) {
-  test(`parseServiceHealthCheck ${name}`, () =>
+  test(`when parsing the health check annotation of a Service, parseServiceHealthCheck ${name}`, () =>
     assert.deepEqual(parseServiceHealthCheck({ annotations, healthCheckNodePort }), expected))
 }
 
-test('formatHealthCheckKey joins the port and the path', () => {
+test('formatHealthCheckKey builds the key of a health check from its port and its HTTP path', () => {
   assert.equal(formatHealthCheckKey({ port: 8080, path: '/' }), '8080/')
   assert.equal(formatHealthCheckKey({ port: 32_100, path: '/healthz' }), '32100/healthz')
 })

@@ -95,7 +95,7 @@ const CASES: readonly Case[] = [
   },
 ]
 for (const { name, unusable, on = ['node-b'], interfaces = ['eth0'], ips = ['10.0.0.1'], ...rest } of CASES) {
-  test(`electL2 elects ${rest.owner ?? 'no node'} if ${name}`, () => {
+  test(`the Layer 2 election picks ${rest.owner ?? 'no node'} if ${name}`, () => {
     const cluster = buildClusterState(
       { nodes: NODES.map((each) => buildNode(each)), l2: [buildL2Advertisement(NODES, { interfaces })] },
       { unusable: new Map(on.map((each) => [each, [unusable]])), hasLegacySpeaker: rest.hasLegacySpeaker ?? false },

@@ -254,7 +254,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
   },
 ]
 for (const { name, testCase, reason, message } of SKIP_CASES) {
-  test(`planL2 skips a Service ${name}`, () => {
+  test(`planL2 makes no Layer 2 announcement for a Service ${name}`, () => {
     const result = planCase(testCase)
     assert.equal(result.announce, false)
     assert.equal(result.reason, reason)
@@ -514,7 +514,7 @@ const OWNER_CASES: Readonly<{ name: string; testCase: Case; owner: string | null
   },
 ]
 for (const { name, testCase, owner } of OWNER_CASES) {
-  test(`electL2 ${name}`, () => {
+  test(`the election of the node that announces a Layer 2 address ${name}`, () => {
     assert.equal(electOwner(testCase), owner)
     const announcers = NODES.filter((each) => planCase({ ...testCase, node: each }).announce)
     assert.deepEqual(announcers, owner === null ? [] : [owner])
@@ -559,7 +559,8 @@ const CLAIM_CASES: Readonly<{ name: string; testCase: Case; claims: unknown }>[]
   },
 ]
 for (const { name, testCase, claims } of CLAIM_CASES) {
-  test(`planL2 announces ${name}`, () => assert.deepEqual(planCase(testCase), { announce: true, claims }))
+  test(`the Layer 2 plan for a Service announces ${name}`, () =>
+    assert.deepEqual(planCase(testCase), { announce: true, claims }))
 }
 
 test('planL2 truncates the list of ineligible nodes in its message', () => {

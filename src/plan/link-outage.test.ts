@@ -100,7 +100,7 @@ const L2_CASES: readonly (OutageCase & Readonly<{ answersOn: readonly string[] |
   },
 ]
 for (const testCase of L2_CASES) {
-  test(`planL2DuringOutage ${testCase.title}`, () => {
+  test(`during and after a link outage of the node, the Layer 2 plan ${testCase.title}`, () => {
     const plan = planL2DuringOutage(buildService(testCase), [buildReadyEndpoint('a')], buildPlanContext(testCase))
     assert.deepEqual(plan.announce ? plan.claims[0]?.interfaces : null, testCase.answersOn)
   })
@@ -127,7 +127,7 @@ const BGP_CASES: readonly (OutageCase & Readonly<{ announces: boolean }>)[] = [
   },
 ]
 for (const testCase of BGP_CASES) {
-  test(`planBgpDuringOutage ${testCase.title}`, () => {
+  test(`during and after a link outage of the node, the BGP plan ${testCase.title}`, () => {
     assert.equal(
       planBgpDuringOutage(buildService(testCase), [buildReadyEndpoint('a')], buildPlanContext(testCase)).announce,
       testCase.announces,

@@ -141,7 +141,7 @@ const REASON_CASES: Readonly<{
   },
 ]
 for (const { name, spec, fields, endpoints, expected } of REASON_CASES) {
-  test(`checkAnnounced ${name}`, () => {
+  test(`when explaining why no node announces a Service, checkAnnounced ${name}`, () => {
     const status = checkAnnounced(buildService(fields), endpoints, buildClusterState(spec))
     assert.match(status ? `${status.reason}: ${status.message}` : '', expected)
     const configStatus = checkAdvertised(buildService(fields), buildClusterState(spec))
@@ -237,7 +237,7 @@ const REPORT_CASES: Readonly<{
   },
 ]
 for (const { name, spec, stateFields, fields, expected } of REPORT_CASES) {
-  test(`getNotAnnouncedReport ${name}`, () => {
+  test(`a speaker's report on why a Service is not announced (getNotAnnouncedReport) ${name}`, () => {
     const reporter = {
       clusterState: buildClusterState(spec, stateFields),
       node: 'a',
@@ -249,7 +249,7 @@ for (const { name, spec, stateFields, fields, expected } of REPORT_CASES) {
   })
 }
 
-test('isNotAnnouncedReporter selects one metallb-ts speaker per Service, or every speaker without a memberlist', () => {
+test('one metallb-ts speaker reports why a Service is not announced, or every speaker does if there is no memberlist', () => {
   const nodes = ['a', 'b', 'metallb']
   const listReporters = (legacySpeakers: readonly string[], key: string) => {
     const clusterState = buildClusterState({}, { speakers: new Set(nodes), legacySpeakers: new Set(legacySpeakers) })
@@ -260,7 +260,7 @@ test('isNotAnnouncedReporter selects one metallb-ts speaker per Service, or ever
   assert.equal(listReporters(nodes, 'default/web'), nodes.join())
 })
 
-test('isNotAnnouncedReporter never selects a speaker on an unreachable node, which the leader would ignore', () => {
+test('a speaker on an unreachable node is never chosen to report why a Service is not announced, as the leader would ignore it', () => {
   const clusterState = buildClusterState(
     { nodes: [buildNode('a'), buildNode('b', { isUnreachable: true })] },
     { speakers: new Set(NAMES) },

@@ -155,7 +155,7 @@ function planAll({
 }
 
 for (const { name, layer2, bgp, ...given } of CASES) {
-  test(`planL2 and planBgp ${name}`, () => {
+  test(`for a Service with terminating endpoints, the Layer 2 and BGP plans ${name}`, () => {
     const plans = planAll(given)
     const listAnnouncers = (protocol: 'layer2' | 'bgp') =>
       plans.flatMap((item) => (item[protocol].announce ? item.name : []))

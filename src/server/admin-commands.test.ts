@@ -54,7 +54,7 @@ const CASES: readonly Readonly<{
   { name: 'another path is not handled', method: 'POST', path: '/api/v1/peers', status: null, calls: [] },
 ]
 for (const { name, method, path, status, calls } of CASES) {
-  test(`handleAdminCommand for BGP debug logging: ${name}`, async () => {
+  test(`handleAdminCommand handles the commands that control BGP debug logging: ${name}`, async () => {
     const commands = createRecordingCommands()
     assert.equal((await handleAdminCommand(commands, method, path))?.status ?? null, status)
     assert.deepEqual(commands.calls, calls)

@@ -214,7 +214,7 @@ test('the HTTPS port serves metrics and the admin API to authorized clients only
       assert.equal(result.status, status, result.body)
     })
   }
-  await t.test('serves an admin endpoint as JSON with one list item per line', async () => {
+  await t.test('the daemon serves an admin endpoint as JSON with one list item per line', async () => {
     const { body, type } = await get('/api/v1/state', { secure: true, port, token: 'reader' })
     assert.equal(type, 'application/json')
     assert.equal(
@@ -222,7 +222,7 @@ test('the HTTPS port serves metrics and the admin API to authorized clients only
       '{\n"leader": "me",\n"services": [\n{"service":"default/web"},\n{"service":"default/api"}\n]\n}\n',
     )
   })
-  await t.test('rejects plain HTTP on the HTTPS port', async () => {
+  await t.test("the daemon's server rejects plain HTTP on the HTTPS port", async () => {
     await assert.rejects(get('/metrics', { port, token: 'reader' }))
   })
   await close()
@@ -269,25 +269,28 @@ async function performHandshake(port: number, options: object): Promise<Handshak
 }
 
 test('the HTTPS server applies the TLS flags', async (t) => {
-  await t.test('accepts only TLS 1.3 by default', async () => {
+  await t.test("the daemon's HTTPS server accepts only TLS 1.3 by default", async () => {
     const port = await findFreePort()
     const { close } = await startServers({ flags: { port, 'metrics-secure': true } })
     assert.equal((await performHandshake(port, {})).protocol, 'TLSv1.3')
     await assert.rejects(performHandshake(port, { maxVersion: 'TLSv1.2' }))
     await close()
   })
-  await t.test('uses the configured cipher suites for TLS 1.2 and the default suites for TLS 1.3', async () => {
-    const port = await findFreePort()
-    const suites = 'TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256'
-    const flags = { 'tls-min-version': 'VersionTLS12', 'tls-cipher-suites': suites, 'tls-curve-preferences': '24' }
-    const { close } = await startServers({ flags: { port, 'metrics-secure': true, ...flags } })
-    const { cipher } = await performHandshake(port, { maxVersion: 'TLSv1.2' })
-    assert.equal(cipher, 'ECDHE-RSA-AES256-GCM-SHA384')
-    await assert.rejects(performHandshake(port, { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' }))
-    assert.equal((await performHandshake(port, {})).protocol, 'TLSv1.3')
-    await assert.rejects(performHandshake(port, { ecdhCurve: 'X25519' }))
-    await close()
-  })
+  await t.test(
+    "the daemon's HTTPS server uses the configured cipher suites for TLS 1.2 and the default suites for TLS 1.3",
+    async () => {
+      const port = await findFreePort()
+      const suites = 'TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256'
+      const flags = { 'tls-min-version': 'VersionTLS12', 'tls-cipher-suites': suites, 'tls-curve-preferences': '24' }
+      const { close } = await startServers({ flags: { port, 'metrics-secure': true, ...flags } })
+      const { cipher } = await performHandshake(port, { maxVersion: 'TLSv1.2' })
+      assert.equal(cipher, 'ECDHE-RSA-AES256-GCM-SHA384')
+      await assert.rejects(performHandshake(port, { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' }))
+      assert.equal((await performHandshake(port, {})).protocol, 'TLSv1.3')
+      await assert.rejects(performHandshake(port, { ecdhCurve: 'X25519' }))
+      await close()
+    },
+  )
 })
 
 /**
@@ -384,7 +387,7 @@ test('the local socket file has mode 0600 and replaces a stale file left by a cr
   await Promise.all(several.map(async (each) => await each.close()))
 })
 
-test('the local socket falls back to an abstract name if the run directory is not writable, and is disabled if that name is in use', async () => {
+test('the local admin socket falls back to an abstract name if the run directory is not writable, and is disabled if that name is in use', async () => {
   const directory = prepareRunDirectory('/proc/metallb')
   const first = await startServers({ directory })
   assert.equal(first.socketPath, '\0metallb-controller')
@@ -404,7 +407,8 @@ const PEER_USER_CASES: Readonly<{ name: string; user: number | null; selfUser: n
   { name: 'an unknown user', user: null, selfUser: 0, expected: false },
 ]
 for (const { name, user, selfUser, expected } of PEER_USER_CASES) {
-  test(`isTrustedUser returns ${expected} for ${name}`, () => assert.equal(isTrustedUser(user, selfUser), expected))
+  test(`for access to the local admin socket, isTrustedUser returns ${expected} for ${name}`, () =>
+    assert.equal(isTrustedUser(user, selfUser), expected))
 }
 
 const OPTIONAL_PORTS = [

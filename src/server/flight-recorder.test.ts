@@ -66,7 +66,7 @@ test('FlightRecorder entries survive a restart if the run directory is writable'
   assert.equal(statSync(path).mode & 0o777, 0o700)
 })
 
-test('FlightRecorder starts a new line after an entry that a crash truncated', async () => {
+test("the flight recorder's log file starts a new line after an entry that a crash truncated", async () => {
   const path = join(scratch, 'truncated')
   const first = createRecorder(path)
   first.wrapLog(createLog('none')).info('before')

@@ -51,7 +51,7 @@ for (const { name, directory } of SOCKET_LOCATIONS) {
 
 const fetchPlan = async (url: string) => [...(await serveAdminEndpoint(LAZY_HANDLERS, 'plan', url)).chunks].join('')
 
-test('serveAdminEndpoint does not generate a list that the only parameter excludes', async () => {
+test('the local admin endpoint does not generate a list that the "only" query parameter excludes', async () => {
   assert.deepEqual(JSON.parse(await fetchPlan('/api/v1/plan?only=short')), { short: 1 })
   assert.deepEqual(JSON.parse(await fetchPlan('/api/v1/plan?only=other')), {})
   await assert.rejects(fetchPlan('/api/v1/plan'), /somebody reads it/)
@@ -67,7 +67,7 @@ const FIELD_FILTER_CASES: readonly Readonly<{ url: string; expected: readonly st
   { url: '/api/v1/peers?only=%', expected: ['%'] },
 ]
 for (const { url, expected } of FIELD_FILTER_CASES) {
-  test(`serveAdminEndpoint returns the fields selected by ${url}`, async () => {
+  test(`the local admin endpoint returns only the fields that the URL ${url} selects`, async () => {
     const handlers = { ...HANDLERS, peers: () => Object.fromEntries(ALL_FIELDS.map((field) => [field, 1])) }
     const { chunks } = await serveAdminEndpoint(handlers, 'peers', url)
     assert.deepEqual(Object.keys(JSON.parse([...chunks].join(''))), expected)

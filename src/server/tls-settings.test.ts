@@ -99,7 +99,7 @@ const INVALID_CASES: Readonly<{ name: string; flags: Partial<TlsFlags>; message:
   },
 ]
 for (const { name, flags, message } of INVALID_CASES) {
-  test(`parseTlsFlags rejects ${name}`, () => {
+  test(`parseTlsFlags rejects TLS command-line flags that specify ${name}`, () => {
     const result = parseTlsFlags({ ...DEFAULT_FLAGS, ...flags })
     assert.match(result.ok ? 'ok' : result.message, message)
   })

@@ -52,7 +52,7 @@ function createFixture({ annotation = 'required', trustsAnnotations = false } = 
   return { clock, state, client, firstRequest }
 }
 
-test('AnnounceLeaseClient sends no request to an issuer named by a tenant, and rejects its signature', async () => {
+test("the speaker sends no single-active permit request to an issuer that a tenant names, and rejects that issuer's signature", async () => {
   const { clock, state, client } = createFixture({ annotation: FORGED })
   assert.equal(client.apply(createIssuerEvent(FORGED, 'default')), false)
   await clock.advance(2000)
@@ -60,20 +60,20 @@ test('AnnounceLeaseClient sends no request to an issuer named by a tenant, and r
   assert.deepEqual([[...state.addresses], client.has(SHOP)], [['10.0.0.1'], false])
 })
 
-test('AnnounceLeaseClient stops sending requests when the issuer ConfigMap is deleted', async () => {
+test('the speaker stops requesting single-active permits when the ConfigMap that names their issuer is deleted', async () => {
   const { clock, state, client } = createFixture({ annotation: FORGED })
   client.apply({ ...createIssuerEvent(formatIssuer(TRUSTED)), type: 'deleted' })
   await clock.advance(3000)
   assert.equal(state.requests.length, 1)
 })
 
-test('AnnounceLeaseClient reads the issuer from the Service annotation with --manifests', () => {
+test("with --manifests, the speaker reads the issuer of single-active permits from the Service's annotation", () => {
   const { state, client, firstRequest } = createFixture({ annotation: FORGED, trustsAnnotations: true })
   client.handleResponse(encodePermitResponse(firstRequest, 5000, OTHER.privateKey))
   assert.deepEqual([[...state.addresses], client.has(SHOP)], [['10.0.0.2'], true])
 })
 
-test('AnnounceLeaseClient measures a lease from the time of the request and expires it without a message', async () => {
+test("the speaker counts a single-active permit's lifetime from the time of its request, and expires it without any message", async () => {
   const { clock, state, client, firstRequest } = createFixture()
   assert.equal(decodePermitRequest(firstRequest), SHOP)
   assert.equal(client.has(SHOP), false)
@@ -85,7 +85,7 @@ test('AnnounceLeaseClient measures a lease from the time of the request and expi
   assert.deepEqual(state.changes, [true, false])
 })
 
-test('AnnounceLeaseClient counts the time in which the machine was suspended against a lease', async () => {
+test('the speaker counts the time in which the machine was suspended against the lifetime of a single-active permit', async () => {
   const { clock, state, client, firstRequest } = createFixture()
   client.handleResponse(encodePermitResponse(firstRequest, RENEW_DEADLINE_MS, TRUSTED.privateKey))
   state.sleptMs = RENEW_DEADLINE_MS
@@ -93,7 +93,7 @@ test('AnnounceLeaseClient counts the time in which the machine was suspended aga
   assert.deepEqual(state.changes, [true, false])
 })
 
-test('AnnounceLeaseClient keeps a lease while a new fleet leader grants nothing yet, and then renews it', async () => {
+test('the speaker keeps its single-active permit while a new fleet controller leader grants none yet, and then renews it', async () => {
   const { clock, state, client, firstRequest } = createFixture()
   client.handleResponse(encodePermitResponse(firstRequest, 5000, TRUSTED.privateKey))
   client.apply(createIssuerEvent(formatIssuer(OTHER)))
@@ -105,7 +105,7 @@ test('AnnounceLeaseClient keeps a lease while a new fleet leader grants nothing 
   assert.deepEqual(state.changes, [true])
 })
 
-test('AnnounceLeaseClient caps an announce lease at the renew deadline of the Kubernetes Lease', async () => {
+test('the speaker caps a single-active permit at the renew deadline of the Kubernetes Lease', async () => {
   const { clock, state, client, firstRequest } = createFixture()
   client.handleResponse(encodePermitResponse(firstRequest, 3_600_000, TRUSTED.privateKey))
   await clock.advance(RENEW_DEADLINE_MS)
@@ -125,14 +125,14 @@ const FORGERIES: Readonly<Record<string, (request: Buffer) => Buffer>> = {
   nothing: () => Buffer.alloc(0),
 }
 for (const [name, forge] of Object.entries(FORGERIES)) {
-  test(`AnnounceLeaseClient grants no lease for an invalid response: ${name}`, () => {
+  test(`the speaker obtains no single-active permit from an invalid response: ${name}`, () => {
     const { client, firstRequest } = createFixture()
     client.handleResponse(forge(firstRequest))
     assert.equal(client.has(SHOP), false)
   })
 }
 
-test('AnnounceLeaseClient sends no request for an invalid issuer, and stops its timer when no Service needs a lease', async () => {
+test('the speaker requests no single-active permit from an invalid issuer, and stops its timer when no Service needs a permit', async () => {
   const { clock, state, client } = createFixture()
   for (const text of ['none', '10.0.0.1', `example.com ${'A'.repeat(43)}`]) {
     assert.equal(parsePermitIssuer(text), null)
@@ -144,7 +144,7 @@ test('AnnounceLeaseClient sends no request for an invalid issuer, and stops its 
   assert.deepEqual([state.requests.length, clock.pendingTimerCount], [1, 0])
 })
 
-test('getPermitAnnotation ignores the annotation of a Service without an address', () => {
+test('the speaker ignores the single-active permit annotation of a Service that has no address', () => {
   const annotations = { [FLEET_PERMITS_ANNOTATION]: 'x' }
   const issuers = [[], [{ ip: '' }], [{ ip: '192.0.2.1' }]].map((ingress) =>
     getPermitAnnotation({ annotations, ingress }),
@@ -153,7 +153,7 @@ test('getPermitAnnotation ignores the annotation of a Service without an address
 })
 
 for (const namespaces of [1, 3, 150]) {
-  test(`AnnounceLeaseClient rate-limits forged annotations in ${namespaces} namespaces without starving other Services`, async () => {
+  test(`the speaker rate-limits single-active permit requests caused by forged annotations in ${namespaces} namespaces, without starving other Services`, async () => {
     const clock = new SimClock()
     const startMs = clock.monotonicMs()
     const sent: string[] = []

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { APPROVED_ADDRESSES_CONFIG_MAP } from '../model/approved-addresses.ts'
 import { ApprovalCache } from './approval-cache.ts'
 
-test('ApprovalCache approves only the listed Service and address, and keeps the list when the ConfigMap is deleted', () => {
+test('the speaker treats only the listed Service and address as approved, and keeps the approvals when their ConfigMap is deleted', () => {
   const metadata = { name: APPROVED_ADDRESSES_CONFIG_MAP, namespace: 'metallb-system', labels: {}, annotations: {} }
   const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { addresses: 'a/gw fd00::1' } }
   const cache = new ApprovalCache()

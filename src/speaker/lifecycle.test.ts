@@ -155,7 +155,7 @@ const CASES: readonly Case[] = [
 ]
 
 for (const { title, from, event, changes, effects = [] } of CASES) {
-  test(`advanceLifecycle ${title}`, () => {
+  test(`the speaker's lifecycle state machine (advanceLifecycle) ${title}`, () => {
     assert.deepEqual(advanceLifecycle(from, event), { state: { ...from, ...changes }, effects })
   })
 }

@@ -162,7 +162,7 @@ test("the speaker's admin API returns the version, addresses and conflicts for t
   })
 })
 
-test('the L2 probe metrics export the address counts by result and one series per failed address', () => {
+test('the metrics of ARP/NDP probes export the address counts by result and one series per failed address', () => {
   const metrics = new MetricRegistry()
   const failures = new Map([['192.0.2.1', { code: 'addressUnresponsive', message: '' } as const]])
   const progress = { ok: 3, failed: 1, pending: 2, unverified: 0 }

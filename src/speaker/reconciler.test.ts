@@ -163,7 +163,7 @@ for (const { name, change, expected } of CHANGES) {
   })
 }
 
-test('Speaker resumes a paused fast path after replanning, and only for addresses that it still owns', async () => {
+test('Speaker resumes the paused native ARP/NDP responder after replanning, and only for addresses that it still owns', async () => {
   const { api, fastPath, speaker, listOwned } = await createFixture(
     'iris2',
     ...BASE_OBJECTS,
@@ -211,7 +211,7 @@ test('Speaker releases all addresses when it stops', async () => {
   assert.deepEqual(await listOwned(), [])
 })
 
-test('Speaker.stop withdraws addresses before the source has stopped, and its counters stay readable', async () => {
+test('Speaker.stop withdraws addresses before its object source has stopped, and the ARP/NDP counters stay readable', async () => {
   const { speaker, listOwned, fastPath } = await createFixture('iris2', ...BASE_OBJECTS, buildService('10.20.30.1'))
   assert.deepEqual(await listOwned(), [1])
   const stopped = speaker.stop()

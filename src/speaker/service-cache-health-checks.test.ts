@@ -43,12 +43,12 @@ for (const { name, classes, objects } of [
   { name: 'it is not approved', classes: [CLASS], objects: [VICTIM, GATEWAY] },
   { name: 'it was approved first', classes: [CLASS], objects: [buildApprovals('tenant'), GATEWAY, VICTIM] },
 ]) {
-  test(`ServiceCache keeps a health check in force against a Service of another class with the same address: ${name}`, () => {
+  test(`a Service's health check stays in force despite a Service of another class with the same address if ${name}`, () => {
     assert.equal(createCache(classes, objects).mixedHealthChecks.has(ADDRESS), false)
   })
 }
 
-test('ServiceCache replans a Service with a health check when another Service is approved for its address', () => {
+test('the speaker replans a Service with a health check when the controller approves another Service to use the same address', () => {
   const checked = buildService('bank', { loadBalancerClass: CLASS }, HEALTH_CHECK)
   const cache = createCache([CLASS], [buildApprovals('bank'), checked, GATEWAY])
   assert.equal(cache.mixedHealthChecks.has(ADDRESS), false)

@@ -319,7 +319,7 @@ test('Speaker leaves the memberlist before it stops replying to ARP/NDP', async 
   assert.equal(countOwned(), 0)
 })
 
-test('Speaker resyncs with the memberlist after a process pause', async () => {
+test('Speaker resyncs with the memberlist after its process was paused', async () => {
   const { speaker, started, calls, fastPath, setMembers, completeJoin, countOwned } = await createFixture()
   completeJoin()
   await started
@@ -380,7 +380,7 @@ test('Speaker replans the Services of a peer first when the interfaces of that p
   await speaker.stop()
 })
 
-test('Speaker that is paused during startup reports itself as announcing only after the responder resumes', async () => {
+test('a speaker that is paused during startup reports itself as announcing only after its ARP/NDP responder resumes', async () => {
   const reread = Promise.withResolvers<void>()
   const { speaker, started, calls, fastPath, setMembers, completeJoin } = await createFixture(BASE_OBJECTS, {
     refresh: () => reread.promise,

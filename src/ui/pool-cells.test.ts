@@ -59,14 +59,14 @@ const CASES: Readonly<{ name: string; fields: Partial<PoolStatusRow>; expected: 
   { name: 'skips an invalid address block', fields: { addresses: ['nonsense'] }, expected: '' },
 ]
 for (const { name, fields, expected } of CASES) {
-  test(`buildPoolBlocks ${name} (cells: ${expected})`, () => {
+  test(`the UI's grid of pool addresses ${name} (cells: ${expected})`, () => {
     const pool = { name: 'lan', addresses: [], autoAssign: true, avoidBuggyIps: false, ipv4: null, ipv6: null }
     const blocks = buildPoolBlocks({ ...pool, ...fields }, USED_ADDRESSES)
     assert.equal(blocks.map(({ cells }) => cells.map(({ state }) => state).join(' ')).join(' | '), expected)
   })
 }
 
-test('buildPoolBlocks divides a large block into ranges, each with its fraction in use', () => {
+test("the UI's pool grid divides a large address block into ranges, each with its fraction in use", () => {
   const pool = {
     name: 'lan',
     addresses: ['192.0.0.0/16'],

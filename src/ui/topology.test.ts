@@ -89,11 +89,11 @@ const CASES: Readonly<{ description: string; kind: string; name: string; expecte
   },
 ]
 for (const { description, kind, name, expected } of CASES) {
-  test(`buildTopology highlights the expected edges when ${description} is selected`, () =>
+  test(`the UI's topology map highlights the expected edges when ${description} is selected`, () =>
     assert.deepEqual(formatEdges(buildTopology(STATUS, { kind, name })), expected))
 }
 
-test('buildTopology keeps the node order when a node is lost and labels that node', () => {
+test("the UI's topology map keeps the node order when a node is lost and labels that node", () => {
   const { nodes } = buildTopology(STATUS, { kind: '', name: '' })
   assert.deepEqual(
     nodes.map(({ title, subtitle, tone }) => [title, subtitle, tone]),
@@ -104,7 +104,7 @@ test('buildTopology keeps the node order when a node is lost and labels that nod
   )
 })
 
-test("buildTopology keeps the lost node and the selected Service's path visible among 1,000 nodes and Services", () => {
+test("the UI's topology map keeps the lost node and the selected Service's path visible among 1,000 nodes and Services", () => {
   const names = Array.from({ length: 1000 }, (_, index) => `n${index}`)
   const services = names.map((name, index) => {
     return buildServiceRow(`a/s${index}`, `10.0.${index >> 8}.${index & 255}`, [{ node: name, protocol: 'layer2' }])

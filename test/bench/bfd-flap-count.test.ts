@@ -33,13 +33,13 @@ const CASES: Readonly<{ name: string; before: BfdEndpointCounters; after: BfdEnd
   },
 ]
 for (const { name, before, after, count } of CASES) {
-  test(`countFlaps ${name}`, () => assert.equal(countFlaps(before, after), count))
+  test(`the benchmark's count of BFD session flaps ${name}`, () => assert.equal(countFlaps(before, after), count))
 }
 
 for (const { name, downs } of [
   { name: 'has decreased', downs: 0 },
   { name: 'is missing', downs: Number.NaN },
 ] as const) {
-  test(`countFlaps throws if the down counter ${name}`, () =>
+  test(`the benchmark's BFD flap counter throws if a session's count of Down events ${name}`, () =>
     assert.throws(() => countFlaps(buildCounters(7, 1), buildCounters(7, downs)), /the same session 7/))
 }

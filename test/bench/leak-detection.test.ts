@@ -119,19 +119,19 @@ const CASES: Readonly<{ name: string; seconds: number; getValue: (second: number
   { name: 'detects 1 MB per second in a 30 s run', seconds: 30, getValue: (s) => 70 + s + noise(s), isRising: true },
 ]
 for (const { name, seconds, getValue, isRising: rises } of CASES) {
-  test(`leak detection ${name}`, () => {
+  test(`the benchmark's memory leak detection ${name}`, () => {
     const slope = computeSlope(generateSamples(seconds, getValue))
     assert.equal(isRising(slope, MEMORY), rises, JSON.stringify(slope))
   })
 }
 
-test('computeSlope returns the exact slope and no noise for samples on a straight line', () => {
+test("the memory leak detector's slope calculation returns the exact slope and no noise for samples on a straight line", () => {
   const { perHour, noisePerHour, hours } = computeSlope(generateSamples(HOUR_S, (s) => 5 + s / 100))
   assert.ok(Math.abs(perHour - 36) < 1e-6 && noisePerHour < 1e-6, `${perHour} ± ${noisePerHour}`)
   assert.equal(hours, 0.5)
 })
 
-test('computeSlope estimates enough noise to cover the random slope of constant samples', () => {
+test("the memory leak detector's slope calculation estimates enough noise to cover the random slope of constant samples", () => {
   let outliers = 0
   for (let run = 0; run < 200; run++) {
     const { perHour, noisePerHour } = computeSlope(generateSamples(120, (s) => noise(s + 1000 * run)))
@@ -140,7 +140,7 @@ test('computeSlope estimates enough noise to cover the random slope of constant 
   assert.ok(outliers <= 2, `${outliers} of 200 slopes exceed the noise estimate`)
 })
 
-test('computeSlope throws for too few samples or for samples with identical timestamps', () => {
+test("the memory leak detector's slope calculation throws for too few samples or for samples with identical timestamps", () => {
   assert.throws(() => computeSlope(generateSamples(10, () => 1)), RangeError)
   assert.throws(() => computeSlope(Array.from({ length: 40 }, () => ({ atMs: 5, value: 1 }))), RangeError)
 })

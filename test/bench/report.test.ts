@@ -51,11 +51,11 @@ const CASES: Readonly<{
   },
 ]
 for (const { name, value, threshold, tolerance, expected } of CASES) {
-  test(`exceedsThreshold ${name}`, () =>
+  test(`the benchmark's check whether a measurement exceeds its threshold ${name}`, () =>
     assert.equal(exceedsThreshold(buildMeasurement(value, threshold), tolerance), expected))
 }
 
-test('formatReport marks failed measurements and ends with the summary line that tools/run-tests.ts parses', () => {
+test('the benchmark report marks failed measurements and ends with the summary line that tools/run-tests.ts parses', () => {
   const lines = formatReport([buildMeasurement(10, 20), buildMeasurement(30, 20), buildMeasurement(9, null)], 1).split(
     '\n',
   )
@@ -75,7 +75,7 @@ test('prependRun records benchmark runs newest first, below the document header'
   assert.ok(twice.endsWith(once.slice(once.indexOf('## '))))
 })
 
-test('mergeRuns keeps the best value of each measurement and notes the number of runs', () => {
+test('merging benchmark runs keeps the best value of each measurement and notes the number of runs', () => {
   const noted = { ...buildMeasurement(20, 10), name: 'answer', note: 'against 5 µs' }
   const twice = mergeRuns([noted, buildMeasurement(5, null)], [{ ...noted, value: 12 }, buildMeasurement(7, null)], 2)
   assert.deepEqual(
@@ -104,7 +104,7 @@ const INVARIANT_CASES: Readonly<{ name: string; values: number[]; worst: number 
   { name: 'NaN in the last run', values: [0, 4, Number.NaN], worst: Number.NaN },
 ]
 for (const { name, values, worst } of INVARIANT_CASES) {
-  test(`mergeRuns keeps the worst value of a measurement with a threshold of 0: ${name}`, () => {
+  test(`merging benchmark runs keeps the worst value of a measurement whose threshold is 0: ${name}`, () => {
     const [first = [], ...others] = values.map((value) => [{ ...buildMeasurement(value, 0), note: 'seen' }])
     const [merged] = others.reduce<readonly Measurement[]>(
       (before, after, index) => mergeRuns(before, after, index + 2),
@@ -116,7 +116,7 @@ for (const { name, values, worst } of INVARIANT_CASES) {
   })
 }
 
-test('shouldRerun is true for a timing above its threshold and false for a threshold of 0', () => {
+test('a benchmark is rerun for a timing above its threshold, but not for a measurement whose threshold is 0', () => {
   const measurements = [
     buildMeasurement(301, 150),
     buildMeasurement(Number.NaN, 150),

@@ -31,7 +31,7 @@ test('the chart has an overview and a routers dashboard that link to each other'
 
 for (const dashboard of dashboards) {
   const { title, panels } = dashboard
-  test(`dashboard ${title}: every query uses a documented metric and filters by the selected cluster`, () => {
+  test(`in the Grafana dashboard ${title}, every query uses a documented metric and filters by the selected cluster`, () => {
     const queries = panels.flatMap(({ targets }) => targets.map(({ expr }) => expr))
     for (const expr of queries) {
       const selectors = [...expr.matchAll(/\b(\w+)(?=\{)/g)].map(([, name = '']) => name)
@@ -42,7 +42,7 @@ for (const dashboard of dashboards) {
     for (const { series } of listLabelQueries(dashboard)) assert.ok(listed.has(series), series)
   })
 
-  test(`dashboard ${title}: every panel has a sequential id and a description, and overlaps no other panel`, () => {
+  test(`in the Grafana dashboard ${title}, every panel has a sequential id and a description, and overlaps no other panel`, () => {
     assert.deepEqual(
       panels.map(({ id }) => id),
       panels.map((_, index) => index + 1),

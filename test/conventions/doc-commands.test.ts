@@ -86,14 +86,14 @@ const CASES: Readonly<{ name: string; line: string; expected: RegExp | null }>[]
   { name: 'an unknown make target inside a comment', line: 'make test # or make coffee', expected: null },
 ]
 for (const { name, line, expected } of CASES) {
-  test(`checkCommandLine ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
+  test(`the check of command lines in the documentation ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkCommandLine(line, CATALOG)
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)
   })
 }
 
-test('extractCommands returns the lines of sh blocks and the prompt lines of console blocks', () => {
+test('extractCommands returns the lines of sh code blocks and the prompt lines of console code blocks in Markdown', () => {
   const page = '```sh\n# a remark\nmake \\\n  demo\n```\n```console\n$ make test\noutput\n```\n```yaml\nmake: no\n```\n'
   assert.deepEqual(extractCommands(page), ['make demo', 'make test'])
 })

@@ -35,7 +35,7 @@ const CASES: Readonly<{ name: string; text: string; expected: string[] }>[] = [
   { name: 'a broken link inside a code block', text: '```md\n[d](d.md)\n```\n', expected: [] },
 ]
 for (const { name, text, expected } of CASES) {
-  test(`checkLinks ${expected.length === 0 ? 'accepts' : 'rejects'} ${name}`, () => {
+  test(`the check of links in the documentation ${expected.length === 0 ? 'accepts' : 'rejects'} ${name}`, () => {
     assert.deepEqual(checkLinks('docs/a.md', text, FAKE_REPO), expected)
   })
 }

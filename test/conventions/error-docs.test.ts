@@ -47,7 +47,7 @@ const CODE_LISTS = {
 }
 
 for (const [name, codes] of Object.entries(CODE_LISTS)) {
-  test(`docs/errors.md documents every code in ${name}`, () => {
+  test(`docs/errors.md documents every error code in the list ${name}`, () => {
     assert.deepEqual(
       codes.filter((code) => !sections.includes(code)),
       [],

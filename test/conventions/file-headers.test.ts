@@ -41,7 +41,7 @@ const HEADER_CASES: Readonly<{ name: string; source: string; isValid: boolean }>
   { name: 'that is missing', source: '', isValid: false },
 ]
 for (const { name, source, isValid } of HEADER_CASES) {
-  test(`checkLicenseHeader ${isValid ? 'accepts' : 'rejects'} a header ${name}`, () => {
+  test(`the license header check for source files ${isValid ? 'accepts' : 'rejects'} a header ${name}`, () => {
     assert.equal(checkLicenseHeader('src/a.ts', source).length, isValid ? 0 : 1)
   })
 }
@@ -61,7 +61,7 @@ const PATH_CASES: Readonly<{ name: string; source: string; isValid: boolean }>[]
   { name: 'a documentation URL', source: 'https://kubernetes.io/docs', isValid: true },
 ]
 for (const { name, source, isValid } of PATH_CASES) {
-  test(`checkMachineSpecificPaths ${isValid ? 'accepts' : 'rejects'} ${name}`, () => {
+  test(`the check for machine-specific paths in files ${isValid ? 'accepts' : 'rejects'} ${name}`, () => {
     assert.equal(checkMachineSpecificPaths('a.md', source).length, isValid ? 0 : 1)
   })
 }

@@ -18,12 +18,12 @@ const CASES: Readonly<{ name: string; path: string; lines: number; isValid: bool
   { name: 'a C file of 401 lines', path: 'src/os/native/a.c', lines: 401, isValid: false },
 ]
 for (const { name, path, lines, isValid } of CASES) {
-  test(`checkFileLength ${isValid ? 'accepts' : 'rejects'} ${name}`, () => {
+  test(`the check of source file length ${isValid ? 'accepts' : 'rejects'} ${name}`, () => {
     assert.equal(checkFileLength(path, 'x\n'.repeat(lines)).length, isValid ? 0 : 1)
   })
 }
 
-test('sizeProblems accepts a file that exceeds the limit only with its comments and blank lines', () => {
+test('the file length check accepts a source file that exceeds the limit only with its comments and blank lines', () => {
   assert.deepEqual(checkFileLength('src/l2/a.ts', '// A comment.\nx\n\n'.repeat(400)), [])
 })
 
@@ -36,5 +36,6 @@ const LINE_COUNTS = [
   { name: 'does not mistake a glob for a comment', source: "a('src/*')\nb\n/* One. */\nc", expected: 3 },
 ]
 for (const { name, source, expected } of LINE_COUNTS) {
-  test(`countCodeLines ${name}`, () => assert.equal(countCodeLines(source), expected))
+  test(`when counting the code lines of a source file, countCodeLines ${name}`, () =>
+    assert.equal(countCodeLines(source), expected))
 }

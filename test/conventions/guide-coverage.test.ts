@@ -12,7 +12,7 @@ import { GUIDE_TEST_KINDS, TEST_FILE_BY_GUIDE_BLOCK } from '../integration/apise
 const ROOT = join(import.meta.dirname, '../..')
 const stripVariantSuffix = (id: string) => id.replace(/[ab]$/, '')
 
-test('the coverage table lists every code block of every guide exactly once', () => {
+test('the guide coverage table lists every code block of every third-party guide exactly once', () => {
   const ids = GUIDE_BLOCKS.map(([id]) => id)
   assert.equal(new Set(ids).size, ids.length)
   const all = BLOCK_COUNT_PER_GUIDE.flatMap((count, guide) =>
@@ -22,7 +22,7 @@ test('the coverage table lists every code block of every guide exactly once', ()
 })
 
 for (const [id, description, , ...locations] of GUIDE_BLOCKS) {
-  test(`guide block ${id} (${description}) is covered by the tests that the coverage table lists`, () => {
+  test(`code block ${id} of a third-party guide (${description}) is covered by the tests that the coverage table lists`, () => {
     assert.ok(locations.length > 0)
     for (const kind of GUIDE_TEST_KINDS)
       assert.equal(
@@ -41,7 +41,7 @@ for (const [id, description, , ...locations] of GUIDE_BLOCKS) {
   })
 }
 
-test('no test title refers to a guide block that is missing from the coverage table', () => {
+test('no test title refers to a code block of a third-party guide that is missing from the guide coverage table', () => {
   const known = new Set(GUIDE_BLOCKS.map(([id]) => id))
   for (const kind of GUIDE_TEST_KINDS)
     for (const id of TEST_FILE_BY_GUIDE_BLOCK[kind].keys()) assert.ok(known.has(id), id)

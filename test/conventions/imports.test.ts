@@ -253,7 +253,7 @@ const CASES: Readonly<{ name: string; path: string; source: string; expected: Re
   },
 ]
 for (const { name, path, source, expected } of CASES) {
-  test(`checkImports ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
+  test(`the check of import layering between source directories ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkImports(path, source)
     if (expected === null) assert.deepEqual(problems, [])
     else {

@@ -73,7 +73,7 @@ const CASES: Readonly<{
   },
 ]
 for (const { name, manifest, packages, expected } of CASES) {
-  test(`checkLockfile ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
+  test(`the check of package-lock.json ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkLockfile(manifest, { packages })
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)

@@ -45,7 +45,7 @@ const PATH_CASES: Readonly<{ path: string; isValid: boolean }>[] = [
   { path: 'src/Plan/l2.ts', isValid: false },
 ]
 for (const { path, isValid } of PATH_CASES) {
-  test(`checkPathNames ${isValid ? 'accepts' : 'rejects'} ${path}`, () =>
+  test(`the naming check for files and directories ${isValid ? 'accepts' : 'rejects'} the path ${path}`, () =>
     assert.equal(checkPathNames(path).length === 0, isValid))
 }
 
@@ -71,7 +71,7 @@ const SYNTAX_CASES: Readonly<{ name: string; source: string; expected: RegExp | 
   { name: 'a FIXME comment', source: '# FIXME', expected: /contains FIXME/ },
 ]
 for (const { name, source, expected } of SYNTAX_CASES) {
-  test(`checkForbiddenSyntax ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
+  test(`the check for forbidden TypeScript syntax ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkForbiddenSyntax('src/l2/a.ts', source)
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)

@@ -26,14 +26,14 @@ const CASES: Readonly<{ name: string; source: string; expected: RegExp | null }>
   },
 ]
 for (const { name, source, expected } of CASES) {
-  test(`checkPurity ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
+  test(`the check that pure modules have no side effects ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkPurity('src/plan/a.ts', source)
     if (expected === null) assert.deepEqual(problems, [])
     else assert.match(problems.join('\n'), expected)
   })
 }
 
-test('isPure excludes tests, I/O modules, Markdown and files outside src/', () => {
+test('the check for side-effect-free modules does not apply to tests, I/O modules, Markdown and files outside src/', () => {
   const exempt = ['src/plan/l2.test.ts', 'src/l2/responder.ts', 'src/bgp/README.md', 'demo/arp.ts']
   const paths = ['src/plan/l2.ts', 'src/l2/arp.ts', ...exempt]
   assert.deepEqual(paths.filter(isPure), ['src/plan/l2.ts', 'src/l2/arp.ts'])

@@ -36,7 +36,7 @@ const DIRECTORY_CASES: Readonly<{ name: string; paths: string[]; expected: strin
   { name: 'a directory outside src/ without a README', paths: ['demo/b.ts', 'demo/c.ts', 'demo/d.ts'], expected: [] },
 ]
 for (const { name, paths, expected } of DIRECTORY_CASES) {
-  test(`findDirsWithoutReadme ${expected.length === 0 ? 'accepts' : 'rejects'} ${name}`, () => {
+  test(`the check that source directories have a README ${expected.length === 0 ? 'accepts' : 'rejects'} ${name}`, () => {
     assert.deepEqual(findDirsWithoutReadme(paths), expected)
   })
 }
@@ -50,7 +50,7 @@ const README_CASES: Readonly<{ name: string; text: string; expected: RegExp | nu
 ]
 const EXISTING_FILES = new Set(['src/a/b.ts', 'src/a/c/d.h', 'src/e/f.c'])
 for (const { name, text, expected } of README_CASES) {
-  test(`checkReadmeReferences ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
+  test(`the check of file references in READMEs ${expected === null ? 'accepts' : 'rejects'} ${name}`, () => {
     const problems = checkReadmeReferences('src/a/README.md', text, (path) => EXISTING_FILES.has(path))
     assert.equal(problems.length, expected === null ? 0 : 1)
     if (expected) assert.match(problems[0] ?? '', expected)

@@ -188,7 +188,7 @@ test('helm uninstall keeps the pool and the address, and a new installation with
   await waitForRespondingNode(fixture, await waitForLoadBalancerIp(fixture, 'shop'))
 })
 
-test('4.17: the diagnostics script finds each object by name, an established BGP session, and no listener on port 179', async () => {
+test("4.17: a third-party guide's diagnostics script finds each object by name, an established BGP session, and no listener on port 179", async () => {
   const nodes = fixture.nodes.map(({ host }) => host.config.address)
   const router = await startClientRouter(fixture, nodes)
   await applyYaml(fixture, CLIENT_BGP_MANIFESTS)

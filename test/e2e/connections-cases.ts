@@ -143,7 +143,7 @@ test('disabling connection forwarding breaks no BGP connection and removes the n
   await waitForNftTable(METALLB_TABLE, { isPresent: false })
 })
 
-test('30 random events break many connections without connection forwarding', async (t) => {
+test('30 random disruptions break many established connections if connection forwarding is disabled', async (t) => {
   const events = new RandomDisruptionRunner(fixture, 1, ['speaker'])
   const broken = await collectBrokenConnections(t, () => events.run(), { events })
   assert.ok(

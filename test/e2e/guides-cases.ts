@@ -57,7 +57,7 @@ before(async () => {
 const getNodeMac = (name: string) => fixture.nodes.find((node) => node.name === name)?.host.config.mac ?? ''
 const findReadySpeaker = async (node: string) => await waitForSpeakerPod(fixture, node, isPodReady)
 
-test('4.11, 4.20: fully hardened speakers start on the labeled nodes and answer ARP', async () => {
+test("4.11, 4.20: in a third-party guide's setup, fully hardened speakers start on the labeled nodes and answer ARP", async () => {
   assert.deepEqual(await waitForSpeakerCount(fixture, 2), ['node-1', 'node-2'])
   const pod = await findReadySpeaker('node-1')
   const spec = JSON.parse(await runKubectl(fixture, 'get', 'pod', pod, ...METALLB_NAMESPACE_ARGS, '-o', 'json')).spec
@@ -66,13 +66,13 @@ test('4.11, 4.20: fully hardened speakers start on the labeled nodes and answer 
   assert.notEqual(await waitForRespondingNode(fixture, GUIDE_SERVICE_IP), 'node-3')
 })
 
-test('4.20: a newly labeled node gets a speaker and becomes an election candidate', async () => {
+test("4.20: in a third-party guide's setup, a newly labeled node gets a speaker and becomes an election candidate", async () => {
   await runKubectl(fixture, 'label', 'node', 'node-3', 'metallb.io/speaker=enabled')
   await waitForSpeakerCount(fixture, 3)
   await waitForArpResponder(fixture, 'node-3')
 })
 
-test('2.16: ping works in the controller Pod, which has no capabilities', async () => {
+test("2.16: in a third-party guide's setup, ping works in the controller Pod, which has no capabilities", async () => {
   const output = await runKubectl(
     fixture,
     'exec',
@@ -87,7 +87,7 @@ test('2.16: ping works in the controller Pod, which has no capabilities', async 
   assert.match(output, /\b3 packets transmitted, 3 received\b/)
 })
 
-test('4.19: tcpdump in the speaker Pod shows the ARP request and reply, and no interface has the Service address', async () => {
+test("4.19: in a third-party guide's setup, tcpdump in the speaker Pod shows the ARP request and reply, and no interface has the Service address", async () => {
   const pod = await findReadySpeaker('node-3')
   const inside = ['--kubeconfig', fixture.server.kubeconfig, 'exec', ...METALLB_NAMESPACE_ARGS, pod, '--']
   const dump = spawn(fixture.server.kubectl, [...inside, 'tcpdump', '-i', 'eth0', 'arp'])
@@ -120,7 +120,7 @@ test('4.19: tcpdump in the speaker Pod shows the ARP request and reply, and no i
   assert.ok(!addresses.includes(GUIDE_SERVICE_IP), addresses)
 })
 
-test('1.20: the PodDisruptionBudget allows evicting one of three controllers, but not a second', async () => {
+test("1.20: in a third-party guide's setup, the PodDisruptionBudget allows evicting one of three controllers, but not a second", async () => {
   await runKubectl(fixture, 'apply', '-f', writeTempYaml(fixture, readGuideBlock('1.20-disruption-budgets.yaml')))
   const budget = '/apis/policy/v1/namespaces/metallb-system/poddisruptionbudgets/controller-pdb'
   const { client } = fixture.server
@@ -173,14 +173,14 @@ async function measureFailover(from: string, work: () => Promise<void>): Promise
   }
 }
 
-test('1.11: another speaker answers ARP within a second after the leading speaker crashes', async () => {
+test("1.11: in a third-party guide's setup, another speaker answers ARP within a second after the leading speaker crashes", async () => {
   const { next, gapMs } = await measureFailover('node-3', () => crashSpeaker('node-3'))
   assert.notEqual(next, '')
   assert.ok(gapMs < 1000, `${gapMs} ms`)
   await waitForArpResponder(fixture, 'node-3')
 })
 
-test("1.9, 1.11: excluding the leader's node removes its speaker without an outage, and the successor logs that it leads", async () => {
+test("1.9, 1.11: in a guide's setup, excluding the leader's node removes its speaker without an outage, and the successor logs that it leads", async () => {
   const since = `--since-time=${new Date().toISOString()}`
   const { next, gapMs } = await measureFailover('node-3', async () => {
     await runKubectl(fixture, 'label', 'node', 'node-3', `${EXCLUDED}=true`)
@@ -201,7 +201,7 @@ spec:
   template: { spec: { containers: [{ name: speaker, securityContext: { runAsNonRoot: true, runAsUser: 65534 } }] } }
 `
 
-test('4.11: a speaker forced to run as non-root is ready, logs the missing CAP_NET_RAW, sends BGP routes and answers no ARP', async () => {
+test("4.11: in a guide's setup, a speaker forced to run as non-root is ready, logs the missing CAP_NET_RAW, sends BGP routes and answers no ARP", async () => {
   await patchSpeakerDaemonSet(fixture, NON_ROOT)
   const former = await findReadySpeaker('node-3')
   await runKubectl(fixture, 'delete', 'pod', former, ...METALLB_NAMESPACE_ARGS)
@@ -228,7 +228,7 @@ test('4.11: a speaker forced to run as non-root is ready, logs the missing CAP_N
 let routers: readonly BirdRouter[] = []
 const splitLines = (text: string) => text.trimEnd().split('\n')
 
-test('1.22: the health check script prints sessions and no warning, and its corrected version finds a pending Service', async () => {
+test("1.22: a third-party guide's health check script prints sessions and no warning, and its corrected version finds a pending Service", async () => {
   routers = await startGuideRouters(fixture)
   const script = readGuideBlock('1.22-healthcheck.sh')
   const { status, stdout } = await runGuideScript(fixture, script)
@@ -255,7 +255,7 @@ metadata: { name: waits, namespace: default }
 spec: { type: LoadBalancer, loadBalancerIP: 192.0.2.1, ports: [{ port: 80 }] }
 `
 
-test('2.15: the monitoring script lists peers, the Service, pools and BGP session events', async () => {
+test("2.15: a third-party guide's monitoring script lists peers, the Service, pools and BGP session events", async () => {
   const { status, stdout, stderr } = await runGuideScript(fixture, readGuideBlock('2.15-monitor.sh'))
   assert.deepEqual([status, stderr], [0, ''])
   for (const at of [1, 2, 3]) assert.match(stdout, new RegExp(`^router-${at} +64500 +192\\.168\\.1\\.${at}$`, 'm'))
@@ -273,7 +273,7 @@ const waitFor = async (description: string, condition: () => boolean) =>
     E2E_TIMEOUT_MS,
   )
 
-test("2.22: the failover script's misconfigured peer loses and regains its sessions while the client stays served", async () => {
+test("2.22: a third-party guide's failover script's misconfigured peer loses and regains its sessions while the client stays served", async () => {
   const [first, ...others] = routers
   assert(first)
   await routeClientViaRouters(fixture, routers)

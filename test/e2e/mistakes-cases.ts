@@ -16,7 +16,7 @@ before(async () => {
   admin = await AdminShellFixture.create()
 })
 
-test('the tables contain at least 30 operator mistakes', () => {
+test('the end-to-end test of operator mistakes covers at least 30 mistakes', () => {
   assert.ok(Object.values(ROUNDS).flat().length >= 30)
 })
 

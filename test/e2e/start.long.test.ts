@@ -15,6 +15,6 @@ before(() => {
 })
 after(() => removeCgroups())
 
-test('the quick start guide works on an e2e cluster (start-cases.ts, in a sandbox)', async () => {
+test('the quick start guide works on an end-to-end test cluster (start-cases.ts, in a sandbox)', async () => {
   await runScriptInSandbox(['--test-force-exit', join(import.meta.dirname, 'start-cases.ts')])
 })

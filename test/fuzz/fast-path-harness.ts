@@ -32,7 +32,7 @@ export function defineFastPathFuzzTests({ name, files, network }: FastPathFuzzOp
   const directory = mkdtempSync(join(tmpdir(), `${name}-`))
   after(() => rmSync(directory, { recursive: true }))
   for (const sanitizers of ['address,undefined', 'thread']) {
-    void test(`${name} survives ${SECONDS} seconds of API calls in random order with -fsanitize=${sanitizers}`, () => {
+    void test(`the native ${name} code survives ${SECONDS} seconds of API calls in random order with -fsanitize=${sanitizers}`, () => {
       const fuzzerPath = join(directory, sanitizers)
       buildFuzzTarget(fuzzerPath, sanitizers, { name, files })
       const script = `printf '${network.join('\\n')}\\n' | ip -batch - && exec "$0" ${SECONDS} ${SEED}`

@@ -135,7 +135,7 @@ function checkScanners(bytes: Buffer, pieces: readonly Buffer[]): void {
   assert.equal(({} as { polluted?: unknown }).polluted, undefined)
 }
 
-test(`the list and watch scanners agree with JSON.parse or throw an OperationalError for mutated responses (seed ${SEED}, ${SECONDS} s)`, (context) => {
+test(`the Kubernetes list and watch parsers agree with JSON.parse or throw an OperationalError for mutated responses (seed ${SEED}, ${SECONDS} s)`, (context) => {
   const random = createSeededRandom(SEED)
   const stopAt = performance.now() + SECONDS * 1000
   let run = 0

@@ -145,7 +145,7 @@ const CASES: readonly Readonly<{ guarantee: string; name: string; args: string; 
 ]
 
 for (const { guarantee, name, args, status } of CASES) {
-  test(`simulate ${guarantee} (${name}.json)`, async () => {
+  test(`as its output contract specifies, metallb simulate ${guarantee} (${name}.json)`, async () => {
     const found = await runSimulate(args)
     const file = `${name}.json`
     if (process.env['GOLDEN_WRITE'] !== undefined && !existsSync(file)) writeFileSync(file, found.text)

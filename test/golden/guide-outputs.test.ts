@@ -41,11 +41,11 @@ for (const { name, fileCount, commandCount } of GUIDES) {
     writeFileSync(join(directory, file), text)
   }
 
-  test(`${name}.md contains the expected number of example files and commands`, () => {
+  test(`the guide ${name}.md contains the expected number of example files and commands`, () => {
     assert.deepEqual([files.length, commands.length], expected)
   })
   for (const { line, output } of commands) {
-    test(`${name}.md shows the actual output of metallb ${line}`, () => {
+    test(`the guide ${name}.md shows the actual output of metallb ${line}`, () => {
       const { stdout } = spawnSync(join(ROOT, 'bin/metallb'), line.split(' '), { cwd: directory, encoding: 'utf8' })
       assert.equal(stdout, output)
     })

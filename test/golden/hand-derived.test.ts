@@ -668,7 +668,7 @@ test('every guarantee of simulate has a hand-derived case, and every case refers
 })
 
 for (const [guarantee, [file, tokens]] of Object.entries(GUARANTEES_TESTED_ELSEWHERE)) {
-  test(`${file} covers this guarantee of simulate: ${guarantee}`, () => {
+  test(`the hand-derived test case ${file} covers the following guarantee of metallb simulate: ${guarantee}`, () => {
     assert.ok(readFileSync(join(import.meta.dirname, '../..', file), 'utf8').includes(tokens))
   })
 }

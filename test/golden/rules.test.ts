@@ -14,7 +14,7 @@ const listCasesForRule = (id: string) => GOLDEN_CASES.filter(({ rules }) => rule
 /** Number of mutants tested in parallel, equal to the number of CPU cores that can be assumed. */
 const CONCURRENCY = 2
 
-test('every behaviour rule has a unique ID', () => {
+test('every behaviour rule that the golden tests cover has a unique ID', () => {
   const ids = BEHAVIOR_RULES.map(({ id }) => id)
   assert.deepEqual(
     ids.filter((id, at) => ids.indexOf(id) !== at),
@@ -22,7 +22,7 @@ test('every behaviour rule has a unique ID', () => {
   )
 })
 
-test('every rule that cannot be simulated has a description, a reason and a unique ID', () => {
+test('every behaviour rule that the golden tests cannot simulate has a description, a reason and a unique ID', () => {
   const unsimulated = UNSIMULATED_RULES.map(({ id }) => id)
   const simulated = new Set(BEHAVIOR_RULES.map(({ id }) => id))
   assert.deepEqual(
@@ -35,14 +35,14 @@ test('every rule that cannot be simulated has a description, a reason and a uniq
   )
 })
 
-test('every behaviour rule has a golden case', () => {
+test('every behaviour rule of metallb simulate has a golden test case', () => {
   assert.deepEqual(
     BEHAVIOR_RULES.map(({ id }) => id).filter((id) => listCasesForRule(id).length === 0),
     [],
   )
 })
 
-test('every golden case refers to at least one rule, and only to existing ones', () => {
+test('every golden test case refers to at least one behaviour rule, and only to existing rules', () => {
   const ids = new Set(BEHAVIOR_RULES.map(({ id }) => id))
   const unknown = GOLDEN_CASES.flatMap(({ name, rules }) =>
     rules.filter((id) => !ids.has(id)).map((id) => `${name}: ${id}`),
@@ -54,7 +54,7 @@ test('every golden case refers to at least one rule, and only to existing ones',
   )
 })
 
-describe('simulate produces the expected output for the golden case', () => {
+describe('metallb simulate produces the expected output for each golden test case', () => {
   for (const goldenCase of GOLDEN_CASES) {
     test(goldenCase.name, async () => {
       assert.deepEqual(pickExpectedKeys(await runGoldenCase(goldenCase), goldenCase.expected), goldenCase.expected)
@@ -62,37 +62,39 @@ describe('simulate produces the expected output for the golden case', () => {
   }
 })
 
-test('applyMutant requires the search text to occur exactly once', () => {
+test('applying a code mutation for the mutation tests requires its search text to occur exactly once', () => {
   const mutant = { file: 'a.ts', find: 'one', replace: 'two' }
   assert.equal(applyMutant('this one', mutant), 'this two')
   assert.throws(() => applyMutant('none at all, none', mutant), /2 times, not once/)
   assert.throws(() => applyMutant('nothing', mutant), /0 times, not once/)
 })
 
-describe('MutationSandbox', () => {
+describe('the sandbox that runs the golden tests against mutated source code', () => {
   const mutant = {
     file: 'src/ipam/pool-usage.ts',
     find: 'export class PoolUsage {',
     replace: 'export class PoolUsage {',
   }
 
-  test('reports a mutant that changes nothing as surviving', async () => {
+  test('the mutation test sandbox reports a code mutation that changes nothing as surviving', async () => {
     assert.equal(await runMutant(mutant), null)
   })
 
-  test('reports a mutant that triggers an assertion as caught', async () => {
+  test('the mutation test sandbox reports a code mutation that triggers an assertion as caught', async () => {
     assert.equal(
       await runMutant({ ...mutant, find: 'this.#free.markUsed(position)', replace: 'void position' }),
       'deleted',
     )
   })
 
-  test('rejects a mutant with a syntax error instead of reporting it as caught', async () => {
+  test('the mutation test sandbox rejects a code mutation with a syntax error instead of reporting it as caught', async () => {
     await assert.rejects(runMutant({ ...mutant, replace: 'export class {' }), /SyntaxError/)
   })
 })
 
-describe('a golden case catches the mutant that breaks the rule', { concurrency: CONCURRENCY }, () => {
+describe('for each behaviour rule, a golden test case catches the code mutation that breaks the rule', {
+  concurrency: CONCURRENCY,
+}, () => {
   const idle: MutationSandbox[] = []
   before(async () => {
     for (let opened = 0; opened < CONCURRENCY; opened++) idle.push(await MutationSandbox.create())
@@ -100,7 +102,7 @@ describe('a golden case catches the mutant that breaks the rule', { concurrency:
   after(() => Promise.all(idle.map((sandbox) => sandbox.close())))
 
   for (const { id, description, mutant } of BEHAVIOR_RULES) {
-    test(`${id}: ${description}`, async () => {
+    test(`a golden test case catches a code mutation that breaks rule ${id}: ${description}`, async () => {
       const sandbox = idle.pop()
       assert(sandbox, 'each concurrent test must have a sandbox')
       try {

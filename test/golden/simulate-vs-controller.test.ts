@@ -96,7 +96,7 @@ async function allocateWithSimulate(
   return Object.fromEntries(found.services.map(({ name, ips, error }) => [name, ips.join() || error?.code]))
 }
 
-test('simulate matches the controller for random Services, changed pools and deletions', async () => {
+test('metallb simulate allocates the same addresses as the controller for random Services, changed pools and deletions', async () => {
   await fc.assert(
     fc.asyncProperty(
       services,
@@ -130,7 +130,7 @@ function formatAddresses(found: Readonly<Record<string, string | undefined>>): s
  */
 const manualPool = { ...buildPool('q', 12, 12), spec: { addresses: ['192.0.2.12/32'], autoAssign: false } }
 
-test('simulate matches the controller for random Services, unchanged pools and deletions', async () => {
+test('metallb simulate allocates the same addresses as the controller for random Services, unchanged pools and deletions', async () => {
   await fc.assert(
     fc.asyncProperty(services, services, rangeEnds, fc.subarray(['a', 'b', 'c']), async (one, changed, m, chosen) => {
       const pools = [buildPool('p', 1, m), manualPool]

@@ -112,7 +112,7 @@ for (const { name, command } of DAEMONS) {
   })
 }
 
-test('the module probe detects undici in a process that calls fetch', async (t) => {
+test("the test's probe of loaded modules detects undici in a process that calls fetch", async (t) => {
   const script = 'void fetch("data:,x"); console.log(JSON.stringify({ msg: "ready" })); setInterval(() => {}, 1e6)'
   const file = join(scratch, 'fetch.json')
   const daemon = new DaemonProcess([process.execPath, '--eval', script], buildProbeEnv(file))

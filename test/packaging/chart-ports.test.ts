@@ -85,7 +85,7 @@ const ACCEPTED = [
   },
 ]
 for (const { name, values, args, notice = /^$/ } of ACCEPTED) {
-  test(`the chart accepts ${name}`, () => {
+  test(`the Helm chart accepts values with ${name}`, () => {
     const speaker = renderSpeaker(values)
     assert.equal(speaker.args, args)
     assert.match(speaker.notices, notice)
@@ -112,7 +112,7 @@ const REJECTED = [
   { values: 'speaker: {failureDetector: {interval: 500}}', error: /failureDetector.*interval/s },
 ]
 for (const { values, error } of REJECTED) {
-  test(`the chart rejects ${values}`, () => {
+  test(`the Helm chart rejects the invalid values ${values}`, () => {
     assert.throws(() => renderChart(values), error)
   })
 }

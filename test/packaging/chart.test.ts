@@ -20,7 +20,7 @@ import { renderParentChart } from './parent-chart.ts'
 const ROOT = join(import.meta.dirname, '../..')
 
 for (const [file, text] of generateChartOutputs()) {
-  test(`${file} matches the output of Helm`, () => {
+  test(`the generated file ${file} matches what Helm renders from the chart`, () => {
     assert.ok(text === readFileSync(join(ROOT, file), 'utf8'), 'run `make generate` and review the changes')
   })
 }
@@ -37,7 +37,7 @@ test('the chart turns speaker.layer2 values into flags and rejects an invalid fa
 const renderWithPreferReady = (value: string) =>
   renderChart(`{speaker: {preferReadyEndpoints: ${value}}}`, '--show-only', 'templates/speaker.yaml')
 
-test('speaker.preferReadyEndpoints becomes a flag only if it is false', () => {
+test('the Helm value speaker.preferReadyEndpoints becomes a command-line flag only if it is false', () => {
   assert.match(renderWithPreferReady('false'), /- --prefer-ready-endpoints=false\n/)
   assert.doesNotMatch(renderWithPreferReady('null'), /prefer-ready-endpoints/)
 })
@@ -96,7 +96,7 @@ const ALERTS: Readonly<{ values: string; missing: readonly string[] }>[] = [
   },
 ]
 for (const { values, missing } of ALERTS) {
-  test(`the chart omits the alerts ${missing.join(', ')} with ${values}`, () => {
+  test(`the Helm chart omits the Prometheus alerts ${missing.join(', ')} with the values ${values}`, () => {
     const all = listRenderedAlerts('prometheus: {prometheusRule: {enabled: true}}')
     assert.deepEqual([...all.difference(listRenderedAlerts(values))].toSorted(), missing)
   })
@@ -240,7 +240,7 @@ const REJECTED: Readonly<{ name: string; values: string; error: RegExp }>[] = [
   },
 ]
 for (const { name, values, error } of REJECTED) {
-  test(`the chart rejects ${name} and names the value`, () => {
+  test(`the Helm chart rejects ${name} and names the offending value`, () => {
     assert.throws(() => renderChart(values), error)
   })
 }

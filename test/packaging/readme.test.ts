@@ -32,7 +32,8 @@ const readDoc = (path: string) => readFileSync(join(ROOT, path), 'utf8')
 const DOCS = ['README.md', 'docs/guides/without-kubernetes.md']
 const commands = DOCS.flatMap((doc) => extractCommands(readDoc(doc))).filter((line) => !RUN_ELSEWHERE.test(line))
 
-test('the documented commands include at least one daemon', () => assert.ok(commands.some((line) => DAEMON.test(line))))
+test('the commands in the README include at least one that starts a daemon', () =>
+  assert.ok(commands.some((line) => DAEMON.test(line))))
 
 const listDemoSteps = (doc: string) => [...readDoc(doc).matchAll(/^(.+?) {2,}.* ok$/gm)].map(([, name]) => name)
 

@@ -205,7 +205,7 @@ async function sendFlood({ clock, a, b }: BfdRouterPair, attacker: SimBfdRouter)
   }
 }
 
-test("BFD replies to a flood of Poll packets no faster than the fast path's rate limit", async () => {
+test("BFD replies to a flood of Poll packets no faster than the native BFD thread's rate limit", async () => {
   const { clock, a, b } = await startBfdPair()
   const sentCount = a.sent.length
   const poll = encodeControlPacket({ ...getLastSentPacket(b), poll: true })

@@ -54,7 +54,7 @@ async function createFixture() {
   return { sim, router, lines, debug, speaker, getResponse, metrics }
 }
 
-test("the looking glass shows a peer's state, routes, metrics and messages from the first dial until its removal", async () => {
+test("the BGP looking glass shows a peer's state, routes, metrics and messages from the first connection attempt until its removal", async () => {
   const { sim, debug, lines, speaker, getResponse, metrics } = await createFixture()
   const path = { localPref: null, communities: [0xffff_ff01], largeCommunities: [], med: 7, prepend: [] }
   speaker.set('default/web', [{ peer: 'tor', route: { prefix: PREFIX, ...path } }])

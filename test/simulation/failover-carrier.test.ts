@@ -69,7 +69,7 @@ const OUTAGES = [
   { title: 'and loses its address for 10 s', outageMs: 10_000, down: { ...UNPLUGGED, addresses: [] } },
 ]
 for (const { title, outageMs, down: downLink } of OUTAGES) {
-  test(`a node that has no carrier ${title} keeps its peers alive and reclaims only its previous addresses`, async () => {
+  test(`a node that has no carrier ${title} does not declare its peers dead and reclaims only its previous addresses`, async () => {
     const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
     const node = cluster.getNode(0)
     const own = cluster.listOwnedAddresses(node)
@@ -122,7 +122,7 @@ const DRAINS = [
   { title: 'that reaches no peer for 30 s after the outage', isDrainedBefore: true, blockedMs: 30_000 },
 ]
 for (const { title, isDrainedBefore, blockedMs } of DRAINS) {
-  test(`a node ${title} stays drained`, async () => {
+  test(`after a loss of carrier, a node ${title} stays drained`, async () => {
     const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
     const node = cluster.getNode(0)
     cluster.setDrained(0, isDrainedBefore)
@@ -168,7 +168,7 @@ const SURVIVORS = [
   { title: 'before its outage, although it is drained', diesBefore: true, isDrained: true },
 ]
 for (const { title, diesBefore, isDrained } of SURVIVORS) {
-  test(`the last survivor announces everything 10 s after its carrier returns if its peers died ${title}`, async () => {
+  test(`the last surviving node announces every address 10 s after its carrier returns if its peers died ${title}`, async () => {
     const cluster = await SimSpeakerCluster.startAll(THREE_NODES)
     const node = cluster.getNode(0)
     cluster.setDrained(0, isDrained)
@@ -213,7 +213,7 @@ test('no address moves when the switch that carries memberlist traffic restarts 
   assert.deepEqual([record.stop().changeCount, cluster.countLogEvents('speakerLost')], [0, 0])
 })
 
-test('with two NICs, a node without its memberlist link yields to the peers that take over', async () => {
+test('with two NICs, a node whose memberlist link is down gives up its addresses to the peers that take over', async () => {
   const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { links: TWO_NICS })
   const node = cluster.getNode(0)
   const own = cluster.listOwnedAddresses(node)
@@ -240,7 +240,7 @@ test('with two NICs, a node without its memberlist link yields to the peers that
   assert.deepEqual([cluster.listOwnedAddresses(node), cluster.findOwnershipViolations()], [own, []])
 })
 
-test('with two NICs, a node without its client link still detects a dead peer', async () => {
+test('with two NICs, a node whose client-facing link is down still detects a dead peer speaker', async () => {
   const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { links: TWO_NICS })
   cluster.setLinks(cluster.getNode(0), ['eth0', { ...CLIENT_LINK, carrier: false }])
   cluster.crash(cluster.getNode(1))
@@ -251,7 +251,7 @@ test('with two NICs, a node without its client link still detects a dead peer', 
   )
 })
 
-test('a VLAN that loses its carrier together with the memberlist link waits for the rejoin, too', async () => {
+test('a node whose announcing VLAN loses carrier together with its memberlist link announces nothing until it has rejoined', async () => {
   const cluster = await SimSpeakerCluster.startAll({ ...THREE_NODES, interfaces: ['eth1'] }, { links: TWO_NICS })
   const node = cluster.getNode(0)
   unplug(cluster, node, [UNPLUGGED, { ...CLIENT_LINK, carrier: false }])
@@ -284,7 +284,7 @@ async function startWithoutSwitch(
   return cluster
 }
 
-test('while the memberlist switch is down, a node keeps an address that a peer announced only briefly', async () => {
+test('while the switch that carries memberlist traffic is down, a node keeps an address that a peer announced only briefly', async () => {
   const cluster = await startWithoutSwitch()
   const [address = ''] = cluster.listOwnedAddresses(cluster.getNode(0))
   for (let round = 0; round < 2; round++) {
@@ -295,7 +295,7 @@ test('while the memberlist switch is down, a node keeps an address that a peer a
   assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
-test('while the memberlist switch is down, Local addresses follow their Pods to a peer and no other address moves', async () => {
+test('while the switch that carries memberlist traffic is down, only addresses with traffic policy Local move, following their Pods', async () => {
   const cluster = await startWithoutSwitch()
   const addresses = ['10.20.9.1', '10.20.9.2', '10.20.9.3']
   const putPod = (ip: string, node: number) => {
@@ -312,7 +312,7 @@ test('while the memberlist switch is down, Local addresses follow their Pods to 
   assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
-test('a drain that no peer can hear of waits for the memberlist switch', async () => {
+test('a node that is drained while the switch for memberlist traffic is down keeps its addresses until the switch is back', async () => {
   const cluster = await startWithoutSwitch()
   cluster.setDrained(0)
   await cluster.advance(5000)
@@ -322,7 +322,7 @@ test('a drain that no peer can hear of waits for the memberlist switch', async (
   assert.deepEqual([cluster.listOwnedAddresses(cluster.getNode(0)), cluster.findOwnershipViolations()], [[], []])
 })
 
-test('with --l2-failback, every address keeps its node while the restarted memberlist switch does not forward yet', async () => {
+test('with --l2-failback, every address stays on its node while the restarted switch for memberlist traffic does not forward yet', async () => {
   const cluster = await startWithoutSwitch({ failback: 'manual' })
   for (const node of cluster.nodes) cluster.setLinks(node, TWO_NICS)
   assert.equal(await cluster.runUntil(() => !cluster.hasUniqueOwners(), 3000), false)
@@ -331,7 +331,7 @@ test('with --l2-failback, every address keeps its node while the restarted membe
   assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
-test('a node that is undrained without its memberlist link leaves its addresses to the peers', async () => {
+test('a node that is undrained while its memberlist link is down leaves its addresses to the peers', async () => {
   const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { links: TWO_NICS })
   cluster.setDrained(0)
   await cluster.advance(4000)
@@ -346,7 +346,7 @@ for (const { title, isPeerLost } of [
   { title: 'announces again if it is the last survivor', isPeerLost: true },
   { title: 'leaves its addresses to a live peer', isPeerLost: false },
 ]) {
-  test(`a node whose client link flaps while its memberlist link is down ${title}`, async () => {
+  test(`a node whose client-facing link flaps while its memberlist link is down ${title}`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 2 }, { links: TWO_NICS })
     const node = cluster.getNode(0)
     unplug(cluster, node, [UNPLUGGED, { ...CLIENT_LINK, carrier: false }])

@@ -12,7 +12,7 @@ for (const { nodes, loss } of [
   { nodes: 3, loss: 0.2 },
   { nodes: 5, loss: 0.3 },
 ] as const) {
-  test(`SIGTERM on one of ${nodes} nodes with ${loss * 100} % packet loss causes no outage and at most 510 ms of overlap`, async () => {
+  test(`SIGTERM on one of ${nodes} nodes with ${loss * 100} % packet loss causes no outage and at most 510 ms with two owners of an address`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes, seed: nodes })
     cluster.network.setLoss('*', '*', loss)
     const leavingNode = cluster.getOwner(cluster.ips[0] ?? '')
@@ -35,7 +35,7 @@ test('a leaving speaker with 10,000 Services keeps announcing for at least 3 s s
   assert.deepEqual(cluster.listOwnedAddresses(leavingNode), owned)
 })
 
-test('the only speaker exits immediately on SIGTERM', async () => {
+test('the only speaker of a cluster exits immediately on SIGTERM', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 1 })
   const startMs = cluster.clock.monotonicMs()
   await cluster.terminate(cluster.getNode(0))
@@ -43,7 +43,7 @@ test('the only speaker exits immediately on SIGTERM', async () => {
   assert.deepEqual(cluster.listResponders(cluster.ips[0] ?? ''), [])
 })
 
-test('a new node takes over its share of addresses with no outage and at most 20 ms of overlap', async () => {
+test('a new node takes over its share of addresses with no outage and at most 20 ms with two owners of an address', async () => {
   const cluster = new SimSpeakerCluster({ nodes: 3 })
   await cluster.start([{}, {}])
   await cluster.advance(3_000)
@@ -61,7 +61,7 @@ for (const { name, betweenMs } of [
   { name: 'with pauses of 2 s', betweenMs: 2_000 },
   { name: 'without pauses', betweenMs: 0 },
 ] as const) {
-  test(`a rolling restart of five speakers ${name} causes no outage and at most 510 ms of overlap`, async () => {
+  test(`a rolling restart of five speakers ${name} causes no outage and at most 510 ms with two owners of an address`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 5 })
     const record = cluster.startRecording(cluster.ips, 2)
     for (let number = 0; number < 5; number++) {

@@ -10,7 +10,7 @@ import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 /** Time in milliseconds until the watchdog heartbeat is overdue and BFD has detected the failure. */
 const TAKEOVER_MS = 2500 + 410
 
-test('an event-loop stall of 2 s moves no address', async () => {
+test("a 2 s stall of a speaker's event loop moves no address to another node", async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
   const owner = cluster.getOwner(cluster.ips[0] ?? '')
   const record = cluster.startRecording()

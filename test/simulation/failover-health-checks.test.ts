@@ -66,7 +66,7 @@ test('addresses are spread over the nodes whose health check passes, and over al
   assert.ok(record.stop().maxUnansweredMs <= 20, `${record.maxUnansweredMs} ms`)
 })
 
-test('when the last healthy node crashes, the unhealthy nodes take over within half a second', async () => {
+test("when the last node that passes a Service's health check crashes, the failing nodes take over within half a second", async () => {
   const cluster = await startWithHealthChecks(3)
   cluster.getNode(2).healthyPorts.add(PORT)
   await cluster.advance(RISE_MS)

@@ -23,7 +23,7 @@ async function restartIsolated(): Promise<
   return { cluster, listIsolatedNodeIps: () => cluster.listOwnedAddresses(node) }
 }
 
-test('an isolated speaker defers for 10 s to peers that reply to ARP probes, then claims all addresses', async () => {
+test('a speaker that reaches no other speaker leaves addresses for 10 s to peers that reply to ARP probes, then claims all of them', async () => {
   const { cluster, listIsolatedNodeIps } = await restartIsolated()
   assert.deepEqual([listIsolatedNodeIps(), cluster.countLogEvents('unreachablePeerReplies')], [[], 1])
   await cluster.advance(9000)
@@ -39,7 +39,7 @@ test('an isolated speaker claims all addresses within 2 s after the peers that r
   assert.deepEqual(listIsolatedNodeIps(), cluster.ips)
 })
 
-test('an isolated speaker that rejoins takes over its addresses with no outage and at most 50 ms of overlap', async () => {
+test('an isolated speaker that rejoins takes over its addresses with no outage and at most 50 ms with two owners', async () => {
   const { cluster, listIsolatedNodeIps } = await restartIsolated()
   const record = cluster.startRecording()
   await cluster.advance(2000)
@@ -51,7 +51,7 @@ test('an isolated speaker that rejoins takes over its addresses with no outage a
   assert.ok(record.maxDuplicateMs <= 50, `${record.maxDuplicateMs} ms`)
 })
 
-test('an isolated speaker immediately claims an address for which only it is eligible, and defers for the rest', async () => {
+test('a speaker that reaches no other speaker immediately claims an address for which only it is eligible, and waits with other addresses', async () => {
   const { cluster, listIsolatedNodeIps } = await restartIsolated()
   const ip = '10.20.9.9'
   for (const each of buildServiceObjects(ip, {}, { node: 2, isLocal: true })) cluster.api.put(each)

@@ -18,12 +18,12 @@ async function runDelaySpikes(heartbeatIntervalMs: number) {
   return { cluster, lostSpeakers: lost.length }
 }
 
-test('failure detector: with an interval of 1 s, delay spikes declare no speaker dead', async () => {
+test('with a failure detector interval of 1 s, network delay spikes cause no speaker to be declared dead', async () => {
   const { cluster, lostSpeakers } = await runDelaySpikes(1000)
   assert.deepEqual([lostSpeakers, cluster.findOwnershipViolations()], [0, []])
 })
 
 // This is the control: it shows that the spikes are long enough to matter.
-test('failure detector: with an interval of 100 ms, the same delay spikes declare speakers dead', async () => {
+test('with a failure detector interval of 100 ms, network delay spikes cause speakers to be declared dead', async () => {
   assert.ok((await runDelaySpikes(100)).lostSpeakers > 0)
 })

@@ -91,7 +91,7 @@ test('a starting speaker announces exactly its elected addresses before a legacy
   assert.ok(record.maxDuplicateMs <= 10, `${record.maxDuplicateMs} ms`)
 })
 
-test('a speaker that is still syncing its informers stays hidden from a legacy speaker that joins it', async () => {
+test('a speaker that is still syncing its informers stays hidden from a legacy MetalLB speaker that joins its memberlist', async () => {
   const { cluster, legacy, joining, isKnownToLegacy } = await prepareJoiningNode()
   const record = cluster.startRecording(cluster.ips, 20)
   await cluster.runUntilSettled(legacy.gossip.join([{ address: formatSimNodeAddress(0), port: MEMBERLIST_PORT }]))

@@ -50,7 +50,7 @@ for (const { name, interfaces, loss } of LOSSES) {
   })
 }
 
-test("all nodes are eligible if none has an address in the pool's subnet", async () => {
+test("all nodes are eligible in the Layer 2 election if none has an address in the pool's subnet", async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 3, services: 12 }, { links: buildLinks() })
   for (const node of cluster.nodes) cluster.setLinks(node, buildLinks({ addresses: [] }))
   await cluster.advance(20)
@@ -99,7 +99,7 @@ const INELIGIBILITY_CASES: Readonly<{
   { condition: 'is out of service', interfaces: [], makeIneligible: (cluster) => cluster.putOutOfService(0) },
 ]
 for (const { condition, interfaces, makeIneligible } of INELIGIBILITY_CASES) {
-  test(`with a node ${condition}, MetalLB's election applies until the MetalLB speaker leaves`, async () => {
+  test(`with a node that ${condition}, MetalLB's Layer 2 election applies until the MetalLB speaker leaves`, async () => {
     const cluster = new SimSpeakerCluster({ nodes: 3, services: 12, interfaces })
     await cluster.start([{ links: buildLinks() }, { links: buildLinks() }])
     const legacy = await SimUpstreamSpeaker.join(cluster, 2)

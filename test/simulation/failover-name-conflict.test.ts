@@ -35,7 +35,7 @@ test('a cloned node logs the name conflict and announces nothing until the origi
   assert.deepEqual([cluster.listOwnedAddresses(clone), cluster.findOwnershipViolations()], [ips, []])
 })
 
-test('a cloned node that starts isolated gives up the name when it reaches the other members', async () => {
+test('a cloned machine that starts isolated gives up its duplicate node name when it reaches the other memberlist members', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
   const original = cluster.getNode(1)
   const clone = await cluster.addSpeaker(CLONE_INDEX, { name: original.name })
@@ -49,7 +49,7 @@ test('a cloned node that starts isolated gives up the name when it reaches the o
   assert.deepEqual([cluster.listOwnedAddresses(clone), cluster.findOwnershipViolations()], [[], []])
 })
 
-test('a partitioned node reclaims its name and addresses from its clone when the partition heals', async () => {
+test('a partitioned node reclaims its node name and addresses from a cloned machine when the partition heals', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
   const original = cluster.getNode(1)
   const ips = cluster.listOwnedAddresses(original)

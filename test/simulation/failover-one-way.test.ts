@@ -12,7 +12,7 @@ import { rankByHash } from '../framework/fake/upstream-speaker.ts'
 // The owner immediately receives the dead message about itself and refutes it to all members. They relay the refutation
 // in their gossip rounds, every 200 ms to three members each.
 for (const nodes of [3, 4, 10]) {
-  test(`one-way loss from the owner to its successor among ${nodes} nodes causes no outage and at most 700 ms of overlap`, async (context) => {
+  test(`one-way loss from an address's owner to its successor among ${nodes} nodes causes no outage and at most 700 ms with two owners`, async (context) => {
     const cluster = await SimSpeakerCluster.startAll({ nodes, seed: nodes })
     const [ip = ''] = cluster.ips
     const names = rankByHash(
@@ -74,7 +74,7 @@ test('3 % packet loss for 5 minutes causes no failover', async () => {
   assert.deepEqual([cluster.countLogEvents('speakerLost'), cluster.countLogEvents('serviceAnnounced') - before], [0, 0])
 })
 
-test('20 % packet loss for 5 minutes causes no outage and at most 700 ms of overlap', async (context) => {
+test('20 % packet loss between speakers for 5 minutes causes no outage and at most 700 ms with two owners of an address', async (context) => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: 6 })
   cluster.network.setLoss('*', '*', 0.2)
   const record = cluster.startRecording(cluster.ips, 20)

@@ -21,7 +21,7 @@ const PAUSES: Readonly<{ pauseKind: 'stop' | 'sleep'; pausedMs: number }>[] = [
 for (const { pauseKind, pausedMs } of PAUSES) {
   const description =
     pauseKind === 'stop' ? `a process is suspended for ${pausedMs} ms` : `a machine sleeps for ${pausedMs / 1000} s`
-  test(`when ${description}, failover takes at most 410 ms and failback overlaps for at most 5 ms`, async () => {
+  test(`when ${description}, failover takes at most 410 ms and two nodes announce for at most 5 ms during failback`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: pausedMs })
     const owner = cluster.getOwner(cluster.ips[0] ?? '')
     const owned = cluster.listOwnedAddresses(owner)
@@ -79,7 +79,7 @@ test('a node that resumes while partitioned waits 2 s, announces its previous ad
   assert.ok(await cluster.waitForUniqueOwners(2_000))
 })
 
-test('a node that resumes under 30 % packet loss overlaps with another owner for at most 300 ms', async () => {
+test('a node that resumes under 30 % packet loss announces an address together with another owner for at most 300 ms', async () => {
   let longestMs = 0
   for (let seed = 1; seed <= 10; seed++) {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed })
@@ -95,7 +95,7 @@ test('a node that resumes under 30 % packet loss overlaps with another owner for
   assert.ok(longestMs <= 300, `${longestMs} ms`)
 })
 
-test('wall clock steps of an hour in either direction move no address', async () => {
+test('wall clock steps of an hour in either direction move no Layer 2 address to another node', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
   const record = cluster.startRecording(cluster.ips, 10)
   for (const byMs of [3_600_000, -7_200_000, 3_600_000]) {

@@ -141,7 +141,7 @@ function pipeStream(one: ByteStream, other: ByteStream): void {
   one.listen({ onData: (bytes) => other.write(bytes), onEnd: () => other.end(), onClose: () => other.destroy() })
 }
 
-test('a moved node keeps its name when an attacker at its old address replays its gossip and relays the conflict check back to it', async () => {
+test('a node that changed its IP keeps its name when an attacker at the old IP replays its gossip and relays the conflict check back to it', async () => {
   const cluster = new SimSpeakerCluster({ nodes: 3 })
   const captured = captureGossip(cluster)
   await cluster.start([KEY, KEY, KEY])
@@ -202,7 +202,7 @@ for (const { clocks, behindMs, maxDisruptionMs } of [
   })
 }
 
-test('replayed gossip of a dead node misleads a freshly started speaker only once, for at most 8 s', async (context) => {
+test('replayed gossip about a dead node misleads a freshly started speaker only once, for at most 8 s', async (context) => {
   const cluster = new SimSpeakerCluster({ nodes: 4 })
   const captured = captureGossip(cluster)
   await cluster.start([KEY, KEY, KEY, KEY])

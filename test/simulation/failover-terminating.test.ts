@@ -35,7 +35,7 @@ async function assertOwner(cluster: SimSpeakerCluster, node: string): Promise<vo
   assert.deepEqual(cluster.listResponders(IP), [node])
 }
 
-test('a shared address leaves a terminating Pod even if one Service has publishNotReadyAddresses', async () => {
+test('a shared address moves away from the node of a terminating Pod even if one Service has publishNotReadyAddresses', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 2, services: 0 })
   for (const name of ['tcp', 'udp']) putService(cluster, name, { ready: true })
   await assertOwner(cluster, FIRST)
@@ -55,7 +55,7 @@ test('ready endpoints are not preferred over terminating ones while a MetalLB sp
   await assertOwner(cluster, SECOND)
 })
 
-test("one speaker with --prefer-ready-endpoints=false makes all speakers use MetalLB's rule", async () => {
+test('one speaker with --prefer-ready-endpoints=false makes all speakers treat terminating endpoints as MetalLB does', async () => {
   const cluster = new SimSpeakerCluster({ nodes: 3, services: 0 })
   await cluster.start([{}, {}, { electionOptions: { prefersReady: false } }])
   putService(cluster, 'web', TERMINATING)

@@ -38,7 +38,7 @@ for (const { name, interfaces, links, logs } of CASES) {
   })
 }
 
-test('the election skips a node that cannot open its packet socket, until a retry succeeds', async (t) => {
+test('the Layer 2 election skips a node that cannot open its packet socket, until a retry succeeds', async (t) => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 3, services: 12, interfaces: ['eth0'] })
   const attach = t.mock.method(cluster.getNode(0).neighborFastPath, 'attach', () => {
     throw new Error('too many open files')

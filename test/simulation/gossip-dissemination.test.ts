@@ -11,7 +11,7 @@ function listOtherNodes(cluster: SimMemberlistCluster, node: SimMemberlistNode):
   return cluster.nodes.filter((other) => other !== node)
 }
 
-test('a metadata update reaches all members within one round trip, and the latest update wins', async () => {
+test('a memberlist metadata update reaches all members within one round trip, and the latest update wins', async () => {
   const cluster = await SimMemberlistCluster.start(30)
   const speaker = cluster.node(7)
   const isKnown = (meta: string) => () =>
@@ -49,7 +49,7 @@ test('under 30 % packet loss, a metadata update reaches nearly all members withi
   quiet.gossip.close()
 })
 
-test('a leave reaches all members within one round trip, is final, and causes no dead declaration', async () => {
+test('a graceful leave reaches all memberlist members within one round trip, is final, and causes no dead declaration', async () => {
   const cluster = await SimMemberlistCluster.start(30)
   const leaver = cluster.node(3)
   const startMs = cluster.clock.monotonicMs()
@@ -63,7 +63,7 @@ test('a leave reaches all members within one round trip, is final, and causes no
   cluster.close()
 })
 
-test('a leave reaches all of 100 members within 3 s', async () => {
+test('a graceful leave reaches all of 100 memberlist members within 3 s', async () => {
   const cluster = await SimMemberlistCluster.start(100)
   const leaver = cluster.node(3)
   await cluster.runUntilSettled(leaver.gossip.leave(5_000))
@@ -76,7 +76,7 @@ test('a leave reaches all of 100 members within 3 s', async () => {
   cluster.close()
 })
 
-test('leave completes immediately when there is no other member', async () => {
+test('leaving the memberlist completes immediately when there is no other member', async () => {
   const cluster = new SimMemberlistCluster()
   const alone = await cluster.add()
   await cluster.runUntilSettled(alone.gossip.leave(60_000), 1)
@@ -84,7 +84,7 @@ test('leave completes immediately when there is no other member', async () => {
   cluster.close()
 })
 
-test('declareDead reaches all members within one round trip, and the member stays dead', async () => {
+test('an explicit declareDead for a member reaches all memberlist members within one round trip, and the member stays dead', async () => {
   const cluster = await SimMemberlistCluster.start(20)
   const victim = cluster.node(5)
   cluster.crash(victim)
@@ -112,7 +112,7 @@ test('a live member that is declared dead refutes it to all members within one r
   cluster.close()
 })
 
-test('a member with external proof of life for a node downgrades a dead message about it to a suspicion', async () => {
+test('a memberlist member that has outside evidence, such as BFD, that a node is alive treats a dead message about it as a suspicion', async () => {
   const cluster = await SimMemberlistCluster.start(5)
   const [reporter, victim] = [cluster.node(0), cluster.node(1)]
   const observers = cluster.nodes.slice(2)
@@ -130,7 +130,7 @@ test('a member with external proof of life for a node downgrades a dead message 
   cluster.close()
 })
 
-test('external proof of life extends the suspicion timeout of an unreachable member by 3 s and no more', async () => {
+test('outside evidence, such as BFD, that an unreachable member is alive extends its suspicion timeout by 3 s and no more', async () => {
   const cluster = await SimMemberlistCluster.start(3)
   const [observer, victim] = [cluster.node(0), cluster.node(1)]
   for (const node of listOtherNodes(cluster, victim)) {
@@ -145,7 +145,7 @@ test('external proof of life extends the suspicion timeout of an unreachable mem
   cluster.close()
 })
 
-test('resync contacts several members and succeeds if at least one is alive', async () => {
+test('a memberlist resync contacts several members and succeeds if at least one is alive', async () => {
   const cluster = await SimMemberlistCluster.start(4)
   for (const number of [1, 2]) cluster.crash(cluster.node(number))
   assert.equal(await cluster.runUntilSettled(cluster.node(0).gossip.resync()), true)

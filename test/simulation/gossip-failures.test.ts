@@ -68,7 +68,7 @@ test('a node that restarts immediately under the same name rejoins memberlist wi
 })
 
 for (const stoppedMs of [300, 1_500, 3_000]) {
-  test(`a member suspended for ${stoppedMs} ms is not declared dead and suspects no other member`, async () => {
+  test(`a memberlist member suspended for ${stoppedMs} ms is not declared dead and suspects no other member`, async () => {
     const cluster = await SimMemberlistCluster.start(5, { seed: stoppedMs })
     await cluster.clock.advance(5_000)
     const stopped = cluster.node(2)
@@ -251,7 +251,7 @@ test('under 30 % packet loss for 10 minutes, a member falsely declared dead is a
   assert.ok(deaths <= 8)
 })
 
-test('under 30 % packet loss for 10 minutes, a member with external proof of life is never declared dead', async () => {
+test('under 30 % packet loss for 10 minutes, a member that outside evidence such as BFD shows to be alive is never declared dead', async () => {
   const cluster = await SimMemberlistCluster.start(5, { seed: 4 })
   for (const { provenAlive } of cluster.nodes) for (const { name } of cluster.nodes) provenAlive.add(name)
   cluster.network.setLoss('*', '*', 0.3)

@@ -175,7 +175,7 @@ test('memberlist still acks a ping while a flood of suspect messages overflows i
   cluster.close()
 })
 
-test('a member refutes a flood of suspect messages without amplifying it', async () => {
+test('a memberlist member refutes a flood of suspect messages without amplifying it', async () => {
   const cluster = await SimMemberlistCluster.start(30)
   const attacker = await Attacker.create(cluster)
   const victim = cluster.node(4)
@@ -191,7 +191,7 @@ test('a member refutes a flood of suspect messages without amplifying it', async
   cluster.close()
 })
 
-test('a member suspected with the maximum incarnation cannot refute, but is not declared dead while it acks', async () => {
+test('a memberlist member suspected with the maximum incarnation cannot refute, but is not declared dead while it acks', async () => {
   const cluster = await SimMemberlistCluster.start(3)
   const attacker = await Attacker.create(cluster)
   const victim = cluster.node(1)
@@ -288,7 +288,7 @@ test('with encryption, 300 idle unauthenticated connections per member do not bl
   cluster.close()
 })
 
-test('with encryption, an oversized stream frame is rejected as soon as its header arrives', async () => {
+test('with gossip encryption, an oversized stream frame is rejected as soon as its header arrives', async () => {
   const cluster = await SimMemberlistCluster.start(3, { key: KEY })
   const attacker = await Attacker.create(cluster)
   const held = await holdConnections(cluster, attacker, { to: cluster.node(0), count: 1 })
@@ -340,7 +340,7 @@ for (const { client, hosts, answered } of [
   { client: 'a cluster node', hosts: new Set([ATTACKER_ADDRESS]), answered: true },
   { client: 'an external host', hosts: new Set<string>(), answered: false },
 ] as const) {
-  test(`with encryption and connections from 300 external addresses, ${client} ${answered ? 'can' : 'cannot'} complete a slow push/pull`, async () => {
+  test(`with gossip encryption and connections from 300 external addresses, ${client} ${answered ? 'can' : 'cannot'} complete a slow push/pull`, async () => {
     const cluster = await SimMemberlistCluster.start(2, { key: KEY, hosts: () => hosts })
     const to = { address: cluster.node(0).address, port: PORT }
     const slow = await cluster.runUntilSettled((await Attacker.create(cluster)).connect(cluster.node(0)))

@@ -29,7 +29,7 @@ test('50 nodes that join the same seed simultaneously converge within 5 s', asyn
   cluster.close()
 })
 
-test('join contacts all seeds concurrently, skips the local node and returns the number that replied', async () => {
+test('joining a memberlist contacts all seeds concurrently, skips the local node and returns the number that replied', async () => {
   const cluster = new SimMemberlistCluster()
   for (let i = 0; i < 3; i++) await cluster.add()
   const unresponsive = { address: '10.9.9.9', port: PORT }

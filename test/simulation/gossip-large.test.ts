@@ -47,7 +47,7 @@ const MERGE_CASES: readonly Readonly<{
   },
 ]
 for (const { name, counts, knowsHosts, metaBytes } of MERGE_CASES) {
-  test(`one encrypted push/pull merges ${name}`, async () => {
+  test(`one encrypted memberlist push/pull exchange merges ${name}`, async () => {
     const cluster = new SimMemberlistCluster()
     const total = counts[0] + counts[1]
     const hosts = new Set(Array.from({ length: total }, (_, number) => getNodeAddress(number)))

@@ -8,7 +8,7 @@ import { test } from 'node:test'
 import { SimMemberlistCluster } from './memberlist-fixture.ts'
 
 for (const seed of [1, 2, 3, 4]) {
-  test(`a member considered dead learns of it from the ack to its ping and refutes (seed ${seed})`, async () => {
+  test(`a memberlist member that another considers dead learns this from the ack to its ping and refutes it (seed ${seed})`, async () => {
     const cluster = await SimMemberlistCluster.start(2, { seed })
     await cluster.clock.advance(5_000)
     const [observer, victim] = [cluster.node(0), cluster.node(1)]

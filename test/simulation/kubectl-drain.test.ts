@@ -124,18 +124,18 @@ const CASES: Readonly<{
   },
 ]
 for (const { name, says, snapshots, status, printed } of CASES) {
-  test(`kubectl metallb drain ${name}`, () => {
+  test(`when handing a node's Services over to other nodes, kubectl metallb drain ${name}`, () => {
     assert.deepEqual(runDrain({ says, snapshots }), { status, printed, stderr: '' })
   })
 }
 
-test('drain ignores the result of an earlier drain', () => {
+test('kubectl metallb drain ignores the status left by an earlier drain of the node', () => {
   const { status, stderr } = runDrain({ says: NOTHING, id: 'earlier', snapshots: [[], []], flags: ['--timeout', '2'] })
   assert.match(stderr, /does not say that it is done/)
   assert.equal(status, 2)
 })
 
-test('drain fails and asks for a CRD update if status.drain is pruned', () => {
+test('kubectl metallb drain fails and asks for a CRD update if the API server prunes status.drain', () => {
   const { status, stderr } = runDrain({ says: 'True||||', id: '', snapshots: [[], []] })
   assert.match(stderr, /Update the CRDs/)
   assert.equal(status, 2)
@@ -185,7 +185,7 @@ const CONNECTION_CASES = [
   },
 ]
 for (const { name, status, output, ...setup } of CONNECTION_CASES) {
-  test(`kubectl metallb drain ${name}`, () => {
+  test(`with regard to forwarded connections, kubectl metallb drain ${name}`, () => {
     const result = runDrain({ says: NOTHING, snapshots: [[], []], ...setup })
     assert.match(result.printed.join('\n'), output)
     assert.equal(result.status, status)
@@ -235,7 +235,7 @@ const FAILOVER_TEST_CASES: readonly Readonly<{
   },
 ]
 for (const { name, clients, status, printed } of FAILOVER_TEST_CASES) {
-  test(`kubectl metallb failover-test ${name}`, () => {
+  test(`when measuring a failover from a client, kubectl metallb failover-test ${name}`, () => {
     const files = createScratchDirectory('kubectl-evaluate')
     for (const [node, last] of Object.entries({ ...clients, '.drain': 'moved  d/a (layer2): announced by n2' })) {
       writeFileSync(join(files, node), `${last}\n`)

@@ -198,7 +198,7 @@ test('kubectl metallb fleet drain reports a GlobalService as lost if no cluster 
   assert.deepEqual([status, stdout], [1, 'lost   d/a: no cluster serves\n'])
 })
 
-test('kubectl metallb explain address probes through a speaker, follows its redirect, and passes the result to the controller', () => {
+test('kubectl metallb explain address probes the address through a speaker, follows its redirect, and passes the result to the controller', () => {
   const { calls, status } = runPlugin('sh', ['explain', 'address', '192.0.2.1'], {
     'get pods': 'speaker-1 n1\\nspeaker-2 n2\\nspeaker-3 n3\\n',
     'speaker-1 .*who-has': '{"instead":"n3"}\\n',

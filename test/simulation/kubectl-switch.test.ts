@@ -250,7 +250,7 @@ const PREVIEWS: readonly Readonly<{
 ]
 
 for (const { name, commandLine, global, expected, unreachable } of PREVIEWS) {
-  test(`fleet switch --dry-run ${name}`, () => {
+  test(`when previewing a move of traffic between clusters, fleet switch --dry-run ${name}`, () => {
     const { status, output, written } = runSwitch(`${commandLine} --dry-run`, [global], unreachable)
     assert.equal(output.slice(0, expected.length), expected, output)
     assert.deepEqual([status, written], [output.startsWith('kubectl') ? 2 : Number(output.startsWith('cannot')), ''])
@@ -260,7 +260,7 @@ for (const { name, commandLine, global, expected, unreachable } of PREVIEWS) {
 const THREE_SERVICES = [{ key: 'd/app', order: '10' }, { key: 'd/db', order: '-1', ttl: '7s' }, { order: '9' }]
 const formatExpectedWrites = (name: string) => `${name} c=, ${name} b=c, ${name} a=c`
 
-test('fleet switch follows switch-order, annotates the serving cluster last, and waits for the DNS TTL', () => {
+test('fleet switch moves GlobalServices in their switch-order, annotates the serving cluster last, and waits for the DNS TTL', () => {
   const { status, written } = runSwitch('--to c --yes', THREE_SERVICES)
   assert.deepEqual(
     [status, written],
@@ -275,7 +275,7 @@ test('fleet switch moves only the named GlobalServices, in the given order', () 
   )
 })
 
-test('fleet switch moves nothing if one GlobalService cannot move', () => {
+test('fleet switch moves no traffic if one of the GlobalServices cannot be moved to the target cluster', () => {
   const { status, written } = runSwitch('--to c --yes', [
     ...THREE_SERVICES,
     { key: 'd/last', order: '99', endpoints: '' },

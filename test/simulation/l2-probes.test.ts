@@ -108,7 +108,7 @@ class ProbeFixture {
   }
 }
 
-test('in a healthy cluster, L2 probes verify every address at up to five per second and report only progress', async () => {
+test('in a healthy cluster, ARP/NDP probes verify every address at up to five per second and report only progress', async () => {
   const fixture = await ProbeFixture.start([{}, {}], { services: 200 })
   const { cluster, probes } = fixture
   await cluster.advance(50_000)
@@ -132,7 +132,7 @@ test('in a healthy cluster, L2 probes verify every address at up to five per sec
   )
 })
 
-test('three speakers probe at a rate of 2,000 addresses per 7 minutes, in the first round and in later ones', async () => {
+test('three speakers send ARP/NDP probes at a rate of 2,000 addresses per 7 minutes, in the first round and in later ones', async () => {
   const { cluster, probes } = await ProbeFixture.start([{}, {}, {}], { services: 200 })
   for (const round of ['first', 'second']) {
     await cluster.advance(3000)
@@ -142,7 +142,7 @@ test('three speakers probe at a rate of 2,000 addresses per 7 minutes, in the fi
   }
 })
 
-test('L2 probes report no failure for a drain, a graceful leave or a crash', async () => {
+test("the speakers' ARP/NDP probes report no failure for a drain, a graceful leave or a crash", async () => {
   const fixture = await ProbeFixture.start([{}, {}, {}, {}], { services: 40 })
   const { cluster, probers } = fixture
   await cluster.advance(4000)
@@ -158,14 +158,14 @@ test('L2 probes report no failure for a drain, a graceful leave or a crash', asy
   assert.deepEqual([fixture.eventLines, fixture.progress], [[], { ok: 40 }])
 })
 
-test('a speaker probes an address that it is not eligible to announce', async () => {
+test('a speaker sends ARP/NDP probes for an address that it is not eligible to announce', async () => {
   const fixture = await ProbeFixture.start([{}, {}], { services: 0 })
   for (const each of buildServiceObjects('10.20.0.7', {}, { isLocal: true })) fixture.cluster.api.put(each)
   await fixture.cluster.advance(5000)
   assert.equal(fixture.probers[1]?.report().progress.ok, 1)
 })
 
-test('L2 probes report an address as unresponsive after three attempts, and clear it when it replies again', async () => {
+test("the speaker's ARP/NDP probes report an address as unresponsive after three attempts, and clear it when it replies again", async () => {
   const fixture = await ProbeFixture.start([{}, {}])
   fixture.isDropped = (ip) => ip === '10.20.0.3'
   assert.ok(await fixture.cluster.runUntil(() => fixture.reports.length > 0, 15_000))
@@ -188,7 +188,7 @@ test('L2 probes report an address as unresponsive after three attempts, and clea
   assert.ok(await fixture.cluster.runUntil(() => fixture.reports.at(-1)?.failures.size === 0, 15_000))
 })
 
-test('L2 probes report addresses as unverified if the switch drops all probes or there is only one speaker', async () => {
+test('ARP/NDP probes report addresses as unverified if the switch drops all probes or there is only one speaker', async () => {
   for (const settings of [[{}, {}], [{}]]) {
     const fixture = await ProbeFixture.start(settings)
     fixture.isDropped = () => true
@@ -197,7 +197,7 @@ test('L2 probes report addresses as unverified if the switch drops all probes or
   }
 })
 
-test('L2 probes report an address conflict with an external host, even with one speaker, and the owner keeps announcing', async () => {
+test('ARP/NDP probes report an address conflict with an external host, even with one speaker, and the owner keeps announcing', async () => {
   for (const settings of [[{}, {}], [{}]]) {
     const fixture = await ProbeFixture.start(settings)
     fixture.externalHosts.set(EXTERNAL_MAC, (ip) => ip === '10.20.0.3')
@@ -207,7 +207,7 @@ test('L2 probes report an address conflict with an external host, even with one 
   }
 })
 
-test("a host that replies for all addresses, including the Nodes', causes one proxy ARP warning per prober and no conflict", async () => {
+test("a host that replies for all addresses, including the Nodes', causes one proxy ARP warning per probing speaker and no conflict", async () => {
   const fixture = await ProbeFixture.start([{}, {}], { services: 20, nodes: 3 })
   fixture.externalHosts.set(EXTERNAL_MAC, () => true)
   await fixture.cluster.advance(90_000)
@@ -215,7 +215,7 @@ test("a host that replies for all addresses, including the Nodes', causes one pr
   assert.deepEqual([eventLines.toSorted(), fixture.progress], [['proxyArp node0', 'proxyArp node1'], { ok: 20 }])
 })
 
-test("L2 probes name both nodes and suggest strictARP when a second node's kernel also replies", async () => {
+test("ARP/NDP probes name both nodes and suggest strictARP when a second node's kernel also replies", async () => {
   const fixture = await ProbeFixture.start([{}, {}, {}], { services: 20 })
   fixture.externalHosts.set(fixture.cluster.getNode(2).links.list()[0]?.mac ?? '', (ip) => ip.startsWith('10.20.'))
   await fixture.cluster.advance(20_000)
@@ -223,7 +223,7 @@ test("L2 probes name both nodes and suggest strictARP when a second node's kerne
   for (const line of fixture.eventLines) assert.match(line, /node[01] answers, and node2 answers, too: .*strictARP/)
 })
 
-test('L2 probes detect a split brain and report the other node and the cause, a blocked port or a key mismatch', async () => {
+test('ARP/NDP probes detect a split brain and report the other node and the cause, a blocked port or a key mismatch', async () => {
   const [first, second] = [1, 2].map((byte) => new Uint8Array(16).fill(byte))
   assert.ok(first && second)
   const keyMismatch = await ProbeFixture.start([{ key: first }, { key: second }])
@@ -241,7 +241,7 @@ test('L2 probes detect a split brain and report the other node and the cause, a 
   }
 })
 
-test('L2 probes verify the addresses of a legacy MetalLB speaker and report one that it does not reply for', async () => {
+test('ARP/NDP probes verify the addresses of a legacy MetalLB speaker and report one that it does not reply for', async () => {
   const fixture = await ProbeFixture.start([{}, {}], { services: 12, nodes: 3 })
   const legacy = await SimUpstreamSpeaker.join(fixture.cluster, 2)
   const lost = fixture.cluster.ips.find((ip) => legacy.repliesToArp(ip))
@@ -257,7 +257,7 @@ test('L2 probes verify the addresses of a legacy MetalLB speaker and report one 
   )
 })
 
-test('L2 probes do not mistake a legacy MetalLB speaker that replies from another interface for proxy ARP', async () => {
+test('ARP/NDP probes do not mistake a legacy MetalLB speaker that replies from another interface for proxy ARP', async () => {
   const fixture = await ProbeFixture.start([{}, {}], { services: 40, nodes: 3 })
   const legacy = await SimUpstreamSpeaker.join(fixture.cluster, 2)
   fixture.externalHosts.set(EXTERNAL_MAC, (ip) => ip.startsWith('10.20.') && legacy.repliesToArp(ip))
@@ -270,7 +270,7 @@ for (const { name, repliesTo, expected } of [
   { name: 'a proxy ARP host', repliesTo: () => true, expected: ['proxyArp', 'proxyArp'] },
   { name: 'a conflicting host', repliesTo: (ip: string) => ip === '10.20.0.3', expected: ['addressConflict'] },
 ]) {
-  test(`L2 probes detect ${name} whose replies take 800 ms`, async () => {
+  test(`the speaker's ARP/NDP probes detect ${name} whose replies take 800 ms`, async () => {
     const fixture = await ProbeFixture.start([{}, {}], { services: 20 })
     fixture.externalHosts.set(EXTERNAL_MAC, repliesTo)
     fixture.externalReplyDelayMs = 800
@@ -299,7 +299,7 @@ for (const { name, settings, reason } of [
     reason: /no permanent address/,
   },
 ]) {
-  test(`a speaker ${name} sends no L2 probes and reports why they are skipped`, async () => {
+  test(`a speaker ${name} sends no ARP/NDP probes and reports why they are skipped`, async () => {
     const fixture = await ProbeFixture.start([settings])
     await fixture.cluster.advance(5000)
     assert.deepEqual([fixture.probes, fixture.progress], [[], { unverified: 8 }])
@@ -307,7 +307,7 @@ for (const { name, settings, reason } of [
   })
 }
 
-test('a speaker resumes probing when its interface gets a permanent address', async () => {
+test('a speaker resumes its ARP/NDP probes when its interface gets a permanent address', async () => {
   const fixture = await ProbeFixture.start([buildLinkSettings('10.9.9.9', 32)])
   await fixture.cluster.advance(5000)
   fixture.cluster.setLinks(fixture.cluster.getNode(0), buildLinkSettings(formatSimNodeAddress(0), 8).links)
@@ -318,7 +318,7 @@ test('a speaker resumes probing when its interface gets a permanent address', as
   )
 })
 
-test('L2 probes classify a host that also replies for a Node as proxy ARP, even with a single Service', async () => {
+test("ARP/NDP probes classify a host that also replies for a Node's address as proxy ARP, even with a single Service", async () => {
   const fixture = await ProbeFixture.start([{}, {}], { services: 1 })
   fixture.externalHosts.set(EXTERNAL_MAC, () => true)
   await fixture.cluster.advance(20_000)

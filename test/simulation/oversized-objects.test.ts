@@ -90,7 +90,7 @@ test('a Service without a sharing key gets an address with any number of ports a
   assert.deepEqual(allocate([createPool()], { spec }), [ADDRESS])
 })
 
-test('two Services never share an address on a port that was truncated from one of them', () => {
+test('two Services never share an address on a port that was dropped from one of them because it was oversized', () => {
   const small = { metadata: { name: 'small', annotations: SHARING_ANNOTATIONS } }
   const large = { metadata: { annotations: SHARING_ANNOTATIONS }, spec: { ports: MANY_PORTS }, status: ASSIGNED_STATUS }
   assert.deepEqual(allocate([createPool()], small, large), [ADDRESS, 'objectTooLarge'])
@@ -142,7 +142,7 @@ for (const { name, parts, advertisement, expected } of [
   { name: 'addresses', parts: { status: MANY_ADDRESSES }, advertisement: {}, expected: 'objectTooLarge' },
   { name: 'ports', parts: { spec: { ports: MANY_PORTS } }, advertisement: {}, expected: 'announced' },
 ] as const) {
-  test(`the speaker's plan for a checkpointed Service with too many ${name} is ${expected}`, () => {
+  test(`the speaker's decision for a Service with too many ${name} that is restored from its checkpoint is ${expected}`, () => {
     const stored = JSON.parse(
       JSON.stringify(trimServiceForSpeaker(createService({ status: ASSIGNED_STATUS, ...parts }))),
     )
@@ -160,7 +160,7 @@ test('a Service of another class with too many addresses gets an objectTooLarge 
   assert.equal(event?.reason, 'objectTooLarge')
 })
 
-test('the controller patches the status without writing truncated fields back', async () => {
+test('the controller patches the status of an oversized object without writing its truncated fields back', async () => {
   const conditions = Array.from({ length: 40 }, (_, at) => ({ type: `example.com/c${at}`, status: 'True' }))
   const object = createService({ status: { ...MANY_ADDRESSES, conditions } })
   const condition = { status: 'False', reason: 'otherLoadBalancer', message: 'a' } as const

@@ -294,7 +294,7 @@ test('two BGPPeers with the same address share one BFD session, whose failure cl
   await node.stop()
 })
 
-test('the BFD fast path is not started if no BGPPeer has a bfdProfile', async () => {
+test('the native BFD thread is not started if no BGPPeer has a bfdProfile', async () => {
   const sim = new PeeringSimulation(buildFastProfile(), buildTorPeer())
   const node = await new PeeringNode(sim).start()
   await sim.advance(5000)
@@ -424,7 +424,7 @@ for (const { bit, block, stale } of [
   { bit: 'C=1 aborts the restart', block: blockBfdWithCBit, stale: [] },
   { bit: 'C=0 keeps the stale routes', block: blockBfd, stale: ['ipv4'] },
 ] as const) {
-  test(`while a router restarts gracefully, a BFD failure with ${bit}`, async () => {
+  test(`while a router restarts gracefully, a BFD failure with the Control Plane Independent bit ${bit}`, async () => {
     const fixture = await startWithBfdUp(RESTART, RESTARTABLE)
     const { sim, node, tor } = fixture
     tor.session.stop({ kind: 'handover', text: '' })

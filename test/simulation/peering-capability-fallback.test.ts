@@ -204,7 +204,7 @@ for (const response of ['0204', 'close']) {
   })
 }
 
-test("a peer speaker's fallback to no capabilities is not used if the router now accepts some", async () => {
+test("a speaker does not copy another speaker's fallback to an OPEN without capabilities if the router now accepts some", async () => {
   const { node, opens, waitForSession } = await startFixture(
     { rejectOpen: rejectCapability(2, '0200') },
     {},
@@ -216,7 +216,7 @@ test("a peer speaker's fallback to no capabilities is not used if the router now
   await node.stop()
 })
 
-test('a router that recovers exactly at the OPEN without capabilities still gets a session with IPv6', async () => {
+test('a router that stops rejecting capabilities just when the fallback OPEN without any arrives still gets a session with IPv6', async () => {
   const { node, router, waitForSession, countWarnings } = await startFixture({})
   await waitForSession(1, 5000)
   for (const times of [2, 3, 4]) {
@@ -233,7 +233,7 @@ test('a router that recovers exactly at the OPEN without capabilities still gets
   await node.stop()
 })
 
-test('a working capability set is reused for new sessions for a day, and no session is closed to try more', async () => {
+test('a set of BGP capabilities that a router accepted is reused for new sessions for a day, and no session is closed to try more', async () => {
   const { sim, node, router, opens, waitForSession, getStatusMessage, countWarnings } = await startFixture({
     rejectOpen: rejectCapability(73, '0200'),
   })
@@ -268,7 +268,7 @@ test('a restarting router that closes connections for 50 s does not trigger the 
   await node.stop()
 })
 
-test('the session has all requested capabilities however many connections the router closed before', async () => {
+test('a BGP session has all requested capabilities no matter how many connections the router closed before', async () => {
   for (const rejections of [1, 2, 3, 10, 11, 12, 13, 14, 15, 16, 17]) {
     let left = rejections
     const { node, router, waitForSession, countWarnings } = await startFixture(
@@ -313,7 +313,7 @@ test('time in which the router is unreachable does not count towards the capabil
   await node.stop()
 })
 
-test('a warning is also logged if the router does not support a capability that the BGPPeer requests', async () => {
+test('the speaker logs a warning if the router does not support a BGP capability that the BGPPeer requests', async () => {
   const { node, waitForSession, getStatusMessage, countWarnings } = await startFixture(
     { capabilities: [IPV4] },
     RESTARTING,

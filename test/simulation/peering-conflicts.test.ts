@@ -79,7 +79,7 @@ test('the speaker sends no OPEN if another BGP daemon connected while the dial w
   )
 })
 
-test('the speaker keeps its BGP session and warns of a conflicting connection only if two checks find it', async () => {
+test("the speaker keeps its BGP session, and warns of another process's connection to the peer only if two checks find it", async () => {
   const { sim, node } = await startConnectedNode()
   const once = [[FOREIGN_CONNECTION]]
   sim.listForeignConnections = () => once.pop() ?? []

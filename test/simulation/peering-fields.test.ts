@@ -208,7 +208,7 @@ const getTorStatus = (node: PeeringNode) => [...node.peering.stats.peers()].find
 
 for (const { name, spec, config, observe, expected, effect } of PEER_FIELDS) {
   if (observe !== TESTED_SEPARATELY) {
-    test(`BGPPeer ${name} takes effect on the session`, async () => {
+    test(`the BGPPeer setting ${name} takes effect on the BGP session`, async () => {
       const { node, tor } = await startConnectedNode(spec, config)
       assert.deepEqual(observe(tor, node), expected)
       await node.stop()

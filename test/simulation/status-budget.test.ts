@@ -228,7 +228,7 @@ test('the speakers write no status in the first second after announcing 2,000 Se
   await cluster.stop()
 })
 
-test('one of 300 nodes reports its drain immediately, although its rate limit allows only one write every 4 s', async () => {
+test('one of 300 nodes writes its drain status immediately, although its rate limit allows only one status write every 4 s', async () => {
   const plan = buildClusterInput(300, 3000)
   const cluster = new StatusWriterCluster(plan)
   const [name = ''] = plan.names

@@ -127,7 +127,7 @@ const AGGREGATORS: Readonly<{ name: string; extraAttributes: string; expected: P
   },
 ]
 for (const { name, extraAttributes, expected } of AGGREGATORS) {
-  test(`UPDATE decoder ${name}`, () => {
+  test(`the BGP UPDATE decoder ${name}`, () => {
     assert.deepEqual(decodeAttributes(`${OLD_PATH} ${extraAttributes}`), { origin: 'igp', ...expected })
   })
 }
@@ -161,7 +161,7 @@ const ERROR_CASES: Readonly<{ name: string; extraAttributes: string; outcome: st
   },
 ]
 for (const { name, extraAttributes, outcome } of ERROR_CASES) {
-  test(`UPDATE decoder discards only the attribute for ${name}`, () =>
+  test(`the BGP UPDATE decoder discards only the attribute, and keeps the route, for ${name}`, () =>
     assert.equal(decodeAttributes(`${OLD_PATH} ${extraAttributes}`), outcome))
 }
 
@@ -171,11 +171,11 @@ test('UPDATE decoder treats the route as withdrawn if AS4_PATH is flagged well-k
 
 const TEXT_PATHS = ['', '1', '64500 4200000001', '1 {2 3} 4', '(5) [6 7] 1']
 for (const text of TEXT_PATHS) {
-  test(`AS path '${text}' round-trips in the 4-octet format`, () => {
+  test(`the AS path '${text}' survives encoding and decoding with 4-octet AS numbers`, () => {
     assert.deepEqual(decodeAsPath(encodeAsPath(parsePath(text), 4), 4), parsePath(text))
   })
 
-  test(`AS path '${text}' round-trips through AS_PATH and AS4_PATH for a 2-octet speaker`, () => {
+  test(`the AS path '${text}' round-trips through AS_PATH and AS4_PATH for a peer that supports only 2-octet AS numbers`, () => {
     const bytes = encodePathAttributes({ origin: 'igp', asPath: parsePath(text) }, null, TWO_OCTET_AS_OPTIONS)
     const result = decodeBgpMessage(buildUpdateFromHex(`${toHex(bytes)} ${NEXT_HOP}`, NET), TWO_OCTET_AS_OPTIONS)
     assert(!('malformed' in result) && result.type === 'update')

@@ -266,7 +266,7 @@ for (const { name, asBytes, hex, canonicalHex } of BGP_TEST_VECTORS) {
   })
 }
 
-test('BGP test vectors and expected messages have the same names', () => {
+test('every BGP codec test vector has an expected message of the same name, and vice versa', () => {
   assert.deepEqual(BGP_TEST_VECTORS.map(({ name }) => name).toSorted(), Object.keys(EXPECTED_MESSAGES).toSorted())
 })
 

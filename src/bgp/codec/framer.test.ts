@@ -45,7 +45,7 @@ test('BgpMessageFramer returns null until a message that is split at any byte is
   }
 })
 
-test('BgpMessageFramer splits a segment with 1,000 messages', () => {
+test('BgpMessageFramer splits a TCP segment that contains 1,000 BGP messages', () => {
   const framer = new BgpMessageFramer()
   const keepalive = frameBgpMessage(4, '')
   framer.push(Buffer.concat(Array.from({ length: 1000 }, () => keepalive)))

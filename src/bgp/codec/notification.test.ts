@@ -46,7 +46,7 @@ const FORMAT_CASES: Readonly<{ body: string; expected: string }>[] = [
   { body: 'ff ff', expected: 'error 255, subcode 255' },
 ]
 for (const { body, expected } of FORMAT_CASES) {
-  test(`NOTIFICATION body ${body.slice(0, 40)} is formatted as: ${expected.slice(0, 80)}`, () => {
+  test(`the body ${body.slice(0, 40)} of a BGP NOTIFICATION is formatted as: ${expected.slice(0, 80)}`, () => {
     const result = decodeBgpMessage(frameBgpMessage(3, body), FOUR_OCTET_AS_OPTIONS)
     assert(!('malformed' in result) && result.type === 'notification')
     assert.equal(formatNotification(result), expected)

@@ -230,7 +230,7 @@ for (const { length, format } of [
   })
 }
 
-test('encodeOpen truncates names at a character boundary and caps the restart time', () => {
+test('encodeOpen truncates the names in a BGP OPEN at a character boundary and caps the graceful restart time', () => {
   const long = `${'a'.repeat(63)}é`
   const capabilities: BgpCapability[] = [{ type: 'hostname', host: long, domain: 'b' }, makeRestartCapability(5000)]
   assert.deepEqual(

@@ -31,7 +31,7 @@ const BODIES: Readonly<{ name: string; body: string }>[] = [
   { name: 'attributes of 65,535 bytes', body: '0000 ffff' },
 ]
 for (const { name, body } of BODIES) {
-  test(`decodeUpdate resets the session on ${name}`, () => {
+  test(`decodeUpdate resets the BGP session on an UPDATE with ${name}`, () => {
     assert.equal(summarizeResult(decodeBgpMessage(frameBgpMessage(2, body), FOUR_OCTET_AS_OPTIONS)), 'reset 3/1')
   })
 }
@@ -42,7 +42,7 @@ function decodeUpdateError(attributes: string): UpdateMessage['updateError'] {
   return result.updateError
 }
 
-test('decodeUpdate reports the first of the most severe errors', () => {
+test('decodeUpdate reports the most severe error in a BGP UPDATE, and the first one if several are equally severe', () => {
   const discard = '40 06 01 00'
   const withdraw = '80 04 00'
   assert.deepEqual(decodeUpdateError(`${discard} ${withdraw} c0 08 00 ${BASE}`), {
@@ -137,7 +137,7 @@ const VALUES: Readonly<{
   },
 ]
 for (const { name, extraAttributes, codecOptions, expected } of VALUES) {
-  test(`decodeUpdate attribute values: ${name}`, () => {
+  test(`decodeUpdate handles the path attribute values of a BGP UPDATE: ${name}`, () => {
     const result = decodeBgpMessage(buildUpdateFromHex(`${BASE} ${extraAttributes}`, NET), codecOptions)
     assert(!('malformed' in result) && result.type === 'update')
     const asPath = [{ type: 'sequence' as const, asns: [64502] }]

@@ -193,7 +193,7 @@ for (const { length, header } of [
 }
 
 for (const { name, family, nextHops } of ENCODING_CASES) {
-  test(`canAttributesFitInUpdate predicts exactly whether the longest ${name} prefix can be packed`, () => {
+  test(`canAttributesFitInUpdate predicts exactly whether a BGP UPDATE can hold the attributes and the longest ${name} prefix`, () => {
     const longest = cidr(family === 'ipv4' ? '192.0.2.1/32' : '2001:db8::1/128')
     const reach: ReachableNlri = { family, nextHops: nextHops.map(ip), prefixes: [longest, longest] }
     let fitted = 0

@@ -55,7 +55,7 @@ test('formatText prints compiler-style diagnostics with source excerpts and a su
   assert.equal(formatText(EMPTY_REPORT), 'no problems in 3 objects\n')
 })
 
-test('formatJson prints each problem with its position, and the error and warning counts', () => {
+test('the JSON output of metallb check contains each problem with its position, and the error and warning counts', () => {
   const position = { file: 'a b/pools,1.yaml', line: 7, column: 5 }
   const rows = [
     { severity: 'error', ...LAN, field: OVERLAP.field, code: 'poolOverlap', message: OVERLAP.message, ...position },
@@ -76,7 +76,7 @@ test('formatJson prints each problem with its position, and the error and warnin
   assert.deepEqual(JSON.parse(formatJson(EMPTY_REPORT)), { problems: [], errors: 0, warnings: 0 })
 })
 
-test('formatGithub prints workflow commands with separators escaped', () => {
+test('metallb check prints problems as GitHub Actions workflow commands and escapes their separators', () => {
   assert.equal(
     formatGithub(REPORT),
     '::error file=a b/pools%2C1.yaml,line=7,col=5,title=poolOverlap::IPAddressPool lan spec.addresses[0]: 100%25 of it, twice\n' +
@@ -253,7 +253,7 @@ const EXCERPT_CASES: readonly Readonly<{ name: string; line: string; column: num
   },
 ]
 for (const { name, line, column, expected } of EXCERPT_CASES) {
-  test(`formatText source excerpt ${name}`, () => {
+  test(`the source excerpt in the text output of metallb check ${name}`, () => {
     const text = formatText({
       problems: [{ ...OVERLAP, column }],
       objects: 1,

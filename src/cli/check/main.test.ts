@@ -265,7 +265,7 @@ const COMMANDS: readonly Readonly<{
   },
 ]
 for (const { name, args, input, status, expectedOutput } of COMMANDS) {
-  test(`metallb check ${name}`, () => {
+  test(`the command-line validator metallb check ${name}`, () => {
     const result = runCheckCommand(args, input)
     assert.match(status === 2 ? result.stderr : result.stdout, expectedOutput)
     assert.equal(status === 2 ? result.stdout : result.stderr, '')

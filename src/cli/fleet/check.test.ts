@@ -103,7 +103,7 @@ for (const [at, { name, clusters, expected }] of CASES.entries()) {
   })
 }
 
-test('checkFleet requires at least two clusters', async () => {
+test('metallb fleet check requires at least two clusters', async () => {
   await assert.rejects(checkFleet([ROOT], { output: 'text', contexts: [] }), (thrown) => {
     return thrown instanceof OperationalError && thrown.message.startsWith('at least two clusters are required')
   })

@@ -184,7 +184,7 @@ for (const { name, changes, expected } of CASES) {
   test(name, () => assert.equal(renderFleetStatus({ ...HEALTHY_FLEET, ...changes }, NOW_MS, plain).text, expected))
 }
 
-test('renderFleetStatus shows that an unreachable cluster may still announce, and lists warnings under the witness', () => {
+test('fleet status shows that an unreachable cluster may still announce, and lists warnings below the external witness address', () => {
   const members = [
     buildMember('a', { ...DOWN, health: 'unknown', impairment: 'unknown' }),
     buildMember('b', { impairment: 'failing' }),
@@ -213,7 +213,7 @@ for (const { code, impact } of [
   { code: 'quorumAtRisk', impact: 'no cluster can serve default/shop' },
   { code: 'clockSkew', impact: 'the remaining clusters have at least as many endpoints' },
 ] as const) {
-  test(`renderFleetStatus shows the failover impact for a strict GlobalService whose standby reports ${code}: ${impact}`, () => {
+  test(`fleet status shows the failover impact for a single-active GlobalService whose standby cluster reports ${code}: ${impact}`, () => {
     const text = renderStrictService(buildMember('a'), buildMember('b', { announces: false, code, problem: 'why' }))
     assert.ok(text.includes(`without a: ${impact}\n`), text)
   })

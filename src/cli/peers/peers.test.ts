@@ -160,7 +160,7 @@ const UNKNOWN: readonly Readonly<{ name: string; response: unknown; expected: st
   },
 ]
 for (const { name, response, expected } of UNKNOWN) {
-  test(`formatUnknownPeerError returns: ${expected}`, () =>
+  test(`the error of metallb peers for an unknown peer reads: ${expected}`, () =>
     assert.equal(formatUnknownPeerError(response, name), expected))
 }
 

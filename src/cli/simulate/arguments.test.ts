@@ -29,7 +29,7 @@ const STEPS: readonly Readonly<{ name: string; line: string; expected: unknown }
 ]
 
 for (const { name, line, expected } of STEPS) {
-  test(`parseSimulateArguments ${name}`, () => {
+  test(`when parsing the command line of metallb simulate, parseSimulateArguments ${name}`, () => {
     const { steps } = parseSimulateArguments(...parseSimulateArgs(splitArgs(line)))
     assert.deepEqual(
       steps.map(({ paths, deletions }) => [paths, deletions.map(({ key }) => key)]),
@@ -44,7 +44,7 @@ test('parseSimulateArguments parses --ignore-exclude-lb as true, false or unset'
   assert.deepEqual(parsed, [null, true, true, false])
 })
 
-test('parseSimulateArguments parses every option', () => {
+test('parseSimulateArguments parses every option of metallb simulate', () => {
   const line = 'a -o table --speakers n1,n2 --interfaces n1=eth0,eth1 --interfaces n2= --namespace lb --lb-class x,y'
   const { steps: _, ...options } = parseSimulateArguments(
     ...parseSimulateArgs([...splitArgs(line), '--networks=n1=10.0.0.7/8', '--ignore-exclude-lb']),
@@ -105,7 +105,7 @@ const ERROR_CASES: readonly Readonly<{ name: string; line: string; expected: Reg
 ]
 
 for (const { name, line, expected } of ERROR_CASES) {
-  test(`parseSimulateArguments rejects ${name}`, () => {
+  test(`the argument parser of metallb simulate rejects ${name}`, () => {
     assert.throws(
       () => parseSimulateArguments(...parseSimulateArgs(splitArgs(line))),
       (thrown: unknown) => {

@@ -146,7 +146,7 @@ test('explain shows the capability fallback message of an established BGP sessio
   assert.deepEqual(sessions, ['Sessions', [`null node-1: Established: ${message}`]])
 })
 
-test('explain shows which clusters receive the traffic of a shared Service and why this one does not announce it', async () => {
+test('explain shows which clusters receive the traffic of a multi-cluster Service and why the local cluster does not announce it', async () => {
   const shared = { 'fleet.metallb.io/address': '192.0.2.1', 'fleet.metallb.io/rank': 'withdrawn' }
   const objects = [
     ...OBJECTS.filter(({ metadata }) => metadata.name !== 'a'),
@@ -257,7 +257,7 @@ const SKIPPED_NODE_CASES: Readonly<{
   },
 ]
 for (const { name, winnerFields, links, answering, facts, flags } of SKIPPED_NODE_CASES) {
-  test(`explain gives the reason when the Layer 2 hash winner ${name}`, async () => {
+  test(`metallb explain gives the reason when the node that ranks first in the Layer 2 election ${name}`, async () => {
     const nodes = [buildCoreObject('Node', 'node-1', winnerFields, { namespace: '' }), buildNodeObject('node-2')]
     const objects = [...OBJECTS.filter(({ kind }) => kind !== 'Node'), ...nodes]
     const speakers = new Map([
@@ -320,7 +320,7 @@ const UNHANDLED_CASES: Readonly<{
   },
 ]
 for (const { name, spec, annotations, summary, codes } of UNHANDLED_CASES) {
-  test(`explain describes ${name}`, async () => {
+  test(`metallb explain gives an explanation for ${name}`, async () => {
     const sections = { spec: { ports: [{ port: 80 }], ...spec } }
     const objects = [...OBJECTS, buildCoreObject('Service', 'c', sections, { namespace: 'shop', annotations })]
     const response = await runExplain('service', 'c', { objects })
@@ -347,7 +347,7 @@ const OUTSIDE: Readonly<{ kind: string; name: string; pools: string; announcer: 
   { kind: 'pool', name: 'vip', pools: 'lan', announcer: 'node-1', isIncluded: false },
 ]
 for (const { kind, name, pools, announcer, isIncluded } of OUTSIDE) {
-  test(`explain ${kind} ${name} filters the finding that node-1 is outside the network of pool ${pools} (announcer ${announcer})`, async () => {
+  test(`explain ${kind} ${name} shows the finding that node-1 is outside the network of pool ${pools} only if relevant (announcer ${announcer})`, async () => {
     const message = `pool ${pools} is announced on Layer 2, and no network of this node contains it`
     const conditions = [{ type: 'metallb.io/poolOutsideNetworks', status: 'True', message }]
     const details = [{ code: 'poolOutsideNetworks', message, pools: pools.split(/, | and /) }]

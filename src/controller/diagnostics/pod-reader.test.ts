@@ -148,7 +148,7 @@ test('PodReader returns no results without permission to list Pods', async () =>
 const createServices = (namespace: string, count: number) =>
   Array.from({ length: count }, (_, at) => buildService(`web-${at}`, {}, namespace))
 
-test('PodReader bounds the cached size of Pods that are huge in every field', async () => {
+test('PodReader limits the size of a cached Pod even if every field of the Pod is huge', async () => {
   const huge = 'x'.repeat(100_000)
   const status = {
     podIP: huge,
@@ -171,7 +171,7 @@ test('PodReader bounds the cached size of Pods that are huge in every field', as
   assert.ok(JSON.stringify(backends).length < 30_000)
 })
 
-test('PodReader does not let many Services in one namespace displace a Service in another', async () => {
+test("PodReader does not let many Services in one namespace displace another namespace's Service from a size-limited query", async () => {
   const read = createPodReader(
     createApi(() => streamList([])),
     new SimClock(),
@@ -181,7 +181,7 @@ test('PodReader does not let many Services in one namespace displace a Service i
   assert.equal(found.size, MAX_SERVICES_PER_QUERY)
 })
 
-test('PodReader aborts slow lists in one namespace and does not let them delay another', async () => {
+test('PodReader aborts slow Pod list requests in one namespace and does not let them delay another namespace', async () => {
   const clock = new SimClock()
   const slow: AbortSignal[] = []
   const api = createApi(async function* ({ path, signal }) {

@@ -157,7 +157,7 @@ const buildConflictEvent = (name: string, lastTimestamp: string, address = '192.
   lastTimestamp,
 })
 
-test('parseRecentConflicts returns only conflicts that a speaker has reported recently', () => {
+test('metallb status considers only the address conflicts that a speaker has reported recently', () => {
   const events = [
     buildConflictEvent('old', '1970-01-01T00:00:00Z'),
     buildConflictEvent('new', '1970-01-01T00:04:00Z'),
@@ -228,7 +228,7 @@ const STATE_CASES: Readonly<{
   { name: 'it has no address', statusFields: { ips: [], condition: REJECTED }, announcers: null, state: 'Pending' },
 ]
 for (const { name, statusFields, announcers, state } of STATE_CASES) {
-  test(`buildServiceRow gives a Service the state ${state} if ${name}`, () => {
+  test(`metallb status shows a Service in the state ${state} if ${name}`, () => {
     const entry = {
       service: { key: 'default/web' },
       current: { ...WITH_ADDRESS, ...statusFields },

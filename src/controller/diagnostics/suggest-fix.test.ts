@@ -208,7 +208,7 @@ END`,
   },
 ]
 for (const { name, objects, expected, caution } of CASES) {
-  test(`suggestFix returns ${expected.length === 0 ? 'nothing' : 'the smallest fix'} when ${name}`, async () => {
+  test(`the fix that explain suggests for a Service is ${expected.length === 0 ? 'nothing' : 'the smallest fix'} when ${name}`, async () => {
     const api = new MemoryApiServer()
     api.apply(...objects)
     const client = api.createClient()

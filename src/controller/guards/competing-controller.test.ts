@@ -58,7 +58,7 @@ const CASES: readonly Readonly<{ name: string; steps: readonly ('c' | number)[];
   },
 ]
 for (const { name, steps, expected } of CASES) {
-  test(`CompetingControllerGuard ${name}`, async () => {
+  test(`the guard against another controller that overwrites a Service's status ${name}`, async () => {
     const { clock, guard, happened } = createFixture()
     for (const step of steps) {
       if (step === 'c') guard.onOverwritten(KEY, SERVICE)
@@ -82,7 +82,7 @@ test('CompetingControllerGuard cancels its timers when a Service is deleted or t
 
 const failToFind = () => Promise.reject(new OperationalError({ code: 'unavailable' }, 'away'))
 
-test('CompetingControllerGuard does one lookup for 1,000 Services yielded together and tolerates its failure', async () => {
+test('CompetingControllerGuard looks up the competing controller once for 1,000 Services that it gives up together, and tolerates failure', async () => {
   const { clock, guard, happened, countLookups: lookups } = createFixture(failToFind)
   for (let index = 0; index < 3000; index++) guard.onOverwritten(`default/${index % 1000}`, SERVICE)
   await clock.advance(2000)

@@ -34,7 +34,7 @@ const CASES: readonly Readonly<{ name: string; managedFields: unknown; writer: s
   { name: 'malformed input', managedFields: [null, 7, { manager: 7, fieldsV1: ADDRESSES }], writer: '' },
 ]
 for (const { name, managedFields, writer } of CASES) {
-  test(`findStatusFieldManager: ${name}`, () => {
+  test(`findStatusFieldManager identifies from managedFields who else wrote a Service's status: ${name}`, () => {
     assert.equal(findStatusFieldManager({ metadata: { managedFields } }), writer)
   })
 }
@@ -47,5 +47,5 @@ const HINTS = [
   { manager: '', hint: /loadBalancerClass/ },
 ] as const
 for (const { manager, hint } of HINTS)
-  test(`getDisableHint explains how to disable the field manager '${manager}'`, () =>
+  test(`getDisableHint explains how to disable the competing load balancer whose field manager is '${manager}'`, () =>
     assert.match(getDisableHint(manager), hint))

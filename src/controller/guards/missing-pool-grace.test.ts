@@ -62,7 +62,7 @@ async function createFixture(...objects: readonly KubeObject[]) {
   return { api, controller, crdState, after }
 }
 
-test('MissingPoolGrace keeps all addresses indefinitely while there is no pool', async () => {
+test('the controller keeps the addresses of all Services indefinitely while no pool exists at all', async () => {
   const { after } = await createFixture(
     buildAssignedService('web', '192.0.2.1'),
     buildAssignedService('db', '198.51.100.1'),
@@ -70,7 +70,7 @@ test('MissingPoolGrace keeps all addresses indefinitely while there is no pool',
   assert.equal(await after(3_600_000), 'web 192.0.2.1, db 198.51.100.1')
 })
 
-test('MissingPoolGrace keeps all addresses while the pools are recreated one by one', async () => {
+test('the controller keeps the addresses of all Services while their missing pools are recreated one by one', async () => {
   const { api, after } = await createFixture(
     buildAssignedService('web', '192.0.2.1'),
     buildAssignedService('db', '198.51.100.1'),
@@ -81,7 +81,7 @@ test('MissingPoolGrace keeps all addresses while the pools are recreated one by 
   assert.equal(await after(60_000), 'web 192.0.2.1, db 198.51.100.1')
 })
 
-test('MissingPoolGrace reallocates after 10 s if the pool is still missing, and does not delay new Services', async () => {
+test("the controller reallocates a Service's address after 10 s if its pool is still missing, and does not delay new Services", async () => {
   const { api, after } = await createFixture(A, buildAssignedService('db', '198.51.100.1'))
   api.apply({ ...buildAssignedService('new', ''), status: {} })
   assert.equal(await after(9000), 'db 198.51.100.1, new 192.0.2.1')
@@ -103,7 +103,7 @@ test('Controller releases addresses immediately when the leader observes the del
   assert.equal(await after(0), 'db 192.0.2.1')
 })
 
-test('MissingPoolGrace does not delay the release for a Service that is no longer a LoadBalancer', async () => {
+test('the grace period for a missing pool does not delay releasing the address of a Service that is no longer a LoadBalancer', async () => {
   const { api, after } = await createFixture(buildAssignedService('web', '192.0.2.1'))
   api.apply({ ...buildAssignedService('web', '192.0.2.1'), spec: { type: 'ClusterIP', ports: [{ port: 80 }] } })
   assert.equal(await after(0), 'web ')

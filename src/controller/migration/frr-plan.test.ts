@@ -95,7 +95,7 @@ function formatStep(step: FrrRemovalStep): string {
 }
 
 for (const { name, frr, speakers, sinceLastExclusionMs = 10_000, step } of CASES) {
-  test(`planFrrRemovalStep ${name}`, () => {
+  test(`when planning the node-by-node removal of MetalLB's FRR Pods, planFrrRemovalStep ${name}`, () => {
     const [running, excluded] = frr.map(toSet)
     assert.ok(running && excluded)
     const pods = new Map(Object.entries(speakers).map(([node, kind]) => [node, SPEAKERS[kind]]))
@@ -114,14 +114,14 @@ function buildPatch(node: string, affinity: object = {}): object {
   return buildNodeExclusionPatch({ metadata: { resourceVersion: '7' }, spec }, node)
 }
 
-test('buildNodeExclusionPatch excludes a node by name and keeps earlier exclusions', () => {
+test('buildNodeExclusionPatch excludes a node by name from the legacy FRR DaemonSet and keeps earlier exclusions', () => {
   const first = buildPatch('a')
   assert.deepEqual(parseExcludedNodes(first), new Set(['a']))
   assert.deepEqual(parseExcludedNodes(buildNodeExclusionPatch(first, 'b')), new Set(['a', 'b']))
   assert.deepEqual(parseExcludedNodes({}), new Set())
 })
 
-test('buildNodeExclusionPatch adds the exclusion to every nodeSelectorTerm and keeps its expressions', () => {
+test('buildNodeExclusionPatch adds the node exclusion to every nodeSelectorTerm of the FRR DaemonSet and keeps existing expressions', () => {
   const zones = ['x', 'y'].map((zone) => ({ matchExpressions: [{ key: 'zone', operator: 'In', values: [zone] }] }))
   const required = { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: zones } }
   const exclusion = { matchFields: [{ key: 'metadata.name', operator: 'NotIn', values: ['a'] }] }

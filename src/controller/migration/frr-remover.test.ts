@@ -67,7 +67,7 @@ const CLEANUP_REQUESTS = [
   `DELETE ${NAME}`,
 ]
 
-test('removeLegacyFrr excludes one node at a time, waits for its sessions, and then deletes the FRR resources', async () => {
+test("removeLegacyFrr removes MetalLB's FRR from one node at a time, waits for the node's BGP sessions, then deletes the FRR resources", async () => {
   const api = new FakeCluster()
   const { clock, finished, lines } = start(api)
   await clock.advance(9500)
@@ -80,7 +80,7 @@ test('removeLegacyFrr excludes one node at a time, waits for its sessions, and t
   assert.match(lines.at(-1) ?? '', /removed from all nodes/)
 })
 
-test('removeLegacyFrr does not wait between nodes if there are no BGPPeers', async () => {
+test("the node-by-node removal of MetalLB's FRR Pods does not wait between nodes if there are no BGPPeers", async () => {
   const api = new FakeCluster()
   const { clock, finished } = start(api, false)
   await clock.advance(5000)

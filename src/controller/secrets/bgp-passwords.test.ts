@@ -76,7 +76,7 @@ test('BgpPasswordCopier recreates the password Secret when it is deleted', async
   assert.deepEqual(takeWrites(), [['POST', { a: encodePassword('x') }]])
 })
 
-test('BgpPasswordCopier writes nothing as a follower and catches up as the leader', async () => {
+test('BgpPasswordCopier copies no BGP passwords as a follower and catches up when it becomes the leader', async () => {
   const { state, clock, copier, takeWrites } = await createFixture({ isLeader: false, objects: [buildPeer('a')] })
   assert.deepEqual(takeWrites(), [])
   state.isLeader = true

@@ -149,7 +149,7 @@ function createFixture() {
   }
 }
 
-test('AnnouncedConditionReconciler writes False once after 10 s without an announcement, and True once when it returns', async () => {
+test("a Service's Announced condition is set to False once after 10 s without an announcement, and to True once when it resumes", async () => {
   const { clock, conditions, emit, lead, takeWrites } = createFixture()
   await lead()
   conditions.setService('default/web', WITH_ADDRESS)
@@ -176,7 +176,7 @@ test('AnnouncedConditionReconciler does no write or lookup for a Service that is
   assert.deepEqual([takeWrites(), countLookups()], [[], 0])
 })
 
-test('AnnouncedConditionReconciler ignores a failover and writes False only after the last status object is deleted', async () => {
+test("the Announced condition ignores a failover and becomes False only after the Service's last announcement status object is deleted", async () => {
   const { clock, conditions, emit, lead, takeWrites } = createFixture()
   await lead()
   conditions.setService('default/web', WITH_ADDRESS)
@@ -212,7 +212,7 @@ test('AnnouncedConditionReconciler ignores Services that have no address or were
   assert.deepEqual(takeWrites(), [])
 })
 
-test('AnnouncedConditionReconciler writes only while leading and restarts the grace period in each term', async () => {
+test('AnnouncedConditionReconciler writes only as the leader and restarts its grace period each time it becomes the leader', async () => {
   const { clock, conditions, lead, takeWrites } = createFixture()
   conditions.setService('default/web', WITH_ADDRESS)
   await clock.advance(10 * NOT_ANNOUNCED_GRACE_MS)
@@ -227,7 +227,7 @@ test('AnnouncedConditionReconciler writes only while leading and restarts the gr
   assert.deepEqual(takeWrites(), ['default/web False notOwner'])
 })
 
-test('AnnouncedConditionReconciler repeats in the next term the writes that were lost with the Lease', async () => {
+test('AnnouncedConditionReconciler repeats the writes that were lost with the leader Lease when it becomes the leader again', async () => {
   const { clock, conditions, emit, lead, takeWrites } = createFixture()
   conditions.setService('default/web', WITH_ADDRESS)
   conditions.setService('default/back', withCondition('False'))
@@ -253,7 +253,7 @@ test('AnnouncedConditionReconciler writes nothing before the speaker status obje
   assert.deepEqual(takeWrites(), ['default/web False notOwner'])
 })
 
-test('AnnouncedConditionReconciler retries a failed reason lookup', async () => {
+test('AnnouncedConditionReconciler retries a failed lookup of the reason why a Service is not announced', async () => {
   const { clock, conditions, lead, takeWrites, fail } = createFixture()
   await lead()
   conditions.setService('default/web', WITH_ADDRESS)
@@ -264,7 +264,7 @@ test('AnnouncedConditionReconciler retries a failed reason lookup', async () => 
   assert.deepEqual(takeWrites(), ['default/web False notOwner'])
 })
 
-test('AnnouncedConditionReconciler writes nothing for a missing status object until a reason is known', async () => {
+test('the Announced condition is not written for a Service without an announcement status object until a reason is known', async () => {
   const { clock, conditions, lead, takeWrites, setReason } = createFixture()
   setReason(null)
   await lead()
@@ -294,7 +294,7 @@ test('AnnouncedConditionReconciler refreshes the reason on a config change and p
   assert.deepEqual([takeWrites(), countLookups()], [['default/web False notOwner'], 4])
 })
 
-test('AnnouncedConditionReconciler looks up the reason again when a Service served by other clusters changes', async () => {
+test('the reason in the Announced condition is looked up again when a Service that other clusters serve changes', async () => {
   const { clock, conditions, lead, takeWrites, setReason } = createFixture()
   conditions.setService('default/web', WITH_ADDRESS)
   await lead()

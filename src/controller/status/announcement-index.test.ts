@@ -41,7 +41,7 @@ test('AnnouncementIndex reports a Service as announced while it has any Layer 2 
   assert.deepEqual(takeChanges(), ['default/web ends'])
 })
 
-test('AnnouncementIndex ignores an identical relist and follows a status object that moves to another Service', () => {
+test('AnnouncementIndex ignores a relist with unchanged objects, and tracks a status object that is reassigned to another Service', () => {
   const { announcers, takeChanges } = createFixture()
   const l2 = announcers.createStatusStore('layer2')
   for (let time = 0; time < 3; time++) relist(l2, buildStatus('one', 'web'))
@@ -56,7 +56,7 @@ for (const { name, object } of [
   { name: 'without a name', object: { metadata: { labels: buildStatus('one', 'web').metadata.labels } } },
   { name: 'that is null', object: null },
 ] as const) {
-  test(`AnnouncementIndex ignores a status object ${name}`, () => {
+  test(`AnnouncementIndex does not count a Service as announced because of a status object ${name}`, () => {
     const { announcers, takeChanges } = createFixture()
     const store = announcers.createStatusStore('bgp')
     if (object) relist(store, object)
@@ -65,7 +65,7 @@ for (const { name, object } of [
   })
 }
 
-test('AnnouncementIndex ignores the status objects of an unreachable node until it returns, and tracks changes meanwhile', () => {
+test('AnnouncementIndex ignores the announcement status objects of an unreachable node until it returns, but tracks their changes', () => {
   const { announcers, takeChanges } = createFixture()
   const [l2, bgp] = [announcers.createStatusStore('layer2'), announcers.createStatusStore('bgp')]
   relist(l2, buildStatus('one', 'web'), buildStatus('two', 'db'))

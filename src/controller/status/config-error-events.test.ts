@@ -54,7 +54,7 @@ const CASES: readonly Readonly<{
 ]
 
 for (const { name, reports, expected } of CASES) {
-  test(`ConfigErrorEventRecorder: ${name}`, async () => {
+  test(`when recording Events for configuration errors, ConfigErrorEventRecorder ${name}`, async () => {
     const clock = new SimClock()
     const events: string[] = []
     const recorder = new ConfigErrorEventRecorder({

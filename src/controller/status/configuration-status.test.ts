@@ -61,7 +61,7 @@ const SUMMARIES: Readonly<{ name: string; problems: Problem[]; summary: string }
   },
 ]
 for (const { name, problems, summary } of SUMMARIES) {
-  test(`ConfigurationState errorSummary: ${name}`, async () => {
+  test(`the errorSummary of a ConfigurationState summarizes the configuration errors: ${name}`, async () => {
     const [status] = await collectWrites(problems)
     assert.equal(status?.['errorSummary'], summary)
     assert.equal(status['result'], summary === '' ? 'Valid' : 'Invalid')

@@ -19,7 +19,7 @@ function createFixture() {
   return { clock, index, report, listExcluded: () => [...index.getExcludedAddresses(null).keys()] }
 }
 
-test('NodeNetworkIndex remembers a network for a while after its report is deleted, but not an external host', async () => {
+test('NodeNetworkIndex remembers a node network for a while after its report is deleted, but forgets external hosts at once', async () => {
   const { clock, report, listExcluded } = createFixture()
   const externalHosts = [{ address: '192.0.2.9', mac: '02:00:00:00:00:09' }]
   report('applied', { networks: [{ prefix: '192.0.2.0/24', gateways: ['192.0.2.1'] }], externalHosts })
@@ -30,7 +30,7 @@ test('NodeNetworkIndex remembers a network for a while after its report is delet
   assert.deepEqual(listExcluded(), [])
 })
 
-test('NodeNetworkIndex bounds the number of reports from a compromised speaker', () => {
+test('NodeNetworkIndex limits the number of node network reports that it stores from a compromised speaker', () => {
   const { report, listExcluded } = createFixture()
   for (let at = 0; at < 2 * MAX_NETWORK_REPORTERS; at++) {
     const first = `10.${at >> 8}.${at & 255}.0`
@@ -53,7 +53,7 @@ const withNodes = (...names: readonly string[]) => ({
   peers: [],
 })
 
-test('NodeNetworkIndex excludes an interface address while its Node exists and hides an invalid interface name', () => {
+test("NodeNetworkIndex excludes a node's interface address from allocation while the Node exists, and hides an invalid interface name", () => {
   const { index, report } = createFixture()
   const interfaceAddresses = [
     { address: '192.0.2.100', interface: 'eth0' },
@@ -67,7 +67,7 @@ test('NodeNetworkIndex excludes an interface address while its Node exists and h
   assert.equal(index.getExcludedAddresses(withNodes('b')).size, 0)
 })
 
-test('NodeNetworkIndex bounds interface addresses without displacing network reports', () => {
+test('NodeNetworkIndex limits the interface addresses that it stores without evicting the reports of node networks', () => {
   const { index, report } = createFixture()
   const names = Array.from({ length: 2 * MAX_NETWORK_REPORTERS }, (_, at) => `n${at}`)
   for (const [at, name] of names.entries()) {

@@ -116,7 +116,7 @@ for (const {
   expected,
   requests,
 } of CASES) {
-  test(`findNotAnnouncedReason ${name}`, async () => {
+  test(`when finding out why a Service is not announced, findNotAnnouncedReason ${name}`, async () => {
     let requestCount = 0
     const endpoints = [{ addresses: ['10.9.0.1'], conditions: { ready: true }, nodeName: 'a' }]
     const diagnosis = await findNotAnnouncedReason(buildService(fields), {
@@ -135,7 +135,7 @@ for (const {
   })
 }
 
-test('attributeToConfigError reports the blocking configuration error instead of a missing advertisement', () => {
+test('the reason for an unannounced Service is the blocking configuration error rather than the missing advertisement', () => {
   const diagnosis = { reason: 'noMatchingAdvertisement', message: 'create one' } as const
   const object = { kind: 'BGPPeer', namespace: 'metallb-system', name: 'tor' }
   const field = 'spec.passwordSecret.name'

@@ -37,14 +37,14 @@ const CASES: readonly Readonly<{ name: string; events: readonly unknown[]; messa
   { name: 'malformed input', events: [null, 7, { involvedObject: 'speaker' }], message: null },
 ]
 for (const { name, events, message } of CASES) {
-  test(`findSpeakerCreationFailure: ${name}`, () => {
+  test(`findSpeakerCreationFailure uses Events to explain why speaker Pods cannot be created: ${name}`, () => {
     const found = findSpeakerCreationFailure(events, 'here')
     if (message === null) assert.equal(found, null)
     else assert.match(found?.message ?? '', message)
   })
 }
 
-test('PodSecurityCheck does not cache a failed request', async () => {
+test('the check for Pod Security violations of speaker Pods does not cache a failed API request', async () => {
   const responses = [
     () => Promise.reject(new OperationalError({ code: 'timeout' }, 'late')),
     () => Promise.resolve({ items: [{}] }),

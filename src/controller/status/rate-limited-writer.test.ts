@@ -43,7 +43,7 @@ test('RateLimitedStatusWriter does not rewrite unchanged pool counters', async (
   )
 })
 
-test('RateLimitedStatusWriter writes human-readable used and free counts for each IP family', async () => {
+test('the IPAddressPool status contains human-readable counts of used and free addresses for each IP family', async () => {
   const { api, status, flush } = createFixture({ ...A, assignedIPv6: 2n, availableIPv6: 9_223_372_036_854_775_805n })
   api.apply(buildPoolObject('a', ['192.0.2.0/24', '2001:db8::/32']))
   status.trigger()
@@ -63,7 +63,7 @@ test('RateLimitedStatusWriter writes the counters of a pool that is recreated wh
 })
 
 for (const end of ['drop', 'close'] as const) {
-  test(`RateLimitedStatusWriter neither writes nor caches a status after ${end}()`, async () => {
+  test(`RateLimitedStatusWriter neither writes nor caches a status after ${end}() has been called`, async () => {
     const { api, statuses, status, flush } = createFixture()
     api.apply(buildPoolObject('a', ['192.0.2.0/24']))
     status[end]()

@@ -62,7 +62,7 @@ function createInventory(pods: readonly object[], states: readonly object[]) {
 }
 
 for (const { name, pods, nodes } of CASES) {
-  test(`SpeakerInventory ${name}`, async () => {
+  test(`when listing the running speaker Pods, SpeakerInventory ${name}`, async () => {
     assert.deepEqual([...(await createInventory(pods, []).speakers.listRunning()).keys()], nodes)
   })
 }
@@ -102,7 +102,7 @@ test('SpeakerInventory detects speakers that treat terminating endpoints as read
   )
 })
 
-test("SpeakerInventory returns a speaker's interface findings, truncated to 500 characters", async () => {
+test('SpeakerInventory returns the network interface problems that a speaker reports, truncated to 500 characters', async () => {
   const conditions = ['noCarrier', 'mtuMismatch'].map((code) => ({
     type: `metallb.io/${code}`,
     message: 'x'.repeat(600),
@@ -120,7 +120,7 @@ test('SpeakerInventory serves 1,000 concurrent callers with one list per resourc
   assert.equal(requests.length, 2)
 })
 
-test('SpeakerInventory sends no request if the caller accepts an older result', async () => {
+test('SpeakerInventory sends no API request if the caller accepts an older cached list of speakers', async () => {
   const { speakers, requests, clock } = createInventory([buildPod('a', MANIFEST_LABELS)], [])
   await speakers.listRunning()
   await clock.advance(60_000)

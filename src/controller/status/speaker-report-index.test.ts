@@ -27,7 +27,7 @@ function createFixture() {
   return { index, report, lost }
 }
 
-test('SpeakerReportIndex returns the latest report of a live speaker and notifies only about changes', () => {
+test('SpeakerReportIndex returns the latest status report of a live speaker and notifies its listener only of changes', () => {
   const { index, report, lost } = createFixture()
   assert.deepEqual(
     [report('a', ['x', 'y'], 'old'), report('a', ['x', 'z'], 'old'), report('b', ['x'], 'new')],

@@ -60,7 +60,7 @@ const PATCHES: readonly Readonly<{ name: string; object: KubeObject; content: ob
   { name: 'returns null for a CRD without webhook conversion', object: buildCrd('None'), content: null },
 ]
 for (const { name, object, content } of PATCHES) {
-  test(`buildCaInjectionPatch ${name}`, () => {
+  test(`when injecting the CA bundle into webhook configurations, buildCaInjectionPatch ${name}`, () => {
     assert.deepEqual(buildCaInjectionPatch(object, PEM), content && { metadata: { resourceVersion: '7' }, ...content })
     assert.equal(buildCaInjectionPatch(object, ''), null, 'externally managed bundles must not be patched')
   })
@@ -73,7 +73,7 @@ const getPatchedPath = (patch: object | null) =>
   getNestedString(getNestedList(patch, 'webhooks')[0], 'clientConfig', 'service', 'path') || null
 const SECRET = `/${'0a'.repeat(16)}`
 
-test('buildCaInjectionPatch sets a new random secret path with a new bundle or for a guessable path, and keeps it otherwise', () => {
+test('the webhook CA injection sets a new random secret URL path if the CA bundle changes or the path is guessable, else keeps it', () => {
   assert.deepEqual(
     [parseSecretPath(buildComparisonWebhook('', SECRET)), parseSecretPath(buildWithBundles(''))],
     [SECRET, null],
@@ -114,5 +114,6 @@ const TRUST: readonly Readonly<{ name: string; object: KubeObject; expected: boo
   { name: 'is true for a CRD without webhook conversion', object: buildCrd('None'), expected: true },
 ]
 for (const { name, object, expected } of TRUST) {
-  test(`hasCaInAllBundles ${name}`, () => assert.equal(hasCaInAllBundles(object, PEM), expected))
+  test(`the check that all webhook CA bundles contain the CA (hasCaInAllBundles) ${name}`, () =>
+    assert.equal(hasCaInAllBundles(object, PEM), expected))
 }

@@ -204,7 +204,7 @@ class EmptiedSecretApi implements KubeApi {
   close(): void {}
 }
 
-test('CertRotator does not restore a removed private key through an in-flight write', async () => {
+test("the webhook's CertRotator does not restore a removed private key through a write that was already in flight", async () => {
   const validity = { notBeforeMs: Date.now() - DAY_MS, notAfterMs: Date.now() + 80 * DAY_MS }
   const { cert, key } = await createSelfSignedCertificate({ commonName: 'cert', dnsNames: [] }, validity)
   const removed = Buffer.from(key).toString('base64')

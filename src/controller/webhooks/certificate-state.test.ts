@@ -89,7 +89,7 @@ for (const { name, stored, days, isDue } of CASES) {
   })
 }
 
-test('needsRenewal is true if the certificate is for a different Service name', () => {
+test('the webhook certificate needs renewal if it was issued for a different Service name', () => {
   assert.equal(needsRenewal(fresh, at(0, 'other.metallb-system.svc')), true)
   assert.equal(findServingCertificate(fresh, at(0, 'other.metallb-system.svc')), null)
 })

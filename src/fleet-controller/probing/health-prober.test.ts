@@ -68,7 +68,7 @@ test('MemberHealthProber marks a member down after three failed probes, one inte
   )
 })
 
-test('MemberHealthProber probes within seconds of adding a member with a 1 h interval, and of shortening the interval', async () => {
+test('MemberHealthProber probes a cluster with a 1 h interval within seconds after it is added, and after the interval is shortened', async () => {
   const { clock, changes, prober } = createFixture()
   prober.set(buildMembers(3, { ...CHECK, intervalMs: 3_600_000 }))
   await clock.advance(5050)
@@ -81,7 +81,7 @@ test('MemberHealthProber probes within seconds of adding a member with a 1 h int
   )
 })
 
-test('MemberHealthProber keeps the history of remaining members and drops that of removed ones', async () => {
+test('MemberHealthProber keeps the health history of the remaining members of a GlobalService and drops that of removed members', async () => {
   const { clock, prober } = createFixture()
   prober.set(buildMembers(2))
   await clock.advance(20_000)

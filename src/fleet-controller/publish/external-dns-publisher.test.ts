@@ -99,7 +99,7 @@ async function flushEventLoop(): Promise<void> {
   for (let tick = 0; tick < 10; tick++) await new Promise(setImmediate)
 }
 
-test('ExternalDnsPublisher writes immediately in the first member cluster and skips unchanged records', async () => {
+test("ExternalDnsPublisher in a GlobalService's first cluster writes DNS records immediately and skips unchanged ones", async () => {
   const { endpoints, writes } = createFixture()
   endpoints.publish(KEY, buildEvaluation('a'))
   endpoints.publish(KEY, buildEvaluation('a'))
@@ -108,7 +108,7 @@ test('ExternalDnsPublisher writes immediately in the first member cluster and sk
   endpoints.close()
 })
 
-test('ExternalDnsPublisher waits 5 s before the second cluster takes over as the writer', async () => {
+test('ExternalDnsPublisher waits 5 s before the second cluster takes over writing the DNSEndpoints', async () => {
   const { endpoints, writes, clock, changes } = createFixture()
   endpoints.publish(KEY, buildEvaluation('b'))
   await flushEventLoop()

@@ -26,7 +26,7 @@ async function runSync(chunks: readonly Buffer[]) {
   return { sent, failure: haproxy.failure }
 }
 
-test('HaproxySyncer sends deadlines for the backends that it read from the same Pod', async () => {
+test('HaproxySyncer sends deadline commands to an HAProxy Pod for the backends that it read from that Pod', async () => {
   const { sent } = await runSync([Buffer.from('# be_name srv_admin_state\n80:default:shop 0\n')])
   assert.deepEqual(sent, [
     'show servers state\n',
@@ -35,12 +35,12 @@ test('HaproxySyncer sends deadlines for the backends that it read from the same 
   ])
 })
 
-test('HaproxySyncer rejects a response larger than 32 MiB', async () => {
+test('HaproxySyncer rejects a response from HAProxy that is larger than 32 MiB', async () => {
   const { failure } = await runSync([Buffer.alloc(2 ** 25), Buffer.alloc(1)])
   assert.equal(failure, 'its response is larger than 32 MiB')
 })
 
-test('HaproxySyncer quotes no command or response in its failure, which appears in the status of every GlobalService', async () => {
+test("HaproxySyncer quotes no HAProxy command or response in its error, because the error appears in every GlobalService's status", async () => {
   for (const response of ['# be_name srv_admin_state\n80:secret:secret 0\n', 'secret']) {
     const { failure } = await runSync([Buffer.from(response)])
     assert.match(failure, /the log of the fleet controller/)

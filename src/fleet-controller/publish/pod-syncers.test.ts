@@ -66,7 +66,7 @@ const CASES: readonly Readonly<{ name: string; failure: string; pods: Pod[] }>[]
   },
 ]
 for (const { name, failure, pods } of CASES) {
-  test(`PodSyncerSet ${name}`, async () => {
+  test(`the set of Pods that the fleet controller configures (PodSyncerSet) ${name}`, async () => {
     const { clock, syncers } = createFixture(...pods)
     await clock.advance(2900)
     assert.equal(syncers.persistentFailure, '')
@@ -75,7 +75,7 @@ for (const { name, failure, pods } of CASES) {
   })
 }
 
-test('PodSyncerSet creates and closes syncers as Pods and their IPs change, and has none on a follower replica', async () => {
+test('the fleet controller creates and closes a syncer per Pod as Pods and their IPs change, and has none on a follower replica', async () => {
   const { clock, set, state, syncers } = createFixture([READY, ''], [READY, ''])
   const observeAfter = async (change: () => void) => {
     change()

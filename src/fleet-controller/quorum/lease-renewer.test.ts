@@ -45,7 +45,7 @@ test('QuorumLeaseRenewer does not overwrite a Lease with a delayed renewal after
   assert.deepEqual(readLeases(), acquired)
 })
 
-test('QuorumLeaseRenewer retries a lost renewal in time and does not treat its late timeout as a failure', async () => {
+test('QuorumLeaseRenewer retries a lost Lease renewal in time and does not treat the late timeout of the lost request as a failure', async () => {
   const history = await startWithHolder()
   for (const server of history.stores.keys()) history.delays.set(`a ${server}`, Infinity)
   await history.advance(4000)

@@ -29,7 +29,7 @@ function createFixture() {
   }
 }
 
-test('PermitIssuerPublisher writes after the initial list, and retries until the watch confirms the write', async () => {
+test('the fleet controller writes the permit issuer ConfigMap after the initial list, and retries until the watch confirms the write', async () => {
   const { clock, state, publisher } = createFixture()
   publisher.reconcile()
   assert.equal(state.written.length, 0)
@@ -40,7 +40,7 @@ test('PermitIssuerPublisher writes after the initial list, and retries until the
   assert.deepEqual([state.written, publisher.isPublished], [['ours', 'ours'], true])
 })
 
-test('PermitIssuerPublisher repairs an overwritten or deleted ConfigMap, but only as the leader', () => {
+test('the fleet controller repairs an overwritten or deleted ConfigMap that names the permit issuer, but only as the leader', () => {
   for (const event of [createEvent('former'), createEvent('ours', 'deleted')]) {
     const { state, publisher } = createFixture()
     state.isLeader = false

@@ -34,7 +34,7 @@ function createFixture(holder: string, names = 'a,b,w') {
   return { state, getProblemAfter }
 }
 
-test('SingleActiveCoordinator waits 45 s for permit requests after a leader change in the serving cluster', async () => {
+test('in the serving cluster, the fleet controller waits 45 s after a leader change for speakers to request single-active permits', async () => {
   const { state, getProblemAfter } = createFixture('a')
   assert.equal(await getProblemAfter(6000), undefined)
   state.writes = true
@@ -42,13 +42,13 @@ test('SingleActiveCoordinator waits 45 s for permit requests after a leader chan
   assert.equal(await getProblemAfter(10_000), 'permitNotRequested')
 })
 
-test('SingleActiveCoordinator reports missing permit requests 10 s after a leader change in a standby cluster', async () => {
+test('in a standby cluster, the fleet controller reports that speakers request no single-active permits 10 s after a leader change', async () => {
   const { state, getProblemAfter } = createFixture('b')
   assert.equal(await getProblemAfter(20_000), undefined)
   state.writes = true
   assert.equal(await getProblemAfter(10_000), 'permitNotRequested')
 })
 
-test('SingleActiveCoordinator reports noQuorum if the Lease holder uses different API servers, so that the holder keeps the Leases', async () => {
+test('a cluster reports noQuorum if the single-active Lease holder uses different API servers, so that the holder keeps the Leases', async () => {
   assert.equal(await createFixture('b', 'a,b,x').getProblemAfter(2000), 'noQuorum')
 })

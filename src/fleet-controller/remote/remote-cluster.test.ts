@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { trimRemoteObject } from './remote-cluster.ts'
 
-test('trimRemoteObject reduces an arbitrarily large object to a bounded size', () => {
+test('the fleet controller trims an arbitrarily large object from a remote cluster to a bounded size', () => {
   const long = 'x'.repeat(2 ** 20)
   const metadata = { name: 'one', namespace: 'metallb-system', labels: {}, annotations: {} }
   const large = { labels: { long }, annotations: { long }, uid: long }
@@ -20,7 +20,7 @@ test('trimRemoteObject reduces an arbitrarily large object to a bounded size', (
   )
 })
 
-test('trimRemoteObject keeps at most 200 ranges of a pool', () => {
+test("the fleet controller keeps at most 200 address ranges of a remote cluster's pool", () => {
   const metadata = { name: 'one', namespace: 'metallb-system', labels: {}, annotations: {} }
   const addresses = Array.from({ length: 5000 }, (_, index) => `10.0.${index >> 8}.${index & 255}/32`)
   const trimmed = trimRemoteObject({

@@ -127,7 +127,8 @@ const ENDPOINT_CASES: readonly Readonly<{
   },
 ]
 for (const { name, fields, path, expected } of ENDPOINT_CASES) {
-  test(`buildBfdSessionConfig ${name}`, () => assert.equal(formatEndpoints(buildConfig(fields, path)), expected))
+  test(`when configuring the BFD session of a BGP peer, buildBfdSessionConfig ${name}`, () =>
+    assert.equal(formatEndpoints(buildConfig(fields, path)), expected))
 }
 
 const CHANGE_CASES: readonly Readonly<{

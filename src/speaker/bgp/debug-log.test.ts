@@ -150,7 +150,8 @@ const MESSAGE_CASES: readonly Readonly<{
   },
 ]
 for (const { name, message, expected } of MESSAGE_CASES) {
-  test(`BgpDebugLog logs ${name}`, () => assert.deepEqual(logMessage('received', message), expected))
+  test(`the debug log of BGP messages records ${name}`, () =>
+    assert.deepEqual(logMessage('received', message), expected))
 }
 
 test('BgpDebugLog logs the fields and capabilities of an OPEN', () => {

@@ -100,7 +100,7 @@ const REASONS: readonly Readonly<{
   },
 ]
 for (const { name, input, settings, code } of REASONS) {
-  test(`getNodeDrainReason returns ${name}`, () => {
+  test(`as the reason to drain a node's BGP routes, getNodeDrainReason returns ${name}`, () => {
     const leaving = getNodeDrainReason(input, settings)
     assert.equal(leaving?.code ?? null, code)
     if (code?.startsWith('node')) assert.match(leaving?.message ?? '', /^node n1 is /)
@@ -135,7 +135,7 @@ test('BgpDrainController drains a leaving node and withdraws its routes after th
   assert.deepEqual(transitions, ['1000 draining', '4000 left'])
 })
 
-test('BgpDrainController does not restart the timer for a repeated or changed reason', async () => {
+test('BgpDrainController does not restart the drain timer when the reason for the drain is repeated or changes', async () => {
   const { clock, transitions, drain } = start(3000)
   drain.update(NODE_DELETED)
   await clock.advance(2000)
@@ -148,7 +148,7 @@ test('BgpDrainController does not restart the timer for a repeated or changed re
   assert.deepEqual(transitions, ['0 draining', '3000 left'])
 })
 
-test('BgpDrainController cancels the drain when the reason clears, before or after the withdrawal', async () => {
+test('BgpDrainController cancels a BGP drain when its cause disappears, both before and after the routes are withdrawn', async () => {
   const { clock, transitions, drain } = start(3000)
   drain.update(NODE_DELETED)
   await clock.advance(1000)
@@ -163,7 +163,7 @@ test('BgpDrainController cancels the drain when the reason clears, before or aft
   assert.equal(clock.pendingTimerCount, 0)
 })
 
-test('BgpDrainController withdraws immediately if the drain time is 0', () => {
+test("BgpDrainController withdraws the node's routes immediately if the drain time is 0", () => {
   const { clock, transitions, drain } = start(0)
   drain.update(NODE_DELETED)
   assert.deepEqual([drain.state, drain.remainingMs], [{ phase: 'left', leaving: NODE_DELETED, announced: true }, 0])
@@ -179,7 +179,7 @@ test('BgpDrainController skips draining for a node that has announced nothing', 
   assert.equal(clock.pendingTimerCount, 0)
 })
 
-test('BgpDrainController makes no transition after stop', async () => {
+test('BgpDrainController makes no state transition after it is stopped', async () => {
   const { clock, transitions, drain } = start(3000)
   drain.update(NODE_DELETED)
   drain.stop()
@@ -187,7 +187,7 @@ test('BgpDrainController makes no transition after stop', async () => {
   assert.deepEqual(transitions, ['0 draining'])
 })
 
-test('BgpDrainController allows onChange to call update re-entrantly', async () => {
+test('BgpDrainController allows its onChange callback to call update re-entrantly', async () => {
   const clock = new SimClock()
   const transitions: string[] = []
   const drain: BgpDrainController = new BgpDrainController({

@@ -33,7 +33,7 @@ const ON_LINK_CASES: Readonly<{ name: string; address: string; expected: string 
   { name: 'behind a router as not on a link', address: '192.0.2.1', expected: null },
 ]
 for (const { name, address, expected } of ON_LINK_CASES) {
-  test(`onLink resolves an address: ${name}`, () => {
+  test(`the lookup of the local link on which an address lies resolves an address: ${name}`, () => {
     const found = findOnLinkInterface(mustParseIp(address), LINKS)
     assert.equal(found && `${found.link.name} ${formatIp(found.localIp)}`, expected)
   })
@@ -53,7 +53,7 @@ test("listPeerLinks and selectRouterId use only a VRF's links, even if its addre
   assert.deepEqual([getRouterId('red'), getRouterId(null)], [0x0a_01_00_4d, 0x0a_01_00_05])
 })
 
-test('hasAddress finds assigned and link-local addresses and rejects others', () => {
+test("hasAddress recognizes the node's assigned and link-local addresses and rejects other addresses", () => {
   assert.deepEqual(
     ['10.1.0.5', 'fe80::3', '10.1.0.6'].map((text) => hasAddress(mustParseIp(text), LINKS)),
     [true, true, false],
@@ -104,7 +104,7 @@ const NEXT_HOPS: Readonly<{ name: string; bgpPeer: Peer; local: string; expected
   },
 ]
 for (const { name, bgpPeer, local, expected } of NEXT_HOPS) {
-  test(`selectNextHops ${name}`, () => {
+  test(`when choosing the BGP next hop addresses for a peer, selectNextHops ${name}`, () => {
     const route = bgpPeer.address && new SimLinks(LINKS).lookUpRoute({ to: bgpPeer.address, from: null, device: null })
     const { ipv4, ipv6, linkLocal } = selectNextHops(bgpPeer, local, { links: LINKS, route })
     assert.equal([ipv4, ipv6, linkLocal].map((one) => (one ? formatIp(one) : '-')).join(' '), expected)
@@ -152,7 +152,7 @@ const ROUTER_IDS: Readonly<{ name: string; bgpPeer: Peer; links: readonly Link[]
   },
 ]
 for (const { name, bgpPeer, links, expected } of ROUTER_IDS) {
-  test(`selectRouterId uses ${name}`, () => {
+  test(`as the BGP router ID, selectRouterId uses ${name}`, () => {
     const getRouterId = selectRouterId(bgpPeer, { name: 'n1', known: NODE }, links)
     assert.equal(formatIp({ family: 'ipv4', bits: BigInt(getRouterId) }), expected)
   })

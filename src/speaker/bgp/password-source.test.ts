@@ -49,7 +49,7 @@ async function listen(...objects: readonly KubeObject[]) {
   return { api, clock, source, takeBatches: () => batches.splice(0) }
 }
 
-test('BgpPasswordSource delivers the copied Secrets before the BGPPeers that reference them and hides the copy', async () => {
+test('BgpPasswordSource delivers the unpacked password Secrets before the BGPPeers that use them, and hides the Secret that bundles them', async () => {
   const { api, takeBatches } = await listen(
     makePeer('a'),
     buildPoolObject('p', ['192.0.2.0/24']),
@@ -75,7 +75,7 @@ test('BgpPasswordSource defers a new BGPPeer until its password arrives', async 
   assert.deepEqual(takeBatches(), [])
 })
 
-test('BgpPasswordSource delivers a BGPPeer with a pending Secret if its password has not arrived after 2 s', async () => {
+test('BgpPasswordSource passes a BGPPeer on with its Secret marked as pending if the password has not arrived after 2 s', async () => {
   const { api, clock, takeBatches } = await listen(makePasswordCopy([makeSecret('a')]))
   takeBatches()
   api.put(makePeer('b'))
@@ -85,12 +85,12 @@ test('BgpPasswordSource delivers a BGPPeer with a pending Secret if its password
   assert.deepEqual(takeBatches(), [['applied Secret/b']])
 })
 
-test('BgpPasswordSource does not defer BGPPeers at startup if the password copy is missing', async () => {
+test('BgpPasswordSource does not delay BGPPeers at startup if the Secret with the copied passwords is missing', async () => {
   const { takeBatches } = await listen(makePeer('a'), buildPoolObject('p', ['192.0.2.0/24']))
   assert.deepEqual(takeBatches(), [['applied IPAddressPool/p', 'applied Secret/a awaited', 'applied BGPPeer/tor']])
 })
 
-test('BgpPasswordSource keeps known passwords when the copy is deleted or emptied', async () => {
+test('BgpPasswordSource keeps known BGP passwords when the Secret with their copies is deleted or emptied', async () => {
   const { api, clock, takeBatches } = await listen(makePeer('a'), makePasswordCopy([makeSecret('a')]))
   takeBatches()
   api.delete('Secret', 'metallb-system', PASSWORDS_SECRET_NAME)
@@ -99,7 +99,7 @@ test('BgpPasswordSource keeps known passwords when the copy is deleted or emptie
   assert.deepEqual(takeBatches(), [])
 })
 
-test('BgpPasswordSource delivers only the deletion of a BGPPeer that is deleted while deferred', async () => {
+test('BgpPasswordSource passes on only the deletion of a BGPPeer that is deleted while it waits for its password', async () => {
   const { api, clock, takeBatches } = await listen(makePasswordCopy([]))
   api.put(makePeer('b'))
   api.delete('BGPPeer', 'metallb-system', 'tor')

@@ -77,7 +77,7 @@ const CONFIGS: Readonly<{ name: string; fields: Partial<Peer>; expected: Partial
   { name: 'passive', fields: { passive: true }, expected: { passive: true } },
 ]
 for (const { name, fields, expected } of CONFIGS) {
-  test(`buildBgpPeerConfig configures the session with ${name}`, () => {
+  test(`buildBgpPeerConfig translates a BGPPeer into a session configuration with ${name}`, () => {
     const { config } = buildConfig(fields)
     assert.deepEqual({ ...config, ...expected }, config)
   })
@@ -128,7 +128,7 @@ const DIALS: Readonly<{ name: string; fields: Partial<Peer>; context: Partial<Bg
   },
 ]
 for (const { name, fields, context, expected } of DIALS) {
-  test(`buildBgpPeerConfig dials the peer ${name}`, () => {
+  test(`buildBgpPeerConfig configures the speaker to connect to the BGP peer ${name}`, () => {
     const { dial } = buildConfig(fields, context).transport
     assert.ok(dial)
     assert.deepEqual({ ...dial, ...expected }, dial)
@@ -179,7 +179,7 @@ const BLOCKED_CASES: Readonly<{
   },
 ]
 for (const { name, fields, context, reason, message } of BLOCKED_CASES) {
-  test(`buildBgpPeerConfig blocks dialing because of ${name}`, () => {
+  test(`buildBgpPeerConfig prevents outgoing connections to a BGP peer because of ${name}`, () => {
     const { dialBlocker } = buildConfig(fields, context).transport
     assert.equal(dialBlocker?.reason, reason)
     assert.match(dialBlocker?.message ?? '', message)

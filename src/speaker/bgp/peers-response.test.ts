@@ -182,7 +182,8 @@ const CAPABILITIES = [
   },
 ] as const
 for (const { capability, expected } of CAPABILITIES) {
-  test(`a BGP capability is formatted as "${expected}"`, () => assert.equal(formatCapability(capability), expected))
+  test(`the speaker's list of BGP peers formats a capability as "${expected}"`, () =>
+    assert.equal(formatCapability(capability), expected))
 }
 
 const COMMUNITIES: readonly Readonly<{ value: number; expected: string }>[] = [

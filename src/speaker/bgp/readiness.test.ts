@@ -11,7 +11,7 @@ const CASES: Readonly<{ name: string; states: readonly State[]; expected: boolea
   { name: 'is false if one of two sessions is established', states: ['Idle', 'Established'], expected: false },
 ]
 for (const { name, states, expected } of CASES) {
-  test(`areAllBgpSessionsDown ${name}`, () => {
+  test(`the readiness check that all BGP sessions are down (areAllBgpSessionsDown) ${name}`, () => {
     const peers = states.map((state) => ({ session: { state } }))
     assert.equal(areAllBgpSessionsDown(peers), expected)
   })

@@ -28,7 +28,7 @@ test('chooseSessionStopReason sends no shutdown message to a graceful restart pe
   })
 })
 
-test('chooseSessionStopReason drains a peer whose OPEN lacks the graceful restart capability', () => {
+test("on stopping a BGP session, the speaker chooses a drain if the peer's OPEN lacks the graceful restart capability", () => {
   assert.equal(
     chooseSessionStopReason(WITH_GRACEFUL_RESTART, null, makeSession({ type: 'routeRefresh' })).kind,
     'drain',
@@ -36,7 +36,7 @@ test('chooseSessionStopReason drains a peer whose OPEN lacks the graceful restar
   assert.equal(chooseSessionStopReason(WITH_GRACEFUL_RESTART, null, { received: null }).kind, 'handover')
 })
 
-test('chooseSessionStopReason drains with a message if graceful restart is off or the node is leaving', () => {
+test('the speaker ends a BGP session with a drain and a shutdown message if graceful restart is off or the node is leaving', () => {
   assert.deepEqual(chooseSessionStopReason(WITHOUT_GRACEFUL_RESTART, null, CAPABLE_SESSION), {
     kind: 'drain',
     text: 'metallb: the speaker stops',

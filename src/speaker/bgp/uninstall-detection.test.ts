@@ -89,7 +89,7 @@ const DELETION_CASES: readonly Readonly<{
   },
 ]
 for (const { name, responses, expected } of DELETION_CASES) {
-  test(`isDaemonSetDeleted ${name}`, async () => {
+  test(`the check whether the speaker's DaemonSet has been deleted (isDaemonSetDeleted) ${name}`, async () => {
     const { deleted, lines } = await runLookup(responses)
     assert.deepEqual([deleted, lines], [expected, []])
   })
@@ -121,7 +121,7 @@ const SUCCESSORS: readonly Readonly<{ name: string; responses: readonly (KubeErr
     { name: 'is false if the API server is unavailable', responses: [createApiError('unavailable')], expected: false },
   ]
 for (const { name, responses, expected } of SUCCESSORS) {
-  test(`isLastPodWithContainer ${name}`, async () => {
+  test(`the check whether this is the DaemonSet's last Pod with a given container (isLastPodWithContainer) ${name}`, async () => {
     const api = new ScriptedKubeApi()
     api.responses.push(...responses)
     const options = { api, namespace: 'metallb-system', clock: new SimClock(), log: createLog('info', () => {}) }

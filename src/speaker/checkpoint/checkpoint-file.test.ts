@@ -91,14 +91,14 @@ const HISTORIES: Readonly<{
   },
 ]
 for (const { name, steps, expected } of HISTORIES) {
-  test(`CheckpointFile reads back ${name}`, async () => {
+  test(`the speaker's on-disk checkpoint of watched objects reads back ${name}`, async () => {
     const path = createTempPath()
     await writeCheckpoint(path, ...steps)
     assert.deepEqual(readValues(path), expected)
   })
 }
 
-test('CheckpointFile replaces the objects of a previous process on its first write', async () => {
+test("the speaker's checkpoint file replaces the objects stored by a previous process on its first write", async () => {
   const path = createTempPath()
   await writeCheckpoint(path, [applyEvent('a', 1), applyEvent('b', 2)])
   await writeCheckpoint(path, [applyEvent('b', 3)], [applyEvent('c', 4)])
@@ -122,7 +122,7 @@ test('CheckpointFile keeps the previous content if the process is killed during 
   assert.deepEqual(readValues(join(killed, 'speaker-state')), ['x'.repeat(300_000)])
 })
 
-test('CheckpointFile creates its file with mode 0600', async () => {
+test('the speaker creates its checkpoint file with mode 0600', async () => {
   const path = createTempPath()
   await writeCheckpoint(path, [applyEvent('a', 1)])
   assert.equal(statSync(path).mode & 0o777, 0o600)
@@ -157,7 +157,7 @@ const UNUSABLE_FILES: Readonly<{ name: string; damage: (path: string) => void; e
   },
 ]
 for (const { name, damage, expected } of UNUSABLE_FILES) {
-  test(`CheckpointFile fails to read a file that ${name} and replaces it on write`, async () => {
+  test(`the speaker refuses to read a checkpoint file that ${name}, and replaces it on the next write`, async () => {
     const path = createTempPath()
     await writeCheckpoint(path, [applyEvent('a', 1)])
     damage(path)
@@ -176,7 +176,7 @@ test('CheckpointFile names the path in the error if it is not writable', async (
   )
 })
 
-test('CheckpointFile is unreadable after a failed write until a later write succeeds', async () => {
+test("the speaker's checkpoint file is unreadable after a failed write until a later write succeeds", async () => {
   const path = createTempPath()
   const checkpoint = new CheckpointFile(path)
   await checkpoint.write([applyEvent('a', 1), applyEvent('c', 3)])
@@ -206,7 +206,7 @@ function createSlice(namespace: string, index: number, padding: string): ObjectE
 
 // A row of slightly more than 1000 bytes uses a whole SQLite overflow page.
 for (const chars of [900, 300_000]) {
-  test(`CheckpointFile omits only the namespace that exceeds its quota with objects of ${chars} characters`, async () => {
+  test(`the speaker's checkpoint omits only the namespace that exceeds its quota with objects of ${chars} characters`, async () => {
     const [path, padding] = [createTempPath(), 'x'.repeat(chars)]
     const flood = Array.from({ length: 2 ** 25 / (chars + 4000) }, (_, index) => createSlice('a', index, padding))
     const neighbours = ['a-b', 'a0'].map((namespace) => createSlice(namespace, 0, ''))

@@ -103,7 +103,7 @@ async function runAndStop(path: string, ...objects: readonly KubeObject[]): Prom
   await running.stop()
 }
 
-test("CheckpointSource restores the previous process's objects if the API server is unavailable", async () => {
+test('a restarted speaker restores the watched objects from its checkpoint if the API server is unavailable', async () => {
   const path = createTempPath()
   await runAndStop(path, makeService('a', '192.0.2.1'), makeService('b', '192.0.2.2'))
   const { source } = createBlockedSource(new MemoryApiServer())
@@ -115,7 +115,7 @@ test("CheckpointSource restores the previous process's objects if the API server
   assert.equal(countSyncs(), 0)
 })
 
-test('CheckpointSource preserves unknown metallb.io annotations and status fields, both live and after a restart', async () => {
+test("the speaker's checkpoint preserves unknown metallb.io annotations and status fields, both live and after a restart", async () => {
   const path = createTempPath()
   const { metadata, ...web } = makeService('web', '192.0.2.1')
   const annotations = { 'metallb.io/made-up': 'x', 'example.com/other': 'y' }
@@ -136,7 +136,7 @@ test('CheckpointSource preserves unknown metallb.io annotations and status field
   }
 })
 
-test('CheckpointSource applies additions, changes and deletions to the restored objects when the API server responds', async () => {
+test('the speaker applies additions, changes and deletions to the objects restored from its checkpoint when the API server responds', async () => {
   const path = createTempPath()
   await runAndStop(path, makeService('a', '192.0.2.1'), makeService('b', '192.0.2.2'))
   const api = new MemoryApiServer()
@@ -152,7 +152,7 @@ test('CheckpointSource applies additions, changes and deletions to the restored 
   assert.equal(countSyncs(), 1)
 })
 
-test('CheckpointSource ignores the checkpoint if the API server responds immediately', async () => {
+test('a starting speaker ignores its on-disk checkpoint if the API server responds immediately', async () => {
   const path = createTempPath()
   await runAndStop(path, makeService('old', '192.0.2.1'))
   const api = new MemoryApiServer()
@@ -163,7 +163,7 @@ test('CheckpointSource ignores the checkpoint if the API server responds immedia
   await stop()
 })
 
-test('CheckpointSource checkpoints later changes and deletions without a graceful stop', async () => {
+test("the speaker's checkpoint contains later changes and deletions even without a graceful stop", async () => {
   const path = createTempPath()
   const api = new MemoryApiServer()
   api.apply(makeService('a', '192.0.2.1'), makeService('b', '192.0.2.2'))
@@ -180,7 +180,7 @@ test('CheckpointSource checkpoints later changes and deletions without a gracefu
   await running.stop()
 })
 
-test('CheckpointSource flushes pending changes when it stops', async () => {
+test('the speaker flushes pending changes to its checkpoint when it stops', async () => {
   const path = createTempPath()
   const api = new MemoryApiServer()
   api.apply(makeService('a', '192.0.2.1'))
@@ -206,7 +206,7 @@ const UNUSABLE_CHECKPOINTS: Readonly<{ name: string; write: (path: string) => vo
   },
 ]
 for (const { name, write, expectedLog } of UNUSABLE_CHECKPOINTS) {
-  test(`CheckpointSource logs a warning and waits for an unavailable API server if the checkpoint ${name}`, async () => {
+  test(`a starting speaker logs a warning and waits for the unavailable API server if its on-disk checkpoint ${name}`, async () => {
     const path = createTempPath()
     write(path)
     const api = new MemoryApiServer()
@@ -222,7 +222,7 @@ for (const { name, write, expectedLog } of UNUSABLE_CHECKPOINTS) {
   })
 }
 
-test('CheckpointSource does not log a slow API server as unavailable', async () => {
+test("the speaker's checkpoint source does not log a slow API server as unavailable", async () => {
   const api = new MemoryApiServer()
   const { source, unblock } = createBlockedSource(api)
   const { started, log } = startSource(source, createTempPath())
@@ -232,7 +232,7 @@ test('CheckpointSource does not log a slow API server as unavailable', async () 
   await started
 })
 
-test('CheckpointSource logs a warning and loses no change while the run directory is temporarily unwritable', async () => {
+test("the speaker's checkpoint logs a warning and loses no change while the run directory is temporarily unwritable", async () => {
   const path = createTempPath()
   writeFileSync(path, '')
   const api = new MemoryApiServer()
@@ -251,7 +251,7 @@ test('CheckpointSource logs a warning and loses no change while the run director
   await stop()
 })
 
-test('CheckpointHealth reports a failing write as a metric and a finding, until a write succeeds', async () => {
+test("a failing write of the speaker's checkpoint is reported as a metric and a diagnostic finding until a write succeeds", async () => {
   const path = createTempPath()
   writeFileSync(path, '')
   const [api, health, metrics] = [new MemoryApiServer(), new CheckpointHealth(), new MetricRegistry()]
@@ -272,7 +272,7 @@ test('CheckpointHealth reports a failing write as a metric and a finding, until 
   assert.deepEqual(reported, ['', 'checkpointFailed', ''])
 })
 
-test('CheckpointHealth names a namespace that exceeds its quota', async () => {
+test("the health report of the speaker's on-disk checkpoint names a namespace that exceeds its storage quota", async () => {
   const [api, health] = [new MemoryApiServer(), new CheckpointHealth()]
   const messages: string[] = []
   health.onFindings((findings) => messages.push(...findings.map(({ message }) => message)))
@@ -285,7 +285,7 @@ test('CheckpointHealth names a namespace that exceeds its quota', async () => {
   for (const text of [messages.join(), log()]) assert.match(text, /namespace default exceed 12 MiB/)
 })
 
-test('CheckpointSource writes a Service deletion immediately and other changes within a second', async () => {
+test('the speaker writes a Service deletion to its checkpoint immediately, and other changes within a second', async () => {
   const waits: number[] = []
   const clock: Clock = {
     ...FAST_CLOCK,
@@ -306,7 +306,7 @@ test('CheckpointSource writes a Service deletion immediately and other changes w
   await stop()
 })
 
-test('CheckpointSource abandons the checkpoint and logs once after more than 20,000 unwritable changes', async () => {
+test('the speaker abandons its on-disk checkpoint and logs once when more than 20,000 object changes cannot be written', async () => {
   const path = createTempPath()
   writeFileSync(path, '')
   const api = new MemoryApiServer()
@@ -324,7 +324,7 @@ for (const { isApiUnavailable, timeoutMs } of [
   { isApiUnavailable: false, timeoutMs: 5000 },
   { isApiUnavailable: true, timeoutMs: 500 },
 ] as const) {
-  test(`CheckpointSource.refresh waits at most ${timeoutMs} ms if the API server ${isApiUnavailable ? 'is known to be unavailable' : 'hangs'}`, async () => {
+  test(`refreshing the speaker's watched objects waits at most ${timeoutMs} ms if the API server ${isApiUnavailable ? 'is known to be unavailable' : 'hangs'}`, async () => {
     const waits: number[] = []
     const clock: Clock = {
       ...FAST_CLOCK,
@@ -355,7 +355,7 @@ const ON_DISK: Readonly<{ name: string; object: KubeObject; isStored: boolean }>
   { name: 'a Secret', object: secret, isStored: false },
 ]
 for (const { name, object, isStored } of ON_DISK) {
-  test(`the checkpoint stores ${name} on a memory-backed volume and ${isStored ? 'also' : 'not'} on disk`, async () => {
+  test(`the speaker's checkpoint stores ${name} on a memory-backed volume and ${isStored ? 'also' : 'not'} on disk`, async () => {
     for (const storesSecrets of [true, false]) {
       const path = createTempPath()
       const source: ObjectSource = {

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { DrainConnectionCounter } from './drain-counter.ts'
 
-test('DrainConnectionCounter counts only while the node is drained and then clears its count', async () => {
+test('the speaker counts its remaining connections only while the node is drained, and clears the count afterwards', async () => {
   const clock = new SimClock()
   const counts = [7, null, 0]
   const results: (number | null)[] = []

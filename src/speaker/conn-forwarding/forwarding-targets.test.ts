@@ -60,7 +60,7 @@ const INGRESS_CASES = [
   },
 ]
 for (const { name, address = '203.0.113.80', expected, ...input } of INGRESS_CASES) {
-  test(`findIngressLinks: ${name}`, () => {
+  test(`when finding the interfaces on which traffic for an address arrives, findIngressLinks ${name}`, () => {
     assert.deepEqual(
       findIngressLinks(mustParseIp(address), { node: 'a', l2: [], bgp: [], peers: [], links: LINKS, ...input }),
       expected,
@@ -116,7 +116,7 @@ const TARGET_CASES = [
   },
 ]
 for (const { name, ingress, published: addresses, isStrict = true, expected } of TARGET_CASES) {
-  test(`chooseForwardingTargets: ${name}`, () => {
+  test(`when choosing node addresses for connection forwarding, chooseForwardingTargets ${name}`, () => {
     const published = new Map([['a', buildLocalForwardingMetadata(LINKS, [mustParseIp('192.168.1.1')], () => true)]])
     if (addresses) published.set('b', { addresses: addresses.map(mustParseIp), isStrict })
     const all = [
@@ -134,7 +134,7 @@ for (const { name, ingress, published: addresses, isStrict = true, expected } of
   })
 }
 
-test('buildLocalForwardingMetadata omits the InternalIP, floating addresses and /32 addresses', () => {
+test("a speaker's connection forwarding metadata omits the InternalIP, floating addresses and /32 addresses", () => {
   const floating = { address: '172.16.0.9', prefixBits: 24, mayFloat: true }
   const outside = { ...UPLINK, name: 'ext0', addresses: [floating, { address: '172.16.0.1', prefixBits: 24 }] }
   const links = [UPLINK, outside, makeLink('pod0', '10.244.0.1', 32)]
@@ -142,7 +142,7 @@ test('buildLocalForwardingMetadata omits the InternalIP, floating addresses and 
   assert.deepEqual(metadata, { addresses: [mustParseIp('172.16.0.1')], isStrict: false })
 })
 
-test('buildLocalForwardingMetadata uses a /32 or /128 inside an on-link route unless the link has another address', () => {
+test("the connection forwarding metadata uses a link's /32 or /128 address within an on-link route unless the link has another address", () => {
   const vipFirst = [
     { address: '172.18.0.9', prefixBits: 32 },
     { address: '172.18.0.1', prefixBits: 24 },

@@ -65,13 +65,13 @@ const LINK_CASES: readonly LinkCase[] = [
   },
 ]
 for (const { title, ingress, internalIpLink, egress, isAsymmetric, expected } of LINK_CASES) {
-  test(`listAdmittedLinks: ${title}`, () => {
+  test(`when choosing the interfaces that accept forwarded connections, listAdmittedLinks ${title}`, () => {
     const links = listAdmittedLinks({ ingress, internalIpLink, egress, isAsymmetric: () => isAsymmetric })
     assert.equal(links.map(({ role, name }) => `${role} ${name}`).join(), expected)
   })
 }
 
-test('listAdmittedLinks relaxes the reverse-path check only where every copy stays in the network', () => {
+test('connection forwarding relaxes the reverse-path check on an interface only if every forwarded packet stays in that network', () => {
   const names = ['a', 'b', 'c']
   const subsets = Array.from({ length: 8 }, (_, bits) => names.filter((__, at) => bits & (1 << at)))
   for (const [ingress, egress] of subsets.flatMap((one) => subsets.map((other) => [one, other] as const))) {
@@ -87,7 +87,7 @@ test('listAdmittedLinks relaxes the reverse-path check only where every copy sta
   }
 })
 
-test('listAdmittedSources allows exactly the addresses of a range, for every prefix length', () => {
+test('listAdmittedSources allows exactly the addresses of a loadBalancerSourceRanges entry, for every prefix length', () => {
   for (const address of ['203.0.113.77', 'a5a5:a5a5:a5a5:a5a5:a5a5:a5a5:a5a5:a5a5']) {
     const family = address.includes(':') ? 'ipv6' : 'ipv4'
     for (let length = 1; length <= ADDRESS_BITS[family]; length++) {
@@ -120,12 +120,12 @@ const SOURCE_CASES: readonly Readonly<{ title: string; sourceRanges: string[]; e
   { title: 'removes duplicate ranges', sourceRanges: ['10.0.0.0/8', '10.1.0.0/8'], expected: ['10.0.0.0/8'] },
 ]
 for (const { title, sourceRanges, expected } of SOURCE_CASES) {
-  test(`listAdmittedSources: ${title}`, () => {
+  test(`when applying loadBalancerSourceRanges to forwarded connections, listAdmittedSources ${title}`, () => {
     assert.deepEqual(listAdmittedSources(sourceRanges, 'ipv4', 1).ranges?.map(formatCidr), expected)
   })
 }
 
-test('listAdmittedSources limits the entries per Service and reports truncation', () => {
+test('connection forwarding limits the number of source range entries per Service and reports truncation', () => {
   const sourceRanges = Array.from({ length: 64 }, (_, at) => `10.${at}.0.0/17`)
   for (const ports of [1, 3, 100]) {
     const { ranges = [], isTruncated } = listAdmittedSources(sourceRanges, 'ipv4', ports)

@@ -49,7 +49,7 @@ async function beginSpeakerStart(t: TestContext, pods: readonly number[]) {
   return { ...fixture, lists, clock, started, finishWrite: written.resolve, listRules, isAnnouncing }
 }
 
-test('a starting speaker announces only after its forwarding rules are written', async (t) => {
+test('a starting speaker announces only after its connection forwarding rules are written', async (t) => {
   const { started, finishWrite, isAnnouncing, speaker } = await beginSpeakerStart(t, [1])
   await speaker.waitUntilIdle()
   assert.equal(isAnnouncing(), false)
@@ -58,14 +58,14 @@ test('a starting speaker announces only after its forwarding rules are written',
   assert.equal(isAnnouncing(), true)
 })
 
-test('a starting speaker announces after 2 s if the forwarding agent does not respond', async (t) => {
+test('a starting speaker announces after 2 s if the connection forwarding agent does not respond', async (t) => {
   const { started, clock, isAnnouncing } = await beginSpeakerStart(t, [1])
   await clock.advance(2000)
   await started
   assert.equal(isAnnouncing(), true)
 })
 
-test('ForwardingRuleSync installs TCP rules before the node owns the address and removes them when the Service is deleted', async (t) => {
+test('the speaker installs TCP forwarding rules before the node owns the address and removes them when the Service is deleted', async (t) => {
   const { started, finishWrite, objects, listRules } = await beginSpeakerStart(t, [2])
   finishWrite()
   await started
@@ -75,7 +75,7 @@ test('ForwardingRuleSync installs TCP rules before the node owns the address and
   assert.deepEqual(await listRules(), [])
 })
 
-test('ForwardingRuleSync creates rules for only the first 100 TCP ports of a Service with 20,000 ports', async (t) => {
+test('connection forwarding creates rules for only the first 100 TCP ports of a Service with 20,000 ports', async (t) => {
   const { started, finishWrite, objects, listRules } = await beginSpeakerStart(t, [2])
   finishWrite()
   await started
@@ -87,7 +87,7 @@ test('ForwardingRuleSync creates rules for only the first 100 TCP ports of a Ser
   assert.deepEqual([all?.length, all?.at(-1)], [100, '10.0.0.1:200 192.168.1.2'])
 })
 
-test('ForwardingRuleSync without a memberlist does not forward to a Node whose Ready condition is Unknown', async (t) => {
+test('without a memberlist, the speaker does not forward connections to a Node whose Ready condition is Unknown', async (t) => {
   const { started, finishWrite, objects, listRules } = await beginSpeakerStart(t, [2])
   finishWrite()
   await started
@@ -134,7 +134,7 @@ for (const protocol of ['Layer 2', 'BGP']) {
   })
 }
 
-test('ForwardingRuleSync forwards on the advertised network and skips nodes whose rp_filter would drop the packets', async (t) => {
+test('the speaker forwards connections on the advertised network and skips nodes whose rp_filter would drop the packets', async (t) => {
   const running = await beginSpeakerStart(t, [1, 2])
   const { objects, links, strictLinks, finder } = running
   const listTargets = await finishStart(running)
@@ -161,7 +161,7 @@ test('ForwardingRuleSync forwards on the advertised network and skips nodes whos
   assert.equal((await listTargets())?.[0], '172.16.0.2', 'the node address stays cached while its speaker is down')
 })
 
-test('ForwardingRuleSync admits packets only on the advertised interface and tracks its rp_filter setting', async (t) => {
+test("connection forwarding accepts packets only on the advertised interface and tracks that interface's rp_filter setting", async (t) => {
   const running = await beginSpeakerStart(t, [1, 2])
   const { objects, links, strictLinks, finder, lists } = running
   const listTargets = await finishStart(running)
@@ -188,7 +188,7 @@ test('ForwardingRuleSync admits packets only on the advertised interface and tra
   assert.deepEqual(await listLinks(), ['ingress eth0'])
 })
 
-test('ForwardingRuleSync reports connections that its reverse-path check excludes from forwarding', async (t) => {
+test('the speaker reports when its reverse-path check excludes connections from connection forwarding', async (t) => {
   const running = await beginSpeakerStart(t, [1, 2, 3])
   const { objects, links, strictLinks, finder } = running
   const listTargets = await finishStart(running)
@@ -218,7 +218,7 @@ test('ForwardingRuleSync reports connections that its reverse-path check exclude
   assert.equal(await readLimitation([2, 3]), '')
 })
 
-test('ForwardingRuleSync applies loadBalancerSourceRanges of a cached Service and reports when they exceed the limit', async (t) => {
+test("connection forwarding applies a Service's loadBalancerSourceRanges and reports when they exceed the limit", async (t) => {
   const running = await beginSpeakerStart(t, [2])
   const listTargets = await finishStart(running)
   const [service] = buildLocalService(1, [2])
@@ -249,7 +249,7 @@ const DISABLING_LINKS: readonly Readonly<{ changedLinks: readonly Link[]; expect
   },
 ]
 for (const { changedLinks, expectedReason } of DISABLING_LINKS) {
-  test(`ForwardingRuleSync disables forwarding while the node has the unsupported links ${changedLinks.map(({ name }) => name).join()}, then re-enables it`, async (t) => {
+  test(`the speaker disables connection forwarding while the node has the unsupported links ${changedLinks.map(({ name }) => name).join()}, then re-enables it`, async (t) => {
     const { started, finishWrite, links, finder, listRules } = await beginSpeakerStart(t, [2])
     finishWrite()
     await started

@@ -73,7 +73,7 @@ const CASES: readonly Readonly<{
   },
 ]
 for (const { name, before, after, expected } of CASES) {
-  test(`connection forwarding status ${name}`, () => {
+  test(`the status that a speaker reports for connection forwarding ${name}`, () => {
     const findings = listForwardingFindings({ ...HEALTHY, ...before }, { ...HEALTHY, ...after })
     const count = countForwarded({ ...HEALTHY, ...before }, { ...HEALTHY, ...after })
     const parts = findings.map(({ code, message }) => `${code} ${message}`)

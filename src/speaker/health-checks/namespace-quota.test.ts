@@ -32,7 +32,7 @@ const CASES: Readonly<{
   },
 ]
 for (const { name, requested, expected } of CASES) {
-  test(`HealthCheckQuota.listRoundRobin ${name}`, () => {
+  test(`when listing the health checks of all namespaces in round-robin order, HealthCheckQuota ${name}`, () => {
     const quota = new HealthCheckQuota()
     for (const [namespace, checks] of Object.entries(requested)) {
       for (const check of checks) for (const service of ['web', 'dns']) quota.add(check, `${namespace}/${service}`)
@@ -42,7 +42,7 @@ for (const { name, requested, expected } of CASES) {
   })
 }
 
-test('HealthCheckQuota keeps a health check until its last Service in any namespace is removed', () => {
+test('HealthCheckQuota keeps a health check until the last Service that uses it, in any namespace, is removed', () => {
   const quota = new HealthCheckQuota()
   const services = ['a/web', 'a/dns', 'b/web']
   for (const service of [...services, 'a/web']) quota.add('80/', service)

@@ -115,7 +115,7 @@ test('HealthCheckRunner loads the prober only when the first Service requests a 
   runner.close()
 })
 
-test('HealthCheckRunner probes a shared check once, and publishes once per event loop iteration', async () => {
+test('HealthCheckRunner probes a health check that Services share only once, and publishes results once per event loop iteration', async () => {
   const { runner, waitForProber, clock, probes, states, probers } = createFixture()
   for (const key of ['a/1', 'a/2', 'a/3']) runner.onPlanned(buildNotOwned(key))
   runner.onPlanned(buildAnnounced('a/4', HEALTHZ))
@@ -151,7 +151,7 @@ test('HealthCheckRunner publishes and logs each change of a health check result'
   runner.close()
 })
 
-test('a starting HealthCheckRunner publishes checks that peers already pass as failing, and other checks as pending', async () => {
+test('a starting speaker publishes a health check as failing if other speakers already pass it, and otherwise as pending', async () => {
   const { runner, waitForProber, clock, healthy, states } = createFixture()
   healthy.add('8080/')
   runner.updateClusterResults(buildPeerResults('8080/', '81/'))
@@ -168,7 +168,7 @@ test('a starting HealthCheckRunner publishes checks that peers already pass as f
   runner.close()
 })
 
-test('HealthCheckRunner probes a fair share per namespace and warns once when the checks exceed the metadata limit', async () => {
+test('HealthCheckRunner probes a fair share per namespace and warns once when the checks do not fit the memberlist metadata', async () => {
   const { runner, waitForProber, clock, probes, states, lines } = createFixture()
   const buildGreedyService = (at: number) => buildNotOwned(`greedy/${at}`, { port: 1000 + 97 * at, path: '/' })
   for (let at = 0; at < 500; at++) runner.onPlanned(buildGreedyService(at))
@@ -224,7 +224,7 @@ test('HealthCheckRunner probes a namespace on schedule while 300 ports of anothe
   runner.close()
 })
 
-test('HealthCheckRunner stops a check with its last Service, and restarts it as pending with the next one', async () => {
+test('HealthCheckRunner stops a health check when its last Service is removed, and restarts it as pending for the next Service', async () => {
   const { runner, waitForProber, clock, healthy, probes, states } = createFixture()
   healthy.add('8080/')
   runner.onPlanned(buildAnnounced('a/web'))
@@ -262,7 +262,7 @@ test('HealthCheckRunner neither probes nor publishes after it is closed while th
   assert.deepEqual([probes, states, probers(), clock.pendingTimerCount], [[], [], 0, 0])
 })
 
-test('HealthCheckRunner reports a check that never passed until it passes or its Service is deleted', async () => {
+test('HealthCheckRunner keeps reporting a health check that has never passed until it passes or its Service is deleted', async () => {
   const { runner, waitForProber, clock, healthy, found } = createFixture()
   runner.onPlanned(buildAnnounced('a/web'))
   await waitForProber()
@@ -404,7 +404,7 @@ const WARNINGS: Readonly<{
   },
 ]
 for (const { name, setUp, intervals, change, expected } of WARNINGS) {
-  test(`the healthCheckNeverPassed Event ${name}`, async () => {
+  test(`the Event for a health check that has never passed (healthCheckNeverPassed) ${name}`, async () => {
     const fixture = createFixture()
     setUp(fixture)
     await fixture.waitForProber()

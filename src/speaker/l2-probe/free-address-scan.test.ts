@@ -103,7 +103,7 @@ test('FreeAddressScanner reports an address that replies, probes one more in its
   assert.deepEqual(report.externalHosts, [])
 })
 
-test('FreeAddressScanner keeps reporting an address when one reply is lost', async () => {
+test('FreeAddressScanner keeps reporting a free pool address as in use when a single ARP/NDP reply is lost', async () => {
   let probes = 0
   const { collectProbes, report } = createFixture({
     reply: (ip) => (ip === '192.0.2.3' && ++probes !== 2 ? [MAC] : []),
@@ -205,7 +205,7 @@ test('FreeAddressScanner probes two new pools in one burst during a rate-limited
   assert.deepEqual([report.probedPools.length, report.externalHosts], [3, [{ address: '192.0.2.200', mac: MAC }]])
 })
 
-test('FreeAddressScanner limits probe bursts when a pool changes repeatedly', async () => {
+test('FreeAddressScanner limits its bursts of ARP/NDP probes when a pool changes repeatedly', async () => {
   const { configure, collectProbes, burst } = createFixture()
   for (let at = 0; at < BURST_WINDOW_MS / 500 - 1; at++) {
     configure(buildPoolObject('lan', [`192.0.2.2-192.0.2.${100 + at}`]), buildL2Advertisement('all'))

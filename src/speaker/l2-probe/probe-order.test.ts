@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MAX_CONSECUTIVE_NEW_TARGETS, ProbeOrder } from './probe-order.ts'
 
-test("ProbeOrder does not let one namespace's new addresses starve other namespaces or periodic probes", () => {
+test("the order of ARP/NDP probes does not let one namespace's new addresses starve other namespaces or periodic probes", () => {
   const probeOrder = new ProbeOrder()
   probeOrder.add('198.51.100.1', 'healthy', 0)
   for (let at = 0; at < 100; at++) probeOrder.addNew(`192.0.2.${at}`, 'tenant')

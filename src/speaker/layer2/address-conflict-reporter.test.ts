@@ -112,7 +112,7 @@ test('AddressConflictReporter matches a Service address that is not in canonical
   assert.equal(events.length, 1)
 })
 
-test('AddressConflictReporter.active returns conflicts with ISO 8601 timestamps', () => {
+test('AddressConflictReporter lists the active Layer 2 address conflicts with ISO 8601 timestamps', () => {
   const { conflicts, injectConflict } = createFixture()
   conflicts.onPlanned(buildAnnounced('a/web', IP))
   injectConflict(0)

@@ -348,7 +348,7 @@ const INVALID_CASES: readonly Readonly<{ name: string; input: ConfigInput; messa
   },
 ]
 for (const { name, input, message } of INVALID_CASES) {
-  test(`readMemberlistConfig rejects ${name}`, async () => {
+  test(`readMemberlistConfig rejects memberlist settings with ${name}`, async () => {
     await assert.rejects(read(input), (thrown) => {
       assert.ok(thrown instanceof OperationalError)
       assert.match(thrown.message, message)
@@ -398,7 +398,7 @@ for (const { name, secret } of [
   { name: 'a secret longer than 32 bytes', secret: 'x'.repeat(44) },
   { name: 'a secret including its trailing newline', secret: 'abc\n' },
 ] as const) {
-  test(`readMemberlistConfig derives the gossip key from ${name}`, async () => {
+  test(`readMemberlistConfig derives the gossip encryption key from ${name}`, async () => {
     const { config, lines } = await read({ argv: [...MEMBER, ...SECRET], files: { [KEY_FILE]: secret } })
     assert.deepEqual(Buffer.from(config?.key ?? []), deriveExpectedKey(secret))
     assert.deepEqual(lines, [])

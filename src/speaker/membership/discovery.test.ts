@@ -146,7 +146,7 @@ const LISTS: readonly Readonly<{
   },
 ]
 for (const { name, items, local, expected } of LISTS) {
-  test(`speaker Pod discovery: ${name}`, async () => {
+  test(`speaker discovery derives the memberlist peers from the list of speaker Pods: ${name}`, async () => {
     const { discovery, lines } = createFixture([items], local)
     assert.deepEqual(await formatPeers(discovery), expected)
     assert.deepEqual(lines, [])
@@ -179,7 +179,7 @@ const FAILURES: readonly Readonly<{ code: KubeErrorCode | 'is cut'; expected: re
   { code: 'aborted', expected: [] },
 ]
 for (const { code, expected } of FAILURES) {
-  test(`SpeakerPodDiscovery falls back to the Nodes, retries after 10 s and logs at most once (list error: ${code})`, async () => {
+  test(`SpeakerPodDiscovery falls back to Nodes if listing Pods fails with ${code}, retries after 10 s and logs at most once`, async () => {
     const { api, clock, lines, discovery } = createFixture([code])
     assert.deepEqual(await formatPeers(discovery), ALL_NODES)
     await clock.advance(9999)
@@ -234,7 +234,7 @@ const BY_NODES: readonly Readonly<{ name: string; local: typeof LOCAL; expected:
   },
 ]
 for (const { name, local, expected } of BY_NODES) {
-  test(`speaker discovery from Nodes ${name}`, async () => {
+  test(`when listing memberlist peers from Node objects, speaker discovery ${name}`, async () => {
     assert.deepEqual(await formatPeers(createNodeDiscovery({ nodes: () => NODES, port: 7946, local })), expected)
   })
 }

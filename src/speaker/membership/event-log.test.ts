@@ -31,7 +31,7 @@ const CASES: Readonly<{ name: string; states: MemberView['state'][]; expected: s
   { name: 'logs the death of a suspected member', states: ['alive', 'suspect', 'dead'], expected: ['alive', 'dead'] },
 ]
 for (const { name, states, expected } of CASES) {
-  test(`MembershipEventLog ${name}`, () => {
+  test(`when logging state changes of memberlist members, MembershipEventLog ${name}`, () => {
     const { lines, eventLog } = createFixture()
     for (const state of states) eventLog.logMemberUpdate(buildMember(state))
     const logged: unknown[] = lines.map((line) => JSON.parse(line).msg.split(' ').at(-1))

@@ -37,7 +37,7 @@ for (const { name, checks, hex } of VECTORS) {
   })
 }
 
-test('encodeHealthCheckResults omits pending checks', () => {
+test('encodeHealthCheckResults omits health checks that have no result yet from the memberlist metadata', () => {
   const checks: [HealthCheckKey, HealthCheckResult][] = [
     ['1/', 'pending'],
     ['2/', 'passing'],
@@ -54,7 +54,7 @@ const MALFORMED: Readonly<{ name: string; hex: string }>[] = [
   { name: 'a port above 65535', hex: '04 ffff0f 04' },
 ]
 for (const { name, hex } of MALFORMED) {
-  test(`decodeHealthCheckResults stops at ${name}`, () =>
+  test(`the decoder of health check results in memberlist metadata stops at ${name}`, () =>
     assert.deepEqual(decodeHealthCheckResults(fromHex(hex)), new Map([['1/', 'passing']])))
 }
 
@@ -82,7 +82,7 @@ test('health check results survive an encode and decode round trip', () => {
 const measureEncodedBytes = (checks: readonly HealthCheckKey[], state: HealthCheckResult) =>
   encodeHealthCheckResults(new Map(checks.map((check) => [check, state]))).length
 
-test('selectHealthChecksThatFit returns the longest prefix that fits, regardless of the results', () => {
+test('selectHealthChecksThatFit returns as many leading health checks as fit the memberlist metadata, regardless of their results', () => {
   fc.assert(
     fc.property(arbitraryResults, fc.integer({ min: -5, max: 500 }), (states, maxBytes) => {
       const checks = [...states.keys()]

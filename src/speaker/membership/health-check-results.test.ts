@@ -60,7 +60,7 @@ const STEPS: Readonly<{
   { name: 'no member publishes results', a: '', b: '', startingMember: null, expected: [] },
 ]
 
-test('HealthCheckAggregator reports which health checks each update affects', () => {
+test('HealthCheckAggregator reports which health checks are affected by each update from a speaker', () => {
   const aggregator = new HealthCheckAggregator()
   for (const { name, a, b, startingMember, expected } of STEPS) {
     const results = { a: parseResults(a), b: parseResults(b) }
@@ -69,7 +69,7 @@ test('HealthCheckAggregator reports which health checks each update affects', ()
   }
 })
 
-test('HealthCheckAggregator drops the results of a member that has left', () => {
+test('HealthCheckAggregator drops the health check results of a speaker that has left the memberlist', () => {
   const aggregator = new HealthCheckAggregator()
   const a = parseResults('80 ok, 81 ill')
   aggregator.update(

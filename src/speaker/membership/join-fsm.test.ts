@@ -112,7 +112,7 @@ const CASES: readonly Case[] = [
 ]
 
 for (const { title, from, event, to, effect = null } of CASES) {
-  test(`advanceJoin ${title}`, () => {
+  test(`the state machine for joining the memberlist (advanceJoin) ${title}`, () => {
     assert.deepEqual(advanceJoin(from, event), { state: to, effect })
   })
 }
@@ -125,7 +125,7 @@ const PHASES = [
 ]
 
 for (const { state, isJoined, isInConflict } of PHASES) {
-  test(`hasJoined is ${isJoined} and hasNameConflict is ${isInConflict} in the phase ${state.phase}`, () => {
+  test(`in the memberlist join phase ${state.phase}, hasJoined is ${isJoined} and hasNameConflict is ${isInConflict}`, () => {
     assert.equal(hasJoined(state), isJoined)
     assert.equal(hasNameConflict(state), isInConflict)
   })

@@ -137,5 +137,6 @@ const CASES: readonly Readonly<{ title: string; from: LinkState; event: LinkEven
   },
 ]
 for (const { title, from, event, to } of CASES) {
-  test(`nextLinkState ${title}`, () => assert.deepEqual(nextLinkState(from, event), to))
+  test(`the speaker's state machine for carrier loss and recovery (nextLinkState) ${title}`, () =>
+    assert.deepEqual(nextLinkState(from, event), to))
 }

@@ -49,7 +49,7 @@ for (const { name, states, port, expected } of STATES) {
   })
 }
 
-test('LostMemberTracker forgets a member whose address discovery no longer returns', () => {
+test('LostMemberTracker forgets a lost memberlist member once speaker discovery no longer returns its address', () => {
   const lost = new LostMemberTracker()
   updateMember(lost, buildMember(1, 'dead'))
   updateMember(lost, buildMember(2, 'dead'))
@@ -57,7 +57,7 @@ test('LostMemberTracker forgets a member whose address discovery no longer retur
   assert.deepEqual([lost.get('node1'), lost.get('node2')?.address], [undefined, '10.0.0.2'])
 })
 
-test('LostMemberTracker keeps only the latest member per address, and none at the address of a live member', () => {
+test('LostMemberTracker keeps only the latest lost memberlist member per address, and none at the address of a live member', () => {
   const lost = new LostMemberTracker()
   updateMember(lost, { ...buildMember(1, 'dead'), sinceMs: 5 })
   updateMember(lost, { ...buildMember(2, 'dead'), address: '10.0.0.1', sinceMs: 4 })
@@ -69,7 +69,7 @@ test('LostMemberTracker keeps only the latest member per address, and none at th
   assert.equal(lost.get('node1'), undefined)
 })
 
-test('LostMemberTracker keeps only the 1,024 most recent members when names are forged', () => {
+test('LostMemberTracker keeps only the 1,024 most recently lost memberlist members when member names are forged', () => {
   const lost = new LostMemberTracker()
   for (let count = 0; count < 3_000; count++) {
     const fields = { address: `10.${count >> 8}.${count & 255}.1`, sinceMs: count }

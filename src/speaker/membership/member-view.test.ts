@@ -145,7 +145,7 @@ const HEALTH_CHECK_CASES: Readonly<{
   { name: 'no members', members: [], expected: null },
 ]
 for (const { name, members, expected } of HEALTH_CHECK_CASES) {
-  test(`a health check in the membership view: ${name}`, () => {
+  test(`the effect of a health check on the speakers that are eligible to announce: it ${name}`, () => {
     const aggregator = new HealthCheckAggregator()
     const view = buildMembershipView(members, aggregator)
     assert.deepEqual([...(view.failingHealthChecks.get('80/') ?? [])], expected ?? [])
@@ -153,7 +153,7 @@ for (const { name, members, expected } of HEALTH_CHECK_CASES) {
   })
 }
 
-test('a BGP session change on a healthy node affects only the health checks that another node fails', () => {
+test('a BGP session change on a healthy node triggers replanning only for the health checks that fail on another node', () => {
   const aggregator = new HealthCheckAggregator()
   const updateBgpSession = (noBgpSession: boolean) => {
     const healthy = passing('a', '80/', '81/')
@@ -172,7 +172,7 @@ test('a BGP session change on a healthy node affects only the health checks that
 const computeFingerprints = (...members: LiveMember[]) =>
   JSON.stringify(Array.from(buildView(members).fingerprints, String).toSorted())
 
-test('a member fingerprint changes only with metadata that can affect every Service', () => {
+test('the fingerprint of the memberlist members changes only if metadata that can affect every Service changes', () => {
   const base = computeFingerprints(passing('a', '80/'), buildMember('b'))
   assert.equal(
     computeFingerprints(buildMember('b', { macs: ['02:00:00:00:00:01'], version: '9' }), passing('a', '80/')),

@@ -93,7 +93,7 @@ const CASES: readonly Readonly<{ name: string; response: unknown; expected: stri
   },
 ]
 for (const { name, response, expected } of CASES) {
-  test(`formatMemberTables renders ${name}`, () =>
+  test(`the memberlist debug output renders its tables for ${name}`, () =>
     assert.equal(formatMemberTables(response).replaceAll(/ +$/gm, ''), expected))
 }
 
@@ -107,7 +107,7 @@ test('formatMemberTables replaces terminal escape sequences in member names', ()
   assert.ok(!text.includes('\u001b'))
 })
 
-test('formatMemberTables renders both tables for any JSON value', () => {
+test('formatMemberTables renders both memberlist debug tables without failing, whatever JSON it receives', () => {
   const list = fc.array(fc.oneof(fc.jsonValue(), fc.record({ name: fc.string(), ip: fc.string(), port: fc.double() })))
   const response = fc.record({
     memberlistEnabled: fc.jsonValue(),

@@ -27,7 +27,7 @@ const PRECEDENCE_CASES: readonly Readonly<{
   { name: 'the lower address if both started at the same time', winner: {}, loser: { address: '10.0.0.2' } },
 ]
 for (const { name, winner, loser } of PRECEDENCE_CASES) {
-  test(`winsNameConflict gives the node name to ${name}`, () => {
+  test(`when two memberlist members use the same node name, winsNameConflict gives the name to ${name}`, () => {
     const [a, b] = [
       { ...FIRST, ...winner },
       { ...FIRST, ...loser },
@@ -79,7 +79,7 @@ test('NameConflictDetector reports and logs a conflict once when an older machin
   assert.equal(await name.hasConflict(), false)
 })
 
-test('NameConflictDetector replaces the entry of a previous instance that does not respond', async () => {
+test('the speaker replaces the memberlist entry of its own previous instance if that instance does not respond', async () => {
   const { clock, name, calls } = createFixture({ isAlive: false })
   name.handleReport(OTHER)
   assert.equal(await name.hasConflict(), false)
@@ -87,7 +87,7 @@ test('NameConflictDetector replaces the entry of a previous instance that does n
   assert.deepEqual(calls, ['0 ask 10.0.0.1', '0 replace', '1000 resync'])
 })
 
-test('NameConflictDetector probes every 10 s and replaces once a minute when old packets are replayed', async () => {
+test('when replayed gossip suggests a node name conflict, the speaker probes every 10 s and replaces the stale member once a minute', async () => {
   const { clock, name, calls } = createFixture({ isAlive: false })
   for (let second = 0; second < 90; second++) {
     for (let time = 0; time < 10; time++) name.handleReport(OTHER)
@@ -98,7 +98,7 @@ test('NameConflictDetector probes every 10 s and replaces once a minute when old
   assert.equal(count('replace'), 2)
 })
 
-test('NameConflictDetector keeps the node name and resyncs when the other machine started later', async () => {
+test('in a memberlist name conflict, the speaker keeps its node name and resyncs if the conflicting machine started later', async () => {
   const { clock, name, calls } = createFixture({ isAlive: true, joinedAt: 2 })
   name.handleReport(OTHER)
   assert.equal(await name.hasConflict(), false)

@@ -90,7 +90,7 @@ const VECTORS: Readonly<{ name: string; fields: Partial<SpeakerMetadata>; hex: s
   },
 ]
 for (const { name, fields, hex } of VECTORS) {
-  test(`speaker metadata encodes and decodes ${name}`, () => {
+  test(`a speaker's memberlist metadata is encoded and decoded correctly for ${name}`, () => {
     const metadata = { ...EMPTY_METADATA, ...fields }
     assert.equal(toHex(encodeSpeakerMetadata(metadata)), hex.replaceAll(' ', ''))
     assert.deepEqual(decodeSpeakerMetadata(fromHex(hex)), metadata)
@@ -105,7 +105,8 @@ const INVALID: Readonly<{ name: string; hex: string }>[] = [
   { name: 'a truncated field header', hex: '4d6201 01 00' },
 ]
 for (const { name, hex } of INVALID)
-  test(`decodeSpeakerMetadata returns null for ${name}`, () => assert.equal(decodeSpeakerMetadata(fromHex(hex)), null))
+  test(`the decoder of a speaker's memberlist metadata returns null for ${name}`, () =>
+    assert.equal(decodeSpeakerMetadata(fromHex(hex)), null))
 
 test('decodeSpeakerMetadata skips unknown fields', () => {
   assert.deepEqual(decodeSpeakerMetadata(fromHex('4d6201 63 0003 616263 01 0001 01')), {
@@ -176,7 +177,7 @@ test('encodeSpeakerMetadata drops entries that do not fit, and health checks lea
   assert.deepEqual([...(decoded?.healthChecks ?? [])], [...healthChecks].slice(0, 192))
 })
 
-test('encodeSpeakerMetadata keeps the first health checks when many interface names reduce their space', () => {
+test('encodeSpeakerMetadata keeps the first health checks when many interface names leave less space in the memberlist metadata', () => {
   const ports = Array.from({ length: 400 }, (_, at) => formatHealthCheckKey({ port: 400 - at, path: '/' }))
   const healthChecks: HealthCheckResults = new Map(ports.map((check) => [check, 'passing']))
   const missingInterfaces = new Set(Array.from({ length: 100 }, (_, at) => `interface-${at + 100}`))

@@ -126,7 +126,7 @@ test('SpeakerList.join resolves as soon as the peers respond', async () => {
   assert.deepEqual(takeCalls(), ['0 join 10.0.0.2', '0 change'])
 })
 
-test('SpeakerList.join waits at most 2 s for unresponsive peers, and provides no view until then', async () => {
+test('SpeakerList.join waits at most 2 s for unresponsive peers, and provides no membership view until then', async () => {
   const { speakerList, clock, state, takeCalls } = await createFixture()
   state.joining = NEVER
   const joined = speakerList.join()
@@ -147,7 +147,7 @@ test('SpeakerList retries an unresponsive peer with exponential backoff, up to o
   assert.deepEqual(attempts, [0, 500, 1500, 3500, 7500, 15_500, 30_500, 60_500, 120_500, 180_500])
 })
 
-test('SpeakerList skips joined members and resets the backoff after a successful join', async () => {
+test('SpeakerList does not rejoin speakers that are already members, and resets the backoff after a successful join', async () => {
   const { speakerList, clock, state, takeCalls, setMembers } = await createFixture()
   state.peers = [buildAddress(2), buildAddress(3)]
   state.joining = Promise.resolve(0)
@@ -171,7 +171,7 @@ test('SpeakerList skips joined members and resets the backoff after a successful
   assert.ok(takeCalls().some((note) => note.endsWith('join 10.0.0.2')))
 })
 
-test('SpeakerList joins many peers in batches, and skips those that an earlier batch reported', async () => {
+test('SpeakerList joins many speakers in batches, and skips speakers that it has learned of from an earlier batch', async () => {
   const { speakerList, clock, state, takeCalls, setMembers } = await createFixture()
   state.peers = Array.from({ length: 30 }, (_, peer) => buildAddress(peer + 2))
   const joining = Promise.withResolvers<number>()
@@ -191,7 +191,7 @@ test('SpeakerList joins many peers in batches, and skips those that an earlier b
   assert.deepEqual(attempts, [`0 join ${unknown.map(({ address }) => address).join()}`])
 })
 
-test('SpeakerList does not increase the join frequency after concurrent join rounds', async () => {
+test('SpeakerList does not try to join the memberlist more often after several join attempts have run concurrently', async () => {
   const { speakerList, clock, state, takeCalls } = await createFixture()
   await speakerList.join()
   const joining = Promise.withResolvers<number>()
@@ -206,14 +206,14 @@ test('SpeakerList does not increase the join frequency after concurrent join rou
   assert.equal(takeCalls().length, 3)
 })
 
-test('SpeakerList.joinMissing does nothing before the first join', async () => {
+test('SpeakerList.joinMissing contacts no speakers before the first memberlist join', async () => {
   const { speakerList, clock, takeCalls } = await createFixture()
   speakerList.joinMissing()
   await clock.advance(10_000)
   assert.deepEqual(takeCalls(), [])
 })
 
-test('SpeakerList.updateMetadata gossips only when the metadata changes', async () => {
+test("SpeakerList.updateMetadata gossips the speaker's memberlist metadata only when it changes", async () => {
   const { speakerList, clock, takeCalls } = await createFixture()
   await speakerList.join()
   takeCalls()
@@ -335,7 +335,7 @@ test('SpeakerList does not rejoin a live member whose BFD session comes up', asy
   assert.deepEqual(takeCalls(), [])
 })
 
-test('SpeakerList.leave closes BFD, broadcasts the leave, waits 500 ms plus time per Service, and ignores later updates', async () => {
+test('SpeakerList.leave closes BFD, broadcasts the leave, waits 500 ms plus a delay per Service, and ignores later updates', async () => {
   const { speakerList, clock, takeCalls, setMembers } = await createFixture()
   await speakerList.join()
   setMembers(buildMember('b', 2))
@@ -363,7 +363,7 @@ const NO_SUCCESSOR_CASES: Readonly<{ name: string; others: MemberView[] }>[] = [
   },
 ]
 for (const { name, others } of NO_SUCCESSOR_CASES) {
-  test(`SpeakerList.leave skips the handover delay when ${name}`, async () => {
+  test(`SpeakerList.leave does not wait for other nodes to take over when ${name}`, async () => {
     const { speakerList, clock, setMembers } = await createFixture()
     await speakerList.join()
     setMembers(...others)
@@ -385,7 +385,7 @@ test('SpeakerList triggers a re-announcement after refuting a dead message, unle
   assert.deepEqual(takeCalls(), [])
 })
 
-test('SpeakerList.leave skips the handover delay before the first join', async () => {
+test('SpeakerList.leave does not wait for other nodes to take over if the speaker has never joined the memberlist', async () => {
   const { speakerList, clock } = await createFixture()
   await speakerList.leave(1)
   assert.equal(clock.monotonicMs(), 0)
@@ -404,7 +404,7 @@ test('SpeakerList.resync waits at most 2 s for a peer, and logs the timeout', as
   assert.match(lines.at(-1) ?? '', /no peer speaker responds/)
 })
 
-test('SpeakerList.resync returns immediately before the first join or without live peers', async () => {
+test('SpeakerList.resync returns immediately before the first memberlist join or if no peer is alive', async () => {
   const { speakerList, clock, state, setMembers } = await createFixture()
   state.resyncing = NEVER
   setMembers(buildMember('b', 2))

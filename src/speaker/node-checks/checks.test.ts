@@ -256,7 +256,7 @@ const CASES: readonly Case[] = [
   },
 ]
 for (const { name, fields, objects, expected } of CASES) {
-  test(`runNodeChecks reports ${name}`, () => {
+  test(`the speaker's self-checks of its node (runNodeChecks) report ${name}`, () => {
     const { model } = loadTestConfig(makeNode('n1', '192.168.1.11'), makeNode('n2', '192.168.1.12'), ...objects)
     const found = new Map(
       runNodeChecks({ ...HEALTHY, model, ...fields }).map((one) => [one.code, formatRemediation(one)]),

@@ -54,7 +54,7 @@ const CASES: readonly Readonly<{ name: string; others: readonly MemberReachabili
   ]
 
 for (const { name, others, expected } of CASES) {
-  test(`checkGossipPort ${name}`, () => {
+  test(`the node check for a blocked memberlist gossip port ${name}`, () => {
     const found = checkGossipPort('n2', 7946, [directMember('n2'), ...others])
     assert.deepEqual(
       found.map(({ severity, code, message }) => `${severity} ${code}: ${message}`),

@@ -45,7 +45,8 @@ const CASES = [
   },
 ]
 for (const { name, links, expected } of CASES) {
-  test(`listInterfaceAddresses ${name}`, () => assert.deepEqual(listAddresses(links), expected))
+  test(`when listing the node's interface addresses for the controller, the speaker ${name}`, () =>
+    assert.deepEqual(listAddresses(links), expected))
 }
 
 test('listInterfaceAddresses prefers addresses inside pools when it truncates the list', () => {

@@ -89,7 +89,7 @@ test('buildNetworksStatus lists the node address, gateways and name servers insi
   ])
 })
 
-test('isAmongFirstNodes selects three Nodes of the network, or of the cluster if no Node lists the network', () => {
+test('isAmongFirstNodes selects three Nodes to report a network: from that network, or from the cluster if no Node is in it', () => {
   const others = ['d', 'e'].map((name, at) =>
     buildNodeObject(name, {}, { addresses: [{ type: 'InternalIP', address: `10.1.0.2${at}` }] }),
   )
@@ -121,7 +121,7 @@ const ROUTE_CASES = [
   },
 ]
 for (const { name, localAddress, routes, expected } of ROUTE_CASES) {
-  test(`buildNetworksStatus excludes the first and last address of only the subnet, given ${name}`, () => {
+  test(`the speaker's network report excludes the first and last address only of the actual subnet, given ${name}`, () => {
     const { model } = loadConfig(NODES, { namespace: NAMESPACE })
     const links = [{ ...ETH0, addresses: [localAddress], onLinkPrefixes: routes }]
     const networks = buildNetworksStatus({ node: 'a', model, links, memberlist: null }, () => SETTINGS)

@@ -32,7 +32,7 @@ test('NodeCheckRunner checks a healthy node once after a burst of changes and th
   assert.deepEqual([state.runs, clock.pendingTimerCount], [1, 0])
 })
 
-test('NodeCheckRunner reports a finding after 10 s, even during continuous changes', async () => {
+test('the speaker reports a problem that its node checks found after 10 s, even during continuous changes', async () => {
   for (const changes of [1, 10]) {
     const { clock, state, check } = createFixture()
     state.found = ['interfaceMissing']
@@ -58,7 +58,7 @@ test('NodeCheckRunner ignores a rolling restart of speakers and keeps a finding 
   assert.equal(await losePeers('d and e', 3000), 'speakerUnreachable')
 })
 
-test('NodeCheckRunner polls a finding whose resolution causes no event until it clears', async () => {
+test('NodeCheckRunner keeps polling a node problem whose resolution triggers no event, until the problem clears', async () => {
   const { clock, state, check } = createFixture()
   state.found = ['reversePathFilter']
   check.trigger()

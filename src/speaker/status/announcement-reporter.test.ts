@@ -100,14 +100,14 @@ const ROWS: Readonly<{ name: string; plan: PlannedService; expected: readonly st
   { name: 'clears the Layer 2 status of a deleted Service', plan: DELETED, expected: ['no answer'] },
 ]
 for (const { name, plan, expected } of ROWS) {
-  test(`AnnouncementReporter ${name}`, () => {
+  test(`when reporting a Service's announcement in its status and Events, AnnouncementReporter ${name}`, () => {
     const { reporter, takeCalls } = createFixture('eth0')
     reporter.onServicePlanned(plan)
     assert.deepEqual(takeCalls(), expected)
   })
 }
 
-test('AnnouncementReporter emits nodeAssigned when the address changes but not for an unchanged plan', () => {
+test("AnnouncementReporter emits a nodeAssigned Event when a Service's address changes, but not for an unchanged announcement", () => {
   const { reporter, takeCalls } = createFixture('eth0')
   reporter.onServicePlanned(makeL2Plan(makeClaim('192.0.2.1')))
   reporter.onServicePlanned(makeL2Plan(makeClaim('192.0.2.1')))
@@ -152,7 +152,7 @@ const makeBgpPlan = (...routes: readonly PeerRoute[]): PlannedService => ({
 })
 const NOT_ANNOUNCED = { announce: false, reason: 'noPeer', message: '' } as const
 
-test('AnnouncementReporter reports BGP peers and emits nodeAssigned for new prefixes but not for changed peers', () => {
+test("AnnouncementReporter reports a Service's BGP peers, and emits a nodeAssigned Event for new prefixes but not for changed peers", () => {
   const { reporter, takeCalls } = createFixture()
   reporter.onSessionChange('tor', true)
   reporter.onServicePlanned(makeBgpPlan(makeRoute(1)))

@@ -25,7 +25,7 @@ function createFixture() {
   return { clock, events, written, takeEvents, uids }
 }
 
-test('BgpSessionEventRecorder adds a Warning for a limited session, even if it was already reported as up', async () => {
+test('BgpSessionEventRecorder emits a Warning for a BGP session with limitations, even if the session was already reported as up', async () => {
   const { clock, events, written } = createFixture()
   events.up('tor')
   events.up('tor', 'the session lacks IPv6')
@@ -118,7 +118,7 @@ const ATTEMPTS: Readonly<{
   },
 ]
 for (const { name, timeline, expected } of ATTEMPTS) {
-  test(`BgpSessionEventRecorder ${name}`, async () => {
+  test(`when emitting Events for failed BGP connection attempts, BgpSessionEventRecorder ${name}`, async () => {
     const { clock, events, takeEvents } = createFixture()
     const actual: string[] = []
     const collect = () =>
@@ -201,7 +201,7 @@ const FLAP_CASES: Readonly<{
   },
 ]
 for (const { name, timeline, expected } of FLAP_CASES) {
-  test(`BgpSessionEventRecorder ${name}`, async () => {
+  test(`when emitting Events for a flapping or stable BGP session, BgpSessionEventRecorder ${name}`, async () => {
     const { clock, events, takeEvents } = createFixture()
     const actual: string[] = []
     const collect = () =>

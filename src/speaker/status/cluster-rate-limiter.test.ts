@@ -45,7 +45,7 @@ const ROWS: Readonly<{ name: string; options: Partial<ClusterRateLimiterOptions>
   },
 ]
 for (const { name, options, expected } of ROWS) {
-  test(`ClusterRateLimiter grants ${name}`, async () => {
+  test(`the cluster-wide rate limiter for status writes grants ${name}`, async () => {
     const { clock, slots } = startCallers(4, options)
     await clock.advance(1000)
     assert.deepEqual(slots, expected)
@@ -67,7 +67,7 @@ test('ClusterRateLimiter keeps the same cluster-wide rate for any number of spea
   }
 })
 
-test('ClusterRateLimiter serves queued callers faster as soon as the memberlist shrinks', async () => {
+test('the cluster-wide rate limiter serves queued status writes faster as soon as the memberlist shrinks', async () => {
   let speakers = SPEAKERS
   const { clock, slots } = startCallers(6, { liveSpeakers: () => speakers })
   await clock.advance(3 * SLOT_MS)
@@ -76,7 +76,7 @@ test('ClusterRateLimiter serves queued callers faster as soon as the memberlist 
   assert.deepEqual(slots, [0, 3, 6, 7, 8, 9])
 })
 
-test('ClusterRateLimiter grants a slot at least once per round when the wall clock is stepped', async () => {
+test('the cluster-wide rate limiter grants a speaker a status write at least once per round when the wall clock is stepped', async () => {
   const { clock, slots } = startCallers(20)
   for (const byMs of [-3_600_007, 7_200_000, 3]) {
     await clock.advance(100)
@@ -87,7 +87,7 @@ test('ClusterRateLimiter grants a slot at least once per round when the wall clo
   assert.ok(slots.every((slot, at) => slot - (slots[at - 1] ?? slot) <= SPEAKERS.size))
 })
 
-test('ClusterRateLimiter waits for more urgent work to finish', async () => {
+test("the cluster-wide rate limiter delays status writes until the speaker's more urgent work has finished", async () => {
   const { promise, resolve } = Promise.withResolvers<undefined>()
   const { clock, slots } = startCallers(3, { waitUntilIdle: async () => await promise })
   await clock.advance(1000)
@@ -97,7 +97,7 @@ test('ClusterRateLimiter waits for more urgent work to finish', async () => {
   assert.deepEqual(slots, [81, 84, 87])
 })
 
-test('ClusterRateLimiter waits at most 5 s for more urgent work', async () => {
+test('the cluster-wide rate limiter delays status writes by at most 5 s for more urgent work', async () => {
   const { clock, slots } = startCallers(1, {
     liveSpeakers: () => new Set(),
     waitUntilIdle: () => new Promise(() => {}),
@@ -108,7 +108,7 @@ test('ClusterRateLimiter waits at most 5 s for more urgent work', async () => {
   assert.deepEqual(slots, [5000 / SLOT_MS])
 })
 
-test('ClusterRateLimiter grants no slot while the receiver is unreachable, and then resumes at the normal rate', async () => {
+test('the cluster-wide rate limiter grants no status write while the API server is unreachable, and then resumes at the normal rate', async () => {
   const { promise, resolve } = Promise.withResolvers<undefined>()
   const { clock, slots } = startCallers(4, { waitUntilReachable: async () => await promise })
   await clock.advance(60_000)

@@ -92,7 +92,7 @@ test('ConfigurationStateReporter restores the object after an external change or
   assert.equal(takeWrites().length, 3)
 })
 
-test('ConfigurationStateReporter reports a node finding as a condition until it clears', () => {
+test('ConfigurationStateReporter reports a problem found on the node as a condition until the problem clears', () => {
   const { state, takeWrites, advanceClock } = createFixture()
   state.start()
   state.setProblems([])

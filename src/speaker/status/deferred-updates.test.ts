@@ -16,7 +16,7 @@ function createUpdates() {
   }
 }
 
-test('DeferredStatusUpdates applies immediately before start, and afterwards applies only the latest value once planning ends', async () => {
+test('the speaker applies status updates immediately before it starts, and afterwards only the latest value once planning ends', async () => {
   const { clock, idle, applied, updates } = createUpdates()
   updates.set('web', 1)
   updates.start()
@@ -28,7 +28,7 @@ test('DeferredStatusUpdates applies immediately before start, and afterwards app
   assert.deepEqual(applied, ['web=1', 'web=3'])
 })
 
-test('DeferredStatusUpdates applies all updates in batches, even if planning never ends', async () => {
+test('the speaker applies all deferred status updates in batches, even if the planning of announcements never ends', async () => {
   const { clock, applied, updates } = createUpdates()
   updates.start()
   for (let index = 0; index < 100; index++) updates.set(`web-${index}`, index)

@@ -46,7 +46,7 @@ const CASES: Readonly<{
   },
 ]
 for (const { name, hasMemberlist, announced, expected } of CASES) {
-  test(`DrainStatusTracker reports a drained node with ${name}`, () => {
+  test(`the speaker reports the drain status of a node with ${name}`, () => {
     const options = { node: 'n1', log: createLog('error', () => {}), membership: hasMemberlist ? {} : null }
     const decisions = { layer2: new DecisionLog(options, 'layer2'), bgp: new DecisionLog(options, 'bgp') }
     for (const protocol of ['layer2', 'bgp'] as const)

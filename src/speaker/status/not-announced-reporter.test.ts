@@ -35,7 +35,7 @@ test('NotAnnouncedReporter writes nothing and leaves no timer for a Service whos
   assert.deepEqual([await collectWrites(60_000), clock.pendingTimerCount], [[], 0])
 })
 
-test('NotAnnouncedReporter publishes a persistent reason once despite repeated replans, and clears it promptly', async () => {
+test('NotAnnouncedReporter publishes a persistent reason for not announcing a Service once despite replans, and clears it promptly', async () => {
   const { plan, collectWrites } = createFixture()
   const published: string[] = []
   for (let step = 0; step < 16; step++) {
@@ -47,7 +47,7 @@ test('NotAnnouncedReporter publishes a persistent reason once despite repeated r
   assert.deepEqual(await collectWrites(2000), [''])
 })
 
-test('NotAnnouncedReporter does not report a missing permit that arrives shortly after a standby cluster becomes active', async () => {
+test('a speaker does not report its single-active permit as missing if it arrives shortly after a standby cluster becomes active', async () => {
   const { plan, collectWrites } = createFixture()
   plan('web', 'clusterWithdrawn')
   await collectWrites(10_000)

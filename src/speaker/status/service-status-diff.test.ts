@@ -103,7 +103,7 @@ const ROWS: Readonly<{
   },
 ]
 for (const { name, content, existing, steps } of ROWS) {
-  test(`diffServiceStatus ${name}`, () => {
+  test(`when comparing a Service's desired and stored announcement status objects, diffServiceStatus ${name}`, () => {
     assert.deepEqual(diffServiceStatus(content, { statusKind: L2_STATUS_KIND, node: 'me', known: existing }), steps)
   })
 }
@@ -132,7 +132,7 @@ const PEER_CASES: Readonly<{
   },
 ]
 for (const { name, status, steps } of PEER_CASES) {
-  test(`diffServiceStatus ${name}`, () => {
+  test(`when comparing desired and stored ServiceBGPStatus objects, diffServiceStatus ${name}`, () => {
     const known = [{ name: 'a', node: 'me', status }]
     assert.deepEqual(diffServiceStatus(PEERS, { statusKind: BGP_STATUS_KIND, node: 'me', known }), steps)
   })

@@ -35,7 +35,7 @@ const ROWS: Readonly<{ name: string; bgpPlan: BgpPlan | null; peers: readonly st
   { name: 'two prefixes for one peer', bgpPlan: makePlan('tor', 'tor'), peers: ['tor'] },
 ]
 for (const { name, bgpPlan, peers } of ROWS) {
-  test(`buildBgpStatusContent returns ${peers?.join() ?? 'null'} for ${name}`, () => {
+  test(`the peers listed in a ServiceBGPStatus are ${peers?.join() ?? 'null'} for ${name}`, () => {
     assert.deepEqual(buildBgpStatusContent(bgpPlan), peers && { peers })
   })
 }

@@ -44,7 +44,7 @@ function createFixture(size = LARGE_CLUSTER_SIZE) {
   }
 }
 
-test('ServiceStatusSampler writes for all announced Services if there are few Services or few nodes', () => {
+test('a speaker writes ServiceBGPStatus for all Services that it announces if there are few Services or few nodes', () => {
   const { plan, flushStatuses } = createFixture()
   plan(TOR, 'a', 'b')
   assert.deepEqual(flushStatuses(), ['a tor', 'b tor'])
@@ -55,13 +55,13 @@ test('ServiceStatusSampler writes for all announced Services if there are few Se
   assert.equal(small.flushStatuses().length, 4)
 })
 
-test('ServiceStatusSampler writes only for the Services that this node reports in a large cluster with many Services', () => {
+test('in a large cluster with many Services, a speaker writes ServiceBGPStatus only for the Services assigned to it for reporting', () => {
   const { plan, flushStatuses } = createFixture()
   plan(TOR, 'a', 'b', 'c', 'd')
   assert.deepEqual(flushStatuses(), ['a tor'])
 })
 
-test('ServiceStatusSampler retains written statuses for ten minutes after sampling starts', async () => {
+test('a speaker keeps the ServiceBGPStatus objects that it wrote for ten minutes after it starts reporting only a sample of Services', async () => {
   const { clock, plan, flushStatuses } = createFixture()
   plan(TOR, 'a', 'b')
   assert.deepEqual(flushStatuses(), ['a tor', 'b tor'])
@@ -75,7 +75,7 @@ test('ServiceStatusSampler retains written statuses for ten minutes after sampli
   assert.deepEqual(flushStatuses(), ['a tor'])
 })
 
-test('ServiceStatusSampler takes over from a failed reporter immediately and retains the status after it returns', async () => {
+test("a speaker takes over a Service's status reporting from a failed node immediately, and keeps the status after that node returns", async () => {
   const { clock, reportedHere, plan, flushStatuses } = createFixture()
   plan(TOR, 'a', 'b', 'c')
   await clock.advance(STATUS_RETENTION_MS)
@@ -96,14 +96,14 @@ test('ServiceStatusSampler takes over from a failed reporter immediately and ret
   assert.deepEqual(flushStatuses(), ['a tor'])
 })
 
-test('ServiceStatusSampler removes the status of a withdrawn Service immediately, regardless of its reporter', () => {
+test('a speaker removes the ServiceBGPStatus of a withdrawn Service immediately, whichever node is assigned to report it', () => {
   const { plan, flushStatuses } = createFixture()
   plan(TOR, 'a', 'b', 'c')
   plan(null, 'a', 'b')
   assert.deepEqual(flushStatuses(), ['c tor'])
 })
 
-test('ServiceStatusSampler stops sampling only when the total falls to half the limit', async () => {
+test('a speaker goes back to writing ServiceBGPStatus for all Services only when the total falls to half the limit', async () => {
   const { clock, plan, flushStatuses, shrink } = createFixture()
   plan(TOR, 'a', 'b', 'c')
   await clock.advance(STATUS_RETENTION_MS)
@@ -126,7 +126,7 @@ test('ServiceStatusSampler cancels its timers on close', () => {
   assert.equal(clock.pendingTimerCount, 0)
 })
 
-test('ServiceStatusSampler writes for all Services again when the memberlist shrinks, without a replan', () => {
+test('a speaker writes ServiceBGPStatus for all its Services again when the memberlist shrinks, without a replan', () => {
   const { sampler, plan, flushStatuses, shrink } = createFixture()
   plan(TOR, 'a', 'b', 'c')
   assert.deepEqual(flushStatuses(), ['a tor'])

@@ -43,7 +43,7 @@ function buildName(change: object, node = 'n'): string {
   return [...buildSessionStates({ ...SAMPLE_PEER_STATS, node, configured }).keys()].join()
 }
 
-test('buildSessionStates changes the object name when the labels change, and keeps it valid for long node names', () => {
+test("buildSessionStates changes a BGPSessionState's name when its labels change, and keeps the name valid for long node names", () => {
   const names = [buildName({}), buildName({ vrf: 'red' }), buildName({ address: null, interface: 'eth0' })]
   assert.equal(new Set(names).size, 3)
   assert.match(buildName({}, `${'a'.repeat(239)}.b`), /^a{239}-[0-9a-f]{8}$/)
@@ -116,7 +116,7 @@ function createFixture(leftovers: Readonly<Record<string, BgpSessionStatus>> = {
   return { clock, states, setState, errorCodes, lines, takeCalls: () => calls.splice(0) }
 }
 
-test('SessionStateReconciler writes BFD timers that change without an event', async () => {
+test('SessionStateReconciler writes BFD timers to the BGPSessionState even if they change without a session event', async () => {
   const { clock, states, setState, takeCalls } = createFixture()
   const state = { ...UP, bfdStatus: 'up', bfdDetectionTime: '900ms' }
   states.start()
@@ -207,7 +207,7 @@ const TIMELINE_CASES: Readonly<{
   },
 ]
 for (const { name, timeline, written } of TIMELINE_CASES) {
-  test(`SessionStateReconciler ${name}`, async () => {
+  test(`when maintaining BGPSessionState objects, SessionStateReconciler ${name}`, async () => {
     const { clock, states, setState, takeCalls } = createFixture()
     states.start()
     for (let second = 0; second < 400; second++) {
@@ -237,7 +237,7 @@ test('SessionStateReconciler limits a flapping session to about four writes a mi
   assert.match(takeCalls().at(-1) ?? '', /Active for good$/)
 })
 
-test("SessionStateReconciler keeps a previous process's correct object and deletes its obsolete one", async () => {
+test('SessionStateReconciler keeps a correct BGPSessionState left by a previous process and deletes an obsolete one', async () => {
   const { clock, states, setState, takeCalls } = createFixture({ 'n-tor': UP, 'n-gone': UP })
   setState(UP)
   assert.deepEqual(takeCalls(), [])

@@ -17,7 +17,7 @@ const CASES = [
   { name: 'does not delay writes long after a bulk change', plans: [2000], idleMs: 60_000, delaysMs: [0] },
 ]
 for (const { name, plans, idleMs, delaysMs } of CASES) {
-  test(`StatusWriteHoldOff ${name}`, async () => {
+  test(`the speaker's hold-off for status writes ${name}`, async () => {
     const clock = new SimClock()
     const holdOff = new StatusWriteHoldOff(clock)
     const measuredMs: number[] = []

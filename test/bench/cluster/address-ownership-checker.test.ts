@@ -58,7 +58,7 @@ const CASES: Readonly<{ name: string; events: WatchEvent[]; violations: string[]
   },
 ]
 for (const { name, events, violations } of CASES) {
-  test(`AddressOwnershipChecker: ${name}`, () => {
+  test(`the benchmark's checker for duplicate and lost Service addresses ${name}`, () => {
     const checker = new AddressOwnershipChecker()
     for (const event of events) checker.onEvent(event)
     assert.deepEqual(checker.violations, violations)

@@ -55,7 +55,7 @@ const CASES: readonly Readonly<{
   },
 ]
 for (const { name, observed, maxMs, tolerance, isAccepted } of CASES) {
-  test(`isWithinLimit for ${name}: limit ${isAccepted ? 'kept' : 'broken'}`, () => {
+  test(`for a failure scenario with ${name}, the documented limit on client impact counts as ${isAccepted ? 'kept' : 'broken'}`, () => {
     assert.equal(isWithinLimit({ ...NO_IMPACT, ...observed }, { guide: '', maxMs }, tolerance), isAccepted)
   })
 }
@@ -70,6 +70,6 @@ test('replaceResultsTable replaces only the table and keeps the rest of the docu
   assert.equal(replaceResultsTable(next, 'Today.', ['| new |']), next)
 })
 
-test('findUndocumentedScenarios reports every scenario for an empty document', () => {
+test('the check for undocumented failure scenarios reports every scenario if the document is empty', () => {
   assert.deepEqual(findUndocumentedScenarios('', FAILURE_SCENARIOS).length, FAILURE_SCENARIOS.length)
 })

@@ -44,5 +44,6 @@ const CASES = [
 ]
 
 for (const { name, requests, movesMs, expected } of CASES) {
-  test(`findUnexplainedFailures ${name}`, () => assert.deepEqual(findUnexplainedFailures(requests, movesMs), expected))
+  test(`when classifying a test client's failed requests, findUnexplainedFailures ${name}`, () =>
+    assert.deepEqual(findUnexplainedFailures(requests, movesMs), expected))
 }

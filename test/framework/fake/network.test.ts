@@ -170,7 +170,7 @@ test('a simulated TCP connection survives packet loss by retransmitting, includi
   assert.equal(text, Array.from({ length: 50 }, (_, i) => `${i},`).join(''))
 })
 
-test('a suspended host accepts TCP connections and reads their data after it resumes', async () => {
+test('a suspended host in the simulated network accepts TCP connections and reads their data after it resumes', async () => {
   const { clock, network, log, dial } = await setUpTcp()
   network.suspend('10.0.1.2')
   const dialled = dial()
@@ -184,7 +184,7 @@ test('a suspended host accepts TCP connections and reads their data after it res
   assert.deepEqual(log, ['far hello'])
 })
 
-test('a TCP connection to a killed host stays open until the restarted host resets it', async () => {
+test('a simulated TCP connection to a killed host stays open until the restarted host resets it', async () => {
   const { clock, network, log, dial } = await setUpTcp()
   const dialled = dial()
   await clock.advance(10)

@@ -140,5 +140,8 @@ function createResetError({ address, port }: SocketAddress): OperationalError<Ne
 }
 
 function createTimeoutError({ address, port }: SocketAddress): OperationalError<NetworkErrorDetails> {
-  return new OperationalError({ code: 'timeout' }, `cannot communicate with ${address} port ${port}: connection timed out`)
+  return new OperationalError(
+    { code: 'timeout' },
+    `cannot communicate with ${address} port ${port}: connection timed out`,
+  )
 }

@@ -48,7 +48,7 @@ const REPLY_GAP_CASES: readonly Readonly<{
 ]
 
 for (const { name, claims, fromMs, toMs, expected } of REPLY_GAP_CASES) {
-  test(`ArpClaimLog.measureMaxReplyGapMs ${name}`, () => {
+  test(`the test helper that measures the longest gap between ARP replies ${name}`, () => {
     assert.equal(buildClaimLog(...claims).measureMaxReplyGapMs(IP, { fromMs, toMs }), expected)
   })
 }
@@ -73,7 +73,7 @@ const NON_OWNER_CLAIM_CASES: readonly Readonly<{ name: string; claims: string[];
 ]
 
 for (const { name, claims, expected } of NON_OWNER_CLAIM_CASES) {
-  test(`ArpClaimLog.findLastNonOwnerClaimMs ${name}`, () => {
+  test(`the test helper that finds the last ARP claim by a host other than the owner ${name}`, () => {
     assert.equal(buildClaimLog(...claims).findLastNonOwnerClaimMs(IP, { fromMs: 0, toMs: 100 }), expected)
   })
 }

@@ -20,7 +20,7 @@ const CASES: readonly Case[] = [
 ]
 
 for (const { name, onRequest, timeoutMs = 20_000, expected } of CASES) {
-  test(`the host agent's HTTP client reports ${name}`, async (context) => {
+  test(`the HTTP client of the network namespace test agent reports ${name}`, async (context) => {
     const server = createServer((socket) => socket.once('data', () => onRequest?.(socket))).listen(0, '127.0.0.1')
     await once(server, 'listening')
     const address = server.address()

@@ -11,7 +11,8 @@ const TIMELINES: Readonly<{ title: string; values: (number | string | undefined)
   { title: 'a series without samples', values: [undefined], text: '_' },
 ]
 for (const { title, values, text } of TIMELINES) {
-  test(`formatSeriesValues formats ${title}`, () => assert.equal(formatSeriesValues(values), text))
+  test(`formatSeriesValues writes ${title} in promtool's time series notation`, () =>
+    assert.equal(formatSeriesValues(values), text))
 }
 
 test('toInputSeries keeps only the samples at the given times and quotes labels as PromQL does', () => {

@@ -54,7 +54,7 @@ const MONITORS: Readonly<{ title: string; text: string; expected: string[] }>[] 
   },
 ]
 for (const { title, text, expected } of MONITORS) {
-  test(`buildScrapeConfigs ${title}`, () => {
+  test(`when converting ServiceMonitors to Prometheus scrape configurations, buildScrapeConfigs ${title}`, () => {
     const spec = { namespaceSelector: { matchNames: ['home'] }, endpoints: [{ port: 'metrics' }], ...parse(text) }
     const monitor = { apiVersion: 'v1', kind: 'ServiceMonitor', metadata: { name: 'm', namespace: 'n' }, spec }
     const targets = buildScrapeConfigs([monitor], cluster).flatMap(({ static_configs }) => static_configs)

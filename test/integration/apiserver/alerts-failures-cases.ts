@@ -53,7 +53,7 @@ for (const [title, failure] of Object.entries(buildFailureScenarios(fixture))) {
       const labelledSeries = ruleSet === 'clusters' ? series.map(relabelToSingleJob) : series
       const ruleTest = { rules: ALERT_RULE_SETS[ruleSet], series: labelledSeries, moments }
       await t.test(
-        `${ruleSet} rules fire ${alerts.join(', ') || 'no alert'}`,
+        `in the injected failure, the ${ruleSet} Prometheus rules fire ${alerts.join(', ') || 'no alert'}`,
         async () => await testAlertRules(ruleTest),
       )
     }

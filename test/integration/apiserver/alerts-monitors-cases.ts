@@ -47,7 +47,9 @@ async function assertScrapedTargets(
 }
 
 // The tests run concurrently because Prometheus needs 5 s before it scrapes its first target.
-suite('Prometheus scrape targets with the ServiceMonitors of the guides', { concurrency: true }, () => {
+suite('Prometheus discovers its scrape targets with the ServiceMonitors of third-party guides', {
+  concurrency: true,
+}, () => {
   test('1.16: one ServiceMonitor scrapes the controller and the speakers, with the job name from a Service label', async () => {
     const cluster = { services: readInstallManifests(), pods: fixture.pods }
     const configs = buildScrapeConfigs(parseYamlDocuments(readGuideBlock('1.16-service-monitor.yaml')), cluster)

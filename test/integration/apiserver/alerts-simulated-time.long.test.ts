@@ -182,7 +182,7 @@ for (const { name, isUp, ...fires } of OUTAGES) {
     { program: 'controller', alert: 'MetalLBControllerDown' },
   ] as const) {
     const [first, last] = fires[program] ?? [LAST + 1, LAST]
-    test(`when a ${program} ${name}, the chart's rules fire ${first > last ? 'no alert' : alert}`, async () => {
+    test(`when a ${program} ${name}, the Helm chart's Prometheus rules fire ${first > last ? 'no alert' : alert}`, async () => {
       const leader = new SimulatedController('192.0.2.0/27', 'minute')
       await leader.advance(LAST + 1)
       const minutes = Array.from({ length: LAST + 1 }, (_, at) => at)

@@ -79,7 +79,9 @@ async function runOutage(
   return requests
 }
 
-describe('API server outages and Service churn of 30 s', { concurrency: true }, () => {
+describe('the controller and its informers withstand API server outages and 30 s of Service churn', {
+  concurrency: true,
+}, () => {
   for (const outage of OUTAGES) {
     for (const { jitter, random } of [
       { jitter: 'short', random: 0 },

@@ -86,7 +86,7 @@ test('the API server stores the objects of the test builders, including Node and
   assert.deepEqual((await seen)?.['status'], { loadBalancer: { ingress } })
 })
 
-test('the API server keeps its objects and its address after a kill and restart', async () => {
+test("the test harness's API server keeps its objects and its address after a kill and restart", async () => {
   const firstPid = server.pid
   await server.kill()
   await assert.rejects(server.client.get('/api/v1/nodes'))

@@ -92,7 +92,7 @@ async function findDifferences(
   return found
 }
 
-test("check and the API server agree on every metallb.io object in the project's files", async (context) => {
+test("metallb check and the API server agree on the validity of every metallb.io object in the project's files", async (context) => {
   // A v1beta1 BGPPeer needs the conversion webhook, which another test covers.
   const cases = collectFileCases().filter(
     ({ object }) => object['apiVersion'] !== 'metallb.io/v1beta1' || object['kind'] !== 'BGPPeer',
@@ -101,7 +101,7 @@ test("check and the API server agree on every metallb.io object in the project's
   assert.deepEqual(await findDifferences(cases), [])
 })
 
-test("check rejects no LoadBalancer Service in the project's files that the API server accepts", async (context) => {
+test("metallb check rejects no LoadBalancer Service in the project's files that the API server accepts", async (context) => {
   const cases = collectServiceCases()
   context.diagnostic(`${cases.length} objects`)
   assert.deepEqual(await findDifferences(cases, isFalsePositive), [])
@@ -147,7 +147,7 @@ const YAML_CASES: readonly Readonly<{ name: string; text: string; isRejected: bo
   { name: 'a duplicate key', text: `${POOL}kind: IPAddressPool\n`, isRejected: false },
 ]
 for (const { name, text, isRejected } of YAML_CASES) {
-  test(`check and kubectl agree on the validity of ${name}`, async () => {
+  test(`metallb check and kubectl agree on the validity of a manifest with ${name}`, async () => {
     const offline = await getCheckErrors(text, 'text.yaml')
     const args = ['apply', '--dry-run=server', '--validate=strict', `--kubeconfig=${server.kubeconfig}`, '-f', '-']
     const { status, stderr } = spawnSync(server.kubectl, args, { encoding: 'utf8', input: text })

@@ -93,7 +93,7 @@ const STATS: readonly Readonly<{ dashboard: GrafanaDashboard; title: string; val
   { dashboard: ROUTERS, title: 'Routes sent', value: 8 },
 ]
 for (const { dashboard, title, value } of STATS) {
-  test(`the dashboard stat ${title} shows ${value}`, async () => {
+  test(`the Grafana dashboard's stat panel ${title} shows the value ${value}`, async () => {
     assert.deepEqual(await queryTableRows(dashboard, title), [['', value]])
   })
 }

@@ -7,4 +7,4 @@ test('doctor detects cluster problems and prints commands that fix them', () => 
 test('speakers detect node problems and report commands that fix them', () =>
   runTestsWithHosts('doctor-nodes-cases.ts'))
 
-test('L2 probe results of the speakers are reported to users', () => runTestsWithHosts('l2-probe-cases.ts'))
+test("the results of the speakers' ARP/NDP probes are reported to users", () => runTestsWithHosts('l2-probe-cases.ts'))

@@ -192,7 +192,7 @@ test('drain keeps announcing an address that no other node can announce, and exi
   assert.equal(status, 1)
 })
 
-test('the plugin rejects an unknown node, a missing argument and an unknown command', async () => {
+test('the kubectl plugin rejects an unknown node, a missing argument and an unknown command', async () => {
   const { status, err } = await runPlugin('drain', 'node-9')
   assert.equal(status, 2)
   assert.match(err, /no speaker of a node node-9 reports to namespace metallb-system\. See kubectl get nodes/)

@@ -114,7 +114,7 @@ test("explain accepts kubectl's ways of naming a Service, and the version and pe
   assert.match((await run(PLUGIN_PATH, 'peers')).out, /^No BGP sessions found/)
 })
 
-test('check validates a manifest file against the live cluster', async () => {
+test('metallb check validates a manifest file against the live cluster', async () => {
   const file = join(dirname(server.kubeconfig), 'change.json')
   const runCheck = async (object: Manifest) => {
     writeFileSync(file, JSON.stringify(object))
@@ -148,7 +148,7 @@ test('explain, status and doctor escape terminal control characters in tenant in
   await server.client.delete(hostile)
 })
 
-test('status shows the leader, pool usage and configuration errors', async () => {
+test('kubectl metallb status shows the leader, pool usage and configuration errors', async () => {
   await applyManifests(server.client, [
     buildMetallbObject('IPAddressPool', 'wrong', { addresses: ['192.168.1.240-192.168.1.241'] }),
   ])

@@ -219,7 +219,7 @@ async function annotate(name: string, annotations: Readonly<Record<string, strin
   await getCluster(name).server.client.request('PATCH', `${GLOBAL}/demo`, content)
 }
 
-test("each fleet controller reports the fleet's state and publishes the rank of its routes to its speakers", async () => {
+test("each fleet controller reports the fleet's state and publishes its cluster's BGP route preference to its speakers", async () => {
   await applyAll(buildFailoverService('a', 'b'))
   for (const name of ['a', 'b']) {
     const status = await waitForStatusMessage(name, 'a serves; b is on standby')
@@ -232,7 +232,7 @@ test("each fleet controller reports the fleet's state and publishes the rank of 
   await waitForRank('b', '2')
 })
 
-test('the order of spec.clusters determines the ranks, and clusters with different specs report the mismatch', async () => {
+test("the order of spec.clusters determines the clusters' route preferences, and clusters with different specs report the mismatch", async () => {
   await getCluster('a').server.client.apply(buildFailoverService('b', 'a'))
   assert.match(await waitForReadyReason('a', 'SpecMismatch'), /^cluster b has a different spec\.clusters in /)
   const { spec, ...object } = buildFailoverService('b', 'a')
@@ -246,7 +246,7 @@ test('the order of spec.clusters determines the ranks, and clusters with differe
   await waitForRank('a', '1')
 })
 
-test('a drained cluster gets a worse rank and keeps it when another fleet controller replica takes over', async () => {
+test('a drained cluster gets a lower BGP route preference and keeps it when another fleet controller replica takes over', async () => {
   await annotate('a', { 'fleet.metallb.io/drain': 'true' })
   await waitForStatusMessage('b', 'b serves; a is drained')
   await waitForRank('a', '5')
@@ -498,7 +498,7 @@ test('the fleet controller removes its annotations from the Service when the Glo
   for (const { name } of clusters) await waitForRank(name)
 })
 
-test('the fleet controller keeps the ranks when the GlobalService CRD is deleted with all its objects', async () => {
+test("the fleet controller keeps the clusters' route preferences when the GlobalService CRD is deleted with all its objects", async () => {
   await applyAll(buildFailoverService('a', 'b'))
   await waitForRank('a', '1')
   const { server, program } = getCluster('a')

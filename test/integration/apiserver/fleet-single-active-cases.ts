@@ -143,7 +143,7 @@ async function measureFailover(cluster: FleetCluster, work: () => Promise<unknow
   return `${cluster.name} responds after ${Math.round(afterMs)} ms`
 }
 
-test('in strict mode no cluster serves without the Lease Secrets, and the status reports what is missing', async () => {
+test('no cluster serves a single-active GlobalService without the Lease Secrets, and the status reports what is missing', async () => {
   await applyToClusters([a, b], [buildMetallbObject('BFDProfile', BFD_PROFILE, BFD_TIMERS)])
   for (const cluster of [a, b]) for (const { name } of ROUTERS) await setBfdProfile(cluster, name, BFD_PROFILE)
   await applyToClusters([c], unreadyBalancer)
@@ -155,7 +155,7 @@ test('in strict mode no cluster serves without the Lease Secrets, and the status
   )
 })
 
-test('in strict mode with the Lease Secrets, only the first cluster announces and all DNS servers return its address', async () => {
+test('with the Lease Secrets, only the first cluster announces a single-active GlobalService and all DNS servers return its address', async () => {
   for (const leaseCluster of [a, b, c]) {
     await leaseCluster.kubectl(['apply', '-f', LEASES])
     await leaseCluster.populateTokenSecret('metallb-leases', 'metallb-leases')
@@ -170,7 +170,7 @@ test('in strict mode with the Lease Secrets, only the first cluster announces an
   void watchRoutes()
 })
 
-test('in strict mode the active cluster keeps serving while its API server is upgraded', async () => {
+test('for a single-active GlobalService, the active cluster keeps serving while its API server is upgraded', async () => {
   await assertTrafficStays(a, async () => {
     await a.server.kill()
     await sleep(BEYOND_LEASE_MS)
@@ -179,7 +179,7 @@ test('in strict mode the active cluster keeps serving while its API server is up
   })
 })
 
-test('in strict mode the active cluster keeps serving when its API server and the witness stall for 2.7 s of every 3 s', async (t) => {
+test("a single-active GlobalService stays served when the active cluster's API server and the witness stall for 2.7 s of every 3 s", async (t) => {
   let longestRunMs = 0
   await assertTrafficStays(a, async () => {
     for (let passedMs = 0; passedMs < BEYOND_LEASE_MS; passedMs += 3000) {
@@ -196,7 +196,7 @@ test('in strict mode the active cluster keeps serving when its API server and th
   t.diagnostic(`the API servers ran for at most ${Math.round(longestRunMs)} ms at a time`)
 })
 
-test('in strict mode both clusters report slowWithdrawal and name the BGPPeer while a peer of the standby has no BFD', async () => {
+test('both clusters of a single-active GlobalService report slowWithdrawal and name the BGPPeer while a peer of the standby has no BFD', async () => {
   const peer = ROUTERS[0]?.name ?? ''
   await setBfdProfile(b, peer, null)
   for (const cluster of [b, a]) await waitForReadyReason(cluster, 'SlowWithdrawal')
@@ -211,7 +211,7 @@ test('in strict mode both clusters report slowWithdrawal and name the BGPPeer wh
   for (const cluster of [b, a]) await waitForReadyReason(cluster, 'Ready')
 })
 
-test('in strict mode the active cluster keeps serving and the standby stays passive when the link between them is cut', async () => {
+test('for a single-active GlobalService, the active cluster keeps serving and the standby stays passive when their link is cut', async () => {
   await assertTrafficStays(a, async () => {
     await partitionClusters(a, b)
     await sleep(BEYOND_LEASE_MS)
@@ -219,13 +219,13 @@ test('in strict mode the active cluster keeps serving and the standby stays pass
   })
 })
 
-test('in strict mode the standby takes over only after the speakers and DNS server of a partitioned cluster without a fleet controller have stopped', async (t) => {
+test('a standby takes over a single-active GlobalService only after a partitioned cluster without a fleet controller has stopped announcing and resolving it', async (t) => {
   t.diagnostic(await measureFailover(b, async () => await a.killFleetController()))
   assert.match(await fixture.client.run(['dig', `@${a.config.address}`, GLOBAL_HOSTNAME]), /status: SERVFAIL/)
   assert.equal((await fixture.client.fetch(`http://${getSiteAddress(a.config)}/`)).ok, false)
 })
 
-test('in strict mode a recovered cluster waits for manual failback, and takes over when the active cluster is drained', async (t) => {
+test('for a single-active GlobalService, a recovered cluster waits for manual failback, and takes over when the active one is drained', async (t) => {
   await healPartitions()
   await waitForNotAnnouncedInA('NoSpeakerOnEligibleNodes')
   await a.restartFleetController()
@@ -236,6 +236,6 @@ test('in strict mode a recovered cluster waits for manual failback, and takes ov
   t.diagnostic(await measureFailover(a, async () => await b.kubectl(['metallb', 'fleet', 'drain', 'b'])))
 })
 
-test('in strict mode the router never has routes from both clusters at once', () => {
+test('for a single-active GlobalService, the router never has routes from both clusters at once', () => {
   assert.deepEqual(announcerHistory, ['a', '', 'b', '', 'a'])
 })

@@ -64,7 +64,7 @@ const readMemberlistKey = async () =>
 const createKeyCommand =
   'kubectl create secret generic memberlist --from-literal=secretkey="$(openssl rand -base64 32)" -n metallb-system'
 
-test('1.5: creating the memberlist Secret fails and keeps the existing key if the controller ran first', async () => {
+test("1.5: in a third-party guide's setup, creating the memberlist Secret fails and keeps the existing key if the controller ran first", async () => {
   const installed = await cluster.startController({ env: { METALLB_ML_SECRET_NAME: 'memberlist' } })
   const target = { path: '/api/v1/namespaces/metallb-system/secrets', name: 'memberlist' }
   await waitForObject(cluster.client, target, (secret) => secret !== undefined, 'the Secret is created')
@@ -77,12 +77,12 @@ test('1.5: creating the memberlist Secret fails and keeps the existing key if th
   await cluster.kubectl('delete', 'secret', 'memberlist', ...SYSTEM)
 })
 
-test("1.1, 1.2: the guide's Namespace applies over the installed one", async () => {
+test("1.1, 1.2: a third-party guide's Namespace applies over the installed one", async () => {
   const { stdout } = await cluster.applyOrFail(readGuideBlock('1.1-namespace.yaml'))
   assert.equal(stdout, 'namespace/metallb-system configured\n')
 })
 
-test("1.3, 1.4: the guide's Deployment and DaemonSet apply over the installed ones and leave no installed variable or volume behind", async () => {
+test("1.3, 1.4: a third-party guide's Deployment and DaemonSet apply over the installed ones and leave no installed variable or volume behind", async () => {
   await cluster.applyOrFail(`${readGuideBlock('1.3-controller.yaml')}---\n${readGuideBlock('1.4-speaker.yaml')}`)
   const deployed = await getFirstContainer('deployment', 'controller')
   assert.equal(getNestedField(deployed, 'env'), undefined)
@@ -93,13 +93,13 @@ test("1.3, 1.4: the guide's Deployment and DaemonSet apply over the installed on
   assert.deepEqual(getNestedField(container, 'securityContext', 'capabilities'), { add: ['NET_RAW'], drop: ['ALL'] })
 })
 
-test('1.5: the user can create the memberlist Secret if none exists', async () => {
+test("1.5: in a third-party guide's setup, the user can create the memberlist Secret if none exists", async () => {
   const { status, stdout } = await cluster.run(['bash', '-c', createKeyCommand])
   assert.deepEqual([status, stdout], [0, 'secret/memberlist created\n'])
   assert.equal(Buffer.from(await readMemberlistKey(), 'base64').length, 44)
 })
 
-test("1.3: a controller with only the guide's arguments becomes leader and serves webhooks and metrics", async () => {
+test("1.3: a controller with only a third-party guide's arguments becomes leader and serves webhooks and metrics", async () => {
   const args = toStrings(getNestedField(await getFirstContainer('deployment', 'controller'), 'args'))
   controller = await cluster.startController({ args })
   const response = await fetch('http://127.0.0.1:7472/metrics')
@@ -109,7 +109,7 @@ test("1.3: a controller with only the guide's arguments becomes leader and serve
   assert.notEqual(getNestedField(lease, 'spec', 'holderIdentity') ?? '', '')
 })
 
-test('1.6: the layer 2 pools and advertisements are accepted', async () => {
+test("1.6: in a third-party guide's setup, the layer 2 pools and advertisements are accepted", async () => {
   await cluster.applyOrFail(readGuideBlock('1.6-layer2.yaml'))
   await cluster.waitForAvailableAddresses({ 'primary-pool': 51, 'secondary-pool': 41 })
 })
@@ -124,7 +124,7 @@ async function waitForAnnouncer(service: string, node: string): Promise<void> {
   })
 }
 
-test("1.4, 1.10: speakers with only the guide's environment form a memberlist and elect a node, which ServiceL2Status shows", async () => {
+test("1.4, 1.10: speakers with only a third-party guide's environment form a memberlist and elect a node, which ServiceL2Status shows", async () => {
   const nodes = [LEADERS['192.168.1.100'], LEADERS['192.168.1.160']] as const
   for (const node of nodes) await speakers.addPod(node)
   await Promise.all(nodes.map((node) => speakers.start(node)))
@@ -144,7 +144,7 @@ test("1.4, 1.10: speakers with only the guide's environment form a memberlist an
   await leader.waitForLog((line) => /announcing/.test(JSON.stringify(line)))
 })
 
-test('1.8: node labels that an L2Advertisement selects take effect without a restart', async () => {
+test("1.8: in a third-party guide's setup, node labels that an L2Advertisement selects take effect without a restart", async () => {
   const second = replaceOrFail(readGuideBlock('1.10-service.yaml'), 'primary-pool', 'secondary-pool')
   await cluster.client.create(buildEndpointSlice('second', ['worker-1']))
   await cluster.applyOrFail(replaceOrFail(second, 'test-lb-service', 'second'))
@@ -160,7 +160,7 @@ test('1.8: node labels that an L2Advertisement selects take effect without a res
   await waitForAnnouncer('test-lb-service', LEADERS['192.168.1.100'])
 })
 
-test('1.11: a cordoned node keeps announcing', async () => {
+test("1.11: in a third-party guide's setup, a cordoned node keeps announcing", async () => {
   const node = LEADERS['192.168.1.100']
   assert.equal((await cluster.kubectl('cordon', node)).stdout, `node/${node} cordoned\n`)
   await cluster.client.create(buildEndpointSlice('later', ['worker-1']))
@@ -171,14 +171,14 @@ test('1.11: a cordoned node keeps announcing', async () => {
   assert.equal((await cluster.kubectl('uncordon', node)).stdout, `node/${node} uncordoned\n`)
 })
 
-test('1.7: BGP peers, BFD profile, pool and advertisement work alongside the layer 2 configuration', async () => {
+test("1.7: in a third-party guide's setup, BGP peers, BFD profile, pool and advertisement work alongside the layer 2 configuration", async () => {
   assert.equal((await cluster.applyOrFail(readGuideBlock('1.7-bgp.yaml'))).stdout.trimEnd().split('\n').length, 5)
   await cluster.waitForConfigState('Valid')
   await cluster.applyOrFail(replaceOrFail(NEW_SERVICE, 'test-new-service', 'plain'))
   assert.equal(await cluster.waitForAddress('plain'), '10.0.100.1', 'the first pool by name is used, and .0 is skipped')
 })
 
-test('1.12: without a controller, Services keep their addresses, a new Service stays pending, and configuration changes are accepted', async () => {
+test("1.12: in a guide's setup, without a controller, Services keep their addresses, a new Service stays pending, and configuration changes are accepted", async () => {
   assert.equal((await cluster.kubectl('scale', 'deployment', 'controller', ...SYSTEM, '--replicas=0')).status, 0)
   assert.equal(await controller.stop(), 0)
   const { stdout: kept } = await cluster.run(['bash', '-c', 'kubectl get svc -A | grep LoadBalancer'])
@@ -191,7 +191,7 @@ test('1.12: without a controller, Services keep their addresses, a new Service s
   await cluster.applyOrFail(OVERLAPPING_POOL)
 })
 
-test('1.12: when three controllers start, the pending Service gets an address, others keep theirs, and earlier changes are validated', async () => {
+test("1.12: in a guide's setup, when three controllers start, the pending Service gets an address, others keep theirs, and earlier changes are validated", async () => {
   assert.equal((await cluster.kubectl('scale', 'deployment', 'controller', ...SYSTEM, '--replicas=3')).status, 0)
   // The replicas share one network namespace, so only one of them can listen on the ports.
   const others = ['--port=0', '--health-probe-port=0', '--webhook-mode=disabled']
@@ -213,7 +213,7 @@ test('1.12: when three controllers start, the pending Service gets an address, o
   await cluster.applyOrFail(readGuideBlock('1.6-layer2.yaml'))
 })
 
-test('1.9, 1.14: a partial DaemonSet is rejected as an object but works as a patch', async () => {
+test("1.9, 1.14: in a third-party guide's setup, a partial DaemonSet is rejected as an object but works as a patch", async () => {
   for (const file of ['1.9-speaker-affinity.yaml', '1.14-speaker-members.yaml']) {
     for (const verb of ['create', 'apply']) {
       const { status, stderr } = await cluster.run(['kubectl', verb, '-f', '-'], readGuideBlock(file))
@@ -245,7 +245,7 @@ test('1.9, 1.14: a partial DaemonSet is rejected as an object but works as a pat
   assert.equal(values.get('METALLB_ML_LABELS'), 'app=metallb,component=speaker')
 })
 
-test('1.14, 1.23: restarted speakers use the memberlist environment variables, and print members, states and leaders', async () => {
+test("1.14, 1.23: in a guide's setup, restarted speakers use the memberlist environment variables, and print members, states and leaders", async () => {
   const nodes = ['infra-1', 'worker-2'] as const
   const settings = { tcpTimeout: '10s', pushPullInterval: '30s', gossipInterval: '200ms', suspicionMult: 4 }
   for (const node of nodes) {
@@ -275,12 +275,12 @@ test('1.14, 1.23: restarted speakers use the memberlist environment variables, a
   }
 })
 
-test("1.13: the guide's NetworkPolicy is accepted", async () => {
+test("1.13: a third-party guide's NetworkPolicy is accepted", async () => {
   await cluster.applyOrFail(readGuideBlock('1.13-partition.yaml'))
   await cluster.kubectl('delete', 'networkpolicy', 'simulate-partition', ...SYSTEM)
 })
 
-test("1.15, 1.16: the controller and speaker Services have the label and port name that the guide's ServiceMonitor selects", async () => {
+test("1.15, 1.16: the controller and speaker Services have the label and port name that a third-party guide's ServiceMonitor selects", async () => {
   const { status, stderr } = await cluster.apply(readGuideBlock('1.16-service-monitor.yaml'))
   assert.equal(status, 1)
   assert.match(stderr, /no matches for kind "ServiceMonitor"/)
@@ -299,7 +299,7 @@ test("1.15, 1.16: the controller and speaker Services have the label and port na
   assert.deepEqual(monitored, ['controller monitoring 7472', 'speaker monitoring 7472'])
 })
 
-test('1.19: the infrastructure node gets a label and a taint that neither controller nor speaker tolerates', async () => {
+test("1.19: in a third-party guide's setup, the infrastructure node gets a label and a taint that neither controller nor speaker tolerates", async () => {
   await cluster.applyOrFail(readGuideBlock('1.19-infra-node.yaml'))
   const { metadata, spec } = await cluster.client.get('/api/v1/nodes/infra-1')
   assert.equal(metadata.labels?.['node-role.kubernetes.io/infra'], '')
@@ -314,7 +314,7 @@ test('1.19: the infrastructure node gets a label and a taint that neither contro
   }
 })
 
-test("1.20: the guide's PodDisruptionBudgets select the controller and speaker Pods", async () => {
+test("1.20: a third-party guide's PodDisruptionBudgets select the controller and speaker Pods", async () => {
   await cluster.applyOrFail(readGuideBlock('1.20-disruption-budgets.yaml'))
   for (const [kind, name] of [
     ['deployment', 'controller'],
@@ -333,7 +333,7 @@ const buildWorkload = (kind: string, name: string): Manifest => ({
   metadata: { name, namespace: 'metallb-system' },
 })
 
-test('1.22: the health check script runs as written, and reports a pending Service once corrected', async () => {
+test("1.22: a third-party guide's health check script runs as written, and reports a pending Service once corrected", async () => {
   await cluster.client.patchStatus(buildWorkload('Deployment', 'controller'), { replicas: 3, readyReplicas: 2 })
   const pods = { currentNumberScheduled: 3, desiredNumberScheduled: 3, numberMisscheduled: 0, numberReady: 3 }
   await cluster.client.patchStatus(buildWorkload('DaemonSet', 'speaker'), pods)
@@ -354,7 +354,7 @@ test('1.22: the health check script runs as written, and reports a pending Servi
   assert.match(stdout, /^WARNING: 1 LoadBalancer services are pending external IPs$/m)
 })
 
-test('1.23: the troubleshooting commands find the expected log words and objects', async () => {
+test("1.23: in a third-party guide's setup, the troubleshooting commands find the expected log words and objects", async () => {
   const logged = speakers.getSpeaker('infra-1').lines.map((line) => JSON.stringify(line))
   for (const word of ['leader', 'announce', 'arp'])
     assert.ok(
@@ -373,7 +373,7 @@ test('1.23: the troubleshooting commands find the expected log words and objects
   assert.match(stdout, /^default +test-lb-service .* 192\.168\.1\.100 .* app=test-app$/m)
 })
 
-test("1.3, 1.4: the install manifests apply over the guide's workloads, as over MetalLB, without deleting anything first", async () => {
+test("1.3, 1.4: the install manifests apply over a third-party guide's workloads, as over MetalLB, without deleting anything first", async () => {
   const { status, stdout, stderr } = await cluster.install()
   assert.equal(status, 0, stderr)
   assert.match(

@@ -76,7 +76,7 @@ async function makePeerSecrets(): Promise<void> {
   }
 }
 
-test('4.5: as written, a missing document separator merges two objects, so no L2Advertisement is created', async () => {
+test('4.5: in a third-party guide as written, a missing document separator merges two objects, so no L2Advertisement is created', async () => {
   await makeSecret('bgp-auth', 'secret')
   const [pool, advertisement, ...rest] = readGuideBlock('4.5-pools.yaml').split('---\n')
   const asWritten = [pool, `${advertisement}${rest[0]}`, ...rest.slice(1)].join('---\n')
@@ -90,7 +90,7 @@ test('4.5: as written, a missing document separator merges two objects, so no L2
   ])
 })
 
-test('4.5: once corrected, layer 2 and BGP pools both work, and automatic assignment uses the first pool by name', async () => {
+test("4.5: once a third-party guide's manifest is corrected, layer 2 and BGP pools work, and automatic assignment uses the first pool by name", async () => {
   await makeSecret('bgp-auth', 'secret')
   const { stdout } = await cluster.applyOrFail(`${readGuideBlock('4.5-pools.yaml')}---\n${PROFILE}`)
   assert.match(stdout, /^l2advertisement\.metallb\.io\/layer2-advertisement created$/m)
@@ -102,7 +102,7 @@ test('4.5: once corrected, layer 2 and BGP pools both work, and automatic assign
   await cluster.waitForConfigState('Valid')
 })
 
-test('4.6, 4.10: the configuration is invalid until the BGP password Secrets exist', async () => {
+test("4.6, 4.10: in a third-party guide's setup, the configuration is invalid until the BGP password Secrets exist", async () => {
   await cluster.applyOrFail(`${readGuideBlock('4.6-peers.yaml')}---\n${CORE}`)
   await cluster.waitForConfigState('Invalid', 'bgp-auth-primary')
   await makePeerSecrets()
@@ -111,7 +111,7 @@ test('4.6, 4.10: the configuration is invalid until the BGP password Secrets exi
   assert.equal(await cluster.waitForAddress('plain'), '10.0.3.200')
 })
 
-test('4.6: the webhook denies the primary router because the peer of 4.5 has the same address', async () => {
+test("4.6: the webhook denies a third-party guide's BGPPeer for the primary router because its earlier peer has the same address", async () => {
   await cluster.applyOrFail(readGuideBlock('4.5-pools.yaml'))
   const { status, stdout, stderr } = await cluster.apply(readGuideBlock('4.6-peers.yaml'))
   assert.equal(status, 1)
@@ -124,7 +124,7 @@ test('4.6: the webhook denies the primary router because the peer of 4.5 has the
   ])
 })
 
-test("4.7: a Service's zone label selects its pool", async () => {
+test("4.7: in a third-party guide's setup, a Service's zone label selects its pool", async () => {
   await cluster.applyOrFail(readGuideBlock('4.7-zones.yaml'))
   const buildZonalServiceYaml = (zone: string) =>
     buildServiceYaml(`in-${zone}`, `, labels: { metallb.io/zone: ${zone} }`)
@@ -137,7 +137,7 @@ test("4.7: a Service's zone label selects its pool", async () => {
   await cluster.waitForEvents('nowhere', ['Warning AllocationFailed 1'])
 })
 
-test('4.7, 4.8: the webhook denies the pools that overlap those of 4.5 and admits the other objects', async () => {
+test("4.7, 4.8: the webhook denies a third-party guide's pools that overlap its earlier pools, and admits its other objects", async () => {
   await cluster.applyOrFail(readGuideBlock('4.5-pools.yaml'))
   const zones = await cluster.apply(readGuideBlock('4.7-zones.yaml'))
   assert.deepEqual([zones.status, zones.stdout], [1, 'l2advertisement.metallb.io/zone-aware-advertisement created\n'])
@@ -149,7 +149,7 @@ test('4.7, 4.8: the webhook denies the pools that overlap those of 4.5 and admit
   assert.match(classes.stdout, /^ipaddresspool\.metallb\.io\/external-pool created\nservice\/internal-app created$/m)
 })
 
-test('4.8, 4.15: load balancer classes under metallb.io/ are handled without a flag', async () => {
+test("4.8, 4.15: in a third-party guide's setup, load balancer classes under metallb.io/ are handled without a flag", async () => {
   await cluster.applyOrFail(`${readGuideBlock('4.8-classes.yaml')}---\n${L2_ADVERTISEMENT_FOR_ALL}`)
   assert.equal(await cluster.waitForAddress('internal-app'), '10.0.3.100')
   await cluster.applyOrFail(readGuideBlock('4.15-frontends.yaml'))
@@ -162,14 +162,14 @@ test('4.8, 4.15: load balancer classes under metallb.io/ are handled without a f
 const isUnannounced = (service: Manifest | undefined) =>
   formatCondition(service, 'Announced') === 'False noMatchingAdvertisement'
 
-test('4.8: as written, without an advertisement, the Service gets an address and reports that it is not announced', async () => {
+test('4.8: in a third-party guide that omits the advertisement, the Service gets an address and reports that it is not announced', async () => {
   await cluster.applyOrFail(readGuideBlock('4.8-classes.yaml'))
   assert.equal(await cluster.waitForAddress('internal-app'), '10.0.3.100')
   const target = { path: '/api/v1/namespaces/default/services', name: 'internal-app' }
   await waitForObject(cluster.client, target, isUnannounced, 'the Service reports noMatchingAdvertisement')
 })
 
-test("4.16: allocation fails for database Services without the pool's label, and the message names the label", async () => {
+test("4.16: in a third-party guide's setup, allocation fails for database Services without the pool's label, and the message names the label", async () => {
   await cluster.applyOrFail(`${readGuideBlock('4.8-classes.yaml')}---\n${L2_ADVERTISEMENT_FOR_ALL}`)
   await cluster.applyOrFail(readGuideBlock('4.16-databases.yaml'))
   for (const name of ['postgresql-primary-lb', 'postgresql-readonly-lb']) {
@@ -181,7 +181,7 @@ test("4.16: allocation fails for database Services without the pool's label, and
   for (const message of messages) assert.match(message, /metallb\.io\/class/)
 })
 
-test("4.16: database Services with the pool's label get their requested addresses", async () => {
+test("4.16: in a third-party guide's setup, database Services with the pool's label get their requested addresses", async () => {
   await cluster.applyOrFail(`${readGuideBlock('4.8-classes.yaml')}---\n${L2_ADVERTISEMENT_FOR_ALL}`)
   await cluster.applyOrFail(
     readGuideBlock('4.16-databases.yaml').replaceAll(/^ {2}annotations:/gm, `${INTERNAL_LABEL}$&`),
@@ -190,7 +190,7 @@ test("4.16: database Services with the pool's label get their requested addresse
   assert.equal(await cluster.waitForAddress('postgresql-readonly-lb'), '10.0.3.111')
 })
 
-test('4.9: the NetworkPolicies select the MetalLB Pods, and are accepted as written and with API server traffic allowed', async () => {
+test("4.9: in a guide's setup, the NetworkPolicies select the MetalLB Pods, and are accepted as written and with API server traffic allowed", async () => {
   await cluster.applyOrFail(readGuideBlock('4.9-network-policies.yaml'))
   const relaxed = replaceOrFail(
     readGuideBlock('4.9-network-policies.yaml'),
@@ -222,7 +222,7 @@ for (const { block, file, name } of [
   { block: '4.11', file: '4.11-speaker-hardened.yaml', name: 'metallb-speaker-hardened' },
   { block: '4.20', file: '4.20-speaker-optimized.yaml', name: 'metallb-speaker-optimized' },
 ] as const) {
-  test(`${block}: a partial DaemonSet is rejected as an object but works as a patch`, async () => {
+  test(`${block}: a third-party guide's partial DaemonSet is rejected as an object but works as a patch`, async () => {
     const { status, stderr } = await cluster.apply(readGuideBlock(file))
     assert.equal(status, 1)
     assert.match(stderr, new RegExp(`"${name}" is invalid`))
@@ -236,7 +236,7 @@ for (const { block, file, name } of [
   })
 }
 
-test('4.11, 4.20: the patched speaker DaemonSet has the expected security context, mounts and scheduling', async () => {
+test("4.11, 4.20: in a third-party guide's setup, the patched speaker DaemonSet has the expected security context, mounts and scheduling", async () => {
   const { stdout } = await cluster.kubectl('get', 'daemonset', 'speaker', '-n', 'metallb-system', '-o', 'json')
   const { spec } = JSON.parse(stdout).spec.template
   const [container] = spec.containers
@@ -254,7 +254,7 @@ test('4.11, 4.20: the patched speaker DaemonSet has the expected security contex
   assert.equal(spec.priorityClassName, 'system-node-critical')
 })
 
-test('4.12: the API server rejects ServiceMonitors when the Prometheus operator is not installed', async () => {
+test("4.12: in a third-party guide's setup, the API server rejects ServiceMonitors when the Prometheus operator is not installed", async () => {
   const { status, stderr } = await cluster.apply(readGuideBlock('4.12-service-monitors.yaml'))
   assert.equal(status, 1)
   assert.match(stderr, /no matches for kind "ServiceMonitor" in version "monitoring\.coreos\.com\/v1"/)

@@ -31,14 +31,14 @@ beforeEach(async () => await cluster.clear())
 const splitLines = (text: string) => text.trimEnd().split('\n')
 const splitColumns = (text: string) => splitLines(text).map((line) => line.trimEnd().split(/ {2,}/))
 
-test('2.3: the verification commands list the installed CRDs and succeed without Pods', async () => {
+test("2.3: in a third-party guide's setup, the verification commands list the installed CRDs and succeed without Pods", async () => {
   const { status, stdout } = await cluster.run(['bash', '-c', 'kubectl get crd | grep metallb'])
   assert.equal(status, 0)
   assert.ok(splitLines(stdout).length >= 9, stdout)
   assert.equal((await cluster.kubectl('get', 'pods', '-n', 'metallb-system')).status, 0)
 })
 
-test('2.4, 2.5: both pools are created with eleven available addresses each', async () => {
+test("2.4, 2.5: in a third-party guide's setup, both pools are created with eleven available addresses each", async () => {
   await cluster.applyOrFail(readGuideBlock('2.4-pools.yaml'))
   await cluster.waitForAvailableAddresses({ 'development-pool': 11, 'production-pool': 11 })
   const { stdout } = await cluster.kubectl('get', 'ipaddresspools', '-n', 'metallb-system')
@@ -49,7 +49,7 @@ test('2.4, 2.5: both pools are created with eleven available addresses each', as
   ])
 })
 
-test('2.6, 2.7, 2.14: three BGPPeers with one source address are accepted and shown by kubectl', async () => {
+test("2.6, 2.7, 2.14: in a third-party guide's setup, three BGPPeers with one source address are accepted and shown by kubectl", async () => {
   await cluster.applyOrFail(readGuideBlock('2.4-pools.yaml') + '---\n' + PRODUCTION)
   assert.equal(splitLines((await cluster.applyOrFail(readGuideBlock('2.6-peers.yaml'))).stdout).length, 3)
   const peers = await cluster.kubectl('get', 'bgppeers', '-n', 'metallb-system')
@@ -70,7 +70,7 @@ test('2.6, 2.7, 2.14: three BGPPeers with one source address are accepted and sh
   assert.match(services.stdout, /^default +critical-service +LoadBalancer +[\d.]+ +192\.168\.1\.240 /)
 })
 
-test('2.16: the controller logs a line containing bgp for a BGPPeer, and kubectl describe shows the peer', async () => {
+test("2.16: in a third-party guide's setup, the controller logs a line containing bgp for a BGPPeer, and kubectl describe shows the peer", async () => {
   await cluster.applyOrFail(readGuideBlock('2.6-peers.yaml'))
   await controller.waitForLog(({ msg, object }) => /bgp/i.test(msg) && String(object).endsWith('/router-1'))
   const { status, stdout } = await cluster.kubectl('describe', 'bgppeer', '-n', 'metallb-system', 'router-1')
@@ -78,7 +78,7 @@ test('2.16: the controller logs a line containing bgp for a BGPPeer, and kubectl
   assert.match(stdout, /Peer Address: +192\.168\.1\.1$/m)
 })
 
-test('2.8a, 2.8b: the webhook denies an aggregate that is wider than its pool and admits the other advertisement', async () => {
+test("2.8a, 2.8b: in a third-party guide's setup, the webhook denies an aggregate that is wider than its pool and admits the other advertisement", async () => {
   await cluster.applyOrFail(readGuideBlock('2.4-pools.yaml'))
   const { status, stdout, stderr } = await cluster.apply(readGuideBlock('2.8-advertisements.yaml'))
   assert.equal(status, 1)
@@ -99,7 +99,7 @@ test('2.8a, 2.8b: the webhook denies an aggregate that is wider than its pool an
   await cluster.waitForConfigState('Valid')
 })
 
-test('2.9: the webhook denies per-node BGPPeers when cluster-wide peers have the same addresses', async () => {
+test("2.9: in a third-party guide's setup, the webhook denies per-node BGPPeers when cluster-wide peers have the same addresses", async () => {
   await cluster.applyOrFail(readGuideBlock('2.6-peers.yaml'))
   const { status, stdout, stderr } = await cluster.apply(readGuideBlock('2.9-node-peers.yaml'))
   assert.deepEqual([status, stdout], [1, ''])
@@ -110,16 +110,16 @@ test('2.9: the webhook denies per-node BGPPeers when cluster-wide peers have the
   }
 })
 
-test('2.9: per-node BGPPeers are admitted when applied alone', async () => {
+test("2.9: in a third-party guide's setup, per-node BGPPeers are admitted when applied alone", async () => {
   assert.equal(splitLines((await cluster.applyOrFail(readGuideBlock('2.9-node-peers.yaml'))).stdout).length, 3)
 })
 
-test('2.10: a second BGPAdvertisement with the same localPref does not conflict', async () => {
+test("2.10: in a third-party guide's setup, a second BGPAdvertisement with the same localPref does not conflict", async () => {
   await cluster.applyOrFail(readGuideBlock('2.4-pools.yaml') + '---\n' + PRODUCTION)
   await cluster.applyOrFail(readGuideBlock('2.10-ecmp.yaml'))
 })
 
-test('2.12: the webhook admits a BGPPeer with a missing BFDProfile, and the configuration is invalid until the profile exists', async () => {
+test("2.12: in a guide's setup, the webhook admits a BGPPeer with a missing BFDProfile, and the configuration is invalid until the profile exists", async () => {
   await cluster.applyOrFail(readGuideBlock('2.4-pools.yaml') + '---\n' + readGuideBlock('2.6-peers.yaml'))
   const { stdout } = await cluster.applyOrFail(readGuideBlock('2.12-graceful.yaml'))
   assert.equal(stdout, 'bgppeer.metallb.io/router-1 configured\n')
@@ -134,7 +134,7 @@ test('2.12: the webhook admits a BGPPeer with a missing BFDProfile, and the conf
   await cluster.waitForConfigState('Valid')
 })
 
-test('2.13: a BFDProfile and its peer are admitted, unless another peer has the same address', async () => {
+test("2.13: in a third-party guide's setup, a BFDProfile and its peer are admitted, unless another peer has the same address", async () => {
   assert.equal(splitLines((await cluster.applyOrFail(readGuideBlock('2.13-bfd.yaml'))).stdout).length, 2)
   await cluster.clear()
   await cluster.applyOrFail(readGuideBlock('2.6-peers.yaml'))
@@ -143,7 +143,7 @@ test('2.13: a BFDProfile and its peer are admitted, unless another peer has the 
   for (const word of ['router-1-bfd', 'peersShareAddress', '192.168.1.1']) assert.ok(stderr.includes(word), stderr)
 })
 
-test('2.15: the monitoring script lists peers, Services and pools', async () => {
+test("2.15: a third-party guide's monitoring script lists peers, Services and pools", async () => {
   await cluster.applyOrFail(
     [readGuideBlock('2.4-pools.yaml'), readGuideBlock('2.6-peers.yaml'), PRODUCTION].join('---\n'),
   )
@@ -171,7 +171,7 @@ for (const { name, others } of [
   })
 }
 
-test('2.19: the webhook denies a second localPref for the same routes, and admits it alone', async () => {
+test("2.19: in a third-party guide's setup, the webhook denies a second localPref for the same routes, and admits it alone", async () => {
   await cluster.applyOrFail(
     [readGuideBlock('2.4-pools.yaml'), readGuideBlock('2.6-peers.yaml'), PRODUCTION].join('---\n'),
   )
@@ -183,7 +183,7 @@ test('2.19: the webhook denies a second localPref for the same routes, and admit
   await cluster.applyOrFail(readGuideBlock('2.19-prepend.yaml'))
 })
 
-test('2.21: a pinned Service gets its address and a warning for each of its three deprecated annotations', async () => {
+test("2.21: in a third-party guide's setup, a pinned Service gets its address and a warning for each of its three deprecated annotations", async () => {
   await cluster.applyOrFail([readGuideBlock('2.4-pools.yaml'), PRODUCTION].join('---\n'))
   await cluster.applyOrFail(readGuideBlock('2.21-pinned-service.yaml'))
   assert.equal(await cluster.waitForAddress('pinned-service'), '192.168.1.241')
@@ -200,7 +200,7 @@ test('2.21: a pinned Service gets its address and a warning for each of its thre
   )
 })
 
-test("2.22: a BGPPeer's address can be patched to a wrong value and back", async () => {
+test("2.22: in a third-party guide's setup, a BGPPeer's address can be patched to a wrong value and back", async () => {
   await cluster.applyOrFail(readGuideBlock('2.6-peers.yaml'))
   for (const value of ['192.168.1.99', '192.168.1.1']) {
     const patch = JSON.stringify([{ op: 'replace', path: '/spec/peerAddress', value }])

@@ -13,7 +13,7 @@ const GUIDES = ['clusters', 'availability', 'routers', 'basics', 'enterprise'] a
 const getCasesFile = (guide: string) => join(import.meta.dirname, `guides-${guide}-cases.ts`)
 
 // The guides run concurrently because most of the time is spent starting API servers.
-suite('third-party MetalLB guides against a real API server', { concurrency: 2 }, () => {
+suite('the examples of third-party MetalLB guides work against a real API server', { concurrency: 2 }, () => {
   for (const guide of GUIDES)
     test(`the manifests and commands of the ${guide} guide have their documented outcome`, () =>
       runTestsInNamespace(getCasesFile(guide)))

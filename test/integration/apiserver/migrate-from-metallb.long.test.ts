@@ -236,7 +236,7 @@ test('the controller adopts Services from MetalLB without writing them, even if 
   assert.equal(await controller.stop(), 0)
 })
 
-test('the first change to an adopted Service adds its condition in the same write and reports deprecated annotations', async () => {
+test('the first change to a Service adopted from MetalLB adds its condition in the same write and reports deprecated annotations', async () => {
   const controller = await runLeader()
   const since = server.readAuditEvents().length
   await server.client.apply(
@@ -253,7 +253,7 @@ test('the first change to an adopted Service adds its condition in the same writ
   assert.equal(await controller.stop(), 0)
 })
 
-test("the migration guide's export lets check report real blockers and no false ones", async () => {
+test('on the objects exported as in the migration guide, metallb check reports the real migration blockers and no false ones', async () => {
   const fields = { myASN: 64500, peerASN: 64501, peerAddress: '10.0.0.2', passwordSecret: { name: 'tor-password' } }
   await applyManifests(server.client, [
     { apiVersion: 'v1', kind: 'ConfigMap', metadata: buildMetadata('bgpextras'), data: { extras: 'ip forwarding' } },

@@ -45,7 +45,7 @@ const getSessionIds = async () =>
     ),
   )
 
-test("0.9, 0.12: both routers have a session with password and BFD to each node and receive the application's route", async () => {
+test("0.9, 0.12: in a guide's setup, both routers have a session with password and BFD to each node and receive the application's route", async () => {
   await cluster.clear()
   await fixture.assignAddresses(ADDRESSES)
   await Promise.all([fixture.startRouter('router-1', ROUTER_OPTIONS), fixture.startRouter('router-2', ROUTER_OPTIONS)])
@@ -71,13 +71,13 @@ test("0.9, 0.12: both routers have a session with password and BFD to each node 
   })
 })
 
-test('0.5, 0.9: the address that is advertised over BGP also gets ARP replies', async () => {
+test("0.5, 0.9: in a third-party guide's setup, the address that is advertised over BGP also gets ARP replies", async () => {
   const arping = ['arping', '-c', '1', '-w', '5', '-I', 'eth0', '192.168.100.1']
   const output = await fixture.host('client').run(arping)
   assert.match(output, /(?:reply|bytes) from .*(?:02:00:00:00:00:0[bcd])/i)
 })
 
-test('0.9: BGP sessions stay up when the BFD profile or a community changes', async () => {
+test("0.9: in a third-party guide's setup, BGP sessions stay up when the BFD profile or a community changes", async () => {
   for (const name of ['router-1', 'router-2'] as const) await waitForBfdSessions(fixture, name, NODE_NAMES)
   await waitForBgpSessions(fixture, ALL_SESSIONS)
   const before = await getSessionIds()
@@ -89,7 +89,7 @@ test('0.9: BGP sessions stay up when the BFD profile or a community changes', as
   await waitForBfdSessions(fixture, 'router-1', NODE_NAMES)
 })
 
-test('0.24: vtysh and the speaker log show the established BGP sessions', async () => {
+test("0.24: in a third-party guide's setup, vtysh and the speaker log show the established BGP sessions", async () => {
   const { status, stdout, stderr } = await fixture.execInPod('node-2', 'vtysh', '-c', 'show bgp summary')
   assert.deepEqual([status, stderr], [0, ''])
   for (const at of [1, 2]) assert.match(stdout, new RegExp(`^10\\.0\\.0\\.${at} +4 +64501 `, 'm'))

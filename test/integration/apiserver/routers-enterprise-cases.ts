@@ -58,7 +58,7 @@ async function makeSecret(name: string, password: string): Promise<void> {
 
 const formatExpectedRoute = (node: NodeName) => `10.0.3.200/32 ${node} [65001] 65000:100`
 
-test('4.5: only the node that has the source address establishes a session, with a password from a Secret and 450 ms BFD', async () => {
+test("4.5: in a guide's setup, only the node that has the source address establishes a session, with a password from a Secret and 450 ms BFD", async () => {
   await cluster.clear()
   await fixture.assignAddresses(ADDRESSES)
   await fixture.startRouter('router-1', { ...ROUTER_OPTIONS, password: PRIMARY, nodes: ['node-1'] })
@@ -82,7 +82,7 @@ test('4.5: only the node that has the source address establishes a session, with
   }
 })
 
-test('4.5: a Service in the layer 2 pool gets ARP replies', async () => {
+test("4.5: in a third-party guide's setup, a Service in the layer 2 pool gets ARP replies", async () => {
   const address = await guideSetup.createPlainService('lan', '{ metallb.io/address-pool: layer2-pool }')
   assert.equal(address, '10.0.3.100')
   const arping = ['arping', '-c', '1', '-w', '5', '-I', 'eth0', address]
@@ -90,7 +90,7 @@ test('4.5: a Service in the layer 2 pool gets ARP replies', async () => {
   await kubectlOrFail(fixture, 'delete', 'service', 'lan')
 })
 
-test("4.17, 4.18: vtysh shows the summary and enables message logging, and nc probes the router's BGP port", async () => {
+test("4.17, 4.18: in a third-party guide's setup, vtysh shows the summary and enables message logging, and nc probes the router's BGP port", async () => {
   const summary = await fixture.execInPod('node-1', 'vtysh', '-c', 'show bgp summary')
   assert.equal(summary.status, 0)
   assert.match(summary.stdout, /^10\.0\.1\.1 +4 +65000 /m)
@@ -112,7 +112,7 @@ test("4.17, 4.18: vtysh shows the summary and enables message logging, and nc pr
   assert.equal((await fixture.execInPod('node-1', 'vtysh', '-c', 'no debug bgp neighbor 10.0.1.1')).status, 0)
 })
 
-test('4.17: the diagnostic script prints all its sections and finds port 179 closed on every node', async () => {
+test("4.17: a third-party guide's diagnostic script prints all its sections and finds port 179 closed on every node", async () => {
   const { status, stdout, stderr } = await runGuideScript(fixture, {
     host: 'client',
     text: readGuideBlock('4.17-diagnostics.sh'),
@@ -128,7 +128,7 @@ test('4.17: the diagnostic script prints all its sections and finds port 179 clo
   assert.equal([...stderr.matchAll(/^nc: .*179.*refused/gm)].length, 3, stderr)
 })
 
-test("4.6, 4.10: once the Secrets exist, each router has one session with the guide's timers and community alias", async () => {
+test("4.6, 4.10: once the Secrets exist, each router has one session with a third-party guide's timers and community alias", async () => {
   await cluster.clear()
   await fixture.startRouter('router-2', { ...ROUTER_OPTIONS, password: SECONDARY, nodes: ['node-2'] })
   await cluster.applyOrFail(`${readGuideBlock('4.6-peers.yaml')}---\n${CORE}`)
@@ -151,7 +151,7 @@ test("4.6, 4.10: once the Secrets exist, each router has one session with the gu
   }
 })
 
-test('4.10: changing the password in a Secret restarts only the session that uses it', async () => {
+test("4.10: in a third-party guide's setup, changing the password in a Secret restarts only the session that uses it", async () => {
   await waitForBfdSessions(fixture, 'router-1', ['node-1'])
   await waitForBfdSessions(fixture, 'router-2', ['node-2'])
   await waitForBgpSessions(fixture, { 'router-1': ['node-1'], 'router-2': ['node-2'] })

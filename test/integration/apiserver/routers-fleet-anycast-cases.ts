@@ -156,7 +156,7 @@ const setUp = async () => {
   await forEachMember(async ({ cluster }) => void (await cluster.kubectl(['apply', '-f', '-'], secrets.join('---\n'))))
 }
 
-test('with the policy all, routers spread clients over all clusters except one that fails its health check', async () => {
+test('with the GlobalService policy "all", routers spread clients over all clusters except one that fails its health check', async () => {
   await setUp()
   await applyGlobalService({})
   await waitForMessage('a, b and c serve')
@@ -191,7 +191,7 @@ test('the fleet reports clock skew, a missing Service and a missing pool while t
   await waitForMessage('a, b and c serve')
 })
 
-test('a cut link between two clusters with a witness moves no traffic', async () => {
+test('a cut link between two clusters moves no traffic if they have an external witness address', async () => {
   await applyGlobalService({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover', failback: 'manual' })
   await waitForMessage('a serves; b is on standby', [a, b])
   await waitForRouterNextHops(fixture, [a])
@@ -209,7 +209,7 @@ test('a cut link between two clusters with a witness moves no traffic', async ()
   await waitForMessage('a serves; b is on standby', [a, b])
 })
 
-test('a cluster that reaches neither its peer nor the witness is isolated and takes no traffic', async () => {
+test('a cluster that reaches neither the other cluster nor the external witness address is isolated and takes no traffic', async () => {
   await a.kubectl(['metallb', 'fleet', 'drain', 'a'])
   await a.kubectl(['metallb', 'fleet', 'undrain', 'a'])
   await waitForMessage('b serves; a can serve again and waits for its failback', [a, b])

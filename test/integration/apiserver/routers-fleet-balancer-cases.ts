@@ -60,7 +60,7 @@ after(async () => {
   await cluster?.powerOff()
 })
 
-test('0.15: the global load balancer Service gets its address, which the routers resolve by ARP', async () => {
+test("0.15: in a third-party guide's setup, the global load balancer Service gets its address, which the routers resolve by ARP", async () => {
   const hosts = await addHosts(buildClusterHostConfigs(GLOBAL_CLUSTER_PLAN))
   node = hosts.at(-1)
   cluster = await FleetCluster.start(GLOBAL_CLUSTER_PLAN, { hosts, directory: fixture.directory })
@@ -76,7 +76,7 @@ test('0.15: the global load balancer Service gets its address, which the routers
   for (const { router } of fixture.routers) await router.host.run(['ip', 'route', 'add', ADDRESS, 'dev', 'eth0'])
 })
 
-test('0.14: nginx rejects the NGINX Plus health_check directive, and without it proxies clients to cluster a', async () => {
+test("0.14: in a third-party guide's setup, nginx rejects the NGINX Plus health_check directive, and without it proxies clients to cluster a", async () => {
   const directory = createScratchDirectory('nginx')
   const file = join(directory, 'nginx.conf')
   const written = getNestedString(parse(readGuideBlock('0.14-nginx-global-lb.yaml')), 'data', 'nginx.conf')
@@ -112,7 +112,7 @@ async function followScaling(): Promise<void> {
   await client.apply(buildDemoEndpointSlice(primary.cluster.config))
 }
 
-test('0.23: every request gets a response while the failover script scales cluster a down and up again', async () => {
+test("0.23: every request gets a response while a third-party guide's failover script scales cluster a down and up again", async () => {
   const { guideCluster } = primary
   await guideCluster.kubectl('config', 'rename-context', 'lab', 'cluster-a')
   const script = join(import.meta.dirname, 'guides/0.23-failover.sh')
@@ -132,7 +132,7 @@ test('0.23: every request gets a response while the failover script scales clust
   assert.match(afterwards, /^[bc]*a+$/)
 })
 
-test('0.18: the health check script finds three healthy clusters, and two after one loses its last Pod', async () => {
+test("0.18: a third-party guide's health check script finds three healthy clusters, and two after one loses its last Pod", async () => {
   const script = join(createScratchDirectory('script'), 'health-check.sh')
   writeFileSync(
     script,

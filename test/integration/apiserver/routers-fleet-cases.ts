@@ -21,14 +21,14 @@ import {
 const [primary] = members
 assert.ok(primary)
 
-test('0.5, 0.6, 0.7, 0.8: each of three running clusters has its own pool of 50 addresses', async () => {
+test("0.5, 0.6, 0.7, 0.8: in a third-party guide's setup, each of three running clusters has its own pool of 50 addresses", async () => {
   await forEachMember(async (member) => {
     await member.guideCluster.applyOrFail(buildPoolYaml(member))
     await member.guideCluster.waitForAvailableAddresses({ [`cluster-${member.letter}-pool`]: 50 })
   })
 })
 
-test('0.9, 0.10, 0.11, 0.12: both routers have sessions with all nodes of all clusters, with passwords and BFD', async () => {
+test("0.9, 0.10, 0.11, 0.12: in a third-party guide's setup, both routers have sessions with all nodes of all clusters, with passwords and BFD", async () => {
   await forEachMember(async (member) => void (await member.guideCluster.applyOrFail(buildBgpYaml(member))))
   const nodes = members.flatMap(({ cluster }) => cluster.config.nodes)
   const wanted = nodes.map(({ address }) => address).toSorted()
@@ -50,7 +50,7 @@ test('0.9, 0.10, 0.11, 0.12: both routers have sessions with all nodes of all cl
   }
 })
 
-test('0.16, 0.17: the application of each cluster has an address there, and the client reaches all three', async () => {
+test("0.16, 0.17: a third-party guide's application gets an address in each of three clusters, and the client reaches all three", async () => {
   await forEachMember(async (member) => {
     await member.guideCluster.client.apply(buildDemoEndpointSlice(member.cluster.config))
     await member.guideCluster.applyOrFail(buildDemoAppYaml(member))
@@ -61,7 +61,7 @@ test('0.16, 0.17: the application of each cluster has an address there, and the 
   for (const { letter, first } of members) assert.equal(await fetchRespondingCluster(`192.168.100.${first}`), letter)
 })
 
-test('0.16, 0.17: the client reaches the application of each cluster at the address that it requests', async () => {
+test("0.16, 0.17: in a third-party guide's setup, the client reaches the application of each cluster at the address that it requests", async () => {
   await forEachMember(async (member) => {
     const address = `192.168.100.${member.chosen}`
     await member.guideCluster.applyOrFail(buildDemoAppYaml(member, address))
@@ -72,7 +72,7 @@ test('0.16, 0.17: the client reaches the application of each cluster at the addr
   for (const { letter, chosen } of members) assert.equal(await fetchRespondingCluster(`192.168.100.${chosen}`), letter)
 })
 
-test('0.25: kubectl shows the address of the Service in each cluster', async () => {
+test("0.25: in a third-party guide's setup, kubectl shows the address of the Service in each cluster", async () => {
   const template =
     '{range .items[?(@.spec.type=="LoadBalancer")]}{.metadata.namespace}/{.metadata.name}: {.status.loadBalancer.ingress[0].ip}{"\\n"}{end}'
   await forEachMember(async ({ guideCluster, chosen }) => {
@@ -81,7 +81,7 @@ test('0.25: kubectl shows the address of the Service in each cluster', async () 
   })
 })
 
-test('0.26: a node of one cluster reaches the application of another one', async () => {
+test("0.26: in a third-party guide's setup, a node of one cluster reaches the application of another one", async () => {
   const command = ['nc', '-w', '5', '-zv', '192.168.100.60', '80']
   const { status, stderr } = await primary.guideCluster.run(['ip', 'netns', 'exec', 'a-1', ...command])
   assert.equal(status, 0, stderr)

@@ -74,7 +74,7 @@ async function waitForClusterLabels(expr: string, count: number): Promise<string
 /** Federation adds the `cluster` label, so the metrics of the local cluster have none. */
 const ALL_CLUSTER_LABELS = ['cluster-b', 'cluster-c', 'none']
 
-test('0.21: the Prometheus of one cluster federates the metrics of all three', async () => {
+test("0.21: with a third-party guide's configuration, the Prometheus of one cluster federates the metrics of all three clusters", async () => {
   const hosts = join(createScratchDirectory('names'), 'hosts')
   const names = members.map(({ letter }, at) => `${ADDRESSES[at]} prometheus-cluster-${letter}.monitoring.svc\n`)
   writeFileSync(hosts, names.join(''))
@@ -87,7 +87,7 @@ test('0.21: the Prometheus of one cluster federates the metrics of all three', a
   assert.deepEqual(await waitForClusterLabels('up{job="metallb"} == 1', 9), ALL_CLUSTER_LABELS)
 })
 
-test('0.22: the multi-cluster dashboard shows all three clusters', async () => {
+test("0.22: in a third-party guide's setup, the multi-cluster dashboard shows all three clusters", async () => {
   const { panels } = parseDashboard(
     getNestedString(parse(readGuideBlock('0.22-grafana.yaml')), 'data', 'metallb-multicluster.json'),
   )
@@ -106,7 +106,7 @@ async function getAlertSummaries(): Promise<string> {
   return [...new Set(alerts.map(({ annotations }) => annotations['summary']))].join()
 }
 
-test('0.21: the alert for a lost cluster names that cluster', async () => {
+test("0.21: in a third-party guide's setup, the alert for a lost cluster names that cluster", async () => {
   const [, , lost] = members
   await lost?.cluster.powerOff()
   const expected = 'MetalLB is down on cluster cluster-c'

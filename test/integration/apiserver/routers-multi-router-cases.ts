@@ -51,7 +51,7 @@ test('three speakers and three third-party routers start for the multi-router gu
   ])
 })
 
-test('2.6: only the node that has the source address connects to the three routers', async () => {
+test("2.6: in a third-party guide's setup, only the node that has the source address connects to the three routers", async () => {
   await guideSetup.applyBgpScenario(readGuideBlock('2.6-peers.yaml'))
   await waitForBgpSessions(fixture, firstNodeOnly)
   for (const node of ['node-2', 'node-3'] as const) {
@@ -67,11 +67,11 @@ test('2.6: only the node that has the source address connects to the three route
   assert.deepEqual([timers['bgpTimerHoldTimeMsecs'], timers['bgpTimerKeepAliveIntervalMsecs']], [90_000, 30_000])
 })
 
-test('2.8a, 2.18: all three routers receive the address with its community', async () => {
+test("2.8a, 2.18: in a third-party guide's setup, all three routers receive the address with its community", async () => {
   await waitForRoutes(fixture, expectedRoutes)
 })
 
-test('2.6: a wrong password takes down the session with that router only', async () => {
+test("2.6: in a third-party guide's setup, a wrong password takes down the session with that router only", async () => {
   const session = await getBgpSessionId(fixture, 'router-1', 'node-1')
   await setPassword('another')
   await waitForBgpSessions(fixture, { ...firstNodeOnly, 'router-3': [] })
@@ -85,7 +85,7 @@ test('2.6: a wrong password takes down the session with that router only', async
   assert.equal(await getBgpSessionId(fixture, 'router-1', 'node-1'), session)
 })
 
-test('2.8b: with a wide enough pool, an aggregate is advertised to two of the routers', async () => {
+test("2.8b: in a third-party guide's setup, with a wide enough pool, an aggregate is advertised to two of the routers", async () => {
   await cluster.applyOrFail(
     replaceOrFail(readGuideBlock('2.4-pools.yaml'), '192.168.2.240-192.168.2.250', '192.168.2.0/24'),
   )
@@ -97,7 +97,7 @@ test('2.8b: with a wide enough pool, an aggregate is advertised to two of the ro
   await waitForRoutes(fixture, expectedRoutes)
 })
 
-test('2.20, 4.2: an FRR route map sets the local preference based on the advertised community', async () => {
+test("2.20, 4.2: in a third-party guide's setup, an FRR route map sets the local preference based on the advertised community", async () => {
   const policy = buildRouteMapConfig(fixture.getAddress('node-1'))
   assert.deepEqual(await getLocalPrefs('router-1'), [null])
   await configureFrr(fixture, 'router-1', policy)
@@ -106,7 +106,7 @@ test('2.20, 4.2: an FRR route map sets the local preference based on the adverti
   await waitUntilTrue('router-1 has no policy', async () => (await getLocalPrefs('router-1')).join() === '')
 })
 
-test('2.21: a pinned Service is announced only by nodes that have one of its endpoints', async () => {
+test("2.21: in a third-party guide's setup, a pinned Service is announced only by nodes that have one of its endpoints", async () => {
   await cluster.client.apply(buildEndpointSlice('pinned-service', ['node-1']))
   await cluster.applyOrFail(readGuideBlock('2.21-pinned-service.yaml'))
   assert.equal(await cluster.waitForAddress('pinned-service'), '192.168.1.241')
@@ -119,13 +119,13 @@ test('2.21: a pinned Service is announced only by nodes that have one of its end
   await kubectlOrFail(fixture, 'delete', 'service', 'pinned-service')
 })
 
-test('2.17: a Service is not announced when its advertisements have conflicting localPref values', async () => {
+test("2.17: in a third-party guide's setup, a Service is not announced when its advertisements have conflicting localPref values", async () => {
   await cluster.applyOrFail(readGuideBlock('2.17-filtered.yaml'))
   await waitForRoutes(fixture, forAllRouters([]))
   assert.equal(await getSkipReason('critical-service'), 'conflictingAdvertisements')
 })
 
-test('2.17, 2.18: a filtered advertisement sends the labelled Service to two routers and an unlabelled one to none', async () => {
+test("2.17, 2.18: in a guide's setup, a filtered advertisement sends the labelled Service to two routers and an unlabelled one to none", async () => {
   await kubectlOrFail(fixture, 'delete', 'bgpadvertisement', 'production-advertisement', ...NAMESPACE_ARGS)
   await guideSetup.createPlainService('unlabelled')
   await waitForRoutes(fixture, { ...expectedRoutes, 'router-3': [] })
@@ -136,7 +136,7 @@ test('2.17, 2.18: a filtered advertisement sends the labelled Service to two rou
   await waitForRoutes(fixture, { ...expectedRoutes, 'router-3': [] })
 })
 
-test('2.19: a prepending advertisement sends a longer AS path to one router only, without localPref', async () => {
+test("2.19: in a third-party guide's setup, a prepending advertisement sends a longer AS path to one router only, without localPref", async () => {
   await kubectlOrFail(fixture, 'delete', 'bgpadvertisement', 'filtered-advertisement', ...NAMESPACE_ARGS)
   await kubectlOrFail(fixture, 'delete', 'service', 'critical-service')
   await cluster.applyOrFail(readGuideBlock('2.19-prepend.yaml'))
@@ -149,7 +149,7 @@ test('2.19: a prepending advertisement sends a longer AS path to one router only
   await kubectlOrFail(fixture, 'delete', 'service', 'unlabelled')
 })
 
-test('2.10: each router has three equal paths from three nodes when two advertisements agree', async () => {
+test("2.10: in a third-party guide's setup, each router has three equal paths from three nodes when two advertisements agree", async () => {
   await guideSetup.applyBgpScenario(readGuideBlock('2.6-peers.yaml').replaceAll(/\n {2}sourceAddress: .*/g, ''))
   await cluster.applyOrFail(readGuideBlock('2.10-ecmp.yaml'))
   await waitForBgpSessions(fixture, forAllRouters(NODE_NAMES))
@@ -167,7 +167,7 @@ const getInstalledNextHops = async () => {
   return nextHops.filter(({ fib }) => fib === true).map(({ ip }) => ip)
 }
 
-test('2.11: FRR with maximum-paths installs three ECMP next hops', async () => {
+test("2.11: in a third-party guide's setup, FRR with maximum-paths installs three ECMP next hops", async () => {
   const text = readGuideBlock('2.11-ecmp.conf')
   await configureFrr(fixture, 'router-1', replaceOrFail(text, 'maximum-paths 4', 'maximum-paths 1'))
   await waitUntilTrue('router-1 has one next hop', async () => (await getInstalledNextHops()).length === 1)

@@ -40,7 +40,7 @@ const isFresh = async () => (await fixture.router('router-1').listRoutes()).ever
 const labelNode = async (node: NodeName, text: string) =>
   await kubectlOrFail(fixture, 'label', 'node', node, '--overwrite', text)
 
-test('2.9: each router has a session with its own node, and sessions follow changes of the node labels', async () => {
+test("2.9: in a third-party guide's setup, each router has a session with its own node, and sessions follow changes of the node labels", async () => {
   await fixture.assignAddresses(LAN_ADDRESSES)
   for (const name of ['router-1', 'router-2', 'router-3'] as const)
     await fixture.startRouter(name, GUIDE_ROUTER_OPTIONS)
@@ -61,7 +61,7 @@ test('2.9: each router has a session with its own node, and sessions follow chan
   await waitForBgpSessions(fixture, { 'router-1': ['node-1'], 'router-2': ['node-2'], 'router-3': ['node-3'] })
 })
 
-test("2.12: with graceful restart, the router keeps a speaker's route while the speaker is killed and restarted", async () => {
+test("2.12: in a third-party guide's setup, with graceful restart, the router keeps a speaker's route while the speaker is killed and restarted", async () => {
   await fixture.stopRouter('router-2')
   await fixture.stopRouter('router-3')
   // FRR drops the routes as soon as BFD goes down, so the detection time must exceed the speaker's startup time.
@@ -111,7 +111,7 @@ async function cutFirstLinkAndVerify(remainingRoutes: readonly string[]): Promis
   await restoreLink()
 }
 
-test('2.13: BFD comes up, and a cut link removes the route and is reported by both sides', async () => {
+test("2.13: in a third-party guide's setup, BFD comes up, and a cut link removes the route and is reported by both sides", async () => {
   await fixture.startRouter('router-1', { ...GUIDE_ROUTER_OPTIONS, bfd: BFD })
   await guideSetup.applyBgpScenario(readGuideBlock('2.13-bfd.yaml'))
   await waitForBgpSessions(fixture, { 'router-1': NODE_NAMES })
@@ -131,7 +131,7 @@ const HA_GUIDE_PREFIX = '10.0.100.1/32'
 const formatHaRoutes = (nodes: readonly NodeName[]) =>
   nodes.map((node) => `${HA_GUIDE_PREFIX} ${node} [64512] 64512:100`)
 
-test('1.4, 1.7, 1.8: only labelled nodes have BGP sessions, with a separate password for each router', async () => {
+test("1.4, 1.7, 1.8: in a third-party guide's setup, only labelled nodes have BGP sessions, with a separate password for each router", async () => {
   await cluster.clear()
   // Restart one speaker with only the capability that the guide grants.
   await fixture.speaker('node-3').kill()
@@ -151,7 +151,7 @@ test('1.4, 1.7, 1.8: only labelled nodes have BGP sessions, with a separate pass
   await waitForRoutes(fixture, { 'router-1': formatHaRoutes(NODE_NAMES), 'router-2': formatHaRoutes(NODE_NAMES) })
 })
 
-test('1.15: the speaker exports metrics for each BGP and BFD session and logs the sessions', async () => {
+test("1.15: in a third-party guide's setup, the speaker exports metrics for each BGP and BFD session and logs the sessions", async () => {
   await waitForBfdSessions(fixture, 'router-1', NODE_NAMES)
   await waitForBfdSessions(fixture, 'router-2', NODE_NAMES)
   const bgp = { '192.168.1.1:179': 1, '192.168.1.2:179': 1 }
@@ -166,7 +166,7 @@ test('1.15: the speaker exports metrics for each BGP and BFD session and logs th
   assert.ok(logged.some((line) => /BGP|peer|session/.test(line)))
 })
 
-test("1.7, 1.22: a cut link removes that node's route from that router only, and the health check script finds the log lines", async () => {
+test("1.7, 1.22: a cut link removes that node's route from that router only, and a third-party guide's health check script finds the log lines", async () => {
   await cutFirstLinkAndVerify(formatHaRoutes(['node-2', 'node-3']))
   await waitForRoutes(fixture, { 'router-2': formatHaRoutes(NODE_NAMES) })
   await waitForBgpSessions(fixture, { 'router-1': NODE_NAMES })
@@ -180,7 +180,7 @@ test("1.7, 1.22: a cut link removes that node's route from that router only, and
   await kubectlOrFail(fixture, 'delete', 'service', 'plain')
 })
 
-test("3.9: the router receives no route while spec.peers has hostnames, and receives it with the BGPPeer's name", async () => {
+test("3.9: in a third-party guide's setup, the router receives no route while spec.peers has hostnames, and receives it with the BGPPeer's name", async () => {
   await cluster.clear()
   await fixture.stopRouter('router-2')
   await fixture.assignAddresses({ 'node-1': LAN_ADDRESSES['node-1'], 'router-1': LAN_ADDRESSES['router-1'] })

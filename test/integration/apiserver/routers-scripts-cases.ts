@@ -28,7 +28,7 @@ const [CLIENT, GATEWAY] = ['10.9.9.9/24', '10.9.9.1']
 const expectedRoutes = forAllRouters([`${SERVICE_ROUTE} node-1 [64500] 64500:100`])
 const splitLines = (text: string) => text.trimEnd().split('\n')
 
-test('2.16, 0.24: vtysh shows the BGP sessions in a speaker Pod and the planned routes in the controller Pod', async () => {
+test("2.16, 0.24: in a third-party guide's setup, vtysh shows the BGP sessions in a speaker Pod and the planned routes in the controller Pod", async () => {
   await guideSetup.applyBgpScenario(readGuideBlock('2.6-peers.yaml'))
   await waitForRoutes(fixture, expectedRoutes)
   const summary = await fixture.execInPod('node-1', 'vtysh', '-c', 'show bgp summary')
@@ -42,7 +42,7 @@ test('2.16, 0.24: vtysh shows the BGP sessions in a speaker Pod and the planned 
   assert.match(stdout, /^Events:\n(?:.*\n)*.*BGPSessionUp/m)
 })
 
-test("2.16, 0.24: the guides' kubectl logs and exec commands succeed as written", async () => {
+test("2.16, 0.24: third-party guides' kubectl logs and exec commands succeed as written", async () => {
   const commands = [
     'kubectl logs -n metallb-system -l component=controller | grep -i "bgp"',
     'kubectl exec -n metallb-system deploy/controller -- vtysh -c "show ip bgp"',
@@ -57,7 +57,7 @@ test("2.16, 0.24: the guides' kubectl logs and exec commands succeed as written"
   }
 })
 
-test('2.15: the monitoring script shows the BGP session events', async () => {
+test("2.15: a third-party guide's monitoring script shows the BGP session events", async () => {
   const { status, stdout } = await cluster.run(['bash', join(SCRIPTS, '2.15-monitor.sh')])
   assert.equal(status, 0)
   const [, events = ''] = stdout.split('Recent BGP Events:\n')
@@ -84,7 +84,7 @@ async function wireClient(): Promise<void> {
 
 const getNextHop = async () => await fixture.host('router-1').run(['ip', 'route', 'get', '192.168.1.240'])
 
-test('2.22: the client is served while the failover script points a BGPPeer to a wrong address and back', async () => {
+test("2.22: the client is served while a third-party guide's failover script points a BGPPeer to a wrong address and back", async () => {
   await wireClient()
   const server = fixture.host('node-1').spawn([process.execPath, '-e', WEB_SERVER_SCRIPT], 'pipe')
   try {
@@ -142,7 +142,7 @@ const getOtherSessionIds = async () =>
     (['router-2', 'router-3'] as const).map(async (name) => await getBgpSessionId(fixture, name, 'node-1')),
   )
 
-test('2.15: a BGPSessionDown event names the peer whose address was changed', async () => {
+test("2.15: in a third-party guide's setup, a BGPSessionDown event names the peer whose address was changed", async () => {
   const events = await kubectlOrFail(fixture, 'get', 'events', ...NAMESPACE_ARGS)
   assert.match(events, /\bBGPSessionDown\b.*bgppeer\/router-1\b/)
 })

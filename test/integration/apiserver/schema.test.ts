@@ -137,7 +137,7 @@ const INTENDED_DIFFERENCES: readonly RegExp[] = [
   /^ConfigurationState v1beta1 status\.conditions: .* only the server refuses it: .* Duplicate value/,
 ]
 
-test('validateStructure agrees with the API server on valid and invalid values of every field of every kind', async (context) => {
+test('the offline schema validator agrees with the API server on valid and invalid values of every field of every kind', async (context) => {
   const cases = generateFieldCases()
   context.diagnostic(`${cases.length} objects`)
   const minor = Number(getNestedField(await server.client.get('/version'), 'minor'))
@@ -150,7 +150,7 @@ test('validateStructure agrees with the API server on valid and invalid values o
   )
 })
 
-test("validateStructure agrees with the API server on the objects in the project's files", async (context) => {
+test("the offline schema validator agrees with the API server on the objects in the project's files", async (context) => {
   const cases = collectFileCases()
   context.diagnostic(`${cases.length} objects`)
   assert.deepEqual(await findUnexpectedDifferences(cases, []), [])

@@ -9,5 +9,5 @@ const CASES = {
 }
 
 for (const [file, what] of Object.entries(CASES)) {
-  test(`${what} (${file})`, () => runTestsWithHosts(file))
+  test(`with speakers in a memberlist and a real API server, ${what} (${file})`, () => runTestsWithHosts(file))
 }

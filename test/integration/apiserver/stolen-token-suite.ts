@@ -261,7 +261,7 @@ export function testStolenTokens(server: () => ApiServer): void {
   }
   let before: unknown
 
-  test('the guard admission policy becomes active after installation', async () => {
+  test('the admission policy that limits what a stolen token can do becomes active after installation', async () => {
     before = await snapshotConfiguration()
     await server().client.create(buildService('victim'))
     await server().client.create(buildReservation('door', RESERVATION_SPEC))
@@ -273,7 +273,7 @@ export function testStolenTokens(server: () => ApiServer): void {
   })
 
   for (const attack of ATTACKS) {
-    test(`the guard admission policy prevents a stolen token from ${attack[0]}`, async () => {
+    test(`the admission policy for MetalLB's service accounts prevents a stolen token from ${attack[0]}`, async () => {
       const { status, body } = await attempt(attack)
       assert.deepEqual(
         [status, getNestedField(body, 'reason')],
@@ -287,7 +287,7 @@ export function testStolenTokens(server: () => ApiServer): void {
     })
   }
 
-  test('the guard admission policy lets the controller keep a forbidden address that a Service already has', async () => {
+  test("the admission policy that restricts the controller's token lets it keep a forbidden address that a Service already has", async () => {
     const status = { loadBalancer: { ingress: [{ ip: '240.0.0.1' }] } }
     await server().client.patchStatus(buildService('victim'), status)
     const ingress = [...status.loadBalancer.ingress, { ip: '2001:db8::7' }]
@@ -296,13 +296,13 @@ export function testStolenTokens(server: () => ApiServer): void {
   })
 
   for (const work of LEGITIMATE_REQUESTS) {
-    test(`the guard admission policy allows ${work[0]}`, async () => {
+    test(`the admission policy that limits what a stolen token can do allows ${work[0]}`, async () => {
       const { status, body } = await attempt(work)
       assert.ok(status < 300, String(getNestedField(body, 'message')))
     })
   }
 
-  test("without the guard policy, as before Kubernetes 1.30, the commands in SECURITY.md undo an attacker's changes", async () => {
+  test("without the admission policy against stolen tokens, as before Kubernetes 1.30, the commands in SECURITY.md undo an attacker's changes", async () => {
     const { client, kubeconfig, kubectl } = server()
     await client.request('DELETE', GUARD_BINDING_PATH)
     await pollUntil(

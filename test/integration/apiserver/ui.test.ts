@@ -101,7 +101,7 @@ test('the UI groups Services with the same cause into one finding, and shows the
   await page.close()
 })
 
-test('the UI shows L2 probe results, indirectly reachable speakers and the number of forwarded connections', async () => {
+test('the UI shows ARP/NDP probe results, indirectly reachable speakers and the number of forwarded connections', async () => {
   const relayed = 'worker-1 and worker-2 reach each other only through worker-3: open port 7946'
   const results = [{ result: 'OK', node: 'worker-1', addresses: [await waitForAddress(server, 'web')] }]
   await writeSpeakerConditions(server.client, 'worker-2', {

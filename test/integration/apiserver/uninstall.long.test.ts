@@ -149,7 +149,7 @@ const UNINSTALL_METHODS: readonly Readonly<{ name: string; uninstall: () => Prom
   { name: 'the namespace is deleted with its pools last', uninstall: () => emptyNamespace([]) },
 ]
 for (const { name, uninstall } of UNINSTALL_METHODS) {
-  test(`no Service loses its address when ${name}`, async () => {
+  test(`during an uninstall, no Service loses its address when ${name}`, async () => {
     const addresses = await startWithServices()
     assert.deepEqual(await recordAddressLosses(uninstall), [])
     assert.deepEqual(await listAssignedAddresses(server), addresses)

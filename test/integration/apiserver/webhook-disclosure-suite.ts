@@ -90,14 +90,14 @@ export function testWebhookDisclosure(
     })
   }
 
-  test('the webhooks report to a direct caller whether an object is valid on its own', async () => {
+  test('the webhooks tell a client that bypasses the API server whether an object is valid on its own', async () => {
     assert.equal(getNestedField(await callWebhookDirectly('/', 'CREATE', buildPool('new', 'x')), 'allowed'), false)
     const { client } = cluster()
     for (const object of EXISTING_OBJECTS.toReversed()) await client.delete(object)
     await client.delete(buildService('tenant'))
   })
 
-  test('the comparison webhook has a random secret path, and each MetalLB webhook keeps its standard path', async () => {
+  test('the webhook that compares an object with other objects has a random secret path, and each MetalLB webhook keeps its standard path', async () => {
     const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/metallb-webhook-configuration'
     const webhooks = [getNestedField(await cluster().client.get(path), 'webhooks')].flat()
     const paths = webhooks.map((webhook) => String(getNestedField(webhook, 'clientConfig', 'service', 'path')))

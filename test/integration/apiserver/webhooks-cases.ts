@@ -110,7 +110,7 @@ for (const count of [1, 3]) {
   test(`webhooks (replicas: ${count}): the controllers become ready and the API server calls them`, () => scale(count))
 
   for (const step of ADMISSION_STEPS) {
-    test(`webhooks (replicas: ${count}): ${step.method} ${step.object.kind} ${step.name}`, async () => {
+    test(`with ${count} controller replicas, the webhooks admit or deny as expected: ${step.method} ${step.object.kind} ${step.name}`, async () => {
       const { status, message } = await runStep(step)
       if (step.denial === '') assert.equal(message, '')
       else assert.ok(message.includes(step.denial) && message.includes('denied the request'), message)
@@ -366,7 +366,7 @@ async function waitForCaBundle(holds: (authorities: readonly string[]) => boolea
   )
 }
 
-test('the manifests have one validating webhook per kind with MetalLB’s names, plus the comparison and Service warning webhooks', () => {
+test('the manifests have one validating webhook per kind with MetalLB’s names, plus webhooks for cross-object checks and Service warnings', () => {
   const configuration = readInstallManifests('webhooks').find(({ kind }) => kind.startsWith('Validating'))
   const webhooks = getNestedField(configuration, 'webhooks')
   assert.ok(Array.isArray(webhooks))

@@ -38,7 +38,7 @@ async function waitUntilThrottled(flood: () => Promise<number>): Promise<void> {
 }
 
 for (const { family, host, floodSources, other } of FAMILIES) {
-  test(`accept rate limit (${family}) admits a quarter of a flood, and spares open connections, other sources and on-link clients`, async (t) => {
+  test(`the TCP accept rate limit (${family}) admits a quarter of a flood, and spares open connections, other sources and on-link clients`, async (t) => {
     const accepted: Socket[] = []
     const server = createServer((socket) => accepted.push(socket.on('error', () => {})))
     limitAcceptRate(server)

@@ -24,7 +24,7 @@ import {
 const selectSource: ProbeSourceSelector = (link, target) =>
   selectProbeSource(link, target, { nodeAddress: null, isServiceAddress: () => false })
 
-test('ARP and NDP probes receive replies from the fast path for Service addresses and from the kernel for interface addresses', async () => {
+test('ARP and NDP probes get replies from the native responder for Service addresses and from the kernel for interface addresses', async () => {
   createVethPairWithoutIpv6('near', 'far')
   for (const name of ['near', 'far']) enableIpv6(name)
   runIp('address', 'add', '10.0.0.1/24', 'dev', 'near')

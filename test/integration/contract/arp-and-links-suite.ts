@@ -109,7 +109,7 @@ function claimAddress(fixture: LinkFixture): void {
 /** Registers the ARP and interface-list contract tests for one implementation. */
 export function defineArpAndLinkTests(name: string, createFixture: () => Promise<LinkFixture>): void {
   const defineTest = (title: string, body: (fixture: LinkFixture) => Promise<void>): void => {
-    void test(`layer 2 (${name}): ${title}`, async () => {
+    void test(`the ARP responder and interface list (${name}) meet the contract: ${title}`, async () => {
       const fixture = await createFixture()
       try {
         await body(fixture)

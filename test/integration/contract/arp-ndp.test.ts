@@ -51,5 +51,5 @@ async function createFixture(linkLocal: string | null): Promise<LinkFixture> {
 defineArpAndLinkTests('simulated', () => createFixture(null))
 defineNdpTests('simulated', () => createFixture('fe80::1'))
 
-test('the native ARP/NDP fast path and interface list pass the contract tests in a network namespace', () =>
+test('the native ARP/NDP responder thread and the interface list pass the contract tests in a network namespace', () =>
   runTestsInNamespace(join(import.meta.dirname, 'arp-ndp-kernel.ts')))

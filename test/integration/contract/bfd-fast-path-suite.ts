@@ -102,7 +102,7 @@ function connect({ near, far, addresses, nowMs }: BfdFastPathFixture, { minTtl =
 /** Registers the contract tests for one implementation of the BFD fast path. */
 export function defineBfdFastPathTests(name: string, createFixture: () => Promise<BfdFastPathFixture>): void {
   const defineTest = (title: string, body: (fixture: BfdFastPathFixture) => Promise<void>): void => {
-    void test(`BFD fast path (${name}) ${title}`, async () => {
+    void test(`the native BFD thread (${name}) meets the contract: it ${title}`, async () => {
       const fixture = await createFixture()
       try {
         await body(fixture)

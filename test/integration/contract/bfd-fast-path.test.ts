@@ -106,7 +106,7 @@ defineBfdFastPathTests(
   }),
 )
 
-test('simulated BFD fast path reports a process pause and extends every deadline by its length', async () => {
+test('the simulated native BFD thread reports a process pause and extends every deadline by its length', async () => {
   const wallClock = new SimClock()
   const clock = new SuspendableClock(wallClock)
   const network = new SimNetwork(wallClock)
@@ -136,7 +136,7 @@ test('simulated BFD fast path reports a process pause and extends every deadline
 
 const fixedRandom = (): number => 0.5
 
-test('simulated BFD fast path has no false timeouts under CPU throttling and still detects a dead peer', async () => {
+test('the simulated native BFD thread has no false timeouts under CPU throttling and still detects a dead peer', async () => {
   const wallClock = new SimClock()
   const clock = new SuspendableClock(wallClock)
   const network = new SimNetwork(wallClock)

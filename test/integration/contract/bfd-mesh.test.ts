@@ -205,7 +205,7 @@ defineTest('BFD mesh accepts a restarted peer once its new instance ID is known'
   }
 })
 
-test('BFD fast path can be closed from within a listener callback', async () => {
+test('the native BFD thread can be closed from within a listener callback', async () => {
   const address = allocateAddress()
   const fastPath = startBfdFastPath()
   const socket = fastPath.openSocket({ address, port: 7947 }, { ttl: 255 })
@@ -242,7 +242,7 @@ test('terminating a worker with an open BFD mesh stops the native thread', async
   }
 })
 
-test('BFD fast path thread does not wake up while idle and exits on close()', async () => {
+test('the native BFD thread does not wake up while idle and exits on close()', async () => {
   for (let times = 0; times < 20; times++) {
     const fastPath = startBfdFastPath()
     assert.equal(listThreads('bfd-fast-path').length, 1)
@@ -259,7 +259,7 @@ test('BFD fast path thread does not wake up while idle and exits on close()', as
   fastPath.close()
 })
 
-test('BFD fast path thread uses real-time scheduling if the process is permitted to', async () => {
+test('the native BFD thread uses real-time scheduling if the process is permitted to', async () => {
   const fastPath = startBfdFastPath()
   await sleep(100)
   const [thread = ''] = listThreads('bfd-fast-path')

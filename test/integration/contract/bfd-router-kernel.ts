@@ -40,7 +40,7 @@ function defineTest(
   [near, far]: readonly [string, string],
   body: (fixture: KernelBfdFixture) => Promise<void>,
 ): void {
-  void test(`BFD fast path (kernel) ${title}`, async () => {
+  void test(`the native BFD thread, in a session with a router on a real kernel, ${title}`, async () => {
     const fixture = await createKernelBfdFixture({ near, far })
     try {
       await body(fixture)

@@ -128,7 +128,7 @@ const ZERO_COUNTERS: BfdSessionCounters = { controlIn: 0, controlOut: 0, echoIn:
 /** Registers the contract tests for BFD sessions with routers, for one implementation of the fast path. */
 export function defineBfdRouterTests(name: string, createFixture: () => Promise<BfdRouterFixture>): void {
   const defineTest = (title: string, body: (fixture: BfdRouterFixture) => Promise<void>): void => {
-    void test(`BFD fast path (${name}) ${title}`, async () => {
+    void test(`the native BFD thread (${name}), in a session with a router, ${title}`, async () => {
       const fixture = await createFixture()
       try {
         await body(fixture)

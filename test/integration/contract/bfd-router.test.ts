@@ -60,5 +60,5 @@ function wrapAsRemote(fastPath: SimBfdFastPath): RemoteBfdFastPath {
 defineBfdRouterTests('simulated', createSimulatedFactory({ near: '192.0.2.1', far: '192.0.2.2' }))
 defineBfdRouterTests('simulated, IPv6', createSimulatedFactory({ near: '2001:db8::1', far: '2001:db8::2' }))
 
-test('BFD fast path handles router sessions and echo packets on Linux, in a network namespace', () =>
+test('the native BFD thread handles router sessions and echo packets on Linux, in a network namespace', () =>
   runTestsInNamespace(join(import.meta.dirname, 'bfd-router-kernel.ts')))

@@ -116,13 +116,13 @@ for (const { name, check, onConnection, reason } of CASES) {
   })
 }
 
-test('Prober tries the next endpoint after a failure, so one dead node does not mark a cluster down', async (context) => {
+test("the fleet health prober tries a cluster's next endpoint after a failure, so one dead node does not mark the cluster down", async (context) => {
   const places = [await findClosedEndpoint(), await findClosedEndpoint(), await serve(context, respondWith('200 OK'))]
   const prober = createProber(context, { member: { check: HTTP, probeAddresses: places, tenant: '' } })
   assert.deepEqual(await waitForResult(prober, 'member'), { health: 'up', reason: '' })
 })
 
-test('Prober starts a probe that became due during the previous one as soon as that one ends', async (context) => {
+test('the fleet health prober starts a probe that became due during the previous probe as soon as the previous one ends', async (context) => {
   const sockets: Socket[] = []
   const endpoint = await serve(context, (socket) => sockets.push(socket.resume()))
   const clock = new SimClock()
@@ -139,7 +139,7 @@ test('Prober starts a probe that became due during the previous one as soon as t
   await waitUntil(() => sockets.length === 2)
 })
 
-test('Prober caps concurrent probes of 600 unresponsive members at 500 without delaying a healthy member', async (context) => {
+test('the fleet health prober caps concurrent probes of 600 unresponsive members at 500 without delaying a healthy member', async (context) => {
   let [hanging, maxHanging, ended] = [0, 0, 0]
   const unresponsive = await serve(context, (socket) => {
     maxHanging = Math.max(maxHanging, ++hanging)
@@ -181,7 +181,7 @@ async function startStoppable(context: TestContext): Promise<{ child: ChildProce
   return { child, port: Number(port) }
 }
 
-test('Witness becomes unreachable when the server stops accepting connections and recovers when it resumes', async (context) => {
+test('the external witness address counts as unreachable when its server stops accepting connections, and recovers when it resumes', async (context) => {
   const { child, port } = await startStoppable(context)
   const changes: boolean[] = []
   const onChange = () => void changes.push(witness.isReachable)
@@ -198,7 +198,7 @@ test('Witness becomes unreachable when the server stops accepting connections an
   assert.deepEqual(changes, [true, false, true])
 })
 
-test('Witness treats a refused connection as reachable', async (context) => {
+test('the external witness address counts as reachable if it refuses the connection', async (context) => {
   const port = Number((await findClosedEndpoint()).split(':')[1])
   const witness = new WitnessProbe({ address: '127.0.0.1', port, clock: systemClock, onChange: () => {} })
   context.after(() => witness.close())

@@ -76,7 +76,7 @@ const ROUTES = [
   { title: 'a destination without a route', to: '2001:db8:9::1', expected: null },
 ]
 for (const { title, to, from, expected } of ROUTES) {
-  test(`route lookup handles ${title}`, () => {
+  test(`the kernel route lookup for a BGP peer handles ${title}`, () => {
     const route = links.lookUpRoute({ to: mustParseIp(to), from: from ? mustParseIp(from) : null, device: null })
     assert.equal(route && `${route.link} ${route.isOnLink ? 'on-link' : 'routed'} from ${route.source}`, expected)
   })

@@ -209,7 +209,7 @@ const ERROR_RESPONSES: Readonly<{
   },
 ]
 for (const { name, code, headers, body, kind, message } of ERROR_RESPONSES) {
-  test(`Kubernetes client maps status ${name} to a typed error`, async (context) => {
+  test(`the Kubernetes client maps the HTTP status ${name} to a typed error`, async (context) => {
     const api = await startClient(context, (_, response) => response.writeHead(code, headers).end(body))
     for (const pending of [api.request(GET), collect(api.stream(GET))]) {
       const error = await captureError(pending)
@@ -263,7 +263,7 @@ const BROKEN_RESPONSES: Readonly<{
   },
 ]
 for (const { name, handler, code, message } of BROKEN_RESPONSES) {
-  test(`Kubernetes client throws a typed error for ${name}`, async (context) => {
+  test(`the Kubernetes client throws a typed error for ${name}`, async (context) => {
     const api = await startClient(context, handler)
     const error = await captureError(api.request({ ...GET, timeoutMs: code === 'timeout' ? 200 : 10_000 }))
     assert.deepEqual([error.kind.code, message.test(error.message)], [code, true], error.message)
@@ -423,5 +423,6 @@ const RETRY_AFTER: Readonly<{ text: string | undefined; expected: number | null 
   { text: 'Thu, 01 Jan 1970 00:00:00 GMT', expected: 0 },
 ]
 for (const { text, expected } of RETRY_AFTER) {
-  test(`parseRetryAfter handles the header value "${text}"`, () => assert.equal(parseRetryAfter(text, 1000), expected))
+  test(`parseRetryAfter handles the Retry-After header value "${text}"`, () =>
+    assert.equal(parseRetryAfter(text, 1000), expected))
 }

@@ -183,7 +183,7 @@ async function receiveAdvertisements(fixture: LinkFixture): Promise<Uint8Array[]
 /** Registers the NDP contract tests for one implementation of the neighbor fast path. */
 export function defineNdpTests(name: string, createFixture: () => Promise<LinkFixture>): void {
   const defineTest = (title: string, body: (fixture: LinkFixture) => Promise<void>): void => {
-    void test(`NDP fast path (${name}) ${title}`, async () => {
+    void test(`the native NDP responder (${name}) ${title}`, async () => {
       const fixture = await createFixture()
       try {
         await body(fixture)

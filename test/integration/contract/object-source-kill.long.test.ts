@@ -113,7 +113,7 @@ async function sumEventCounts(fixture: DirectoryFixture): Promise<number> {
   return events.reduce<number>((sum, event) => sum + Number(getNestedField(event, 'count')), 0)
 }
 
-test(`directory store loses and duplicates no write when the controller is killed at ${KILL_COUNT} random moments`, () =>
+test(`the manifest directory store loses and duplicates no write when the controller is killed at ${KILL_COUNT} random moments`, () =>
   DirectoryFixture.run(async (fixture) => {
     const written = new Map<string, number>()
     let counted = 0
@@ -149,7 +149,7 @@ test(`directory store loses and duplicates no write when the controller is kille
     assert.equal((await fixture.listLocks()).length, 1, 'locks of killed controllers are removed')
   }))
 
-test('directory store rejects a second controller and names the process that holds the lock', () =>
+test('the manifest directory store rejects a second controller and names the process that holds the lock', () =>
   DirectoryFixture.run(async (fixture) => {
     const { child } = await fixture.spawn()
     const expected = new RegExp(`another controller, process ${child.pid}, already writes to `)
@@ -161,7 +161,7 @@ test('directory store rejects a second controller and names the process that hol
     await fixture.start()
   }))
 
-test('directory store removes the temporary files and locks of dead processes', () =>
+test('the manifest directory store removes the temporary files and locks of dead processes', () =>
   DirectoryFixture.run(async (fixture) => {
     await mkdir(fixture.path('.status/.tmp'), { recursive: true })
     await writeFile(fixture.path('.status/.tmp/1-1'), '{"apiVersion":')

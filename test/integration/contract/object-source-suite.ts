@@ -149,7 +149,7 @@ type ContractFixture = Readonly<{
 /** Registers the contract tests for one object source. `createBackend` is called once per test. */
 export function defineObjectSourceTests(name: string, createBackend: () => Promise<ObjectBackend>): void {
   for (const { title, run } of CASES) {
-    test(`object source (${name}) ${title}`, async () => {
+    test(`the source of Kubernetes objects (${name}) meets the contract: it ${title}`, async () => {
       const backend = await createBackend()
       const started: ObjectSource[] = []
       const start = async (source: ObjectSource): Promise<RecordingObjectListener> => {

@@ -524,7 +524,7 @@ const STARTUP_ERRORS: readonly Readonly<{
   },
 ]
 for (const { name, resolvePath, role, message } of STARTUP_ERRORS) {
-  test(`directory source fails to start with a clear error for ${name}`, async () => {
+  test(`the object source for a manifest directory fails to start with a clear error for ${name}`, async () => {
     const dir = mkdtempSync(join(tmpdir(), 'metallb-fault-'))
     writeFileSync(join(dir, 'file'), '')
     writeFileSync(join(dir, '.status'), '')

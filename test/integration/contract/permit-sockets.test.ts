@@ -14,7 +14,7 @@ async function bind(address: string, port: number): Promise<Socket> {
   return socket
 }
 
-test('PermitSockets uses one socket per issuer, ignores datagrams from other issuers, and closes idle sockets', async (t) => {
+test('the speaker uses one socket per issuer of single-active permits, ignores datagrams from other issuers, and closes idle sockets', async (t) => {
   const honest = await bind('127.0.0.2', 0)
   const { port } = honest.address()
   const forged = await bind('127.0.0.3', port)

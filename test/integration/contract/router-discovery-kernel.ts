@@ -117,7 +117,7 @@ test('router discovery accepts a valid advertisement that follows invalid messag
   assert.deepEqual([neighborChanges, routers.listRouters('near')], [['fe80::2'], ['fe80::2']])
 })
 for (const { name, sent } of INVALID_MESSAGES) {
-  test(`router discovery ignores ${name}`, async () => {
+  test(`IPv6 router discovery ignores ${name}`, async () => {
     const { tap, neighborChanges } = await createTappedFixture()
     tap.send(buildIcmpv6Frame(sent))
     await tap.drainWhenIdle()

@@ -11,7 +11,9 @@ const TIMEOUT_MS = 20_000
 /** Registers all socket contract tests for one implementation. `createFixture` is called once per test. */
 export function defineSocketsTests(name: string, createFixture: () => Promise<SocketsFixture>): void {
   const defineTest: DefineSocketsTest = (title, body) =>
-    void test(`sockets (${name}): ${title}`, { timeout: TIMEOUT_MS }, async () => body(await createFixture()))
+    void test(`the UDP and TCP sockets (${name}) meet the contract: ${title}`, { timeout: TIMEOUT_MS }, async () =>
+      body(await createFixture()),
+    )
   defineBindTests(defineTest)
   defineDatagramTests(defineTest)
   defineConnectTests(defineTest)

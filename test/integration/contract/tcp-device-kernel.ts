@@ -52,7 +52,7 @@ after(async () => {
 })
 
 for (const device of DEVICES) {
-  test(`dial() bound to device ${device} reaches the peer on that device`, async () => {
+  test(`an outgoing TCP connection that is bound to the network device ${device} reaches the peer on that device`, async () => {
     const stream = await sockets.dial({
       to: { address: PEER_IP, port: BGP_PORT },
       from: LOCAL_IP,

@@ -184,7 +184,8 @@ const DIAL_ERRORS: readonly Readonly<{
   },
 ]
 for (const { name, dial, code, message } of DIAL_ERRORS) {
-  test(`dialTcp fails with ${code} for ${name}`, () => assertRejectsWithCode(dialTcp(dial), code, message))
+  test(`opening an outgoing TCP connection with dialTcp fails with the error ${code} for ${name}`, () =>
+    assertRejectsWithCode(dialTcp(dial), code, message))
 }
 
 test('dialTcp times out when SYNs are dropped, and the connection does not complete later', async () => {

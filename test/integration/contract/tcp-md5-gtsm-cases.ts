@@ -77,7 +77,7 @@ export function defineMd5Tests(): void {
   for (const { family, listenAddress, address, from, prefix, outsider } of FAMILIES) {
     for (const { name, listenerKey, dialerKey, outcome } of KEY_CASES) {
       for (const peer of [from, prefix]) {
-        test(`TCP MD5 (${family}, peer ${peer}) with ${name} has the outcome "${outcome}"`, async () => {
+        test(`a TCP MD5 connection (${family}, peer ${peer}) with ${name} has the outcome "${outcome}"`, async () => {
           const server = await startTcpServer({ peers: new Map([[peer, buildKeyOption(listenerKey)]]) }, listenAddress)
           const dialOptions = { address, from, ...buildKeyOption(dialerKey) }
           if (outcome === 'talks') await assertConnects(server, dialOptions)

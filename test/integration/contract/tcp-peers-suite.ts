@@ -105,7 +105,8 @@ async function assertReset(context: DialContext): Promise<void> {
 /** Registers the contract tests for one implementation of BGP peer sockets. `createFixture` is called once per test. */
 export function definePeerSocketsTests(name: string, createFixture: () => Promise<PeerSocketsFixture>): void {
   const defineTest = (title: string, body: (fixture: PeerSocketsFixture) => Promise<void>): void => {
-    void test(`BGP peer sockets (${name}) ${title}`, async () => body(await createFixture()))
+    void test(`the TCP sockets for BGP peers (${name}) meet the contract: ${title}`, async () =>
+      body(await createFixture()))
   }
   const defineServerTest = (
     title: string,

@@ -133,7 +133,7 @@ test('HAProxy distributes clients across clusters by weight', async () => {
   }
 })
 
-test('HAProxy keeps an open connection when its cluster stops being a target', async () => {
+test('HAProxy keeps an open client connection when the cluster behind it stops being a traffic target', async () => {
   await routeClients('a | b', 'a')
   const socket = connectToBalancer()
   for (const targets of ['b | c', 'c5 | b', 'c']) {
@@ -146,7 +146,7 @@ test('HAProxy keeps an open connection when its cluster stops being a target', a
   socket.destroy()
 })
 
-test('Balancer logs a port without a GlobalService once', () => {
+test('the fleet controller logs an HAProxy port that has no GlobalService once', () => {
   const matches = lines.filter((line) => line.includes('port 8080 of the balancer refers to'))
   assert.equal(matches.length, 1)
 })
@@ -161,7 +161,7 @@ test('HAProxy detects a failed and a recovered cluster while the fleet controlle
   balancer = createBalancer()
 })
 
-test('Balancer reports an unreachable HAProxy and resynchronizes it after a restart', async () => {
+test('the fleet controller reports an unreachable HAProxy and resynchronizes it after HAProxy restarts', async () => {
   await routeClients('b | a', 'b')
   haproxy.signal('SIGKILL')
   await pollUntil(

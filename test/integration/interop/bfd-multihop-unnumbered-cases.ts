@@ -166,8 +166,8 @@ async function assertDetectionTimeout(name: string, sinceMs: number): Promise<vo
   assert.match((await waitForLogEvent(createLogReader(name), 'sessionDown', sinceMs)).msg, DETECTION_TIMEOUT_MESSAGE)
 }
 
-await suite('BFD with routers', () => {
-  suite('multihop and unnumbered BFD sessions', { concurrency: 4 }, () => {
+await suite('multihop and unnumbered BFD sessions with real routers', () => {
+  suite('multihop and unnumbered BFD sessions come up and detect failures', { concurrency: 4 }, () => {
     for (const { name, title, isUp: isExpected } of MULTIHOP_CASES) {
       test(title, async () => {
         if (!isExpected) return await assertBfdStaysDown(name)

@@ -58,7 +58,7 @@ async function startPair(host: string, family: 'ipv4' | 'ipv6', spec: object = {
   return { router, waitFor }
 }
 
-await suite('BFD hop mode selection for on-link peers', { concurrency: true }, () => {
+await suite('the choice between single-hop and multihop BFD for on-link peers', { concurrency: true }, () => {
   test('a /128 address with an on-link route gets single-hop BFD and a link-local next hop', async () => {
     const nodeAddress = fixture.ipv6('dhcp6')
     await runIp('dhcp6', `address del ${nodeAddress}/64 dev eth0`, `address add ${nodeAddress}/128 dev eth0 nodad`)

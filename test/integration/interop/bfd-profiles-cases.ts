@@ -159,7 +159,7 @@ async function queryFrrBfd(name: string, topic: 'peers' | 'peers counters'): Pro
   return found
 }
 
-await suite('BFDProfile options', { concurrency: 4 }, () => {
+await suite('BFDProfile options take effect on BFD sessions with real routers', { concurrency: 4 }, () => {
   test('changed BFD intervals are renegotiated with FRR and BIRD without a flap', async () => {
     for (const name of ['frr', 'bird']) await waitForPeer(name, isBgpAndBfdUp)
     await waitForBirdStatus(/ Up .* 0\.400 +1\.200$/)

@@ -258,8 +258,8 @@ async function assertImmediateReconnect({ name }: FailureCase, sinceMs: number):
 }
 
 // All tests share one root suite, because the fixture's processes are stopped when the first root suite ends.
-await suite(`BFD with ${kind}`, () => {
-  suite('failures of individual BFD peers', { concurrency: 4 }, () => {
+await suite(`BFD sessions with a ${kind} router detect failures and recover`, () => {
+  suite('BFD detects the failure of an individual router and recovers', { concurrency: 4 }, () => {
     for (const testCase of CASES) {
       test(testCase.title, async () => {
         const router = routers.get(testCase.name)

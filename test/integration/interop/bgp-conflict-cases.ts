@@ -157,14 +157,16 @@ async function runVariant(name: string, variant: Variant): Promise<void> {
   await waitForRoute(router, SERVICE_ROUTE)
 }
 
-await suite('a second BGP daemon on the node', { concurrency: 3 }, () => {
+await suite("the speaker's behaviour when another BGP daemon on the node peers with the same router", {
+  concurrency: 3,
+}, () => {
   for (const [index, variant] of VARIANTS.entries()) {
     test(`the speaker does not connect while another daemon has a session with the router (${variant.title})`, () =>
       runVariant(`v${index}`, variant))
   }
   if (!isAll) return
 
-  test('a separate sourceAddress gives both daemons a session, even if the other daemon listens on port 179', async () => {
+  test('a separate sourceAddress gives both the speaker and another BGP daemon a session, even if that daemon listens on port 179', async () => {
     const sourceAddress = '192.168.1.201'
     await fixture.host('source').run(['ip', 'address', 'add', `${sourceAddress}/24`, 'dev', 'eth0'])
     const router = createBird('source-r')
@@ -194,7 +196,7 @@ await suite('a second BGP daemon on the node', { concurrency: 3 }, () => {
     await waitFor(({ conflict }) => conflict === null)
   })
 
-  test("a passive speaker accepts the router only after the other daemon's session has ended", async () => {
+  test("a passive speaker accepts the router's connection only after the session of another BGP daemon on the node has ended", async () => {
     const router = createBird('accept-r')
     const dialling = `local port 1179 as ${ROUTER_ASN}; neighbor ${fixture.ipv4('accept')} port 1179 as ${NODE_ASN};`
     await router.startWithConfigText(formatConfig('accept-r', [formatRouterSession(fixture.ipv4('accept')), dialling]))

@@ -206,8 +206,12 @@ async function testNodeFailure(): Promise<void> {
 }
 
 // The tests run in sequence under one suite, because the fixture's processes are stopped when it ends.
-await suite('BGP sessions and forwarding', () => {
-  void suite('multihop, VRF and unnumbered sessions', { concurrency: 4 }, defineSessionTests)
+await suite('real routers establish BGP sessions with the speakers and forward traffic to them', () => {
+  void suite(
+    'multihop, VRF and unnumbered BGP sessions deliver routes to real routers',
+    { concurrency: 4 },
+    defineSessionTests,
+  )
   test('ECMP spreads traffic over all nodes', async () => waitForServingNodes(NODES))
   test('graceful restart loses no request while a speaker is killed and restarted', testSpeakerCrash)
   test('traffic moves to the remaining nodes when a node fails, and returns when it recovers', testNodeFailure)

@@ -224,9 +224,11 @@ const PAIRS = KINDS.flatMap((kind) =>
 )
 const fixture = await BgpFixture.build(PAIRS.flatMap(({ name }) => getSessionHostNames(name)))
 
-await suite('BGP session life cycle', { concurrency: PAIRS.length }, () => {
+await suite('route changes, restarts and shutdowns during BGP sessions with real routers', {
+  concurrency: PAIRS.length,
+}, () => {
   for (const { kind, name, steps } of PAIRS) {
-    test(`BGP session life cycle with router ${name}`, async (context) => {
+    test(`route changes, restarts and shutdowns during a BGP session with the router ${name}`, async (context) => {
       const pair = new BgpSessionFixture(fixture, kind, name)
       await pair.startRouter()
       await pair.startSpeaker()

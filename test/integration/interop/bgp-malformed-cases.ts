@@ -130,7 +130,7 @@ async function findUpSession(): Promise<RouterSessionState | undefined> {
  */
 const MIN_BACKOFFS_MS = [0, 700, 1400, 2900]
 
-await suite('BGP speaker with a peer that sends malformed messages', () => {
+await suite("the BGP speaker's handling of a peer that sends malformed messages", () => {
   for (const { name, expected } of MALFORMED_MESSAGE_CASES) {
     test(name, async () => {
       const found = await pollUntilDefined(
@@ -141,7 +141,7 @@ await suite('BGP speaker with a peer that sends malformed messages', () => {
     })
   }
 
-  test('prefixes that lack mandatory attributes are treated as withdrawn', async () => {
+  test('received BGP prefixes that lack mandatory path attributes are treated as withdrawn', async () => {
     const withdrawn = new Map<string, number>()
     for (const [index, { name, sent }] of MALFORMED_MESSAGE_CASES.entries()) {
       if (!/prefixes without|^no (?:attributes|ORIGIN)/.test(name)) continue

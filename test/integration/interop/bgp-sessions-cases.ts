@@ -104,7 +104,9 @@ fixture.write('base', [
 const routers = new Map(await Promise.all(cases.map(startRouter)))
 const speaker = await fixture.startSpeaker('node', { flags: ['--bgp-listen', ':179'] })
 
-await suite(`BGP sessions with ${kind}`, { concurrency: 4 }, () => {
+await suite(`BGP sessions with a ${kind} router are established with the configured options`, {
+  concurrency: 4,
+}, () => {
   for (const testCase of cases) {
     const router = routers.get(testCase.name)
     assert(router)

@@ -72,7 +72,7 @@ async function queryStatus(name = NAME): Promise<string | undefined> {
   return / status: (\w+)/.exec(printed)?.[1]
 }
 
-test('a new DNS server returns REFUSED until the GlobalServices are synced, even if there are none', async () => {
+test('a new fleet DNS server returns REFUSED until the GlobalServices are synced, even if there are none', async () => {
   await sleep(systemClock, 500)
   assert.equal(await queryStatus(), 'REFUSED')
   publisher.onSyncComplete()
@@ -82,7 +82,7 @@ test('a new DNS server returns REFUSED until the GlobalServices are synced, even
   )
 })
 
-test("DNS returns the addresses of the only serving cluster with the GlobalService's TTL", async () => {
+test("fleet DNS returns the addresses of the only serving cluster with the GlobalService's TTL", async () => {
   publisher.publish(KEY, evaluateGlobalService({ ...SHOP, ttlSeconds: 30 }, 'b', 'c'))
   await waitForRecords(fixture.serverAddress, 'A', `${NAME}. 30 IN A 192.0.2.10`)
   await waitForRecords(fixture.serverAddress, 'AAAA', `${NAME}. 30 IN AAAA 2001:db8::a`)
@@ -90,7 +90,7 @@ test("DNS returns the addresses of the only serving cluster with the GlobalServi
   assert.equal(printed.trim(), '2001:db8::a')
 })
 
-test('DNS returns NXDOMAIN for an unknown name only while every cluster is readable', async () => {
+test('fleet DNS returns NXDOMAIN for an unknown name only while every cluster is readable', async () => {
   const condition = async (expected: string) => {
     publisher.onSyncComplete()
     const results = await Promise.all([`other.${ZONE}`, `x.${NAME}`].map((name) => queryStatus(name)))
@@ -130,7 +130,7 @@ test('CoreDNS resolves the zone with the server block that `metallb fleet dns` p
   assert.equal((await run(query)).trim(), '192.0.2.10')
 })
 
-test('10,000 DNS queries through a shuffling resolver match the weights within 2 percentage points', async () => {
+test("10,000 DNS queries through a shuffling resolver match the clusters' weights within 2 percentage points", async () => {
   publisher.publish(KEY, evaluateGlobalService(SHOP))
   await pollUntil(
     async () =>
@@ -153,7 +153,7 @@ test('10,000 DNS queries through a shuffling resolver match the weights within 2
   }
 })
 
-test('DNS serves a wildcard hostname and the zone apex', async () => {
+test('fleet DNS serves a wildcard hostname and the zone apex', async () => {
   for (const { hostname, name } of [
     { hostname: `*.${ZONE}`, name: `any.${ZONE}` },
     { hostname: ZONE, name: ZONE },
@@ -170,7 +170,7 @@ function buildRemote(...names: readonly string[]) {
   return { hostnames: names.map((entry) => `${entry}.${ZONE}`), isComplete: true }
 }
 
-test('a hostname known only to a remote cluster resolves or returns SERVFAIL, even below a wildcard', async () => {
+test('a GlobalService hostname that only a remote cluster knows resolves or returns SERVFAIL, even below a wildcard', async () => {
   publisher.publishRemote('default/known', buildRemote('*.apps', 'a.b.apps'), evaluateGlobalService(SHOP, 'b', 'c'))
   publisher.publishRemote('default/unknown', buildRemote('lost'), null)
   await pollUntil(
@@ -192,7 +192,7 @@ test('PowerDNS accepts a zone larger than its default request limit of 2 MB', as
   assert.equal((await fixture.api.readZone('example.net'))?.length, 1 + sets.length)
 })
 
-test('the DNS server reveals neither its version nor its host name', async () => {
+test('the fleet DNS server reveals neither its version nor its host name', async () => {
   for (const name of ['version.bind', 'version.server', 'version.pdns', 'id.server', 'hostname.bind']) {
     const printed = await run([
       'dig',
@@ -210,7 +210,7 @@ test('the DNS server reveals neither its version nor its host name', async () =>
   }
 })
 
-test('UDP responses are at most four times the query size, which limits amplification attacks', async () => {
+test("the fleet DNS server's UDP responses are at most four times the query size, which limits amplification attacks", async () => {
   const zone = 'many.example.net'
   const ips = ['192.0.2.53', '2001:db8::53'].flatMap((text) => parseIp(text) ?? [])
   const nameServers = Array.from({ length: 12 }, (_, index) => ({ cluster: `cluster-${index}`, ips }))
@@ -245,7 +245,7 @@ test('PowerDNS keeps serving without the fleet controller, even after a restart'
   await waitForRecords(RESOLVER_ADDRESS, 'A', `${NAME}. 0 IN A 192.0.2.60`)
 })
 
-test('the publisher reports a long PowerDNS outage and restores lost zones', async () => {
+test("the fleet controller's DNS publisher reports a long PowerDNS outage and restores lost zones", async () => {
   publisher = fixture.createPublisher({ pace: CLOCK_SPEEDUP })
   publisher.publish(KEY, evaluateGlobalService(SHOP, 'a', 'b'))
   await waitForRecords(fixture.serverAddress, 'A', `${NAME}. 10 IN A 192.0.2.110`)
@@ -261,13 +261,13 @@ test('the publisher reports a long PowerDNS outage and restores lost zones', asy
   await waitForProblem(publisher, undefined)
 })
 
-test('the publisher reverts external changes to the zone', async () => {
+test("the fleet controller's DNS publisher reverts external changes to the zone", async () => {
   await fixture.api.patchZone(ZONE, [{ name: `${NAME}.`, type: 'A', ttlSeconds: 5, contents: ['192.0.2.99'] }])
   await waitForRecords(fixture.serverAddress, 'A', `${NAME}. 10 IN A 192.0.2.110`)
   publisher.close()
 })
 
-test('a fleet controller that has just started changes no record, not even a wildcard', async () => {
+test('a fleet controller that has just started changes no DNS record, not even a wildcard', async () => {
   const wildcard = { name: `*.${ZONE}.`, type: 'LUA', ttlSeconds: 10, contents: [`A "'192.0.2.10'"`] }
   await fixture.api.patchZone(ZONE, [wildcard])
   const serial = await fixture.api.getSerial(ZONE)
@@ -293,7 +293,7 @@ for (const { name, file, expected } of [
     expected: /PowerDNS rejected the API key; if the Secret has changed, restart the Pod$/,
   },
 ] as const) {
-  test(`the dnsUnreachable message names the cause if ${name}`, async (context) => {
+  test(`a GlobalService's dnsUnreachable status message names the cause if ${name}`, async (context) => {
     const keys = join(fixture.directory, `wrong-${file}`)
     cpSync(fixture.keys, keys, { recursive: true })
     cpSync(join(otherKeys, file), join(keys, file))

@@ -53,10 +53,10 @@ const RESTARTS = [
 
 const fixture = await GossipFixture.build(40)
 
-await suite('memberlist failure detection with serf', { concurrency: 5 }, () => {
+await suite("metallb-ts members and serf agents detect each other's failures", { concurrency: 5 }, () => {
   for (const { profile, config, key, suspectMs } of PROFILES) {
     for (const { name, terminate, waitForDetection } of TERMINATIONS) {
-      test(`${name} is declared dead only after ${suspectMs} ms of suspicion (profile ${profile}${key ? ', encrypted' : ''})`, async (t) => {
+      test(`in a memberlist with serf, ${name} is declared dead only after ${suspectMs} ms of suspicion (profile ${profile}${key ? ', encrypted' : ''})`, async (t) => {
         const pair = await fixture
           .createCluster(t)
           .startPair({ local: { config, key: key ?? null }, serf: { profile, key } })
@@ -74,7 +74,7 @@ await suite('memberlist failure detection with serf', { concurrency: 5 }, () => 
     await local.waitForState(serf.name, 'left', BROADCAST_TIMEOUT_MS)
   })
 
-  test('serf sees the local member leave without suspicion, and marks it failed because it sent no serf leave intent', async (t) => {
+  test('serf sees the metallb-ts member leave without suspicion, and marks it failed because it sent no serf leave intent', async (t) => {
     const { local, serf } = await fixture.createCluster(t).startPair()
     await local.leave()
     await serf.waitForState(local.name, 'failed', BROADCAST_TIMEOUT_MS)
@@ -93,7 +93,7 @@ await suite('memberlist failure detection with serf', { concurrency: 5 }, () => 
     assert.ok(elapsedMs >= 3000, `${elapsedMs} ms`)
   })
 
-  test("a paused local member refutes serf's suspicion and is never declared dead", async (t) => {
+  test("a paused metallb-ts memberlist member refutes serf's suspicion and is never declared dead", async (t) => {
     const { local, serf } = await fixture.createCluster(t).startPair()
     const before = await local.getMember(local.name)
     await local.freeze()
@@ -106,7 +106,7 @@ await suite('memberlist failure detection with serf', { concurrency: 5 }, () => 
     assert.deepEqual(serf.findLogLines('EventMemberFailed'), [])
   })
 
-  test('a local member that was paused until declared dead rejoins with a higher incarnation', async (t) => {
+  test('a metallb-ts member of a serf memberlist that was paused until declared dead rejoins with a higher incarnation', async (t) => {
     const { local, serf } = await fixture.createCluster(t).startPair()
     const before = await local.getMember(local.name)
     await local.freeze()
@@ -123,7 +123,7 @@ await suite('memberlist failure detection with serf', { concurrency: 5 }, () => 
     )
   })
 
-  test('a serf agent that was paused until declared dead is accepted again', async (t) => {
+  test('a serf agent that was paused until it was declared dead is accepted into the memberlist again', async (t) => {
     const { local, serf } = await fixture.createCluster(t).startPair()
     const before = await local.getMember(serf.name)
     serf.program.signal('SIGSTOP')
@@ -147,7 +147,7 @@ await suite('memberlist failure detection with serf', { concurrency: 5 }, () => 
       await restarted.waitForState(local.name, 'alive', RECOVERY_TIMEOUT_MS)
     })
 
-    test(`a local member that restarts ${when} rejoins with its new metadata`, async (t) => {
+    test(`a metallb-ts member of a serf memberlist that restarts ${when} rejoins with its new metadata`, async (t) => {
       const cluster = fixture.createCluster(t)
       const { local, serf } = await cluster.startPair()
       if (isLeaving) await local.leave()

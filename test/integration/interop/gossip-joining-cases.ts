@@ -60,10 +60,10 @@ function listNames(members: readonly Readonly<{ name: string }>[]): string[] {
 
 const fixture = await GossipFixture.build(48)
 
-await suite('joining a memberlist with serf', { concurrency: 3 }, () => {
+await suite("metallb-ts members and serf agents join each other's memberlist", { concurrency: 3 }, () => {
   for (const { isEncrypted, isCompressing, by } of JOINS) {
     const transport = `${isEncrypted ? '' : 'not '}encrypted, ${isCompressing ? '' : 'not '}compressed`
-    test(`a join initiated by ${by} succeeds and metadata updates spread over UDP (${transport})`, async (t) => {
+    test(`a memberlist join with serf that is initiated by ${by} succeeds, and metadata updates spread over UDP (${transport})`, async (t) => {
       const cluster = fixture.createCluster(t)
       const key = isEncrypted ? GOSSIP_KEY : null
       const config = { ...LOCAL_GOSSIP_CONFIG, enableCompression: isCompressing }
@@ -85,7 +85,7 @@ await suite('joining a memberlist with serf', { concurrency: 3 }, () => {
     })
   }
 
-  test('a local member joins a serf agent over IPv6', async (t) => {
+  test('a metallb-ts memberlist member joins a serf agent over IPv6', async (t) => {
     const cluster = fixture.createCluster(t)
     const hosts = [fixture.allocateHost(), fixture.allocateHost()] as const
     const addresses = ['fd00::1', 'fd00::2'] as const
@@ -132,7 +132,7 @@ await suite('joining a memberlist with serf', { concurrency: 3 }, () => {
   })
 
   for (const { name, key, serfKey, drop } of KEY_MISMATCHES) {
-    test(`joining fails both ways and undecodable messages are counted if ${name}`, async (t) => {
+    test(`joining a memberlist with serf fails both ways and undecodable messages are counted if ${name}`, async (t) => {
       const cluster = fixture.createCluster(t)
       const [local, serf] = await Promise.all([cluster.startMember({ key }), cluster.startSerf({ key: serfKey })])
       assert.equal(await local.join(serf.host), 0)

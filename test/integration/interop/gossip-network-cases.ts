@@ -110,8 +110,8 @@ async function waitUntilUnsuspected(name: string, { local, serf }: MemberPair): 
 
 const fixture = await GossipFixture.build(24)
 
-await suite('memberlist with serf on a faulty network', { concurrency: true }, () => {
-  test('no member stays dead under 30 % UDP packet loss for 20 s', async (t) => {
+await suite('a memberlist shared with serf agents under packet loss and partitions', { concurrency: true }, () => {
+  test('no memberlist member stays dead under 30 % UDP packet loss for 20 s', async (t) => {
     const cluster = fixture.createCluster(t)
     const local = await Promise.all([
       cluster.startMember({ key: GOSSIP_KEY }),
@@ -163,7 +163,7 @@ await suite('memberlist with serf on a faulty network', { concurrency: true }, (
     assert.equal((await serf.getMember(local.name))?.status, 'alive')
   })
 
-  test("serf's reconnect finds the local member after a partition heals", async (t) => {
+  test("serf's reconnect finds the metallb-ts member after a partition heals", async (t) => {
     const pair = await fixture.createCluster(t).startPair({ serf: { reconnectEveryS: 1 } })
     await partition(pair.local.host, pair.serf.host)
     await waitForMutualState(pair, { ours: 'dead', serf: 'failed' }, SUSPECT_MS + SLACK_MS)

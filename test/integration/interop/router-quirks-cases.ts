@@ -115,7 +115,7 @@ async function waitForNextHop(router: TestRouter, nextHop: string): Promise<void
 }
 
 for (const { name, title, missing = [] } of EMULATED_ROUTERS) {
-  test(`an emulated ${title} (${name}) receives its routes without a protocol error`, async () => {
+  test(`an emulated ${title} router (${name}) receives its BGP routes without a protocol error`, async () => {
     const ipv6 = missing.includes('IPv6') ? [] : [`route fd11::1/128 ${fixture.ipv6('node')} ${NODE_ASN} 64500:1`]
     const expected = [`route 198.51.100.1/32 ${nodeAddress} ${NODE_ASN} 64500:1`, ...ipv6]
     const hasRoutes = async () => (readEmulatorLines(name, 'route').length >= expected.length ? true : undefined)
@@ -153,7 +153,8 @@ test("`peers` shows each router's hold time and the omitted and missing capabili
 })
 
 for (const { name, title } of FRR_BASED_ROUTERS)
-  test(`FRR configured like ${title} receives its route`, () => waitForNextHop(getFrr(name), nodeAddress))
+  test(`an FRR router that is configured like ${title} receives the speaker's route`, () =>
+    waitForNextHop(getFrr(name), nodeAddress))
 
 test('FRR with its default settings establishes the session but accepts no routes without a policy', async () => {
   const router = getFrr('no-policy')

@@ -36,7 +36,7 @@ const AFTER_BFD_MS = 500
 const [speaker] = await startRoutersAndSpeakers()
 assert.ok(speaker)
 
-test("the guide's routers accept pool routes from all nodes, filter other routes, and advertise nothing back", async () => {
+test('routers configured as in the routers guide accept pool routes from all nodes, filter other routes, and advertise nothing back', async () => {
   for (const address of [POOL_ADDRESS, POOL_EDGE_ADDRESS]) await waitForForwarding(ROUTERS, address, NODES)
   for (const router of ['frr-each', 'bird-each']) {
     const check = async () => {
@@ -70,14 +70,14 @@ test('the output of `metallb prefix-list` makes the routers accept an additional
   await waitForForwarding(['frr', 'bird'], UNLISTED_ADDRESS, NODES)
 })
 
-test("the guide's routers fail over from a dead node long before the hold time, and use it again when it returns", async () => {
+test('routers configured as in the routers guide fail over from a dead node long before the hold time, and use it again when it returns', async () => {
   await run(['ip', 'link', 'set', 'node-2', 'down'])
   await waitForForwarding(ROUTERS, POOL_ADDRESS, ['node-1'])
   await run(['ip', 'link', 'set', 'node-2', 'up'])
   await waitForForwarding(ROUTERS, POOL_ADDRESS, NODES)
 })
 
-test("the guide's routers stop using a drained node before it withdraws its routes", async () => {
+test('routers configured as in the routers guide stop using a drained node before it withdraws its routes', async () => {
   writeNodes('node-1')
   await waitForForwarding(ROUTERS, POOL_ADDRESS, ['node-2'])
   for (const router of ROUTERS) {

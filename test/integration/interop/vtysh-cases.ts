@@ -164,7 +164,7 @@ const COMMANDS: readonly Readonly<{ text: string; requiredFields: readonly strin
   },
 ]
 for (const { text, requiredFields, details } of COMMANDS) {
-  test(`the vtysh shim's "${text}" has only FRR's fields and all that scripts read`, async () => {
+  test(`the output of the vtysh shim's "${text}" has only fields that FRR has, including all that scripts read`, async () => {
     const frrFields = new Set(await queryFrrShape(router, text.replace('PEER', nodeAddress)))
     for (const field of details === undefined ? [] : await queryFrrShape(router, details)) frrFields.add(field)
     const shimFields = new Set(await queryShimShape(text.replace('PEER', routerAddress)))

@@ -42,7 +42,7 @@ function countReceivedDatagrams(pid: number): number {
   return Number(values.split(' ')[0])
 }
 
-test(`a speaker joins despite ${HALF_OPEN} half-open connections to every speaker`, async (context) => {
+test(`a speaker joins the memberlist despite ${HALF_OPEN} half-open connections to every speaker`, async (context) => {
   const fixture = await createFailoverFixture()
   const plan = { secret: createSecretDirectory(SECRET) }
   await Promise.all(['node-1', 'node-2'].map((node) => fixture.start(node, plan)))

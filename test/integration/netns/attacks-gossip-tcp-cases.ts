@@ -61,7 +61,7 @@ for (const { source, from } of [
   // Many cluster networks masquerade a Pod's traffic to other nodes with the address of its node.
   { source: "the starting node's own address", from: 'node-3' },
 ] as const) {
-  test(`a speaker joins despite ${IDLE_CONNECTIONS} idle connections from ${source}, and every address has one owner`, async (context) => {
+  test(`a speaker joins the memberlist despite ${IDLE_CONNECTIONS} idle connections from ${source}, and every address has one owner`, async (context) => {
     const fixture = await createFailoverFixture({ addresses: ADDRESSES })
     const plan = { secret: createSecretDirectory(SECRET) }
     await Promise.all(['node-1', 'node-2'].map((node) => fixture.start(node, plan)))

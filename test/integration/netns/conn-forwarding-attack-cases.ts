@@ -135,7 +135,7 @@ test('connection forwarding ignores packets from another interface or a Pod, wha
   }
 })
 
-test('a transit interface accepts only forwarded packets, and an asymmetric interface accepts any routable source', async () => {
+test('in connection forwarding, an interface with the transit role accepts only forwarded packets, and an asymmetric one any routable source', async () => {
   await updateSecondAgent({ links: [UPLINK, { name: 'side', role: 'transit' }] })
   assert.equal(await countCopies('outsider', buildProbes([...CLIENT, ...ATTACKER], [64, 10])), 0)
   assert.equal(await countCopies('outsider', buildProbes(CLIENT, [9, 8])), 16)
@@ -191,7 +191,7 @@ async function listElements(): Promise<string[]> {
   return sets.toSorted()
 }
 
-test('the forwarding agent restores flushed sets and maps and removes foreign elements', async () => {
+test('the connection forwarding agent restores flushed nftables sets and maps and removes foreign elements', async () => {
   const links: ForwardingInterface[] = [UPLINK, { name: 'a', role: 'transit' }, { name: 'b', role: 'asymmetric' }]
   await updateSecondAgent((entry) => ({ ...restrictPort80(entry), links }))
   const before = await listElements()
@@ -214,7 +214,7 @@ test('the forwarding agent restores flushed sets and maps and removes foreign el
   await second.sendList()
 })
 
-test('forged segments with wrong sequence numbers do not break a forwarded connection', async () => {
+test('forged TCP segments with wrong sequence numbers do not break a connection that is forwarded between nodes', async () => {
   const { syn, ack, rst, fin } = TCP_FLAGS
   const attacks = [[syn], [syn, rst], [syn, ack], [syn, fin | ack], [ack, syn], [syn | ack]]
   for (const { target, ttl } of [
@@ -243,7 +243,7 @@ test('forged segments with wrong sequence numbers do not break a forwarded conne
   }
 })
 
-test('a connection works even if its first packet after the SYN is a FIN', async () => {
+test('with connection forwarding, a TCP connection works even if its first packet after the SYN is a FIN', async () => {
   await routeServicesToNode(1)
   const rules = 'iifname outside tcp flags & fin != 0 counter accept; iifname outside tcp flags & syn == 0 drop'
   await applyNftScript('router', `table inet lossy { chain out { type filter hook forward priority 0; ${rules}; }; }`)
@@ -260,7 +260,7 @@ for (const { title, sources, size, dataBytes } of [
   { title: 'IPv6 fragments', sources: 'fd03:', size: 1448, dataBytes: 20_000 },
   { title: 'tiny IPv4 fragments', sources: '203.0.113.', size: 24, dataBytes: 500 },
 ] as const) {
-  test(`the forwarding rate limit bounds the frames caused by segments in ${title}`, async () => {
+  test(`the connection forwarding rate limit bounds the number of frames caused by TCP segments that arrive in ${title}`, async () => {
     await routeServicesToNode(2)
     await second.rules.remove()
     await second.restart([AGENT_BINARY, `--packets-per-second=${LIMIT}`])

@@ -96,7 +96,7 @@ test("the BGP guide's rule stops the routing loop for unused ports, whereas a bl
   await run(['ip', '-n', 'node-1', 'route', 'delete', 'blackhole', '192.0.2.0/24'])
 })
 
-test('connections opened before the forwarding agent started survive a move to each node and are counted once', async () => {
+test('connections opened before the forwarding agent started survive when their address moves to each node, and are counted once', async () => {
   const sockets = await openConnectionsViaNode(1, 10)
   await Promise.all(agents.map((agent) => agent.restart()))
   await first.sendList() // This agent goes first, because the first rules make the kernel load its modules.
@@ -123,7 +123,7 @@ test('connection forwarding leaves new connections on the node where they arrive
   destroySockets(sockets)
 })
 
-test('packets of distant clients with a TTL as low as 10 still reach the fourth node', async () => {
+test('connection forwarding still delivers packets of distant clients with a TTL as low as 10 to the fourth node', async () => {
   const sockets = await openConnectionsViaNode(1, 2)
   await routeServicesToNode(2)
   for (const ttl of [10, 11, 37, 40, 254]) {
@@ -138,7 +138,7 @@ test('packets of distant clients with a TTL as low as 10 still reach the fourth 
   destroySockets(sockets)
 })
 
-test('a connection that no node knows is reset after its packet is forwarded four times', async () => {
+test('a TCP connection that no node knows is reset after its packet has been forwarded between nodes four times', async () => {
   const sockets = await openConnectionsViaNode(1, 2)
   await second.sendList({ forwards: [], rejects: [] })
   await routeServicesToNode(2)
@@ -149,7 +149,7 @@ test('a connection that no node knows is reset after its packet is forwarded fou
   assert.equal(await sumCounter('passed'), before + 200)
 })
 
-test('the client gets a reset even if the last node delivers the packet to a dead Pod', async () => {
+test('with connection forwarding, the client gets a reset even if the last node in the chain delivers the packet to a dead Pod', async () => {
   const sockets = await openConnectionsViaNode(1, 2)
   await third.sendList(buildForwardingList(1)) // With this list, node-1 never sees the packets.
   await applyNftScript(
@@ -272,7 +272,7 @@ test('out-of-window packets of a live connection are forwarded and cause no rese
   destroySockets(sockets)
 })
 
-test('the reject rule prevents the routing loop for unused ports, and nodes and Pods still reach the address', async () => {
+test('the connection forwarding reject rule prevents a routing loop for unused ports, and nodes and Pods still reach the address', async () => {
   await routeServicesToNode(1)
   await first.sendList({ forwards: [], rejects: SERVICE_IPS.map(mustParseIp) })
   for (const address of SERVICE_IPS) {
@@ -282,7 +282,7 @@ test('the reject rule prevents the routing loop for unused ports, and nodes and 
   await first.sendList()
 })
 
-test('the forwarding rules outlive the agent and are restored after `nft flush ruleset`', async () => {
+test('the connection forwarding rules outlive the forwarding agent and are restored after `nft flush ruleset`', async () => {
   const sockets = await openConnectionsViaNode(1, 5)
   await routeServicesToNode(2)
   await second.stop()
@@ -301,7 +301,7 @@ test('`nft` can reload its listing of the forwarding rules, so a saved ruleset s
   await applyNftScript('pod-2', await listNftObjects('node-2', 'table', 'ip6', 'metallb'))
 })
 
-test("after SIGTERM, the forwarding agent still removes its rules at the speaker's request", async () => {
+test("after SIGTERM, the connection forwarding agent still removes its rules at the speaker's request", async () => {
   assert.deepEqual(await second.listTableFamilies(), ['ip', 'ip6'])
   second.process.signal('SIGTERM')
   await second.rules.remove()

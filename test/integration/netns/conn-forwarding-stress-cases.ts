@@ -169,7 +169,7 @@ test('killing and restarting the forwarding agents under traffic breaks no conne
   destroySockets(sockets)
 })
 
-test('the forwarding rules stay active while a speaker is connected and expire after their lifetime', async () => {
+test('the connection forwarding rules stay active while a speaker is connected and expire after their lifetime', async () => {
   await second.restart([SANITIZED_AGENT, '--lifetime=3'])
   await second.sendList()
   await sleep(3100)
@@ -233,7 +233,7 @@ function buildRoundList(round: number, service: number): ServiceForwardingRules 
   }
 }
 
-test('the kernel holds the forwarding lists of 2,000 Services after restarts, flushes and tampering', async () => {
+test('the kernel has the connection forwarding entries of 2,000 Services after restarts, flushes and tampering', async () => {
   const events = [
     () => first.sendList({ forwards: [], rejects: [] }),
     () => first.restart([SANITIZED_AGENT]),
@@ -262,7 +262,7 @@ test('the kernel holds the forwarding lists of 2,000 Services after restarts, fl
   }
 })
 
-test('the forwarding agent writes only the difference for a change', async () => {
+test('the connection forwarding agent writes only the changed entries to the kernel when its list changes', async () => {
   const untouched = listExpectedElements([buildForwardingList(1), buildRoundList(0, 2)]).filter(
     (element) => element !== 'services 192.0.2.80 81',
   )
@@ -283,7 +283,7 @@ test('the forwarding agent writes only the difference for a change', async () =>
   )
 })
 
-test('the forwarding agent ignores text input, a diff without a full list, and a truncated list', async () => {
+test('the connection forwarding agent ignores text input, a list of changes without a preceding full list, and a truncated list', async () => {
   first.rules.close()
   const before = await listKernelElements()
   const put = encodePut({ ip: mustParseIp('192.0.2.9'), port: 80, targets: [] })
@@ -298,14 +298,14 @@ test('the forwarding agent ignores text input, a diff without a full list, and a
   assert.equal(first.process.log.match(/malformed record/g)?.length, 2)
 })
 
-test('without NET_ADMIN, the forwarding agent keeps running and the speaker reports the missing capability', async () => {
+test('without NET_ADMIN, the connection forwarding agent keeps running and the speaker reports the missing capability', async () => {
   await first.restart([AGENT_BINARY], '-all')
   await first.sendList()
   assert.match(JSON.stringify(first.rules.state), /"failing".*EPERM.*the capability NET_ADMIN/)
   await first.process.waitForLog('failed to write the nftables rules', TIMEOUT_MS)
 })
 
-test('the forwarding agent names an invalid flag and exits without sanitizer findings', async () => {
+test('the connection forwarding agent names an invalid flag and exits without sanitizer findings', async () => {
   await assert.rejects(
     run([SANITIZED_AGENT, '--packets-per-second=-5']),
     /--packets-per-second=-5: unknown flag or value out of range/,

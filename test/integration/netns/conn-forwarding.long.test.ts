@@ -12,7 +12,7 @@ test('speakers forward established connections between nodes that have two netwo
 })
 
 for (const role of ['transit', 'asymmetric']) {
-  test(`speakers forward established connections over an interface with the role ${role}`, async () => {
+  test(`speakers forward established connections over a network interface whose forwarding role is ${role}`, async () => {
     await runScriptInSandbox([join(import.meta.dirname, 'conn-forwarding-speaker-cases.ts'), role])
   })
 }

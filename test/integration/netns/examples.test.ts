@@ -212,7 +212,7 @@ test("a pool overlap is reported with the other pool's name and the shared addre
   assert.match(problem?.message ?? '', /192\.168\.1\.240/)
 })
 
-test('an unknown peer is reported with the names of the existing peers', () => {
+test('the error for a reference to an unknown BGPPeer lists the names of the existing peers', () => {
   const [problem] = evaluateManifests(...BGP_AS_PRINTED).problems
   assert.match(problem?.message ?? '', /router1\.example\.com/)
   assert.match(problem?.message ?? '', /\brouter1\b(?!\.)/)

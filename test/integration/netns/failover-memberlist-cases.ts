@@ -42,7 +42,7 @@ for (const { name, ip, preferred, order } of ELECTION_CASES) {
 
 for (const secret of ['', SECRET]) {
   const encryption = secret === '' ? 'unencrypted' : 'encrypted'
-  test(`a serf agent takes part in the election like a speaker, and each side detects the other's failure (${encryption})`, async () => {
+  test(`a serf agent takes part in the Layer 2 election like a speaker, and each side detects the other's failure (${encryption})`, async () => {
     const fixture = await createFailoverFixture({ launcher: SERF_COMPATIBLE_LAUNCHER })
     const serf = new SerfMemberProcess(
       fixture,

@@ -8,7 +8,7 @@ import { startSpeakerCluster } from './failover-setup.ts'
 
 const TIMEOUT_MS = 40_000
 
-test('both speakers log that they reach each other only through a third node, and no address moves', async () => {
+test('two speakers log that they reach each other only through a third node, and no address moves', async () => {
   const { fixture, prober, owner } = await startSpeakerCluster()
   const other = fixture.host('node-2').config.address
   const firewall = `table ip wall {

@@ -40,7 +40,7 @@ async function startPartitionedCluster(): Promise<{
   return { fixture, prober, isolatedMac: fixture.getMac('node-1') }
 }
 
-test('an isolated speaker defers for 10 s before claiming addresses that other nodes announce', async () => {
+test('a speaker that reaches no other speaker waits 10 s before claiming addresses that other nodes announce', async () => {
   const { fixture, prober, isolatedMac } = await startPartitionedCluster()
   const startedMs = monotonicMs()
   const speaker = fixture.launch('node-1')
@@ -56,7 +56,7 @@ test('an isolated speaker defers for 10 s before claiming addresses that other n
   }
 })
 
-test('an isolated speaker takes over within 2 s when the nodes that it deferred to die', async () => {
+test('a speaker that reaches no other speaker takes over within 2 s when the nodes that still announce the addresses die', async () => {
   const { fixture, prober, isolatedMac } = await startPartitionedCluster()
   const startedMs = monotonicMs()
   await fixture.launch('node-1').waitForLog(DEFERRAL_LOG, START_TIMEOUT_MS)
@@ -87,7 +87,7 @@ test('an isolated speaker joins the memberlist once the ports open, without a sp
   }
 })
 
-test('an isolated speaker claims an address immediately if only an external host replies for it', async () => {
+test('a speaker that reaches no other speaker claims an address immediately if only an external host replies for it', async () => {
   const fixture = await createFailoverFixture()
   const ips = fixture.findAddressesByRanking(['node-1'], 3)
   const commands = ips.map((ip) => `address add ${ip}/32 dev lo`).join('\n')

@@ -11,7 +11,7 @@ const nodes = ['node-1', 'node-2']
 const listAddressesOwnedBy = (node: string) =>
   generateServiceAddresses(60).filter((ip) => rankCandidates({ candidates: nodes, ads: [], ip })[0] === node)
 
-test('L2 probes distinguish a conflicting host, a switch filter, kube-proxy without strictARP and proxy ARP', async () => {
+test('ARP/NDP probes distinguish a conflicting host, a switch filter, kube-proxy without strictARP and proxy ARP', async () => {
   const [conflicting = '', unresponsive = '', healthy = '', bound = ''] = listAddressesOwnedBy('node-1')
   const proxied = listAddressesOwnedBy('node-2').slice(0, 4)
   const fixture = await createL2ProbeFixture({

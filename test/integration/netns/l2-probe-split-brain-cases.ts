@@ -10,7 +10,7 @@ import { SERF_COMPATIBLE_LAUNCHER, SerfMemberProcess } from './serf-member.ts'
 
 const nodes = ['node-1', 'node-2']
 
-test('with different gossip keys, L2 probes report the other node instead of an external host', async () => {
+test("with different gossip keys, ARP/NDP probes attribute a conflict to the other speaker's node instead of an external host", async () => {
   const fixture = await createL2ProbeFixture({ nodes, addresses: ['198.18.0.1'] })
   await Promise.all(
     nodes.map((node) => fixture.start(node, { secret: createSecretDirectory(`the secret of ${node}`) })),
@@ -21,7 +21,7 @@ test('with different gossip keys, L2 probes report the other node instead of an 
   ])
 })
 
-test('with the gossip port blocked between two speakers, L2 probes name the port to open', async () => {
+test('with the gossip port blocked between two speakers, the ARP/NDP probe report names the port to open', async () => {
   const fixture = await createL2ProbeFixture({ nodes, addresses: ['198.18.0.1'] })
   await fixture.startAll()
   const rule = 'meta l4proto { tcp, udp } th dport { 7946, 7947 } drop'
@@ -32,7 +32,7 @@ test('with the gossip port blocked between two speakers, L2 probes name the port
     .waitForLog('node-1 answers, too: its speaker is in a separate memberlist; open port 7946', LOG_TIMEOUT_MS)
 })
 
-test('L2 probes report a MetalLB speaker that disagrees on ownership, and an IPv6 address conflict', async () => {
+test('ARP/NDP probes report a MetalLB speaker that disagrees on ownership, and an IPv6 address conflict', async () => {
   const all = ['node-1', 'node-2', 'node-3']
   const findOwner = (ip: string) => rankCandidates({ candidates: all, ads: [], ip })[0]
   const [agreed = '', unresponsive = ''] = generateServiceAddresses(60).filter((ip) => findOwner(ip) === 'node-3')

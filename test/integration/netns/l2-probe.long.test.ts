@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
 
-test('L2 probes diagnose two nodes that announce the same address', async () => {
+test('ARP/NDP probes diagnose two nodes that announce the same address', async () => {
   await runScriptInSandbox([join(import.meta.dirname, 'l2-probe-split-brain-cases.ts')])
 })

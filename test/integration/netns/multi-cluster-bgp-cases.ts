@@ -127,7 +127,7 @@ const startSpeaker = async ({ host, cluster }: (typeof NODES)[number]): Promise<
   await fixture.startSpeaker(host, { manifests: fixture.getManifestDirectory(cluster) })
 const speakers = await Promise.all(NODES.map(startSpeaker))
 
-test('eBGP and iBGP routers prefer the cluster with rank 0 and use the next one while it is withdrawn', async () => {
+test('eBGP and iBGP routers prefer the first-ranked cluster and use the next one while its route is withdrawn', async () => {
   await waitForCluster('a')
   setRank('a', 'withdrawn')
   await waitForCluster('b')
@@ -135,7 +135,7 @@ test('eBGP and iBGP routers prefer the cluster with rank 0 and use the next one 
   await waitForCluster('a')
 })
 
-test('a rank change sends one UPDATE without resetting the session', async () => {
+test("a change of a cluster's route preference rank sends one BGP UPDATE without resetting the session", async () => {
   const address = fixture.ipv4('b-1')
   const sessions = () => Promise.all(routers.map((router) => router.getSession(address)))
   const before = await sessions()

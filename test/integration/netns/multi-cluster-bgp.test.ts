@@ -3,6 +3,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { runScriptInSandbox } from '../../framework/netns/run-script-in-sandbox.ts'
 
-test('routers choose between two clusters that announce one address by rank, and fail over', async () => {
+test('routers choose by route preference between two clusters that announce the same address, and fail over', async () => {
   await runScriptInSandbox([join(import.meta.dirname, 'multi-cluster-bgp-cases.ts')])
 })

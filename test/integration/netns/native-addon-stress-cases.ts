@@ -76,7 +76,7 @@ const suspendProcess = () =>
   execFileSync('sh', ['-c', `kill -STOP ${process.pid}; sleep 0.8; kill -CONT ${process.pid}`])
 const blockThread = (seconds: number) => execFileSync('sleep', [String(seconds)])
 
-test('the interface list reports EMFILE once and catches up when file descriptors are available again', async () => {
+test("the speaker's network interface list reports EMFILE once and catches up when file descriptors are available again", async () => {
   createVethPairWithoutIpv6('near', 'far')
   const errors: string[] = []
   const links = startLinkMonitor((error) => errors.push(error.message))
@@ -101,7 +101,7 @@ test('the interface list reports EMFILE once and catches up when file descriptor
   assert.deepEqual(errors, ['cannot list the network interfaces: system error EMFILE'])
 })
 
-test('the interface list stays correct after a netlink queue overflow', async () => {
+test("the speaker's network interface list stays correct after a netlink queue overflow", async () => {
   const { links, near } = setUpFastPath()
   const batch = `${'link set near mtu 1400\nlink set near mtu 1500\n'.repeat(1500)}link set near down\n`
   execFileSync('ip', ['-batch', '-'], { input: batch }) // This thread blocks and reads no notifications meanwhile.
@@ -111,7 +111,7 @@ test('the interface list stays correct after a netlink queue overflow', async ()
   assert.ok(links.list().length >= 2)
 })
 
-test('the fast path replies on an interface that is recreated unnoticed with the same index and MAC address', async () => {
+test('the native ARP/NDP responder replies on an interface that is recreated unnoticed with the same index and MAC address', async () => {
   const { fastPath, near } = setUpFastPath(300)
   const { index, mac } = near()
   execFileSync('sh', [
@@ -129,7 +129,7 @@ test('the fast path replies on an interface that is recreated unnoticed with the
   assert.equal(fastPath.counters().addresses[0]?.replies, 1)
 })
 
-test("an ARP flood does not delay the main thread's updates of the claimed addresses", async () => {
+test("an ARP flood does not delay the main thread's updates of the addresses that the native responder answers for", async () => {
   const { fastPath } = setUpFastPath()
   startFlood()
   await waitUntil(() => (fastPath.counters().addresses[0]?.replies ?? 0) > 1000, 'the flood')
@@ -166,7 +166,7 @@ test('attaching and detaching interfaces during an ARP flood leaks no file descr
   await waitUntil(() => (fastPath.counters().addresses[0]?.replies ?? 0) > replies, 'replies to resume')
 })
 
-test('the fast path reports a pause even when its queue is full of unread conflicts', async () => {
+test('the native ARP/NDP responder thread reports a process pause even when its queue is full of unread address conflicts', async () => {
   const { fastPath } = setUpFastPath(300)
   const tap = await openTap()
   let suspended = 0
@@ -189,7 +189,7 @@ test('the fast path reports a pause even when its queue is full of unread confli
   assert.ok((await tap.waitForFrames(1)).length > 0)
 })
 
-test('a confirm() that predates a second pause does not resume ARP replies', async () => {
+test('a confirmation of address ownership that predates a second process pause does not resume ARP replies', async () => {
   const { fastPath } = setUpFastPath(300)
   const tap = await openTap()
   let suspended = 0
@@ -222,7 +222,7 @@ for (const exitMode of ['exit', 'worker', 'abandon', 'close'] as const) {
   })
 }
 
-test('the fast path thread requests a short scheduler slice, so that it runs promptly on a busy core', async () => {
+test('the native responder thread requests a short kernel scheduler slice, so that it runs promptly on a busy core', async () => {
   setUpFastPath()
   const threads = readdirSync('/proc/self/task').map((id) => `/proc/self/task/${id}`)
   const fastPath = threads.find((thread) => readFileSync(`${thread}/comm`, 'utf8') === 'l2-fast-path\n')

@@ -69,7 +69,7 @@ function listSolicitedNodeGroups(name: string): string[] {
 
 const listGroupsOfBothLinks = () => [listSolicitedNodeGroups('near'), listSolicitedNodeGroups('other')]
 
-test('the NDP fast path joins and leaves solicited-node groups per interface as claims change, and shares them', async () => {
+test('the native NDP responder joins, shares and leaves solicited-node groups per interface as its addresses change', async () => {
   const { fastPath, near, other } = await setUp()
   fastPath.attach('ndp', near)
   fastPath.update([{ ip: '2001:db8::1:2', links: 'all' }])
@@ -99,7 +99,7 @@ const waitForGroupCount = (count: number, ...names: string[]) =>
 
 const formatNthAddress = (i: number) => `2001:db8::${(i + 16).toString(16)}`
 
-test('joining the groups of 2,000 addresses on two interfaces does not block the event loop', async () => {
+test('joining the NDP multicast groups of 2,000 addresses on two interfaces does not block the event loop', async () => {
   const { fastPath, near, other } = await setUp()
   fastPath.attach('ndp', near)
   fastPath.attach('ndp', other)
@@ -113,7 +113,7 @@ test('joining the groups of 2,000 addresses on two interfaces does not block the
   assert.deepEqual(listGroupsOfBothLinks(), [[], []])
 })
 
-test('with a small optmem_max, 2,000 addresses join every group, get replies and leak no file descriptor', async () => {
+test('with a small optmem_max, the NDP responder joins the groups of all 2,000 addresses, replies for them and leaks no file descriptor', async () => {
   execFileSync('sysctl', ['-qw', 'net.core.optmem_max=20480'])
   cleanUps.push(() => execFileSync('sysctl', ['-qw', 'net.core.optmem_max=131072']))
   const { fastPath, near } = await setUp()
@@ -156,7 +156,7 @@ const HOST = { source: '02:00:00:00:00:ff', linkLayer: '02:00:00:00:00:ff', sour
 const buildSolicitation = (target: string) =>
   encodeNdpFrame({ type: 'solicitation', ...HOST, ...getSolicitedNodeGroup(target), target })
 
-test('solicitations for unclaimed addresses do not wake the fast path thread', async () => {
+test('neighbor solicitations for addresses that the node does not announce do not wake the native responder thread', async () => {
   const { fastPath, near } = await setUp()
   const tap = new EthernetTap('near-far')
   cleanUps.push(() => tap.close())
@@ -174,7 +174,7 @@ test('solicitations for unclaimed addresses do not wake the fast path thread', a
   assert.equal(fastPath.counters().addresses[0]?.replies, 1)
 })
 
-test('a flood of conflicting advertisements is reported about ten times a second', async () => {
+test('a flood of conflicting neighbor advertisements is reported about ten times a second', async () => {
   const { fastPath, near } = await setUp()
   const tap = new EthernetTap('near-far')
   cleanUps.push(() => tap.close())
@@ -192,7 +192,7 @@ test('a flood of conflicting advertisements is reported about ten times a second
   assert.equal(fastPath.counters().drops.ndp.operation, 2000)
 })
 
-test('adding one address to 2,000 takes less than 5 ms', async () => {
+test('adding one IPv6 address to an NDP responder that already serves 2,000 takes less than 5 ms', async () => {
   const { fastPath, near } = await setUp()
   fastPath.attach('ndp', near)
   fastPath.update(Array.from({ length: 2000 }, (_, i) => ({ ip: `2001:db8::${(2 * i).toString(16)}`, links: 'all' })))
@@ -206,7 +206,7 @@ test('adding one address to 2,000 takes less than 5 ms', async () => {
   assert.ok(median < 5, `${median} ms`)
 })
 
-test('the NDP fast path retries joining a group once file descriptors are available again', async () => {
+test('the native NDP responder thread retries joining a multicast group once file descriptors are available again', async () => {
   const { fastPath, near } = await setUp()
   fastPath.attach('ndp', near)
   execFileSync('prlimit', ['--pid', String(process.pid), '--nofile=256:'])
@@ -254,7 +254,7 @@ for (const { name, pauseMs, scriptBefore, scriptAfter } of RECREATIONS) {
   })
 }
 
-test('an interface that was missing during a rejoin attempt joins its groups once it is back', async () => {
+test('an interface that was missing when the NDP responder tried to rejoin its multicast groups joins them once it is back', async () => {
   const { fastPath, near } = await setUp(300)
   fastPath.attach('ndp', near)
   fastPath.update([{ ip: '2001:db8::1', links: 'all' }])
@@ -265,7 +265,7 @@ test('an interface that was missing during a rejoin attempt joins its groups onc
   await waitUntil(() => listSolicitedNodeGroups('near').length > 0, 'the group')
 })
 
-test('the NDP fast path tolerates the deletion of an interface that has group memberships', async () => {
+test('the native NDP responder thread tolerates the deletion of an interface that has multicast group memberships', async () => {
   const { fastPath, near } = await setUp()
   fastPath.attach('ndp', near)
   fastPath.update([{ ip: '2001:db8::1', links: 'all' }])

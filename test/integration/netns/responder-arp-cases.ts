@@ -87,7 +87,7 @@ test('the responder sends five rounds of gratuitous ARP request and reply, 1.1 s
   assert.deepEqual(await tap.drainWhenIdle(1500), [])
 })
 
-test('the responder withdraws its address on SIGTERM before it exits', async () => {
+test('the ARP responder withdraws its address on SIGTERM before it exits', async () => {
   createTemporaryVethPair('near', 'far')
   const tap = await startTap('far')
   const responder = await startResponder([VIP])
@@ -97,7 +97,7 @@ test('the responder withdraws its address on SIGTERM before it exits', async () 
   assert.match(responder.lines.at(-1) ?? '', /withdrawn/)
 })
 
-test('after a long SIGSTOP, the responder discards queued ARP requests and sends nothing until confirmed', async () => {
+test('after a long SIGSTOP, the ARP responder discards queued requests and sends nothing until the speaker confirms its addresses', async () => {
   createTemporaryVethPair('near', 'far')
   const tap = await startTap('far')
   const responder = await startResponder([VIP])
@@ -115,7 +115,7 @@ test('after a long SIGSTOP, the responder discards queued ARP requests and sends
   assert.equal(await getsArpReply(tap), true)
 })
 
-test('the responder keeps replying after a pause shorter than the limit', async () => {
+test('the ARP responder keeps replying after a process pause that is shorter than the limit', async () => {
   createTemporaryVethPair('near', 'far')
   const tap = await startTap('far')
   const responder = await startResponder([VIP])
@@ -125,7 +125,7 @@ test('the responder keeps replying after a pause shorter than the limit', async 
   assert.equal(await getsArpReply(tap), true)
 })
 
-test('the responder announces and replies on a named interface that appears later', async () => {
+test('the ARP responder announces and replies on a named interface that appears later', async () => {
   createTemporaryVethPair('near', 'far')
   const responder = await startResponder([VIP, 'late'])
   await responder.waitForLog('no interface can answer ARP for 198.51.100.1')

@@ -116,7 +116,7 @@ const CLAIMS: [string, string, (mac: string) => Uint8Array, answered: boolean][]
   ['a DAD probe', VIP6, (mac) => encodeNdp({ ...PROBE, source: mac }), true],
 ]
 
-test('persistent claims by external hosts raise one event per address and are all counted, even with changing MAC addresses', async () => {
+test('persistent ARP/NDP claims by external hosts raise one event per address and are all counted, even with changing MAC addresses', async () => {
   const { tap, conflicts, events, counts } = await startAnnouncing()
   let round = 0
   const claimAll = () => {
@@ -155,7 +155,7 @@ test('the responder sends no gratuitous ARP or NDP in response to a persistent c
   assert.deepEqual(countGratuitous(), before)
 })
 
-test('a claim by a memberlist member is not reported as a conflict', async () => {
+test('an ARP/NDP claim for an address by another speaker in the memberlist is not reported as an address conflict', async () => {
   const { tap, conflicts, events, counts } = await startAnnouncing({ members: [EXTERNAL_MAC] })
   const repeat = setInterval(() => CLAIMS.map(([, , frame]) => tap.send(frame(EXTERNAL_MAC))), 300)
   deferCleanup(() => clearInterval(repeat))

@@ -197,7 +197,7 @@ test('a speaker on a manifest directory reports a broken excludel2.yaml and appl
   assert.deepEqual(attached, ['near'])
 })
 
-test('the interface list reports a link-local address once it is usable, and its removal', async () => {
+test("the speaker's network interface list reports a link-local address once it is usable, and reports its removal", async () => {
   runIp('link', 'add', 'near', 'type', 'veth', 'peer', 'name', 'far')
   deferCleanup(() => runIp('link', 'del', 'near'))
   const links = startLinkMonitor()
@@ -217,7 +217,7 @@ test('the interface list reports a link-local address once it is usable, and its
   assert.equal(reported.at(-1), null)
 })
 
-test('the interface list omits a link-local address that fails duplicate address detection', async () => {
+test("the speaker's network interface list omits a link-local address that fails duplicate address detection", async () => {
   runIp('link', 'add', 'near', 'type', 'veth', 'peer', 'name', 'far')
   deferCleanup(() => runIp('link', 'del', 'near'))
   const links = startLinkMonitor()
@@ -233,7 +233,7 @@ test('the interface list omits a link-local address that fails duplicate address
   await waitUntil(() => getLinkLocal() === 'fe80::2', 'the other address')
 })
 
-test('the interface list includes every subnet address but only the first 64 host addresses per family', async () => {
+test("the speaker's network interface list includes every subnet address but only the first 64 host addresses per family", async () => {
   runIp('link', 'add', 'near', 'type', 'veth', 'peer', 'name', 'far')
   deferCleanup(() => runIp('link', 'del', 'near'))
   const ipv4Hosts = Array.from({ length: 3000 }, (_, i) => `address add 10.${i >> 8}.${i & 255}.1/32 dev near\n`)
@@ -259,7 +259,7 @@ test("the MAC address of a neighbor is read from the kernel's neighbor table", (
   assert.deepEqual(['198.51.100.7', '198.51.100.8'].map(macOfNeighbour), ['02:00:00:00:00:07', null])
 })
 
-test('the neighbor fast path detaches 100 interfaces without blocking on each socket close', async () => {
+test('the native ARP/NDP responder detaches 100 interfaces without blocking on each socket close', async () => {
   const lines = Array.from({ length: 100 }, (_, i) => `link add a${i} group 5 up type veth peer name b${i}\n`)
   execFileSync('ip', ['-batch', '-'], { input: lines.join('') })
   deferCleanup(() => runIp('link', 'del', 'group', '5'))
@@ -277,7 +277,7 @@ test('the neighbor fast path detaches 100 interfaces without blocking on each so
   await waitUntil(() => countDescriptors() <= before, 'the last socket to be closed')
 })
 
-test('the interface list batches the changes of 1,000 interfaces and misses none', async () => {
+test("the speaker's network interface list batches the changes of 1,000 interfaces and misses none", async () => {
   const links = startLinkMonitor()
   deferCleanup(() => links.close())
   const times: number[] = []

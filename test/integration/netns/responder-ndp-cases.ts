@@ -118,7 +118,7 @@ test('a Linux host fails duplicate address detection for a claimed address, and 
   assert.deepEqual([conflict.ip, conflict.mac, conflict.link], [VIP, clientMac, 'near'])
 })
 
-test("ndisc6 and arping resolve the responder's addresses", async () => {
+test('ndisc6 and arping resolve the addresses of the Layer 2 responder', async () => {
   const client = await KernelClient.create()
   createIpv6Link('near', 'far')
   const mac = readInterfaceMac('near')
@@ -196,7 +196,7 @@ test('the NDP responder starts replying on a new interface once its link-local a
   assert.equal(await getsNdpReply(tap), false)
 })
 
-test('after a long SIGSTOP, the NDP responder sends nothing until confirmed, and it stops on SIGTERM', async () => {
+test('after a long SIGSTOP, the NDP responder sends nothing until the speaker confirms its addresses, and it stops on SIGTERM', async () => {
   createIpv6Link('near', 'far')
   const tap = await startTap('far')
   const responder = await startResponder([VIP])
@@ -234,7 +234,7 @@ test('the NDP responder replies even if the kernel has no memory for filters and
   assert.equal(link.allmulti, 1, 'the interface falls back to all-multicast mode')
 })
 
-test("the responder's group membership makes an MLD-snooping switch forward solicitations", async () => {
+test("the NDP responder's multicast group membership makes an MLD-snooping switch forward neighbor solicitations to it", async () => {
   runIp('link', 'add', 'middle', 'type', 'bridge', 'mcast_snooping', '1', 'mcast_query_response_interval', '50')
   cleanUps.push(() => runIp('link', 'del', 'middle'))
   enableIpv6('middle') // An MLD querier needs an address.

@@ -6,5 +6,5 @@ import { runTestsInNamespace } from '../../framework/netns/network-namespace.ts'
 test('the NDP responder interoperates with the Linux kernel on a veth pair', () =>
   runTestsInNamespace(join(import.meta.dirname, 'responder-ndp-cases.ts')))
 
-test('the NDP fast path joins the solicited-node multicast groups of its addresses', () =>
+test('the native NDP responder joins the solicited-node multicast groups of its addresses', () =>
   runTestsInNamespace(join(import.meta.dirname, 'ndp-multicast-groups-cases.ts')))

@@ -152,7 +152,7 @@ test('a resumed speaker never claims the address of a Service that was deleted w
   await speaker.waitForLog('serviceWithdrawn')
 })
 
-test('a resumed speaker announces an unchanged address again after it has resynced', async () => {
+test('a speaker that resumes after a suspension announces an unchanged address again once it has resynced', async () => {
   const { speaker, tap } = await startCluster()
   await tap.drainWhenIdle(1500)
   speaker.process.kill('SIGSTOP')
