@@ -7,7 +7,7 @@
 import { type CliCommand, defineCommand } from './flags/command.ts'
 import { CONTROLLER_FLAGS, FLEET_FLAGS, IGNORED_ENV_VARIABLES, SPEAKER_FLAGS } from './flags/daemon-flags.ts'
 import { runInBackground } from './lib/background-task.ts'
-import { ignoreOutputErrors } from './lib/terminal-escape.ts'
+import { ignoreStdioWriteErrors } from './lib/terminal-escape.ts'
 
 const DAEMONS: Readonly<Record<string, CliCommand>> = {
   controller: defineCommand({
@@ -41,7 +41,7 @@ const DAEMONS: Readonly<Record<string, CliCommand>> = {
 export function dispatchCommand(argv: readonly string[]): void {
   const [, , name = '', ...args] = argv
   const daemon = Object.hasOwn(DAEMONS, name) ? DAEMONS[name] : undefined
-  if (daemon) ignoreOutputErrors()
+  if (daemon) ignoreStdioWriteErrors()
   runInBackground('metallb', daemon ? exitWhenDone(daemon.start(name, args)) : runCliCommand(argv.slice(2)))
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Hand-written parts of docs/configuration.md, which is otherwise generated from the CRDs. */
-import type { ALLOCATED_FROM_POOL_NAME, AnnotationName } from '../src/model/annotations.ts'
+import type { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ServiceAnnotationName } from '../src/model/annotations.ts'
 
 export const REFERENCE_INTRODUCTION = `<!-- Generated from the CRDs and docs/configuration.yaml by tools/generate.ts: do not edit. -->
 
@@ -34,7 +34,9 @@ type Annotation = Readonly<{ description: string; defaultText: string }>
 /**
  * Documentation of each Service annotation, keyed by name without the prefix. The type ensures that none is missing.
  */
-export const SERVICE_ANNOTATION_DOCS: Readonly<Record<AnnotationName | typeof ALLOCATED_FROM_POOL_NAME, Annotation>> = {
+export const SERVICE_ANNOTATION_DOCS: Readonly<
+  Record<ServiceAnnotationName | typeof ALLOCATED_FROM_POOL_ANNOTATION_NAME, Annotation>
+> = {
   'address-pool': {
     description: 'Name of the IPAddressPool to allocate the address from.',
     defaultText: 'any pool that matches the Service',

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { FORBIDDEN_NETWORKS } from '../src/fleet/forbidden-networks.ts'
 import { findProtectedNetworks } from '../src/fleet/protected-networks.ts'
 import { ADDRESS_BITS, formatIp, type Ip, parseIp } from '../src/net/ip.ts'
-import { cidrToRange, parseCidr } from '../src/net/prefix.ts'
+import { convertCidrToRange, parseCidr } from '../src/net/prefix.ts'
 import { emitForbiddenAddressPattern } from './emit-forbidden-address-pattern.ts'
 
 const PATTERN = new RegExp(emitForbiddenAddressPattern())
@@ -16,7 +16,7 @@ const PATTERN = new RegExp(emitForbiddenAddressPattern())
 const SAMPLES: readonly Ip[] = Object.keys(FORBIDDEN_NETWORKS).flatMap((text) => {
   const cidr = parseCidr(text)
   assert.ok(cidr, text)
-  const { family, first, last } = cidrToRange(cidr)
+  const { family, first, last } = convertCidrToRange(cidr)
   const flips = [0n, ...Array.from({ length: ADDRESS_BITS[family] }, (_, bit) => 1n << BigInt(bit))]
   return [first, last].flatMap((bits) => flips.map((flip) => ({ family, bits: bits ^ flip })))
 })

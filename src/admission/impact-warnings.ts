@@ -17,7 +17,7 @@ import { parseIp } from '../net/ip.ts'
 /**
  * The configuration objects and running Services against which the admission webhook evaluates the impact of a change.
  */
-export type RunningCluster = Readonly<{
+export type ImpactAnalysisInput = Readonly<{
   objects: readonly KubeObject[]
   namespace: string
   services: Iterable<Service>
@@ -34,7 +34,7 @@ const ADVERTISEMENTS = new Set(['L2Advertisement', 'BGPAdvertisement'])
  */
 export function buildImpactWarnings(
   { old, updated }: ConfigObjectChange,
-  { objects, namespace, services }: RunningCluster,
+  { objects, namespace, services }: ImpactAnalysisInput,
 ): string[] {
   const { kind, metadata } = old
   const isPool = kind === 'IPAddressPool'

@@ -8,7 +8,7 @@ import { NAMESPACE } from '../../test/framework/builders/model/kube-objects.ts'
 import { CRD_SCHEMAS } from '../manifests/crd-schemas.generated.ts'
 import type { StructuralSchema } from '../manifests/prune-and-default.ts'
 import { ADMISSION_RULES } from './rules.ts'
-import { validateCandidate } from './validate.ts'
+import { validateWithExistingObjects } from './validate.ts'
 
 const LENGTH = 50_000
 /**
@@ -62,7 +62,7 @@ const REQUIRED_FIELDS: Readonly<Record<string, object>> = {
 }
 
 for (const { resource } of ADMISSION_RULES) {
-  test(`validateCandidate handles very long strings in every field of ${resource.kind} within the CPU limit`, () => {
+  test(`validateWithExistingObjects handles very long strings in every field of ${resource.kind} within the CPU limit`, () => {
     const { group, kind, version } = resource
     const spec = CRD_SCHEMAS[group]?.[kind]?.[version]?.properties?.['spec']
     assert.ok(spec)
@@ -77,7 +77,7 @@ for (const { resource } of ADMISSION_RULES) {
           spec: Object.assign({}, REQUIRED_FIELDS[kind], fields),
         }
         const before = process.cpuUsage()
-        validateCandidate(object, [], { namespace: NAMESPACE })
+        validateWithExistingObjects(object, [], { namespace: NAMESPACE })
         const { user, system } = process.cpuUsage(before)
         const ms = (user + system) / 1000
         assert.ok(ms < MAX_CPU_MS, `${ms} ms for ${JSON.stringify(setString(text.slice(0, 9)))}`)

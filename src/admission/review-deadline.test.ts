@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeApi, KubeRequest } from '../kube/api.ts'
 import { NODES } from '../kube/resource.ts'
-import { createLiveReader, listUncached } from './validate.ts'
+import { createAdmissionObjectReader, listFromApiServer } from './validate.ts'
 
 /** Creates a fake API server that returns three empty list pages and records the requests. */
 function createPagedApi(requests: KubeRequest[]): KubeApi {
@@ -17,14 +17,14 @@ function createPagedApi(requests: KubeRequest[]): KubeApi {
   }
 }
 
-test("listUncached limits each request's timeout so that an admission review ends before the API server's deadline", async () => {
+test("listFromApiServer limits each request's timeout so that an admission review ends before the API server's deadline", async () => {
   for (const { leftMs, maxTimeoutMs } of [
     { leftMs: 60_000, maxTimeoutMs: 4000 },
     { leftMs: 1000, maxTimeoutMs: 1000 },
     { leftMs: -5, maxTimeoutMs: 1 },
   ] as const) {
     const requests: KubeRequest[] = []
-    await listUncached({ api: createPagedApi(requests), deadlineMs: performance.now() + leftMs }, NODES, '')
+    await listFromApiServer({ api: createPagedApi(requests), deadlineMs: performance.now() + leftMs }, NODES, '')
     const times = requests.map(({ timeoutMs = Infinity }) => timeoutMs)
     assert.equal(times.length, 3)
     assert.ok(
@@ -32,6 +32,6 @@ test("listUncached limits each request's timeout so that an admission review end
       `${times.join()} with ${leftMs} ms left`,
     )
   }
-  const { deadlineMs } = createLiveReader(createPagedApi([]))
+  const { deadlineMs } = createAdmissionObjectReader(createPagedApi([]))
   assert.ok(deadlineMs - performance.now() < 9000)
 })

@@ -20,7 +20,7 @@ import type { KubeApi } from '../kube/api.ts'
 import { KubeError } from '../kube/api.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
-import { PEER_V1BETA1 } from '../model/convert-peer.ts'
+import { BGP_PEER_API_V1BETA1 } from '../model/convert-peer.ts'
 
 type Operation = 'CREATE' | 'UPDATE' | 'DELETE'
 
@@ -481,14 +481,14 @@ const CASES: readonly TestCase[] = [
     name: 'admits a v1beta1 peer',
     objects: NODES,
     operation: 'CREATE',
-    object: { ...buildPeerObject('p'), apiVersion: PEER_V1BETA1 },
+    object: { ...buildPeerObject('p'), apiVersion: BGP_PEER_API_V1BETA1 },
     expected: [],
   },
   {
     name: 'denies a v1beta1 peer with the address of another',
     objects: [...NODES, buildPeerObject('p')],
     operation: 'CREATE',
-    object: { ...buildPeerObject('q'), apiVersion: PEER_V1BETA1 },
+    object: { ...buildPeerObject('q'), apiVersion: BGP_PEER_API_V1BETA1 },
     expected: ['spec.peerAddress peersShareAddress'],
   },
   {
@@ -717,7 +717,7 @@ test('conversion webhook converts BGPPeers in both directions and rejects other 
   const convert = (desiredApiVersion: string, objects: readonly KubeObject[]) =>
     route.decide({ uid: 'u', apiVersion: 'apiextensions.k8s.io/v1', desiredApiVersion, objects })
   const object = buildPeerObject('p', { vrf: 'red' })
-  const down = convert('metallb.io/v1beta1', [object, { ...buildPeerObject('q'), apiVersion: PEER_V1BETA1 }])
+  const down = convert('metallb.io/v1beta1', [object, { ...buildPeerObject('q'), apiVersion: BGP_PEER_API_V1BETA1 }])
   assert.ok(down.ok)
   assert.deepEqual(convert('metallb.io/v1beta2', down.objects.map(asObject)), {
     ok: true,

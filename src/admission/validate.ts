@@ -16,11 +16,11 @@ import {
   SECRETS,
 } from '../kube/resource.ts'
 import { ObjectTrimmer } from '../kube/transform.ts'
-import type { ScheduleWork } from '../lib/fair-scheduler.ts'
-import { getObjectKey, getRefKey, type KubeObject, REPLACES_ANNOTATION } from '../lib/kube-object.ts'
+import type { ScheduleTaskFn } from '../lib/fair-scheduler.ts'
+import { getObjectKey, getObjectRefKey, type KubeObject, REPLACED_OBJECTS_ANNOTATION } from '../lib/kube-object.ts'
 import type { Problem } from '../lib/problem.ts'
 import { formatProblem } from '../lib/problem.ts'
-import { validateStructure } from '../manifests/schema.ts'
+import { validateAgainstCrdSchema } from '../manifests/schema.ts'
 import { type LoadConfigOptions, loadConfig } from '../model/load-config.ts'
 import { formatList } from '../model/message-format.ts'
 import { parseReplacedNames } from '../model/replaces-annotation.ts'
@@ -34,7 +34,7 @@ type AdmissionDeps = Readonly<{
    */
   api: KubeApi | null
   namespace: string
-  compute: ScheduleWork
+  compute: ScheduleTaskFn
 }>
 
 /**
@@ -74,7 +74,8 @@ export async function reviewAdmissionRequest(
  */
 function isExemptUpdate({ metadata, spec }: KubeObject, oldObject: KubeObject | null): boolean {
   if (oldObject === null) return false
-  const isReplacing = metadata.annotations[REPLACES_ANNOTATION] !== oldObject.metadata.annotations[REPLACES_ANNOTATION]
+  const isReplacing =
+    metadata.annotations[REPLACED_OBJECTS_ANNOTATION] !== oldObject.metadata.annotations[REPLACED_OBJECTS_ANNOTATION]
   return 'deletionTimestamp' in metadata || (!isReplacing && isDeepStrictEqual(spec, oldObject.spec))
 }
 
@@ -88,23 +89,23 @@ async function validateWithLiveObjects(
   { api, namespace, compute }: AdmissionDeps,
 ): Promise<ObjectValidation> {
   if (api === null)
-    return { ...VALID, errors: (await compute(() => validateCandidate(object, [], { namespace }))).errors }
-  const reader = createLiveReader(api)
+    return { ...VALID, errors: (await compute(() => validateWithExistingObjects(object, [], { namespace }))).errors }
+  const reader = createAdmissionObjectReader(api)
   const lists = await Promise.all(
-    [rule.resource, ...(rule.related ?? [])].map((each) => listUncached(reader, each, namespace)),
+    [rule.resource, ...(rule.related ?? [])].map((each) => listFromApiServer(reader, each, namespace)),
   )
   const existing = lists.flat()
   const isPaired = await compute(() => replacesOrIsReplaced(object, existing))
-  const metallbNodes = isPaired ? listUpstreamSpeakerNodes(await listUncached(reader, PODS, namespace)) : []
+  const metallbNodes = isPaired ? listUpstreamSpeakerNodes(await listFromApiServer(reader, PODS, namespace)) : []
   const scope = { namespace, admission: { name: object.metadata.name, metallbNodes } }
-  const result = await compute(() => validateCandidate(object, existing, scope))
+  const result = await compute(() => validateWithExistingObjects(object, existing, scope))
   if (result.missing.length > 0 && result.errors.length === 0) {
     const missing = await checkReferences(result.missing, reader, { object, existing, scope, compute })
     return { ...result, missing }
   }
   if (!result.errors.some(({ code }) => rule.perNodeCodes?.includes(code))) return result
-  const nodes = await listUncached(reader, NODES, '')
-  return await compute(() => validateCandidate(object, [...existing, ...nodes], scope))
+  const nodes = await listFromApiServer(reader, NODES, '')
+  return await compute(() => validateWithExistingObjects(object, [...existing, ...nodes], scope))
 }
 
 /**
@@ -135,7 +136,7 @@ type ValidationInput = Readonly<{
   object: KubeObject
   existing: readonly KubeObject[]
   scope: LoadConfigOptions
-  compute: ScheduleWork
+  compute: ScheduleTaskFn
 }>
 
 /**
@@ -149,9 +150,9 @@ async function checkReferences(
 ): Promise<readonly Problem[]> {
   const kinds = new Set(unknown.flatMap(({ code }) => REFERENCED_RESOURCES.get(code) ?? []))
   try {
-    const referenced = await Promise.all(Array.from(kinds, (kind) => listUncached(reader, kind, scope.namespace)))
+    const referenced = await Promise.all(Array.from(kinds, (kind) => listFromApiServer(reader, kind, scope.namespace)))
     const { errors, missing } = await compute(() =>
-      validateCandidate(object, [...existing, ...referenced.flat()], scope),
+      validateWithExistingObjects(object, [...existing, ...referenced.flat()], scope),
     )
     return [...errors, ...missing]
   } catch (error) {
@@ -171,7 +172,7 @@ async function validateDeletion(
 ): Promise<ObjectValidation> {
   const { kind, metadata } = object
   if (api === null || rule.resource.kind !== 'BFDProfile' || metadata.namespace !== namespace) return VALID
-  const peers = await listUncached(createLiveReader(api), BGP_PEERS, namespace)
+  const peers = await listFromApiServer(createAdmissionObjectReader(api), BGP_PEERS, namespace)
   const users = peers.filter(({ spec }) => ((spec ?? {}) as Partial<BGPPeerSpec>).bfdProfile === metadata.name)
   if (users.length === 0) return VALID
   const names = formatList(users.map((peer) => peer.metadata.name).toSorted())
@@ -238,7 +239,7 @@ const REVIEW_TIMEOUT_MS = 8_000
 type LiveReader = Readonly<{ api: KubeApi; deadlineMs: number }>
 
 /** Creates an API client for one admission review, with a deadline that starts now. */
-export function createLiveReader(api: KubeApi): LiveReader {
+export function createAdmissionObjectReader(api: KubeApi): LiveReader {
   return { api, deadlineMs: performance.now() + REVIEW_TIMEOUT_MS }
 }
 
@@ -247,7 +248,7 @@ export function createLiveReader(api: KubeApi): LiveReader {
  * cache would be cheaper but can lag, and an object must be compared with one that was applied just before it. Throws
  * KubeError.
  */
-export async function listUncached(
+export async function listFromApiServer(
   { api, deadlineMs }: LiveReader,
   resource: ApiResource,
   namespace: string,
@@ -288,18 +289,18 @@ type ObjectValidation = Readonly<{
  * configuration can be repaired one object at a time. References to missing objects are admitted, because those may be
  * created later.
  */
-export function validateCandidate(
+export function validateWithExistingObjects(
   candidate: KubeObject,
   existing: readonly KubeObject[],
   scope: LoadConfigOptions,
 ): ObjectValidation {
-  const structure = validateStructure(candidate)
+  const structure = validateAgainstCrdSchema(candidate)
   if (!structure.ok) return { errors: structure.problems.filter(isError), warnings: [], missing: [] }
   const readable = existing.flatMap(normalizeStoredObject)
   const key = getObjectKey(candidate)
   const others = readable.filter((object) => getObjectKey(object) !== key)
   const after = loadConfig([...others, structure.object], scope).problems
-  const isAboutCandidate = ({ object }: Problem) => getRefKey(object) === key
+  const isAboutCandidate = ({ object }: Problem) => getObjectRefKey(object) === key
   const errors = after.filter(isError)
   const previousProblems = errors.every(isAboutCandidate) ? [] : loadConfig(readable, scope).problems
   const before = new Set(previousProblems.map(formatProblemKey))
@@ -315,7 +316,7 @@ export function validateCandidate(
  * older API server may have accepted invalid fields.
  */
 function normalizeStoredObject(object: KubeObject): readonly KubeObject[] {
-  const structure = validateStructure(object)
+  const structure = validateAgainstCrdSchema(object)
   return structure.ok ? [structure.object] : []
 }
 
@@ -324,5 +325,5 @@ function isError({ severity, transient }: Problem): boolean {
 }
 
 function formatProblemKey({ object, field, code, message }: Problem): string {
-  return `${getRefKey(object)} ${field} ${code} ${message}`
+  return `${getObjectRefKey(object)} ${field} ${code} ${message}`
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fromHex, toHex } from '../net/bytes.ts'
+import { decodeHex, encodeHex } from '../net/bytes.ts'
 import {
   type BfdControlPacket,
   clearPollAndFinalBits,
@@ -65,8 +65,8 @@ const VECTORS: Readonly<{ name: string; hex: string; packet: BfdControlPacket }>
 ]
 for (const { name, hex, packet } of VECTORS) {
   test(`BFD codec decodes and encodes a control packet: ${name}`, () => {
-    assert.deepEqual(decodeControlPacket(fromHex(hex)), packet)
-    assert.equal(toHex(encodeControlPacket(packet)), hex.replaceAll(' ', ''))
+    assert.deepEqual(decodeControlPacket(decodeHex(hex)), packet)
+    assert.equal(encodeHex(encodeControlPacket(packet)), hex.replaceAll(' ', ''))
   })
 }
 
@@ -96,28 +96,28 @@ const MALFORMED: Readonly<{ name: string; hex: string; malformed: MalformedPacke
 ]
 for (const { name, hex, malformed } of MALFORMED) {
   test(`the BFD decoder rejects a control packet with ${name} (reason: ${malformed})`, () =>
-    assert.deepEqual(decodeControlPacket(fromHex(hex)), { malformed }))
+    assert.deepEqual(decodeControlPacket(decodeHex(hex)), { malformed }))
 }
 
 test('decodeControlPacket rejects a packet truncated at any byte', () => {
-  const bytes = fromHex(UP)
+  const bytes = decodeHex(UP)
   for (let length = 0; length < bytes.length; length++) {
     assert.deepEqual(decodeControlPacket(bytes.subarray(0, length)), { malformed: 'truncated' })
   }
 })
 
 test('decodeControlPacket ignores trailing bytes after the packet', () => {
-  assert.deepEqual(decodeControlPacket(fromHex(`${UP} ffffffffffffffff`)), base)
+  assert.deepEqual(decodeControlPacket(decodeHex(`${UP} ffffffffffffffff`)), base)
 })
 
 test('BFD codec decodes an undefined diagnostic code as reserved and encodes it as 0', () => {
-  const packet = decodeControlPacket(fromHex(UP.replace('20', '3f')))
+  const packet = decodeControlPacket(decodeHex(UP.replace('20', '3f')))
   assert.deepEqual(packet, { ...base, diag: 'reserved' })
-  assert.equal(toHex(encodeControlPacket({ ...base, diag: 'reserved' })), UP.replaceAll(' ', ''))
+  assert.equal(encodeHex(encodeControlPacket({ ...base, diag: 'reserved' })), UP.replaceAll(' ', ''))
 })
 
 test('clearPollAndFinalBits clears only the Poll and Final bits of a BFD packet and does not modify its input', () => {
-  const poll = fromHex(UP.replace('c0', 'ea'))
-  assert.equal(toHex(clearPollAndFinalBits(poll)), UP.replace('c0', 'ca').replaceAll(' ', ''))
-  assert.equal(toHex(poll), UP.replace('c0', 'ea').replaceAll(' ', ''))
+  const poll = decodeHex(UP.replace('c0', 'ea'))
+  assert.equal(encodeHex(clearPollAndFinalBits(poll)), UP.replace('c0', 'ca').replaceAll(' ', ''))
+  assert.equal(encodeHex(poll), UP.replace('c0', 'ea').replaceAll(' ', ''))
 })

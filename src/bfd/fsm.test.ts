@@ -2,7 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BfdControlPacket, BfdState } from './codec.ts'
-import { type BfdEvent, buildControlPacket, createInitialBfdState, isPacketFromPeer, stepBfdSession } from './fsm.ts'
+import {
+  type BfdEvent,
+  buildControlPacket,
+  createInitialBfdState,
+  passesBfdSpoofingCheck,
+  stepBfdSession,
+} from './fsm.ts'
 import type { BfdRemoteParameters, BfdRole, BfdStateVariables, BfdTimers } from './state.ts'
 
 const MS = 1000
@@ -98,7 +104,7 @@ const SPOOFING_CASES: Readonly<{
 for (const { localState, received, fields, expected } of SPOOFING_CASES) {
   test(`a BFD packet with state ${received} and ${JSON.stringify(fields)}, received in state ${localState}, ${expected ? 'counts' : 'may be spoofed'}`, () => {
     const event = makePacketEvent(received, fields)
-    assert.equal(event.type === 'packet' && isPacketFromPeer(makeSession(localState), event.packet), expected)
+    assert.equal(event.type === 'packet' && passesBfdSpoofingCheck(makeSession(localState), event.packet), expected)
   })
 }
 

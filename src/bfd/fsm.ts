@@ -73,7 +73,7 @@ export function stepBfdSession(session: BfdStateVariables, event: BfdEvent): [Bf
  * Returns false for a BFD control packet that may be spoofed and must be dropped. RFC 5880 §6.8.6 also accepts packets
  * without the local discriminator, but any host can forge those, so they may start a session and never end one.
  */
-export function isPacketFromPeer(
+export function passesBfdSpoofingCheck(
   { state, remoteId }: BfdStateVariables,
   { state: remoteState, yourId, myId }: BfdControlPacket,
 ): boolean {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
 import { test } from 'node:test'
-import { toHex } from '../net/bytes.ts'
+import { encodeHex } from '../net/bytes.ts'
 import { deriveBfdAuthKeys } from './mesh-sessions.ts'
 
 const GOSSIP_KEY = Uint8Array.of(1, 2, 3)
@@ -11,7 +11,7 @@ test("deriveBfdAuthKeys gives one speaker a send key that equals the other speak
   const [a, b] = [deriveBfdAuthKeys(GOSSIP_KEY, 'a', 'b'), deriveBfdAuthKeys(GOSSIP_KEY, 'b', 'a')]
   assert.deepEqual([a.sendKey, a.receiveKey], [b.receiveKey, b.sendKey])
   const expected = createHmac('sha256', GOSSIP_KEY).update('metallb-ts speaker watch 2 a b').digest().subarray(0, 16)
-  assert.equal(toHex(a.sendKey), toHex(expected))
+  assert.equal(encodeHex(a.sendKey), encodeHex(expected))
 })
 
 test('deriveBfdAuthKeys derives distinct keys for each direction, process and gossip key', () => {
@@ -22,7 +22,7 @@ test('deriveBfdAuthKeys derives distinct keys for each direction, process and go
     deriveBfdAuthKeys(Uint8Array.of(1, 2, 4), 'a', 'b'),
     deriveBfdAuthKeys(null, 'a', 'b'),
   ]
-  const keys = keyPairs.flatMap(({ sendKey, receiveKey }) => [toHex(sendKey), toHex(receiveKey)])
+  const keys = keyPairs.flatMap(({ sendKey, receiveKey }) => [encodeHex(sendKey), encodeHex(receiveKey)])
   assert.equal(new Set(keys).size, 10)
   assert.ok(keys.every((key) => key.length === 32))
 })

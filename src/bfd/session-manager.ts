@@ -17,7 +17,7 @@ import {
   MALFORMED_PACKET_REASONS,
   type MalformedPacketReason,
 } from './codec.ts'
-import { isPacketFromPeer } from './fsm.ts'
+import { passesBfdSpoofingCheck } from './fsm.ts'
 import { BfdPortMismatchDetector } from './port-mismatch.ts'
 import { allocateDiscriminator } from './session.ts'
 import {
@@ -314,7 +314,7 @@ export class BfdSessionManager {
     if (!matched) this.#mismatches.record(arrival, this.#sessionsByKey.values())
     if (!matched) return this.#isClosing(session) ? undefined : this.#drop('unknownSession')
     const peer = this.#resolveSession(matched, packet)
-    if (!isPacketFromPeer(peer.session, packet)) {
+    if (!passesBfdSpoofingCheck(peer.session, packet)) {
       if (packet.state !== 'AdminDown' && packet.diag === 'none') peer.onLivenessHint()
       return this.#drop('authFailed')
     }

@@ -10,8 +10,8 @@ import { RefCountedInterner } from './interner.ts'
 import type { OriginatedPrefix } from './originated-routes.ts'
 import {
   buildOutboundAttributes,
-  type EgressContext,
   type OutboundAttributes,
+  type OutboundSessionParams,
   type RouteSuppressionReason,
 } from './outbound-attributes.ts'
 import type { BgpPath } from './route.ts'
@@ -20,14 +20,14 @@ import type { BgpPath } from './route.ts'
  * Prefixes to evaluate for one round of BGP UPDATEs to a peer: all of them, or only the changed (`dirty`) ones.
  * Prefixes of the address families in `refreshed` are sent even if unchanged.
  */
-export type UpdateRound = Readonly<{
+export type PendingUpdatePrefixes = Readonly<{
   all: boolean
   dirty: ReadonlySet<OriginatedPrefix>
   refreshed: ReadonlySet<AddressFamily>
 }>
 
 export class AdjRibOut {
-  #egress: EgressContext
+  #egress: OutboundSessionParams
   /**
    * Cache of the BGP attributes that the peer receives for each originated path. An entry lasts as long as its path.
    */
@@ -39,17 +39,17 @@ export class AdjRibOut {
   #refreshed = new Set<AddressFamily>()
   readonly #pendingEndOfRib: Set<AddressFamily>
 
-  constructor(egress: EgressContext) {
+  constructor(egress: OutboundSessionParams) {
     this.#egress = egress
     this.#pendingEndOfRib = new Set(egress.codecOptions.families)
   }
 
-  get egress(): EgressContext {
+  get egress(): OutboundSessionParams {
     return this.#egress
   }
 
   /** Updates the BGP session's next hops and drain state, and marks all prefixes for re-evaluation. */
-  updateEgress(egress: EgressContext): void {
+  updateEgress(egress: OutboundSessionParams): void {
     this.#egress = egress
     this.#attributeCache = newCache()
     this.#isAllDirty = true
@@ -86,7 +86,7 @@ export class AdjRibOut {
    * Returns the prefixes to evaluate for the next round of BGP UPDATEs and clears the set of changed prefixes. Later
    * changes belong to the following round.
    */
-  beginRound(): UpdateRound {
+  beginRound(): PendingUpdatePrefixes {
     const round = { all: this.#isAllDirty, dirty: this.#dirty, refreshed: this.#refreshed }
     this.#isAllDirty = false
     this.#dirty = new Set()

@@ -4,15 +4,15 @@ import { test } from 'node:test'
 import {
   advanceFallbackOnRejection,
   type CapabilityName,
-  LAST_FALLBACK_DELAY_MS,
-  NO_CAPABILITY_FALLBACK,
+  INITIAL_CAPABILITY_FALLBACK,
+  NO_CAPABILITIES_FALLBACK_DELAY_MS,
   selectOmittedCapabilities,
 } from './capability-fallback.ts'
 import { buildNotification } from './fsm-state.ts'
 
 const IPV6_ONLY: readonly CapabilityName[] = ['IPv6', 'route refresh', '4-octet AS', 'hostname']
 const IPV4_ONLY: readonly CapabilityName[] = ['IPv4', ...IPV6_ONLY.slice(1)]
-const [BASIC, LATE] = ['route refresh, hostname', LAST_FALLBACK_DELAY_MS]
+const [BASIC, LATE] = ['route refresh, hostname', NO_CAPABILITIES_FALLBACK_DELAY_MS]
 
 /**
  * Each case lists the data and time of successive Unsupported Capability (2/7) NOTIFICATIONs, and the capabilities that
@@ -93,7 +93,7 @@ const CASES: readonly Readonly<{
 ]
 for (const { name, localCapabilities, rejections, expected } of CASES) {
   test(`when a BGP peer rejects the local OPEN, the capability fallback ${name}`, () => {
-    let fallback = NO_CAPABILITY_FALLBACK
+    let fallback = INITIAL_CAPABILITY_FALLBACK
     for (const [at, [data, nowMs]] of rejections.entries())
       fallback = advanceFallbackOnRejection(fallback, {
         localCapabilities,

@@ -36,7 +36,7 @@ const [BASIC_STEP, NO_CAPABILITIES_STEP] = [2, 3]
 /**
  * Time for which a peer must keep rejecting the OPEN before address families and 4-octet AS numbers are omitted too.
  */
-export const LAST_FALLBACK_DELAY_MS = 60_000
+export const NO_CAPABILITIES_FALLBACK_DELAY_MS = 60_000
 /** Time for which new BGP sessions keep omitting capabilities after the peer has accepted an OPEN without them. */
 export const CAPABILITY_FALLBACK_TTL_MS = 86_400_000
 /**
@@ -56,7 +56,7 @@ type RejectionSeries = Readonly<{
   attempts: number
   /**
    * True if the BGP peer appears to close connections for reasons unrelated to our OPEN. Closed connections then do not
-   * cause more capabilities to be omitted until LAST_FALLBACK_DELAY_MS has elapsed.
+   * cause more capabilities to be omitted until NO_CAPABILITIES_FALLBACK_DELAY_MS has elapsed.
    */
   ignoresCloses: boolean
   /** True if the peer's most recent rejection of our BGP OPEN changed the set of capabilities that the OPEN omits. */
@@ -91,7 +91,7 @@ export type CapabilityFallback = Readonly<{
 }>
 
 /** Initial state of the fallback for peers that reject BGP capabilities. In this state our OPEN omits no capability. */
-export const NO_CAPABILITY_FALLBACK: CapabilityFallback = {
+export const INITIAL_CAPABILITY_FALLBACK: CapabilityFallback = {
   step: 0,
   rejectedByPeer: [],
   advertisedByPeer: [],
@@ -200,7 +200,7 @@ function computeNextFallback(
     selectOmittedCapabilities(fallback, localCapabilities).length
   )
     return without
-  const [isClosed, isLate] = [response === null, nowMs - series.sinceMs >= LAST_FALLBACK_DELAY_MS]
+  const [isClosed, isLate] = [response === null, nowMs - series.sinceMs >= NO_CAPABILITIES_FALLBACK_DELAY_MS]
   if (isClosed && series.ignoresCloses && !isLate) return unchanged
   if (fallback.step < BASIC_STEP) return { ...unchanged, step: fallback.step + 1 }
   // Omitting capabilities has not helped. If the peer only closes the connection, it may be restarting or not
@@ -233,7 +233,7 @@ export function restorePeerCapabilities(
   return restorable.length === 0
     ? null
     : {
-        ...NO_CAPABILITY_FALLBACK,
+        ...INITIAL_CAPABILITY_FALLBACK,
         rejectedByPeer,
         advertisedByPeer: [...new Set([...advertisedByPeer, ...restorable])],
       }
@@ -241,9 +241,9 @@ export function restorePeerCapabilities(
 
 /**
  * Returns a capability fallback state in which a BGP OPEN without capabilities is sent without the usual wait. Used
- * when another speaker has already waited LAST_FALLBACK_DELAY_MS for this peer and then established a session.
+ * when another speaker has already waited NO_CAPABILITIES_FALLBACK_DELAY_MS for this peer and then established a session.
  */
-export function skipLastFallbackDelay(fallback: CapabilityFallback): CapabilityFallback {
+export function skipNoCapabilitiesFallbackDelay(fallback: CapabilityFallback): CapabilityFallback {
   return { ...fallback, series: fallback.series && { ...fallback.series, sinceMs: Number.NEGATIVE_INFINITY } }
 }
 
@@ -267,7 +267,7 @@ export function recordFallbackSuccess(fallback: CapabilityFallback, nowMs: numbe
 export function expireCapabilityFallback(fallback: CapabilityFallback, nowMs: number): CapabilityFallback {
   const isReduced = fallback.step > 0 || fallback.rejectedByPeer.length > 0
   return isReduced && fallback.firstSuccessMs !== null && nowMs - fallback.firstSuccessMs >= CAPABILITY_FALLBACK_TTL_MS
-    ? NO_CAPABILITY_FALLBACK
+    ? INITIAL_CAPABILITY_FALLBACK
     : fallback
 }
 

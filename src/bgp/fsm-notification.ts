@@ -4,7 +4,7 @@ import { BGP_MESSAGE_TYPES } from './codec/header.ts'
 import type { BgpMessage, NotificationMessage } from './codec/message.ts'
 import { CEASE, MAX_SHUTDOWN_COMMUNICATION_BYTES } from './codec/notification.ts'
 import { encodeLengthPrefixedText } from './codec/peer-text.ts'
-import { type BgpFsmSession, type BgpState, type BgpStopReason, buildNotification } from './fsm-state.ts'
+import { type BgpFsmState, type BgpState, type BgpStopReason, buildNotification } from './fsm-state.ts'
 
 /** NOTIFICATION error code for Hold Timer Expired (RFC 4271 §4.5). */
 export const HOLD_TIMER_EXPIRED_CODE = 4
@@ -42,10 +42,7 @@ export function buildFsmErrorNotification(state: BgpState, type: BgpMessage['typ
  * Builds the Cease NOTIFICATION for a BGP session that is stopped locally. Returns null for a graceful restart, where
  * none is sent.
  */
-export function buildStopNotification(
-  session: BgpFsmSession,
-  { kind, text }: BgpStopReason,
-): NotificationMessage | null {
+export function buildStopNotification(session: BgpFsmState, { kind, text }: BgpStopReason): NotificationMessage | null {
   switch (kind) {
     case 'handover':
       return null
@@ -62,7 +59,7 @@ export function buildStopNotification(
  * Builds the Cease/BFD Down NOTIFICATION (RFC 9384). It is wrapped in a Hard Reset if the peer supports that, because a
  * failed path must not stay in use.
  */
-export function buildBfdDownNotification(session: BgpFsmSession): NotificationMessage {
+export function buildBfdDownNotification(session: BgpFsmState): NotificationMessage {
   return buildHardCease(session, CEASE.bfdDown)
 }
 
@@ -70,7 +67,7 @@ export function buildBfdDownNotification(session: BgpFsmSession): NotificationMe
  * Builds the Cease NOTIFICATION for a lost local address. It is wrapped in a Hard Reset if the peer supports that,
  * because routes with that next hop must not stay in use.
  */
-export function buildAddressLostNotification(session: BgpFsmSession): NotificationMessage {
+export function buildAddressLostNotification(session: BgpFsmState): NotificationMessage {
   return buildHardCease(session, CEASE.otherChange)
 }
 
@@ -78,7 +75,7 @@ export function buildAddressLostNotification(session: BgpFsmSession): Notificati
  * Builds a Cease NOTIFICATION after which the peer must not retain our routes. Wraps it in a Hard Reset if the
  * established session negotiated the N bit (RFC 8538 §3.1).
  */
-function buildHardCease({ negotiated, state }: BgpFsmSession, subcode: number, text = ''): NotificationMessage {
+function buildHardCease({ negotiated, state }: BgpFsmState, subcode: number, text = ''): NotificationMessage {
   if (state !== 'Established' || negotiated?.notificationRestart !== true) {
     return { ...buildNotification(CEASE.code, subcode), reason: text }
   }

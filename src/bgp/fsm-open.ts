@@ -15,30 +15,30 @@ import type { BgpMessage, NotificationMessage, OpenMessage } from './codec/messa
 import { CEASE } from './codec/notification.ts'
 import { buildFsmErrorNotification } from './fsm-notification.ts'
 import {
-  armTimer,
   type BgpConnectionRef,
   type BgpFsmAction,
-  type BgpFsmSession,
+  type BgpFsmState,
   type BgpFsmStep,
+  buildCloseConnectionAction,
   buildNotification,
-  closeConnection,
-  disarmTimers,
-  sendMessage,
-  sendOpen,
+  buildSendMessageAction,
+  buildSendOpenAction,
+  buildStartTimerAction,
+  buildStopTimersAction,
 } from './fsm-state.ts'
 import {
   closeCollidingConnection,
-  onNotification,
-  onPrimaryConnectionLost,
-  onUnexpected,
-  replaceConnection,
+  handlePrimaryConnectionLost,
+  handleReceivedNotification,
+  handleUnexpectedMessage,
+  replaceConnectionAfterPeerRestart,
   transitionToActive,
   transitionToIdle,
 } from './fsm-teardown.ts'
 import {
   buildLocalOpen,
-  listMissingFeatures,
-  listOmittedFeatures,
+  listMissingCapabilityNames,
+  listOmittedCapabilityNames,
   type NegotiatedSession,
   negotiateOpen,
 } from './negotiate.ts'
@@ -47,19 +47,19 @@ import { computeSendHoldMs, OPEN_TIMEOUT_MS, STABLE_SESSION_MS, STALE_ROUTES_TIM
 const KEEPALIVE: BgpMessage = { type: 'keepalive' }
 
 /** Handles a successful outbound TCP connection to the BGP peer. */
-export function onConnected(session: BgpFsmSession, id: number): BgpFsmStep {
+export function handleOutboundConnected(session: BgpFsmState, id: number): BgpFsmStep {
   // This connection attempt was abandoned earlier.
-  if (session.dialling !== id) return [session, [closeConnection(id)]]
-  const next: BgpFsmSession = { ...session, dialling: null }
-  if (session.colliding !== null) return [next, [closeConnection(id)]]
+  if (session.dialling !== id) return [session, [buildCloseConnectionAction(id)]]
+  const next: BgpFsmState = { ...session, dialling: null }
+  if (session.colliding !== null) return [next, [buildCloseConnectionAction(id)]]
   const connection: BgpConnectionRef = { id, initiator: 'local' }
   return session.state === 'Connect'
-    ? openPrimaryConnection(next, connection, [disarmTimers('connectRetry')])
+    ? openPrimaryConnection(next, connection, [buildStopTimersAction('connectRetry')])
     : openCollidingConnection(next, connection, [])
 }
 
 /** Handles a failed outbound TCP connection attempt to the BGP peer. */
-export function onConnectFailed(session: BgpFsmSession, id: number, reason: string): BgpFsmStep {
+export function handleOutboundConnectFailure(session: BgpFsmState, id: number, reason: string): BgpFsmStep {
   if (session.dialling !== id) return [session, []]
   // The inbound connection from the peer continues.
   if (session.state !== 'Connect') return [{ ...session, dialling: null }, []]
@@ -68,41 +68,42 @@ export function onConnectFailed(session: BgpFsmSession, id: number, reason: stri
 }
 
 /** Handles an inbound TCP connection from the BGP peer by adopting or rejecting it. */
-export function onAccepted(session: BgpFsmSession): BgpFsmStep {
+export function handleInboundConnection(session: BgpFsmState): BgpFsmStep {
   const { state, colliding, nextId } = session
   if (state === 'Idle') return [session, [rejectConnection(CEASE.rejected)]] // RFC 4271 §8.2.2: Idle refuses all connections.
   if (colliding !== null) return [session, [rejectConnection(CEASE.collision)]]
   const connection: BgpConnectionRef = { id: nextId, initiator: 'peer' }
-  const next: BgpFsmSession = { ...session, nextId: nextId + 1 }
+  const next: BgpFsmState = { ...session, nextId: nextId + 1 }
   const adopt: BgpFsmAction = { type: 'adopt', id: nextId }
   // A pending outbound attempt continues. If it were abandoned here, the peer might abandon its connection at the same
   // time.
-  if (session.primary === null) return openPrimaryConnection(next, connection, [adopt, disarmTimers('connectRetry')])
+  if (session.primary === null)
+    return openPrimaryConnection(next, connection, [adopt, buildStopTimersAction('connectRetry')])
   // RFC 4271 §6.8: the collision is resolved when the peer's OPEN arrives.
   return openCollidingConnection(next, connection, [adopt])
 }
 
 /** Sends our OPEN on the primary connection and enters OpenSent. */
 function openPrimaryConnection(
-  before: BgpFsmSession,
+  before: BgpFsmState,
   connection: BgpConnectionRef,
   actions: readonly BgpFsmAction[],
 ): BgpFsmStep {
   const session = { ...before, fallback: expireCapabilityFallback(before.fallback, before.nowMs) }
   return [
     { ...session, state: 'OpenSent', primary: connection },
-    [...actions, sendOpen(session, connection), armTimer('hold', OPEN_TIMEOUT_MS)],
+    [...actions, buildSendOpenAction(session, connection), buildStartTimerAction('hold', OPEN_TIMEOUT_MS)],
   ]
 }
 
 function openCollidingConnection(
-  session: BgpFsmSession,
+  session: BgpFsmState,
   connection: BgpConnectionRef,
   actions: readonly BgpFsmAction[],
 ): BgpFsmStep {
   return [
     { ...session, colliding: connection },
-    [...actions, sendOpen(session, connection), armTimer('collisionHold', OPEN_TIMEOUT_MS)],
+    [...actions, buildSendOpenAction(session, connection), buildStartTimerAction('collisionHold', OPEN_TIMEOUT_MS)],
   ]
 }
 
@@ -111,18 +112,18 @@ function rejectConnection(subcode: number): BgpFsmAction {
 }
 
 /** Handles a BGP message received on the primary connection before the session is Established. */
-export function onOpeningMessage(
-  session: BgpFsmSession,
+export function handleMessageBeforeEstablished(
+  session: BgpFsmState,
   connection: BgpConnectionRef,
   message: BgpMessage,
 ): BgpFsmStep {
-  if (message.type === 'notification') return onNotification(session, message)
+  if (message.type === 'notification') return handleReceivedNotification(session, message)
   if (session.state === 'OpenSent' && message.type === 'open') return onOpen(session, connection, message)
   if (session.state === 'OpenConfirm' && message.type === 'keepalive') return establish(session, connection)
-  return onUnexpected(session, message.type)
+  return handleUnexpectedMessage(session, message.type)
 }
 
-function onOpen(session: BgpFsmSession, connection: BgpConnectionRef, open: OpenMessage): BgpFsmStep {
+function onOpen(session: BgpFsmState, connection: BgpConnectionRef, open: OpenMessage): BgpFsmStep {
   const result = negotiateOpen(session.config, buildLocalOpen(session.config, session), open)
   if (!result.ok) {
     return transitionToIdle(session, {
@@ -139,8 +140,8 @@ function onOpen(session: BgpFsmSession, connection: BgpConnectionRef, open: Open
     const [confirmed, moreActions] = enterOpenConfirm(withoutCollision, connection, negotiated)
     return [confirmed, [...actions, ...moreActions]]
   }
-  const [next, actions] = onPrimaryConnectionLost(session, 'collision')
-  return [next, [sendMessage(connection, buildCollisionNotification()), ...actions]]
+  const [next, actions] = handlePrimaryConnectionLost(session, 'collision')
+  return [next, [buildSendMessageAction(connection, buildCollisionNotification()), ...actions]]
 }
 
 /**
@@ -148,13 +149,13 @@ function onOpen(session: BgpFsmSession, connection: BgpConnectionRef, open: Open
  * contains. That capability cannot have caused the earlier rejection, so the next OPEN includes it. Returns null if the
  * attempt can continue.
  */
-function retryWithMoreCapabilities(session: BgpFsmSession, negotiated: NegotiatedSession): BgpFsmStep | null {
+function retryWithMoreCapabilities(session: BgpFsmState, negotiated: NegotiatedSession): BgpFsmStep | null {
   const { config } = session
   const [omittedCapabilities, peerFeatures] = [
-    listOmittedFeatures(config, negotiated.sent),
+    listOmittedCapabilityNames(config, negotiated.sent),
     toCapabilityNames(negotiated.received.capabilities),
   ]
-  const missed = listMissingFeatures(config, negotiated).filter(
+  const missed = listMissingCapabilityNames(config, negotiated).filter(
     (feature) => omittedCapabilities.includes(feature) && peerFeatures.includes(feature),
   )
   const fallback = restorePeerCapabilities(session.fallback, missed)
@@ -167,7 +168,7 @@ function retryWithMoreCapabilities(session: BgpFsmSession, negotiated: Negotiate
 }
 
 function enterOpenConfirm(
-  session: BgpFsmSession,
+  session: BgpFsmState,
   connection: BgpConnectionRef,
   negotiated: NegotiatedSession,
 ): BgpFsmStep {
@@ -175,19 +176,19 @@ function enterOpenConfirm(
   // RFC 4271 §4.2 runs no hold timer with hold time 0, but the confirming KEEPALIVE still needs a timeout.
   const timers =
     holdMs === 0
-      ? [disarmTimers('keepalive'), armTimer('hold', OPEN_TIMEOUT_MS)]
-      : [armTimer('hold', holdMs), armTimer('keepalive', keepaliveMs)]
+      ? [buildStopTimersAction('keepalive'), buildStartTimerAction('hold', OPEN_TIMEOUT_MS)]
+      : [buildStartTimerAction('hold', holdMs), buildStartTimerAction('keepalive', keepaliveMs)]
   return [
     { ...session, state: 'OpenConfirm', primary: connection, negotiated },
-    [sendMessage(connection, KEEPALIVE), ...timers],
+    [buildSendMessageAction(connection, KEEPALIVE), ...timers],
   ]
 }
 
 /**
  * Handles a BGP message received on the colliding connection. An error there does not affect the primary connection.
  */
-export function onCollidingMessage(
-  session: BgpFsmSession,
+export function handleCollidingConnectionMessage(
+  session: BgpFsmState,
   colliding: BgpConnectionRef,
   message: BgpMessage,
 ): BgpFsmStep {
@@ -208,9 +209,9 @@ export function onCollidingMessage(
   if (connection === null || !winsCollision(session, { call: colliding, other: connection }, negotiated)) {
     return closeCollidingConnection(session, buildCollisionNotification())
   }
-  const [next, actions] = onPrimaryConnectionLost(session, 'collision')
+  const [next, actions] = handlePrimaryConnectionLost(session, 'collision')
   const [confirmed, moreActions] = enterOpenConfirm(next, colliding, negotiated)
-  return [confirmed, [sendMessage(connection, buildCollisionNotification()), ...actions, ...moreActions]]
+  return [confirmed, [buildSendMessageAction(connection, buildCollisionNotification()), ...actions, ...moreActions]]
 }
 
 /**
@@ -218,13 +219,13 @@ export function onCollidingMessage(
  * OPEN signals a restart (RFC 4724 §4.2).
  */
 function onOpenWhileEstablished(
-  session: BgpFsmSession,
+  session: BgpFsmState,
   colliding: BgpConnectionRef,
   negotiated: NegotiatedSession,
 ): BgpFsmStep {
   if (negotiated.peerRestart?.restarting !== true)
     return closeCollidingConnection(session, buildCollisionNotification())
-  const [next, actions] = replaceConnection(session, colliding, 'the peer has restarted')
+  const [next, actions] = replaceConnectionAfterPeerRestart(session, colliding, 'the peer has restarted')
   const [confirmed, moreActions] = enterOpenConfirm(next, colliding, negotiated)
   return [confirmed, [...actions, ...moreActions]]
 }
@@ -236,7 +237,7 @@ function onOpenWhileEstablished(
  * the peer chooses the other.
  */
 function winsCollision(
-  { config }: BgpFsmSession,
+  { config }: BgpFsmState,
   { call: connection, other }: Readonly<{ call: BgpConnectionRef; other: BgpConnectionRef }>,
   { peerRouterId, peerAsn }: NegotiatedSession,
 ): boolean {
@@ -250,7 +251,7 @@ function buildCollisionNotification(): NotificationMessage {
   return buildNotification(CEASE.code, CEASE.collision)
 }
 
-function establish(session: BgpFsmSession, connection: BgpConnectionRef): BgpFsmStep {
+function establish(session: BgpFsmState, connection: BgpConnectionRef): BgpFsmStep {
   const { negotiated, dialling } = session
   if (negotiated === null) return [session, []]
   const [withoutCollision, actions] = closeCollidingConnection(session, buildCollisionNotification())
@@ -261,12 +262,12 @@ function establish(session: BgpFsmSession, connection: BgpConnectionRef): BgpFsm
     { ...withoutCollision, ...fresh, state: 'Established', primary: connection },
     [
       ...actions,
-      ...(dialling === null ? [] : [closeConnection(dialling)]),
-      negotiated.holdMs === 0 ? disarmTimers('hold') : armTimer('hold', negotiated.holdMs),
-      armTimer('sendHold', computeSendHoldMs(negotiated.holdMs)),
-      armTimer('stable', STABLE_SESSION_MS),
-      ...(stale.length > 0 ? [armTimer('stale', STALE_ROUTES_TIMEOUT_MS)] : []),
-      ...(stale.length === 0 && session.stale.length > 0 ? [disarmTimers('stale')] : []),
+      ...(dialling === null ? [] : [buildCloseConnectionAction(dialling)]),
+      negotiated.holdMs === 0 ? buildStopTimersAction('hold') : buildStartTimerAction('hold', negotiated.holdMs),
+      buildStartTimerAction('sendHold', computeSendHoldMs(negotiated.holdMs)),
+      buildStartTimerAction('stable', STABLE_SESSION_MS),
+      ...(stale.length > 0 ? [buildStartTimerAction('stale', STALE_ROUTES_TIMEOUT_MS)] : []),
+      ...(stale.length === 0 && session.stale.length > 0 ? [buildStopTimersAction('stale')] : []),
       { type: 'established', negotiated },
     ],
   ]
@@ -276,7 +277,7 @@ function establish(session: BgpFsmSession, connection: BgpConnectionRef): BgpFsm
  * Returns the address families with stale routes for which the BGP peer preserved forwarding state during its graceful
  * restart. Only their routes stay in use (RFC 4724 §4.2).
  */
-function filterPreservedFamilies({ stale }: BgpFsmSession, { peerRestart }: NegotiatedSession): BgpFsmSession['stale'] {
+function filterPreservedFamilies({ stale }: BgpFsmState, { peerRestart }: NegotiatedSession): BgpFsmState['stale'] {
   const preserved = peerRestart?.families.filter((entry) => entry.preserved).map(({ family }) => family) ?? []
   return stale.filter((family) => preserved.includes(family))
 }

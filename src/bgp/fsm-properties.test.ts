@@ -6,12 +6,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSeededRandom } from '../../test/fuzz/manifest-mutator.ts'
-import { NO_CAPABILITY_FALLBACK } from './capability-fallback.ts'
+import { INITIAL_CAPABILITY_FALLBACK } from './capability-fallback.ts'
 import type { BgpMessage, OpenMessage } from './codec/message.ts'
 import {
   type BgpFsmAction,
   type BgpFsmEvent,
-  type BgpFsmSession,
+  type BgpFsmState,
   createInitialBgpSession,
   stepBgpSession,
 } from './fsm.ts'
@@ -34,7 +34,7 @@ const config: BgpSessionConfig = {
 }
 
 const makeOpen = (fields: Partial<BgpSessionConfig>, restarting: boolean): OpenMessage =>
-  buildLocalOpen({ ...config, localAsn: 64_501, ...fields }, { restarting, fallback: NO_CAPABILITY_FALLBACK })
+  buildLocalOpen({ ...config, localAsn: 64_501, ...fields }, { restarting, fallback: INITIAL_CAPABILITY_FALLBACK })
 const makeNotification = (code: number, subcode: number): BgpMessage => ({
   type: 'notification',
   code,
@@ -144,7 +144,7 @@ function applyEventToEnvironment(env: FsmEnvironment, event: BgpFsmEvent): void 
   if (event.type === 'expired') env.armed.delete(event.timer)
 }
 
-function assertInvariants(session: BgpFsmSession, env: FsmEnvironment): void {
+function assertInvariants(session: BgpFsmState, env: FsmEnvironment): void {
   const { state, primary, colliding, dialling, negotiated, enabled } = session
   const known = [primary, colliding].flatMap((one) => (one === null ? [] : [one.id]))
   assert.deepEqual(env.open, new Set(known), 'the state machine must track exactly the open connections')
@@ -171,7 +171,7 @@ function listExpectedTimers({
   config: { passive },
   colliding,
   negotiated,
-}: BgpFsmSession): BgpTimerName[] {
+}: BgpFsmState): BgpTimerName[] {
   const live: BgpTimerName[] = negotiated === null || negotiated.holdMs === 0 ? [] : ['hold', 'keepalive']
   const other: BgpTimerName[] = colliding === null ? [] : ['collisionHold']
   switch (state) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the state, events and actions of the BGP state machine, and constructors for the actions. */
 
-import { type CapabilityFallback, NO_CAPABILITY_FALLBACK } from './capability-fallback.ts'
+import { type CapabilityFallback, INITIAL_CAPABILITY_FALLBACK } from './capability-fallback.ts'
 import type {
   AddressFamily,
   BgpMessage,
@@ -20,7 +20,7 @@ export type BgpState = 'Idle' | 'Connect' | 'Active' | 'OpenSent' | 'OpenConfirm
 export type BgpConnectionRef = Readonly<{ id: number; initiator: 'local' | 'peer' }>
 
 /** Complete state of the BGP state machine for one peer. */
-export type BgpFsmSession = Readonly<{
+export type BgpFsmState = Readonly<{
   config: BgpSessionConfig
   state: BgpState
   /** If false, the BGP session stays in Idle until it is started. */
@@ -129,14 +129,14 @@ export type BgpFsmAction =
   | Readonly<{ type: 'deliver'; message: UpdateMessage | RouteRefreshMessage }>
 
 /** Result of one BGP state transition: the next state and the actions to execute in order. */
-export type BgpFsmStep = [BgpFsmSession, BgpFsmAction[]]
+export type BgpFsmStep = [BgpFsmState, BgpFsmAction[]]
 
 /** Returns the state of a BGP session that has not been started yet. */
 export function createInitialBgpSession(
   config: BgpSessionConfig,
   restarting: boolean,
-  fallback = NO_CAPABILITY_FALLBACK,
-): BgpFsmSession {
+  fallback = INITIAL_CAPABILITY_FALLBACK,
+): BgpFsmState {
   return {
     config,
     state: 'Idle',
@@ -157,48 +157,48 @@ export function createInitialBgpSession(
 }
 
 /** Starts BGP connection setup from Idle or Active: dials the peer, or waits in Active if the session is passive. */
-export function startConnecting(session: BgpFsmSession): BgpFsmStep {
+export function startConnecting(session: BgpFsmState): BgpFsmStep {
   if (session.config.passive) return [{ ...session, state: 'Active' }, []]
   return dialPeer(session)
 }
 
 /** Starts a new outbound connection to the BGP peer and enters Connect. */
-export function dialPeer(session: BgpFsmSession): BgpFsmStep {
+export function dialPeer(session: BgpFsmState): BgpFsmStep {
   const { nextId } = session
-  const next: BgpFsmSession = { ...session, state: 'Connect', dialling: nextId, nextId: nextId + 1 }
-  return [next, [{ type: 'connect', id: nextId }, armConnectRetry(session)]]
+  const next: BgpFsmState = { ...session, state: 'Connect', dialling: nextId, nextId: nextId + 1 }
+  return [next, [{ type: 'connect', id: nextId }, buildConnectRetryTimerAction(session)]]
 }
 
 /**
  * Returns the action that starts the BGP connect retry timer. The timer runs for the configured interval, but at least
  * as long as one connection attempt may take.
  */
-export function armConnectRetry({ config }: BgpFsmSession): BgpFsmAction {
-  return armTimer('connectRetry', Math.max(config.connectMs ?? 0, DIAL_RETRY_MS))
+export function buildConnectRetryTimerAction({ config }: BgpFsmState): BgpFsmAction {
+  return buildStartTimerAction('connectRetry', Math.max(config.connectMs ?? 0, DIAL_RETRY_MS))
 }
 
 /** Returns the action that starts a BGP session timer, or restarts it if it is running. */
-export function armTimer(timer: BgpTimerName, ms: number): BgpFsmAction {
+export function buildStartTimerAction(timer: BgpTimerName, ms: number): BgpFsmAction {
   return { type: 'arm', timer, ms }
 }
 
 /** Returns the action that stops BGP session timers. Timers that are not running are ignored. */
-export function disarmTimers(...timers: readonly BgpTimerName[]): BgpFsmAction {
+export function buildStopTimersAction(...timers: readonly BgpTimerName[]): BgpFsmAction {
   return { type: 'disarm', timers }
 }
 
 /** Returns the action that sends a BGP message on a connection. */
-export function sendMessage({ id }: BgpConnectionRef, message: BgpMessage): BgpFsmAction {
+export function buildSendMessageAction({ id }: BgpConnectionRef, message: BgpMessage): BgpFsmAction {
   return { type: 'send', id, message }
 }
 
 /** Returns the state machine action that sends our BGP OPEN, built for the session's current state. */
-export function sendOpen(session: BgpFsmSession, connection: BgpConnectionRef): BgpFsmAction {
-  return sendMessage(connection, buildLocalOpen(session.config, session))
+export function buildSendOpenAction(session: BgpFsmState, connection: BgpConnectionRef): BgpFsmAction {
+  return buildSendMessageAction(connection, buildLocalOpen(session.config, session))
 }
 
 /** Returns the action that closes a BGP connection or cancels a pending dial. */
-export function closeConnection(id: number, abort = false): BgpFsmAction {
+export function buildCloseConnectionAction(id: number, abort = false): BgpFsmAction {
   return { type: 'close', id, abort }
 }
 

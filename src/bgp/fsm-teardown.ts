@@ -20,20 +20,20 @@ import {
   isHardReset,
 } from './fsm-notification.ts'
 import {
-  armConnectRetry,
-  armTimer,
   type BgpConnectionRef,
   type BgpFsmAction,
-  type BgpFsmSession,
+  type BgpFsmState,
   type BgpFsmStep,
   type BgpStopReason,
+  buildCloseConnectionAction,
+  buildConnectRetryTimerAction,
   buildNotification,
-  closeConnection,
-  disarmTimers,
-  sendMessage,
+  buildSendMessageAction,
+  buildStartTimerAction,
+  buildStopTimersAction,
   startConnecting,
 } from './fsm-state.ts'
-import { listLocalFeatures } from './negotiate.ts'
+import { listLocalCapabilityNames } from './negotiate.ts'
 import {
   BFD_RECOVERY_TIMEOUT_MS,
   BGP_TIMER_NAMES,
@@ -63,17 +63,17 @@ export type CloseReason = Readonly<{
 /**
  * Closes all connections and moves the BGP session to Idle. The idle hold time backs off with each consecutive failure.
  */
-export function transitionToIdle(session: BgpFsmSession, closeReason: CloseReason): BgpFsmStep {
+export function transitionToIdle(session: BgpFsmState, closeReason: CloseReason): BgpFsmStep {
   const wasUp = session.state === 'Established'
   const attempts = wasUp ? 0 : session.attempts + 1
   const flaps = wasUp ? session.flaps + 1 : session.flaps
   const [ended, actions] = closeAllConnections(session, closeReason)
   const backoffMs = Math.min(computeIdleHoldMs(attempts + flaps), getMaxFallbackDelayMs(session.fallback, attempts))
-  return [{ ...ended, attempts, flaps }, [...actions, armTimer('idleHold', backoffMs)]]
+  return [{ ...ended, attempts, flaps }, [...actions, buildStartTimerAction('idleHold', backoffMs)]]
 }
 
 /** Closes the BGP session and keeps it in Idle until it is started again. */
-export function onStop(session: BgpFsmSession, stop: BgpStopReason): BgpFsmStep {
+export function handleSessionStop(session: BgpFsmState, stop: BgpStopReason): BgpFsmStep {
   const outgoing = session.primary === null ? null : buildStopNotification(session, stop)
   const reason = stop.text === '' ? STOP_MESSAGES[stop.kind] : `${STOP_MESSAGES[stop.kind]}: ${stop.text}`
   const [ended, actions] = closeAllConnections(session, { reason, notification: outgoing, isFinal: true })
@@ -92,29 +92,29 @@ const STOP_MESSAGES: Readonly<Record<BgpStopReason['kind'], string>> = {
  * the peer, the restart itself may have taken BFD down, so the restart continues (RFC 5882 §4.3). It is aborted if BFD
  * is control plane independent or has been Up again since the restart began.
  */
-export function onPeerDown(
-  session: BgpFsmSession,
+export function handleBfdDown(
+  session: BgpFsmState,
   { reason, independent }: Readonly<{ reason: string; independent: boolean }>,
 ): BgpFsmStep {
   if (session.stale.length === 0) return closeOnBfdDown(session, reason)
   const hasBfdRecovered = session.state === 'Established' && session.bfd === 'recovered'
   if (!independent && !hasBfdRecovered) return onBfdDownDuringRestart(session, reason)
   const [lost, actions] = closeOnBfdDown({ ...session, stale: [] }, reason)
-  return [lost, [disarmTimers('stale'), ...actions]]
+  return [lost, [buildStopTimersAction('stale'), ...actions]]
 }
 
 /**
  * Closes the BGP session because this node lost the connection's local address. The next connection attempt uses
  * whichever address the node has by then.
  */
-export function onAddressLost(session: BgpFsmSession, address: string): BgpFsmStep {
+export function handleLocalAddressLost(session: BgpFsmState, address: string): BgpFsmStep {
   return transitionToIdle(session, {
     reason: `this node no longer has the address ${address}`,
     notification: buildAddressLostNotification(session),
   })
 }
 
-function closeOnBfdDown(session: BgpFsmSession, reason: string): BgpFsmStep {
+function closeOnBfdDown(session: BgpFsmState, reason: string): BgpFsmStep {
   return session.primary === null
     ? [session, []]
     : transitionToIdle(session, { reason, notification: buildBfdDownNotification(session) })
@@ -125,22 +125,22 @@ function closeOnBfdDown(session: BgpFsmSession, reason: string): BgpFsmStep {
  * BGP is Established again, BFD gets a grace period to recover. A session that came up without BFD continues without
  * it, as usual.
  */
-function onBfdDownDuringRestart(session: BgpFsmSession, reason: string): BgpFsmStep {
+function onBfdDownDuringRestart(session: BgpFsmState, reason: string): BgpFsmStep {
   if (session.state !== 'Established' || session.bfd !== 'noReport') return [session, []]
-  return [{ ...session, bfd: { silent: reason } }, [armTimer('stale', BFD_RECOVERY_TIMEOUT_MS)]]
+  return [{ ...session, bfd: { silent: reason } }, [buildStartTimerAction('stale', BFD_RECOVERY_TIMEOUT_MS)]]
 }
 
 /**
  * Ends the peer's graceful restart after its End-of-RIB or when the stale timer expires. Closes the session if BFD is
  * still down.
  */
-export function finishPeerRestart(session: BgpFsmSession): BgpFsmStep {
-  const finished: BgpFsmSession = { ...session, stale: [], bfd: 'noReport' }
+export function finishPeerGracefulRestart(session: BgpFsmState): BgpFsmStep {
+  const finished: BgpFsmState = { ...session, stale: [], bfd: 'noReport' }
   return typeof session.bfd === 'object' ? closeOnBfdDown(finished, session.bfd.silent) : [finished, []]
 }
 
 function closeAllConnections(
-  session: BgpFsmSession,
+  session: BgpFsmState,
   { reason, notification: outgoing, abort = false, keepsRoutes = false, isFinal = false }: CloseReason,
 ): BgpFsmStep {
   const { primary: connection, colliding, dialling } = session
@@ -148,13 +148,15 @@ function closeAllConnections(
   const stale = isFinal ? [] : wasUp ? (keepsRoutes ? getRestartFamilies(session) : []) : session.stale
   const isNewlyStale = wasUp && stale.length > 0
   const actions: BgpFsmAction[] = [
-    ...(connection === null || outgoing === null ? [] : [sendMessage(connection, outgoing)]),
-    ...(connection === null ? [] : [closeConnection(connection.id, abort)]),
-    ...(colliding === null ? [] : [closeConnection(colliding.id)]),
-    ...(dialling === null ? [] : [closeConnection(dialling)]),
-    disarmTimers(...CONNECTION_TIMERS),
-    ...(isNewlyStale ? [armTimer('stale', 1000 * (session.negotiated?.peerRestart?.restartSeconds ?? 0))] : []),
-    ...(stale.length === 0 && session.stale.length > 0 ? [disarmTimers('stale')] : []),
+    ...(connection === null || outgoing === null ? [] : [buildSendMessageAction(connection, outgoing)]),
+    ...(connection === null ? [] : [buildCloseConnectionAction(connection.id, abort)]),
+    ...(colliding === null ? [] : [buildCloseConnectionAction(colliding.id)]),
+    ...(dialling === null ? [] : [buildCloseConnectionAction(dialling)]),
+    buildStopTimersAction(...CONNECTION_TIMERS),
+    ...(isNewlyStale
+      ? [buildStartTimerAction('stale', 1000 * (session.negotiated?.peerRestart?.restartSeconds ?? 0))]
+      : []),
+    ...(stale.length === 0 && session.stale.length > 0 ? [buildStopTimersAction('stale')] : []),
     ...(wasUp ? [{ type: 'down', reason } as const] : isFinal ? [] : [{ type: 'failed', reason } as const]),
   ]
   const cleared = { primary: null, negotiated: null, colliding: null, dialling: null } as const
@@ -166,37 +168,41 @@ function closeAllConnections(
 /**
  * Returns the address families for which the peer supports graceful restart, whose routes become stale (RFC 4724 §4.2).
  */
-function getRestartFamilies({ negotiated }: BgpFsmSession): BgpFsmSession['stale'] {
+function getRestartFamilies({ negotiated }: BgpFsmState): BgpFsmState['stale'] {
   const restart = negotiated?.peerRestart
   return restart && restart.restartSeconds > 0 ? restart.families.map(({ family }) => family) : []
 }
 
 /** Handles a BGP connection that closed without a NOTIFICATION. */
-export function onClosed(session: BgpFsmSession, id: number, reason: string): BgpFsmStep {
+export function handleConnectionClosed(session: BgpFsmState, id: number, reason: string): BgpFsmStep {
   const { primary: connection, colliding, state } = session
-  if (id === colliding?.id) return [{ ...session, colliding: null }, [disarmTimers('collisionHold')]]
+  if (id === colliding?.id) return [{ ...session, colliding: null }, [buildStopTimersAction('collisionHold')]]
   if (id !== connection?.id) return [session, []]
   // Record an OPEN rejection only if there is no collision. In a collision the peer closes one connection regardless of
   // our OPEN (RFC 4271 §6.8).
   if (state === 'OpenSent' && colliding === null)
-    return onPrimaryConnectionLost(recordOpenRejection(session, null), reason)
-  if (state !== 'Established') return onPrimaryConnectionLost(session, reason)
+    return handlePrimaryConnectionLost(recordOpenRejection(session, null), reason)
+  if (state !== 'Established') return handlePrimaryConnectionLost(session, reason)
   return colliding === null
     ? transitionToIdle(session, { reason, notification: null, keepsRoutes: true })
-    : replaceConnection(session, colliding, reason)
+    : replaceConnectionAfterPeerRestart(session, colliding, reason)
 }
 
 /**
  * Replaces the established connection with a new one from a peer that has restarted (RFC 4724 §4.2). Nothing is sent on
  * the old connection.
  */
-export function replaceConnection(session: BgpFsmSession, replacement: BgpConnectionRef, reason: string): BgpFsmStep {
+export function replaceConnectionAfterPeerRestart(
+  session: BgpFsmState,
+  replacement: BgpConnectionRef,
+  reason: string,
+): BgpFsmStep {
   const [idle, actions] = transitionToIdle(
     { ...session, colliding: null },
     { reason, notification: null, keepsRoutes: true },
   )
-  const next: BgpFsmSession = { ...idle, state: 'OpenSent', primary: replacement }
-  return [next, [...actions, disarmTimers('idleHold'), armTimer('hold', OPEN_TIMEOUT_MS)]]
+  const next: BgpFsmState = { ...idle, state: 'OpenSent', primary: replacement }
+  return [next, [...actions, buildStopTimersAction('idleHold'), buildStartTimerAction('hold', OPEN_TIMEOUT_MS)]]
 }
 
 /**
@@ -204,22 +210,22 @@ export function replaceConnection(session: BgpFsmSession, replacement: BgpConnec
  * `hasOtherSession` means that the peer has a session with another process on this node, such as the previous speaker,
  * which may end at any moment.
  */
-export function onPrimaryConnectionLost(session: BgpFsmSession, reason: string, hasOtherSession = false): BgpFsmStep {
+export function handlePrimaryConnectionLost(session: BgpFsmState, reason: string, hasOtherSession = false): BgpFsmStep {
   const { primary: connection, colliding, state } = session
   const teardown = [
-    ...(connection === null ? [] : [closeConnection(connection.id)]),
-    disarmTimers('hold', 'keepalive', 'collisionHold'),
+    ...(connection === null ? [] : [buildCloseConnectionAction(connection.id)]),
+    buildStopTimersAction('hold', 'keepalive', 'collisionHold'),
   ]
   const failed = { type: 'failed', reason } as const
-  const disconnected: BgpFsmSession = { ...session, negotiated: null, primary: null, colliding: null }
+  const disconnected: BgpFsmState = { ...session, negotiated: null, primary: null, colliding: null }
   if (colliding !== null) {
     return [
       { ...disconnected, state: 'OpenSent', primary: colliding },
-      [...teardown, armTimer('hold', OPEN_TIMEOUT_MS)],
+      [...teardown, buildStartTimerAction('hold', OPEN_TIMEOUT_MS)],
     ]
   }
   if (session.dialling !== null)
-    return [{ ...disconnected, state: 'Connect' }, [...teardown, failed, armConnectRetry(session)]]
+    return [{ ...disconnected, state: 'Connect' }, [...teardown, failed, buildConnectRetryTimerAction(session)]]
   // RFC 4271 §8.2.2, event 18: only OpenSent goes to Active without passing through Idle.
   if (state !== 'OpenSent' && !hasOtherSession) return transitionToIdle(session, { reason, notification: null })
   const [waiting, actions] = transitionToActive({ ...disconnected, attempts: session.attempts + 1 })
@@ -227,27 +233,27 @@ export function onPrimaryConnectionLost(session: BgpFsmSession, reason: string, 
 }
 
 /** Moves the BGP session to Active, where it waits for the connect retry timer or an inbound connection. */
-export function transitionToActive(session: BgpFsmSession): BgpFsmStep {
+export function transitionToActive(session: BgpFsmState): BgpFsmStep {
   const { attempts, fallback } = session
   const { passive, connectMs } = session.config
   if (passive) return startConnecting(session)
   const waitMs = connectMs ?? Math.min(computeConnectRetryMs(attempts, null), getMaxFallbackDelayMs(fallback, attempts))
-  return [{ ...session, state: 'Active', dialling: null }, [armTimer('connectRetry', waitMs)]]
+  return [{ ...session, state: 'Active', dialling: null }, [buildStartTimerAction('connectRetry', waitMs)]]
 }
 
 /** Closes the colliding connection, optionally after sending a NOTIFICATION. The primary connection is unaffected. */
-export function closeCollidingConnection(session: BgpFsmSession, outgoing: NotificationMessage | null): BgpFsmStep {
+export function closeCollidingConnection(session: BgpFsmState, outgoing: NotificationMessage | null): BgpFsmStep {
   const { colliding } = session
   if (colliding === null) return [session, []]
-  const sendActions = outgoing === null ? [] : [sendMessage(colliding, outgoing)]
+  const sendActions = outgoing === null ? [] : [buildSendMessageAction(colliding, outgoing)]
   return [
     { ...session, colliding: null },
-    [...sendActions, closeConnection(colliding.id), disarmTimers('collisionHold')],
+    [...sendActions, buildCloseConnectionAction(colliding.id), buildStopTimersAction('collisionHold')],
   ]
 }
 
 /** Handles expiry of the BGP hold timer by closing the session with a NOTIFICATION (RFC 4271 §6.5). */
-export function onHoldExpired(session: BgpFsmSession): BgpFsmStep {
+export function handleHoldTimerExpired(session: BgpFsmState): BgpFsmStep {
   const outgoing = buildNotification(HOLD_TIMER_EXPIRED_CODE, 0)
   if (session.state === 'OpenSent')
     return transitionToIdle(session, { reason: `no OPEN within ${OPEN_TIMEOUT_MS / 1000} s`, notification: outgoing })
@@ -264,8 +270,8 @@ export function onHoldExpired(session: BgpFsmSession): BgpFsmStep {
 /**
  * Closes the BGP session with an FSM error because the received message is not allowed in the current state (RFC 6608).
  */
-export function onUnexpected(
-  session: BgpFsmSession,
+export function handleUnexpectedMessage(
+  session: BgpFsmState,
   type: Parameters<typeof buildFsmErrorNotification>[1],
 ): BgpFsmStep {
   const reason = `the peer sent ${BGP_MESSAGE_NAMES[type]} in state ${session.state}`
@@ -276,7 +282,7 @@ export function onUnexpected(
  * Handles a NOTIFICATION received on the primary connection. It is never answered with another NOTIFICATION (RFC 4271
  * §6.4).
  */
-export function onNotification(session: BgpFsmSession, message: NotificationMessage): BgpFsmStep {
+export function handleReceivedNotification(session: BgpFsmState, message: NotificationMessage): BgpFsmStep {
   const { code, subcode } = message
   const isBadPeerAs = code === NOTIFICATION_ERROR_CODES.open && subcode === OPEN_ERROR_SUBCODES.peerAs
   const localAsHint = isBadPeerAs
@@ -285,11 +291,11 @@ export function onNotification(session: BgpFsmSession, message: NotificationMess
   const reason = `received NOTIFICATION: ${formatNotification(message)}${localAsHint}`
   const isOpening = session.state !== 'Established'
   if (isOpening && code === CEASE.code && subcode === CEASE.collision)
-    return onPrimaryConnectionLost(session, reason, true)
+    return handlePrimaryConnectionLost(session, reason, true)
   // The peer is in Idle, so skip Idle here. If both sides alternated in Idle and rejected each other, they would never
   // connect.
   if (session.state === 'OpenSent' && code === CEASE.code && subcode === CEASE.rejected)
-    return onPrimaryConnectionLost(session, reason)
+    return handlePrimaryConnectionLost(session, reason)
   if (isOpening && mayBeCapabilityRejection(message))
     return transitionToIdle(recordOpenRejection(session, message), { reason, notification: null })
   const keepsRoutes = session.negotiated?.notificationRestart === true && !isHardReset(message)
@@ -300,8 +306,8 @@ export function onNotification(session: BgpFsmSession, message: NotificationMess
  * Updates which capabilities the next BGP OPEN omits, after the peer rejected ours with the NOTIFICATION `response` or,
  * if that is null, closed the connection.
  */
-function recordOpenRejection(session: BgpFsmSession, response: NotificationMessage | null): BgpFsmSession {
+function recordOpenRejection(session: BgpFsmState, response: NotificationMessage | null): BgpFsmState {
   const { config, fallback, attempts, nowMs } = session
-  const attempt = { localCapabilities: listLocalFeatures(config), response, attempts: attempts + 1, nowMs }
+  const attempt = { localCapabilities: listLocalCapabilityNames(config), response, attempts: attempts + 1, nowMs }
   return { ...session, fallback: advanceFallbackOnRejection(fallback, attempt) }
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { NO_CAPABILITY_FALLBACK } from './capability-fallback.ts'
+import { INITIAL_CAPABILITY_FALLBACK } from './capability-fallback.ts'
 import type { BgpMessage, NotificationMessage, OpenMessage, UpdateMessage } from './codec/message.ts'
 import {
   type BgpConnectionRef,
   type BgpFsmAction,
   type BgpFsmEvent,
-  type BgpFsmSession,
+  type BgpFsmState,
   type BgpFsmStep,
   createInitialBgpSession,
   stepBgpSession,
@@ -33,7 +33,7 @@ const config: BgpSessionConfig = {
   hostname: null,
 }
 const restartable: BgpSessionConfig = { ...config, gracefulRestart: { restartSeconds: 120 } }
-const notRestarting = { restarting: false, fallback: NO_CAPABILITY_FALLBACK }
+const notRestarting = { restarting: false, fallback: INITIAL_CAPABILITY_FALLBACK }
 
 /** Builds the OPEN of a peer whose configuration mirrors the local one. */
 const makePeerOpen = (fields: Partial<BgpSessionConfig> = {}): OpenMessage =>
@@ -45,7 +45,7 @@ const mustNegotiate = (localConfig: BgpSessionConfig, open: OpenMessage) => {
 }
 
 /** Sessions in each state of the transition matrix. */
-const base: BgpFsmSession = { ...createInitialBgpSession(config, false), enabled: true, nextId: 3 }
+const base: BgpFsmState = { ...createInitialBgpSession(config, false), enabled: true, nextId: 3 }
 const primary: BgpConnectionRef = { id: 2, initiator: 'local' }
 const negotiated = mustNegotiate(config, makePeerOpen())
 const S = {
@@ -56,7 +56,7 @@ const S = {
   openSent: { ...base, state: 'OpenSent', primary },
   openConfirm: { ...base, state: 'OpenConfirm', primary, negotiated },
   established: { ...base, state: 'Established', primary, negotiated },
-} as const satisfies Record<string, BgpFsmSession>
+} as const satisfies Record<string, BgpFsmState>
 type StateName = keyof typeof S
 const STATES: readonly StateName[] = ['stopped', 'idle', 'connect', 'active', 'openSent', 'openConfirm', 'established']
 
@@ -154,7 +154,7 @@ function formatAction(action: BgpFsmAction): string {
       return action.type
   }
 }
-const formatStep = ([next, actions]: [BgpFsmSession, BgpFsmAction[]]): string =>
+const formatStep = ([next, actions]: [BgpFsmState, BgpFsmAction[]]): string =>
   [next.state, ...actions.map(formatAction)].join(', ')
 
 /**
@@ -351,7 +351,7 @@ const makePassiveEvent = (passive: boolean): BgpFsmEvent => ({
 })
 const withoutHoldTimer = mustNegotiate({ ...config, holdMs: 0 }, makePeerOpen())
 /** Unchanged intervals must not restart a timer, and intervals that do not apply yet take effect later. */
-const INTERVALS: readonly Readonly<{ name: string; session: BgpFsmSession; event: BgpFsmEvent; expected: string }>[] = [
+const INTERVALS: readonly Readonly<{ name: string; session: BgpFsmState; event: BgpFsmEvent; expected: string }>[] = [
   {
     name: 'unchanged intervals in Established',
     session: S.established,
@@ -463,7 +463,7 @@ test('BGP FSM in passive mode starts accepting connections when BFD comes up', (
 })
 
 /** Applies events in sequence. Returns the formatted result of each step and the final session. */
-function run(from: BgpFsmSession, ...events: readonly BgpFsmEvent[]): { session: BgpFsmSession; outcomes: string[] } {
+function run(from: BgpFsmState, ...events: readonly BgpFsmEvent[]): { session: BgpFsmState; outcomes: string[] } {
   let session = from
   const outcomes = events.map((event) => {
     const result = stepBgpSession(session, event)
@@ -483,14 +483,14 @@ const makeRestartCapableOpen = (preservedFamilies: readonly ('ipv4' | 'ipv6')[],
   const others = capabilities.filter(({ type }) => type !== 'gracefulRestart')
   return { ...rest, capabilities: [...others, { type: 'gracefulRestart', ...restart }] }
 }
-const makeEstablished = (localConfig: BgpSessionConfig, open: OpenMessage): BgpFsmSession => ({
+const makeEstablished = (localConfig: BgpSessionConfig, open: OpenMessage): BgpFsmState => ({
   ...S.established,
   config: localConfig,
   negotiated: mustNegotiate(localConfig, open),
 })
 
 // Connection collision (RFC 4271 §6.8): #2 is outbound, #3 is inbound, and our OPEN was sent on both.
-const inCollision: BgpFsmSession = { ...S.openSent, colliding: { id: 3, initiator: 'peer' }, nextId: 4 }
+const inCollision: BgpFsmState = { ...S.openSent, colliding: { id: 3, initiator: 'peer' }, nextId: 4 }
 const COLLISIONS: Readonly<{
   name: string
   localConfig: Partial<BgpSessionConfig>
@@ -624,8 +624,8 @@ for (const { name, localConfig, events, expected } of COLLISIONS) {
 }
 
 // The peer connects while the outbound connection is in OpenConfirm and only awaits a KEEPALIVE.
-const inLateCollision: BgpFsmSession = { ...S.openConfirm, colliding: { id: 3, initiator: 'peer' }, nextId: 4 }
-const LATE: Readonly<{ name: string; from: BgpFsmSession; event: BgpFsmEvent; expected: string }>[] = [
+const inLateCollision: BgpFsmState = { ...S.openConfirm, colliding: { id: 3, initiator: 'peer' }, nextId: 4 }
+const LATE: Readonly<{ name: string; from: BgpFsmState; event: BgpFsmEvent; expected: string }>[] = [
   {
     name: 'outbound wins with the higher local router ID',
     from: inLateCollision,
@@ -713,7 +713,7 @@ test('BGP FSM in the Established state closes a second connection from the peer 
   ])
 })
 
-const formatStaleFamilies = (session: BgpFsmSession): string => session.stale.join(' ')
+const formatStaleFamilies = (session: BgpFsmState): string => session.stale.join(' ')
 
 test('BGP FSM replaces the established connection when the peer reconnects with the Restart bit (RFC 4724)', () => {
   const up = makeEstablished(restartable, makeRestartCapableOpen(['ipv4', 'ipv6']))
@@ -880,7 +880,7 @@ const lost: BgpFsmEvent = { type: 'closed', id: 3, reason: 'gone' }
  * Returns a session that is Established again after the peer's restart and awaits End-of-RIB. The `meanwhile` events
  * are applied before it becomes Established.
  */
-const reestablishAfterRestart = (...meanwhile: readonly BgpFsmEvent[]): BgpFsmSession => {
+const reestablishAfterRestart = (...meanwhile: readonly BgpFsmEvent[]): BgpFsmState => {
   const up = makeEstablished(restartable, makeRestartCapableOpen(['ipv4']))
   const again = receiveOn(3, makeRestartCapableOpen(['ipv4'], { restarting: true }))
   const { session } = run(up, accepted, again, ...meanwhile, receiveOn(3, keepalive))
@@ -893,7 +893,7 @@ const OVER = DOWN.replace('Idle, ', 'Idle, disarm stale, ')
 // RFC 5882 §4.3.2: with C=0, the restart itself may take BFD down. Whether it did shows in whether BFD recovers.
 const AFTER_RESTART: readonly Readonly<{
   name: string
-  before: BgpFsmSession
+  before: BgpFsmState
   events: readonly BgpFsmEvent[]
   expected: readonly string[]
 }>[] = [
@@ -1008,11 +1008,11 @@ test('BGP FSM sends the drain reason as a shutdown communication (RFC 9003)', ()
   assert.equal(sent.message.reason, 'node goes')
 })
 
-const hasRestartBit = (session: BgpFsmSession): boolean =>
+const hasRestartBit = (session: BgpFsmState): boolean =>
   buildLocalOpen(session.config, session).capabilities.some((one) => one.type === 'gracefulRestart' && one.restarting)
 
 test('BGP FSM sets the Restart bit in every OPEN until the session is Established', () => {
-  const fresh: BgpFsmSession = { ...S.openConfirm, config: restartable, restarting: true }
+  const fresh: BgpFsmState = { ...S.openConfirm, config: restartable, restarting: true }
   assert.equal(hasRestartBit(createInitialBgpSession(restartable, true)), true)
   assert.equal(
     hasRestartBit(createInitialBgpSession(config, true)),
@@ -1024,8 +1024,8 @@ test('BGP FSM sets the Restart bit in every OPEN until the session is Establishe
 })
 
 /** Applies `once` `count` times and returns the idle hold time in seconds after each. */
-function collectIdleHolds(count: number, once: (session: BgpFsmSession) => BgpFsmStep): number[] {
-  let session: BgpFsmSession = { ...S.idle, attempts: 0 }
+function collectIdleHolds(count: number, once: (session: BgpFsmState) => BgpFsmStep): number[] {
+  let session: BgpFsmState = { ...S.idle, attempts: 0 }
   return Array.from({ length: count }, () => {
     const [next, actions] = once(session)
     session = next
@@ -1033,14 +1033,14 @@ function collectIdleHolds(count: number, once: (session: BgpFsmSession) => BgpFs
   })
 }
 
-const flap = (session: BgpFsmSession): BgpFsmStep =>
+const flap = (session: BgpFsmState): BgpFsmStep =>
   stepBgpSession({ ...session, state: 'Established', primary, negotiated }, malformed)
 
 test('BGP FSM backs off exponentially when a malformed UPDATE follows every reconnect', () => {
   assert.deepEqual(collectIdleHolds(11, flap), [0, 1, 2, 4, 8, 16, 32, 64, 120, 120, 120])
 })
 
-const fail = (session: BgpFsmSession): BgpFsmStep =>
+const fail = (session: BgpFsmState): BgpFsmStep =>
   stepBgpSession({ ...session, state: 'OpenSent', primary }, makeMessageEvent(makeNotification(2, 2)))
 
 test('BGP FSM backs off after failed attempts and resets the attempt counter on success', () => {
@@ -1060,7 +1060,7 @@ test('BGP FSM resets the flap counter once a session has been stable', () => {
 })
 
 const collectRetryDelays = (localConfig: BgpSessionConfig): string[] => {
-  let session: BgpFsmSession = { ...S.connect, config: localConfig }
+  let session: BgpFsmState = { ...S.connect, config: localConfig }
   return Array.from({ length: 7 }, () => {
     const failed = run(session, { type: 'connectFailed', id: session.dialling ?? 0, reason: 'x' })
     session = run(failed.session, makeExpiredEvent('connectRetry')).session
@@ -1077,7 +1077,7 @@ test('BGP FSM retries failed connection attempts after 1, 2, 4, 8 and 10 s, or a
 })
 
 test('BGP FSM retries within 10 s while another process on this node holds the session with the peer', () => {
-  let session: BgpFsmSession = S.openSent
+  let session: BgpFsmState = S.openSent
   const waits = Array.from({ length: 7 }, () => {
     const id = session.primary?.id ?? 0
     const refused = run(session, receiveOn(id, makePeerOpen()), receiveOn(id, makeNotification(6, 7)))
@@ -1092,7 +1092,7 @@ test('BGP FSM retries within 10 s while another process on this node holds the s
 })
 
 test('BGP FSM never initiates a connection in passive mode', () => {
-  const passive: BgpFsmSession = { ...S.stopped, config: { ...config, passive: true } }
+  const passive: BgpFsmState = { ...S.stopped, config: { ...config, passive: true } }
   const { outcomes } = run(passive, { type: 'start' }, accepted, { type: 'closed', id: 1, reason: 'x' }, accepted, {
     ...malformed,
     id: 2,

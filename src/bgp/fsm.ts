@@ -13,36 +13,42 @@
  * peer's OPEN is one minute instead of four, and also applies to its first KEEPALIVE if the hold time is 0.
  */
 
-import { skipLastFallbackDelay } from './capability-fallback.ts'
+import { skipNoCapabilitiesFallbackDelay } from './capability-fallback.ts'
 import type { BgpMessage, UpdateMessage } from './codec/message.ts'
 import { HOLD_TIMER_EXPIRED_CODE } from './fsm-notification.ts'
-import { onAccepted, onCollidingMessage, onConnected, onConnectFailed, onOpeningMessage } from './fsm-open.ts'
 import {
-  armConnectRetry,
-  armTimer,
+  handleCollidingConnectionMessage,
+  handleInboundConnection,
+  handleMessageBeforeEstablished,
+  handleOutboundConnected,
+  handleOutboundConnectFailure,
+} from './fsm-open.ts'
+import {
   type BgpConnectionRef,
   type BgpFsmAction,
   type BgpFsmEvent,
-  type BgpFsmSession,
+  type BgpFsmState,
   type BgpFsmStep,
   type BgpRuntimeSettings,
+  buildCloseConnectionAction,
+  buildConnectRetryTimerAction,
   buildNotification,
-  closeConnection,
+  buildSendMessageAction,
+  buildStartTimerAction,
+  buildStopTimersAction,
   dialPeer,
-  disarmTimers,
-  sendMessage,
   startConnecting,
 } from './fsm-state.ts'
 import {
   closeCollidingConnection,
-  finishPeerRestart,
-  onAddressLost,
-  onClosed,
-  onHoldExpired,
-  onNotification,
-  onPeerDown,
-  onStop,
-  onUnexpected,
+  finishPeerGracefulRestart,
+  handleBfdDown,
+  handleConnectionClosed,
+  handleHoldTimerExpired,
+  handleLocalAddressLost,
+  handleReceivedNotification,
+  handleSessionStop,
+  handleUnexpectedMessage,
   transitionToIdle,
 } from './fsm-teardown.ts'
 import {
@@ -57,7 +63,7 @@ export type {
   BgpConnectionRef,
   BgpFsmAction,
   BgpFsmEvent,
-  BgpFsmSession,
+  BgpFsmState,
   BgpFsmStep,
   BgpRuntimeSettings,
   BgpState,
@@ -66,32 +72,32 @@ export type {
 export { createInitialBgpSession } from './fsm-state.ts'
 
 /** Applies an event to the BGP state machine. Returns the next state and the actions to execute in order. */
-export function stepBgpSession(session: BgpFsmSession, event: BgpFsmEvent): BgpFsmStep {
+export function stepBgpSession(session: BgpFsmState, event: BgpFsmEvent): BgpFsmStep {
   switch (event.type) {
     case 'start':
       return session.enabled ? [session, []] : startConnecting({ ...session, enabled: true })
     case 'stop':
-      return session.enabled ? onStop(session, event.reason) : [session, []]
+      return session.enabled ? handleSessionStop(session, event.reason) : [session, []]
     case 'peerDown':
-      return onPeerDown(session, event)
+      return handleBfdDown(session, event)
     case 'peerUp':
       return onPeerUp(session)
     case 'addressLost':
-      return onAddressLost(session, event.address)
+      return handleLocalAddressLost(session, event.address)
     case 'retry':
       return skipBackoff(session)
     case 'fallbackConfirmed':
-      return [{ ...session, fallback: skipLastFallbackDelay(session.fallback) }, []]
+      return [{ ...session, fallback: skipNoCapabilitiesFallbackDelay(session.fallback) }, []]
     case 'configure':
       return onConfigure(session, event.intervals)
     case 'connected':
-      return onConnected(session, event.id)
+      return handleOutboundConnected(session, event.id)
     case 'connectFailed':
-      return onConnectFailed(session, event.id, event.reason)
+      return handleOutboundConnectFailure(session, event.id, event.reason)
     case 'accepted':
-      return onAccepted(session)
+      return handleInboundConnection(session)
     case 'closed':
-      return onClosed(session, event.id, event.reason)
+      return handleConnectionClosed(session, event.id, event.reason)
     case 'message':
       return onMessage(session, event.id, event.message)
     case 'malformed':
@@ -103,16 +109,16 @@ export function stepBgpSession(session: BgpFsmSession, event: BgpFsmEvent): BgpF
   }
 }
 
-function onMessage(session: BgpFsmSession, id: number, message: BgpMessage): BgpFsmStep {
+function onMessage(session: BgpFsmState, id: number, message: BgpMessage): BgpFsmStep {
   const { primary: connection, colliding, state } = session
-  if (id === colliding?.id) return onCollidingMessage(session, colliding, message)
+  if (id === colliding?.id) return handleCollidingConnectionMessage(session, colliding, message)
   if (id !== connection?.id) return [session, []]
-  if (state !== 'Established') return onOpeningMessage(session, connection, message)
+  if (state !== 'Established') return handleMessageBeforeEstablished(session, connection, message)
   switch (message.type) {
     case 'notification':
-      return onNotification(session, message)
+      return handleReceivedNotification(session, message)
     case 'open': // RFC 4271 §6.8 allows a second connection, but not a second OPEN on the same one.
-      return onUnexpected(session, 'open')
+      return handleUnexpectedMessage(session, 'open')
     case 'keepalive':
       return [session, armHold(session)]
     case 'routeRefresh':
@@ -122,13 +128,13 @@ function onMessage(session: BgpFsmSession, id: number, message: BgpMessage): Bgp
   }
 }
 
-function onUpdate(session: BgpFsmSession, update: UpdateMessage): BgpFsmStep {
+function onUpdate(session: BgpFsmState, update: UpdateMessage): BgpFsmStep {
   const actions = [...armHold(session), deliver(update)]
   if (update.endOfRib === null || !session.stale.includes(update.endOfRib)) return [session, actions]
   const stale = session.stale.filter((family) => family !== update.endOfRib)
   if (stale.length > 0) return [{ ...session, stale }, actions]
-  const [next, moreActions] = finishPeerRestart(session)
-  return [next, [...actions, disarmTimers('stale'), ...moreActions]]
+  const [next, moreActions] = finishPeerGracefulRestart(session)
+  return [next, [...actions, buildStopTimersAction('stale'), ...moreActions]]
 }
 
 /**
@@ -136,7 +142,7 @@ function onUpdate(session: BgpFsmSession, update: UpdateMessage): BgpFsmStep {
  * 2918 §4), or if it has an RFC 7313 subtype.
  */
 function shouldHandleRefresh(
-  { negotiated }: BgpFsmSession,
+  { negotiated }: BgpFsmState,
   { family, subtype }: Extract<BgpMessage, { type: 'routeRefresh' }>,
 ): boolean {
   if (negotiated?.routeRefresh !== true || family === null || subtype !== 0) return false
@@ -151,16 +157,16 @@ function deliver(message: Extract<BgpFsmAction, { type: 'deliver' }>['message'])
  * Returns the action that restarts the BGP hold timer, if there is one. Any received message shows that the peer is
  * alive.
  */
-function armHold({ negotiated }: BgpFsmSession): BgpFsmAction[] {
-  return negotiated === null || negotiated.holdMs === 0 ? [] : [armTimer('hold', negotiated.holdMs)]
+function armHold({ negotiated }: BgpFsmState): BgpFsmAction[] {
+  return negotiated === null || negotiated.holdMs === 0 ? [] : [buildStartTimerAction('hold', negotiated.holdMs)]
 }
 
-function armSendHold({ negotiated }: BgpFsmSession): BgpFsmAction {
-  return armTimer('sendHold', computeSendHoldMs(negotiated?.holdMs ?? 0))
+function armSendHold({ negotiated }: BgpFsmState): BgpFsmAction {
+  return buildStartTimerAction('sendHold', computeSendHoldMs(negotiated?.holdMs ?? 0))
 }
 
 function onMalformed(
-  session: BgpFsmSession,
+  session: BgpFsmState,
   id: number,
   malformed: Extract<BgpFsmEvent, { type: 'malformed' }>['malformed'],
 ): BgpFsmStep {
@@ -176,7 +182,7 @@ function onMalformed(
   })
 }
 
-function onExpired(session: BgpFsmSession, timer: BgpTimerName): BgpFsmStep {
+function onExpired(session: BgpFsmState, timer: BgpTimerName): BgpFsmStep {
   const { state, primary: connection } = session
   switch (timer) {
     case 'idleHold':
@@ -184,7 +190,7 @@ function onExpired(session: BgpFsmSession, timer: BgpTimerName): BgpFsmStep {
     case 'connectRetry':
       return onConnectRetry(session)
     case 'hold':
-      return connection === null ? [session, []] : onHoldExpired(session)
+      return connection === null ? [session, []] : handleHoldTimerExpired(session)
     case 'collisionHold':
       return closeCollidingConnection(session, buildNotification(HOLD_TIMER_EXPIRED_CODE, 0))
     case 'keepalive':
@@ -194,28 +200,31 @@ function onExpired(session: BgpFsmSession, timer: BgpTimerName): BgpFsmStep {
     case 'stable':
       return [{ ...session, flaps: 0 }, []]
     case 'stale':
-      return finishPeerRestart(session)
+      return finishPeerGracefulRestart(session)
   }
 }
 
 /** Handles expiry of the connect retry timer: abandons any pending dial and dials again (RFC 4271 §8.2.2, event 9). */
-function onConnectRetry(session: BgpFsmSession): BgpFsmStep {
+function onConnectRetry(session: BgpFsmState): BgpFsmStep {
   if (session.state === 'Active') return startConnecting(session)
   if (session.state !== 'Connect' || session.dialling === null) return [session, []]
   const [next, actions] = dialPeer({ ...session, attempts: session.attempts + 1 })
-  return [next, [closeConnection(session.dialling), ...actions]]
+  return [next, [buildCloseConnectionAction(session.dialling), ...actions]]
 }
 
-function sendKeepalive({ negotiated }: BgpFsmSession, connection: BgpConnectionRef): BgpFsmAction[] {
+function sendKeepalive({ negotiated }: BgpFsmState, connection: BgpConnectionRef): BgpFsmAction[] {
   if (negotiated === null || negotiated.keepaliveMs === 0) return []
-  return [sendMessage(connection, { type: 'keepalive' }), armTimer('keepalive', negotiated.keepaliveMs)]
+  return [
+    buildSendMessageAction(connection, { type: 'keepalive' }),
+    buildStartTimerAction('keepalive', negotiated.keepaliveMs),
+  ]
 }
 
 /**
  * Aborts the session when the send hold timer expires (RFC 9687 §4.2). No NOTIFICATION is sent, because it would queue
  * behind data that the peer is not reading.
  */
-function onSendHoldExpired(session: BgpFsmSession): BgpFsmStep {
+function onSendHoldExpired(session: BgpFsmState): BgpFsmStep {
   const seconds = computeSendHoldMs(session.negotiated?.holdMs ?? 0) / 1000
   return transitionToIdle(session, {
     reason: `send hold timer expired: the peer has read nothing for ${seconds} s`,
@@ -230,48 +239,52 @@ function onSendHoldExpired(session: BgpFsmSession): BgpFsmStep {
  * A session that is backing off before it dials or accepts connections resumes immediately. A pending dial is left
  * alone, because the kernel retransmits its SYN every few seconds.
  */
-function onPeerUp(before: BgpFsmSession): BgpFsmStep {
+function onPeerUp(before: BgpFsmState): BgpFsmStep {
   if (before.stale.length === 0) return skipBackoff(before)
   const [session, actions] = skipBackoff({ ...before, bfd: 'recovered' })
   const hasBfdRecovered = typeof before.bfd === 'object'
-  return [session, [...(hasBfdRecovered ? [armTimer('stale', STALE_ROUTES_TIMEOUT_MS)] : []), ...actions]]
+  return [session, [...(hasBfdRecovered ? [buildStartTimerAction('stale', STALE_ROUTES_TIMEOUT_MS)] : []), ...actions]]
 }
 
-function skipBackoff(session: BgpFsmSession): BgpFsmStep {
+function skipBackoff(session: BgpFsmState): BgpFsmStep {
   const { state, enabled, config } = session
   if (state === 'Active' && !config.passive) return startConnecting(session)
   if (state !== 'Idle' || !enabled) return [session, []]
   const [next, actions] = startConnecting(session)
-  return [next, [disarmTimers('idleHold'), ...actions]]
+  return [next, [buildStopTimersAction('idleHold'), ...actions]]
 }
 
 /** Applies new runtime settings to the BGP session. A running timer restarts only if its interval has changed. */
-function onConfigure(session: BgpFsmSession, intervals: BgpRuntimeSettings): BgpFsmStep {
+function onConfigure(session: BgpFsmState, intervals: BgpRuntimeSettings): BgpFsmStep {
   const config = { ...session.config, ...intervals }
-  const next: BgpFsmSession = { ...session, config }
+  const next: BgpFsmState = { ...session, config }
   if (session.negotiated !== null) return updateKeepaliveInterval(next)
   if (config.passive !== session.config.passive) return onPassiveChanged(next)
   if (config.connectMs === session.config.connectMs) return [next, []]
-  if (session.state === 'Connect') return [next, [armConnectRetry(next)]]
+  if (session.state === 'Connect') return [next, [buildConnectRetryTimerAction(next)]]
   if (session.state !== 'Active' || config.passive) return [next, []]
-  return [next, [armTimer('connectRetry', computeConnectRetryMs(session.attempts, config.connectMs))]]
+  return [next, [buildStartTimerAction('connectRetry', computeConnectRetryMs(session.attempts, config.connectMs))]]
 }
 
 /**
  * Handles a change of a BGP session's passive mode. A session that becomes active dials immediately, and one that
  * becomes passive cancels its pending dial.
  */
-function onPassiveChanged(session: BgpFsmSession): BgpFsmStep {
+function onPassiveChanged(session: BgpFsmState): BgpFsmStep {
   const { state, config, dialling } = session
-  if (state === 'Active') return config.passive ? [session, [disarmTimers('connectRetry')]] : startConnecting(session)
+  if (state === 'Active')
+    return config.passive ? [session, [buildStopTimersAction('connectRetry')]] : startConnecting(session)
   if (state !== 'Connect' || dialling === null) return [session, []]
-  return [{ ...session, state: 'Active', dialling: null }, [closeConnection(dialling), disarmTimers('connectRetry')]]
+  return [
+    { ...session, state: 'Active', dialling: null },
+    [buildCloseConnectionAction(dialling), buildStopTimersAction('connectRetry')],
+  ]
 }
 
-function updateKeepaliveInterval(session: BgpFsmSession): BgpFsmStep {
+function updateKeepaliveInterval(session: BgpFsmState): BgpFsmStep {
   const { negotiated, config } = session
   if (negotiated === null) return [session, []]
   const ms = computeKeepaliveMs(negotiated.holdMs, config.keepaliveMs)
   if (ms === negotiated.keepaliveMs) return [session, []]
-  return [{ ...session, negotiated: { ...negotiated, keepaliveMs: ms } }, [armTimer('keepalive', ms)]]
+  return [{ ...session, negotiated: { ...negotiated, keepaliveMs: ms } }, [buildStartTimerAction('keepalive', ms)]]
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { NO_CAPABILITY_FALLBACK } from './capability-fallback.ts'
+import { INITIAL_CAPABILITY_FALLBACK } from './capability-fallback.ts'
 import type { BgpCapability, OpenMessage } from './codec/message.ts'
 import { type BgpSessionConfig, buildLocalOpen, negotiateOpen } from './negotiate.ts'
 
@@ -18,7 +18,7 @@ const config: BgpSessionConfig = {
   gracefulRestart: null,
   hostname: null,
 }
-const defaultOpenState = { restarting: false, fallback: NO_CAPABILITY_FALLBACK }
+const defaultOpenState = { restarting: false, fallback: INITIAL_CAPABILITY_FALLBACK }
 const ipv4: BgpCapability = { type: 'multiprotocol', family: 'ipv4' }
 const ipv6: BgpCapability = { type: 'multiprotocol', family: 'ipv6' }
 const as4 = (asn: number): BgpCapability => ({ type: 'fourOctetAs', asn })
@@ -39,7 +39,7 @@ const negotiateWith = (
     merged,
     buildLocalOpen(merged, {
       restarting: false,
-      fallback: { ...NO_CAPABILITY_FALLBACK, step: withoutCapabilities ? 3 : 0 },
+      fallback: { ...INITIAL_CAPABILITY_FALLBACK, step: withoutCapabilities ? 3 : 0 },
     }),
     {
       ...peerOpen,
@@ -323,7 +323,7 @@ test('buildLocalOpen advertises all optional capabilities when they are configur
     gracefulRestart,
     hostname: 'node1',
   }
-  const { asn, capabilities } = buildLocalOpen(all, { restarting: true, fallback: NO_CAPABILITY_FALLBACK })
+  const { asn, capabilities } = buildLocalOpen(all, { restarting: true, fallback: INITIAL_CAPABILITY_FALLBACK })
   assert.equal(asn, 23_456)
   assert.deepEqual(capabilities.slice(3), [
     { type: 'extendedNextHop', family: 'ipv4' },
@@ -345,7 +345,7 @@ test('buildLocalOpen advertises all optional capabilities when they are configur
 
 test('buildLocalOpen sends no capabilities at the last fallback step (RFC 5492 §3)', () => {
   assert.deepEqual(
-    buildLocalOpen(config, { restarting: false, fallback: { ...NO_CAPABILITY_FALLBACK, step: 3 } }).capabilities,
+    buildLocalOpen(config, { restarting: false, fallback: { ...INITIAL_CAPABILITY_FALLBACK, step: 3 } }).capabilities,
     [],
   )
 })

@@ -100,7 +100,7 @@ const NO_BYTES = new Uint8Array(0)
  */
 export function buildLocalOpen(config: BgpSessionConfig, { restarting, fallback }: LocalOpenState): OpenMessage {
   const { localAsn, holdMs, routerId } = config
-  const omitted = selectOmittedCapabilities(fallback, listLocalFeatures(config))
+  const omitted = selectOmittedCapabilities(fallback, listLocalCapabilityNames(config))
   const isOffered = (one: BgpCapability) => !toCapabilityNames([one]).some((feature) => omitted.includes(feature))
   return {
     type: 'open',
@@ -112,22 +112,22 @@ export function buildLocalOpen(config: BgpSessionConfig, { restarting, fallback 
 }
 
 /** Returns the capability names of the local OPEN when nothing is omitted. */
-export function listLocalFeatures(config: BgpSessionConfig): CapabilityName[] {
+export function listLocalCapabilityNames(config: BgpSessionConfig): CapabilityName[] {
   return toCapabilityNames(buildLocalCapabilities(config, false))
 }
 
 /** Returns the names of the local BGP capabilities that the OPEN message `sent` omits. */
-export function listOmittedFeatures(config: BgpSessionConfig, sent: OpenMessage): CapabilityName[] {
+export function listOmittedCapabilityNames(config: BgpSessionConfig, sent: OpenMessage): CapabilityName[] {
   const offered = toCapabilityNames(sent.capabilities)
-  return listLocalFeatures(config).filter((feature) => !offered.includes(feature))
+  return listLocalCapabilityNames(config).filter((feature) => !offered.includes(feature))
 }
 
 /** Returns the names of the capabilities that the configuration requests but the BGP session did not negotiate. */
-export function listMissingFeatures(
+export function listMissingCapabilityNames(
   config: BgpSessionConfig,
   { codecOptions, peerRestart, sent }: NegotiatedSession,
 ): CapabilityName[] {
-  const omitted = listOmittedFeatures(config, sent)
+  const omitted = listOmittedCapabilityNames(config, sent)
   const families = config.families
     .filter((family) => !codecOptions.families.has(family))
     .map((family): CapabilityName => (family === 'ipv4' ? 'IPv4' : 'IPv6'))

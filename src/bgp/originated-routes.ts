@@ -24,10 +24,10 @@ export type OriginatedPrefix = Readonly<{
 }>
 
 /** The BGP path attributes that one Service contributes to one prefix. */
-export type RouteContribution = Readonly<{ entry: OriginatedPrefix; pathGroup: PathGroup }>
+export type ServicePrefixPath = Readonly<{ entry: OriginatedPrefix; pathGroup: PathGroup }>
 
 export class OriginatedRouteTable {
-  readonly #services = new Map<string, readonly RouteContribution[]>()
+  readonly #services = new Map<string, readonly ServicePrefixPath[]>()
   readonly #entries = new Map<string, OriginatedPrefix>()
   readonly #pathGroups = new RefCountedInterner<PathGroup>()
 
@@ -35,7 +35,7 @@ export class OriginatedRouteTable {
    * Replaces the BGP routes that a Service originates. Returns the prefixes and path attributes that it contributed
    * before and contributes now, or an empty list if nothing changed.
    */
-  set(service: string, routes: readonly PeerRoute[]): readonly RouteContribution[] {
+  set(service: string, routes: readonly PeerRoute[]): readonly ServicePrefixPath[] {
     const before = this.#services.get(service) ?? []
     const after = this.#buildContributions(routes)
     for (const contribution of after) adjustRefCount(contribution, 1)
@@ -71,7 +71,7 @@ export class OriginatedRouteTable {
     if (this.#entries.get(entry.key) === entry) this.#entries.delete(entry.key)
   }
 
-  #buildContributions(routes: readonly PeerRoute[]): readonly RouteContribution[] {
+  #buildContributions(routes: readonly PeerRoute[]): readonly ServicePrefixPath[] {
     return groupEqualRoutes(routes).map(({ route, prefix, path, peers }) => {
       const pathGroup = this.#pathGroups.internByKey(`${peers.join()}|${path}`, (key) =>
         createPathGroup(key, peers, route),
@@ -138,7 +138,7 @@ function createPathGroup(key: string, peers: readonly string[], route: BgpRoute)
  * Adjusts the reference count of a set of BGP path attributes on an originated prefix. A linear search suffices,
  * because a prefix has one set per distinct advertisement rather than per Service.
  */
-function adjustRefCount({ entry: { pathGroups }, pathGroup }: RouteContribution, delta: 1 | -1): void {
+function adjustRefCount({ entry: { pathGroups }, pathGroup }: ServicePrefixPath, delta: 1 | -1): void {
   const at = pathGroups.findIndex((one) => one.pathGroup === pathGroup)
   const existing = pathGroups[at]
   if (!existing) pathGroups.push({ pathGroup, refCount: 1 })
@@ -148,7 +148,7 @@ function adjustRefCount({ entry: { pathGroups }, pathGroup }: RouteContribution,
   }
 }
 
-function areContributionsEqual(a: readonly RouteContribution[], b: readonly RouteContribution[]): boolean {
+function areContributionsEqual(a: readonly ServicePrefixPath[], b: readonly ServicePrefixPath[]): boolean {
   return (
     a.length === b.length &&
     a.every(({ entry, pathGroup }, at) => entry === b[at]?.entry && pathGroup === b[at]?.pathGroup)

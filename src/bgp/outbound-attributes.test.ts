@@ -5,8 +5,8 @@ import { parseIp } from '../net/ip.ts'
 import { type AddressFamily, INITIAL_CODEC_OPTIONS, type PathAttributes } from './codec/message.ts'
 import {
   buildOutboundAttributes,
-  type EgressContext,
   type OutboundAttributes,
+  type OutboundSessionParams,
   type RouteSuppressionReason,
 } from './outbound-attributes.ts'
 import type { BgpPath } from './route.ts'
@@ -17,19 +17,19 @@ const IPV6 = ip('2001:db8::1')
 const LINK = ip('fe80::1')
 
 const PATH: BgpPath = { localPref: null, communities: [], largeCommunities: [], med: null, prepend: [] }
-const CODEC_OPTIONS: EgressContext['codecOptions'] = {
+const CODEC_OPTIONS: OutboundSessionParams['codecOptions'] = {
   ...INITIAL_CODEC_OPTIONS,
   fourOctetAs: true,
   families: new Set<AddressFamily>(['ipv4', 'ipv6']),
 }
-const EBGP: EgressContext = {
+const EBGP: OutboundSessionParams = {
   asn: 64_500,
   transport: 'ipv4',
   localAddresses: { ipv4: IPV4, ipv6: IPV6, linkLocal: null },
   codecOptions: CODEC_OPTIONS,
   draining: false,
 }
-const IBGP: EgressContext = { ...EBGP, codecOptions: { ...CODEC_OPTIONS, internal: true } }
+const IBGP: OutboundSessionParams = { ...EBGP, codecOptions: { ...CODEC_OPTIONS, internal: true } }
 const makeEbgpAttributes = (asns: readonly number[]) =>
   ({ origin: 'igp', asPath: [{ type: 'sequence', asns }] }) as const
 const EBGP_DEFAULTS = makeEbgpAttributes([64_500])
@@ -38,7 +38,7 @@ const SHUTDOWN = 0xffff_0000
 
 const ATTRIBUTES: Readonly<{
   name: string
-  egress: EgressContext
+  egress: OutboundSessionParams
   path: Partial<BgpPath>
   attributes: PathAttributes
 }>[] = [
@@ -121,18 +121,21 @@ for (const { name, egress, path, attributes } of ATTRIBUTES) {
   })
 }
 
-function mustBuildAttributes(path: BgpPath, family: AddressFamily, egress: EgressContext): OutboundAttributes {
+function mustBuildAttributes(path: BgpPath, family: AddressFamily, egress: OutboundSessionParams): OutboundAttributes {
   const outgoing = buildOutboundAttributes(path, family, egress)
   return typeof outgoing === 'string' ? assert.fail(outgoing) : outgoing
 }
 
-const extended: EgressContext['codecOptions'] = { ...CODEC_OPTIONS, extendedNextHop: new Set<AddressFamily>(['ipv4']) }
-const overIpv6: EgressContext = { ...EBGP, transport: 'ipv6' }
-const NO_ADDRESSES: EgressContext['localAddresses'] = { ipv4: null, ipv6: null, linkLocal: null }
+const extended: OutboundSessionParams['codecOptions'] = {
+  ...CODEC_OPTIONS,
+  extendedNextHop: new Set<AddressFamily>(['ipv4']),
+}
+const overIpv6: OutboundSessionParams = { ...EBGP, transport: 'ipv6' }
+const NO_ADDRESSES: OutboundSessionParams['localAddresses'] = { ipv4: null, ipv6: null, linkLocal: null }
 const NEXT_HOPS: Readonly<{
   name: string
   family: AddressFamily
-  egress: EgressContext
+  egress: OutboundSessionParams
   expected: OutboundAttributes['nextHops'] | RouteSuppressionReason
 }>[] = [
   { name: 'IPv4', family: 'ipv4', egress: EBGP, expected: [IPV4] },
@@ -224,7 +227,7 @@ const DIFFERENT: [string, Partial<BgpPath>][] = [
 ]
 test('the cache keys of outbound BGP path attributes differ exactly when the advertised attributes differ', () => {
   const keys = DIFFERENT.map(([, path]) => mustBuildAttributes({ ...PATH, ...path }, 'ipv4', EBGP).key)
-  const sessions: EgressContext[] = [
+  const sessions: OutboundSessionParams[] = [
     EBGP,
     IBGP,
     { ...EBGP, asn: 1 },
@@ -235,7 +238,7 @@ test('the cache keys of outbound BGP path attributes differ exactly when the adv
     mustBuildAttributes(PATH, 'ipv6', EBGP).key,
     mustBuildAttributes(PATH, 'ipv4', { ...overIpv6, codecOptions: extended }).key,
   )
-  const sameBits: EgressContext['localAddresses'] = { ...NO_ADDRESSES, ipv6: ip('::c000:201') } // Numerically equal to 192.0.2.1.
+  const sameBits: OutboundSessionParams['localAddresses'] = { ...NO_ADDRESSES, ipv6: ip('::c000:201') } // Numerically equal to 192.0.2.1.
   keys.push(mustBuildAttributes(PATH, 'ipv4', { ...overIpv6, codecOptions: extended, localAddresses: sameBits }).key)
   assert.equal(new Set(keys).size, keys.length)
   assert.equal(

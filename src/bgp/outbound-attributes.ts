@@ -9,7 +9,7 @@ import { canAttributesFitInUpdate } from './codec/update-encode.ts'
 import type { BgpPath } from './route.ts'
 
 /** Properties of an established BGP session that affect the routes it advertises. */
-export type EgressContext = Readonly<{
+export type OutboundSessionParams = Readonly<{
   /** Local AS number as seen by the peer: the BGPPeer's localASN if set, otherwise myASN. */
   asn: number
   /** Address family of the BGP session's TCP connection. */
@@ -62,7 +62,7 @@ const DEFAULT_LOCAL_PREF = 100
 export function buildOutboundAttributes(
   path: BgpPath,
   family: AddressFamily,
-  egress: EgressContext,
+  egress: OutboundSessionParams,
 ): OutboundAttributes | RouteSuppressionReason {
   if (!egress.codecOptions.families.has(family)) return 'familyNotNegotiated'
   const nextHops = selectNextHops(family, egress)
@@ -83,18 +83,18 @@ export function buildOutboundAttributes(
  * Builds the AS_PATH of a locally originated route (RFC 4271 §5.1.2): empty for iBGP, and the local AS number plus any
  * prepends for eBGP. With localASN the peer sees only that number and not myASN.
  */
-function buildAsPath({ prepend }: BgpPath, { asn, codecOptions }: EgressContext): readonly AsPathSegment[] {
+function buildAsPath({ prepend }: BgpPath, { asn, codecOptions }: OutboundSessionParams): readonly AsPathSegment[] {
   return codecOptions.internal ? [] : [{ type: 'sequence', asns: [asn, ...prepend] }]
 }
 
-function selectLocalPref({ localPref }: BgpPath, { draining }: EgressContext): number {
+function selectLocalPref({ localPref }: BgpPath, { draining }: OutboundSessionParams): number {
   // RFC 8326 §4: the lowest preference, for peers that ignore communities.
   return draining ? 0 : (localPref ?? DEFAULT_LOCAL_PREF)
 }
 
 function buildCommunities(
   path: BgpPath,
-  { draining }: EgressContext,
+  { draining }: OutboundSessionParams,
 ): Pick<PathAttributes, 'communities' | 'largeCommunities'> {
   const { largeCommunities } = path
   const addGracefulShutdown = draining && !path.communities.includes(GRACEFUL_SHUTDOWN)
@@ -114,7 +114,7 @@ function buildCommunities(
  */
 function selectNextHops(
   family: AddressFamily,
-  { localAddresses, transport, codecOptions }: EgressContext,
+  { localAddresses, transport, codecOptions }: OutboundSessionParams,
 ): readonly Ip[] {
   const overIpv6 = family === 'ipv4' && transport === 'ipv6' && codecOptions.extendedNextHop.has('ipv4')
   const ipv6NextHops = [localAddresses.ipv6, localAddresses.linkLocal].filter((ip) => ip !== null)

@@ -8,7 +8,7 @@ import type { PeerRouteCounts } from './rib.ts'
 import type { BgpSessionStatus } from './session-status.ts'
 
 /** Reason why a BGP peer is not being dialed: an error code from docs/errors.md and a message. */
-export type BgpDialBlocker = Readonly<{
+export type BgpNotDialingReason = Readonly<{
   reason:
     | 'notListening'
     | 'sourceAddressMissing'
@@ -24,7 +24,7 @@ export type BgpDialBlocker = Readonly<{
  * Reasons why a BGP peer cannot be dialed that persist until an administrator changes the node. All other reasons may
  * clear at any moment.
  */
-const PERSISTENT_BLOCKERS: ReadonlySet<BgpDialBlocker['reason']> = new Set([
+const PERSISTENT_BLOCKERS: ReadonlySet<BgpNotDialingReason['reason']> = new Set([
   'notListening',
   'sourceAddressMissing',
   'interfaceMissing',
@@ -34,7 +34,7 @@ const PERSISTENT_BLOCKERS: ReadonlySet<BgpDialBlocker['reason']> = new Set([
  * Returns why this node cannot establish a session with the BGP peer until an administrator changes the node, or null
  * if nothing of that kind blocks it.
  */
-export function findSessionBlocker({
+export function findPeerMisconfiguration({
   dialBlocker,
   session,
 }: Pick<BgpPeerStatus, 'dialBlocker' | 'session'>): string | null {
@@ -48,7 +48,7 @@ export type BgpDialOptions = Omit<PeerDial, 'timeoutMs'>
 /** Address and socket options for dialing a BGP peer, or the reason why it cannot be dialed. */
 export type BgpPeerTransport =
   | Readonly<{ dial: BgpDialOptions; dialBlocker: null }>
-  | Readonly<{ dial: null; dialBlocker: BgpDialBlocker }>
+  | Readonly<{ dial: null; dialBlocker: BgpNotDialingReason }>
 
 /** Desired configuration of one BGP peer: its name, session parameters and transport. */
 export type BgpPeerConfig = Readonly<{ name: string; config: BgpSessionConfig; transport: BgpPeerTransport }>
@@ -61,7 +61,7 @@ export type BgpPeerStatus = Readonly<{
   name: string
   /** Socket address of the BGP peer, or null if unknown. */
   to: SocketAddress | null
-  dialBlocker: BgpDialBlocker | null
+  dialBlocker: BgpNotDialingReason | null
   session: BgpSessionStatus
   routes: PeerRouteCounts
   /** Number of prefixes in UPDATEs received since the session came up. Received routes are never used. */

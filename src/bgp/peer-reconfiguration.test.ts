@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BgpSessionConfig } from './negotiate.ts'
-import { isSameDial, needsNewSession } from './peer.ts'
+import { areDialOptionsEqual, doesConfigChangeResetSession } from './peer.ts'
 import type { BgpDialOptions } from './peer-config.ts'
 
 const config: BgpSessionConfig = {
@@ -38,7 +38,7 @@ const CHANGES: readonly Readonly<{ fields: Partial<BgpSessionConfig>; isNewSessi
 ]
 for (const { fields, isNewSessionNeeded } of CHANGES) {
   test(`changing the BGP session config to ${JSON.stringify(fields)} ${isNewSessionNeeded ? 'requires a new session' : 'keeps the session'}`, () => {
-    assert.equal(needsNewSession(config, { ...config, ...fields }), isNewSessionNeeded)
+    assert.equal(doesConfigChangeResetSession(config, { ...config, ...fields }), isNewSessionNeeded)
   })
 }
 
@@ -54,7 +54,7 @@ const DIAL_CASES: readonly Readonly<{ fields: Partial<BgpDialOptions>; isSame: b
   { fields: { minTtl: 255 }, isSame: false },
 ]
 for (const { fields, isSame } of DIAL_CASES) {
-  test(`isSameDial treats BGP dial options with ${JSON.stringify(fields)} as ${isSame ? 'equal to the original' : 'different from the original'}`, () => {
-    assert.equal(isSameDial(dial, { ...dial, ...fields }), isSame)
+  test(`areDialOptionsEqual treats BGP dial options with ${JSON.stringify(fields)} as ${isSame ? 'equal to the original' : 'different from the original'}`, () => {
+    assert.equal(areDialOptionsEqual(dial, { ...dial, ...fields }), isSame)
   })
 }

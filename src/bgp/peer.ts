@@ -117,10 +117,11 @@ export class BgpPeerRunner {
     const before = this.#peerConfig
     const { dial } = peerConfig.transport
     this.#peerConfig = peerConfig
-    const hasDialChanged = dial !== null && this.#dial !== null && !isSameDial(this.#dial, dial)
+    const hasDialChanged = dial !== null && this.#dial !== null && !areDialOptionsEqual(this.#dial, dial)
     const isSameRouter = dial === null || dial.to.address === this.#dial?.to.address
     this.#dial = dial ?? this.#dial
-    if (hasDialChanged || needsNewSession(before.config, peerConfig.config)) return this.#replaceSession(isSameRouter)
+    if (hasDialChanged || doesConfigChangeResetSession(before.config, peerConfig.config))
+      return this.#replaceSession(isSameRouter)
     const { keepaliveMs, connectMs, passive } = peerConfig.config
     if (!isDeepStrictEqual(peerConfig.config, before.config))
       this.#session.configure({ keepaliveMs, connectMs, passive })
@@ -301,12 +302,12 @@ export class BgpPeerRunner {
  * Returns whether a configuration change requires a new BGP session because it affects the OPEN or the socket options.
  * The keepalive interval, connect retry interval and passive mode do not.
  */
-export function needsNewSession(before: BgpSessionConfig, after: BgpSessionConfig): boolean {
+export function doesConfigChangeResetSession(before: BgpSessionConfig, after: BgpSessionConfig): boolean {
   return !isDeepStrictEqual(normalizeSessionConfig(before), normalizeSessionConfig(after))
 }
 
 /** Returns whether two sets of dial options reach the same BGP peer with the same socket options. */
-export function isSameDial(a: BgpDialOptions, b: BgpDialOptions): boolean {
+export function areDialOptionsEqual(a: BgpDialOptions, b: BgpDialOptions): boolean {
   return isDeepStrictEqual(normalizeDial(a), normalizeDial(b))
 }
 

@@ -5,7 +5,7 @@
  */
 import type { PeerRoute } from './originated-routes.ts'
 
-export class RibPeerKeys {
+export class BgpPeerRenameTracker {
   /**
    * The key of each renamed BGPPeer in the RIB, by BGPPeer name. A BGPPeer without an entry uses its name as the key,
    * unless a renamed BGPPeer still has that key.
@@ -15,7 +15,7 @@ export class RibPeerKeys {
   /** Returns the RIB key for a BGPPeer name or session name. */
   getKey(session: string): string {
     if (this.#renamed.size === 0) return session
-    const name = bgpPeerOf(session)
+    const name = getBgpPeerNameOfSession(session)
     let key = this.#renamed.get(name)
     if (key === undefined) {
       const used = new Set(this.#renamed.values())
@@ -40,7 +40,7 @@ export class RibPeerKeys {
    * equals the name.
    */
   retainOnly(sessions: Iterable<string>): void {
-    const names = new Set(Array.from(sessions, bgpPeerOf))
+    const names = new Set(Array.from(sessions, getBgpPeerNameOfSession))
     for (const [name, key] of this.#renamed) if (name === key || !names.has(name)) this.#renamed.delete(name)
   }
 }
@@ -49,6 +49,6 @@ export class RibPeerKeys {
  * Returns the name of the BGPPeer to which a session belongs. A BGPPeer with several routers on its interface has
  * sessions named `NAME`, `NAME%2` and so on.
  */
-export function bgpPeerOf(session: string): string {
+export function getBgpPeerNameOfSession(session: string): string {
   return session.split('%', 1).join()
 }

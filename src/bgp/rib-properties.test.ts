@@ -6,7 +6,7 @@ import { EGRESS, FakeRibPeer, mustParseCidr, type ReceivedPath } from '../../tes
 import { formatCidr } from '../net/prefix.ts'
 import type { AddressFamily } from './codec/message.ts'
 import type { PeerRoute } from './originated-routes.ts'
-import { buildOutboundAttributes, type EgressContext } from './outbound-attributes.ts'
+import { buildOutboundAttributes, type OutboundSessionParams } from './outbound-attributes.ts'
 import { Rib } from './rib.ts'
 import { type BgpRoute, mergeRoutes } from './route.ts'
 
@@ -20,7 +20,11 @@ type Model = {
   readonly sessions: Map<string, Session>
   planned: boolean
 }
-type Session = { egress: EgressContext; readonly peer: FakeRibPeer; running: Generator<Uint8Array | null, void> | null }
+type Session = {
+  egress: OutboundSessionParams
+  readonly peer: FakeRibPeer
+  running: Generator<Uint8Array | null, void> | null
+}
 type Command = (model: Model) => void
 
 const peerArb = fc.constantFrom(...PEERS)
@@ -33,7 +37,7 @@ const routeArb: fc.Arbitrary<BgpRoute> = fc.record({
   med: fc.option(small),
   prepend: fc.constantFrom([], [64_501]),
 })
-const egressArb: fc.Arbitrary<EgressContext> = fc.record({
+const egressArb: fc.Arbitrary<OutboundSessionParams> = fc.record({
   asn: fc.constant(64_500),
   transport: fc.constantFrom('ipv4', 'ipv6'),
   localAddresses: fc.constantFrom(EGRESS.localAddresses, { ...EGRESS.localAddresses, ipv6: null }),
@@ -111,7 +115,11 @@ function advance(rib: Rib, name: string, session: Session): boolean {
   return true
 }
 
-function computeExpectedTable({ services }: Model, name: string, egress: EgressContext): Map<string, ReceivedPath> {
+function computeExpectedTable(
+  { services }: Model,
+  name: string,
+  egress: OutboundSessionParams,
+): Map<string, ReceivedPath> {
   const merged = new Map<string, BgpRoute>()
   for (const { peer, route } of [...services.values()].flat()) {
     if (peer !== name) continue

@@ -11,8 +11,8 @@ import { encodeBgpMessage } from './codec/codec.ts'
 import type { AddressFamily, CodecOptions } from './codec/message.ts'
 import { packAnnouncements, packWithdrawals } from './codec/update-encode.ts'
 import { getMergedPath, type OriginatedPrefix, OriginatedRouteTable, type PeerRoute } from './originated-routes.ts'
-import type { EgressContext, OutboundAttributes, RouteSuppressionReason } from './outbound-attributes.ts'
-import { bgpPeerOf } from './rib-peer-keys.ts'
+import type { OutboundAttributes, OutboundSessionParams, RouteSuppressionReason } from './outbound-attributes.ts'
+import { getBgpPeerNameOfSession } from './rib-peer-keys.ts'
 
 /** A route with the attributes that were advertised to a BGP peer. */
 export type AdvertisedRoute = Readonly<{ prefix: Cidr; outgoing: OutboundAttributes }>
@@ -56,7 +56,8 @@ export class Rib {
   set(service: string, routes: readonly PeerRoute[]): void {
     const changed = this.#originated.set(service, routes)
     for (const { entry, pathGroup } of changed) {
-      for (const [peer, out] of this.#adjRibsOut) if (pathGroup.peers.has(bgpPeerOf(peer))) out.markDirty(entry)
+      for (const [peer, out] of this.#adjRibsOut)
+        if (pathGroup.peers.has(getBgpPeerNameOfSession(peer))) out.markDirty(entry)
     }
     for (const { entry } of changed) this.#removeIfUnused(entry)
   }
@@ -75,7 +76,7 @@ export class Rib {
   }
 
   /** Creates an empty Adj-RIB-Out for a newly established session. */
-  establish(peer: string, egress: EgressContext): void {
+  establish(peer: string, egress: OutboundSessionParams): void {
     this.close(peer)
     this.#adjRibsOut.set(peer, new AdjRibOut(egress))
   }
@@ -84,7 +85,7 @@ export class Rib {
    * Updates the next hop addresses of an established BGP session, or whether this node is being drained. Does nothing
    * if the peer has no session.
    */
-  updateEgress(peer: string, egress: Partial<Pick<EgressContext, 'localAddresses' | 'draining'>>): void {
+  updateEgress(peer: string, egress: Partial<Pick<OutboundSessionParams, 'localAddresses' | 'draining'>>): void {
     const out = this.#adjRibsOut.get(peer)
     out?.updateEgress({ ...out.egress, ...egress })
   }
@@ -149,7 +150,7 @@ export class Rib {
    * change. Scans all prefixes.
    */
   *listSuppressed(peer: string): Generator<SuppressedRoute> {
-    const [out, bgpPeer] = [this.#adjRibsOut.get(peer), bgpPeerOf(peer)]
+    const [out, bgpPeer] = [this.#adjRibsOut.get(peer), getBgpPeerNameOfSession(peer)]
     for (const entry of this.#originated.entries()) {
       const path = getMergedPath(entry, bgpPeer)
       if (!path) continue
@@ -170,7 +171,7 @@ export class Rib {
 
   *#buildBatch(peer: string, out: AdjRibOut): Generator<null, UpdateBatch> {
     const batch = new UpdateBatch()
-    const [planned, bgpPeer] = [this.#planned, bgpPeerOf(peer)]
+    const [planned, bgpPeer] = [this.#planned, getBgpPeerNameOfSession(peer)]
     const { all, dirty, refreshed } = out.beginRound()
     let scanned = 0
     for (const entry of all ? this.#originated.entries() : dirty) {

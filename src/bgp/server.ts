@@ -27,7 +27,7 @@
 
 import { runInBackground } from '../lib/background-task.ts'
 import type { Clock } from '../lib/clock.ts'
-import { SyncLoop } from '../lib/sync-loop.ts'
+import { CoalescingTaskRunner } from '../lib/sync-loop.ts'
 import type { BgpSockets, BgpStream } from '../net/bgp-sockets.ts'
 import type { SocketAddress } from '../net/sockets.ts'
 import type { BgpStopReason } from './fsm.ts'
@@ -36,7 +36,7 @@ import type { PeerRoute } from './originated-routes.ts'
 import { type BgpPeerDeps, BgpPeerRunner } from './peer.ts'
 import type { BgpPeerConfig, BgpPeerEvent, BgpPeerStatus, NextHopResolver } from './peer-config.ts'
 import { type AdvertisedRoute, Rib, type SuppressedRoute } from './rib.ts'
-import { bgpPeerOf, RibPeerKeys } from './rib-peer-keys.ts'
+import { BgpPeerRenameTracker, getBgpPeerNameOfSession } from './rib-peer-keys.ts'
 
 export type BgpServerOptions = Readonly<{
   sockets: BgpSockets
@@ -60,12 +60,12 @@ const REMOVED: BgpStopReason = { kind: 'removed', text: '' }
 export class BgpServer {
   readonly #rib = new Rib()
   readonly #peers = new Map<string, BgpPeerRunner>()
-  readonly #keys = new RibPeerKeys()
+  readonly #keys = new BgpPeerRenameTracker()
   /** Promises that resolve when the session of a removed BGP peer is closed, by the peer's key in the RIB. */
   readonly #closing = new Map<string, Promise<void>>()
   readonly #listener: BgpListener
   readonly #deps: BgpPeerDeps
-  readonly #loop = new SyncLoop(() => this.#sendAll())
+  readonly #loop = new CoalescingTaskRunner(() => this.#sendAll())
   #draining = false
   #isClosed = false
 
@@ -116,7 +116,7 @@ export class BgpServer {
    */
   rename(from: string, to: string): void {
     this.#keys.rename(from, to)
-    for (const peer of [...this.#peers.values()].filter(({ name }) => bgpPeerOf(name) === from)) {
+    for (const peer of [...this.#peers.values()].filter(({ name }) => getBgpPeerNameOfSession(name) === from)) {
       this.#peers.delete(peer.name)
       peer.rename(to + peer.name.slice(from.length))
       this.#peers.set(peer.name, peer)

@@ -3,8 +3,8 @@
 import type { SocketAddress } from '../net/sockets.ts'
 import type { CapabilityName } from './capability-fallback.ts'
 import type { AddressFamily, BgpMessage, OpenMessage } from './codec/message.ts'
-import type { BgpFsmSession, BgpState } from './fsm.ts'
-import { buildLocalOpen, listMissingFeatures, listOmittedFeatures } from './negotiate.ts'
+import type { BgpFsmState, BgpState } from './fsm.ts'
+import { buildLocalOpen, listMissingCapabilityNames, listOmittedCapabilityNames } from './negotiate.ts'
 import type { BgpTimerName } from './timers.ts'
 
 export type BgpMessageCounts = Record<BgpMessage['type'], number>
@@ -77,7 +77,7 @@ type RuntimeStatusFields = Pick<
 >
 
 /** Returns a status snapshot of a BGP session. */
-export function buildBgpSessionStatus(session: BgpFsmSession, runtime: RuntimeStatusFields): BgpSessionStatus {
+export function buildBgpSessionStatus(session: BgpFsmState, runtime: RuntimeStatusFields): BgpSessionStatus {
   const { config, state, enabled, primary, negotiated, attempts, flaps, stale } = session
   const sent = negotiated?.sent ?? buildLocalOpen(config, session)
   return {
@@ -85,8 +85,8 @@ export function buildBgpSessionStatus(session: BgpFsmSession, runtime: RuntimeSt
     enabled,
     isAccepted: primary?.initiator === 'peer',
     sent,
-    omittedCapabilities: listOmittedFeatures(config, sent),
-    missingCapabilities: negotiated ? listMissingFeatures(config, negotiated) : [],
+    omittedCapabilities: listOmittedCapabilityNames(config, sent),
+    missingCapabilities: negotiated ? listMissingCapabilityNames(config, negotiated) : [],
     received: negotiated?.received ?? null,
     peerAsn: negotiated?.peerAsn ?? null,
     families: [...(negotiated?.codecOptions.families ?? [])],
@@ -104,7 +104,7 @@ export function buildBgpSessionStatus(session: BgpFsmSession, runtime: RuntimeSt
  * Returns a message that lists the capabilities omitted from the OPEN and those missing from the session, or an empty
  * string if there are none.
  */
-export function describeCapabilityLimits({
+export function describeMissingCapabilities({
   omittedCapabilities,
   missingCapabilities,
 }: Pick<BgpSessionStatus, 'omittedCapabilities' | 'missingCapabilities'>): string {
@@ -124,5 +124,5 @@ export function describeCapabilityLimits({
  * otherwise.
  */
 export function buildCapabilityWarning(session: BgpSessionStatus): Readonly<{ warning?: string }> {
-  return session.missingCapabilities.length === 0 ? {} : { warning: describeCapabilityLimits(session) }
+  return session.missingCapabilities.length === 0 ? {} : { warning: describeMissingCapabilities(session) }
 }

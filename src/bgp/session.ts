@@ -18,7 +18,7 @@ import {
   type BgpRuntimeSettings,
   type BgpStopReason,
   createInitialBgpSession,
-  type BgpFsmSession as Machine,
+  type BgpFsmState as Machine,
   stepBgpSession,
 } from './fsm.ts'
 import type { BgpSessionConfig, NegotiatedSession } from './negotiate.ts'

@@ -10,14 +10,18 @@ import {
 } from '../../test/framework/builders/bgp/rib-fixture.ts'
 import type { Cidr } from '../net/prefix.ts'
 import type { AddressFamily } from './codec/message.ts'
-import { buildOutboundAttributes, type EgressContext } from './outbound-attributes.ts'
+import { buildOutboundAttributes, type OutboundSessionParams } from './outbound-attributes.ts'
 import { Rib, UpdateBatch } from './rib.ts'
 import type { BgpPath } from './route.ts'
 
 const PREFIX_COUNT = 100_000
 const ATTRIBUTE_SET_COUNT = 10
 
-function mustBuildAttributes(family: AddressFamily, path: Partial<BgpPath> = {}, egress: EgressContext = EGRESS) {
+function mustBuildAttributes(
+  family: AddressFamily,
+  path: Partial<BgpPath> = {},
+  egress: OutboundSessionParams = EGRESS,
+) {
   const found = buildOutboundAttributes(buildRoute('::/0', path), family, egress)
   return typeof found === 'string' ? assert.fail(found) : found
 }

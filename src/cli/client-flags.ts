@@ -10,10 +10,10 @@ export const RUN_DIR_FLAG = {
     env: 'METALLB_RUN_DIR',
   }),
 }
-export const CLIENT_FLAGS = { output: createOutputFlag(['table', 'json']), ...RUN_DIR_FLAG }
+export const DAEMON_QUERY_FLAGS = { output: createOutputFlag(['table', 'json']), ...RUN_DIR_FLAG }
 /** Flags of the commands that query a daemon and format the response for a terminal. */
 export const TERMINAL_FLAGS = {
-  ...CLIENT_FLAGS,
+  ...DAEMON_QUERY_FLAGS,
   columns: defineIntegerFlag({
     help: 'width of the remote terminal, as with kubectl exec; also enables color',
     defaultValue: 0,
@@ -21,7 +21,7 @@ export const TERMINAL_FLAGS = {
     max: 10_000,
   }),
 }
-export type ClientFlags = FlagValues<typeof CLIENT_FLAGS>
+export type DaemonQueryFlags = FlagValues<typeof DAEMON_QUERY_FLAGS>
 export type TerminalFlags = FlagValues<typeof TERMINAL_FLAGS>
 
 /** Creates the `--output` (`-o`) flag for the given output formats. The first format is the default. */

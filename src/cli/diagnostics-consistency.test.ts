@@ -25,13 +25,13 @@ import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
 import { buildNoSessionStatus } from '../plan/not-announced.ts'
 import { renderDoctorReport } from './doctor.ts'
-import { loadErrorReference } from './explain/main.ts'
+import { loadErrorCodeDocs } from './explain/main.ts'
 import { renderExplanation } from './explain/render.ts'
 import { renderClusterStatus } from './status/render.ts'
 
 const LAYOUT = { width: 80, paint: (_: unknown, text: string) => text }
 const NODES = ['node-1', 'node-2', 'node-3']
-const ERRORS = loadErrorReference()
+const ERRORS = loadErrorCodeDocs()
 
 function buildService(
   name: string,

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb doctor`, which has the local controller check the installation for known problems. */
 
-import { type Finding, getAffectedNames } from '../diagnostics/finding.ts'
+import { type Finding, getAffectedObjectNames } from '../diagnostics/finding.ts'
 import type { DoctorCheckResult, DoctorResponse } from '../diagnostics/run-checks.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import type { TerminalFlags } from './client-flags.ts'
 import { queryController } from './daemon-client.ts'
 import { type CommandOutput, EXIT_CODE, formatJsonOutput } from './exit.ts'
-import { renderProblemItems, toProblemItem } from './render-findings.ts'
-import { formatCount } from './render-sections.ts'
+import { renderTerminalFindings, toTerminalFinding } from './render-findings.ts'
+import { formatPluralizedCount } from './render-sections.ts'
 import { detectTerminalLayout, printStyledOutput, type TerminalLayout, wrapText } from './terminal.ts'
 
 const INDENT_COLUMNS = 6
@@ -39,7 +39,7 @@ export function renderDoctorReport(
   })
   const unknown = checks.filter((check) => check.unknown !== '').length
   const status = findings.length > 0 ? EXIT_CODE.problemsFound : unknown > 0 ? EXIT_CODE.fatal : EXIT_CODE.ok
-  const hint = findings.some((one) => getAffectedNames(one, 'Service').length > 0) ? `${EXPLAIN_HINT}\n` : ''
+  const hint = findings.some((one) => getAffectedObjectNames(one, 'Service').length > 0) ? `${EXPLAIN_HINT}\n` : ''
   const notes = remarks.flatMap((remark) =>
     wrapText(sanitizeForTerminal(`Note: ${remark}`), { width: layout.width, indent: 0 }),
   )
@@ -50,8 +50,8 @@ export function renderDoctorReport(
 }
 
 function formatSummary(found: number, unknown: number): string {
-  const problems = found === 0 ? 'No problems found' : `${formatCount(found, 'problem', 'problems')} found`
-  const skipped = unknown === 0 ? '' : `; ${formatCount(unknown, 'check', 'checks')} could not run`
+  const problems = found === 0 ? 'No problems found' : `${formatPluralizedCount(found, 'problem', 'problems')} found`
+  const skipped = unknown === 0 ? '' : `; ${formatPluralizedCount(unknown, 'check', 'checks')} could not run`
   return `${problems}${skipped}.`
 }
 
@@ -74,7 +74,7 @@ function renderCheck(
   for (const one of newFindings) shown.add(one)
   return [
     `  ${paint('bad', checkFindings.some(({ severity }) => severity === 'error') ? '✗' : '!')} ${title}`,
-    ...renderProblemItems(newFindings.map(toProblemItem), layout, INDENT_COLUMNS - 2),
+    ...renderTerminalFindings(newFindings.map(toTerminalFinding), layout, INDENT_COLUMNS - 2),
     ...(repeatedCodes.size > 0 ? indentText(`see ${[...repeatedCodes].join(', ')} above`) : []),
   ]
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { OperationalError } from '../lib/errors.ts'
-import { writeEscaped } from '../lib/terminal-escape.ts'
+import { writeTerminalSafeOutput } from '../lib/terminal-escape.ts'
 
 /**
  * Exit codes of the CLI commands. As with `grep` and `diff`, scripts can distinguish a negative result (1) from a
@@ -20,7 +20,7 @@ export function createUsageError(message: string): OperationalError<UsageErrorKi
 
 /** Writes a command's output to stdout and sets the process exit code. */
 export function printOutput({ text, status }: CommandOutput): void {
-  writeEscaped(text)
+  writeTerminalSafeOutput(text)
   process.exitCode = status
 }
 

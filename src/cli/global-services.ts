@@ -31,7 +31,7 @@ export function parseGlobalServices(objects: Iterable<KubeObject>): ParsedGlobal
 }
 
 /** Returns the Service annotated with the address that its GlobalService requests, or unchanged if there is none. */
-export function withFleetAddress(service: Service, { valid }: ParsedGlobalServices): Service {
+export function applyGlobalServiceAddress(service: Service, { valid }: ParsedGlobalServices): Service {
   const address = valid.get(service.key)?.address
   if (!address) return service
   return { ...service, annotations: { ...service.annotations, [FLEET_ADDRESS_ANNOTATION]: formatIp(address) } }

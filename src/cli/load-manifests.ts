@@ -6,15 +6,15 @@
  */
 import { dirname, join, normalize } from 'node:path'
 import { getNestedList, isRecord } from '../lib/unstructured.ts'
-import { isRelevantKind } from '../manifests/kinds.ts'
+import { isKindReadByMetallb } from '../manifests/kinds.ts'
 import {
   createUnreadableManifest,
-  type FileBytes,
   type ManifestFile,
+  type NamedFileContent,
   parseManifestFile,
 } from '../manifests/parse-manifest.ts'
 import { parseYamlDocument } from '../manifests/parse-yaml.ts'
-import { createPathError, readPath } from './read-path.ts'
+import { createUnreadablePathError, readManifestsAtPath } from './read-path.ts'
 
 /**
  * Options for loading manifests. `namespace` is the namespace in which metallb.io objects take effect, or null to
@@ -36,11 +36,12 @@ export const DEFAULT_METALLB_NAMESPACE = 'metallb-system'
  * argument cannot be read.
  */
 export async function loadManifests(paths: readonly string[], options: ReadPathsOptions): Promise<LoadedManifests> {
-  if (paths.filter((path) => path === '-').length > 1) throw createPathError('-', '"-" may be specified only once')
-  const contents: FileBytes[] = []
+  if (paths.filter((path) => path === '-').length > 1)
+    throw createUnreadablePathError('-', '"-" may be specified only once')
+  const contents: NamedFileContent[] = []
   const unreadableFiles: ManifestFile[] = []
   for (const path of paths) {
-    const files = readPath(path, ({ kind, message }) => {
+    const files = readManifestsAtPath(path, ({ kind, message }) => {
       unreadableFiles.push(createUnreadableManifest(kind.path, { severity: 'warning', code: 'unreadable', message }))
     })
     for await (const content of files)
@@ -55,7 +56,7 @@ export async function loadManifests(paths: readonly string[], options: ReadPaths
  * namespace if none is given.
  */
 export function parseManifestContents(
-  contents: readonly FileBytes[],
+  contents: readonly NamedFileContent[],
   { namespace }: ReadPathsOptions,
 ): LoadedManifests {
   const patches = new Set(contents.flatMap(findKustomizePatches))
@@ -69,7 +70,7 @@ export function parseManifestContents(
 const KUSTOMIZE_PATCH_FIELDS = ['patches', 'patchesStrategicMerge', 'patchesJson6902']
 
 /** Returns the paths that a `kustomization.yaml` lists as patches. Patches look like objects but are only fragments. */
-function findKustomizePatches({ file, bytes }: FileBytes): readonly string[] {
+function findKustomizePatches({ file, bytes }: NamedFileContent): readonly string[] {
   if (!/(?:^|\/)kustomization\.ya?ml$/.test(file)) return []
   const { value } = parseYamlDocument(String(bytes))
   const patches = KUSTOMIZE_PATCH_FIELDS.flatMap((name) => getNestedList(value, name))
@@ -77,9 +78,11 @@ function findKustomizePatches({ file, bytes }: FileBytes): readonly string[] {
   return names.flatMap((name) => (typeof name === 'string' && !name.includes('\n') ? join(dirname(file), name) : []))
 }
 
-function parseAll(contents: readonly FileBytes[], namespace: string): readonly ManifestFile[] {
+function parseAll(contents: readonly NamedFileContent[], namespace: string): readonly ManifestFile[] {
   return contents.map((content) =>
-    runToCompletion(parseManifestFile(content, { namespace, isRelevantKind, allowForeignDocuments: true })),
+    runToCompletion(
+      parseManifestFile(content, { namespace, isRelevantKind: isKindReadByMetallb, allowForeignDocuments: true }),
+    ),
   )
 }
 

@@ -3,20 +3,20 @@
 import { createReadStream, type Stats, statSync } from 'node:fs'
 import { OperationalError } from '../lib/errors.ts'
 import { comparePaths, MAX_MANIFEST_BYTES, readFileIfChanged, walkManifestFiles } from '../manifests/find-files.ts'
-import type { FileBytes } from '../manifests/parse-manifest.ts'
+import type { NamedFileContent } from '../manifests/parse-manifest.ts'
 import { describeFileError } from '../manifests/store/errors.ts'
 
-export type PathErrorKind = { code: 'unreadablePath'; path: string }
+export type UnreadablePathErrorKind = { code: 'unreadablePath'; path: string }
 
 /** Callback that receives the error for each unreadable file inside a directory. */
-type PathErrorHandler = (error: OperationalError<PathErrorKind>) => void
+type PathErrorHandler = (error: OperationalError<UnreadablePathErrorKind>) => void
 
 /**
  * Yields the contents of the file that a PATH argument names, or of each manifest under a directory. Throws an
  * OperationalError with code `unreadablePath` if the argument itself cannot be read, because the result would be wrong
  * without it. Unreadable files inside a directory are passed to `onError` and skipped.
  */
-export async function* readPath(path: string, onError: PathErrorHandler): AsyncGenerator<FileBytes> {
+export async function* readManifestsAtPath(path: string, onError: PathErrorHandler): AsyncGenerator<NamedFileContent> {
   const stat = path === '-' ? null : statPath(path)
   if (stat?.isDirectory()) {
     for (const file of listManifests(path, onError)) {
@@ -37,26 +37,26 @@ function statPath(path: string): Stats {
   try {
     return statSync(path)
   } catch (thrown) {
-    throw createPathError(path, describeFileError(thrown), thrown)
+    throw createUnreadablePathError(path, describeFileError(thrown), thrown)
   }
 }
 
 function listManifests(dir: string, onError: PathErrorHandler): readonly string[] {
   const fail = (path: string, thrown: unknown): void =>
-    onError(createPathError(path, describeFileError(thrown), thrown))
+    onError(createUnreadablePathError(path, describeFileError(thrown), thrown))
   try {
     return [...walkManifestFiles(dir, { fail })].toSorted(comparePaths)
   } catch (thrown) {
-    throw createPathError(dir, describeFileError(thrown), thrown)
+    throw createUnreadablePathError(dir, describeFileError(thrown), thrown)
   }
 }
 
-function readFileBytes(path: string): Uint8Array | OperationalError<PathErrorKind> {
+function readFileBytes(path: string): Uint8Array | OperationalError<UnreadablePathErrorKind> {
   const result = readFileIfChanged(path)
   if (result.type === 'read') return result.bytes
   return result.type === 'refused'
-    ? new OperationalError<PathErrorKind>({ code: 'unreadablePath', path }, result.message)
-    : createPathError(path, 'the file no longer exists')
+    ? new OperationalError<UnreadablePathErrorKind>({ code: 'unreadablePath', path }, result.message)
+    : createUnreadablePathError(path, 'the file no longer exists')
 }
 
 async function readStream(path: string, stream: AsyncIterable<unknown>): Promise<Uint8Array> {
@@ -70,17 +70,24 @@ async function readStream(path: string, stream: AsyncIterable<unknown>): Promise
       if (length > MAX_MANIFEST_BYTES) break
     }
   } catch (thrown) {
-    throw createPathError(path, describeFileError(thrown), thrown)
+    throw createUnreadablePathError(path, describeFileError(thrown), thrown)
   }
   if (length > MAX_MANIFEST_BYTES)
-    throw createPathError(path, `input exceeds the limit of ${MAX_MANIFEST_BYTES} bytes; split it into smaller files`)
+    throw createUnreadablePathError(
+      path,
+      `input exceeds the limit of ${MAX_MANIFEST_BYTES} bytes; split it into smaller files`,
+    )
   return Buffer.concat(chunks)
 }
 
 /**
  * Creates the `unreadablePath` error for a PATH argument, or a file inside a directory argument, that cannot be read.
  */
-export function createPathError(path: string, reason: string, cause?: unknown): OperationalError<PathErrorKind> {
+export function createUnreadablePathError(
+  path: string,
+  reason: string,
+  cause?: unknown,
+): OperationalError<UnreadablePathErrorKind> {
   return new OperationalError(
     { code: 'unreadablePath', path },
     `cannot read ${path === '-' ? 'stdin' : path}: ${reason}`,

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
-import { shellQuote } from '../diagnostics/object-patch.ts'
-import { renderProblemItems, wrapShellCommand } from './render-findings.ts'
+import { quoteShellArgument } from '../diagnostics/object-patch.ts'
+import { renderTerminalFindings, wrapShellCommand } from './render-findings.ts'
 
 const RANGES = Array.from({ length: 9 }, (_, at) => `192.168.${at}.240-192.168.${at}.250`)
 const buildPatchCommand = (spec: object) =>
-  `kubectl patch -n metallb-system ipaddresspool lan --type merge -p ${shellQuote(JSON.stringify({ spec }))}`
+  `kubectl patch -n metallb-system ipaddresspool lan --type merge -p ${quoteShellArgument(JSON.stringify({ spec }))}`
 
 /** Test cases: name, command, and whether the wrapped lines fit the width. */
 const COMMANDS: readonly Readonly<{ name: string; command: string; fitsWidth: boolean }>[] = [
@@ -25,12 +25,12 @@ const COMMANDS: readonly Readonly<{ name: string; command: string; fitsWidth: bo
   },
   {
     name: 'a quoted argument with spaces',
-    command: `kubectl annotate service web --overwrite ${'x '.repeat(14)}${shellQuote("a=it's  b c d e f g h i j k l m n o p")}`,
+    command: `kubectl annotate service web --overwrite ${'x '.repeat(14)}${quoteShellArgument("a=it's  b c d e f g h i j k l m n o p")}`,
     fitsWidth: true,
   },
   {
     name: 'an argument longer than a line',
-    command: `kubectl annotate service web ${shellQuote(`a=${'b, c '.repeat(20)}`)}`,
+    command: `kubectl annotate service web ${quoteShellArgument(`a=${'b, c '.repeat(20)}`)}`,
     fitsWidth: false,
   },
 ]
@@ -61,6 +61,6 @@ test('the CLI lists diagnostic findings without a headline before findings that 
     { headline: 'shop/web', messages: ['nothing advertises its pool'] },
     { headline: '', messages: ['BGPPeer tor hears no route'] },
   ]
-  const lines = renderProblemItems(items, { width: 80, paint: (_, text) => text }).map((line) => line.trim())
+  const lines = renderTerminalFindings(items, { width: 80, paint: (_, text) => text }).map((line) => line.trim())
   assert.deepEqual(lines, ['BGPPeer tor hears no route', 'shop/web', 'nothing advertises its pool'])
 })

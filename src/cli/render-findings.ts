@@ -3,7 +3,7 @@
  * Renders diagnostic findings and their suggested commands for the terminal. Shared by `status`, `doctor` and
  * `explain`.
  */
-import { type Finding, formatFindingSubject, getAffectedNames } from '../diagnostics/finding.ts'
+import { type Finding, formatFindingSubject, getAffectedObjectNames } from '../diagnostics/finding.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import { type TerminalLayout, wrapText } from './terminal.ts'
 
@@ -11,7 +11,7 @@ import { type TerminalLayout, wrapText } from './terminal.ts'
  * A problem as displayed in the terminal: a headline (may be empty), messages that describe it, and an optional labeled
  * command that fixes it.
  */
-export type ProblemItem = Readonly<{
+export type TerminalFinding = Readonly<{
   headline: string
   messages: readonly string[]
   command?: readonly [label: string, command: string]
@@ -25,9 +25,10 @@ const MAX_ITEMS = 8
 const INDENT_COLUMNS = 6
 
 /** Converts a diagnostic finding to the headline, message and suggested command shown in the terminal. */
-export function toProblemItem(finding: Finding): ProblemItem {
+export function toTerminalFinding(finding: Finding): TerminalFinding {
   const { message, code, fix } = finding
-  const label = getAffectedNames(finding, 'Node').length > 0 && !fix.startsWith('kubectl') ? 'run on the node:' : 'run:'
+  const label =
+    getAffectedObjectNames(finding, 'Node').length > 0 && !fix.startsWith('kubectl') ? 'run on the node:' : 'run:'
   return {
     headline: formatFindingSubject(finding),
     messages: [`${message} (${code})`],
@@ -39,8 +40,8 @@ export function toProblemItem(finding: Finding): ProblemItem {
  * Renders the first `MAX_ITEMS` problems as terminal lines, with headlines indented by `indent` columns. Control
  * characters in text from the cluster are escaped.
  */
-export function renderProblemItems(
-  items: readonly ProblemItem[],
+export function renderTerminalFindings(
+  items: readonly TerminalFinding[],
   { width, paint }: TerminalLayout,
   indent = 2,
 ): readonly string[] {

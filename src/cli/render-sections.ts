@@ -6,7 +6,7 @@
 
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import { type CommandOutput, EXIT_CODE } from './exit.ts'
-import { type ProblemItem, renderProblemItems } from './render-findings.ts'
+import { renderTerminalFindings, type TerminalFinding } from './render-findings.ts'
 import { type TerminalLayout, wrapText } from './terminal.ts'
 
 /**
@@ -16,7 +16,7 @@ import { type TerminalLayout, wrapText } from './terminal.ts'
 export type StatusSection = Readonly<{
   title: string
   summary: string
-  items: readonly ProblemItem[]
+  items: readonly TerminalFinding[]
   rest?: readonly string[]
 }>
 
@@ -39,7 +39,7 @@ export function renderSections(
       .trimStart()
     return [
       `${paint('title', title.padEnd(TITLE_WIDTH_COLUMNS))}  ${summaryText}`.trimEnd(),
-      ...renderProblemItems(items, layout),
+      ...renderTerminalFindings(items, layout),
       ...rest.map((line) => `  ${sanitizeForTerminal(line)}`),
     ]
   })
@@ -50,7 +50,7 @@ export function renderSections(
 }
 
 /** Formats a number with a singular or plural noun, such as `1 warning` or `2 warnings`. */
-export function formatCount(
+export function formatPluralizedCount(
   number: number,
   singular: string,
   plural = `${singular}${singular.endsWith('s') ? 'es' : 's'}`,

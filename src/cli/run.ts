@@ -12,13 +12,13 @@ import {
   defineStringListFlag,
 } from '../flags/flag-types.ts'
 import { findClosestMatch } from '../lib/did-you-mean.ts'
-import { writeEscaped } from '../lib/terminal-escape.ts'
+import { writeTerminalSafeOutput } from '../lib/terminal-escape.ts'
 import { VERSION } from '../lib/version.ts'
 import { OUTPUT_FORMATS } from './check/report.ts'
 import { createOutputFlag, RUN_DIR_FLAG, TERMINAL_FLAGS } from './client-flags.ts'
 import { EXIT_CODE, printOutput, snapshotProcessEnv } from './exit.ts'
 import { ROUTER_SYNTAXES } from './prefix-list/prefixes.ts'
-import { SIMULATE_FLAGS, SIMULATE_NOTES } from './simulate/flags.ts'
+import { SIMULATE_FLAGS, SIMULATE_HELP_FOOTER } from './simulate/flags.ts'
 
 const NAMESPACE_FLAG = {
   namespace: defineStringFlag({
@@ -45,7 +45,7 @@ const FLEET_COMMANDS: CommandTable = {
       ...NAMESPACE_FLAG,
     },
     run: async ({ positionals, values }) =>
-      printOutput(await (await import('./fleet/check.ts')).checkFleet(positionals, values)),
+      printOutput(await (await import('./fleet/check.ts')).checkFleetPoolOverlaps(positionals, values)),
   }),
   dns: defineCommand({
     description:
@@ -111,7 +111,7 @@ const COMMANDS: CommandTable = {
       'Simulate manifests without a cluster and show the resulting addresses, announcing nodes, routes, and failures',
     argsUsage: 'PATH...',
     flags: SIMULATE_FLAGS,
-    helpFooter: SIMULATE_NOTES,
+    helpFooter: SIMULATE_HELP_FOOTER,
     run: async ({ values }, args) => await (await import('./simulate/main.ts')).main(values, args),
   }),
   'prefix-list': defineCommand({
@@ -119,7 +119,7 @@ const COMMANDS: CommandTable = {
     argsUsage: 'PATH...',
     flags: { output: createOutputFlag(ROUTER_SYNTAXES), ...NAMESPACE_FLAG },
     run: async ({ positionals, values }) => {
-      writeEscaped(await (await import('./prefix-list/main.ts')).generatePrefixList(positionals, values))
+      writeTerminalSafeOutput(await (await import('./prefix-list/main.ts')).generatePrefixList(positionals, values))
     },
   }),
   fleet: {
@@ -232,7 +232,7 @@ export async function runCli(args: readonly string[], daemons: CommandTable): Pr
     process.exit()
   })
   const [first, ...rest] = args
-  if (first === '--version' || first === '-V') writeEscaped(`${VERSION}\n`)
+  if (first === '--version' || first === '-V') writeTerminalSafeOutput(`${VERSION}\n`)
   else await dispatchCommand({ ...daemons, ...COMMANDS }, '', first === 'help' ? [...rest, '--help'] : args)
 }
 
@@ -252,7 +252,7 @@ async function dispatchCommand(
     const rows = Object.entries(commands).map(
       ([commandName, { argsUsage, description }]) => [`${commandName} ${argsUsage}`, description] as const,
     )
-    writeEscaped(
+    writeTerminalSafeOutput(
       `Usage: ${usage} COMMAND\n\n${formatHelpColumns(rows)}\nUse "${usage} COMMAND --help" for more information about a command.\n`,
     )
     return
@@ -260,6 +260,6 @@ async function dispatchCommand(
   const suggestion = findClosestMatch(name, Object.keys(commands))
   const problem = name === '' ? 'you must specify a command' : `unknown command ${JSON.stringify(name)}`
   const hint = suggestion === undefined ? '' : `; did you mean ${suggestion}?`
-  writeEscaped(`${usage}: ${problem}${hint}\nRun "${usage} --help" for usage.\n`, process.stderr)
+  writeTerminalSafeOutput(`${usage}: ${problem}${hint}\nRun "${usage} --help" for usage.\n`, process.stderr)
   process.exitCode = EXIT_CODE.fatal
 }

@@ -10,7 +10,7 @@ import { METALLB_KINDS } from '../manifests/schema.ts'
  * Returns the kinds of the objects that were skipped as unrendered templates. A template that could not be parsed may
  * contain any kind.
  */
-export function findSkippedKinds(problems: readonly Problem[]): ReadonlySet<string> {
+export function findUnrenderedTemplateKinds(problems: readonly Problem[]): ReadonlySet<string> {
   const kinds = new Set(problems.filter(({ code }) => code === 'unrendered').map(({ object }) => object.kind))
   return kinds.has('') ? new Set([...kinds, ...METALLB_KINDS, 'Secret']) : kinds
 }
@@ -28,7 +28,7 @@ const MISSING_KIND_BY_CODE: Readonly<Record<string, string>> = {
  * Returns true if the problem reports a missing object whose kind is in `skippedKinds`. The object may then exist but
  * have been skipped or be invalid.
  */
-export function mayReferToSkippedObject({ code }: Problem, skippedKinds: ReadonlySet<string>): boolean {
+export function mayReferToUnrenderedTemplate({ code }: Problem, skippedKinds: ReadonlySet<string>): boolean {
   const kind = MISSING_KIND_BY_CODE[code]
   return kind !== undefined && skippedKinds.has(kind)
 }

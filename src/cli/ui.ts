@@ -5,10 +5,10 @@
  */
 import { writeFile } from 'node:fs/promises'
 import type { ExplainResponse } from '../diagnostics/explain-response.ts'
-import type { AddressMovesResponse, StatusResponse } from '../diagnostics/status-response.ts'
+import type { AnnouncerChangesResponse, StatusResponse } from '../diagnostics/status-response.ts'
 import type { FlagValues } from '../flags/parse.ts'
 import { getErrorMessage } from '../lib/errors.ts'
-import { writeEscaped } from '../lib/terminal-escape.ts'
+import { writeTerminalSafeOutput } from '../lib/terminal-escape.ts'
 import { embedUiData, readUiHtml, UI_MISSING_MESSAGE } from '../server/ui-asset.ts'
 import type { RUN_DIR_FLAG } from './client-flags.ts'
 import { queryController } from './daemon-client.ts'
@@ -29,13 +29,13 @@ export async function main({
   const html = readUiHtml()
   if (html === null) throw createUsageError(UI_MISSING_MESSAGE)
   const status = await queryController<StatusResponse>(runDir, 'status')
-  const moves = await queryController<AddressMovesResponse>(runDir, 'moves')
+  const moves = await queryController<AnnouncerChangesResponse>(runDir, 'moves')
   const explanations: Record<string, ExplainResponse> = {}
   for (const { service: name } of status.services.slice(0, MAX_EXPLAINED_SERVICES)) {
     explanations[name] = await queryController<ExplainResponse>(runDir, 'explain', { kind: 'service', name })
   }
   const snapshot = embedUiData(html, { status, moves, explanations })
-  if (output === '-') writeEscaped(snapshot)
+  if (output === '-') writeTerminalSafeOutput(snapshot)
   else await writeFile(output, snapshot).catch(throwWriteError)
 }
 

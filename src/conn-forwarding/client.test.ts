@@ -11,7 +11,12 @@ import { constants } from 'node:os'
 import { type TestContext, test } from 'node:test'
 import { systemClock as clock } from '../lib/clock.ts'
 import { ForwardingAgentClient } from './client.ts'
-import { AGENT_RECORD_BYTES, AGENT_REPORT_BYTES, encodeCommand, type ServiceForwardingRules } from './codec.ts'
+import {
+  AGENT_RECORD_BYTES,
+  AGENT_STATUS_REPORT_BYTES,
+  encodeAgentCommand,
+  type ServiceForwardingRules,
+} from './codec.ts'
 
 const buildPortList = (port: number): ServiceForwardingRules => ({
   forwards: [{ ip: { family: 'ipv4', bits: 1n }, port, targets: [] }],
@@ -36,7 +41,7 @@ async function createConnectedClient(t: TestContext) {
    * a deletion.
    */
   const readCommit = async () => {
-    while (!unread.subarray(-AGENT_RECORD_BYTES).equals(encodeCommand('commit'))) await once(socket, 'data')
+    while (!unread.subarray(-AGENT_RECORD_BYTES).equals(encodeAgentCommand('commit'))) await once(socket, 'data')
     const bytes = unread
     unread = Buffer.alloc(0)
     return Array.from({ length: bytes.length / AGENT_RECORD_BYTES - 1 }, (_, at) => {
@@ -45,7 +50,7 @@ async function createConnectedClient(t: TestContext) {
     })
   }
   const sendReport = (done: number, errno = 0) =>
-    socket.write(Buffer.concat([Buffer.of(3, 0, 0, errno, 0, 0, 0, done)], AGENT_REPORT_BYTES))
+    socket.write(Buffer.concat([Buffer.of(3, 0, 0, errno, 0, 0, 0, done)], AGENT_STATUS_REPORT_BYTES))
   rules.set('a', buildPortList(1))
   rules.start()
   assert.deepEqual(await readCommit(), ['whole', 1])

@@ -3,9 +3,9 @@ import { connect, type Socket } from 'node:net'
 import { getSystemErrorName } from 'node:util'
 import type { Clock, Timer } from '../lib/clock.ts'
 import {
-  AGENT_REPORT_BYTES,
+  AGENT_STATUS_REPORT_BYTES,
   decodeAgentReport,
-  encodeCommand,
+  encodeAgentCommand,
   type ForwardingAgentReport,
   type ForwardingCounters,
   MAX_FORWARDING_ENTRIES,
@@ -136,7 +136,7 @@ export class ForwardingAgentClient {
    */
   countOpenConnections(): Promise<number | null> {
     if (!this.#socket || this.#phase !== 'running') return Promise.resolve(null)
-    if (!this.#count) this.#socket.write(encodeCommand('count'))
+    if (!this.#count) this.#socket.write(encodeAgentCommand('count'))
     this.#count ??= Promise.withResolvers()
     return this.#count.promise
   }
@@ -196,7 +196,11 @@ export class ForwardingAgentClient {
     let unread: Buffer = Buffer.alloc(0)
     socket.on('data', (bytes: Buffer) => {
       unread = Buffer.concat([unread, bytes])
-      for (; unread.length >= AGENT_REPORT_BYTES && !socket.destroyed; unread = unread.subarray(AGENT_REPORT_BYTES)) {
+      for (
+        ;
+        unread.length >= AGENT_STATUS_REPORT_BYTES && !socket.destroyed;
+        unread = unread.subarray(AGENT_STATUS_REPORT_BYTES)
+      ) {
         const report = decodeAgentReport(unread)
         if (report) this.#onReport(report)
         else socket.destroy(new Error("its protocol version differs from the speaker's"))
@@ -230,8 +234,9 @@ export class ForwardingAgentClient {
     if (!this.#socket || this.#done < this.#sent) return
     if (this.#isFull && this.#entries.size <= MAX_FORWARDING_ENTRIES) this.#pending = 'everything'
     const changes = this.#entries.drainChanges()
-    const list = this.#pending === 'everything' ? [encodeCommand('whole'), ...this.#entries.all()] : changes
-    const records = this.#phase === 'removing' ? [encodeCommand('remove')] : [...list, encodeCommand('commit')]
+    const list = this.#pending === 'everything' ? [encodeAgentCommand('whole'), ...this.#entries.all()] : changes
+    const records =
+      this.#phase === 'removing' ? [encodeAgentCommand('remove')] : [...list, encodeAgentCommand('commit')]
     this.#socket.write(Buffer.concat(records))
     this.#pending = 'nothing'
     this.#sent++

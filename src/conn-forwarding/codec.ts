@@ -38,7 +38,7 @@
  *    open: the result of the last `count`; all bits are set if it failed.
  */
 import type { Ip } from '../net/ip.ts'
-import { ipToBytes } from '../net/ip-bytes.ts'
+import { encodeIpToBytes } from '../net/ip-bytes.ts'
 import type { Cidr } from '../net/prefix.ts'
 
 /**
@@ -51,12 +51,12 @@ export const MAX_FORWARDING_HOPS = 4
  */
 export const MAX_FORWARDING_ENTRIES = 131_072
 export const AGENT_RECORD_BYTES = 84
-export const AGENT_REPORT_BYTES = 48
+export const AGENT_STATUS_REPORT_BYTES = 48
 /**
  * For connection forwarding, the prefix length of a source range must be a multiple of this, because each length costs
  * the kernel an nftables set and a rule.
  */
-export const PREFIX_STEP_BITS = 4
+export const SOURCE_PREFIX_LENGTH_STEP_BITS = 4
 const VERSION = 3
 const FAMILY_MASK = 0x07
 const RESTRICTED_FLAG = 0x08
@@ -95,7 +95,7 @@ export type ForwardingEntry = Readonly<{
   links?: readonly ForwardingInterface[]
   /**
    * Source ranges whose packets are forwarded to the node that has the connection's state; other packets are left to
-   * the host. Prefix lengths are positive multiples of PREFIX_STEP_BITS. Defaults to any source.
+   * the host. Prefix lengths are positive multiples of SOURCE_PREFIX_LENGTH_STEP_BITS. Defaults to any source.
    */
   sourceRanges?: readonly Cidr[] | undefined
 }>
@@ -162,7 +162,7 @@ export type ForwardingAgentReport = Readonly<{
  * Encodes a command for the connection forwarding agent, such as `commit`. Unlike other records, a command carries no
  * forwarding entry.
  */
-export function encodeCommand(kind: 'whole' | 'commit' | 'remove' | 'count'): Buffer {
+export function encodeAgentCommand(kind: 'whole' | 'commit' | 'remove' | 'count'): Buffer {
   const record = Buffer.alloc(AGENT_RECORD_BYTES)
   record[0] = KINDS[kind]
   return record
@@ -172,7 +172,7 @@ export function encodeCommand(kind: 'whole' | 'commit' | 'remove' | 'count'): Bu
  * Encodes the `put` record of a connection forwarding entry. Port 0 denotes the rule that rejects packets which match
  * no Service. Throws a RangeError if there are too many target nodes or one is in another IP family.
  */
-export function encodePut({ ip, port, targets, sourceRanges }: ForwardingEntry): Buffer {
+export function encodeForwardingEntryRecord({ ip, port, targets, sourceRanges }: ForwardingEntry): Buffer {
   if (targets.length > (port === 0 ? 0 : MAX_FORWARDING_HOPS) || targets.some(({ family }) => family !== ip.family)) {
     throw new RangeError(
       `a forwarding entry must have at most ${MAX_FORWARDING_HOPS} targets, all in the IP family of its address, and none for port 0`,
@@ -182,16 +182,16 @@ export function encodePut({ ip, port, targets, sourceRanges }: ForwardingEntry):
   record[0] = KINDS.put
   record[1] = (ip.family === 'ipv4' ? 4 : 6) | (sourceRanges ? RESTRICTED_FLAG : 0)
   record.writeUInt16BE(port, 2)
-  for (const [index, address] of [ip, ...targets].entries()) record.set(ipToBytes(address), 4 + 16 * index)
+  for (const [index, address] of [ip, ...targets].entries()) record.set(encodeIpToBytes(address), 4 + 16 * index)
   return record
 }
 
 /**
  * Encodes the connection forwarding `put` record that forwards the ICMP errors for `ip` to the given nodes, one for
- * each hop. Throws the same errors as `encodePut`.
+ * each hop. Throws the same errors as `encodeForwardingEntryRecord`.
  */
-export function encodeIcmpPut(ip: Ip, targets: readonly Ip[]): Buffer {
-  const record = encodePut({ ip, port: 1, targets })
+export function encodeIcmpForwardingRecord(ip: Ip, targets: readonly Ip[]): Buffer {
+  const record = encodeForwardingEntryRecord({ ip, port: 1, targets })
   record.writeUInt8(record.readUInt8(1) | TYPES.icmp, 1)
   return record.fill(0, 2, 4)
 }
@@ -200,16 +200,16 @@ export function encodeIcmpPut(ip: Ip, targets: readonly Ip[]): Buffer {
  * Returns whether the forwarding agent accepts an interface name. `nft` must be able to print the name between quotes
  * and load it again.
  */
-export function isEncodableLinkName(name: string): boolean {
+export function isNftSafeInterfaceName(name: string): boolean {
   return /^[!-~]{1,15}$/.test(name) && !/["*\\]/.test(name)
 }
 
 /**
  * Encodes the `put` record that lets the connection forwarding agent forward packets for `ip` that arrive on an
- * interface. The interface name must pass `isEncodableLinkName`.
+ * interface. The interface name must pass `isNftSafeInterfaceName`.
  */
-export function encodeLinkPut(ip: Ip, { name, role }: ForwardingInterface): Buffer {
-  const record = encodePut({ ip, port: 0, targets: [] })
+export function encodeAllowedInterfaceRecord(ip: Ip, { name, role }: ForwardingInterface): Buffer {
+  const record = encodeForwardingEntryRecord({ ip, port: 0, targets: [] })
   record.writeUInt8(record.readUInt8(1) | TYPES[role], 1)
   record.write(name, MATCH_OFFSET, 'latin1')
   return record
@@ -219,8 +219,8 @@ export function encodeLinkPut(ip: Ip, { name, role }: ForwardingInterface): Buff
  * Encodes the `put` record that lets the connection forwarding agent forward packets for `ip` and `port` from one
  * source range of the same IP family.
  */
-export function encodeSourcePut(ip: Ip, port: number, { family, first, prefixBits }: Cidr): Buffer {
-  const record = encodePut({ ip, port, targets: [{ family, bits: first }] })
+export function encodeAllowedSourceRangeRecord(ip: Ip, port: number, { family, first, prefixBits }: Cidr): Buffer {
+  const record = encodeForwardingEntryRecord({ ip, port, targets: [{ family, bits: first }] })
   record.writeUInt8(record.readUInt8(1) | TYPES.source, 1)
   record[PREFIX_BITS_OFFSET] = prefixBits
   return record
@@ -236,7 +236,7 @@ function hasMatch(put: Buffer): boolean {
  * Returns whether a connection forwarding `put` record is the rule that rejects packets for an address that match no
  * Service.
  */
-export function isRejectPut(put: Buffer): boolean {
+export function isRejectRuleRecord(put: Buffer): boolean {
   return (put.readUInt8(1) & TYPE_MASK) === TYPES.port && put.readUInt16BE(2) === 0
 }
 
@@ -244,7 +244,7 @@ export function isRejectPut(put: Buffer): boolean {
  * Returns whether a connection forwarding `put` record admits packets on an interface with only the loose reverse-path
  * check.
  */
-export function isLoosePut(put: Buffer): boolean {
+export function isLooseReversePathRecord(put: Buffer): boolean {
   const type = put.readUInt8(1) & TYPE_MASK
   return type === TYPES.transit || type === TYPES.asymmetric
 }
@@ -253,14 +253,14 @@ export function isLoosePut(put: Buffer): boolean {
  * Returns the key (see `getEntryKey`) of the forwarding entry for ICMP errors that has the same address as the given
  * `put` record.
  */
-export function getIcmpKey(put: Buffer): string {
+export function getIcmpForwardingEntryKey(put: Buffer): string {
   const icmp = Buffer.from(put).fill(0, 2, 4)
   icmp.writeUInt8((put.readUInt8(1) & FAMILY_MASK) | TYPES.icmp, 1)
   return getEntryKey(icmp)
 }
 
 /** Encodes the `delete` record that removes the connection forwarding entry set by a `put` record. */
-export function encodeDelete(put: Buffer): Buffer {
+export function encodeDeleteEntryRecord(put: Buffer): Buffer {
   return Buffer.from(put)
     .fill(KINDS.delete, 0, 1)
     .fill(0, hasMatch(put) ? AGENT_RECORD_BYTES : MATCH_OFFSET)
@@ -282,7 +282,7 @@ export function getEntryKey(put: Buffer): string {
  * version.
  */
 export function decodeAgentReport(bytes: Buffer): ForwardingAgentReport | undefined {
-  if (bytes.length < AGENT_REPORT_BYTES || bytes[0] !== VERSION) return undefined
+  if (bytes.length < AGENT_STATUS_REPORT_BYTES || bytes[0] !== VERSION) return undefined
   const count = (offset: number) => Number(bytes.readBigUInt64BE(offset))
   return {
     errno: bytes.readUInt16BE(2),

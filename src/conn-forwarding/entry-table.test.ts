@@ -6,8 +6,8 @@ import { type Ip, parseIp } from '../net/ip.ts'
 import { type Cidr, parseCidr } from '../net/prefix.ts'
 import {
   decodeAgentReport,
-  encodeLinkPut,
-  encodePut,
+  encodeAllowedInterfaceRecord,
+  encodeForwardingEntryRecord,
   type ForwardingInterface,
   getEntryKey,
   type ServiceForwardingRules,
@@ -138,14 +138,14 @@ test("the connection forwarding table replaces a port's entry when it gets sourc
 })
 
 test('a connection forwarding entry is encoded in the documented 84-byte record layout', () => {
-  const record = encodePut({ ip: ADDRESS, port: 443, targets: [ip('10.0.0.2')] })
+  const record = encodeForwardingEntryRecord({ ip: ADDRESS, port: 443, targets: [ip('10.0.0.2')] })
   assert.equal(record.toString('hex'), `020401bb${'c0000201'.padEnd(32, '0')}${'0a000002'.padEnd(128, '0')}`)
 })
 
 test('encoding a connection forwarding entry throws a RangeError for a target in another IP family or for more than four targets', () => {
-  assert.throws(() => encodePut({ ip: ADDRESS, port: 80, targets: [ip('fd00::1')] }), RangeError)
+  assert.throws(() => encodeForwardingEntryRecord({ ip: ADDRESS, port: 80, targets: [ip('fd00::1')] }), RangeError)
   assert.throws(
-    () => encodePut({ ip: ADDRESS, port: 80, targets: Array.from({ length: 5 }, () => ADDRESS) }),
+    () => encodeForwardingEntryRecord({ ip: ADDRESS, port: 80, targets: Array.from({ length: 5 }, () => ADDRESS) }),
     RangeError,
   )
 })
@@ -191,7 +191,7 @@ const buildRulesWithRoles = (
 
 for (const role of ['asymmetric', 'transit'] as const) {
   test(`the connection forwarding table marks an interface as ${role} for an address only while all its forwarding Services agree`, () => {
-    const key = getEntryKey(encodeLinkPut(ADDRESS, { name: 'ext', role }))
+    const key = getEntryKey(encodeAllowedInterfaceRecord(ADDRESS, { name: 'ext', role }))
     const [loose, strict] = [buildRulesWithRoles(80, [role]), buildRulesWithRoles(81, ['ingress'])]
     const choices = [NONE, loose, strict, buildRulesWithRoles(82, [role], [])]
     const step = fc.record({

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-import { getTenant, TenantQuota } from '../lib/fair-share.ts'
+import { getTenantOfKey, TenantQuota } from '../lib/fair-share.ts'
 import {
-  encodeDelete,
-  encodeIcmpPut,
-  encodeLinkPut,
-  encodePut,
-  encodeSourcePut,
+  encodeAllowedInterfaceRecord,
+  encodeAllowedSourceRangeRecord,
+  encodeDeleteEntryRecord,
+  encodeForwardingEntryRecord,
+  encodeIcmpForwardingRecord,
   getEntryKey,
-  getIcmpKey,
-  isLoosePut,
-  isRejectPut,
+  getIcmpForwardingEntryKey,
+  isLooseReversePathRecord,
+  isRejectRuleRecord,
   type ServiceForwardingRules,
 } from './codec.ts'
 
@@ -76,7 +76,7 @@ export class ForwardingEntryTable {
    * entry per address.
    */
   set(service: string, list: ServiceForwardingRules): boolean {
-    const namespace = getTenant(service)
+    const namespace = getTenantOfKey(service)
     const before = this.#lists.get(service) ?? []
     let records = encodeList(list)
     const growth = records.length - before.length
@@ -104,9 +104,11 @@ export class ForwardingEntryTable {
    * change.
    */
   retain(service: string, copy: string): void {
-    const records = (this.#lists.get(service) ?? []).filter((record) => !isRejectPut(Buffer.from(record, 'latin1')))
-    if (records.length === 0 || !this.#quota.allows(getTenant(copy), records.length)) return
-    this.#quota.charge(getTenant(copy), records.length)
+    const records = (this.#lists.get(service) ?? []).filter(
+      (record) => !isRejectRuleRecord(Buffer.from(record, 'latin1')),
+    )
+    if (records.length === 0 || !this.#quota.allows(getTenantOfKey(copy), records.length)) return
+    this.#quota.charge(getTenantOfKey(copy), records.length)
     this.#lists.set(copy, records)
     this.#copies.add(copy)
     for (const record of records) this.#records.get(getEntryKey(Buffer.from(record, 'latin1')))?.unshift(record)
@@ -128,7 +130,7 @@ export class ForwardingEntryTable {
    */
   all(): Buffer[] {
     const puts = [...this.#records.values()].map((records) => Buffer.from(records.at(-1) ?? '', 'latin1'))
-    return puts.filter((put) => !isLoosePut(put) || this.#isUnanimous(put))
+    return puts.filter((put) => !isLooseReversePathRecord(put) || this.#isUnanimous(put))
   }
 
   /**
@@ -141,7 +143,7 @@ export class ForwardingEntryTable {
    */
   #isUnanimous(loosePut: Buffer): boolean {
     const count = this.#records.get(getEntryKey(loosePut))?.length
-    return count !== undefined && count === this.#records.get(getIcmpKey(loosePut))?.length
+    return count !== undefined && count === this.#records.get(getIcmpForwardingEntryKey(loosePut))?.length
   }
 
   #updateEntry(record: string, change: (all: readonly string[]) => string[]): void {
@@ -151,34 +153,38 @@ export class ForwardingEntryTable {
     const last = all.at(-1)
     if (last === undefined) this.#records.delete(key)
     else this.#records.set(key, all)
-    this.#changes.set(key, last === undefined ? encodeDelete(put) : Buffer.from(last, 'latin1'))
-    if (isLoosePut(put)) {
-      const icmpKey = getIcmpKey(put)
+    this.#changes.set(key, last === undefined ? encodeDeleteEntryRecord(put) : Buffer.from(last, 'latin1'))
+    if (isLooseReversePathRecord(put)) {
+      const icmpKey = getIcmpForwardingEntryKey(put)
       const others = (this.#looseRecords.get(icmpKey) ?? []).filter((other) => other !== record)
       if (last !== undefined) others.push(record)
       if (others.length > 0) this.#looseRecords.set(icmpKey, others)
       else this.#looseRecords.delete(icmpKey)
     }
     // Only the key of an ICMP entry can be found in `#looseRecords`.
-    for (const loose of isLoosePut(put) ? [record] : (this.#looseRecords.get(key) ?? [])) {
+    for (const loose of isLooseReversePathRecord(put) ? [record] : (this.#looseRecords.get(key) ?? [])) {
       const loosePut = Buffer.from(loose, 'latin1')
-      this.#changes.set(getEntryKey(loosePut), this.#isUnanimous(loosePut) ? loosePut : encodeDelete(loosePut))
+      this.#changes.set(
+        getEntryKey(loosePut),
+        this.#isUnanimous(loosePut) ? loosePut : encodeDeleteEntryRecord(loosePut),
+      )
     }
   }
 }
 
 function encodeList({ forwards, rejects }: ServiceForwardingRules): readonly string[] {
-  const puts = [...forwards, ...rejects.map((ip) => ({ ip, port: 0, targets: [] }))].map(encodePut)
+  const puts = [...forwards, ...rejects.map((ip) => ({ ip, port: 0, targets: [] }))].map(encodeForwardingEntryRecord)
   // All ports of an address have the same targets, so any port can supply the targets for its ICMP errors.
   const byAddress = new Map(forwards.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
-  for (const { ip, targets } of byAddress.values()) if (targets.length > 0) puts.push(encodeIcmpPut(ip, targets))
+  for (const { ip, targets } of byAddress.values())
+    if (targets.length > 0) puts.push(encodeIcmpForwardingRecord(ip, targets))
   for (const { ip, targets, links = [] } of byAddress.values()) {
-    const linkPuts = links.map((link) => encodeLinkPut(ip, link))
+    const linkPuts = links.map((link) => encodeAllowedInterfaceRecord(ip, link))
     // A list without targets does not constrain where copies go, so it must not relax the check for another list.
-    puts.push(...linkPuts.filter((put) => targets.length > 0 || !isLoosePut(put)))
+    puts.push(...linkPuts.filter((put) => targets.length > 0 || !isLooseReversePathRecord(put)))
   }
   for (const { ip, port, sourceRanges = [] } of forwards) {
-    puts.push(...sourceRanges.map((range) => encodeSourcePut(ip, port, range)))
+    puts.push(...sourceRanges.map((range) => encodeAllowedSourceRangeRecord(ip, port, range)))
   }
   return puts.map((put) => put.toString('latin1'))
 }

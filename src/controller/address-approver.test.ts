@@ -6,9 +6,13 @@ import { SimClock } from '../../test/framework/fake/clock.ts'
 import { type KubeObject, RESERVATION_KIND } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
 import { getNestedField } from '../lib/unstructured.ts'
-import { APPROVED_ADDRESSES_CONFIG_MAP, MAX_APPROVALS, parseApprovals } from '../model/approved-addresses.ts'
+import {
+  APPROVED_ADDRESSES_CONFIG_MAP,
+  MAX_APPROVED_ADDRESSES,
+  parseApprovedAddresses,
+} from '../model/approved-addresses.ts'
 import { PoolIndex } from '../model/pool-index.ts'
-import { AddressApprover, MAX_APPROVALS_PER_NAMESPACE } from './address-approver.ts'
+import { MAX_APPROVED_ADDRESSES_PER_NAMESPACE, OtherClassAddressApprover } from './address-approver.ts'
 
 const namespace = 'metallb-system'
 
@@ -22,7 +26,7 @@ const buildList = (addresses: string) =>
 function setUp(context: TestContext, { hasPools = true, announceClasses = ['gateway'] } = {}) {
   const clock = new SimClock()
   const state = { writes: [] as KubeObject[], logLines: [] as string[], mayWrite: true }
-  const approver: AddressApprover = new AddressApprover({
+  const approver: OtherClassAddressApprover = new OtherClassAddressApprover({
     namespace,
     clock,
     log: createLog('info', (line) => state.logLines.push(line)),
@@ -46,12 +50,12 @@ function setUp(context: TestContext, { hasPools = true, announceClasses = ['gate
   const publish = async () => {
     approver.publish()
     await clock.advance(2000)
-    return [...parseApprovals(state.writes.at(-1) ?? buildList(''))]
+    return [...parseApprovedAddresses(state.writes.at(-1) ?? buildList(''))]
   }
   return { approver, state, claim, store, publish }
 }
 
-test('AddressApprover approves announcements only for the classes that a pool lists, and reserved or retained addresses only for their owners', async (context) => {
+test('OtherClassAddressApprover approves announcements only for the classes that a pool lists, and reserved or retained addresses only for their owners', async (context) => {
   const { state, claim, store, publish } = setUp(context)
   store('door', { spec: { addresses: ['fd00::1'], service: 'bank/door' } })
   const status = { state: 'InUse', addresses: ['fd00::2'], since: '2026-01-01T00:00:00Z', sharingKey: 'secret' }
@@ -68,14 +72,14 @@ test('AddressApprover approves announcements only for the classes that a pool li
   assert.deepEqual(data, [{ addresses: 'bank/door fd00::1\nbank/retained fd00::2\ntenant/free fd00::3' }])
 })
 
-test('AddressApprover writes no address approvals while no pool lists a load balancer class to announce', async (context) => {
+test('OtherClassAddressApprover writes no address approvals while no pool lists a load balancer class to announce', async (context) => {
   const { state, claim, publish } = setUp(context, { announceClasses: [] })
   claim('tenant/gateway', 'fd00::1')
   await publish()
   assert.deepEqual(state.writes, [])
 })
 
-test('AddressApprover revokes an outdated approval to announce an address as soon as the controller may write again', async (context) => {
+test('OtherClassAddressApprover revokes an outdated approval to announce an address as soon as the controller may write again', async (context) => {
   const { state, claim, store, publish } = setUp(context)
   claim('tenant/gateway', 'fd00::1')
   await publish()
@@ -86,7 +90,7 @@ test('AddressApprover revokes an outdated approval to announce an address as soo
   assert.deepEqual(await publish(), [])
 })
 
-test('while it has no valid configuration, AddressApprover revokes address approvals but grants none', async (context) => {
+test('while it has no valid configuration, OtherClassAddressApprover revokes address approvals but grants none', async (context) => {
   const { approver, claim, store, publish } = setUp(context, { hasPools: false })
   approver.apply({ type: 'applied', object: buildList('a/gw1 fd00::1\na/gw2 fd00::2') })
   for (const host of [1, 2, 3]) claim(`a/gw${host}`, `fd00::${host}`)
@@ -94,20 +98,20 @@ test('while it has no valid configuration, AddressApprover revokes address appro
   assert.deepEqual(await publish(), ['a/gw1 fd00::1'])
 })
 
-test('AddressApprover enforces the per-namespace and total limits on address approvals and keeps those already published', async (context) => {
+test('OtherClassAddressApprover enforces the per-namespace and total limits on address approvals and keeps those already published', async (context) => {
   const { approver, state, claim, publish } = setUp(context)
   approver.apply({ type: 'applied', object: buildList('z/old fd00::1') })
   for (let tenant = 1; tenant <= 6; tenant++)
     for (let host = 1; host <= 1100; host++) claim(`t${tenant}/gw${host}`, `fd00::${tenant}:${host}`)
   claim('z/old', 'fd00::1')
   const approvals = await publish()
-  assert.equal(approvals.length, MAX_APPROVALS)
-  assert.equal(approvals.filter((line) => line.startsWith('t1/')).length, MAX_APPROVALS_PER_NAMESPACE)
+  assert.equal(approvals.length, MAX_APPROVED_ADDRESSES)
+  assert.equal(approvals.filter((line) => line.startsWith('t1/')).length, MAX_APPROVED_ADDRESSES_PER_NAMESPACE)
   assert.ok(approvals.includes('z/old fd00::1'))
   assert.match(state.logLines.join(), /are not announced, such as t1\/gw1001/)
 })
 
-test('AddressApprover keeps an approval to announce an address while its pool is missing, and revokes it if the pool drops the class', async (context) => {
+test('OtherClassAddressApprover keeps an approval to announce an address while its pool is missing, and revokes it if the pool drops the class', async (context) => {
   const { approver, claim, publish } = setUp(context)
   claim('tenant/gateway', 'fd00::1')
   await publish()

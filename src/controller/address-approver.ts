@@ -1,38 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { NamespacedApi } from '../daemon/last-good-configmap.ts'
+import type { KubeApiWithNamespace } from '../daemon/last-good-configmap.ts'
 import { RetryErrorLogger } from '../daemon/retry-error-logger.ts'
-import { AddressIndex, getStatusAddresses } from '../ipam/address-index.ts'
-import { ReservationCache } from '../ipam/reservation-cache.ts'
-import { APPLY_PATCH, hasKubeErrorCode } from '../kube/api.ts'
+import { getStatusAddresses, ServiceAddressIndex } from '../ipam/address-index.ts'
+import { ReservedAddressOwnerCache } from '../ipam/reservation-cache.ts'
+import { APPLY_PATCH_CONTENT_TYPE, hasKubeErrorCode } from '../kube/api.ts'
 import { buildResourcePath, CONFIG_MAPS } from '../kube/resource.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
-import { type KubeObject, type ObjectEvent, RESERVATION_KIND } from '../lib/kube-object.ts'
+import { type KubeObject, type ObjectWatchEvent, RESERVATION_KIND } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import { WorkQueue } from '../lib/workqueue.ts'
 import {
   APPROVED_ADDRESSES_CONFIG_MAP,
-  formatApproval,
-  formatApprovals,
-  isApprovalList,
-  MAX_APPROVALS,
-  parseApprovals,
+  formatApprovedAddressEntry,
+  formatApprovedAddressesData,
+  isApprovedAddressesConfigMap,
+  MAX_APPROVED_ADDRESSES,
+  parseApprovedAddresses,
 } from '../model/approved-addresses.ts'
 import type { ConfigModel } from '../model/config-model.ts'
-import { parseNamespace } from '../model/reservation.ts'
-import { type AnnouncedService, NO_LB_CLASS } from '../model/service.ts'
+import { getNamespaceOfServiceKey } from '../model/reservation.ts'
+import { NO_LB_CLASS, type SpeakerCachedService } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
 
-export type AddressApproverOptions = NamespacedApi & Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
+export type OtherClassAddressApproverOptions = KubeApiWithNamespace &
+  Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
 
-type ForeignService = Pick<AnnouncedService, 'loadBalancerClass' | 'ingress'>
+type ForeignService = Pick<SpeakerCachedService, 'loadBalancerClass' | 'ingress'>
 type Pools = Pick<ConfigModel, 'pools' | 'poolIndex'>
 
 /**
  * Maximum number of addresses per namespace that speakers are allowed to announce for Services of other load balancer
  * classes, so that one tenant cannot fill the list.
  */
-export const MAX_APPROVALS_PER_NAMESPACE = 1000
+export const MAX_APPROVED_ADDRESSES_PER_NAMESPACE = 1000
 /**
  * Minimum interval between writes of the ConfigMap that lists the addresses that speakers may announce for other load
  * balancer classes. Writes are rate-limited because every speaker receives the whole list each time.
@@ -44,15 +45,15 @@ const WRITE_INTERVAL_MS = 1000
  * (model/approved-addresses.ts). An address is approved if its pool lists the class and it is not reserved or retained
  * for another Service. Every replica tracks the objects; only the leader writes.
  */
-export class AddressApprover {
-  readonly #options: AddressApproverOptions
+export class OtherClassAddressApprover {
+  readonly #options: OtherClassAddressApproverOptions
   readonly #queue: WorkQueue
   readonly #errorLog: RetryErrorLogger
   readonly #closing = new AbortController()
-  readonly #reservations = new ReservationCache((address) => this.#findClasses(address)?.length !== 0)
+  readonly #reservations = new ReservedAddressOwnerCache((address) => this.#findClasses(address)?.length !== 0)
   /** Load balancer class and status addresses of each Service of another class, keyed by `namespace/name`. */
   readonly #classes = new Map<string, string>()
-  readonly #addresses = new AddressIndex()
+  readonly #addresses = new ServiceAddressIndex()
   /** The address pools in use; null while there is no valid configuration. */
   #pools: Pools | null = null
   /**
@@ -64,7 +65,7 @@ export class AddressApprover {
   #isLeading = false
   #wasTruncated = false
 
-  constructor(options: AddressApproverOptions) {
+  constructor(options: OtherClassAddressApproverOptions) {
     this.#options = options
     this.#errorLog = new RetryErrorLogger(
       options.log,
@@ -84,10 +85,10 @@ export class AddressApprover {
    * Applies a watch event that may affect which addresses speakers may announce for other load balancer classes.
    * Ignores all objects except AddressReservations and the ConfigMap that lists those addresses.
    */
-  apply(event: ObjectEvent): void {
+  apply(event: ObjectWatchEvent): void {
     const { type, object } = event
     if (object.metadata.namespace !== this.#options.namespace) return
-    if (isApprovalList(object)) {
+    if (isApprovedAddressesConfigMap(object)) {
       this.#stored = type === 'applied' ? object : null
       this.#isStale = true
     } else if (object.kind === RESERVATION_KIND) {
@@ -156,7 +157,7 @@ export class AddressApprover {
   #selectApprovals(stored: ReadonlySet<string>): ReadonlySet<string> {
     const valid = [...this.#classes].flatMap(([service, className]) =>
       this.#addresses.get(service).flatMap((address) => {
-        const approval = formatApproval(service, address)
+        const approval = formatApprovedAddressEntry(service, address)
         // Speakers may still have a pool that this controller lacks, for example while the CRDs are being restored. They
         // check the pool themselves, so a stored approval is kept, but none is added.
         const isListed = this.#findClasses(address)?.includes(className) ?? stored.has(approval)
@@ -166,16 +167,16 @@ export class AddressApprover {
     const selected = new Set<string>()
     const counts = new Map<string, number>()
     for (const approval of valid.toSorted((a, b) => Number(stored.has(b)) - Number(stored.has(a)))) {
-      const namespace = parseNamespace(approval)
+      const namespace = getNamespaceOfServiceKey(approval)
       const count = counts.get(namespace) ?? 0
-      if (count >= MAX_APPROVALS_PER_NAMESPACE || selected.size >= MAX_APPROVALS) continue
+      if (count >= MAX_APPROVED_ADDRESSES_PER_NAMESPACE || selected.size >= MAX_APPROVED_ADDRESSES) continue
       counts.set(namespace, count + 1)
       selected.add(approval)
     }
     const omitted = valid.find((approval) => !selected.has(approval))
     if (omitted !== undefined && !this.#wasTruncated)
       this.#options.log.warn(
-        `some addresses of Services of other classes are not announced, such as ${omitted}: the limit is ${MAX_APPROVALS_PER_NAMESPACE} for a namespace and ${MAX_APPROVALS} in all; delete such Services, or add their class to --lb-class`,
+        `some addresses of Services of other classes are not announced, such as ${omitted}: the limit is ${MAX_APPROVED_ADDRESSES_PER_NAMESPACE} for a namespace and ${MAX_APPROVED_ADDRESSES} in all; delete such Services, or add their class to --lb-class`,
       )
     this.#wasTruncated = omitted !== undefined
     return selected
@@ -191,7 +192,7 @@ export class AddressApprover {
       await sleep(clock, WRITE_INTERVAL_MS, this.#closing.signal)
       return this.#queue.add(APPROVED_ADDRESSES_CONFIG_MAP)
     }
-    const stored = object ? parseApprovals(object) : new Set<string>()
+    const stored = object ? parseApprovedAddresses(object) : new Set<string>()
     const approvals = this.#selectApprovals(stored)
     if (!object || approvals.symmetricDifference(stored).size > 0) {
       // The resourceVersion precondition prevents a former leader from overwriting a newer list.
@@ -205,8 +206,8 @@ export class AddressApprover {
           method: 'PATCH',
           path: buildResourcePath(CONFIG_MAPS, metadata),
           query: { fieldManager: 'metallb-controller', force: 'true' },
-          contentType: APPLY_PATCH,
-          body: { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: formatApprovals(approvals) },
+          contentType: APPLY_PATCH_CONTENT_TYPE,
+          body: { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: formatApprovedAddressesData(approvals) },
         })
         this.#errorLog.reset()
       } catch (error) {

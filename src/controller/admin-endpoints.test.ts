@@ -4,13 +4,13 @@ import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { buildCoreObject, buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
-import { registerClientMetrics } from '../daemon/client-metrics.ts'
+import { registerK8sClientMetrics } from '../daemon/client-metrics.ts'
 import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
 import { type DaemonAdminEndpoint, streamJsonObject } from '../server/admin-endpoints.ts'
-import { FlightRecorder } from '../server/flight-recorder.ts'
+import { RecentLogBuffer } from '../server/flight-recorder.ts'
 import { prepareRunDirectory } from '../server/run-directory.ts'
 import { createControllerAdminEndpoints } from './admin-endpoints.ts'
 import { Controller } from './controller.ts'
@@ -24,7 +24,7 @@ async function createFixture(...objects: readonly KubeObject[]) {
   api.apply(...objects)
   const client = api.createClient()
   const directory = prepareRunDirectory('/proc/metallb')
-  const history = new FlightRecorder({ component: 'controller', directory, clock: systemClock })
+  const history = new RecentLogBuffer({ component: 'controller', directory, clock: systemClock })
   const log = history.wrapLog(createLog('none'))
   const options = {
     source: client,
@@ -44,7 +44,7 @@ async function createFixture(...objects: readonly KubeObject[]) {
     clock: systemClock,
   })
   const metrics = new MetricRegistry()
-  registerClientMetrics(metrics, controller.view)
+  registerK8sClientMetrics(metrics, controller.view)
   await controller.start()
   const read = (name: DaemonAdminEndpoint): Record<string, unknown> => {
     const response: Record<string, unknown> = JSON.parse([...streamJsonObject(endpoints[name]())].join(''))

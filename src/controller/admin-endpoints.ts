@@ -4,14 +4,14 @@
  * (diagnostics/).
  */
 
-import { parseWhoHasResult } from '../diagnostics/who-has-result.ts'
+import { parseOnDemandL2ProbeResult } from '../diagnostics/who-has-result.ts'
 import type { ServiceStatusFields } from '../ipam/service-status.ts'
 import type { Clock } from '../lib/clock.ts'
-import { toJsonInteger } from '../lib/json-integer.ts'
+import { toLosslessJsonInt64 } from '../lib/json-integer.ts'
 import type { UnstructuredObject } from '../lib/unstructured.ts'
 import { VERSION } from '../lib/version.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
-import type { FlightRecorder } from '../server/flight-recorder.ts'
+import type { RecentLogBuffer } from '../server/flight-recorder.ts'
 import type { ControllerView } from './controller.ts'
 import { NOOP_CLUSTER_READER } from './diagnostics/cluster-reader.ts'
 import { explain } from './diagnostics/explain.ts'
@@ -19,7 +19,7 @@ import { listPlannedRoutes } from './diagnostics/planned-routes.ts'
 import { buildDoctorResponse, buildStatusResponse, type StatusSources } from './diagnostics/status.ts'
 
 export type AdminEndpointDeps = Omit<StatusSources, 'nowMs'> &
-  Readonly<{ history: FlightRecorder; clock: Pick<Clock, 'wallMs'> }>
+  Readonly<{ history: RecentLogBuffer; clock: Pick<Clock, 'wallMs'> }>
 
 /**
  * Creates the controller's admin API handlers, which cover every endpoint that a speaker has. `peers` returns the
@@ -46,7 +46,7 @@ export function createControllerAdminEndpoints(sources: AdminEndpointDeps): Admi
     explain: (query) => {
       const [kind, name] = [query.get('kind') ?? '', query.get('name') ?? '']
       return explain(
-        { ...sources, probeReplies: parseWhoHasResult(query.get('whoHasResult') ?? '') },
+        { ...sources, probeReplies: parseOnDemandL2ProbeResult(query.get('whoHasResult') ?? '') },
         { kind, name, nowMs: clock.wallMs() },
       )
     },
@@ -81,5 +81,5 @@ function toStatusJson({ ips, pool, condition }: ServiceStatusFields): Unstructur
 }
 
 function toJsonIntegers(counters: Readonly<Record<string, bigint>>): UnstructuredObject {
-  return Object.fromEntries(Object.entries(counters).map(([name, count]) => [name, toJsonInteger(count)]))
+  return Object.fromEntries(Object.entries(counters).map(([name, count]) => [name, toLosslessJsonInt64(count)]))
 }

@@ -16,7 +16,7 @@ import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
 import { Controller } from './controller.ts'
-import { snapshotRunningCluster } from './service-cache.ts'
+import { buildImpactAnalysisInput } from './service-cache.ts'
 
 const buildMetadata = (name: string, namespace: string, annotations: Record<string, string> = {}) => ({
   name,
@@ -564,12 +564,12 @@ for (const [first, second] of ['ab', 'ba']) {
 
 function getPoolDeletionWarning(
   name: string,
-  { view }: Readonly<{ view: Parameters<typeof snapshotRunningCluster>[0] }>,
+  { view }: Readonly<{ view: Parameters<typeof buildImpactAnalysisInput>[0] }>,
 ): string {
   const old = view.configuration.objects.find(
     ({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === name,
   )
-  return old ? buildImpactWarnings({ old, updated: null }, snapshotRunningCluster(view)).join() : ''
+  return old ? buildImpactWarnings({ old, updated: null }, buildImpactAnalysisInput(view)).join() : ''
 }
 
 test('Controller writes the release of an address before its assignment in another namespace, despite a write backlog', async () => {

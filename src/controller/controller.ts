@@ -7,13 +7,13 @@
  */
 
 import { ConfigStore } from '../daemon/config-store.ts'
-import { ProblemLogger } from '../daemon/problem-logger.ts'
-import { formatBlockingError } from '../daemon/stale-config-messages.ts'
+import { ConfigProblemLogger } from '../daemon/problem-logger.ts'
+import { formatStaleConfigCause } from '../daemon/stale-config-messages.ts'
 import { parseUnresponsiveAddresses } from '../diagnostics/l2-probe-report.ts'
 import {
   expandNotAnnouncedEntry,
   type NotAnnouncedEntry,
-  parseNotAnnounced,
+  parseNotAnnouncedStatus,
 } from '../diagnostics/not-announced-report.ts'
 import { appendRemediation } from '../diagnostics/remediation-hints.ts'
 import type { ServiceAnnouncer } from '../diagnostics/status-response.ts'
@@ -21,23 +21,23 @@ import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { ExcludedAddresses } from '../ipam/excluded-addresses.ts'
 import { ReservationStore } from '../ipam/reservation-store.ts'
 import { OperationalError } from '../lib/errors.ts'
-import type { ObjectEvent } from '../lib/kube-object.ts'
+import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { Problem } from '../lib/problem.ts'
-import { SyncLoop } from '../lib/sync-loop.ts'
+import { CoalescingTaskRunner } from '../lib/sync-loop.ts'
 import type { ConfigModel } from '../model/config-model.ts'
-import { needsPermit } from '../model/fleet-annotations.ts'
+import { needsAnnouncePermit } from '../model/fleet-annotations.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
 import { AllocationCounters } from './allocation-counters.ts'
 import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
-import { ProbeWaiter } from './probe-waiter.ts'
+import { NewPoolProbeWaiter } from './probe-waiter.ts'
 import { ServiceCache } from './service-cache.ts'
 import { ServiceReconciler } from './service-reconciler.ts'
 import { AnnouncedConditionReconciler } from './status/announced-condition.ts'
 import { NodeNetworkIndex } from './status/node-networks.ts'
-import { attributeToConfigError, type SpeakerReports } from './status/not-announced-reason.ts'
-import { buildPeerStatuses, type DesiredObjectStatus } from './status/rate-limited-writer.ts'
-import { SpeakerReportIndex } from './status/speaker-report-index.ts'
-import { StatusCache } from './status-cache.ts'
+import { attributeToConfigError, type NotAnnouncedReasonSources } from './status/not-announced-reason.ts'
+import { buildPeerStatuses, type DesiredPoolOrPeerStatus } from './status/rate-limited-writer.ts'
+import { ConfigurationStateListIndex } from './status/speaker-report-index.ts'
+import { ConfigObjectStatusCache } from './status-cache.ts'
 
 /** Read-only view of a running controller, for metrics, diagnostics and webhooks. */
 export type ControllerView = Readonly<{
@@ -57,7 +57,7 @@ export type ControllerView = Readonly<{
     'model' | 'problems' | 'listReportedProblems' | 'updates' | 'staleParts' | 'objects' | 'previewMerge' | 'namespace'
   >
   /** The pool statuses as stored in the API server. They are also available on a follower. */
-  statuses: Pick<StatusCache, 'get'>
+  statuses: Pick<ConfigObjectStatusCache, 'get'>
   services: Pick<ServiceCache, 'values' | 'get' | 'foreign'>
   reservationStore: Pick<ReservationStore, 'retentionRecords' | 'reservations' | 'copyTo'>
   allocations: AllocationCounters
@@ -75,25 +75,25 @@ export class Controller {
   readonly #options: ControllerOptions
   readonly #configuration: ConfigStore
   readonly #services: ServiceCache
-  readonly #statuses: StatusCache
+  readonly #statuses: ConfigObjectStatusCache
   readonly #reservationStore: ReservationStore
   readonly #allocations: AllocationCounters
   readonly #networks: NodeNetworkIndex
-  readonly #loop = new SyncLoop(() => this.#sync())
-  readonly #problemLog: ProblemLogger
+  readonly #loop = new CoalescingTaskRunner(() => this.#sync())
+  readonly #problemLog: ConfigProblemLogger
   readonly #announcedReconciler: AnnouncedConditionReconciler | null
   /** The speakers' reasons for not announcing a Service, keyed by Service. */
-  readonly #notAnnouncedReports: SpeakerReportIndex<NotAnnouncedEntry>
+  readonly #notAnnouncedReports: ConfigurationStateListIndex<NotAnnouncedEntry>
   /** The speakers' reports of addresses that do not respond to ARP or NDP probes, keyed by address. */
-  readonly #unresponsiveAddresses: SpeakerReportIndex<string>
+  readonly #unresponsiveAddresses: ConfigurationStateListIndex<string>
   #sourceProblems: readonly Problem[] = []
-  #pendingEvents: ObjectEvent[] = []
+  #pendingEvents: ObjectWatchEvent[] = []
   /** The Service reconciler of the current leadership term; null on a follower. */
   #reconciler: ServiceReconciler | null = null
   /**
    * Defers allocation from new pools until speakers have probed their addresses with ARP or NDP; null on a follower.
    */
-  #probeWaiter: ProbeWaiter | null = null
+  #probeWaiter: NewPoolProbeWaiter | null = null
   /**
    * Whether the controller becomes the leader in its next reconcile pass, after it has processed all pending watch
    * events.
@@ -115,24 +115,24 @@ export class Controller {
     this.#options = options
     this.#configuration = new ConfigStore(namespace)
     this.#services = new ServiceCache(options)
-    this.#statuses = new StatusCache(namespace)
+    this.#statuses = new ConfigObjectStatusCache(namespace)
     this.#reservationStore = new ReservationStore(namespace)
     this.#allocations = new AllocationCounters(options.clock)
     this.#networks = new NodeNetworkIndex({ ...options, onChange: () => this.#loop.trigger() })
-    this.#problemLog = new ProblemLogger(log, (problem) => source.locate(problem))
+    this.#problemLog = new ConfigProblemLogger(log, (problem) => source.locate(problem))
     this.#shouldStartTerm = options.standby !== true
     this.#announcedReconciler = options.announcements ? this.#createAnnouncedReconciler(options.announcements) : null
     const isLive = (node: string) =>
       this.#configuration.model?.nodes.has(node) === true && this.#announcedReconciler?.isNodeReachable(node) === true
     const onChange = (key: string) => this.#announcedReconciler?.onServiceChanged(key)
-    this.#notAnnouncedReports = new SpeakerReportIndex({
+    this.#notAnnouncedReports = new ConfigurationStateListIndex({
       namespace,
       isLive,
       path: ['notAnnounced'],
-      parse: parseNotAnnounced,
+      parse: parseNotAnnouncedStatus,
       onChange,
     })
-    this.#unresponsiveAddresses = new SpeakerReportIndex({
+    this.#unresponsiveAddresses = new ConfigurationStateListIndex({
       namespace,
       isLive,
       path: ['l2Probe', 'failures'],
@@ -277,14 +277,14 @@ export class Controller {
     if (model)
       this.#reconciler.configure(
         model,
-        model.pendingPools.length === 0 ? '' : formatBlockingError('pools', this.#configuration.problems),
+        model.pendingPools.length === 0 ? '' : formatStaleConfigCause('pools', this.#configuration.problems),
       )
     yield* model
       ? this.#reconciler.reconcile()
       : this.#reconciler.reportBlocked(this.#configuration.getBlockingError(null, ['pools']) ?? '')
   }
 
-  #handleEvent(event: ObjectEvent): void {
+  #handleEvent(event: ObjectWatchEvent): void {
     this.#statuses.onEvent(event)
     this.#networks.onEvent(event)
     this.#notAnnouncedReports.onEvent(event)
@@ -298,7 +298,7 @@ export class Controller {
     this.#options.approver?.setService(change.key, this.#services.foreign.get(change.key)?.service)
     this.#reconciler?.onServiceChange(change, event.object)
     const current = this.#services.get(change.key)?.current
-    const isStrict = needsPermit(event.object.metadata)
+    const isStrict = needsAnnouncePermit(event.object.metadata)
     if (current)
       this.#announcedReconciler?.setService(change.key, {
         hasAddress: current.ips.length > 0,
@@ -318,7 +318,7 @@ export class Controller {
         const service = this.#services.get(key)?.service
         const { model } = this.#configuration
         if (!service || !model) throw new OperationalError({ code: 'unknown' }, `${key} is not known yet`)
-        const getReportedReason: SpeakerReports['getReportedReason'] = (isRunning) => {
+        const getReportedReason: NotAnnouncedReasonSources['getReportedReason'] = (isRunning) => {
           const reason = expandNotAnnouncedEntry(this.#notAnnouncedReports.get(key, isRunning), service)
           return reason && appendRemediation(reason)
         }
@@ -335,7 +335,7 @@ export class Controller {
 
   #startTerm(): void {
     this.#shouldStartTerm = false
-    this.#probeWaiter = new ProbeWaiter({
+    this.#probeWaiter = new NewPoolProbeWaiter({
       clock: this.#options.clock,
       listProbeProgress: () => this.#networks.listProbeProgress(),
       onTimeout: () => this.#loop.trigger(),
@@ -353,7 +353,7 @@ export class Controller {
     this.#announcedReconciler?.startLeading()
   }
 
-  #buildPeerStatuses(): Iterable<DesiredObjectStatus> {
+  #buildPeerStatuses(): Iterable<DesiredPoolOrPeerStatus> {
     const sessions = this.#announcedReconciler?.getSessionCounts()
     if (!sessions) return []
     const peers = this.#configuration.objects.filter(({ kind }) => kind === 'BGPPeer')

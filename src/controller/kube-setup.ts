@@ -5,7 +5,7 @@
  */
 
 import { createDaemonKubeClient, type DaemonKubeClient, listWatchedConfigResources } from '../daemon/kube-client.ts'
-import { LeaderElectedReplica, type ReplicaCallbacks } from '../daemon/leader-elected-replica.ts'
+import { LeaderElectedReplica, type LeadershipCallbacks } from '../daemon/leader-elected-replica.ts'
 import type { Startable } from '../daemon/lifecycle.ts'
 import { getLeaderPodName } from '../daemon/self-pod.ts'
 import type { ControllerFlags } from '../flags/daemon-flags.ts'
@@ -13,13 +13,13 @@ import type { KubeApi } from '../kube/api.ts'
 import type { WatchedResource } from '../kube/informer-set.ts'
 import { ADDRESS_RESERVATIONS, CONFIGURATION_STATES, NAMESPACES, SECRETS, SERVICES } from '../kube/resource.ts'
 import { runInBackground } from '../lib/background-task.ts'
-import { systemClock as clock, withTimeout } from '../lib/clock.ts'
+import { awaitWithTimeout, systemClock as clock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import { AddressApprover } from './address-approver.ts'
+import { OtherClassAddressApprover } from './address-approver.ts'
 import type { Controller } from './controller.ts'
 import { type ClusterReader, createClusterReader } from './diagnostics/cluster-reader.ts'
-import { buildClusterState } from './diagnostics/dry-run.ts'
+import { buildAnnouncementPlannerInput } from './diagnostics/dry-run.ts'
 import { fetchStatusFieldManager } from './guards/identify-writer.ts'
 import { LastGoodConfigWriter } from './last-good-config-writer.ts'
 import { removeLegacyFrr } from './migration/frr-remover.ts'
@@ -27,7 +27,7 @@ import { warnAboutObsoleteCrds } from './migration/legacy-resources.ts'
 import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
 import { BgpPasswordCopier } from './secrets/bgp-passwords.ts'
 import { ensureBootstrapSecrets } from './secrets/bootstrap.ts'
-import { watchAnnouncements } from './status/announcement-index.ts'
+import { watchSpeakerStatusObjects } from './status/announcement-index.ts'
 import { findNotAnnouncedReason } from './status/not-announced-reason.ts'
 import { PodSecurityCheck } from './status/pod-security-check.ts'
 import { SpeakerInventory } from './status/speaker-inventory.ts'
@@ -66,7 +66,7 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
   const { sink, crdPresence, signal } = replica
   const mayWrite = () => replica.mayWrite()
   const lastGoodWriter = new LastGoodConfigWriter({ ...deps, mayWrite })
-  const approver = new AddressApprover({ ...deps, mayWrite })
+  const approver = new OtherClassAddressApprover({ ...deps, mayWrite })
   // The copier wraps the deletion guard, because speakers still need the passwords while the BGPPeer CRD is missing.
   const passwords = new BgpPasswordCopier(replica.source, { ...deps, mayWrite })
   const speakers = new SpeakerInventory(deps)
@@ -89,21 +89,21 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
     const stop = async () => {
       replica.beginShutdown()
       const flushed = controller.stop().then(() => lastGoodWriter.close())
-      await withTimeout(clock, SHUTDOWN_FLUSH_TIMEOUT_MS, flushed)
+      await awaitWithTimeout(clock, SHUTDOWN_FLUSH_TIMEOUT_MS, flushed)
       controller.stopLeading()
       await replica.resign()
     }
     return { start, stop }
   }
   const announcements: SpeakerStatusReader = {
-    startWatch: (hooks) => watchAnnouncements(deps, hooks),
+    startWatch: (hooks) => watchSpeakerStatusObjects(deps, hooks),
     diagnose: (service, model, reports) =>
       findNotAnnouncedReason(service, {
         api,
         speakers,
         podSecurityCheck,
         ...reports,
-        clusterState: buildClusterState(model, null),
+        clusterState: buildAnnouncementPlannerInput(model, null),
       }),
   }
   const readers = {
@@ -134,7 +134,7 @@ type LeaderDeps = DaemonKubeClient &
 function createLeaderCallbacks(
   controller: Controller,
   { replica, passwords, frrDaemonSet, ...deps }: LeaderDeps,
-): ReplicaCallbacks {
+): LeadershipCallbacks {
   let term = new AbortController()
   const lead = async () => {
     await controller.startLeading()

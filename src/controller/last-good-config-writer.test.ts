@@ -9,7 +9,7 @@ import { readLastGoodConfigMap } from '../daemon/last-good-configmap.ts'
 import { type Clock, systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
-import { EMPTY_MERGED_CONFIG, type LastGoodConfig, mergeLastGood } from '../model/merge-last-good.ts'
+import { EMPTY_MERGED_CONFIG, type LastGoodConfig, mergeWithLastGoodConfig } from '../model/merge-last-good.ts'
 import { LastGoodConfigWriter } from './last-good-config-writer.ts'
 
 /** A clock on which one second takes 5 ms. */
@@ -17,7 +17,7 @@ const quickClock = { ...systemClock, after: (ms: number, fire: () => void) => sy
 const sleepBriefly = () => new Promise((resolve) => setTimeout(resolve, 50))
 
 const buildLastGoodConfig = (...objects: KubeObject[]): LastGoodConfig =>
-  mergeLastGood({ objects, unparsable: [] }, EMPTY_MERGED_CONFIG.lastGood, { namespace: NAMESPACE }).lastGood
+  mergeWithLastGoodConfig({ objects, unparsable: [] }, EMPTY_MERGED_CONFIG.lastGood, { namespace: NAMESPACE }).lastGood
 
 function createFixture(clock: Clock = quickClock) {
   const api = new ScriptedKubeApi()

@@ -1,17 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { serializeLastGoodConfig } from '../daemon/last-good-codec.ts'
-import { type NamespacedApi, readLastGoodConfigMap, writeLastGoodConfigMap } from '../daemon/last-good-configmap.ts'
+import {
+  type KubeApiWithNamespace,
+  readLastGoodConfigMap,
+  writeLastGoodConfigMap,
+} from '../daemon/last-good-configmap.ts'
 import { RetryErrorLogger } from '../daemon/retry-error-logger.ts'
 import { KubeError } from '../kube/api.ts'
-import { pauseMs } from '../kube/retry-backoff.ts'
+import { computeRetryDelayMs } from '../kube/retry-backoff.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 import { WorkQueue } from '../lib/workqueue.ts'
 import type { LastGoodConfig } from '../model/merge-last-good.ts'
 
-export type LastGoodConfigWriterOptions = NamespacedApi & Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
+export type LastGoodConfigWriterOptions = KubeApiWithNamespace &
+  Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
 
 /**
  * Minimum interval between two writes of the last known good configuration, because objects that are applied together
@@ -68,7 +73,7 @@ export class LastGoodConfigWriter {
         if (!(error instanceof OperationalError)) throw error
         log.warn('the last valid configuration cannot be read', { error: error.message })
         if (!(error instanceof KubeError) || PERMANENT_ERROR_CODES.has(error.kind.code)) return null
-        await sleep(clock, pauseMs(failures + 1, error.kind.retryAfterMs, Math.random()), signal)
+        await sleep(clock, computeRetryDelayMs(failures + 1, error.kind.retryAfterMs, Math.random()), signal)
       }
     }
     return null

@@ -2,7 +2,7 @@
 /** Entry point of `metallb controller`. Constructs each component once, in dependency order. */
 
 import { buildImpactWarnings, type ConfigObjectChange } from '../admission/impact-warnings.ts'
-import { registerClientMetrics } from '../daemon/client-metrics.ts'
+import { registerK8sClientMetrics } from '../daemon/client-metrics.ts'
 import {
   type DaemonContext,
   DEFAULT_NAMESPACE,
@@ -12,7 +12,7 @@ import {
 } from '../daemon/lifecycle.ts'
 import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
 import type { ControllerFlags } from '../flags/daemon-flags.ts'
-import { systemClock as clock, sleep, withTimeout } from '../lib/clock.ts'
+import { awaitWithTimeout, systemClock as clock, sleep } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import { getTlsSettings } from '../server/daemon-servers.ts'
@@ -20,11 +20,11 @@ import { DEFAULT_UI_PORT, startUiServer } from '../server/ui-server.ts'
 import { createControllerAdminEndpoints } from './admin-endpoints.ts'
 import { Controller } from './controller.ts'
 import { NOOP_CLUSTER_READER } from './diagnostics/cluster-reader.ts'
-import { collectExcludedAddresses } from './diagnostics/excluded-addresses.ts'
+import { collectNonServiceAddresses } from './diagnostics/excluded-addresses.ts'
 import type { ControllerEnvironment } from './kube-setup.ts'
 import { registerAllocatorMetrics, registerServiceMetrics, registerWebhookMetrics } from './metrics.ts'
-import { snapshotRunningCluster } from './service-cache.ts'
-import type { Webhooks, WebhooksOptions } from './webhooks/server.ts'
+import { buildImpactAnalysisInput } from './service-cache.ts'
+import type { RunningWebhookServer, WebhooksOptions } from './webhooks/server.ts'
 import { validateReservation } from './webhooks/validate-reservation.ts'
 
 /** Time for which webhooks keep serving at shutdown, until API servers learn that this replica is stopping. */
@@ -50,7 +50,7 @@ export async function main(flags: ControllerFlags, warnings: readonly string[]):
         markStarted()
       },
       stop: async () => {
-        await withTimeout(clock, SHUTDOWN_TIMEOUT_MS, Promise.all([replica.stop(), drainWebhooks(webhooks)]))
+        await awaitWithTimeout(clock, SHUTDOWN_TIMEOUT_MS, Promise.all([replica.stop(), drainWebhooks(webhooks)]))
         await webhooks?.close()
         environment.api?.close()
       },
@@ -64,7 +64,7 @@ async function createController(
   environment: ControllerEnvironment,
   flags: ControllerFlags,
   daemon: DaemonContext,
-): Promise<Readonly<{ controller: Controller; webhooks: Webhooks | null }>> {
+): Promise<Readonly<{ controller: Controller; webhooks: RunningWebhookServer | null }>> {
   const { log, metrics, flightRecorder, exposed } = daemon
   const { api, leader, cluster } = environment
   const common = { log, clock, classes: flags['lb-class'] }
@@ -72,8 +72,8 @@ async function createController(
   const { view } = controller
   registerAllocatorMetrics(metrics, view)
   registerServiceMetrics(metrics, view)
-  registerClientMetrics(metrics, view)
-  let webhooks: Webhooks | null = null
+  registerK8sClientMetrics(metrics, view)
+  let webhooks: RunningWebhookServer | null = null
   const certificate = () => {
     const endMs = webhooks?.expiresAtMs() ?? null
     return endMs === null ? null : { endMs, secret: flags['disable-cert-rotation'] ? '' : flags['webhook-secret'] }
@@ -89,8 +89,8 @@ async function createController(
   Object.assign(exposed, { adminHandlers: endpoints, api })
   const webhookChecks = {
     validateReservation: (object: KubeObject) => validateReservation(object, view),
-    getImpactWarnings: (change: ConfigObjectChange) => buildImpactWarnings(change, snapshotRunningCluster(view)),
-    getExcludedAddresses: () => collectExcludedAddresses(view, cluster),
+    getImpactWarnings: (change: ConfigObjectChange) => buildImpactWarnings(change, buildImpactAnalysisInput(view)),
+    getExcludedAddresses: () => collectNonServiceAddresses(view, cluster),
   }
   webhooks = await createWebhooks(flags, environment, { ...daemon, ...webhookChecks })
   if (webhooks) registerWebhookMetrics(metrics, webhooks)
@@ -140,7 +140,7 @@ async function createWebhooks(
     getExcludedAddresses,
   }: DaemonContext &
     Required<Pick<WebhooksOptions, 'getImpactWarnings' | 'validateReservation' | 'getExcludedAddresses'>>,
-): Promise<Webhooks | null> {
+): Promise<RunningWebhookServer | null> {
   if (!api || flags['webhook-mode'] === 'disabled') return null
   const { startWebhooks, WEBHOOK_PORT } = await import('./webhooks/server.ts')
   return await startWebhooks({
@@ -162,6 +162,6 @@ async function createWebhooks(
 }
 
 /** Keeps serving webhooks for a short time, so that no admission call fails while the Deployment replaces its Pods. */
-async function drainWebhooks(webhooks: Webhooks | null): Promise<void> {
+async function drainWebhooks(webhooks: RunningWebhookServer | null): Promise<void> {
   if (webhooks?.isReady() === true) await sleep(clock, WEBHOOK_DRAIN_MS)
 }

@@ -10,7 +10,7 @@ import type { MetricRegistry } from '../lib/metric-registry.ts'
 import { isIntentionallyNotAnnounced, NOT_ANNOUNCED_REASONS } from '../plan/not-announced.ts'
 import { SKIP_REASONS } from '../plan/skip-reason.ts'
 import type { ControllerView } from './controller.ts'
-import type { Webhooks } from './webhooks/server.ts'
+import type { RunningWebhookServer } from './webhooks/server.ts'
 
 type PoolStat = (pool: PoolCounters) => bigint
 const IPV4_IN_USE: PoolStat = ({ assignedIPv4 }) => assignedIPv4
@@ -112,7 +112,10 @@ function* listUnhealthyServices({
 /**
  * Registers the expiry time of the webhook serving certificate. No series is exported while there is no certificate.
  */
-export function registerWebhookMetrics(metrics: MetricRegistry, webhooks: Pick<Webhooks, 'expiresAtMs'>): void {
+export function registerWebhookMetrics(
+  metrics: MetricRegistry,
+  webhooks: Pick<RunningWebhookServer, 'expiresAtMs'>,
+): void {
   const help = 'Expiry time of the webhook serving certificate, in seconds since the Unix epoch.'
   metrics.gauge('metallb_webhook_certificate_expiration_timestamp_seconds', help).setCollector(() => {
     const expiresAtMs = webhooks.expiresAtMs()

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
-import { formatApiReason } from '../lib/api-reason.ts'
+import { convertCodeToApiReason } from '../lib/api-reason.ts'
 import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
@@ -175,13 +175,13 @@ test("Controller never leaks a string of another namespace into a tenant's event
       for (const write of writes) {
         assert.ok(!JSON.stringify(write).includes(MARK), JSON.stringify(write))
         const reasoned = 'reason' in write ? [write] : getNestedList(write.status, 'conditions')
-        for (const one of reasoned) seen.add(formatApiReason(getNestedString(one, 'reason')))
+        for (const one of reasoned) seen.add(convertCodeToApiReason(getNestedString(one, 'reason')))
       }
     })
     await fc.assert(property, { numRuns, seed: 1, endOnFailure: true })
   }
   assert.deepEqual(
-    EXPECTED_REASONS.filter((reason) => !seen.has(formatApiReason(reason))),
+    EXPECTED_REASONS.filter((reason) => !seen.has(convertCodeToApiReason(reason))),
     [],
   )
 })

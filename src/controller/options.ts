@@ -3,20 +3,20 @@
 
 import type { CrdPresenceChecker } from '../daemon/crd-presence.ts'
 import type { Clock } from '../lib/clock.ts'
-import type { ObjectSink, ObjectSource } from '../lib/kube-object.ts'
+import type { ObjectSource, StatusAndEventSink } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import type { Service } from '../model/service.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced.ts'
-import type { AddressApprover } from './address-approver.ts'
+import type { OtherClassAddressApprover } from './address-approver.ts'
 import type { CompetingControllerOptions } from './guards/competing-controller.ts'
 import type { LastGoodConfigWriter } from './last-good-config-writer.ts'
-import type { AnnouncementHooks, AnnouncementWatch } from './status/announcement-index.ts'
-import type { SpeakerReports } from './status/not-announced-reason.ts'
+import type { AnnouncementIndexHooks, SpeakerStatusWatch } from './status/announcement-index.ts'
+import type { NotAnnouncedReasonSources } from './status/not-announced-reason.ts'
 
 export type ControllerOptions = Readonly<{
   source: ObjectSource
-  sink: ObjectSink
+  sink: StatusAndEventSink
   log: Log
   clock: Clock
   /** The namespace whose metallb.io objects configure the controller. */
@@ -33,7 +33,7 @@ export type ControllerOptions = Readonly<{
    * Decides which addresses of Services with other load balancer classes the speakers may announce. Not needed with a
    * manifest directory, where speakers read the AddressReservations themselves.
    */
-  approver?: AddressApprover
+  approver?: OtherClassAddressApprover
   /** Reports what speakers announce. If absent, the condition metallb.io/Announced is not maintained. */
   announcements?: SpeakerStatusReader
   /**
@@ -48,10 +48,10 @@ export type ControllerOptions = Readonly<{
 /** Reads the status objects that speakers write. */
 export type SpeakerStatusReader = Readonly<{
   /** Starts watching the status objects of the speakers. Called only while this controller is the leader. */
-  startWatch(hooks: AnnouncementHooks): AnnouncementWatch
+  startWatch(hooks: AnnouncementIndexHooks): SpeakerStatusWatch
   /**
    * Resolves with the reason why no node announces a Service, or null if none is known. Rejects with an operational
    * error if the reason cannot be queried at the moment.
    */
-  diagnose(service: Service, model: ConfigModel, reports: SpeakerReports): Promise<NotAnnouncedStatus | null>
+  diagnose(service: Service, model: ConfigModel, reports: NotAnnouncedReasonSources): Promise<NotAnnouncedStatus | null>
 }>

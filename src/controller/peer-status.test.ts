@@ -6,7 +6,7 @@ import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { systemClock } from '../lib/clock.ts'
 import { createLog } from '../lib/log.ts'
 import { Controller } from './controller.ts'
-import type { AnnouncementHooks } from './status/announcement-index.ts'
+import type { AnnouncementIndexHooks } from './status/announcement-index.ts'
 import type { BgpSessionCount } from './status/bgp-session-index.ts'
 
 const clock = { ...systemClock, after: (_delayMs: number, fire: () => void) => systemClock.after(0, fire) }
@@ -26,8 +26,8 @@ async function createFixture({ standby = false } = {}) {
   const api = new MemoryApiServer({ versioned: true })
   api.apply(buildPoolObject('a', ['198.51.100.0/24']), buildPeer())
   let counts = new Map<string, BgpSessionCount>()
-  let hooks: AnnouncementHooks | null = null
-  const startWatch = (watchHooks: AnnouncementHooks) => {
+  let hooks: AnnouncementIndexHooks | null = null
+  const startWatch = (watchHooks: AnnouncementIndexHooks) => {
     hooks = watchHooks
     return { ...EMPTY_WATCH, getSessionCounts: () => counts, ready: Promise.resolve(), stop: () => {} }
   }

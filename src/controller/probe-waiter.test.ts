@@ -10,20 +10,20 @@ import {
 } from '../../test/framework/builders/model/kube-objects.ts'
 import { SimClock } from '../../test/framework/fake/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { getPoolProbeId } from '../model/node-network.ts'
-import { MAX_PROBE_WAIT_MS, ProbeWaiter } from './probe-waiter.ts'
-import type { ProbeProgress } from './status/node-networks.ts'
+import { formatPoolNameWithRangeHash } from '../model/node-network.ts'
+import { MAX_NEW_POOL_PROBE_WAIT_MS, NewPoolProbeWaiter } from './probe-waiter.ts'
+import type { NewPoolProbeProgress } from './status/node-networks.ts'
 
 const LAN = buildPoolObject('lan', ['192.0.2.100-192.0.2.110'])
 const LARGER = buildPoolObject('lan', ['192.0.2.100-192.0.2.120'])
-const LAN_ID = getPoolProbeId(loadTestConfig(LAN).model?.pools[0] ?? assert.fail())
-const SPEAKER: ProbeProgress = { node: 'a', probedNetworks: ['192.0.2.0/24'], probedPools: [] }
+const LAN_ID = formatPoolNameWithRangeHash(loadTestConfig(LAN).model?.pools[0] ?? assert.fail())
+const SPEAKER: NewPoolProbeProgress = { node: 'a', probedNetworks: ['192.0.2.0/24'], probedPools: [] }
 const DONE = { ...SPEAKER, probedPools: [LAN_ID] }
 
-function createWaiter(speakers: readonly ProbeProgress[], initial: readonly KubeObject[]) {
+function createWaiter(speakers: readonly NewPoolProbeProgress[], initial: readonly KubeObject[]) {
   const clock = new SimClock()
   const timeouts = { count: 0 }
-  const waiter = new ProbeWaiter({ clock, listProbeProgress: () => speakers, onTimeout: () => timeouts.count++ })
+  const waiter = new NewPoolProbeWaiter({ clock, listProbeProgress: () => speakers, onTimeout: () => timeouts.count++ })
   const update = (objects: readonly KubeObject[]) => [
     ...waiter.update(loadTestConfig(buildNodeObject('a'), buildNodeObject('b'), ...objects).model),
   ]
@@ -65,9 +65,9 @@ for (const { name, speakers = [SPEAKER], initial = [], now, waits } of CASES) {
 
 test('the controller stops waiting for ARP/NDP probes of a pool within a second, even if the pool changes again meanwhile', async () => {
   const { clock, timeouts, update } = createWaiter([SPEAKER], [])
-  assert.ok(MAX_PROBE_WAIT_MS < 1000)
+  assert.ok(MAX_NEW_POOL_PROBE_WAIT_MS < 1000)
   update([LAN])
-  await clock.advance(MAX_PROBE_WAIT_MS - 1)
+  await clock.advance(MAX_NEW_POOL_PROBE_WAIT_MS - 1)
   assert.deepEqual(update([LARGER, buildL2Advertisement('all')]), ['lan'])
   await clock.advance(1)
   assert.equal(timeouts.count, 1)

@@ -6,20 +6,20 @@
  */
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { ConfigModel } from '../model/config-model.ts'
-import { getPoolProbeId } from '../model/node-network.ts'
-import { type Pool, poolOverlapsNetwork } from '../model/pool.ts'
+import { formatPoolNameWithRangeHash } from '../model/node-network.ts'
+import { doesPoolOverlapNetwork, type Pool } from '../model/pool.ts'
 import { parseCidr } from '../net/prefix.ts'
-import type { ProbeProgress } from './status/node-networks.ts'
+import type { NewPoolProbeProgress } from './status/node-networks.ts'
 
 /**
  * Maximum time for which allocation from a new pool waits for the speakers' ARP or NDP probes. It leaves time for the
  * status write, so that a Service gets its address within a second.
  */
-export const MAX_PROBE_WAIT_MS = 900
+export const MAX_NEW_POOL_PROBE_WAIT_MS = 900
 
-export type ProbeWaiterOptions = Readonly<{
+export type NewPoolProbeWaiterOptions = Readonly<{
   clock: Clock
-  listProbeProgress(): readonly ProbeProgress[]
+  listProbeProgress(): readonly NewPoolProbeProgress[]
   /** Called when the wait for the ARP or NDP probes of a new pool times out, which changes the result of `update`. */
   onTimeout(): void
 }>
@@ -30,8 +30,8 @@ type Candidate = Readonly<{ pool: Pool; id: string; isAdvertised: boolean }>
  * Tracks the new pools from which allocation is delayed until speakers have probed their free addresses with ARP or
  * NDP.
  */
-export class ProbeWaiter {
-  readonly #options: ProbeWaiterOptions
+export class NewPoolProbeWaiter {
+  readonly #options: NewPoolProbeWaiterOptions
   /**
    * The MetalLB configuration passed to the last `update`, against which new or changed pools are detected. Undefined
    * before the first call.
@@ -48,7 +48,7 @@ export class ProbeWaiter {
    */
   readonly #timers = new Map<string, Timer>()
 
-  constructor(options: ProbeWaiterOptions) {
+  constructor(options: NewPoolProbeWaiterOptions) {
     this.#options = options
   }
 
@@ -83,7 +83,7 @@ export class ProbeWaiter {
         this.#timers.delete(name)
         this.#options.onTimeout()
       }
-      this.#timers.set(name, this.#options.clock.after(MAX_PROBE_WAIT_MS, expire))
+      this.#timers.set(name, this.#options.clock.after(MAX_NEW_POOL_PROBE_WAIT_MS, expire))
     }
   }
 }
@@ -96,7 +96,7 @@ function listCandidates({ pools, l2ByPool, bgpByPool }: ConfigModel): readonly C
   return pools.flatMap((pool) => {
     const isAdvertised = (l2ByPool.get(pool.name) ?? []).length > 0
     const isBgpOnly = !isAdvertised && (bgpByPool.get(pool.name) ?? []).length > 0
-    return isBgpOnly ? [] : { pool, id: getPoolProbeId(pool), isAdvertised }
+    return isBgpOnly ? [] : { pool, id: formatPoolNameWithRangeHash(pool), isAdvertised }
   })
 }
 
@@ -104,13 +104,13 @@ function listCandidates({ pools, l2ByPool, bgpByPool }: ConfigModel): readonly C
  * Returns whether the pool is in a network that speakers probe with ARP or NDP, and no speaker has finished probing the
  * pool's addresses there yet.
  */
-function isProbeExpected(candidate: Candidate | undefined, speakers: readonly ProbeProgress[]): boolean {
+function isProbeExpected(candidate: Candidate | undefined, speakers: readonly NewPoolProbeProgress[]): boolean {
   if (!candidate) return false
   const pending = new Set(speakers.flatMap(({ probedNetworks }) => probedNetworks))
   for (const { probedNetworks, probedPools } of speakers)
     if (probedPools.includes(candidate.id)) for (const prefix of probedNetworks) pending.delete(prefix)
   return pending.values().some((prefix) => {
     const network = parseCidr(prefix)
-    return network !== undefined && poolOverlapsNetwork(candidate.pool, network)
+    return network !== undefined && doesPoolOverlapNetwork(candidate.pool, network)
   })
 }

@@ -11,7 +11,12 @@ import { createScratchDirectory } from '../../test/framework/apiserver/scratch-d
 import { buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
 import { SimClock } from '../../test/framework/fake/clock.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
-import { isRetentionRecord, type KubeObject, type ObjectSink, type ObjectSource } from '../lib/kube-object.ts'
+import {
+  isAddressRetentionRecord,
+  type KubeObject,
+  type ObjectSource,
+  type StatusAndEventSink,
+} from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
 import { asRecord } from '../lib/unstructured.ts'
 import { createDirectoryStore } from '../manifests/store/directory-store.ts'
@@ -45,7 +50,10 @@ const reservation = (name: string, spec: object, objectNamespace = namespace): K
 }
 
 /** Runs a controller, waits until it is idle after each step, and returns the addresses of each Service. */
-async function run(client: ObjectSource & ObjectSink, ...steps: readonly ((controller: Controller) => unknown)[]) {
+async function run(
+  client: ObjectSource & StatusAndEventSink,
+  ...steps: readonly ((controller: Controller) => unknown)[]
+) {
   const controller = new Controller({
     source: client,
     sink: client,
@@ -103,8 +111,8 @@ test('ReservationReconciler stores the records of retained addresses once their 
   const api = new MemoryApiServer({ versioned: true })
   const client = api.createClient()
   let hasCrd = false
-  const writeStatus: ObjectSink['writeStatus'] = async (write) =>
-    hasCrd || !isRetentionRecord(write.object) ? client.writeStatus(write) : { type: 'gone' }
+  const writeStatus: StatusAndEventSink['writeStatus'] = async (write) =>
+    hasCrd || !isAddressRetentionRecord(write.object) ? client.writeStatus(write) : { type: 'gone' }
   api.apply(RETAINING_POOL, buildService('a'), buildService('web'))
   await run(
     { ...client, writeStatus },
@@ -126,7 +134,7 @@ test('ReservationReconciler restores addresses when a pool is recreated under an
   const countRecords = () =>
     api.objects
       .values()
-      .filter(({ kind, metadata: { name } }) => isRetentionRecord({ kind, name }))
+      .filter(({ kind, metadata: { name } }) => isAddressRetentionRecord({ kind, name }))
       .toArray().length
   api.apply(buildPoolObject('old', ['192.0.2.1-192.0.2.9']))
   const before = await run(

@@ -12,7 +12,7 @@ import type { Allocator } from '../ipam/allocator.ts'
 import type { ReservationChange, ReservationStore } from '../ipam/reservation-store.ts'
 import { createWarningEvent } from '../ipam/validate-existing.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
-import { isRetentionRecord, type ObjectSink, RESERVATION_KIND } from '../lib/kube-object.ts'
+import { isAddressRetentionRecord, RESERVATION_KIND, type StatusAndEventSink } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import type { UnstructuredObject } from '../lib/unstructured.ts'
 import {
@@ -26,7 +26,7 @@ import type { CachedService, ServiceCache } from './service-cache.ts'
 export type ReservationReconcilerOptions = Readonly<{
   reservationStore: ReservationStore
   services: ServiceCache
-  sink: ObjectSink
+  sink: StatusAndEventSink
   log: Log
   clock: Clock
   namespace: string
@@ -221,10 +221,10 @@ export class ReservationReconciler {
       if (this.#pending.get(name) === status) this.#pending.delete(name)
       if (outcome.type === 'written' && outcome.resourceVersion === undefined) {
         reservationStore.onStatusWritten(name, status)
-        if (!isRetentionRecord(object)) this.onChange({ reservation: name })
+        if (!isAddressRetentionRecord(object)) this.onChange({ reservation: name })
       }
       if (outcome.type === 'written') this.#requeue(this.#unstored)
-      else if (outcome.type === 'gone' && isRetentionRecord(object) && 'state' in status)
+      else if (outcome.type === 'gone' && isAddressRetentionRecord(object) && 'state' in status)
         this.#onCrdMissing(parseRetentionRecordName(name))
     })
   }

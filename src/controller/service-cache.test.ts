@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { withAssignedAddresses } from '../ipam/converge.ts'
+import { copyServiceWithAddresses } from '../ipam/converge.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { ServiceCache } from './service-cache.ts'
 
@@ -84,7 +84,7 @@ for (const { name, spec, ips, isInTime, type } of AFTER_A_WRITE) {
     Object.assign(entry, {
       pending,
       base: isInTime ? entry.object : null,
-      service: withAssignedAddresses(entry.service, pending),
+      service: copyServiceWithAddresses(entry.service, pending),
     })
     const isOverwritten = name.includes('another writer')
     assert.deepEqual(apply(buildService(spec, ips)), { key: KEY, type, ...(isOverwritten && { isOverwritten }) })

@@ -5,25 +5,25 @@
  * their addresses are treated as in use, but their status is never written.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { RunningCluster } from '../admission/impact-warnings.ts'
+import type { ImpactAnalysisInput } from '../admission/impact-warnings.ts'
 import type { ConfigStore } from '../daemon/config-store.ts'
-import type { ServiceEntry } from '../ipam/allocator.ts'
-import { withAssignedAddresses } from '../ipam/converge.ts'
+import type { AllocatorServiceEntry } from '../ipam/allocator.ts'
+import { copyServiceWithAddresses } from '../ipam/converge.ts'
 import {
-  buildPlaceholderService,
+  buildUnparsableServicePlaceholder,
   parseServiceStatus,
   type ServiceCondition,
   type ServiceStatusFields,
 } from '../ipam/service-status.ts'
-import type { KubeObject, ObjectEvent } from '../lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { Problem } from '../lib/problem.ts'
-import { isHandledClass, parseService, type Service } from '../model/service.ts'
+import { isHandledLoadBalancerClass, parseService, type Service } from '../model/service.ts'
 
 /**
- * A cached Service with its stored and pending status. If it is not `readable`, it is a placeholder (`buildPlaceholderService`) and
+ * A cached Service with its stored and pending status. If it is not `readable`, it is a placeholder (`buildUnparsableServicePlaceholder`) and
  * is never written.
  */
-export type CachedService = ServiceEntry & {
+export type CachedService = AllocatorServiceEntry & {
   object: KubeObject
   /** The Service status as stored in the API server. */
   current: ServiceStatusFields
@@ -43,14 +43,14 @@ export type CachedService = ServiceEntry & {
 }
 
 /** A LoadBalancer Service whose class this controller does not handle. */
-export type ForeignService = Readonly<{ service: Service; uid: string | undefined }>
+export type OtherClassService = Readonly<{ service: Service; uid: string | undefined }>
 
 /**
  * The effect of a watch event on the cached Service `key` (`namespace/name`). `same`: the event only echoes this
  * controller's write. `gone`: the Service was deleted or is no longer handled. `foreign`: a Service of another class
  * was changed or deleted. `isOverwritten`: another writer replaced the addresses that this controller wrote.
  */
-export type ServiceChange = Readonly<{
+export type ServiceCacheChange = Readonly<{
   key: string
   type: 'changed' | 'same' | 'gone' | 'foreign'
   isOverwritten?: true
@@ -61,7 +61,7 @@ export class ServiceCache {
   readonly #classes: readonly string[]
   readonly #fillDefaults: boolean
   readonly #entries = new Map<string, CachedService>()
-  readonly #foreign = new Map<string, ForeignService>()
+  readonly #foreign = new Map<string, OtherClassService>()
   readonly #problems = new Map<string, readonly Problem[]>()
 
   constructor({ classes, fillDefaults }: { classes: readonly string[]; fillDefaults: boolean }) {
@@ -86,7 +86,7 @@ export class ServiceCache {
   }
 
   /** The LoadBalancer Services of other classes, keyed by `namespace/name`. */
-  get foreign(): ReadonlyMap<string, ForeignService> {
+  get foreign(): ReadonlyMap<string, OtherClassService> {
     return this.#foreign
   }
 
@@ -99,14 +99,15 @@ export class ServiceCache {
    * Applies a watch event to the controller's Service cache. Returns the resulting change, or null if the cache is
    * unaffected.
    */
-  onEvent({ type, object }: ObjectEvent): ServiceChange | null {
+  onEvent({ type, object }: ObjectWatchEvent): ServiceCacheChange | null {
     if (object.kind !== 'Service') return null
     const key = `${object.metadata.namespace}/${object.metadata.name}`
     if (type === 'deleted') return this.#remove(key)
     const parsed = parseService(object, { fillDefaults: this.#fillDefaults })
     if (!parsed.ok) return this.#onUnparsable(object, key, parsed.problems)
     this.#problems.delete(key)
-    const isHandled = parsed.service.type !== 'LoadBalancer' || isHandledClass(this.#classes, parsed.service)
+    const isHandled =
+      parsed.service.type !== 'LoadBalancer' || isHandledLoadBalancerClass(this.#classes, parsed.service)
     return isHandled ? this.#store(object, parsed.service, true) : this.#storeForeign(object, parsed.service)
   }
 
@@ -124,7 +125,7 @@ export class ServiceCache {
         pendingAnnounced: null,
         isWritten: false,
       })
-      entry.service = withAssignedAddresses(entry.service, entry.current)
+      entry.service = copyServiceWithAddresses(entry.service, entry.current)
     }
   }
 
@@ -132,27 +133,27 @@ export class ServiceCache {
    * Handles an unparsable Service. Its last valid version stays in use; without one, a placeholder protects its current
    * addresses.
    */
-  #onUnparsable(object: KubeObject, key: string, problems: readonly Problem[]): ServiceChange | null {
+  #onUnparsable(object: KubeObject, key: string, problems: readonly Problem[]): ServiceCacheChange | null {
     const cached = this.#entries.get(key)
-    const service = cached?.readable ? null : buildPlaceholderService(object)
+    const service = cached?.readable ? null : buildUnparsableServicePlaceholder(object)
     const change = service ? this.#storePlaceholder(object, service) : cached?.readable ? null : this.#remove(key)
     this.#problems.set(key, problems)
     return change
   }
 
-  #storePlaceholder(object: KubeObject, service: Service): ServiceChange {
-    return isHandledClass(this.#classes, service)
+  #storePlaceholder(object: KubeObject, service: Service): ServiceCacheChange {
+    return isHandledLoadBalancerClass(this.#classes, service)
       ? this.#store(object, service, false)
       : this.#storeForeign(object, service)
   }
 
-  #storeForeign({ metadata: { uid } }: KubeObject, service: Service): ServiceChange {
+  #storeForeign({ metadata: { uid } }: KubeObject, service: Service): ServiceCacheChange {
     const { key } = service
     this.#foreign.set(key, { service, uid })
     return { key, type: this.#entries.delete(key) ? 'gone' : 'foreign' }
   }
 
-  #store(object: KubeObject, service: Service, readable: boolean): ServiceChange {
+  #store(object: KubeObject, service: Service, readable: boolean): ServiceCacheChange {
     const { key } = service
     const cached = this.#findSameObject(key, object)
     const current = parseServiceStatus(object)
@@ -160,7 +161,7 @@ export class ServiceCache {
     const pending = cached && isSuperseded(cached, current) ? null : (cached?.pending ?? null)
     const entry: CachedService = {
       object,
-      service: withAssignedAddresses(service, pending ?? current),
+      service: copyServiceWithAddresses(service, pending ?? current),
       current,
       pending,
       base: cached?.base ?? null,
@@ -185,7 +186,7 @@ export class ServiceCache {
     return cached?.object.metadata.uid === metadata.uid ? cached : undefined
   }
 
-  #remove(key: string): ServiceChange | null {
+  #remove(key: string): ServiceCacheChange | null {
     this.#problems.delete(key)
     if (this.#foreign.delete(key)) return { key, type: 'foreign' }
     return this.#entries.delete(key) ? { key, type: 'gone' } : null
@@ -200,10 +201,10 @@ type ClusterView = Readonly<{
 /**
  * Returns the configuration objects and the handled Services with their addresses, for the webhook's impact warnings.
  */
-export function snapshotRunningCluster({
+export function buildImpactAnalysisInput({
   services,
   configuration: { objects, namespace },
-}: ClusterView): RunningCluster {
+}: ClusterView): ImpactAnalysisInput {
   return { objects, namespace, services: Array.from(services.values(), ({ service }) => service) }
 }
 

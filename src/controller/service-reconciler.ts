@@ -9,7 +9,7 @@
 
 import { StatusWriteQueue } from '../daemon/write-queue.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
-import { type AllocationDecision, Allocator, type ConflictWarning } from '../ipam/allocator.ts'
+import { type AddressConflictWarning, type AllocationDecision, Allocator } from '../ipam/allocator.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION, type ConvergeResult } from '../ipam/converge.ts'
 import type { ExcludedAddresses } from '../ipam/excluded-addresses.ts'
 import type { ReservationChange, ReservationStore } from '../ipam/reservation-store.ts'
@@ -29,17 +29,21 @@ import type { Ip, IpFamily } from '../net/ip.ts'
 import { isIntentionallyNotAnnounced } from '../plan/not-announced.ts'
 import type { AllocationCounters } from './allocation-counters.ts'
 import { CompetingControllerGuard } from './guards/competing-controller.ts'
-import { MissingPoolGrace } from './guards/missing-pool-grace.ts'
-import { PoolChangeGrace } from './guards/pool-change-grace.ts'
+import { MissingPoolGracePeriod } from './guards/missing-pool-grace.ts'
+import { PoolChangeGracePeriod } from './guards/pool-change-grace.ts'
 import type { ControllerOptions } from './options.ts'
 import { ReservationReconciler } from './reservation-reconciler.ts'
-import type { CachedService, ForeignService, ServiceCache, ServiceChange } from './service-cache.ts'
+import type { CachedService, OtherClassService, ServiceCache, ServiceCacheChange } from './service-cache.ts'
 import { ConfigErrorEventRecorder } from './status/config-error-events.ts'
 import { writeConfigurationState } from './status/configuration-status.ts'
-import { buildPoolStatuses, type DesiredObjectStatus, RateLimitedStatusWriter } from './status/rate-limited-writer.ts'
+import {
+  buildPoolStatuses,
+  type DesiredPoolOrPeerStatus,
+  PoolAndPeerStatusWriter,
+} from './status/rate-limited-writer.ts'
 import { ServiceEventLogger } from './status/service-log.ts'
 import { ServiceStatusWriter } from './status/service-status-writer.ts'
-import type { StatusCache } from './status-cache.ts'
+import type { ConfigObjectStatusCache } from './status-cache.ts'
 
 export type ServiceReconcilerOptions = Pick<
   ControllerOptions,
@@ -47,12 +51,12 @@ export type ServiceReconcilerOptions = Pick<
 > &
   Readonly<{
     services: ServiceCache
-    statuses: StatusCache
+    statuses: ConfigObjectStatusCache
     reservationStore: ReservationStore
     /** Metric counters that record the result of every attempt to allocate addresses to a Service. */
     allocations: AllocationCounters
     /** Returns the desired BGPPeer statuses, or none while the session counts are unknown. */
-    listPeerStatuses(): Iterable<DesiredObjectStatus>
+    listPeerStatuses(): Iterable<DesiredPoolOrPeerStatus>
     /** Returns the UID of a configuration object, or undefined if it is not stored in the API server. */
     getUid(object: ObjectRef): string | undefined
     /** Schedules the controller's next reconcile pass. */
@@ -69,11 +73,11 @@ export class ServiceReconciler {
   readonly #writer: StatusWriteQueue
   readonly #statusWriter: ServiceStatusWriter
   readonly #reservationReconciler: ReservationReconciler
-  readonly #counterWriter: RateLimitedStatusWriter
+  readonly #counterWriter: PoolAndPeerStatusWriter
   readonly #configErrorEvents: ConfigErrorEventRecorder
-  readonly #missingPoolGrace: MissingPoolGrace | null
+  readonly #missingPoolGrace: MissingPoolGracePeriod | null
   readonly #competingControllerGuard: CompetingControllerGuard | null
-  readonly #poolChangeGrace: PoolChangeGrace | null
+  readonly #poolChangeGrace: PoolChangeGracePeriod | null
   readonly #log: ServiceEventLogger
   #isClosed = false
 
@@ -94,10 +98,10 @@ export class ServiceReconciler {
       for (const key of keys) this.requeue(key)
     }
     this.#missingPoolGrace = installation
-      ? new MissingPoolGrace({ table, installation, clock, log, requeue: requeueAll })
+      ? new MissingPoolGracePeriod({ table, installation, clock, log, requeue: requeueAll })
       : null
     this.#poolChangeGrace = installation
-      ? new PoolChangeGrace({ table, clock, requeue: (key) => this.requeue(key) })
+      ? new PoolChangeGracePeriod({ table, clock, requeue: (key) => this.requeue(key) })
       : null
     this.#writer = new StatusWriteQueue(sink, log, clock)
     this.#statusWriter = new ServiceStatusWriter({
@@ -110,7 +114,7 @@ export class ServiceReconciler {
     })
     const common = { statuses, writer: this.#writer, clock, namespace }
     const listDesired = () => [...buildPoolStatuses(table, statuses), ...options.listPeerStatuses()]
-    this.#counterWriter = new RateLimitedStatusWriter({ ...common, listDesired })
+    this.#counterWriter = new PoolAndPeerStatusWriter({ ...common, listDesired })
     const event = this.#writer.enqueueEvent.bind(this.#writer)
     this.#configErrorEvents = new ConfigErrorEventRecorder({ clock, recordEvent: event, getUid: options.getUid })
     const writeCondition = (key: string, condition: ServiceCondition) => this.#writeYieldedCondition(key, condition)
@@ -130,7 +134,7 @@ export class ServiceReconciler {
   }
 
   /** Notifies the Service reconciler that a Service in the controller's cache has changed. */
-  onServiceChange({ key, type, isOverwritten }: ServiceChange, object: KubeObject): void {
+  onServiceChange({ key, type, isOverwritten }: ServiceCacheChange, object: KubeObject): void {
     if (isOverwritten) this.#competingControllerGuard?.onOverwritten(key, object)
     if (type === 'changed') this.#allocator.onServiceChanged(key)
     this.#allocator.reservations.onServiceStored(key)
@@ -289,7 +293,7 @@ export class ServiceReconciler {
     }
   }
 
-  #warn({ key, event }: ConflictWarning): void {
+  #warn({ key, event }: AddressConflictWarning): void {
     const { services } = this.#options
     const [handled, foreign] = [services.get(key), services.foreign.get(key)]
     if (handled) this.#recordEvent(handled, event, {})
@@ -300,7 +304,7 @@ export class ServiceReconciler {
     this.#emitEvent({ service, uid: object.metadata.uid }, event, logFields)
   }
 
-  #emitEvent({ service, uid }: ForeignService, event: ServiceEvent, logFields: LogFields): void {
+  #emitEvent({ service, uid }: OtherClassService, event: ServiceEvent, logFields: LogFields): void {
     const object = { kind: 'Service', namespace: service.namespace, name: service.name }
     this.#writer.enqueueEvent({ object, ...event, ...(uid === undefined ? {} : { uid }) })
     this.#log.logEvent(event, service.key, logFields)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { buildObjectKey, type ObjectEvent } from '../lib/kube-object.ts'
+import { buildObjectKey, type ObjectWatchEvent } from '../lib/kube-object.ts'
 import { isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 
 const KINDS: ReadonlySet<string> = new Set(['IPAddressPool', 'BGPPeer', 'ConfigurationState'])
@@ -8,7 +8,7 @@ const KINDS: ReadonlySet<string> = new Set(['IPAddressPool', 'BGPPeer', 'Configu
  * Caches the statuses of IPAddressPools, BGPPeers and the controller's ConfigurationState, so that unchanged statuses
  * are not written again.
  */
-export class StatusCache {
+export class ConfigObjectStatusCache {
   readonly #namespace: string
   readonly #stored = new Map<string, UnstructuredObject>()
   readonly #pending = new Map<string, UnstructuredObject>()
@@ -22,7 +22,7 @@ export class StatusCache {
    * Applies a watch event to the cache of object statuses. Returns true if the event concerns an object whose status is
    * cached.
    */
-  onEvent({ type, object: { kind, metadata, status } }: ObjectEvent): boolean {
+  onEvent({ type, object: { kind, metadata, status } }: ObjectWatchEvent): boolean {
     if (!KINDS.has(kind) || metadata.namespace !== this.#namespace) return false
     // The controller never writes the speakers' ConfigurationStates, and a compromised speaker could create many.
     if (kind === 'ConfigurationState' && metadata.name !== 'controller') return false

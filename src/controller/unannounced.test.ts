@@ -12,7 +12,7 @@ import { MetricRegistry } from '../lib/metric-registry.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced.ts'
 import { Controller } from './controller.ts'
 import { registerServiceMetrics } from './metrics.ts'
-import type { AnnouncementHooks } from './status/announcement-index.ts'
+import type { AnnouncementIndexHooks } from './status/announcement-index.ts'
 
 /** Creates a clock whose timers fire immediately and advance its time. */
 function createInstantClock(): Clock {
@@ -37,7 +37,11 @@ const REASON = { reason: 'noEndpoints', message: 'default/web has no endpoint th
 /** Starts a leading controller. No speaker announces anything until `announce` is called. */
 async function startLeader(api: MemoryApiServer, clock = createInstantClock()) {
   const lines: string[] = []
-  const speakerState: { hooks: AnnouncementHooks | null; isAnnounced: boolean; reason: NotAnnouncedStatus | null } = {
+  const speakerState: {
+    hooks: AnnouncementIndexHooks | null
+    isAnnounced: boolean
+    reason: NotAnnouncedStatus | null
+  } = {
     hooks: null,
     isAnnounced: false,
     reason: REASON,

@@ -6,7 +6,7 @@
 import type { MetricRegistry } from '../lib/metric-registry.ts'
 import type { ConfigStore } from './config-store.ts'
 
-export type ClientMetricsSource = Readonly<{
+export type K8sClientMetricsSource = Readonly<{
   /**
    * Returns the cumulative number of errors in the Kubernetes objects that the daemon has received. Each error is
    * counted when it first appears.
@@ -24,9 +24,9 @@ export type ClientMetricsSource = Readonly<{
  * Registers the metallb_k8s_client_* metrics. An alert on `config_stale_bool` fires while the last valid configuration
  * is used instead of an invalid one.
  */
-export function registerClientMetrics(
+export function registerK8sClientMetrics(
   metrics: MetricRegistry,
-  { getErrorCount, configuration, node }: ClientMetricsSource,
+  { getErrorCount, configuration, node }: K8sClientMetricsSource,
 ): void {
   const listProblems = () => (node === undefined ? configuration.problems : configuration.listReportedProblems(node))
   metrics

@@ -8,7 +8,7 @@
 
 import { runInBackground } from '../lib/background-task.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
-import { getObjectKey, type ObjectEvent, type ObjectListener, type ObjectSource } from '../lib/kube-object.ts'
+import { getObjectKey, type ObjectSource, type ObjectWatchEvent, type ObjectWatchListener } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import type { Problem } from '../lib/problem.ts'
 import { type CrdPresenceChecker, isConfigCrdKind } from './crd-presence.ts'
@@ -37,22 +37,22 @@ export class ConfigDeletionGuard implements ObjectSource {
    * Delete events of configuration objects for which it has not been checked yet whether their CRD and namespace still
    * exist.
    */
-  readonly #pendingDeletions = new Map<string, ObjectEvent>()
+  readonly #pendingDeletions = new Map<string, ObjectWatchEvent>()
   /**
    * Delete events of configuration objects that are ignored because the deletion of their CRD or namespace caused them.
    * These objects stay in use.
    */
-  readonly #suppressedDeletions = new Map<string, ObjectEvent>()
+  readonly #suppressedDeletions = new Map<string, ObjectWatchEvent>()
   #isChecking = false
   #timer: Timer | null = null
-  #listener: ObjectListener | null = null
+  #listener: ObjectWatchListener | null = null
 
   constructor(source: ObjectSource, options: ConfigDeletionGuardOptions) {
     this.#source = source
     this.#options = options
   }
 
-  start(listener: ObjectListener): Promise<void> {
+  start(listener: ObjectWatchListener): Promise<void> {
     this.#listener = listener
     this.#options.crdPresence.start()
     return this.#source.start({
@@ -82,7 +82,7 @@ export class ConfigDeletionGuard implements ObjectSource {
    * Records a watch event and returns whether it can be passed to the daemon immediately. The deletion of a
    * configuration object is deferred until it is known whether its CRD and namespace still exist.
    */
-  #shouldForward(event: ObjectEvent): boolean {
+  #shouldForward(event: ObjectWatchEvent): boolean {
     const { type, object } = event
     if (!isConfigCrdKind(object.kind)) return true
     const key = getObjectKey(object)
@@ -103,7 +103,7 @@ export class ConfigDeletionGuard implements ObjectSource {
     while (this.#pendingDeletions.size > 0) {
       const batch = new Map(this.#pendingDeletions)
       const lookUpCause = await this.#options.crdPresence.check([...batch.values()].map(({ object }) => object.kind))
-      const forwarded: ObjectEvent[] = []
+      const forwarded: ObjectWatchEvent[] = []
       for (const [key, event] of batch) {
         if (this.#pendingDeletions.get(key) !== event) continue // The object was recreated in the meantime.
         this.#pendingDeletions.delete(key)
@@ -117,7 +117,7 @@ export class ConfigDeletionGuard implements ObjectSource {
     this.#isChecking = false
   }
 
-  #suppressDeletion(key: string, event: ObjectEvent, cause: string): void {
+  #suppressDeletion(key: string, event: ObjectWatchEvent, cause: string): void {
     if (this.#suppressedDeletions.size === 0) {
       this.#options.log.warn(
         'configuration objects are being deleted with their CRD or namespace; the previous configuration stays in use',

@@ -3,8 +3,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Finding, formatRemediation } from '../diagnostics/finding.ts'
 import { CONDITION_TYPE_PREFIX } from '../diagnostics/speaker-finding-codes.ts'
-import { buildFindingDetails } from '../diagnostics/speaker-findings.ts'
-import { formatApiReason } from '../lib/api-reason.ts'
+import { buildSpeakerFindingsStatus } from '../diagnostics/speaker-findings.ts'
+import { convertCodeToApiReason } from '../lib/api-reason.ts'
 import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
 
 /**
@@ -50,7 +50,9 @@ export function buildConfigurationStateStatus({
     return { ...condition, lastTransitionTime }
   })
   const nonEmptyFields = Object.fromEntries(
-    Object.entries({ ...fields, findings: buildFindingDetails(findings) }).filter(([, value]) => !isEmpty(value)),
+    Object.entries({ ...fields, findings: buildSpeakerFindingsStatus(findings) }).filter(
+      ([, value]) => !isEmpty(value),
+    ),
   )
   const next = { result: isValid ? 'Valid' : 'Invalid', errorSummary: summary, conditions, ...nonEmptyFields }
   return isDeepStrictEqual(next, { errorSummary: '', ...currentStatus }) ? null : next
@@ -67,7 +69,7 @@ function buildFindingCondition({
   return {
     type: `${CONDITION_TYPE_PREFIX}${code}`,
     status: 'True',
-    reason: formatApiReason(code),
+    reason: convertCodeToApiReason(code),
     message: formatRemediation(finding),
   }
 }

@@ -12,9 +12,9 @@ import {
 } from '../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
-import { registerClientMetrics } from './client-metrics.ts'
+import { registerK8sClientMetrics } from './client-metrics.ts'
 import { ConfigStore } from './config-store.ts'
-import { formatErrorSummary } from './problem-logger.ts'
+import { formatConfigErrorSummary } from './problem-logger.ts'
 
 const a = buildPoolObject('a', ['192.0.2.0/24'])
 
@@ -58,12 +58,12 @@ for (const { name, invalid, expected } of REPORTER_CASES) {
       configuration.apply({ type: 'applied', object })
     configuration.reload()
     const reporters = [null, 'n1', 'n2'].filter(
-      (nodeName) => formatErrorSummary(configuration.listReportedProblems(nodeName)) !== '',
+      (nodeName) => formatConfigErrorSummary(configuration.listReportedProblems(nodeName)) !== '',
     )
     assert.equal(reporters.map((nodeName) => nodeName ?? 'controller').join(' '), expected)
     const isStale = (overrides: object) => {
       const metrics = new MetricRegistry()
-      registerClientMetrics(metrics, { getErrorCount: () => 0, configuration, ...overrides })
+      registerK8sClientMetrics(metrics, { getErrorCount: () => 0, configuration, ...overrides })
       return /config_stale_bool 1$/m.test(metrics.render())
     }
     assert.deepEqual(

@@ -1,24 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 import { isDeepStrictEqual } from 'node:util'
-import { buildObjectKey, getObjectKey, type KubeObject, type ObjectEvent } from '../lib/kube-object.ts'
+import { buildObjectKey, getObjectKey, type KubeObject, type ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
-import { type SchemaValidationResult, validateStructure } from '../manifests/schema.ts'
+import { type SchemaValidationResult, validateAgainstCrdSchema } from '../manifests/schema.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import {
-  CONFIG_PARTS,
+  CONFIG_FALLBACK_PARTS,
   type ConfigPart,
-  getAffectedNodes,
   getConfigPart,
+  getNodesMatchingObjectSelectors,
   type StaleConfigPart,
 } from '../model/error-scope.ts'
 import { isConfigObject } from '../model/group-by-kind.ts'
 import type { LoadConfigOptions } from '../model/load-config.ts'
-import { EMPTY_MERGED_CONFIG, type LastGoodConfig, type MergedConfig, mergeLastGood } from '../model/merge-last-good.ts'
+import {
+  EMPTY_MERGED_CONFIG,
+  type LastGoodConfig,
+  type MergedConfig,
+  mergeWithLastGoodConfig,
+} from '../model/merge-last-good.ts'
 import { parseNode } from '../model/node.ts'
 import { pickConfigAnnotations } from '../model/replaces-annotation.ts'
 import { parseLastGoodConfig } from './last-good-codec.ts'
 import { STALE_CONFIG_CODE } from './problem-logger.ts'
-import { buildStaleConfigWarnings, formatBlockingError } from './stale-config-messages.ts'
+import { buildStaleConfigWarnings, formatStaleConfigCause } from './stale-config-messages.ts'
 
 /**
  * Stores the configuration objects and builds the model that is in use. An error affects only the part of the
@@ -54,7 +59,7 @@ export class ConfigStore {
    * Applies a watch event to the store of configuration objects. Returns false if the object is not part of the
    * configuration.
    */
-  apply({ type, object }: ObjectEvent): boolean {
+  apply({ type, object }: ObjectWatchEvent): boolean {
     this.#updates++
     if (!isConfigObject(object, this.#loadOptions.namespace)) return false
     const key = getObjectKey(object)
@@ -117,7 +122,7 @@ export class ConfigStore {
       part !== 'bgp' ||
       !object ||
       !nodeObject ||
-      getAffectedNodes(object, new Map([[node, parseNode(nodeObject)]])).has(node)
+      getNodesMatchingObjectSelectors(object, new Map([[node, parseNode(nodeObject)]])).has(node)
     )
   }
 
@@ -150,11 +155,11 @@ export class ConfigStore {
    * any usable version on `node`, or on any node if `node` is null. Returns '' before the first load. Returns null if
    * every part has a usable version, which may be its last valid one.
    */
-  getBlockingError(node: string | null, parts: readonly ConfigPart[] = CONFIG_PARTS): string | null {
+  getBlockingError(node: string | null, parts: readonly ConfigPart[] = CONFIG_FALLBACK_PARTS): string | null {
     const unavailable = this.#merged.staleParts.find(({ part, nodes, hasFallback }) => {
       return !hasFallback && parts.includes(part) && (nodes === null || node === null || nodes.includes(node))
     })
-    return unavailable ? formatBlockingError(unavailable.part, this.#problems) : null
+    return unavailable ? formatStaleConfigCause(unavailable.part, this.#problems) : null
   }
 
   /** The namespace whose metallb.io objects take effect. */
@@ -170,7 +175,11 @@ export class ConfigStore {
     const keys = new Set(changed.map(getObjectKey))
     const unchanged = this.objects.filter((object) => !keys.has(getObjectKey(object)))
     const unparsable = [...this.#objects.values()].flatMap((result) => (result.ok ? [] : result.rest))
-    return mergeLastGood({ objects: [...unchanged, ...changed], unparsable }, this.#merged.lastGood, this.#loadOptions)
+    return mergeWithLastGoodConfig(
+      { objects: [...unchanged, ...changed], unparsable },
+      this.#merged.lastGood,
+      this.#loadOptions,
+    )
   }
 
   /** Returns the uid of a configuration object, or undefined if it does not exist or was loaded from a file. */
@@ -218,7 +227,7 @@ export class ConfigStore {
   #validate(object: KubeObject): SchemaValidationResult {
     if (!object.apiVersion.startsWith('metallb.io/')) return { ok: true, object, problems: [] }
     const { status: _, ...withoutStatus } = object
-    const result = validateStructure(withoutStatus)
+    const result = validateAgainstCrdSchema(withoutStatus)
     if (object.metadata.namespace === this.#loadOptions.namespace) return result.ok ? result : attachUid(result, object)
     return { ok: true, object: result.ok ? result.object : result.rest, problems: [] }
   }

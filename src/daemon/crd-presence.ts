@@ -13,7 +13,7 @@ import {
   IP_ADDRESS_POOLS,
   NAMESPACES,
 } from '../kube/resource.ts'
-import { pauseMs } from '../kube/retry-backoff.ts'
+import { computeRetryDelayMs } from '../kube/retry-backoff.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import { getNestedString } from '../lib/unstructured.ts'
 
@@ -29,7 +29,7 @@ export type CrdPresenceOptions = Readonly<{
  * Returns the cause of a cascading deletion of a configuration object of this kind, or null if the object was deleted
  * deliberately. The caller also passes the object's creationTimestamp, or '' if it is unknown.
  */
-export type DeletionCauseLookup = (kind: string, createdAt: string) => string | null
+export type CascadingDeletionCauseLookup = (kind: string, createdAt: string) => string | null
 
 /** A CRD or namespace whose deletion cascades to configuration objects. */
 type Dependency = Readonly<{ description: string; path: string }>
@@ -95,7 +95,7 @@ export class CrdPresenceChecker {
    * Reads the namespace and the CRDs of the given kinds once. Returns a function that determines from that snapshot
    * whether an object's deletion was caused by theirs. Retries while the API server is unavailable.
    */
-  async check(kinds: Iterable<string>): Promise<DeletionCauseLookup> {
+  async check(kinds: Iterable<string>): Promise<CascadingDeletionCauseLookup> {
     const forbidden = await (this.#forbidden ??= this.#findForbidden())
     const crds = [...new Set(kinds)].flatMap((kind) => CRDS_BY_KIND.get(kind) ?? [])
     const dependencies = [
@@ -144,7 +144,7 @@ export class CrdPresenceChecker {
         if (!(error instanceof KubeError)) throw error
         const reason = REASON_BY_ERROR_CODE[error.kind.code]
         if (reason !== undefined) return { description, reason, creationTimestamp: '' }
-        await sleep(clock, pauseMs(failures, error.kind.retryAfterMs, Math.random()), signal)
+        await sleep(clock, computeRetryDelayMs(failures, error.kind.retryAfterMs, Math.random()), signal)
       }
     }
     return { description, reason: 'is no longer being checked', creationTimestamp: '' }

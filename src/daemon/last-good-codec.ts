@@ -21,7 +21,7 @@ import {
   tryParseJson,
   type UnstructuredObject,
 } from '../lib/unstructured.ts'
-import { validateStructure } from '../manifests/schema.ts'
+import { validateAgainstCrdSchema } from '../manifests/schema.ts'
 import { findInvalidObjects } from '../model/error-scope.ts'
 import { loadConfig } from '../model/load-config.ts'
 import type { LastGoodConfig } from '../model/merge-last-good.ts'
@@ -120,12 +120,12 @@ function parseUnusableObject(value: unknown): Objects {
   return result ? [result.ok ? result.object : result.rest] : []
 }
 
-function validateSavedObject(value: unknown): ReturnType<typeof validateStructure> | null {
+function validateSavedObject(value: unknown): ReturnType<typeof validateAgainstCrdSchema> | null {
   const { metadata, spec } = asRecord(value)
   const [apiVersion, kind] = [getNestedString(value, 'apiVersion'), getNestedString(value, 'kind')]
   if (!apiVersion.startsWith('metallb.io/') || !isRecord(metadata)) return null
   const [name, namespace] = [getNestedString(metadata, 'name'), getNestedString(metadata, 'namespace')]
-  return validateStructure({
+  return validateAgainstCrdSchema({
     apiVersion,
     kind,
     metadata: {

@@ -5,12 +5,12 @@
  */
 import { promisify } from 'node:util'
 import { gunzip, gzip } from 'node:zlib'
-import { APPLY_PATCH, ignoreNotFound, type KubeApi } from '../kube/api.ts'
+import { APPLY_PATCH_CONTENT_TYPE, ignoreNotFound, type KubeApi } from '../kube/api.ts'
 import { buildResourcePath, CONFIG_MAPS } from '../kube/resource.ts'
 import { getErrorMessage, OperationalError } from '../lib/errors.ts'
 import { getNestedString } from '../lib/unstructured.ts'
 
-export type NamespacedApi = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>
+export type KubeApiWithNamespace = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string }>
 
 export type UnreadableConfigErrorDetails = Readonly<{ code: 'unreadableConfiguration' }>
 
@@ -28,7 +28,7 @@ const MAX_DECOMPRESSED_BYTES = 64 * 1024 * 1024
  * cannot be decompressed.
  */
 export async function readLastGoodConfigMap(
-  { api, namespace }: NamespacedApi,
+  { api, namespace }: KubeApiWithNamespace,
   timeoutMs?: number,
 ): Promise<string | null> {
   const path = buildResourcePath(CONFIG_MAPS, { namespace, name: CONFIG_MAP_NAME })
@@ -49,13 +49,13 @@ export async function readLastGoodConfigMap(
  * Compresses the serialized last valid configuration and applies it to its ConfigMap. Throws a KubeError on failure,
  * including when the data exceeds the API server's limit of 1 MiB (roughly ten thousand objects).
  */
-export async function writeLastGoodConfigMap({ api, namespace }: NamespacedApi, text: string): Promise<void> {
+export async function writeLastGoodConfigMap({ api, namespace }: KubeApiWithNamespace, text: string): Promise<void> {
   const binaryData = { [DATA_KEY]: (await promisify(gzip)(text)).toString('base64') }
   await api.request({
     method: 'PATCH',
     path: buildResourcePath(CONFIG_MAPS, { namespace, name: CONFIG_MAP_NAME }),
     query: { fieldManager: 'metallb-controller', force: 'true' },
-    contentType: APPLY_PATCH,
+    contentType: APPLY_PATCH_CONTENT_TYPE,
     body: { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: CONFIG_MAP_NAME, namespace }, binaryData },
   })
 }

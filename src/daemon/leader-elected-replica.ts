@@ -9,13 +9,13 @@ import { createInformerSet, type WatchedResource } from '../kube/informer-set.ts
 import { LeaderElection } from '../kube/leader-election.ts'
 import { ResourceVersionTracker } from '../kube/resource-versions.ts'
 import { createStatusWriter, type KubeStatusWriter, type OwnerReference } from '../kube/status-writer.ts'
-import { type Clock, getBootTimeMs, withTimeout } from '../lib/clock.ts'
+import { awaitWithTimeout, type Clock, getTimeSinceBootMs } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
 import { ConfigDeletionGuard } from './config-deletion-guard.ts'
 import { CrdPresenceChecker } from './crd-presence.ts'
 import type { DaemonKubeClient } from './kube-client.ts'
 import { RetryErrorLogger } from './retry-error-logger.ts'
-import { buildElectionCandidate, findSelfPod, getLeaderPodName } from './self-pod.ts'
+import { buildElectionCandidate, fetchOwnPodOwnerReference, getLeaderPodName } from './self-pod.ts'
 
 /**
  * Timeout in milliseconds for in-flight writes at shutdown. Letting the Lease expire instead would delay the next
@@ -42,7 +42,7 @@ export type LeaderElectedReplicaOptions = DaemonKubeClient &
   }>
 
 /** Callbacks that run when this replica becomes the leader and when another replica is the leader. */
-export type ReplicaCallbacks = Readonly<{ onStartedLeading(): void; onStoppedLeading(): void }>
+export type LeadershipCallbacks = Readonly<{ onStartedLeading(): void; onStoppedLeading(): void }>
 
 /**
  * One replica of a leader-elected daemon. It watches the Kubernetes objects at all times, and writes only while it is
@@ -66,7 +66,7 @@ export class LeaderElectedReplica {
     const { component, lease, resources, clock, log } = options
     this.#options = options
     const common = { ...options, versions: new ResourceVersionTracker(), random: Math.random }
-    this.#election = new LeaderElection({ ...common, name: lease, bootMs: getBootTimeMs })
+    this.#election = new LeaderElection({ ...common, name: lease, bootMs: getTimeSinceBootMs })
     this.sink = createStatusWriter({
       ...common,
       component,
@@ -117,11 +117,11 @@ export class LeaderElectedReplica {
    * Joins the leader election. Resolves when the leader is known, however long the API server is unavailable. Start the
    * source afterwards, so that its initial lists include the previous leader's writes and nothing is read twice.
    */
-  async joinElection({ onStartedLeading, onStoppedLeading }: ReplicaCallbacks): Promise<void> {
+  async joinElection({ onStartedLeading, onStoppedLeading }: LeadershipCallbacks): Promise<void> {
     const { flags, component, log } = this.#options
     // The hostname of a Pod is its name, unless the Pod uses the host network.
     const podName = flags['pod-name'] || (flags.kubeconfig === '' ? hostname() : '')
-    this.#owner = await findSelfPod({ ...this.#options, podName }, this.signal)
+    this.#owner = await fetchOwnPodOwnerReference({ ...this.#options, podName }, this.signal)
     if (this.signal.aborted) return
     const errorLogger = new RetryErrorLogger(log, 'the Lease could not be read or written')
     await this.#election.start(buildElectionCandidate(podName, this.#owner), {
@@ -149,7 +149,7 @@ export class LeaderElectedReplica {
   /** Stops sending writes, waits for the in-flight writes, and releases the Lease. The API client stays open. */
   async resign(): Promise<void> {
     this.#isResigning = true
-    await withTimeout(this.#options.clock, IN_FLIGHT_WRITES_TIMEOUT_MS, this.sink.waitForInFlightWrites())
+    await awaitWithTimeout(this.#options.clock, IN_FLIGHT_WRITES_TIMEOUT_MS, this.sink.waitForInFlightWrites())
     await this.#election.stop()
   }
 }

@@ -7,14 +7,14 @@ import { once } from 'node:events'
 import { setFlagsFromString } from 'node:v8'
 import type { CommonFlags } from '../flags/daemon-flags.ts'
 import type { KubeApi } from '../kube/api.ts'
-import { type Clock, systemClock as clock, withTimeout } from '../lib/clock.ts'
+import { awaitWithTimeout, type Clock, systemClock as clock } from '../lib/clock.ts'
 import { createLog, type Log } from '../lib/log.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
 import { VERSION } from '../lib/version.ts'
 import type { AdminCommands } from '../server/admin-commands.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
 import { startDaemonServers } from '../server/daemon-servers.ts'
-import { FlightRecorder } from '../server/flight-recorder.ts'
+import { RecentLogBuffer } from '../server/flight-recorder.ts'
 import { registerProcessMetrics } from '../server/process-metrics.ts'
 import { ReadinessChecks } from '../server/readiness.ts'
 import { prepareRunDirectory, type RunDirectory } from '../server/run-directory.ts'
@@ -45,7 +45,7 @@ export type DaemonContext = Readonly<{
    * diagnostics.
    */
   log: Log
-  flightRecorder: FlightRecorder
+  flightRecorder: RecentLogBuffer
   metrics: MetricRegistry
   readiness: ReadinessChecks
   directory: RunDirectory
@@ -81,7 +81,7 @@ export async function initializeDaemon(
   const stopped = waitForStopSignal(plainLog)
   const directory = prepareRunDirectory(flags['run-dir'])
   if (!directory.usable) plainLog.info(`the flight recorder is kept in memory only: ${directory.reason}`)
-  const flightRecorder = new FlightRecorder({ component, directory, clock })
+  const flightRecorder = new RecentLogBuffer({ component, directory, clock })
   const metrics = new MetricRegistry()
   registerProcessMetrics(metrics, component, clock)
   clock.after(WARM_UP_MS[component], enableLowMemoryMode)
@@ -99,7 +99,7 @@ export async function initializeDaemon(
     api: isInCluster ? () => exposed.api : null,
   })
   const close = async () => {
-    await withTimeout(clock, SHUTDOWN_TIMEOUT_MS, servers.close())
+    await awaitWithTimeout(clock, SHUTDOWN_TIMEOUT_MS, servers.close())
     await flightRecorder.close()
   }
   return { ...base, flightRecorder, isInCluster, exposed, portConflicts: servers.portConflicts, stopped, close }

@@ -7,12 +7,12 @@
  * The Lease of the fleet controllers is not used for this, because every renewal would be sent to every speaker and
  * written to its on-disk copy of the watched objects.
  */
-import { APPLY_PATCH } from '../kube/api.ts'
+import { APPLY_PATCH_CONTENT_TYPE } from '../kube/api.ts'
 import type { WatchedResource } from '../kube/informer-set.ts'
 import { buildResourcePath, CONFIG_MAPS } from '../kube/resource.ts'
-import type { ObjectEvent } from '../lib/kube-object.ts'
+import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import { getNestedString } from '../lib/unstructured.ts'
-import type { NamespacedApi } from './last-good-configmap.ts'
+import type { KubeApiWithNamespace } from './last-good-configmap.ts'
 
 export const PERMIT_ISSUER_CONFIG_MAP = 'metallb-permit-issuer'
 
@@ -35,7 +35,7 @@ export function buildPermitIssuerWatch(namespace: string): WatchedResource {
  * in the format of `formatPermitIssuer`. Returns '' if the ConfigMap was deleted, and null for an event about another
  * object.
  */
-export function readPermitIssuer({ type, object }: ObjectEvent, namespace: string): string | null {
+export function readPermitIssuer({ type, object }: ObjectWatchEvent, namespace: string): string | null {
   const { kind, metadata } = object
   if (kind !== CONFIG_MAPS.kind || metadata.namespace !== namespace || metadata.name !== PERMIT_ISSUER_CONFIG_MAP)
     return null
@@ -47,7 +47,7 @@ export function readPermitIssuer({ type, object }: ObjectEvent, namespace: strin
  * single-active address. Throws a KubeError on failure.
  */
 export async function writePermitIssuer(
-  { api, namespace }: NamespacedApi,
+  { api, namespace }: KubeApiWithNamespace,
   issuer: string,
   signal: AbortSignal,
 ): Promise<void> {
@@ -56,7 +56,7 @@ export async function writePermitIssuer(
     method: 'PATCH',
     path: buildResourcePath(CONFIG_MAPS, metadata),
     query: { fieldManager: 'metallb-fleet', force: 'true' },
-    contentType: APPLY_PATCH,
+    contentType: APPLY_PATCH_CONTENT_TYPE,
     body: { apiVersion: 'v1', kind: CONFIG_MAPS.kind, metadata, data: { issuer } },
     signal,
   })

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createLog } from '../lib/log.ts'
 import type { Problem } from '../lib/problem.ts'
-import { ProblemLogger } from './problem-logger.ts'
+import { ConfigProblemLogger } from './problem-logger.ts'
 
 const NO_OBJECT = { kind: '', namespace: '', name: '' }
 const buildProblem = (message: string, fields: Partial<Problem> = {}): Problem => ({
@@ -65,9 +65,9 @@ const CASES: Readonly<{ name: string; lists: Problem[][]; expectedLines: string[
   },
 ]
 for (const { name, lists, expectedLines } of CASES) {
-  test(`ProblemLogger logs each change in the configuration problems once when given ${name}`, () => {
+  test(`ConfigProblemLogger logs each change in the configuration problems once when given ${name}`, () => {
     const lines: string[] = []
-    const log = new ProblemLogger(
+    const log = new ConfigProblemLogger(
       createLog('info', (line) => lines.push(line)),
       (found) => found,
     )

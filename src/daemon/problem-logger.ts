@@ -11,7 +11,7 @@ export const STALE_CONFIG_CODE = 'staleConfig'
  * reported. A problem whose message has changed is not logged as resolved, because the hint in a message depends on
  * other objects.
  */
-export class ProblemLogger {
+export class ConfigProblemLogger {
   readonly #log: Log
   readonly #locate: (problem: Problem) => Problem
   #previous: ReadonlyMap<string, Problem> = new Map()
@@ -69,7 +69,7 @@ function buildLogFields(problem: Problem): LogFields {
  * Returns the message of the first configuration error, or '' if there is none. Errors are sorted by object kind and
  * name, so that their order in the input does not matter.
  */
-export function formatFirstError(problems: readonly Problem[]): string {
+export function formatFirstConfigError(problems: readonly Problem[]): string {
   const errors = problems.filter(({ severity }) => severity === 'error')
   return errors.map(formatProblem).toSorted()[0] ?? ''
 }
@@ -81,7 +81,7 @@ const MAX_SUMMARY_MESSAGES = 20
  * Formats the configuration errors and the resulting warnings about stale configuration, one per line. Returns '' if
  * there are no errors.
  */
-export function formatErrorSummary(problems: readonly Problem[]): string {
+export function formatConfigErrorSummary(problems: readonly Problem[]): string {
   const errors = problems.filter(({ severity, code }) => severity === 'error' || code === STALE_CONFIG_CODE)
   const lines = errors.slice(0, MAX_SUMMARY_MESSAGES).map(formatProblem)
   if (errors.length > MAX_SUMMARY_MESSAGES) lines.push(`and ${errors.length - MAX_SUMMARY_MESSAGES} more, see the log`)

@@ -9,7 +9,7 @@ import type { LogFields } from '../lib/log-fields.ts'
 const REQUEST_PREFIX = /^[A-Z]+ \S+: /
 
 /** Removes the HTTP method and path from the message of a KubeError, leaving only the reason. */
-export function stripRequestPrefix(message: string): string {
+export function stripMethodAndPathFromKubeError(message: string): string {
   return message.replace(REQUEST_PREFIX, '')
 }
 
@@ -26,7 +26,7 @@ export class RetryErrorLogger {
   }
 
   report({ message }: Error, fields: LogFields = {}): void {
-    const reason = stripRequestPrefix(message)
+    const reason = stripMethodAndPathFromKubeError(message)
     const logAtLevel = reason === this.#lastReason ? this.#log.debug : this.#log.warn
     this.#lastReason = reason
     logAtLevel?.(this.#message, { ...fields, error: message })

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { type KubeApi, KubeError, type KubeErrorCode, type KubeRequest } from '../kube/api.ts'
 import { systemClock } from '../lib/clock.ts'
 import { createLog } from '../lib/log.ts'
-import { findSelfPod } from './self-pod.ts'
+import { fetchOwnPodOwnerReference } from './self-pod.ts'
 
 const buildPod = (name: string, more: object = {}) => ({
   metadata: { name, uid: `uid-${name}`, labels: { component: 'speaker' }, ...more },
@@ -13,7 +13,7 @@ const buildTerminatedPod = (name: string, phase: string) => ({ ...buildPod(name)
 const buildOwnerReference = (name: string) => ({ apiVersion: 'v1', kind: 'Pod', name, uid: `uid-${name}` })
 const TERMINATING = { deletionTimestamp: '2026-01-01T00:00:00Z' }
 
-/** Runs `findSelfPod` against an API server that returns `responses` in order and repeats the last one. */
+/** Runs `fetchOwnPodOwnerReference` against an API server that returns `responses` in order and repeats the last one. */
 async function runLookup(
   responses: readonly unknown[],
   overrides: Readonly<{ podName?: string; labels?: string }> = {},
@@ -32,7 +32,7 @@ async function runLookup(
   const log = createLog('info', (line) => lines.push(line))
   const { podName = '', labels = '' } = overrides
   const options = { api, namespace: 'metallb-system', podName, search: { node: 'node-1', labels } }
-  const found = await findSelfPod({ ...options, log, clock: systemClock }, new AbortController().signal)
+  const found = await fetchOwnPodOwnerReference({ ...options, log, clock: systemClock }, new AbortController().signal)
   return { found, requests, lines }
 }
 
@@ -62,7 +62,7 @@ const POD_LIST_CASES: Readonly<{
   { name: 'unknown, because the response is malformed', response: 'x', expected: null },
 ]
 for (const { name, response, expected } of POD_LIST_CASES) {
-  test(`without a Pod name, findSelfPod searches the node for the speaker's own Pod (speaker Pods on the node: ${name})`, async () => {
+  test(`without a Pod name, fetchOwnPodOwnerReference searches the node for the speaker's own Pod (speaker Pods on the node: ${name})`, async () => {
     const { found, requests, lines } = await runLookup([response])
     assert.deepEqual(found, expected)
     assert.deepEqual(requests[0]?.query, { fieldSelector: 'spec.nodeName=node-1' })
@@ -70,7 +70,7 @@ for (const { name, response, expected } of POD_LIST_CASES) {
   })
 }
 
-test('findSelfPod looks up the Pod by name or by the given label selector', async () => {
+test('fetchOwnPodOwnerReference looks up the Pod by name or by the given label selector', async () => {
   const named = await runLookup([buildPod('a')], { podName: 'a' })
   assert.deepEqual(
     [named.found, named.requests[0]?.path],
@@ -81,14 +81,14 @@ test('findSelfPod looks up the Pod by name or by the given label selector', asyn
 })
 
 const buildKubeError = (code: KubeErrorCode) => new KubeError({ code, status: 0, retryAfterMs: null }, code)
-test('findSelfPod returns null and logs a warning if access is forbidden or the Pod does not exist', async () => {
+test('fetchOwnPodOwnerReference returns null and logs a warning if access is forbidden or the Pod does not exist', async () => {
   for (const code of ['forbidden', 'notFound'] as const) {
     const { found, lines } = await runLookup([buildKubeError(code)], { podName: 'a' })
     assert.deepEqual([found, lines.length], [null, 1])
   }
 })
 
-test('findSelfPod retries while the API server is unavailable', async () => {
+test('fetchOwnPodOwnerReference retries while the API server is unavailable', async () => {
   const { found, requests, lines } = await runLookup(
     [buildKubeError('unavailable'), buildKubeError('timeout'), buildPod('a')],
     { podName: 'a' },

@@ -8,7 +8,7 @@ import { hostname } from 'node:os'
 import { type KubeApi, KubeError } from '../kube/api.ts'
 import type { LeaseCandidate } from '../kube/leader-election-fsm.ts'
 import { buildResourcePath, PODS } from '../kube/resource.ts'
-import { pauseMs } from '../kube/retry-backoff.ts'
+import { computeRetryDelayMs } from '../kube/retry-backoff.ts'
 import type { OwnerReference } from '../kube/status-writer.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
@@ -45,7 +45,10 @@ const MAX_BACKOFF_STEP = 4
  * aborts. If the Pod cannot be found, returns null and warns that the objects this daemon writes will not be garbage
  * collected with the Pod.
  */
-export async function findSelfPod(options: SelfPodOptions, signal: AbortSignal): Promise<OwnerReference | null> {
+export async function fetchOwnPodOwnerReference(
+  options: SelfPodOptions,
+  signal: AbortSignal,
+): Promise<OwnerReference | null> {
   const { podName, search, clock, log } = options
   if (podName === '' && !search) return null
   for (let failures = 1; !signal.aborted; failures++) {
@@ -63,7 +66,11 @@ export async function findSelfPod(options: SelfPodOptions, signal: AbortSignal):
         return null
       }
       if (failures === 1) log.warn('the API server is not reachable yet', { error })
-      await sleep(clock, pauseMs(Math.min(failures + 1, MAX_BACKOFF_STEP), kind.retryAfterMs, Math.random()), signal)
+      await sleep(
+        clock,
+        computeRetryDelayMs(Math.min(failures + 1, MAX_BACKOFF_STEP), kind.retryAfterMs, Math.random()),
+        signal,
+      )
     }
   }
   return null

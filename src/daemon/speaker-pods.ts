@@ -10,7 +10,7 @@ const COMPONENT_LABELS = ['component', 'app.kubernetes.io/component']
 const SPEAKER = 'speaker'
 
 /** Label selectors that together match all speaker Pods. Each one matches the Pods of some installation methods. */
-export const SPEAKER_SELECTORS: readonly string[] = COMPONENT_LABELS.map((label) => `${label}=${SPEAKER}`)
+export const SPEAKER_POD_LABEL_SELECTORS: readonly string[] = COMPONENT_LABELS.map((label) => `${label}=${SPEAKER}`)
 
 /** Returns whether a Pod is a speaker of metallb-ts or of upstream MetalLB. */
 export function isSpeakerPod(pod: unknown): boolean {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the messages that describe which parts of the configuration are stale because of an error. */
-import { createGeneralProblem, type Problem } from '../lib/problem.ts'
+import { createProblemWithoutObject, type Problem } from '../lib/problem.ts'
 import { type ConfigPart, getConfigPart, type StaleConfigPart } from '../model/error-scope.ts'
 import { formatList } from '../model/message-format.ts'
-import { formatFirstError, STALE_CONFIG_CODE } from './problem-logger.ts'
+import { formatFirstConfigError, STALE_CONFIG_CODE } from './problem-logger.ts'
 
 /**
  * Messages for each part of the configuration (pools, Layer 2 or BGP) whose last valid version stays in use.
@@ -29,7 +29,7 @@ export function buildStaleConfigWarnings(staleParts: readonly StaleConfigPart[])
     const effect = (hasFallback ? LAST_GOOD_MESSAGES : UNAVAILABLE_MESSAGES)[part](
       nodes === null ? '' : ` on ${formatList(nodes)}`,
     )
-    return createGeneralProblem('warning', STALE_CONFIG_CODE, `${effect}, because of an error`)
+    return createProblemWithoutObject('warning', STALE_CONFIG_CODE, `${effect}, because of an error`)
   })
 }
 
@@ -38,9 +38,12 @@ export function buildStaleConfigWarnings(staleParts: readonly StaleConfigPart[])
  * part has none. Selector details are redacted, because tenants read the result in the Events and conditions of their
  * Services.
  */
-export function formatBlockingError(part: ConfigPart, problems: readonly Problem[]): string {
+export function formatStaleConfigCause(part: ConfigPart, problems: readonly Problem[]): string {
   const redacted = problems.map(redactLabels)
-  return formatFirstError(redacted.filter(({ object }) => getConfigPart(object) === part)) || formatFirstError(redacted)
+  return (
+    formatFirstConfigError(redacted.filter(({ object }) => getConfigPart(object) === part)) ||
+    formatFirstConfigError(redacted)
+  )
 }
 
 /**

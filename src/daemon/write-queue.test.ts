@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { systemClock } from '../lib/clock.ts'
-import type { ObjectSink } from '../lib/kube-object.ts'
+import type { StatusAndEventSink } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
-import { MAX_EVENT_BACKLOG_PER_NAMESPACE, MAX_EVENTS_PER_OBJECT, StatusWriteQueue } from './write-queue.ts'
+import { MAX_EVENT_BACKLOG_PER_NAMESPACE, MAX_PENDING_EVENTS_PER_OBJECT, StatusWriteQueue } from './write-queue.ts'
 
 const object = { kind: 'Service', namespace: 'default', name: 'web' }
 const buildStatusWrite = (text: string) => ({ object, status: { text }, annotations: {} })
@@ -95,7 +95,7 @@ test('StatusWriteQueue.dropPending discards queued writes but accepts later ones
 test('StatusWriteQueue writes statuses while Event writes hang', async () => {
   const { promise, resolve } = Promise.withResolvers<void>()
   const written: string[] = []
-  const sink: ObjectSink = {
+  const sink: StatusAndEventSink = {
     writeEvent: () => new Promise(() => {}),
     writeStatus: (status) => {
       written.push(status.object.name)
@@ -128,7 +128,7 @@ for (const type of ['status', 'event'] as const) {
       if (order.length === 50) add(buildServiceRef('bank', 0))
       if (target.namespace === 'tenant' && order.length < 500) add(target)
     }
-    const sink: ObjectSink = {
+    const sink: StatusAndEventSink = {
       writeEvent: (event) => send(event.object),
       writeStatus: (status) => send(status.object).then(() => ({ type: 'written' })),
     }
@@ -143,7 +143,7 @@ for (const type of ['status', 'event'] as const) {
 test('StatusWriteQueue limits the pending Events per object and per namespace without dropping those of other namespaces', async () => {
   const gate = Promise.withResolvers<void>()
   const sent: string[] = []
-  const sink: ObjectSink = {
+  const sink: StatusAndEventSink = {
     writeEvent: (event) => gate.promise.then(() => void sent.push(`${event.object.namespace} ${event.message}`)),
     writeStatus: () => assert.fail(),
   }
@@ -156,6 +156,6 @@ test('StatusWriteQueue limits the pending Events per object and per namespace wi
   gate.resolve()
   await writer.waitForFlush()
   const bankEvents = sent.filter((line) => line.startsWith('bank'))
-  assert.deepEqual([bankEvents.length, bankEvents.at(-1)], [MAX_EVENTS_PER_OBJECT, 'bank 99'])
+  assert.deepEqual([bankEvents.length, bankEvents.at(-1)], [MAX_PENDING_EVENTS_PER_OBJECT, 'bank 99'])
   assert.ok(sent.length - bankEvents.length < MAX_EVENT_BACKLOG_PER_NAMESPACE + 10)
 })

@@ -8,7 +8,13 @@
  */
 import type { Clock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
-import { type EventWrite, getRefKey, type ObjectSink, type StatusWrite, type WriteOutcome } from '../lib/kube-object.ts'
+import {
+  type EventWrite,
+  getObjectRefKey,
+  type StatusAndEventSink,
+  type StatusWrite,
+  type StatusWriteOutcome,
+} from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import type { ObjectRef } from '../lib/problem.ts'
 import { WorkQueue } from '../lib/workqueue.ts'
@@ -31,18 +37,18 @@ const WARNING_INTERVAL_MS = 60_000
  * Maximum number of pending Events per object, and of objects with queued Events per namespace and kind. Further Events
  * are dropped.
  */
-export const MAX_EVENTS_PER_OBJECT = 25
+export const MAX_PENDING_EVENTS_PER_OBJECT = 25
 export const MAX_EVENT_BACKLOG_PER_NAMESPACE = 10_000
 
 /** The addresses that a status write removes from its Service, and those that it adds. */
 export type AddressChange = Readonly<{ released: readonly string[]; acquired: readonly string[] }>
 
-type OnOutcome = (outcome: WriteOutcome) => void
+type OnOutcome = (outcome: StatusWriteOutcome) => void
 type PendingWrites = { status: StatusWrite | null; events: EventWrite[]; onOutcome: OnOutcome; released?: Set<string> }
 
 /** Writes object statuses and Events asynchronously, coalescing statuses per object and retrying failures. */
 export class StatusWriteQueue {
-  readonly #sink: ObjectSink
+  readonly #sink: StatusAndEventSink
   readonly #pending = new Map<string, PendingWrites>()
   /** Maps each load balancer address to the keys of the Services whose pending status write removes it. */
   readonly #releasing = new Map<string, Set<string>>()
@@ -50,7 +56,7 @@ export class StatusWriteQueue {
   readonly #eventQueue: WorkQueue
   #closed = false
 
-  constructor(sink: ObjectSink, log: Log, clock: Clock) {
+  constructor(sink: StatusAndEventSink, log: Log, clock: Clock) {
     this.#sink = sink
     const createQueue = (name: string, workers: number, work: (key: string) => Promise<void>) => {
       let lastWarnedMs = Number.NEGATIVE_INFINITY
@@ -82,7 +88,7 @@ export class StatusWriteQueue {
    * other namespace is written.
    */
   enqueueStatus(write: StatusWrite, onOutcome: OnOutcome = () => {}, addresses?: AddressChange): void {
-    const key = getRefKey(write.object)
+    const key = getObjectRefKey(write.object)
     for (const address of addresses?.acquired ?? []) {
       for (const holder of this.#releasing.get(address) ?? []) if (holder !== key) this.#statusQueue.expedite(holder)
     }
@@ -105,13 +111,13 @@ export class StatusWriteQueue {
       reason === event.reason && message === event.message && uid === event.uid
     this.#add(event.object, ({ events }) => {
       // The first Event may be in flight, and the latest one describes the current state, so the second one is dropped.
-      if (!events.some(isDuplicate) && events.push(event) > MAX_EVENTS_PER_OBJECT) events.splice(1, 1)
+      if (!events.some(isDuplicate) && events.push(event) > MAX_PENDING_EVENTS_PER_OBJECT) events.splice(1, 1)
     })
   }
 
   /** Drops the pending writes of a deleted object. */
   forget(object: ObjectRef): void {
-    const key = getRefKey(object)
+    const key = getObjectRefKey(object)
     this.#clearReleased(key)
     this.#pending.delete(key)
   }
@@ -145,7 +151,7 @@ export class StatusWriteQueue {
 
   #add(object: ObjectRef, change: (pending: PendingWrites) => void): void {
     if (this.#closed) return
-    const key = getRefKey(object)
+    const key = getObjectRefKey(object)
     const pending = this.#pending.get(key) ?? { status: null, events: [], onOutcome: () => {} }
     change(pending)
     this.#pending.set(key, pending)

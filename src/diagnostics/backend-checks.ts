@@ -2,7 +2,7 @@
 /** Diagnoses the backends of a Service: source range restrictions, Pods that are not ready, and closed target ports. */
 import { getNestedField, getNestedList, getNestedString, toStringMap } from '../lib/unstructured.ts'
 import type { Labels } from '../model/label-selector.ts'
-import { formatList, quote, truncateName } from '../model/message-format.ts'
+import { formatList, quoteUserString, truncateName } from '../model/message-format.ts'
 import type { Node } from '../model/node.ts'
 import type { ExplainFact } from './explain-response.ts'
 import { type Finding, formatRemediation, type Remediation } from './finding.ts'
@@ -141,7 +141,10 @@ function buildPortFact({ target, result, openPort }: TargetPortProbe): ExplainFa
   if (result === 'timeout')
     return buildFact(null, `port ${target} is not checked: the controller does not reach the Pods`)
   if (result === 'undeclared')
-    return buildFact(false, `no Pod has a port with the name ${quote(String(target))}: correct the targetPort`)
+    return buildFact(
+      false,
+      `no Pod has a port with the name ${quoteUserString(String(target))}: correct the targetPort`,
+    )
   if (openPort !== undefined)
     return buildFact(false, `no Pod answers on port ${target}, but on port ${openPort}: correct the targetPort`)
   return buildFact(

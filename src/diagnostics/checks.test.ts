@@ -15,7 +15,7 @@ import { OperationalError } from '../lib/errors.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { loadConfig } from '../model/load-config.ts'
 import { type ClusterSnapshot, DOCTOR_CHECKS } from './checks.ts'
-import { runChecks } from './run-checks.ts'
+import { runDoctorChecks } from './run-checks.ts'
 import type { ClusterOverview, ServiceStatusRow } from './status-response.ts'
 
 const buildNode = (name: string, address: string, labels: Record<string, string> = {}) =>
@@ -292,7 +292,7 @@ const CASES: readonly Case[] = [
 ]
 for (const { name, objects, fields, expected } of CASES) {
   test(`when diagnosing a cluster, metallb doctor ${name}`, () => {
-    const { checks, findings: all } = runChecks(buildSnapshot(objects, fields))
+    const { checks, findings: all } = runDoctorChecks(buildSnapshot(objects, fields))
     assert.deepEqual(
       all.map(({ code, concerns }) => [code, concerns?.join()]),
       expected.map(([code, subject]) => [code, subject]),
@@ -307,21 +307,21 @@ const throwForbidden = () => {
 }
 
 test('doctor marks only the affected check as unknown when the input of that check cannot be read', () => {
-  const { checks } = runChecks(buildSnapshot(HEALTHY, { kubeProxy: throwForbidden }))
+  const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { kubeProxy: throwForbidden }))
   assert.deepEqual(
     checks.flatMap(({ unknown }) => (unknown === '' ? [] : unknown)),
     ['kube-proxy is not to be read'],
   )
 })
 
-test('runChecks merges 2,000 Services with the same cause into one finding with a generic message', () => {
+test('runDoctorChecks merges 2,000 Services with the same cause into one finding with a generic message', () => {
   const services = Array.from({ length: 2000 }, (_, index): ServiceStatusRow => {
     const [key, ip] = [`default/s${index}`, `2001:db8::${index}`]
     const message = `n1 should answer for ${ip} of ${key}: it does not`
     return { ...WEB, service: key, addresses: [ip], state: 'NotAnnounced', code: 'noSpeakerOnEligibleNodes', message }
   })
   assert.deepEqual(
-    runChecks(buildSnapshot(HEALTHY, { services })).findings.map(({ message, concerns }) => [
+    runDoctorChecks(buildSnapshot(HEALTHY, { services })).findings.map(({ message, concerns }) => [
       message,
       concerns?.length,
     ]),
@@ -335,7 +335,7 @@ test('the list of metallb doctor checks keeps the checks of each group together'
 })
 
 test('doctor marks its proxy ARP and probe reply checks as not checked while a speaker sends no ARP/NDP probes', () => {
-  const { checks, findings } = runChecks(
+  const { checks, findings } = runDoctorChecks(
     buildSnapshot(HEALTHY, withSpeakerFinding('probesSkipped', 'probes are turned off')),
   )
   assert.deepEqual(findings, [])
@@ -349,7 +349,7 @@ test('doctor marks its proxy ARP and probe reply checks as not checked while a s
 })
 
 test('doctor recommends a CRD update and marks the ARP/NDP probe check as unknown if the API server prunes status fields', () => {
-  const { checks, findings } = runChecks(buildSnapshot(HEALTHY, withSpeakerFinding('CRDOutdated', '')))
+  const { checks, findings } = runDoctorChecks(buildSnapshot(HEALTHY, withSpeakerFinding('CRDOutdated', '')))
   assert.deepEqual(
     findings.map(({ code }) => code),
     ['crdOutdated'],

@@ -9,13 +9,13 @@ import { findSpeakersWithoutForwarding } from './conn-forwarding-status.ts'
 import { OTHER_LOAD_BALANCER_REASON } from './doctor-codes.ts'
 import type { Finding, Remediation } from './finding.ts'
 import { checkStrictArp } from './kube-proxy-strict-arp.ts'
-import { PROBES_SKIPPED } from './l2-probe-report.ts'
+import { L2_PROBES_SKIPPED_CODE } from './l2-probe-report.ts'
 import { lintAdvertisements } from './lint/advertisements.ts'
 import type { LintContext, LintRule } from './lint/lint-context.ts'
 import { lintNodeSelectors } from './lint/node-selectors.ts'
 import { lintPools } from './lint/pools.ts'
 import { CONDITION_TYPE_PREFIX, GOSSIP_BLOCKED_CODES, type SpeakerFindingCode } from './speaker-finding-codes.ts'
-import { hasOutdatedCrd, MAX_FINDING_NAMES, parseSpeakerFinding } from './speaker-findings.ts'
+import { hasOutdatedCrd, MAX_OBJECT_NAMES_PER_FINDING, parseSpeakerFinding } from './speaker-findings.ts'
 import { findNodesWithDeadSpeaker, getSpeakerNodeName } from './speaker-liveness.ts'
 import { buildServiceFinding, checkBgpSession, checkNodeStatus } from './status-findings.ts'
 import type { ClusterOverview, ServiceStatusRow } from './status-response.ts'
@@ -24,18 +24,22 @@ import type { ClusterOverview, ServiceStatusRow } from './status-response.ts'
  * Accessor for a value that was fetched for a cluster snapshot. It throws the request's OperationalError if the fetch
  * failed.
  */
-export type DeferredResult<T> = () => T
+export type FetchedValueOrThrow<T> = () => T
 
 /** Installation state that the doctor checks read from the API server. */
 export type InstallationState = Readonly<{
   /** Reason why Kubernetes cannot create speaker Pods, or null if a speaker Pod exists. */
-  speakerCreationError: DeferredResult<Readonly<{ reason: string; message: string; remediation?: Remediation }> | null>
+  speakerCreationError: FetchedValueOrThrow<Readonly<{
+    reason: string
+    message: string
+    remediation?: Remediation
+  }> | null>
   /** The kube-proxy configuration (YAML), or '' if it is not stored in the cluster. */
-  kubeProxy: DeferredResult<string>
+  kubeProxy: FetchedValueOrThrow<string>
   /** Remediations for obsolete resource kinds that earlier installations left behind. */
-  obsoleteKinds: DeferredResult<readonly Remediation[]>
+  obsoleteKinds: FetchedValueOrThrow<readonly Remediation[]>
   /** Error that the API server gets when it calls the admission webhooks, or null if the call succeeds. */
-  webhookError: DeferredResult<string | null>
+  webhookError: FetchedValueOrThrow<string | null>
 }>
 
 /** Point-in-time view of the cluster that is the input of all doctor checks. */
@@ -229,7 +233,7 @@ function createSpeakerCheck(
         const finding = parseSpeakerFinding(state, code)
         const unreachableNodes =
           finding?.cause === 'NoResponse' || finding?.cause === 'KeyMismatch' ? (finding.peerNodes ?? []) : []
-        const isComplete = unreachableNodes.length > 0 && unreachableNodes.length < MAX_FINDING_NAMES
+        const isComplete = unreachableNodes.length > 0 && unreachableNodes.length < MAX_OBJECT_NAMES_PER_FINDING
         // Unreachable speakers that are all known to be down are a symptom, not a separate cause.
         if (!finding || (isComplete && unreachableNodes.every((item) => dead.has(item)))) return []
         return { concerns: [`Node ${node}`], ...finding }
@@ -284,7 +288,7 @@ function qualifyIfUnprobed(title: string, weakerTitle: string): DoctorCheck['tit
     const dead = findNodesWithDeadSpeaker(overview.nodes)
     const { length } = (states ?? []).filter(
       (state) =>
-        findCondition(state, `${CONDITION_TYPE_PREFIX}${PROBES_SKIPPED}`)['status'] === 'True' &&
+        findCondition(state, `${CONDITION_TYPE_PREFIX}${L2_PROBES_SKIPPED_CODE}`)['status'] === 'True' &&
         !dead.has(getSpeakerNodeName(state)),
     )
     return length === 0

@@ -7,7 +7,7 @@ import type { L2AdvertisementSpec, LabelSelector } from '../model/resources.gene
 import type { Finding } from './finding.ts'
 import { type LintContext, listMetallbObjects } from './lint/lint-context.ts'
 import { excludeInfrastructureAddresses } from './lint/pool-overlaps.ts'
-import { shellQuote } from './object-patch.ts'
+import { quoteShellArgument } from './object-patch.ts'
 
 /** Converts configuration problems to findings with fix commands, omitting problems that need no action. */
 export function configProblemsToFindings(problems: Iterable<Problem>, context: LintContext): readonly Finding[] {
@@ -41,7 +41,7 @@ function buildFixCommand(problem: Problem, context: LintContext): string {
 
 function formatPatchCommand({ object: { kind, namespace, name } }: Problem, spec: object): string {
   const args = `-n ${namespace} patch ${kind.toLowerCase()} ${name}`
-  return `kubectl ${args} --type merge -p ${shellQuote(JSON.stringify({ spec }))}`
+  return `kubectl ${args} --type merge -p ${quoteShellArgument(JSON.stringify({ spec }))}`
 }
 
 function getNodeSelectors({ spec }: KubeObject): readonly LabelSelector[] {

@@ -8,17 +8,17 @@ import { getNestedString } from '../lib/unstructured.ts'
 /**
  * An address conflict: the external host that claims a Service address, and the node and interface that observed it.
  */
-export type ObservedConflict = Readonly<Record<'address' | 'mac' | 'interface' | 'node', string>>
+export type ObservedAddressConflict = Readonly<Record<'address' | 'mac' | 'interface' | 'node', string>>
 
 const ANNOTATION_PREFIX = 'metallb.io/conflict-'
 
 /** Returns the human-readable description of a Layer 2 address conflict. */
-export function formatConflict({ address, mac, interface: link, node }: ObservedConflict): string {
+export function formatAddressConflict({ address, mac, interface: link, node }: ObservedAddressConflict): string {
   return `host ${mac} on interface ${link} of node "${node}" claims the address ${address} as well: take the address out of the pool, and give the Service another one`
 }
 
 /** Returns the annotations of an `AddressConflict` Event, such as `metallb.io/conflict-mac`. */
-export function buildConflictAnnotations(conflict: ObservedConflict): Readonly<Record<string, string>> {
+export function buildConflictAnnotations(conflict: ObservedAddressConflict): Readonly<Record<string, string>> {
   return Object.fromEntries(Object.entries(conflict).map(([field, value]) => [`${ANNOTATION_PREFIX}${field}`, value]))
 }
 
@@ -26,8 +26,8 @@ export function buildConflictAnnotations(conflict: ObservedConflict): Readonly<R
  * Parses an address conflict from the annotations of an untrusted Event. Returns null if an annotation is missing or
  * invalid.
  */
-export function parseConflictEvent(event: unknown): ObservedConflict | null {
-  const read = (field: keyof ObservedConflict, pattern: RegExp) =>
+export function parseConflictEvent(event: unknown): ObservedAddressConflict | null {
+  const read = (field: keyof ObservedAddressConflict, pattern: RegExp) =>
     pattern.exec(getNestedString(event, 'metadata', 'annotations', `${ANNOTATION_PREFIX}${field}`))?.[0]
   const [address, mac] = [read('address', /^[\da-f.:]{2,45}$/), read('mac', /^[\da-f:]{17}$/)]
   const [link, node] = [read('interface', /^\S{1,15}$/), read('node', /^[\w.-]{1,253}$/)]

@@ -7,9 +7,9 @@ import { findCondition } from '../lib/kube-object.ts'
 import { getNestedField, getNestedString } from '../lib/unstructured.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { formatList } from '../model/message-format.ts'
-import { type AnnouncedService, MAX_FORWARDED_PORTS, type ServicePort } from '../model/service.ts'
+import { MAX_CONNECTION_FORWARDING_PORTS, type ServicePort, type SpeakerCachedService } from '../model/service.ts'
 import type { ClusterState } from '../plan/cluster-state.ts'
-import { findServiceAdvertisements, MAX_FORWARDING_NODES } from '../plan/conn-forwarding.ts'
+import { findServiceAdvertisements, MAX_NODES_PER_FORWARDED_PACKET } from '../plan/conn-forwarding.ts'
 import { resolveAssignedAddresses } from '../plan/eligibility.ts'
 import type { ExplainFact } from './explain-response.ts'
 import type { Finding } from './finding.ts'
@@ -79,7 +79,7 @@ type ForwardingContext = Readonly<{
  * and where it does not. Returns an empty list if no advertisement selects the Service.
  */
 export function explainConnectionForwarding(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   { endpoints, clusterState, summary }: ForwardingContext,
 ): readonly ExplainFact[] {
   const assigned = resolveAssignedAddresses(service, clusterState.model)
@@ -109,7 +109,7 @@ export function explainConnectionForwarding(
   const { tcp = [], others = [] } = Object.groupBy(service.ports, (item) =>
     item.protocol === 'TCP' ? 'tcp' : 'others',
   )
-  const excessPorts = tcp.slice(MAX_FORWARDED_PORTS)
+  const excessPorts = tcp.slice(MAX_CONNECTION_FORWARDING_PORTS)
   const isForwarded =
     tcp.length > 0 && addresses.some(({ nodesWithoutFamily }) => nodesWithoutFamily.length < forwardingNodes.length)
   return [
@@ -125,7 +125,7 @@ export function explainConnectionForwarding(
     ...(excessPorts.length > 0
       ? [
           buildInfoFact(
-            `not preserved on ${formatPorts(excessPorts)}: only the first ${MAX_FORWARDED_PORTS} TCP ports of a Service are forwarded`,
+            `not preserved on ${formatPorts(excessPorts)}: only the first ${MAX_CONNECTION_FORWARDING_PORTS} TCP ports of a Service are forwarded`,
           ),
         ]
       : []),
@@ -141,9 +141,9 @@ function formatPorts(ports: readonly ServicePort[]): string {
  * `routes` is the number of nodes that may announce the Service over BGP, or null for Layer 2 only.
  */
 function describeForwarding(routes: number | null): ExplainFact {
-  if (routes !== null && routes > MAX_FORWARDING_NODES) {
+  if (routes !== null && routes > MAX_NODES_PER_FORWARDED_PACKET) {
     return buildInfoFact(
-      `preserved only in part: ${routes} nodes announce, and a packet is tried on ${MAX_FORWARDING_NODES}`,
+      `preserved only in part: ${routes} nodes announce, and a packet is tried on ${MAX_NODES_PER_FORWARDED_PACKET}`,
     )
   }
   const targets = routes === null ? 'the former owners of the address' : 'the other announcing nodes'

@@ -18,7 +18,7 @@ export type Remediation = Readonly<{
  * The causes that a speaker can report for other speakers being unreachable, as values of
  * `ConfigurationState.status.findings[].cause`.
  */
-export const UNREACHABLE_CAUSES = ['NoResponse', 'KeyMismatch', 'UDPBlocked'] as const
+export const SPEAKER_UNREACHABLE_CAUSES = ['NoResponse', 'KeyMismatch', 'UDPBlocked'] as const
 
 /** A problem that a diagnostic check detected, with its severity, affected objects and remediation. */
 export type Finding = Diagnostic &
@@ -34,11 +34,11 @@ export type Finding = Diagnostic &
     /** The other speakers that the finding refers to, by node name, or by IP address if no Node has that address. */
     peerNodes?: readonly string[]
     /** Why the other speakers that this finding names in `peerNodes` are unreachable. */
-    cause?: (typeof UNREACHABLE_CAUSES)[number]
+    cause?: (typeof SPEAKER_UNREACHABLE_CAUSES)[number]
   }>
 
 /** Returns the names of the objects of the given kind that a finding affects. */
-export function getAffectedNames({ concerns = [] }: Finding, kind: string): readonly string[] {
+export function getAffectedObjectNames({ concerns = [] }: Finding, kind: string): readonly string[] {
   return concerns.flatMap((item) => (item.startsWith(`${kind} `) ? item.slice(kind.length + 1) : []))
 }
 
@@ -47,13 +47,13 @@ export function getAffectedNames({ concerns = [] }: Finding, kind: string): read
  * result may be ''.
  */
 export function formatFindingSubject(finding: Finding): string {
-  const services = getAffectedNames(finding, 'Service')
+  const services = getAffectedObjectNames(finding, 'Service')
   const others = (finding.concerns ?? []).filter(
     (item) => !/^(?:Service|Node) /.test(item) && !finding.message.startsWith(item),
   )
   const count = services.length > 1 ? `${services.length} Services: ` : ''
   const parts = [
-    formatNameList(getAffectedNames(finding, 'Node')),
+    formatNameList(getAffectedObjectNames(finding, 'Node')),
     formatNameList(others),
     count + formatNameList(services),
   ]

@@ -12,11 +12,11 @@ import type { KubeObject } from '../lib/kube-object.ts'
 import { getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
 import {
   ANNOTATION_PREFIX,
-  type AnnotationName,
   findUnknownAnnotations,
   getAnnotation,
   hasAnnotation,
   LEGACY_ANNOTATION_PREFIX,
+  type ServiceAnnotationName,
   suggestAnnotation,
 } from '../model/annotations.ts'
 import type { ConfigModel } from '../model/config-model.ts'
@@ -109,7 +109,7 @@ type Annotations = Readonly<Record<string, string | null>>
  * Builds a patch that removes an annotation under both its current and its legacy prefix, because the legacy key
  * applies when the current one is absent.
  */
-function buildAnnotationRemoval({ annotations }: Service, name: AnnotationName): Annotations {
+function buildAnnotationRemoval({ annotations }: Service, name: ServiceAnnotationName): Annotations {
   const keys = [ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX]
     .map((prefix) => prefix + name)
     .filter((key) => Object.hasOwn(annotations, key))

@@ -3,7 +3,7 @@
  * Writes and reads the results of a speaker's Layer 2 probes: `status.l2Probe` of its ConfigurationState, and the conditions
  * `metallb.io/proxyArp` and `metallb.io/probesSkipped`.
  */
-import { groupNames, parseNameGroups, sanitizeMessage } from '../lib/group-names-by-value.ts'
+import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { findCondition } from '../lib/kube-object.ts'
 import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
 import type { Finding } from './finding.ts'
@@ -47,7 +47,7 @@ export type L2ProbeReport = Readonly<{
 export type L2ProbeResult = Readonly<{ result: 'OK' | 'Unverified'; node: string }>
 
 /** Code of the condition that a speaker sets while it skips the ARP/NDP probes for some of its Layer 2 addresses. */
-export const PROBES_SKIPPED = 'probesSkipped'
+export const L2_PROBES_SKIPPED_CODE = 'probesSkipped'
 /**
  * Size limits, per failure code, of the list of failed ARP/NDP probes that a speaker reports in
  * `status.l2Probe.failures`.
@@ -63,7 +63,7 @@ const MAX_MESSAGE_LENGTH = 500
 export function buildL2ProbeFindings({ proxyArpMessage, skipped = '' }: L2ProbeReport): readonly Finding[] {
   const all = [
     { code: 'proxyArp', severity: SPEAKER_FINDING_SEVERITIES.proxyArp, message: proxyArpMessage },
-    { code: PROBES_SKIPPED, severity: 'warning', message: skipped },
+    { code: L2_PROBES_SKIPPED_CODE, severity: 'warning', message: skipped },
   ] as const
   return all.flatMap((item) => (item.message === '' ? [] : [{ ...item, fix: '' }]))
 }
@@ -84,12 +84,12 @@ export function buildL2ProbeStatus({ progress, failures, checked }: L2ProbeRepor
     )
     return groups.map(([text, all]) => ({
       code,
-      message: sanitizeMessage(text.slice(0, MAX_MESSAGE_LENGTH)),
+      message: sanitizeStatusMessage(text.slice(0, MAX_MESSAGE_LENGTH)),
       addresses: all.map(([ip]) => ip),
     }))
   })
   const { ok, failed, pending, unverified } = progress
-  return { ok, failed, pending, unverified, failures: failureGroups, results: groupNames(checked, 'addresses') }
+  return { ok, failed, pending, unverified, failures: failureGroups, results: groupNamesByValue(checked, 'addresses') }
 }
 
 /**
@@ -138,7 +138,7 @@ function parseFailures(failures: readonly unknown[]): ReadonlyMap<string, L2Prob
   return parseNameGroups(failures.slice(0, MAX_FAILURE_GROUPS * PROBE_FAILURE_CODES.length), 'addresses', (group) => {
     const code = PROBE_FAILURE_CODES.find((item) => item === getNestedString(group, 'code'))
     return code
-      ? { code, message: sanitizeMessage(getNestedString(group, 'message').slice(0, MAX_MESSAGE_LENGTH)) }
+      ? { code, message: sanitizeStatusMessage(getNestedString(group, 'message').slice(0, MAX_MESSAGE_LENGTH)) }
       : null
   })
 }

@@ -3,14 +3,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildService } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
-import { FLEET_PERMITS_ANNOTATION } from '../model/fleet-annotations.ts'
+import { FLEET_PERMIT_REQUIRED_ANNOTATION } from '../model/fleet-annotations.ts'
 import {
-  buildNotAnnounced,
+  buildNotAnnouncedStatus,
   expandNotAnnouncedEntry,
-  parseNotAnnounced,
+  parseNotAnnouncedStatus,
   toNotAnnouncedEntry,
 } from './not-announced-report.ts'
-import { buildRemediation } from './remediation-hints.ts'
+import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
 
 const EXCLUDED = 'node.kubernetes.io/exclude-from-external-load-balancers-'
 
@@ -24,23 +24,23 @@ const COMMANDS = [
 for (const { entry, command } of COMMANDS) {
   test(`the suggested command for an unannounced Service is built only from a validated reason and node: ${JSON.stringify(entry)}`, () => {
     const result = expandNotAnnouncedEntry(
-      parseNotAnnounced([{ ...entry, services: ['a/b'] }]).get('a/b'),
+      parseNotAnnouncedStatus([{ ...entry, services: ['a/b'] }]).get('a/b'),
       buildService(),
     )
-    assert.equal(result && buildRemediation(result).fix, command)
+    assert.equal(result && buildNotAnnouncedRemediation(result).fix, command)
   })
 }
 
 test("expandNotAnnouncedEntry fills in the placeholders of a speaker's reason for not announcing a Service", () => {
   const web = buildService()
   const result = { reason: 'nodeLeaving', message: `a leaves, so ${web.key} is not announced`, nodes: ['a'] } as const
-  const list = buildNotAnnounced(new Map([[web.key, toNotAnnouncedEntry(result, web)]]))
+  const list = buildNotAnnouncedStatus(new Map([[web.key, toNotAnnouncedEntry(result, web)]]))
   assert.equal(list[0]?.['message'], 'a leaves, so <service> is not announced')
-  assert.deepEqual(expandNotAnnouncedEntry(parseNotAnnounced(list).get(web.key), web), result)
+  assert.deepEqual(expandNotAnnouncedEntry(parseNotAnnouncedStatus(list).get(web.key), web), result)
 })
 
 test("a speaker's clusterWithdrawn reason is ignored unless the Service is single-active, so that a speaker cannot hide an outage", () => {
-  const services = [buildService(), buildService({ annotations: { [FLEET_PERMITS_ANNOTATION]: 'x' } })]
+  const services = [buildService(), buildService({ annotations: { [FLEET_PERMIT_REQUIRED_ANNOTATION]: 'x' } })]
   const reasons = services.map(
     (item) => expandNotAnnouncedEntry({ reason: 'clusterWithdrawn', message: 'others serve it' }, item)?.reason,
   )

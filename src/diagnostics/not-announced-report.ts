@@ -3,10 +3,10 @@
  * Writes and reads `ConfigurationState.status.notAnnounced`, in which a speaker reports why no node announces a Service.
  * The message has the placeholders `<service>` and `<address>`, so that thousands of Services can share one entry.
  */
-import { groupNames, parseNameGroups, sanitizeMessage } from '../lib/group-names-by-value.ts'
+import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
-import { needsPermit } from '../model/fleet-annotations.ts'
-import type { AnnouncedService } from '../model/service.ts'
+import { needsAnnouncePermit } from '../model/fleet-annotations.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
 import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/not-announced.ts'
 import { SKIP_REASONS } from '../plan/skip-reason.ts'
 
@@ -21,7 +21,7 @@ const SPEAKER_REASONS = [...SKIP_REASONS, 'noSpeakerOnEligibleNodes'] as const
  */
 const NODE_NAME = /^\w[\w.-]{0,252}$/
 
-type ServiceIdentity = Pick<AnnouncedService, 'key' | 'ingress'>
+type ServiceIdentity = Pick<SpeakerCachedService, 'key' | 'ingress'>
 
 /**
  * The reason why Services are not announced, as in an entry of a speaker's `status.notAnnounced` but without the list
@@ -38,22 +38,24 @@ export function toNotAnnouncedEntry(
   service: ServiceIdentity,
 ): NotAnnouncedEntry {
   const template = message.replaceAll(service.key, '<service>').replaceAll(getFirstAddress(service), '<address>')
-  return { reason, message: sanitizeMessage(template), ...(node !== undefined && { node }) }
+  return { reason, message: sanitizeStatusMessage(template), ...(node !== undefined && { node }) }
 }
 
 /** Builds `status.notAnnounced` from entries keyed by Service, grouping Services with identical entries. */
-export function buildNotAnnounced(entries: ReadonlyMap<string, NotAnnouncedEntry>): readonly UnstructuredObject[] {
-  return groupNames(entries, 'services')
+export function buildNotAnnouncedStatus(
+  entries: ReadonlyMap<string, NotAnnouncedEntry>,
+): readonly UnstructuredObject[] {
+  return groupNamesByValue(entries, 'services')
 }
 
 /**
  * Parses a speaker's untrusted `status.notAnnounced` into the reason why each Service is not announced. Skips reasons
  * that speakers are not allowed to report.
  */
-export function parseNotAnnounced(groups: readonly unknown[]): ReadonlyMap<string, NotAnnouncedEntry> {
+export function parseNotAnnouncedStatus(groups: readonly unknown[]): ReadonlyMap<string, NotAnnouncedEntry> {
   return parseNameGroups(groups, 'services', (group) => {
     const reason = SPEAKER_REASONS.find((item) => item === getNestedString(group, 'reason'))
-    const [message, node] = [sanitizeMessage(getNestedString(group, 'message')), getNestedString(group, 'node')]
+    const [message, node] = [sanitizeStatusMessage(getNestedString(group, 'message')), getNestedString(group, 'node')]
     return reason ? { reason, message, ...(NODE_NAME.test(node) && { node }) } : null
   })
 }
@@ -64,9 +66,9 @@ export function parseNotAnnounced(groups: readonly unknown[]): ReadonlyMap<strin
  */
 export function expandNotAnnouncedEntry(
   entry: NotAnnouncedEntry | undefined,
-  service: AnnouncedService,
+  service: SpeakerCachedService,
 ): NotAnnouncedStatus | null {
-  if (!entry || (isIntentionallyNotAnnounced(entry.reason) && !needsPermit(service))) return null
+  if (!entry || (isIntentionallyNotAnnounced(entry.reason) && !needsAnnouncePermit(service))) return null
   const { reason, node } = entry
   const values = { '<service>': service.key, '<address>': getFirstAddress(service) }
   const message = entry.message.replaceAll(

@@ -45,15 +45,15 @@ export function formatKubectlCommand(edit: ObjectEdit): string {
     const changes = metadataPatch && Object.keys(metadataPatch).length === 1 ? metadataPatch[field] : null
     if (!isRecord(changes)) continue
     const args = Object.entries(changes).map(([key, value]) =>
-      value === null ? `${key}-` : `${key}=${shellQuote(getNestedString(changes, key))}`,
+      value === null ? `${key}-` : `${key}=${quoteShellArgument(getNestedString(changes, key))}`,
     )
     return `kubectl ${verb}${namespaceFlag} ${resource} --overwrite ${args.join(' ')}`
   }
-  return `kubectl patch${namespaceFlag} ${resource} --type merge -p ${shellQuote(JSON.stringify(edit.patch))}`
+  return `kubectl patch${namespaceFlag} ${resource} --type merge -p ${quoteShellArgument(JSON.stringify(edit.patch))}`
 }
 
 /** Quotes an argument for a POSIX shell if it contains special characters. */
-export function shellQuote(word: string): string {
+export function quoteShellArgument(word: string): string {
   return /^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
 }
 

@@ -46,7 +46,7 @@ const FIX_COMMANDS: Readonly<Partial<Record<NotAnnouncedStatus['reason'], (node:
 /**
  * Returns the remediation for a Service that is not announced: the message with a hint appended, and the fix command.
  */
-export function buildRemediation({ reason, message, nodes }: NotAnnouncedStatus): Remediation {
+export function buildNotAnnouncedRemediation({ reason, message, nodes }: NotAnnouncedStatus): Remediation {
   const hint = HINTS[reason]
   return {
     message: hint === '' ? message : `${message}; ${hint}`,
@@ -59,7 +59,7 @@ export function buildRemediation({ reason, message, nodes }: NotAnnouncedStatus)
  * and logs.
  */
 export function appendRemediation(notAnnounced: NotAnnouncedStatus): NotAnnouncedStatus {
-  return { ...notAnnounced, message: formatRemediation(buildRemediation(notAnnounced)) }
+  return { ...notAnnounced, message: formatRemediation(buildNotAnnouncedRemediation(notAnnounced)) }
 }
 
 /**

@@ -2,7 +2,7 @@
 /** Runs the doctor checks and merges their results into one list of findings, deduplicated by root cause. */
 import { OperationalError } from '../lib/errors.ts'
 import { type ClusterSnapshot, DOCTOR_CHECKS, type DoctorCheck } from './checks.ts'
-import { type Finding, getAffectedNames } from './finding.ts'
+import { type Finding, getAffectedObjectNames } from './finding.ts'
 
 /**
  * Result of one doctor check. `findings` holds indexes into the response's list of findings. `unknown` is the reason
@@ -39,11 +39,14 @@ const NAME_PATTERN = /(?:the address |Service )?([\w.:/-]*\w)/g
  * Runs the doctor checks on a cluster snapshot and returns the deduplicated findings. A check that throws an
  * OperationalError is marked as unknown.
  */
-export function runChecks(snapshot: ClusterSnapshot, checks: readonly DoctorCheck[] = DOCTOR_CHECKS): DoctorResponse {
+export function runDoctorChecks(
+  snapshot: ClusterSnapshot,
+  checks: readonly DoctorCheck[] = DOCTOR_CHECKS,
+): DoctorResponse {
   const results = checks.map((check) => runCheck(check, snapshot))
   const all = results.flatMap(({ found }) => found)
   const causes = Map.groupBy(
-    all.filter((finding) => getAffectedNames(finding, 'Service').length === 0),
+    all.filter((finding) => getAffectedObjectNames(finding, 'Service').length === 0),
     ({ code }) => code,
   )
   const addresses = new Map(snapshot.overview.services.map((row) => [row.service, row.addresses]))
@@ -99,7 +102,7 @@ const MAX_CAUSES = 50
  */
 function attributeToRootCauses(finding: Finding, causes: ReadonlyMap<string, readonly Finding[]>): readonly Finding[] {
   const possible = causes.get(ROOT_CAUSE_CODES.get(finding.code) ?? '')
-  if (!possible || getAffectedNames(finding, 'Service').length === 0) return [finding]
+  if (!possible || getAffectedObjectNames(finding, 'Service').length === 0) return [finding]
   const mentioned = new Set(Array.from(finding.message.matchAll(NAME_PATTERN), ([, word]) => word))
   const named = possible
     .slice(0, MAX_CAUSES)
@@ -113,7 +116,7 @@ function attributeToRootCauses(finding: Finding, causes: ReadonlyMap<string, rea
  * the same cause can be merged.
  */
 function generalizeMessage(finding: Finding, addresses: ReadonlyMap<string, readonly string[]>): string {
-  const [service] = getAffectedNames(finding, 'Service')
+  const [service] = getAffectedObjectNames(finding, 'Service')
   if (service === undefined) return finding.message
   const general = finding.message.replaceAll(NAME_PATTERN, (text, word: string) => {
     return word === service ? 'the Service' : addresses.get(service)?.includes(word) ? 'its address' : text

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildConfigurationStateStatus } from '../daemon/config-status.ts'
 import type { Finding } from './finding.ts'
-import { buildFindingDetails, MAX_FINDING_NAMES, parseSpeakerFinding } from './speaker-findings.ts'
+import { buildSpeakerFindingsStatus, MAX_OBJECT_NAMES_PER_FINDING, parseSpeakerFinding } from './speaker-findings.ts'
 
 const buildStatus = (finding: Finding) =>
   buildConfigurationStateStatus({ type: 'valid', summary: '', findings: [finding], currentStatus: null, wallMs: 0 })
@@ -31,7 +31,7 @@ test("parseSpeakerFinding still reports a speaker's diagnostic finding whose det
 test("the details of a speaker's diagnostic finding stay within the size limits of the CRD", () => {
   const pools = Array.from({ length: 1000 }, (_, at) => `p${at}`)
   const huge = { ...WARNING, code: 'poolInsideNetwork', message: 'x'.repeat(5000), fix: 'y'.repeat(5000), pools }
-  assert.deepEqual(buildFindingDetails([huge]), [
-    { code: huge.code, message: 'x'.repeat(1000), pools: pools.slice(0, MAX_FINDING_NAMES) },
+  assert.deepEqual(buildSpeakerFindingsStatus([huge]), [
+    { code: huge.code, message: 'x'.repeat(1000), pools: pools.slice(0, MAX_OBJECT_NAMES_PER_FINDING) },
   ])
 })

@@ -3,14 +3,14 @@
  * Writes and reads the findings of a speaker. Each is a condition `metallb.io/<code>` of its ConfigurationState, whose message is
  * only for display. A finding that has a command or names other objects also has an entry in `status.findings`.
  */
-import { parseNames, sanitizeMessage } from '../lib/group-names-by-value.ts'
+import { parseObjectNameList, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
 import { CRD_OUTDATED_CONDITION, findCondition } from '../lib/kube-object.ts'
 import { getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
-import { type Finding, getAffectedNames, UNREACHABLE_CAUSES } from './finding.ts'
+import { type Finding, getAffectedObjectNames, SPEAKER_UNREACHABLE_CAUSES } from './finding.ts'
 import { CONDITION_TYPE_PREFIX, SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from './speaker-finding-codes.ts'
 
 /** Size limits of `status.findings` in the ConfigurationState CRD. */
-export const MAX_FINDING_NAMES = 256
+export const MAX_OBJECT_NAMES_PER_FINDING = 256
 const MAX_COMMAND_LENGTH = 1000
 /** Maximum number of affected Services that a speaker names in the message about a problem that it reports. */
 const MAX_AFFECTED_SERVICES = 3
@@ -26,18 +26,20 @@ const ALLOWED_COMMANDS: Readonly<Partial<Record<SpeakerFindingCode, RegExp>>> = 
 }
 
 /** Builds `ConfigurationState.status.findings`. Findings that consist only of a message get no entry. */
-export function buildFindingDetails(findings: readonly Finding[]): readonly UnstructuredObject[] {
+export function buildSpeakerFindingsStatus(findings: readonly Finding[]): readonly UnstructuredObject[] {
   return findings.flatMap((finding) => {
     const { code, message, fix, cause, pools = [], peerNodes = [] } = finding
-    const lists = Object.entries({ services: getAffectedNames(finding, 'Service'), pools, peerNodes })
+    const lists = Object.entries({ services: getAffectedObjectNames(finding, 'Service'), pools, peerNodes })
     const details = {
       ...(fix !== '' && fix.length <= MAX_COMMAND_LENGTH && { command: fix }),
       ...(cause && { cause }),
       ...Object.fromEntries(
-        lists.flatMap(([field, names]) => (names.length > 0 ? [[field, names.slice(0, MAX_FINDING_NAMES)]] : [])),
+        lists.flatMap(([field, names]) =>
+          names.length > 0 ? [[field, names.slice(0, MAX_OBJECT_NAMES_PER_FINDING)]] : [],
+        ),
       ),
     }
-    return Object.keys(details).length > 0 ? { code, message: sanitizeMessage(message), ...details } : []
+    return Object.keys(details).length > 0 ? { code, message: sanitizeStatusMessage(message), ...details } : []
   })
 }
 
@@ -49,14 +51,14 @@ export function parseSpeakerFinding(state: unknown, code: SpeakerFindingCode): F
   const condition = findCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
   if (condition['status'] !== 'True') return null
   const details = getNestedList(state, 'status', 'findings').find((entry) => getNestedString(entry, 'code') === code)
-  const readNames = (field: string) => parseNames(getNestedList(details, field), MAX_FINDING_NAMES)
+  const readNames = (field: string) => parseObjectNameList(getNestedList(details, field), MAX_OBJECT_NAMES_PER_FINDING)
   const [services, pools, peerNodes] = [readNames('services'), readNames('pools'), readNames('peerNodes')]
   const command = getNestedString(details, 'command')
-  const cause = UNREACHABLE_CAUSES.find((item) => item === getNestedString(details, 'cause'))
+  const cause = SPEAKER_UNREACHABLE_CAUSES.find((item) => item === getNestedString(details, 'cause'))
   return {
     code,
     severity: SPEAKER_FINDING_SEVERITIES[code],
-    message: sanitizeMessage(getNestedString(details ?? condition, 'message')),
+    message: sanitizeStatusMessage(getNestedString(details ?? condition, 'message')),
     fix: command.length <= MAX_COMMAND_LENGTH && ALLOWED_COMMANDS[code]?.test(command) ? command : '',
     ...(code === 'healthCheckNeverPassed' &&
       services.length > 0 && { concerns: services.slice(0, MAX_AFFECTED_SERVICES).map((key) => `Service ${key}`) }),

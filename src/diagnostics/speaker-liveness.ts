@@ -23,7 +23,7 @@ export function getSpeakerNodeName(state: unknown): string {
  * needs almost a minute. A speaker that itself reports unreachable peers is treated as alive, for example behind a
  * firewall.
  */
-export function markStaleSessions(
+export function markDeadSpeakerBgpSessionsUnknown(
   reported: readonly BgpSessionStatusRow[],
   nodes: readonly NodeStatusRow[],
   states: readonly unknown[],

@@ -287,7 +287,7 @@ const MAX_REMARKS = 8
 /**
  * Returns the deduplicated informational notes of the given Services, each prefixed with the Services it applies to.
  */
-export function formatServiceRemarks(rows: readonly ServiceStatusRow[]): readonly string[] {
+export function formatServiceNotes(rows: readonly ServiceStatusRow[]): readonly string[] {
   const all = rows.flatMap(({ service, remarks = [] }) => remarks.map((remark) => ({ service, remark })))
   const lines = Array.from(
     Map.groupBy(all, ({ remark }) => remark),
@@ -302,7 +302,7 @@ export function formatServiceRemarks(rows: readonly ServiceStatusRow[]): readonl
 }
 
 /** Reports whether a Service is in a state that requires user action. */
-export function isUnhealthy({ state }: Pick<ServiceStatusRow, 'state'>): boolean {
+export function isServiceUnhealthy({ state }: Pick<ServiceStatusRow, 'state'>): boolean {
   return ['Pending', 'AddressInUse', 'NotAnnounced', 'Conflict', 'RequestRejected'].includes(state)
 }
 
@@ -360,17 +360,17 @@ export type AddressConflictRow = Readonly<{
 }>
 
 /** Response of `/api/v1/moves`: which nodes started to announce which Services, newest first. */
-export type AddressMovesResponse = Readonly<{
+export type AnnouncerChangesResponse = Readonly<{
   at: string
   version: string
   /**
    * The moves of Service addresses between nodes within the API server's Event retention period, which is one hour by
    * default.
    */
-  moves: readonly AddressMoveRow[] | null
+  moves: readonly AnnouncerChangeRow[] | null
 }>
 
-export type AddressMoveRow = Readonly<{
+export type AnnouncerChangeRow = Readonly<{
   at: string
   service: string
   node: string

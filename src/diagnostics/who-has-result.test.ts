@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { explainWhoHasResult, parseWhoHasResult, type WhoHasResult } from './who-has-result.ts'
+import {
+  explainOnDemandL2ProbeResult,
+  type OnDemandL2ProbeResult,
+  parseOnDemandL2ProbeResult,
+} from './who-has-result.ts'
 
-const BASE_RESULT: WhoHasResult = { node: 'b', link: 'eth0', isOwner: false, nodes: [], externalHosts: [] }
+const BASE_RESULT: OnDemandL2ProbeResult = { node: 'b', link: 'eth0', isOwner: false, nodes: [], externalHosts: [] }
 const WEB = [{ announcers: [{ node: 'a', protocol: 'layer2' }] }] as const
 const MAC = '02:00:00:00:00:03'
 
 const CASES: Readonly<{
   name: string
-  overrides: Partial<WhoHasResult>
-  users: Parameters<typeof explainWhoHasResult>[1]
+  overrides: Partial<OnDemandL2ProbeResult>
+  users: Parameters<typeof explainOnDemandL2ProbeResult>[1]
   expected: string
 }>[] = [
   { name: 'accepts a reply from the owner', overrides: { nodes: ['a'] }, users: WEB, expected: 'true a answers' },
@@ -54,16 +58,16 @@ const CASES: Readonly<{
   },
 ]
 for (const { name, overrides, users, expected } of CASES) {
-  test(`when explaining which hosts replied to an ARP/NDP probe for an address, explainWhoHasResult ${name}`, () => {
-    const last = explainWhoHasResult({ ...BASE_RESULT, ...overrides }, users).facts.at(-1)
+  test(`when explaining which hosts replied to an ARP/NDP probe for an address, explainOnDemandL2ProbeResult ${name}`, () => {
+    const last = explainOnDemandL2ProbeResult({ ...BASE_RESULT, ...overrides }, users).facts.at(-1)
     assert.equal(`${last?.ok} ${last?.subject} ${last?.text}`, expected)
   })
 }
 
 test('the parser of "who has this address" probe results keeps only valid names and rejects malformed output', () => {
-  assert.deepEqual(parseWhoHasResult(JSON.stringify({ ...BASE_RESULT, nodes: ['a', 'run this', 7] })), {
+  assert.deepEqual(parseOnDemandL2ProbeResult(JSON.stringify({ ...BASE_RESULT, nodes: ['a', 'run this', 7] })), {
     ...BASE_RESULT,
     nodes: ['a'],
   })
-  for (const text of ['', 'null', '{"node":"\\u001b[2J"}']) assert.equal(parseWhoHasResult(text), null)
+  for (const text of ['', 'null', '{"node":"\\u001b[2J"}']) assert.equal(parseOnDemandL2ProbeResult(text), null)
 })

@@ -7,7 +7,7 @@ import { getNestedField, getNestedList, getNestedString } from '../lib/unstructu
 import type { ExplainFact, ExplainStep } from './explain-response.ts'
 import type { ServiceStatusRow } from './status-response.ts'
 
-export type WhoHasResult = Readonly<{
+export type OnDemandL2ProbeResult = Readonly<{
   /**
    * The node that sent the ARP/NDP probe, and its interface. `link` is '' if the node has no interface in the address's
    * subnet.
@@ -33,7 +33,7 @@ const MAX_RESPONDERS = 8
  * Parses the JSON output of `metallb who-has`, which may come from a compromised speaker. Returns null if it is
  * invalid.
  */
-export function parseWhoHasResult(json: string): WhoHasResult | null {
+export function parseOnDemandL2ProbeResult(json: string): OnDemandL2ProbeResult | null {
   let parsed: unknown
   try {
     parsed = JSON.parse(json)
@@ -55,8 +55,8 @@ export function parseWhoHasResult(json: string): WhoHasResult | null {
  * Builds the `explain address` step that lists the hosts that replied to an ARP/NDP probe. `users` are the Services
  * that have the address.
  */
-export function explainWhoHasResult(
-  result: WhoHasResult,
+export function explainOnDemandL2ProbeResult(
+  result: OnDemandL2ProbeResult,
   users: readonly Pick<ServiceStatusRow, 'announcers'>[],
 ): ExplainStep {
   const { node, link, isOwner, nodes, externalHosts } = result

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements what all subcommands of `metallb` share: `--help` and the handling of invalid arguments. */
 import { OperationalError } from '../lib/errors.ts'
-import { writeEscaped } from '../lib/terminal-escape.ts'
+import { writeTerminalSafeOutput } from '../lib/terminal-escape.ts'
 import type { Flag } from './flag-types.ts'
 import { type FlagSet, type ParsedArguments, parseFlags } from './parse.ts'
 
@@ -38,7 +38,7 @@ export function defineCommand<F extends FlagSet>(spec: CommandSpec<F>): CliComma
   const { description, argsUsage = '', flags, run } = spec
   const start = async (name: string, args: readonly string[]): Promise<void> => {
     if (args.some(isHelpFlag)) {
-      writeEscaped(formatHelp(name, spec))
+      writeTerminalSafeOutput(formatHelp(name, spec))
       return
     }
     try {
@@ -47,7 +47,7 @@ export function defineCommand<F extends FlagSet>(spec: CommandSpec<F>): CliComma
       if (!(error instanceof OperationalError)) throw error
       const isFlagError = error.kind.code === 'badFlag'
       const hint = isFlagError ? `(run metallb ${name} --help for usage)\n` : ''
-      writeEscaped(`metallb ${name}: ${error.message}\n${hint}`, process.stderr)
+      writeTerminalSafeOutput(`metallb ${name}: ${error.message}\n${hint}`, process.stderr)
       process.exitCode = isFlagError || spec.argsUsage !== undefined ? EXIT_USAGE : EXIT_FAILURE
     }
   }

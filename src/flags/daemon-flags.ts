@@ -13,8 +13,8 @@ import {
   defineIntegerFlag,
   defineListenAddressFlag,
   defineListenPortFlag,
-  defineNamedAddressListFlag,
-  defineNamedNetworkListFlag,
+  defineNameCidrPairListFlag,
+  defineNameIpPairListFlag,
   defineOptionalAddressFlag,
   defineOptionalBooleanFlag,
   defineOptionalDurationFlag,
@@ -289,12 +289,12 @@ export const FLEET_FLAGS = {
     help: 'IP address of this Pod; speakers request permits to announce strict GlobalServices on its UDP port 7948',
     env: 'METALLB_POD_IP',
   }),
-  'cluster-networks': defineNamedNetworkListFlag({
+  'cluster-networks': defineNameCidrPairListFlag({
     help: 'networks allowed for the Service addresses of other clusters, such as b=198.51.100.0/24; default: all except the networks of this cluster',
     defaultValue: [],
     env: 'METALLB_CLUSTER_NETWORKS',
   }),
-  'cluster-node-networks': defineNamedNetworkListFlag({
+  'cluster-node-networks': defineNameCidrPairListFlag({
     help: 'node networks of other clusters, which health checks may also target, such as b=10.2.0.0/16',
     defaultValue: [],
     env: 'METALLB_CLUSTER_NODE_NETWORKS',
@@ -303,7 +303,7 @@ export const FLEET_FLAGS = {
     help: 'comma-separated DNS zones that the PowerDNS Pods serve, such as lb.example.com; default: none',
     defaultValue: [],
   }),
-  'dns-name-servers': defineNamedAddressListFlag({
+  'dns-name-servers': defineNameIpPairListFlag({
     help: 'addresses of the DNS servers of all clusters, such as a=192.0.2.53,b=198.51.100.53',
     defaultValue: [],
   }),

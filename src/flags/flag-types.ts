@@ -255,21 +255,19 @@ function parseDomainList(value: string): readonly string[] | undefined {
 
 /** A command-line flag value with a name, parsed from `NAME=VALUE`. */
 type Named<T> = Readonly<{ name: string; value: T }>
-export type NamedAddress = Named<Ip>
-export type NamedNetwork = Named<Cidr>
+export type NameIpPair = Named<Ip>
+export type NameCidrPair = Named<Cidr>
 
 /** Defines a flag that accepts comma-separated `NAME=IP` pairs. A name may have several addresses. */
-export function defineNamedAddressListFlag(
-  options: FlagOptions<readonly NamedAddress[]>,
-): Flag<readonly NamedAddress[]> {
+export function defineNameIpPairListFlag(options: FlagOptions<readonly NameIpPair[]>): Flag<readonly NameIpPair[]> {
   const expected = 'NAME=IP pairs, such as a=192.0.2.53,b=198.51.100.53'
   return { ...options, parse: (value) => parseNamedList(value, parseIp), expected, isBoolean: false }
 }
 
 /** Defines a flag that accepts comma-separated `NAME=CIDR` pairs. A name may have several prefixes. */
-export function defineNamedNetworkListFlag(
-  options: FlagOptions<readonly NamedNetwork[]>,
-): Flag<readonly NamedNetwork[]> {
+export function defineNameCidrPairListFlag(
+  options: FlagOptions<readonly NameCidrPair[]>,
+): Flag<readonly NameCidrPair[]> {
   const expected = 'NAME=CIDR pairs, such as b=198.51.100.0/24,b=2001:db8::/32'
   return { ...options, parse: (value) => parseNamedList(value, parseCidr), expected, isBoolean: false }
 }

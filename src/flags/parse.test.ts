@@ -12,8 +12,8 @@ import {
   defineIntegerFlag,
   defineListenAddressFlag,
   defineListenPortFlag,
-  defineNamedAddressListFlag,
-  defineNamedNetworkListFlag,
+  defineNameCidrPairListFlag,
+  defineNameIpPairListFlag,
   defineOptionalBooleanFlag,
   defineRemoteEndpointFlag,
   defineStringFlag,
@@ -397,7 +397,7 @@ test('a domain list flag normalizes case and trailing dots and rejects invalid d
 })
 
 test('a command-line flag that maps names to addresses allows several addresses per name and rejects malformed pairs', () => {
-  const { parse } = defineNamedAddressListFlag({ help: '', defaultValue: [] })
+  const { parse } = defineNameIpPairListFlag({ help: '', defaultValue: [] })
   const formatted = parse('a=192.0.2.53, b=198.51.100.53,a=2001:db8::53')?.map(
     ({ name, value }) => `${name} ${formatIp(value)}`,
   )
@@ -406,7 +406,7 @@ test('a command-line flag that maps names to addresses allows several addresses 
 })
 
 test('a named network list flag parses NAME=CIDR pairs and rejects a bare address', () => {
-  const { parse } = defineNamedNetworkListFlag({ help: '', defaultValue: [] })
+  const { parse } = defineNameCidrPairListFlag({ help: '', defaultValue: [] })
   const formatted = parse('b=198.51.100.0/24,b=2001:db8::/32')?.map(({ name, value }) => `${name} ${formatCidr(value)}`)
   assert.deepEqual(formatted, ['b 198.51.100.0/24', 'b 2001:db8::/32'])
   assert.equal(parse('b=198.51.100.1'), undefined)

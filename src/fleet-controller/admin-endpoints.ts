@@ -15,7 +15,7 @@ import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { VERSION } from '../lib/version.ts'
 import { formatIp } from '../net/ip.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
-import type { FlightRecorder } from '../server/flight-recorder.ts'
+import type { RecentLogBuffer } from '../server/flight-recorder.ts'
 import type { LocalClusterCache } from './local-cluster-cache.ts'
 import type { WitnessProbe } from './probing/witness-probe.ts'
 import type { GlobalServiceReconciler } from './reconciler.ts'
@@ -38,7 +38,7 @@ export type FleetAdminSources = Readonly<{
   fleet: GlobalServiceReconciler
   /** DNS configuration, or null if the clusters have no DNS servers. */
   dns: FleetDnsConfig | null
-  history: FlightRecorder
+  history: RecentLogBuffer
 }>
 
 /**

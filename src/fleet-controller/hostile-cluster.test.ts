@@ -13,7 +13,7 @@ import {
   SIM_DNS_ZONE,
   SimFleet,
 } from '../../test/framework/fake/fleet-controllers.ts'
-import { MAX_REMOTE_LABELS } from '../fleet/dns-zone-builder.ts'
+import { MAX_REMOTE_HOSTNAME_DNS_LABELS } from '../fleet/dns-zone-builder.ts'
 import { parseProbeAddressIp } from '../fleet/member-status.ts'
 import { createLog } from '../lib/log.ts'
 import { formatIp } from '../net/ip.ts'
@@ -249,7 +249,7 @@ test('the fleet controller limits the number of DNS record sets that deeply nest
   }
   await fleet.settle()
   const { length } = fleet.get('a').records
-  assert.ok(length > 1000 && length <= 2 * MAX_REMOTE_LABELS + 2, `${length} record sets`)
+  assert.ok(length > 1000 && length <= 2 * MAX_REMOTE_HOSTNAME_DNS_LABELS + 2, `${length} record sets`)
 })
 
 const listDeepHostnames = (index: number) =>
@@ -261,7 +261,7 @@ test("the fleet controller does not let a remote wildcard hostname match another
   const members = [{ cluster: 'evil', health: 'Up', addresses: [ALLOWED] }]
   const many = Array.from({ length: 99 }, (_, index) => `number-${index}.${SIM_DNS_ZONE}`)
   for (const { floods, others } of [
-    { floods: Math.ceil(MAX_REMOTE_LABELS / 800), others: [] },
+    { floods: Math.ceil(MAX_REMOTE_HOSTNAME_DNS_LABELS / 800), others: [] },
     { floods: 0, others: many },
   ] as const) {
     const fleet = await start()

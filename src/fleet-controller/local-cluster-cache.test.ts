@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../test/framework/fake/clock.ts'
 import { ScriptedKubeApi } from '../../test/framework/fake/scripted-api.ts'
-import type { KubeObject, ObjectEvent } from '../lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
 import { LocalClusterCache } from './local-cluster-cache.ts'
 
@@ -22,8 +22,8 @@ function buildObject(kind: string, name = 'demo', fields: object = {}, annotatio
   const labels = kind === 'EndpointSlice' ? { 'kubernetes.io/service-name': 'demo' } : {}
   return { apiVersion: 'v1', kind, metadata: { name, namespace: 'default', labels, annotations }, ...fields }
 }
-const buildAppliedEvent = (one: KubeObject): ObjectEvent => ({ type: 'applied', object: one })
-const buildDeletedEvent = (one: KubeObject): ObjectEvent => ({ type: 'deleted', object: one })
+const buildAppliedEvent = (one: KubeObject): ObjectWatchEvent => ({ type: 'applied', object: one })
+const buildDeletedEvent = (one: KubeObject): ObjectWatchEvent => ({ type: 'deleted', object: one })
 const buildSlice = (name: string, endpoints: number) => {
   const endpoint = { nodeName: 'n1', conditions: { ready: true }, addresses: [''] }
   return buildObject('EndpointSlice', name, { endpoints: Array.from({ length: endpoints }, () => endpoint) })

@@ -5,15 +5,15 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { GlobalService } from '../fleet/global-service.ts'
-import { buildLocalMember, countServingEndpoints } from '../fleet/local-member.ts'
-import type { LocalMember, MemberProblem } from '../fleet/member-problems.ts'
+import { buildLocalServiceSummary, countServingEndpoints } from '../fleet/local-member.ts'
+import type { LocalServiceSummary, MemberProblem } from '../fleet/member-problems.ts'
 import { extractLocalNetworks, findProtectedNetworks, type ProtectedNetwork } from '../fleet/protected-networks.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { type ApiResource, buildResourcePath, ENDPOINT_SLICES, SERVICES } from '../kube/resource.ts'
 import { ObjectTrimmer } from '../kube/transform.ts'
-import { setBounded } from '../lib/bounded-map.ts'
+import { setEvictingOldest } from '../lib/bounded-map.ts'
 import type { Clock } from '../lib/clock.ts'
-import { getObjectKey, type KubeObject, type ObjectEvent } from '../lib/kube-object.ts'
+import { getObjectKey, type KubeObject, type ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import { getNestedList } from '../lib/unstructured.ts'
 import { WorkQueue } from '../lib/workqueue.ts'
@@ -21,7 +21,7 @@ import { type Endpoint, parseEndpointSlice } from '../model/endpoint-slice.ts'
 import { isFleetManaged } from '../model/fleet-annotations.ts'
 import { parseNode } from '../model/node.ts'
 import { formatIp, type Ip } from '../net/ip.ts'
-import { BgpSessionStateCache } from './quorum/bgp-session-cache.ts'
+import { BgpSessionTimerCache } from './quorum/bgp-session-cache.ts'
 
 export type LocalClusterCacheOptions = Readonly<{
   api: KubeApi
@@ -65,7 +65,7 @@ export class LocalClusterCache {
    * point to. The lookup is expensive with thousands of Nodes.
    */
   readonly #networksByIp = new Map<string, readonly ProtectedNetwork[]>()
-  readonly #sessions = new BgpSessionStateCache()
+  readonly #sessions = new BgpSessionTimerCache()
   readonly #queue: WorkQueue
   /** Keys of the objects that changed during a fetch, keyed by the GlobalService whose Service is being fetched. */
   readonly #changedDuringFetch = new Map<string, Set<string>>()
@@ -103,7 +103,7 @@ export class LocalClusterCache {
   findProtectedNetworks(ip: Ip): readonly ProtectedNetwork[] {
     const key = formatIp(ip)
     const value = this.#networksByIp.get(key) ?? findProtectedNetworks(ip, [...this.#networks.values()].flat())
-    setBounded(this.#networksByIp, { key, value, maxSize: MAX_CACHED_LOOKUPS })
+    setEvictingOldest(this.#networksByIp, { key, value, maxSize: MAX_CACHED_LOOKUPS })
     return value
   }
 
@@ -111,10 +111,10 @@ export class LocalClusterCache {
   getMember(
     key: string,
     global: Pick<GlobalService, 'address' | 'healthCheck' | 'isStrict'>,
-  ): Readonly<{ member: LocalMember | null; endpoints: number }> {
+  ): Readonly<{ member: LocalServiceSummary | null; endpoints: number }> {
     const endpoints = [...(this.#endpoints.get(key)?.values() ?? [])].flat()
     const input = { service: this.getService(key), endpoints, nodes: this.#nodes, global }
-    return { member: buildLocalMember(input), endpoints: countServingEndpoints(endpoints) }
+    return { member: buildLocalServiceSummary(input), endpoints: countServingEndpoints(endpoints) }
   }
 
   /**
@@ -127,7 +127,7 @@ export class LocalClusterCache {
   }
 
   /** Applies a batch of watch events to the cache. `isInitial` is true for the initial list. */
-  applyEvents(events: readonly ObjectEvent[], isInitial: boolean): void {
+  applyEvents(events: readonly ObjectWatchEvent[], isInitial: boolean): void {
     // GlobalServices come first, because they determine which other objects are cached.
     for (const event of events) if (event.object.kind === 'GlobalService') this.#applyGlobalService(event, isInitial)
     for (const event of events) this.#applyOtherKind(event)
@@ -138,7 +138,7 @@ export class LocalClusterCache {
     this.#queue.close()
   }
 
-  #applyGlobalService({ type, object }: ObjectEvent, isInitial: boolean): void {
+  #applyGlobalService({ type, object }: ObjectWatchEvent, isInitial: boolean): void {
     const key = formatNamespacedName(object)
     if (type === 'applied') {
       const isNew = !this.globalServices.has(key)
@@ -155,7 +155,7 @@ export class LocalClusterCache {
     this.#options.onChange(key)
   }
 
-  #applyOtherKind({ type, object }: ObjectEvent): void {
+  #applyOtherKind({ type, object }: ObjectWatchEvent): void {
     const isDeleted = type === 'deleted'
     for (const changedKeys of this.#changedDuringFetch.values()) changedKeys.add(getObjectKey(object))
     if (NETWORK_KINDS.has(object.kind)) this.#applyNetworks(object, isDeleted)

@@ -6,7 +6,7 @@ import { initializeDaemon, runUntilStopped, SHUTDOWN_TIMEOUT_MS } from '../daemo
 import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
 import type { FleetFlags } from '../flags/daemon-flags.ts'
 import { isValidClusterName } from '../fleet/member-status.ts'
-import { withTimeout } from '../lib/clock.ts'
+import { awaitWithTimeout } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import { createFleetReplica } from './replica.ts'
 
@@ -33,7 +33,7 @@ export async function main(flags: FleetFlags, warnings: readonly string[]): Prom
         readiness.markReady('objects')
       },
       stop: async () => {
-        await withTimeout(clock, SHUTDOWN_TIMEOUT_MS, replica.stop())
+        await awaitWithTimeout(clock, SHUTDOWN_TIMEOUT_MS, replica.stop())
         access.api.close()
       },
     })

@@ -9,7 +9,7 @@ import type { GlobalServiceEvaluation } from '../fleet/evaluation-types.ts'
 import type { MetricRegistry } from '../lib/metric-registry.ts'
 import type { MetricSample } from '../lib/metric-types.ts'
 import type { Problem } from '../lib/problem.ts'
-import type { TrafficPublisher } from './publish/publisher.ts'
+import type { TrafficTargetPublisher } from './publish/publisher.ts'
 
 export type FleetMetricSources = Readonly<{
   isLeader(): boolean
@@ -18,7 +18,7 @@ export type FleetMetricSources = Readonly<{
   states: Readonly<{ all: ReadonlyMap<string, Readonly<{ isReachable: boolean }>> }>
   /** Problems of the local cluster's IPAddressPools, such as overlaps with the pools of other clusters. */
   pools: Readonly<{ problems: readonly Problem[] }>
-  publishers: readonly Pick<TrafficPublisher, 'getProblem'>[]
+  publishers: readonly Pick<TrafficTargetPublisher, 'getProblem'>[]
 }>
 
 const MEMBER_LABELS = ['namespace', 'name', 'cluster'] as const

@@ -9,11 +9,11 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { SIM_DNS_ZONE, SimFleet, type SimFleetController } from '../../test/framework/fake/fleet-controllers.ts'
 import { streamList } from '../../test/framework/fake/list-stream.ts'
-import { GLOBAL_SERVICE_LABEL } from '../fleet/dns-conflicts.ts'
+import { DNS_ENDPOINT_OWNER_LABEL } from '../fleet/dns-conflicts.ts'
 import { KubeError } from '../kube/api.ts'
 import type { StatusWrite } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
-import { LEADS_TO_ANNOTATION } from '../model/fleet-annotations.ts'
+import { BACKEND_GLOBAL_SERVICES_ANNOTATION } from '../model/fleet-annotations.ts'
 import { ExternalDnsPublisher } from './publish/external-dns-publisher.ts'
 
 const MARK = 'secret'
@@ -50,7 +50,7 @@ function createFixture(): Fixture {
 
 /**
  * Generates steps that apply GlobalServices in a namespace. Every string in them contains `prefix`, except
- * SHARED_HOSTNAME and the tenant's guess in `LEADS_TO_ANNOTATION`.
+ * SHARED_HOSTNAME and the tenant's guess in `BACKEND_GLOBAL_SERVICES_ANNOTATION`.
  */
 function generateSteps(namespace: string, prefix: string): fc.Arbitrary<Step> {
   const choices = fc.record({
@@ -62,7 +62,7 @@ function generateSteps(namespace: string, prefix: string): fc.Arbitrary<Step> {
     extra: fc.constantFrom({}, {}, {}, { address: '192.0.2.50' }, { policy: prefix }, null),
     annotations: fc.constantFrom(
       { [prefix]: prefix },
-      { [LEADS_TO_ANNOTATION]: `${FOREIGN}/${MARK}-a,${FOREIGN}/${MARK}-b` },
+      { [BACKEND_GLOBAL_SERVICES_ANNOTATION]: `${FOREIGN}/${MARK}-a,${FOREIGN}/${MARK}-b` },
     ),
     endpoints: fc.constantFrom(0, 1),
   })
@@ -73,7 +73,7 @@ function generateSteps(namespace: string, prefix: string): fc.Arbitrary<Step> {
 }
 
 const FOREIGN_DNS_ENDPOINT = {
-  metadata: { namespace: FOREIGN, name: MARK, labels: { [GLOBAL_SERVICE_LABEL]: MARK } },
+  metadata: { namespace: FOREIGN, name: MARK, labels: { [DNS_ENDPOINT_OWNER_LABEL]: MARK } },
   spec: { endpoints: [SHARED_HOSTNAME, `${MARK}.${SIM_DNS_ZONE}`].map((dnsName) => ({ dnsName, targets: [MARK] })) },
 }
 const steps = fc.oneof(
@@ -125,7 +125,7 @@ for (const { namespace, isRevealed } of [
   { namespace: FOREIGN, isRevealed: true },
   { namespace: 'metallb-system', isRevealed: true },
 ] as const) {
-  test(`a balancer annotated with ${LEADS_TO_ANNOTATION} in ${namespace} ${isRevealed ? 'shows' : 'hides'} the state of a GlobalService in ${FOREIGN}`, async () => {
+  test(`a balancer annotated with ${BACKEND_GLOBAL_SERVICES_ANNOTATION} in ${namespace} ${isRevealed ? 'shows' : 'hides'} the state of a GlobalService in ${FOREIGN}`, async () => {
     const { fleet, writes } = createFixture()
     const [key, spec] = [`${FOREIGN}/shop`, { hostnames: [SHARED_HOSTNAME] }]
     for (const cluster of CLUSTERS) fleet.get(cluster).apply(key, spec)
@@ -134,7 +134,7 @@ for (const { namespace, isRevealed } of [
       .apply(
         `${namespace}/balancer`,
         { hostnames: [`lb.${SIM_DNS_ZONE}`] },
-        { annotations: { [LEADS_TO_ANNOTATION]: key } },
+        { annotations: { [BACKEND_GLOBAL_SERVICES_ANNOTATION]: key } },
       )
     await fleet.settle()
     fleet.setPartitioned('a', 'b', true)

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { buildConfigurationStateStatus } from '../daemon/config-status.ts'
-import { formatErrorSummary, ProblemLogger } from '../daemon/problem-logger.ts'
+import { ConfigProblemLogger, formatConfigErrorSummary } from '../daemon/problem-logger.ts'
 import { type ClusterPools, findCrossClusterPoolProblems } from '../fleet/pool-overlaps.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { KubeObject, StatusWrite } from '../lib/kube-object.ts'
@@ -29,7 +29,7 @@ const CONDITION_TYPE = 'fleetPoolsValid'
 /** Reports local IPAddressPools that overlap the pools of remote clusters. */
 export class PoolOverlapChecker {
   readonly #options: PoolOverlapCheckerOptions
-  readonly #log: ProblemLogger
+  readonly #log: ConfigProblemLogger
   #problems: readonly Problem[] = []
   /** The overlap-relevant fields of the IPAddressPools that were last compared across clusters. */
   #compared: readonly unknown[] = []
@@ -43,7 +43,7 @@ export class PoolOverlapChecker {
 
   constructor(options: PoolOverlapCheckerOptions) {
     this.#options = options
-    this.#log = new ProblemLogger(options.log, (problem) => problem)
+    this.#log = new ConfigProblemLogger(options.log, (problem) => problem)
   }
 
   /** Overlaps between the local pools and those of remote clusters. */
@@ -79,7 +79,7 @@ export class PoolOverlapChecker {
     }
     if (!isLeader()) return
     this.#log.report(this.#problems)
-    const summary = formatErrorSummary(this.#problems)
+    const summary = formatConfigErrorSummary(this.#problems)
     const status = buildConfigurationStateStatus({
       type: CONDITION_TYPE,
       summary,

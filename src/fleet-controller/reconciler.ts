@@ -5,38 +5,42 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { AddressAllowlist } from '../fleet/address-allowlist.ts'
+import type { RemoteAddressAllowlist } from '../fleet/address-allowlist.ts'
 import { evaluateGlobalService } from '../fleet/evaluate-global-service.ts'
 import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput } from '../fleet/evaluation-types.ts'
 import type { GlobalService } from '../fleet/global-service.ts'
 import {
-  createProbeHistory,
+  createHealthProbeHistory,
   type HealthObservationInput,
   type ObservedHealth,
   observeMemberHealth,
 } from '../fleet/member-health.ts'
 import { parseGlobalServiceStatus } from '../fleet/member-status.ts'
 import { parseGlobalService } from '../fleet/parse-global-service.ts'
-import { chooseRemoteCopy, collectRemoteHostnames, restrictRemoteSpec } from '../fleet/remote-spec.ts'
+import { chooseRemoteCopyForDns, collectRemoteHostnames, sanitizeRemoteSpec } from '../fleet/remote-spec.ts'
 import type { RouteRankState } from '../fleet/route-rank.ts'
 import { decideLeaseIntent } from '../fleet/single-active.ts'
 import { computeFingerprint, computeSpecFingerprints, type SpecFingerprints } from '../fleet/spec-fingerprint.ts'
-import { UnreachableBackendTracker } from '../fleet/unreachable-backends.ts'
+import { UnreachableHaproxyBackendTracker } from '../fleet/unreachable-backends.ts'
 import type { Clock } from '../lib/clock.ts'
-import { getTenant } from '../lib/fair-share.ts'
+import { getTenantOfKey } from '../lib/fair-share.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import { findTruncatedField } from '../lib/object-limits.ts'
 import type { Problem } from '../lib/problem.ts'
-import { FLEET_ADDRESS_ANNOTATION, isClusterDrained, parseFleetRoute } from '../model/fleet-annotations.ts'
+import {
+  FLEET_ADDRESS_ANNOTATION,
+  isClusterDrained,
+  parseFleetRouteRankAnnotation,
+} from '../model/fleet-annotations.ts'
 import type { Ip } from '../net/ip.ts'
 import type { LocalClusterCache } from './local-cluster-cache.ts'
 import type { PoolOverlapChecker } from './pool-overlap-check.ts'
 import type { MemberHealthProber, ProbedMember } from './probing/health-prober.ts'
-import type { TrafficPublisher } from './publish/publisher.ts'
+import type { TrafficTargetPublisher } from './publish/publisher.ts'
 import type { SingleActiveCoordinator } from './quorum/single-active-coordinator.ts'
 import type { ClusterConnectivityTracker } from './remote/connectivity.ts'
-import { listRemoteCopies, readRemoteMemberStatuses } from './remote/read-member-status.ts'
+import { listRemoteGlobalServiceCopies, readRemoteMemberStatuses } from './remote/read-member-status.ts'
 import type { RemoteClusterReader } from './remote/remote-cluster-manager.ts'
 import type { GlobalServiceStatusWriter } from './status-writer.ts'
 import { ThrottledTask } from './throttled-task.ts'
@@ -49,7 +53,7 @@ export type GlobalServiceReconcilerOptions = Readonly<{
   local: LocalClusterCache
   remotes: RemoteClusterReader
   /** Addresses that remote clusters are allowed to report. */
-  allowlist: AddressAllowlist
+  allowlist: RemoteAddressAllowlist
   connectivity: ClusterConnectivityTracker
   poolChecker: PoolOverlapChecker
   prober: Pick<MemberHealthProber, 'set' | 'getHistory'>
@@ -60,7 +64,7 @@ export type GlobalServiceReconcilerOptions = Readonly<{
   witness: Readonly<{ isReachable: boolean }> | null
   singleActive: Pick<SingleActiveCoordinator, 'getQuorumState' | 'setIntent' | 'forget'>
   statusWriter: GlobalServiceStatusWriter
-  publishers: readonly TrafficPublisher[]
+  publishers: readonly TrafficTargetPublisher[]
   /** Returns whether this fleet controller replica is the leader and may write to the API server. */
   isLeader(): boolean
   clock: Clock
@@ -99,7 +103,7 @@ export class GlobalServiceReconciler {
   readonly #entries = new Map<string, Entry>()
   /** The member clusters that are health-checked, keyed by GlobalService and then by cluster. */
   readonly #probed = new Map<string, ReadonlyMap<string, ProbedMember>>()
-  readonly #unreachableBackends: UnreachableBackendTracker
+  readonly #unreachableBackends: UnreachableHaproxyBackendTracker
   #dirty = new Set<string>()
   /** Whether the next sync must reconcile all GlobalServices and compare the pools. */
   #needsFullSync = false
@@ -108,7 +112,7 @@ export class GlobalServiceReconciler {
 
   constructor(options: GlobalServiceReconcilerOptions) {
     this.#options = options
-    this.#unreachableBackends = new UnreachableBackendTracker(options.namespace, (key) =>
+    this.#unreachableBackends = new UnreachableHaproxyBackendTracker(options.namespace, (key) =>
       options.local.globalServices.has(key),
     )
     this.#task = new ThrottledTask(options.clock, () => this.#sync())
@@ -195,9 +199,9 @@ export class GlobalServiceReconciler {
   /** Reconciles one GlobalService. Returns whether the set of member clusters to health-check has changed. */
   #reconcile(key: string): boolean {
     const { local, remotes, publishers } = this.#options
-    const copies = listRemoteCopies(remotes, key)
+    const copies = listRemoteGlobalServiceCopies(remotes, key)
     // A resolver may query any of the DNS servers, including that of a cluster without the GlobalService.
-    const object = local.globalServices.get(key) ?? chooseRemoteCopy(copies)
+    const object = local.globalServices.get(key) ?? chooseRemoteCopyForDns(copies)
     const isProbingChanged =
       !local.pendingFetch.has(key) && (object ? this.#reconcileExisting(key, object) : this.#reconcileDeleted(key))
     const entry = this.#entries.get(key)
@@ -303,7 +307,7 @@ export class GlobalServiceReconciler {
       fingerprint,
       fingerprints,
       isLocal,
-      service: isLocal ? parsed.service : restrictRemoteSpec(parsed.service, self, remotes.names),
+      service: isLocal ? parsed.service : sanitizeRemoteSpec(parsed.service, self, remotes.names),
       problems: [],
     }
     this.#entries.set(key, entry)
@@ -320,7 +324,7 @@ export class GlobalServiceReconciler {
     const query = { key, fingerprints, shared, addresses: entry.addresses }
     const { probeAddresses, addresses, ...remote } = readRemoteMemberStatuses(this.#options, query, remoteMembers)
     const probeAt = new Map([...probeAddresses, [self, member?.probeAt ?? []]])
-    const probed = buildProbedMembers(service, probeAt, getTenant(key))
+    const probed = buildProbedMembers(service, probeAt, getTenantOfKey(key))
     const input: GlobalServiceEvaluationInput = {
       service,
       self,
@@ -366,10 +370,10 @@ export class GlobalServiceReconciler {
   ): ObservedHealth {
     const { prober, clock } = this.#options
     const nowMs = clock.wallMs()
-    const probed = isProbed ? (prober.getHistory(member) ?? createProbeHistory(nowMs)) : undefined
+    const probed = isProbed ? (prober.getHistory(member) ?? createHealthProbeHistory(nowMs)) : undefined
     return observeMemberHealth({
       ...observation,
-      probeHistory: reason === '' ? probed : { ...createProbeHistory(nowMs), health: 'down', reason },
+      probeHistory: reason === '' ? probed : { ...createHealthProbeHistory(nowMs), health: 'down', reason },
       nowMs,
     })
   }
@@ -451,7 +455,7 @@ function restoreRouteState(
     return { ...state, route: rank === null ? { announces: false } : { announces: true, rank } }
   }
   if (service?.metadata.annotations[FLEET_ADDRESS_ANNOTATION] === undefined) return null
-  return { ...state, route: parseFleetRoute(service.metadata) }
+  return { ...state, route: parseFleetRouteRankAnnotation(service.metadata) }
 }
 
 function readServingClusters({ status }: KubeObject): readonly string[] {

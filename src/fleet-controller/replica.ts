@@ -26,8 +26,8 @@ import {
   SERVICES,
 } from '../kube/resource.ts'
 import { runInBackground } from '../lib/background-task.ts'
-import { type Clock, getBootTimeMs, withTimeout } from '../lib/clock.ts'
-import type { ObjectEvent } from '../lib/kube-object.ts'
+import { awaitWithTimeout, type Clock, getTimeSinceBootMs } from '../lib/clock.ts'
+import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import { asRecord } from '../lib/unstructured.ts'
 import { formatIp, type Ip } from '../net/ip.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
@@ -37,15 +37,19 @@ import { registerFleetMetrics } from './metrics.ts'
 import { PoolOverlapChecker } from './pool-overlap-check.ts'
 import { MemberHealthProber } from './probing/health-prober.ts'
 import { WitnessProbe } from './probing/witness-probe.ts'
-import { buildFleetDnsConfig, createTrafficPublishers, type PublishersOptions } from './publish/create-publishers.ts'
-import { SERVER_POD_LABEL, ServerPodCache } from './publish/server-pod-cache.ts'
-import { isLeaseSecret, LeaseApiServerSet } from './quorum/lease-servers.ts'
+import {
+  buildFleetDnsConfig,
+  createTrafficTargetPublishers,
+  type PublishersOptions,
+} from './publish/create-publishers.ts'
+import { DNS_HAPROXY_POD_ROLE_LABEL, DnsOrHaproxyPodCache } from './publish/server-pod-cache.ts'
+import { isLeaseKubeconfigSecret, LeaseApiServerSet } from './quorum/lease-servers.ts'
 import { PermitIssuerPublisher } from './quorum/permit-issuer-publisher.ts'
 import { SingleActiveCoordinator } from './quorum/single-active-coordinator.ts'
 import { GlobalServiceReconciler } from './reconciler.ts'
 import { ClusterConnectivityTracker } from './remote/connectivity.ts'
-import { FLEET_LEASE_NAME } from './remote/remote-cluster.ts'
-import { CLUSTER_SECRET_LABEL, RemoteClusterManager } from './remote/remote-cluster-manager.ts'
+import { FLEET_LEADER_ELECTION_LEASE_NAME } from './remote/remote-cluster.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL, RemoteClusterManager } from './remote/remote-cluster-manager.ts'
 import { GlobalServiceStatusWriter } from './status-writer.ts'
 
 /**
@@ -70,13 +74,13 @@ export function createFleetReplica(
   const replica = new LeaderElectedReplica({
     ...baseDeps,
     component: 'fleet',
-    lease: FLEET_LEASE_NAME,
+    lease: FLEET_LEADER_ELECTION_LEASE_NAME,
     flags,
     resources,
   })
   const writer = new StatusWriteQueue(replica.sink, log, clock)
   const isLeader = () => !replica.signal.aborted && replica.mayWrite()
-  const pods = new ServerPodCache()
+  const pods = new DnsOrHaproxyPodCache()
   let isInitial = true
   // Without an API server there is no leader, but DNS and the balancer must still be kept up to date.
   const listServerPods: ComponentDeps['listServerPods'] = (server) =>
@@ -99,10 +103,10 @@ export function createFleetReplica(
   }
   registerFleetMetrics(metrics, sources)
 
-  const onEvents = (events: readonly ObjectEvent[]) => {
+  const onEvents = (events: readonly ObjectWatchEvent[]) => {
     pods.applyEvents(events)
     const secrets = events.filter(({ object }) => object.kind === SECRETS.kind)
-    remotes.applyEvents(secrets.filter(({ object }) => !isLeaseSecret(object)))
+    remotes.applyEvents(secrets.filter(({ object }) => !isLeaseKubeconfigSecret(object)))
     for (const event of secrets) leaseServers.applyEvents(event)
     for (const { type, object } of events) {
       if (object.kind !== CONFIGURATION_STATES.kind) continue
@@ -138,7 +142,7 @@ export function createFleetReplica(
     replica.beginShutdown()
     components.close()
     await replica.source.stop()
-    await withTimeout(clock, FLUSH_TIMEOUT_MS, writer.waitForFlush())
+    await awaitWithTimeout(clock, FLUSH_TIMEOUT_MS, writer.waitForFlush())
     writer.close()
     await replica.resign()
   }
@@ -172,7 +176,7 @@ function createComponents(flags: FleetFlags, baseDeps: ComponentDeps) {
     // request permits from keeps renewing.
     mayWrite: () => baseDeps.wasLastLeader() || issuer.isPublished,
     podIp: flags['pod-ip'],
-    bootMs: getBootTimeMs,
+    bootMs: getTimeSinceBootMs,
     onChange,
   })
   const issuer = new PermitIssuerPublisher({ ...baseDeps, issuer: singleActive.issuer })
@@ -180,7 +184,7 @@ function createComponents(flags: FleetFlags, baseDeps: ComponentDeps) {
   const { 'cluster-networks': services, 'cluster-node-networks': nodes } = flags
   const allowlist = { services, nodes, findProtectedNetworks: (ip: Ip) => local.findProtectedNetworks(ip) }
   const dns = buildFleetDnsConfig(flags, { remotes, allowlist, log })
-  const publishers = createTrafficPublishers(flags, { ...common, local, remotes, dns, onChange })
+  const publishers = createTrafficTargetPublishers(flags, { ...common, local, remotes, dns, onChange })
   const components = {
     local,
     remotes,
@@ -228,7 +232,7 @@ function createWitnessProbe(
 
 function listWatchedResources(namespace: string): readonly WatchedResource[] {
   return [
-    { resource: PODS, namespace, labelSelector: SERVER_POD_LABEL },
+    { resource: PODS, namespace, labelSelector: DNS_HAPROXY_POD_ROLE_LABEL },
     { resource: GLOBAL_SERVICES },
     { resource: SERVICES },
     { resource: ENDPOINT_SLICES, labelSelector: 'kubernetes.io/service-name' },
@@ -237,7 +241,7 @@ function listWatchedResources(namespace: string): readonly WatchedResource[] {
     { resource: IP_ADDRESS_POOLS, namespace },
     { resource: BGP_ADVERTISEMENTS, namespace, optional: true },
     { resource: BGP_SESSION_STATES, namespace, optional: true },
-    { resource: SECRETS, namespace, labelSelector: CLUSTER_SECRET_LABEL },
+    { resource: SECRETS, namespace, labelSelector: KUBECONFIG_SECRET_CLUSTER_LABEL },
     { resource: CONFIGURATION_STATES, namespace, fieldSelector: 'metadata.name=fleet', optional: true },
     buildPermitIssuerWatch(namespace),
   ]

@@ -10,7 +10,7 @@ import type { GlobalServiceEvaluation } from '../fleet/evaluation-types.ts'
 import type { GlobalServiceProblem } from '../fleet/global-service-problems.ts'
 import { findWorstClusterProblem, type MemberProblem } from '../fleet/member-problems.ts'
 import { serializeGlobalServiceStatus } from '../fleet/member-status.ts'
-import { formatApiReason } from '../lib/api-reason.ts'
+import { convertCodeToApiReason } from '../lib/api-reason.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import { type KubeObject, type StatusWrite, toObjectRef } from '../lib/kube-object.ts'
 import type { Problem } from '../lib/problem.ts'
@@ -18,10 +18,10 @@ import { formatProblem } from '../lib/problem.ts'
 import { asRecord, getNestedList, getNestedString, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 import {
   FLEET_ADDRESS_ANNOTATION,
-  FLEET_PERMITS_ANNOTATION,
-  FLEET_RANK_ANNOTATION,
+  FLEET_PERMIT_REQUIRED_ANNOTATION,
+  FLEET_ROUTE_RANK_ANNOTATION,
   formatFleetRank,
-  parseFleetRoute,
+  parseFleetRouteRankAnnotation,
 } from '../model/fleet-annotations.ts'
 import { formatIp } from '../net/ip.ts'
 import { StatusHeartbeat } from './status-heartbeat.ts'
@@ -115,8 +115,8 @@ export class GlobalServiceStatusWriter {
     const isStrict = hasService && wanted.isStrict
     this.#annotate(key, service, {
       [FLEET_ADDRESS_ANNOTATION]: address,
-      [FLEET_RANK_ANNOTATION]: address !== null || isStrict ? formatFleetRank(route) : null,
-      [FLEET_PERMITS_ANNOTATION]: isStrict ? 'required' : null,
+      [FLEET_ROUTE_RANK_ANNOTATION]: address !== null || isStrict ? formatFleetRank(route) : null,
+      [FLEET_PERMIT_REQUIRED_ANNOTATION]: isStrict ? 'required' : null,
     })
     const worst = findWorstClusterProblem(evaluation.status.problems)
     const { isServed, standby, warnings, status } = evaluation
@@ -147,8 +147,8 @@ export class GlobalServiceStatusWriter {
     if (service && mustStayWithdrawn(service)) return
     this.#annotate(key, service, {
       [FLEET_ADDRESS_ANNOTATION]: null,
-      [FLEET_RANK_ANNOTATION]: null,
-      [FLEET_PERMITS_ANNOTATION]: null,
+      [FLEET_ROUTE_RANK_ANNOTATION]: null,
+      [FLEET_PERMIT_REQUIRED_ANNOTATION]: null,
     })
     if (!service) this.#annotations.delete(key)
   }
@@ -216,7 +216,10 @@ export class GlobalServiceStatusWriter {
 
 function mustStayWithdrawn({ metadata, status }: KubeObject): boolean {
   const isShared = (entry: unknown) => getNestedString(entry, 'ip') === metadata.annotations[FLEET_ADDRESS_ANNOTATION]
-  return !parseFleetRoute(metadata).announces && getNestedList(status, 'loadBalancer', 'ingress').some(isShared)
+  return (
+    !parseFleetRouteRankAnnotation(metadata).announces &&
+    getNestedList(status, 'loadBalancer', 'ingress').some(isShared)
+  )
 }
 
 type ConditionInput = Readonly<{ type: string; status: string; problems: readonly StatusProblem[] }>
@@ -235,7 +238,7 @@ function buildCondition(
   return {
     type,
     status,
-    reason: formatApiReason(problems[0]?.code ?? 'Ready'),
+    reason: convertCodeToApiReason(problems[0]?.code ?? 'Ready'),
     message: problems.map((problem) => ('severity' in problem ? formatProblem(problem) : problem.message)).join('\n'),
     lastTransitionTime: since || formatTimestamp(wallMs),
   }

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { buildCoreObject, buildNodeObject, buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
 import { parseCidr } from '../net/prefix.ts'
-import { type AddressAllowlist, filterAllowedAddresses } from './address-allowlist.ts'
+import { filterAllowedAddresses, type RemoteAddressAllowlist } from './address-allowlist.ts'
 import { extractLocalNetworks, findProtectedNetworks } from './protected-networks.ts'
 
 const LOCAL_NETWORKS = [
@@ -24,7 +24,7 @@ const parseNetworks = (text: string) => {
   })
 }
 
-function buildAllowlist(services = '', nodes = ''): AddressAllowlist {
+function buildAllowlist(services = '', nodes = ''): RemoteAddressAllowlist {
   return {
     services: parseNetworks(services),
     nodes: parseNetworks(nodes),
@@ -33,7 +33,7 @@ function buildAllowlist(services = '', nodes = ''): AddressAllowlist {
 }
 
 /** Returns which of these addresses are allowed as Service addresses and which as probe addresses. */
-function filterAddresses(text: string, allowlist: AddressAllowlist, shared = '') {
+function filterAddresses(text: string, allowlist: RemoteAddressAllowlist, shared = '') {
   const addresses = parseIps(text)
   const places = addresses.map((ip) => (ip.family === 'ipv4' ? `${formatIp(ip)}:80` : `[${formatIp(ip)}]:80`))
   const allowed = filterAllowedAddresses(
@@ -102,7 +102,7 @@ for (const { address, description } of REJECTED) {
 const CASES: readonly Readonly<{
   name: string
   address: string
-  allowlist: AddressAllowlist
+  allowlist: RemoteAddressAllowlist
   addresses: string
   places: string
 }>[] = [

@@ -5,12 +5,12 @@
  * networks that the administrator has configured for it.
  */
 import { formatIp, type Ip, isSameIp } from '../net/ip.ts'
-import { type Cidr, cidrToRange, type IpRange } from '../net/prefix.ts'
+import { type Cidr, convertCidrToRange, type IpRange } from '../net/prefix.ts'
 import type { MemberProblem } from './member-problems.ts'
 import { parseProbeAddressIp } from './member-status.ts'
 import { type ProtectedNetwork, rangeContainsIp } from './protected-networks.ts'
 
-export type RemoteAddresses = Readonly<{
+export type RemoteClusterReportedAddresses = Readonly<{
   /** Addresses at which the remote cluster is health-checked, as `ip:port` with IPv6 in brackets. */
   probeAddresses: readonly string[]
   /** Load balancer addresses of the cluster's Service. */
@@ -20,7 +20,7 @@ export type RemoteAddresses = Readonly<{
 /** A network in which the administrator allows the named member cluster to have addresses. */
 type ClusterNetwork = Readonly<{ name: string; value: Cidr }>
 
-export type AddressAllowlist = Readonly<{
+export type RemoteAddressAllowlist = Readonly<{
   /**
    * Networks in which each remote cluster may have Service addresses. A cluster without an entry may use any address
    * outside the local cluster's networks and the forbidden ones.
@@ -38,7 +38,7 @@ export type AddressAllowlist = Readonly<{
   findProtectedNetworks(ip: Ip): readonly ProtectedNetwork[]
 }>
 
-type AllowlistInput = RemoteAddresses &
+type AllowlistInput = RemoteClusterReportedAddresses &
   Readonly<{
     cluster: string
     /**
@@ -54,10 +54,10 @@ type AllowlistInput = RemoteAddresses &
  */
 export function filterAllowedAddresses(
   { cluster, probeAddresses, addresses, shared }: AllowlistInput,
-  { services, nodes, findProtectedNetworks }: AddressAllowlist,
-): RemoteAddresses & Readonly<{ violation: MemberProblem | null }> {
-  const listClusterRanges = (networks: AddressAllowlist['nodes']) =>
-    networks.flatMap(({ name, value }) => (name === cluster ? cidrToRange(value) : []))
+  { services, nodes, findProtectedNetworks }: RemoteAddressAllowlist,
+): RemoteClusterReportedAddresses & Readonly<{ violation: MemberProblem | null }> {
+  const listClusterRanges = (networks: RemoteAddressAllowlist['nodes']) =>
+    networks.flatMap(({ name, value }) => (name === cluster ? convertCidrToRange(value) : []))
   const [serviceRanges, nodeRanges] = [listClusterRanges(services), listClusterRanges(nodes)]
   // An allowed network does not cover narrower protected networks: allowing 10.0.0.0/8 is not meant to include the
   // local Pods.

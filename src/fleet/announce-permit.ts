@@ -11,7 +11,7 @@
  */
 import { createPublicKey, type KeyObject, sign, verify } from 'node:crypto'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
-import { RENEW_DEADLINE_MS } from './lease-quorum.ts'
+import { LEASE_RENEW_DEADLINE_MS } from './lease-quorum.ts'
 
 export const ANNOUNCE_PERMIT_PORT = 7948
 export const PERMIT_NONCE_BYTES = 16
@@ -79,5 +79,5 @@ export function verifyPermitResponse(request: Buffer, response: Buffer, publicKe
   if (response.length !== RESPONSE_BYTES) return null
   const remaining = response.subarray(PERMIT_NONCE_BYTES, SIGNATURE_OFFSET)
   const isSigned = verify(null, Buffer.concat([request, remaining]), publicKey, response.subarray(SIGNATURE_OFFSET))
-  return isSigned ? Math.min(remaining.readUInt32BE(), RENEW_DEADLINE_MS) : null
+  return isSigned ? Math.min(remaining.readUInt32BE(), LEASE_RENEW_DEADLINE_MS) : null
 }

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
-  checkClusterAccess,
   createClusterLiveness,
+  explainClusterNotAlive,
   isApiServerResponding,
   isClusterAlive,
-  type LeaseReadResult,
+  type RemoteLeaderLeaseReadResult,
   updateClusterLiveness,
 } from './cluster-liveness.ts'
 
@@ -39,12 +39,12 @@ for (const { name, reads, expected } of CASES) {
       const nowMs = second * 1000
       if (letter === 'r') renewals++
       const renewTime = letter === '0' ? '' : new Date(renewals * 1000).toISOString()
-      const result: LeaseReadResult =
+      const result: RemoteLeaderLeaseReadResult =
         letter === 'x' || letter === '!'
           ? { ok: false, isDenied: letter === '!', reason: 'no' }
           : { ok: true, renewTime, wallMs: renewals * 1000 }
       liveness = updateClusterLiveness(liveness, result, nowMs)
-      const code = checkClusterAccess('b', liveness, nowMs)?.code
+      const code = explainClusterNotAlive('b', liveness, nowMs)?.code
       observed += isClusterAlive(liveness, nowMs)
         ? '+'
         : code === undefined
@@ -68,7 +68,11 @@ test('isApiServerResponding is true for an API server that denies access', () =>
   )
 })
 
-const buildRenewal = (renewTime: string, wallMs: number): LeaseReadResult => ({ ok: true, renewTime, wallMs })
+const buildRenewal = (renewTime: string, wallMs: number): RemoteLeaderLeaseReadResult => ({
+  ok: true,
+  renewTime,
+  wallMs,
+})
 
 test('updateClusterLiveness measures clock skew only from a newly observed renewal', () => {
   const old = updateClusterLiveness(createClusterLiveness(0), buildRenewal('1970-01-01T00:00:01Z', 100_000), 0)

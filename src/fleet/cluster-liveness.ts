@@ -7,7 +7,7 @@
 import type { MemberProblem } from './member-problems.ts'
 
 /** Result of one attempt to read a remote cluster's Lease. `renewTime` is '' if the Lease does not exist. */
-export type LeaseReadResult =
+export type RemoteLeaderLeaseReadResult =
   | Readonly<{ ok: true; renewTime: string; wallMs: number }>
   /** `isDenied` means that the API server responded but denied access. */
   | Readonly<{ ok: false; isDenied: boolean; reason: string }>
@@ -56,7 +56,7 @@ export function createClusterLiveness(nowMs: number): ClusterLiveness {
 /** Returns the remote cluster's liveness state after one Lease read, successful or not. `nowMs` is monotonic. */
 export function updateClusterLiveness(
   previous: ClusterLiveness,
-  result: LeaseReadResult,
+  result: RemoteLeaderLeaseReadResult,
   nowMs: number,
 ): ClusterLiveness {
   if (!result.ok) {
@@ -86,7 +86,11 @@ export function isClusterAlive({ failures, renewedMs }: ClusterLiveness, nowMs: 
 }
 
 /** Returns why a remote cluster is not considered alive, or null if it is alive or its state is not known yet. */
-export function checkClusterAccess(cluster: string, liveness: ClusterLiveness, nowMs: number): MemberProblem | null {
+export function explainClusterNotAlive(
+  cluster: string,
+  liveness: ClusterLiveness,
+  nowMs: number,
+): MemberProblem | null {
   const { failures, isDenied, reason, hasResponded, renewTime, renewedMs, sinceMs } = liveness
   if (isClusterAlive(liveness, nowMs)) return null
   if (failures > MAX_FAILURES) {

@@ -6,7 +6,7 @@ import {
   checkDnsEndpointConflict,
   checkHostnameAnnotations,
   type DnsEndpointSummary,
-  indexForeignDnsEndpoints,
+  indexUnmanagedDnsEndpoints,
   parseDnsEndpoint,
 } from './dns-conflicts.ts'
 
@@ -80,10 +80,10 @@ function buildEndpoint(name: string, labels: object, dnsName: string): DnsEndpoi
 test('checkDnsEndpointConflict reports an unmanaged DNSEndpoint with the same hostname', () => {
   const managed = buildEndpoint('metallb-shop', { 'fleet.metallb.io/global-service': 'shop' }, 'shop.example.com')
   const other = buildEndpoint('web', {}, 'www.example.com')
-  assert.equal(checkDnsEndpointConflict(GLOBAL, indexForeignDnsEndpoints([managed, other])), null)
+  assert.equal(checkDnsEndpointConflict(GLOBAL, indexUnmanagedDnsEndpoints([managed, other])), null)
   const conflicting = buildEndpoint('old', {}, 'SHOP.example.com.')
   assert.match(
-    checkDnsEndpointConflict(GLOBAL, indexForeignDnsEndpoints([managed, other, conflicting]))?.message ?? '',
+    checkDnsEndpointConflict(GLOBAL, indexUnmanagedDnsEndpoints([managed, other, conflicting]))?.message ?? '',
     /^DNSEndpoint default\/old has/,
   )
 })
@@ -91,7 +91,7 @@ test('checkDnsEndpointConflict reports an unmanaged DNSEndpoint with the same ho
 test('checkDnsEndpointConflict does not reveal the name of a DNSEndpoint in another namespace', () => {
   const conflicting = { ...buildEndpoint('secret', {}, 'shop.example.com'), namespace: 'secret' }
   assert.match(
-    checkDnsEndpointConflict(GLOBAL, indexForeignDnsEndpoints([conflicting]))?.message ?? '',
+    checkDnsEndpointConflict(GLOBAL, indexUnmanagedDnsEndpoints([conflicting]))?.message ?? '',
     /^a DNSEndpoint of another namespace has/,
   )
 })

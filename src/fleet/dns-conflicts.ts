@@ -14,7 +14,7 @@ import type { GlobalServiceProblem } from './global-service-problems.ts'
  * Label on managed DNSEndpoints whose value is the name of their GlobalService. ExternalDNS can use it in a label
  * filter.
  */
-export const GLOBAL_SERVICE_LABEL = 'fleet.metallb.io/global-service'
+export const DNS_ENDPOINT_OWNER_LABEL = 'fleet.metallb.io/global-service'
 
 /** The fields of a DNSEndpoint in the local cluster that the fleet controller uses. */
 export type DnsEndpointSummary = Readonly<{
@@ -63,7 +63,7 @@ export function checkHostnameAnnotations(
 }
 
 /** Indexes the DNSEndpoints that the fleet controller does not manage by hostname. */
-export function indexForeignDnsEndpoints(
+export function indexUnmanagedDnsEndpoints(
   endpoints: readonly DnsEndpointSummary[],
 ): ReadonlyMap<string, DnsEndpointSummary> {
   const foreignEndpoints = endpoints.filter(({ owner }) => owner === null)
@@ -93,7 +93,7 @@ export function parseDnsEndpoint(object: unknown): DnsEndpointSummary {
     getNestedString(object, 'metadata', 'namespace'),
     getNestedString(object, 'metadata', 'name'),
   ]
-  const owner = getNestedString(object, 'metadata', 'labels', GLOBAL_SERVICE_LABEL)
+  const owner = getNestedString(object, 'metadata', 'labels', DNS_ENDPOINT_OWNER_LABEL)
   return {
     namespace,
     name,

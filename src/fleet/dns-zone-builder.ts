@@ -32,7 +32,7 @@ type ZoneNames = Readonly<{ names: Map<string, readonly DnsRecordSet[]>; servfai
  * Maximum total number of DNS labels, not counting those of the zone, in the hostnames that remote clusters define.
  * Each label can add two record sets. Hostnames beyond the limit get SERVFAIL.
  */
-export const MAX_REMOTE_LABELS = 10_000
+export const MAX_REMOTE_HOSTNAME_DNS_LABELS = 10_000
 
 /** Collects the hostnames of local and remote GlobalServices and builds the desired record sets of each DNS zone. */
 export class DnsZoneBuilder {
@@ -117,7 +117,7 @@ export class DnsZoneBuilder {
         // covers.
         if (ancestors.some((ancestor) => owners.has(`*.${ancestor}`))) continue
         labels += ancestors.length
-        if (labels > MAX_REMOTE_LABELS) return false
+        if (labels > MAX_REMOTE_HOSTNAME_DNS_LABELS) return false
         const records = getRecords(claim, hostname)
         // If remote copies of two GlobalServices claim the same hostname, there is no way to know which is right.
         if (names.has(hostname) || records.length === 0 || shouldDefer(claim.source, config))

@@ -5,13 +5,13 @@ import { parseIp } from '../net/ip.ts'
 import { evaluateGlobalService } from './evaluate-global-service.ts'
 import type { GlobalServiceEvaluationInput } from './evaluation-types.ts'
 import type { ObservedHealth } from './member-health.ts'
-import type { LocalMember } from './member-problems.ts'
+import type { LocalServiceSummary } from './member-problems.ts'
 import { type MemberClusterStatus, parseGlobalServiceStatus } from './member-status.ts'
 
 const ADDRESS = parseIp('203.0.113.10')
 assert.ok(ADDRESS)
 const UP = { health: 'up', sinceMs: 0, reason: '' } as const
-const MEMBER: LocalMember = {
+const MEMBER: LocalServiceSummary = {
   type: 'LoadBalancer',
   ips: [ADDRESS],
   allocationError: null,

@@ -3,7 +3,7 @@
  * Evaluates one GlobalService in the local cluster: computes its routes, its traffic targets, its status and the
  * problems of each member.
  */
-import type { FleetRoute } from '../model/fleet-annotations.ts'
+import type { FleetRoutePreference } from '../model/fleet-annotations.ts'
 import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput, TrafficRouting } from './evaluation-types.ts'
 import { listGlobalServiceWarnings } from './global-service-problems.ts'
 import {
@@ -12,16 +12,16 @@ import {
   findWorstProblem,
   hasRequiredAddress,
 } from './member-problems.ts'
-import type { ClusterReport } from './member-status.ts'
+import type { MemberClusterReport } from './member-status.ts'
 import {
   computeWorstRouteRank,
   decideRouteRank,
-  listMemberCandidates,
-  type MemberCandidate,
+  listRankedMemberClusters,
+  type RankedMemberCluster,
   type RouteRankDecision,
 } from './route-rank.ts'
-import { routeByLeases } from './single-active.ts'
-import { filterHealthyServing, formatServingMessage, listStandbyClusters } from './status-message.ts'
+import { computeRoutingFromLeaseHolder } from './single-active.ts'
+import { filterHealthyServingClusters, formatServingMessage, listStandbyClusters } from './status-message.ts'
 import { selectTrafficTargets, type TrafficTarget } from './traffic-targets.ts'
 
 /**
@@ -64,9 +64,9 @@ export function evaluateGlobalService(input: GlobalServiceEvaluationInput): Glob
     : null
   const candidates =
     decision?.candidates ??
-    inferUnreadableMembers(listMemberCandidates({ ...view, lastReports: new Map() }), remoteStatuses)
+    inferUnreadableMembers(listRankedMemberClusters({ ...view, lastReports: new Map() }), remoteStatuses)
   const { route, targets, serving } = service.isStrict
-    ? routeByLeases(input, candidates)
+    ? computeRoutingFromLeaseHolder(input, candidates)
     : routeByRanks(input, candidates, decision)
   const localProblems = [
     checkLocalMember(service, local),
@@ -99,7 +99,7 @@ export function evaluateGlobalService(input: GlobalServiceEvaluationInput): Glob
     hasService: isMember || hasAddress,
     route,
     status,
-    isServed: filterHealthyServing(serving, summaries).length > 0,
+    isServed: filterHealthyServingClusters(serving, summaries).length > 0,
     standby: listStandbyClusters(serving, summaries),
     warnings: listGlobalServiceWarnings(input),
     candidates,
@@ -115,9 +115,9 @@ export function evaluateGlobalService(input: GlobalServiceEvaluationInput): Glob
  * readable ones.
  */
 function inferUnreadableMembers(
-  candidates: readonly MemberCandidate[],
+  candidates: readonly RankedMemberCluster[],
   remoteStatuses: GlobalServiceEvaluationInput['remoteStatuses'],
-): readonly MemberCandidate[] {
+): readonly RankedMemberCluster[] {
   const serving = listReportedServing(remoteStatuses)
   return candidates.map((candidate) => {
     if (remoteStatuses.has(candidate.name) || candidate.impairment !== null) return candidate
@@ -135,7 +135,7 @@ function listReportedServing(remoteStatuses: GlobalServiceEvaluationInput['remot
  */
 function areTargetsGuessed(
   { service, self, remoteStatuses }: GlobalServiceEvaluationInput,
-  candidates: readonly MemberCandidate[],
+  candidates: readonly RankedMemberCluster[],
   targets: readonly TrafficTarget[],
 ): boolean {
   if (service.address || service.isStrict) return false
@@ -160,7 +160,7 @@ function areTargetsGuessed(
  */
 function routeByRanks(
   input: GlobalServiceEvaluationInput,
-  candidates: readonly MemberCandidate[],
+  candidates: readonly RankedMemberCluster[],
   decision: RouteRankDecision | null,
 ): TrafficRouting {
   const { service, members, remoteStatuses, addresses, previous } = input
@@ -168,7 +168,7 @@ function routeByRanks(
   // contact with that member.
   const shouldWithdraw =
     previous?.route.announces === false || [...remoteStatuses.values()].some(({ report: { rank } }) => rank !== null)
-  const route: FleetRoute =
+  const route: FleetRoutePreference =
     decision?.route ??
     (shouldWithdraw ? { announces: false } : { announces: true, rank: computeWorstRouteRank(members) })
   const targets = selectTrafficTargets({ service, candidates, addresses })
@@ -194,10 +194,10 @@ function routeByRanks(
  * of another cluster is unknown, because its route may win.
  */
 function predictRoutedClusters(
-  candidates: readonly MemberCandidate[],
+  candidates: readonly RankedMemberCluster[],
   remoteStatuses: GlobalServiceEvaluationInput['remoteStatuses'],
 ): readonly string[] {
-  const getEffectiveRank = ({ name, rank }: MemberCandidate) =>
+  const getEffectiveRank = ({ name, rank }: RankedMemberCluster) =>
     rank === null ? NaN : (remoteStatuses.get(name)?.report.rank ?? rank)
   const lowest = Math.min(...candidates.map(getEffectiveRank).filter(Number.isFinite))
   const best = candidates.filter((candidate) => getEffectiveRank(candidate) === lowest)
@@ -220,12 +220,15 @@ function extractReports(
  * Clamps the preference rank that a remote cluster reports for its BGP routes, so that it is never better than the
  * cluster's position in `spec.clusters` allows.
  */
-function clampReportedRank(report: ClusterReport, { service, members }: GlobalServiceEvaluationInput): ClusterReport {
+function clampReportedRank(
+  report: MemberClusterReport,
+  { service, members }: GlobalServiceEvaluationInput,
+): MemberClusterReport {
   const { cluster, rank } = report
   if (rank === null || service.policy !== 'failover') return report
   return { ...report, rank: Math.max(rank, 1 + members.indexOf(cluster)) }
 }
 
-function getRouteRank(route: FleetRoute): number | null {
+function getRouteRank(route: FleetRoutePreference): number | null {
   return route.announces ? (route.rank ?? 0) : null
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the input and result types for evaluating one GlobalService in one cluster. */
 
-import type { FleetRoute } from '../model/fleet-annotations.ts'
+import type { FleetRoutePreference } from '../model/fleet-annotations.ts'
 import type { Ip } from '../net/ip.ts'
 import type { GlobalService } from './global-service.ts'
 import type { GlobalServiceProblem } from './global-service-problems.ts'
-import type { LocalMember, MemberProblem } from './member-problems.ts'
-import type { ClusterReport, MemberClusterStatus } from './member-status.ts'
-import type { MemberCandidate, RouteRankDecision, RouteRankState } from './route-rank.ts'
+import type { LocalServiceSummary, MemberProblem } from './member-problems.ts'
+import type { MemberClusterReport, MemberClusterStatus } from './member-status.ts'
+import type { RankedMemberCluster, RouteRankDecision, RouteRankState } from './route-rank.ts'
 import type { TrafficTarget } from './traffic-targets.ts'
 
 /** The input for evaluating one GlobalService: its spec and the observed state of all member clusters. */
@@ -16,7 +16,7 @@ export type GlobalServiceEvaluationInput = Readonly<{
   self: string
   /** All member clusters, in order of preference. */
   members: readonly string[]
-  local: Readonly<{ member: LocalMember | null; endpoints: number; isDrained: boolean }>
+  local: Readonly<{ member: LocalServiceSummary | null; endpoints: number; isDrained: boolean }>
   /**
    * The GlobalService statuses that the other member clusters report, by cluster name. Includes only clusters whose
    * reports are currently trusted.
@@ -27,7 +27,7 @@ export type GlobalServiceEvaluationInput = Readonly<{
   /** The problems of the remote member clusters, by cluster name. */
   problems: ReadonlyMap<string, MemberProblem>
   /** The health of each member cluster, as probed from the local cluster. */
-  observedHealth: ClusterReport['observedHealth']
+  observedHealth: MemberClusterReport['observedHealth']
   /** The last known Service addresses of each member cluster, by cluster name. */
   addresses: ReadonlyMap<string, readonly Ip[]>
   isConnected: boolean
@@ -61,7 +61,7 @@ export type GlobalServiceEvaluation = Readonly<{
    * cluster was removed from the member clusters, the Service keeps them as long as it has the address.
    */
   hasService: boolean
-  route: FleetRoute
+  route: FleetRoutePreference
   status: MemberClusterStatus
   /** Whether the clients of the GlobalService reach a cluster that is known to be serving. */
   isServed: boolean
@@ -70,7 +70,7 @@ export type GlobalServiceEvaluation = Readonly<{
   /** Warnings about a GlobalService configuration that works now but may fail later. */
   warnings: readonly GlobalServiceProblem[]
   /** All member clusters as candidates for traffic, in order of preference. */
-  candidates: readonly MemberCandidate[]
+  candidates: readonly RankedMemberCluster[]
   /** The targets to which DNS records and load balancers send clients. */
   targets: readonly TrafficTarget[]
   /**
@@ -79,7 +79,7 @@ export type GlobalServiceEvaluation = Readonly<{
    */
   areTargetsGuessed: boolean
   /** The state that each cluster, including the local one, reports for the GlobalService, by cluster name. */
-  reports: ReadonlyMap<string, ClusterReport>
+  reports: ReadonlyMap<string, MemberClusterReport>
 }>
 
 /**

@@ -26,7 +26,7 @@ export type HaproxyBackend = Readonly<{
 }>
 
 /** The member clusters of a GlobalService and the targets to which HAProxy should send its clients. */
-export type BackendTargets = Pick<GlobalServiceEvaluation, 'members' | 'targets'>
+export type HaproxyBackendTargets = Pick<GlobalServiceEvaluation, 'members' | 'targets'>
 
 /** Bits of srv_admin_state that `state ready` clears: maintenance and drain, both as forced through the runtime API. */
 const MAINT_OR_DRAIN_MASK = 0x01 | 0x08
@@ -79,7 +79,7 @@ function parseBackendName(name: string): (HaproxyBackend & { slots: ServerSlot[]
  */
 export function buildHaproxyCommands(
   { name, targetPort, slots }: HaproxyBackend,
-  { members, targets }: BackendTargets,
+  { members, targets }: HaproxyBackendTargets,
 ): readonly string[] {
   const desired = assignServerSlots(members, targets)
   if (desired.size === 0) return []
@@ -100,16 +100,19 @@ export function buildHaproxyCommands(
  * clients. Returns no command if the GlobalService is not single-active. HAProxy 2.6 accepts `set var` only in
  * experimental mode.
  */
-export function buildDeadlineCommands({ name }: HaproxyBackend, { targets }: BackendTargets): readonly string[] {
+export function buildHaproxyDeadlineCommands(
+  { name }: HaproxyBackend,
+  { targets }: HaproxyBackendTargets,
+): readonly string[] {
   return targets.flatMap(({ untilSeconds }) =>
     untilSeconds === undefined
       ? []
-      : `experimental-mode on; set var ${formatDeadlineVariable(name)} int(${untilSeconds})`,
+      : `experimental-mode on; set var ${formatHaproxyDeadlineVariable(name)} int(${untilSeconds})`,
   )
 }
 
 /** Returns the name of the HAProxy variable that stores a backend's deadline, in Unix seconds. */
-export function formatDeadlineVariable(backend: string): string {
+export function formatHaproxyDeadlineVariable(backend: string): string {
   return `proc.until_${backend.split(':', 1)[0]}`
 }
 

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
-  computeQuorumDeadlineMs,
+  computeLeaseQuorumExpiryMs,
   LEASE_DURATION_MS,
+  LEASE_RENEW_DEADLINE_MS,
   type LeaseIntent,
-  type ObservedLease,
-  RENEW_DEADLINE_MS,
+  type LeaseWithWriteTimeBounds,
   recordLeaseRead,
   selectLeasesToWrite,
 } from './lease-quorum.ts'
@@ -18,7 +18,7 @@ const LOCAL_SERVERS = 'a,b,w'
  * Parses Leases in shorthand: `b` is held by b, `b!` has expired, `b?` uses other API servers, `_` has no holder, and
  * `-` is missing.
  */
-function parseLeases(text: string): ObservedLease[] {
+function parseLeases(text: string): LeaseWithWriteTimeBounds[] {
   return text.split(' ').map((word, index) => {
     const holder = word.replace(/[-_!?]/g, '')
     const atMs = word.includes('!') ? NOW_MS - LEASE_DURATION_MS : NOW_MS - LEASE_DURATION_MS + 1
@@ -110,13 +110,13 @@ const observeRenewal = (uid: string, atMs: number) => {
 
 test('the deadline of a quorum of three Leases counts from the read that preceded the second most recent Lease renewal', () => {
   const leases = [observeRenewal('one', 5000), observeRenewal('two', 1000), observeRenewal('three', 3000)]
-  assert.equal(computeQuorumDeadlineMs('a', leases), 3000 + RENEW_DEADLINE_MS)
-  assert.equal(computeQuorumDeadlineMs('b', leases), Number.NEGATIVE_INFINITY)
+  assert.equal(computeLeaseQuorumExpiryMs('a', leases), 3000 + LEASE_RENEW_DEADLINE_MS)
+  assert.equal(computeLeaseQuorumExpiryMs('b', leases), Number.NEGATIVE_INFINITY)
 })
 
 test('the single-active Lease quorum counts an API server that is configured under two names only once', () => {
   assert.equal(
-    computeQuorumDeadlineMs('a', [observeRenewal('one', 0), observeRenewal('one', 0)]),
+    computeLeaseQuorumExpiryMs('a', [observeRenewal('one', 0), observeRenewal('one', 0)]),
     Number.NEGATIVE_INFINITY,
   )
 })
@@ -126,6 +126,6 @@ test('the single-active quorum deadline does not rely on Leases of unknown age f
     const first = recordLeaseRead(undefined, buildLease('1', uid), { sentMs: 0, receivedMs: 10 })
     return recordLeaseRead(first, buildLease('1', uid), { sentMs: 2000, receivedMs: 2010 })
   })
-  assert.equal(computeQuorumDeadlineMs('a', found), Number.NEGATIVE_INFINITY)
+  assert.equal(computeLeaseQuorumExpiryMs('a', found), Number.NEGATIVE_INFINITY)
   assert.equal(found[0]?.notAfterMs, 10)
 })

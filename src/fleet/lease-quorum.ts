@@ -4,14 +4,14 @@
  * servers, and the cluster that holds two of them may serve.
  *
  *   0 s   the holder sends a renewal
- *   10 s  the holder has stopped serving, unless it has renewed two Leases again (RENEW_DEADLINE_MS)
+ *   10 s  the holder has stopped serving, unless it has renewed two Leases again (LEASE_RENEW_DEADLINE_MS)
  *   15 s  another cluster may acquire a Lease that it has seen unchanged for this long (LEASE_DURATION_MS)
  *
  * A Lease is never released early, because a speaker may still rely on it. All times come from one local clock that
  * keeps running during suspend. The timestamps in a Lease are informational only.
  */
 
-export const LEASE_SERVER_COUNT = 3
+export const LEASE_API_SERVER_COUNT = 3
 export const LEASE_QUORUM_SIZE = 2
 /**
  * Time after a renewal of a single-active GlobalService's Lease for which other clusters must wait before they acquire
@@ -22,10 +22,10 @@ export const LEASE_DURATION_MS = 15_000
  * Time for which the cluster that holds a single-active GlobalService's Lease relies on a renewal, in ms. The remainder
  * of the Lease duration is left for speakers and routers to withdraw the routes.
  */
-export const RENEW_DEADLINE_MS = 10_000
+export const LEASE_RENEW_DEADLINE_MS = 10_000
 
 /** A strict GlobalService's Lease as stored in one API server. All fields are '' if the Lease does not exist. */
-export type QuorumLease = Readonly<{
+export type SingleActiveLeaseRecord = Readonly<{
   /** Name of the cluster that holds the Lease. */
   holder: string
   uid: string
@@ -38,7 +38,7 @@ export type QuorumLease = Readonly<{
 }>
 
 /** A Lease together with the bounds on the local time at which this version was written. */
-export type ObservedLease = QuorumLease &
+export type LeaseWithWriteTimeBounds = SingleActiveLeaseRecord &
   Readonly<{
     notBeforeMs: number
     notAfterMs: number
@@ -61,10 +61,10 @@ export type RequestTiming = Readonly<{ sentMs: number; receivedMs: number }>
  * been written after the last request that returned the old one. The first version observed may have any age.
  */
 export function recordLeaseRead(
-  previous: ObservedLease | undefined,
-  lease: QuorumLease,
+  previous: LeaseWithWriteTimeBounds | undefined,
+  lease: SingleActiveLeaseRecord,
   { sentMs, receivedMs }: RequestTiming,
-): ObservedLease {
+): LeaseWithWriteTimeBounds {
   if (previous?.version === lease.version && previous.uid === lease.uid) return { ...previous, requestedMs: sentMs }
   return {
     ...lease,
@@ -78,7 +78,10 @@ export function recordLeaseRead(
  * Updates the observed state of a Lease after this cluster has written it successfully. The new version cannot have
  * been written before the request was sent.
  */
-export function recordLeaseWrite(lease: QuorumLease, { sentMs, receivedMs }: RequestTiming): ObservedLease {
+export function recordLeaseWrite(
+  lease: SingleActiveLeaseRecord,
+  { sentMs, receivedMs }: RequestTiming,
+): LeaseWithWriteTimeBounds {
   return { ...lease, notBeforeMs: sentMs, notAfterMs: receivedMs, requestedMs: sentMs }
 }
 
@@ -86,22 +89,22 @@ export function recordLeaseWrite(lease: QuorumLease, { sentMs, receivedMs }: Req
  * Returns the time in ms until which a cluster is guaranteed to hold two of the three Leases of a single-active
  * GlobalService. A time in the past means that it has no quorum.
  */
-export function computeQuorumDeadlineMs(cluster: string, leases: readonly ObservedLease[]): number {
+export function computeLeaseQuorumExpiryMs(cluster: string, leases: readonly LeaseWithWriteTimeBounds[]): number {
   // Leases are deduplicated by UID, because two Secrets may point to the same API server.
   const held = new Map(
     leases.filter(({ holder }) => holder === cluster).map((observed) => [observed.uid, observed.notBeforeMs]),
   )
   return (
     ([...held.values()].toSorted((a, b) => b - a)[LEASE_QUORUM_SIZE - 1] ?? Number.NEGATIVE_INFINITY) +
-    RENEW_DEADLINE_MS
+    LEASE_RENEW_DEADLINE_MS
   )
 }
 
-export type QuorumInput = Readonly<{
+export type LeaseElectionInput = Readonly<{
   /** Member clusters, in order of preference. */
   members: readonly string[]
   /** The Leases of a single-active GlobalService, from the API servers that responded in the latest polling round. */
-  leases: readonly ObservedLease[]
+  leases: readonly LeaseWithWriteTimeBounds[]
   nowMs: number
 }>
 
@@ -109,7 +112,7 @@ export type QuorumInput = Readonly<{
  * Returns the cluster that holds the most unexpired Leases of a single-active GlobalService, with ties broken by the
  * clusters' order of preference. Returns null if all Leases have expired.
  */
-export function findLeadingLeaseHolder({ members, leases, nowMs }: QuorumInput): string | null {
+export function findClusterHoldingMostLeases({ members, leases, nowMs }: LeaseElectionInput): string | null {
   const unexpired = leases.filter((observed) => observed.holder !== '' && !isExpired(observed, nowMs))
   const counts = [...Map.groupBy(unexpired, ({ holder }) => holder)].map(([cluster, { length }]) => {
     return { cluster, leases: length }
@@ -130,14 +133,15 @@ export function findLeadingLeaseHolder({ members, leases, nowMs }: QuorumInput):
  * other, because it may have been deleted while a cluster still relies on it.
  */
 export function selectLeasesToWrite(
-  input: QuorumInput,
+  input: LeaseElectionInput,
   { self, intent, apiServers }: Readonly<{ self: string; intent: LeaseIntent; apiServers: string }>,
-): readonly ObservedLease[] {
+): readonly LeaseWithWriteTimeBounds[] {
   const { leases, nowMs } = input
-  const leader = findLeadingLeaseHolder(input)
+  const leader = findClusterHoldingMostLeases(input)
   const mayWrite = leader === null ? intent === 'acquire' : leader === self && intent !== 'release'
   if (!mayWrite || leases.length < LEASE_QUORUM_SIZE) return []
-  const isFree = (observed: ObservedLease) => isExpired(observed, nowMs) && !usesOtherLeaseServers(observed, apiServers)
+  const isFree = (observed: LeaseWithWriteTimeBounds) =>
+    isExpired(observed, nowMs) && !usesDifferentLeaseApiServers(observed, apiServers)
   return leases.filter((observed) => observed.version === '' || observed.holder === self || isFree(observed))
 }
 
@@ -145,10 +149,13 @@ export function selectLeasesToWrite(
  * Returns whether the cluster that holds a single-active GlobalService's Lease uses a different set of API servers for
  * the quorum. It may then hold two Leases that the local cluster cannot see.
  */
-export function usesOtherLeaseServers({ holder, apiServers }: QuorumLease, localServers: string): boolean {
+export function usesDifferentLeaseApiServers(
+  { holder, apiServers }: SingleActiveLeaseRecord,
+  localServers: string,
+): boolean {
   return holder !== '' && apiServers !== localServers
 }
 
-function isExpired({ notAfterMs }: ObservedLease, nowMs: number): boolean {
+function isExpired({ notAfterMs }: LeaseWithWriteTimeBounds, nowMs: number): boolean {
   return nowMs - notAfterMs >= LEASE_DURATION_MS
 }

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { parseIp } from '../net/ip.ts'
-import { buildLocalMember, countServingEndpoints } from './local-member.ts'
+import { buildLocalServiceSummary, countServingEndpoints } from './local-member.ts'
 
 const [IPV4, IPV6] = [parseIp('10.0.0.1'), parseIp('2001:db8::2')]
 assert.ok(IPV4 && IPV6)
@@ -90,7 +90,7 @@ for (const { name, port, ports, endpoints, expected } of CASES) {
     const healthCheck = { probe, intervalMs: 5000, timeoutMs: 1000, successThreshold: 2, failureThreshold: 3 }
     const global = { ...SHARED, healthCheck }
     assert.deepEqual(
-      buildLocalMember({ service: buildService(ports), endpoints, nodes: NODES, global })?.probeAt,
+      buildLocalServiceSummary({ service: buildService(ports), endpoints, nodes: NODES, global })?.probeAt,
       expected,
     )
   })
@@ -107,7 +107,7 @@ for (const { numbers, expected } of [
       healthCheck: { probe, intervalMs: 5000, timeoutMs: 1000, successThreshold: 2, failureThreshold: 3 },
     }
     const ports = numbers.map((port) => ({ port, nodePort: 30_000 + port }))
-    const local = buildLocalMember({
+    const local = buildLocalServiceSummary({
       service: buildService(ports),
       endpoints: [buildEndpoint('n1')],
       nodes: NODES,
@@ -126,7 +126,7 @@ test('a GlobalService member is health-checked at its load balancer addresses if
     failureThreshold: 3,
   } as const
   const served = buildService(PORTS, { loadBalancer: { ingress: [{ ip: '192.0.2.7' }, { ip: '2001:db8::7' }] } })
-  const local = buildLocalMember({
+  const local = buildLocalServiceSummary({
     service: served,
     endpoints: [],
     nodes: NODES,
@@ -138,7 +138,7 @@ test('a GlobalService member is health-checked at its load balancer addresses if
 test("a GlobalService's local member takes its allocation error from the Service's AddressAssigned condition", () => {
   const condition = { type: 'metallb.io/AddressAssigned', status: 'False', reason: 'addressInNoPool', message: 'no' }
   const input = { endpoints: [], nodes: NODES, global: SHARED }
-  const unallocated = buildLocalMember({ ...input, service: buildService(PORTS, { conditions: [condition] }) })
+  const unallocated = buildLocalServiceSummary({ ...input, service: buildService(PORTS, { conditions: [condition] }) })
   assert.deepEqual(unallocated, {
     type: 'LoadBalancer',
     ips: [],
@@ -147,7 +147,7 @@ test("a GlobalService's local member takes its allocation error from the Service
     ports: [80, 8080],
     probeAt: [],
   })
-  const served = buildLocalMember({
+  const served = buildLocalServiceSummary({
     ...input,
     service: buildService(PORTS, { loadBalancer: { ingress: [{ ip: '10.0.0.1' }] } }),
   })
@@ -166,7 +166,7 @@ for (const { reason, expected } of [
       global: SHARED,
       service: buildService(PORTS, { conditions: [condition] }),
     }
-    assert.equal(buildLocalMember(input)?.notAnnouncedReason, expected)
+    assert.equal(buildLocalServiceSummary(input)?.notAnnouncedReason, expected)
   })
 }
 

@@ -7,10 +7,10 @@ import { getNestedField, getNestedList, getNestedString } from '../lib/unstructu
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
 import type { GlobalService, HealthCheckConfig } from './global-service.ts'
-import { isProbedAtNodes, type LocalMember } from './member-problems.ts'
-import { MAX_PROBE_ADDRESSES } from './member-status.ts'
+import { isHealthCheckedAtNodePorts, type LocalServiceSummary } from './member-problems.ts'
+import { MAX_HEALTH_CHECK_ADDRESSES } from './member-status.ts'
 
-export type LocalMemberInput = Readonly<{
+export type LocalServiceSummaryInput = Readonly<{
   /** The Service as returned by the API server, or null if it does not exist. */
   service: KubeObject | null
   endpoints: readonly Endpoint[]
@@ -42,12 +42,17 @@ export function countServingEndpoints(endpoints: readonly Endpoint[]): number {
  * Summarizes the local Service of a GlobalService: its addresses, ports, failed conditions and probe addresses. Returns
  * null if the Service does not exist.
  */
-export function buildLocalMember({ service, endpoints, nodes, global }: LocalMemberInput): LocalMember | null {
+export function buildLocalServiceSummary({
+  service,
+  endpoints,
+  nodes,
+  global,
+}: LocalServiceSummaryInput): LocalServiceSummary | null {
   if (!service) return null
   const ips = getNestedList(service['status'], 'loadBalancer', 'ingress').flatMap(
     (entry) => parseIp(getNestedString(entry, 'ip')) ?? [],
   )
-  const isShared = isProbedAtNodes(global)
+  const isShared = isHealthCheckedAtNodePorts(global)
   const probeIps = isShared ? listEndpointNodeIps(endpoints, nodes) : ips
   const allocationError = findFalseCondition(service, ASSIGNED_CONDITION)
   const notAnnounced = findFalseCondition(service, ANNOUNCED_CONDITION)
@@ -62,7 +67,7 @@ export function buildLocalMember({ service, endpoints, nodes, global }: LocalMem
 }
 
 /** Returns the reason and message of a Service condition if its status is False, or null otherwise. */
-function findFalseCondition(service: KubeObject, type: string): LocalMember['allocationError'] {
+function findFalseCondition(service: KubeObject, type: string): LocalServiceSummary['allocationError'] {
   const condition = findCondition(service, type)
   if (getNestedString(condition, 'status') !== 'False') return null
   return {
@@ -88,7 +93,7 @@ function listProbeAddresses(
   const port = getNestedField(selectedPort, isShared ? 'nodePort' : 'port')
   if (typeof port !== 'number' || port <= 0) return [] // The API server has not allocated a node port for this port.
   const addresses = ips.map((ip) => (ip.family === 'ipv6' ? `[${formatIp(ip)}]:${port}` : `${formatIp(ip)}:${port}`))
-  return addresses.slice(0, MAX_PROBE_ADDRESSES)
+  return addresses.slice(0, MAX_HEALTH_CHECK_ADDRESSES)
 }
 
 /**

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createProbeHistory, observeMemberHealth, recordProbeResult } from './member-health.ts'
+import { createHealthProbeHistory, observeMemberHealth, recordProbeResult } from './member-health.ts'
 
 const MINUTE_MS = 60_000
 
@@ -43,7 +43,7 @@ const CASES: readonly Readonly<{ name: string; probes: string; expected: string 
 for (const { name, probes, expected } of CASES) {
   test(name, () => {
     let nowMs = 0
-    let history = createProbeHistory(nowMs)
+    let history = createHealthProbeHistory(nowMs)
     let observed = ''
     for (const probe of probes) {
       nowMs += probe === 'm' ? MINUTE_MS : 1000
@@ -60,7 +60,7 @@ for (const { name, probes, expected } of CASES) {
 }
 
 test("a GlobalService's member cluster is not reported as down on the first successful probe after a partition", () => {
-  let history = createProbeHistory(0)
+  let history = createHealthProbeHistory(0)
   const observed = '++sss++'.split('').map((sign) => {
     const result = { reason: sign === 's' ? 'no answer' : '', isUnresponsive: sign === 's' }
     history = recordProbeResult(history, result, { successThreshold: 2, failureThreshold: 3, nowMs: 0 })

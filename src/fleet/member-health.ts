@@ -8,7 +8,7 @@ import type { HealthCheckConfig } from './global-service.ts'
 /** Health of a member cluster. It is `unknown` if there are too few probe results, or if they are inconclusive. */
 export type MemberHealth = 'up' | 'down' | 'unknown'
 
-export type ProbeHistory = Readonly<{
+export type HealthProbeHistory = Readonly<{
   health: MemberHealth
   /** Time at which the member cluster's health last changed, on the wall clock of the observing cluster. */
   sinceMs: number
@@ -40,26 +40,26 @@ const FLAP_WINDOW_MS = 10 * 60_000
 const MAX_DOUBLINGS = 5
 
 /** Returns the initial health probe history of a member cluster that has not been probed yet. */
-export function createProbeHistory(nowMs: number): ProbeHistory {
+export function createHealthProbeHistory(nowMs: number): HealthProbeHistory {
   return { health: 'unknown', sinceMs: nowMs, reason: '', isUnresponsive: false, streak: 0, downTimesMs: [] }
 }
 
 /** Result of one health probe. `reason` is '' if the probe succeeded. */
-export type HealthProbeResult = Pick<ProbeHistory, 'reason' | 'isUnresponsive'>
+export type HealthProbeResult = Pick<HealthProbeHistory, 'reason' | 'isUnresponsive'>
 
 /**
  * Returns a member cluster's health probe history after one more probe, applying the success and failure thresholds and
  * flap damping.
  */
 export function recordProbeResult(
-  previous: ProbeHistory,
+  previous: HealthProbeHistory,
   { reason, isUnresponsive }: HealthProbeResult,
   {
     successThreshold,
     failureThreshold,
     nowMs,
   }: Pick<HealthCheckConfig, 'successThreshold' | 'failureThreshold'> & Readonly<{ nowMs: number }>,
-): ProbeHistory {
+): HealthProbeHistory {
   const { health } = previous
   const downTimesMs = previous.downTimesMs.filter((fallMs) => nowMs - fallMs < FLAP_WINDOW_MS)
   const streak = reason === '' ? Math.max(previous.streak, 0) + 1 : Math.min(previous.streak, 0) - 1
@@ -76,13 +76,13 @@ export function recordProbeResult(
   return { ...previous, reason, isUnresponsive: isUnresponsive || isReturning, streak, downTimesMs }
 }
 
-export type ObservedHealth = Pick<ProbeHistory, 'health' | 'sinceMs' | 'reason'>
+export type ObservedHealth = Pick<HealthProbeHistory, 'health' | 'sinceMs' | 'reason'>
 
 export type HealthObservationInput = Readonly<{
   /** Whether the member cluster whose health is observed is the local cluster. */
   isLocal: boolean
   /** The history of the member cluster's health probes, or undefined if it is not probed. */
-  probeHistory: ProbeHistory | undefined
+  probeHistory: HealthProbeHistory | undefined
   /** The state that the member cluster reports for the GlobalService, or undefined if it cannot be read. */
   report: Readonly<{ endpoints: number }> | undefined
   /** The health of the member cluster as it was previously observed. */

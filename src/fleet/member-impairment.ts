@@ -4,7 +4,7 @@
  * Routes, DNS and balancers all use this order. Missing information lowers a member's priority, but never causes
  * NXDOMAIN or withdraws a route.
  */
-import type { ClusterReport } from './member-status.ts'
+import type { MemberClusterReport } from './member-status.ts'
 
 /**
  * Reasons not to send traffic to a member cluster of a GlobalService, ordered from best to worst. Null means that the
@@ -18,9 +18,9 @@ export type MemberImpairment = (typeof MEMBER_IMPAIRMENTS)[number]
  * The BGP route rank and drain state that a member cluster reported when it was last read, with the monotonic time of
  * that read.
  */
-export type LastClusterReport = Pick<ClusterReport, 'rank' | 'isDrained'> & Readonly<{ atMs: number }>
+export type LastReportedRankAndDrainState = Pick<MemberClusterReport, 'rank' | 'isDrained'> & Readonly<{ atMs: number }>
 
-export type FleetView = Readonly<{
+export type MemberClusterObservations = Readonly<{
   /** Name of the local cluster. */
   self: string
   /** All member clusters, in order of preference. */
@@ -29,12 +29,12 @@ export type FleetView = Readonly<{
    * The states that the local cluster and the reachable remote clusters currently report for a GlobalService, keyed by
    * cluster.
    */
-  reports: ReadonlyMap<string, ClusterReport>
+  reports: ReadonlyMap<string, MemberClusterReport>
   /**
    * The state that each member cluster last reported for the GlobalService, including clusters that are no longer
    * reachable.
    */
-  lastReports: ReadonlyMap<string, LastClusterReport>
+  lastReports: ReadonlyMap<string, LastReportedRankAndDrainState>
   /** Whether the fleet has a witness: an address outside all clusters that is probed to detect isolation. */
   hasWitness: boolean
 }>
@@ -46,7 +46,10 @@ export type FleetView = Readonly<{
  * cluster see it fail. Their DNS servers and load balancers then send clients elsewhere. The cluster still controls its
  * own routes.
  */
-export function getMemberImpairment(member: string, { self, reports, lastReports }: FleetView): MemberImpairment {
+export function getMemberImpairment(
+  member: string,
+  { self, reports, lastReports }: MemberClusterObservations,
+): MemberImpairment {
   const report = reports.get(member)
   if (report?.endpoints === 0) return 'withoutEndpoints'
   const selfObserved = report?.observedHealth.get(member)
@@ -66,7 +69,7 @@ export function getMemberImpairment(member: string, { self, reports, lastReports
  * nor the witness (a reference address outside all clusters). Always false for two clusters without a witness, where
  * this cannot be determined.
  */
-export function isLocalClusterIsolated({ self, members, reports, hasWitness }: FleetView): boolean {
+export function isLocalClusterIsolated({ self, members, reports, hasWitness }: MemberClusterObservations): boolean {
   const isConnected = reports.get(self)?.isConnected ?? true
   return !isConnected && (members.length > 2 || (members.length === 2 && hasWitness))
 }

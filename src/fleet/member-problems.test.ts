@@ -8,7 +8,7 @@ import {
   checkLocalMember,
   checkRemoteMember,
   findWorstClusterProblem,
-  type LocalMember,
+  type LocalServiceSummary,
   type RemoteMember,
 } from './member-problems.ts'
 
@@ -36,7 +36,7 @@ const SERVICE: GlobalService = {
   failbackMs: 0,
   isStrict: false,
 }
-const HEALTHY: LocalMember = {
+const HEALTHY: LocalServiceSummary = {
   type: 'LoadBalancer',
   ips: [ADDRESS],
   allocationError: null,
@@ -53,7 +53,7 @@ const ALLOCATION_ERROR = { code: 'addressInNoPool', message: 'no pool holds 203.
 const LOCAL_CASES: readonly Readonly<{
   name: string
   service: Partial<GlobalService>
-  member: Partial<LocalMember> | null
+  member: Partial<LocalServiceSummary> | null
   code: string
   pattern?: RegExp
 }>[] = [

@@ -31,7 +31,7 @@ export type MemberProblemCode = (typeof MEMBER_PROBLEM_CODES)[number]
 export type MemberProblem = Diagnostic<MemberProblemCode>
 
 /** Summary of the Service in the local cluster that backs a GlobalService. */
-export type LocalMember = Readonly<{
+export type LocalServiceSummary = Readonly<{
   /** The Service's `spec.type`, such as LoadBalancer. */
   type: string
   /** The Service's assigned load balancer addresses. */
@@ -73,7 +73,10 @@ export function parseMemberProblemCode(text: string): MemberProblemCode | undefi
 }
 
 /** Returns whether the local Service has the GlobalService's `spec.address`, or any address if that field is unset. */
-export function hasRequiredAddress(member: LocalMember | null, { address }: Pick<GlobalService, 'address'>): boolean {
+export function hasRequiredAddress(
+  member: LocalServiceSummary | null,
+  { address }: Pick<GlobalService, 'address'>,
+): boolean {
   if (!member) return false
   if (!address) return member.ips.length > 0
   return member.ips.some((ip) => isSameIp(ip, address))
@@ -84,7 +87,10 @@ export function hasRequiredAddress(member: LocalMember | null, { address }: Pick
  * clusters share the address, because it may lead to another cluster. They also must if the GlobalService is
  * single-active, because a standby cluster announces no address.
  */
-export function isProbedAtNodes({ address, isStrict }: Pick<GlobalService, 'address' | 'isStrict'>): boolean {
+export function isHealthCheckedAtNodePorts({
+  address,
+  isStrict,
+}: Pick<GlobalService, 'address' | 'isStrict'>): boolean {
   return address !== null || isStrict
 }
 
@@ -94,7 +100,7 @@ export function isProbedAtNodes({ address, isStrict }: Pick<GlobalService, 'addr
  */
 export function checkLocalMember(
   service: GlobalService,
-  { member, endpoints }: Readonly<{ member: LocalMember | null; endpoints: number }>,
+  { member, endpoints }: Readonly<{ member: LocalServiceSummary | null; endpoints: number }>,
 ): MemberProblem | null {
   const name = `${service.namespace}/${service.name}`
   if (!member) {
@@ -111,7 +117,7 @@ export function checkLocalMember(
   }
   const portProblem = findPortProblem(service, member)
   if (portProblem) return portProblem
-  if (!isProbedAtNodes(service) || !service.healthCheck || member.probeAt.length > 0) return null
+  if (!isHealthCheckedAtNodePorts(service) || !service.healthCheck || member.probeAt.length > 0) return null
   const message = `the other clusters cannot probe Service ${name}: it has no node port for the health check, or no endpoint on a node with an address; do not set allocateLoadBalancerNodePorts: false`
   return { code: 'noProbeTarget', message }
 }
@@ -122,7 +128,7 @@ export function checkLocalMember(
  */
 function findPortProblem(
   { namespace, name, healthCheck }: GlobalService,
-  { ports }: LocalMember,
+  { ports }: LocalServiceSummary,
 ): MemberProblem | null {
   const port = healthCheck?.probe.port ?? null
   if (port === null || ports.includes(port)) return null
@@ -153,7 +159,7 @@ export function checkDuplicateMemberAddress(
 
 function buildAddressProblem(
   { namespace, name, address }: GlobalService,
-  { type, allocationError }: LocalMember,
+  { type, allocationError }: LocalServiceSummary,
 ): MemberProblem {
   const requested = address ? `the address ${formatIp(address)}` : 'an address'
   const prefix = `Service ${namespace}/${name} does not have ${requested}`

@@ -6,10 +6,10 @@
 
 import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
-import type { ProbeHistory } from './member-health.ts'
+import type { HealthProbeHistory } from './member-health.ts'
 import { type MemberProblem, parseMemberProblemCode } from './member-problems.ts'
 
-export type ClusterReport = Readonly<{
+export type MemberClusterReport = Readonly<{
   cluster: string
   /** Number of the Service's endpoints that can serve. */
   endpoints: number
@@ -26,12 +26,12 @@ export type ClusterReport = Readonly<{
    */
   isConnected: boolean
   /** Health of each member cluster as the reporting cluster observes it, keyed by cluster name. */
-  observedHealth: ReadonlyMap<string, Pick<ProbeHistory, 'health' | 'sinceMs' | 'reason'>>
+  observedHealth: ReadonlyMap<string, Pick<HealthProbeHistory, 'health' | 'sinceMs' | 'reason'>>
 }>
 
 /** The status of a GlobalService in one cluster, without its conditions. */
 export type MemberClusterStatus = Readonly<{
-  report: ClusterReport
+  report: MemberClusterReport
   /** Member clusters that currently receive the client traffic of the GlobalService. */
   serving: readonly string[]
   /** Human-readable summary of which clusters serve the GlobalService and why the others do not. */
@@ -49,7 +49,7 @@ export type MemberClusterStatus = Readonly<{
  * and keeps a hostile cluster from exhausting memory.
  */
 const MAX_MEMBERS = 100
-export const MAX_PROBE_ADDRESSES = 3
+export const MAX_HEALTH_CHECK_ADDRESSES = 3
 /**
  * Maximum number of addresses that are read for each member cluster from a GlobalService status: one for each IP
  * family, with some headroom.
@@ -130,7 +130,7 @@ export function parseGlobalServiceStatus(status: unknown): MemberClusterStatus |
       .split(',', MAX_MEMBERS)
       .filter(isValidClusterName),
     message: readSanitizedText(status, 'message'),
-    probeAt: probeAddresses.slice(0, MAX_PROBE_ADDRESSES),
+    probeAt: probeAddresses.slice(0, MAX_HEALTH_CHECK_ADDRESSES),
     addresses: new Map(members.map((member) => [getNestedString(member, 'cluster'), parseAddresses(member)])),
     problems: new Map(problems),
   }
@@ -153,7 +153,7 @@ function parseAddresses(member: unknown): readonly Ip[] {
   return ips.slice(0, MAX_ADDRESSES)
 }
 
-function parseObservedHealth(member: unknown): Pick<ProbeHistory, 'health' | 'sinceMs' | 'reason'> {
+function parseObservedHealth(member: unknown): Pick<HealthProbeHistory, 'health' | 'sinceMs' | 'reason'> {
   const health =
     (['up', 'down'] as const).find((one) => HEALTH_VALUES[one] === getNestedString(member, 'health')) ?? 'unknown'
   const sinceMs = Date.parse(getNestedString(member, 'since').slice(0, MAX_NAME_LENGTH)) || 0

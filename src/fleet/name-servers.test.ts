@@ -6,7 +6,7 @@ import {
   buildDelegationRecords,
   formatCoreDnsForwardBlock,
   formatNameServerHostname,
-  mergeJoinedNameServers,
+  mergeFlagAndRemoteNameServers,
 } from './name-servers.ts'
 
 const parseIps = (...texts: readonly string[]) => texts.flatMap((text) => parseIp(text) ?? [])
@@ -35,10 +35,10 @@ test("formatCoreDnsForwardBlock lists the local cluster's name server first", ()
   )
 })
 
-test('mergeJoinedNameServers adds one address per family for a joined cluster and keeps the configured servers unchanged', () => {
+test('mergeFlagAndRemoteNameServers adds one address per family for a joined cluster and keeps the configured servers unchanged', () => {
   const advertised = { b: '192.0.2.66', c: '203.0.113.53,2001:db8:c::53', d: '192.0.2.1,192.0.2.2,::1', e: '', f: "'x" }
   assert.deepEqual(
-    mergeJoinedNameServers(DNS_CONFIG.nameServers, new Map(Object.entries(advertised)), () => true),
+    mergeFlagAndRemoteNameServers(DNS_CONFIG.nameServers, new Map(Object.entries(advertised)), () => true),
     [
       ...DNS_CONFIG.nameServers,
       { cluster: 'c', ips: parseIps('203.0.113.53', '2001:db8:c::53') },

@@ -30,7 +30,7 @@ const MAX_LABEL_LENGTH = 63
  * each cluster to a comma-separated list of addresses. The remote cluster supplied them, so only the first address of
  * each family is used, and only if `isAllowed` accepts it for that cluster.
  */
-export function mergeJoinedNameServers(
+export function mergeFlagAndRemoteNameServers(
   configured: readonly NameServer[],
   advertised: ReadonlyMap<string, string>,
   isAllowed: (cluster: string, ip: Ip) => boolean,

@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
-  createProbeHistory,
+  createHealthProbeHistory,
   type HealthObservationInput,
   type ObservedHealth,
   observeMemberHealth,
 } from './member-health.ts'
 
 const PREVIOUS: ObservedHealth = { health: 'up', sinceMs: 5, reason: '' }
-const DOWN = { ...createProbeHistory(0), health: 'down', reason: 'timeout' } as const
+const DOWN = { ...createHealthProbeHistory(0), health: 'down', reason: 'timeout' } as const
 const UNRESPONSIVE = { ...DOWN, isUnresponsive: true }
 const UNRESPONSIVE_ONCE = { ...UNRESPONSIVE, health: 'up' } as const
 
@@ -67,7 +67,7 @@ const CASES: readonly Readonly<{ name: string; input: Partial<HealthObservationI
   },
   {
     name: 'observeMemberHealth keeps the previous health until the first probes are conclusive',
-    input: { probeHistory: createProbeHistory(0), previous: PREVIOUS },
+    input: { probeHistory: createHealthProbeHistory(0), previous: PREVIOUS },
     expected: 'up 5 ',
   },
   {
@@ -77,7 +77,7 @@ const CASES: readonly Readonly<{ name: string; input: Partial<HealthObservationI
   },
   {
     name: 'observeMemberHealth reports unknown for a new member until the first probes are conclusive',
-    input: { probeHistory: createProbeHistory(0), report: { endpoints: 1 } },
+    input: { probeHistory: createHealthProbeHistory(0), report: { endpoints: 1 } },
     expected: 'unknown 9 ',
   },
 ]

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
-import { describeLimit, findTruncatedField } from '../lib/object-limits.ts'
+import { describeExceededFieldLimit, findTruncatedField } from '../lib/object-limits.ts'
 import type { Problem } from '../lib/problem.ts'
-import { reportDuplicates } from '../model/duplicate-entries.ts'
+import { reportDuplicateListEntries } from '../model/duplicate-entries.ts'
 import { parseDuration } from '../model/duration.ts'
 import { FieldErrorCollector, FieldReader } from '../model/field-reader.ts'
 import { parseIp } from '../net/ip.ts'
@@ -14,7 +14,7 @@ import { isValidClusterName } from './member-status.ts'
  * Error codes for conflicting or oversized fields of a GlobalService. A field that is invalid by itself has the code
  * `schema`.
  */
-export const GLOBAL_SERVICE_CODES = [
+export const GLOBAL_SERVICE_VALIDATION_CODES = [
   'missingClusters',
   'invalidHealthCheck',
   'invalidFailback',
@@ -35,7 +35,8 @@ export function parseGlobalService(object: KubeObject): ParsedGlobalService {
   const { namespace, name, creationTimestamp = '' } = object.metadata
   const errors = new FieldErrorCollector(toObjectRef(object))
   const truncated = findTruncatedField(object.metadata, 'spec', 'metadata.annotations')
-  if (truncated) errors.error('objectTooLarge', truncated, `${describeLimit(truncated)}; make that field smaller`)
+  if (truncated)
+    errors.error('objectTooLarge', truncated, `${describeExceededFieldLimit(truncated)}; make that field smaller`)
   const spec = new FieldReader(object.spec, 'spec', errors)
   const policy = spec.getEnum('policy', ['all', 'failover', 'weighted']) ?? 'all'
   const members = spec.getSections('clusters')
@@ -81,7 +82,7 @@ function readClusters(members: readonly FieldReader[], errors: FieldErrorCollect
       cluster.reportInvalid('name', 'a name of at most 63 letters and digits, with "-", "_" and "." between them', name)
     return name
   })
-  reportDuplicates(names, 'spec.clusters', { reporter: errors, what: 'this cluster' })
+  reportDuplicateListEntries(names, 'spec.clusters', { reporter: errors, what: 'this cluster' })
   return names
 }
 
@@ -104,7 +105,7 @@ function readHostnames(spec: FieldReader, errors: FieldErrorCollector): readonly
   for (const [index, name] of names.entries()) {
     if (!HOSTNAME_PATTERN.test(name)) errors.add(`spec.hostnames[${index}]`, 'a name such as shop.example.com', name)
   }
-  reportDuplicates(names, 'spec.hostnames', { reporter: errors, what: 'this name' })
+  reportDuplicateListEntries(names, 'spec.hostnames', { reporter: errors, what: 'this name' })
   return names
 }
 

@@ -2,8 +2,8 @@
 /** Detects overlapping IPAddressPools in different clusters. */
 import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
 import type { Problem } from '../lib/problem.ts'
-import { SHARED_POOL_ANNOTATION } from '../model/fleet-annotations.ts'
-import { formatList, quote } from '../model/message-format.ts'
+import { MULTI_CLUSTER_POOL_ANNOTATION } from '../model/fleet-annotations.ts'
+import { formatList, quoteUserString } from '../model/message-format.ts'
 import { parsePool } from '../model/parse-pool.ts'
 import { ProblemCollector } from '../model/problem-collector.ts'
 import type { IpRange } from '../net/prefix.ts'
@@ -59,7 +59,7 @@ function parsePoolRanges(pools: readonly KubeObject[], cluster: number) {
   const report = new ProblemCollector('')
   const entries = pools.flatMap((object): PoolRange[] => {
     const { pool, positions } = parsePool(object, new Map(), report.forObject(toObjectRef(object)))
-    const shared = object.metadata.annotations[SHARED_POOL_ANNOTATION] === 'true'
+    const shared = object.metadata.annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true'
     return pool.blocks.map(({ text, range }, index) => {
       return { cluster, pool: object, field: `spec.addresses[${positions[index]}]`, text, range, shared }
     })
@@ -84,8 +84,8 @@ function buildOverlapProblem(
   clusters: readonly ClusterPools[],
 ): Problem {
   const descriptions = others.map((other) => {
-    return `${quote(other.text)} of pool ${other.pool.metadata.name} in ${clusters[other.cluster]?.name}`
+    return `${quoteUserString(other.text)} of pool ${other.pool.metadata.name} in ${clusters[other.cluster]?.name}`
   })
-  const message = `${quote(text)} overlaps ${formatList(descriptions)}; give each cluster its own range, or if they share it on purpose, set the annotation ${SHARED_POOL_ANNOTATION}: "true" on all of these pools`
+  const message = `${quoteUserString(text)} overlaps ${formatList(descriptions)}; give each cluster its own range, or if they share it on purpose, set the annotation ${MULTI_CLUSTER_POOL_ANNOTATION}: "true" on all of these pools`
   return { severity: 'error', object: toObjectRef(pool), field, code: 'poolOverlapsCluster', message, transient: false }
 }

@@ -9,7 +9,7 @@ import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { parsePool } from '../model/parse-pool.ts'
 import { ProblemCollector } from '../model/problem-collector.ts'
 import { ADDRESS_BITS, type Ip, parseIp } from '../net/ip.ts'
-import { cidrToRange, type IpRange, parseCidr } from '../net/prefix.ts'
+import { convertCidrToRange, type IpRange, parseCidr } from '../net/prefix.ts'
 import { FORBIDDEN_NETWORKS } from './forbidden-networks.ts'
 
 /**
@@ -50,7 +50,7 @@ export function extractLocalNetworks(object: KubeObject): readonly ProtectedNetw
     return [
       ...pods,
       ...addresses.map((ip) => ({
-        range: cidrToRange(toHostCidr(ip)),
+        range: convertCidrToRange(toHostCidr(ip)),
         description: `an address of local Node ${name}`,
       })),
     ]
@@ -68,5 +68,5 @@ function toHostCidr({ family, bits }: Ip) {
 
 function parseNetwork(text: string, description: string): readonly ProtectedNetwork[] {
   const cidr = parseCidr(text)
-  return cidr ? [{ range: cidrToRange(cidr), description }] : []
+  return cidr ? [{ range: convertCidrToRange(cidr), description }] : []
 }

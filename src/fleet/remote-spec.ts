@@ -70,7 +70,7 @@ export function collectRemoteHostnames(
  * clusters take precedence. Returns null if no copy is usable, or if the copies disagree on routing, because any of
  * them may be forged.
  */
-export function chooseRemoteCopy(copies: readonly RemoteGlobalServiceCopy[]): KubeObject | null {
+export function chooseRemoteCopyForDns(copies: readonly RemoteGlobalServiceCopy[]): KubeObject | null {
   const candidates = copies.filter((copy) => isValid(copy) && copy.fingerprints[HOSTNAMES_FIELD] !== NO_HOSTNAMES)
   const current = candidates.some(({ isAlive }) => isAlive) ? candidates.filter(({ isAlive }) => isAlive) : candidates
   const chosen = current.find(isUsable)
@@ -86,7 +86,7 @@ export function chooseRemoteCopy(copies: readonly RemoteGlobalServiceCopy[]): Ku
  * compiler forces a decision about each new field. `self` is the local cluster, which is never a member, and
  * `remoteClusters` are the names of all other clusters.
  */
-export function restrictRemoteSpec(
+export function sanitizeRemoteSpec(
   spec: GlobalService,
   self: string,
   remoteClusters: readonly string[],

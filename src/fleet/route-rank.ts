@@ -16,12 +16,12 @@
  * Rank 0 is reserved. A failing cluster whose fleet controller or API server is down keeps its routes. The next cluster
  * then takes rank 0 to override them.
  */
-import type { FleetRoute } from '../model/fleet-annotations.ts'
+import type { FleetRoutePreference } from '../model/fleet-annotations.ts'
 import type { GlobalService } from './global-service.ts'
 import {
-  type FleetView,
   getMemberImpairment,
   isLocalClusterIsolated,
+  type MemberClusterObservations,
   type MemberImpairment,
 } from './member-impairment.ts'
 
@@ -32,11 +32,11 @@ import {
 const STABILIZATION_MS = 5000
 
 export type RouteRankState = Readonly<{
-  route: FleetRoute
+  route: FleetRoutePreference
   /** Monotonic time since which each member cluster has been healthy and not drained, keyed by cluster name. */
   healthySinceMs: ReadonlyMap<string, number>
   /** The route rank and drain state that each member cluster last reported, with the time on the monotonic clock. */
-  lastReports?: FleetView['lastReports']
+  lastReports?: MemberClusterObservations['lastReports']
   /** Monotonic time at which the local cluster was last cut off from the other clusters, or null if it never was. */
   isolatedMs?: number | null
   /**
@@ -50,37 +50,37 @@ export type RouteRankState = Readonly<{
  * A member cluster as a candidate for a GlobalService's traffic. `rank` is the last known preference rank of its BGP
  * routes, or null if it has no routes or its rank is unknown.
  */
-export type MemberCandidate = Readonly<{ name: string; impairment: MemberImpairment; rank: number | null }>
+export type RankedMemberCluster = Readonly<{ name: string; impairment: MemberImpairment; rank: number | null }>
 
 export type RouteRankDecision = RouteRankState &
   Readonly<{
     /** All member clusters, in order of preference. */
-    candidates: readonly MemberCandidate[]
+    candidates: readonly RankedMemberCluster[]
   }>
 
-export type RouteRankInput = Omit<FleetView, 'lastReports'> &
+export type RouteRankInput = Omit<MemberClusterObservations, 'lastReports'> &
   Readonly<{
     service: Pick<GlobalService, 'policy' | 'failbackMs'>
     /**
      * The GlobalService states that clusters reported before they became unreachable and have not confirmed since.
      * Their BGP routes may still match these reports.
      */
-    unconfirmed?: FleetView['reports']
+    unconfirmed?: MemberClusterObservations['reports']
     /** State from the previous decision on the rank of the local cluster's BGP routes, or null if there was none. */
     previous: RouteRankState | null
     /** Current time on the monotonic clock. */
     nowMs: number
   }>
 
-type RankingView = FleetView & Pick<RouteRankInput, 'service'>
+type RankingView = MemberClusterObservations & Pick<RouteRankInput, 'service'>
 
 /**
  * The input for ranking the local cluster's BGP routes against those of the other clusters, together with the values
  * derived from it.
  */
 type RankContext = RouteRankInput &
-  FleetView &
-  Readonly<{ otherMembers: readonly MemberCandidate[]; healthySinceMs: ReadonlyMap<string, number> }>
+  MemberClusterObservations &
+  Readonly<{ otherMembers: readonly RankedMemberCluster[]; healthySinceMs: ReadonlyMap<string, number> }>
 
 /**
  * Decides the preference rank of the local cluster's BGP routes for one GlobalService. The local cluster must be a
@@ -89,7 +89,7 @@ type RankContext = RouteRankInput &
 export function decideRouteRank(input: RouteRankInput): RouteRankDecision {
   const { self, previous, nowMs } = input
   const view = { ...input, lastReports: mergeLastReports(input) }
-  const all = listMemberCandidates(view)
+  const all = listRankedMemberClusters(view)
   const healthy = all.filter(({ impairment }) => impairment === null)
   const healthySinceMs = new Map(healthy.map(({ name }) => [name, previous?.healthySinceMs.get(name) ?? nowMs]))
   const impairment = all.find(({ name }) => name === self)?.impairment ?? null
@@ -109,7 +109,12 @@ export function decideRouteRank(input: RouteRankInput): RouteRankDecision {
   }
 }
 
-function mergeLastReports({ reports, unconfirmed, previous, nowMs }: RouteRankInput): FleetView['lastReports'] {
+function mergeLastReports({
+  reports,
+  unconfirmed,
+  previous,
+  nowMs,
+}: RouteRankInput): MemberClusterObservations['lastReports'] {
   const received = [...(unconfirmed ?? []), ...reports].map(
     ([name, { rank, isDrained }]) => [name, { rank, isDrained, atMs: nowMs }] as const,
   )
@@ -120,7 +125,7 @@ function mergeLastReports({ reports, unconfirmed, previous, nowMs }: RouteRankIn
  * Returns all member clusters in order of preference, each with the reason to avoid it, if any, and the last known rank
  * of its BGP routes. The local cluster has its previous rank.
  */
-export function listMemberCandidates(view: RankingView): readonly MemberCandidate[] {
+export function listRankedMemberClusters(view: RankingView): readonly RankedMemberCluster[] {
   return view.members.map((name) => ({
     name,
     impairment: getMemberImpairment(name, view),
@@ -231,7 +236,7 @@ function shouldOverrideStuckRoute(rank: number, context: RankContext): boolean {
     .map((other) => ({ ...other, last: getLastRank(other.name) }))
     .filter(({ name, last }) => last < rank && lastReports.get(name)?.rank !== null)
   // Only local observations are trusted, because a remote cluster may report false ones.
-  const isStuck = ({ name, impairment }: MemberCandidate) =>
+  const isStuck = ({ name, impairment }: RankedMemberCluster) =>
     isRankPending(name) ||
     (!reports.has(name) &&
       (observesDown(self, name) || (wasOverriding && (impairment !== null || service.failbackMs !== 0))))
@@ -267,7 +272,7 @@ function isViewStable({ members, reports, lastReports, nowMs, ...view }: RankCon
   return !hasLostHolder && !isRecent(getLastIsolatedMs({ members, reports, lastReports, nowMs, ...view }))
 }
 
-function getLastIsolatedMs(input: RouteRankInput & FleetView): number | null {
+function getLastIsolatedMs(input: RouteRankInput & MemberClusterObservations): number | null {
   return isLocalClusterIsolated(input) ? input.nowMs : (input.previous?.isolatedMs ?? null)
 }
 
@@ -292,7 +297,7 @@ function shouldHoldTraffic(context: RankContext): boolean {
     const isDue = failbackMs !== 'manual' && isHealthyFor(self, failbackMs + STABILIZATION_MS)
     return (holders.length === 0 || isDue) && preferred.length === 0 && isViewStable(context)
   }
-  const isBackup = ({ name, impairment, rank }: MemberCandidate) =>
+  const isBackup = ({ name, impairment, rank }: RankedMemberCluster) =>
     impairment === null && isPreferred(name) && rank === computeBackupRank(context)
   if (previous.isRestored && isPairWithoutWitness(context) && otherMembers.some(isBackup)) return false
   // Two clusters are active after a partition, or when a lost cluster returns. The returning cluster yields.

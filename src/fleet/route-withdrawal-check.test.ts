@@ -4,9 +4,9 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import {
   checkSessionWithdrawalTime,
-  findWithdrawalProblem,
-  findWorstSessions,
-  parseAdvertisementScope,
+  findSlowestWithdrawingSessions,
+  findSlowRouteWithdrawalProblem,
+  parseBgpAdvertisementScope,
 } from './route-withdrawal-check.ts'
 
 const UP = { node: 'n1', bgpPeer: 'tor', bgpStatus: 'Established', bfdStatus: 'N/A', holdTime: '90s' }
@@ -80,12 +80,14 @@ const buildMetadata = (name: string, labels = {}, annotations = {}) => ({ name, 
 /** Returns the problem code for a Service with the label app=shop in the pool `lan`, which has the label zone=a. */
 function findCode(statuses: readonly object[], specs: readonly object[]): string | undefined {
   const service = buildMetadata('shop', { app: 'shop' }, { 'metallb.io/ip-allocated-from-pool': 'lan' })
-  return findWithdrawalProblem(service, {
+  return findSlowRouteWithdrawalProblem(service, {
     advertisements: specs.map((spec) =>
-      parseAdvertisementScope({ apiVersion: '', kind: '', metadata: buildMetadata('ad'), spec }),
+      parseBgpAdvertisementScope({ apiVersion: '', kind: '', metadata: buildMetadata('ad'), spec }),
     ),
     pools: new Map([['lan', { metadata: buildMetadata('lan', { zone: 'a' }) }]]),
-    sessions: findWorstSessions(statuses.map((status) => checkSessionWithdrawalTime({ ...UP, ...status }))),
+    sessions: findSlowestWithdrawingSessions(
+      statuses.map((status) => checkSessionWithdrawalTime({ ...UP, ...status })),
+    ),
   })?.code
 }
 
@@ -137,7 +139,7 @@ for (const { name, specs, reachesSlowPeer } of ADVERTISEMENTS) {
   })
 }
 
-test('findWithdrawalProblem finds no problem only if a BGP session is established and all such sessions withdraw routes quickly', () => {
+test('findSlowRouteWithdrawalProblem finds no problem only if a BGP session is established and all such sessions withdraw routes quickly', () => {
   const kinds = { fast: BFD, slow: {}, unknown: { holdTime: '' }, down: { bgpStatus: 'Active' } }
   const session = fc.record({
     kind: fc.constantFrom('fast', 'fast', 'slow', 'unknown', 'down'),

@@ -6,14 +6,14 @@
  */
 import type { KubeObject } from '../lib/kube-object.ts'
 import { getNestedString } from '../lib/unstructured.ts'
-import { ALLOCATED_FROM_POOL_NAME, ANNOTATION_PREFIX } from '../model/annotations.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX } from '../model/annotations.ts'
 import { parseDuration } from '../model/duration.ts'
 import { type Labels, matchesAnySelector, type Selector } from '../model/label-selector.ts'
 import { truncateName } from '../model/message-format.ts'
 import { parseLabelSelectors } from '../model/parse-selector.ts'
 import { ProblemCollector } from '../model/problem-collector.ts'
 import type { BGPAdvertisementSpec } from '../model/resources.generated.ts'
-import { LEASE_DURATION_MS, RENEW_DEADLINE_MS } from './lease-quorum.ts'
+import { LEASE_DURATION_MS, LEASE_RENEW_DEADLINE_MS } from './lease-quorum.ts'
 import type { MemberProblem } from './member-problems.ts'
 
 /**
@@ -22,8 +22,8 @@ import type { MemberProblem } from './member-problems.ts'
  */
 const PERMIT_CHECK_MS = 1000
 /** Maximum time for which a router may retain the routes of an unresponsive speaker of a strict Service, in ms. */
-export const MAX_ROUTE_RETENTION_MS = LEASE_DURATION_MS - RENEW_DEADLINE_MS - PERMIT_CHECK_MS
-const LIMIT_TEXT = `${MAX_ROUTE_RETENTION_MS / 1000} s`
+export const MAX_STALE_ROUTE_RETENTION_MS = LEASE_DURATION_MS - LEASE_RENEW_DEADLINE_MS - PERMIT_CHECK_MS
+const LIMIT_TEXT = `${MAX_STALE_ROUTE_RETENTION_MS / 1000} s`
 
 /**
  * The result of checking whether the router of one BGP session drops a frozen speaker's routes in time. A session that
@@ -60,9 +60,9 @@ function checkTimers(status: unknown, session: string): MemberProblem | null {
   // RFC 4724 §4.2: the restart time begins when the router detects that the session has ended.
   const restartMs = readMs('gracefulRestartTime') ?? 0
   const retentionMs = Math.min(holdMs, bfdMs) + restartMs
-  if (retentionMs <= MAX_ROUTE_RETENTION_MS) return null
+  if (retentionMs <= MAX_STALE_ROUTE_RETENTION_MS) return null
   const causes = [
-    ...(Math.min(holdMs, bfdMs) > MAX_ROUTE_RETENTION_MS ? [describeSlowDetection(bfdStatus)] : []),
+    ...(Math.min(holdMs, bfdMs) > MAX_STALE_ROUTE_RETENTION_MS ? [describeSlowDetection(bfdStatus)] : []),
     ...(restartMs > 0 ? ['graceful restart is on; turn it off in the BGPPeer'] : []),
   ]
   const time = Number.isFinite(retentionMs) ? `for ${retentionMs / 1000} s` : 'without a time limit'
@@ -85,7 +85,7 @@ function describeUnknown(reason: string): MemberProblem {
 }
 
 /** The Services and BGPPeers to which a BGPAdvertisement applies. An empty list means no restriction. */
-export type AdvertisementScope = Readonly<{
+export type BgpAdvertisementScope = Readonly<{
   pools: readonly string[]
   poolSelectors: readonly Selector[]
   serviceSelectors: readonly Selector[]
@@ -96,7 +96,7 @@ export type AdvertisementScope = Readonly<{
  * Parses the pools, selectors and peers of a BGPAdvertisement. An invalid selector requirement matches everything here;
  * the controller reports the error.
  */
-export function parseAdvertisementScope({ spec: rawSpec, metadata }: KubeObject): AdvertisementScope {
+export function parseBgpAdvertisementScope({ spec: rawSpec, metadata }: KubeObject): BgpAdvertisementScope {
   const spec = (rawSpec ?? {}) as BGPAdvertisementSpec
   const reporter = new ProblemCollector(metadata.namespace).forName('BGPAdvertisement', metadata.name)
   return {
@@ -112,7 +112,7 @@ export function parseAdvertisementScope({ spec: rawSpec, metadata }: KubeObject)
  * slow timers is worse than one with unknown timers, and any established session takes precedence over one that is
  * down.
  */
-export function findWorstSessions(
+export function findSlowestWithdrawingSessions(
   sessions: Iterable<SessionWithdrawalCheck>,
 ): ReadonlyMap<string, SessionWithdrawalCheck> {
   // Sorting by node keeps the message independent of the order of watch events.
@@ -124,8 +124,8 @@ function rateSession({ isEstablished, problem }: SessionWithdrawalCheck): number
   return Number(isEstablished) + Number(problem !== null) + Number(problem?.code === 'slowWithdrawal')
 }
 
-export type WithdrawalInputs = Readonly<{
-  advertisements: readonly AdvertisementScope[]
+export type RouteWithdrawalCheckInput = Readonly<{
+  advertisements: readonly BgpAdvertisementScope[]
   /** IPAddressPools, keyed by name. */
   pools: ReadonlyMap<string, Pick<KubeObject, 'metadata'>>
   /** For each BGPPeer, the session that is worst at dropping a failed speaker's routes in time. */
@@ -137,7 +137,10 @@ export type WithdrawalInputs = Readonly<{
  * get these routes are known to drop them in time. The check also runs while the cluster is not serving, so a standby
  * cluster is checked before a failover.
  */
-export function findWithdrawalProblem(service: KubeObject['metadata'], inputs: WithdrawalInputs): MemberProblem | null {
+export function findSlowRouteWithdrawalProblem(
+  service: KubeObject['metadata'],
+  inputs: RouteWithdrawalCheckInput,
+): MemberProblem | null {
   const peers = selectPeers(service, inputs)
   const sessions = [...inputs.sessions.values()].filter(({ bgpPeer }) => peers?.has(bgpPeer) ?? true)
   const [worst] = sessions.toSorted((a, b) => rateSession(b) - rateSession(a) || (a.bgpPeer < b.bgpPeer ? -1 : 1))
@@ -152,19 +155,19 @@ export function findWithdrawalProblem(service: KubeObject['metadata'], inputs: W
  */
 function selectPeers(
   { labels, annotations }: KubeObject['metadata'],
-  { advertisements, pools, sessions }: WithdrawalInputs,
+  { advertisements, pools, sessions }: RouteWithdrawalCheckInput,
 ): ReadonlySet<string> | null {
-  const pool = pools.get(annotations[ANNOTATION_PREFIX + ALLOCATED_FROM_POOL_NAME] ?? '')?.metadata
+  const pool = pools.get(annotations[ANNOTATION_PREFIX + ALLOCATED_FROM_POOL_ANNOTATION_NAME] ?? '')?.metadata
   const applying = advertisements.filter(
     (scope) =>
       matchesAnySelector(scope.serviceSelectors, labels) && (!pool || selectsPool(scope, pool.name, pool.labels)),
   )
-  const isUnrestricted = ({ peers }: AdvertisementScope) =>
+  const isUnrestricted = ({ peers }: BgpAdvertisementScope) =>
     peers.length === 0 || peers.some((name) => !sessions.has(name))
   return applying.length === 0 || applying.some(isUnrestricted) ? null : new Set(applying.flatMap(({ peers }) => peers))
 }
 
-function selectsPool({ pools, poolSelectors }: AdvertisementScope, name: string, labels: Labels): boolean {
+function selectsPool({ pools, poolSelectors }: BgpAdvertisementScope, name: string, labels: Labels): boolean {
   if (poolSelectors.length === 0) return pools.length === 0 || pools.includes(name)
   return pools.includes(name) || matchesAnySelector(poolSelectors, labels)
 }

@@ -6,11 +6,11 @@ import { parseIp } from '../net/ip.ts'
 import { buildHostnameRecords } from './dns-zone.ts'
 import { evaluateGlobalService } from './evaluate-global-service.ts'
 import type { GlobalServiceEvaluationInput, LeaseQuorumState } from './evaluation-types.ts'
-import { buildDeadlineCommands, buildHaproxyCommands } from './haproxy-backend.ts'
+import { buildHaproxyCommands, buildHaproxyDeadlineCommands } from './haproxy-backend.ts'
 import type { LeaseIntent } from './lease-quorum.ts'
 import { parseGlobalServiceStatus } from './member-status.ts'
 import { parseGlobalService } from './parse-global-service.ts'
-import { checkLeaseServers, decideLeaseIntent } from './single-active.ts'
+import { checkLeaseApiServerQuorum, decideLeaseIntent } from './single-active.ts'
 
 const requireIp = (text: string) => parseIp(text) ?? assert.fail(text)
 const [IP_A, IP_B] = [requireIp('192.0.2.1'), requireIp('192.0.2.2')]
@@ -129,7 +129,7 @@ function summarizeRouting(overrides: Case) {
     isEnabled: false,
   }))
   const port = { name: '80:default:shop', service: 'default/shop', targetPort: 80, slots }
-  const commands = [...buildDeadlineCommands(port, evaluation), ...buildHaproxyCommands(port, evaluation)]
+  const commands = [...buildHaproxyDeadlineCommands(port, evaluation), ...buildHaproxyCommands(port, evaluation)]
   return {
     announces: evaluation.route.announces,
     message: evaluation.status.message,
@@ -220,8 +220,8 @@ const PROBLEMS: readonly Readonly<{ overrides: object; expectedPrefix: string }>
   { overrides: { foreignLeases: [OTHER], ...failServers('w') }, expectedPrefix: 'noQuorum: cluster a has its Leases' },
 ]
 for (const { overrides, expectedPrefix } of PROBLEMS) {
-  test(`checkLeaseServers reports "${expectedPrefix}"`, () => {
-    const problem = checkLeaseServers({ ...HEALTHY, ...overrides })
+  test(`checkLeaseApiServerQuorum reports "${expectedPrefix}"`, () => {
+    const problem = checkLeaseApiServerQuorum({ ...HEALTHY, ...overrides })
     assert.equal(`${problem?.code}: ${problem?.message}`.slice(0, expectedPrefix.length), expectedPrefix)
   })
 }

@@ -6,7 +6,12 @@
  */
 import { formatList } from '../model/message-format.ts'
 import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput, TrafficRouting } from './evaluation-types.ts'
-import { LEASE_QUORUM_SIZE, LEASE_SERVER_COUNT, type LeaseIntent, type QuorumLease } from './lease-quorum.ts'
+import {
+  LEASE_API_SERVER_COUNT,
+  LEASE_QUORUM_SIZE,
+  type LeaseIntent,
+  type SingleActiveLeaseRecord,
+} from './lease-quorum.ts'
 import { MEMBER_IMPAIRMENTS } from './member-impairment.ts'
 import type { MemberProblem, MemberProblemCode } from './member-problems.ts'
 
@@ -66,7 +71,7 @@ export function decideLeaseIntent(
  * Computes the route and targets of a strict GlobalService from the holder of its Leases. Standby clusters are listed
  * as backups, which is harmless because they announce nothing.
  */
-export function routeByLeases(
+export function computeRoutingFromLeaseHolder(
   input: Pick<GlobalServiceEvaluationInput, 'self' | 'members' | 'remoteStatuses' | 'addresses' | 'leases'>,
   candidates: GlobalServiceEvaluation['candidates'],
 ): TrafficRouting {
@@ -110,7 +115,7 @@ type LeaseServerFindings = Readonly<{
    * Leases of a single-active GlobalService whose holder is configured with a different set of API servers for the
    * Lease quorum.
    */
-  foreignLeases: readonly QuorumLease[]
+  foreignLeases: readonly SingleActiveLeaseRecord[]
   /**
    * Whether two of a single-active GlobalService's Leases are the same object, which means that two Secrets point to
    * one API server.
@@ -124,13 +129,13 @@ const buildAtRiskProblem = (message: string): MemberProblem => ({ code: 'quorumA
  * Returns a problem if the three API servers that store a single-active GlobalService's Leases cannot provide a quorum,
  * or if the quorum is at risk. Returns null otherwise.
  */
-export function checkLeaseServers({
+export function checkLeaseApiServerQuorum({
   names,
   failures,
   foreignLeases,
   hasDuplicateServer,
 }: LeaseServerFindings): MemberProblem | null {
-  if (names.length !== LEASE_SERVER_COUNT) {
+  if (names.length !== LEASE_API_SERVER_COUNT) {
     const found = names.length === 0 ? 'none' : `Secrets for ${formatList(names)}`
     const message = `strict needs the Leases of exactly three API servers, and this cluster has ${found}; kubectl metallb fleet secret NAME --leases prints such a Secret`
     return { code: 'noQuorum', message }

@@ -30,7 +30,10 @@ const PROBLEM_CLAUSES: Readonly<Partial<Record<MemberProblemCode, Clause>>> = {
  * Filters `reached`, the clusters that receive a GlobalService's traffic, down to those that are neither failing nor of
  * unknown health.
  */
-export function filterHealthyServing(reached: readonly string[], members: readonly MemberSummary[]): readonly string[] {
+export function filterHealthyServingClusters(
+  reached: readonly string[],
+  members: readonly MemberSummary[],
+): readonly string[] {
   return reached.filter(
     (name) => !members.some(({ cluster, impairment }) => cluster === name && isUnknownOrFailing(impairment)),
   )
@@ -55,7 +58,7 @@ export function formatServingMessage(
   reached: readonly string[],
   members: readonly MemberSummary[],
 ): string {
-  const serving = filterHealthyServing(reached, members)
+  const serving = filterHealthyServingClusters(reached, members)
   const none = members.some(({ impairment }) => isUnknownOrFailing(impairment))
     ? 'no cluster is known to serve'
     : 'no cluster serves'

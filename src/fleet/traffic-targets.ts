@@ -6,7 +6,7 @@
 import type { Ip } from '../net/ip.ts'
 import type { GlobalService } from './global-service.ts'
 import { MEMBER_IMPAIRMENTS } from './member-impairment.ts'
-import type { MemberCandidate } from './route-rank.ts'
+import type { RankedMemberCluster } from './route-rank.ts'
 
 export type TrafficTarget = Readonly<{
   cluster: string
@@ -28,7 +28,7 @@ export type TrafficTarget = Readonly<{
 export type TrafficTargetInput = Readonly<{
   service: Pick<GlobalService, 'policy' | 'weights'>
   /** All member clusters of the GlobalService, in order of preference. */
-  candidates: readonly MemberCandidate[]
+  candidates: readonly RankedMemberCluster[]
   /** Last known Service addresses of each member cluster, keyed by cluster name. */
   addresses: ReadonlyMap<string, readonly Ip[]>
 }>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LEADS_TO_ANNOTATION } from '../model/fleet-annotations.ts'
-import { UnreachableBackendTracker } from './unreachable-backends.ts'
+import { BACKEND_GLOBAL_SERVICES_ANNOTATION } from '../model/fleet-annotations.ts'
+import { UnreachableHaproxyBackendTracker } from './unreachable-backends.ts'
 
 const BALANCER = 'metallb-system/balancer'
 const SITE = 'shop/site'
@@ -10,14 +10,14 @@ const metadata = {
   name: 'balancer',
   namespace: 'metallb-system',
   labels: {},
-  annotations: { [LEADS_TO_ANNOTATION]: SITE },
+  annotations: { [BACKEND_GLOBAL_SERVICES_ANNOTATION]: SITE },
 }
 const OBJECT = { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata }
 const EVALUATION = { candidates: [], targets: [] }
 
-test('UnreachableBackendTracker marks a balancer as failed while a GlobalService behind it is missing in the local cluster', () => {
+test('UnreachableHaproxyBackendTracker marks a balancer as failed while a GlobalService behind it is missing in the local cluster', () => {
   const local = new Set([SITE])
-  const tracker = new UnreachableBackendTracker('metallb-system', (key) => local.has(key))
+  const tracker = new UnreachableHaproxyBackendTracker('metallb-system', (key) => local.has(key))
   assert.equal(tracker.checkBalancer(BALANCER, OBJECT), '')
   tracker.update(SITE, EVALUATION)
   assert.deepEqual(tracker.update(SITE, EVALUATION), [])

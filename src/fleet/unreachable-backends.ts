@@ -9,11 +9,11 @@
  */
 
 import type { KubeObject } from '../lib/kube-object.ts'
-import { LEADS_TO_ANNOTATION } from '../model/fleet-annotations.ts'
+import { BACKEND_GLOBAL_SERVICES_ANNOTATION } from '../model/fleet-annotations.ts'
 import { isInSameNamespace } from '../model/tenant-redaction.ts'
 import type { GlobalServiceEvaluation } from './evaluation-types.ts'
 
-export class UnreachableBackendTracker {
+export class UnreachableHaproxyBackendTracker {
   /** `namespace/name` of the GlobalServices whose best target is a cluster of unknown health. */
   readonly #unknown = new Set<string>()
   /** `namespace/name` of the GlobalServices that expose an HAProxy load balancer. */
@@ -58,7 +58,7 @@ export class UnreachableBackendTracker {
    * GlobalService does not expose a balancer.
    */
   checkBalancer(key: string, { metadata }: KubeObject): string {
-    const services = metadata.annotations[LEADS_TO_ANNOTATION]?.split(',')
+    const services = metadata.annotations[BACKEND_GLOBAL_SERVICES_ANNOTATION]?.split(',')
     if (services) this.#balancers.add(key)
     const mayRead = (service: string) => metadata.namespace === this.#namespace || isInSameNamespace(key, service)
     const missing = services?.find((service) => service !== '' && mayRead(service) && !this.#existsLocally(service))

@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MESSAGES } from '../../test/fuzz/gossip-vectors.ts'
-import { fromHex, toHex } from '../net/bytes.ts'
-import { decodeGossipMessage, encodeGossipMessage, MAX_REMOTE_STATES } from './codec.ts'
-import type { AliveMessage, GossipMessage, RemoteState } from './messages.ts'
+import { decodeHex, encodeHex } from '../net/bytes.ts'
+import { decodeGossipMessage, encodeGossipMessage, MAX_PUSH_PULL_MEMBER_STATES } from './codec.ts'
+import type { AliveMessage, GossipMessage, PushPullMemberState } from './messages.ts'
 
 const NONE = new Uint8Array(0)
-const IP4 = fromHex('c0000201')
-const IP6 = fromHex('20010db8000000000000000000000001')
-const VERSIONS = fromHex('010502000000')
+const IP4 = decodeHex('c0000201')
+const IP6 = decodeHex('20010db8000000000000000000000001')
+const VERSIONS = decodeHex('010502000000')
 const NO_SOURCE = { sourceAddress: NONE, sourcePort: 0, sourceNode: '' }
 const LONG_NAME = 'node-with-a-name-of-more-than-31-bytes.example'
 const ALIVE: AliveMessage = {
@@ -22,7 +22,7 @@ const ALIVE: AliveMessage = {
   versions: VERSIONS,
 }
 const STATES = ['alive', 'suspect', 'dead', 'left'] as const
-const buildRemoteStates = (count: number): RemoteState[] =>
+const buildRemoteStates = (count: number): PushPullMemberState[] =>
   STATES.slice(0, count).map((state, index) => {
     const incarnation = index * 100
     return { name: `n${index}`, address: IP4, port: 7946, meta: NONE, incarnation, state, versions: VERSIONS }
@@ -53,7 +53,7 @@ const EXPECTED: Readonly<Record<string, GossipMessage>> = {
     ...NO_SOURCE,
   },
   ack: { type: 'ack', sequence: 300, payload: NONE },
-  'ack with a payload': { type: 'ack', sequence: 70_000, payload: fromHex('010203') },
+  'ack with a payload': { type: 'ack', sequence: 70_000, payload: decodeHex('010203') },
   nack: { type: 'nack', sequence: 128 },
   suspect: { type: 'suspect', incarnation: 1, node: 'n2', from: 'n1' },
   'alive with a name of raw 16': ALIVE,
@@ -80,11 +80,11 @@ const EXPECTED: Readonly<Record<string, GossipMessage>> = {
 
 for (const { name, hex } of MESSAGES) {
   test(`gossip codec matches memberlist byte for byte and detects every truncation of the message "${name}"`, () => {
-    const bytes = fromHex(hex)
+    const bytes = decodeHex(hex)
     const message = decodeGossipMessage(bytes)
     assert.deepEqual(message, EXPECTED[name])
     assert(!('malformed' in message))
-    assert.equal(toHex(encodeGossipMessage(message)), hex)
+    assert.equal(encodeHex(encodeGossipMessage(message)), hex)
     for (let length = 0; length < bytes.length; length++) {
       assert.deepEqual(decodeGossipMessage(bytes.subarray(0, length)), { malformed: 'truncated' })
     }
@@ -92,10 +92,10 @@ for (const { name, hex } of MESSAGES) {
 }
 
 test('gossip codec encodes a user message as the type byte followed by the raw payload', () => {
-  const message = { type: 'user', bytes: fromHex('0102') } as const
-  assert.equal(toHex(encodeGossipMessage(message)), '080102')
-  assert.deepEqual(decodeGossipMessage(fromHex('080102')), message)
-  assert.deepEqual(decodeGossipMessage(fromHex('08')), { type: 'user', bytes: NONE })
+  const message = { type: 'user', bytes: decodeHex('0102') } as const
+  assert.equal(encodeHex(encodeGossipMessage(message)), '080102')
+  assert.deepEqual(decodeGossipMessage(decodeHex('080102')), message)
+  assert.deepEqual(decodeGossipMessage(decodeHex('08')), { type: 'user', bytes: NONE })
 })
 
 test('decodeGossipMessage returns messages that do not share memory with the input buffer', () => {
@@ -103,7 +103,7 @@ test('decodeGossipMessage returns messages that do not share memory with the inp
     const arrived = Buffer.from(hex, 'hex')
     const message = decodeGossipMessage(arrived)
     arrived.fill(0xee)
-    assert.deepEqual(message, decodeGossipMessage(fromHex(hex)))
+    assert.deepEqual(message, decodeGossipMessage(decodeHex(hex)))
   }
 })
 
@@ -227,17 +227,17 @@ const CASES: readonly Readonly<{ name: string; hex: string; expected: object }>[
   },
 ]
 for (const { name, hex, expected } of CASES) {
-  test(name, () => assert.deepEqual(decodeGossipMessage(fromHex(hex)), expected))
+  test(name, () => assert.deepEqual(decodeGossipMessage(decodeHex(hex)), expected))
 }
 
 test('decodeGossipMessage accepts the maximum 32-bit incarnation number', () => {
-  const message = decodeGossipMessage(fromHex('0481ab496e6361726e6174696f6eceffffffff'))
+  const message = decodeGossipMessage(decodeHex('0481ab496e6361726e6174696f6eceffffffff'))
   assert.equal('incarnation' in message && message.incarnation, 4_294_967_295)
 })
 
 test("decodeGossipMessage truncates memberlist's list of protocol versions to six numbers", () => {
-  const message = decodeGossipMessage(fromHex('0481a356736ea801020304050607 08'))
-  assert.deepEqual('versions' in message && message.versions, fromHex('010203040506'))
+  const message = decodeGossipMessage(decodeHex('0481a356736ea801020304050607 08'))
+  assert.deepEqual('versions' in message && message.versions, decodeHex('010203040506'))
 })
 
 const NODES: readonly Readonly<{ name: string; hex: string }>[] = [
@@ -250,19 +250,19 @@ const NODES: readonly Readonly<{ name: string; hex: string }>[] = [
 ]
 for (const { name, hex } of NODES) {
   test(`decodeGossipMessage skips a push/pull node ${name} and keeps the other nodes`, () => {
-    const message = decodeGossipMessage(fromHex(`0681a54e6f64657302${hex}81a44e616d65a179`))
+    const message = decodeGossipMessage(decodeHex(`0681a54e6f64657302${hex}81a44e616d65a179`))
     assert.deepEqual('nodes' in message && message.nodes.map((node) => node.name), ['y'])
   })
 }
 
-function roundTrip(nodes: readonly RemoteState[]): ReturnType<typeof decodeGossipMessage> {
+function roundTrip(nodes: readonly PushPullMemberState[]): ReturnType<typeof decodeGossipMessage> {
   return decodeGossipMessage(encodeGossipMessage({ type: 'pushPull', nodes, userState: NONE, join: false }))
 }
 
-test('decodeGossipMessage accepts a push/pull with MAX_REMOTE_STATES nodes and rejects one more', () => {
-  const node: RemoteState = { ...ALIVE, name: 'x', state: 'alive' }
-  const nodes = Array.from({ length: MAX_REMOTE_STATES }, () => node)
+test('decodeGossipMessage accepts a push/pull with MAX_PUSH_PULL_MEMBER_STATES nodes and rejects one more', () => {
+  const node: PushPullMemberState = { ...ALIVE, name: 'x', state: 'alive' }
+  const nodes = Array.from({ length: MAX_PUSH_PULL_MEMBER_STATES }, () => node)
   const atLimit = roundTrip(nodes)
-  assert.equal('nodes' in atLimit && atLimit.nodes.length, MAX_REMOTE_STATES)
+  assert.equal('nodes' in atLimit && atLimit.nodes.length, MAX_PUSH_PULL_MEMBER_STATES)
   assert.deepEqual(roundTrip([...nodes, node]), { malformed: 'tooLarge' })
 })

@@ -19,18 +19,18 @@ import {
   type GossipMessage,
   type IndirectPingMessage,
   type MalformedGossip,
-  MESSAGE_CODES,
+  MESSAGE_TYPE_CODES,
   type PingMessage,
+  type PushPullMemberState,
   type PushPullMessage,
-  type RemoteState,
   type SuspectMessage,
 } from './messages.ts'
-import { type MsgpackScalar, MsgpackWriter, unpackMap } from './msgpack.ts'
+import { decodeMsgpackMap, type MsgpackScalar, MsgpackWriter } from './msgpack.ts'
 
 /**
  * Maximum number of member states in one push/pull message. It exceeds any real cluster size and still fits in memory.
  */
-export const MAX_REMOTE_STATES = 16_384
+export const MAX_PUSH_PULL_MEMBER_STATES = 16_384
 
 const STATES = ['alive', 'suspect', 'dead', 'left'] as const
 
@@ -41,11 +41,11 @@ const STATES = ['alive', 'suspect', 'dead', 'left'] as const
 export function decodeGossipMessage(bytes: Uint8Array): GossipMessage | MalformedGossip {
   const code = bytes[0]
   if (code === undefined) return { malformed: 'truncated' }
-  if (code === MESSAGE_CODES.user) return { type: 'user', bytes: new Uint8Array(bytes.subarray(1)) }
-  if (code === MESSAGE_CODES.pushPull) return decodePushPull(bytes)
+  if (code === MESSAGE_TYPE_CODES.user) return { type: 'user', bytes: new Uint8Array(bytes.subarray(1)) }
+  if (code === MESSAGE_TYPE_CODES.pushPull) return decodePushPull(bytes)
   const read = READERS.get(code)
   if (read === undefined) return { malformed: 'unknownType' }
-  const unpacked = unpackMap(bytes, 1)
+  const unpacked = decodeMsgpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
   const fields = new MessageFieldReader(unpacked.fields)
   const message = read(fields)
@@ -53,14 +53,14 @@ export function decodeGossipMessage(bytes: Uint8Array): GossipMessage | Malforme
 }
 
 const READERS = new Map<number, (fields: MessageFieldReader) => GossipMessage>([
-  [MESSAGE_CODES.ping, readPing],
-  [MESSAGE_CODES.indirectPing, readIndirectPing],
-  [MESSAGE_CODES.ack, (f) => ({ type: 'ack', sequence: f.unsigned('SeqNo'), payload: f.raw('Payload') })],
-  [MESSAGE_CODES.nack, (f) => ({ type: 'nack', sequence: f.unsigned('SeqNo') })],
-  [MESSAGE_CODES.suspect, (f) => ({ type: 'suspect', ...readSuspectOrDead(f) })],
-  [MESSAGE_CODES.alive, (f) => ({ type: 'alive', node: f.text('Node'), ...readMember(f) })],
-  [MESSAGE_CODES.dead, (f) => ({ type: 'dead', ...readSuspectOrDead(f) })],
-  [MESSAGE_CODES.error, (f) => ({ type: 'error', message: f.text('Error') })],
+  [MESSAGE_TYPE_CODES.ping, readPing],
+  [MESSAGE_TYPE_CODES.indirectPing, readIndirectPing],
+  [MESSAGE_TYPE_CODES.ack, (f) => ({ type: 'ack', sequence: f.unsigned('SeqNo'), payload: f.raw('Payload') })],
+  [MESSAGE_TYPE_CODES.nack, (f) => ({ type: 'nack', sequence: f.unsigned('SeqNo') })],
+  [MESSAGE_TYPE_CODES.suspect, (f) => ({ type: 'suspect', ...readSuspectOrDead(f) })],
+  [MESSAGE_TYPE_CODES.alive, (f) => ({ type: 'alive', node: f.text('Node'), ...readMember(f) })],
+  [MESSAGE_TYPE_CODES.dead, (f) => ({ type: 'dead', ...readSuspectOrDead(f) })],
+  [MESSAGE_TYPE_CODES.error, (f) => ({ type: 'error', message: f.text('Error') })],
 ])
 
 function readSource(fields: MessageFieldReader): Pick<PingMessage, 'sourceAddress' | 'sourcePort' | 'sourceNode'> {
@@ -106,14 +106,14 @@ type PushPullHeader = Readonly<{ nodeCount: number; userStateBytes: number; join
 
 /** Decodes the header that follows the type byte of a push/pull message. */
 export function decodePushPullHeader(bytes: Uint8Array): PushPullHeader | MalformedGossip {
-  const unpacked = unpackMap(bytes, 1)
+  const unpacked = decodeMsgpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
   const fields = new MessageFieldReader(unpacked.fields)
   const nodeCount = fields.unsigned('Nodes')
   const userStateBytes = fields.unsigned('UserStateLen')
   const join = fields.boolean('Join')
   if (fields.failed) return { malformed: 'wrongField' }
-  if (nodeCount > MAX_REMOTE_STATES) return { malformed: 'tooLarge' }
+  if (nodeCount > MAX_PUSH_PULL_MEMBER_STATES) return { malformed: 'tooLarge' }
   return { nodeCount, userStateBytes, join, end: unpacked.end }
 }
 
@@ -121,8 +121,8 @@ export function decodePushPullHeader(bytes: Uint8Array): PushPullHeader | Malfor
  * Decodes the header of a memberlist user message in a TCP stream. Returns the payload length in bytes and the offset
  * at which the payload starts.
  */
-export function decodeUserHeader(bytes: Uint8Array): { userBytes: number; end: number } | MalformedGossip {
-  const unpacked = unpackMap(bytes, 1)
+export function decodeUserMessageHeader(bytes: Uint8Array): { userBytes: number; end: number } | MalformedGossip {
+  const unpacked = decodeMsgpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
   const fields = new MessageFieldReader(unpacked.fields)
   const userBytes = fields.unsigned('UserMsgLen')
@@ -136,10 +136,10 @@ export function decodeUserHeader(bytes: Uint8Array): { userBytes: number; end: n
 function decodePushPull(bytes: Uint8Array): PushPullMessage | MalformedGossip {
   const header = decodePushPullHeader(bytes)
   if ('malformed' in header) return header
-  const nodes: RemoteState[] = []
+  const nodes: PushPullMemberState[] = []
   let at = header.end
   for (let left = header.nodeCount; left > 0; left--) {
-    const unpacked = unpackMap(bytes, at)
+    const unpacked = decodeMsgpackMap(bytes, at)
     if (typeof unpacked === 'string') return { malformed: unpacked }
     const node = readRemoteState(new MessageFieldReader(unpacked.fields))
     if (node !== null) nodes.push(node)
@@ -150,7 +150,7 @@ function decodePushPull(bytes: Uint8Array): PushPullMessage | MalformedGossip {
   return { type: 'pushPull', nodes, userState, join: header.join }
 }
 
-function readRemoteState(fields: MessageFieldReader): RemoteState | null {
+function readRemoteState(fields: MessageFieldReader): PushPullMemberState | null {
   const state = STATES[fields.unsigned('State', STATES.length - 1)] ?? 'alive'
   const node = { name: fields.text('Name'), ...readMember(fields), state }
   return fields.failed || node.name === '' ? null : node
@@ -158,7 +158,7 @@ function readRemoteState(fields: MessageFieldReader): RemoteState | null {
 
 /** Encodes one memberlist message with its type byte. Numbers and addresses must fit their fields. */
 export function encodeGossipMessage(message: GossipMessage): Uint8Array {
-  const packer = new MsgpackWriter().byte(MESSAGE_CODES[message.type])
+  const packer = new MsgpackWriter().byte(MESSAGE_TYPE_CODES[message.type])
   switch (message.type) {
     case 'ping':
       return writePing(packer, message).finish()

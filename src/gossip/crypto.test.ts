@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LABELLED_PACKETS, MESSAGES, PACKET_KEY_BYTE } from '../../test/fuzz/gossip-vectors.ts'
-import { fromHex, toHex } from '../net/bytes.ts'
+import { decodeHex, encodeHex } from '../net/bytes.ts'
 import { decrypt, deriveMemberlistKey, ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
 
 const LABEL = Buffer.from('blue')
@@ -10,14 +10,14 @@ const HEADER_BYTES = 2 + LABEL.length
 const plainHex = MESSAGES[0]?.hex ?? ''
 
 for (const { name, hex } of LABELLED_PACKETS.filter((vector) => vector.name.startsWith('version'))) {
-  const encrypted = fromHex(hex).subarray(HEADER_BYTES)
+  const encrypted = decodeHex(hex).subarray(HEADER_BYTES)
   const keyBytes = Number(/(\d+) bytes/.exec(name)?.[1])
   const params = { key: Buffer.alloc(keyBytes, PACKET_KEY_BYTE), additional: LABEL }
 
   test(`gossip encryption decrypts and reproduces memberlist's ciphertext for "${name}"`, () => {
     const plain = decrypt(encrypted, params)
     assert(plain)
-    assert.equal(toHex(plain), plainHex)
+    assert.equal(encodeHex(plain), plainHex)
     const version = encrypted[0] === 0 ? 0 : 1
     assert.deepEqual(encrypt(plain, params, { version, nonce: encrypted.slice(1, 13) }), Buffer.from(encrypted))
   })
@@ -46,13 +46,13 @@ test('gossip encryption and decryption round-trip an empty plaintext', () => {
 })
 
 test('gossip encryption uses a different nonce for each message', () => {
-  const nonces = Array.from({ length: 100 }, () => toHex(encrypt(LABEL, params).subarray(1, 13)))
+  const nonces = Array.from({ length: 100 }, () => encodeHex(encrypt(LABEL, params).subarray(1, 13)))
   assert.equal(new Set(nonces).size, 100)
 })
 
 /** Returns a version 0 message for a plaintext that already includes its padding. */
 function encryptPrepadded(hex: string): Uint8Array {
-  const encrypted = encrypt(fromHex(hex), { key, additional: Uint8Array.of() }, { version: 1 })
+  const encrypted = encrypt(decodeHex(hex), { key, additional: Uint8Array.of() }, { version: 1 })
   encrypted[0] = 0
   return encrypted
 }
@@ -67,7 +67,7 @@ const PADDINGS: readonly Readonly<{ name: string; hex: string; expected: string 
 for (const { name, hex, expected } of PADDINGS) {
   test(`with memberlist encryption version 0, gossip decryption ${name}`, () => {
     const plain = decrypt(encryptPrepadded(hex), { key, additional: Uint8Array.of() })
-    assert.equal(plain && toHex(plain), expected)
+    assert.equal(plain && encodeHex(plain), expected)
   })
 }
 
@@ -83,6 +83,6 @@ const SECRETS: readonly Readonly<{ name: string; secret: string; expected: strin
 ]
 for (const { name, secret, expected } of SECRETS) {
   test(`deriveMemberlistKey derives the same key as MetalLB (secret ${name})`, () => {
-    assert.equal(toHex(deriveMemberlistKey(fromHex(secret))), expected)
+    assert.equal(encodeHex(deriveMemberlistKey(decodeHex(secret))), expected)
   })
 }

@@ -9,7 +9,7 @@
  * A running check of whether a memberlist member that acked only an indirect ping is reachable directly over UDP. `by`
  * is the member that relayed the ack. All pings of a check share one `sequence`, so a late ack is still accepted.
  */
-export type DirectPathCheck = Readonly<{ name: string; by: string; sequence: number; pingsLeft: number }>
+export type DirectPingRetry = Readonly<{ name: string; by: string; sequence: number; pingsLeft: number }>
 
 /**
  * Number of direct pings that are sent to check the UDP path to a memberlist member that acked only indirectly. At 20 %
@@ -17,12 +17,12 @@ export type DirectPathCheck = Readonly<{ name: string; by: string; sequence: num
  */
 const PINGS_PER_CHECK = 10
 
-export class DirectPathCheckTracker {
+export class DirectPingRetryTracker {
   /**
    * Running checks of the direct UDP path to memberlist members, by member name. Each probe adds at most one, and each
    * ends within seconds.
    */
-  readonly #checks = new Map<string, DirectPathCheck>()
+  readonly #checks = new Map<string, DirectPingRetry>()
 
   get size(): number {
     return this.#checks.size
@@ -32,7 +32,7 @@ export class DirectPathCheckTracker {
    * Starts to check whether a memberlist member is reachable directly over UDP, unless such a check is already running
    * for it.
    */
-  start(check: Omit<DirectPathCheck, 'pingsLeft'>): void {
+  start(check: Omit<DirectPingRetry, 'pingsLeft'>): void {
     if (!this.#checks.has(check.name)) this.#checks.set(check.name, { ...check, pingsLeft: PINGS_PER_CHECK })
   }
 
@@ -40,7 +40,7 @@ export class DirectPathCheckTracker {
    * Returns the checks of direct UDP paths to memberlist members for the next round of pings. Each check is returned
    * one last time with no pings left, and then remains until it is removed.
    */
-  takeRound(): DirectPathCheck[] {
+  takeRound(): DirectPingRetry[] {
     const due = [...this.#checks.values()].filter(({ pingsLeft }) => pingsLeft >= 0)
     for (const check of due) this.#checks.set(check.name, { ...check, pingsLeft: check.pingsLeft - 1 })
     return due

@@ -14,13 +14,13 @@ import {
   isDeadOrLeft,
   type Member,
   toMemberView,
-  toRemoteState,
+  toPushPullMemberState,
   toSocketAddress,
 } from './member.ts'
 import { MemberTable, scalePushPullIntervalMs } from './member-table.ts'
-import type { MemberlistListener, MemberlistOptions } from './memberlist-options.ts'
+import type { MemberlistEventDelegate, MemberlistOptions } from './memberlist-options.ts'
 import { type MembershipEffect, type MemberUpdate, SwimMembership } from './membership-state.ts'
-import { GOSSIP_DROP_REASONS, type GossipMessage, type RemoteState } from './messages.ts'
+import { GOSSIP_DROP_REASONS, type GossipMessage, type PushPullMemberState } from './messages.ts'
 import { decodeGossipPacket, type GossipWireConfig } from './packet.ts'
 import { SwimProbeRunner } from './probe-runner.ts'
 import { PushPullTransport } from './push-pull.ts'
@@ -51,11 +51,11 @@ export class GossipDispatcher {
   received = 0
   isHidden: boolean
   predecessor: Uint8Array | null = null
-  listener: MemberlistListener | null = null
+  listener: MemberlistEventDelegate | null = null
   readonly #options: MemberlistOptions
   readonly #envelope: GossipWireConfig
   readonly #probeRunner: SwimProbeRunner
-  readonly #handoffQueue: HandoffQueue
+  readonly #handoffQueue: ReceivedUpdateQueue
   readonly #timers: GossipTimers
   /** Called after each gossip round. */
   onRound: (() => void) | undefined
@@ -98,7 +98,7 @@ export class GossipDispatcher {
       hosts,
       isHidden,
       states: () =>
-        this.members.all().flatMap((member) => (member === self && isHidden() ? [] : toRemoteState(member))),
+        this.members.all().flatMap((member) => (member === self && isHidden() ? [] : toPushPullMemberState(member))),
       onStates: (states) => this.#merge(states),
       onDrop: (reason) => {
         this.drops[reason]++
@@ -109,7 +109,7 @@ export class GossipDispatcher {
           details: { from },
         }),
     })
-    this.#handoffQueue = new HandoffQueue(config.handoffQueueDepth)
+    this.#handoffQueue = new ReceivedUpdateQueue(config.handoffQueueDepth)
     this.#timers = new GossipTimers(clock, config.probeTimeoutMs / 2, (pausedMs, atMs) => this.#onPause(pausedMs, atMs))
     const { members, membership, awareness, sender, transport } = this
     const timers = this.#timers
@@ -202,7 +202,7 @@ export class GossipDispatcher {
    * is already known to the cluster, so a long one is not rebroadcast. A list without this member's name is always
    * rebroadcast, because that is how members that start together discover each other.
    */
-  #merge(states: readonly RemoteState[]): void {
+  #merge(states: readonly PushPullMemberState[]): void {
     const { size, self } = this.members
     const localState = states.find(({ name }) => name === self.name)
     if (localState && this.isHidden)
@@ -314,7 +314,7 @@ export class GossipDispatcher {
  * have priority, and each class is last-in, first-out, because under load a refutation matters more than another
  * suspect message.
  */
-export class HandoffQueue {
+export class ReceivedUpdateQueue {
   readonly #depth: number
   readonly #alive: MemberUpdate[] = []
   readonly #others: MemberUpdate[] = []

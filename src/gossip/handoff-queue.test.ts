@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { HandoffQueue } from './dispatcher.ts'
+import { ReceivedUpdateQueue } from './dispatcher.ts'
 import type { MemberUpdate } from './membership-state.ts'
 
 function buildSuspect(node: string): MemberUpdate {
@@ -14,14 +14,14 @@ function buildAlive(node: string): MemberUpdate {
 }
 
 test('the queue of received gossip messages returns alive messages before other updates, newest first', () => {
-  const queue = new HandoffQueue(9)
+  const queue = new ReceivedUpdateQueue(9)
   for (const update of [buildSuspect('1'), buildAlive('2'), buildSuspect('3'), buildAlive('4')]) queue.enqueue(update)
   const order = Array.from({ length: 5 }, () => queue.dequeue()?.node)
   assert.deepEqual(order, ['4', '2', '3', '1', undefined])
 })
 
 test('the queue of received gossip messages applies its size limit separately to alive messages and to other updates', () => {
-  const queue = new HandoffQueue(2)
+  const queue = new ReceivedUpdateQueue(2)
   const accepted = [buildSuspect('1'), buildSuspect('2'), buildSuspect('3'), buildAlive('4')].map((update) =>
     queue.enqueue(update),
   )

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import { generateLcgBytes, LZW, LZW_DIGESTS } from '../../test/fuzz/gossip-vectors.ts'
-import { fromHex, toHex } from '../net/bytes.ts'
+import { decodeHex, encodeHex } from '../net/bytes.ts'
 import { compressLzw, decompressLzw } from './lzw.ts'
 
 const INPUTS: Readonly<Record<string, Uint8Array>> = {
@@ -17,8 +17,8 @@ for (const { name, hex } of LZW) {
   test(`LZW codec matches Go's output, round-trips and detects truncation for the input "${name}"`, () => {
     const input = INPUTS[name]
     assert(input)
-    const compressed = fromHex(hex)
-    assert.equal(toHex(compressLzw(input)), hex)
+    const compressed = decodeHex(hex)
+    assert.equal(encodeHex(compressLzw(input)), hex)
     assert.deepEqual(decompressOrFail(compressed), Uint8Array.from(input))
     for (let length = 0; length < compressed.length - 1; length++) {
       assert.deepEqual(decompressLzw(compressed.subarray(0, length), 1e6), { malformed: 'badCompression' })

@@ -4,7 +4,7 @@
  * round, so a crash is detected within two rounds. Dead members are kept for a while, so that they can receive the dead
  * message and refute it. They are reaped at the end of a later round.
  */
-import { setBounded } from '../lib/bounded-map.ts'
+import { setEvictingOldest } from '../lib/bounded-map.ts'
 import { isDeadOrLeft, MAX_INCARNATION, type Member } from './member.ts'
 
 /** Returns a random number in [0, 1). */
@@ -112,7 +112,7 @@ export class MemberTable {
     this.#byName.delete(name)
     // Storing the maximum incarnation number would make the name unusable forever.
     const value = Math.min(incarnation, MAX_INCARNATION - 1)
-    setBounded(this.#reapedIncarnations, { key: name, value, maxSize: MAX_MEMBERS })
+    setEvictingOldest(this.#reapedIncarnations, { key: name, value, maxSize: MAX_MEMBERS })
   }
 }
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the record of a memberlist member, with conversions and validation for its fields. */
 import { formatIp, parseIp } from '../net/ip.ts'
-import { ipFromBytes, ipToBytes, unmapIpv4 } from '../net/ip-bytes.ts'
+import { decodeIpFromBytes, encodeIpToBytes, unmapIpv4 } from '../net/ip-bytes.ts'
 import type { SocketAddress } from '../net/sockets.ts'
-import type { AliveMessage, RemoteState } from './messages.ts'
+import type { AliveMessage, PushPullMemberState } from './messages.ts'
 
-export type MemberState = RemoteState['state']
+export type MemberState = PushPullMemberState['state']
 
 export type Member = {
   readonly name: string
@@ -24,7 +24,7 @@ export type Member = {
    * The fallback path, such as TCP or a relay, over which the memberlist member is reachable. Unset while it acks
    * direct UDP pings.
    */
-  reachableVia?: ReachableVia | undefined
+  reachableVia?: IndirectReachabilityPath | undefined
 }
 
 /**
@@ -32,7 +32,7 @@ export type Member = {
  * pings. `relay`: it acks only indirect pings sent through the member `by`. `watch`: only its BFD session is up, so no
  * gossip reaches it.
  */
-export type ReachableVia = Readonly<{ way: 'tcp' | 'bfd' }> | Readonly<{ way: 'relay'; by: string }>
+export type IndirectReachabilityPath = Readonly<{ way: 'tcp' | 'bfd' }> | Readonly<{ way: 'relay'; by: string }>
 
 /** Read-only snapshot of a memberlist member for other components, with the address as text. */
 export type MemberView = Readonly<Omit<Member, 'address' | 'versions'> & { address: string }>
@@ -67,7 +67,15 @@ export function toMemberView(member: Member): MemberView {
 }
 
 /** Converts a member to its entry in a push/pull message. */
-export function toRemoteState({ name, address, port, meta, versions, incarnation, state }: Member): RemoteState {
+export function toPushPullMemberState({
+  name,
+  address,
+  port,
+  meta,
+  versions,
+  incarnation,
+  state,
+}: Member): PushPullMemberState {
   return { name, address, port, meta, versions, incarnation, state }
 }
 
@@ -85,7 +93,7 @@ export function formatMemberAddress(bytes: Uint8Array): string {
   if (bytes.length === 4) return bytes.join('.')
   if (bytes.length !== 16) return ''
   // Go sometimes stores IPv4 addresses in 16 bytes.
-  return formatIp(unmapIpv4(ipFromBytes(bytes, 'ipv6')))
+  return formatIp(unmapIpv4(decodeIpFromBytes(bytes, 'ipv6')))
 }
 
 /**
@@ -95,7 +103,7 @@ export function formatMemberAddress(bytes: Uint8Array): string {
 export function parseMemberAddress(text: string): Uint8Array | undefined {
   const ip = parseIp(text)
   if (!ip || UNSPECIFIED_ADDRESS.test(text)) return undefined
-  return ipToBytes(ip)
+  return encodeIpToBytes(ip)
 }
 
 /**
@@ -147,7 +155,7 @@ function isInRange(value: number, from: number, to: number): boolean {
   return value >= from && value <= to
 }
 
-export function bytesEqual(a: Uint8Array, b: Uint8Array): boolean {
+export function areBytesEqual(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.every((byte, index) => byte === b[index])
 }
 

@@ -8,7 +8,7 @@ import type { Member, MemberView } from './member.ts'
 import type { GossipDropReason } from './messages.ts'
 
 /** Another node that uses this member's name, as reported by some member. */
-export type ConflictingNode = SocketAddress & Pick<MemberView, 'incarnation' | 'meta'>
+export type DuplicateNameNode = SocketAddress & Pick<MemberView, 'incarnation' | 'meta'>
 
 export type MemberlistOptions = Readonly<{
   /** Member name, which is the name of the Kubernetes Node. */
@@ -53,7 +53,7 @@ export type MemberlistOptions = Readonly<{
 }>
 
 /** Receives membership events, and supplies liveness information from a faster failure detector (BFD). */
-export type MemberlistListener = Readonly<{
+export type MemberlistEventDelegate = Readonly<{
   /** Called when another member joins, becomes suspect, fails, leaves, recovers or changes its metadata. */
   onChange(member: MemberView): void
   /** Called after this member has refuted a dead message from the member `from`. */
@@ -62,7 +62,7 @@ export type MemberlistListener = Readonly<{
    * Called when another node is reported under this member's name. It may be a previous process of this member whose
    * exit some member has missed.
    */
-  onNameConflict?(conflictingNode: ConflictingNode): void
+  onNameConflict?(conflictingNode: DuplicateNameNode): void
   /**
    * Called when the fallback path, such as TCP or a relay, over which a live memberlist member is reachable changes.
    */
@@ -89,7 +89,7 @@ export type MemberlistCounters = Readonly<{
 export type Memberlist = Readonly<{
   /** The local address to which memberlist's UDP and TCP sockets are bound. */
   local: SocketAddress
-  listen(listener: MemberlistListener): void
+  listen(listener: MemberlistEventDelegate): void
   /** Whether this node still only observes the memberlist and is invisible to the other members. */
   isHidden: boolean
   /**
@@ -117,7 +117,7 @@ export type Memberlist = Readonly<{
    * Reclaims this member's memberlist name after another node that used the same name has gone. Broadcasts a leave for
    * that node and an alive message with the local address.
    */
-  reclaimName(conflictingNode: ConflictingNode): void
+  reclaimName(conflictingNode: DuplicateNameNode): void
   /** Returns all known memberlist members, including the local one and dead members that have not been reaped. */
   members(): readonly MemberView[]
   /** Updates the local member's memberlist metadata and broadcasts it immediately with a new incarnation number. */

@@ -25,19 +25,19 @@ import {
   toSocketAddress,
 } from './member.ts'
 import type {
-  ConflictingNode,
+  DuplicateNameNode,
   Memberlist,
   MemberlistCounters,
-  MemberlistListener,
+  MemberlistEventDelegate,
   MemberlistOptions,
 } from './memberlist-options.ts'
 
 export type { MemberView } from './member.ts'
 export type {
-  ConflictingNode,
+  DuplicateNameNode,
   Memberlist,
   MemberlistCounters,
-  MemberlistListener,
+  MemberlistEventDelegate,
   MemberlistOptions,
 } from './memberlist-options.ts'
 
@@ -60,7 +60,7 @@ class SwimMemberlist implements Memberlist {
     this.#sockets = sockets
   }
 
-  listen(listener: MemberlistListener): void {
+  listen(listener: MemberlistEventDelegate): void {
     this.#dispatcher.listener = listener
   }
 
@@ -106,7 +106,7 @@ class SwimMemberlist implements Memberlist {
     return await this.#dispatcher.transport.ping(address, { type: 'ping', sequence, node, ...source }, timeoutMs)
   }
 
-  reclaimName({ incarnation }: ConflictingNode): void {
+  reclaimName({ incarnation }: DuplicateNameNode): void {
     this.broadcastAlive()
     this.#dispatcher.applyEffects(this.#dispatcher.membership.reclaimName(incarnation))
   }

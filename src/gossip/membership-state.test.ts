@@ -8,7 +8,7 @@ import { LAN_GOSSIP_CONFIG } from './config.ts'
 import { MAX_INCARNATION, MEMBERLIST_VERSIONS, type Member, type MemberState } from './member.ts'
 import { MAX_MEMBERS, MemberTable } from './member-table.ts'
 import { type MembershipEffect, type MemberUpdate, SwimMembership } from './membership-state.ts'
-import type { AliveMessage, DeadMessage, RemoteState, SuspectMessage } from './messages.ts'
+import type { AliveMessage, DeadMessage, PushPullMemberState, SuspectMessage } from './messages.ts'
 
 const ADDRESS = Uint8Array.of(10, 0, 0, 1)
 const OTHER_ADDRESS = Uint8Array.of(10, 0, 0, 9)
@@ -628,16 +628,19 @@ test('SwimMembership.leave broadcasts the leave message once and stops refuting'
   assert.deepEqual([membership.leave(NOW), membership.setMeta(META)], [[], []])
 })
 
-const MERGE_CASES: readonly Readonly<{ state: RemoteState['state']; before: MemberSnapshot; after: MemberSnapshot }>[] =
-  [
-    { state: 'alive', before: null, after: ['alive', 3] },
-    { state: 'alive', before: ['dead', 2], after: ['alive', 3] },
-    { state: 'suspect', before: ['alive', 3], after: ['suspect', 3] },
-    { state: 'dead', before: ['alive', 3], after: ['suspect', 3] },
-    { state: 'left', before: ['alive', 3], after: ['left', 3] },
-    { state: 'dead', before: null, after: null },
-    { state: 'left', before: null, after: null },
-  ]
+const MERGE_CASES: readonly Readonly<{
+  state: PushPullMemberState['state']
+  before: MemberSnapshot
+  after: MemberSnapshot
+}>[] = [
+  { state: 'alive', before: null, after: ['alive', 3] },
+  { state: 'alive', before: ['dead', 2], after: ['alive', 3] },
+  { state: 'suspect', before: ['alive', 3], after: ['suspect', 3] },
+  { state: 'dead', before: ['alive', 3], after: ['suspect', 3] },
+  { state: 'left', before: ['alive', 3], after: ['left', 3] },
+  { state: 'dead', before: null, after: null },
+  { state: 'left', before: null, after: null },
+]
 
 for (const { state, before, after } of MERGE_CASES) {
   test(`SwimMembership.merge combines the remote state ${state} with the local state ${before?.[0] ?? 'unknown'}`, () => {

@@ -6,19 +6,19 @@
  * effects.
  */
 import {
+  areBytesEqual,
   areVersionsCompatible,
-  bytesEqual,
+  type IndirectReachabilityPath,
   isDeadOrLeft,
   isUnicastAddress,
   isValidMemberName,
   MAX_INCARNATION,
   MAX_MEMBER_META_BYTES,
   type Member,
-  type ReachableVia,
   toAliveMessage,
 } from './member.ts'
 import type { MemberTable, RandomSource } from './member-table.ts'
-import type { AliveMessage, DeadMessage, RemoteState, SuspectMessage } from './messages.ts'
+import type { AliveMessage, DeadMessage, PushPullMemberState, SuspectMessage } from './messages.ts'
 import { computeSuspicionTimeouts, SuspicionTimer } from './suspicion.ts'
 
 export type MemberUpdate = AliveMessage | SuspectMessage | DeadMessage
@@ -96,7 +96,7 @@ export class SwimMembership {
    * Merges the states received in a push/pull. A member that the sender considers dead only becomes suspect here, so
    * that it can refute.
    */
-  merge(states: readonly RemoteState[], nowMs: number): MembershipEffect[] {
+  merge(states: readonly PushPullMemberState[], nowMs: number): MembershipEffect[] {
     return states.flatMap((state) => {
       const { name: node, incarnation, address, port, meta, versions } = state
       // A suspicion of another node with this member's name is not about this member. Treating it as `alive` reports
@@ -200,7 +200,7 @@ export class SwimMembership {
    * Records the path over which a memberlist member acked a ping, such as TCP or a relay. Undefined means the direct
    * UDP path.
    */
-  setReachableVia(member: Member, reachableVia: ReachableVia | undefined): MembershipEffect[] {
+  setReachableVia(member: Member, reachableVia: IndirectReachabilityPath | undefined): MembershipEffect[] {
     if (member.reachableVia?.way === reachableVia?.way) return []
     member.reachableVia = reachableVia
     return [{ type: 'reachability', member }]
@@ -238,7 +238,7 @@ export class SwimMembership {
     if (moved && !isFree) return [{ type: 'conflict', member, alive }]
     this.#clearSuspicion(member.name)
     const wasAlive = member.state === 'alive'
-    const reported = !wasAlive || !bytesEqual(member.meta, alive.meta)
+    const reported = !wasAlive || !areBytesEqual(member.meta, alive.meta)
     const { incarnation, address, port, meta } = alive
     Object.assign(member, { incarnation, address, port, meta, state: 'alive' })
     if (alive.versions.length > 0) member.versions = alive.versions
@@ -261,8 +261,8 @@ export class SwimMembership {
     if (this.#leaving) return []
     if (!hasSameAddress(self, alive)) return [{ type: 'conflict', member: self, alive }]
     if (alive.incarnation < self.incarnation) return []
-    const isEcho = alive.incarnation === self.incarnation && bytesEqual(alive.meta, self.meta)
-    return isEcho && bytesEqual(alive.versions, self.versions) ? [] : this.#refute(alive.incarnation)
+    const isEcho = alive.incarnation === self.incarnation && areBytesEqual(alive.meta, self.meta)
+    return isEcho && areBytesEqual(alive.versions, self.versions) ? [] : this.#refute(alive.incarnation)
   }
 
   #handleSuspect(suspect: SuspectMessage, nowMs: number): MembershipEffect[] {
@@ -386,5 +386,5 @@ function createMember(
 }
 
 function hasSameAddress(member: Member, { address, port }: Pick<Member, 'address' | 'port'>): boolean {
-  return member.port === port && bytesEqual(member.address, address)
+  return member.port === port && areBytesEqual(member.address, address)
 }

@@ -2,7 +2,7 @@
 /** Types for the messages of hashicorp/memberlist, protocol versions 1 to 5. */
 
 /** The type byte of each memberlist message. */
-export const MESSAGE_CODES = {
+export const MESSAGE_TYPE_CODES = {
   ping: 0,
   indirectPing: 1,
   ack: 2,
@@ -50,7 +50,7 @@ export type DeadMessage = Readonly<{ type: 'dead'; incarnation: number; node: st
 /** An application-defined memberlist message. Neither MetalLB nor this project sends any. */
 type UserMessage = Readonly<{ type: 'user'; bytes: Uint8Array }>
 /** The state of one member in a push/pull message. */
-export type RemoteState = Readonly<{
+export type PushPullMemberState = Readonly<{
   name: string
   address: Uint8Array
   port: number
@@ -62,7 +62,7 @@ export type RemoteState = Readonly<{
 /** Full membership state, sent over TCP in both directions. */
 export type PushPullMessage = Readonly<{
   type: 'pushPull'
-  nodes: readonly RemoteState[]
+  nodes: readonly PushPullMemberState[]
   userState: Uint8Array
   join: boolean
 }>

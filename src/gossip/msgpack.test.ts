@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fromHex, toHex } from '../net/bytes.ts'
-import { type MsgpackScalar, MsgpackScanner, MsgpackWriter, unpackMap } from './msgpack.ts'
+import { decodeHex, encodeHex } from '../net/bytes.ts'
+import { decodeMsgpackMap, type MsgpackScalar, MsgpackScanner, MsgpackWriter } from './msgpack.ts'
 
 /** Each case gives the encoding and the decoded value of the map field `a`. */
 const VALUES: readonly Readonly<{ name: string; hex: string; value: MsgpackScalar }>[] = [
@@ -25,14 +25,14 @@ const VALUES: readonly Readonly<{ name: string; hex: string; value: MsgpackScala
   { name: 'nothing', hex: 'c0', value: null },
   { name: 'false', hex: 'c2', value: false },
   { name: 'true', hex: 'c3', value: true },
-  { name: 'raw', hex: 'a26162', value: fromHex('6162') },
-  { name: 'raw 16', hex: 'da00026162', value: fromHex('6162') },
-  { name: 'raw 32', hex: 'db000000026162', value: fromHex('6162') },
-  { name: 'str 8', hex: 'd9026162', value: fromHex('6162') },
-  { name: 'bin 8', hex: 'c4026162', value: fromHex('6162') },
-  { name: 'bin 16', hex: 'c500026162', value: fromHex('6162') },
-  { name: 'bin 32', hex: 'c6000000026162', value: fromHex('6162') },
-  { name: 'raw bytes that are not UTF-8', hex: 'a2fffe', value: fromHex('fffe') },
+  { name: 'raw', hex: 'a26162', value: decodeHex('6162') },
+  { name: 'raw 16', hex: 'da00026162', value: decodeHex('6162') },
+  { name: 'raw 32', hex: 'db000000026162', value: decodeHex('6162') },
+  { name: 'str 8', hex: 'd9026162', value: decodeHex('6162') },
+  { name: 'bin 8', hex: 'c4026162', value: decodeHex('6162') },
+  { name: 'bin 16', hex: 'c500026162', value: decodeHex('6162') },
+  { name: 'bin 32', hex: 'c6000000026162', value: decodeHex('6162') },
+  { name: 'raw bytes that are not UTF-8', hex: 'a2fffe', value: decodeHex('fffe') },
   { name: 'a float', hex: 'ca3f800000', value: undefined },
   { name: 'a double', hex: 'cb3ff0000000000000', value: undefined },
   { name: 'an array', hex: '93010203', value: undefined },
@@ -46,9 +46,9 @@ const VALUES: readonly Readonly<{ name: string; hex: string; value: MsgpackScala
   { name: 'an empty ext 8', hex: 'c70005', value: undefined },
 ]
 for (const { name, hex, value } of VALUES) {
-  test(`unpackMap parses a msgpack field and detects every truncation: ${name}`, () => {
-    const bytes = fromHex(`82a161${hex}a16207`)
-    const unpacked = unpackMap(bytes, 0)
+  test(`decodeMsgpackMap parses a msgpack field and detects every truncation: ${name}`, () => {
+    const bytes = decodeHex(`82a161${hex}a16207`)
+    const unpacked = decodeMsgpackMap(bytes, 0)
     assert(typeof unpacked === 'object')
     assert.deepEqual(
       [...unpacked.fields],
@@ -59,7 +59,7 @@ for (const { name, hex, value } of VALUES) {
     )
     assert.equal(unpacked.end, bytes.length)
     for (let length = 0; length < bytes.length; length++) {
-      assert.equal(unpackMap(bytes.subarray(0, length), 0), 'truncated')
+      assert.equal(decodeMsgpackMap(bytes.subarray(0, length), 0), 'truncated')
     }
   })
 }
@@ -89,20 +89,20 @@ const MAPS: readonly Readonly<{ name: string; hex: string; expected: [string, Ms
 ]
 for (const { name, hex, expected } of MAPS) {
   test(`the MessagePack map decoder for gossip messages ${name}`, () => {
-    const unpacked = unpackMap(fromHex(hex), 0)
+    const unpacked = decodeMsgpackMap(decodeHex(hex), 0)
     assert.deepEqual(typeof unpacked === 'object' ? [...unpacked.fields] : unpacked, expected)
   })
 }
 
-test('unpackMap skips 100,000 nested arrays without overflowing the stack', () => {
-  const bytes = Buffer.concat([fromHex('81a161'), Buffer.alloc(100_000, 0x91), fromHex('00')])
-  const unpacked = unpackMap(bytes, 0)
+test('decodeMsgpackMap skips 100,000 nested arrays without overflowing the stack', () => {
+  const bytes = Buffer.concat([decodeHex('81a161'), Buffer.alloc(100_000, 0x91), decodeHex('00')])
+  const unpacked = decodeMsgpackMap(bytes, 0)
   assert(typeof unpacked === 'object')
   assert.equal(unpacked.end, bytes.length)
 })
 
 test('MsgpackScanner finds the end of values that arrive incrementally and enforces its size limit', () => {
-  const bytes = fromHex('82a161cd1234a1629301a2626203 07')
+  const bytes = decodeHex('82a161cd1234a1629301a2626203 07')
   const scanner = new MsgpackScanner(0, 2, 100)
   for (let length = 0; length < bytes.length; length++) {
     assert.equal(scanner.advance(bytes.subarray(0, length)), 'more')
@@ -111,7 +111,7 @@ test('MsgpackScanner finds the end of values that arrive incrementally and enfor
   assert.equal(scanner.at, bytes.length)
   assert.equal(new MsgpackScanner(0, 2, bytes.length - 1).advance(bytes), 'tooLarge')
   assert.equal(
-    new MsgpackScanner(0, 1, 100).advance(fromHex('dd00000064')),
+    new MsgpackScanner(0, 1, 100).advance(decodeHex('dd00000064')),
     'tooLarge',
     'the declared count alone exceeds the limit',
   )
@@ -132,7 +132,7 @@ const WRITTEN: readonly Readonly<{ name: string; write: (packer: MsgpackWriter) 
   },
   {
     name: 'raw',
-    write: (p) => p.text('').text('ab').rawOrNil(fromHex('')).rawOrNil(fromHex('01')),
+    write: (p) => p.text('').text('ab').rawOrNil(decodeHex('')).rawOrNil(decodeHex('01')),
     hex: 'a0a26162c0a101',
   },
   { name: 'a raw value of 31 bytes', write: (p) => p.raw(new Uint8Array(31)), hex: `bf${'00'.repeat(31)}` },
@@ -147,6 +147,6 @@ const WRITTEN: readonly Readonly<{ name: string; write: (packer: MsgpackWriter) 
 ]
 for (const { name, write, hex } of WRITTEN) {
   test(`the MessagePack writer for gossip messages encodes ${name}`, () => {
-    assert.equal(toHex(write(new MsgpackWriter()).finish()), hex)
+    assert.equal(encodeHex(write(new MsgpackWriter()).finish()), hex)
   })
 }

@@ -123,13 +123,13 @@ export class MsgpackScanner {
   }
 }
 
-export type UnpackedMap = Readonly<{ fields: ReadonlyMap<string, MsgpackScalar>; end: number }>
+export type DecodedMsgpackMap = Readonly<{ fields: ReadonlyMap<string, MsgpackScalar>; end: number }>
 
 /**
  * Decodes the msgpack map of scalars at offset `at`. For duplicate field names the last value wins. Raw values share
  * memory with `bytes`, names are compared byte by byte, and trailing bytes are ignored.
  */
-export function unpackMap(bytes: Uint8Array, at: number): UnpackedMap | 'truncated' | 'notMsgpack' {
+export function decodeMsgpackMap(bytes: Uint8Array, at: number): DecodedMsgpackMap | 'truncated' | 'notMsgpack' {
   const header = new ValueHeader()
   const status = header.read(bytes, at)
   if (status === 'more') return 'truncated'

@@ -9,14 +9,14 @@ import {
   PACKETS,
   SERF_KEY,
 } from '../../test/fuzz/gossip-vectors.ts'
-import { fromHex, toHex } from '../net/bytes.ts'
+import { decodeHex, encodeHex } from '../net/bytes.ts'
 import { decodeGossipMessage, encodeGossipMessage } from './codec.ts'
 import { decrypt } from './crypto.ts'
 import { compressLzw } from './lzw.ts'
 import type { GossipDropReason, GossipMessage } from './messages.ts'
 import { MsgpackWriter } from './msgpack.ts'
 import {
-  COMPOUND_BYTES_PER_MESSAGE,
+  COMPOUND_PART_OVERHEAD_BYTES,
   computePayloadBudget,
   decodeGossipPacket,
   encodeGossipPacket,
@@ -24,12 +24,12 @@ import {
 } from './packet.ts'
 
 const BARE: GossipWireConfig = { key: null, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
-const KEYED: GossipWireConfig = { ...BARE, key: fromHex(SERF_KEY) }
+const KEYED: GossipWireConfig = { ...BARE, key: decodeHex(SERF_KEY) }
 const BLUE: GossipWireConfig = { ...BARE, label: 'blue' }
 const getVectorHex = (name: string): string => MESSAGES.find((vector) => vector.name === name)?.hex ?? assert.fail(name)
-const PING = fromHex(getVectorHex('ping'))
-const SUSPECT = fromHex(getVectorHex('suspect'))
-const DEAD = fromHex(getVectorHex('dead'))
+const PING = decodeHex(getVectorHex('ping'))
+const SUSPECT = decodeHex(getVectorHex('suspect'))
+const DEAD = decodeHex(getVectorHex('dead'))
 
 function decodeOrFail(bytes: Uint8Array, envelope: GossipWireConfig): readonly GossipMessage[] {
   const messages = decodeGossipPacket(bytes, envelope, (reason) => assert.fail(reason))
@@ -69,18 +69,20 @@ for (const { rows, envelope } of [
 ] as const) {
   for (const { name, hex } of rows) {
     test(`gossip packet codec decodes and reproduces Serf's ${envelope.key ? 'encrypted' : 'clear'} packet "${name}" byte for byte`, () => {
-      const bytes = fromHex(hex)
+      const bytes = decodeHex(hex)
       const messages = decodeOrFail(bytes, envelope)
       assert.equal(formatTypes(messages), KINDS[name])
       const plain = envelope.key ? decrypt(bytes, { key: envelope.key, additional: new Uint8Array(0) }) : bytes
       const options = { crc: plain?.[0] === 12, nonce: bytes.slice(1, 13) }
-      assert.equal(toHex(encodeGossipPacket(messages.map(encodeGossipMessage), envelope, options)), hex)
+      assert.equal(encodeHex(encodeGossipPacket(messages.map(encodeGossipMessage), envelope, options)), hex)
     })
 
     test(`decodeGossipPacket detects every truncation of the ${envelope.key ? 'encrypted' : 'clear'} packet "${name}"`, () => {
       for (let length = 0; length < hex.length / 2; length++) {
         const drops: GossipDropReason[] = []
-        const messages = decodeGossipPacket(fromHex(hex).subarray(0, length), envelope, (reason) => drops.push(reason))
+        const messages = decodeGossipPacket(decodeHex(hex).subarray(0, length), envelope, (reason) =>
+          drops.push(reason),
+        )
         assert('malformed' in messages || drops.length > 0 || formatTypes(messages) !== KINDS[name], `${length} bytes`)
       }
     })
@@ -92,13 +94,13 @@ for (const { name, hex } of LABELLED_PACKETS) {
     const keyBytes = Number(/(\d+) bytes/.exec(name)?.[1] ?? 0)
     const key = keyBytes === 0 ? null : Buffer.alloc(keyBytes, PACKET_KEY_BYTE)
     const envelope = { ...BLUE, key }
-    assert.deepEqual(decodeOrFail(fromHex(hex), envelope), [decodeGossipMessage(PING)])
+    assert.deepEqual(decodeOrFail(decodeHex(hex), envelope), [decodeGossipMessage(PING)])
     for (const label of ['', 'blu', 'blues', 'grey']) {
-      assert.deepEqual(decodeGossipPacket(fromHex(hex), { ...envelope, label }), { malformed: 'wrongLabel' })
+      assert.deepEqual(decodeGossipPacket(decodeHex(hex), { ...envelope, label }), { malformed: 'wrongLabel' })
     }
     if (!name.startsWith('version 0')) {
-      const options = { crc: false, nonce: fromHex(hex).slice(7, 19) }
-      assert.equal(toHex(encodeGossipPacket([PING], { ...envelope, compress: false }, options)), hex)
+      const options = { crc: false, nonce: decodeHex(hex).slice(7, 19) }
+      assert.equal(encodeHex(encodeGossipPacket([PING], { ...envelope, compress: false }, options)), hex)
     }
   })
 }
@@ -114,8 +116,8 @@ test('gossip packet codec round-trips combinations of label, encryption, checksu
 
 /** Returns a compressed message in hex. */
 const compressToHex = (bytes: Uint8Array): string =>
-  toHex(new MsgpackWriter().byte(9).map(2).text('Algo').unsigned(0).text('Buf').raw(compressLzw(bytes)).finish())
-const ping = toHex(PING)
+  encodeHex(new MsgpackWriter().byte(9).map(2).text('Algo').unsigned(0).text('Buf').raw(compressLzw(bytes)).finish())
+const ping = encodeHex(PING)
 /**
  * Each case gives an unencrypted packet and its drop reasons. A single reason means that the whole packet is dropped;
  * an array lists the dropped parts.
@@ -238,14 +240,14 @@ const CASES: readonly Readonly<{
   },
   {
     name: 'decodeGossipPacket accepts a message that was compressed twice',
-    hex: compressToHex(fromHex(compressToHex(PING))),
+    hex: compressToHex(decodeHex(compressToHex(PING))),
     expected: [],
     decodedTypes: 'ping',
   },
   {
     name: 'decodeGossipPacket drops a message that was compressed five times',
     hex: compressToHex(
-      fromHex(compressToHex(fromHex(compressToHex(fromHex(compressToHex(fromHex(compressToHex(PING)))))))),
+      decodeHex(compressToHex(decodeHex(compressToHex(decodeHex(compressToHex(decodeHex(compressToHex(PING)))))))),
     ),
     expected: 'tooLarge',
   },
@@ -258,7 +260,7 @@ const CASES: readonly Readonly<{
 for (const { name, hex, expected, decodedTypes = '' } of CASES) {
   test(name, () => {
     const drops: GossipDropReason[] = []
-    const messages = decodeGossipPacket(fromHex(hex), BARE, (reason) => drops.push(reason))
+    const messages = decodeGossipPacket(decodeHex(hex), BARE, (reason) => drops.push(reason))
     if (typeof expected === 'string') assert.deepEqual(messages, { malformed: expected })
     else assert.equal('malformed' in messages ? messages.malformed : formatTypes(messages), decodedTypes)
     assert.deepEqual(drops, typeof expected === 'string' ? [] : expected)
@@ -266,7 +268,7 @@ for (const { name, hex, expected, decodedTypes = '' } of CASES) {
 }
 
 test('decodeGossipPacket applies one decompression limit to all parts of a packet', () => {
-  const bomb = fromHex(compressToHex(Buffer.concat([fromHex('08'), new Uint8Array(40_000)])))
+  const bomb = decodeHex(compressToHex(Buffer.concat([decodeHex('08'), new Uint8Array(40_000)])))
   const drops: GossipDropReason[] = []
   const messages = decodeGossipPacket(
     encodeGossipPacket([bomb, bomb, bomb, PING], { ...BARE, compress: false }),
@@ -353,8 +355,8 @@ test('encodeGossipPacket skips compression if it does not shrink the packet', ()
 test('computePayloadBudget returns the payload size that, together with all headers, exactly fills a gossip packet', () => {
   for (const envelope of [BARE, KEYED, BLUE, { ...KEYED, label: 'é' }, { ...KEYED, verifyOutgoing: false }]) {
     const budget = computePayloadBudget(envelope, 1400)
-    const half = new Uint8Array(budget / 2 - COMPOUND_BYTES_PER_MESSAGE).fill(8)
-    const rest = new Uint8Array(budget - half.length - 2 * COMPOUND_BYTES_PER_MESSAGE).fill(8)
+    const half = new Uint8Array(budget / 2 - COMPOUND_PART_OVERHEAD_BYTES).fill(8)
+    const rest = new Uint8Array(budget - half.length - 2 * COMPOUND_PART_OVERHEAD_BYTES).fill(8)
     const bytes = encodeGossipPacket([half, rest], { ...envelope, compress: false }, { crc: true })
     assert.equal(bytes.length, 1400)
   }

@@ -14,8 +14,8 @@ import { crc32 } from 'node:zlib'
 import { decodeGossipMessage } from './codec.ts'
 import { decrypt, ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
 import { compressLzw, decompressLzw } from './lzw.ts'
-import { type GossipDropReason, type GossipMessage, type MalformedGossip, MESSAGE_CODES } from './messages.ts'
-import { MsgpackWriter, unpackMap } from './msgpack.ts'
+import { type GossipDropReason, type GossipMessage, type MalformedGossip, MESSAGE_TYPE_CODES } from './messages.ts'
+import { decodeMsgpackMap, MsgpackWriter } from './msgpack.ts'
 
 /**
  * Encryption, label and compression settings that all members of a cluster share. `key` has 16, 24 or 32 bytes, or is
@@ -36,7 +36,7 @@ export type GossipWireConfig = Readonly<{
 export type EncodePacketOptions = Readonly<{ crc: boolean; nonce?: Uint8Array }>
 
 /** Overhead in bytes of each message within a memberlist compound message. */
-export const COMPOUND_BYTES_PER_MESSAGE = 2
+export const COMPOUND_PART_OVERHEAD_BYTES = 2
 /** Maximum number of messages in a compound message, whose count field is one byte. */
 export const MAX_COMPOUND_MESSAGES = 255
 
@@ -53,14 +53,14 @@ const MAX_DECOMPRESSED_BYTES = 65_536
  */
 const MAX_NESTING_DEPTH = 4
 /** Memberlist message types that are valid only in TCP streams. */
-const STREAM_CODES: ReadonlySet<number> = new Set([MESSAGE_CODES.pushPull, MESSAGE_CODES.error])
+const STREAM_CODES: ReadonlySet<number> = new Set([MESSAGE_TYPE_CODES.pushPull, MESSAGE_TYPE_CODES.error])
 
 /** Encodes the header that carries the cluster's memberlist label. Returns no bytes for an empty label. */
 export function encodeLabelHeader(label: string): Uint8Array {
   if (label === '') return new Uint8Array(0)
   const bytes = Buffer.from(label)
   assert(bytes.length <= MAX_LABEL_BYTES, `a memberlist label must have at most ${MAX_LABEL_BYTES} bytes`)
-  return Buffer.concat([Uint8Array.of(MESSAGE_CODES.label, bytes.length), bytes])
+  return Buffer.concat([Uint8Array.of(MESSAGE_TYPE_CODES.label, bytes.length), bytes])
 }
 
 /**
@@ -89,24 +89,24 @@ function encodeCompound(messages: readonly Uint8Array[]): Uint8Array {
     messages.length > 0 && messages.length <= MAX_COMPOUND_MESSAGES,
     `cannot encode ${messages.length} messages in one packet; expected 1 to 255`,
   )
-  const header = Buffer.alloc(COMPOUND_HEADER_BYTES + COMPOUND_BYTES_PER_MESSAGE * messages.length)
-  header[0] = MESSAGE_CODES.compound
+  const header = Buffer.alloc(COMPOUND_HEADER_BYTES + COMPOUND_PART_OVERHEAD_BYTES * messages.length)
+  header[0] = MESSAGE_TYPE_CODES.compound
   header[1] = messages.length
   for (const [index, message] of messages.entries()) {
-    header.writeUInt16BE(message.length, COMPOUND_HEADER_BYTES + COMPOUND_BYTES_PER_MESSAGE * index)
+    header.writeUInt16BE(message.length, COMPOUND_HEADER_BYTES + COMPOUND_PART_OVERHEAD_BYTES * index)
   }
   return Buffer.concat([header, ...messages])
 }
 
 /** Wraps encoded bytes in an LZW-compressed memberlist message, for use in packets and streams. */
 export function wrapCompressed(bytes: Uint8Array): Uint8Array {
-  const packer = new MsgpackWriter().byte(MESSAGE_CODES.compress).map(2).text('Algo').unsigned(LZW_ALGORITHM)
+  const packer = new MsgpackWriter().byte(MESSAGE_TYPE_CODES.compress).map(2).text('Algo').unsigned(LZW_ALGORITHM)
   return packer.text('Buf').raw(compressLzw(bytes)).finish()
 }
 
 /** Decompresses a compressed memberlist message, which starts at its type byte, to at most `maxBytes`. */
 export function unwrapCompressed(bytes: Uint8Array, maxBytes: number): Uint8Array | MalformedGossip {
-  const unpacked = unpackMap(bytes, 1)
+  const unpacked = decodeMsgpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
   const body = unpacked.fields.get('Buf')
   if ((unpacked.fields.get('Algo') ?? LZW_ALGORITHM) !== LZW_ALGORITHM) return { malformed: 'badCompression' }
@@ -115,7 +115,7 @@ export function unwrapCompressed(bytes: Uint8Array, maxBytes: number): Uint8Arra
 
 function addChecksum(bytes: Uint8Array): Uint8Array {
   const out = Buffer.alloc(CRC_HEADER_BYTES + bytes.length)
-  out[0] = MESSAGE_CODES.crc
+  out[0] = MESSAGE_TYPE_CODES.crc
   out.writeUInt32BE(crc32(bytes), 1)
   out.set(bytes, CRC_HEADER_BYTES)
   return out
@@ -143,7 +143,7 @@ export function decodeGossipPacket(
 
 function stripLabel(bytes: Uint8Array, label: string): Uint8Array | MalformedGossip {
   if (bytes.length === 0) return { malformed: 'truncated' }
-  if (bytes[0] !== MESSAGE_CODES.label) return label === '' ? bytes : { malformed: 'wrongLabel' }
+  if (bytes[0] !== MESSAGE_TYPE_CODES.label) return label === '' ? bytes : { malformed: 'wrongLabel' }
   const length = bytes[1]
   if (length === undefined || bytes.length < LABEL_HEADER_BYTES + length) return { malformed: 'truncated' }
   const header = bytes.subarray(0, LABEL_HEADER_BYTES + length)
@@ -165,7 +165,7 @@ function decryptPacket(bytes: Uint8Array, envelope: GossipWireConfig): Uint8Arra
 }
 
 function stripChecksum(bytes: Uint8Array): Uint8Array | MalformedGossip {
-  if (bytes[0] !== MESSAGE_CODES.crc) return bytes
+  if (bytes[0] !== MESSAGE_TYPE_CODES.crc) return bytes
   if (bytes.length < CRC_HEADER_BYTES) return { malformed: 'truncated' }
   const rest = bytes.subarray(CRC_HEADER_BYTES)
   const expected = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1)
@@ -188,9 +188,9 @@ class PacketDecoder {
    */
   decode(bytes: Uint8Array, depthLeft: number): MalformedGossip | null {
     const code = bytes[0]
-    if (code === MESSAGE_CODES.compound || code === MESSAGE_CODES.compress) {
+    if (code === MESSAGE_TYPE_CODES.compound || code === MESSAGE_TYPE_CODES.compress) {
       if (depthLeft === 0) return { malformed: 'tooLarge' }
-      return code === MESSAGE_CODES.compound
+      return code === MESSAGE_TYPE_CODES.compound
         ? this.#decodeCompound(bytes, depthLeft)
         : this.#decodeCompressed(bytes, depthLeft)
     }
@@ -211,11 +211,11 @@ class PacketDecoder {
   #decodeCompound(bytes: Uint8Array, depthLeft: number): MalformedGossip | null {
     const count = bytes[1]
     if (count === undefined) return { malformed: 'truncated' }
-    let at = COMPOUND_HEADER_BYTES + COMPOUND_BYTES_PER_MESSAGE * count
+    let at = COMPOUND_HEADER_BYTES + COMPOUND_PART_OVERHEAD_BYTES * count
     if (bytes.length < at) return { malformed: 'truncated' }
     const view = new DataView(bytes.buffer, bytes.byteOffset)
     for (let index = 0; index < count; index++) {
-      const length = view.getUint16(COMPOUND_HEADER_BYTES + COMPOUND_BYTES_PER_MESSAGE * index)
+      const length = view.getUint16(COMPOUND_HEADER_BYTES + COMPOUND_PART_OVERHEAD_BYTES * index)
       const part = bytes.subarray(at, at + length)
       const malformed = part.length < length ? 'truncated' : this.decode(part, depthLeft - 1)?.malformed
       if (malformed !== undefined) this.#onDrop(malformed)
@@ -227,7 +227,7 @@ class PacketDecoder {
 
 /**
  * Returns the number of bytes available for messages in a packet of at most `limitBytes`, where each message costs an
- * extra `COMPOUND_BYTES_PER_MESSAGE`. The budget is valid for every receiver, so it is smaller than memberlist's by the
+ * extra `COMPOUND_PART_OVERHEAD_BYTES`. The budget is valid for every receiver, so it is smaller than memberlist's by the
  * 5 checksum bytes. Compression never enlarges a packet.
  */
 export function computePayloadBudget(envelope: GossipWireConfig, limitBytes: number): number {

@@ -8,14 +8,14 @@ import { runInBackground } from '../lib/background-task.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { SocketAddress } from '../net/sockets.ts'
 import type { LocalHealthAwareness } from './awareness.ts'
-import { type DirectPathCheck, DirectPathCheckTracker } from './direct-path-check.ts'
+import { type DirectPingRetry, DirectPingRetryTracker } from './direct-path-check.ts'
 import { SwimFailureDetector, type SwimProbeAction, type SwimProbeConfig, supportsNacks } from './failure-detector.ts'
 import {
   formatMemberAddress,
+  type IndirectReachabilityPath,
   isDeadOrLeft,
   isUnicastAddress,
   type Member,
-  type ReachableVia,
   toSocketAddress,
 } from './member.ts'
 import type { MemberTable, RandomSource } from './member-table.ts'
@@ -47,7 +47,7 @@ export class SwimProbeRunner {
   readonly #config: SwimProbeConfig
   readonly #detector: SwimFailureDetector
   readonly #relays: IndirectPingTable
-  readonly #directPathChecks = new DirectPathCheckTracker()
+  readonly #directPathChecks = new DirectPingRetryTracker()
 
   constructor(deps: ProbeRunnerDeps, config: SwimProbeConfig) {
     this.#deps = deps
@@ -131,7 +131,7 @@ export class SwimProbeRunner {
     if (relay) this.#replyToRequester(relay, 'ack')
   }
 
-  #recordAck(name: string, reachableVia: ReachableVia | undefined): void {
+  #recordAck(name: string, reachableVia: IndirectReachabilityPath | undefined): void {
     const { membership, members, clock, timers, applyEffects } = this.#deps
     membership.recordAck(name)
     const member = members.get(name)
@@ -166,7 +166,7 @@ export class SwimProbeRunner {
    * Finishes a check of the direct path to a memberlist member in which no UDP ping was acked. A TCP ping decides
    * whether the member is reachable over TCP or only through another member that relays pings.
    */
-  async #finishDirectPathCheck(member: Member, check: DirectPathCheck): Promise<void> {
+  async #finishDirectPathCheck(member: Member, check: DirectPingRetry): Promise<void> {
     const { transport, membership, applyEffects } = this.#deps
     const { disableTcpPings, probeTimeoutMs } = this.#config
     const ping = this.#buildPing(member.name, check.sequence)

@@ -7,8 +7,8 @@ import type { Clock, Timer } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { ByteStream, SocketAddress, SocketFactory } from '../net/sockets.ts'
 import { encodeGossipMessage } from './codec.ts'
-import { bytesEqual, type Member } from './member.ts'
-import type { GossipDropReason, GossipMessage, PingMessage, PushPullMessage, RemoteState } from './messages.ts'
+import { areBytesEqual, type Member } from './member.ts'
+import type { GossipDropReason, GossipMessage, PingMessage, PushPullMemberState, PushPullMessage } from './messages.ts'
 import type { GossipWireConfig } from './packet.ts'
 import { encodeGossipStream, GossipStreamReader } from './stream.ts'
 import { GossipStreamLimiter, type GossipStreamLimiterOptions } from './stream-limiter.ts'
@@ -31,8 +31,8 @@ export type PushPullTransportOptions = GossipStreamLimiterOptions &
      */
     isHidden?: () => boolean
     /** Returns the states of all known memberlist members, to be sent in a push/pull. */
-    states: () => readonly RemoteState[]
-    onStates: (states: readonly RemoteState[]) => void
+    states: () => readonly PushPullMemberState[]
+    onStates: (states: readonly PushPullMemberState[]) => void
     onDrop: (reason: GossipDropReason) => void
   }>
 
@@ -110,7 +110,7 @@ export class PushPullTransport {
    */
   #shouldAck({ node, sourceNode, sourceAddress }: PingMessage): boolean {
     const { name, address } = this.#options.self
-    const isFromSelf = sourceNode === name && bytesEqual(sourceAddress, address)
+    const isFromSelf = sourceNode === name && areBytesEqual(sourceAddress, address)
     return !isFromSelf && (node === '' || node === name)
   }
 

@@ -3,7 +3,7 @@
  * Sends gossip over UDP: individual messages with piggybacked updates, periodic gossip rounds, and urgent broadcasts.
  */
 
-import { countTokens, type TokenBucket } from '../lib/rate-limit.ts'
+import { countBucketTokens, type TokenBucket } from '../lib/rate-limit.ts'
 import type { DatagramSocket } from '../net/sockets.ts'
 import { BroadcastQueue, computeRetransmitLimit } from './broadcast-queue.ts'
 import { encodeGossipMessage } from './codec.ts'
@@ -13,7 +13,7 @@ import type { MemberTable, RandomSource } from './member-table.ts'
 import type { MemberUpdate } from './membership-state.ts'
 import type { GossipMessage } from './messages.ts'
 import {
-  COMPOUND_BYTES_PER_MESSAGE,
+  COMPOUND_PART_OVERHEAD_BYTES,
   computePayloadBudget,
   encodeGossipPacket,
   type GossipWireConfig,
@@ -141,7 +141,11 @@ export class GossipSender {
 
   #sendToAll(memberName: string, bytes: Uint8Array, nowMs: number): number {
     const { members, random } = this.#options
-    const tokens = countTokens(this.#urgentBucket, { burst: BURST_PACKETS, refillMs: 1000 / PACKETS_PER_SECOND }, nowMs)
+    const tokens = countBucketTokens(
+      this.#urgentBucket,
+      { burst: BURST_PACKETS, refillMs: 1000 / PACKETS_PER_SECOND },
+      nowMs,
+    )
     const maxTargets = Math.min(MAX_URGENT_FANOUT, Math.floor(tokens))
     const live = members.pickRandom(maxTargets, random, (member) => !isDeadOrLeft(member))
     // Dead members may only be partitioned. The subject of the update must also receive it.
@@ -155,10 +159,10 @@ export class GossipSender {
 
   #takePiggybacked(encoded: readonly Uint8Array[]): Uint8Array[] {
     if (this.#broadcasts.size === 0) return []
-    const used = encoded.reduce((sum, { length }) => sum + length + COMPOUND_BYTES_PER_MESSAGE, 0)
+    const used = encoded.reduce((sum, { length }) => sum + length + COMPOUND_PART_OVERHEAD_BYTES, 0)
     const { config, members } = this.#options
     const maxMessages = MAX_COMPOUND_MESSAGES - encoded.length
-    const budget = { budgetBytes: this.#budgetBytes - used, overheadBytes: COMPOUND_BYTES_PER_MESSAGE, maxMessages }
+    const budget = { budgetBytes: this.#budgetBytes - used, overheadBytes: COMPOUND_PART_OVERHEAD_BYTES, maxMessages }
     return this.#broadcasts.takeBatch(budget, computeRetransmitLimit(config.retransmitMult, members.size))
   }
 

@@ -4,7 +4,7 @@
  * in favour of streams from cluster hosts and streams that have proved possession of the memberlist key. A message's
  * bytes are charged until it is complete, because only a complete message can be authenticated.
  */
-import { ConnectionLimiter, getSourceKey } from '../lib/connection-limiter.ts'
+import { ConnectionLimiter, getClientRateLimitKey } from '../lib/connection-limiter.ts'
 import type { ByteStream } from '../net/sockets.ts'
 
 /** Bytes that a memberlist TCP stream without buffered data counts against the memory budget. */
@@ -44,7 +44,7 @@ export class GossipStreamLimiter {
     const isKnown = isOutgoing || hosts().has(address)
     const trustLevel = isOutgoing ? TRUST_AUTHENTICATED : isKnown ? TRUST_KNOWN_HOST : TRUST_NONE
     // Each cluster host is accounted for separately, even if all their addresses share a prefix.
-    const source = isKnown ? address : getSourceKey(address)
+    const source = isKnown ? address : getClientRateLimitKey(address)
     this.#limiter.limit = Math.max(MIN_BUDGET_BYTES, MAX_FULL_SIZE_MESSAGES * getMaxMessageBytes())
     this.#evict(this.#limiter.admit(stream, { source, size: IDLE_STREAM_COST_BYTES, trustLevel }))
   }

@@ -10,7 +10,7 @@ import {
   STREAM_KEY_BYTE,
   STREAMS,
 } from '../../test/fuzz/gossip-vectors.ts'
-import { fromHex, toHex } from '../net/bytes.ts'
+import { decodeHex, encodeHex } from '../net/bytes.ts'
 import { decodeGossipMessage, encodeGossipMessage } from './codec.ts'
 import { compressLzw } from './lzw.ts'
 import type { GossipMessage, MalformedGossip } from './messages.ts'
@@ -20,11 +20,11 @@ import { encodeGossipStream, GossipStreamReader } from './stream.ts'
 
 const BARE: GossipWireConfig = { key: null, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
 const PLAIN: GossipWireConfig = { ...BARE, compress: false }
-const SERF: GossipWireConfig = { ...BARE, key: fromHex(SERF_KEY) }
+const SERF: GossipWireConfig = { ...BARE, key: decodeHex(SERF_KEY) }
 const getVectorHex = (name: string): string => MESSAGES.find((vector) => vector.name === name)?.hex ?? assert.fail(name)
 const THREE = getVectorHex('push/pull of three')
-const USER = { type: 'user', bytes: fromHex('7575757575') } as const
-const header = (label: string): string => toHex(encodeLabelHeader(label))
+const USER = { type: 'user', bytes: decodeHex('7575757575') } as const
+const header = (label: string): string => encodeHex(encodeLabelHeader(label))
 
 function readAll(bytes: Uint8Array, envelope: GossipWireConfig): GossipMessage | MalformedGossip | null {
   return new GossipStreamReader(envelope).push(bytes)
@@ -59,7 +59,7 @@ const VECTORS: readonly Readonly<{ name: string; hex: string; envelope: GossipWi
 
 for (const { name, hex, envelope } of VECTORS) {
   test(`gossip stream codec decodes the vector "${name}" whole and byte by byte, and re-encodes it as memberlist does`, () => {
-    const bytes = fromHex(hex)
+    const bytes = decodeHex(hex)
     const message = readAll(bytes, envelope)
     assert(message !== null && !('malformed' in message), JSON.stringify(message))
     assert.deepEqual(readByteByByte(bytes, envelope), message)
@@ -70,13 +70,13 @@ for (const { name, hex, envelope } of VECTORS) {
     assert.deepEqual(readAll(again, envelope), message)
     // Serf's go-msgpack 0.5 writes lengths as unsigned, and protocol version 1 pads. Both forms are decoded, but the
     // encoder follows memberlist v0.5.1.
-    if (!name.startsWith('serf') && !name.includes('protocol 1')) assert.equal(toHex(again), hex)
+    if (!name.startsWith('serf') && !name.includes('protocol 1')) assert.equal(encodeHex(again), hex)
   })
 }
 
 test('GossipStreamReader decodes the member lists and user state of captured Serf joins', () => {
   const summaries = STREAMS.map(({ hex }) => {
-    const message = readAll(fromHex(hex), BARE)
+    const message = readAll(decodeHex(hex), BARE)
     assert(message && 'nodes' in message)
     return [message.nodes.map(({ name, state }) => `${name} ${state}`).join(), message.join, message.userState.length]
   })
@@ -89,7 +89,7 @@ test('GossipStreamReader decodes the member lists and user state of captured Ser
 })
 
 /** 21 MiB of zeros, LZW-compressed to a few kilobytes. */
-const bombHex = toHex(
+const bombHex = encodeHex(
   new MsgpackWriter()
     .byte(9)
     .map(2)
@@ -99,8 +99,9 @@ const bombHex = toHex(
     .raw(compressLzw(new Uint8Array(21 * 2 ** 20)))
     .finish(),
 )
-const wrap = (hex: string): string => toHex(wrapCompressed(fromHex(hex)))
-const frame = (plainHex: string): string => toHex(encodeGossipStream(fromHex(plainHex), { ...SERF, compress: false }))
+const wrap = (hex: string): string => encodeHex(wrapCompressed(decodeHex(hex)))
+const frame = (plainHex: string): string =>
+  encodeHex(encodeGossipStream(decodeHex(plainHex), { ...SERF, compress: false }))
 const changed = frame(THREE).replace(/.$/, (digit) => (digit === '0' ? '1' : '0'))
 const BLUE: GossipWireConfig = { ...PLAIN, label: 'blue' }
 const CASES: readonly Readonly<{ name: string; hex: string; envelope: GossipWireConfig; expected: string | null }>[] = [
@@ -222,7 +223,7 @@ const CASES: readonly Readonly<{ name: string; hex: string; envelope: GossipWire
     envelope: BARE,
     expected: 'unknownType',
   },
-  { name: 'HTTP', hex: toHex(Buffer.from('GET / HTTP/1.1\r\n\r\n')), envelope: BARE, expected: 'unknownType' },
+  { name: 'HTTP', hex: encodeHex(Buffer.from('GET / HTTP/1.1\r\n\r\n')), envelope: BARE, expected: 'unknownType' },
   {
     name: 'GossipStreamReader rejects a stream without the configured label',
     hex: THREE,
@@ -318,28 +319,28 @@ const CASES: readonly Readonly<{ name: string; hex: string; envelope: GossipWire
 ]
 for (const { name, hex, envelope, expected } of CASES) {
   test(name, () => {
-    const result = readAll(fromHex(hex), envelope)
+    const result = readAll(decodeHex(hex), envelope)
     assert.deepEqual(result, expected === null ? null : { malformed: expected })
     const reader = new GossipStreamReader(envelope)
-    const results = Array.from(fromHex(hex.slice(0, 2000)), (byte) => reader.push(Uint8Array.of(byte)))
+    const results = Array.from(decodeHex(hex.slice(0, 2000)), (byte) => reader.push(Uint8Array.of(byte)))
     if (hex.length <= 2000) assert.deepEqual(results.find((one) => one !== null) ?? null, result, 'byte by byte')
   })
 }
 
 test('GossipStreamReader accepts an unencrypted memberlist push/pull if verifyIncoming is off', () => {
-  assert.deepEqual(readAll(fromHex(THREE), { ...SERF, verifyIncoming: false }), decodeGossipMessage(fromHex(THREE)))
+  assert.deepEqual(readAll(decodeHex(THREE), { ...SERF, verifyIncoming: false }), decodeGossipMessage(decodeHex(THREE)))
 })
 
 test('gossip stream codec omits the label header from a response, as memberlist does, but authenticates the label', () => {
   const message = encodeGossipMessage({ type: 'ack', sequence: 7, payload: new Uint8Array(0) })
-  for (const envelope of [BLUE, { ...BLUE, key: fromHex(SERF_KEY) }]) {
+  for (const envelope of [BLUE, { ...BLUE, key: decodeHex(SERF_KEY) }]) {
     const result = encodeGossipStream(message, envelope, { isResponse: true })
     assert.notEqual(result[0], 244)
     const read = new GossipStreamReader(envelope, { isResponse: true }).push(result)
     assert.deepEqual(read, decodeGossipMessage(message))
     assert.deepEqual(new GossipStreamReader(envelope).push(result), { malformed: 'wrongLabel' })
   }
-  const key = fromHex(SERF_KEY)
+  const key = decodeHex(SERF_KEY)
   const sealed = encodeGossipStream(message, { ...BLUE, key }, { isResponse: true })
   const red = new GossipStreamReader({ ...BLUE, key, label: 'red' }, { isResponse: true })
   assert.deepEqual(red.push(sealed), { malformed: 'notDecrypted' })
@@ -347,8 +348,8 @@ test('gossip stream codec omits the label header from a response, as memberlist 
 
 test('GossipStreamReader ignores bytes after the message', () => {
   assert.deepEqual(
-    readAll(fromHex(`${getVectorHex('ping')}ffff`), BARE),
-    decodeGossipMessage(fromHex(getVectorHex('ping'))),
+    readAll(decodeHex(`${getVectorHex('ping')}ffff`), BARE),
+    decodeGossipMessage(decodeHex(getVectorHex('ping'))),
   )
 })
 
@@ -370,7 +371,7 @@ test('GossipStreamReader accepts a message of exactly maxBytes and rejects a lar
 
 test('GossipStreamReader rejects an endless message when it reaches maxBytes', () => {
   const reader = new GossipStreamReader(PLAIN, { maxBytes: 100_000 })
-  const results = [reader.push(fromHex('0682a54e6f6465730aa16187'))]
+  const results = [reader.push(decodeHex('0682a54e6f6465730aa16187'))]
   for (let pushed = 0; pushed < 30 && results.at(-1) === null; pushed++) {
     results.push(reader.push(Buffer.alloc(10_000, 0x91)))
   }

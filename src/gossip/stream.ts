@@ -8,9 +8,9 @@
  *   compressed | 9 | map {Algo, Buf}                        even if the result is longer
  *   message    ping, ack, error, push/pull, user           codec.ts
  */
-import { decodeGossipMessage, decodePushPullHeader, decodeUserHeader } from './codec.ts'
+import { decodeGossipMessage, decodePushPullHeader, decodeUserMessageHeader } from './codec.ts'
 import { decrypt, ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
-import { type GossipMessage, type MalformedGossip, MESSAGE_CODES } from './messages.ts'
+import { type GossipMessage, type MalformedGossip, MESSAGE_TYPE_CODES } from './messages.ts'
 import { MsgpackScanner, MsgpackWriter } from './msgpack.ts'
 import { encodeLabelHeader, type GossipWireConfig, unwrapCompressed, wrapCompressed } from './packet.ts'
 
@@ -34,7 +34,11 @@ const HEADROOM_FACTOR = 2
 const FRAME_HEADER_BYTES = 5
 const INITIAL_BUFFER_BYTES = 1024
 /** Types of memberlist TCP messages that consist of a single msgpack map after the type byte. */
-const PLAIN_CODES: ReadonlySet<number> = new Set([MESSAGE_CODES.ping, MESSAGE_CODES.ack, MESSAGE_CODES.error])
+const PLAIN_CODES: ReadonlySet<number> = new Set([
+  MESSAGE_TYPE_CODES.ping,
+  MESSAGE_TYPE_CODES.ack,
+  MESSAGE_TYPE_CODES.error,
+])
 
 /**
  * Frames an encoded memberlist message for a TCP stream, and adds the length header to a user message. `nonce` must be
@@ -46,11 +50,11 @@ export function encodeGossipStream(
   envelope: GossipWireConfig,
   options: Readonly<{ nonce?: Uint8Array; isResponse?: boolean }> = {},
 ): Uint8Array {
-  let bytes = message[0] === MESSAGE_CODES.user ? addUserHeader(message) : message
+  let bytes = message[0] === MESSAGE_TYPE_CODES.user ? addUserHeader(message) : message
   if (envelope.compress) bytes = wrapCompressed(bytes)
   if (envelope.key && envelope.verifyOutgoing) {
     const header = Buffer.alloc(FRAME_HEADER_BYTES)
-    header[0] = MESSAGE_CODES.encrypt
+    header[0] = MESSAGE_TYPE_CODES.encrypt
     header.writeUInt32BE(bytes.length + ENCRYPTION_OVERHEAD_BYTES, 1)
     const additional = Buffer.concat([header, Buffer.from(envelope.label)])
     bytes = Buffer.concat([header, encrypt(bytes, { key: envelope.key, additional }, options)])
@@ -71,7 +75,7 @@ export function computeMaxStreamBytes(members: number): number {
 
 function addUserHeader(message: Uint8Array): Uint8Array {
   const packer = new MsgpackWriter()
-    .byte(MESSAGE_CODES.user)
+    .byte(MESSAGE_TYPE_CODES.user)
     .map(1)
     .text('UserMsgLen')
     .signed(message.length - 1)
@@ -117,13 +121,13 @@ class MessageEndScanner {
    */
   #readHeader(bytes: Uint8Array): MalformedGossip | null {
     let nodeCount = 0
-    if (bytes[0] === MESSAGE_CODES.pushPull) {
+    if (bytes[0] === MESSAGE_TYPE_CODES.pushPull) {
       const header = decodePushPullHeader(bytes)
       if ('malformed' in header) return header
       nodeCount = header.nodeCount
       this.#restBytes = header.userStateBytes
-    } else if (bytes[0] === MESSAGE_CODES.user) {
-      const header = decodeUserHeader(bytes)
+    } else if (bytes[0] === MESSAGE_TYPE_CODES.user) {
+      const header = decodeUserMessageHeader(bytes)
       if ('malformed' in header) return header
       this.#restBytes = header.userBytes
     }
@@ -199,9 +203,10 @@ export class GossipStreamReader {
     const code = bytes[0]
     if (code === undefined) return null
     const { key, verifyIncoming } = this.#envelope
-    if (code === MESSAGE_CODES.encrypt) return key ? this.#readEncrypted(bytes, key) : { malformed: 'notDecrypted' }
+    if (code === MESSAGE_TYPE_CODES.encrypt)
+      return key ? this.#readEncrypted(bytes, key) : { malformed: 'notDecrypted' }
     if (key && verifyIncoming) return { malformed: 'notEncrypted' }
-    if (!isStreamMessageType(code) && code !== MESSAGE_CODES.compress) return { malformed: 'unknownType' }
+    if (!isStreamMessageType(code) && code !== MESSAGE_TYPE_CODES.compress) return { malformed: 'unknownType' }
     this.#endScanner ??= new MessageEndScanner(this.#maxBytes)
     const end = this.#endScanner.findEnd(bytes)
     if (end === null || typeof end === 'object') return end
@@ -215,7 +220,7 @@ export class GossipStreamReader {
   #readLabel(): MalformedGossip | null {
     const expected = encodeLabelHeader(this.#envelope.label)
     if (expected.length === 0) {
-      if (this.#buffer[0] === MESSAGE_CODES.label && this.#length > 0) return { malformed: 'wrongLabel' }
+      if (this.#buffer[0] === MESSAGE_TYPE_CODES.label && this.#length > 0) return { malformed: 'wrongLabel' }
       this.#labelRead = true
       return null
     }
@@ -242,22 +247,22 @@ export class GossipStreamReader {
 
   /** Decodes a complete message from a memberlist TCP stream, decompressing it if necessary. */
   #decode(bytes: Uint8Array): GossipMessage | MalformedGossip {
-    if (bytes[0] !== MESSAGE_CODES.compress) return decodeStreamMessage(bytes)
+    if (bytes[0] !== MESSAGE_TYPE_CODES.compress) return decodeStreamMessage(bytes)
     const inner = unwrapCompressed(bytes, this.#maxBytes)
     return inner instanceof Uint8Array ? decodeStreamMessage(inner) : inner
   }
 }
 
 function isStreamMessageType(code: number): boolean {
-  return code === MESSAGE_CODES.pushPull || code === MESSAGE_CODES.user || PLAIN_CODES.has(code)
+  return code === MESSAGE_TYPE_CODES.pushPull || code === MESSAGE_TYPE_CODES.user || PLAIN_CODES.has(code)
 }
 
 function decodeStreamMessage(bytes: Uint8Array): GossipMessage | MalformedGossip {
   const code = bytes[0]
   if (code === undefined) return { malformed: 'truncated' }
   if (!isStreamMessageType(code)) return { malformed: 'unknownType' }
-  if (code !== MESSAGE_CODES.user) return decodeGossipMessage(bytes)
-  const header = decodeUserHeader(bytes)
+  if (code !== MESSAGE_TYPE_CODES.user) return decodeGossipMessage(bytes)
+  const header = decodeUserMessageHeader(bytes)
   if ('malformed' in header) return header
   if (header.userBytes > bytes.length - header.end) return { malformed: 'truncated' }
   return { type: 'user', bytes: new Uint8Array(bytes.subarray(header.end, header.end + header.userBytes)) }

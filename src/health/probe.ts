@@ -9,7 +9,7 @@ export type HttpProbeOptions = Readonly<{
   address(): string | null
 }>
 
-export type ServerProbeConfig = Readonly<{
+export type HealthProbeRequestConfig = Readonly<{
   /** IP address of the server to health-check. Host names are not resolved. */
   host: string
   port: number
@@ -43,7 +43,7 @@ export function createHttpProbe({
     const host = address()
     if (host === null) return { ok: false, reason: 'the address of this node is not known yet' }
     const failure = await new Promise<string>((resolve) =>
-      probeServer({ host, port, path, timeoutMs: HEALTH_PROBE_TIMEOUT_MS }, resolve),
+      sendHealthProbe({ host, port, path, timeoutMs: HEALTH_PROBE_TIMEOUT_MS }, resolve),
     )
     return failure === '' ? { ok: true } : { ok: false, reason: failure }
   }
@@ -58,8 +58,8 @@ export function createHttpProbe({
  * When the connection has closed, `onEnd` receives the failure message, or '' on success, and whether the host neither
  * accepted nor refused the connection. A probe never keeps the process alive.
  */
-export function probeServer(
-  server: ServerProbeConfig,
+export function sendHealthProbe(
+  server: HealthProbeRequestConfig,
   onEnd: (failure: string, isUnresponsive: boolean) => void,
 ): void {
   const { host, path, timeoutMs } = server
@@ -102,7 +102,10 @@ let tlsContext: SecureContext | undefined
  * Connects to the server without verifying its certificate, as kubelet probes do. A probe sends no secrets, and a
  * certificate that expires in all clusters at once is no reason to move traffic.
  */
-function dial({ host, port, serverName, isHttps }: ServerProbeConfig, read: (length: number) => boolean): Socket {
+function dial(
+  { host, port, serverName, isHttps }: HealthProbeRequestConfig,
+  read: (length: number) => boolean,
+): Socket {
   const options = { host, port, onread: { buffer: READ_BUFFER, callback: read } }
   if (!isHttps) return connect(options)
   tlsContext ??= createSecureContext({ ca: [] })
@@ -111,7 +114,7 @@ function dial({ host, port, serverName, isHttps }: ServerProbeConfig, read: (len
   return connectTls({ ...options, servername, secureContext: tlsContext, rejectUnauthorized: false })
 }
 
-function formatRequest({ host, port, serverName }: ServerProbeConfig, path: string): string {
+function formatRequest({ host, port, serverName }: HealthProbeRequestConfig, path: string): string {
   const authority = serverName ?? `${isIPv6(host) ? `[${host}]` : host}:${port}`
   // Escape the path, because a line break would end the request line and inject a header.
   const target = path.replaceAll(/[^!-~]+/g, (text) => encodeURIComponent(text.toWellFormed()))

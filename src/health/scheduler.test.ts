@@ -8,8 +8,8 @@ import {
   HealthCheckScheduler,
   type HealthCheckTarget,
   type HealthProbeResult,
+  IntervalOffsetAllocator,
   MAX_CONCURRENT_PROBES_PER_TENANT,
-  PhaseAllocator,
 } from './scheduler.ts'
 
 const OK: HealthProbeResult = { ok: true }
@@ -196,15 +196,15 @@ const PHASE_CASES: Readonly<{ name: string; phaseMs: number; before: number[]; e
   { name: 'wraps around if all later phases are in use', phaseMs: 1950, before: [1960, 1980], expected: [0] },
 ]
 for (const { name, phaseMs, before, expected } of PHASE_CASES) {
-  test(`when spreading health check probes over the interval, PhaseAllocator ${name}`, () => {
-    const allocator = new PhaseAllocator({ intervalMs: 2000, phaseCount: 100 })
+  test(`when spreading health check probes over the interval, IntervalOffsetAllocator ${name}`, () => {
+    const allocator = new IntervalOffsetAllocator({ intervalMs: 2000, phaseCount: 100 })
     for (const atMs of before) assert.equal(allocator.allocate(atMs), atMs)
     assert.deepEqual([allocator.allocate(phaseMs)], expected)
   })
 }
 
 test('the health check scheduler spreads 200 probes evenly over the interval and reuses a released time slot first', () => {
-  const allocator = new PhaseAllocator({ intervalMs: 2000, phaseCount: 100 })
+  const allocator = new IntervalOffsetAllocator({ intervalMs: 2000, phaseCount: 100 })
   const counts = new Map<number, number>()
   for (let i = 0; i < 200; i++) {
     const atMs = allocator.allocate(700)

@@ -66,7 +66,7 @@ type ProbeAttempt = { started: Readonly<{ sinceMs: number; tenant: string }> | n
 export class HealthCheckScheduler {
   readonly #options: HealthCheckSchedulerOptions
   readonly #startMs: number
-  readonly #phases = new PhaseAllocator({ intervalMs: HEALTH_CHECK_INTERVAL_MS, phaseCount: PHASE_COUNT })
+  readonly #phases = new IntervalOffsetAllocator({ intervalMs: HEALTH_CHECK_INTERVAL_MS, phaseCount: PHASE_COUNT })
   readonly #checks = new Map<string, ScheduledCheck>()
   readonly #waiting = new Set<ScheduledCheck>()
   /** Number of running health probes that count against the concurrency limit, by namespace. */
@@ -195,7 +195,7 @@ function formatTargetKey({ port, path }: HealthCheckTarget): string {
  * Spreads periodic events, such as health probes, evenly over time slots (phases) within their interval, so that they
  * do not all fire at once.
  */
-export class PhaseAllocator {
+export class IntervalOffsetAllocator {
   readonly #stepMs: number
   /** Number of periodic events assigned to each time slot of the interval. */
   readonly #eventsPerPhase: number[]

@@ -12,7 +12,7 @@ import {
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
-import { Allocator, type ServiceEntry } from './allocator.ts'
+import { Allocator, type AllocatorServiceEntry } from './allocator.ts'
 
 const [A, B, C] = ['192.0.2.0', '192.0.2.1', '192.0.2.2']
 const buildLanPool = (fields: Partial<Pool> = {}) => buildPool('lan', `${A}-${C}`, fields)
@@ -32,7 +32,7 @@ type Change = Pool | Service | string
  * the new warnings.
  */
 function runSteps(steps: readonly (readonly Change[])[], isFrozen?: (service: Service) => boolean): string[][] {
-  const entries = new Map<string, ServiceEntry>()
+  const entries = new Map<string, AllocatorServiceEntry>()
   const allocator = new Allocator(entries, isFrozen)
   const applyChange = (change: Change) => {
     if (typeof change === 'string') {

@@ -11,12 +11,12 @@
  *   in its status, from another controller    it is reserved or retained for another Service        addressNotOwned
  */
 
-import { describeLimit, findTruncatedField } from '../lib/object-limits.ts'
+import { describeExceededFieldLimit, findTruncatedField } from '../lib/object-limits.ts'
 import type { Pool } from '../model/pool.ts'
 import { describeLoadBalancerClass, type Service } from '../model/service.ts'
 import { describeServiceForTenant } from '../model/tenant-redaction.ts'
 import { parseIp } from '../net/ip.ts'
-import { AddressIndex, canonicalizeAddresses, getStatusAddresses } from './address-index.ts'
+import { canonicalizeAddresses, getStatusAddresses, ServiceAddressIndex } from './address-index.ts'
 import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
 import type { AllocationTable } from './allocation-table.ts'
 import { isStatusAddressIgnored } from './reservation-policy.ts'
@@ -29,7 +29,7 @@ export const ADDRESS_CONFLICT_CODES = ['externalIPIgnored', 'duplicateAddress', 
  * A Service that is checked for address conflicts. `isForeign` marks a LoadBalancer of a class that this controller
  * does not handle.
  */
-export type ConflictingService = Readonly<{ service: Service; isForeign: boolean }>
+export type ServiceUnderConflictCheck = Readonly<{ service: Service; isForeign: boolean }>
 
 const TRUNCATED_STATUS_EFFECT =
   'no speaker announces the Service, and its later addresses may be allocated to other Services'
@@ -39,7 +39,7 @@ export class AddressConflictChecker {
   readonly #table: AllocationTable
   readonly #describe: typeof describeServiceForTenant
   /** The addresses in spec.externalIPs that are not in the status of the same Service. */
-  readonly #external = new AddressIndex()
+  readonly #external = new ServiceAddressIndex()
 
   /**
    * Creates a checker for address conflicts between Services. `describe` formats the other Service in a conflict. Only
@@ -65,7 +65,7 @@ export class AddressConflictChecker {
   /**
    * Returns the address conflict warnings for a Service, at most one per reason. Call `observe` for all Services first.
    */
-  getWarnings(subject: ConflictingService): readonly ServiceEvent[] {
+  getWarnings(subject: ServiceUnderConflictCheck): readonly ServiceEvent[] {
     const { service } = subject
     const [ignored] = listUnassignedExternalIps(service).flatMap(
       (address) => this.#checkIgnoredExternalIp(address, subject) ?? [],
@@ -73,12 +73,12 @@ export class AddressConflictChecker {
     const [duplicate] = getStatusAddresses(service).flatMap(
       (address) => this.#checkDuplicateAddress(address, subject) ?? [],
     )
-    const notOwned = checkStatusOwnership(this.#table, service)
+    const notOwned = explainIgnoredStatusAddress(this.#table, service)
     const truncated = subject.isForeign && findTruncatedField(service, 'status.loadBalancer.ingress')
     return [
       ...(notOwned === null ? [] : [createWarningEvent('addressNotOwned', notOwned)]),
       ...(truncated
-        ? [createWarningEvent('objectTooLarge', `${describeLimit(truncated)}; ${TRUNCATED_STATUS_EFFECT}`)]
+        ? [createWarningEvent('objectTooLarge', `${describeExceededFieldLimit(truncated)}; ${TRUNCATED_STATUS_EFFECT}`)]
         : []),
       ...(ignored === undefined ? [] : [createWarningEvent('externalIPIgnored', ignored)]),
       ...(duplicate === undefined ? [] : [createWarningEvent('duplicateAddress', duplicate)]),
@@ -89,7 +89,7 @@ export class AddressConflictChecker {
    * Returns why an address in spec.externalIPs is ignored. Returns null if the address is in no pool, or if it is
    * treated as a request, whose failure has a separate event.
    */
-  #checkIgnoredExternalIp(address: string, { service, isForeign }: ConflictingService): string | null {
+  #checkIgnoredExternalIp(address: string, { service, isForeign }: ServiceUnderConflictCheck): string | null {
     const pool = this.#findPool(address)
     if (!pool) return null
     const found = `${address} in spec.externalIPs belongs to pool ${pool.name}, and is neither allocated to nor announced for this Service`
@@ -106,7 +106,7 @@ export class AddressConflictChecker {
     return remediations.length === 0 ? null : `${found}; to permit it, ${remediations.join(', and ')}`
   }
 
-  #checkDuplicateAddress(address: string, { service: { key }, isForeign }: ConflictingService): string | null {
+  #checkDuplicateAddress(address: string, { service: { key }, isForeign }: ServiceUnderConflictCheck): string | null {
     const [holder] = isForeign ? this.#table.listHolders(address) : [this.#table.findUnmanagedUser(address, key)]
     const other = holder ?? this.#external.findFirstService(address, key)
     const pool = this.#findPool(address)
@@ -126,7 +126,7 @@ export class AddressConflictChecker {
  * Returns why an address that another controller wrote into the Service's status is ignored, or null if none is. The
  * message does not name the owner of the address.
  */
-export function checkStatusOwnership(table: AllocationTable, service: Service): string | null {
+export function explainIgnoredStatusAddress(table: AllocationTable, service: Service): string | null {
   const address = getStatusAddresses(service).find((item) => isStatusAddressIgnored(table, service.key, item))
   if (address === undefined) return null
   return `${address} in the status is reserved or retained for another Service, so speakers do not announce it for this one; choose another address`

@@ -13,7 +13,7 @@ type AddressIndexChange = Readonly<{ added: readonly string[]; removed: readonly
 const NO_CHANGE: AddressIndexChange = { added: [], removed: [] }
 
 /** Maps each Service key to a list of addresses, and each address back to the Services that have it. */
-export class AddressIndex {
+export class ServiceAddressIndex {
   readonly #byService = new Map<string, readonly string[]>()
   readonly #byAddress = new Map<string, Set<string>>()
 

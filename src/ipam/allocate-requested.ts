@@ -7,12 +7,12 @@ import {
   type AllocationError,
   createAddressesInTwoPoolsError,
   createAddressInNoPoolError,
+  createAddressOfOtherControllerError,
   createBuggyIpError,
   createFamilyMismatchError,
+  createPoolExcludesServiceError,
   createPoolMismatchError,
-  createPoolNotForServiceError,
   createSharingConflictError,
-  createUnmanagedAddressError,
 } from './allocation-error.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
 import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
@@ -22,7 +22,7 @@ import { checkServiceAllocation } from './pool-selection.ts'
 import {
   checkReservedOrRetained,
   findServiceToEvict,
-  formatMoveHint,
+  formatMoveCommandHint,
   isStatusAddressIgnored,
 } from './reservation-policy.ts'
 
@@ -65,7 +65,7 @@ export function validateAgainstPools(
   if (buggy) return createAllocateFailure(createBuggyIpError(buggy, pool.name))
   const isHolder = () => ips.every((ip) => getStatusAddresses(service).includes(formatIp(ip)))
   const mismatch = checkServiceAllocation(pool, service, isHolder)
-  if (mismatch !== null) return createAllocateFailure(createPoolNotForServiceError(pool.name, mismatch, ips))
+  if (mismatch !== null) return createAllocateFailure(createPoolExcludesServiceError(pool.name, mismatch, ips))
   return { ok: true, candidate: { pool: pool.name, ips, sharing } }
 }
 
@@ -88,7 +88,7 @@ export function checkAddressConflicts(
       .listUnmanagedUsers(address)
       .find((other) => other !== service.key && !isStatusAddressIgnored(table, other, address))
     if (user !== undefined && !getStatusAddresses(service).includes(address))
-      return createAllocateFailure(createUnmanagedAddressError(service.key, address, user), [candidate.pool])
+      return createAllocateFailure(createAddressOfOtherControllerError(service.key, address, user), [candidate.pool])
     const reservationError = checkReservedOrRetained(table, request, address)
     if (reservationError) return createAllocateFailure(reservationError, [candidate.pool])
   }
@@ -97,7 +97,7 @@ export function checkAddressConflicts(
   if (reservation?.service !== '' || candidate.sharing.key !== '' || conflict.type === 'port')
     return createAllocateFailure(createSharingConflictError(service.key, candidate.sharing, conflict), [candidate.pool])
   const [user = ''] = conflict.users
-  const message = `${describeServiceForTenant(service.key, user)} has ${formatIp(conflict.ip)} of AddressReservation ${reservation.name}; ${formatMoveHint(user, service)}`
+  const message = `${describeServiceForTenant(service.key, user)} has ${formatIp(conflict.ip)} of AddressReservation ${reservation.name}; ${formatMoveCommandHint(user, service)}`
   return createAllocateFailure({ code: 'addressInUse', message }, [candidate.pool])
 }
 

@@ -11,7 +11,7 @@ import { formatIp, type Ip } from '../net/ip.ts'
 import { type AllocateResult, allocateRequested, createAllocateFailure } from './allocate-requested.ts'
 import {
   createNoPoolsError,
-  createPoolNotForServiceError,
+  createPoolExcludesServiceError,
   createSingleStackMismatchError,
   createUnknownFamilyError,
   createUnknownPoolError,
@@ -21,14 +21,14 @@ import type { AllocationTable, CandidateAllocation } from './allocation-table.ts
 import {
   explainNoAutoAssignPool,
   explainNoFreeAddress,
-  explainWithheldAddress,
-  poolHasRequiredFamilies,
+  explainReportedInfrastructureAddress,
+  hasPoolRequiredFamilies,
   preferStaleConfigError,
 } from './failure-reason.ts'
 import { getPrimaryFamily, listFamilies } from './ip-family.ts'
 import { checkOversizedNamespace } from './oversized-objects.ts'
-import { checkServiceAllocation, listAutoAssignGroups } from './pool-selection.ts'
-import { isEntitledDespiteHint, reusePreviousAddresses } from './previous-address.ts'
+import { checkServiceAllocation, listAutoAssignPoolGroups } from './pool-selection.ts'
+import { mayReuseAddressDespiteInUseHint, reusePreviousAddresses } from './previous-address.ts'
 
 /**
  * Returns the addresses that a Service without an allocation may claim now, or the allocation error that is most
@@ -67,13 +67,13 @@ function removeWithheld(
   request: AllocationRequest,
   candidate: CandidateAllocation,
 ): AllocateResult {
-  const isWithheld = (ip: Ip) => table.isWithheldByReport(ip) && !isEntitledDespiteHint(table, request, ip)
+  const isWithheld = (ip: Ip) => table.isWithheldByReport(ip) && !mayReuseAddressDespiteInUseHint(table, request, ip)
   const withheld = candidate.ips.find(isWithheld)
   if (!withheld) return { ok: true, candidate }
   const ips = candidate.ips.filter((ip) => !isWithheld(ip))
   if (ips.length > 0 && request.service.ipFamilyPolicy === 'PreferDualStack')
     return { ok: true, candidate: { ...candidate, ips } }
-  return explainWithheldAddress(table, request, { ...candidate, ip: withheld })
+  return explainReportedInfrastructureAddress(table, request, { ...candidate, ip: withheld })
 }
 
 function allocateFromPool(table: AllocationTable, request: AllocationRequest): AllocateResult {
@@ -83,12 +83,12 @@ function allocateFromPool(table: AllocationTable, request: AllocationRequest): A
     .resolvePoolName(pool.name)
     .filter((item) => checkServiceAllocation(item, request.service) === null)
   const mismatch = pools.length === 0 ? checkServiceAllocation(pool, request.service) : null
-  if (mismatch !== null) return createAllocateFailure(createPoolNotForServiceError(pool.name, mismatch))
+  if (mismatch !== null) return createAllocateFailure(createPoolExcludesServiceError(pool.name, mismatch))
   return chooseFromPools(table, request, pools) ?? explainNoFreeAddress(table, request, pools)
 }
 
 function allocateAutomatically(table: AllocationTable, request: AllocationRequest): AllocateResult {
-  const groups = listAutoAssignGroups(table.pools, request.service)
+  const groups = listAutoAssignPoolGroups(table.pools, request.service)
   let lastResort: AllocateResult | null = null
   for (const group of groups) {
     const found = chooseFromPools(table, request, group)
@@ -97,7 +97,7 @@ function allocateAutomatically(table: AllocationTable, request: AllocationReques
   }
   if (lastResort) return lastResort
   const candidates = groups.flat()
-  const isFull = candidates.some((pool) => poolHasRequiredFamilies(table, request, pool))
+  const isFull = candidates.some((pool) => hasPoolRequiredFamilies(table, request, pool))
   return isFull ? explainNoFreeAddress(table, request, candidates) : explainNoAutoAssignPool(table, request, candidates)
 }
 

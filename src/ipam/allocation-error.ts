@@ -6,7 +6,7 @@
  */
 
 import type { Diagnostic } from '../lib/diagnostic.ts'
-import { formatList, joinClauses, quote, suggestAlternatives } from '../model/message-format.ts'
+import { formatDidYouMeanHint, formatList, joinClauses, quoteUserString } from '../model/message-format.ts'
 import { describeServiceForTenant, describeServicesForTenant, isInSameNamespace } from '../model/tenant-redaction.ts'
 import { formatIp, type Ip, type IpFamily } from '../net/ip.ts'
 import { describeExcludedAddress, type ExcludedAddress } from './excluded-addresses.ts'
@@ -14,7 +14,7 @@ import type { FamilySet } from './ip-family.ts'
 import type { SharingConflict, SharingParams } from './ip-sharing.ts'
 
 /** Codes of the allocation errors that a different pool configuration could prevent. */
-export const POOL_ERROR_CODES = [
+export const POOL_RELATED_ALLOCATION_ERROR_CODES = [
   'noPools',
   'unknownPool',
   'poolMismatch',
@@ -38,7 +38,7 @@ export const ALLOCATION_ERROR_CODES = [
   'objectTooLarge',
   'familyMismatch',
   'poolConfigStale',
-  ...POOL_ERROR_CODES,
+  ...POOL_RELATED_ALLOCATION_ERROR_CODES,
   'addressInUse',
   'sharingKeyMismatch',
   'trafficPolicyMismatch',
@@ -68,7 +68,9 @@ const MAX_QUOTED_ADDRESSES = 4
 
 /** Formats addresses, or the invalid strings found instead, as in MetalLB's events: `["192.0.2.1" "2001:db8::1"]`. */
 export function formatIpList(ips: readonly (string | Ip)[]): string {
-  const shown = ips.slice(0, MAX_QUOTED_ADDRESSES).map((ip) => quote(typeof ip === 'string' ? ip : formatIp(ip)))
+  const shown = ips
+    .slice(0, MAX_QUOTED_ADDRESSES)
+    .map((ip) => quoteUserString(typeof ip === 'string' ? ip : formatIp(ip)))
   return `[${[...shown, ...(ips.length > MAX_QUOTED_ADDRESSES ? ['…'] : [])].join(' ')}]`
 }
 
@@ -123,7 +125,10 @@ export function createFamilyMismatchError(ips: readonly Ip[], familySet: FamilyS
 
 /** Returns the error for a requested pool that is not among the existing `pools`. */
 export function createUnknownPoolError(name: string, pools: readonly string[]): AllocationError {
-  return { code: 'unknownPool', message: `unknown pool ${quote(name)}; ${suggestAlternatives(name, pools, 'pools')}` }
+  return {
+    code: 'unknownPool',
+    message: `unknown pool ${quoteUserString(name)}; ${formatDidYouMeanHint(name, pools, 'pools')}`,
+  }
 }
 
 /**
@@ -131,7 +136,7 @@ export function createUnknownPoolError(name: string, pools: readonly string[]): 
  * all pool changes.
  */
 export function createPoolConfigStaleError(name: string, error: string): AllocationError {
-  const message = `the latest spec of pool ${quote(name)} is not applied, because an error blocks all pool changes: ${error}`
+  const message = `the latest spec of pool ${quoteUserString(name)} is not applied, because an error blocks all pool changes: ${error}`
   return { code: 'poolConfigStale', message }
 }
 
@@ -140,7 +145,7 @@ export function createPoolMismatchError(
   ips: readonly Ip[],
   { actualPool, requestedPool }: { actualPool: string; requestedPool: string },
 ): AllocationError {
-  const message = `requested loadBalancer IP(s) ${formatIpList(ips)} is not compatible with requested address pool ${quote(requestedPool)}: pool ${actualPool} contains it; request either the address or the pool`
+  const message = `requested loadBalancer IP(s) ${formatIpList(ips)} is not compatible with requested address pool ${quoteUserString(requestedPool)}: pool ${actualPool} contains it; request either the address or the pool`
   return { code: 'poolMismatch', message }
 }
 
@@ -148,7 +153,7 @@ export function createPoolMismatchError(
  * Returns the error for a pool whose serviceAllocation excludes the Service. `reason` completes the phrase "pool x …",
  * as returned by `checkServiceAllocation`.
  */
-export function createPoolNotForServiceError(pool: string, reason: string, ips: readonly Ip[] = []): AllocationError {
+export function createPoolExcludesServiceError(pool: string, reason: string, ips: readonly Ip[] = []): AllocationError {
   const whose = ips.length > 0 ? `${ips.map(formatIp).join(' and ')} belongs to pool ${pool}, which` : `pool ${pool}`
   return { code: 'poolNotForService', message: `pool ${pool} not compatible for ip assignment: ${whose} ${reason}` }
 }
@@ -230,7 +235,7 @@ export function createBuggyIpError(ip: Ip, pool: string): AllocationError {
  * Returns the error for `service` requesting an address that another controller wrote into the status of the Service
  * `user`.
  */
-export function createUnmanagedAddressError(service: string, address: string, user: string): AllocationError {
+export function createAddressOfOtherControllerError(service: string, address: string, user: string): AllocationError {
   const message = `address also in use by ${describeServiceForTenant(service, user)}: another controller wrote ${address} into its status; request another address`
   return { code: 'addressInUse', message }
 }
@@ -258,8 +263,8 @@ export function createSharingConflictError(
   const found = `can't change sharing key for "${service}", address also in use by ${users.join(',')}`
   if (sharing.sharingKey !== existing.sharingKey) {
     const message = conflict.users.some((user) => isInSameNamespace(service, user))
-      ? `${found}: ${address} is shared under the key ${quote(existing.sharingKey)}, not ${quote(sharing.sharingKey)}; make the keys equal`
-      : `${found}: ${address} is not shared under the key ${quote(sharing.sharingKey)}; request another address, or agree on a key with its users`
+      ? `${found}: ${address} is shared under the key ${quoteUserString(existing.sharingKey)}, not ${quoteUserString(sharing.sharingKey)}; make the keys equal`
+      : `${found}: ${address} is not shared under the key ${quoteUserString(sharing.sharingKey)}; request another address, or agree on a key with its users`
     return { code: 'sharingKeyMismatch', message }
   }
   const message = `${found}: sharers of ${address} must all have externalTrafficPolicy Cluster, or all Local with one selector`

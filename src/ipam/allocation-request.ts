@@ -2,7 +2,7 @@
 
 import { getAnnotation } from '../model/annotations.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../model/fleet-annotations.ts'
-import { quote } from '../model/message-format.ts'
+import { quoteUserString } from '../model/message-format.ts'
 import type { Service } from '../model/service.ts'
 import { formatIp, type Ip, isSameIp, parseIp } from '../net/ip.ts'
 import { canonicalizeAddresses } from './address-index.ts'
@@ -82,7 +82,8 @@ function parseList(texts: readonly string[], where: string): RequestedIps {
   const ips: Ip[] = []
   for (const text of texts) {
     const ip = parseIp(text.trim())
-    if (!ip) return createRequestError('invalidRequest', `${quote(text.trim())} in ${where} is not an IP address`)
+    if (!ip)
+      return createRequestError('invalidRequest', `${quoteUserString(text.trim())} in ${where} is not an IP address`)
     ips.push(ip)
   }
   if (ips.length > 2) {

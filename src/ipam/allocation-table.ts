@@ -5,11 +5,11 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Pool } from '../model/pool.ts'
 import { PoolIndex } from '../model/pool-index.ts'
 import { formatIp, type Ip, type IpFamily, isSameIp, parseIp } from '../net/ip.ts'
-import { AddressIndex } from './address-index.ts'
-import { type ExcludedAddress, type ExcludedAddresses, isUnauthenticated } from './excluded-addresses.ts'
+import { ServiceAddressIndex } from './address-index.ts'
+import { type ExcludedAddress, type ExcludedAddresses, hasOnlyUnauthenticatedEvidence } from './excluded-addresses.ts'
 import { isBuggyIp, UNBOUNDED_CAPACITY } from './free-ranges.ts'
 import type { SharingConflict, SharingParams } from './ip-sharing.ts'
-import { PoolUsage } from './pool-usage.ts'
+import { PoolAddressUsageTracker } from './pool-usage.ts'
 import { ReservationIndex } from './reservation-index.ts'
 
 /** Addresses allocated to a Service, in canonical form and in order of assignment. All come from one pool. */
@@ -31,7 +31,7 @@ export type PoolCounters = Readonly<{
 /** Addresses of one pool that are proposed for a Service, with the Service's sharing parameters. */
 export type CandidateAllocation = Readonly<{ pool: string; ips: readonly Ip[]; sharing: SharingParams }>
 
-type DualStackUsage = Readonly<{ pool: Pool; ipv4: PoolUsage; ipv6: PoolUsage }>
+type DualStackUsage = Readonly<{ pool: Pool; ipv4: PoolAddressUsageTracker; ipv6: PoolAddressUsageTracker }>
 type AllocationEntry = Readonly<{ allocation: Allocation; ips: readonly Ip[]; sharing: SharingParams }>
 
 /**
@@ -59,13 +59,13 @@ export class AllocationTable {
    * Addresses in a Service status that have no allocation. Includes addresses outside all pools, because a later pool
    * may contain them.
    */
-  readonly #unmanaged = new AddressIndex()
+  readonly #unmanaged = new ServiceAddressIndex()
   /**
    * Addresses that another controller wrote into a Service status. These are all addresses of Services with another
    * loadBalancerClass, and those that appeared while this controller was allocating. They give the Service no right to
    * a reserved or retained address.
    */
-  readonly externallyWritten = new AddressIndex()
+  readonly externallyWritten = new ServiceAddressIndex()
   #excluded: ExcludedAddresses = new Map()
   /**
    * The AddressReservations and the records of addresses retained for former Services, including those of addresses
@@ -85,7 +85,10 @@ export class AllocationTable {
     this.#pools = pools.toSorted((a, b) => (a.name < b.name ? -1 : 1))
     this.#index = new PoolIndex(pools)
     this.#usages = new Map(
-      pools.map((pool) => [pool.name, { pool, ipv4: new PoolUsage(pool, 'ipv4'), ipv6: new PoolUsage(pool, 'ipv6') }]),
+      pools.map((pool) => [
+        pool.name,
+        { pool, ipv4: new PoolAddressUsageTracker(pool, 'ipv4'), ipv6: new PoolAddressUsageTracker(pool, 'ipv6') },
+      ]),
     )
     const before = this.#entries
     this.#entries = new Map()
@@ -126,7 +129,8 @@ export class AllocationTable {
     const located = this.#locate([address])
     const excluded = this.#excluded.get(address)
     // An unauthenticated hint does not override a reservation or a retention.
-    const reserved = excluded && !isUnauthenticated(excluded) ? undefined : this.reservations.getAddressState(address)
+    const reserved =
+      excluded && !hasOnlyUnauthenticatedEvidence(excluded) ? undefined : this.reservations.getAddressState(address)
     for (const { usage, bits } of located)
       usage.setState(bits, reserved ? { ...reserved, ip: { family: usage.family, bits } } : excluded)
     return located.map(({ pool }) => pool)
@@ -238,7 +242,7 @@ export class AllocationTable {
   getUsage(
     pool: string,
     family: IpFamily,
-  ): Pick<PoolUsage, 'assigned' | 'capacity' | 'withheld' | 'firstWithheld' | 'retained'> {
+  ): Pick<PoolAddressUsageTracker, 'assigned' | 'capacity' | 'withheld' | 'firstWithheld' | 'retained'> {
     return this.#getUsages(pool)[family]
   }
 
@@ -351,7 +355,7 @@ export class AllocationTable {
    * Returns the containing pool and its usage table for each of the given IP addresses. Addresses that no pool can
    * assign are skipped.
    */
-  #locate(addresses: Iterable<string>): Readonly<{ pool: string; usage: PoolUsage; bits: bigint }>[] {
+  #locate(addresses: Iterable<string>): Readonly<{ pool: string; usage: PoolAddressUsageTracker; bits: bigint }>[] {
     return [...addresses].flatMap((address) => {
       const ip = parseIp(address)
       const pool = ip && this.#index.find(ip)

@@ -17,10 +17,10 @@ import { formatIp, parseIp } from '../net/ip.ts'
 import { findAllocation } from './allocate.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import { AllocationTable } from './allocation-table.ts'
-import { convergeAll } from './converge-all.ts'
+import { convergeServiceBatch } from './converge-all.ts'
 import { isBuggyIp } from './free-ranges.ts'
 import { getSharingParams } from './ip-sharing.ts'
-import { validateExisting } from './validate-existing.ts'
+import { validateExistingAddresses } from './validate-existing.ts'
 
 const ADDRESSES = [
   '192.0.2.254-192.0.3.1',
@@ -241,7 +241,7 @@ test('a controller restart changes no address allocation, regardless of the orde
         (a, b) => (order.get(a.key) ?? 0) - (order.get(b.key) ?? 0),
       )
       const table = new AllocationTable(before.table.pools)
-      const results = new Map([...convergeAll(table, shuffled)].map(([{ key }, result]) => [key, result]))
+      const results = new Map([...convergeServiceBatch(table, shuffled)].map(([{ key }, result]) => [key, result]))
       assert.equal(results.size, before.services.size)
       for (const [key, allocation] of listAllocations(before)) {
         assert.deepEqual(results.get(key)?.allocation, allocation, key)
@@ -289,7 +289,7 @@ function assertKept({ before, cluster: { table, services } }: Pass): void {
     const held = getIngressIps(before.get(key))
     if (held.every((ip) => getIngressIps(after).includes(ip))) continue
     const alone = { ...after, ingress: held.map((ip) => ({ ip })) }
-    if (!validateExisting(new AllocationTable(table.pools), parseAllocationRequest(alone)).kept) continue
+    if (!validateExistingAddresses(new AllocationTable(table.pools), parseAllocationRequest(alone)).kept) continue
     const stayed = [...services.values()].filter((other) => {
       const kept = getIngressIps(before.get(other.key)).filter((ip) => getIngressIps(other).includes(ip))
       return other !== after && !mayShare(alone, other) && kept.some((ip) => held.includes(ip))

@@ -8,11 +8,15 @@ import {
   withMetallbAnnotations,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
 import type { Service } from '../model/service.ts'
-import { Allocator, type ServiceEntry } from './allocator.ts'
+import { Allocator, type AllocatorServiceEntry } from './allocator.ts'
 
-const buildEntry = (item: Service, readable = true): ServiceEntry => ({ service: item, readable, lastEvents: null })
+const buildEntry = (item: Service, readable = true): AllocatorServiceEntry => ({
+  service: item,
+  readable,
+  lastEvents: null,
+})
 
-function createFixture(pools: Parameters<typeof buildPool>[1], ...all: readonly ServiceEntry[]) {
+function createFixture(pools: Parameters<typeof buildPool>[1], ...all: readonly AllocatorServiceEntry[]) {
   const entries = new Map(all.map((item) => [item.service.key, item]))
   const allocator = new Allocator(entries)
   allocator.configure({ pools: [buildPool('a', pools)], pendingPools: [] }, '')

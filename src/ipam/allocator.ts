@@ -3,7 +3,7 @@
  * Implements the reconcile loop of IP address allocation, which both the controller and `simulate` drive.
  *
  * A pool change marks every Service dirty, a Service change marks that Service dirty, and freed capacity marks the
- * pending Services that can use it. Dirty Services are converged in the order of `convergeInSteps`; Services that a
+ * pending Services that can use it. Dirty Services are converged in the order of `convergeServiceBatchIncrementally`; Services that a
  * pass wakes are handled in the next pass. Addresses in the status of a Service that this controller does not manage
  * are recorded as unmanaged, so they are not allocated to any other Service.
  */
@@ -12,22 +12,27 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ConfigModel } from '../model/config-model.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
-import { AddressConflictChecker, type ConflictingService } from './address-conflicts.ts'
+import { AddressConflictChecker, type ServiceUnderConflictCheck } from './address-conflicts.ts'
 import { getStatusAddresses } from './address-index.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import { AllocationTable } from './allocation-table.ts'
-import { buildNotConfiguredResult, type ConvergeResult, isStatusUpToDate, withAssignedAddresses } from './converge.ts'
-import { convergeInSteps } from './converge-all.ts'
+import {
+  buildNotConfiguredResult,
+  type ConvergeResult,
+  copyServiceWithAddresses,
+  isStatusUpToDate,
+} from './converge.ts'
+import { convergeServiceBatchIncrementally } from './converge-all.ts'
 import type { ExcludedAddresses } from './excluded-addresses.ts'
 import { PendingServiceQueue } from './pending-queue.ts'
-import { mustAwaitProbes, undoAllocation } from './probe-deferral.ts'
+import { mustAwaitDuplicateAddressProbes, undoAllocation } from './probe-deferral.ts'
 import { findReservation } from './reservation-policy.ts'
 import { ReservationTracker } from './reservation-sync.ts'
-import { RetentionTracker } from './retention.ts'
-import { type ServiceEvent, validateExisting } from './validate-existing.ts'
+import { AddressRetentionTracker } from './retention.ts'
+import { type ServiceEvent, validateExistingAddresses } from './validate-existing.ts'
 
 /** Cache entry of a Service. The caller owns the entry, and the allocator records its decisions in it. */
-export type ServiceEntry = {
+export type AllocatorServiceEntry = {
   /** The Service, with the addresses from which its next allocation decision starts. */
   service: Service
   /** False if only the addresses of the Service could be parsed. The Service may then keep them, and gets no events. */
@@ -40,7 +45,7 @@ export type ServiceEntry = {
 }
 
 /** Outcome of reconciling one Service, as yielded by the allocator. */
-export type AllocationDecision<Entry extends ServiceEntry> = Readonly<{
+export type AllocationDecision<Entry extends AllocatorServiceEntry> = Readonly<{
   entry: Entry
   /** The Service before the allocation decision, with the addresses that it had then. */
   service: Service
@@ -52,7 +57,7 @@ export type AllocationDecision<Entry extends ServiceEntry> = Readonly<{
 }>
 
 /** A new address conflict warning (see address-conflicts.ts) for the Service with this key. */
-export type ConflictWarning = Readonly<{ key: string; event: ServiceEvent }>
+export type AddressConflictWarning = Readonly<{ key: string; event: ServiceEvent }>
 
 /** Read-only view of the Service cache, keyed by `namespace/name`. */
 type ServiceEntries<Entry> = Readonly<{ size: number; keys(): Iterable<string>; get(key: string): Entry | undefined }>
@@ -61,9 +66,9 @@ type ServiceEntries<Entry> = Readonly<{ size: number; keys(): Iterable<string>; 
  * Assigns IP addresses from pools to LoadBalancer Services, and reconciles them as Services, pools and reservations
  * change.
  */
-export class Allocator<One extends ServiceEntry> {
+export class Allocator<One extends AllocatorServiceEntry> {
   readonly table = new AllocationTable([])
-  readonly retention = new RetentionTracker(
+  readonly retention = new AddressRetentionTracker(
     this.table,
     (pools) => this.#pending.onFreed(pools),
     (key) => this.#entries.get(key)?.service,
@@ -225,7 +230,7 @@ export class Allocator<One extends ServiceEntry> {
         onLosingAddresses: (key: string) => this.retention.startRetention(key),
         onExistingRecorded: () => this.reservations.assignAddresses(),
       }
-      for (const step of convergeInSteps(this.table, services, hooks)) {
+      for (const step of convergeServiceBatchIncrementally(this.table, services, hooks)) {
         const entry = step && this.#entries.get(step[0].key)
         yield entry ? this.#commit(entry, step[1]) : null
       }
@@ -235,7 +240,7 @@ export class Allocator<One extends ServiceEntry> {
   }
 
   /** Yields new warnings about Services that use the same address, in short steps. Call `reconcile` first. */
-  *reportConflicts(): Generator<ConflictWarning | null> {
+  *reportConflicts(): Generator<AddressConflictWarning | null> {
     for (const key of this.#conflictDirty) {
       const subject = this.#getConflictSubject(key)
       const used = subject
@@ -258,7 +263,7 @@ export class Allocator<One extends ServiceEntry> {
     }
   }
 
-  #getConflictSubject(key: string): ConflictingService | null {
+  #getConflictSubject(key: string): ServiceUnderConflictCheck | null {
     const foreign = this.#foreign.get(key)
     if (foreign) return { service: foreign, isForeign: true }
     const entry = this.#entries.get(key)
@@ -281,7 +286,7 @@ export class Allocator<One extends ServiceEntry> {
         this.#pending.onFreed(
           this.table.predictFreedPools(
             key,
-            validateExisting(this.table, parseAllocationRequest(service, this.table)).kept,
+            validateExistingAddresses(this.table, parseAllocationRequest(service, this.table)).kept,
           ),
         )
       yield null
@@ -302,7 +307,7 @@ export class Allocator<One extends ServiceEntry> {
       if (isUnchanged) this.table.externallyWritten.set(service.key, [])
       return null
     }
-    if (mustAwaitProbes(this.table, service, allocation)) {
+    if (mustAwaitDuplicateAddressProbes(this.table, service, allocation)) {
       this.#deferred.add(service.key)
       // Otherwise the address that the Service releases would wake it again immediately.
       this.#pending.remove(service.key)
@@ -317,7 +322,7 @@ export class Allocator<One extends ServiceEntry> {
     this.table.externallyWritten.set(service.key, [])
     entry.lastEvents = new Set(events.map(formatEventKey))
     if (!isStatusUpToDate(service, allocation))
-      entry.service = withAssignedAddresses(service, allocation ?? { ips: [], pool: null })
+      entry.service = copyServiceWithAddresses(service, allocation ?? { ips: [], pool: null })
     this.#pending.set(entry.service, waitsFor, waitsFor.length > 0 && this.#needsDedicatedQueue(service))
     this.#pending.onFreed(freed)
     const newEvents = events.filter((event) => !lastEvents?.has(formatEventKey(event)))

@@ -15,7 +15,7 @@ import {
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
 import { AllocationTable } from './allocation-table.ts'
-import { convergeAll, convergeInSteps } from './converge-all.ts'
+import { convergeServiceBatch, convergeServiceBatchIncrementally } from './converge-all.ts'
 
 const a = buildPool('a', '192.0.2.0/30')
 const tiny = buildPool('a', '192.0.2.0/31')
@@ -241,9 +241,9 @@ const ORDER_CASES: Readonly<{ name: string; pools: Pool[]; services: Service[]; 
   },
 ]
 for (const { name, pools, services, result } of ORDER_CASES) {
-  test(`when reconciling the addresses of all Services in one pass, convergeAll ${name}`, () => {
+  test(`when reconciling the addresses of all Services in one pass, convergeServiceBatch ${name}`, () => {
     for (const given of [services, services.toReversed()]) {
-      const results = [...convergeAll(new AllocationTable(pools), given)]
+      const results = [...convergeServiceBatch(new AllocationTable(pools), given)]
       const lines = results.map(([{ name: key }, { allocation, error }]) =>
         [`${key}:`, ...(allocation?.ips ?? []), ...(error ? [error.code] : [])].join(' '),
       )
@@ -252,21 +252,23 @@ for (const { name, pools, services, result } of ORDER_CASES) {
   })
 }
 
-test('convergeAll moves a Service whose pool was removed before it allocates to a pending Service', () => {
+test('convergeServiceBatch moves a Service whose pool was removed before it allocates to a pending Service', () => {
   const table = new AllocationTable([buildPool('a', '192.0.2.0/32'), buildPool('b', '198.51.100.0/32')])
   const services = [buildService('one'), buildService('two'), buildService('three', REQUIRE_DUAL_STACK)]
-  const after = [...convergeAll(table, services)].map(([before, result]) => applyAllocationToService(before, result))
+  const after = [...convergeServiceBatch(table, services)].map(([before, result]) =>
+    applyAllocationToService(before, result),
+  )
   table.setPools([buildPool('a', '192.0.2.0/32'), buildPool('c', '203.0.113.0/32 2001:db8::/128')])
-  const results = new Map([...convergeAll(table, after)].map(([{ name }, result]) => [name, result]))
+  const results = new Map([...convergeServiceBatch(table, after)].map(([{ name }, result]) => [name, result]))
   assert.deepEqual(results.get('one')?.allocation, { pool: 'a', ips: ['192.0.2.0'] })
   assert.deepEqual(results.get('two')?.allocation, { pool: 'c', ips: ['203.0.113.0'] })
   assert.equal(results.get('three')?.error?.code, 'poolExhausted')
   assert.deepEqual(results.get('three')?.waitsFor, ['c'])
 })
 
-test('convergeAll lets two Services swap their already allocated addresses in one pass', () => {
+test('convergeServiceBatch lets two Services swap their already allocated addresses in one pass', () => {
   const table = new AllocationTable([tiny])
-  const after = [...convergeAll(table, [buildService('a'), buildService('b')])].map(([before, result]) =>
+  const after = [...convergeServiceBatch(table, [buildService('a'), buildService('b')])].map(([before, result]) =>
     applyAllocationToService(before, result),
   )
   const requestedIps: Record<string, string> = { a: '192.0.2.1', b: '192.0.2.0' }
@@ -274,18 +276,21 @@ test('convergeAll lets two Services swap their already allocated addresses in on
     ...item,
     ...withMetallbAnnotations({ loadBalancerIPs: requestedIps[item.name] ?? '' }),
   }))
-  const allocations = [...convergeAll(table, swapped)].map(([{ name }, { allocation }]) => [name, allocation?.ips[0]])
+  const allocations = [...convergeServiceBatch(table, swapped)].map(([{ name }, { allocation }]) => [
+    name,
+    allocation?.ips[0],
+  ])
   assert.deepEqual(allocations, [
     ['a', '192.0.2.1'],
     ['b', '192.0.2.0'],
   ])
 })
 
-test('convergeAll reports the pool in which a Service freed capacity by moving to another address', () => {
+test('convergeServiceBatch reports the pool in which a Service freed capacity by moving to another address', () => {
   const table = new AllocationTable([a, buildPool('b', '198.51.100.0/30')])
-  const [[before, given] = assert.fail()] = convergeAll(table, [buildService('web')])
+  const [[before, given] = assert.fail()] = convergeServiceBatch(table, [buildService('web')])
   const moved = { ...applyAllocationToService(before, given), ...withMetallbAnnotations({ 'address-pool': 'b' }) }
-  const [[, result] = assert.fail()] = convergeAll(table, [moved])
+  const [[, result] = assert.fail()] = convergeServiceBatch(table, [moved])
   assert.deepEqual(result.freed, ['a'])
   assert.deepEqual(result.allocation, { pool: 'b', ips: ['198.51.100.0'] })
 })
@@ -300,10 +305,10 @@ const BATCH_CASES: Readonly<{ name: string; makeService: (index: number) => Serv
   { name: 'must move', makeService: (index) => buildService(`s${index}`, withIngressIps(`203.0.113.${index}`)) },
 ]
 for (const { name, makeService } of BATCH_CASES) {
-  test(`convergeInSteps yields after every Service in a large batch of Services that ${name}`, () => {
+  test(`convergeServiceBatchIncrementally yields after every Service in a large batch of Services that ${name}`, () => {
     const table = new AllocationTable([buildPool('a', '10.0.0.0/24')])
     const services = Array.from({ length: 200 }, (_, index) => makeService(index))
-    const steps = [...convergeInSteps(table, services)]
+    const steps = [...convergeServiceBatchIncrementally(table, services)]
     assert.equal(steps.filter((step) => step !== null).length, services.length)
     const first = steps.findIndex((step) => step !== null)
     assert.ok(first === 0 || first >= services.length, `the first result was yielded after ${first} steps`)
@@ -318,12 +323,12 @@ const buildSharers = (key: string): Service[] => {
   ]
 }
 
-test('convergeAll does not give a shared address to an older Service that changes pools when both sharers change their sharing key', () => {
+test('convergeServiceBatch does not give a shared address to an older Service that changes pools when both sharers change their sharing key', () => {
   const web = withIngressIps('198.51.100.0')
   const table = new AllocationTable([a, buildPool('b', '198.51.100.0/32')])
-  void [...convergeAll(table, [buildService('web', web), ...buildSharers('one')])]
+  void [...convergeServiceBatch(table, [buildService('web', web), ...buildSharers('one')])]
   const moved = buildService('web', { ...web, ...withMetallbAnnotations({ 'address-pool': 'a' }) })
-  const after = [...convergeAll(table, [moved, ...buildSharers('two')])]
+  const after = [...convergeServiceBatch(table, [moved, ...buildSharers('two')])]
   assert.deepEqual(
     after.map(([{ name }, { allocation }]) => `${name}: ${allocation?.ips.join() ?? 'none'}`),
     ['dns-tcp: 192.0.2.0', 'dns-udp: 192.0.2.0', 'web: 192.0.2.1'],

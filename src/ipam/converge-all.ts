@@ -22,13 +22,13 @@ import {
   type ConvergeResult,
   commitAllocation,
   convergeService,
-  needsSecondAddress,
+  needsSecondIpFamilyAddress,
   prefersDualStack,
 } from './converge.ts'
 import { getPrimaryFamily } from './ip-family.ts'
 import { findPreviousAddresses, findReusableAddresses } from './previous-address.ts'
 import { findReservation } from './reservation-policy.ts'
-import { hasIngressIp, validateExisting } from './validate-existing.ts'
+import { hasIngressIp, validateExistingAddresses } from './validate-existing.ts'
 
 type ConvergePass = Readonly<{
   table: AllocationTable
@@ -56,11 +56,11 @@ type ConvergeHooks = Readonly<{
 }>
 
 /** Reconciles the IP addresses of a batch of Services, and yields each Service with its result in processing order. */
-export function* convergeAll(
+export function* convergeServiceBatch(
   table: AllocationTable,
   services: Iterable<Service>,
 ): Generator<[Service, ConvergeResult]> {
-  for (const step of convergeInSteps(table, services)) if (step) yield step
+  for (const step of convergeServiceBatchIncrementally(table, services)) if (step) yield step
 }
 
 /**
@@ -70,7 +70,7 @@ export function* convergeAll(
  * The caller may pause between steps but must not reconcile other Services meanwhile, because addresses that Services
  * will keep may not be in the allocation table yet.
  */
-export function* convergeInSteps(
+export function* convergeServiceBatchIncrementally(
   table: AllocationTable,
   services: Iterable<Service>,
   { onLosingAddresses, onExistingRecorded }: ConvergeHooks = {},
@@ -106,7 +106,7 @@ export function* convergeInSteps(
 function isLosingAddresses(table: AllocationTable, service: Service): boolean {
   if (!hasIngressIp(service)) return true
   const request = parseAllocationRequest(service, table)
-  const { kept, isFinal } = validateExisting(table, request)
+  const { kept, isFinal } = validateExistingAddresses(table, request)
   return !kept && (isFinal || !findAllocation(table, request).ok)
 }
 
@@ -123,9 +123,9 @@ function* keepExisting(pass: ConvergePass, services: readonly Service[]): Genera
       continue
     }
     const request = parseAllocationRequest(service, table)
-    const found = validateExisting(table, request)
+    const found = validateExistingAddresses(table, request)
     const awaitsChoice = request.reservation?.addresses.length === 0
-    if (found.kept && !awaitsChoice && !needsSecondAddress(request, found.kept)) {
+    if (found.kept && !awaitsChoice && !needsSecondIpFamilyAddress(request, found.kept)) {
       yield withFreedPools(pass, service, commitAllocation(table, request, found))
       continue
     }
@@ -150,7 +150,7 @@ function* restorePrevious(pass: ConvergePass, services: readonly Service[]): Gen
     const hasHistory = table.reservations.getRecord(service.key) || findReservation(table, service)
     const request = hasHistory && service.type === 'LoadBalancer' ? parseAllocationRequest(service, table) : null
     const candidate = request && findReusableAddresses(table, request)
-    if (candidate && needsSecondAddress(request, candidate)) {
+    if (candidate && needsSecondIpFamilyAddress(request, candidate)) {
       table.claim(service.key, candidate)
       extending.push(service)
       yield null
@@ -212,7 +212,7 @@ function* allocateNew(table: AllocationTable, services: readonly Service[]): Gen
   let isContended = false
   for (const service of services) {
     const request = parseAllocationRequest(service, table)
-    const result = commitAllocation(table, request, validateExisting(table, request))
+    const result = commitAllocation(table, request, validateExistingAddresses(table, request))
     const hasFailed = provisional.length > 0 && !result.allocation && result.waitsFor.length > 0
     const isProvisional = hasFailed || (result.allocation !== null && prefersDualStack(request))
     if (isProvisional) provisional.push([request, result])
@@ -240,7 +240,7 @@ function* rebalanceSecondAddresses(
     const { service } = request
     const result = table.getAllocation(service.key)
       ? null
-      : commitAllocation(table, request, validateExisting(table, request))
+      : commitAllocation(table, request, validateExistingAddresses(table, request))
     const first = releaseSecondAddress(table, request)
     if (first) singleStack.push([request, first])
     yield first || !result ? null : [service, result]
@@ -276,7 +276,11 @@ function completeDualStack(
   const second = first && table.findFirstUsable(pool, getOtherFamily(first.family), sharing)
   const ips = [first, second].filter((ip) => !!ip).toSorted((a, b) => (a.family < b.family ? -1 : 1))
   return {
-    ...commitAllocation(table, { ...request, chosen: { pool, ips, sharing } }, validateExisting(table, request)),
+    ...commitAllocation(
+      table,
+      { ...request, chosen: { pool, ips, sharing } },
+      validateExistingAddresses(table, request),
+    ),
     freed: [],
   }
 }

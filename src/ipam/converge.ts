@@ -25,7 +25,7 @@
  */
 
 import {
-  ALLOCATED_FROM_POOL_NAME,
+  ALLOCATED_FROM_POOL_ANNOTATION_NAME,
   ANNOTATION_PREFIX,
   findUnknownAnnotations,
   isDeprecatedAnnotation,
@@ -38,23 +38,23 @@ import { type AllocationError, createNotConfiguredError, formatIpList, IP_FAMILY
 import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
 import type { Allocation, AllocationTable, CandidateAllocation } from './allocation-table.ts'
-import { describeExcludedAddress, type ExcludedAddress, isProvidedByService } from './excluded-addresses.ts'
-import { buildRetainedLostEvents } from './previous-address.ts'
+import { describeExcludedAddress, type ExcludedAddress, isServiceThePeerOrNameServer } from './excluded-addresses.ts'
+import { buildRetainedAddressLostEvents } from './previous-address.ts'
 import { findServiceToEvict } from './reservation-policy.ts'
 import {
   createAllocationFailedEvent,
   createNormalEvent,
   createWarningEvent,
+  type ExistingAddressValidationResult,
   type ServiceEvent,
-  type ValidationResult,
-  validateExisting,
+  validateExistingAddresses,
 } from './validate-existing.ts'
 
 /**
  * Service annotation that names the pool of the allocated addresses. The controller writes it together with the
  * addresses.
  */
-export const ALLOCATED_FROM_POOL_ANNOTATION = ANNOTATION_PREFIX + ALLOCATED_FROM_POOL_NAME
+export const ALLOCATED_FROM_POOL_ANNOTATION = ANNOTATION_PREFIX + ALLOCATED_FROM_POOL_ANNOTATION_NAME
 
 /** Result of reconciling the addresses of one Service. */
 export type ConvergeResult = Readonly<{
@@ -88,7 +88,7 @@ export function buildNotConfiguredResult(
  */
 export function convergeService(table: AllocationTable, service: Service): ConvergeResult {
   const request = parseAllocationRequest(service, table)
-  return commitAllocation(table, request, validateExisting(table, request))
+  return commitAllocation(table, request, validateExistingAddresses(table, request))
 }
 
 /**
@@ -98,7 +98,7 @@ export function convergeService(table: AllocationTable, service: Service): Conve
 export function commitAllocation(
   table: AllocationTable,
   request: AllocationRequest,
-  { kept, events, isFinal, error, waitsFor = [] }: ValidationResult,
+  { kept, events, isFinal, error, waitsFor = [] }: ExistingAddressValidationResult,
 ): ConvergeResult {
   const { service } = request
   const freed = kept ? claimAddresses(table, request, kept) : table.release(service.key)
@@ -136,7 +136,7 @@ function allocateMissing(
   kept: CandidateAllocation | null,
 ): AllocationStep {
   if (!kept) return allocateNew(table, request)
-  return needsSecondAddress(request, kept)
+  return needsSecondIpFamilyAddress(request, kept)
     ? addSecondAddress(table, request, kept)
     : { events: [], error: null, waitsFor: [] }
 }
@@ -145,7 +145,7 @@ function allocateMissing(
  * Returns whether a PreferDualStack Service that keeps these addresses should get an address of the other family (rule
  * 12).
  */
-export function needsSecondAddress(request: AllocationRequest, kept: CandidateAllocation): boolean {
+export function needsSecondIpFamilyAddress(request: AllocationRequest, kept: CandidateAllocation): boolean {
   return kept.ips.length === 1 && prefersDualStack(request)
 }
 
@@ -186,7 +186,7 @@ function allocateNew(table: AllocationTable, request: AllocationRequest): Alloca
   if (!found.ok) {
     return { ...buildFailure(key, found.error), waitsFor: found.waitsFor }
   }
-  const lost = buildRetainedLostEvents(table, request, found.candidate.ips)
+  const lost = buildRetainedAddressLostEvents(table, request, found.candidate.ips)
   claimAddresses(table, request, found.candidate)
   const event = createNormalEvent('IPAllocated', `Assigned IP ${formatIpList(found.candidate.ips)}`)
   const events = [event, ...lost, ...buildExcludedAddressWarnings(table, request, found.candidate.ips)]
@@ -201,7 +201,7 @@ function buildExcludedAddressWarnings(
 ): readonly ServiceEvent[] {
   // Proxy ARP replies for any address, so a weak hint is no reason to request another address.
   const isRelevant = (item: ExcludedAddress) =>
-    !isProvidedByService(item, service) && (isAutomaticRequest(requested) || !item.isWeak)
+    !isServiceThePeerOrNameServer(item, service) && (isAutomaticRequest(requested) || !item.isWeak)
   const excluded = ips.flatMap((ip) => table.getExcluded(ip) ?? []).filter(isRelevant)
   if (excluded.length === 0) return []
   const remediation = isAutomaticRequest(requested)
@@ -228,7 +228,7 @@ function listSecondAddressPools(
   request: AllocationRequest,
   candidate: CandidateAllocation,
 ): readonly string[] {
-  if (!needsSecondAddress(request, candidate)) return []
+  if (!needsSecondIpFamilyAddress(request, candidate)) return []
   const { capacity } = table.getUsage(candidate.pool, getOtherFamily(candidate.ips[0]?.family ?? 'ipv4'))
   return capacity === 0n ? [] : [candidate.pool]
 }
@@ -266,7 +266,7 @@ export function isStatusUpToDate({ ingress, annotations }: Service, allocation: 
 /**
  * Returns a copy of the Service with these status addresses and this pool annotation, as input for the next reconcile.
  */
-export function withAssignedAddresses(
+export function copyServiceWithAddresses(
   service: Service,
   { ips, pool }: Readonly<{ ips: readonly string[]; pool: string | null }>,
 ): Service {

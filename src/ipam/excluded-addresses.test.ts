@@ -11,8 +11,12 @@ import {
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
-import { Allocator, type ServiceEntry } from './allocator.ts'
-import { buildExcludedAddresses, findMisassignedAddress, listInfrastructureAddresses } from './excluded-addresses.ts'
+import { Allocator, type AllocatorServiceEntry } from './allocator.ts'
+import {
+  buildExcludedAddresses,
+  findAssignedInfrastructureAddress,
+  listInfrastructureAddresses,
+} from './excluded-addresses.ts'
 
 const NODE = { name: 'n', addresses: [parseIp('192.0.2.3') ?? assert.fail()] }
 const NETWORKS = [
@@ -29,7 +33,7 @@ const buildServiceWithAddress = (address: string) => buildService('s', withIngre
 const withDnsPort = (item: Service): Service => ({ ...item, ...withPorts('UDP/53') })
 
 function createFixture(pools: readonly Pool[], services: readonly Service[]) {
-  const entries = new Map<string, ServiceEntry>(
+  const entries = new Map<string, AllocatorServiceEntry>(
     services.map((item) => [item.key, { service: item, readable: true, lastEvents: null }]),
   )
   const allocator = new Allocator(entries)
@@ -121,7 +125,7 @@ test('Allocator skips the IPv6 network address and the gateway', () => {
   assert.deepEqual(allocator.table.listFree('a', 'ipv6').next().value, parseIp('2001:db8::2'))
 })
 
-test('findMisassignedAddress flags Services on a gateway or name server address, but not a DNS Service on the latter or a mere in-use hint', () => {
+test('findAssignedInfrastructureAddress flags Services on a gateway or name server address, but not a DNS Service on the latter or a mere in-use hint', () => {
   const services = [
     buildServiceWithAddress('192.0.2.1'),
     buildServiceWithAddress('192.0.2.2'),
@@ -129,7 +133,7 @@ test('findMisassignedAddress flags Services on a gateway or name server address,
     buildServiceWithAddress('192.0.2.4'),
   ]
   assert.deepEqual(
-    services.map((item) => findMisassignedAddress(item, EXCLUDED)?.kind),
+    services.map((item) => findAssignedInfrastructureAddress(item, EXCLUDED)?.kind),
     ['gateway', 'nameServer', undefined, undefined],
   )
   assert.deepEqual(

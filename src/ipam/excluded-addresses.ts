@@ -11,16 +11,16 @@
  *
  * Only Nodes and BGPPeers are authenticated. Everything else comes from a single speaker, and any host on the link can
  * forge a probe reply. Such data therefore never decides which pool a Service gets, and never causes a retained address
- * to be reassigned (`isUnauthenticated`). A Service whose pool has only reported infrastructure addresses left stays
+ * to be reassigned (`hasOnlyUnauthenticatedEvidence`). A Service whose pool has only reported infrastructure addresses left stays
  * pending, because allocating a gateway's address could take down the whole network.
  */
 
 import type { Node } from '../model/node.ts'
-import type { ExternalHost, InterfaceAddress, ReportedNetwork } from '../model/node-network.ts'
+import type { HostUsingPoolAddress, InterfaceAddress, ReportedNetwork } from '../model/node-network.ts'
 import type { Peer } from '../model/peer.ts'
 import type { Service } from '../model/service.ts'
 import { ADDRESS_BITS, formatIp, type Ip, parseIp } from '../net/ip.ts'
-import { cidrToRange, parseCidr } from '../net/prefix.ts'
+import { convertCidrToRange, parseCidr } from '../net/prefix.ts'
 import { getStatusAddresses } from './address-index.ts'
 
 /** An address that a node, gateway or other host uses. `description` completes the phrase "192.0.2.1 is". */
@@ -45,7 +45,7 @@ export type ExcludedAddress = Readonly<{
 }>
 
 /** The parts of a `ConfigModel` that contain addresses of other hosts: Nodes and BGPPeers. */
-export type ConfiguredHosts = Readonly<{
+export type NodesAndBgpPeers = Readonly<{
   nodes: ReadonlyMap<string, Pick<Node, 'name' | 'addresses'>>
   peers: readonly Pick<Peer, 'name' | 'address' | 'port'>[]
 }>
@@ -54,8 +54,8 @@ export type ConfiguredHosts = Readonly<{
  * Unauthenticated observations of speakers: replies to their ARP/NDP probes, and the interface addresses of each node
  * by node name.
  */
-export type InUseHints = Readonly<{
-  replies?: readonly ExternalHost[]
+export type AddressInUseHints = Readonly<{
+  replies?: readonly HostUsingPoolAddress[]
   interfaces?: Iterable<readonly [node: string, addresses: readonly InterfaceAddress[]]>
 }>
 
@@ -69,7 +69,7 @@ export type NodeNetwork = ReportedNetwork & Readonly<{ isSubnet?: boolean }>
 export type ExcludedAddresses = ReadonlyMap<string, ExcludedAddress>
 
 /** Problem code for a Service whose address belongs to a node, gateway or other infrastructure host. */
-export const INFRASTRUCTURE_ADDRESS_CODE = 'addressUsedByInfrastructure'
+export const INFRASTRUCTURE_ADDRESS_PROBLEM_CODE = 'addressUsedByInfrastructure'
 
 const DNS_PORT = 53
 /**
@@ -82,9 +82,9 @@ const MIN_PROXY_ARP_REPLIES = 4
  * a Node or BGPPeer takes precedence, and then the earlier row of the table in the file header.
  */
 export function buildExcludedAddresses(
-  configured: ConfiguredHosts | null,
+  configured: NodesAndBgpPeers | null,
   networks: readonly NodeNetwork[] = [],
-  { replies = [], interfaces = [] }: InUseHints = {},
+  { replies = [], interfaces = [] }: AddressInUseHints = {},
 ): ExcludedAddresses {
   const excluded = new Map<string, ExcludedAddress>()
   const add = (ip: Ip | null | undefined, user: Omit<ExcludedAddress, 'ip'>) => {
@@ -122,7 +122,7 @@ export function buildExcludedAddresses(
 }
 
 /** Returns whether the only evidence that the address is in use is a speaker's report or a probe reply. */
-export function isUnauthenticated({ kind, isReported = false }: ExcludedAddress): boolean {
+export function hasOnlyUnauthenticatedEvidence({ kind, isReported = false }: ExcludedAddress): boolean {
   return kind === 'hint' || isReported
 }
 
@@ -133,14 +133,14 @@ export function isUnauthenticated({ kind, isReported = false }: ExcludedAddress)
 function getNetworkAndBroadcast(prefix: string): readonly Ip[] {
   const network = parseCidr(prefix)
   if (!network || ADDRESS_BITS[network.family] - network.prefixBits < 2) return []
-  const { family, first, last } = cidrToRange(network)
+  const { family, first, last } = convertCidrToRange(network)
   return [first, last].map((bits) => ({ family, bits }))
 }
 
 /**
  * Returns whether the Service is itself the BGP peer or the nodes' name server at this address, as a Pi-hole often is.
  */
-export function isProvidedByService(excluded: ExcludedAddress, { ports }: Pick<Service, 'ports'>): boolean {
+export function isServiceThePeerOrNameServer(excluded: ExcludedAddress, { ports }: Pick<Service, 'ports'>): boolean {
   return ports.some(({ port }) => port === excluded.port)
 }
 
@@ -148,10 +148,13 @@ export function isProvidedByService(excluded: ExcludedAddress, { ports }: Pick<S
  * Returns the first address of the Service that belongs to an infrastructure host, such as a node or gateway, and
  * should be given up. Mere hints that another host uses an address are ignored, because they are not proof.
  */
-export function findMisassignedAddress(service: Service, excluded: ExcludedAddresses): ExcludedAddress | undefined {
+export function findAssignedInfrastructureAddress(
+  service: Service,
+  excluded: ExcludedAddresses,
+): ExcludedAddress | undefined {
   return getStatusAddresses(service)
     .map((address) => excluded.get(address))
-    .find((item) => item && item.kind !== 'hint' && !isProvidedByService(item, service))
+    .find((item) => item && item.kind !== 'hint' && !isServiceThePeerOrNameServer(item, service))
 }
 
 /**
@@ -166,7 +169,7 @@ export function listInfrastructureAddresses(
   const served = new Set<ExcludedAddress>()
   for (const service of services) {
     for (const item of getStatusAddresses(service).map((address) => excluded.get(address)))
-      if (item && isProvidedByService(item, service)) served.add(item)
+      if (item && isServiceThePeerOrNameServer(item, service)) served.add(item)
   }
   return [...excluded.values()].filter((item) => item.kind !== 'hint' && !served.has(item))
 }

@@ -26,7 +26,7 @@ import {
   createPoolExhaustedError,
   createPoolLacksFamilyError,
   createUnknownFamilyError,
-  POOL_ERROR_CODES,
+  POOL_RELATED_ALLOCATION_ERROR_CODES,
   type PoolFamilyUsage,
 } from './allocation-error.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
@@ -42,7 +42,7 @@ export function explainNoFreeAddress(
 ): AllocateResult {
   const { service, pool: requestedPool, familySet } = request
   if (familySet === null) return createAllocateFailure(createUnknownFamilyError(service.headless))
-  const suitable = pools.filter((pool) => poolHasRequiredFamilies(table, request, pool))
+  const suitable = pools.filter((pool) => hasPoolRequiredFamilies(table, request, pool))
   if (suitable.length === 0) return createAllocateFailure(createPoolLacksFamilyError(getNames(pools), familySet))
   const unshared = explainSharingFailure(table, request, suitable)
   if (unshared) return unshared
@@ -59,7 +59,7 @@ export function explainNoFreeAddress(
  * Returns the allocation failure for a Service that cannot get the address `ip` only because a speaker reports it as
  * belonging to infrastructure, such as a gateway.
  */
-export function explainWithheldAddress(
+export function explainReportedInfrastructureAddress(
   table: AllocationTable,
   request: AllocationRequest,
   { pool, ips, ip }: CandidateAllocation & Readonly<{ ip: Ip }>,
@@ -92,7 +92,7 @@ export function explainNoAutoAssignPool(
   const manualPools = table.pools.filter(
     (pool) => !pool.autoAssign && checkServiceAllocation(pool, request.service) === null,
   )
-  const suitable = manualPools.filter((pool) => poolHasRequiredFamilies(table, request, pool))
+  const suitable = manualPools.filter((pool) => hasPoolRequiredFamilies(table, request, pool))
   if (suitable.length > 0) return createAllocateFailure(createAutoAssignOffError(getNames(suitable)))
   const unsuitable = [...candidates, ...manualPools]
   if (unsuitable.length > 0) return explainNoFreeAddress(table, request, unsuitable)
@@ -107,7 +107,7 @@ export function explainNoAutoAssignPool(
 /**
  * Returns whether the pool contains addresses of the IP families that the Service needs, whether or not they are free.
  */
-export function poolHasRequiredFamilies(
+export function hasPoolRequiredFamilies(
   table: AllocationTable,
   { service, familySet }: AllocationRequest,
   { name }: Pool,
@@ -137,7 +137,7 @@ function explainSharingFailure(
   return null
 }
 
-const POOL_ERROR_CODE_SET: ReadonlySet<AllocationErrorCode> = new Set(POOL_ERROR_CODES)
+const POOL_ERROR_CODE_SET: ReadonlySet<AllocationErrorCode> = new Set(POOL_RELATED_ALLOCATION_ERROR_CODES)
 
 type AllocateFailure = AllocateResult & { ok: false }
 

@@ -6,12 +6,12 @@
  */
 import assert from 'node:assert/strict'
 import {
-  binarySearchIndex,
   findFloorEntry,
+  findIndexByBinarySearch,
   findMinEntry,
-  getEntryByIndex,
-  insertEntry,
-  removeEntry,
+  getSortedMapEntryAt,
+  insertSortedMapEntry,
+  removeSortedMapEntry,
   type SortedMap,
 } from '../lib/sorted-map.ts'
 import type { AddressBlock, Pool } from '../model/pool.ts'
@@ -55,7 +55,7 @@ function countUsableAddresses({ range }: AddressBlock, avoidBuggyIps: boolean): 
 type Segment = Readonly<{ first: bigint; last: bigint; start: bigint }>
 
 function findFloorSegment(segments: readonly Segment[], by: 'first' | 'start', value: bigint): Segment | undefined {
-  return segments[binarySearchIndex(segments.length, (index) => (segments[index]?.[by] ?? 0n) > value) - 1]
+  return segments[findIndexByBinarySearch(segments.length, (index) => (segments[index]?.[by] ?? 0n) > value) - 1]
 }
 
 /**
@@ -83,7 +83,7 @@ export class FreeAddressRanges {
     }
     this.#byAddress = this.#segments.toSorted((a, b) => (a.first < b.first ? -1 : 1))
     this.#skipsBuggy = pool.avoidBuggyIps && family === 'ipv4'
-    if (size > 0n) this.#intervals = insertEntry(null, 0n, size - 1n)
+    if (size > 0n) this.#intervals = insertSortedMapEntry(null, 0n, size - 1n)
   }
 
   toPosition(bits: bigint): bigint {
@@ -113,7 +113,7 @@ export class FreeAddressRanges {
     for (
       let index = 0, entry = findMinEntry(this.#intervals);
       entry !== null;
-      entry = getEntryByIndex(this.#intervals, ++index)
+      entry = getSortedMapEntryAt(this.#intervals, ++index)
     ) {
       for (let position = entry.key; position <= entry.value; position++) {
         const bits = this.toAddress(position)
@@ -126,9 +126,10 @@ export class FreeAddressRanges {
   markUsed(position: bigint): void {
     const interval = findFloorEntry(this.#intervals, position)
     assert(interval && position <= interval.value, 'only a free position can be taken')
-    this.#intervals = removeEntry(this.#intervals, interval.key)
-    if (interval.key < position) this.#intervals = insertEntry(this.#intervals, interval.key, position - 1n)
-    if (position < interval.value) this.#intervals = insertEntry(this.#intervals, position + 1n, interval.value)
+    this.#intervals = removeSortedMapEntry(this.#intervals, interval.key)
+    if (interval.key < position) this.#intervals = insertSortedMapEntry(this.#intervals, interval.key, position - 1n)
+    if (position < interval.value)
+      this.#intervals = insertSortedMapEntry(this.#intervals, position + 1n, interval.value)
   }
 
   /** Marks the used address at the given position of a pool's range as free. Throws if the address is already free. */
@@ -138,7 +139,7 @@ export class FreeAddressRanges {
     const after = findFloorEntry(this.#intervals, position + 1n)
     const start = before?.value === position - 1n ? before.key : position
     const end = after?.key === position + 1n ? after.value : position
-    if (end !== position) this.#intervals = removeEntry(this.#intervals, position + 1n)
-    this.#intervals = insertEntry(this.#intervals, start, end)
+    if (end !== position) this.#intervals = removeSortedMapEntry(this.#intervals, position + 1n)
+    this.#intervals = insertSortedMapEntry(this.#intervals, start, end)
   }
 }

@@ -14,15 +14,15 @@ import {
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
-import { Allocator, type ServiceEntry } from './allocator.ts'
-import { buildExcludedAddresses, findMisassignedAddress } from './excluded-addresses.ts'
+import { Allocator, type AllocatorServiceEntry } from './allocator.ts'
+import { buildExcludedAddresses, findAssignedInfrastructureAddress } from './excluded-addresses.ts'
 
 const THREE = '192.0.2.1-192.0.2.3'
 const INTERNAL = buildPool('internal', THREE, withServiceAllocation({ priority: 1, namespaces: ['default'] }))
 const PUBLIC = buildPool('public', '203.0.113.0/28')
 
 function createAllocator(pools: readonly Pool[]) {
-  const services = new Map<string, ServiceEntry>()
+  const services = new Map<string, AllocatorServiceEntry>()
   const allocator = new Allocator(services)
   allocator.configure({ pools, pendingPools: [] }, '')
   /** Returns `name=addresses` for each decision. */
@@ -110,11 +110,14 @@ test("Allocator assigns a BGPPeer's address only on explicit request, and report
   assert.deepEqual(apply(buildService('a'), buildService('b')), ['a=192.0.2.2', 'b='])
   assert.deepEqual(apply(buildService('c', withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1' }))), ['c=192.0.2.1'])
   assert.equal(
-    findMisassignedAddress(buildService('c', withIngressIps('192.0.2.1')), excluded)?.description,
+    findAssignedInfrastructureAddress(buildService('c', withIngressIps('192.0.2.1')), excluded)?.description,
     'the address of BGPPeer tor',
   )
   assert.equal(
-    findMisassignedAddress(buildService('c', { ...withIngressIps('192.0.2.1'), ...withPorts('TCP/179') }), excluded),
+    findAssignedInfrastructureAddress(
+      buildService('c', { ...withIngressIps('192.0.2.1'), ...withPorts('TCP/179') }),
+      excluded,
+    ),
     undefined,
   )
 })

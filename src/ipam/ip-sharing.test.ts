@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { AddressUsers, type SharingParams } from './ip-sharing.ts'
+import { ServicesSharingAddress, type SharingParams } from './ip-sharing.ts'
 
 const buildSharingParams = (key: string, port: number): SharingParams => ({
   namespace: 'default',
@@ -17,8 +17,8 @@ const ARRIVALS: readonly (readonly string[])[] = [
   ['c', 'a', 'e', 'd', 'b'],
 ]
 for (const arrivals of ARRIVALS) {
-  test(`AddressUsers names the conflicting Services of an address in sorted order when they were added as ${arrivals.join(', ')}`, () => {
-    const usage = new AddressUsers()
+  test(`ServicesSharingAddress names the conflicting Services of an address in sorted order when they were added as ${arrivals.join(', ')}`, () => {
+    const usage = new ServicesSharingAddress()
     for (const [index, user] of arrivals.entries()) usage.add(user, buildSharingParams('k', index))
     const conflict = usage.findConflict('b', buildSharingParams('', 80))
     assert.deepEqual(conflict?.type === 'key' && conflict.users, ['a', 'c', 'd'])

@@ -5,7 +5,7 @@
  * Cluster, and no port is used twice.
  */
 
-import { findTruncatedField, type LimitedField } from '../lib/object-limits.ts'
+import { findTruncatedField, type SizeLimitedField } from '../lib/object-limits.ts'
 import { getAnnotation, hasAnnotation } from '../model/annotations.ts'
 import type { Service } from '../model/service.ts'
 
@@ -37,7 +37,7 @@ export type SharingParams = Readonly<{
  * Service.
  */
 export function getSharingParams(service: Service): SharingParams {
-  if (findUnknownSharingField(service))
+  if (findTruncatedSharingField(service))
     return { namespace: service.namespace, sharingKey: '', backendKey: '', key: '', ports: [] }
   const sharingKey = getAnnotation(service, 'allow-shared-ip') ?? ''
   const backendKey = service.externalTrafficPolicy === 'Local' ? formatSelector(service.podSelector) : ''
@@ -71,7 +71,7 @@ export type SharingConflict =
  * Tracks the Services that share one IP address. All of them have the same sharing key and compatible backends, and no
  * two use the same port.
  */
-export class AddressUsers {
+export class ServicesSharingAddress {
   readonly #users = new Map<string, SharingParams>()
   readonly #portOwners = new Map<string, string>()
 
@@ -137,7 +137,7 @@ export class AddressUsers {
  * Returns a Service field that was truncated because of its size but is needed to decide whether the Service may share
  * an address. Returns undefined if there is none.
  */
-export function findUnknownSharingField(service: Service): LimitedField | undefined {
+export function findTruncatedSharingField(service: Service): SizeLimitedField | undefined {
   if (!service.truncated) return undefined
   const selector = service.externalTrafficPolicy === 'Local' ? (['spec.selector'] as const) : []
   const compared = hasAnnotation(service, 'allow-shared-ip') ? (['spec.ports', ...selector] as const) : []

@@ -4,21 +4,21 @@
  * therefore unknown. Such a Service gets no new address. It keeps its current address unless it would have to share it
  * with unknown sharing parameters.
  */
-import { describeLimit, findTruncatedField } from '../lib/object-limits.ts'
+import { describeExceededFieldLimit, findTruncatedField } from '../lib/object-limits.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
 import type { AllocationError } from './allocation-error.ts'
-import { findUnknownSharingField } from './ip-sharing.ts'
+import { findTruncatedSharingField } from './ip-sharing.ts'
 
 /**
  * Returns the objectTooLarge error for a Service whose address request depends on a truncated field, or null if the
  * request is fully known.
  */
 export function checkOversizedService(service: Service): AllocationError | null {
-  const field = findTruncatedField(service, 'metadata.labels') ?? findUnknownSharingField(service)
+  const field = findTruncatedField(service, 'metadata.labels') ?? findTruncatedSharingField(service)
   if (field === undefined) return null
   const alternative = field.startsWith('spec.') ? ', or remove the annotation allow-shared-ip' : ''
-  const message = `${describeLimit(field)}, so the Service gets no new address; make that field smaller${alternative}`
+  const message = `${describeExceededFieldLimit(field)}, so the Service gets no new address; make that field smaller${alternative}`
   return { code: 'objectTooLarge', message }
 }
 
@@ -28,6 +28,6 @@ export function checkOversizedService(service: Service): AllocationError | null 
  */
 export function checkOversizedNamespace(pools: readonly Pool[], { namespace }: Service): AllocationError | null {
   if (!pools.some(({ allocation }) => allocation?.unknownNamespaces?.has(namespace))) return null
-  const message = `in Namespace ${namespace}, ${describeLimit('metadata.labels')}, so it is unknown which pools select it; remove labels from the Namespace`
+  const message = `in Namespace ${namespace}, ${describeExceededFieldLimit('metadata.labels')}, so it is unknown which pools select it; remove labels from the Namespace`
   return { code: 'objectTooLarge', message }
 }

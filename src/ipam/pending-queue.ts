@@ -9,7 +9,7 @@
  */
 
 import { compareStrings } from '../lib/compare.ts'
-import { binarySearchIndex } from '../lib/sorted-map.ts'
+import { findIndexByBinarySearch } from '../lib/sorted-map.ts'
 import type { Service } from '../model/service.ts'
 import { formatIp } from '../net/ip.ts'
 import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
@@ -109,7 +109,7 @@ function getQueueKey(service: Service, pools: readonly string[]): string {
  * oldest first, and then by key.
  */
 function findQueueIndex(waiters: readonly Waiter[], { key, createdMs }: Waiter): number {
-  return binarySearchIndex(waiters.length, (index) => {
+  return findIndexByBinarySearch(waiters.length, (index) => {
     const other = waiters[index]
     return !other || (other.createdMs - createdMs || compareStrings(other.key, key)) >= 0
   })

@@ -72,7 +72,7 @@ function describeRequirement({ key, operator, values }: LabelRequirement): strin
  * unrestricted pools. Each group is searched completely before the next. `pools` must be sorted by name, which breaks
  * ties.
  */
-export function listAutoAssignGroups(pools: readonly Pool[], service: Service): readonly (readonly Pool[])[] {
+export function listAutoAssignPoolGroups(pools: readonly Pool[], service: Service): readonly (readonly Pool[])[] {
   const pinned = pools
     .filter((pool) => isPinnedTo(pool, service))
     .toSorted((a, b) => getSortPriority(a) - getSortPriority(b))

@@ -2,27 +2,27 @@
 
 import assert from 'node:assert/strict'
 import {
-  binarySearchIndex,
-  countEntries,
   countKeysBelow,
+  countSortedMapEntries,
+  findIndexByBinarySearch,
   findMinEntry,
-  getEntryByIndex,
-  insertEntry,
-  removeEntry,
+  getSortedMapEntryAt,
+  insertSortedMapEntry,
+  removeSortedMapEntry,
   type SortedMap,
 } from '../lib/sorted-map.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
 import type { ExcludedAddress } from './excluded-addresses.ts'
 import { FreeAddressRanges, getPoolCapacity } from './free-ranges.ts'
-import { AddressUsers, type SharingConflict, type SharingParams } from './ip-sharing.ts'
+import { ServicesSharingAddress, type SharingConflict, type SharingParams } from './ip-sharing.ts'
 import type { ReservedAddressState } from './reservation-index.ts'
 import { RetainedAddressQueue } from './retained-address-queue.ts'
 
 type VacatedAddress = Readonly<{ position: bigint; ports: readonly string[]; isLast: boolean }>
 
 /** Reason why an address is not freely assignable: it is excluded, reserved or retained. */
-export type AddressState = ExcludedAddress | (ReservedAddressState & Pick<ExcludedAddress, 'ip'>)
+export type AddressUnavailableReason = ExcludedAddress | (ReservedAddressState & Pick<ExcludedAddress, 'ip'>)
 
 /**
  * Number of low bits of an address's sort key that hold its position in the pool. The high bits order retained
@@ -31,12 +31,12 @@ export type AddressState = ExcludedAddress | (ReservedAddressState & Pick<Exclud
 const POSITION_BITS = 130n
 
 /** Tracks one IP family of one pool: which Services use which address, and which address is allocated next. */
-export class PoolUsage {
+export class PoolAddressUsageTracker {
   readonly family: IpFamily
   /** Total number of addresses that the pool can assign in this IP family. */
   readonly capacity: bigint
   readonly #free: FreeAddressRanges
-  readonly #users = new Map<bigint, AddressUsers>()
+  readonly #users = new Map<bigint, ServicesSharingAddress>()
   /**
    * Pool addresses that are not free although they may have no allocation, because they appear in the status of a
    * Service (see `AllocationTable.setUnmanagedAddresses`).
@@ -46,7 +46,7 @@ export class PoolUsage {
    * Pool addresses that belong to another host (excluded-addresses.ts), are reserved or are retained. They are never in
    * the set of free addresses.
    */
-  readonly #states = new Map<bigint, AddressState>()
+  readonly #states = new Map<bigint, AddressUnavailableReason>()
   /**
    * Unassigned pool addresses that another host appears to use, ordered so that those with the weakest evidence come
    * first.
@@ -87,7 +87,7 @@ export class PoolUsage {
 
   /** Number of unassigned addresses that a Service gets only on explicit request. */
   get withheld(): bigint {
-    return BigInt(countEntries(this.#withheld))
+    return BigInt(countSortedMapEntries(this.#withheld))
   }
 
   /** Number of addresses that are retained for deleted Services and are not in use. */
@@ -99,7 +99,7 @@ export class PoolUsage {
    * Why the first of the pool's addresses that are excluded from automatic allocation is unavailable. Error messages
    * give it as an example.
    */
-  get firstWithheld(): AddressState | undefined {
+  get firstWithheld(): AddressUnavailableReason | undefined {
     const entry = findMinEntry(this.#withheld)
     return entry ? this.#states.get(this.#free.toAddress(entry.key)) : undefined
   }
@@ -169,7 +169,7 @@ export class PoolUsage {
    * Marks an address as excluded, reserved or retained, or clears the mark if `state` is undefined. A Service that uses
    * the address keeps it.
    */
-  setState(bits: bigint, state: AddressState | undefined): void {
+  setState(bits: bigint, state: AddressUnavailableReason | undefined): void {
     const isUnused = !this.#users.has(bits) && !this.#unmanaged.has(bits)
     if (isUnused) this.#markAssigned(bits)
     if (state) this.#states.set(bits, state)
@@ -223,7 +223,7 @@ export class PoolUsage {
     let users = this.#users.get(bits)
     if (!users) {
       if (!this.#unmanaged.has(bits)) this.#markAssigned(bits)
-      users = new AddressUsers()
+      users = new ServicesSharingAddress()
       this.#users.set(bits, users)
     }
     assert(users.findConflict(service, sharing) === null, 'the sharing check comes first')
@@ -254,10 +254,10 @@ export class PoolUsage {
     const state = this.#states.get(bits)
     const kind = state?.kind
     if (kind === undefined) this.#free.markUsed(position)
-    else if (kind === 'hint') this.#hinted = removeEntry(this.#hinted, this.#getRank(bits))
+    else if (kind === 'hint') this.#hinted = removeSortedMapEntry(this.#hinted, this.#getRank(bits))
     else if (state?.kind === 'retained') this.#retained.delete(state.namespace, this.#getRank(bits))
-    else this.#withheld = removeEntry(this.#withheld, position)
-    if (this.#isReported(bits)) this.#reported = removeEntry(this.#reported, position)
+    else this.#withheld = removeSortedMapEntry(this.#withheld, position)
+    if (this.#isReported(bits)) this.#reported = removeSortedMapEntry(this.#reported, position)
     this.#assigned++
   }
 
@@ -266,10 +266,10 @@ export class PoolUsage {
     const state = this.#states.get(bits)
     const kind = state?.kind
     if (kind === undefined) this.#free.markFree(position)
-    else if (kind === 'hint') this.#hinted = insertEntry(this.#hinted, this.#getRank(bits), null)
+    else if (kind === 'hint') this.#hinted = insertSortedMapEntry(this.#hinted, this.#getRank(bits), null)
     else if (state?.kind === 'retained') this.#retained.add(state.namespace, this.#getRank(bits))
-    else this.#withheld = insertEntry(this.#withheld, position, null)
-    if (this.#isReported(bits)) this.#reported = insertEntry(this.#reported, position, null)
+    else this.#withheld = insertSortedMapEntry(this.#withheld, position, null)
+    if (this.#isReported(bits)) this.#reported = insertSortedMapEntry(this.#reported, position, null)
     this.#assigned--
   }
 
@@ -333,15 +333,16 @@ export class SharedAddressIndex {
 
   /** Records that a Service uses `ports` on the address at `position`. */
   occupy(position: bigint, ports: readonly string[]): void {
-    this.#all = insertEntry(this.#all, position, null)
-    for (const port of ports) this.#byPort.set(port, insertEntry(this.#byPort.get(port) ?? null, position, null))
+    this.#all = insertSortedMapEntry(this.#all, position, null)
+    for (const port of ports)
+      this.#byPort.set(port, insertSortedMapEntry(this.#byPort.get(port) ?? null, position, null))
   }
 
   /** Frees `ports` on the address at `position`. `isLast` is true if the Service was the only user of the address. */
   vacate(position: bigint, ports: readonly string[], isLast: boolean): void {
-    if (isLast) this.#all = removeEntry(this.#all, position)
+    if (isLast) this.#all = removeSortedMapEntry(this.#all, position)
     for (const port of ports) {
-      const remaining = removeEntry(this.#byPort.get(port) ?? null, position)
+      const remaining = removeSortedMapEntry(this.#byPort.get(port) ?? null, position)
       if (remaining === null) this.#byPort.delete(port)
       else this.#byPort.set(port, remaining)
     }
@@ -370,8 +371,8 @@ export class SharedAddressIndex {
  */
 function findFirstNotInSubset(all: Positions, subset: Positions, from: bigint): bigint | null {
   const [offset, subsetOffset] = [countKeysBelow(all, from), countKeysBelow(subset, from)]
-  const common = binarySearchIndex(countEntries(subset) - subsetOffset, (index) => {
-    return getEntryByIndex(all, offset + index)?.key !== getEntryByIndex(subset, subsetOffset + index)?.key
+  const common = findIndexByBinarySearch(countSortedMapEntries(subset) - subsetOffset, (index) => {
+    return getSortedMapEntryAt(all, offset + index)?.key !== getSortedMapEntryAt(subset, subsetOffset + index)?.key
   })
-  return getEntryByIndex(all, offset + common)?.key ?? null
+  return getSortedMapEntryAt(all, offset + common)?.key ?? null
 }

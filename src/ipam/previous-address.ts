@@ -9,10 +9,14 @@ import { createAutoAssignOffError } from './allocation-error.ts'
 import { isAutomaticRequest } from './allocation-request.ts'
 import type { AllocationRequest } from './allocation-request-types.ts'
 import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
-import { describeExcludedAddress, isProvidedByService, isUnauthenticated } from './excluded-addresses.ts'
+import {
+  describeExcludedAddress,
+  hasOnlyUnauthenticatedEvidence,
+  isServiceThePeerOrNameServer,
+} from './excluded-addresses.ts'
 import { listFamilies } from './ip-family.ts'
-import { listAutoAssignGroups } from './pool-selection.ts'
-import { parseRecordedIps } from './reservation-policy.ts'
+import { listAutoAssignPoolGroups } from './pool-selection.ts'
+import { parseReservationIps } from './reservation-policy.ts'
 import { createWarningEvent, type ServiceEvent } from './validate-existing.ts'
 
 /**
@@ -62,8 +66,8 @@ export function findPreviousAddresses(table: AllocationTable, request: Allocatio
  */
 function isAvoided(table: AllocationTable, request: AllocationRequest, ip: Ip): boolean {
   const excluded = table.getExcluded(ip)
-  if (!excluded || !isUnauthenticated(excluded)) return false
-  return !isEntitledDespiteHint(table, request, ip) && !table.isAllocated(formatIp(ip))
+  if (!excluded || !hasOnlyUnauthenticatedEvidence(excluded)) return false
+  return !mayReuseAddressDespiteInUseHint(table, request, ip) && !table.isAllocated(formatIp(ip))
 }
 
 /**
@@ -71,14 +75,18 @@ function isAvoided(table: AllocationTable, request: AllocationRequest, ip: Ip): 
  * retained for it, or if it is its previous address and the Service is itself the name server that speakers report
  * there.
  */
-export function isEntitledDespiteHint(table: AllocationTable, { service }: AllocationRequest, ip: Ip): boolean {
+export function mayReuseAddressDespiteInUseHint(
+  table: AllocationTable,
+  { service }: AllocationRequest,
+  ip: Ip,
+): boolean {
   const [record, excluded] = [table.reservations.getRecord(service.key), table.getExcluded(ip)]
   if (!record?.addresses.includes(formatIp(ip))) return false
-  return record.state === 'Retained' || (excluded !== undefined && isProvidedByService(excluded, service))
+  return record.state === 'Retained' || (excluded !== undefined && isServiceThePeerOrNameServer(excluded, service))
 }
 
 /** Returns a warning event if the Service is assigned `ips` although a different address was retained for it. */
-export function buildRetainedLostEvents(
+export function buildRetainedAddressLostEvents(
   table: AllocationTable,
   request: AllocationRequest,
   ips: readonly Ip[],
@@ -99,21 +107,21 @@ export function buildRetainedLostEvents(
 function listPreviousIps(table: AllocationTable, { service, requested, familySet }: AllocationRequest): readonly Ip[] {
   const record = table.reservations.getRecord(service.key)
   if (!record || !isAutomaticRequest(requested) || familySet === null) return []
-  return parseRecordedIps(record).filter(({ family }) => listFamilies(familySet).includes(family))
+  return parseReservationIps(record).filter(({ family }) => listFamilies(familySet).includes(family))
 }
 
 function validatePreviousAddress(table: AllocationTable, request: AllocationRequest, ip: Ip): AllocateResult {
   const { service, sharing } = request
   const isRetained = table.reservations.getRecord(service.key)?.state === 'Retained'
   const excluded = table.getExcluded(ip)
-  if (excluded && !isProvidedByService(excluded, service) && !isUnauthenticated(excluded))
+  if (excluded && !isServiceThePeerOrNameServer(excluded, service) && !hasOnlyUnauthenticatedEvidence(excluded))
     return createAllocateFailure({ code: 'addressInUse', message: describeExcludedAddress(excluded) })
   // Unless the address is retained for the Service, the Service has no more right to it than any other.
   const reserved = isRetained ? undefined : table.reservations.getAddressState(formatIp(ip))
   if (reserved && sharing.key === '')
     return createAllocateFailure({ code: 'addressRetained', message: `${formatIp(ip)} is ${reserved.description}` })
   const pool = table.findPool(ip)
-  const isOffered = request.pool !== '' || (pool && listAutoAssignGroups([pool], service).flat().length > 0)
+  const isOffered = request.pool !== '' || (pool && listAutoAssignPoolGroups([pool], service).flat().length > 0)
   if (!isRetained && !isOffered) return createAllocateFailure(createAutoAssignOffError(pool ? [pool.name] : []))
   return allocateRequested(table, { ...request, familySet: ip.family }, [ip])
 }

@@ -12,7 +12,11 @@ import type { Allocation, AllocationTable } from './allocation-table.ts'
  * addresses are being probed with ARP or NDP. A Service never waits for an address that it already has or requests,
  * because no probe would change the result.
  */
-export function mustAwaitProbes(table: AllocationTable, service: Service, allocation: Allocation | null): boolean {
+export function mustAwaitDuplicateAddressProbes(
+  table: AllocationTable,
+  service: Service,
+  allocation: Allocation | null,
+): boolean {
   if (table.probingPools.size === 0 || service.type !== 'LoadBalancer') return false
   const { requested, reservation } = parseAllocationRequest(service, table)
   const current = getStatusAddresses(service)

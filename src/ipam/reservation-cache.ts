@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { isRetentionRecord, type ObjectEvent, toObjectRef } from '../lib/kube-object.ts'
+import { isAddressRetentionRecord, type ObjectWatchEvent, toObjectRef } from '../lib/kube-object.ts'
 import { parseReservation, parseRetentionRecord, parseRetentionRecordName } from '../model/reservation.ts'
-import { AddressIndex } from './address-index.ts'
+import { ServiceAddressIndex } from './address-index.ts'
 import { ReservationIndex } from './reservation-index.ts'
 import { mayUseReservedAddress } from './reservation-policy.ts'
 
@@ -11,7 +11,7 @@ import { mayUseReservedAddress } from './reservation-policy.ts'
  * Gateway. An address that will be retained is already treated as retained while its Service exists. Otherwise it would
  * be unprotected from the deletion of the Service until a controller has recorded the deletion.
  */
-export class ReservationCache {
+export class ReservedAddressOwnerCache {
   readonly #reservations = new ReservationIndex(() => [])
   /** The retained addresses of each Service. */
   readonly #retained = new Map<string, readonly string[]>()
@@ -19,7 +19,7 @@ export class ReservationCache {
    * Index of the addresses retained for each Service. It covers only pools that set spec.announceClasses, so in most
    * clusters it stays empty.
    */
-  readonly #retainedFor = new AddressIndex()
+  readonly #retainedFor = new ServiceAddressIndex()
   readonly #isListed: (address: string) => boolean
 
   /**
@@ -36,9 +36,9 @@ export class ReservationCache {
   }
 
   /** Applies a watch event for an AddressReservation. Returns the addresses whose owner may have changed. */
-  apply({ type, object }: ObjectEvent): readonly string[] {
+  apply({ type, object }: ObjectWatchEvent): readonly string[] {
     const { name } = object.metadata
-    if (isRetentionRecord(toObjectRef(object))) {
+    if (isAddressRetentionRecord(toObjectRef(object))) {
       const record = type === 'applied' ? parseRetentionRecord(name, object['status']) : null
       return this.#setRetained(
         parseRetentionRecordName(name),

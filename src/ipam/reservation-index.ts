@@ -4,8 +4,8 @@
  * reservation-policy.ts defines what they mean for a Service, and retention.ts and reservation-sync.ts keep them up to date.
  */
 import { compareStrings } from '../lib/compare.ts'
-import { parseNamespace, type Reservation, type RetentionRecord } from '../model/reservation.ts'
-import { AddressIndex } from './address-index.ts'
+import { getNamespaceOfServiceKey, type Reservation, type RetentionRecord } from '../model/reservation.ts'
+import { ServiceAddressIndex } from './address-index.ts'
 
 /**
  * Reason why a reserved or retained address is not offered. `description` completes the phrase "192.0.2.1 is". It names
@@ -21,10 +21,10 @@ export class ReservationIndex {
   readonly #onAddressChanged: (address: string) => readonly string[]
   readonly #records = new Map<string, RetentionRecord>()
   /** The IP addresses that are currently retained for a Service that has lost them, keyed by that Service. */
-  readonly #retained = new AddressIndex()
+  readonly #retained = new ServiceAddressIndex()
   readonly #reservations = new Map<string, Reservation>()
   /** The addresses and spec.service of each AddressReservation, keyed by its name. */
-  readonly #reserved = new AddressIndex()
+  readonly #reserved = new ServiceAddressIndex()
 
   /**
    * Creates an index of reserved and retained addresses. `onAddressChanged` is called for each address whose
@@ -67,7 +67,7 @@ export class ReservationIndex {
     const records = this.listRetainedRecords(address).toSorted((a, b) => b.sinceMs - a.sinceMs)
     const [newest] = records
     if (!newest) return undefined
-    const namespace = [...new Set(records.map(({ service }) => parseNamespace(service)))].toSorted().join()
+    const namespace = [...new Set(records.map(({ service }) => getNamespaceOfServiceKey(service)))].toSorted().join()
     return { kind: 'retained', description: 'retained for another Service', sinceMs: newest.sinceMs, namespace }
   }
 

@@ -10,10 +10,10 @@
  * (`AllocationTable.externallyWritten`).
  */
 
-import { quote } from '../model/message-format.ts'
+import { quoteUserString } from '../model/message-format.ts'
 import {
   formatRetentionExpiry,
-  parseNamespace,
+  getNamespaceOfServiceKey,
   RESERVATION_ANNOTATION,
   type Reservation,
   type RetentionRecord,
@@ -50,8 +50,8 @@ export function mayUseReservedAddress(
   reservation: Reservation | undefined,
   retainedFor: readonly string[],
 ): boolean {
-  const namespace = parseNamespace(service)
-  if (retainedFor.some((owner) => parseNamespace(owner) !== namespace)) return false
+  const namespace = getNamespaceOfServiceKey(service)
+  if (retainedFor.some((owner) => getNamespaceOfServiceKey(owner) !== namespace)) return false
   if (!reservation) return true
   return reservation.service === '' ? reservation.namespaces.includes(namespace) : reservation.service === service
 }
@@ -74,7 +74,7 @@ export function isStatusAddressIgnored(
  * Returns whether speakers must not announce this address for a Service with another loadBalancerClass, because it is
  * allocated, or is reserved or retained for other Services.
  */
-export function isUnannounceable(table: AllocationTable, service: string, address: string): boolean {
+export function isOtherClassAddressBlocked(table: AllocationTable, service: string, address: string): boolean {
   return table.isAllocated(address) || isStatusAddressIgnored(table, service, address)
 }
 
@@ -82,8 +82,12 @@ export function isUnannounceable(table: AllocationTable, service: string, addres
  * Returns whether the Service once had an AddressReservation's addresses and now has only other addresses. Returns
  * false while a move of the addresses to this Service is pending.
  */
-export function isReservationOutdated(reservation: Reservation, key: string, current: readonly string[]): boolean {
-  if (reservation.service === key && findMoveSource(reservation) !== '') return false
+export function hasServiceLeftReservedAddresses(
+  reservation: Reservation,
+  key: string,
+  current: readonly string[],
+): boolean {
+  if (reservation.service === key && findPendingMoveSourceService(reservation) !== '') return false
   const hasOtherAddresses = current.length > 0 && !current.some((address) => reservation.addresses.includes(address))
   return hasOtherAddresses && reservation.boundServices.includes(key)
 }
@@ -92,7 +96,7 @@ export function isReservationOutdated(reservation: Reservation, key: string, cur
  * Returns the key of the Service that still has to give up its addresses because of an AddressReservation's
  * spec.takeFrom. Returns '' if no such move is requested or the move is complete.
  */
-export function findMoveSource({ service, takeFrom, movedFrom, movedTo }: Reservation): string {
+export function findPendingMoveSourceService({ service, takeFrom, movedFrom, movedTo }: Reservation): string {
   return movedFrom === takeFrom && movedTo === service ? '' : takeFrom
 }
 
@@ -106,7 +110,7 @@ export function applyReservation(table: AllocationTable, request: AllocationRequ
   const reservation = findReservation(table, service)
   if (!reservation) {
     if (name === '') return request
-    const message = `there is no AddressReservation ${quote(name)}; correct the annotation ${RESERVATION_ANNOTATION}, or ask an administrator to create it`
+    const message = `there is no AddressReservation ${quoteUserString(name)}; correct the annotation ${RESERVATION_ANNOTATION}, or ask an administrator to create it`
     return { ...request, requested: createRequestError('unknownReservation', message) }
   }
   const requested = getReservedIps(table, request, reservation)
@@ -126,7 +130,7 @@ function createRequestError(code: AllocationError['code'], message: string): Req
 function getReservedIps(table: AllocationTable, request: AllocationRequest, reservation: Reservation): RequestedIps {
   const { service, familySet, requested: explicit } = request
   const { name, addresses, takeFrom } = reservation
-  const isHolder = addresses.some((address) => hasTrustedAddress(table, service, address))
+  const isHolder = addresses.some((address) => hasAddressFromThisController(table, service, address))
   const accessError = isHolder && service.key === takeFrom ? null : checkReservationAccess(table, request, reservation)
   if (accessError !== null) return createRequestError('addressReserved', `AddressReservation ${name} ${accessError}`)
   const error = checkReservationUsable(table, reservation, service.key)
@@ -134,9 +138,9 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
     return createRequestError('invalidReservation', `AddressReservation ${name} cannot be used: ${error}`)
   if (!explicit.ok) return explicit
   const families = familySet === null ? [] : listFamilies(familySet)
-  const ips = parseRecordedIps(reservation).filter(({ family }) => families.includes(family))
-  const moved = table.getAllocation(findMoveSource(reservation))?.ips ?? []
-  const unusableIp = parseRecordedIps(reservation).find((ip) => {
+  const ips = parseReservationIps(reservation).filter(({ family }) => families.includes(family))
+  const moved = table.getAllocation(findPendingMoveSourceService(reservation))?.ips ?? []
+  const unusableIp = parseReservationIps(reservation).find((ip) => {
     return !families.includes(ip.family) && (ips.length === 0 || moved.includes(formatIp(ip)))
   })
   if (unusableIp) {
@@ -160,7 +164,7 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
 }
 
 /** Parses the addresses of a reservation or a retention record, skipping invalid ones. */
-export function parseRecordedIps({ addresses }: Pick<Reservation, 'addresses'>): readonly Ip[] {
+export function parseReservationIps({ addresses }: Pick<Reservation, 'addresses'>): readonly Ip[] {
   return addresses.flatMap((address) => parseIp(address) ?? [])
 }
 
@@ -188,7 +192,8 @@ export function validateReservation(table: AllocationTable, reservation: Reserva
   const { name, error, pool, addresses, service } = reservation
   if (error)
     return reader ? `${error.field} is invalid; see the status of the reservation` : `${error.field}: ${error.message}`
-  if (pool !== '' && !table.pool(pool)) return `there is no pool ${quote(pool)}; create the pool, or change spec.pool`
+  if (pool !== '' && !table.pool(pool))
+    return `there is no pool ${quoteUserString(pool)}; create the pool, or change spec.pool`
   for (const addressOrService of [...addresses, service]) {
     const [first] = table.reservations.findReservations(addressOrService)
     if (!first || first.name === name) continue
@@ -197,7 +202,7 @@ export function validateReservation(table: AllocationTable, reservation: Reserva
     const other = reader ? describeReservationForTenant(reader, first) : `AddressReservation ${first.name}`
     return `${subject} is in ${other}, too; delete one of the two`
   }
-  for (const ip of parseRecordedIps(reservation)) {
+  for (const ip of parseReservationIps(reservation)) {
     const found = table.findPool(ip)
     if (!found || (found.avoidBuggyIps && isBuggyIp(ip)))
       return `no pool can assign ${formatIp(ip)}; add the address to a pool, or change spec.addresses`
@@ -237,14 +242,14 @@ function checkSharedOwner(
   if (!allocation || allocation.ips.includes(address)) return null
   const conflict = table.findConflict(service.key, {
     pool: allocation.pool,
-    ips: parseRecordedIps({ addresses: allocation.ips }),
+    ips: parseReservationIps({ addresses: allocation.ips }),
     sharing,
   })
   return conflict && describeOwner(owner, service)
 }
 
 function describeOwner(owner: string, service: Service): string {
-  return `belongs to ${describeServiceForTenant(service.key, owner)}; ${formatMoveHint(owner, service)}`
+  return `belongs to ${describeServiceForTenant(service.key, owner)}; ${formatMoveCommandHint(owner, service)}`
 }
 
 /** Returns whether the Service in the reservation's spec.service is allocated any of the reserved addresses. */
@@ -256,7 +261,7 @@ export function isReservationBoundToOwner(table: AllocationTable, { service, add
  * Returns the remediation for an allocation error that `kubectl metallb move` would resolve. It names the source
  * Service only within the same namespace.
  */
-export function formatMoveHint(from: string, { key }: Pick<Service, 'key'>): string {
+export function formatMoveCommandHint(from: string, { key }: Pick<Service, 'key'>): string {
   return isInSameNamespace(key, from)
     ? `an administrator can move it with: kubectl metallb move ${from} ${key}`
     : `an administrator can move it, and can find its owner with: kubectl metallb explain service ${key}`
@@ -267,7 +272,7 @@ export function formatMoveHint(from: string, { key }: Pick<Service, 'key'>): str
  * requesting Service, or '' if there is none.
  */
 export function getDisplacedService({ service, reservation }: AllocationRequest): string {
-  return reservation?.service === service.key ? findMoveSource(reservation) : ''
+  return reservation?.service === service.key ? findPendingMoveSourceService(reservation) : ''
 }
 
 /**
@@ -286,7 +291,7 @@ export function findServiceToEvict(table: AllocationTable, request: AllocationRe
  * Returns whether the address is in the Service's status and was not written there by another controller during this
  * leader's term.
  */
-export function hasTrustedAddress(table: AllocationTable, service: Service, address: string): boolean {
+export function hasAddressFromThisController(table: AllocationTable, service: Service, address: string): boolean {
   return getStatusAddresses(service).includes(address) && !table.externallyWritten.has(service.key, address)
 }
 
@@ -304,13 +309,15 @@ export function checkReservedOrRetained(
   const retained = table.reservations.listRetainedRecords(address)
   if (!reservation && retained.length === 0) return null
   const isMoved =
-    reservation && findMoveSource(reservation) === service.key && isReservationBoundToOwner(table, reservation)
-  if (hasTrustedAddress(table, service, address) && !isMoved) {
+    reservation &&
+    findPendingMoveSourceService(reservation) === service.key &&
+    isReservationBoundToOwner(table, reservation)
+  if (hasAddressFromThisController(table, service, address) && !isMoved) {
     // A sharer must leave the ports of a deleted Service free, as it did while that Service existed. A Service that was
     // never compatible with the retention record got the address by other means, so the record is stale.
     const serviceRecord = table.reservations.getRecord(service.key)
     const sharers = serviceRecord?.addresses.includes(address)
-      ? retained.filter((record) => canShareWithRecord(record, serviceRecord))
+      ? retained.filter((record) => canShareWithRetainedService(record, serviceRecord))
       : []
     return checkRetained(request, address, sharers)
   }
@@ -339,10 +346,10 @@ function checkRetained(
   const record = records.find((item) => {
     const canOverride =
       item.service.startsWith(`${service.namespace}/`) || item.service === getDisplacedService(request)
-    return !canOverride && !canShareWithRecord(item, sharing)
+    return !canOverride && !canShareWithRetainedService(item, sharing)
   })
   if (!record) return null
-  const message = `${address} is retained for ${describeServiceForTenant(service.key, record.service)} until ${formatRetentionExpiry(record)}; ${formatMoveHint(record.service, service)}`
+  const message = `${address} is retained for ${describeServiceForTenant(service.key, record.service)} until ${formatRetentionExpiry(record)}; ${formatMoveCommandHint(record.service, service)}`
   return { code: 'addressRetained', message }
 }
 
@@ -350,7 +357,7 @@ function checkRetained(
  * Returns whether the former Service for which an address is retained could share it with a Service that has the given
  * sharing key and ports.
  */
-export function canShareWithRecord(
+export function canShareWithRetainedService(
   record: RetentionRecord,
   sharing: Pick<SharingParams, 'sharingKey' | 'backendKey' | 'ports'>,
 ): boolean {

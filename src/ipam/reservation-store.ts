@@ -5,9 +5,9 @@
  */
 
 import {
-  isRetentionRecord,
+  isAddressRetentionRecord,
   type KubeObject,
-  type ObjectEvent,
+  type ObjectWatchEvent,
   RESERVATION_KIND,
   toObjectRef,
 } from '../lib/kube-object.ts'
@@ -15,7 +15,7 @@ import type { Problem } from '../lib/problem.ts'
 import { asRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 import {
   parseReservation,
-  parseReservationHistory,
+  parseReservationMoveAndBindStatus,
   parseRetentionRecord,
   parseRetentionRecordName,
   type Reservation,
@@ -63,7 +63,7 @@ export class ReservationStore {
    * Applies a watch event. Returns what changed, or null if the event is not about an AddressReservation in this
    * namespace.
    */
-  onEvent({ type, object }: ObjectEvent): ReservationChange | null {
+  onEvent({ type, object }: ObjectWatchEvent): ReservationChange | null {
     if (object.kind !== RESERVATION_KIND) return null
     const { name, namespace } = object.metadata
     const isStatusOnly = object['spec'] === undefined && object['status'] !== undefined
@@ -71,7 +71,7 @@ export class ReservationStore {
     if (problems.length === 0) this.#problems.delete(`${namespace}/${name}`)
     else this.#problems.set(`${namespace}/${name}`, problems)
     if (namespace !== this.#namespace) return null
-    if (isRetentionRecord(toObjectRef(object))) return this.#onRetentionRecord({ type, object })
+    if (isAddressRetentionRecord(toObjectRef(object))) return this.#onRetentionRecord({ type, object })
     if (type === 'deleted') this.reservations.delete(name)
     else if (isStatusOnly && object.metadata.resourceVersion === undefined) this.#statuses.set(name, object['status'])
     else this.#onReservation(object)
@@ -95,17 +95,17 @@ export class ReservationStore {
    */
   onStatusWritten(name: string, status: UnstructuredObject): void {
     const stored = this.reservations.get(name)
-    if (isRetentionRecord({ kind: RESERVATION_KIND, name })) {
+    if (isAddressRetentionRecord({ kind: RESERVATION_KIND, name })) {
       const record = parseRetentionRecord(name, status)
       if (record) this.retentionRecords.set(record.service, record)
       else this.retentionRecords.delete(parseRetentionRecordName(name))
     } else if (stored) {
-      const reservation = { ...stored.reservation, ...parseReservationHistory(status) }
+      const reservation = { ...stored.reservation, ...parseReservationMoveAndBindStatus(status) }
       this.reservations.set(name, { ...stored, reservation, status })
     }
   }
 
-  #onRetentionRecord({ type, object }: ObjectEvent): ReservationChange {
+  #onRetentionRecord({ type, object }: ObjectWatchEvent): ReservationChange {
     const service = parseRetentionRecordName(object.metadata.name)
     const isNew = !this.retentionRecords.has(service)
     if (type === 'deleted') this.retentionRecords.delete(service)

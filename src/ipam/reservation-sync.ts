@@ -7,17 +7,17 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { formatList } from '../model/message-format.ts'
-import { RESERVATION_ANNOTATION, type Reservation, type ReservationHistory } from '../model/reservation.ts'
+import { RESERVATION_ANNOTATION, type Reservation, type ReservationMoveAndBindStatus } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
 import { isInSameNamespace } from '../model/tenant-redaction.ts'
 import { formatIp } from '../net/ip.ts'
-import { AddressIndex, getStatusAddresses } from './address-index.ts'
+import { getStatusAddresses, ServiceAddressIndex } from './address-index.ts'
 import { allocateRequested } from './allocate-requested.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import type { Allocation, AllocationTable } from './allocation-table.ts'
 import {
   checkReservationUsable,
-  findMoveSource,
+  findPendingMoveSourceService,
   findReservation,
   getDisplacedService,
   isReservationBoundToOwner,
@@ -50,12 +50,12 @@ export class ReservationTracker {
   readonly #table: AllocationTable
   readonly #hooks: ReservationHooks
   /** For each Service that binds an AddressReservation by annotation, the name of that reservation. */
-  readonly #binders = new AddressIndex()
+  readonly #binders = new ServiceAddressIndex()
   /**
    * The spec.takeFrom of each AddressReservation that sets it, which names the Service from which the addresses are
    * moved.
    */
-  readonly #moveSources = new AddressIndex()
+  readonly #moveSources = new ServiceAddressIndex()
   /** Names of the AddressReservations that only name a pool and have no address yet. */
   readonly #unassigned = new Set<string>()
 
@@ -168,7 +168,7 @@ export class ReservationTracker {
    * which Services have bound it. `readStored` returns the addresses that the API server reports for a Service.
    * Allocations that are not written yet are ignored, because the next leader would have to complete them.
    */
-  buildHistory(name: string, readStored: (key: string) => readonly string[]): ReservationHistory | null {
+  buildHistory(name: string, readStored: (key: string) => readonly string[]): ReservationMoveAndBindStatus | null {
     const reservation = this.#table.reservations.getReservation(name)
     if (!reservation) return null
     const { addresses, service, takeFrom } = reservation
@@ -179,7 +179,7 @@ export class ReservationTracker {
       return hasAddress(key) || (reservation.boundServices.includes(key) && readStored(key).length > 0)
     }
     const boundServices = [...new Set([service, ...this.#binders.listServices(name)])].filter(isBound).toSorted()
-    const isCompleted = findMoveSource(reservation) !== '' && hasAddress(service) && !hasAddress(takeFrom)
+    const isCompleted = findPendingMoveSourceService(reservation) !== '' && hasAddress(service) && !hasAddress(takeFrom)
     const { movedFrom, movedTo } = isCompleted ? { movedFrom: takeFrom, movedTo: service } : reservation
     return { movedFrom, movedTo, boundServices }
   }

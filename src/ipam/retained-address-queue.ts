@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-import { countEntries, findMinEntry, insertEntry, removeEntry, type SortedMap } from '../lib/sorted-map.ts'
+import {
+  countSortedMapEntries,
+  findMinEntry,
+  insertSortedMapEntry,
+  removeSortedMapEntry,
+  type SortedMap,
+} from '../lib/sorted-map.ts'
 
 /**
  * Upper bound on the width, in bits, of the sort key that orders retained addresses for reassignment. The key is a
@@ -31,16 +37,16 @@ export class RetainedAddressQueue {
   }
 
   add(namespace: string, rank: bigint): void {
-    this.#update(namespace, (ranks) => insertEntry(ranks, rank, null))
+    this.#update(namespace, (ranks) => insertSortedMapEntry(ranks, rank, null))
   }
 
   delete(namespace: string, rank: bigint): void {
-    this.#update(namespace, (ranks) => removeEntry(ranks, rank))
+    this.#update(namespace, (ranks) => removeSortedMapEntry(ranks, rank))
   }
 
   /** Returns how many addresses of the pool are retained for former Services of the namespace. */
   count(namespace: string): number {
-    return countEntries(this.#ranksByNamespace.get(namespace) ?? null)
+    return countSortedMapEntries(this.#ranksByNamespace.get(namespace) ?? null)
   }
 
   /**
@@ -63,15 +69,15 @@ export class RetainedAddressQueue {
       else this.#sharedRanks.set(member, ranks)
     }
     const before = this.#ranksByNamespace.get(namespace) ?? null
-    const [oldCount, oldRank] = [countEntries(before), findMinEntry(before)?.key]
+    const [oldCount, oldRank] = [countSortedMapEntries(before), findMinEntry(before)?.key]
     if (oldRank !== undefined)
-      this.#oldestByNamespace = removeEntry(this.#oldestByNamespace, buildKey(oldCount, oldRank))
+      this.#oldestByNamespace = removeSortedMapEntry(this.#oldestByNamespace, buildKey(oldCount, oldRank))
     const after = change(before)
-    const [count, rank] = [countEntries(after), findMinEntry(after)?.key]
+    const [count, rank] = [countSortedMapEntries(after), findMinEntry(after)?.key]
     this.#size += count - oldCount
     if (rank === undefined) return void this.#ranksByNamespace.delete(namespace)
     this.#ranksByNamespace.set(namespace, after)
-    this.#oldestByNamespace = insertEntry(this.#oldestByNamespace, buildKey(count, rank), rank)
+    this.#oldestByNamespace = insertSortedMapEntry(this.#oldestByNamespace, buildKey(count, rank), rank)
   }
 }
 

@@ -12,7 +12,7 @@ import {
   withMetallbAnnotations,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
 import type { Service } from '../model/service.ts'
-import { Allocator, type ServiceEntry } from './allocator.ts'
+import { Allocator, type AllocatorServiceEntry } from './allocator.ts'
 
 const [OWNED, OTHER] = ['192.0.2.1', '192.0.2.2']
 const POOLS = [buildPool('p', '192.0.2.1-192.0.2.9', { retainMs: 3_600_000 })]
@@ -20,8 +20,8 @@ const requestAddress = (address: string) => withMetallbAnnotations({ loadBalance
 const createCompetitor = (more: Partial<Service> | null) => (more ? [buildService('tenant/x', more)] : [])
 
 /** Reconciles each batch of Services, with their given status, in one pass per batch. Returns the allocator. */
-function reconcileBatches(...batches: readonly (readonly Service[])[]): Allocator<ServiceEntry> {
-  const entries = new Map<string, ServiceEntry>()
+function reconcileBatches(...batches: readonly (readonly Service[])[]): Allocator<AllocatorServiceEntry> {
+  const entries = new Map<string, AllocatorServiceEntry>()
   const allocator = new Allocator(entries)
   allocator.configure({ pools: POOLS, pendingPools: [] }, '')
   for (const batch of batches) {

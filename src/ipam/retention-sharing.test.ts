@@ -14,7 +14,7 @@ import {
   withMetallbAnnotations,
   withPorts,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
-import { Allocator, type ServiceEntry } from './allocator.ts'
+import { Allocator, type AllocatorServiceEntry } from './allocator.ts'
 
 const ADDRESS = '192.0.2.1'
 const POOLS = [buildPool('p', '192.0.2.1-192.0.2.20', { retainMs: 3_600_000 })]
@@ -81,7 +81,7 @@ for (const { name, recordedPorts, keepsAddress } of AFTER_FAILOVER) {
   test(`after a failover, Allocator ${name}`, () => {
     const holder = { ...createSharer('tenant/x', ['TCP/443']), ...withIngressIps(ADDRESS) }
     const allocator = new Allocator(
-      new Map<string, ServiceEntry>([[holder.key, { service: holder, readable: true, lastEvents: null }]]),
+      new Map<string, AllocatorServiceEntry>([[holder.key, { service: holder, readable: true, lastEvents: null }]]),
     )
     const record = {
       addresses: [ADDRESS],

@@ -12,7 +12,7 @@ import {
   withPorts,
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
 import { buildExcludedAddresses } from './excluded-addresses.ts'
-import { MAX_RETAINED } from './retention.ts'
+import { MAX_RETAINED_DELETED_SERVICES } from './retention.ts'
 
 const HOUR_MS = 3_600_000
 const buildRetainingPool = (addresses = '192.0.2.1-192.0.2.3') => buildPool('p', addresses, { retainMs: HOUR_MS })
@@ -196,11 +196,11 @@ test('a recreated Service gets its retained addresses of both IP families back, 
 
 test('a tenant that repeatedly creates and deletes Services evicts only its own retained addresses', () => {
   const cluster = createClusterAfterDeletion([buildRetainingPool('10.0.0.0/8')])
-  for (let count = 0; count < 2 * MAX_RETAINED.perNamespace; count++) {
+  for (let count = 0; count < 2 * MAX_RETAINED_DELETED_SERVICES.perNamespace; count++) {
     cluster.apply(buildService(`greedy/s${count}`))
     cluster.delete(`greedy/s${count}`)
   }
-  assert.equal(cluster.table.getUsage('p', 'ipv4').retained, MAX_RETAINED.perNamespace + 1)
+  assert.equal(cluster.table.getUsage('p', 'ipv4').retained, MAX_RETAINED_DELETED_SERVICES.perNamespace + 1)
   assert.equal(cluster.table.reservations.getRecord('shop/web')?.state, 'Retained')
 })
 
@@ -238,7 +238,7 @@ const RENAME_CASES = [
   },
   {
     name: 'more Services are pending than the retention limit allows',
-    count: MAX_RETAINED.perNamespace + 5,
+    count: MAX_RETAINED_DELETED_SERVICES.perNamespace + 5,
     laterMs: 0,
     renamed: buildPool('new', '10.0.0.0/16', { retainMs: HOUR_MS }),
   },
@@ -328,13 +328,14 @@ test('two namespaces that keep recreating Services with shared addresses in an e
   assert.equal(keys.filter((key) => !isRetained(cluster, key)).length, 1)
 })
 
-test("at the total limit of retained addresses, RetentionTracker evicts no other namespace's address and leaves capacity for a new namespace", () => {
+test("at the total limit of retained addresses, AddressRetentionTracker evicts no other namespace's address and leaves capacity for a new namespace", () => {
   const cluster = createClusterAfterDeletion([buildRetainingPool('10.0.0.0/8')])
-  for (let count = 0; count < MAX_RETAINED.total + 500; count++) retain(cluster, [`greedy${count % 25}/s${count}`])
+  for (let count = 0; count < MAX_RETAINED_DELETED_SERVICES.total + 500; count++)
+    retain(cluster, [`greedy${count % 25}/s${count}`])
   retain(cluster, ['bank/web'])
   assert.deepEqual([isRetained(cluster, 'shop/web'), isRetained(cluster, 'bank/web')], [true, true])
   for (let count = 0; count < 1100; count++) retain(cluster, [`preview${count}/web`])
-  assert.equal(cluster.table.getUsage('p', 'ipv4').retained, MAX_RETAINED.total)
+  assert.equal(cluster.table.getUsage('p', 'ipv4').retained, MAX_RETAINED_DELETED_SERVICES.total)
   assert.equal(isRetained(cluster, 'shop/web'), true)
 })
 

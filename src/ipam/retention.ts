@@ -18,21 +18,26 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { parseNamespace, type RetentionRecord } from '../model/reservation.ts'
+import { getNamespaceOfServiceKey, type RetentionRecord } from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
 import { describeServiceForTenant } from '../model/tenant-redaction.ts'
 import { getStatusAddresses } from './address-index.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import type { Allocation, AllocationTable } from './allocation-table.ts'
 import { getSharingParams } from './ip-sharing.ts'
-import { canShareWithRecord, getDisplacedService, hasTrustedAddress, parseRecordedIps } from './reservation-policy.ts'
+import {
+  canShareWithRetainedService,
+  getDisplacedService,
+  hasAddressFromThisController,
+  parseReservationIps,
+} from './reservation-policy.ts'
 import { createWarningEvent, type ServiceEvent } from './validate-existing.ts'
 
 /**
  * Maximum number of deleted Services whose addresses are retained. Without a limit, a tenant that creates and deletes
  * Services could retain addresses without bound, because an IPv6 pool never fills up.
  */
-export const MAX_RETAINED = { perNamespace: 250, total: 5000 } as const
+export const MAX_RETAINED_DELETED_SERVICES = { perNamespace: 250, total: 5000 } as const
 /**
  * Cluster-wide number of Services with retained addresses above which a smaller per-namespace limit applies, so that a
  * few namespaces cannot use up the quota of all others.
@@ -55,7 +60,7 @@ type Retention = Readonly<{ startMs: number; ageMs: number }>
  * Retains the addresses of deleted Services for the pool's retainFor period, and remembers the previous addresses of
  * other Services.
  */
-export class RetentionTracker {
+export class AddressRetentionTracker {
   /**
    * Called with the addresses that are no longer retained for a Service and the reason, unless the Service itself ended
    * the retention.
@@ -190,7 +195,7 @@ export class RetentionTracker {
     const events = allocation
       ? this.#reassignTo(
           service,
-          allocation.ips.filter((address) => !hasTrustedAddress(this.#table, service, address)),
+          allocation.ips.filter((address) => !hasAddressFromThisController(this.#table, service, address)),
         )
       : []
     const retainMs = allocation ? (this.#table.pool(allocation.pool)?.retainMs ?? 0) : (before?.retainMs ?? 0)
@@ -224,7 +229,8 @@ export class RetentionTracker {
       if (others.length === 0) return []
       const request = parseAllocationRequest(service, this.#table)
       const ended = others.filter(
-        (record) => record.service === getDisplacedService(request) || !canShareWithRecord(record, request.sharing),
+        (record) =>
+          record.service === getDisplacedService(request) || !canShareWithRetainedService(record, request.sharing),
       )
       for (const record of ended) this.#releaseAddress(record, address, `reassigned to ${service.key}`)
       const isRequested =
@@ -264,9 +270,9 @@ export class RetentionTracker {
     const retainMs = this.#getRetainMs(record)
     for (const address of record.addresses)
       for (const other of this.#table.reservations.listRetainedRecords(address))
-        if (!canShareWithRecord(other, record)) this.#releaseAddress(other, address, `last used by ${key}`)
+        if (!canShareWithRetainedService(other, record)) this.#releaseAddress(other, address, `last used by ${key}`)
     this.#set(key, { ...record, state: retainMs > 0 ? 'Retained' : 'Remembered', sinceMs: this.#nowMs, retainMs })
-    if (retainMs > 0) this.#enforceLimits(parseNamespace(key))
+    if (retainMs > 0) this.#enforceLimits(getNamespaceOfServiceKey(key))
   }
 
   /**
@@ -275,8 +281,11 @@ export class RetentionTracker {
    */
   #enforceLimits(namespace: string): void {
     const namespaceKeys = this.#retainedByNamespace.get(namespace) ?? new Set()
-    const { perNamespace } = this.#retained.size > HIGH_WATERMARK.total ? HIGH_WATERMARK : MAX_RETAINED
-    const [oldest] = namespaceKeys.size > perNamespace || this.#retained.size > MAX_RETAINED.total ? namespaceKeys : []
+    const { perNamespace } = this.#retained.size > HIGH_WATERMARK.total ? HIGH_WATERMARK : MAX_RETAINED_DELETED_SERVICES
+    const [oldest] =
+      namespaceKeys.size > perNamespace || this.#retained.size > MAX_RETAINED_DELETED_SERVICES.total
+        ? namespaceKeys
+        : []
     const reason = `the retention limit is reached, with ${namespaceKeys.size} in its namespace and ${this.#retained.size} in total`
     if (oldest !== undefined) this.#endRetention(oldest, reason)
   }
@@ -292,7 +301,7 @@ export class RetentionTracker {
    * so its last known period still applies.
    */
   #getRetainMs(record: RetentionRecord): number {
-    const [pool] = parseRecordedIps(record).flatMap((ip) => this.#table.findPool(ip) ?? [])
+    const [pool] = parseReservationIps(record).flatMap((ip) => this.#table.findPool(ip) ?? [])
     return pool ? (pool.retainMs ?? 0) : record.retainMs
   }
 
@@ -304,7 +313,7 @@ export class RetentionTracker {
     if (isDeepStrictEqual(this.#table.reservations.getRecord(key) ?? null, record)) return
     this.changed.add(key)
     this.#onFreed(this.#table.reservations.setRecord(key, record))
-    const namespace = parseNamespace(key)
+    const namespace = getNamespaceOfServiceKey(key)
     const namespaceKeys = this.#retainedByNamespace.get(namespace) ?? new Set()
     if (record?.state !== 'Retained') for (const keys of [this.#retained, namespaceKeys]) keys.delete(key)
     else if (!this.#retained.has(key)) {

@@ -4,7 +4,7 @@
  * pool annotation and the metallb.io conditions.
  */
 
-import { formatApiReason, parseConditionReason } from '../lib/api-reason.ts'
+import { convertCodeToApiReason, parseConditionReason } from '../lib/api-reason.ts'
 import { findCondition, type KubeObject, type StatusWrite, toObjectRef } from '../lib/kube-object.ts'
 import { findTruncatedField } from '../lib/object-limits.ts'
 import {
@@ -142,7 +142,7 @@ export function buildStatusWrite(object: KubeObject, desired: ServiceStatusField
           {
             type,
             ...condition,
-            reason: formatApiReason(condition.reason),
+            reason: convertCodeToApiReason(condition.reason),
             lastTransitionTime: getTransitionTime(findCondition(object, type), condition, now),
           },
         ]
@@ -188,7 +188,7 @@ function getTransitionTime(before: UnstructuredObject, { status }: ServiceCondit
  * the Service but not its requests, so that they are not allocated to another Service before the error is fixed.
  * Returns null if the Service has no address.
  */
-export function buildPlaceholderService(object: KubeObject): Service | null {
+export function buildUnparsableServicePlaceholder(object: KubeObject): Service | null {
   const ips = parseServiceStatus(object).ips.map((text) => parseIp(text))
   if (ips.length === 0) return null
   const annotations = Object.entries(object.metadata.annotations).filter(([key]) => key.endsWith('/allow-shared-ip'))

@@ -25,13 +25,13 @@ import { isAutomaticRequest, parseAllocationRequest } from './allocation-request
 import type { AllocationRequest } from './allocation-request-types.ts'
 import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
 import { toFamilySet } from './ip-family.ts'
-import { hasTrustedAddress, isReservationOutdated } from './reservation-policy.ts'
+import { hasAddressFromThisController, hasServiceLeftReservedAddresses } from './reservation-policy.ts'
 
 /** A Kubernetes Event to record on a Service. */
 export type ServiceEvent = Readonly<{ type: 'Normal' | 'Warning'; reason: string; message: string }>
 
 /** Result of validating the addresses in a Service's status. */
-export type ValidationResult = Readonly<{
+export type ExistingAddressValidationResult = Readonly<{
   /** Addresses that the Service keeps, or null if all its addresses are cleared. */
   kept: CandidateAllocation | null
   events: readonly ServiceEvent[]
@@ -52,7 +52,10 @@ export type ValidationResult = Readonly<{
  * Validates the addresses in a Service's status against its spec and the configuration (rules 1 to 11 in converge.ts).
  * The result is valid until the allocation table changes.
  */
-export function validateExisting(table: AllocationTable, request: AllocationRequest): ValidationResult {
+export function validateExistingAddresses(
+  table: AllocationTable,
+  request: AllocationRequest,
+): ExistingAddressValidationResult {
   const { service, familySet, requested } = request
   if (service.type !== 'LoadBalancer') return CLEARED // Rule 1.
   if (table.pools.length === 0) return { ...CLEARED, isFinal: false } // Rule 2; allocate.ts reports the error.
@@ -114,9 +117,9 @@ function checkOutdated(
   kept: CandidateAllocation,
 ): AllocateFailure | null {
   if (!reservation) return null
-  const held = kept.ips.map(formatIp).filter((address) => hasTrustedAddress(table, service, address))
+  const held = kept.ips.map(formatIp).filter((address) => hasAddressFromThisController(table, service, address))
   if (
-    !isReservationOutdated(reservation, service.key, held) ||
+    !hasServiceLeftReservedAddresses(reservation, service.key, held) ||
     !isAutomaticRequest(parseAllocationRequest(service).requested)
   )
     return null
@@ -127,7 +130,7 @@ function checkOutdated(
   })
 }
 
-const CLEARED: ValidationResult = { kept: null, events: [], isFinal: true, error: null }
+const CLEARED: ExistingAddressValidationResult = { kept: null, events: [], isFinal: true, error: null }
 
 /**
  * Returns the addresses in a Service's status that it may keep, and the resulting Events. Applies rules 4 and 6 to 9 of
@@ -136,7 +139,7 @@ const CLEARED: ValidationResult = { kept: null, events: [], isFinal: true, error
 function validateStatusAddresses(
   table: AllocationTable,
   request: AllocationRequest,
-): Pick<ValidationResult, 'kept' | 'events'> {
+): Pick<ExistingAddressValidationResult, 'kept' | 'events'> {
   const { service, pool } = request
   // Use the families of the cluster IPs: the request may be narrowed to the family of a reservation that the Service
   // does not get.

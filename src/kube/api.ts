@@ -5,22 +5,22 @@
 import { OperationalError } from '../lib/errors.ts'
 
 export const JSON_CONTENT_TYPE = 'application/json'
-export const MERGE_PATCH = 'application/merge-patch+json'
+export const MERGE_PATCH_CONTENT_TYPE = 'application/merge-patch+json'
 /**
  * Content type of a JSON Patch (RFC 6902). If a `test` operation fails, nothing changes and the API server responds
  * with 422.
  */
-export const JSON_PATCH = 'application/json-patch+json'
+export const JSON_PATCH_CONTENT_TYPE = 'application/json-patch+json'
 /**
  * Content type of a strategic merge patch, which merges lists such as `webhooks` by name. Custom resources do not
  * support it.
  */
-export const STRATEGIC_MERGE_PATCH = 'application/strategic-merge-patch+json'
+export const STRATEGIC_MERGE_PATCH_CONTENT_TYPE = 'application/strategic-merge-patch+json'
 /**
  * Content type of server-side apply, which accepts the query parameters `fieldManager` and `force`. The body may be
  * JSON, which is valid YAML.
  */
-export const APPLY_PATCH = 'application/apply-patch+yaml'
+export const APPLY_PATCH_CONTENT_TYPE = 'application/apply-patch+yaml'
 
 export type KubeRequest = Readonly<{
   method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'

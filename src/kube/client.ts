@@ -13,8 +13,8 @@ import type { Socket } from 'node:net'
 import { readStreamText } from '../lib/read-stream.ts'
 import { JSON_CONTENT_TYPE, type KubeApi, KubeError, type KubeRequest } from './api.ts'
 import type { KubeConfig } from './config.ts'
-import { Credentials } from './credentials.ts'
-import { formatRequest, isCertificateError, parseErrorResponse, wrapConnectionError } from './errors.ts'
+import { ReloadingCredentials } from './credentials.ts'
+import { formatMethodAndPath, isCertificateError, parseErrorResponse, wrapConnectionError } from './errors.ts'
 
 export type KubeClientOptions = Readonly<{
   /** User-Agent header in the form component/version, which identifies this client to cluster operators. */
@@ -58,7 +58,7 @@ class KubeClient implements KubeApi {
   readonly #server: URL
   readonly #userAgent: string
   readonly #maxResponseBytes: number
-  readonly #credentials: Credentials
+  readonly #credentials: ReloadingCredentials
   readonly #inFlight = new Set<ClientRequest>()
   #agent: HttpAgent
   #agentEpoch = 0
@@ -68,7 +68,7 @@ class KubeClient implements KubeApi {
     this.#server = config.server
     this.#userAgent = userAgent
     this.#maxResponseBytes = maxResponseBytes
-    this.#credentials = new Credentials(config, performance.now())
+    this.#credentials = new ReloadingCredentials(config, performance.now())
     this.#agent = this.#makeAgent()
   }
 
@@ -210,7 +210,7 @@ class KubeClient implements KubeApi {
   #createResponseError(request: KubeRequest, reason: string): KubeError {
     return new KubeError(
       { code: 'unavailable', status: 200, retryAfterMs: null },
-      `${formatRequest(request)}: ${reason}`,
+      `${formatMethodAndPath(request)}: ${reason}`,
     )
   }
 }
@@ -284,7 +284,10 @@ class RequestDeadline {
 
   #timeOut(reason: string): void {
     this.#stop(
-      new KubeError({ code: 'timeout', status: 0, retryAfterMs: null }, `${formatRequest(this.#request)}: ${reason}`),
+      new KubeError(
+        { code: 'timeout', status: 0, retryAfterMs: null },
+        `${formatMethodAndPath(this.#request)}: ${reason}`,
+      ),
     )
   }
 
@@ -302,5 +305,5 @@ async function checkStatus(request: KubeRequest, response: IncomingMessage): Pro
 }
 
 function createAbortError(request: KubeRequest, reason: string): KubeError {
-  return new KubeError({ code: 'aborted', status: 0, retryAfterMs: null }, `${formatRequest(request)}: ${reason}`)
+  return new KubeError({ code: 'aborted', status: 0, retryAfterMs: null }, `${formatMethodAndPath(request)}: ${reason}`)
 }

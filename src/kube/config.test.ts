@@ -7,7 +7,7 @@ import { after, test } from 'node:test'
 import { OperationalError } from '../lib/errors.ts'
 import { createSelfSignedCertificate } from '../lib/x509.ts'
 import { loadInClusterConfig } from './config.ts'
-import { Credentials } from './credentials.ts'
+import { ReloadingCredentials } from './credentials.ts'
 import { parseKubeconfig, readKubeconfig } from './kubeconfig.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'metallb-kube-config-'))
@@ -164,7 +164,7 @@ const TOKEN_CASES: Readonly<{ name: string; user: object; files: Readonly<Record
 for (const { name, user, files } of TOKEN_CASES) {
   test(`the Kubernetes client's credentials strip the trailing newline from a token ${name}`, async () => {
     const root = writeTempFiles({ ...files, config: JSON.stringify(buildKubeconfig(user, CLUSTER_WITHOUT_CA)) })
-    const credentials = new Credentials(await readKubeconfig(join(root, 'config')), 0)
+    const credentials = new ReloadingCredentials(await readKubeconfig(join(root, 'config')), 0)
     assert.equal(credentials.authorization, 'Bearer x')
   })
 }
@@ -283,7 +283,7 @@ test('readKubeconfig reports a missing file', async () => {
 
 test('Credentials reloads the token and CA after one minute or on demand', () => {
   const root = writeTempFiles(POD_FILES)
-  const credentials = new Credentials(loadInClusterConfig({ root, env: ENV }), 0)
+  const credentials = new ReloadingCredentials(loadInClusterConfig({ root, env: ENV }), 0)
   const write = (name: string, text: string) => writeFileSync(join(root, SERVICE_ACCOUNT_DIR, name), text)
   write('token', 't2')
   write('ca.crt', 'CA2')
@@ -317,7 +317,7 @@ test('Credentials uses a rotated client certificate only once the matching key i
     writeFileSync(join(root, 'key'), key)
   }
   write(old)
-  const credentials = new Credentials(config, 0)
+  const credentials = new ReloadingCredentials(config, 0)
   const { secureContext } = credentials.getTlsOptions()
   write({ cert: fresh.cert, key: old.key })
   credentials.reload(1)

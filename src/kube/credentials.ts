@@ -68,7 +68,7 @@ function readToken(source: DataOrFile, what: string): string {
 }
 
 /** Holds the bearer token and TLS credentials of the API client, and reloads them when their files are rotated. */
-export class Credentials {
+export class ReloadingCredentials {
   readonly #config: KubeConfig
   readonly #token: CachedCredential | null
   readonly #tls: Readonly<Record<'ca' | 'cert' | 'key', CachedCredential | null>>

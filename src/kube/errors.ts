@@ -19,7 +19,7 @@ const CODE_BY_HTTP_STATUS: Readonly<Record<number, KubeErrorCode>> = {
 }
 
 /** Formats an API request as "METHOD path" for use in error messages. */
-export function formatRequest({ method, path }: KubeRequest): string {
+export function formatMethodAndPath({ method, path }: KubeRequest): string {
   return `${method} ${path}`
 }
 
@@ -41,7 +41,7 @@ export function parseErrorResponse(
   const seconds = getNestedField(apiStatus, 'details', 'retryAfterSeconds')
   const retryAfterMs = parseRetryAfter(headers['retry-after']) ?? (typeof seconds === 'number' ? seconds * 1000 : 0)
   const kind = { code, status, retryAfterMs: retryAfterMs > 0 ? retryAfterMs : null }
-  return new KubeError(kind, `${formatRequest(request)}: ${message} (status ${status})`)
+  return new KubeError(kind, `${formatMethodAndPath(request)}: ${message} (status ${status})`)
 }
 
 /** Converts the Status object of a watch event of type ERROR into a KubeError. */
@@ -78,7 +78,7 @@ export function wrapConnectionError(request: KubeRequest, server: string, thrown
   if (thrown instanceof KubeError) return thrown
   const reason = MESSAGE_BY_ERRNO[getErrorCode(thrown)] ?? getErrorMessage(thrown)
   const kind = { code: 'unavailable', status: 0, retryAfterMs: null } as const
-  return new KubeError(kind, `${formatRequest(request)}: no response from ${server}: ${reason}`, thrown)
+  return new KubeError(kind, `${formatMethodAndPath(request)}: no response from ${server}: ${reason}`, thrown)
 }
 
 /**

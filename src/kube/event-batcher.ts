@@ -10,7 +10,7 @@ const MAX_BATCH_SIZE = 128
  * order is preserved. An event that wakes the process by itself costs thirty times as much CPU as one in a batch,
  * because the CPU caches are cold.
  */
-export class EventBatcher {
+export class WatchEventBatcher {
   readonly #clock: Clock
   readonly #pending: (() => void)[] = []
   #timer: Timer | undefined

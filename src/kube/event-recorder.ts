@@ -6,12 +6,12 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { formatApiReason } from '../lib/api-reason.ts'
-import { setBounded } from '../lib/bounded-map.ts'
+import { convertCodeToApiReason } from '../lib/api-reason.ts'
+import { setEvictingOldest } from '../lib/bounded-map.ts'
 import type { Clock } from '../lib/clock.ts'
-import { type EventWrite, getRefKey } from '../lib/kube-object.ts'
-import { countTokens, type TokenBucket } from '../lib/rate-limit.ts'
-import { hasKubeErrorCode, type KubeRequest, MERGE_PATCH } from './api.ts'
+import { type EventWrite, getObjectRefKey } from '../lib/kube-object.ts'
+import { countBucketTokens, type TokenBucket } from '../lib/rate-limit.ts'
+import { hasKubeErrorCode, type KubeRequest, MERGE_PATCH_CONTENT_TYPE } from './api.ts'
 import { buildResourcePath, EVENTS } from './resource.ts'
 
 /** Maximum number of Events cached for deduplication. Repeating an evicted Event creates a new one. */
@@ -86,7 +86,7 @@ export class EventRecorder {
       await this.#options.send({
         method: 'PATCH',
         path: buildResourcePath(EVENTS, { namespace, name }),
-        contentType: MERGE_PATCH,
+        contentType: MERGE_PATCH_CONTENT_TYPE,
         body,
       })
     } catch (thrown) {
@@ -94,7 +94,7 @@ export class EventRecorder {
       this.#recorded.delete(key)
       return false
     }
-    setBounded(this.#recorded, { key, value: updated, maxSize: MAX_CACHED_EVENTS })
+    setEvictingOldest(this.#recorded, { key, value: updated, maxSize: MAX_CACHED_EVENTS })
     return true
   }
 
@@ -113,7 +113,7 @@ export class EventRecorder {
         ...(event.uid === undefined ? {} : { uid: event.uid }),
       },
       type: event.type,
-      reason: formatApiReason(event.reason).slice(0, MAX_REASON_LENGTH),
+      reason: convertCodeToApiReason(event.reason).slice(0, MAX_REASON_LENGTH),
       message: truncateMessage(event.message),
       count: 1,
       firstTimestamp: now,
@@ -123,18 +123,18 @@ export class EventRecorder {
       reportingInstance: host,
     }
     await this.#options.send({ method: 'POST', path: buildResourcePath(EVENTS, { namespace }), body })
-    setBounded(this.#recorded, { key, value: { name, namespace, count: 1 }, maxSize: MAX_CACHED_EVENTS })
+    setEvictingOldest(this.#recorded, { key, value: { name, namespace, count: 1 }, maxSize: MAX_CACHED_EVENTS })
   }
 
   /** Returns the number of Events that the rate limit currently allows for the event's object. */
   #getAvailableTokens({ object }: EventWrite): number {
-    const before = this.#buckets.get(getRefKey(object))
-    return countTokens(before, { burst: BURST, refillMs: REFILL_MS }, this.#options.clock.monotonicMs())
+    const before = this.#buckets.get(getObjectRefKey(object))
+    return countBucketTokens(before, { burst: BURST, refillMs: REFILL_MS }, this.#options.clock.monotonicMs())
   }
 
   #consumeToken({ object }: EventWrite, tokens: number): void {
     const value = { tokens: tokens - 1, atMs: this.#options.clock.monotonicMs() }
-    setBounded(this.#buckets, { key: getRefKey(object), value, maxSize: MAX_TOKEN_BUCKETS })
+    setEvictingOldest(this.#buckets, { key: getObjectRefKey(object), value, maxSize: MAX_TOKEN_BUCKETS })
   }
 
   #formatNow(): string {

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import * as fc from 'fast-check'
-import { FIELD_LIMITS } from '../lib/object-limits.ts'
+import { CACHED_FIELD_SIZE_LIMITS } from '../lib/object-limits.ts'
 import { getNestedField, getNestedList, isRecord } from '../lib/unstructured.ts'
 import { type ApiResource, ENDPOINT_SLICES, GLOBAL_SERVICES, NAMESPACES, SERVICES } from './resource.ts'
 import { ObjectTrimmer } from './transform.ts'
@@ -141,7 +141,7 @@ for (const { field, create } of [
         SERVICES,
         inflate(SERVICE, path, () => create(count)),
       )
-    const { items } = FIELD_LIMITS[field]
+    const { items } = CACHED_FIELD_SIZE_LIMITS[field]
     assert.deepEqual(getNestedField(trimWith(items), ...path), create(items))
     assert.ok(!trimWith(items).metadata.truncated?.includes(field))
     assert.ok(trimWith(items + 1).metadata.truncated?.includes(field))
@@ -170,7 +170,7 @@ test('ObjectTrimmer drops nodeName from endpoints once the node names exceed the
   assert.equal(kept.length, 1000)
   assert.equal(
     kept.filter((one) => getNestedField(one, 'nodeName')).length,
-    Math.floor(FIELD_LIMITS.endpoints.chars / 250),
+    Math.floor(CACHED_FIELD_SIZE_LIMITS.endpoints.chars / 250),
   )
   assert.deepEqual(trimmed.metadata.truncated, ['endpoints'])
 })

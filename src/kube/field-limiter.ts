@@ -3,7 +3,7 @@
  * Applies the size limits of `lib/object-limits.ts` to the fields of one Kubernetes object, and records which fields
  * exceed them.
  */
-import { FIELD_LIMITS, type LimitedField } from '../lib/object-limits.ts'
+import { CACHED_FIELD_SIZE_LIMITS, type SizeLimitedField } from '../lib/object-limits.ts'
 import { isRecord } from '../lib/unstructured.ts'
 import type { StringInterner } from './string-interner.ts'
 
@@ -17,9 +17,9 @@ const MAX_SCALAR_CHARS = 64
  * Enforces the per-field size limits on one Kubernetes object and records the truncated fields. Create a new instance
  * for each object.
  */
-export class FieldLimiter {
+export class FieldSizeLimiter {
   /** The fields of the Kubernetes object that have so far exceeded the cache's size limits. */
-  readonly truncated: LimitedField[] = []
+  readonly truncated: SizeLimitedField[] = []
   readonly interner: StringInterner
 
   constructor(interner: StringInterner) {
@@ -30,13 +30,13 @@ export class FieldLimiter {
    * Reports whether a field of a Kubernetes object is within the cache's size limit for that field. If not, the field
    * is recorded as truncated.
    */
-  fits(field: LimitedField, { items = 0, chars = 0 }): boolean {
-    const isWithin = items <= FIELD_LIMITS[field].items && chars <= FIELD_LIMITS[field].chars
+  fits(field: SizeLimitedField, { items = 0, chars = 0 }): boolean {
+    const isWithin = items <= CACHED_FIELD_SIZE_LIMITS[field].items && chars <= CACHED_FIELD_SIZE_LIMITS[field].chars
     if (!isWithin) this.markTruncated(field)
     return isWithin
   }
 
-  markTruncated(field: LimitedField): void {
+  markTruncated(field: SizeLimitedField): void {
     if (!this.truncated.includes(field)) this.truncated.push(field)
   }
 
@@ -47,17 +47,25 @@ export class FieldLimiter {
    */
   limitScalar(value: unknown, maxChars = MAX_SCALAR_CHARS): unknown {
     if (typeof value !== 'string') return Array.isArray(value) ? [] : isRecord(value) ? {} : value
-    return this.interner.intern(value.length <= maxChars ? value : copyString(`${value.slice(0, maxChars)}…`))
+    return this.interner.intern(
+      value.length <= maxChars ? value : copyStringToReleaseParent(`${value.slice(0, maxChars)}…`),
+    )
   }
 
   /**
    * Returns the first items of an array in a Kubernetes object, each reduced by `trim`, so that the array fits the
    * cache. `limit` names a field with a defined size limit, or is a plain count if truncation need not be recorded.
    */
-  limitList(value: unknown, limit: LimitedField | number, trim = (item: unknown) => this.limitScalar(item)): unknown {
+  limitList(
+    value: unknown,
+    limit: SizeLimitedField | number,
+    trim = (item: unknown) => this.limitScalar(item),
+  ): unknown {
     if (!Array.isArray(value)) return this.limitScalar(value)
     if (typeof limit === 'string') this.fits(limit, { items: value.length })
-    return value.slice(0, typeof limit === 'string' ? FIELD_LIMITS[limit].items : limit).map((item) => trim(item))
+    return value
+      .slice(0, typeof limit === 'string' ? CACHED_FIELD_SIZE_LIMITS[limit].items : limit)
+      .map((item) => trim(item))
   }
 
   /**
@@ -75,8 +83,8 @@ export class FieldLimiter {
    * Returns all entries of a map, such as an object's labels, if they fit the cache's size limit. Otherwise returns
    * none, because a subset of labels could match the wrong selector.
    */
-  keepAllOrNone<Entry extends MapEntry>(field: LimitedField, entries: readonly Entry[]): readonly Entry[] {
-    const chars = entries.reduce((sum, entry) => sum + measureEntry(entry), 0)
+  keepAllOrNone<Entry extends MapEntry>(field: SizeLimitedField, entries: readonly Entry[]): readonly Entry[] {
+    const chars = entries.reduce((sum, entry) => sum + measureMapEntryChars(entry), 0)
     return this.fits(field, { items: entries.length, chars }) ? entries : []
   }
 
@@ -86,11 +94,11 @@ export class FieldLimiter {
    * recorded as a truncation.
    */
   selectWithinLimit<Item>(
-    field: LimitedField,
+    field: SizeLimitedField,
     items: readonly Item[],
     { measure, isPreferred }: ItemRanking<Item>,
   ): readonly Item[] {
-    const limit = FIELD_LIMITS[field]
+    const limit = CACHED_FIELD_SIZE_LIMITS[field]
     if (items.length <= limit.items && items.reduce((sum, item) => sum + measure(item), 0) <= limit.chars) return items
     const ranked = items
       .map((item, index) => ({ index, rank: isPreferred(item) ? 0 : 1, chars: measure(item) }))
@@ -110,12 +118,12 @@ type MapEntry = readonly [key: string, value: unknown]
 type ItemRanking<Item> = Readonly<{ measure: (item: Item) => number; isPreferred: (item: Item) => boolean }>
 
 /** Returns the combined length of a map entry's key and value, in characters. */
-export function measureEntry([key, value]: MapEntry): number {
-  return key.length + (typeof value === 'string' ? value.length : measureJson(value))
+export function measureMapEntryChars([key, value]: MapEntry): number {
+  return key.length + (typeof value === 'string' ? value.length : measureJsonChars(value))
 }
 
 /** Returns the length of a value serialized as JSON, or 0 for undefined. */
-export function measureJson(value: unknown): number {
+export function measureJsonChars(value: unknown): number {
   return JSON.stringify(value)?.length ?? 0
 }
 
@@ -123,6 +131,6 @@ export function measureJson(value: unknown): number {
  * Returns an independent copy of a string. In V8, the result of `slice` or `trim` references the original string and
  * keeps all of it in memory.
  */
-export function copyString(text: string): string {
+export function copyStringToReleaseParent(text: string): string {
   return Buffer.from(text).toString()
 }

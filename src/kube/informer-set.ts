@@ -9,18 +9,18 @@ import { runInBackground } from '../lib/background-task.ts'
 import type { Clock } from '../lib/clock.ts'
 import {
   getObjectKey,
-  getRefKey,
+  getObjectRefKey,
   type KubeObject,
-  type ObjectEvent,
-  type ObjectListener,
   type ObjectSource,
+  type ObjectWatchEvent,
+  type ObjectWatchListener,
 } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import { describeLimit } from '../lib/object-limits.ts'
+import { describeExceededFieldLimit } from '../lib/object-limits.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
 import { TimeSlicer } from '../lib/time-slicer.ts'
 import type { KubeApi } from './api.ts'
-import { EventBatcher } from './event-batcher.ts'
+import { WatchEventBatcher } from './event-batcher.ts'
 import { Reflector, type WatchedResource } from './reflector.ts'
 import type { ResourceVersionTracker } from './resource-versions.ts'
 import { ObjectVersionStore } from './store.ts'
@@ -68,8 +68,8 @@ class InformerSet implements KubeInformerSet {
   readonly #healthyReflectors = new Set<number>()
   readonly #initialDelivery = Promise.withResolvers<void>()
   #connection: ApiConnectionState
-  #listener: ObjectListener | null = null
-  #initialEvents: ObjectEvent[] | null = []
+  #listener: ObjectWatchListener | null = null
+  #initialEvents: ObjectWatchEvent[] | null = []
   #isOutageLogged = false
   #stopped = false
   #truncationLoggedMs = Number.NEGATIVE_INFINITY
@@ -77,13 +77,13 @@ class InformerSet implements KubeInformerSet {
 
   constructor(options: InformerSetOptions) {
     const { api, resources, versions, log, clock, random } = options
-    const [slicer, batcher] = [new TimeSlicer(), new EventBatcher(clock)]
+    const [slicer, batcher] = [new TimeSlicer(), new WatchEventBatcher(clock)]
     const parts = resources.map((watched) => ({
       watched,
       store: new ObjectVersionStore(versions, new ObjectTrimmer(watched.resource), watched.maxObjects),
     }))
     const isKnown = (object: ObjectRef): boolean =>
-      parts.some(({ watched, store }) => watched.resource.kind === object.kind && store.has(getRefKey(object)))
+      parts.some(({ watched, store }) => watched.resource.kind === object.kind && store.has(getObjectRefKey(object)))
     this.#options = options
     this.#connection = { up: false, sinceMs: clock.wallMs() }
     this.#reflectors = parts.map(
@@ -114,7 +114,7 @@ class InformerSet implements KubeInformerSet {
     return this.#connection.up ? Promise.resolve() : new Promise((resolve) => this.#waiting.push(resolve))
   }
 
-  async start(listener: ObjectListener): Promise<void> {
+  async start(listener: ObjectWatchListener): Promise<void> {
     assert(!this.#listener, 'an informer set can be started only once')
     this.#listener = listener
     for (const reflector of this.#reflectors) runInBackground('watching the API server', reflector.run())
@@ -144,7 +144,7 @@ class InformerSet implements KubeInformerSet {
     return Promise.resolve()
   }
 
-  #handleEvents(events: readonly ObjectEvent[]): void {
+  #handleEvents(events: readonly ObjectWatchEvent[]): void {
     if (this.#stopped) return
     for (const { type, object } of events) if (type === 'applied') this.#logTruncation(object)
     if (this.#initialEvents) for (const event of events) this.#initialEvents.push(event)
@@ -156,7 +156,7 @@ class InformerSet implements KubeInformerSet {
     const { log, clock } = this.#options
     if (!truncated || clock.monotonicMs() - this.#truncationLoggedMs < TRUNCATION_LOG_INTERVAL_MS) return
     this.#truncationLoggedMs = clock.monotonicMs()
-    const message = `an object exceeds the size limits and was truncated: ${truncated.map(describeLimit).join('; ')}`
+    const message = `an object exceeds the size limits and was truncated: ${truncated.map(describeExceededFieldLimit).join('; ')}`
     log.warn(message, { code: 'objectTooLarge', object: getObjectKey(object) })
   }
 

@@ -31,7 +31,7 @@ const MAX_DEPTH = 200
 export type JsonStreamErrorDetails = Readonly<{ code: 'malformed' | 'tooLarge' | 'cut' }>
 
 /** Metadata of a list response. A field is '' if the server omits it. */
-export type ListEnvelope = Readonly<{ resourceVersion: string; continueToken: string }>
+export type ListResponseMetadata = Readonly<{ resourceVersion: string; continueToken: string }>
 
 const QUOTE = 0x22
 const BACKSLASH = 0x5c
@@ -119,7 +119,7 @@ export class JsonListScanner {
    * Finishes scanning a streamed Kubernetes list response and returns the list metadata. Throws OperationalError if the
    * input was not a complete list.
    */
-  end(): ListEnvelope {
+  end(): ListResponseMetadata {
     if (this.#depth > 0 || this.#inString)
       throw new OperationalError<JsonStreamErrorDetails>({ code: 'cut' }, 'the list is truncated')
     const envelope = parse(Buffer.from(this.#envelope, 'latin1').toString())

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
-  createLeaseState,
+  createLeaderElectionState,
   holdsLease,
   LEASE_DURATION_MS,
-  type LeaseEvent,
-  type LeaseState,
+  type LeaderElectionEvent,
+  type LeaderElectionState,
   RENEW_DEADLINE_MS,
   stepLeaderElection,
 } from './leader-election-fsm.ts'
@@ -18,19 +18,19 @@ const buildLease = (holder: string, resourceVersion: string) => ({
   acquireTime: '',
   resourceVersion,
 })
-const fresh = createLeaseState({ identity: 'me', pod: '' })
-const restarted = createLeaseState({ identity: 'pod-1_second', pod: 'pod-1_' })
-const waiting: LeaseState = { ...fresh, record: buildLease('you', '5'), attemptAtMs: 4000 }
-const acquiring: LeaseState = { ...waiting, writing: true, attemptAtMs: Number.POSITIVE_INFINITY }
-const leading: LeaseState = {
+const fresh = createLeaderElectionState({ identity: 'me', pod: '' })
+const restarted = createLeaderElectionState({ identity: 'pod-1_second', pod: 'pod-1_' })
+const waiting: LeaderElectionState = { ...fresh, record: buildLease('you', '5'), attemptAtMs: 4000 }
+const acquiring: LeaderElectionState = { ...waiting, writing: true, attemptAtMs: Number.POSITIVE_INFINITY }
+const leading: LeaderElectionState = {
   ...fresh,
   role: 'leader',
   record: buildLease('me', '7'),
   attemptAtMs: 1000,
   renewDeadlineMs: RENEW_DEADLINE_MS,
 }
-const renewing: LeaseState = { ...leading, writing: true, attemptAtMs: Number.POSITIVE_INFINITY }
-const buildWrittenEvent = (resourceVersion: string, sentMs: number, atMs: number): LeaseEvent => {
+const renewing: LeaderElectionState = { ...leading, writing: true, attemptAtMs: Number.POSITIVE_INFINITY }
+const buildWrittenEvent = (resourceVersion: string, sentMs: number, atMs: number): LeaderElectionEvent => {
   return { type: 'written', record: buildLease('me', resourceVersion), sentMs, atMs }
 }
 
@@ -39,8 +39,8 @@ const buildWrittenEvent = (resourceVersion: string, sentMs: number, atMs: number
  */
 type TransitionCase = Readonly<{
   name: string
-  before: LeaseState
-  event: LeaseEvent
+  before: LeaderElectionState
+  event: LeaderElectionEvent
   expected: string
   wakeMs: number | null
 }>

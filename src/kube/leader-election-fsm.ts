@@ -53,7 +53,7 @@ export type LeaseCandidate = Readonly<{
   pod: string
 }>
 
-export type LeaseState = Readonly<{
+export type LeaderElectionState = Readonly<{
   self: LeaseCandidate
   role: 'follower' | 'leader' | 'stopped'
   /** The last observed Lease: null if it does not exist, undefined if it is unknown or stale. */
@@ -73,7 +73,7 @@ export type LeaseState = Readonly<{
   stopping: boolean
 }>
 
-export type LeaseEvent =
+export type LeaderElectionEvent =
   /** The Lease was read or received from the watch. `record` is null if it does not exist. */
   | Readonly<{ type: 'observed'; record: LeaseRecord | null; atMs: number }>
   | Readonly<{ type: 'written'; record: LeaseRecord; sentMs: number; atMs: number }>
@@ -89,7 +89,7 @@ export type LeaseEvent =
   | Readonly<{ type: 'timer'; atMs: number }>
   | Readonly<{ type: 'stop'; atMs: number }>
 
-export type LeaseAction =
+export type LeaderElectionAction =
   | Readonly<{ type: 'read' }>
   /** Acquires or renews the Lease. */
   | Readonly<{ type: 'acquireOrRenew'; current: LeaseRecord | null }>
@@ -100,10 +100,10 @@ export type LeaseAction =
   | Readonly<{ type: 'wake'; atMs: number }>
   | Readonly<{ type: 'stopped' }>
 
-type Transition = readonly [LeaseState, readonly LeaseAction[]]
+type Transition = readonly [LeaderElectionState, readonly LeaderElectionAction[]]
 
 /** Returns the initial leader election state: a follower that has not read the Lease yet. */
-export function createLeaseState(self: LeaseCandidate): LeaseState {
+export function createLeaderElectionState(self: LeaseCandidate): LeaderElectionState {
   return {
     self,
     role: 'follower',
@@ -117,7 +117,7 @@ export function createLeaseState(self: LeaseCandidate): LeaseState {
 }
 
 /** Reports whether this replica is the leader and within its renew deadline at the given time. */
-export function holdsLease({ role, renewDeadlineMs }: LeaseState, atMs: number): boolean {
+export function holdsLease({ role, renewDeadlineMs }: LeaderElectionState, atMs: number): boolean {
   return role === 'leader' && atMs < renewDeadlineMs
 }
 
@@ -125,7 +125,7 @@ export function holdsLease({ role, renewDeadlineMs }: LeaseState, atMs: number):
  * Applies one event to the leader election state and returns the next state and the actions to execute. A leader that
  * is past its renew deadline steps down first.
  */
-export function stepLeaderElection(state: LeaseState, event: LeaseEvent): Transition {
+export function stepLeaderElection(state: LeaderElectionState, event: LeaderElectionEvent): Transition {
   if (state.role === 'stopped') return [state, []]
   const isExpired = state.role === 'leader' && event.atMs >= state.renewDeadlineMs
   const [after, actions] = isExpired ? chainEvent(stepDown(state), event) : handleEvent(state, event)
@@ -138,12 +138,12 @@ export function stepLeaderElection(state: LeaseState, event: LeaseEvent): Transi
  * Applies a further event to the state that a leader election transition produced, and concatenates the actions of both
  * transitions.
  */
-function chainEvent([state, before]: Transition, event: LeaseEvent): Transition {
+function chainEvent([state, before]: Transition, event: LeaderElectionEvent): Transition {
   const [after, actions] = handleEvent(state, event)
   return [after, [...before, ...actions]]
 }
 
-function handleEvent(state: LeaseState, event: LeaseEvent): Transition {
+function handleEvent(state: LeaderElectionState, event: LeaderElectionEvent): Transition {
   switch (event.type) {
     case 'observed':
       return handleObserved(state, event.record, event.atMs)
@@ -177,11 +177,11 @@ function handleEvent(state: LeaseState, event: LeaseEvent): Transition {
  * Returns the delay before a failed request for the leader election Lease is retried. The leader retries sooner because
  * it must meet its renew deadline.
  */
-function getRetryDelayMs({ role }: LeaseState, followerDelayMs: number): number {
+function getRetryDelayMs({ role }: LeaderElectionState, followerDelayMs: number): number {
   return role === 'leader' ? RENEW_RETRY_MS : followerDelayMs
 }
 
-function handleObserved(state: LeaseState, record: LeaseRecord | null, atMs: number): Transition {
+function handleObserved(state: LeaderElectionState, record: LeaseRecord | null, atMs: number): Transition {
   // The response to an in-flight write is more authoritative.
   if (state.writing || !isNewerRecord(state.record, record)) return [state, []]
   const observed = { ...state, record }
@@ -203,20 +203,20 @@ function isHeldByPreviousProcess({ pod }: LeaseCandidate, { holder }: LeaseRecor
   return pod !== '' && holder.startsWith(pod)
 }
 
-function isNewerRecord(observed: LeaseState['record'], record: LeaseRecord | null): boolean {
+function isNewerRecord(observed: LeaderElectionState['record'], record: LeaseRecord | null): boolean {
   if (observed === undefined || observed === null || record === null) return observed !== record
   return compareResourceVersions(record.resourceVersion, observed.resourceVersion) > 0
 }
 
-function handleWritten(state: LeaseState, { sentMs, atMs }: { sentMs: number; atMs: number }): Transition {
+function handleWritten(state: LeaderElectionState, { sentMs, atMs }: { sentMs: number; atMs: number }): Transition {
   const renewed = { ...state, attemptAtMs: sentMs + RENEW_INTERVAL_MS, renewDeadlineMs: sentMs + RENEW_DEADLINE_MS }
   // A response that arrives after the renew deadline does not prove that the Lease is still held.
   if (atMs >= renewed.renewDeadlineMs) return stopIfRequested({ ...renewed, attemptAtMs: atMs }, [])
-  const actions: LeaseAction[] = state.role === 'leader' || state.stopping ? [] : [{ type: 'lead' }]
+  const actions: LeaderElectionAction[] = state.role === 'leader' || state.stopping ? [] : [{ type: 'lead' }]
   return stopIfRequested(state.stopping ? renewed : { ...renewed, role: 'leader' }, actions)
 }
 
-function tryAcquireOrRenew(state: LeaseState, atMs: number): Transition {
+function tryAcquireOrRenew(state: LeaderElectionState, atMs: number): Transition {
   const { record, writing, stopping } = state
   if (writing || stopping || atMs < state.attemptAtMs) return [state, []]
   if (record === undefined) return [{ ...state, attemptAtMs: atMs + RETRY_PERIOD_MS }, [{ type: 'read' }]]
@@ -226,11 +226,11 @@ function tryAcquireOrRenew(state: LeaseState, atMs: number): Transition {
   ]
 }
 
-function stepDown(state: LeaseState): Transition {
+function stepDown(state: LeaderElectionState): Transition {
   return [{ ...state, role: 'follower', record: undefined }, [{ type: 'follow' }]]
 }
 
-function stopIfRequested(state: LeaseState, actions: readonly LeaseAction[]): Transition {
+function stopIfRequested(state: LeaderElectionState, actions: readonly LeaderElectionAction[]): Transition {
   return state.stopping ? stop(state) : [state, actions]
 }
 
@@ -238,14 +238,14 @@ function stopIfRequested(state: LeaseState, actions: readonly LeaseAction[]): Tr
  * Stops the election and releases the Lease if this replica holds it, so that the others need not wait for it to
  * expire.
  */
-function stop(state: LeaseState): Transition {
+function stop(state: LeaderElectionState): Transition {
   if (state.writing) return [state, []]
-  const actions: LeaseAction[] = []
+  const actions: LeaderElectionAction[] = []
   if (state.role === 'leader') actions.push({ type: 'follow' })
   if (state.record?.holder === state.self.identity) actions.push({ type: 'release', record: state.record })
   return [{ ...state, role: 'stopped' }, [...actions, { type: 'stopped' }]]
 }
 
-function getNextWakeMs({ role, attemptAtMs, renewDeadlineMs }: LeaseState): number {
+function getNextWakeMs({ role, attemptAtMs, renewDeadlineMs }: LeaderElectionState): number {
   return role === 'leader' ? Math.min(attemptAtMs, renewDeadlineMs) : attemptAtMs
 }

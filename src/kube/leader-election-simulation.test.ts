@@ -7,11 +7,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
-  createLeaseState,
+  createLeaderElectionState,
   holdsLease,
   LEASE_DURATION_MS,
-  type LeaseAction,
-  type LeaseEvent,
+  type LeaderElectionAction,
+  type LeaderElectionEvent,
   type LeaseRecord,
   stepLeaderElection,
 } from './leader-election-fsm.ts'
@@ -83,7 +83,7 @@ class SimulatedReplica {
     this.#simulation = simulation
     this.name = name
     this.#roll = roll
-    this.#state = createLeaseState({ identity: name, pod: '' })
+    this.#state = createLeaderElectionState({ identity: name, pod: '' })
     this.#read()
   }
 
@@ -114,7 +114,7 @@ class SimulatedReplica {
   /**
    * Feeds an event to the state machine. Events during a pause are processed afterwards, so a response may be stale.
    */
-  #apply(make: () => LeaseEvent): void {
+  #apply(make: () => LeaderElectionEvent): void {
     const simulation = this.#simulation
     if (this.#dead) return
     if (simulation.nowMs < this.#pausedUntilMs) return simulation.at(this.#pausedUntilMs, () => this.#apply(make))
@@ -123,7 +123,7 @@ class SimulatedReplica {
     for (const action of actions) this.#execute(action)
   }
 
-  #execute(action: LeaseAction): void {
+  #execute(action: LeaderElectionAction): void {
     const simulation = this.#simulation
     if (action.type === 'read') this.#read()
     if (action.type === 'acquireOrRenew') this.#acquireOrRenew(action.current)

@@ -15,14 +15,14 @@ import { asRecord, getNestedField, getNestedString } from '../lib/unstructured.t
 import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError, type KubeRequest } from './api.ts'
 import { JsonLineScanner, parseJsonItem } from './json-stream.ts'
 import {
-  createLeaseState,
+  createLeaderElectionState,
   holdsLease,
   LEASE_DURATION_MS,
-  type LeaseAction,
+  type LeaderElectionAction,
+  type LeaderElectionEvent,
+  type LeaderElectionState,
   type LeaseCandidate,
-  type LeaseEvent,
   type LeaseRecord,
-  type LeaseState,
   RETRY_PERIOD_MS,
   stepLeaderElection,
 } from './leader-election-fsm.ts'
@@ -65,7 +65,7 @@ export type LeaderCallbacks = Readonly<{
 /** Elects one leader among the replicas by acquiring and renewing a Kubernetes Lease. */
 export class LeaderElection {
   readonly #options: LeaderElectionOptions
-  #state: LeaseState
+  #state: LeaderElectionState
   #listener: LeaderCallbacks | null = null
   #timer: Timer | null = null
   #releasing = false
@@ -81,7 +81,7 @@ export class LeaderElection {
   /** Creates the leader elector. It sends no requests until `start` is called. */
   constructor(options: LeaderElectionOptions) {
     this.#options = options
-    this.#state = createLeaseState({ identity: '', pod: '' })
+    this.#state = createLeaderElectionState({ identity: '', pod: '' })
   }
 
   /**
@@ -91,7 +91,7 @@ export class LeaderElection {
   async start(self: LeaseCandidate, listener: LeaderCallbacks): Promise<void> {
     if (this.#state.role === 'stopped') return
     this.#listener = listener
-    this.#state = createLeaseState(self)
+    this.#state = createLeaderElectionState(self)
     runInBackground('watch of the Lease', this.#runWatchLoop())
     await this.#leaderKnown.promise
   }
@@ -133,7 +133,7 @@ export class LeaderElection {
     await this.#stopped.promise
   }
 
-  #apply(event: LeaseEvent): void {
+  #apply(event: LeaderElectionEvent): void {
     const [state, actions] = stepLeaderElection(this.#state, event)
     this.#state = state
     for (const action of actions) this.#execute(action)
@@ -150,7 +150,7 @@ export class LeaderElection {
       this.#listener?.onNewLeader?.(this.#reportedHolder)
   }
 
-  #execute(action: LeaseAction): void {
+  #execute(action: LeaderElectionAction): void {
     switch (action.type) {
       case 'read':
         return runInBackground('reading the Lease', this.#read())

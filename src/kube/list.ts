@@ -4,7 +4,7 @@ import type { KubeObject } from '../lib/kube-object.ts'
 import type { TimeSlicer } from '../lib/time-slicer.ts'
 import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError, type KubeRequest } from './api.ts'
-import { formatRequest } from './errors.ts'
+import { formatMethodAndPath } from './errors.ts'
 import { JsonListScanner, type JsonStreamErrorDetails, parseJsonItem } from './json-stream.ts'
 
 /** Maximum idle time while receiving a list. A server under memory pressure can be slow to send the first byte. */
@@ -80,18 +80,18 @@ async function listPage(options: ListOptions, token: string, into: KubeObject[])
     if (envelope.resourceVersion !== '') return envelope
     throw new OperationalError<JsonStreamErrorDetails>({ code: 'malformed' }, 'the list has no resourceVersion')
   } catch (thrown) {
-    throw addRequestContext(thrown, request)
+    throw prefixErrorWithRequest(thrown, request)
   }
 }
 
 /**
  * Prefixes the message of a JSON stream error with the request's method and path. Other errors are returned unchanged.
  */
-export function addRequestContext(thrown: unknown, request: KubeRequest): unknown {
+export function prefixErrorWithRequest(thrown: unknown, request: KubeRequest): unknown {
   if (!(thrown instanceof OperationalError) || thrown instanceof KubeError) return thrown
   return new OperationalError(
     thrown.kind,
-    `${formatRequest(request)}: cannot parse the response: ${thrown.message}`,
+    `${formatMethodAndPath(request)}: cannot parse the response: ${thrown.message}`,
     thrown,
   )
 }

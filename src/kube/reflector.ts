@@ -10,16 +10,16 @@
  */
 import { type Clock, sleep, type Timer } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
-import { compareResourceVersions, type KubeObject, type ObjectEvent } from '../lib/kube-object.ts'
+import { compareResourceVersions, type KubeObject, type ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import type { ObjectRef } from '../lib/problem.ts'
 import type { TimeSlicer } from '../lib/time-slicer.ts'
 import { getNestedString } from '../lib/unstructured.ts'
 import { type KubeApi, KubeError, type KubeErrorCode } from './api.ts'
-import type { EventBatcher } from './event-batcher.ts'
+import type { WatchEventBatcher } from './event-batcher.ts'
 import { listAllObjects } from './list.ts'
 import { type ApiResource, buildResourcePath } from './resource.ts'
-import { pauseMs } from './retry-backoff.ts'
+import { computeRetryDelayMs } from './retry-backoff.ts'
 import type { ObjectStore } from './store.ts'
 import { ResourceWatch, type WatchEvent } from './watch.ts'
 
@@ -40,7 +40,7 @@ export type WatchedResource = Readonly<{
   /** Returns the form of an object to cache, or null to ignore the object. */
   transform?(object: KubeObject): KubeObject | null
   /**
-   * Reports whether an event may be batched and delivered up to a second late (see EventBatcher). `isKnown` reports
+   * Reports whether an event may be batched and delivered up to a second late (see WatchEventBatcher). `isKnown` reports
    * whether the informers have delivered a given object.
    */
   canBatch?(event: WatchEvent, isKnown: (object: ObjectRef) => boolean): boolean
@@ -51,14 +51,14 @@ export type ReflectorOptions = Readonly<{
   watched: WatchedResource
   store: ObjectStore
   slicer: TimeSlicer
-  batcher: EventBatcher
+  batcher: WatchEventBatcher
   isKnown(object: ObjectRef): boolean
   log: Log
   clock: Clock
   random(): number
   /** Resolves when the reflector may deliver the objects of its initial list. The watch starts afterwards. */
   initialDelivery: Promise<void>
-  onEvents(events: readonly ObjectEvent[]): void
+  onEvents(events: readonly ObjectWatchEvent[]): void
   /** Called when the reflector's list or watch request to the API server succeeds. */
   onUp(): void
   /** Called when listing or watching has failed at least twice since the last success. */
@@ -214,7 +214,7 @@ export class Reflector {
 
   async #replaceAndEmit(objects: readonly KubeObject[]): Promise<void> {
     const { store, slicer, batcher } = this.#options
-    const events: ObjectEvent[] = []
+    const events: ObjectWatchEvent[] = []
     for (const event of store.replace(objects)) {
       if (event) events.push(event)
       if (slicer.isExhausted) await slicer.waitForNextSlice()
@@ -334,7 +334,11 @@ export class Reflector {
     else if (this.#failuresSinceUp > 1) onDown(error.message)
     this.#awaitsApi = isUnavailable
     this.#interrupt = new AbortController()
-    await sleep(clock, pauseMs(this.#failures, kind?.retryAfterMs ?? null, random()), this.#interrupt.signal)
+    await sleep(
+      clock,
+      computeRetryDelayMs(this.#failures, kind?.retryAfterMs ?? null, random()),
+      this.#interrupt.signal,
+    )
     this.#awaitsApi = false
   }
 
@@ -390,7 +394,7 @@ export class Reflector {
     this.#isDenialLogged = false
   }
 
-  #emit(events: readonly ObjectEvent[]): void {
+  #emit(events: readonly ObjectWatchEvent[]): void {
     if (events.length > 0 && !this.#stop.signal.aborted) this.#options.onEvents(events)
   }
 

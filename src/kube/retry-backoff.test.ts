@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { pauseMs } from './retry-backoff.ts'
+import { computeRetryDelayMs } from './retry-backoff.ts'
 
 const BACKOFF_CASES: Readonly<{
   name: string
@@ -58,5 +58,5 @@ const BACKOFF_CASES: Readonly<{
   },
 ]
 for (const { name, failures, retryAfterMs, random, expected } of BACKOFF_CASES) {
-  test(name, () => assert.equal(pauseMs(failures, retryAfterMs, random), expected))
+  test(name, () => assert.equal(computeRetryDelayMs(failures, retryAfterMs, random), expected))
 }

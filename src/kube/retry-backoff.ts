@@ -19,7 +19,7 @@ const MAX_RETRY_AFTER_MS = 120_000
  * using exponential backoff with jitter. The first failure is retried immediately, because lost connections are routine
  * (proxy timeouts, restarts). `random` is in [0, 1] and scales the delay to between 50 and 100 %.
  */
-export function pauseMs(failures: number, retryAfterMs: number | null, random: number): number {
+export function computeRetryDelayMs(failures: number, retryAfterMs: number | null, random: number): number {
   const baseMs =
     failures <= 1 ? 0 : computeBackoffMs(failures - 2, { initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS })
   const jitteredMs = applyJitter(baseMs, random)

@@ -18,21 +18,21 @@ import {
   buildObjectKey,
   CRD_OUTDATED_CONDITION,
   type EventWrite,
-  isRetentionRecord,
-  type ObjectSink,
+  isAddressRetentionRecord,
   RESERVATION_KIND,
+  type StatusAndEventSink,
   type StatusWrite,
-  type WriteOutcome,
+  type StatusWriteOutcome,
 } from '../lib/kube-object.ts'
 import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
 import {
-  APPLY_PATCH,
+  APPLY_PATCH_CONTENT_TYPE,
   hasKubeErrorCode,
   type KubeApi,
   KubeError,
   type KubeRequest,
-  MERGE_PATCH,
-  STRATEGIC_MERGE_PATCH,
+  MERGE_PATCH_CONTENT_TYPE,
+  STRATEGIC_MERGE_PATCH_CONTENT_TYPE,
 } from './api.ts'
 import { EventRecorder } from './event-recorder.ts'
 import {
@@ -92,7 +92,7 @@ export function createStatusWriter(options: StatusWriterOptions): KubeStatusWrit
 }
 
 /** Writes statuses and Events to the API server, subject to leadership and Retry-After. */
-export class KubeStatusWriter implements ObjectSink {
+export class KubeStatusWriter implements StatusAndEventSink {
   readonly #options: StatusWriterOptions
   readonly #events: EventRecorder
   /** Maps a kind to the monotonic time until which its writes are throttled by Retry-After. */
@@ -110,7 +110,7 @@ export class KubeStatusWriter implements ObjectSink {
     })
   }
 
-  async writeStatus(write: StatusWrite): Promise<WriteOutcome> {
+  async writeStatus(write: StatusWrite): Promise<StatusWriteOutcome> {
     const { kind, namespace, name } = write.object
     try {
       const response = await this.#request(write)
@@ -135,7 +135,7 @@ export class KubeStatusWriter implements ObjectSink {
   }
 
   #request(write: StatusWrite): Promise<unknown> {
-    if (isRetentionRecord(write.object)) return this.#writeRetentionRecord(write)
+    if (isAddressRetentionRecord(write.object)) return this.#writeRetentionRecord(write)
     return write.object.kind === 'ConfigurationState' ? this.#applyWithSchemaFallback(write) : this.#patchStatus(write)
   }
 
@@ -149,7 +149,7 @@ export class KubeStatusWriter implements ObjectSink {
       method: 'PATCH',
       path,
       query: { fieldManager: FIELD_MANAGERS.controller, force: 'true' },
-      contentType: APPLY_PATCH,
+      contentType: APPLY_PATCH_CONTENT_TYPE,
       body: { apiVersion: `${group}/${version}`, kind, metadata: { name, namespace }, status },
     })
   }
@@ -163,7 +163,7 @@ export class KubeStatusWriter implements ObjectSink {
     return this.#send(object.kind, {
       method: 'PATCH',
       path: buildStatusPath(write),
-      contentType: write.ownedConditions ? STRATEGIC_MERGE_PATCH : MERGE_PATCH,
+      contentType: write.ownedConditions ? STRATEGIC_MERGE_PATCH_CONTENT_TYPE : MERGE_PATCH_CONTENT_TYPE,
       body: { metadata, ...buildStatusPatch(write) },
     })
   }
@@ -202,7 +202,7 @@ export class KubeStatusWriter implements ObjectSink {
       method: 'PATCH',
       path: buildStatusPath(write),
       query: { fieldManager: FIELD_MANAGERS[this.#options.component], force: 'true' },
-      contentType: APPLY_PATCH,
+      contentType: APPLY_PATCH_CONTENT_TYPE,
       body: {
         apiVersion: 'metallb.io/v1beta1',
         kind: 'ConfigurationState',

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import type { KubeObject, ObjectEvent } from '../lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../lib/kube-object.ts'
 import { buildObjectKey } from '../lib/kube-object.ts'
 import { SERVICES } from './resource.ts'
 import { ResourceVersionTracker } from './resource-versions.ts'
@@ -15,7 +15,7 @@ const buildService = (name: string, version: number): KubeObject => ({
   metadata: { name, namespace: 'default', labels: {}, annotations: {}, resourceVersion: String(version) },
 })
 
-const formatEvent = (event: ObjectEvent | null): string[] =>
+const formatEvent = (event: ObjectWatchEvent | null): string[] =>
   event ? [`${event.type} ${event.object.metadata.name} ${event.object.metadata.resourceVersion ?? ''}`.trim()] : []
 
 class StoreFixture {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { compareResourceVersions, getObjectKey, type KubeObject, type ObjectEvent } from '../lib/kube-object.ts'
+import { compareResourceVersions, getObjectKey, type KubeObject, type ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { ResourceVersionTracker } from './resource-versions.ts'
 import type { ObjectTrimmer } from './transform.ts'
 
@@ -11,17 +11,17 @@ export interface ObjectStore {
    * Replaces a reflector's known objects with the result of a complete list, and yields the resulting events. Also
    * yields null between steps so that the caller can yield to the event loop.
    */
-  replace(objects: readonly KubeObject[]): Iterable<ObjectEvent | null>
+  replace(objects: readonly KubeObject[]): Iterable<ObjectWatchEvent | null>
   /**
    * Records an object that a watch reported as added or updated. Returns the event for the informer to emit, or null if
    * there is none.
    */
-  apply(object: KubeObject): ObjectEvent | null
+  apply(object: KubeObject): ObjectWatchEvent | null
   /**
    * Removes an object that was deleted or no longer matches the selector. Returns the event to emit, or null if there
    * is none.
    */
-  delete(object: KubeObject): ObjectEvent | null
+  delete(object: KubeObject): ObjectWatchEvent | null
   /**
    * Resets the recorded resourceVersions after an etcd restore, which makes the server's versions restart below them.
    */
@@ -64,7 +64,7 @@ export class ObjectVersionStore implements ObjectStore {
    * Replaces a reflector's known objects with the result of a complete list. Yields deletions first, then additions and
    * updates. Also yields null between steps so that the caller can yield to the event loop during a large list.
    */
-  *replace(objects: readonly KubeObject[]): Generator<ObjectEvent | null> {
+  *replace(objects: readonly KubeObject[]): Generator<ObjectWatchEvent | null> {
     const present = new Set<string>()
     for (const object of objects) {
       present.add(getObjectKey(object))
@@ -82,7 +82,7 @@ export class ObjectVersionStore implements ObjectStore {
    * Records an object that a watch reported as added or updated. Returns null if the same or a newer resourceVersion is
    * already known, or if the store is full.
    */
-  apply(object: KubeObject): ObjectEvent | null {
+  apply(object: KubeObject): ObjectWatchEvent | null {
     const key = getObjectKey(object)
     const version = object.metadata.resourceVersion ?? ''
     const delivered = this.#deliveredVersions.get(key)
@@ -101,7 +101,7 @@ export class ObjectVersionStore implements ObjectStore {
    * Removes a watched object that was deleted or no longer matches the selector, and returns its `deleted` event.
    * Returns null if the informer never delivered the object.
    */
-  delete(object: KubeObject): ObjectEvent | null {
+  delete(object: KubeObject): ObjectWatchEvent | null {
     const key = getObjectKey(object)
     if (!this.#deliveredVersions.has(key)) return null
     this.#forget(key)
@@ -112,7 +112,7 @@ export class ObjectVersionStore implements ObjectStore {
    * Records an object from a list. A list is at least as new as all earlier events, so an older resourceVersion means
    * that etcd was restored.
    */
-  #applyListed(object: KubeObject): ObjectEvent | null {
+  #applyListed(object: KubeObject): ObjectWatchEvent | null {
     const key = getObjectKey(object)
     if (compareResourceVersions(object.metadata.resourceVersion ?? '', this.#deliveredVersions.get(key) ?? '') < 0)
       this.#resetVersion(key)
@@ -128,7 +128,7 @@ export class ObjectVersionStore implements ObjectStore {
    * Removes a known object that is missing from a new list response, and returns its deletion event. Keys have the form
    * kind/namespace/name, and names contain no slash.
    */
-  #evict(key: string): ObjectEvent {
+  #evict(key: string): ObjectWatchEvent {
     const [, namespace = '', name = ''] = key.split('/')
     this.#forget(key)
     return { type: 'deleted', object: this.#trimmer.createTombstone(namespace, name) }

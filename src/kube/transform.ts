@@ -9,14 +9,14 @@
  * Nothing is validated here. A field of the wrong type is kept so that the parser can report it by name.
  */
 
-import { type KubeObject, type ObjectMeta, REPLACES_ANNOTATION } from '../lib/kube-object.ts'
+import { type KubeObject, type ObjectMeta, REPLACED_OBJECTS_ANNOTATION } from '../lib/kube-object.ts'
 import { asRecord, getNestedList, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
-import { FieldLimiter, measureEntry, measureJson } from './field-limiter.ts'
+import { FieldSizeLimiter, measureJsonChars, measureMapEntryChars } from './field-limiter.ts'
 import type { ApiResource } from './resource.ts'
 import { StringInterner } from './string-interner.ts'
 import { trimEndpointSlice, trimService } from './trim-service.ts'
 
-type SectionTrimmer = (object: UnstructuredObject, limiter: FieldLimiter) => UnstructuredObject
+type SectionTrimmer = (object: UnstructuredObject, limiter: FieldSizeLimiter) => UnstructuredObject
 
 /** Annotation in which kubectl stores a copy of the whole object, doubling its size. */
 const LAST_APPLIED_ANNOTATION = 'kubectl.kubernetes.io/last-applied-configuration'
@@ -92,7 +92,7 @@ export class ObjectTrimmer {
    * server.
    */
   trim(object: unknown): KubeObject | null {
-    const limiter = new FieldLimiter(this.#interner)
+    const limiter = new FieldSizeLimiter(this.#interner)
     const metadata = this.#trimMetadata(asRecord(asRecord(object)['metadata']), limiter)
     if (!isRecord(object) || !metadata) return null
     const { kind } = this.#resource
@@ -112,7 +112,7 @@ export class ObjectTrimmer {
     }
   }
 
-  #trimMetadata(metadata: UnstructuredObject, limiter: FieldLimiter): ObjectMeta | null {
+  #trimMetadata(metadata: UnstructuredObject, limiter: FieldSizeLimiter): ObjectMeta | null {
     const { name, namespace, resourceVersion, creationTimestamp, deletionTimestamp, uid } = metadata
     if (typeof name !== 'string' || name === '') return null
     const { kind } = this.#resource
@@ -128,16 +128,16 @@ export class ObjectTrimmer {
     return { ...common, uid, creationTimestamp }
   }
 
-  #trimAnnotations(annotations: unknown, limiter: FieldLimiter): ObjectMeta['annotations'] {
+  #trimAnnotations(annotations: unknown, limiter: FieldSizeLimiter): ObjectMeta['annotations'] {
     const { kind } = this.#resource
     if (!KINDS_WITH_ANNOTATIONS.has(kind) && kind !== 'BGPPeer' && kind !== 'Node') return EMPTY_MAP
     const entries = listStringEntries(annotations)
     if (kind === 'Node') return this.#internEntries(entries.filter(([key]) => key.startsWith(METALLB_PREFIX)))
     const relevant = entries.filter(([key]) =>
-      kind === 'BGPPeer' ? key === REPLACES_ANNOTATION : key !== LAST_APPLIED_ANNOTATION,
+      kind === 'BGPPeer' ? key === REPLACED_OBJECTS_ANNOTATION : key !== LAST_APPLIED_ANNOTATION,
     )
     const chosen = limiter.selectWithinLimit('metadata.annotations', relevant, {
-      measure: measureEntry,
+      measure: measureMapEntryChars,
       isPreferred: isMetallbAnnotation,
     })
     if (chosen !== relevant && chosen.filter(isMetallbAnnotation).length < relevant.filter(isMetallbAnnotation).length)
@@ -145,7 +145,7 @@ export class ObjectTrimmer {
     return this.#internEntries(chosen)
   }
 
-  #trimLabels(labels: unknown, limiter: FieldLimiter): ObjectMeta['labels'] {
+  #trimLabels(labels: unknown, limiter: FieldSizeLimiter): ObjectMeta['labels'] {
     const { kind } = this.#resource
     const entries = listStringEntries(kind === 'EndpointSlice' ? pick(labels, [SERVICE_NAME_LABEL]) : labels)
     return this.#internEntries(
@@ -175,11 +175,11 @@ function isMetallbAnnotation([key]: StringEntry): boolean {
  * Reduces a GlobalService to the fields that are cached. A spec or status that exceeds its size limit is dropped
  * entirely; the parser then rejects the spec, or the status is rewritten.
  */
-function trimGlobalService({ spec, status }: UnstructuredObject, limiter: FieldLimiter): UnstructuredObject {
+function trimGlobalService({ spec, status }: UnstructuredObject, limiter: FieldSizeLimiter): UnstructuredObject {
   const items = Math.max(getNestedList(spec, 'clusters').length, getNestedList(spec, 'hostnames').length)
   return {
-    ...(limiter.fits('spec', { items, chars: measureJson(spec) }) && includeIfDefined('spec', spec)),
-    ...(limiter.fits('status', { chars: measureJson(status) }) && includeIfDefined('status', status)),
+    ...(limiter.fits('spec', { items, chars: measureJsonChars(spec) }) && includeIfDefined('spec', spec)),
+    ...(limiter.fits('status', { chars: measureJsonChars(status) }) && includeIfDefined('status', status)),
   }
 }
 

@@ -4,9 +4,9 @@
  */
 import { MAX_EXTERNAL_IPS } from '../lib/kube-object.ts'
 import { getNestedField, getNestedString, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
-import { copyString, type FieldLimiter, measureJson } from './field-limiter.ts'
+import { copyStringToReleaseParent, type FieldSizeLimiter, measureJsonChars } from './field-limiter.ts'
 
-type FieldTrimmers = Readonly<Record<string, (value: unknown, limiter: FieldLimiter) => unknown>>
+type FieldTrimmers = Readonly<Record<string, (value: unknown, limiter: FieldSizeLimiter) => unknown>>
 
 /** Maximum length of a DNS subdomain (RFC 1123), such as a Node name. */
 const MAX_NAME_CHARS = 253
@@ -18,8 +18,8 @@ const MAX_CLASS_CHARS = 317
  */
 const MAX_FAMILIES = 3
 
-const trimScalar = (value: unknown, limiter: FieldLimiter) => limiter.limitScalar(value)
-const trimPerFamilyList = (value: unknown, limiter: FieldLimiter) => limiter.limitList(value, MAX_FAMILIES)
+const trimScalar = (value: unknown, limiter: FieldSizeLimiter) => limiter.limitScalar(value)
+const trimPerFamilyList = (value: unknown, limiter: FieldSizeLimiter) => limiter.limitList(value, MAX_FAMILIES)
 
 /** The cached fields of a Service spec. All other fields are dropped, including those of future Kubernetes releases. */
 const SERVICE_SPEC_TRIMMERS: FieldTrimmers = {
@@ -46,14 +46,14 @@ const SERVICE_SPEC_TRIMMERS: FieldTrimmers = {
 const SERVICE_STATUS_TRIMMERS: FieldTrimmers = { loadBalancer: trimLoadBalancer, conditions: trimConditions }
 
 /** Returns the `spec` and `status` of a Service, reduced to the cached fields and bounded in size. */
-export function trimService({ spec, status }: UnstructuredObject, limiter: FieldLimiter): UnstructuredObject {
+export function trimService({ spec, status }: UnstructuredObject, limiter: FieldSizeLimiter): UnstructuredObject {
   return {
     spec: trimFields(spec, SERVICE_SPEC_TRIMMERS, limiter),
     ...(status !== undefined && { status: trimFields(status, SERVICE_STATUS_TRIMMERS, limiter) }),
   }
 }
 
-function trimFields(section: unknown, trimmers: FieldTrimmers, limiter: FieldLimiter): unknown {
+function trimFields(section: unknown, trimmers: FieldTrimmers, limiter: FieldSizeLimiter): unknown {
   if (!isRecord(section)) return limiter.limitScalar(section)
   const known = Object.keys(section).filter((key) => Object.hasOwn(trimmers, key))
   return Object.fromEntries(known.map((key) => [key, trimmers[key]?.(section[key], limiter)]))
@@ -64,16 +64,16 @@ function trimFields(section: unknown, trimmers: FieldTrimmers, limiter: FieldLim
  * it.
  */
 function stripPadding(range: unknown): unknown {
-  return typeof range === 'string' && range.trim() !== range ? copyString(range.trim()) : range
+  return typeof range === 'string' && range.trim() !== range ? copyStringToReleaseParent(range.trim()) : range
 }
 
-function trimSelector(selector: unknown, limiter: FieldLimiter): unknown {
+function trimSelector(selector: unknown, limiter: FieldSizeLimiter): unknown {
   if (!isRecord(selector)) return limiter.limitScalar(selector)
   return internValues(limiter.keepAllOrNone('spec.selector', Object.entries(selector)), limiter)
 }
 
-function trimLoadBalancer(loadBalancer: unknown, limiter: FieldLimiter): unknown {
-  if (limiter.fits('status.loadBalancer', { chars: measureJson(loadBalancer) })) return loadBalancer
+function trimLoadBalancer(loadBalancer: unknown, limiter: FieldSizeLimiter): unknown {
+  if (limiter.fits('status.loadBalancer', { chars: measureJsonChars(loadBalancer) })) return loadBalancer
   const ingress = getNestedField(loadBalancer, 'ingress')
   return {
     ingress: limiter.limitList(ingress, 'status.loadBalancer.ingress', (entry) => limiter.limitRecord(entry, ['ip'])),
@@ -88,10 +88,10 @@ function isMetallbCondition(condition: unknown): boolean {
  * Limits the size of a Service's status conditions before they are cached. The conditions of other controllers are
  * kept, because they are written back together with MetalLB's.
  */
-function trimConditions(conditions: unknown, limiter: FieldLimiter): unknown {
+function trimConditions(conditions: unknown, limiter: FieldSizeLimiter): unknown {
   if (!Array.isArray(conditions)) return limiter.limitScalar(conditions)
   const chosen = limiter.selectWithinLimit<unknown>('status.conditions', conditions, {
-    measure: measureJson,
+    measure: measureJsonChars,
     isPreferred: isMetallbCondition,
   })
   if (chosen.length < conditions.length) limiter.markTruncated('status.conditions')
@@ -100,7 +100,7 @@ function trimConditions(conditions: unknown, limiter: FieldLimiter): unknown {
 
 function internValues(
   entries: readonly (readonly [string, unknown])[],
-  { interner }: FieldLimiter,
+  { interner }: FieldSizeLimiter,
 ): UnstructuredObject {
   return Object.fromEntries(entries.map(([key, value]) => [key, interner.intern(value)]))
 }
@@ -112,7 +112,7 @@ const PLACEHOLDER_ADDRESSES: readonly string[] = Object.freeze([''])
  * because only their presence matters and the result then stays equal when Pods are replaced. An endpoint whose node
  * name exceeds the limit is kept without a node, so externalTrafficPolicy Local sends no traffic to it.
  */
-export function trimEndpointSlice({ endpoints }: UnstructuredObject, limiter: FieldLimiter): UnstructuredObject {
+export function trimEndpointSlice({ endpoints }: UnstructuredObject, limiter: FieldSizeLimiter): UnstructuredObject {
   const nodes = new Set<unknown>()
   let chars = 0
   const tryAddNode = (name: unknown): boolean => {
@@ -142,7 +142,7 @@ const INTERNED_CONDITIONS = new Map<string, unknown>()
  * Returns a shared object for the conditions of an EndpointSlice endpoint, to save memory. There are at most 27 valid
  * combinations, and each is stored once.
  */
-function internConditions(conditions: unknown, limiter: FieldLimiter): unknown {
+function internConditions(conditions: unknown, limiter: FieldSizeLimiter): unknown {
   if (!isRecord(conditions)) return limiter.limitScalar(conditions)
   const values = ENDPOINT_CONDITIONS.map((name) => conditions[name])
   if (!values.every((value) => value === undefined || typeof value === 'boolean'))

@@ -6,7 +6,7 @@ import { SimClock } from '../../test/framework/fake/clock.ts'
 import { TimeSlicer } from '../lib/time-slicer.ts'
 import { getNestedString } from '../lib/unstructured.ts'
 import type { KubeApi, KubeRequest } from './api.ts'
-import { EventBatcher } from './event-batcher.ts'
+import { WatchEventBatcher } from './event-batcher.ts'
 import { SERVICES } from './resource.ts'
 import { ResourceVersionTracker } from './resource-versions.ts'
 import { ObjectVersionStore } from './store.ts'
@@ -40,7 +40,7 @@ async function runWatch(chunks: string | readonly (string | number)[], options =
       ...options,
       api,
       slicer: new TimeSlicer(),
-      batcher: new EventBatcher(clock),
+      batcher: new WatchEventBatcher(clock),
       canBatch: ({ object }) => getNestedString(object, 'metadata', 'name') === 'later',
       signal: new AbortController().signal,
       path: '/api/v1/services',

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { KubeObject, ObjectEvent } from '../lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { TimeSlicer } from '../lib/time-slicer.ts'
 import { getNestedField, getNestedString } from '../lib/unstructured.ts'
 import type { KubeApi, KubeRequest } from './api.ts'
 import { parseWatchErrorEvent } from './errors.ts'
-import type { EventBatcher } from './event-batcher.ts'
+import type { WatchEventBatcher } from './event-batcher.ts'
 import { JsonLineScanner, parseJsonItem } from './json-stream.ts'
-import { addRequestContext } from './list.ts'
+import { prefixErrorWithRequest } from './list.ts'
 import type { ObjectStore } from './store.ts'
 
 /** Range of a watch's timeoutSeconds. The value is randomized so that watches do not all restart at the same time. */
@@ -32,7 +32,7 @@ export type WatchEvent = Readonly<{ type: string; object: unknown }>
 export type WatchOptions = Readonly<{
   api: KubeApi
   slicer: TimeSlicer
-  batcher: EventBatcher
+  batcher: WatchEventBatcher
   signal: AbortSignal
   path: string
   query: Readonly<Record<string, string>>
@@ -52,7 +52,7 @@ export type WatchOptions = Readonly<{
   /** Reports whether a Kubernetes watch event may be delayed, so that it is delivered in a batch with later events. */
   canBatch(event: WatchEvent): boolean
   onOpen(): void
-  onEvents(events: readonly ObjectEvent[]): void
+  onEvents(events: readonly ObjectWatchEvent[]): void
 }>
 
 /**
@@ -108,7 +108,7 @@ export class ResourceWatch {
         else for (const event of lines.map(parseLine)) if (!this.#tryBatch(event)) await this.#deliverAll([event])
       }
     } catch (thrown) {
-      throw addRequestContext(thrown, this.#request)
+      throw prefixErrorWithRequest(thrown, this.#request)
     } finally {
       batcher.flush()
     }
@@ -129,7 +129,7 @@ export class ResourceWatch {
   async #deliverAll(lines: Iterable<WatchEvent>): Promise<void> {
     const { slicer, batcher, onEvents } = this.#options
     batcher.flush()
-    let batch: ObjectEvent[] = []
+    let batch: ObjectWatchEvent[] = []
     let position = this.#position
     const flush = (): void => {
       this.#position = position
@@ -152,7 +152,7 @@ export class ResourceWatch {
     }
   }
 
-  #processEvent({ type, object }: WatchEvent): { event: ObjectEvent | null; version: string } {
+  #processEvent({ type, object }: WatchEvent): { event: ObjectWatchEvent | null; version: string } {
     if (type === 'ERROR') throw parseWatchErrorEvent(this.#request, object)
     const version = getNestedField(object, 'metadata', 'resourceVersion')
     if (type === 'BOOKMARK') this.#sawBookmark = true
@@ -160,7 +160,7 @@ export class ResourceWatch {
     return { event, version: typeof version === 'string' ? version : '' }
   }
 
-  #applyToStore(object: unknown, isDeleted: boolean): ObjectEvent | null {
+  #applyToStore(object: unknown, isDeleted: boolean): ObjectWatchEvent | null {
     const { store, transform } = this.#options
     const matching = isDeleted ? null : transform(object)
     if (matching) return store.apply(matching)

@@ -9,7 +9,7 @@ import { connect } from 'node:tls'
 import { startHttpFlood } from '../../test/framework/fake/http-flood.ts'
 import { OperationalError } from '../lib/errors.ts'
 import { createSelfSignedCertificate } from '../lib/x509.ts'
-import { MAX_BODY_BYTES, type WebhookRoute, WebhookServer } from './webhook-server.ts'
+import { MAX_WEBHOOK_BODY_BYTES, type WebhookRoute, WebhookServer } from './webhook-server.ts'
 
 const HOST = 'localhost'
 const period = { notBeforeMs: Date.now() - 60_000, notAfterMs: Date.now() + 3_600_000 }
@@ -65,7 +65,7 @@ test('WebhookServer responds to an AdmissionReview', async () => {
   assert.deepEqual([status, JSON.parse(text)], [200, expected])
 })
 
-const oversizedChunks = Array.from({ length: 8 }, () => Buffer.alloc(MAX_BODY_BYTES / 4, 'a'))
+const oversizedChunks = Array.from({ length: 8 }, () => Buffer.alloc(MAX_WEBHOOK_BODY_BYTES / 4, 'a'))
 /** Each case is [name, request options, body chunks, expected status, expected message]. */
 const ERROR_CASES: readonly Readonly<{
   name: string
@@ -102,14 +102,14 @@ const ERROR_CASES: readonly Readonly<{
     options: {},
     chunks: oversizedChunks,
     status: 413,
-    text: `the request body exceeds ${MAX_BODY_BYTES} bytes\n`,
+    text: `the request body exceeds ${MAX_WEBHOOK_BODY_BYTES} bytes\n`,
   },
   {
     name: 'an oversized Content-Length',
-    options: { headers: { 'Content-Length': MAX_BODY_BYTES + 1 } },
+    options: { headers: { 'Content-Length': MAX_WEBHOOK_BODY_BYTES + 1 } },
     chunks: ['x'],
     status: 413,
-    text: `the request body exceeds ${MAX_BODY_BYTES} bytes\n`,
+    text: `the request body exceeds ${MAX_WEBHOOK_BODY_BYTES} bytes\n`,
   },
   {
     name: 'a handler that cannot reach the API server',
@@ -129,7 +129,7 @@ for (const { name, options, chunks, status, text } of ERROR_CASES) {
 
 test('WebhookServer accepts a body of exactly the maximum size', async () => {
   const body = buildReview('DELETE')
-  const { status } = await sendRequest({}, body + ' '.repeat(MAX_BODY_BYTES - body.length))
+  const { status } = await sendRequest({}, body + ' '.repeat(MAX_WEBHOOK_BODY_BYTES - body.length))
   assert.equal(status, 200)
 })
 
@@ -193,8 +193,8 @@ const openTcp = () => createConnection({ ...ATTACKER, port })
 const openTls = () => connect({ ...ATTACKER, port, ca, servername: HOST })
 const openPartialUpload = () => {
   const socket = openTls()
-  socket.write(`POST /admit HTTP/1.1\r\nHost: x\r\nContent-Length: ${MAX_BODY_BYTES}\r\n\r\n`)
-  socket.write(Buffer.alloc(MAX_BODY_BYTES - 1, 'a'))
+  socket.write(`POST /admit HTTP/1.1\r\nHost: x\r\nContent-Length: ${MAX_WEBHOOK_BODY_BYTES}\r\n\r\n`)
+  socket.write(Buffer.alloc(MAX_WEBHOOK_BODY_BYTES - 1, 'a'))
   return socket
 }
 /** Each case is [description, number of connections, function that opens one, event that signals it is ready]. */

@@ -11,7 +11,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, type Server } from 'node:https'
 import { runInBackground } from '../lib/background-task.ts'
 import { getErrorMessage, OperationalError } from '../lib/errors.ts'
-import { FairScheduler, type ScheduleWork } from '../lib/fair-scheduler.ts'
+import { FairScheduler, type ScheduleTaskFn } from '../lib/fair-scheduler.ts'
 import { HttpConnectionLimiter } from '../lib/http-connection-limiter.ts'
 import {
   type AdmissionDecision,
@@ -26,12 +26,12 @@ import {
 } from './admission-review.ts'
 
 /** Maximum size of a webhook request body in bytes. It equals the API server's request size limit. */
-export const MAX_BODY_BYTES = 3 * 2 ** 20
+export const MAX_WEBHOOK_BODY_BYTES = 3 * 2 ** 20
 /**
  * Memory budget for all webhook connections: 256 idle connections or 8 maximum-size bodies. The controller has 128 MiB
  * in total.
  */
-const MEMORY_BUDGET_BYTES = 8 * MAX_BODY_BYTES
+const MEMORY_BUDGET_BYTES = 8 * MAX_WEBHOOK_BODY_BYTES
 /** Estimated memory use of one TLS connection. */
 const CONNECTION_BYTES = 96 * 2 ** 10
 /** Timeout for receiving a complete request. The API server's default webhook timeout is also 10 s. */
@@ -52,7 +52,7 @@ const SHUTDOWN_GRACE_MS = 2_000
 export type WebhookRoute =
   | Readonly<{
       review: 'admission'
-      decide(request: AdmissionRequest, compute: ScheduleWork): Promise<AdmissionDecision>
+      decide(request: AdmissionRequest, compute: ScheduleTaskFn): Promise<AdmissionDecision>
     }>
   | Readonly<{ review: 'conversion'; decide(request: ConversionRequest): ConversionResult }>
 
@@ -143,7 +143,7 @@ export class WebhookServer {
       const body = await this.#readBody(request)
       if (body === 'gone') return
       if (body === 'tooLong') {
-        return this.#fail(response, 413, `the request body exceeds ${MAX_BODY_BYTES} bytes`)
+        return this.#fail(response, 413, `the request body exceeds ${MAX_WEBHOOK_BODY_BYTES} bytes`)
       }
       const result = await handleReview(route, body, this.#scheduler.forConnection(request.socket))
       if (!result.ok) return this.#fail(response, 400, result.message)
@@ -157,14 +157,14 @@ export class WebhookServer {
   }
 
   async #readBody(request: IncomingMessage): Promise<Buffer | 'tooLong' | 'gone'> {
-    if (Number(request.headers['content-length'] ?? 0) > MAX_BODY_BYTES) return 'tooLong'
+    if (Number(request.headers['content-length'] ?? 0) > MAX_WEBHOOK_BODY_BYTES) return 'tooLong'
     const chunks: Buffer[] = []
     let bytes = 0
     try {
       // Leaving the loop must not destroy the connection, because the response still has to be sent.
       for await (const chunk of request.iterator({ destroyOnReturn: false })) {
         bytes += chunk.length
-        if (bytes > MAX_BODY_BYTES) return 'tooLong'
+        if (bytes > MAX_WEBHOOK_BODY_BYTES) return 'tooLong'
         this.#limiter.setRequestCost(request, bytes)
         chunks.push(chunk)
       }
@@ -189,7 +189,7 @@ export class WebhookServer {
 async function handleReview(
   route: WebhookRoute,
   body: Buffer,
-  compute: ScheduleWork,
+  compute: ScheduleTaskFn,
 ): Promise<ReviewParseResult<string>> {
   if (route.review === 'conversion') {
     return await compute(() => {

@@ -7,7 +7,7 @@ import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 import { formatIp } from '../net/ip.ts'
 import type { Link } from '../net/links.ts'
-import { getNeighborProtocol, type NeighborProtocol, type ProbeSocket } from '../net/neighbor-fast-path.ts'
+import { type ArpNdpProbeSocket, getNeighborProtocol, type NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import { BROADCAST_MAC, decodeArpFrame as decodeArp, encodeArpFrame as encodeArp } from './arp.ts'
 import { decodeNdpFrame as decodeNdp, encodeNdpFrame as encodeNdp, getSolicitedNodeGroup } from './ndp.ts'
 import { ipv4ToNumber, NEIGHBOR_PROTOCOL_OPS } from './neighbor-protocols.ts'
@@ -31,7 +31,7 @@ export type AddressProbeOptions = Readonly<{
    * Opens the packet socket for ARP or NDP probes on an interface. If it throws an OperationalError, the interface is
    * skipped.
    */
-  openSocket(protocol: NeighborProtocol, link: Link): ProbeSocket
+  openSocket(protocol: NeighborProtocol, link: Link): ArpNdpProbeSocket
   log: Log
 }>
 
@@ -50,7 +50,7 @@ export class AddressProbe {
    * Sockets for ARP and NDP probes by interface, each opened for the first probe on that interface. Null records that
    * opening failed.
    */
-  readonly #sockets = { arp: new Map<Link, ProbeSocket | null>(), ndp: new Map<Link, ProbeSocket | null>() }
+  readonly #sockets = { arp: new Map<Link, ArpNdpProbeSocket | null>(), ndp: new Map<Link, ArpNdpProbeSocket | null>() }
 
   constructor(options: AddressProbeOptions) {
     this.#options = options
@@ -99,13 +99,13 @@ export class AddressProbe {
     }
   }
 
-  #openOnce(protocol: NeighborProtocol, link: Link): ProbeSocket | null {
+  #openOnce(protocol: NeighborProtocol, link: Link): ArpNdpProbeSocket | null {
     const sockets = this.#sockets[protocol]
     if (!sockets.has(link)) sockets.set(link, this.#open(protocol, link))
     return sockets.get(link) ?? null
   }
 
-  #open(protocol: NeighborProtocol, link: Link): ProbeSocket | null {
+  #open(protocol: NeighborProtocol, link: Link): ArpNdpProbeSocket | null {
     try {
       return this.#options.openSocket(protocol, link)
     } catch (thrown) {

@@ -4,14 +4,14 @@
  * immediately. This is MetalLB's schedule, which lets switches and neighbours recover from a lost frame. Announcing an
  * address again restarts its rounds.
  */
-export const ANNOUNCE_ROUNDS = 5
-export const ANNOUNCE_INTERVAL_MS = 1100
+export const GRATUITOUS_ANNOUNCE_ROUNDS = 5
+export const GRATUITOUS_ANNOUNCE_INTERVAL_MS = 1100
 
-export class AnnounceSchedule {
+export class GratuitousAnnounceSchedule {
   readonly #pending = new Map<string, { dueMs: number; rounds: number }>()
 
   announce(ip: string, nowMs: number): void {
-    this.#pending.set(ip, { dueMs: nowMs, rounds: ANNOUNCE_ROUNDS })
+    this.#pending.set(ip, { dueMs: nowMs, rounds: GRATUITOUS_ANNOUNCE_ROUNDS })
   }
 
   /**
@@ -38,7 +38,7 @@ export class AnnounceSchedule {
       due.push(ip)
       state.rounds -= 1
       // Keep a minimum gap, so that rounds missed by a busy process are not sent back to back.
-      state.dueMs = Math.max(state.dueMs + ANNOUNCE_INTERVAL_MS, nowMs + ANNOUNCE_INTERVAL_MS / 2)
+      state.dueMs = Math.max(state.dueMs + GRATUITOUS_ANNOUNCE_INTERVAL_MS, nowMs + GRATUITOUS_ANNOUNCE_INTERVAL_MS / 2)
       if (state.rounds === 0) this.#pending.delete(ip)
     }
     return due

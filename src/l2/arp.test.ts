@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { formatMac, fromHex, toHex } from '../net/bytes.ts'
+import { decodeHex, encodeHex, formatMac } from '../net/bytes.ts'
 import {
   type ArpFrame,
   BROADCAST_MAC,
@@ -62,8 +62,8 @@ const VECTORS: Readonly<{ name: string; hex: string; expected: ArpFrame }>[] = [
 ]
 for (const { name, hex, expected } of VECTORS) {
   test(`ARP codec decodes and encodes a ${name}`, () => {
-    assert.deepEqual(decodeArpFrame(fromHex(hex)), expected)
-    assert.equal(toHex(encodeArpFrame(expected)), hex.replaceAll(' ', ''))
+    assert.deepEqual(decodeArpFrame(decodeHex(hex)), expected)
+    assert.equal(encodeHex(encodeArpFrame(expected)), hex.replaceAll(' ', ''))
   })
 }
 
@@ -101,7 +101,7 @@ const MALFORMED: Readonly<{ name: string; hex: string; malformed: MalformedArp['
 ]
 for (const { name, hex, malformed } of MALFORMED) {
   test(`decodeArpFrame rejects a frame with ${name}`, () =>
-    assert.deepEqual(decodeArpFrame(fromHex(hex)), { malformed }))
+    assert.deepEqual(decodeArpFrame(decodeHex(hex)), { malformed }))
 }
 
 test('decodeArpFrame rejects every truncation of a frame and accepts trailing padding', () => {
@@ -142,7 +142,7 @@ test('decodeArpFrame never throws on mutated frames, and accepted frames re-enco
       bytes.set(encodeArpFrame(any).subarray(0, length))
       for (const [at, value] of mutations) if (at < length) bytes[at] = value
       const decoded = decodeArpFrame(bytes)
-      if (!('malformed' in decoded)) assert.equal(toHex(encodeArpFrame(decoded)), toHex(bytes.subarray(0, 42)))
+      if (!('malformed' in decoded)) assert.equal(encodeHex(encodeArpFrame(decoded)), encodeHex(bytes.subarray(0, 42)))
     }),
     { seed: 826, numRuns: 5000 },
   )

@@ -8,32 +8,32 @@ import type { Log } from '../lib/log.ts'
 import type { Link } from '../net/links.ts'
 import type { LinkSelection, NeighborFastPath, NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import type { AddressClaim } from './address-table.ts'
-import { AnnounceSchedule } from './announce-schedule.ts'
+import { GratuitousAnnounceSchedule } from './announce-schedule.ts'
 import { NEIGHBOR_PROTOCOL_OPS } from './neighbor-protocols.ts'
 
-export type AttachedInterface = {
+export type ResponderInterface = {
   link: Link
   /** Returns the frames of one round of gratuitous ARP or NDP announcements for an address on this interface. */
   buildRound: (ip: string) => readonly Uint8Array[]
-  readonly schedule: AnnounceSchedule
+  readonly schedule: GratuitousAnnounceSchedule
 }
 export type InterfaceRescanResult = Readonly<{
   /**
    * Interfaces that the ARP/NDP responder just attached to or that regained carrier. This node's layer 2 addresses must
    * be announced on them.
    */
-  fresh: readonly AttachedInterface[]
+  fresh: readonly ResponderInterface[]
   /** Whether the rescan changed which interface names map to the links that the ARP/NDP responder is attached to. */
   moved: boolean
   /** Whether the ARP/NDP responder could not attach to some interface, so that the interface scan should be retried. */
   failed: boolean
 }>
 
-export class AttachedInterfaceSet {
+export class ResponderInterfaceSet {
   readonly #fastPath: NeighborFastPath
   readonly #log: Log
   readonly #protocol: NeighborProtocol
-  readonly #interfaces = new Map<string, AttachedInterface>()
+  readonly #interfaces = new Map<string, ResponderInterface>()
   /**
    * Names of the interfaces to which the ARP/NDP responder could not attach. Each failure is logged only once, not on
    * every retry.
@@ -51,7 +51,7 @@ export class AttachedInterfaceSet {
    * detaches it from all others.
    */
   rescan(links: ReadonlyMap<string, Link>): InterfaceRescanResult {
-    const fresh: AttachedInterface[] = []
+    const fresh: ResponderInterface[] = []
     let moved = false
     let failed = false
     const { supportsLink } = NEIGHBOR_PROTOCOL_OPS[this.#protocol]
@@ -80,7 +80,7 @@ export class AttachedInterfaceSet {
     return { fresh, moved, failed }
   }
 
-  #attach(link: Link): AttachedInterface | undefined {
+  #attach(link: Link): ResponderInterface | undefined {
     const { name, createRoundBuilder } = NEIGHBOR_PROTOCOL_OPS[this.#protocol]
     const event = `create${name}Responder`
     try {
@@ -94,7 +94,7 @@ export class AttachedInterfaceSet {
     }
     this.#failing.delete(link.name)
     this.#log.debug?.(`created ${name} responder for interface`, { event, interface: link.name })
-    const iface = { link, buildRound: createRoundBuilder(link), schedule: new AnnounceSchedule() }
+    const iface = { link, buildRound: createRoundBuilder(link), schedule: new GratuitousAnnounceSchedule() }
     this.#interfaces.set(link.name, iface)
     return iface
   }
@@ -117,19 +117,19 @@ export class AttachedInterfaceSet {
    * Yields the interfaces on which a layer 2 address is announced, among those to which the ARP/NDP responder is
    * attached.
    */
-  *listClaimedInterfaces({ interfaces }: AddressClaim): Generator<AttachedInterface> {
+  *listClaimedInterfaces({ interfaces }: AddressClaim): Generator<ResponderInterface> {
     for (const [name, iface] of this.#interfaces) if (interfaces === 'all' || interfaces.includes(name)) yield iface
   }
 
   /** Sends one round of gratuitous ARP or NDP announcements for an address and returns the number of frames sent. */
-  sendRound({ link, buildRound }: AttachedInterface, ip: string): number {
+  sendRound({ link, buildRound }: ResponderInterface, ip: string): number {
     const attachment = { protocol: this.#protocol, index: link.index }
     let sent = 0
     for (const frame of buildRound(ip)) if (this.#fastPath.send(attachment, frame) === 'sent') sent++
     return sent
   }
 
-  all(): Iterable<AttachedInterface> {
+  all(): Iterable<ResponderInterface> {
     return this.#interfaces.values()
   }
 }

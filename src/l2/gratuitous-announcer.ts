@@ -3,7 +3,7 @@
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
 import { getNeighborProtocol } from '../net/neighbor-fast-path.ts'
-import type { AttachedInterface, AttachedInterfaceSet } from './attached-interfaces.ts'
+import type { ResponderInterface, ResponderInterfaceSet } from './attached-interfaces.ts'
 
 /**
  * Maximum number of gratuitous ARP or NDP rounds sent before yielding to the event loop. That many take about 2 ms.
@@ -16,7 +16,7 @@ const MAX_ROUNDS_PER_TICK = 64
 const MAX_LOGGED_ADDRESSES = 4
 
 export class GratuitousAnnouncer {
-  readonly #interfaceSets: readonly AttachedInterfaceSet[]
+  readonly #interfaceSets: readonly ResponderInterfaceSet[]
   readonly #clock: Clock
   readonly #log: Log
   /** Addresses whose first gratuitous ARP or NDP announcement is sent by the next call to `run`. */
@@ -25,7 +25,7 @@ export class GratuitousAnnouncer {
   #timer: Timer | undefined
   #isStopped = false
 
-  constructor(interfaces: readonly AttachedInterfaceSet[], { clock, log }: Readonly<{ clock: Clock; log: Log }>) {
+  constructor(interfaces: readonly ResponderInterfaceSet[], { clock, log }: Readonly<{ clock: Clock; log: Log }>) {
     this.#interfaceSets = interfaces
     this.#clock = clock
     this.#log = log
@@ -35,7 +35,7 @@ export class GratuitousAnnouncer {
    * Schedules the rounds of gratuitous ARP or NDP announcements of an address on the given interfaces. The next `run`
    * sends the first round.
    */
-  announce(ip: string, interfaces: Iterable<AttachedInterface>): void {
+  announce(ip: string, interfaces: Iterable<ResponderInterface>): void {
     for (const iface of interfaces) {
       iface.schedule.announce(ip, this.#clock.monotonicMs())
       this.#starting.add(ip)
@@ -46,7 +46,7 @@ export class GratuitousAnnouncer {
    * Schedules one additional round of gratuitous ARP or NDP announcements for an address on the given interfaces,
    * unless rounds are still pending.
    */
-  repeat(ip: string, interfaces: Iterable<AttachedInterface>): void {
+  repeat(ip: string, interfaces: Iterable<ResponderInterface>): void {
     for (const iface of interfaces) iface.schedule.repeat(ip, this.#clock.monotonicMs())
   }
 

@@ -33,7 +33,7 @@ function checkExclusion(link: Link, exclude: readonly InterfaceNamePattern[]): U
  * The link must be an Ethernet interface that is up. For a port of a bridge, bond or VRF, the master interface replies
  * instead. ARP needs no address on the link, but neighbour advertisements are sent from its link-local address.
  */
-export function checkLink(
+export function explainUnusableLink(
   link: Link,
   protocol: NeighborProtocol,
   exclude: readonly InterfaceNamePattern[] = [],
@@ -54,7 +54,7 @@ export function checkLink(
  * pattern.
  */
 export function supportsArp(link: Link): boolean {
-  return checkLink(link, 'arp') === null
+  return explainUnusableLink(link, 'arp') === null
 }
 
 /**
@@ -62,7 +62,7 @@ export function supportsArp(link: Link): boolean {
  * pattern.
  */
 export function supportsNdp(link: Link): boolean {
-  return checkLink(link, 'ndp') === null
+  return explainUnusableLink(link, 'ndp') === null
 }
 
 /**
@@ -88,7 +88,7 @@ export function findUnusableInterfaces(
   const findMaster = (link: Link | undefined) => links.find(({ index }) => index === link?.master)
   const explain = (name: string): UnusableInterface => {
     const link = links.find((one) => one.name === name)
-    const reason = link ? (checkLink(link, protocol, exclude) ?? 'socketFailed') : 'missing'
+    const reason = link ? (explainUnusableLink(link, protocol, exclude) ?? 'socketFailed') : 'missing'
     const master = findMaster(link)
     // A bond is often a port of a bridge itself.
     const replacement = [master, findMaster(master)].find((one) => one && hasSocket(one.name))?.name ?? ''

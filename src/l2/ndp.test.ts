@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { formatMac, fromHex, toHex } from '../net/bytes.ts'
+import { decodeHex, encodeHex, formatMac } from '../net/bytes.ts'
 import { formatIp } from '../net/ip.ts'
 import {
   buildUnsolicitedAdvertisement,
@@ -83,8 +83,8 @@ const CAPTURES: Readonly<{ name: string; hex: string; expected: NdpFrame }>[] = 
 ]
 for (const { name, hex, expected } of CAPTURES) {
   test(`NDP codec decodes and reproduces a captured ${name}`, () => {
-    assert.deepEqual(decodeNdpFrame(fromHex(hex)), expected)
-    assert.equal(toHex(encodeNdpFrame(expected)), toHex(fromHex(hex)))
+    assert.deepEqual(decodeNdpFrame(decodeHex(hex)), expected)
+    assert.equal(encodeHex(encodeNdpFrame(expected)), encodeHex(decodeHex(hex)))
   })
 }
 
@@ -94,7 +94,7 @@ const PROBE =
 const SOLICITATION = CAPTURES[0]?.hex ?? ''
 
 test('decodeNdpFrame parses a captured duplicate address detection probe and ignores its nonce option', () => {
-  assert.deepEqual(decodeNdpFrame(fromHex(PROBE)), {
+  assert.deepEqual(decodeNdpFrame(decodeHex(PROBE)), {
     type: 'solicitation',
     ...getSolicitedNodeGroup('2001:db8::1'),
     source: A,
@@ -175,11 +175,11 @@ const MALFORMED: Readonly<{ name: string; hex: string; malformed: MalformedNdp['
 ]
 for (const { name, hex, malformed } of MALFORMED) {
   test(`decodeNdpFrame rejects a frame with ${name}`, () =>
-    assert.deepEqual(decodeNdpFrame(fromHex(hex)), { malformed }))
+    assert.deepEqual(decodeNdpFrame(decodeHex(hex)), { malformed }))
 }
 
 test('decodeNdpFrame rejects every truncation of a frame and accepts trailing padding', () => {
-  const whole = fromHex(SOLICITATION)
+  const whole = decodeHex(SOLICITATION)
   for (let length = 0; length < whole.length; length++) {
     assert.deepEqual(decodeNdpFrame(whole.subarray(0, length)), { malformed: 'truncated' })
   }

@@ -13,7 +13,7 @@
  */
 import { formatMac, parseMac } from '../net/bytes.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
-import { IPV6_UNSPECIFIED, ipFromBytes, ipToBytes, mapToIpv6 } from '../net/ip-bytes.ts'
+import { decodeIpFromBytes, encodeIpToBytes, IPV6_UNSPECIFIED, mapToIpv6 } from '../net/ip-bytes.ts'
 
 type NdpAddresses = Readonly<{
   /** Destination and source MAC addresses in the Ethernet header of an NDP frame. */
@@ -124,7 +124,8 @@ export function encodeNdpFrame(frame: NdpFrame): Uint8Array {
   const bytes = new Uint8Array(ICMP_OFFSET + length)
   const view = new DataView(bytes.buffer)
   const putMac = (at: number, mac: string) => bytes.set(parseMac(mac) ?? [], at)
-  const putIp = (at: number, text: string) => bytes.set(ipToBytes(mapToIpv6(parseIp(text) ?? IPV6_UNSPECIFIED)), at)
+  const putIp = (at: number, text: string) =>
+    bytes.set(encodeIpToBytes(mapToIpv6(parseIp(text) ?? IPV6_UNSPECIFIED)), at)
   putMac(0, frame.destination)
   putMac(6, frame.source)
   view.setUint16(12, ETHER_TYPE)
@@ -163,7 +164,7 @@ function computeChecksum(view: DataView, length: number): number {
 }
 
 function readIpText(bytes: Uint8Array, at: number): string {
-  return formatIp(ipFromBytes(bytes.subarray(at), 'ipv6'))
+  return formatIp(decodeIpFromBytes(bytes.subarray(at), 'ipv6'))
 }
 
 /**

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ProbeSchedule } from './probe-schedule.ts'
+import { DuplicateAddressProbeSchedule } from './probe-schedule.ts'
 
 const IP = '10.0.0.1'
 const HOLDER = '02:00:00:00:00:01'
@@ -50,7 +50,7 @@ const CASES: readonly Case[] = [
 
 for (const { name, replies, freeMs, expectedProbes } of CASES) {
   test(name, () => {
-    const schedule = new ProbeSchedule(50)
+    const schedule = new DuplicateAddressProbeSchedule(50)
     schedule.start(IP, 0)
     const probes: string[] = []
     let nowMs = 0
@@ -66,8 +66,8 @@ for (const { name, replies, freeMs, expectedProbes } of CASES) {
   })
 }
 
-test('ProbeSchedule returns ARP/NDP probes in batches and probes each address once before repeating any', () => {
-  const schedule = new ProbeSchedule(50)
+test('DuplicateAddressProbeSchedule returns ARP/NDP probes in batches and probes each address once before repeating any', () => {
+  const schedule = new DuplicateAddressProbeSchedule(50)
   const ips = Array.from({ length: 10 }, (_, at) => `10.0.0.${at}`)
   for (const ip of ips) schedule.start(ip, 0)
   const first = [...schedule.takeDue(0, 4), ...schedule.takeDue(0, 4), ...schedule.takeDue(0, 4)].map(({ ip }) => ip)
@@ -75,8 +75,8 @@ test('ProbeSchedule returns ARP/NDP probes in batches and probes each address on
   assert.deepEqual(schedule.takeDue(0, 4), [])
 })
 
-test('ProbeSchedule.recordReply returns true only for the first ARP/NDP reply for an address that is being probed', () => {
-  const schedule = new ProbeSchedule(50)
+test('DuplicateAddressProbeSchedule.recordReply returns true only for the first ARP/NDP reply for an address that is being probed', () => {
+  const schedule = new DuplicateAddressProbeSchedule(50)
   assert.equal(schedule.recordReply(IP, HOLDER), false)
   schedule.start(IP, 0)
   assert.deepEqual([schedule.recordReply(IP, HOLDER), schedule.recordReply(IP, HOLDER)], [true, false])

@@ -18,7 +18,7 @@ const MAX_UNANSWERED_PROBES = 2
  */
 const IN_USE_INTERVAL_MS = 500
 
-export class ProbeSchedule {
+export class DuplicateAddressProbeSchedule {
   readonly #replyTimeoutMs: number
   readonly #addresses = new Map<string, ProbedAddress>()
 

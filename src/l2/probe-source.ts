@@ -10,13 +10,13 @@
 import { ADDRESS_BITS, parseIp } from '../net/ip.ts'
 import type { Link, LinkAddress } from '../net/links.ts'
 import { getNeighborProtocol } from '../net/neighbor-fast-path.ts'
-import { type Cidr, cidrContains, cidrToRange, parseCidr, rangesOverlap } from '../net/prefix.ts'
+import { type Cidr, convertCidrToRange, doRangesOverlap, isIpInCidrPrefix, parseCidr } from '../net/prefix.ts'
 
 /**
  * Cluster information that distinguishes this node's permanent addresses from floating ones. Addresses are in canonical
  * form.
  */
-export type NodeAddressInfo = Readonly<{
+export type PermanentAddressHints = Readonly<{
   /** The first IPv4 address of type InternalIP in the Node's `status.addresses`; null if there is none. */
   nodeAddress: string | null
   isServiceAddress(address: string): boolean
@@ -41,7 +41,7 @@ const cache = new WeakMap<Link, Readonly<{ nodeAddress: string | null; permanent
  * address comes first, since many hosts ignore senders from other subnets. Tentative addresses are not part of a
  * `Link`.
  */
-export function selectProbeSource(link: Link, target: string, roles: NodeAddressInfo): string | null {
+export function selectProbeSource(link: Link, target: string, roles: PermanentAddressHints): string | null {
   if (getNeighborProtocol(target) === 'ndp')
     return link.linkLocalMayFloat || link.linkLocal === target ? null : link.linkLocal
   let cached = cache.get(link)
@@ -51,7 +51,7 @@ export function selectProbeSource(link: Link, target: string, roles: NodeAddress
   }
   const usable = cached.permanent.filter(({ address }) => address !== target && !roles.isServiceAddress(address))
   const targetIp = usable.length > 1 ? parseIp(target) : undefined
-  return (usable.find(({ subnet }) => targetIp && cidrContains(subnet, targetIp)) ?? usable[0])?.address ?? null
+  return (usable.find(({ subnet }) => targetIp && isIpInCidrPrefix(subnet, targetIp)) ?? usable[0])?.address ?? null
 }
 
 /**
@@ -78,5 +78,5 @@ function listPermanentAddresses({ addresses }: Link, nodeAddress: string | null)
 }
 
 function overlapsAny(one: Candidate, others: readonly Candidate[]): boolean {
-  return others.some(({ subnet }) => rangesOverlap(cidrToRange(subnet), cidrToRange(one.subnet)))
+  return others.some(({ subnet }) => doRangesOverlap(convertCidrToRange(subnet), convertCidrToRange(one.subnet)))
 }

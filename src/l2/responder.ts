@@ -13,15 +13,15 @@ import { describeUnusableInterfaces, type UnusableInterface } from '../lib/unusa
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { Link, LinkMonitor } from '../net/links.ts'
 import {
-  type AddressUpdate,
   getNeighborProtocol,
   type NeighborDropCounters,
   type NeighborFastPath,
   type NeighborProtocol,
+  type ResponderAddressUpdate,
 } from '../net/neighbor-fast-path.ts'
 import { type AddressClaim, type AddressClaimChange, ClaimedAddressTable } from './address-table.ts'
-import { ANNOUNCE_INTERVAL_MS, ANNOUNCE_ROUNDS } from './announce-schedule.ts'
-import { AttachedInterfaceSet } from './attached-interfaces.ts'
+import { GRATUITOUS_ANNOUNCE_INTERVAL_MS, GRATUITOUS_ANNOUNCE_ROUNDS } from './announce-schedule.ts'
+import { ResponderInterfaceSet } from './attached-interfaces.ts'
 import { GratuitousAnnouncer } from './gratuitous-announcer.ts'
 import { filterExcludedLinks, findUnusableInterfaces, type InterfaceNamePattern } from './interface-filter.ts'
 import { NEIGHBOR_PROTOCOL_OPS } from './neighbor-protocols.ts'
@@ -65,7 +65,7 @@ const REPEAT_STEPS = 100
 export class L2Responder {
   readonly #options: L2ResponderOptions
   readonly #claims = new ClaimedAddressTable()
-  readonly #interfaces: Readonly<Record<NeighborProtocol, AttachedInterfaceSet>>
+  readonly #interfaces: Readonly<Record<NeighborProtocol, ResponderInterfaceSet>>
   readonly #changes = new Map<string, AddressClaimChange>()
   readonly #sinceMs = new Map<string, number>()
   readonly #announcer: GratuitousAnnouncer
@@ -88,8 +88,8 @@ export class L2Responder {
     const { fastPath, links, clock, log } = options
     this.#options = options
     this.#interfaces = {
-      arp: new AttachedInterfaceSet('arp', fastPath, log),
-      ndp: new AttachedInterfaceSet('ndp', fastPath, log),
+      arp: new ResponderInterfaceSet('arp', fastPath, log),
+      ndp: new ResponderInterfaceSet('ndp', fastPath, log),
     }
     this.#announcer = new GratuitousAnnouncer(Object.values(this.#interfaces), { clock, log })
     links.onChange(() => this.#rescan())
@@ -184,7 +184,11 @@ export class L2Responder {
    */
   reannounce(): void {
     const nowMs = this.#options.clock.monotonicMs()
-    if (this.#closed || nowMs - this.#lastReannounceMs < (ANNOUNCE_ROUNDS - 1) * ANNOUNCE_INTERVAL_MS) return
+    if (
+      this.#closed ||
+      nowMs - this.#lastReannounceMs < (GRATUITOUS_ANNOUNCE_ROUNDS - 1) * GRATUITOUS_ANNOUNCE_INTERVAL_MS
+    )
+      return
     this.#lastReannounceMs = nowMs
     this.#announceAll()
   }
@@ -276,7 +280,7 @@ export class L2Responder {
     return this.#interfaces[getNeighborProtocol(claim.ip)].listClaimedInterfaces(claim)
   }
 
-  #buildLinkChange(ip: string, claim: AddressClaim | null): AddressUpdate {
+  #buildLinkChange(ip: string, claim: AddressClaim | null): ResponderAddressUpdate {
     return { ip, links: claim && this.#interfaces[getNeighborProtocol(ip)].resolveLinkIndexes(claim) }
   }
 

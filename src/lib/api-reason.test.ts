@@ -2,7 +2,7 @@
 /** Tests the conversion between codes and the reasons of Events and conditions. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { formatApiReason, parseConditionReason } from './api-reason.ts'
+import { convertCodeToApiReason, parseConditionReason } from './api-reason.ts'
 
 const CASES = [
   { name: 'capitalizes a code of this project', code: 'poolExhausted', reason: 'PoolExhausted' },
@@ -12,8 +12,8 @@ const CASES = [
 ]
 
 for (const { name, code, reason } of CASES) {
-  test(`when formatting a code as a Kubernetes reason, formatApiReason ${name}, and parseConditionReason restores the code`, () => {
-    assert.equal(formatApiReason(code), reason)
+  test(`when formatting a code as a Kubernetes reason, convertCodeToApiReason ${name}, and parseConditionReason restores the code`, () => {
+    assert.equal(convertCodeToApiReason(code), reason)
     assert.equal(parseConditionReason(reason), code)
   })
 }

@@ -35,7 +35,7 @@ const FIXED_REASONS: ReadonlySet<string> = new Set([
 const HEALTHY_REASONS: ReadonlySet<string> = new Set(['Assigned', 'Announced'])
 
 /** Returns the reason to write to an Event or condition for a code, such as `PoolExhausted` for `poolExhausted`. */
-export function formatApiReason(code: string): string {
+export function convertCodeToApiReason(code: string): string {
   return FIXED_REASONS.has(code) ? code : code.charAt(0).toUpperCase() + code.slice(1)
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { setBounded } from './bounded-map.ts'
+import { setEvictingOldest } from './bounded-map.ts'
 
 const CASES: Readonly<{ keys: string; expected: string }>[] = [
   { keys: 'a', expected: 'a0' },
@@ -13,7 +13,7 @@ const CASES: Readonly<{ keys: string; expected: string }>[] = [
 for (const { keys, expected } of CASES) {
   test(`a map bounded to three entries keeps the keys ${expected} after the keys ${keys} are inserted`, () => {
     const map = new Map<string, number>()
-    for (const [value, key] of keys.split('').entries()) setBounded(map, { key, value, maxSize: 3 })
+    for (const [value, key] of keys.split('').entries()) setEvictingOldest(map, { key, value, maxSize: 3 })
     assert.equal([...map].map((entry) => entry.join('')).join(' '), expected)
   })
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /** Sets an entry as the newest in a size-limited map, and evicts the oldest entry if the map exceeds `maxSize`. */
-export function setBounded<K, V>(
+export function setEvictingOldest<K, V>(
   map: Map<K, V>,
   { key, value, maxSize }: Readonly<{ key: K; value: V; maxSize: number }>,
 ) {

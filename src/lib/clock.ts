@@ -32,7 +32,7 @@ export const systemClock: Clock = {
  * Returns milliseconds since boot, including time spent suspended, which `monotonicMs` excludes (CLOCK_BOOTTIME, with
  * 10 ms resolution). Use it for deadlines that other machines rely on while this one is suspended.
  */
-export function getBootTimeMs(): number {
+export function getTimeSinceBootMs(): number {
   return uptime() * 1000
 }
 
@@ -51,7 +51,7 @@ export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
 }
 
 /** Awaits a promise for at most `timeoutMs`. Returns undefined on timeout; the underlying work is not cancelled. */
-export async function withTimeout<T>(clock: Clock, timeoutMs: number, work: Promise<T>): Promise<T | undefined> {
+export async function awaitWithTimeout<T>(clock: Clock, timeoutMs: number, work: Promise<T>): Promise<T | undefined> {
   const timeout = Promise.withResolvers<undefined>()
   const timer = clock.after(timeoutMs, () => timeout.resolve(undefined))
   try {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ConnectionLimiter, getSourceKey } from './connection-limiter.ts'
+import { ConnectionLimiter, getClientRateLimitKey } from './connection-limiter.ts'
 
 const SOURCE_CASES: readonly Readonly<{ name: string; address: string; source: string }>[] = [
   { name: 'IPv4', address: '192.0.2.1', source: '192.0.2.1' },
@@ -12,7 +12,7 @@ const SOURCE_CASES: readonly Readonly<{ name: string; address: string; source: s
 ]
 for (const { name, address, source } of SOURCE_CASES) {
   test(`the connection limiter derives the key that identifies a client for ${name}`, () =>
-    assert.equal(getSourceKey(address), source))
+    assert.equal(getClientRateLimitKey(address), source))
 }
 
 /**

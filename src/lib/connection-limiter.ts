@@ -7,7 +7,7 @@ import { formatIp, parseIp } from '../net/ip.ts'
 import { maskIp } from '../net/prefix.ts'
 
 export type TrackedConnection = Readonly<{
-  /** The client of a connection, identified by its IPv4 address or IPv6 /64 (see `getSourceKey`). */
+  /** The client of a connection, identified by its IPv4 address or IPv6 /64 (see `getClientRateLimitKey`). */
   source: string
   /** Cost of a client connection, in the unit of the server's limit: connections, or bytes of memory. */
   size: number
@@ -28,7 +28,7 @@ const IPV6_SOURCE_PREFIX_BITS = 64
  * Returns the key by which a client is rate limited: its IPv4 address or its IPv6 /64. Returns '' if the text is not an
  * IP address.
  */
-export function getSourceKey(address: string): string {
+export function getClientRateLimitKey(address: string): string {
   const ip = parseIp(address.split('%', 1)[0] ?? '')
   if (ip === undefined) return ''
   return formatIp(ip.family === 'ipv4' ? ip : maskIp(ip, IPV6_SOURCE_PREFIX_BITS))

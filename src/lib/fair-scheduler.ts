@@ -5,7 +5,7 @@
  * client cannot starve others.
  */
 import type { Socket } from 'node:net'
-import { getSourceKey } from './connection-limiter.ts'
+import { getClientRateLimitKey } from './connection-limiter.ts'
 import { OperationalError } from './errors.ts'
 
 /** Error details of a scheduled task whose connection closed before it could run. */
@@ -15,7 +15,7 @@ export type ConnectionClosedDetails = Readonly<{ code: 'gone' }>
  * Runs a synchronous task when the fair scheduler selects it. Rejects with the task's error, or with OperationalError
  * `gone` if the connection closes first.
  */
-export type ScheduleWork = <T>(work: () => T) => Promise<T>
+export type ScheduleTaskFn = <T>(work: () => T) => Promise<T>
 
 /** Maximum number of client sources whose CPU time is tracked. Beyond it, the accounting is reset. */
 const MAX_TRACKED_SOURCES = 1000
@@ -37,8 +37,8 @@ export class FairScheduler {
    * Returns a function that queues tasks in the fair CPU scheduler on behalf of the client that is connected to this
    * socket.
    */
-  forConnection(socket: Socket): ScheduleWork {
-    const source = getSourceKey(socket.remoteAddress ?? '')
+  forConnection(socket: Socket): ScheduleTaskFn {
+    const source = getClientRateLimitKey(socket.remoteAddress ?? '')
     return async (work) => {
       await this.#waitForSlot(source, socket)
       const startMs = performance.now()

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FairQueue, getTenant, interleaveByTenant, TenantQuota } from './fair-share.ts'
+import { FairQueue, getTenantOfKey, interleaveByTenant, TenantQuota } from './fair-share.ts'
 
-test('getTenant returns the part of a work queue key before its last slash as the tenant', () => {
-  assert.deepEqual(['shop/web', 'Service/shop/web', 'Node//a', 'all'].map(getTenant), [
+test('getTenantOfKey returns the part of a work queue key before its last slash as the tenant', () => {
+  assert.deepEqual(['shop/web', 'Service/shop/web', 'Node//a', 'all'].map(getTenantOfKey), [
     'shop',
     'Service/shop',
     'Node/',
@@ -30,7 +30,7 @@ test('FairQueue serves a tenant after at most one item of each other tenant, how
 
 test('FairQueue keeps the order within a tenant, drops duplicates and skips tenants that may not run', () => {
   const queue = new FairQueue<string>()
-  for (const key of ['a/1', 'a/2', 'a/1', 'a/3', 'b/1']) queue.add(getTenant(key), key)
+  for (const key of ['a/1', 'a/2', 'a/1', 'a/3', 'b/1']) queue.add(getTenantOfKey(key), key)
   assert.deepEqual([queue.delete('a', 'a/2'), queue.delete('a', 'a/2'), queue.count('a')], [true, false, 2])
   assert.equal(
     queue.take((tenant) => tenant !== 'a'),

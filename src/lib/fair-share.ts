@@ -9,7 +9,7 @@
  * `shop` for `shop/web`, and `Service/shop` for `Service/shop/web`. Each MetalLB kind in the MetalLB namespace is
  * therefore a separate tenant. Keys without a slash share the tenant ''.
  */
-export function getTenant(key: string): string {
+export function getTenantOfKey(key: string): string {
   return key.slice(0, Math.max(0, key.lastIndexOf('/')))
 }
 
@@ -61,7 +61,7 @@ export class FairQueue<Item> {
 /** Orders items round-robin by tenant, so that any prefix of the result contains a fair share for each tenant. */
 export function interleaveByTenant<Item>(items: Iterable<Item>, getKey: (item: Item) => string): Item[] {
   const queue = new FairQueue<Item>()
-  for (const item of items) queue.add(getTenant(getKey(item)), item)
+  for (const item of items) queue.add(getTenantOfKey(getKey(item)), item)
   const ordered: Item[] = []
   for (let item = queue.take(); item !== undefined; item = queue.take()) ordered.push(item)
   return ordered

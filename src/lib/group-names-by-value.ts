@@ -10,7 +10,7 @@ import { getNestedList, type UnstructuredObject } from './unstructured.ts'
  * Maximum size, in characters of JSON, of a status list that groups Service names by a shared value. It is enough for
  * 10,000 Services, and two such lists fit into one Kubernetes object.
  */
-export const MAX_LIST_CHARACTERS = 512_000
+export const MAX_GROUPED_STATUS_LIST_CHARS = 512_000
 /**
  * Size limits of the status lists that group names by value. They match `maxItems` and `maxLength` in the
  * ConfigurationState CRD.
@@ -27,7 +27,7 @@ const NAME_OVERHEAD = 3
  * value, with its names in `namesField`. The order of the input does not matter. If the list would exceed its size
  * limits, names are dropped from the namespaces that have the most.
  */
-export function groupNames(
+export function groupNamesByValue(
   values: Iterable<readonly [name: string, value: UnstructuredObject]>,
   namesField: string,
 ): readonly UnstructuredObject[] {
@@ -38,7 +38,7 @@ export function groupNames(
     const key = JSON.stringify(value)
     const group = groups.get(key)
     const size = name.length + NAME_OVERHEAD + (group ? 0 : key.length + namesField.length + 2 * NAME_OVERHEAD)
-    if (characters + size > MAX_LIST_CHARACTERS || (!group && groups.size === MAX_GROUPS)) continue
+    if (characters + size > MAX_GROUPED_STATUS_LIST_CHARS || (!group && groups.size === MAX_GROUPS)) continue
     characters += size
     if (group) group.names.push(name)
     else groups.set(key, { value, names: [name] })
@@ -47,7 +47,7 @@ export function groupNames(
 }
 
 /**
- * Parses an untrusted status list in which object names are grouped by a shared value (see `groupNames`), and returns
+ * Parses an untrusted status list in which object names are grouped by a shared value (see `groupNamesByValue`), and returns
  * the value of each name. Skips excess entries and entries for which `parse` returns null.
  */
 export function parseNameGroups<Value>(
@@ -59,7 +59,8 @@ export function parseNameGroups<Value>(
   for (const group of groups.slice(0, MAX_GROUPS)) {
     const value = parse(group)
     if (value === null) continue
-    for (const name of parseNames(getNestedList(group, namesField), MAX_NAMES - values.size)) values.set(name, value)
+    for (const name of parseObjectNameList(getNestedList(group, namesField), MAX_NAMES - values.size))
+      values.set(name, value)
   }
   return values
 }
@@ -68,7 +69,7 @@ export function parseNameGroups<Value>(
  * Filters the first `maxCount` items of an untrusted list down to strings that can be an object name, `namespace/name`
  * or an IP address.
  */
-export function parseNames(items: readonly unknown[], maxCount: number): readonly string[] {
+export function parseObjectNameList(items: readonly unknown[], maxCount: number): readonly string[] {
   return items
     .slice(0, maxCount)
     .filter(
@@ -78,7 +79,7 @@ export function parseNames(items: readonly unknown[], maxCount: number): readonl
 }
 
 /** Truncates a status message to the length that the CRD allows, and replaces control characters with spaces. */
-export function sanitizeMessage(message: string): string {
+export function sanitizeStatusMessage(message: string): string {
   return message
     .slice(0, MAX_MESSAGE_LENGTH)
     .toWellFormed()

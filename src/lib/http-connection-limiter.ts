@@ -7,7 +7,7 @@
 import type { Server, ServerResponse } from 'node:http'
 import type { Server as SecureServer } from 'node:https'
 import type { Socket } from 'node:net'
-import { ConnectionLimiter, getSourceKey, type TrackedConnection } from './connection-limiter.ts'
+import { ConnectionLimiter, getClientRateLimitKey, type TrackedConnection } from './connection-limiter.ts'
 
 export type HttpConnectionLimiterOptions = Readonly<{
   /** Total budget for all connections of an HTTP server, in the same unit as the base cost of one connection. */
@@ -67,7 +67,11 @@ export class HttpConnectionLimiter {
       this.#limiter.remove(key)
       this.#sockets.delete(key)
     })
-    const tracked = { source: getSourceKey(socket.remoteAddress), size: this.#costPerConnection, trustLevel: 0 }
+    const tracked = {
+      source: getClientRateLimitKey(socket.remoteAddress),
+      size: this.#costPerConnection,
+      trustLevel: 0,
+    }
     this.#evict(this.#limiter.admit(key, tracked))
   }
 

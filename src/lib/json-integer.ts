@@ -13,6 +13,6 @@ declare global {
  * Converts an int64 to a value that JSON.stringify prints without losing digits. Address counts of IPv6 pools exceed
  * the precision of a double.
  */
-export function toJsonInteger(value: bigint): unknown {
+export function toLosslessJsonInt64(value: bigint): unknown {
   return value <= BigInt(Number.MAX_SAFE_INTEGER) ? Number(value) : JSON.rawJSON(String(value))
 }

@@ -2,7 +2,7 @@
 /**
  * The metadata of a Kubernetes object as an object source delivers it, before the object's other fields are validated.
  */
-import type { LimitedField } from './object-limits.ts'
+import type { SizeLimitedField } from './object-limits.ts'
 import type { ObjectRef, Problem } from './problem.ts'
 import { asRecord, getNestedList, getNestedString, type UnstructuredObject } from './unstructured.ts'
 
@@ -20,7 +20,7 @@ export type ObjectMeta = Readonly<{
   /**
    * Fields that exceeded their size limits and were truncated by `kube/transform.ts`. It is absent if there are none.
    */
-  truncated?: readonly LimitedField[]
+  truncated?: readonly SizeLimitedField[]
 }>
 
 /**
@@ -43,7 +43,7 @@ export function buildObjectKey(kind: string, namespace: string, name: string): s
 }
 
 /** Returns the cache key `kind/namespace/name` for an object reference. */
-export function getRefKey({ kind, namespace, name }: ObjectRef): string {
+export function getObjectRefKey({ kind, namespace, name }: ObjectRef): string {
   return buildObjectKey(kind, namespace, name)
 }
 
@@ -73,7 +73,7 @@ export function toObjectRef({ kind, metadata }: KubeObject): ObjectRef {
   return { kind, namespace: metadata.namespace, name: metadata.name }
 }
 
-export type ObjectEvent =
+export type ObjectWatchEvent =
   | Readonly<{ type: 'applied'; object: KubeObject }>
   | Readonly<{ type: 'deleted'; object: KubeObject }>
 
@@ -82,8 +82,8 @@ export type ObjectEvent =
  * objects as one batch and then each batch of changes. `onProblems` receives the complete list of read errors whenever
  * it changes.
  */
-export type ObjectListener = Readonly<{
-  onEvents(events: readonly ObjectEvent[]): void
+export type ObjectWatchListener = Readonly<{
+  onEvents(events: readonly ObjectWatchEvent[]): void
   onProblems(problems: readonly Problem[]): void
 }>
 
@@ -92,7 +92,7 @@ export interface ObjectSource {
    * Starts reading Kubernetes objects from the API server or manifest directory, and resolves when the initial objects
    * have been delivered.
    */
-  start(listener: ObjectListener): Promise<void>
+  start(listener: ObjectWatchListener): Promise<void>
   /**
    * Fetches any changes to Kubernetes objects that may have been missed since the last event, and resolves when they
    * have been delivered.
@@ -126,7 +126,7 @@ export type StatusWrite = Readonly<{
  * Result of a status write. `gone`: the object does not exist. `outdated`: it has changed and must be reconciled again.
  * Nothing was written in either case.
  */
-export type WriteOutcome =
+export type StatusWriteOutcome =
   | Readonly<{ type: 'written'; resourceVersion?: string }>
   | Readonly<{ type: 'gone' }>
   | Readonly<{ type: 'outdated' }>
@@ -135,7 +135,7 @@ export type EventWrite = Readonly<{
   object: ObjectRef
   type: 'Normal' | 'Warning'
   /**
-   * The error code or reason of a Kubernetes Event. `formatApiReason` converts it to the API's spelling when the Event
+   * The error code or reason of a Kubernetes Event. `convertCodeToApiReason` converts it to the API's spelling when the Event
    * is written.
    */
   reason: string
@@ -158,13 +158,13 @@ export const CRD_OUTDATED_CONDITION = 'metallb.io/CRDOutdated'
 /**
  * Destination for statuses and Events. Both methods throw OperationalError if the write fails, and the caller retries.
  */
-export interface ObjectSink {
-  writeStatus(write: StatusWrite): Promise<WriteOutcome>
+export interface StatusAndEventSink {
+  writeStatus(write: StatusWrite): Promise<StatusWriteOutcome>
   writeEvent(event: EventWrite): Promise<void>
 }
 
 /** Annotation with which an IPAddressPool or BGPPeer names the objects that it replaces. */
-export const REPLACES_ANNOTATION = 'metallb.io/replaces'
+export const REPLACED_OBJECTS_ANNOTATION = 'metallb.io/replaces'
 
 /** Kind of the custom resource that reserves addresses and records their previous owners. */
 export const RESERVATION_KIND = 'AddressReservation'
@@ -173,7 +173,7 @@ export const RESERVATION_KIND = 'AddressReservation'
  * Reports whether an AddressReservation is one that the controller owns to record the addresses that a Service has or
  * had. Writing its first status creates it, and writing an empty status deletes it.
  */
-export function isRetentionRecord({ kind, name }: Pick<ObjectRef, 'kind' | 'name'>): boolean {
+export function isAddressRetentionRecord({ kind, name }: Pick<ObjectRef, 'kind' | 'name'>): boolean {
   return kind === RESERVATION_KIND && name.startsWith('service.')
 }
 

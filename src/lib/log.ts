@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { LogFields } from './log-fields.ts'
-import { writeEscaped } from './terminal-escape.ts'
+import { writeTerminalSafeOutput } from './terminal-escape.ts'
 
 /**
  * Structured logging as JSON lines on stdout. It uses MetalLB's keys (ts, level, msg, …) so that existing log pipelines
@@ -58,6 +58,6 @@ function writeToStdout(line: string): void {
 
 function flush(): void {
   process.off('exit', flush)
-  if (buffered !== '') writeEscaped(buffered)
+  if (buffered !== '') writeTerminalSafeOutput(buffered)
   buffered = ''
 }

@@ -8,7 +8,7 @@
  */
 import { AssertionError } from 'node:assert'
 import {
-  escapeMetricCharacter,
+  escapePrometheusCharacter,
   formatHistogramLines,
   formatMetricValue,
   type HistogramData,
@@ -92,6 +92,6 @@ export class MetricRegistry {
  * exists.
  */
 function* formatMetricLines({ name, type, help, lines }: RegisteredMetric): Generator<string> {
-  yield `# HELP ${name} ${help.replace(/[\\\n]/g, escapeMetricCharacter)}\n# TYPE ${name} ${type}\n`
+  yield `# HELP ${name} ${help.replace(/[\\\n]/g, escapePrometheusCharacter)}\n# TYPE ${name} ${type}\n`
   for (const [labels, value] of lines()) yield `${name}${labels} ${formatMetricValue(value)}\n`
 }

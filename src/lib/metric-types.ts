@@ -73,10 +73,10 @@ export function formatMetricValue(value: number): string {
 }
 
 function escapeLabelValue(value: string): string {
-  return /[\\\n"]/.test(value) ? value.replace(/[\\\n"]/g, escapeMetricCharacter) : value
+  return /[\\\n"]/.test(value) ? value.replace(/[\\\n"]/g, escapePrometheusCharacter) : value
 }
 
 /** Escapes a backslash, newline or double quote for the Prometheus text format. */
-export function escapeMetricCharacter(character: string): string {
+export function escapePrometheusCharacter(character: string): string {
   return character === '\n' ? '\\n' : `\\${character}`
 }

@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto'
 import { createSelfSignedCertificate } from './x509.ts'
 
 /** DNS name in the server certificate of the PowerDNS and HAProxy control ports. */
-export const CONTROL_PORT_SERVER_NAME = 'metallb-control-port'
+export const DNS_HAPROXY_TLS_SERVER_NAME = 'metallb-control-port'
 /**
  * Validity without expiry (RFC 5280 §4.1.2.5), because the certificates are never renewed and must tolerate a wrong
  * clock.
@@ -23,7 +23,7 @@ const API_KEY_BYTES = 20
 export async function generateMtlsKeys(): Promise<Readonly<Record<string, string>>> {
   const [server, fleet] = await Promise.all([
     createSelfSignedCertificate(
-      { commonName: CONTROL_PORT_SERVER_NAME, dnsNames: [CONTROL_PORT_SERVER_NAME] },
+      { commonName: DNS_HAPROXY_TLS_SERVER_NAME, dnsNames: [DNS_HAPROXY_TLS_SERVER_NAME] },
       UNLIMITED_VALIDITY,
     ),
     createSelfSignedCertificate(

@@ -10,9 +10,9 @@
  * Size limit of a cached field. `items` counts the entries of a list or map; `chars` counts the characters of keys and
  * values, or of the JSON text of a nested value.
  */
-export type FieldLimit = Readonly<{ items: number; chars: number }>
+export type CachedFieldSizeLimit = Readonly<{ items: number; chars: number }>
 
-export const FIELD_LIMITS = {
+export const CACHED_FIELD_SIZE_LIMITS = {
   'metadata.labels': { items: 128, chars: 8192 },
   /**
    * Size limit of an object's cached annotations. Dropping an annotation is recorded as truncation only if it is a
@@ -43,32 +43,32 @@ export const FIELD_LIMITS = {
    * record for each of 100 hostnames.
    */
   'spec.endpoints': { items: 200, chars: 131_072 },
-} as const satisfies Record<string, FieldLimit>
+} as const satisfies Record<string, CachedFieldSizeLimit>
 
-export type LimitedField = keyof typeof FIELD_LIMITS
+export type SizeLimitedField = keyof typeof CACHED_FIELD_SIZE_LIMITS
 
 /**
  * A value that lists which of its fields were truncated to fit the cache's size limits: the metadata of an object, or a
  * parsed Service.
  */
-export type Truncatable = Readonly<{ truncated?: readonly LimitedField[] }>
+export type WithTruncatedFields = Readonly<{ truncated?: readonly SizeLimitedField[] }>
 
 /**
  * Returns the first of the given fields of a cached object that was truncated for exceeding its size limit, or
  * undefined if all of them are complete.
  */
 export function findTruncatedField(
-  { truncated }: Truncatable,
-  ...fields: readonly LimitedField[]
-): LimitedField | undefined {
+  { truncated }: WithTruncatedFields,
+  ...fields: readonly SizeLimitedField[]
+): SizeLimitedField | undefined {
   return truncated && fields.find((field) => truncated.includes(field))
 }
 
 /**
  * Formats the message for a field that exceeds its size limit, such as `spec.ports exceeds the limit of 1000 entries`.
  */
-export function describeLimit(field: LimitedField): string {
-  const { items, chars }: FieldLimit = FIELD_LIMITS[field]
+export function describeExceededFieldLimit(field: SizeLimitedField): string {
+  const { items, chars }: CachedFieldSizeLimit = CACHED_FIELD_SIZE_LIMITS[field]
   const limits = [
     ...(items < Infinity ? [`${items} entries`] : []),
     ...(chars < Infinity ? [`${chars} characters`] : []),

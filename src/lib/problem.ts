@@ -27,7 +27,7 @@ export type Problem = Diagnostic &
   }>
 
 /** Creates a configuration error or warning that concerns no object, or an object without a readable name. */
-export function createGeneralProblem(severity: Problem['severity'], code: string, message: string): Problem {
+export function createProblemWithoutObject(severity: Problem['severity'], code: string, message: string): Problem {
   return { severity, object: { kind: '', namespace: '', name: '' }, field: '', code, message, transient: false }
 }
 

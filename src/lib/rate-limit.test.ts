@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { countTokens } from './rate-limit.ts'
+import { countBucketTokens } from './rate-limit.ts'
 
 const CASES = [
   { name: 'treats an unused bucket as full', bucket: undefined, expected: 10 },
@@ -10,7 +10,7 @@ const CASES = [
   { name: 'caps the tokens at the burst size', bucket: { tokens: 2, atMs: 0 }, expected: 10 },
 ]
 for (const { name, bucket, expected } of CASES) {
-  test(`the token bucket rate limiter (countTokens) ${name}`, () => {
-    assert.equal(countTokens(bucket, { burst: 10, refillMs: 100 }, 5000), expected)
+  test(`the token bucket rate limiter (countBucketTokens) ${name}`, () => {
+    assert.equal(countBucketTokens(bucket, { burst: 10, refillMs: 100 }, 5000), expected)
   })
 }

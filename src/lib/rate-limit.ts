@@ -13,6 +13,10 @@ export type RateLimit = Readonly<{ burst: number; refillMs: number }>
 export type TokenBucket = Readonly<{ tokens: number; atMs: number }>
 
 /** Returns the number of tokens, possibly fractional, in a bucket at `nowMs`. An unused (undefined) bucket is full. */
-export function countTokens(bucket: TokenBucket | undefined, { burst, refillMs }: RateLimit, nowMs: number): number {
+export function countBucketTokens(
+  bucket: TokenBucket | undefined,
+  { burst, refillMs }: RateLimit,
+  nowMs: number,
+): number {
   return bucket ? Math.min(burst, bucket.tokens + (nowMs - bucket.atMs) / refillMs) : burst
 }

@@ -12,28 +12,28 @@ const DELTA = 3
 const RATIO = 2
 
 /** Returns the number of entries in a sorted map. */
-export function countEntries<V>(tree: SortedMap<V>): number {
+export function countSortedMapEntries<V>(tree: SortedMap<V>): number {
   return tree === null ? 0 : tree.size
 }
 
 /** Returns a new sorted map in which `key` is set to `value`, whether or not the key existed. */
-export function insertEntry<V>(tree: SortedMap<V>, key: bigint, value: V): Node<V> {
+export function insertSortedMapEntry<V>(tree: SortedMap<V>, key: bigint, value: V): Node<V> {
   if (tree === null) return createNode({ key, value }, null, null)
   if (key === tree.key) return createNode({ key, value }, tree.left, tree.right)
   return key < tree.key
-    ? balance(tree, insertEntry(tree.left, key, value), tree.right)
-    : balance(tree, tree.left, insertEntry(tree.right, key, value))
+    ? balance(tree, insertSortedMapEntry(tree.left, key, value), tree.right)
+    : balance(tree, tree.left, insertSortedMapEntry(tree.right, key, value))
 }
 
 /** Returns a sorted map without `key`. Returns the identical map if the key did not exist. */
-export function removeEntry<V>(tree: SortedMap<V>, key: bigint): SortedMap<V> {
+export function removeSortedMapEntry<V>(tree: SortedMap<V>, key: bigint): SortedMap<V> {
   if (tree === null) return null
   if (key === tree.key) return join(tree.left, tree.right)
   if (key < tree.key) {
-    const left = removeEntry(tree.left, key)
+    const left = removeSortedMapEntry(tree.left, key)
     return left === tree.left ? tree : balance(tree, left, tree.right)
   }
-  const right = removeEntry(tree.right, key)
+  const right = removeSortedMapEntry(tree.right, key)
   return right === tree.right ? tree : balance(tree, tree.left, right)
 }
 
@@ -57,10 +57,10 @@ export function findFloorEntry<V>(tree: SortedMap<V>, key: bigint): SortedMapEnt
 }
 
 /** Returns the entry at the zero-based `index` in key order, or null if the index is out of range. */
-export function getEntryByIndex<V>(tree: SortedMap<V>, index: number): SortedMapEntry<V> | null {
+export function getSortedMapEntryAt<V>(tree: SortedMap<V>, index: number): SortedMapEntry<V> | null {
   let skip = index
   for (let current = tree; current !== null; ) {
-    const left = countEntries(current.left)
+    const left = countSortedMapEntries(current.left)
     if (skip === left) return current
     if (skip < left) current = current.left
     else {
@@ -76,7 +76,7 @@ export function countKeysBelow<V>(tree: SortedMap<V>, key: bigint): number {
   let rank = 0
   for (let current = tree; current !== null; ) {
     if (current.key < key) {
-      rank += countEntries(current.left) + 1
+      rank += countSortedMapEntries(current.left) + 1
       current = current.right
     } else current = current.left
   }
@@ -87,7 +87,7 @@ export function countKeysBelow<V>(tree: SortedMap<V>, key: bigint): number {
  * Returns the first index in [0, count) for which `isPast` is true, or `count` if there is none, using binary search.
  * `isPast` must also be true for all later indexes.
  */
-export function binarySearchIndex(count: number, isPast: (index: number) => boolean): number {
+export function findIndexByBinarySearch(count: number, isPast: (index: number) => boolean): number {
   let [low, high] = [0, count]
   while (low < high) {
     const middle = (low + high) >>> 1
@@ -98,7 +98,7 @@ export function binarySearchIndex(count: number, isPast: (index: number) => bool
 }
 
 function createNode<V>({ key, value }: SortedMapEntry<V>, left: SortedMap<V>, right: SortedMap<V>): Node<V> {
-  return { key, value, size: countEntries(left) + countEntries(right) + 1, left, right }
+  return { key, value, size: countSortedMapEntries(left) + countSortedMapEntries(right) + 1, left, right }
 }
 
 /**
@@ -106,7 +106,7 @@ function createNode<V>({ key, value }: SortedMapEntry<V>, left: SortedMap<V>, ri
  * the balanced node.
  */
 function balance<V>(entry: SortedMapEntry<V>, left: SortedMap<V>, right: SortedMap<V>): Node<V> {
-  const [l, r] = [countEntries(left), countEntries(right)]
+  const [l, r] = [countSortedMapEntries(left), countSortedMapEntries(right)]
   if (l + r >= 2) {
     if (right !== null && r > DELTA * l) return rotateLeft(entry, left, right)
     if (left !== null && l > DELTA * r) return rotateRight(entry, left, right)
@@ -116,14 +116,14 @@ function balance<V>(entry: SortedMapEntry<V>, left: SortedMap<V>, right: SortedM
 
 function rotateLeft<V>(entry: SortedMapEntry<V>, left: SortedMap<V>, right: Node<V>): Node<V> {
   const inner = right.left
-  if (inner === null || countEntries(inner) < RATIO * countEntries(right.right))
+  if (inner === null || countSortedMapEntries(inner) < RATIO * countSortedMapEntries(right.right))
     return createNode(right, createNode(entry, left, inner), right.right)
   return createNode(inner, createNode(entry, left, inner.left), createNode(right, inner.right, right.right))
 }
 
 function rotateRight<V>(entry: SortedMapEntry<V>, left: Node<V>, right: SortedMap<V>): Node<V> {
   const inner = left.right
-  if (inner === null || countEntries(inner) < RATIO * countEntries(left.left))
+  if (inner === null || countSortedMapEntries(inner) < RATIO * countSortedMapEntries(left.left))
     return createNode(left, left.left, createNode(entry, inner, right))
   return createNode(inner, createNode(left, left.left, inner.left), createNode(entry, inner.right, right))
 }
@@ -135,5 +135,5 @@ function rotateRight<V>(entry: SortedMapEntry<V>, left: Node<V>, right: SortedMa
 function join<V>(left: SortedMap<V>, right: SortedMap<V>): SortedMap<V> {
   if (left === null) return right
   const successor = findMinEntry(right)
-  return successor === null ? left : balance(successor, left, removeEntry(right, successor.key))
+  return successor === null ? left : balance(successor, left, removeSortedMapEntry(right, successor.key))
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SyncLoop } from './sync-loop.ts'
+import { CoalescingTaskRunner } from './sync-loop.ts'
 
-test('SyncLoop coalesces triggers into one run, and runs again if triggered during a run', async () => {
+test('CoalescingTaskRunner coalesces triggers into one run, and runs again if triggered during a run', async () => {
   let runs = 0
-  const loop = new SyncLoop(function* () {
+  const loop = new CoalescingTaskRunner(function* () {
     if (++runs === 1) loop.trigger()
     yield
   })
@@ -15,10 +15,10 @@ test('SyncLoop coalesces triggers into one run, and runs again if triggered duri
   assert.equal(runs, 2)
 })
 
-test('SyncLoop yields to the event loop during long work', async () => {
+test('CoalescingTaskRunner yields to the event loop during long work', async () => {
   let iterations = 0
   let steps = 0
-  const loop = new SyncLoop(function* () {
+  const loop = new CoalescingTaskRunner(function* () {
     const end = performance.now() + 10_000
     for (;;) {
       if (iterations >= 5 || performance.now() >= end) return
@@ -39,9 +39,9 @@ test('SyncLoop yields to the event loop during long work', async () => {
   assert.ok(iterations >= 5, `${iterations} event loop iterations`)
 })
 
-test('SyncLoop runs nothing after close', async () => {
+test('CoalescingTaskRunner runs nothing after close', async () => {
   let runs = 0
-  const loop = new SyncLoop(function* () {
+  const loop = new CoalescingTaskRunner(function* () {
     runs++
     yield
   })

@@ -9,7 +9,7 @@
 import { computeTimeSliceDeadline } from './time-slice.ts'
 
 /** Runs a generator function in time slices whenever it is triggered, and coalesces repeated triggers. */
-export class SyncLoop {
+export class CoalescingTaskRunner {
   readonly #work: () => Generator<void>
   #running: Generator<void> | null = null
   #triggered = false

@@ -22,7 +22,7 @@ export function escapeForTerminal(text: string): string {
  * Writes text to stdout or `stream` with terminal control characters escaped. All output goes through this function,
  * except for the CLI's colored output.
  */
-export function writeEscaped(text: string, stream: NodeJS.WritableStream = process.stdout): boolean {
+export function writeTerminalSafeOutput(text: string, stream: NodeJS.WritableStream = process.stdout): boolean {
   return stream.write(escapeForTerminal(text))
 }
 
@@ -31,6 +31,6 @@ export function writeEscaped(text: string, stream: NodeJS.WritableStream = proce
  * listener, Node.js turns them into uncaught exceptions. Both streams stay usable, so logging resumes with the next
  * write.
  */
-export function ignoreOutputErrors(): void {
+export function ignoreStdioWriteErrors(): void {
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
 }

@@ -12,7 +12,7 @@ import { runInBackground } from './background-task.ts'
 import { applyJitter, computeBackoffMs } from './backoff.ts'
 import type { Clock, Timer } from './clock.ts'
 import { OperationalError } from './errors.ts'
-import { FairQueue, getTenant } from './fair-share.ts'
+import { FairQueue, getTenantOfKey } from './fair-share.ts'
 
 /**
  * Delay before the work queue retries a key after its first failure; it doubles with each further failure. Most
@@ -60,7 +60,7 @@ export class WorkQueue {
 
   add(key: string): void {
     if (this.#processing.has(key)) this.#requeued.set(key, this.#requeued.get(key) ?? false)
-    else if (!this.#expedited.has(key)) this.#ready.add(getTenant(key), key)
+    else if (!this.#expedited.has(key)) this.#ready.add(getTenantOfKey(key), key)
     this.#startWorkers()
   }
 
@@ -70,12 +70,12 @@ export class WorkQueue {
    */
   expedite(key: string): void {
     if (this.#requeued.has(key)) this.#requeued.set(key, true)
-    else if (this.#ready.delete(getTenant(key), key)) this.#expedited.add(key)
+    else if (this.#ready.delete(getTenantOfKey(key), key)) this.#expedited.add(key)
   }
 
   /** Returns the number of queued keys that belong to the same tenant as `key`. */
   countQueued(key: string): number {
-    return this.#ready.count(getTenant(key))
+    return this.#ready.count(getTenantOfKey(key))
   }
 
   /** Resolves when all keys added to the work queue so far have been processed successfully. */
@@ -117,7 +117,7 @@ export class WorkQueue {
     }
     this.#processing.delete(key)
     if (this.#requeued.get(key)) this.#expedited.add(key)
-    else if (this.#requeued.has(key)) this.#ready.add(getTenant(key), key)
+    else if (this.#requeued.has(key)) this.#ready.add(getTenantOfKey(key), key)
     this.#requeued.delete(key)
     this.#startWorkers()
     if (this.#isIdle()) for (const resolve of this.#idleWaiters.splice(0)) resolve()

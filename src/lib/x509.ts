@@ -28,32 +28,33 @@ function toBigEndian(value: number): number[] {
   return bytes
 }
 
-export const derSequence = (...parts: readonly Uint8Array[]): Buffer => encodeTlv(SEQUENCE, ...parts)
-export const derSet = (...parts: readonly Uint8Array[]): Buffer => encodeTlv(SET, ...parts)
-export const derOctetString = (bytes: Uint8Array): Buffer => encodeTlv(OCTET_STRING, bytes)
+export const encodeDerSequence = (...parts: readonly Uint8Array[]): Buffer => encodeTlv(SEQUENCE, ...parts)
+export const encodeDerSet = (...parts: readonly Uint8Array[]): Buffer => encodeTlv(SET, ...parts)
+export const encodeDerOctetString = (bytes: Uint8Array): Buffer => encodeTlv(OCTET_STRING, bytes)
 /** Encodes an ASN.1 PrintableString. The allowed characters (letters, digits and some punctuation) are not checked. */
-export const derPrintableString = (text: string): Buffer => encodeTlv(PRINTABLE_STRING, Buffer.from(text, 'latin1'))
-export const derNull = (): Buffer => encodeTlv(NULL)
-export const derBoolean = (value: boolean): Buffer => encodeTlv(BOOLEAN, Buffer.from([value ? 0xff : 0]))
+export const encodeDerPrintableString = (text: string): Buffer =>
+  encodeTlv(PRINTABLE_STRING, Buffer.from(text, 'latin1'))
+export const encodeDerNull = (): Buffer => encodeTlv(NULL)
+export const encodeDerBoolean = (value: boolean): Buffer => encodeTlv(BOOLEAN, Buffer.from([value ? 0xff : 0]))
 
 /** Wraps DER values in an explicit context-specific tag, as in `[0] EXPLICIT`. */
-export const derExplicit = (number: number, ...parts: readonly Uint8Array[]): Buffer =>
+export const encodeDerExplicitTag = (number: number, ...parts: readonly Uint8Array[]): Buffer =>
   encodeTlv(0xa0 | number, ...parts)
 /** Encodes a primitive ASN.1 value in DER with an implicit context-specific tag, as in `[2] IMPLICIT`. */
-export const derImplicit = (number: number, bytes: Uint8Array): Buffer => encodeTlv(0x80 | number, bytes)
+export const encodeDerImplicitTag = (number: number, bytes: Uint8Array): Buffer => encodeTlv(0x80 | number, bytes)
 
 /**
  * Encodes big-endian bytes as a non-negative DER INTEGER, with a leading zero if it would otherwise be negative (X.690
  * §8.3).
  */
-export function derInteger(bytes: Uint8Array): Buffer {
+export function encodeDerInteger(bytes: Uint8Array): Buffer {
   const first = bytes.findIndex((byte) => byte !== 0)
   const digits = first < 0 ? Buffer.from([0]) : bytes.subarray(first)
   return encodeTlv(INTEGER, ...((digits[0] ?? 0) < 0x80 ? [] : [Buffer.from([0])]), digits)
 }
 
 /** Encodes a DER BIT STRING, most significant bit first. The last `unused` bits of the last byte are padding. */
-export function derBitString(bytes: Uint8Array, unused = 0): Buffer {
+export function encodeDerBitString(bytes: Uint8Array, unused = 0): Buffer {
   return encodeTlv(BIT_STRING, Buffer.from([unused]), bytes)
 }
 
@@ -61,7 +62,7 @@ export function derBitString(bytes: Uint8Array, unused = 0): Buffer {
  * Encodes a dotted object identifier such as `2.5.29.17` in DER (X.690 §8.19: seven bits per byte, with the first two
  * arcs combined).
  */
-export function derOid(dotted: string): Buffer {
+export function encodeDerOid(dotted: string): Buffer {
   const [first = 0, second = 0, ...rest] = dotted.split('.').map(Number)
   const bytes = [first * 40 + second, ...rest].flatMap((arc) => {
     const digits = [arc % 128]
@@ -74,7 +75,7 @@ export function derOid(dotted: string): Buffer {
 /**
  * Encodes a certificate time in whole seconds: UTCTime through 2049 and GeneralizedTime afterwards (RFC 5280 §4.1.2.5).
  */
-export function derTime(wallMs: number): Buffer {
+export function encodeDerTime(wallMs: number): Buffer {
   const text = new Date(wallMs).toISOString().replaceAll(/[-:T]|\.\d+/g, '')
   const isShort = text < '2050'
   return encodeTlv(isShort ? UTC_TIME : GENERALIZED_TIME, Buffer.from(isShort ? text.slice(2) : text))
@@ -91,7 +92,7 @@ export type CertificateValidity = Readonly<{ notBeforeMs: number; notAfterMs: nu
 export type CertificateSubject = Readonly<{ commonName: string; dnsNames: readonly string[]; isClient?: boolean }>
 
 const KEY_BITS = 2048
-const SHA256_WITH_RSA = derSequence(derOid('1.2.840.113549.1.1.11'), derNull())
+const SHA256_WITH_RSA = encodeDerSequence(encodeDerOid('1.2.840.113549.1.1.11'), encodeDerNull())
 
 const COMMON_NAME = '2.5.4.3'
 const ORGANIZATION = '2.5.4.10'
@@ -105,7 +106,7 @@ const SERVER_AUTH = '1.3.6.1.5.5.7.3.1'
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 
 /** Key usage (RFC 5280 §4.2.1.3): digitalSignature, keyEncipherment and keyCertSign. */
-const KEY_USAGE_BITS = derBitString(Buffer.from([0b1010_0100]), 2)
+const KEY_USAGE_BITS = encodeDerBitString(Buffer.from([0b1010_0100]), 2)
 
 /** Generates an RSA key and a self-signed certificate for a TLS server or client. */
 export async function createSelfSignedCertificate(
@@ -113,41 +114,48 @@ export async function createSelfSignedCertificate(
   validity: CertificateValidity,
 ): Promise<PemKeyPair> {
   const { publicKey, privateKey } = await promisify(generateKeyPair)('rsa', { modulusLength: KEY_BITS })
-  const name = derSequence(encodeNameAttribute(ORGANIZATION, 'metallb'), encodeNameAttribute(COMMON_NAME, commonName))
+  const name = encodeDerSequence(
+    encodeNameAttribute(ORGANIZATION, 'metallb'),
+    encodeNameAttribute(COMMON_NAME, commonName),
+  )
   const keyId = computeKeyId(publicKey)
   const extensions = [
-    encodeExtension(BASIC_CONSTRAINTS, derSequence(derBoolean(true)), { critical: true }),
+    encodeExtension(BASIC_CONSTRAINTS, encodeDerSequence(encodeDerBoolean(true)), { critical: true }),
     encodeExtension(KEY_USAGE, KEY_USAGE_BITS, { critical: true }),
-    encodeExtension(EXTENDED_KEY_USAGE, derSequence(derOid(isClient ? CLIENT_AUTH : SERVER_AUTH))),
+    encodeExtension(EXTENDED_KEY_USAGE, encodeDerSequence(encodeDerOid(isClient ? CLIENT_AUTH : SERVER_AUTH))),
     // RFC 5280 §4.2.1.6
-    encodeExtension(SUBJECT_ALT_NAME, derSequence(...dnsNames.map((dnsName) => derImplicit(2, Buffer.from(dnsName))))),
-    encodeExtension(SUBJECT_KEY_IDENTIFIER, derOctetString(keyId)),
+    encodeExtension(
+      SUBJECT_ALT_NAME,
+      encodeDerSequence(...dnsNames.map((dnsName) => encodeDerImplicitTag(2, Buffer.from(dnsName)))),
+    ),
+    encodeExtension(SUBJECT_KEY_IDENTIFIER, encodeDerOctetString(keyId)),
     // The authority key ID lets peers that trust several certificates with this name find the right one.
-    encodeExtension(AUTHORITY_KEY_IDENTIFIER, derSequence(derImplicit(0, keyId))),
+    encodeExtension(AUTHORITY_KEY_IDENTIFIER, encodeDerSequence(encodeDerImplicitTag(0, keyId))),
   ]
   // A certificate consists of this TBSCertificate, the signature algorithm and the signature (RFC 5280 §4.1).
-  const tbs = derSequence(
-    derExplicit(0, derInteger(Buffer.from([2]))), // Version 3.
+  const tbs = encodeDerSequence(
+    encodeDerExplicitTag(0, encodeDerInteger(Buffer.from([2]))), // Version 3.
     // A positive serial number of at most 20 octets (RFC 5280 §4.1.2.2).
-    derInteger(Buffer.from([0x40, ...randomBytes(15)])),
+    encodeDerInteger(Buffer.from([0x40, ...randomBytes(15)])),
     SHA256_WITH_RSA,
     name,
-    derSequence(derTime(validity.notBeforeMs), derTime(validity.notAfterMs)),
+    encodeDerSequence(encodeDerTime(validity.notBeforeMs), encodeDerTime(validity.notAfterMs)),
     name,
     publicKey.export({ type: 'spki', format: 'der' }),
-    derExplicit(3, derSequence(...extensions)),
+    encodeDerExplicitTag(3, encodeDerSequence(...extensions)),
   )
-  const certificate = derSequence(tbs, SHA256_WITH_RSA, derBitString(sign('sha256', tbs, privateKey)))
+  const certificate = encodeDerSequence(tbs, SHA256_WITH_RSA, encodeDerBitString(sign('sha256', tbs, privateKey)))
   const lines = certificate.toString('base64').match(/.{1,64}/g) ?? []
   const cert = `-----BEGIN CERTIFICATE-----\n${lines.join('\n')}\n-----END CERTIFICATE-----\n`
   return { cert, key: privateKey.export({ type: 'pkcs1', format: 'pem' }).toString() }
 }
 
 function encodeExtension(id: string, value: Buffer, { critical = false } = {}): Buffer {
-  return derSequence(derOid(id), ...(critical ? [derBoolean(true)] : []), derOctetString(value))
+  return encodeDerSequence(encodeDerOid(id), ...(critical ? [encodeDerBoolean(true)] : []), encodeDerOctetString(value))
 }
 
-const encodeNameAttribute = (id: string, text: string) => derSet(derSequence(derOid(id), derPrintableString(text)))
+const encodeNameAttribute = (id: string, text: string) =>
+  encodeDerSet(encodeDerSequence(encodeDerOid(id), encodeDerPrintableString(text)))
 
 /** Computes the key identifier as the SHA-1 hash of the public key (RFC 5280 §4.2.1.2, method 1). */
 function computeKeyId(publicKey: KeyObject): Buffer {

@@ -4,13 +4,13 @@
  * schema, and applies defaults.
  */
 import { buildObjectKey, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
-import { createGeneralProblem, type ObjectRef, type Problem } from '../lib/problem.ts'
+import { createProblemWithoutObject, type ObjectRef, type Problem } from '../lib/problem.ts'
 import { isRecord } from '../lib/unstructured.ts'
-import { checkForPlaceholders, isMetallbRelated, OTHER_DOCUMENTS } from './foreign-documents.ts'
-import { isMetallbCoreGroup } from './kinds.ts'
+import { checkForPlaceholders, isMetallbRelated, NON_KUBERNETES_DOCUMENTS_LABEL } from './foreign-documents.ts'
+import { isMetallbIoGroup } from './kinds.ts'
 import { OBJECT_META_SCHEMA } from './object-meta-schema.ts'
 import { type FieldPath, pruneAndDefault, type StructuralSchema, type UnknownField } from './prune-and-default.ts'
-import { validateStructure } from './schema.ts'
+import { validateAgainstCrdSchema } from './schema.ts'
 import { toUnknownFieldProblems } from './schema-problems.ts'
 import { type ParseObjectResult, parseKubeObject } from './type-meta.ts'
 
@@ -61,19 +61,19 @@ function extractItem(
   if (isList(item))
     return !allowForeignDocuments || item.items.some(isMetallbRelated)
       ? NESTED_LIST_RESULT
-      : { foreign: OTHER_DOCUMENTS }
+      : { foreign: NON_KUBERNETES_DOCUMENTS_LABEL }
   const foreignKind = isRelevantKind ? getForeignKind(item, isRelevantKind) : undefined
   if (foreignKind !== undefined) return { foreign: foreignKind }
   const isRelevant = !allowForeignDocuments || isMetallbRelated(item)
   const unrenderedReason = allowForeignDocuments && isRelevant && isRecord(item) ? checkForPlaceholders(item) : null
   const parsed = parseKubeObject(item, namespace)
   if (unrenderedReason !== null) return { problems: [createUnrenderedProblem(item, parsed, unrenderedReason)] }
-  if (!parsed.ok && !isRelevant) return { foreign: OTHER_DOCUMENTS }
+  if (!parsed.ok && !isRelevant) return { foreign: NON_KUBERNETES_DOCUMENTS_LABEL }
   if (!parsed.ok) return { broken: true, problems: [{ severity: 'error', transient: false, ...parsed.error }] }
   const namespaceProblem = checkNamespace(parsed.object, namespace)
   if (namespaceProblem) return { problems: [namespaceProblem] }
   const ref = toObjectRef(parsed.object)
-  const { problems, ...checked } = validateStructure(parsed.object, ref, { dropStatus: true })
+  const { problems, ...checked } = validateAgainstCrdSchema(parsed.object, ref, { dropStatus: true })
   const usable = checked.ok ? { object: checked.object } : { object: null, rest: checked.rest }
   const extracted = { key: buildObjectKey(ref.kind, ref.namespace, ref.name), ref, ...usable }
   return { extracted, problems: [...problems, ...checkUnknownServiceFields(item, ref)] }
@@ -127,7 +127,7 @@ const NESTED_LIST_MESSAGE =
   'nested Lists are not supported, because kubectl flattens only the outer one; move the items to the outer List'
 const NESTED_LIST_RESULT: ExtractionResult = {
   broken: true,
-  problems: [{ ...createGeneralProblem('error', 'notAnObject', NESTED_LIST_MESSAGE), field: 'kind' }],
+  problems: [{ ...createProblemWithoutObject('error', 'notAnObject', NESTED_LIST_MESSAGE), field: 'kind' }],
 }
 
 /** Reports unknown fields of a LoadBalancer Service, such as `annotations` outside of metadata. */
@@ -155,7 +155,7 @@ const SERVICE_SCHEMA = buildObjectSchema('apiVersion kind status', {
 })
 
 function checkNamespace(object: KubeObject, namespace: string): Problem | undefined {
-  if (!isMetallbCoreGroup(object.apiVersion) || object.metadata.namespace === namespace) return undefined
+  if (!isMetallbIoGroup(object.apiVersion) || object.metadata.namespace === namespace) return undefined
   return {
     severity: 'error',
     object: toObjectRef(object),

@@ -14,7 +14,7 @@ import { METALLB_KINDS } from './schema.ts'
  * Label in the count of ignored manifest documents for those that are not Kubernetes objects, or are malformed and
  * unrelated to MetalLB.
  */
-export const OTHER_DOCUMENTS = 'other documents'
+export const NON_KUBERNETES_DOCUMENTS_LABEL = 'other documents'
 
 /**
  * Reports whether the text of a manifest mentions MetalLB or LoadBalancer. If it does not, its parse errors can be
@@ -45,7 +45,7 @@ const PLACEHOLDER_PATTERN =
 const METALLB_ANNOTATION_PATTERN = /^metallb\.(?:io|universe\.tf)\//
 
 /** Returns a warning at the first template delimiter if a text is an unrendered template, and null otherwise. */
-export function checkForTemplate(text: string): TextDiagnostic | null {
+export function checkForUnrenderedTemplate(text: string): TextDiagnostic | null {
   const offset = text.search(TEMPLATE_PATTERN)
   if (offset < 0) return null
   const message = HELM_TEMPLATE_PATTERN.test(text)
@@ -64,7 +64,7 @@ export function checkForPlaceholders({ metadata, spec }: UnstructuredObject): st
     METALLB_ANNOTATION_PATTERN.test(key),
   )
   const text = JSON.stringify([name, namespace, labels, metallbAnnotations, spec])
-  const template = checkForTemplate(text)
+  const template = checkForUnrenderedTemplate(text)
   if (template) return template.message
   const [found] = PLACEHOLDER_PATTERN.exec(text) ?? []
   if (found === undefined) return null

@@ -24,7 +24,7 @@ export function isMetallbCrdGroup(apiVersion: string): boolean {
  * Reports whether an `apiVersion` is in the metallb.io group itself, whose objects take effect only in MetalLB's
  * namespace.
  */
-export function isMetallbCoreGroup(apiVersion: string): boolean {
+export function isMetallbIoGroup(apiVersion: string): boolean {
   return getApiGroup(apiVersion) === 'metallb.io'
 }
 
@@ -37,8 +37,8 @@ const OPERATOR_KIND = 'MetalLB'
  * Reports whether MetalLB reads objects of this apiVersion and kind. Other objects are not validated, and a Service of
  * another API group (such as Knative's) is not confused with a core Service of the same name.
  */
-export function isRelevantKind(apiVersion: string, kind: string): boolean {
-  if (isMetallbCoreGroup(apiVersion)) return kind !== OPERATOR_KIND
+export function isKindReadByMetallb(apiVersion: string, kind: string): boolean {
+  if (isMetallbIoGroup(apiVersion)) return kind !== OPERATOR_KIND
   if (isMetallbCrdGroup(apiVersion)) return true
   const group = getApiGroup(apiVersion)
   return group === '' ? CORE_KINDS.has(kind) : group === 'discovery.k8s.io' && kind === 'EndpointSlice'

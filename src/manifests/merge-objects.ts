@@ -35,7 +35,7 @@ export type ManifestObjects = Readonly<{
 /** Merges the objects and problems of several manifest files, and reports duplicate definitions. */
 export function mergeManifestFiles(files: readonly ManifestFile[]): ManifestObjects {
   const texts = new Map(files.map(({ file, text }) => [file, text]))
-  const occurrences = groupOccurrences(files)
+  const occurrences = groupDefinitionsByObjectKey(files)
   const winners = new Map([...occurrences].map(([key, group]) => [key, selectEffective(group)]))
   const locateOccurrence = ({ file, entry }: Occurrence, field: string) => ({
     file,
@@ -64,7 +64,9 @@ export function mergeManifestFiles(files: readonly ManifestFile[]): ManifestObje
 }
 
 /** Groups all definitions of objects in the manifest files by object key. */
-export function groupOccurrences(files: readonly ManifestFile[]): ReadonlyMap<string, readonly Occurrence[]> {
+export function groupDefinitionsByObjectKey(
+  files: readonly ManifestFile[],
+): ReadonlyMap<string, readonly Occurrence[]> {
   const occurrences = new Map<string, Occurrence[]>()
   for (const { file, entries } of files) {
     for (const entry of entries) {

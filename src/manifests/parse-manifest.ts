@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** An object extracted from a manifest file, with its location in that file. */
-import { createGeneralProblem, type ObjectRef, type Problem } from '../lib/problem.ts'
+import { createProblemWithoutObject, type ObjectRef, type Problem } from '../lib/problem.ts'
 import { tryParseJson } from '../lib/unstructured.ts'
 import { decodeManifestText } from './decode-text.ts'
 import { type ExtractedObject, type ExtractOptions, extractObjects } from './extract-objects.ts'
-import { checkForTemplate, mayContainMetallbObjects, OTHER_DOCUMENTS } from './foreign-documents.ts'
+import {
+  checkForUnrenderedTemplate,
+  mayContainMetallbObjects,
+  NON_KUBERNETES_DOCUMENTS_LABEL,
+} from './foreign-documents.ts'
 import { getYamlTokenBudget, parseYamlDocument } from './parse-yaml.ts'
 import type { TextDiagnostic } from './problem-codes.ts'
-import { type ManifestLocation, ManifestText } from './source-position.ts'
+import { type ManifestLocation, ManifestPositionIndex } from './source-position.ts'
 import { MAX_YAML_DEPTH } from './yaml-to-json.ts'
 
 export type ManifestEntry = ExtractedObject & Readonly<{ location: ManifestLocation }>
@@ -25,10 +29,10 @@ type ParsedContents = Readonly<{
 }>
 
 /** A parsed manifest file: its objects, problems and text at the time it was read. */
-export type ManifestFile = ParsedContents & Readonly<{ file: string; text: ManifestText }>
+export type ManifestFile = ParsedContents & Readonly<{ file: string; text: ManifestPositionIndex }>
 
 /** The name and raw content of a manifest file. */
-export type FileBytes = Readonly<{ file: string; bytes: Uint8Array }>
+export type NamedFileContent = Readonly<{ file: string; bytes: Uint8Array }>
 
 /**
  * One YAML or JSON document, which spans the character offsets `start` to `end`. `value` is null if it is empty or has
@@ -40,9 +44,12 @@ type ManifestDocument = Readonly<{ start: number; end: number; value: unknown; d
  * Parses a manifest file into objects and problems; `file` is used only in the problems. It yields between steps so
  * that a large file does not block the event loop.
  */
-export function* parseManifestFile({ file, bytes }: FileBytes, options: ExtractOptions): Generator<void, ManifestFile> {
+export function* parseManifestFile(
+  { file, bytes }: NamedFileContent,
+  options: ExtractOptions,
+): Generator<void, ManifestFile> {
   const { diagnostic, ...decoded } = decodeManifestText(bytes)
-  const text = new ManifestText(decoded.text)
+  const text = new ManifestPositionIndex(decoded.text)
   const undecoded = { start: 0, end: text.text.length, value: null, diagnostics: diagnostic ? [diagnostic] : [] }
   const parts: ParsedContents[] = []
   for (const document of diagnostic ? [undecoded] : parseDocuments(text)) {
@@ -62,14 +69,14 @@ export function* parseManifestFile({ file, bytes }: FileBytes, options: ExtractO
 /** Returns a ManifestFile that has no objects and one problem, for a file that could not be read. */
 export function createUnreadableManifest(file: string, diagnostic: Omit<TextDiagnostic, 'offset'>): ManifestFile {
   const problems = [{ ...toProblem(diagnostic), file }]
-  return { file, text: new ManifestText(''), entries: [], problems, broken: true, foreign: [] }
+  return { file, text: new ManifestPositionIndex(''), entries: [], problems, broken: true, foreign: [] }
 }
 
 /**
  * Yields the parsed documents of a manifest file. As in kubectl, a file that starts with a brace is tried as JSON
  * first, and otherwise parsed as YAML, which includes flow style.
  */
-function* parseDocuments(text: ManifestText): Generator<ManifestDocument> {
+function* parseDocuments(text: ManifestPositionIndex): Generator<ManifestDocument> {
   const { length } = text.text
   const json = tryParseJsonDocument(text.text)
   if (json !== null) return yield { start: 0, end: length, value: json, diagnostics: [] }
@@ -115,7 +122,7 @@ function* splitDocuments(text: string): Generator<{ start: number; end: number }
 
 function* extractDocument(
   { start, end, value, diagnostics }: ManifestDocument,
-  text: ManifestText,
+  text: ManifestPositionIndex,
   options: ExtractOptions,
 ): Generator<void, ParsedContents> {
   const entries: ManifestEntry[] = []
@@ -141,7 +148,7 @@ function* extractDocument(
 }
 
 function toProblem({ severity, code, message }: Omit<TextDiagnostic, 'offset'>, object?: ObjectRef): Problem {
-  const problem = createGeneralProblem(severity, code, message)
+  const problem = createProblemWithoutObject(severity, code, message)
   return object ? { ...problem, object } : problem
 }
 
@@ -152,14 +159,14 @@ function toProblem({ severity, code, message }: Omit<TextDiagnostic, 'offset'>, 
 function dropForeignProblems(
   part: ParsedContents,
   { start, end }: ManifestDocument,
-  text: ManifestText,
+  text: ManifestPositionIndex,
 ): ParsedContents {
   if (part.problems.length === 0) return part
   const document = text.text.slice(start, end)
   const isUnparsed = part.broken && part.entries.length === 0
   if (!mayContainMetallbObjects(document))
-    return { ...part, problems: [], foreign: isUnparsed ? [OTHER_DOCUMENTS] : part.foreign }
-  const template = isUnparsed ? checkForTemplate(document) : null
+    return { ...part, problems: [], foreign: isUnparsed ? [NON_KUBERNETES_DOCUMENTS_LABEL] : part.foreign }
+  const template = isUnparsed ? checkForUnrenderedTemplate(document) : null
   if (!template) return part
   return { ...part, problems: [{ ...toProblem(template), ...text.getPosition(start + template.offset) }] }
 }

@@ -5,7 +5,7 @@
  */
 import { Composer, type Document, Lexer, type ParsedNode, Parser, Schema, type Tags } from 'yaml'
 import type { TextDiagnostic } from './problem-codes.ts'
-import { MAX_YAML_DEPTH, TOO_DEEP_MESSAGE, yamlToJsonValue } from './yaml-to-json.ts'
+import { convertYamlToJsonValue, MAX_YAML_DEPTH, YAML_TOO_DEEP_MESSAGE } from './yaml-to-json.ts'
 
 /**
  * Result of parsing a YAML document. `value` is null if it is empty or has an error. `contents` is the syntax tree with
@@ -84,7 +84,7 @@ export function parseYamlDocument(text: string, tokenBudget = getYamlTokenBudget
   const contents = documents[0]?.contents ?? null
   const diagnostic = limitError ?? findSyntaxError(documents)
   if (diagnostic) return { value: null, diagnostics: [diagnostic], contents, tokens }
-  return { ...yamlToJsonValue(contents), contents, tokens }
+  return { ...convertYamlToJsonValue(contents), contents, tokens }
 }
 
 type Composed = Readonly<{ documents: readonly Document.Parsed[]; tokens: number; limitError?: TextDiagnostic }>
@@ -99,7 +99,7 @@ function compose(text: string, tokenBudget: number): Composed {
     tokens++
     // The parser stack holds the document, its open collections and the current scalar.
     if (parser.stack.length > MAX_YAML_DEPTH + 2)
-      return { documents: [], tokens, limitError: createError('tooDeep', TOO_DEEP_MESSAGE, parser.offset) }
+      return { documents: [], tokens, limitError: createError('tooDeep', YAML_TOO_DEEP_MESSAGE, parser.offset) }
     if (tokens > tokenBudget)
       return { documents: [], tokens, limitError: createError('tooLarge', TOO_LARGE_MESSAGE, parser.offset) }
   }

@@ -4,13 +4,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isWithinOneCpuSecond } from '../../test/fuzz/cpu-budget.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { type SchemaValidationResult, validateStructure } from './schema.ts'
+import { type SchemaValidationResult, validateAgainstCrdSchema } from './schema.ts'
 
 const META = { name: 'subject', namespace: 'metallb-system', labels: {}, annotations: {} }
 
 function validate(kind: string, sections: unknown): SchemaValidationResult {
   const object: KubeObject = Object.assign({ apiVersion: 'metallb.io/v1beta1', kind, metadata: META }, sections)
-  return validateStructure(object)
+  return validateAgainstCrdSchema(object)
 }
 
 const parse = (json: string): unknown => JSON.parse(json)
@@ -155,13 +155,13 @@ test('the manifest schema validator lists the first 100 problems and reports onl
   )
 })
 
-test('validateStructure preserves __proto__ as a label key', () => {
+test('validateAgainstCrdSchema preserves __proto__ as a label key', () => {
   const result = validate('L2Advertisement', parse('{"spec":{"nodeSelectors":[{"matchLabels":{"__proto__":"x"}}]}}'))
   assert.ok(result.ok)
   assert.equal(JSON.stringify(result.object['spec']), '{"nodeSelectors":[{"matchLabels":{"__proto__":"x"}}]}')
 })
 
-test('validateStructure terminates on a self-referencing object', () => {
+test('validateAgainstCrdSchema terminates on a self-referencing object', () => {
   const spec: Record<string, unknown> = { addresses: [] }
   spec['serviceAllocation'] = spec
   const { ok, problems } = validate('IPAddressPool', { spec })

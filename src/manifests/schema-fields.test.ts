@@ -11,7 +11,7 @@ import { formatFieldPath } from '../lib/problem.ts'
 import { isRecord } from '../lib/unstructured.ts'
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
 import { type FieldPath, type StructuralSchema } from './prune-and-default.ts'
-import { validateStructure } from './schema.ts'
+import { validateAgainstCrdSchema } from './schema.ts'
 
 const SAMPLE_BY_FORMAT: Readonly<Record<string, string>> = { 'date-time': '2026-01-31T12:00:00Z' }
 
@@ -104,7 +104,7 @@ function buildFullObject(apiVersion: string, kind: string, schema: StructuralSch
 
 function assertProblemAt(object: unknown, path: FieldPath): void {
   assert.ok(isKubeObject(object))
-  const checked = validateStructure(object)
+  const checked = validateAgainstCrdSchema(object)
   const fields = checked.problems.map(({ severity, code, field }) => ({ severity, code, field }))
   assert.deepEqual(fields, [{ severity: 'error', code: 'schema', field: formatFieldPath(path) }])
   assert.equal(checked.ok, false)
@@ -123,19 +123,19 @@ for (const { group, kind, versions } of SCHEMAS) {
   for (const [version, schema] of Object.entries(versions)) {
     const object = buildFullObject(`${group}/${version}`, kind, schema)
 
-    test(`validateStructure accepts a ${kind} ${version} with every field set and returns it unchanged`, () => {
-      assert.deepEqual(validateStructure(object), { ok: true, object, problems: [] })
+    test(`validateAgainstCrdSchema accepts a ${kind} ${version} with every field set and returns it unchanged`, () => {
+      assert.deepEqual(validateAgainstCrdSchema(object), { ok: true, object, problems: [] })
     })
 
     for (const field of walkFields(schema, [])) {
-      test(`validateStructure rejects invalid values of ${formatFieldPath(field.path)} in ${kind} ${version}`, () => {
+      test(`validateAgainstCrdSchema rejects invalid values of ${formatFieldPath(field.path)} in ${kind} ${version}`, () => {
         for (const [, value] of listInvalidValues(field))
           assertProblemAt(withValue(object, field.path, value), field.path)
         const absent = withValue(object, field.path, REMOVED)
         if (field.required) assertProblemAt(absent, field.path)
         else if (typeof field.path.at(-1) === 'string') {
           assert.ok(isKubeObject(absent))
-          assert.equal(validateStructure(absent).ok, true)
+          assert.equal(validateAgainstCrdSchema(absent).ok, true)
         }
       })
     }

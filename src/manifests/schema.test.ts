@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { SCHEMA_PROBLEM_CODES, type SchemaValidationResult, validateStructure } from './schema.ts'
+import { SCHEMA_PROBLEM_CODES, type SchemaValidationResult, validateAgainstCrdSchema } from './schema.ts'
 
 const META = { name: 'subject', namespace: 'metallb-system', labels: {}, annotations: {} }
 
 function validate(kind: string, sections: unknown, apiVersion = 'metallb.io/v1beta1'): SchemaValidationResult {
   const object: KubeObject = Object.assign({ apiVersion, kind, metadata: META }, sections)
-  return validateStructure(object)
+  return validateAgainstCrdSchema(object)
 }
 
 const validatePeer = (spec: unknown) => validate('BGPPeer', { spec }, 'metallb.io/v1beta2')
@@ -62,7 +62,7 @@ const DEFAULTING_CASES: Readonly<{ name: string; run: () => SchemaValidationResu
   { name: 'applies no defaults without a spec', run: () => validate('L2Advertisement', {}), spec: undefined },
 ]
 for (const { name, run, spec } of DEFAULTING_CASES) {
-  test(`when validating a manifest against its CRD schema, validateStructure ${name}`, () => {
+  test(`when validating a manifest against its CRD schema, validateAgainstCrdSchema ${name}`, () => {
     const result = run()
     assert.deepEqual(result.problems, [])
     assert.ok(result.ok)
@@ -318,7 +318,7 @@ for (const { name, run, expected } of MESSAGE_CASES) {
     assert.deepEqual(listMessages(run()), expected))
 }
 
-test('validateStructure reports all problems of an object at once', () => {
+test('validateAgainstCrdSchema reports all problems of an object at once', () => {
   const fields = validatePeer({
     peerASN: -1,
     peerPort: 0,
@@ -366,8 +366,8 @@ test('the manifest schema validator defaults labels and annotations to empty map
 test('the manifest schema validator attributes problems to the given object reference, or by default to the validated object', () => {
   const ref = { kind: 'IPAddressPool', namespace: 'n', name: 'other' }
   const object: KubeObject = { apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata: META }
-  assert.deepEqual(validateStructure(object, ref).problems[0]?.object, ref)
-  assert.deepEqual(validateStructure(object).problems[0]?.object, {
+  assert.deepEqual(validateAgainstCrdSchema(object, ref).problems[0]?.object, ref)
+  assert.deepEqual(validateAgainstCrdSchema(object).problems[0]?.object, {
     kind: 'IPAddressPool',
     namespace: 'metallb-system',
     name: 'subject',
@@ -377,11 +377,11 @@ test('the manifest schema validator attributes problems to the given object refe
 test("the manifest schema validator returns objects of API groups other than MetalLB's unchanged", () => {
   for (const apiVersion of ['v1', 'apps/v1', 'frrk8s.metallb.io/v1beta1', 'metallb.io.example.com/v1']) {
     const object: KubeObject = { apiVersion, kind: 'BGPPeer', metadata: META, spec: null }
-    assert.deepEqual(validateStructure(object), { ok: true, object, problems: [] })
+    assert.deepEqual(validateAgainstCrdSchema(object), { ok: true, object, problems: [] })
   }
 })
 
-test("validateStructure accepts the maximum int64 as a pool's available address count", () => {
+test("validateAgainstCrdSchema accepts the maximum int64 as a pool's available address count", () => {
   const status = JSON.parse('{"assignedIPv4":0,"assignedIPv6":0,"availableIPv4":0,"availableIPv6":9223372036854775807}')
   assert.deepEqual(validate('IPAddressPool', { spec: { addresses: [] }, status }).problems, [])
 })

@@ -42,7 +42,7 @@ type GroupVersion = Readonly<{ group: string; version: string }>
  * Objects of other API groups are returned unchanged. Problems refer to `ref`. With `dropStatus`, the status is removed
  * before validation, as the API server does on a write.
  */
-export function validateStructure(
+export function validateAgainstCrdSchema(
   object: KubeObject,
   ref: ObjectRef = getUnvalidatedRef(object),
   { dropStatus = false }: Readonly<{ dropStatus?: boolean }> = {},

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ManifestText, parseFieldPath } from './source-position.ts'
+import { ManifestPositionIndex, parseFieldPath } from './source-position.ts'
 
 const FIELD_PATH_CASES: readonly Readonly<{ field: string; path: (string | number)[] }>[] = [
   { field: '', path: [] },
@@ -55,16 +55,16 @@ const POSITION_CASES: readonly Readonly<{ name: string; document: string; field:
   },
 ]
 for (const { name, document, field, marker } of POSITION_CASES) {
-  test(`ManifestText finds the position in the manifest source of ${name}`, () => {
+  test(`ManifestPositionIndex finds the position in the manifest source of ${name}`, () => {
     const before = 'first: 1\n---\n'
-    const text = new ManifestText(before + document)
+    const text = new ManifestPositionIndex(before + document)
     const location = { start: before.length, end: text.text.length, path: [] }
     assert.deepEqual(text.locateField(location, field), text.getPosition(before.length + document.indexOf(marker)))
   })
 }
 
-test('ManifestText reports 1-based lines and columns', () => {
-  const text = new ManifestText('ab\n\ncd')
+test('ManifestPositionIndex reports 1-based lines and columns', () => {
+  const text = new ManifestPositionIndex('ab\n\ncd')
   assert.deepEqual(
     [0, 1, 2, 3, 4, 5, 6].map((offset) => Object.values(text.getPosition(offset))),
     [

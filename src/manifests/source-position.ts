@@ -6,7 +6,7 @@
 import { isMap, isScalar, isSeq, Lexer, type ParsedNode } from 'yaml'
 import { parseYamlDocument } from './parse-yaml.ts'
 import type { FieldPath } from './prune-and-default.ts'
-import { getNodeOffset } from './yaml-to-json.ts'
+import { getYamlNodeOffset } from './yaml-to-json.ts'
 
 /** A position in a text file. `line` and `column` are 1-based. */
 export type SourcePosition = Readonly<{ line: number; column: number }>
@@ -18,7 +18,7 @@ export type SourcePosition = Readonly<{ line: number; column: number }>
 export type ManifestLocation = Readonly<{ start: number; end: number; path: FieldPath }>
 
 /** The text of one manifest file, with lookups from offsets and field paths to lines and columns. */
-export class ManifestText {
+export class ManifestPositionIndex {
   readonly text: string
   #lineStarts: readonly number[] | null = null
   /**
@@ -120,13 +120,13 @@ type ChildMatch = Readonly<{ node: unknown; offset: number; consumed: number }>
 function findChild(node: unknown, path: FieldPath): ChildMatch | undefined {
   if (isSeq(node)) {
     const child = node.items[Number(path[0])]
-    return child === undefined ? undefined : { node: child, offset: getNodeOffset(child), consumed: 1 }
+    return child === undefined ? undefined : { node: child, offset: getYamlNodeOffset(child), consumed: 1 }
   }
   if (!isMap(node)) return undefined
   for (let consumed = 1; consumed <= path.length; consumed++) {
     const name = path.slice(0, consumed).join('.')
     const pair = node.items.findLast(({ key }) => isScalar(key) && String(key.value) === name)
-    if (pair) return { node: pair.value, offset: getNodeOffset(pair.key), consumed }
+    if (pair) return { node: pair.value, offset: getYamlNodeOffset(pair.key), consumed }
   }
   return undefined
 }

@@ -6,7 +6,7 @@ import type { KubeObject, ObjectMeta } from '../lib/kube-object.ts'
 import type { ObjectRef } from '../lib/problem.ts'
 import { isRecord, toStringMap, type UnstructuredObject } from '../lib/unstructured.ts'
 import { quoteForMessage } from './decode-text.ts'
-import { isClusterScoped, isMetallbCoreGroup, isMetallbCrdGroup } from './kinds.ts'
+import { isClusterScoped, isMetallbCrdGroup, isMetallbIoGroup } from './kinds.ts'
 import type { ManifestProblemCode } from './problem-codes.ts'
 
 export type InvalidObject = Diagnostic<ManifestProblemCode> & Readonly<{ object: ObjectRef; field: string }>
@@ -73,7 +73,7 @@ function parseObjectRef(
   metallbNamespace: string,
 ): { ok: true; ref: ObjectRef } | ParseFailure {
   const clusterScoped = isClusterScoped(apiVersion, kind)
-  const fallback = isMetallbCoreGroup(apiVersion) ? metallbNamespace : 'default'
+  const fallback = isMetallbIoGroup(apiVersion) ? metallbNamespace : 'default'
   const namespace = clusterScoped ? '' : (metadata['namespace'] ?? fallback)
   const name = metadata['name'] ?? ''
   const ref = { kind, namespace: toDisplayString(namespace), name: toDisplayString(name) }

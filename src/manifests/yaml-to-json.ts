@@ -13,7 +13,7 @@ import type { TextDiagnostic } from './problem-codes.ts'
  */
 export const MAX_YAML_DEPTH = 100
 
-export const TOO_DEEP_MESSAGE = `more than ${MAX_YAML_DEPTH} levels of nesting; no Kubernetes object is that deep`
+export const YAML_TOO_DEEP_MESSAGE = `more than ${MAX_YAML_DEPTH} levels of nesting; no Kubernetes object is that deep`
 
 /**
  * Maximum number of YAML nodes that alias expansion may copy in one document. Real manifests with anchors copy a few
@@ -42,7 +42,7 @@ type ConversionState = {
  * Converts the root node of a YAML document to a JSON value, with any diagnostics. The value is null if there is an
  * error.
  */
-export function yamlToJsonValue(
+export function convertYamlToJsonValue(
   contents: Node | null,
 ): Readonly<{ value: unknown; diagnostics: readonly TextDiagnostic[] }> {
   const state: ConversionState = { warnings: [], error: null, anchors: new Map(), depth: 0, alias: null, copied: 0 }
@@ -61,7 +61,8 @@ function convertNode(node: unknown, state: ConversionState): unknown {
   if (node.anchor !== undefined) state.anchors.set(node.anchor, node)
   if (isScalar(node)) return node.value
   // The parser has checked the nesting depth of the text, but not that of expanded aliases.
-  if (state.depth === MAX_YAML_DEPTH) return recordError(node, { code: 'tooDeep', message: TOO_DEEP_MESSAGE }, state)
+  if (state.depth === MAX_YAML_DEPTH)
+    return recordError(node, { code: 'tooDeep', message: YAML_TOO_DEEP_MESSAGE }, state)
   state.depth++
   const value = isMap(node) ? convertMap(node, state) : node.items.map((item) => convertNode(item, state))
   state.depth--
@@ -125,7 +126,7 @@ function warnAboutDuplicateKeys(
   const keys = `${names.length === 1 ? 'the key' : 'the keys'} ${names.map(quoteForMessage).join(', ')}`
   const hint = state.depth === 1 ? 'is `---` missing?' : 'remove the others'
   const message = `${keys} appear${names.length === 1 ? 's' : ''} more than once, and the last value wins; ${hint}`
-  state.warnings.push({ severity: 'warning', code: 'duplicateKey', message, offset: getNodeOffset(first.key) })
+  state.warnings.push({ severity: 'warning', code: 'duplicateKey', message, offset: getYamlNodeOffset(first.key) })
 }
 
 function recordError(
@@ -133,11 +134,11 @@ function recordError(
   diagnostic: Pick<TextDiagnostic, 'code' | 'message'>,
   state: ConversionState,
 ): null {
-  state.error ??= { ...diagnostic, severity: 'error', offset: getNodeOffset(state.alias ?? node) }
+  state.error ??= { ...diagnostic, severity: 'error', offset: getYamlNodeOffset(state.alias ?? node) }
   return null
 }
 
 /** Returns the character offset at which a YAML node starts. */
-export function getNodeOffset(node: unknown): number {
+export function getYamlNodeOffset(node: unknown): number {
   return isNode(node) ? (node.range?.[0] ?? 0) : 0
 }

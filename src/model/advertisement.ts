@@ -42,13 +42,13 @@ export type BgpCommunity =
   | Readonly<{ type: 'large'; global: number; local1: number; local2: number; text: string }>
 
 /** An L2Advertisement or BGPAdvertisement together with the IPAddressPools that it applies to. */
-export type AttachedAdvertisement<A> = Readonly<{ advertisement: A; pools: readonly Pool[] }>
+export type AdvertisementWithPools<A> = Readonly<{ advertisement: A; pools: readonly Pool[] }>
 
 type ByPool<A> = ReadonlyMap<string, readonly A[]>
 
 /** Groups BGPAdvertisements by pool name. An advertisement that selects a pool several times is listed once. */
 export function groupBgpAdvertisementsByPool(
-  attachments: readonly AttachedAdvertisement<BgpAdvertisement>[],
+  attachments: readonly AdvertisementWithPools<BgpAdvertisement>[],
 ): ByPool<BgpAdvertisement> {
   return groupByPool(attachments, ({ name }) => name)
 }
@@ -58,7 +58,7 @@ export function groupBgpAdvertisementsByPool(
  * are never deduplicated, because their scores add up.
  */
 export function groupL2AdvertisementsByPool(
-  attachments: readonly AttachedAdvertisement<L2Advertisement>[],
+  attachments: readonly AdvertisementWithPools<L2Advertisement>[],
 ): ByPool<L2Advertisement> {
   return groupByPool(attachments, (advertisement) =>
     advertisement.scores.size > 0 ? advertisement.name : getEquivalenceKey(advertisement),
@@ -66,7 +66,7 @@ export function groupL2AdvertisementsByPool(
 }
 
 function groupByPool<A>(
-  attachments: readonly AttachedAdvertisement<A>[],
+  attachments: readonly AdvertisementWithPools<A>[],
   identity: (advertisement: A) => string,
 ): ByPool<A> {
   const pools = new Map<string, Map<string, A>>()

@@ -3,7 +3,7 @@
  * Reads MetalLB's Service annotations, under both the current prefix and the legacy prefix, which is still supported.
  */
 import { findClosestMatch } from '../lib/did-you-mean.ts'
-import { quote, suggestAlternatives } from './message-format.ts'
+import { formatDidYouMeanHint, quoteUserString } from './message-format.ts'
 import { RESERVATION_ANNOTATION } from './reservation.ts'
 import type { Service } from './service-types.ts'
 
@@ -11,12 +11,12 @@ export const ANNOTATION_PREFIX = 'metallb.io/'
 export const LEGACY_ANNOTATION_PREFIX = 'metallb.universe.tf/'
 
 const NAMES = ['address-pool', 'allow-shared-ip', 'loadBalancerIPs', 'healthCheckNodePort'] as const
-export type AnnotationName = (typeof NAMES)[number]
+export type ServiceAnnotationName = (typeof NAMES)[number]
 /**
  * Unprefixed name of the annotation that the controller writes together with a Service's address. Earlier MetalLB
  * versions wrote it with the legacy prefix.
  */
-export const ALLOCATED_FROM_POOL_NAME = 'ip-allocated-from-pool'
+export const ALLOCATED_FROM_POOL_ANNOTATION_NAME = 'ip-allocated-from-pool'
 const KEYS = NAMES.map((name) => ANNOTATION_PREFIX + name)
 const RESERVATION_PREFIX = RESERVATION_ANNOTATION.slice(0, RESERVATION_ANNOTATION.indexOf('/') + 1)
 type Annotated = Pick<Service, 'annotations'>
@@ -25,7 +25,7 @@ type Annotated = Pick<Service, 'annotations'>
  * Returns the value of a Service annotation under the metallb.io/ key if that key is present, even if it is empty, and
  * otherwise under the legacy key.
  */
-export function getAnnotation({ annotations }: Annotated, name: AnnotationName): string | undefined {
+export function getAnnotation({ annotations }: Annotated, name: ServiceAnnotationName): string | undefined {
   return (
     getOwnProperty(annotations, ANNOTATION_PREFIX + name) ??
     getOwnProperty(annotations, LEGACY_ANNOTATION_PREFIX + name)
@@ -33,7 +33,7 @@ export function getAnnotation({ annotations }: Annotated, name: AnnotationName):
 }
 
 /** Returns whether a Service has the annotation under the current or the legacy key, regardless of its value. */
-export function hasAnnotation(service: Annotated, name: AnnotationName): boolean {
+export function hasAnnotation(service: Annotated, name: ServiceAnnotationName): boolean {
   return getAnnotation(service, name) !== undefined
 }
 
@@ -73,7 +73,7 @@ export function findUnknownAnnotations(
     const name = stripAnnotationPrefix(key)
     return name === null
       ? key !== RESERVATION_ANNOTATION && suggestAnnotation(key) !== undefined
-      : name !== ALLOCATED_FROM_POOL_NAME && !NAMES.some((known) => known === name)
+      : name !== ALLOCATED_FROM_POOL_ANNOTATION_NAME && !NAMES.some((known) => known === name)
   })
   const misplaced = listSimilarKeys(labels).filter((key) => {
     const suggestion = suggestAnnotation(key)
@@ -85,11 +85,11 @@ export function findUnknownAnnotations(
       return {
         field: 'annotations',
         key,
-        message: `there is no annotation ${quote(key)}; ${formatSuggestion(key)}`,
+        message: `there is no annotation ${quoteUserString(key)}; ${formatSuggestion(key)}`,
       } as const
     }),
     ...misplaced.map((key) => {
-      const message = `the label ${quote(key)} has no effect; did you mean the annotation ${suggestAnnotation(key)}?`
+      const message = `the label ${quoteUserString(key)} has no effect; did you mean the annotation ${suggestAnnotation(key)}?`
       return { field: 'labels', key, message } as const
     }),
   ].slice(0, limit)
@@ -131,5 +131,5 @@ export function suggestAnnotation(key: string): string | undefined {
 
 function formatSuggestion(key: string): string {
   const suggestion = suggestAnnotation(key)
-  return suggestion === undefined ? suggestAlternatives('', KEYS, 'annotations') : `did you mean ${suggestion}?`
+  return suggestion === undefined ? formatDidYouMeanHint('', KEYS, 'annotations') : `did you mean ${suggestion}?`
 }

@@ -3,12 +3,12 @@
  * Applies the metallb.io/replaces annotation (replaces-annotation.ts): addresses or BGP sessions that two objects have in common
  * go to the replacing object.
  */
-import { formatRange, rangesOverlap, subtractRanges } from '../net/prefix.ts'
+import { doRangesOverlap, formatRange, subtractRanges } from '../net/prefix.ts'
 import { haveCommonNode, type Node } from './node.ts'
 import type { Peer } from './peer.ts'
 import { describePeerEndpoint } from './peer-conflicts.ts'
 import type { AddressBlock, Pool } from './pool.ts'
-import { linkReplacements, type ReplacementGraph } from './replaces-annotation.ts'
+import { addReplacementOverlaps, type ReplacementGraph } from './replaces-annotation.ts'
 
 /**
  * Assigns addresses that two IPAddressPools share to the pool that replaces the other (metallb.io/replaces). Returns
@@ -22,7 +22,7 @@ export function applyPoolReplacements(
     const rest = subtractPools(older.blocks, [newer])
     return rest.length !== older.blocks.length || rest.some(({ entry }) => entry !== undefined)
   })
-  const full = linkReplacements(pools, pairs)
+  const full = addReplacementOverlaps(pools, pairs)
   const byOlder = Map.groupBy(pairs, ({ older }) => older.name)
   const inUse = full.map((pool) => {
     const replacing = byOlder.get(pool.name)?.map(({ newer }) => newer)
@@ -38,7 +38,7 @@ function subtractPools(blocks: readonly AddressBlock[], pools: readonly Pool[]):
   const ranges = pools.flatMap((pool) => pool.blocks.map(({ range }) => range))
   const replaced = ranges.toSorted((a, b) => (a.first < b.first ? -1 : 1))
   return blocks.flatMap((block) => {
-    const inside = replaced.filter((range) => rangesOverlap(range, block.range))
+    const inside = replaced.filter((range) => doRangesOverlap(range, block.range))
     if (inside.length === 0) return block
     return subtractRanges(block.range, inside).map((range) => ({ text: formatRange(range), range, entry: block.text }))
   })
@@ -56,7 +56,7 @@ export function applyPeerReplacements(
     )
   })
   const byOlder = Map.groupBy(pairs, ({ older }) => older.name)
-  return linkReplacements(peers, pairs).map((peer) => {
+  return addReplacementOverlaps(peers, pairs).map((peer) => {
     const replaced = byOlder.get(peer.name)?.flatMap(({ newer }) => [...newer.nodes])
     return replaced ? { ...peer, nodes: peer.nodes.difference(new Set(replaced)) } : peer
   })

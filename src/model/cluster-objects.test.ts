@@ -5,7 +5,7 @@ import { buildCoreObject, buildNodeObject, loadTestConfig } from '../../test/fra
 import type { KubeObject } from '../lib/kube-object.ts'
 import { formatIp } from '../net/ip.ts'
 import { type Endpoint, parseEndpointSlice } from './endpoint-slice.ts'
-import { ignoresExcludeLabel, type Node, parseNode } from './node.ts'
+import { type Node, parseNode, shouldIgnoreExcludeFromLbLabel } from './node.ts'
 
 const buildSlice = (endpoints: unknown, labels: Record<string, string> = { 'kubernetes.io/service-name': 'web' }) =>
   buildCoreObject('EndpointSlice', 'web-x1', { endpoints }, { namespace: 'default', labels })
@@ -170,7 +170,7 @@ for (const { name, labels, codes, isIgnored } of LABELS) {
     )
     const nodes = new Map(objects.map((object) => [object.metadata.name, parseNode(object)]))
     assert.deepEqual(
-      [null, true, false].map((flag) => ignoresExcludeLabel(flag, nodes)),
+      [null, true, false].map((flag) => shouldIgnoreExcludeFromLbLabel(flag, nodes)),
       [isIgnored, true, false],
     )
   })

@@ -9,18 +9,23 @@ import {
 } from '../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { CRD_SCHEMAS } from '../manifests/crd-schemas.generated.ts'
-import { validateStructure } from '../manifests/schema.ts'
-import { CONVERSION_DATA_ANNOTATION, convertBgpPeer, PEER_V1BETA1, PEER_V1BETA2 } from './convert-peer.ts'
+import { validateAgainstCrdSchema } from '../manifests/schema.ts'
+import {
+  BGP_PEER_API_V1BETA1,
+  BGP_PEER_API_V1BETA2,
+  CONVERSION_DATA_ANNOTATION,
+  convertBgpPeer,
+} from './convert-peer.ts'
 
 type Spec = Readonly<Record<string, unknown>>
 
 const buildV1Beta1 = (spec: Spec, annotations: Readonly<Record<string, string>> = {}): KubeObject => ({
   ...buildMetallbObject('BGPPeer', 'p', spec, { annotations }),
-  apiVersion: PEER_V1BETA1,
+  apiVersion: BGP_PEER_API_V1BETA1,
 })
 const buildV1Beta2 = (spec: Spec): KubeObject => buildMetallbObject('BGPPeer', 'p', spec)
-const toV1Beta1 = (object: KubeObject) => convertBgpPeer(object, PEER_V1BETA1)
-const toV1Beta2 = (object: KubeObject) => convertBgpPeer(object, PEER_V1BETA2)
+const toV1Beta1 = (object: KubeObject) => convertBgpPeer(object, BGP_PEER_API_V1BETA1)
+const toV1Beta2 = (object: KubeObject) => convertBgpPeer(object, BGP_PEER_API_V1BETA2)
 const getSpec = ({ spec }: KubeObject): Spec => Object.fromEntries(Object.entries(spec ?? {}))
 const patchSpec = (object: KubeObject, change: Spec): KubeObject => {
   return { ...object, spec: { ...getSpec(object), ...change } }
@@ -70,7 +75,7 @@ for (const { field, spec } of V1BETA2_ONLY_CASES) {
   test(`convertBgpPeer preserves ${field} in a round trip through v1beta1`, () => {
     const downgraded = toV1Beta1(buildV1Beta2(spec))
     assert.equal(Object.hasOwn(getSpec(downgraded), field), false)
-    assert.deepEqual(validateStructure(downgraded), { ok: true, object: downgraded, problems: [] })
+    assert.deepEqual(validateAgainstCrdSchema(downgraded), { ok: true, object: downgraded, problems: [] })
     assert.deepEqual(toV1Beta2(downgraded), buildV1Beta2(spec))
   })
 }
@@ -162,20 +167,20 @@ for (const { name, data } of INVALID_ANNOTATIONS) {
 test('convertBgpPeer writes the conversion annotation only when needed and preserves other annotations', () => {
   const downgraded = toV1Beta1({
     ...buildV1Beta1({}, { mine: 'x', [CONVERSION_DATA_ANNOTATION]: 'stale' }),
-    apiVersion: PEER_V1BETA2,
+    apiVersion: BGP_PEER_API_V1BETA2,
     spec: BASE,
   })
   assert.deepEqual(downgraded.metadata.annotations, { mine: 'x' })
   assert.deepEqual(Object.keys(toV1Beta1(buildV1Beta2({ ...BASE, vrf: 'red' })).metadata.annotations), [
     CONVERSION_DATA_ANNOTATION,
   ])
-  const bare = { apiVersion: PEER_V1BETA1, kind: 'BGPPeer', metadata: { name: 'p' }, spec: BASE }
-  assert.deepEqual(convertBgpPeer(bare, PEER_V1BETA2), { ...bare, apiVersion: PEER_V1BETA2 })
+  const bare = { apiVersion: BGP_PEER_API_V1BETA1, kind: 'BGPPeer', metadata: { name: 'p' }, spec: BASE }
+  assert.deepEqual(convertBgpPeer(bare, BGP_PEER_API_V1BETA2), { ...bare, apiVersion: BGP_PEER_API_V1BETA2 })
 })
 
 test('convertBgpPeer leaves an object of the target version or a malformed spec unchanged', () => {
   const object = buildV1Beta1(BASE, { [CONVERSION_DATA_ANNOTATION]: '{"spec":{"vrf":"red"}}' })
-  assert.equal(convertBgpPeer(object, PEER_V1BETA1), object)
+  assert.equal(convertBgpPeer(object, BGP_PEER_API_V1BETA1), object)
   assert.deepEqual(toV1Beta2({ ...buildV1Beta1({}), spec: 'x' }), { ...buildV1Beta2({}), spec: 'x' })
 })
 

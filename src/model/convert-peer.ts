@@ -20,9 +20,9 @@ import {
 } from '../lib/unstructured.ts'
 import type { BGPPeerSpec, BGPPeerV1Beta1Spec } from './resources.generated.ts'
 
-export const PEER_V1BETA1 = 'metallb.io/v1beta1'
-export const PEER_V1BETA2 = 'metallb.io/v1beta2'
-export type BgpPeerApiVersion = typeof PEER_V1BETA1 | typeof PEER_V1BETA2
+export const BGP_PEER_API_V1BETA1 = 'metallb.io/v1beta1'
+export const BGP_PEER_API_V1BETA2 = 'metallb.io/v1beta2'
+export type BgpPeerApiVersion = typeof BGP_PEER_API_V1BETA1 | typeof BGP_PEER_API_V1BETA2
 
 /** Annotation in which a v1beta1 BGPPeer preserves the fields that only v1beta2 has, as the JSON form of `ConversionData`. */
 export const CONVERSION_DATA_ANNOTATION = 'metallb.io/conversion-data'
@@ -87,7 +87,7 @@ export function convertBgpPeer<T extends PeerObject>(object: T, apiVersion: BgpP
   if (object.apiVersion === apiVersion) return object
   const spec = isRecord(object.spec) ? object.spec : undefined
   const { [CONVERSION_DATA_ANNOTATION]: data, ...annotations } = object.metadata.annotations ?? {}
-  if (apiVersion === PEER_V1BETA2) {
+  if (apiVersion === BGP_PEER_API_V1BETA2) {
     const metadata = withAnnotations(object, annotations)
     return { ...object, apiVersion, metadata, ...(spec && { spec: upgradeSpec(spec, parseConversionData(data)) }) }
   }

@@ -5,7 +5,7 @@ import type { ProblemReporter } from './problem-collector.ts'
  * Reports a duplicateEntry error for each list entry whose key equals that of an earlier entry. `field` is the path of
  * the list, and `what` names an entry in the message.
  */
-export function reportDuplicates(
+export function reportDuplicateListEntries(
   keys: readonly string[],
   field: string,
   options: { reporter: Pick<ProblemReporter, 'error'>; what: string },

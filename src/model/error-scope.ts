@@ -3,7 +3,7 @@
  * Determines the scope of a configuration error, which affects only the part of the configuration that its object
  * belongs to.
  */
-import { getObjectKey, getRefKey, type KubeObject } from '../lib/kube-object.ts'
+import { getObjectKey, getObjectRefKey, type KubeObject } from '../lib/kube-object.ts'
 import type { Problem } from '../lib/problem.ts'
 import type { Node } from './node.ts'
 import { parseLabelSelectors } from './parse-selector.ts'
@@ -12,8 +12,8 @@ import { selectNodes } from './resolve-selectors.ts'
 import type { BGPPeerSpec } from './resources.generated.ts'
 
 /** Parts of the configuration that can fall back to their last known good state independently. */
-export const CONFIG_PARTS = ['pools', 'layer2', 'bgp'] as const
-export type ConfigPart = (typeof CONFIG_PARTS)[number]
+export const CONFIG_FALLBACK_PARTS = ['pools', 'layer2', 'bgp'] as const
+export type ConfigPart = (typeof CONFIG_FALLBACK_PARTS)[number]
 
 /** A part of the configuration that does not reflect the current objects because of an error. */
 export type StaleConfigPart = Readonly<{
@@ -56,7 +56,7 @@ export function findInvalidObjects(
 ): readonly KubeObject[] {
   const errors = problems.filter(({ severity }) => severity === 'error')
   if (errors.length === 0) return []
-  const names = new Set(errors.map(({ object }) => getRefKey(object)))
+  const names = new Set(errors.map(({ object }) => getObjectRefKey(object)))
   return objects.filter((object) => names.has(getObjectKey(object)))
 }
 
@@ -64,7 +64,10 @@ export function findInvalidObjects(
  * Returns the names of the nodes that an object's nodeSelectors match, or all nodes if the selectors are missing or
  * invalid.
  */
-export function getAffectedNodes({ spec }: KubeObject, nodes: ReadonlyMap<string, Node>): ReadonlySet<string> {
+export function getNodesMatchingObjectSelectors(
+  { spec }: KubeObject,
+  nodes: ReadonlyMap<string, Node>,
+): ReadonlySet<string> {
   let isValid = true
   const markInvalid = () => {
     isValid = false

@@ -2,7 +2,7 @@
 import type { ObjectRef, Problem } from '../lib/problem.ts'
 import { isRecord } from '../lib/unstructured.ts'
 import type { Labels } from './label-selector.ts'
-import { quote } from './message-format.ts'
+import { quoteUserString } from './message-format.ts'
 
 /**
  * Reads typed fields from one section of an unstructured Kubernetes object. A field of the wrong type is recorded as a
@@ -152,5 +152,5 @@ function isLabels(value: unknown): value is Labels {
 function describeValue(value: unknown): string {
   if (value === undefined || value === null) return 'empty'
   if (typeof value === 'object') return Array.isArray(value) ? 'a list' : 'an object'
-  return typeof value === 'string' ? `the text ${quote(value)}` : JSON.stringify(value)
+  return typeof value === 'string' ? `the text ${quoteUserString(value)}` : JSON.stringify(value)
 }

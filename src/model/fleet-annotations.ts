@@ -4,7 +4,7 @@
  * a GlobalService, and the controller and speakers of the same cluster read them. Users write `shared`, `drain` and
  * `switched-to`.
  */
-import type { AnnouncedService } from './service-types.ts'
+import type { SpeakerCachedService } from './service-types.ts'
 
 const PREFIX = 'fleet.metallb.io/'
 /**
@@ -16,23 +16,23 @@ export const FLEET_ADDRESS_ANNOTATION = `${PREFIX}address`
  * Service annotation that ranks this cluster's BGP route among the clusters of a GlobalService: a non-negative number,
  * or `withdrawn`. Without it, BGPAdvertisements alone determine the routes.
  */
-export const FLEET_RANK_ANNOTATION = `${PREFIX}rank`
+export const FLEET_ROUTE_RANK_ANNOTATION = `${PREFIX}rank`
 /**
  * Annotation on the Service of a GlobalService with `strict: true`. Whatever its value, speakers announce the Service
  * only while they have a time-limited authorization from the multi-cluster controller (fleet/announce-permit.ts).
  */
-export const FLEET_PERMITS_ANNOTATION = `${PREFIX}permits`
+export const FLEET_PERMIT_REQUIRED_ANNOTATION = `${PREFIX}permits`
 /** All annotations that the multi-cluster (fleet) controller writes to a Service. */
 export const FLEET_ANNOTATIONS: readonly string[] = [
   FLEET_ADDRESS_ANNOTATION,
-  FLEET_RANK_ANNOTATION,
-  FLEET_PERMITS_ANNOTATION,
+  FLEET_ROUTE_RANK_ANNOTATION,
+  FLEET_PERMIT_REQUIRED_ANNOTATION,
 ]
 /**
  * IPAddressPool annotation that marks addresses that other clusters also announce. It takes effect only if the pools of
  * all those clusters have it.
  */
-export const SHARED_POOL_ANNOTATION = `${PREFIX}shared`
+export const MULTI_CLUSTER_POOL_ANNOTATION = `${PREFIX}shared`
 /**
  * GlobalService annotation. If `true`, this cluster hands its traffic to other clusters as long as one of them can
  * serve it.
@@ -42,7 +42,7 @@ const DRAIN_ANNOTATION = `${PREFIX}drain`
  * Annotation on a GlobalService that is itself a load balancer in front of other GlobalServices. It lists those to
  * which it sends clients, such as `default/shop,default/wiki`.
  */
-export const LEADS_TO_ANNOTATION = `${PREFIX}leads-to`
+export const BACKEND_GLOBAL_SERVICES_ANNOTATION = `${PREFIX}leads-to`
 /**
  * GlobalService annotation that switches all traffic to the cluster that it names, by draining all other clusters.
  * Ending a maintenance drain does not end this switchover.
@@ -60,13 +60,13 @@ const MAX_RANK = 99
  * How this cluster announces a multi-cluster Service. Routers prefer `rank` 0. A null rank means that all clusters
  * announce equally and BGPAdvertisements determine the routes.
  */
-export type FleetRoute = Readonly<{ announces: false }> | Readonly<{ announces: true; rank: number | null }>
+export type FleetRoutePreference = Readonly<{ announces: false }> | Readonly<{ announces: true; rank: number | null }>
 
 /**
  * Returns whether a GlobalService manages the Service, that is, whether the Service has an annotation that the
  * multi-cluster (fleet) controller writes.
  */
-export function isFleetManaged(service: Pick<AnnouncedService, 'annotations'> | undefined): boolean {
+export function isFleetManaged(service: Pick<SpeakerCachedService, 'annotations'> | undefined): boolean {
   const { annotations = {} } = service ?? {}
   return FLEET_ANNOTATIONS.some((name) => annotations[name] !== undefined)
 }
@@ -75,8 +75,8 @@ export function isFleetManaged(service: Pick<AnnouncedService, 'annotations'> | 
  * Returns whether at most one cluster may announce the Service's address at a time. Speakers then need a time-limited
  * authorization from the multi-cluster (fleet) controller to announce it.
  */
-export function needsPermit({ annotations }: Pick<AnnouncedService, 'annotations'>): boolean {
-  return annotations[FLEET_PERMITS_ANNOTATION] !== undefined
+export function needsAnnouncePermit({ annotations }: Pick<SpeakerCachedService, 'annotations'>): boolean {
+  return annotations[FLEET_PERMIT_REQUIRED_ANNOTATION] !== undefined
 }
 
 /**
@@ -85,15 +85,17 @@ export function needsPermit({ annotations }: Pick<AnnouncedService, 'annotations
  * announce.
  */
 export function getPermitAnnotation(
-  service: Pick<AnnouncedService, 'annotations' | 'ingress'> | undefined,
+  service: Pick<SpeakerCachedService, 'annotations' | 'ingress'> | undefined,
 ): string | undefined {
-  return service?.ingress.some(({ ip }) => ip !== '') ? service.annotations[FLEET_PERMITS_ANNOTATION] : undefined
+  return service?.ingress.some(({ ip }) => ip !== '')
+    ? service.annotations[FLEET_PERMIT_REQUIRED_ANNOTATION]
+    : undefined
 }
 
 /**
  * Returns whether the annotations of a GlobalService require the cluster `self` to hand its traffic to other clusters.
  */
-export function isClusterDrained(annotations: AnnouncedService['annotations'], self: string): boolean {
+export function isClusterDrained(annotations: SpeakerCachedService['annotations'], self: string): boolean {
   return annotations[DRAIN_ANNOTATION] === 'true' || (annotations[SWITCHED_TO_ANNOTATION] || self) !== self
 }
 
@@ -101,8 +103,10 @@ export function isClusterDrained(annotations: AnnouncedService['annotations'], s
  * Parses a Service's multi-cluster rank annotation, which sets the preference of this cluster's route among the
  * clusters. An invalid rank is treated as absent, so that a mistake never withdraws a route.
  */
-export function parseFleetRoute({ annotations }: Pick<AnnouncedService, 'annotations'>): FleetRoute {
-  const value = annotations[FLEET_RANK_ANNOTATION] ?? ''
+export function parseFleetRouteRankAnnotation({
+  annotations,
+}: Pick<SpeakerCachedService, 'annotations'>): FleetRoutePreference {
+  const value = annotations[FLEET_ROUTE_RANK_ANNOTATION] ?? ''
   if (value === WITHDRAWN) return { announces: false }
   return { announces: true, rank: /^\d{1,2}$/.test(value) ? Number(value) : null }
 }
@@ -111,7 +115,7 @@ export function parseFleetRoute({ annotations }: Pick<AnnouncedService, 'annotat
  * Returns the value of the Service annotation that ranks this cluster's route among the clusters of a GlobalService, or
  * null if the annotation should be absent.
  */
-export function formatFleetRank(route: FleetRoute): string | null {
+export function formatFleetRank(route: FleetRoutePreference): string | null {
   if (!route.announces) return WITHDRAWN
   return route.rank === null ? null : String(Math.min(route.rank, MAX_RANK))
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { KubeObject } from '../lib/kube-object.ts'
-import { isApprovalList } from './approved-addresses.ts'
+import { isApprovedAddressesConfigMap } from './approved-addresses.ts'
 import type { ProblemCollector } from './problem-collector.ts'
 
 const CONFIGURATION_KINDS: ReadonlySet<string> = new Set([
@@ -56,7 +56,7 @@ export function groupObjectsByKind(
  */
 export function isConfigObject(object: KubeObject, namespace: string): boolean {
   const { apiVersion, kind, metadata } = object
-  if (isApprovalList(object)) return false
+  if (isApprovedAddressesConfigMap(object)) return false
   return apiVersion === 'v1'
     ? CORE_KINDS.has(kind) && (!NAMESPACED.has(kind) || metadata.namespace === namespace)
     : apiVersion.startsWith('metallb.io/') && CONFIGURATION_KINDS.has(kind)

@@ -12,9 +12,9 @@ import type { KubeObject } from '../lib/kube-object.ts'
 import { findTruncatedField } from '../lib/object-limits.ts'
 import type { Problem } from '../lib/problem.ts'
 import { getNestedField } from '../lib/unstructured.ts'
-import { type IpRange, rangesOverlap } from '../net/prefix.ts'
+import { doRangesOverlap, type IpRange } from '../net/prefix.ts'
 import {
-  type AttachedAdvertisement,
+  type AdvertisementWithPools,
   type BgpAdvertisement,
   groupBgpAdvertisementsByPool,
   groupL2AdvertisementsByPool,
@@ -25,8 +25,8 @@ import { parseBfdProfile } from './bfd-profile.ts'
 import type { ConfigModel } from './config-model.ts'
 import { groupObjectsByKind, type ObjectsByKind } from './group-by-kind.ts'
 import { reportLocalPrefConflicts } from './local-pref-conflicts.ts'
-import { formatList, quote } from './message-format.ts'
-import { isExcludedControlPlaneOnly, type Node, parseNode } from './node.ts'
+import { formatList, quoteUserString } from './message-format.ts'
+import { areAllNodesExcludedControlPlane, type Node, parseNode } from './node.ts'
 import { parseBgpAdvertisement } from './parse-bgp-advertisement.ts'
 import { parseCommunityAliases } from './parse-community.ts'
 import { parseL2Advertisement } from './parse-l2-advertisement.ts'
@@ -36,7 +36,7 @@ import { reportBfdConflicts, reportPeerConflicts } from './peer-conflicts.ts'
 import { PoolIndex } from './pool-index.ts'
 import { ProblemCollector, type ProblemReporter } from './problem-collector.ts'
 import { type AdmissionContext, ReplacementGraph } from './replaces-annotation.ts'
-import { reportOversizedAggregates, reportRouteConflicts } from './route-conflicts.ts'
+import { reportAdvertisementPeerConflicts, reportOversizedAggregates } from './route-conflicts.ts'
 
 /**
  * A configuration as far as it could be parsed, with its problems. merge-last-good.ts decides what takes effect if it has
@@ -46,8 +46,8 @@ export type LoadedConfig = Readonly<{
   /** The parsed MetalLB configuration. Objects with errors are omitted, or included as far as they could be parsed. */
   model: ConfigModel
   /** All L2Advertisements and BGPAdvertisements sorted by name, including those that apply to no pool. */
-  l2: readonly AttachedAdvertisement<L2Advertisement>[]
-  bgp: readonly AttachedAdvertisement<BgpAdvertisement>[]
+  l2: readonly AdvertisementWithPools<L2Advertisement>[]
+  bgp: readonly AdvertisementWithPools<BgpAdvertisement>[]
   problems: readonly Problem[]
 }>
 
@@ -104,7 +104,7 @@ export function loadConfig(
   reportBfdConflicts(peers, nodes, report)
   reportOversizedAggregates(bgp, report)
   reportLocalPrefConflicts(bgp, nodes, report)
-  reportRouteConflicts(bgp, { peers, nodes, report })
+  reportAdvertisementPeerConflicts(bgp, { peers, nodes, report })
 
   const [l2ByPool, bgpByPool] = [groupL2AdvertisementsByPool(l2), groupBgpAdvertisementsByPool(bgp)]
   const poolIndex = new PoolIndex(inUse)
@@ -121,7 +121,7 @@ function reportExcludeLabels(nodes: ReadonlyMap<string, Node>, report: ProblemCo
   if (name === undefined || !nodes.values().every(({ excluded }) => excluded)) return
   const reporter = report.forObject({ kind: 'Node', namespace: '', name })
   const field = 'metadata.labels["node.kubernetes.io/exclude-from-external-load-balancers"]'
-  if (isExcludedControlPlaneOnly(nodes)) {
+  if (areAllNodesExcludedControlPlane(nodes)) {
     const message =
       'all Nodes are control-plane nodes with this label, so it is ignored; set --ignore-exclude-lb=false to honor it'
     reporter.warning('excludeLabelIgnored', field, message)
@@ -169,7 +169,7 @@ function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementG
       if (found) found.push(earlier)
       else overlaps.set(later, [earlier])
     }
-    furthest = [...furthest.filter(({ range }) => rangesOverlap(range, entry.range)), entry]
+    furthest = [...furthest.filter(({ range }) => doRangesOverlap(range, entry.range)), entry]
       .toSorted((a, b) => (a.range.last < b.range.last ? 1 : -1))
       .slice(0, MAX_REPORTED_OVERLAPS + replacements.size)
   }
@@ -199,9 +199,9 @@ function describeOverlap(later: Entry, earlier: readonly Entry[], replacements: 
   const others = earlier
     .toSorted((a, b) => a.order - b.order)
     .map(({ text, pool }) =>
-      pool === later.pool ? `${quote(text)} of the same pool` : `${quote(text)} of pool ${pool}`,
+      pool === later.pool ? `${quoteUserString(text)} of the same pool` : `${quoteUserString(text)} of pool ${pool}`,
     )
   const pools = [later, ...earlier].map(({ pool }) => pool)
   const remediation = new Set(pools).size === 1 ? '' : `; ${replacements.formatRemediation(pools)}`
-  return `${quote(later.text)} of pool ${later.pool} overlaps ${formatList(others)}; every address may be in one pool only once${remediation}`
+  return `${quoteUserString(later.text)} of pool ${later.pool} overlaps ${formatList(others)}; every address may be in one pool only once${remediation}`
 }

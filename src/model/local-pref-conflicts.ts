@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { AttachedAdvertisement, BgpAdvertisement } from './advertisement.ts'
+import type { AdvertisementWithPools, BgpAdvertisement } from './advertisement.ts'
 import { formatList } from './message-format.ts'
 import { haveCommonNode, type Node } from './node.ts'
 import type { Pool } from './pool.ts'
@@ -8,7 +8,7 @@ import type { ProblemCollector } from './problem-collector.ts'
 /** Maximum number of localPref conflicts reported for one advertisement, which may have a thousand. */
 const MAX_REPORTED_CONFLICTS = 4
 
-type Attached = AttachedAdvertisement<BgpAdvertisement>
+type Attached = AdvertisementWithPools<BgpAdvertisement>
 
 /**
  * Returns whether two advertisements of `pool` would send one prefix to one peer with different localPref values. The

@@ -11,7 +11,7 @@
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { BgpAdvertisement } from './advertisement.ts'
 import type { ConfigModel } from './config-model.ts'
-import { findInvalidObjects, getAffectedNodes, type StaleConfigPart } from './error-scope.ts'
+import { findInvalidObjects, getNodesMatchingObjectSelectors, type StaleConfigPart } from './error-scope.ts'
 import { type LoadConfigOptions, loadConfig } from './load-config.ts'
 import type { Node } from './node.ts'
 
@@ -101,7 +101,7 @@ function evaluateSnapshot(
   const { model, problems } = loadConfig([...clusterObjects, ...objects], options)
   const { peers, bgpByPool, nodes } = model
   const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
-  const affected = new Set(invalidObjects.flatMap((object) => [...getAffectedNodes(object, nodes)]))
+  const affected = new Set(invalidObjects.flatMap((object) => [...getNodesMatchingObjectSelectors(object, nodes)]))
   const others = new Set(nodes.keys()).difference(affected)
   return { config: { peers, bgpByPool }, nodes: others, isValid: invalidObjects.length === 0 }
 }

@@ -15,7 +15,7 @@ import {
 } from '../../test/framework/builders/model/kube-objects.ts'
 import { getObjectKey, type KubeObject } from '../lib/kube-object.ts'
 import { formatIp } from '../net/ip.ts'
-import { EMPTY_MERGED_CONFIG, type MergedConfig, mergeLastGood } from './merge-last-good.ts'
+import { EMPTY_MERGED_CONFIG, type MergedConfig, mergeWithLastGoodConfig } from './merge-last-good.ts'
 
 const onNodes = (...names: string[]) => ({ nodeSelectors: [buildHostnameSelector(...names)] })
 const withPeerAddress = (last: number) => ({ peerAddress: `10.0.0.${last}` })
@@ -45,7 +45,7 @@ function applySteps(...steps: readonly Step[]): MergedConfig {
       else objects.set(getObjectKey(change), change)
     }
     const given = { objects: [...objects.values()], unparsable: [] }
-    merged = mergeLastGood(given, merged.lastGood, { namespace: NAMESPACE })
+    merged = mergeWithLastGoodConfig(given, merged.lastGood, { namespace: NAMESPACE })
   }
   return merged
 }
@@ -234,7 +234,7 @@ for (const {
   steps,
   expected: { pools, layer2, bgp: expectedBgp, held },
 } of CASES) {
-  test(`when merging a new configuration with the last known good one, mergeLastGood ${name}`, () => {
+  test(`when merging a new configuration with the last known good one, mergeWithLastGoodConfig ${name}`, () => {
     const merged = applySteps(...steps)
     assert.deepEqual(summarizeStaleParts(merged), held)
     if (pools !== undefined) assert.equal(summarizePools(merged), pools)
@@ -243,7 +243,7 @@ for (const {
   })
 }
 
-test('mergeLastGood applies a corrected configuration immediately and drops the last known good snapshots', () => {
+test('mergeWithLastGoodConfig applies a corrected configuration immediately and drops the last known good snapshots', () => {
   const merged = applySteps(
     START,
     [buildPeerObject('one', { ...onNodes('n1'), bfdProfile: 'x' })],
@@ -253,7 +253,7 @@ test('mergeLastGood applies a corrected configuration immediately and drops the 
   assert.deepEqual(merged.lastGood.bgp.partiallyValid, [])
 })
 
-test('mergeLastGood exposes the latest specs of pools whose changes are not applied because of a configuration error', () => {
+test('mergeWithLastGoodConfig exposes the latest specs of pools whose changes are not applied because of a configuration error', () => {
   const { model } = applySteps(START, [buildPoolObject('b', ['x']), buildPoolObject('c', ['10.1.0.0/24'])])
   assert.deepEqual(
     model?.pendingPools.map(({ name, blocks }) => [name, ...blocks.map(({ text }) => text)]),
@@ -261,7 +261,7 @@ test('mergeLastGood exposes the latest specs of pools whose changes are not appl
   )
 })
 
-test('mergeLastGood keeps a bounded number of BGP configuration snapshots and uses the last valid one when errors arrive node by node', () => {
+test('mergeWithLastGoodConfig keeps a bounded number of BGP configuration snapshots and uses the last valid one when errors arrive node by node', () => {
   const names = Array.from({ length: 20 }, (_, index) => `m${index}`)
   const all = names.map((name) => buildPeerObject(name, { ...onNodes(name), ...withPeerAddress(1) }))
   const errors = names.map(

@@ -14,7 +14,7 @@ import type { KubeObject } from '../lib/kube-object.ts'
 import type { Problem } from '../lib/problem.ts'
 import type { ConfigModel } from './config-model.ts'
 import {
-  CONFIG_PARTS,
+  CONFIG_FALLBACK_PARTS,
   type ConfigPart,
   findInvalidObjects,
   getConfigPart,
@@ -25,7 +25,7 @@ import { type BgpConfigHistory, mergeLastGoodBgp } from './merge-last-good-bgp.t
 import type { Pool } from './pool.ts'
 
 /** Current Kubernetes objects from which the configuration is built. */
-export type ConfigInput = Readonly<{
+export type CurrentConfigObjects = Readonly<{
   objects: readonly KubeObject[]
   /**
    * MetalLB configuration objects that cannot be parsed, reduced to their names and, if valid, their
@@ -63,7 +63,7 @@ export type MergedConfig = Readonly<{
 export const EMPTY_MERGED_CONFIG: MergedConfig = {
   model: null,
   problems: [],
-  staleParts: CONFIG_PARTS.map((part) => ({ part, nodes: null, hasFallback: false })),
+  staleParts: CONFIG_FALLBACK_PARTS.map((part) => ({ part, nodes: null, hasFallback: false })),
   lastGood: { pools: null, layer2: null, bgp: { partiallyValid: [], lastValid: null } },
 }
 
@@ -77,8 +77,8 @@ const CLUSTER_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace'])
  * Builds the MetalLB configuration in effect. Each part whose current objects have errors falls back to its last valid
  * objects in `lastGood`. `options` is passed to `loadConfig`.
  */
-export function mergeLastGood(
-  { objects, unparsable }: ConfigInput,
+export function mergeWithLastGoodConfig(
+  { objects, unparsable }: CurrentConfigObjects,
   lastGood: LastGoodConfig,
   options: LoadConfigOptions,
 ): MergedConfig {

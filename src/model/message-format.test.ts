@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { formatList, joinClauses, quote, suggestAlternatives } from './message-format.ts'
+import { formatDidYouMeanHint, formatList, joinClauses, quoteUserString } from './message-format.ts'
 
 const LISTS: readonly Readonly<{ names: readonly string[]; expected: string }>[] = [
   { names: [], expected: '' },
@@ -36,14 +36,14 @@ const ALTERNATIVES: readonly Readonly<{ name: string; knownNames: readonly strin
   { name: 'x', knownNames: [], expected: 'there are no peers, create one' },
 ]
 for (const { name, knownNames, expected } of ALTERNATIVES) {
-  test(`suggestAlternatives returns a hint for ${name} given ${knownNames.join(', ') || 'nothing'}`, () => {
-    assert.equal(suggestAlternatives(name, knownNames, 'peers'), expected)
+  test(`formatDidYouMeanHint returns a hint for ${name} given ${knownNames.join(', ') || 'nothing'}`, () => {
+    assert.equal(formatDidYouMeanHint(name, knownNames, 'peers'), expected)
   })
 }
 
 test('the quoting of user input in messages escapes line breaks and truncates long input', () => {
-  assert.equal(quote('a\n"b'), '"a\\n\\"b"')
-  assert.ok(quote('x'.repeat(10_000)).length < 70)
+  assert.equal(quoteUserString('a\n"b'), '"a\\n\\"b"')
+  assert.ok(quoteUserString('x'.repeat(10_000)).length < 70)
 })
 
 test('formatList keeps a name of the maximum length in a message and truncates a longer name', () => {

@@ -13,13 +13,13 @@ const MAX_LIST_ITEMS = 3
 const MAX_SUGGESTION_CANDIDATES = 100
 
 /** Quotes a user-supplied string for a message, escaping line breaks and truncating it to 60 characters. */
-export function quote(text: string): string {
+export function quoteUserString(text: string): string {
   return JSON.stringify(text.length > MAX_QUOTE_LENGTH ? `${text.slice(0, MAX_QUOTE_LENGTH)}…` : text)
 }
 
 /** Returns a user-supplied name unchanged, or quoted and truncated if it is longer than any valid Kubernetes name. */
 export function truncateName(text: string): string {
-  return text.length > MAX_NAME_LENGTH ? quote(text) : text
+  return text.length > MAX_NAME_LENGTH ? quoteUserString(text) : text
 }
 
 /** Returns the `name` of each object, in order. */
@@ -47,7 +47,7 @@ export function joinClauses(clauses: readonly string[], separator: string): stri
  * Returns a hint for an unknown `name`: the closest existing name, or else a list of the existing names. `names` must
  * be sorted.
  */
-export function suggestAlternatives(name: string, names: readonly string[], what: string): string {
+export function formatDidYouMeanHint(name: string, names: readonly string[], what: string): string {
   const closest = findClosestMatch(name, names.slice(0, MAX_SUGGESTION_CANDIDATES))
   if (closest !== undefined) return `did you mean ${closest}?`
   return names.length === 0 ? `there are no ${what}, create one` : `available ${what}: ${formatList(names)}`

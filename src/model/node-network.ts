@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
-import { type Cidr, cidrContains, formatCidr, formatRange, parseCidr } from '../net/prefix.ts'
+import { type Cidr, formatCidr, formatRange, isIpInCidrPrefix, parseCidr } from '../net/prefix.ts'
 import type { Pool } from './pool.ts'
 
 /**
@@ -22,7 +22,7 @@ export type ReportedNetwork = Readonly<{
  * A host that replied to a probe for a free pool address, as listed in `status.externalHosts`. `node` names the Node
  * that has the MAC address, if the speaker knows one.
  */
-export type ExternalHost = Readonly<{ address: string; mac: string; node?: string }>
+export type HostUsingPoolAddress = Readonly<{ address: string; mac: string; node?: string }>
 
 /**
  * An address on an interface of the speaker's node that the Node object does not list: an entry of
@@ -33,7 +33,7 @@ export type InterfaceAddress = Readonly<{ address: string; interface: string }>
 /** Everything that one speaker reports about the networks and hosts to which its node is connected. */
 export type NodeNetworkInfo = Readonly<{
   networks: readonly ReportedNetwork[]
-  externalHosts: readonly ExternalHost[]
+  externalHosts: readonly HostUsingPoolAddress[]
   interfaceAddresses: readonly InterfaceAddress[]
   /**
    * Prefixes of the networks in which this speaker sends ARP or NDP probes for the first free addresses of each new
@@ -41,7 +41,7 @@ export type NodeNetworkInfo = Readonly<{
    */
   probedNetworks: readonly string[]
   /**
-   * IDs (see `getPoolProbeId`) of the IPAddressPools whose first free addresses this speaker has probed with ARP or
+   * IDs (see `formatPoolNameWithRangeHash`) of the IPAddressPools whose first free addresses this speaker has probed with ARP or
    * NDP, most recent first.
    */
   probedPools: readonly string[]
@@ -61,12 +61,12 @@ export const EMPTY_NODE_NETWORK_INFO: NodeNetworkInfo = {
  */
 export const MAX_REPORTED_NETWORKS = 16
 const MAX_ADDRESSES_PER_ROLE = 8
-export const MAX_EXTERNAL_HOSTS = 256
-export const MAX_INTERFACE_ADDRESSES = 64
-export const MAX_PROBED_POOLS = 64
+export const MAX_REPORTED_EXTERNAL_HOSTS = 256
+export const MAX_REPORTED_INTERFACE_ADDRESSES = 64
+export const MAX_REPORTED_PROBED_POOLS = 64
 /**
  * Maximum length of a pool name that a speaker reports in its ConfigurationState status: the longest object name plus
- * the hash that `getPoolProbeId` appends.
+ * the hash that `formatPoolNameWithRangeHash` appends.
  */
 const MAX_NAME_LENGTH = 270
 
@@ -84,7 +84,7 @@ export function buildReportedNetwork(
 ): ReportedNetwork {
   const lists = ROLES.flatMap((role) => {
     const ips = getAddresses(role).flatMap((text) => (typeof text === 'string' && parseIp(text)) || [])
-    const inside = [...new Set(ips.filter((ip) => cidrContains(network, ip)).map(formatIp))]
+    const inside = [...new Set(ips.filter((ip) => isIpInCidrPrefix(network, ip)).map(formatIp))]
     return inside.length === 0 ? [] : [[role, inside.slice(0, MAX_ADDRESSES_PER_ROLE)] as const]
   })
   return { prefix: formatCidr(network), ...Object.fromEntries(lists) }
@@ -103,9 +103,9 @@ export function parseReportedNetworks(status: unknown): readonly ReportedNetwork
 }
 
 /** Parses `status.externalHosts` of a ConfigurationState. Malformed entries are skipped. */
-export function parseExternalHosts(status: unknown): readonly ExternalHost[] {
+export function parseExternalHosts(status: unknown): readonly HostUsingPoolAddress[] {
   return getNestedList(status, 'externalHosts')
-    .slice(0, MAX_EXTERNAL_HOSTS)
+    .slice(0, MAX_REPORTED_EXTERNAL_HOSTS)
     .flatMap((entry) => {
       const [ip, mac, node] = [
         parseIp(getNestedString(entry, 'address')),
@@ -122,7 +122,7 @@ export function parseExternalHosts(status: unknown): readonly ExternalHost[] {
  */
 export function parseInterfaceAddresses(status: unknown): readonly InterfaceAddress[] {
   return getNestedList(status, 'interfaceAddresses')
-    .slice(0, MAX_INTERFACE_ADDRESSES)
+    .slice(0, MAX_REPORTED_INTERFACE_ADDRESSES)
     .flatMap((entry) => {
       const [ip, name] = [parseIp(getNestedString(entry, 'address')), getNestedString(entry, 'interface')]
       return ip ? { address: formatIp(ip), interface: INTERFACE_NAME.test(name) ? name : '(unknown)' } : []
@@ -130,10 +130,10 @@ export function parseInterfaceAddresses(status: unknown): readonly InterfaceAddr
 }
 
 /** Parses `status.probedNetworks` and `status.probedPools` of a ConfigurationState. Malformed entries are skipped. */
-export function parseProbeProgress(status: unknown): Pick<NodeNetworkInfo, 'probedNetworks' | 'probedPools'> {
+export function parseNewPoolProbeProgress(status: unknown): Pick<NodeNetworkInfo, 'probedNetworks' | 'probedPools'> {
   return {
     probedNetworks: getNestedList(status, 'probedNetworks').slice(0, MAX_REPORTED_NETWORKS).filter(isName),
-    probedPools: getNestedList(status, 'probedPools').slice(0, MAX_PROBED_POOLS).filter(isName),
+    probedPools: getNestedList(status, 'probedPools').slice(0, MAX_REPORTED_PROBED_POOLS).filter(isName),
   }
 }
 
@@ -141,7 +141,7 @@ export function parseProbeProgress(status: unknown): Pick<NodeNetworkInfo, 'prob
  * Returns the pool's name with a hash of its ranges, such as `lan/5d41402a`, so that a speaker probes the pool's free
  * addresses again when its ranges change.
  */
-export function getPoolProbeId({ name, blocks }: Pick<Pool, 'name' | 'blocks'>): string {
+export function formatPoolNameWithRangeHash({ name, blocks }: Pick<Pool, 'name' | 'blocks'>): string {
   const ranges = blocks.map(({ range }) => formatRange(range)).join()
   return `${name}/${createHash('sha256').update(ranges).digest('hex').slice(0, 8)}`
 }

@@ -141,7 +141,7 @@ const CONTROL_PLANE_LABELS = ['node-role.kubernetes.io/control-plane', 'node-rol
  * Returns whether all Nodes are control-plane nodes with the exclude-from-external-load-balancers label. kubeadm, Talos
  * and k3s set that label, so no node in such a cluster could announce anything.
  */
-export function isExcludedControlPlaneOnly(nodes: ReadonlyMap<string, Node>): boolean {
+export function areAllNodesExcludedControlPlane(nodes: ReadonlyMap<string, Node>): boolean {
   if (nodes.size === 0) return false
   return nodes.values().every(({ excluded, labels }) => {
     return excluded && CONTROL_PLANE_LABELS.some((role) => Object.hasOwn(labels, role))
@@ -152,8 +152,8 @@ export function isExcludedControlPlaneOnly(nodes: ReadonlyMap<string, Node>): bo
  * Returns whether the exclude-from-external-load-balancers label is ignored. `flag` is --ignore-exclude-lb; if it is
  * null, the label is ignored when all Nodes are excluded control-plane nodes.
  */
-export function ignoresExcludeLabel(flag: boolean | null, nodes: ReadonlyMap<string, Node>): boolean {
-  return flag ?? isExcludedControlPlaneOnly(nodes)
+export function shouldIgnoreExcludeFromLbLabel(flag: boolean | null, nodes: ReadonlyMap<string, Node>): boolean {
+  return flag ?? areAllNodesExcludedControlPlane(nodes)
 }
 
 /** Returns whether two sets of node names overlap. While no Node is known, they are assumed to overlap. */

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { KubeObject } from '../lib/kube-object.ts'
-import type { AttachedAdvertisement, BgpAdvertisement, BgpCommunity } from './advertisement.ts'
-import { reportDuplicates } from './duplicate-entries.ts'
-import { quote } from './message-format.ts'
+import type { AdvertisementWithPools, BgpAdvertisement, BgpCommunity } from './advertisement.ts'
+import { reportDuplicateListEntries } from './duplicate-entries.ts'
+import { quoteUserString } from './message-format.ts'
 import {
-  COMMUNITY_ERROR_HINTS,
+  BGP_COMMUNITY_ERROR_HINTS,
   type CommunityAliases,
   describeUnknownCommunity,
   lookUpCommunity,
@@ -29,7 +29,7 @@ export function parseBgpAdvertisement(
   object: KubeObject,
   context: BgpAdvertisementContext,
   reporter: ProblemReporter,
-): AttachedAdvertisement<BgpAdvertisement> {
+): AdvertisementWithPools<BgpAdvertisement> {
   const spec = (object.spec ?? {}) as Spec
   const peers = readNameList(spec.peers, 'spec.peers', reporter)
   reportUnknownNames(peers, context.peerNames, { field: 'spec.peers', code: 'unknownPeer', kind: 'BGPPeer', reporter })
@@ -81,7 +81,7 @@ function parseCommunities(
   aliases: CommunityAliases,
   reporter: ProblemReporter,
 ): readonly BgpCommunity[] {
-  reportDuplicates(texts, 'spec.communities', { reporter, what: 'this community' })
+  reportDuplicateListEntries(texts, 'spec.communities', { reporter, what: 'this community' })
   const communities = new Map<string, BgpCommunity>()
   let names: readonly string[] | null = null
   for (const [index, text] of texts.entries()) {
@@ -91,7 +91,7 @@ function parseCommunities(
       names ??= [...aliases.keys()].toSorted()
       reporter.transient('unknownCommunity', field, describeUnknownCommunity(text, names))
     } else if (community === 'value')
-      reporter.error('invalidCommunity', field, `${quote(text)}: ${COMMUNITY_ERROR_HINTS.value}`)
+      reporter.error('invalidCommunity', field, `${quoteUserString(text)}: ${BGP_COMMUNITY_ERROR_HINTS.value}`)
     else if (community) communities.set(`${community.type} ${community.text}`, community)
   }
   return [...communities.values()]

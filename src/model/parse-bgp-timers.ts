@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { parseDuration } from './duration.ts'
-import { quote, truncateName } from './message-format.ts'
+import { quoteUserString, truncateName } from './message-format.ts'
 import type { Peer } from './peer.ts'
 import type { ProblemReporter } from './problem-collector.ts'
 import type { BGPPeerSpec } from './resources.generated.ts'
@@ -83,7 +83,7 @@ function readDuration(text: string | undefined, field: string, reporter: Problem
     reporter.error(
       'invalidDuration',
       field,
-      `${quote(text)} is not a duration; write a number with its unit, such as 90s or 1m30s`,
+      `${quoteUserString(text)} is not a duration; write a number with its unit, such as 90s or 1m30s`,
     )
   }
   return ms ?? null

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { BgpCommunity } from './advertisement.ts'
-import { quote, suggestAlternatives } from './message-format.ts'
+import { formatDidYouMeanHint, quoteUserString } from './message-format.ts'
 import type { ProblemCollector } from './problem-collector.ts'
 import type { CommunitySpec } from './resources.generated.ts'
 
@@ -24,12 +24,12 @@ export function parseCommunityAliases(objects: readonly KubeObject[], report: Pr
         reporter.error(
           'invalidCommunity',
           `${field}.value`,
-          `community ${quote(name)} is ${quote(value)}: ${COMMUNITY_ERROR_HINTS[community]}`,
+          `community ${quoteUserString(name)} is ${quoteUserString(value)}: ${BGP_COMMUNITY_ERROR_HINTS[community]}`,
         )
       }
       const first = definedAt.get(name)
       if (first !== undefined) {
-        const message = `community ${quote(name)} is defined here and by ${first}; keep one of the two`
+        const message = `community ${quoteUserString(name)} is defined here and by ${first}; keep one of the two`
         reporter.error('duplicateCommunity', `${field}.name`, message)
         continue
       }
@@ -54,11 +54,11 @@ export function lookUpCommunity(text: string, aliases: CommunityAliases): BgpCom
  * Returns the error message for an unknown community alias, with a suggestion. `names` are all defined aliases, sorted.
  */
 export function describeUnknownCommunity(text: string, names: readonly string[]): string {
-  const remediation = suggestAlternatives(text, names, 'names in Community objects')
-  return `${quote(text)} is neither the name of a community nor a community such as 64512:100; ${remediation}`
+  const remediation = formatDidYouMeanHint(text, names, 'names in Community objects')
+  return `${quoteUserString(text)} is neither the name of a community nor a community such as 64512:100; ${remediation}`
 }
 
-export const COMMUNITY_ERROR_HINTS = {
+export const BGP_COMMUNITY_ERROR_HINTS = {
   format: 'write 64512:100 (16 bits each) or large:64512:100:200 (32 bits each)',
   value: 'a standard community is two numbers up to 65535, a large one is "large" and three up to 4294967295',
 } as const

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { KubeObject } from '../lib/kube-object.ts'
-import type { AttachedAdvertisement, L2Advertisement } from './advertisement.ts'
+import type { AdvertisementWithPools, L2Advertisement } from './advertisement.ts'
 import { matchesSelector, type Selector } from './label-selector.ts'
 import type { Node } from './node.ts'
 import { parseLabelSelector, parseLabelSelectors } from './parse-selector.ts'
@@ -19,7 +19,7 @@ export function parseL2Advertisement(
   object: KubeObject,
   { pools, nodes }: AdvertisementContext,
   reporter: ProblemReporter,
-): AttachedAdvertisement<L2Advertisement> {
+): AdvertisementWithPools<L2Advertisement> {
   const spec = (object.spec ?? {}) as L2AdvertisementSpec
   const eligible = selectNodes(parseLabelSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), nodes)
   const preferences = (spec.preferredNodeSelectors ?? []).map(({ weight, preference }, index) => {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { KubeObject } from '../lib/kube-object.ts'
 import { asRecord, getNestedField } from '../lib/unstructured.ts'
-import { formatList, quote, truncateName } from './message-format.ts'
+import { formatList, quoteUserString, truncateName } from './message-format.ts'
 import type { ProblemReporter } from './problem-collector.ts'
 import type { BGPPeerSpec } from './resources.generated.ts'
 
 const PASSWORD_SECRET_TYPES: ReadonlySet<unknown> = new Set(['kubernetes.io/basic-auth', 'Opaque'])
 /** Secret key that holds the BGP password if passwordSecret.key is unset. */
-export const DEFAULT_PASSWORD_KEY = 'password'
+export const DEFAULT_PASSWORD_SECRET_KEY = 'password'
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/
 
 /** Returns whether a Secret of this type may hold a BGP password. */
@@ -32,7 +32,7 @@ export function parseBgpPassword(
   findSecret: (name: string) => KubeObject | undefined,
   reporter: ProblemReporter,
 ): string | null {
-  const { name = '', key = DEFAULT_PASSWORD_KEY } = spec.passwordSecret ?? {}
+  const { name = '', key = DEFAULT_PASSWORD_KEY: DEFAULT_PASSWORD_SECRET_KEY } = spec.passwordSecret ?? {}
   if (name === '') return trimPassword(spec.password ?? '') || null
   if (spec.password) {
     const message = `password and passwordSecret ${truncateName(name)} are both set; remove password`
@@ -52,7 +52,7 @@ export function parseBgpPassword(
   const { type } = secret
   if (!isPasswordSecretType(type)) {
     const found = typeof type === 'string' ? type : JSON.stringify(type)
-    const message = `Secret ${name} is of type ${quote(found)}; it must be kubernetes.io/basic-auth or Opaque`
+    const message = `Secret ${name} is of type ${quoteUserString(found)}; it must be kubernetes.io/basic-auth or Opaque`
     reporter.error('invalidSecret', 'spec.passwordSecret.name', message)
   }
   const value = readKey(secret, key)
@@ -71,17 +71,17 @@ function readKey(secret: KubeObject, key: string): PasswordResult {
   const password = getNestedField(secret.stringData, key)
   if (password !== undefined) {
     if (typeof password === 'string') return { ok: true, password }
-    return { ok: false, error: `has something other than text under stringData key ${quote(key)}; write text` }
+    return { ok: false, error: `has something other than text under stringData key ${quoteUserString(key)}; write text` }
   }
   const value = getNestedField(secret.data, key)
   if (value === undefined) {
     const keys = Object.keys({ ...asRecord(secret.stringData), ...asRecord(secret.data) }).toSorted()
     const others = keys.length === 0 ? 'it is empty' : `it has ${formatList(keys)}`
-    return { ok: false, error: `has no key ${quote(key)}, ${others}; name the right one in passwordSecret.key` }
+    return { ok: false, error: `has no key ${quoteUserString(key)}, ${others}; name the right one in passwordSecret.key` }
   }
   // The API server accepts line breaks in base64, and a YAML block ends with one.
   const encoded = typeof value === 'string' ? value.replace(/[\r\n]/g, '') : '!'
   if (encoded.length % 4 !== 0 || !BASE64.test(encoded))
-    return { ok: false, error: `has something other than base64 under data key ${quote(key)}; encode it` }
+    return { ok: false, error: `has something other than base64 under data key ${quoteUserString(key)}; encode it` }
   return { ok: true, password: Buffer.from(encoded, 'base64').toString('utf8') }
 }

@@ -3,8 +3,8 @@
 import type { KubeObject } from '../lib/kube-object.ts'
 import { type Ip, parseIp } from '../net/ip.ts'
 import type { BfdProfile } from './bfd-profile.ts'
-import { convertBgpPeer, PEER_V1BETA2 } from './convert-peer.ts'
-import { quote, suggestAlternatives, truncateName } from './message-format.ts'
+import { BGP_PEER_API_V1BETA2, convertBgpPeer } from './convert-peer.ts'
+import { formatDidYouMeanHint, quoteUserString, truncateName } from './message-format.ts'
 import type { Node } from './node.ts'
 import { parseBgpTimers, parseGracefulRestart } from './parse-bgp-timers.ts'
 import { parseBgpPassword } from './parse-password.ts'
@@ -27,7 +27,7 @@ export type BgpPeerContext = Readonly<{
 type Spec = Partial<BGPPeerSpec>
 
 /** Message that explains why a passive peer has no session when the speaker does not accept incoming connections. */
-export const NOT_LISTENING_MESSAGE =
+export const PASSIVE_PEER_NO_LISTENER_MESSAGE =
   'passive is true, and this speaker has no --bgp-listen, so neither side can open the session'
 
 /**
@@ -35,7 +35,7 @@ export const NOT_LISTENING_MESSAGE =
  * errors, if too little is known about the peer to compare it with others.
  */
 export function parseBgpPeer(object: KubeObject, context: BgpPeerContext, reporter: ProblemReporter): Peer | null {
-  const spec = (convertBgpPeer(object, PEER_V1BETA2).spec ?? {}) as Spec
+  const spec = (convertBgpPeer(object, BGP_PEER_API_V1BETA2).spec ?? {}) as Spec
   const remoteAs = parseRemoteAs(spec, reporter)
   const hasEndpoint = checkEndpoint(spec, reporter)
   const address = spec.peerAddress ? readIp(spec.peerAddress, 'peerAddress', reporter) : null
@@ -90,7 +90,7 @@ function checkEndpoint({ peerAddress, interface: device }: Spec, reporter: Probl
     const message = 'neither peerAddress nor interface is set; set one of them'
     reporter.error('missingPeerAddress', 'spec.peerAddress', message)
   } else if (peerAddress && device) {
-    const message = `peerAddress ${quote(peerAddress)} and interface ${quote(device)} are both set; remove one of them`
+    const message = `peerAddress ${quoteUserString(peerAddress)} and interface ${quoteUserString(device)} are both set; remove one of them`
     reporter.error('conflictingPeerAddress', 'spec.interface', message)
   }
   return Boolean(peerAddress) !== Boolean(device)
@@ -111,21 +111,21 @@ function checkSession(
     reporter.warning('passwordTooLong', field, message)
   }
   if (passive && !listens) {
-    const message = `${NOT_LISTENING_MESSAGE}; start speakers with --bgp-listen=:179, or remove passive`
+    const message = `${PASSIVE_PEER_NO_LISTENER_MESSAGE}; start speakers with --bgp-listen=:179, or remove passive`
     reporter.warning('notListening', 'spec.passive', message)
   }
 }
 
 function checkProfile({ bfdProfile }: Spec, { profiles }: BgpPeerContext, reporter: ProblemReporter): void {
   if (!bfdProfile || profiles.has(bfdProfile)) return
-  const message = `there is no BFDProfile ${truncateName(bfdProfile)}; ${suggestAlternatives(bfdProfile, [...profiles.keys()], 'BFDProfiles')}`
+  const message = `there is no BFDProfile ${truncateName(bfdProfile)}; ${formatDidYouMeanHint(bfdProfile, [...profiles.keys()], 'BFDProfiles')}`
   reporter.transient('unknownBfdProfile', 'spec.bfdProfile', message)
 }
 
 function readIp(text: string, key: keyof Spec, reporter: ProblemReporter): Ip | null {
   const ip = parseIp(text)
   if (ip) return ip
-  const message = `${quote(text)} is not an IP address; write one without prefix length, port or zone`
+  const message = `${quoteUserString(text)} is not an IP address; write one without prefix length, port or zone`
   reporter.error('invalidIp', `spec.${key}`, message)
   return null
 }
@@ -134,7 +134,7 @@ function readIp(text: string, key: keyof Spec, reporter: ProblemReporter): Ip | 
 function readRouterId(text: string, reporter: ProblemReporter): Ip | null {
   const ip = readIp(text, 'routerID', reporter)
   if (ip?.family !== 'ipv6') return ip
-  const message = `${quote(text)} is an IPv6 address; a router ID is written as an IPv4 address`
+  const message = `${quoteUserString(text)} is an IPv6 address; a router ID is written as an IPv4 address`
   reporter.error('invalidIp', 'spec.routerID', message)
   return null
 }

@@ -3,11 +3,11 @@
 import type { Diagnostic } from '../lib/diagnostic.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
-import { cidrToRange, findWidestPrefixLength, formatCidr, parseCidr } from '../net/prefix.ts'
-import { reportDuplicates } from './duplicate-entries.ts'
+import { convertCidrToRange, findWidestPrefixLength, formatCidr, parseCidr } from '../net/prefix.ts'
+import { reportDuplicateListEntries } from './duplicate-entries.ts'
 import { parseDuration } from './duration.ts'
 import { type Labels, MATCH_ALL_SELECTOR, matchesAnySelector } from './label-selector.ts'
-import { quote } from './message-format.ts'
+import { quoteUserString } from './message-format.ts'
 import { parseLabelSelectors } from './parse-selector.ts'
 import type { AddressBlock, Pool, ServiceAllocation } from './pool.ts'
 import type { ConfigProblemCode } from './problem-codes.ts'
@@ -71,7 +71,7 @@ function parseRetainFor(text: string, reporter: ProblemReporter): Pick<Pool, 're
     reporter.error(
       'invalidDuration',
       'spec.retainFor',
-      `${quote(text)} is not a valid retention period; write 30m, 24h, or 168h for a week`,
+      `${quoteUserString(text)} is not a valid retention period; write 30m, 24h, or 168h for a week`,
     )
   return ms > 0 ? { retainMs: Math.ceil(ms / 1000) * 1000 } : {}
 }
@@ -84,12 +84,12 @@ function parseBlock(text: string): AddressBlock | ParseError {
   const dash = text.indexOf('-')
   if (dash >= 0) return parseRange(text, [text.slice(0, dash).trim(), text.slice(dash + 1).trim()])
   const cidr = parseCidr(text)
-  if (cidr) return { text, range: cidrToRange(cidr) }
+  if (cidr) return { text, range: convertCidrToRange(cidr) }
   const ip = parseIp(text)
   const remediation = ip
     ? `for this one address write ${text}/${ip.family === 'ipv4' ? 32 : 128}`
     : 'write 192.0.2.0/24 or 192.0.2.10-192.0.2.20'
-  return { code: 'invalidAddress', message: `${quote(text)} is neither a prefix nor a range; ${remediation}` }
+  return { code: 'invalidAddress', message: `${quoteUserString(text)} is neither a prefix nor a range; ${remediation}` }
 }
 
 /**
@@ -101,24 +101,24 @@ function checkHostBits({ text, range }: AddressBlock): string | null {
   const start = text.includes('/') ? parseIp(text.slice(0, text.indexOf('/'))) : undefined
   if (!start || start.bits === first) return null
   const [from, to] = [first, last].map((bits) => formatIp({ family, bits }))
-  return `${quote(text)} is ${from} to ${to}; write ${formatCidr({ family, first, prefixBits: findWidestPrefixLength(range) })}, or a range if you mean other addresses`
+  return `${quoteUserString(text)} is ${from} to ${to}; write ${formatCidr({ family, first, prefixBits: findWidestPrefixLength(range) })}, or a range if you mean other addresses`
 }
 
 function parseRange(text: string, [start, end]: readonly [string, string]): AddressBlock | ParseError {
   const [first, last] = [parseIp(start), parseIp(end)]
   if (!first || !last) {
-    const message = `${quote(first ? end : start)} in range ${quote(text)} is not an IP address; write a range as 192.0.2.10-192.0.2.20`
+    const message = `${quoteUserString(first ? end : start)} in range ${quoteUserString(text)} is not an IP address; write a range as 192.0.2.10-192.0.2.20`
     return { code: 'invalidAddress', message }
   }
   const { family } = first
   if (family !== last.family) {
-    const message = `range ${quote(text)} starts in one address family and ends in the other; write one range per family`
+    const message = `range ${quoteUserString(text)} starts in one address family and ends in the other; write one range per family`
     return { code: 'mixedRange', message }
   }
   if (first.bits > last.bits) {
     return {
       code: 'reversedRange',
-      message: `range ${quote(text)} starts above its end; write ${quote(`${end}-${start}`)}`,
+      message: `range ${quoteUserString(text)} starts above its end; write ${quoteUserString(`${end}-${start}`)}`,
     }
   }
   return { text, range: { family, first: first.bits, last: last.bits } }
@@ -131,7 +131,7 @@ function parseServiceAllocation(
 ): ServiceAllocation {
   const path = 'spec.serviceAllocation'
   const names = spec.namespaces ?? []
-  reportDuplicates(names, `${path}.namespaces`, { reporter, what: 'this namespace' })
+  reportDuplicateListEntries(names, `${path}.namespaces`, { reporter, what: 'this namespace' })
   const namespaceSelectors = parseLabelSelectors(spec.namespaceSelectors, `${path}.namespaceSelectors`, reporter)
   const serviceSelectors = parseLabelSelectors(spec.serviceSelectors, `${path}.serviceSelectors`, reporter)
   const selected =

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-import { reportDuplicates } from './duplicate-entries.ts'
+import { reportDuplicateListEntries } from './duplicate-entries.ts'
 import type { LabelRequirement, Selector } from './label-selector.ts'
-import { quote } from './message-format.ts'
+import { quoteUserString } from './message-format.ts'
 import type { ProblemReporter } from './problem-collector.ts'
 import type { LabelSelector } from './resources.generated.ts'
 
@@ -19,7 +19,7 @@ export function parseLabelSelectors(
   reporter: ProblemReporter,
 ): readonly Selector[] {
   const all = selectors ?? []
-  reportDuplicates(all.map(getSelectorKey), field, { reporter, what: 'this selector' })
+  reportDuplicateListEntries(all.map(getSelectorKey), field, { reporter, what: 'this selector' })
   for (const [index, selector] of all.entries()) reportDuplicateExpressions(selector, `${field}[${index}]`, reporter)
   return all.map((selector, index) => parseLabelSelector(selector, `${field}[${index}]`, reporter))
 }
@@ -28,7 +28,7 @@ export function parseLabelSelectors(
 export function parseLabelSelector(selector: LabelSelector, field: string, reporter: ProblemReporter): Selector {
   const requirements: LabelRequirement[] = []
   for (const [key, value] of Object.entries(selector.matchLabels ?? {})) {
-    const path = `${field}.matchLabels${/^[\w-]{1,64}$/.test(key) ? `.${key}` : `[${quote(key)}]`}`
+    const path = `${field}.matchLabels${/^[\w-]{1,64}$/.test(key) ? `.${key}` : `[${quoteUserString(key)}]`}`
     const error = validateLabelKey(key) ?? validateLabelValue(value)
     if (error === null) requirements.push({ key, operator: 'In', values: [value] })
     else reporter.error('invalidSelector', path, error)
@@ -46,7 +46,7 @@ export function parseLabelSelector(selector: LabelSelector, field: string, repor
 function parseExpression({ key, operator: rawOperator, values = [] }: Expression): LabelRequirement | string {
   const operator = OPERATORS.find((known) => known === rawOperator)
   if (operator === undefined)
-    return `operator ${quote(rawOperator)} is none of ${OPERATORS.join(', ')}; use one of these`
+    return `operator ${quoteUserString(rawOperator)} is none of ${OPERATORS.join(', ')}; use one of these`
   const takesValues = operator === 'In' || operator === 'NotIn'
   if (takesValues && values.length === 0) return `operator ${operator} needs at least one value; add values`
   if (!takesValues && values.length > 0) return `operator ${operator} takes no values; remove them`
@@ -58,12 +58,12 @@ function validateLabelKey(key: string): string | null {
   const slash = key.indexOf('/')
   const validPrefix = slash < 0 || (slash <= 253 && PREFIX.test(key.slice(0, slash)))
   if (validPrefix && NAME.test(key.slice(slash + 1))) return null
-  return `${quote(key)} is not a valid label key; write letters, digits, - _ . and at most one prefix with /`
+  return `${quoteUserString(key)} is not a valid label key; write letters, digits, - _ . and at most one prefix with /`
 }
 
 function validateLabelValue(value: string): string | null {
   if (value === '' || NAME.test(value)) return null
-  return `${quote(value)} is not a valid label value; write at most 63 letters, digits, - _ .`
+  return `${quoteUserString(value)} is not a valid label value; write at most 63 letters, digits, - _ .`
 }
 
 /**
@@ -84,8 +84,8 @@ function reportDuplicateExpressions(
   reporter: ProblemReporter,
 ): void {
   const field = `${path}.matchExpressions`
-  reportDuplicates(matchExpressions.map(getExpressionKey), field, { reporter, what: 'this expression' })
+  reportDuplicateListEntries(matchExpressions.map(getExpressionKey), field, { reporter, what: 'this expression' })
   for (const [index, { values = [] }] of matchExpressions.entries()) {
-    reportDuplicates(values, `${field}[${index}].values`, { reporter, what: 'this value' })
+    reportDuplicateListEntries(values, `${field}[${index}].values`, { reporter, what: 'this value' })
   }
 }

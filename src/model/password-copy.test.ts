@@ -3,7 +3,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildCoreObject, buildPeerObject, loadTestConfig } from '../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { buildPasswordCopy, buildPendingSecret, PASSWORDS_SECRET_NAME, parsePasswordCopy } from './password-copy.ts'
+import {
+  BGP_PASSWORDS_SECRET_NAME,
+  buildBgpPasswordsSecretData,
+  buildUncopiedSecretPlaceholder,
+  parseBgpPasswordsSecret,
+} from './password-copy.ts'
 
 const toBase64 = (text: string) => Buffer.from(text).toString('base64')
 const buildBgpSecret = (sections: object = {}) =>
@@ -16,12 +21,12 @@ const buildPeerWithSecret = (name: string, key?: string) =>
   buildPeerObject(`${name}-${key ?? ''}`, { passwordSecret: { name, ...(key !== undefined && { key }) } })
 
 function buildCopy(peers: readonly KubeObject[], ...secrets: readonly KubeObject[]): KubeObject {
-  const data = buildPasswordCopy(peers, (name) => secrets.find(({ metadata }) => metadata.name === name))
-  return buildCoreObject('Secret', PASSWORDS_SECRET_NAME, { data })
+  const data = buildBgpPasswordsSecretData(peers, (name) => secrets.find(({ metadata }) => metadata.name === name))
+  return buildCoreObject('Secret', BGP_PASSWORDS_SECRET_NAME, { data })
 }
 
 const listCopiedSecrets = (copy: KubeObject) =>
-  parsePasswordCopy(copy).flatMap(({ type, object }) => (type === 'applied' ? [object] : []))
+  parseBgpPasswordsSecret(copy).flatMap(({ type, object }) => (type === 'applied' ? [object] : []))
 
 /** Loads each peer separately, because two of them would conflict, and returns its password and problems. */
 const loadPasswords = (peers: readonly KubeObject[], ...secrets: readonly KubeObject[]) =>
@@ -82,7 +87,7 @@ for (const { name, peers, secrets } of CASES) {
   })
 }
 
-test('buildPasswordCopy copies only the passwords that peers reference', () => {
+test('buildBgpPasswordsSecretData copies only the passwords that peers reference', () => {
   const tls = buildCoreObject('Secret', 'tls', { type: 'kubernetes.io/tls', data: { 'tls.key': toBase64('a key') } })
   const memberlistSecret = buildCoreObject('Secret', 'memberlist', {
     type: 'Opaque',
@@ -101,12 +106,12 @@ test('buildPasswordCopy copies only the passwords that peers reference', () => {
   assert.match(shown, new RegExp(toBase64('s3cret')))
   for (const other of ['other', 'a key', 'a gossip key']) assert.doesNotMatch(shown, new RegExp(toBase64(other)))
   assert.deepEqual(
-    buildPasswordCopy([buildPeerObject('open', { password: 'x' })], () => undefined),
+    buildBgpPasswordsSecretData([buildPeerObject('open', { password: 'x' })], () => undefined),
     {},
   )
 })
 
-test('buildPasswordCopy does not copy a private key that a BGPPeer references', () => {
+test('buildBgpPasswordsSecretData does not copy a private key that a BGPPeer references', () => {
   const key = `-----BEGIN PRIVATE KEY-----\n${'MIGHAgEA'.repeat(20)}`
   const webhooks = buildCoreObject('Secret', 'webhooks', { type: 'Opaque', data: { 'tls.key': toBase64(key) } })
   const peers = [buildPeerWithSecret('webhooks', 'tls.key')]
@@ -124,16 +129,16 @@ test('buildPasswordCopy does not copy a private key that a BGPPeer references', 
   )
 })
 
-test('buildPasswordCopy does not copy the Secret of copied BGP passwords into itself when a BGPPeer references it', () => {
-  const peers = [buildPeerWithSecret(PASSWORDS_SECRET_NAME, PASSWORDS_SECRET_NAME)]
+test('buildBgpPasswordsSecretData does not copy the Secret of copied BGP passwords into itself when a BGPPeer references it', () => {
+  const peers = [buildPeerWithSecret(BGP_PASSWORDS_SECRET_NAME, BGP_PASSWORDS_SECRET_NAME)]
   const first = buildCopy(peers)
   assert.deepEqual(buildCopy(peers, first), first)
 })
 
 test('the Secret with copied BGP passwords yields no usable password for entries that the controller did not write', () => {
   const data = { a: 'e', b: 7, c: toBase64('null'), d: toBase64('"x"') }
-  const copy = buildCoreObject('Secret', PASSWORDS_SECRET_NAME, { data })
-  const found = parsePasswordCopy(copy).map(({ type, object }) => `${type} ${object.metadata.name}`)
+  const copy = buildCoreObject('Secret', BGP_PASSWORDS_SECRET_NAME, { data })
+  const found = parseBgpPasswordsSecret(copy).map(({ type, object }) => `${type} ${object.metadata.name}`)
   assert.deepEqual(found, ['deleted c', 'applied d'])
   assert.equal(loadTestConfig(buildPeerWithSecret('d'), ...listCopiedSecrets(copy)).problems.length, 1)
 })
@@ -141,7 +146,9 @@ test('the Secret with copied BGP passwords yields no usable password for entries
 test('the parser of copied BGP passwords skips an entry whose type field is deeply nested, without crashing', () => {
   const type = `${'['.repeat(50_000)}${']'.repeat(50_000)}`
   const text = `{"type": ${type}, "data": {"password": "eA=="}}`
-  const copy = buildCoreObject('Secret', PASSWORDS_SECRET_NAME, { data: { bgp: Buffer.from(text).toString('base64') } })
+  const copy = buildCoreObject('Secret', BGP_PASSWORDS_SECRET_NAME, {
+    data: { bgp: Buffer.from(text).toString('base64') },
+  })
   assert.deepEqual(
     loadTestConfig(buildPeerWithSecret('bgp'), ...listCopiedSecrets(copy)).problems.map(({ code }) => code),
     ['unknownSecret'],
@@ -151,7 +158,7 @@ test('the parser of copied BGP passwords skips an entry whose type field is deep
 test('loadConfig reports a transient error for a BGP password that the controller has not copied yet', () => {
   const [problem, ...others] = loadTestConfig(
     buildPeerWithSecret('bgp'),
-    buildPendingSecret('bgp', 'metallb-system'),
+    buildUncopiedSecretPlaceholder('bgp', 'metallb-system'),
   ).problems
   assert.deepEqual([problem?.code, problem?.transient, others], ['secretPending', true, []])
 })

@@ -5,7 +5,7 @@
  * key of the webhook certificate authority. Loading the configuration from the copy gives the same result as from the
  * originals, including errors. Only values that are too long for a password are omitted.
  */
-import type { KubeObject, ObjectEvent } from '../lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../lib/kube-object.ts'
 import {
   asRecord,
   getNestedField,
@@ -13,10 +13,10 @@ import {
   tryParseJson,
   type UnstructuredObject,
 } from '../lib/unstructured.ts'
-import { DEFAULT_PASSWORD_KEY, isPasswordSecretType, trimPassword } from './parse-password.ts'
+import { DEFAULT_PASSWORD_SECRET_KEY, isPasswordSecretType, trimPassword } from './parse-password.ts'
 
 /** Name of the Secret in MetalLB's namespace that holds the copied BGP passwords. */
-export const PASSWORDS_SECRET_NAME = 'metallb-bgp-passwords'
+export const BGP_PASSWORDS_SECRET_NAME = 'metallb-bgp-passwords'
 
 /** Maximum length of a BGP password in bytes, which is the TCP MD5 key limit. */
 export const MAX_BGP_PASSWORD_BYTES = 80
@@ -36,19 +36,19 @@ export function getPasswordSecretName(peer: KubeObject): string {
  * a BGPPeer references is stored under its name as JSON with its type and keys, or as null if it does not exist. A
  * value is included only if a peer references its key and it is short enough for a password.
  */
-export function buildPasswordCopy(
+export function buildBgpPasswordsSecretData(
   peers: Iterable<KubeObject>,
   findSecret: (name: string) => KubeObject | undefined,
 ): Readonly<Record<string, string>> {
   const keys = new Map<string, Set<string>>()
   for (const peer of peers) {
     const name = getPasswordSecretName(peer)
-    const key = getNestedString(peer['spec'], 'passwordSecret', 'key') || DEFAULT_PASSWORD_KEY
+    const key = getNestedString(peer['spec'], 'passwordSecret', 'key') || DEFAULT_PASSWORD_SECRET_KEY
     if (name !== '') keys.set(name, (keys.get(name) ?? new Set()).add(key))
   }
   const entries = [...keys].map(([name, referencedKeys]) => {
     // Never copy the copy itself, because it would grow with each write.
-    const secret = name === PASSWORDS_SECRET_NAME ? undefined : findSecret(name)
+    const secret = name === BGP_PASSWORDS_SECRET_NAME ? undefined : findSecret(name)
     return [name, encode(secret ? extractPasswords(secret, referencedKeys) : null)]
   })
   return Object.fromEntries(entries)
@@ -77,8 +77,8 @@ function encode(value: unknown): string {
  * Parses the Secret into which the controller copies the BGP passwords for the speakers. Returns one event for each
  * Secret that a BGPPeer references; a `deleted` event means that the original Secret does not exist.
  */
-export function parsePasswordCopy({ data, metadata: { namespace } }: KubeObject): readonly ObjectEvent[] {
-  return Object.entries(asRecord(data)).flatMap(([name, text]): readonly ObjectEvent[] => {
+export function parseBgpPasswordsSecret({ data, metadata: { namespace } }: KubeObject): readonly ObjectWatchEvent[] {
+  return Object.entries(asRecord(data)).flatMap(([name, text]): readonly ObjectWatchEvent[] => {
     const value = typeof text === 'string' ? tryParseJson(Buffer.from(text, 'base64').toString()) : undefined
     if (value === undefined) return [] // The controller did not write this entry.
     if (value === null) return [{ type: 'deleted', object: buildSecret(name, namespace) }]
@@ -90,7 +90,7 @@ export function parsePasswordCopy({ data, metadata: { namespace } }: KubeObject)
 }
 
 /** Returns a placeholder for a BGP password Secret that the controller has not copied for the speakers yet. */
-export function buildPendingSecret(name: string, namespace: string): KubeObject {
+export function buildUncopiedSecretPlaceholder(name: string, namespace: string): KubeObject {
   return buildSecret(name, namespace, { awaited: true })
 }
 

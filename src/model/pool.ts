@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { type Cidr, cidrToRange, type IpRange, rangesOverlap } from '../net/prefix.ts'
+import { type Cidr, convertCidrToRange, doRangesOverlap, type IpRange } from '../net/prefix.ts'
 import type { Labels, Selector } from './label-selector.ts'
 
 /**
@@ -51,7 +51,7 @@ export type Pool = Readonly<{
 }>
 
 /** Returns whether any address of the pool is inside the network. */
-export function poolOverlapsNetwork({ blocks }: Pool, network: Cidr): boolean {
-  const networkRange = cidrToRange(network)
-  return blocks.some(({ range }) => rangesOverlap(range, networkRange))
+export function doesPoolOverlapNetwork({ blocks }: Pool, network: Cidr): boolean {
+  const networkRange = convertCidrToRange(network)
+  return blocks.some(({ range }) => doRangesOverlap(range, networkRange))
 }

@@ -62,7 +62,7 @@ export type ConfigProblemCode = (typeof CONFIG_PROBLEM_CODES)[number]
  * Codes of the warnings about the exclude-from-external-load-balancers label. They do not apply if --ignore-exclude-lb
  * is set.
  */
-export const EXCLUDE_LABEL_CODES: ReadonlySet<string> = new Set<ConfigProblemCode>([
+export const EXCLUDE_FROM_LB_WARNING_CODES: ReadonlySet<string> = new Set<ConfigProblemCode>([
   'allNodesExcluded',
   'excludeLabelIgnored',
 ])

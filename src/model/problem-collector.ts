@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { compareStrings } from '../lib/compare.ts'
-import { getRefKey } from '../lib/kube-object.ts'
+import { getObjectRefKey } from '../lib/kube-object.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
 import type { ConfigProblemCode } from './problem-codes.ts'
 
@@ -48,6 +48,6 @@ export class ProblemCollector {
    * were found.
    */
   list(): readonly Problem[] {
-    return this.#problems.toSorted((a, b) => compareStrings(getRefKey(a.object), getRefKey(b.object)))
+    return this.#problems.toSorted((a, b) => compareStrings(getObjectRefKey(a.object), getObjectRefKey(b.object)))
   }
 }

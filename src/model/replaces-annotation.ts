@@ -4,11 +4,11 @@
  * of its kind. GitOps tools apply new objects before they prune old ones, so both temporarily have the same addresses
  * or the same router.
  */
-import { type KubeObject, REPLACES_ANNOTATION } from '../lib/kube-object.ts'
+import { type KubeObject, REPLACED_OBJECTS_ANNOTATION } from '../lib/kube-object.ts'
 import { formatList } from './message-format.ts'
 import type { ProblemCollector } from './problem-collector.ts'
 
-const FIELD = `metadata.annotations["${REPLACES_ANNOTATION}"]`
+const FIELD = `metadata.annotations["${REPLACED_OBJECTS_ANNOTATION}"]`
 /**
  * Maximum length of the metallb.io/replaces annotation in characters, which bounds the work per object. The controller
  * and the speaker do not cache much longer annotations (kube/transform.ts).
@@ -33,7 +33,7 @@ export type AdmissionContext = Readonly<{
  * object's own name is omitted.
  */
 export function parseReplacedNames({ metadata }: KubeObject): readonly string[] {
-  const text = metadata.annotations[REPLACES_ANNOTATION] ?? ''
+  const text = metadata.annotations[REPLACED_OBJECTS_ANNOTATION] ?? ''
   if (text.length > MAX_ANNOTATION_LENGTH) return []
   return text.split(/[\s,]+/).filter((name) => name !== '' && name !== metadata.name)
 }
@@ -99,12 +99,12 @@ export class ReplacementGraph {
   formatRemediation(names: readonly string[]): string {
     const { name = '', metallbNodes = [] } = this.#admission ?? {}
     if (metallbNodes.length > 0)
-      return `the annotation ${REPLACES_ANNOTATION} does not help while MetalLB's speakers run (on ${formatList(metallbNodes)})`
+      return `the annotation ${REPLACED_OBJECTS_ANNOTATION} does not help while MetalLB's speakers run (on ${formatList(metallbNodes)})`
     if (!names.includes(name))
-      return `if one replaces the other, give the new one the annotation ${REPLACES_ANNOTATION}: OLD-NAME`
+      return `if one replaces the other, give the new one the annotation ${REPLACED_OBJECTS_ANNOTATION}: OLD-NAME`
     const others = [...new Set(names)].filter((other) => other !== name)
     const all = [...(this.#older.get(name) ?? []), ...others].join(',')
-    return `if ${name} replaces ${formatList(others)}, give ${name} the annotation ${REPLACES_ANNOTATION}: ${all}`
+    return `if ${name} replaces ${formatList(others)}, give ${name} the annotation ${REPLACED_OBJECTS_ANNOTATION}: ${all}`
   }
 
   /**
@@ -118,7 +118,7 @@ export class ReplacementGraph {
   }
 
   #validate({ kind, metadata: { name, annotations } }: KubeObject): readonly string[] {
-    if ((annotations[REPLACES_ANNOTATION] ?? '').length > MAX_ANNOTATION_LENGTH)
+    if ((annotations[REPLACED_OBJECTS_ANNOTATION] ?? '').length > MAX_ANNOTATION_LENGTH)
       return [`this list has more than ${MAX_ANNOTATION_LENGTH} characters; remove the names of objects that are gone`]
     const last = [...this.#collectReplaced(name)].find((item) => this.#older.get(item)?.has(name))
     if (last === undefined) return []
@@ -130,7 +130,7 @@ export class ReplacementGraph {
  * Returns the IPAddressPools or BGPPeers with `overlapsWith` set to the sorted names of the objects that each one
  * overlaps because one replaces the other. `pairs` lists these overlaps.
  */
-export function linkReplacements<T extends Replaceable>(
+export function addReplacementOverlaps<T extends ReplaceablePoolOrPeer>(
   items: readonly T[],
   pairs: readonly Readonly<{ newer: T; older: T }>[],
 ): readonly T[] {
@@ -146,9 +146,9 @@ export function linkReplacements<T extends Replaceable>(
  * A pool or a BGP peer. `overlapsWith` names the objects that it overlaps because one replaces the other, and is absent
  * if there are none.
  */
-export type Replaceable = Readonly<{ name: string; overlapsWith?: readonly string[] }>
+export type ReplaceablePoolOrPeer = Readonly<{ name: string; overlapsWith?: readonly string[] }>
 
 /** Returns only those annotations of a configuration object that affect the configuration model. */
-export function pickConfigAnnotations({ [REPLACES_ANNOTATION]: names }: Annotations): Annotations {
-  return names === undefined ? {} : { [REPLACES_ANNOTATION]: names }
+export function pickConfigAnnotations({ [REPLACED_OBJECTS_ANNOTATION]: names }: Annotations): Annotations {
+  return names === undefined ? {} : { [REPLACED_OBJECTS_ANNOTATION]: names }
 }

@@ -5,11 +5,11 @@
  * `Reservation`. An object that the controller creates has only a status and is a `RetentionRecord`.
  */
 
-import { isRetentionRecord, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
+import { isAddressRetentionRecord, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
 import type { Problem } from '../lib/problem.ts'
 import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
-import { quote } from './message-format.ts'
+import { quoteUserString } from './message-format.ts'
 
 /** Service annotation that names the AddressReservation to bind. */
 export const RESERVATION_ANNOTATION = 'ipam.metallb.io/reservation'
@@ -90,7 +90,7 @@ export function getRetentionRecordName(service: string): string {
 }
 
 /** Returns the namespace part of a Service key (`namespace/name`). */
-export function parseNamespace(service: string): string {
+export function getNamespaceOfServiceKey(service: string): string {
   return service.slice(0, service.indexOf('/'))
 }
 
@@ -113,7 +113,7 @@ export function parseReservation(object: KubeObject): Reservation {
   // The history no longer applies once the administrator has replaced an address.
   const isHistoryCurrent = getStrings(status, 'addresses').every((address) => addresses.includes(address))
   return {
-    ...parseReservationHistory(isHistoryCurrent ? status : {}),
+    ...parseReservationMoveAndBindStatus(isHistoryCurrent ? status : {}),
     name: metadata.name,
     createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
     pool: getNestedString(spec, 'pool'),
@@ -129,10 +129,10 @@ export function parseReservation(object: KubeObject): Reservation {
  * Status fields of an AddressReservation that record the last move of its addresses between Services, and the Services
  * that got addresses through it.
  */
-export type ReservationHistory = Pick<Reservation, 'movedFrom' | 'movedTo' | 'boundServices'>
+export type ReservationMoveAndBindStatus = Pick<Reservation, 'movedFrom' | 'movedTo' | 'boundServices'>
 
 /** Parses the history fields of an AddressReservation's status. Missing fields are returned as empty. */
-export function parseReservationHistory(status: unknown): ReservationHistory {
+export function parseReservationMoveAndBindStatus(status: unknown): ReservationMoveAndBindStatus {
   const [movedFrom, movedTo] = [getNestedString(status, 'movedFrom'), getNestedString(status, 'movedTo')]
   return { movedFrom, movedTo, boundServices: getStrings(status, 'boundServices') }
 }
@@ -145,7 +145,7 @@ function validateSpec(spec: unknown): Reservation['error'] {
   const given = getStrings(spec, 'addresses')
   const invalid = given.find((text) => !parseIp(text))
   if (invalid !== undefined)
-    return createSpecError('addresses', `${quote(invalid)} is not an IP address; write it as 192.0.2.10`)
+    return createSpecError('addresses', `${quoteUserString(invalid)} is not an IP address; write it as 192.0.2.10`)
   if (new Set(given.map((text) => parseIp(text)?.family)).size < given.length)
     return createSpecError(
       'addresses',
@@ -156,7 +156,7 @@ function validateSpec(spec: unknown): Reservation['error'] {
   for (const field of ['service', 'takeFrom']) {
     const key = getNestedString(spec, field)
     if (key !== '' && !SERVICE_KEY.test(key))
-      return createSpecError(field, `${quote(key)} is not a valid Service reference; write NAMESPACE/NAME`)
+      return createSpecError(field, `${quoteUserString(key)} is not a valid Service reference; write NAMESPACE/NAME`)
   }
   const from = getNestedString(spec, 'takeFrom')
   if (from !== '' && (given.length === 0 || ['', from].includes(getNestedString(spec, 'service'))))
@@ -179,7 +179,7 @@ export function validateReservationObject(object: KubeObject, namespace: string)
       'metadata.namespace',
       `an ${ref.kind} only takes effect in ${namespace}; create it there`,
     )
-  if (!isRetentionRecord(ref)) {
+  if (!isAddressRetentionRecord(ref)) {
     const specError = validateSpec(object['spec'])
     return specError ? toProblems('invalidReservation', specError.field, specError.message) : []
   }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { reportDuplicates } from './duplicate-entries.ts'
+import { reportDuplicateListEntries } from './duplicate-entries.ts'
 import { matchesAnySelector, type Selector } from './label-selector.ts'
-import { suggestAlternatives, truncateName } from './message-format.ts'
+import { formatDidYouMeanHint, truncateName } from './message-format.ts'
 import type { Node } from './node.ts'
 import { parseLabelSelectors } from './parse-selector.ts'
 import type { Pool } from './pool.ts'
 import type { ProblemReporter } from './problem-collector.ts'
-import type { Replaceable } from './replaces-annotation.ts'
+import type { ReplaceablePoolOrPeer } from './replaces-annotation.ts'
 import type { L2AdvertisementSpec } from './resources.generated.ts'
 
 /** Returns the names of the nodes that match any of the selectors, or of all nodes if there are no selectors. */
@@ -41,7 +41,10 @@ export function selectPools(spec: PoolChoice, pools: readonly Pool[], reporter: 
 }
 
 /** Returns the given names plus those of the pools or peers that overlap them through metallb.io/replaces. */
-export function expandReplacedNames(names: readonly string[], items: readonly Replaceable[]): ReadonlySet<string> {
+export function expandReplacedNames(
+  names: readonly string[],
+  items: readonly ReplaceablePoolOrPeer[],
+): ReadonlySet<string> {
   const named = new Set(names)
   return named.union(new Set(items.flatMap(({ name, overlapsWith = [] }) => (named.has(name) ? overlapsWith : []))))
 }
@@ -53,7 +56,7 @@ export function readNameList(
   reporter: ProblemReporter,
 ): readonly string[] {
   const names = given ?? []
-  reportDuplicates(names, field, { reporter, what: 'this name' })
+  reportDuplicateListEntries(names, field, { reporter, what: 'this name' })
   return names
 }
 
@@ -67,7 +70,7 @@ export function reportUnknownNames(
   const sorted = [...known].toSorted()
   for (const [index, name] of names.entries()) {
     if (known.has(name)) continue
-    const remediation = suggestAlternatives(name, sorted, `${options.kind}s`)
+    const remediation = formatDidYouMeanHint(name, sorted, `${options.kind}s`)
     options.reporter.warning(
       options.code,
       `${options.field}[${index}]`,

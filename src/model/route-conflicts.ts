@@ -2,8 +2,8 @@
 /** The BGP peers and nodes against which BGPAdvertisements are checked for incompatible settings. */
 import type { IpFamily } from '../net/ip.ts'
 import { findWidestPrefixLength, type IpRange } from '../net/prefix.ts'
-import type { AttachedAdvertisement, BgpAdvertisement } from './advertisement.ts'
-import { formatList, quote } from './message-format.ts'
+import type { AdvertisementWithPools, BgpAdvertisement } from './advertisement.ts'
+import { formatList, quoteUserString } from './message-format.ts'
 import { haveCommonNode, type Node } from './node.ts'
 import { isIbgpPeer, type Peer } from './peer.ts'
 import type { Pool } from './pool.ts'
@@ -19,8 +19,8 @@ type Context = Readonly<{
  * Reports BGPAdvertisements whose asPrepend, localPref or IPv6 pools are incompatible with the peers that they apply
  * to.
  */
-export function reportRouteConflicts(
-  attachments: readonly AttachedAdvertisement<BgpAdvertisement>[],
+export function reportAdvertisementPeerConflicts(
+  attachments: readonly AdvertisementWithPools<BgpAdvertisement>[],
   context: Context,
 ): void {
   for (const { advertisement, pools } of attachments) {
@@ -90,7 +90,7 @@ const MAX_REPORTED_POOLS = 4
  * MetalLB.
  */
 export function reportOversizedAggregates(
-  attachments: readonly AttachedAdvertisement<BgpAdvertisement>[],
+  attachments: readonly AdvertisementWithPools<BgpAdvertisement>[],
   report: ProblemCollector,
 ): void {
   for (const { advertisement, pools } of attachments) {
@@ -137,7 +137,7 @@ function checkAggregationLength(length: number, family: IpFamily, pool: Pool): s
   if (!narrowest || length >= narrowest.bits) return null
   const { text, bits } = narrowest
   return (
-    `${AGGREGATION_FIELDS[family]} ${length} announces more than pool ${pool.name} has: ${quote(text)} has nothing wider than /${bits}; ` +
+    `${AGGREGATION_FIELDS[family]} ${length} announces more than pool ${pool.name} has: ${quoteUserString(text)} has nothing wider than /${bits}; ` +
     `use ${bits} or more, or put the whole /${length} into the pool`
   )
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the types of a parsed Kubernetes Service. `parseService` in service.ts creates these values. */
 
-import type { LimitedField } from '../lib/object-limits.ts'
+import type { SizeLimitedField } from '../lib/object-limits.ts'
 import type { IpFamily } from '../net/ip.ts'
 import type { Labels } from './label-selector.ts'
 
@@ -11,7 +11,7 @@ export type ServicePort = Readonly<{ protocol: string; port: number }>
  * The fields of a Service that speakers cache, which are all that is needed to decide which node announces it. The
  * addresses in `ingress` and in annotations are not validated.
  */
-export type AnnouncedService = Readonly<{
+export type SpeakerCachedService = Readonly<{
   /** Key of the Service: `namespace/name`, as in MetalLB. It is also used as a tie-breaker. */
   key: string
   namespace: string
@@ -37,11 +37,11 @@ export type AnnouncedService = Readonly<{
    * The fields of the Service that exceeded the cache's size limits and are therefore empty or incomplete. Absent if
    * there are none.
    */
-  truncated?: readonly LimitedField[]
+  truncated?: readonly SizeLimitedField[]
 }>
 
 /** A Service with the additional fields that the controller needs to allocate its addresses. */
-export type Service = AnnouncedService &
+export type Service = SpeakerCachedService &
   Readonly<{
     /** metadata.creationTimestamp in milliseconds since the Unix epoch; 0 (the oldest) if it is missing. */
     createdMs: number

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject, ObjectMeta } from '../lib/kube-object.ts'
 import { getAnnotation, hasAnnotation } from './annotations.ts'
-import { isHandledClass, parseService, type Service, trimServiceForSpeaker } from './service.ts'
+import { isHandledLoadBalancerClass, parseService, type Service, trimServiceForSpeaker } from './service.ts'
 
 function buildService(spec: unknown, status: unknown = {}, given: Partial<ObjectMeta> = {}): KubeObject {
   const metadata = { name: 'web', namespace: 'default', labels: { app: 'web' }, annotations: { note: 'x' } }
@@ -245,8 +245,8 @@ const CLASSES: readonly Readonly<{
   { classes: ['a'], loadBalancerClass: 'metallb.io/internal', expected: false },
 ]
 for (const { classes, loadBalancerClass, expected } of CLASSES) {
-  test(`isHandledClass with --lb-class ${classes.join(',') || 'unset'} treats class ${loadBalancerClass ?? 'unset'} as ${expected ? 'handled' : 'foreign'}`, () => {
-    assert.equal(isHandledClass(classes, parseSpec({ loadBalancerClass })), expected)
+  test(`isHandledLoadBalancerClass with --lb-class ${classes.join(',') || 'unset'} treats class ${loadBalancerClass ?? 'unset'} as ${expected ? 'handled' : 'foreign'}`, () => {
+    assert.equal(isHandledLoadBalancerClass(classes, parseSpec({ loadBalancerClass })), expected)
   })
 }
 

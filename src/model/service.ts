@@ -4,14 +4,14 @@ import { type KubeObject, MAX_EXTERNAL_IPS, toObjectRef } from '../lib/kube-obje
 import type { Problem } from '../lib/problem.ts'
 import { asRecord, getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { formatIp, getOtherFamily, type IpFamily, parseIp } from '../net/ip.ts'
-import { ALLOCATED_FROM_POOL_NAME, ANNOTATION_PREFIX, stripAnnotationPrefix } from './annotations.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX, stripAnnotationPrefix } from './annotations.ts'
 import { FieldErrorCollector, FieldReader } from './field-reader.ts'
 import { FLEET_ANNOTATIONS } from './fleet-annotations.ts'
-import { quote } from './message-format.ts'
+import { quoteUserString } from './message-format.ts'
 import type { PoolIndex } from './pool-index.ts'
-import type { AnnouncedService, Service } from './service-types.ts'
+import type { Service, SpeakerCachedService } from './service-types.ts'
 
-export type { AnnouncedService, Service, ServicePort } from './service-types.ts'
+export type { Service, ServicePort, SpeakerCachedService } from './service-types.ts'
 
 export type ParsedService = { ok: true; service: Service } | { ok: false; problems: Problem[] }
 
@@ -66,7 +66,7 @@ export function parseService(object: KubeObject, { fillDefaults }: { fillDefault
 
 /** MetalLB annotations that only the controller reads. */
 const CONTROLLER_ANNOTATIONS: ReadonlySet<string> = new Set([
-  ALLOCATED_FROM_POOL_NAME,
+  ALLOCATED_FROM_POOL_ANNOTATION_NAME,
   'address-pool',
   'loadBalancerIPs',
 ])
@@ -87,7 +87,7 @@ export function trimServiceForSpeaker(object: KubeObject, { keepsPorts = false }
   const speakerAnnotations = Object.entries(metadata.annotations).filter(
     ([key]) =>
       FLEET_ANNOTATIONS.includes(key) ||
-      !CONTROLLER_ANNOTATIONS.has(stripAnnotationPrefix(key) ?? ALLOCATED_FROM_POOL_NAME),
+      !CONTROLLER_ANNOTATIONS.has(stripAnnotationPrefix(key) ?? ALLOCATED_FROM_POOL_ANNOTATION_NAME),
   )
   const annotations = speakerAnnotations.length === 0 ? NO_ANNOTATIONS : Object.fromEntries(speakerAnnotations)
   return {
@@ -104,7 +104,7 @@ export function trimServiceForSpeaker(object: KubeObject, { keepsPorts = false }
 function selectForwardingFields(spec: unknown): object {
   const ranges = getNestedList(spec, 'loadBalancerSourceRanges')
   return {
-    ports: selectForwardedPorts(getNestedList(spec, 'ports')),
+    ports: selectConnectionForwardingPorts(getNestedList(spec, 'ports')),
     ...(ranges.length > 0 && { loadBalancerSourceRanges: ranges }),
   }
 }
@@ -113,14 +113,16 @@ function selectForwardingFields(spec: unknown): object {
  * Maximum number of ports per Service for connection forwarding. Each port is a kernel entry on every node, and a
  * tenant can give one Service 20,000 ports.
  */
-export const MAX_FORWARDED_PORTS = 100
+export const MAX_CONNECTION_FORWARDING_PORTS = 100
 
 /**
  * Returns the Service ports whose established connections are forwarded to their original node after the traffic has
- * moved: the first `MAX_FORWARDED_PORTS` TCP ports. Accepts parsed or unstructured ports.
+ * moved: the first `MAX_CONNECTION_FORWARDING_PORTS` TCP ports. Accepts parsed or unstructured ports.
  */
-export function selectForwardedPorts<Port>(ports: readonly Port[]): readonly Port[] {
-  return ports.filter((port) => (getNestedString(port, 'protocol') || 'TCP') === 'TCP').slice(0, MAX_FORWARDED_PORTS)
+export function selectConnectionForwardingPorts<Port>(ports: readonly Port[]): readonly Port[] {
+  return ports
+    .filter((port) => (getNestedString(port, 'protocol') || 'TCP') === 'TCP')
+    .slice(0, MAX_CONNECTION_FORWARDING_PORTS)
 }
 
 const NO_ANNOTATIONS = Object.freeze({})
@@ -136,7 +138,10 @@ export const NO_LB_CLASS = 'none'
  * Returns whether this load balancer handles the Service's loadBalancerClass. `classes` is the value of --lb-class. If
  * it is empty, Services without a class or with a class under metallb.io/ are handled.
  */
-export function isHandledClass(classes: readonly string[], { loadBalancerClass }: AnnouncedService): boolean {
+export function isHandledLoadBalancerClass(
+  classes: readonly string[],
+  { loadBalancerClass }: SpeakerCachedService,
+): boolean {
   if (classes.length > 0) return classes.includes(loadBalancerClass ?? NO_LB_CLASS)
   return loadBalancerClass === null || loadBalancerClass.startsWith(ANNOTATION_PREFIX)
 }
@@ -148,7 +153,7 @@ export function isHandledClass(classes: readonly string[], { loadBalancerClass }
  * Addresses for which `isProtected` (called with the canonical form) returns true are omitted. Otherwise a tenant's
  * Gateway could make a second node announce another Service's address, or take a reserved or retained one.
  */
-export function selectAnnouncedAddresses<T extends AnnouncedService>(
+export function selectOtherClassAddressesToAnnounce<T extends SpeakerCachedService>(
   service: T,
   pools: Pick<PoolIndex, 'find'>,
   isProtected: (address: string) => boolean,
@@ -166,8 +171,8 @@ export function selectAnnouncedAddresses<T extends AnnouncedService>(
 }
 
 /** Describes a Service's loadBalancerClass for a message: `class example.com/lb`, or `no class`. */
-export function describeLoadBalancerClass({ loadBalancerClass }: AnnouncedService): string {
-  return loadBalancerClass === null ? 'no class' : `class ${quote(loadBalancerClass)}`
+export function describeLoadBalancerClass({ loadBalancerClass }: SpeakerCachedService): string {
+  return loadBalancerClass === null ? 'no class' : `class ${quoteUserString(loadBalancerClass)}`
 }
 
 type Families = Pick<Service, 'ipFamilyPolicy' | 'ipFamilies' | 'clusterFamilies' | 'headless'>

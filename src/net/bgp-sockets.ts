@@ -71,7 +71,7 @@ export interface BgpListenSocket {
 /**
  * An established TCP connection that belongs to another process. Addresses are in canonical text form without a zone.
  */
-export type ForeignConnection = Readonly<{
+export type OtherProcessTcpConnection = Readonly<{
   local: SocketAddress
   remote: SocketAddress
   /** Index of the interface or VRF device to which another process's TCP connection is bound, or 0 if it is unbound. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { asByteView, formatMac, fromHex, parseMac, toHex } from './bytes.ts'
+import { asByteView, decodeHex, encodeHex, formatMac, parseMac } from './bytes.ts'
 
 const MAC_CASES: Readonly<{ text: string; expected: string | undefined }>[] = [
   { text: '02:00:00:00:00:01', expected: '02:00:00:00:00:01' },
@@ -19,11 +19,11 @@ for (const { text, expected } of MAC_CASES) {
   })
 }
 
-test('fromHex and toHex convert between hexadecimal text and bytes', () => {
-  assert.deepEqual(fromHex('00 ff 0a'), Uint8Array.of(0, 255, 10))
-  assert.equal(toHex(Uint8Array.of(0, 255, 10, 7).subarray(1, 3)), 'ff0a')
+test('decodeHex and encodeHex convert between hexadecimal text and bytes', () => {
+  assert.deepEqual(decodeHex('00 ff 0a'), Uint8Array.of(0, 255, 10))
+  assert.equal(encodeHex(Uint8Array.of(0, 255, 10, 7).subarray(1, 3)), 'ff0a')
 })
 
 test('asByteView returns a view of only the bytes of a subarray, not of its whole underlying buffer', () => {
-  assert.equal(toHex(asByteView(Uint32Array.of(1, 2, 3).subarray(1, 2))), '02000000')
+  assert.equal(encodeHex(asByteView(Uint32Array.of(1, 2, 3).subarray(1, 2))), '02000000')
 })

@@ -3,7 +3,7 @@
 
 /** Parses a MAC address such as `02:00:00:00:00:01` into six bytes. Returns undefined if the text is invalid. */
 export function parseMac(text: string): Uint8Array | undefined {
-  return /^[0-9a-f]{2}(?::[0-9a-f]{2}){5}$/i.test(text) ? fromHex(text.replaceAll(':', '')) : undefined
+  return /^[0-9a-f]{2}(?::[0-9a-f]{2}){5}$/i.test(text) ? decodeHex(text.replaceAll(':', '')) : undefined
 }
 
 /** Formats a MAC address in lowercase with colons, as `ip link` does. */
@@ -12,12 +12,12 @@ export function formatMac(mac: Uint8Array): string {
 }
 
 /** Decodes hexadecimal text into bytes. Whitespace is skipped, and decoding stops at the first invalid character. */
-export function fromHex(text: string): Uint8Array {
+export function decodeHex(text: string): Uint8Array {
   return Uint8Array.from(Buffer.from(text.replaceAll(/\s/g, ''), 'hex'))
 }
 
 /** Encodes bytes as lowercase hexadecimal text without separators. */
-export function toHex(bytes: Uint8Array): string {
+export function encodeHex(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex')
 }
 

@@ -8,14 +8,14 @@ const IPV4_MAPPED_PREFIX = 0xffff_0000_0000n
 export const IPV6_UNSPECIFIED: Ip = { family: 'ipv6', bits: 0n }
 
 /** Decodes an IPv4 or IPv6 address from the first 4 or 16 bytes, in network byte order. */
-export function ipFromBytes(bytes: Uint8Array, family: IpFamily): Ip {
+export function decodeIpFromBytes(bytes: Uint8Array, family: IpFamily): Ip {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (family === 'ipv4') return { family, bits: BigInt(view.getUint32(0)) }
   return { family, bits: (view.getBigUint64(0) << 64n) | view.getBigUint64(8) }
 }
 
 /** Encodes an IP address as 4 or 16 bytes in network byte order. */
-export function ipToBytes({ family, bits }: Ip): Uint8Array {
+export function encodeIpToBytes({ family, bits }: Ip): Uint8Array {
   const bytes = new Uint8Array(ADDRESS_BITS[family] >> 3)
   const view = new DataView(bytes.buffer)
   if (family === 'ipv4') view.setUint32(0, Number(bits))

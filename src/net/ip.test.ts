@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { array, bigInt, assert as check, constant, constantFrom, nat, oneof, property, tuple } from 'fast-check'
 import ipaddr from 'ipaddr.js'
 import { ADDRESS_BITS, compareIp, formatIp, type Ip, type IpFamily, parseIp } from './ip.ts'
-import { cidrToRange, findWidestPrefixLength, formatCidr, maskIp, parseCidr } from './prefix.ts'
+import { convertCidrToRange, findWidestPrefixLength, formatCidr, maskIp, parseCidr } from './prefix.ts'
 
 const v4 = (bits: bigint): Ip => ({ family: 'ipv4', bits })
 const v6 = (bits: bigint): Ip => ({ family: 'ipv6', bits })
@@ -199,7 +199,7 @@ test('parseIp agrees with inet_pton on which random strings are valid IPv6 addre
   )
 })
 
-test('parseCidr and cidrToRange agree with ipaddr.js for random prefixes', () => {
+test('parseCidr and convertCidrToRange agree with ipaddr.js for random prefixes', () => {
   const prefixArbitrary = oneof(
     tuple(ipv4Arbitrary, nat(32), constant(ipaddr.IPv4)),
     tuple(ipv6Arbitrary, nat(128), constant(ipaddr.IPv6)),
@@ -209,7 +209,7 @@ test('parseCidr and cidrToRange agree with ipaddr.js for random prefixes', () =>
       const text = `${formatIp(ip)}/${prefixBits}`
       const cidr = parseCidr(text)
       assert.ok(cidr)
-      const { family, first, last } = cidrToRange(cidr)
+      const { family, first, last } = convertCidrToRange(cidr)
       assert.deepEqual(maskIp(ip, prefixBits), { family, bits: first })
       assert.deepEqual(
         toOctets(first, ip.family === 'ipv4' ? 4 : 16),

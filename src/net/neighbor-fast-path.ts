@@ -20,7 +20,7 @@ export type LinkSelection = 'all' | readonly number[]
  * Sets the interfaces on which the responder replies for an IP address, given in canonical text form. Null withdraws
  * the address.
  */
-export type AddressUpdate = Readonly<{ ip: string; links: LinkSelection | null }>
+export type ResponderAddressUpdate = Readonly<{ ip: string; links: LinkSelection | null }>
 
 export const ARP_DROP_REASONS = [
   'operation',
@@ -68,7 +68,7 @@ export type FrameSendResult = 'sent' | 'lost' | 'suspended'
 /**
  * An address conflict: a host with another MAC address uses, or is about to use, an address that this node announces.
  */
-export type NeighborConflict = Readonly<{ ip: string; mac: string; index: number }>
+export type NeighborAddressConflict = Readonly<{ ip: string; mac: string; index: number }>
 
 export type NeighborFastPathListener = Readonly<{
   /**
@@ -79,11 +79,11 @@ export type NeighborFastPathListener = Readonly<{
   /**
    * Called when another host uses, in an ARP or NDP frame, an address that this node announces. Calls are rate limited.
    */
-  onConflict(conflict: NeighborConflict): void
+  onConflict(conflict: NeighborAddressConflict): void
 }>
 
 /** An interface, by index, together with the protocol (ARP or NDP) that is served on it. */
-export type LinkAttachment = Readonly<{ protocol: NeighborProtocol; index: number }>
+export type InterfaceWithNeighborProtocol = Readonly<{ protocol: NeighborProtocol; index: number }>
 
 /**
  * Replies to ARP requests and neighbor solicitations for the addresses that this node announces, independently of the
@@ -97,14 +97,14 @@ export interface NeighborFastPath {
    */
   attach(protocol: NeighborProtocol, link: Link): void
   /** Stops replying to ARP or NDP requests on an interface. It is not an error if the interface no longer exists. */
-  detach(attachment: LinkAttachment): void
+  detach(attachment: InterfaceWithNeighborProtocol): void
   /**
    * Updates the addresses for which the ARP/NDP responder replies. All changes for one protocol take effect atomically
    * between two frames.
    */
-  update(changes: readonly AddressUpdate[]): void
+  update(changes: readonly ResponderAddressUpdate[]): void
   /** Sends a complete Ethernet frame on an interface to which the ARP/NDP responder is attached. */
-  send(attachment: LinkAttachment, frame: Uint8Array): FrameSendResult
+  send(attachment: InterfaceWithNeighborProtocol, frame: Uint8Array): FrameSendResult
   /** Resumes replying to ARP and NDP requests after a process pause has suspended the responder (`onSuspended`). */
   confirm(): void
   /**
@@ -123,7 +123,7 @@ export interface NeighborFastPath {
  * Packet socket for ARP and NDP probes on one interface. It sends complete Ethernet frames and receives the replies to
  * any host's requests.
  */
-export interface ProbeSocket {
+export interface ArpNdpProbeSocket {
   /** Sends the Ethernet frame of an ARP or NDP probe, without any delivery guarantee. */
   send(frame: Uint8Array): void
   /**

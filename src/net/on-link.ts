@@ -9,7 +9,7 @@
  */
 import { type Ip, parseIp } from './ip.ts'
 import { formatLinkAddress, type Link } from './links.ts'
-import { type Cidr, cidrContains, parseCidr } from './prefix.ts'
+import { type Cidr, isIpInCidrPrefix, parseCidr } from './prefix.ts'
 
 /** An interface on which a destination is on-link, and this node's address on that interface. */
 export type OnLinkMatch = Readonly<{ link: Link; localIp: Ip }>
@@ -26,10 +26,10 @@ export function findOnLinkInterface(ip: Ip, links: readonly Link[]): OnLinkMatch
     const [first] = candidates
     if (!first) continue
     for (const prefix of listOnLinkPrefixes(link)) {
-      if (!cidrContains(prefix, ip) || (best && prefix.prefixBits <= best.prefixBits)) continue
+      if (!isIpInCidrPrefix(prefix, ip) || (best && prefix.prefixBits <= best.prefixBits)) continue
       best = {
         link,
-        localIp: candidates.find((candidate) => cidrContains(prefix, candidate)) ?? first,
+        localIp: candidates.find((candidate) => isIpInCidrPrefix(prefix, candidate)) ?? first,
         prefixBits: prefix.prefixBits,
       }
     }

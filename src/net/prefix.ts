@@ -43,22 +43,22 @@ export function isLinkLocal(ip: Ip): boolean {
 }
 
 /** Returns the address range that a CIDR covers. */
-export function cidrToRange({ family, first, prefixBits }: Cidr): IpRange {
+export function convertCidrToRange({ family, first, prefixBits }: Cidr): IpRange {
   return { family, first, last: first + (1n << BigInt(ADDRESS_BITS[family] - prefixBits)) - 1n }
 }
 
 /** Reports whether a CIDR contains an IP address. */
-export function cidrContains({ family, first, prefixBits }: Cidr, ip: Ip): boolean {
+export function isIpInCidrPrefix({ family, first, prefixBits }: Cidr, ip: Ip): boolean {
   return ip.family === family && maskIp(ip, prefixBits).bits === first
 }
 
 /** Returns the range that consists of a single IP address. */
-export function ipToRange({ family, bits }: Ip): IpRange {
+export function convertIpToRange({ family, bits }: Ip): IpRange {
   return { family, first: bits, last: bits }
 }
 
 /** Reports whether two IP ranges have an address in common. */
-export function rangesOverlap(a: IpRange, b: IpRange): boolean {
+export function doRangesOverlap(a: IpRange, b: IpRange): boolean {
   return a.family === b.family && a.first <= b.last && b.first <= a.last
 }
 

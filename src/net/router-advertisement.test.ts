@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fromHex, toHex } from './bytes.ts'
+import { decodeHex, encodeHex } from './bytes.ts'
 import {
   decodeRouterMessage,
   encodeRouterMessage,
   type MalformedRouterMessage,
-  type RouterMessage,
+  type RouterDiscoveryMessage,
 } from './router-advertisement.ts'
 
 const PEER = 'fe80::1'
 const decode = (hex: string, fields: { from?: string; hopLimit?: number } = {}) =>
-  decodeRouterMessage({ bytes: fromHex(hex), from: PEER, hopLimit: 255, ...fields })
+  decodeRouterMessage({ bytes: decodeHex(hex), from: PEER, hopLimit: 255, ...fields })
 
 const MAC = '0101 0e62bbad8b38'
 const MAC_TEXT = '0e:62:bb:ad:8b:38'
@@ -20,14 +20,14 @@ const FRR = `8600 0000 40 00 001e 00000000 00000000 ${MAC}`
 const buildAdvertisementHex = (lifetime: string) => `8600 0000 00 00 ${lifetime} 00000000 00000000`
 const ZERO_LIFETIME_RA = buildAdvertisementHex('0000')
 const SOLICITATION = '8500 0000 00000000'
-const buildAdvertisement = (lifetimeS: number, linkLayer: string | null): RouterMessage => ({
+const buildAdvertisement = (lifetimeS: number, linkLayer: string | null): RouterDiscoveryMessage => ({
   type: 'advertisement',
   lifetimeS,
   linkLayer,
 })
-const buildSolicitation = (linkLayer: string | null): RouterMessage => ({ type: 'solicitation', linkLayer })
+const buildSolicitation = (linkLayer: string | null): RouterDiscoveryMessage => ({ type: 'solicitation', linkLayer })
 
-const VALID_CASES: Readonly<{ name: string; hex: string; from: string; expected: RouterMessage }>[] = [
+const VALID_CASES: Readonly<{ name: string; hex: string; from: string; expected: RouterDiscoveryMessage }>[] = [
   { name: 'an advertisement from FRR', hex: FRR, from: PEER, expected: buildAdvertisement(30, MAC_TEXT) },
   {
     name: 'an advertisement with lifetime 0 and no options',
@@ -149,14 +149,14 @@ for (const { name, outcome, malformed } of MALFORMED_CASES)
     assert.deepEqual(outcome, { malformed }))
 
 test('the decoder of IPv6 router discovery messages rejects a truncated message unless it ends at an option boundary', () => {
-  const message = fromHex(`${FRR} 0501 0000000005dc`)
+  const message = decodeHex(`${FRR} 0501 0000000005dc`)
   for (let length = 0; length < message.length; length++) {
     const decoded = decodeRouterMessage({ bytes: message.subarray(0, length), from: PEER, hopLimit: 255 })
     assert.equal('malformed' in decoded, length !== 16 && length !== 24, `${length} bytes`)
   }
 })
 
-const ROUND_TRIP_CASES: Readonly<{ name: string; message: RouterMessage; hex: string }>[] = [
+const ROUND_TRIP_CASES: Readonly<{ name: string; message: RouterDiscoveryMessage; hex: string }>[] = [
   {
     name: 'an advertisement with a link-layer address',
     message: buildAdvertisement(0, MAC_TEXT),
@@ -176,7 +176,7 @@ const ROUND_TRIP_CASES: Readonly<{ name: string; message: RouterMessage; hex: st
 for (const { name, message, hex } of ROUND_TRIP_CASES) {
   test(`the codec for IPv6 router discovery messages round-trips ${name}`, () => {
     const bytes = encodeRouterMessage(message)
-    assert.equal(toHex(bytes), hex.replaceAll(' ', ''))
+    assert.equal(encodeHex(bytes), hex.replaceAll(' ', ''))
     assert.deepEqual(decodeRouterMessage({ bytes, from: PEER, hopLimit: 255 }), message)
   })
 }

@@ -23,7 +23,7 @@ export type RouterAdvertisement = Readonly<{
   lifetimeS: number
   linkLayer: string | null
 }>
-export type RouterMessage = RouterSolicitation | RouterAdvertisement
+export type RouterDiscoveryMessage = RouterSolicitation | RouterAdvertisement
 
 /** An ICMPv6 message received from a socket. `from` is the source address in canonical text form without a zone. */
 export type ReceivedIcmpv6Message = Readonly<{ bytes: Uint8Array; from: string; hopLimit: number }>
@@ -41,7 +41,7 @@ const OPTION_UNIT_BYTES = 8
  * Hop limit required of Neighbor Discovery messages. Routers decrement it, so a lower value shows that the sender is
  * not on this link.
  */
-export const ROUTER_HOP_LIMIT = 255
+export const NEIGHBOR_DISCOVERY_HOP_LIMIT = 255
 
 /**
  * Decodes and validates a router solicitation or advertisement (RFC 4861 §6.1). Returns the drop reason for an invalid
@@ -51,8 +51,8 @@ export function decodeRouterMessage({
   bytes,
   from,
   hopLimit,
-}: ReceivedIcmpv6Message): RouterMessage | MalformedRouterMessage {
-  if (hopLimit !== ROUTER_HOP_LIMIT) return { malformed: 'hopLimit' }
+}: ReceivedIcmpv6Message): RouterDiscoveryMessage | MalformedRouterMessage {
+  if (hopLimit !== NEIGHBOR_DISCOVERY_HOP_LIMIT) return { malformed: 'hopLimit' }
   const type = parseMessageType(bytes[0])
   if (!type) return { malformed: bytes.length === 0 ? 'truncated' : 'type' }
   if (bytes.length < OPTIONS_OFFSET[type]) return { malformed: 'truncated' }
@@ -71,7 +71,7 @@ export function decodeRouterMessage({
  * Encodes a router solicitation or advertisement, leaving all host configuration parameters unspecified. Throws
  * TypeError if `linkLayer` is not a MAC address.
  */
-export function encodeRouterMessage(message: RouterMessage): Uint8Array {
+export function encodeRouterMessage(message: RouterDiscoveryMessage): Uint8Array {
   const optionsOffset = OPTIONS_OFFSET[message.type]
   const bytes = new Uint8Array(optionsOffset + (message.linkLayer === null ? 0 : OPTION_UNIT_BYTES))
   bytes[0] = ICMPV6_TYPES[message.type]
@@ -86,7 +86,7 @@ export function encodeRouterMessage(message: RouterMessage): Uint8Array {
   return bytes
 }
 
-function parseMessageType(byte: number | undefined): RouterMessage['type'] | null {
+function parseMessageType(byte: number | undefined): RouterDiscoveryMessage['type'] | null {
   if (byte === ICMPV6_TYPES.advertisement) return 'advertisement'
   return byte === ICMPV6_TYPES.solicitation ? 'solicitation' : null
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { AcceptRateLimiter, buildThrottleFilter } from './accept-rate-limit.ts'
+import { AcceptRateLimiter, buildAcceptThrottleBpfFilter } from './accept-rate-limit.ts'
 import { encodeBpfProgram } from './bpf-filter.ts'
 
 /** Each case gives a name, the connections as (source, count, time in ms), and the sources that must be throttled. */
@@ -54,7 +54,7 @@ test('the rate limiter for incoming TCP connections evicts the oldest source add
   const sources = limiter.listThrottledSources(0)
   assert.deepEqual([sources.length, sources[0]], [32, '2001:db8:0:8::'])
   assert.ok(
-    encodeBpfProgram(buildThrottleFilter(sources)).length <= 4096 * 8,
+    encodeBpfProgram(buildAcceptThrottleBpfFilter(sources)).length <= 4096 * 8,
     "the filter must fit the kernel's limit of 4,096 instructions",
   )
 })

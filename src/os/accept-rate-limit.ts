@@ -9,8 +9,8 @@
  * pass. A Pod that uses its Node's address therefore cannot lock out that Node's speaker.
  */
 import type { Server, Socket } from 'node:net'
-import { setBounded } from '../lib/bounded-map.ts'
-import { getSourceKey } from '../lib/connection-limiter.ts'
+import { setEvictingOldest } from '../lib/bounded-map.ts'
+import { getClientRateLimitKey } from '../lib/connection-limiter.ts'
 import { parseIp } from '../net/ip.ts'
 import {
   BPF_AND,
@@ -20,7 +20,7 @@ import {
   BPF_LOAD_WORD,
   BPF_RETURN,
   type BpfInstruction,
-  bpfStatement,
+  buildBpfStatement,
   encodeBpfProgram,
 } from './bpf-filter.ts'
 import { loadNativeAddon } from './native-addon.ts'
@@ -70,7 +70,10 @@ export function limitAcceptRate(server: Server): void {
     if (sources.length > 0) timer = setTimeout(update, WINDOW_MS).unref()
   }
   server.on('connection', ({ remoteAddress }: Socket) => {
-    if (remoteAddress !== undefined && limiter.recordConnection(getSourceKey(remoteAddress), performance.now()))
+    if (
+      remoteAddress !== undefined &&
+      limiter.recordConnection(getClientRateLimitKey(remoteAddress), performance.now())
+    )
       update()
   })
   server.once('close', () => {
@@ -98,7 +101,11 @@ export class AcceptRateLimiter {
     this.#counts.set(source, count)
     if (count < MAX_CONNECTIONS_PER_WINDOW) return false
     const isNew = !this.#untilMs.has(source)
-    setBounded(this.#untilMs, { key: source, value: nowMs + THROTTLE_DURATION_MS, maxSize: MAX_THROTTLED_SOURCES })
+    setEvictingOldest(this.#untilMs, {
+      key: source,
+      value: nowMs + THROTTLE_DURATION_MS,
+      maxSize: MAX_THROTTLED_SOURCES,
+    })
     return isNew
   }
 
@@ -120,7 +127,8 @@ function createThrottler(server: Server): (sources: readonly string[]) => void {
     const fd = getSocketDescriptor(server)
     if (fd !== null && sources.length > 0) {
       if (sink < 0) sink = native.tcpOpenSink(fd)
-      if (sink < 0 || native.tcpSetAcceptFilter(fd, encodeBpfProgram(buildThrottleFilter(sources))) === 0) return
+      if (sink < 0 || native.tcpSetAcceptFilter(fd, encodeBpfProgram(buildAcceptThrottleBpfFilter(sources))) === 0)
+        return
     }
     if (sink >= 0) native.tcpClose(sink)
     sink = -1
@@ -131,8 +139,8 @@ function createThrottler(server: Server): (sources: readonly string[]) => void {
  * Returns a BPF program that rate limits the given source addresses by diverting three of four of their TCP connections
  * to a listener that never accepts them. An IPv6 source is a /64.
  */
-export function buildThrottleFilter(sources: readonly string[]): BpfInstruction[] {
-  return [...sources.flatMap(buildSourceFilter), bpfStatement(BPF_RETURN, SERVER)]
+export function buildAcceptThrottleBpfFilter(sources: readonly string[]): BpfInstruction[] {
+  return [...sources.flatMap(buildSourceFilter), buildBpfStatement(BPF_RETURN, SERVER)]
 }
 
 function buildSourceFilter(source: string): readonly BpfInstruction[] {
@@ -147,11 +155,14 @@ function buildSourceFilter(source: string): readonly BpfInstruction[] {
 type BpfCondition = Readonly<{ load: readonly BpfInstruction[]; k: number }>
 
 function matchIpVersion(version: 4 | 6): BpfCondition {
-  return { load: [bpfStatement(BPF_LOAD_BYTE, SKF_NET_OFF), bpfStatement(BPF_AND, IP_VERSION_MASK)], k: version << 4 }
+  return {
+    load: [buildBpfStatement(BPF_LOAD_BYTE, SKF_NET_OFF), buildBpfStatement(BPF_AND, IP_VERSION_MASK)],
+    k: version << 4,
+  }
 }
 
 function matchWord(at: number, k: number): BpfCondition {
-  return { load: [bpfStatement(BPF_LOAD_WORD, SKF_NET_OFF + at)], k }
+  return { load: [buildBpfStatement(BPF_LOAD_WORD, SKF_NET_OFF + at)], k }
 }
 
 /** Returns BPF instructions that run `decide` if all conditions match, and otherwise continue after it. */
@@ -171,11 +182,11 @@ function guardWithConditions(
  */
 function buildRandomDrop(ttlOffset: number): readonly BpfInstruction[] {
   return [
-    bpfStatement(BPF_LOAD_BYTE, SKF_NET_OFF + ttlOffset),
+    buildBpfStatement(BPF_LOAD_BYTE, SKF_NET_OFF + ttlOffset),
     { code: BPF_JUMP_EQUAL, jt: 2, jf: 0, k: MAX_TTL },
-    bpfStatement(BPF_LOAD_WORD, SKF_RANDOM_OFF),
+    buildBpfStatement(BPF_LOAD_WORD, SKF_RANDOM_OFF),
     { code: BPF_JUMP_GREATER_OR_EQUAL, jt: 1, jf: 0, k: 2 ** 32 / ACCEPT_ONE_IN },
-    bpfStatement(BPF_RETURN, SERVER),
-    bpfStatement(BPF_RETURN, SINK),
+    buildBpfStatement(BPF_RETURN, SERVER),
+    buildBpfStatement(BPF_RETURN, SINK),
   ]
 }

@@ -3,12 +3,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { runBpfFilter as passesFilter } from '../../test/framework/fake/bpf-interpreter.ts'
-import { fromHex } from '../net/bytes.ts'
+import { decodeHex } from '../net/bytes.ts'
 import {
   BPF_JUMP_EQUAL,
   type BpfInstruction,
   buildArpFilter,
-  computePrefixCover,
+  computeBpfFilterPrefixSet,
   encodeBpfProgram,
 } from './bpf-filter.ts'
 
@@ -34,7 +34,7 @@ test('the ARP socket filter passes exactly the frames whose target or sender is 
   fc.assert(
     fc.property(fc.array(address, { maxLength: 256 }), fc.array(address, { maxLength: 20 }), (claimed, others) => {
       const ips = sorted(claimed)
-      const program = buildArpFilter(computePrefixCover(ips, 256))
+      const program = buildArpFilter(computeBpfFilterPrefixSet(ips, 256))
       const known = new Set(ips)
       for (const a of [...others, ...claimed.slice(0, 5), 0, 0xffff_ffff]) {
         for (const b of others) assert.equal(passes(program, a, b), known.has(a) || known.has(b))
@@ -52,7 +52,7 @@ test('with too many addresses to list, the ARP socket filter passes exactly the 
       address,
       (claimed, limit, other) => {
         const ips = sorted(claimed)
-        const { prefixBits, values } = computePrefixCover(ips, limit)
+        const { prefixBits, values } = computeBpfFilterPrefixSet(ips, limit)
         const program = buildArpFilter({ prefixBits, values })
         const isCovered = (ip: number) => claimed.some((c) => prefixBits === 0 || (c ^ ip) >>> (32 - prefixBits) === 0)
         for (const ip of ips) assert.ok(passes(program, 0, ip) && passes(program, ip, 0))
@@ -88,7 +88,7 @@ const COVERS: Readonly<{ name: string; ips: Uint32Array; limit: number; prefixBi
 ]
 for (const { name, ips, limit, prefixBits, count } of COVERS) {
   test(`the socket filter covers the announced addresses with ${count} prefixes of length ${prefixBits} for ${name}`, () => {
-    const { prefixBits: bits, values } = computePrefixCover(ips, limit)
+    const { prefixBits: bits, values } = computeBpfFilterPrefixSet(ips, limit)
     assert.deepEqual([bits, values.length], [prefixBits, count])
   })
 }
@@ -124,17 +124,17 @@ const ARP_FRAMES: Readonly<{ name: string; hex: string; expected: boolean }>[] =
 for (const { name, hex, expected } of ARP_FRAMES) {
   test(`in the kernel's ARP socket filter, ${name} ${expected ? 'passes' : 'is dropped'}`, () => {
     assert.equal(
-      passesFilter(buildArpFilter(computePrefixCover(Uint32Array.of(0xc633_6401), 256)), fromHex(hex)),
+      passesFilter(buildArpFilter(computeBpfFilterPrefixSet(Uint32Array.of(0xc633_6401), 256)), decodeHex(hex)),
       expected,
     )
   })
 }
 
 test('ARP socket filter for 256 addresses stays well below the smallest common kernel limit of 841 instructions', () => {
-  assert.ok(buildArpFilter(computePrefixCover(buildAddressRange(256, 7), 256)).length <= 700)
+  assert.ok(buildArpFilter(computeBpfFilterPrefixSet(buildAddressRange(256, 7), 256)).length <= 700)
 })
 
 test('encodeBpfProgram encodes an instruction as struct sock_filter', () => {
   const bytes = encodeBpfProgram([{ code: BPF_JUMP_EQUAL, jt: 1, jf: 2, k: 0xc633_6401 }])
-  assert.deepEqual(bytes, fromHex('15 00 01 02 01 64 33 c6'))
+  assert.deepEqual(bytes, decodeHex('15 00 01 02 01 64 33 c6'))
 })

@@ -16,7 +16,7 @@ import type {
 } from '../net/bfd-fast-path.ts'
 import { asByteView } from '../net/bytes.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
-import { ipFromBytes, ipToBytes, mapToIpv6, unmapIpv4 } from '../net/ip-bytes.ts'
+import { decodeIpFromBytes, encodeIpToBytes, mapToIpv6, unmapIpv4 } from '../net/ip-bytes.ts'
 import type { NetworkErrorDetails, SocketAddress } from '../net/sockets.ts'
 import { createSystemError } from './errors.ts'
 import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
@@ -198,7 +198,7 @@ class LinuxBfdFastPath implements BfdFastPath {
 function encodeAddress({ address, port }: SocketAddress): Uint8Array {
   const ip = parseIp(address)
   if (!ip) throw new OperationalError<NetworkErrorDetails>({ code: 'noAddress' }, `'${address}' is not an IP address`)
-  return Uint8Array.of(...ipToBytes(mapToIpv6(ip)), port >> 8, port & 0xff)
+  return Uint8Array.of(...encodeIpToBytes(mapToIpv6(ip)), port >> 8, port & 0xff)
 }
 
 function encodeDevice(device: string | undefined): Uint8Array {
@@ -210,7 +210,7 @@ function encodeDevice(device: string | undefined): Uint8Array {
 
 function decodeAddress(bytes: Uint8Array): SocketAddress {
   const [high = 0, low = 0] = bytes.subarray(16)
-  return { address: formatIp(unmapIpv4(ipFromBytes(bytes, 'ipv6'))), port: (high << 8) | low }
+  return { address: formatIp(unmapIpv4(decodeIpFromBytes(bytes, 'ipv6'))), port: (high << 8) | low }
 }
 
 function toNetworkError(result: number, action: string): Error {

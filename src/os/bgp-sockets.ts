@@ -5,12 +5,12 @@
  */
 import type { BgpSockets } from '../net/bgp-sockets.ts'
 import { dialTcp } from './bgp-tcp.ts'
-import { listenTcp } from './bgp-tcp-listen.ts'
+import { listenForBgpPeers } from './bgp-tcp-listen.ts'
 
 /**
- * Returns the functions that dial and listen for BGP peers. They reject with the errors of `dialTcp` and `listenTcp`.
+ * Returns the functions that dial and listen for BGP peers. They reject with the errors of `dialTcp` and `listenForBgpPeers`.
  * No socket is opened until one of them is called.
  */
 export function createBgpSocketFactory(): BgpSockets {
-  return { dial: dialTcp, listen: listenTcp }
+  return { dial: dialTcp, listen: listenForBgpPeers }
 }

@@ -14,10 +14,10 @@ import type { SocketAddress } from '../net/sockets.ts'
 import { limitAcceptRate } from './accept-rate-limit.ts'
 import {
   collectMd5Keys,
-  findPeerRule,
+  findPeerAccessRule,
   type PeerAccessRule,
   type PeerAccessRules,
-  parsePeerRules,
+  parsePeerAccessRules,
   type TcpMd5Keys,
 } from './bgp-tcp-peers.ts'
 import { loadNativeAddon } from './native-addon.ts'
@@ -40,7 +40,7 @@ import { getSocketEndpoints, type SocketEndpoints, TcpStream } from './tcp-strea
  * sent packets, which is 255 unless a test simulates a distant peer. `minTtl` applies to all peers: the kernel drops
  * packets with a lower TTL (GTSM, RFC 5082).
  */
-export type TcpListenOptions = BgpListenOptions & Readonly<{ ttl?: number; minTtl?: number }>
+export type BgpTcpListenOptions = BgpListenOptions & Readonly<{ ttl?: number; minTtl?: number }>
 
 /** Maximum number of incoming BGP connections waiting to be accepted. A peer whose connection is dropped retries. */
 const BACKLOG = 128
@@ -50,10 +50,10 @@ const MAX_SYN_BYTES = 128
  * Opens a TCP listener for BGP peers. Rejects with an OperationalError with code `addressInUse`, `noAddress`,
  * `noCapability`, `noLink`, `badPassword`, `noMd5`, `tooManyKeys` or `system`.
  */
-export async function listenTcp(options: TcpListenOptions): Promise<BgpTcpListener> {
+export async function listenForBgpPeers(options: BgpTcpListenOptions): Promise<BgpTcpListener> {
   const action = `listen on TCP ${formatSocketAddress(options.local)}`
   const { ip } = parseScopedAddress(options.local.address)
-  const rules = parsePeerRules(options.peers)
+  const rules = parsePeerAccessRules(options.peers)
   const fd = openTcpDescriptor(ip.family, action)
   const server = createServer({ allowHalfOpen: true, noDelay: true })
   limitAcceptRate(server)
@@ -76,7 +76,7 @@ export async function listenTcp(options: TcpListenOptions): Promise<BgpTcpListen
   return listener
 }
 
-function getTtlSettings({ ttl = 255, minTtl = 0 }: TcpListenOptions): TtlSettings {
+function getTtlSettings({ ttl = 255, minTtl = 0 }: BgpTcpListenOptions): TtlSettings {
   return { ttl, minTtl }
 }
 
@@ -84,13 +84,13 @@ function getTtlSettings({ ttl = 255, minTtl = 0 }: TcpListenOptions): TtlSetting
 export class BgpTcpListener implements BgpListenSocket {
   readonly #fd: number
   readonly #server: Server
-  readonly #options: TcpListenOptions
+  readonly #options: BgpTcpListenOptions
   #rules: PeerAccessRules = new Map()
   /** The TCP MD5 keys that are installed in the kernel. */
   readonly #keys: TcpMd5Keys = new Map()
   #isClosed = false
 
-  constructor({ fd, server, options }: Readonly<{ fd: number; server: Server; options: TcpListenOptions }>) {
+  constructor({ fd, server, options }: Readonly<{ fd: number; server: Server; options: BgpTcpListenOptions }>) {
     this.#fd = fd
     this.#server = server
     this.#options = options
@@ -110,7 +110,7 @@ export class BgpTcpListener implements BgpListenSocket {
    * from the peers whose keys did not fit are reset until a later call succeeds.
    */
   setPeers(peers: ReadonlyMap<string, BgpPeerSecurity>): void {
-    this.setRules(parsePeerRules(peers))
+    this.setRules(parsePeerAccessRules(peers))
   }
 
   setRules(rules: PeerAccessRules): void {
@@ -150,7 +150,7 @@ export class BgpTcpListener implements BgpListenSocket {
   }
 
   #admits(socket: Socket, { remote }: SocketEndpoints): boolean {
-    const rule = findPeerRule(this.#rules, remote.address)
+    const rule = findPeerAccessRule(this.#rules, remote.address)
     const fd = getSocketDescriptor(socket)
     if (!rule || fd === null) return false
     try {
@@ -182,10 +182,10 @@ export class BgpTcpListener implements BgpListenSocket {
   }
 }
 
-function readSavedSyn(fd: number): SynInfo | null {
+function readSavedSyn(fd: number): TcpSynSecurityInfo | null {
   const bytes = new Uint8Array(MAX_SYN_BYTES)
   const length = loadNativeAddon().tcpSyn(fd, bytes)
-  return length > 0 ? parseSyn(bytes.subarray(0, length)) : null
+  return length > 0 ? parseSavedTcpSyn(bytes.subarray(0, length)) : null
 }
 
 /** Returns the IP families that a listener accepts. A socket bound to `::` accepts both. */
@@ -195,7 +195,7 @@ function getListeningFamilies({ address }: SocketAddress): readonly IpFamily[] {
 }
 
 /** Security-relevant properties of the SYN packet that opened a TCP connection. */
-export type SynInfo = Readonly<{
+export type TcpSynSecurityInfo = Readonly<{
   /** TTL or hop limit with which the SYN packet of an incoming BGP connection arrived. */
   ttl: number
   /**
@@ -214,7 +214,7 @@ const OPTION_MD5 = 19
  * Parses the IP and TCP headers of a saved SYN packet. Returns null for anything else, including IPv6 with extension
  * headers.
  */
-export function parseSyn(bytes: Uint8Array): SynInfo | null {
+export function parseSavedTcpSyn(bytes: Uint8Array): TcpSynSecurityInfo | null {
   const version = (bytes[0] ?? 0) >> 4
   if (version !== 4 && version !== 6) return null
   const ipBytes = version === 4 ? ((bytes[0] ?? 0) & 15) * 4 : 40

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BgpPeerSecurity } from '../net/bgp-sockets.ts'
-import { collectMd5Keys, findPeerRule, parsePeerRules } from './bgp-tcp-peers.ts'
+import { collectMd5Keys, findPeerAccessRule, parsePeerAccessRules } from './bgp-tcp-peers.ts'
 
 const PEERS: ReadonlyMap<string, BgpPeerSecurity> = new Map([
   ['10.0.0.0/8', { md5: 'wide' }],
@@ -26,21 +26,21 @@ const LOOKUP_CASES: readonly Readonly<{ address: string; expected: string | null
   { address: 'fe80::2%eth1', expected: 'any link' },
 ]
 for (const { address, expected } of LOOKUP_CASES) {
-  test(`findPeerRule selects the most specific BGP peer rule, if any, for the remote address ${address}`, () => {
-    const rule = findPeerRule(parsePeerRules(PEERS), address)
+  test(`findPeerAccessRule selects the most specific BGP peer rule, if any, for the remote address ${address}`, () => {
+    const rule = findPeerAccessRule(parsePeerAccessRules(PEERS), address)
     const password = rule?.key ? new TextDecoder().decode(rule.key) : 'no password'
     assert.equal(rule ? password : null, expected)
   })
 }
 
-test('findPeerRule selects the same TCP rule for a BGP peer address regardless of the order of the rules', () => {
-  const rules = parsePeerRules(new Map([...PEERS].toReversed()))
-  assert.equal(findPeerRule(rules, '10.1.2.3')?.minTtl, 0)
-  assert.equal(findPeerRule(rules, '10.1.9.9')?.minTtl, 254)
+test('findPeerAccessRule selects the same TCP rule for a BGP peer address regardless of the order of the rules', () => {
+  const rules = parsePeerAccessRules(new Map([...PEERS].toReversed()))
+  assert.equal(findPeerAccessRule(rules, '10.1.2.3')?.minTtl, 0)
+  assert.equal(findPeerAccessRule(rules, '10.1.9.9')?.minTtl, 254)
 })
 
-test('parsePeerRules merges two spellings of a BGP peer prefix, and collectMd5Keys returns only the TCP MD5 keys of one IP family', () => {
-  const rules = parsePeerRules(new Map([...PEERS, ['10.7.7.7/8', { md5: 'later' }]]))
+test('parsePeerAccessRules merges two spellings of a BGP peer prefix, and collectMd5Keys returns only the TCP MD5 keys of one IP family', () => {
+  const rules = parsePeerAccessRules(new Map([...PEERS, ['10.7.7.7/8', { md5: 'later' }]]))
   assert.equal(rules.size, PEERS.size)
   assert.deepEqual([...collectMd5Keys(rules, ['ipv4']).keys()], ['10.0.0.0/8', '10.1.0.0/16', '10.1.2.3/32'])
   assert.deepEqual([...collectMd5Keys(rules, ['ipv6']).keys()], ['fe80::1/128', 'fe80::2/128'])
@@ -54,7 +54,7 @@ const INVALID_CASES: readonly Readonly<{ address: string; peer: BgpPeerSecurity;
   { address: '10.0.0.1', peer: { md5: 'ü'.repeat(41) }, message: /it has 82 bytes, and TCP MD5 allows at most 80$/ },
 ]
 for (const { address, peer, message } of INVALID_CASES) {
-  test(`parsePeerRules rejects an invalid BGP peer entry with the error ${message.source}`, () => {
-    assert.throws(() => parsePeerRules(new Map([[address, peer]])), { name: 'OperationalError', message })
+  test(`parsePeerAccessRules rejects an invalid BGP peer entry with the error ${message.source}`, () => {
+    assert.throws(() => parsePeerAccessRules(new Map([[address, peer]])), { name: 'OperationalError', message })
   })
 }

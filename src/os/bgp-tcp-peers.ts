@@ -18,7 +18,7 @@ export type PeerAccessRules = ReadonlyMap<string, PeerAccessRule>
  * Parses the access rules for BGP peer addresses (`192.0.2.1`, `fe80::1%eth0`) and prefixes. Throws an OperationalError
  * with code `noAddress` or `badPassword`.
  */
-export function parsePeerRules(peers: ReadonlyMap<string, BgpPeerSecurity>): PeerAccessRules {
+export function parsePeerAccessRules(peers: ReadonlyMap<string, BgpPeerSecurity>): PeerAccessRules {
   const rules = new Map<string, PeerAccessRule>()
   for (const [text, { md5, minTtl = 0 }] of peers) {
     const { cidr, scope } = parsePeerPrefix(text)
@@ -42,7 +42,7 @@ function parsePeerPrefix(text: string): { cidr: Cidr; scope: string | null } {
  * Returns the most specific BGP peer access rule that matches an address, or null. The kernel selects TCP MD5 keys in
  * the same way.
  */
-export function findPeerRule(rules: PeerAccessRules, address: string): PeerAccessRule | null {
+export function findPeerAccessRule(rules: PeerAccessRules, address: string): PeerAccessRule | null {
   const { ip, scope } = parseScopedAddress(address)
   let best: PeerAccessRule | null = null
   for (const rule of rules.values()) {

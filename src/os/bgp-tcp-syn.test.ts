@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fromHex } from '../net/bytes.ts'
-import { parseSyn, type SynInfo } from './bgp-tcp-listen.ts'
+import { decodeHex } from '../net/bytes.ts'
+import { parseSavedTcpSyn, type TcpSynSecurityInfo } from './bgp-tcp-listen.ts'
 
-const hex = (text: string) => fromHex(text.replaceAll(/\s/g, ''))
+const hex = (text: string) => decodeHex(text.replaceAll(/\s/g, ''))
 
 const IPV4 = '45c0 0040 0000 4000 ff06 3cb6 7f000001 7f000001'
 const IPV4_LONG = '46c0 0044 0000 4000 fe06 3cb6 7f000001 7f000001 94040000'
@@ -13,7 +13,7 @@ const tcp = (headerWords: string) => `b0c4 00b3 00000001 00000000 ${headerWords}
 const MSS = '0204ffd7'
 const SIGNED = `0101 1312 ${'ab'.repeat(16)}`
 
-const HEADERS: readonly Readonly<{ name: string; text: string; expected: SynInfo | null }>[] = [
+const HEADERS: readonly Readonly<{ name: string; text: string; expected: TcpSynSecurityInfo | null }>[] = [
   {
     name: 'parseSyn parses an IPv4 SYN without TCP options',
     text: `${IPV4} ${tcp('50')}`,
@@ -87,9 +87,9 @@ const HEADERS: readonly Readonly<{ name: string; text: string; expected: SynInfo
 for (const { name, text, expected } of HEADERS) {
   test(name, () => {
     const bytes = hex(text)
-    assert.deepEqual(parseSyn(bytes), expected)
+    assert.deepEqual(parseSavedTcpSyn(bytes), expected)
     for (let length = 0; length < bytes.length; length++)
-      assert.equal(parseSyn(bytes.subarray(0, length)), null, `${length}`)
+      assert.equal(parseSavedTcpSyn(bytes.subarray(0, length)), null, `${length}`)
   })
 }
 
@@ -100,7 +100,7 @@ test('the TCP SYN parser of the BGP listener never throws on randomly mutated he
   for (let round = 0; round < 20_000; round++) {
     const bytes = vectors[round % vectors.length]?.slice() ?? new Uint8Array()
     for (let i = random(4); i >= 0; i--) bytes[random(bytes.length)] = random(256)
-    const syn = parseSyn(bytes)
+    const syn = parseSavedTcpSyn(bytes)
     if (syn) assert.ok(syn.ttl >= 0 && syn.ttl < 256)
   }
 })

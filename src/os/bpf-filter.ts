@@ -14,7 +14,7 @@ export type BpfInstruction = Readonly<{ code: number; jt: number; jf: number; k:
  * A set of equal-length prefixes with which a BPF socket filter matches a set of 32-bit address keys. A key matches if
  * its first `prefixBits` bits equal those of one of `values`, which are ascending and have all other bits zero.
  */
-export type PrefixCover = Readonly<{ prefixBits: number; values: readonly number[] }>
+export type BpfFilterPrefixSet = Readonly<{ prefixBits: number; values: readonly number[] }>
 
 export const BPF_LOAD_BYTE = 0x30
 export const BPF_LOAD_HALF = 0x28
@@ -50,14 +50,14 @@ const MAX_LINEAR_COMPARISONS = 16
 /** Maximum distance of a conditional jump, because jt and jf are single bytes. */
 const MAX_CONDITIONAL_JUMP = 255
 
-export const EMPTY_PREFIX_COVER: PrefixCover = { prefixBits: 32, values: [] }
+export const EMPTY_BPF_FILTER_PREFIX_SET: BpfFilterPrefixSet = { prefixBits: 32, values: [] }
 
 /**
  * Covers a set of 32-bit address keys with at most `limit` prefixes, each as long as possible, for a BPF socket filter.
  * The keys must be ascending and may repeat. For up to `limit` keys the match is exact (32 bits). With a limit of 0 the
  * result matches everything.
  */
-export function computePrefixCover(numbers: Uint32Array, limit: number): PrefixCover {
+export function computeBpfFilterPrefixSet(numbers: Uint32Array, limit: number): BpfFilterPrefixSet {
   for (let prefixBits = 32; prefixBits > 0; prefixBits--) {
     const values = listPrefixes(numbers, prefixBits, limit)
     if (values) return { prefixBits, values }
@@ -66,7 +66,7 @@ export function computePrefixCover(numbers: Uint32Array, limit: number): PrefixC
 }
 
 /** Returns whether two sets of address prefixes produce the same BPF socket filter. */
-export function isSamePrefixCover(a: PrefixCover, b: PrefixCover): boolean {
+export function areBpfFilterPrefixSetsEqual(a: BpfFilterPrefixSet, b: BpfFilterPrefixSet): boolean {
   return (
     a.prefixBits === b.prefixBits &&
     a.values.length === b.values.length &&
@@ -98,22 +98,22 @@ function toPrefixMask(prefixBits: number): number {
  * Returns BPF instructions that drop all frames except those with the given EtherType. In all filters, a load beyond
  * the end of the frame also drops it.
  */
-export function requireEtherType(etherType: number): BpfInstruction[] {
-  return [bpfStatement(BPF_LOAD_HALF, ETHER_TYPE_OFFSET), ...requireOneOf(etherType)]
+export function buildBpfEtherTypeCheck(etherType: number): BpfInstruction[] {
+  return [buildBpfStatement(BPF_LOAD_HALF, ETHER_TYPE_OFFSET), ...buildBpfValueInListCheck(etherType)]
 }
 
 /** Returns BPF instructions that drop the frame unless the accumulator has one of the given values. */
-export function requireOneOf(...allowed: readonly number[]): BpfInstruction[] {
+export function buildBpfValueInListCheck(...allowed: readonly number[]): BpfInstruction[] {
   const pass = (k: number, i: number): BpfInstruction => ({ code: BPF_JUMP_EQUAL, jt: allowed.length - i, jf: 0, k })
-  return [...allowed.map(pass), bpfStatement(BPF_RETURN, 0)]
+  return [...allowed.map(pass), buildBpfStatement(BPF_RETURN, 0)]
 }
 
 /**
  * Returns BPF instructions that accept a frame if the value in the accumulator lies in one of the given prefixes. Needs
  * at most 3 instructions per prefix.
  */
-export function acceptIfCovered({ prefixBits, values }: PrefixCover): BpfInstruction[] {
-  const mask = prefixBits === 32 ? [] : [bpfStatement(BPF_AND, toPrefixMask(prefixBits))]
+export function buildBpfAcceptIfPrefixMatches({ prefixBits, values }: BpfFilterPrefixSet): BpfInstruction[] {
+  const mask = prefixBits === 32 ? [] : [buildBpfStatement(BPF_AND, toPrefixMask(prefixBits))]
   return [...mask, ...buildLookup(values, 0)]
 }
 
@@ -129,7 +129,7 @@ function buildLookup(values: readonly number[], after: number): BpfInstruction[]
       jf: 0,
       k: value,
     })
-    return [...values.map(found), bpfStatement(BPF_JUMP, after + 1), bpfStatement(BPF_RETURN, WHOLE_FRAME)]
+    return [...values.map(found), buildBpfStatement(BPF_JUMP, after + 1), buildBpfStatement(BPF_RETURN, WHOLE_FRAME)]
   }
   const middle = values.length >>> 1
   const upper = buildLookup(values.slice(middle), after)
@@ -138,7 +138,7 @@ function buildLookup(values: readonly number[], after: number): BpfInstruction[]
   if (lower.length <= MAX_CONDITIONAL_JUMP) {
     return [{ code: BPF_JUMP_GREATER_OR_EQUAL, jt: lower.length, jf: 0, k }, ...lower, ...upper]
   }
-  const far = bpfStatement(BPF_JUMP, lower.length)
+  const far = buildBpfStatement(BPF_JUMP, lower.length)
   return [{ code: BPF_JUMP_GREATER_OR_EQUAL, jt: 0, jf: 1, k }, far, ...lower, ...upper]
 }
 
@@ -152,16 +152,16 @@ export function toArpFilterKey(address: Uint8Array): number {
  * matching sender address indicates an address conflict. For 256 addresses the program stays far below the kernel's
  * limit of 4,096 instructions.
  */
-export function buildArpFilter(covered: PrefixCover): BpfInstruction[] {
-  if (covered.values.length === 0) return [bpfStatement(BPF_RETURN, 0)]
-  const pass = acceptIfCovered(covered)
+export function buildArpFilter(covered: BpfFilterPrefixSet): BpfInstruction[] {
+  if (covered.values.length === 0) return [buildBpfStatement(BPF_RETURN, 0)]
+  const pass = buildBpfAcceptIfPrefixMatches(covered)
   return [
-    ...requireEtherType(ETHER_TYPE_ARP),
-    bpfStatement(BPF_LOAD_WORD, TARGET_IP_OFFSET),
+    ...buildBpfEtherTypeCheck(ETHER_TYPE_ARP),
+    buildBpfStatement(BPF_LOAD_WORD, TARGET_IP_OFFSET),
     ...pass,
-    bpfStatement(BPF_LOAD_WORD, SENDER_IP_OFFSET),
+    buildBpfStatement(BPF_LOAD_WORD, SENDER_IP_OFFSET),
     ...pass,
-    bpfStatement(BPF_RETURN, 0),
+    buildBpfStatement(BPF_RETURN, 0),
   ]
 }
 
@@ -181,27 +181,27 @@ export function toNdpFilterKey(address: Uint8Array): number {
  * Returns a BPF program that accepts only neighbour solicitations and advertisements for addresses that this node
  * announces.
  */
-export function buildNdpFilter(covered: PrefixCover): BpfInstruction[] {
-  if (covered.values.length === 0) return [bpfStatement(BPF_RETURN, 0)]
+export function buildNdpFilter(covered: BpfFilterPrefixSet): BpfInstruction[] {
+  if (covered.values.length === 0) return [buildBpfStatement(BPF_RETURN, 0)]
   return [
-    ...requireEtherType(ETHER_TYPE_IPV6),
-    bpfStatement(BPF_LOAD_BYTE, NEXT_HEADER_OFFSET),
-    ...requireOneOf(ICMPV6),
-    bpfStatement(BPF_LOAD_BYTE, ICMP_TYPE_OFFSET),
-    ...requireOneOf(SOLICITATION, ADVERTISEMENT),
-    bpfStatement(BPF_LOAD_WORD, NDP_TARGET_OFFSET),
+    ...buildBpfEtherTypeCheck(ETHER_TYPE_IPV6),
+    buildBpfStatement(BPF_LOAD_BYTE, NEXT_HEADER_OFFSET),
+    ...buildBpfValueInListCheck(ICMPV6),
+    buildBpfStatement(BPF_LOAD_BYTE, ICMP_TYPE_OFFSET),
+    ...buildBpfValueInListCheck(SOLICITATION, ADVERTISEMENT),
+    buildBpfStatement(BPF_LOAD_WORD, NDP_TARGET_OFFSET),
     ...[4, 8, 12].flatMap((at) => [
-      bpfStatement(BPF_TAX, 0),
-      bpfStatement(BPF_LOAD_WORD, NDP_TARGET_OFFSET + at),
-      bpfStatement(BPF_XOR_X, 0),
+      buildBpfStatement(BPF_TAX, 0),
+      buildBpfStatement(BPF_LOAD_WORD, NDP_TARGET_OFFSET + at),
+      buildBpfStatement(BPF_XOR_X, 0),
     ]),
-    ...acceptIfCovered(covered),
-    bpfStatement(BPF_RETURN, 0),
+    ...buildBpfAcceptIfPrefixMatches(covered),
+    buildBpfStatement(BPF_RETURN, 0),
   ]
 }
 
 /** Returns a BPF instruction without conditional jump offsets, like the BPF_STMT macro. */
-export function bpfStatement(code: number, k: number): BpfInstruction {
+export function buildBpfStatement(code: number, k: number): BpfInstruction {
   return { code, jt: 0, jf: 0, k }
 }
 

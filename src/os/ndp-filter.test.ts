@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { runBpfFilter } from '../../test/framework/fake/bpf-interpreter.ts'
-import { buildNdpFilter, computePrefixCover, toNdpFilterKey } from './bpf-filter.ts'
-import { parseAddressKey } from './neighbor-table-sync.ts'
+import { buildNdpFilter, computeBpfFilterPrefixSet, toNdpFilterKey } from './bpf-filter.ts'
+import { parseIpToWireBytes } from './neighbor-table-sync.ts'
 
-const CLAIMED = parseAddressKey('2001:db8::1')
+const CLAIMED = parseIpToWireBytes('2001:db8::1')
 
 /** Builds a frame that contains only the fields that the filter reads. */
 function buildFrame(target: Uint8Array, type = 135): Uint8Array {
@@ -24,7 +24,7 @@ const withByte = (at: number, value: number) => {
 }
 const toFilterKeys = (keys: readonly Uint8Array[]) => Uint32Array.from(keys, toNdpFilterKey).toSorted()
 const buildFilter = (keys: readonly Uint8Array[], limit = 256) =>
-  buildNdpFilter(computePrefixCover(toFilterKeys(keys), limit))
+  buildNdpFilter(computeBpfFilterPrefixSet(toFilterKeys(keys), limit))
 
 const FRAMES: Readonly<{ name: string; frame: Uint8Array; expected: boolean }>[] = [
   { name: 'a solicitation for a claimed address', frame: buildFrame(CLAIMED), expected: true },
@@ -32,15 +32,15 @@ const FRAMES: Readonly<{ name: string; frame: Uint8Array; expected: boolean }>[]
   { name: 'a router solicitation', frame: buildFrame(CLAIMED, 133), expected: false },
   { name: 'a redirect', frame: buildFrame(CLAIMED, 137), expected: false },
   { name: 'an echo request', frame: buildFrame(CLAIMED, 128), expected: false },
-  { name: 'a solicitation for another address', frame: buildFrame(parseAddressKey('2001:db8::2')), expected: false },
+  { name: 'a solicitation for another address', frame: buildFrame(parseIpToWireBytes('2001:db8::2')), expected: false },
   {
     name: 'a solicitation for another address in the same multicast group',
-    frame: buildFrame(parseAddressKey('2001:db8::1:0:1')),
+    frame: buildFrame(parseIpToWireBytes('2001:db8::1:0:1')),
     expected: false,
   },
   {
     name: 'an address whose 32-bit words are a permutation of a claimed one',
-    frame: buildFrame(parseAddressKey('0:1:2001:db8::')),
+    frame: buildFrame(parseIpToWireBytes('0:1:2001:db8::')),
     expected: true,
   },
   { name: 'UDP', frame: withByte(20, 17), expected: false },
@@ -67,7 +67,7 @@ test('the NDP socket filter drops neighbor solicitations if the node announces n
 /** Only a few bits vary, so that both hits and near misses are frequent. */
 const address = fc
   .tuple(fc.constantFrom('2001:db8::', '2001:db8:0:1::', 'fd00::'), fc.integer({ min: 0, max: 0x3ff }))
-  .map(([prefix, low]) => parseAddressKey(`${prefix}${low.toString(16)}`))
+  .map(([prefix, low]) => parseIpToWireBytes(`${prefix}${low.toString(16)}`))
 
 test('the NDP socket filter passes solicitations for every announced address, whatever the limit on the number of prefixes', () => {
   fc.assert(
@@ -83,7 +83,7 @@ test('the NDP socket filter passes solicitations for every announced address, wh
   )
 })
 
-const key = (number: number) => parseAddressKey(`2001:db8::${number.toString(16)}`)
+const key = (number: number) => parseIpToWireBytes(`2001:db8::${number.toString(16)}`)
 
 test('the NDP socket filter distinguishes up to 256 announced addresses from all other addresses in their subnet', () => {
   const low = fc.integer({ min: 0, max: 0xfff })
@@ -104,5 +104,5 @@ test('NDP socket filter covers 10,000 consecutive addresses with prefixes', () =
   const keys = Array.from({ length: 10_000 }, (_, i) => key(i))
   const program = buildFilter(keys)
   assert.ok(program.length <= 400)
-  assert.equal(runBpfFilter(program, buildFrame(parseAddressKey('2001:db8::1:0'))), false)
+  assert.equal(runBpfFilter(program, buildFrame(parseIpToWireBytes('2001:db8::1:0'))), false)
 })

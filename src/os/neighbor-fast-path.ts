@@ -6,22 +6,22 @@
 import { formatMac } from '../net/bytes.ts'
 import type { Link } from '../net/links.ts'
 import {
-  type AddressUpdate,
   ARP_DROP_REASONS,
   type FrameSendResult,
   getNeighborProtocol,
-  type LinkAttachment,
+  type InterfaceWithNeighborProtocol,
   type LinkSelection,
   NDP_DROP_REASONS,
   type NeighborCounters,
   type NeighborFastPath,
   type NeighborFastPathListener,
   type NeighborProtocol,
+  type ResponderAddressUpdate,
 } from '../net/neighbor-fast-path.ts'
 import { createSystemError } from './errors.ts'
 import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
 import { NdpMulticastGroups } from './ndp-multicast-groups.ts'
-import { formatAddressKey, NeighborTableSync, parseAddressKey } from './neighbor-table-sync.ts'
+import { formatIpFromWireBytes, NativeResponderTableSyncer, parseIpToWireBytes } from './neighbor-table-sync.ts'
 
 const ECANCELED = -125
 /** Kinds of events that the native ARP/NDP responder thread reports. The values must match its C enum. */
@@ -39,7 +39,7 @@ export function startNeighborFastPath({ pauseMs }: { pauseMs: number }): Neighbo
 class LinuxNeighborFastPath implements NeighborFastPath {
   readonly #native = loadNativeAddon()
   readonly #handle: NativeHandle
-  readonly #protocols: Readonly<Record<NeighborProtocol, NeighborTableSync>>
+  readonly #protocols: Readonly<Record<NeighborProtocol, NativeResponderTableSyncer>>
   readonly #groups = new NdpMulticastGroups(this.#native)
   #listener: NeighborFastPathListener | undefined
 
@@ -47,13 +47,13 @@ class LinuxNeighborFastPath implements NeighborFastPath {
     const opened = this.#native.neighborOpen(pauseMs, (kind, pausedMs, key, index, mac) => {
       if (kind === EVENT_SUSPENDED) this.#listener?.onSuspended(pausedMs)
       else if (kind === EVENT_LINK_DOWN) this.#groups.renew(index)
-      else this.#listener?.onConflict({ ip: formatAddressKey(key), index, mac: formatMac(mac) })
+      else this.#listener?.onConflict({ ip: formatIpFromWireBytes(key), index, mac: formatMac(mac) })
     })
     if (typeof opened === 'number') throw createSystemError(opened, 'open a packet socket')
     this.#handle = opened
     this.#protocols = {
-      arp: new NeighborTableSync(this.#native, opened, 'arp'),
-      ndp: new NeighborTableSync(this.#native, opened, 'ndp'),
+      arp: new NativeResponderTableSyncer(this.#native, opened, 'arp'),
+      ndp: new NativeResponderTableSyncer(this.#native, opened, 'ndp'),
     }
   }
 
@@ -72,18 +72,18 @@ class LinuxNeighborFastPath implements NeighborFastPath {
     }
   }
 
-  detach({ protocol, index }: LinkAttachment): void {
+  detach({ protocol, index }: InterfaceWithNeighborProtocol): void {
     this.#protocols[protocol].detach(index)
     if (protocol === 'ndp') this.#groups.detach(index)
   }
 
-  update(changes: readonly AddressUpdate[]): void {
-    const changed = new Set<NeighborTableSync>()
+  update(changes: readonly ResponderAddressUpdate[]): void {
+    const changed = new Set<NativeResponderTableSyncer>()
     const groupChanges: (readonly [key: Uint8Array, before: LinkSelection | null, after: LinkSelection | null])[] = []
     for (const { ip, links } of changes) {
       const name = getNeighborProtocol(ip)
       const protocol = this.#protocols[name]
-      const key = parseAddressKey(ip)
+      const key = parseIpToWireBytes(ip)
       if (name === 'ndp') groupChanges.push([key, protocol.table.get(key), links])
       protocol.set(key, links)
       changed.add(protocol)
@@ -94,7 +94,7 @@ class LinuxNeighborFastPath implements NeighborFastPath {
     if (groupChanges.length > 0) this.#groups.processChanges()
   }
 
-  send({ protocol, index }: LinkAttachment, frame: Uint8Array): FrameSendResult {
+  send({ protocol, index }: InterfaceWithNeighborProtocol, frame: Uint8Array): FrameSendResult {
     const result = this.#protocols[protocol].send(index, frame)
     if (result === 0) return 'sent'
     return result === ECANCELED ? 'suspended' : 'lost'

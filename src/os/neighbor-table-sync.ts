@@ -6,23 +6,23 @@
 import { close } from 'node:fs'
 import { asByteView, parseMac } from '../net/bytes.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
-import { IPV6_UNSPECIFIED, ipFromBytes, ipToBytes } from '../net/ip-bytes.ts'
+import { decodeIpFromBytes, encodeIpToBytes, IPV6_UNSPECIFIED } from '../net/ip-bytes.ts'
 import type { Link } from '../net/links.ts'
 import type { LinkSelection, NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import {
+  areBpfFilterPrefixSetsEqual,
   type BpfInstruction,
   buildArpFilter,
   buildNdpFilter,
-  computePrefixCover,
-  EMPTY_PREFIX_COVER,
+  computeBpfFilterPrefixSet,
+  EMPTY_BPF_FILTER_PREFIX_SET,
   encodeBpfProgram,
-  isSamePrefixCover,
   toArpFilterKey,
   toNdpFilterKey,
 } from './bpf-filter.ts'
 import { createSystemError } from './errors.ts'
 import type { NativeAddon, NativeHandle } from './native-addon.ts'
-import { NeighborTable } from './neighbor-table.ts'
+import { NativeResponderTable } from './neighbor-table.ts'
 
 const ENOMEM = -12
 const ENODEV = -19
@@ -41,7 +41,7 @@ const NO_FILTER = new Uint8Array(0)
  * Number of reasons for which the native ARP/NDP responder drops a frame, including the unused code 0. Must match
  * NEIGHBOR_DROPS in the native neighbor-table.h.
  */
-export const DROP_CODE_COUNT = 11
+export const NATIVE_DROP_REASON_COUNT = 11
 
 /**
  * Parameters of ARP and of NDP for the native responder thread. `code` is the protocol's value in the native addon's
@@ -62,13 +62,13 @@ export type NeighborProtocolCounters = Readonly<{
  * Configures the native thread that answers ARP or NDP requests. `attach` throws an OperationalError with a code such
  * as `noLink` or `linkDown`; the other methods throw with code `system`.
  */
-export class NeighborTableSync {
+export class NativeResponderTableSyncer {
   readonly #native: NativeAddon
   readonly #handle: NativeHandle
   readonly #params: (typeof PROTOCOL_PARAMS)[NeighborProtocol]
   readonly #links = new Map<number, Link>()
-  readonly table: NeighborTable
-  #cover = EMPTY_PREFIX_COVER
+  readonly table: NativeResponderTable
+  #cover = EMPTY_BPF_FILTER_PREFIX_SET
   /** Whether announced addresses were added or removed since the BPF socket filters for ARP or NDP were built. */
   #isFilterStale = false
 
@@ -76,7 +76,7 @@ export class NeighborTableSync {
     this.#native = native
     this.#handle = handle
     this.#params = PROTOCOL_PARAMS[protocol]
-    this.table = new NeighborTable(this.#params.keyBytes, this.#params.toFilterKey)
+    this.table = new NativeResponderTable(this.#params.keyBytes, this.#params.toFilterKey)
   }
 
   attach(link: Link): void {
@@ -125,10 +125,10 @@ export class NeighborTableSync {
     const { keys, firsts } = this.table.getArrays()
     const { code, keyBytes } = this.#params
     const counts = new BigUint64Array(2 * firsts.length)
-    const drops = new BigUint64Array(DROP_CODE_COUNT)
+    const drops = new BigUint64Array(NATIVE_DROP_REASON_COUNT)
     this.#native.neighborRead(this.#handle, code, asByteView(counts), asByteView(drops))
     const addresses = Array.from(firsts, (_, i) => ({
-      ip: formatAddressKey(keys.subarray(i * keyBytes, (i + 1) * keyBytes)),
+      ip: formatIpFromWireBytes(keys.subarray(i * keyBytes, (i + 1) * keyBytes)),
       requests: Number(counts[2 * i]),
       replies: Number(counts[2 * i + 1]),
     }))
@@ -140,8 +140,8 @@ export class NeighborTableSync {
    * interface.
    */
   #updateFilters(numbers: Uint32Array): void {
-    const next = computePrefixCover(numbers, MAX_FILTER_VALUES)
-    if (isSamePrefixCover(this.#cover, next)) return
+    const next = computeBpfFilterPrefixSet(numbers, MAX_FILTER_VALUES)
+    if (areBpfFilterPrefixSetsEqual(this.#cover, next)) return
     this.#cover = next
     const { code } = this.#params
     for (const link of this.#links.values()) {
@@ -165,18 +165,18 @@ export class NeighborTableSync {
     let result = tryProgram(this.#params.filter(this.#cover))
     for (const limit of FALLBACK_FILTER_LIMITS) {
       if (result !== ENOMEM) break
-      result = tryProgram(this.#params.filter(computePrefixCover(numbers, limit)))
+      result = tryProgram(this.#params.filter(computeBpfFilterPrefixSet(numbers, limit)))
     }
     return result === ENOMEM ? attempt(NO_FILTER) : result
   }
 }
 
 /** Converts an IP address in canonical form to its 4 or 16 wire bytes. */
-export function parseAddressKey(text: string): Uint8Array {
-  return ipToBytes(parseIp(text) ?? IPV6_UNSPECIFIED)
+export function parseIpToWireBytes(text: string): Uint8Array {
+  return encodeIpToBytes(parseIp(text) ?? IPV6_UNSPECIFIED)
 }
 
 /** Formats an IP address of 4 or 16 bytes in canonical form. */
-export function formatAddressKey(key: Uint8Array): string {
-  return formatIp(ipFromBytes(key, key.length === 4 ? 'ipv4' : 'ipv6'))
+export function formatIpFromWireBytes(key: Uint8Array): string {
+  return formatIp(decodeIpFromBytes(key, key.length === 4 ? 'ipv4' : 'ipv6'))
 }

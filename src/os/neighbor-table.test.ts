@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { toHex } from '../net/bytes.ts'
+import { encodeHex } from '../net/bytes.ts'
 import type { LinkSelection } from '../net/neighbor-fast-path.ts'
-import { NeighborTable } from './neighbor-table.ts'
+import { NativeResponderTable } from './neighbor-table.ts'
 
 const WIDTHS: Readonly<{ name: string; width: number }>[] = [
   { name: 'IPv4', width: 4 },
@@ -22,10 +22,10 @@ function buildKey(width: number, number: number): Uint8Array {
 const toFilterKey = (key: Uint8Array) => (key[0] ?? 0) ^ (key.at(-1) ?? 0)
 
 /** Reads the table's arrays as the native addon does. */
-function readEntries(table: NeighborTable, width: number): [string, LinkSelection][] {
+function readEntries(table: NativeResponderTable, width: number): [string, LinkSelection][] {
   const { keys, firsts, counts, indexes } = table.getArrays()
   return Array.from(firsts, (first, i) => [
-    toHex(keys.subarray(i * width, (i + 1) * width)),
+    encodeHex(keys.subarray(i * width, (i + 1) * width)),
     first === 0xffff_ffff ? 'all' : Array.from(indexes.subarray(first, first + (counts[i] ?? 0))),
   ])
 }
@@ -37,14 +37,14 @@ const linkChoice = fc.oneof(
 )
 
 for (const { name, width } of WIDTHS) {
-  test(`NeighborTable matches a sorted Map after arbitrary changes to ${name} addresses`, () => {
+  test(`NativeResponderTable matches a sorted Map after arbitrary changes to ${name} addresses`, () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.integer({ min: 0, max: 255 }), linkChoice), { maxLength: 400 }), (changes) => {
-        const table = new NeighborTable(width, toFilterKey)
+        const table = new NativeResponderTable(width, toFilterKey)
         const map = new Map<string, LinkSelection>()
         for (const [number, to] of changes) {
           const key = buildKey(width, number)
-          const text = toHex(key)
+          const text = encodeHex(key)
           assert.deepEqual(table.get(key), map.get(text) ?? null)
           assert.equal(table.set(key, to), to === null ? map.delete(text) : !map.has(text))
           if (to !== null) map.set(text, to)
@@ -52,7 +52,7 @@ for (const { name, width } of WIDTHS) {
         const expected = [...map].toSorted(([a], [b]) => (a < b ? -1 : 1))
         assert.deepEqual(readEntries(table, width), expected)
         assert.deepEqual(
-          Array.from(table, ([key, where]) => [toHex(key), where]),
+          Array.from(table, ([key, where]) => [encodeHex(key), where]),
           expected,
         )
         const numbers = [...map.keys()].map((text) => toFilterKey(Buffer.from(text, 'hex')))
@@ -64,7 +64,7 @@ for (const { name, width } of WIDTHS) {
 }
 
 test('the address table of the native ARP/NDP responder frees interface lists that are no longer used', () => {
-  const table = new NeighborTable(4, toFilterKey)
+  const table = new NativeResponderTable(4, toFilterKey)
   table.set(buildKey(4, 7), [1, 2])
   for (let i = 0; i < 3000; i++) {
     table.set(buildKey(4, 9), [i, i + 1])
@@ -78,13 +78,15 @@ test('the address table of the native ARP/NDP responder frees interface lists th
 })
 
 for (const { name, width } of WIDTHS) {
-  test(`NeighborTable updates one of 10,000 ${name} addresses in under 0.5 ms`, () => {
+  test(`NativeResponderTable updates one of 10,000 ${name} addresses in under 0.5 ms`, () => {
     const buildWideKey = (number: number) => {
       const key = new Uint8Array(width)
       new DataView(key.buffer).setUint32(width - 4, number)
       return key
     }
-    const table = new NeighborTable(width, (key) => new DataView(key.buffer, key.byteOffset).getUint32(width - 4))
+    const table = new NativeResponderTable(width, (key) =>
+      new DataView(key.buffer, key.byteOffset).getUint32(width - 4),
+    )
     for (let i = 0; i < 10_000; i++) table.set(buildWideKey(i * 3), 'all')
     const started = performance.now()
     for (let i = 0; i < 200; i++) {

@@ -14,7 +14,7 @@ const ALL_LINKS = 0xffff_ffff
 const COMPACTION_THRESHOLD = 4096
 const INITIAL_CAPACITY = 64
 
-export type NeighborTableArrays = Readonly<{
+export type NativeResponderTableArrays = Readonly<{
   keys: Uint8Array
   firsts: Uint32Array
   counts: Uint32Array
@@ -26,7 +26,7 @@ export type NeighborTableArrays = Readonly<{
   numbers: Uint32Array
 }>
 
-export class NeighborTable {
+export class NativeResponderTable {
   readonly #keyBytes: number
   readonly #toFilterKey: (key: Uint8Array) => number
   #length = 0
@@ -87,7 +87,7 @@ export class NeighborTable {
    * Returns views of the arrays that hold the announced addresses for the native ARP/NDP responder. The views are valid
    * until the table changes.
    */
-  getArrays(): NeighborTableArrays {
+  getArrays(): NativeResponderTableArrays {
     if (this.#indexes.length > COMPACTION_THRESHOLD) this.#compact()
     return {
       keys: this.#keys.subarray(0, this.#length * this.#keyBytes),

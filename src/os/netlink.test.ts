@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildLink } from '../../test/framework/fake/link-builder.ts'
-import { fromHex, toHex } from '../net/bytes.ts'
+import { decodeHex, encodeHex } from '../net/bytes.ts'
 import type { Link } from '../net/links.ts'
 import { decodeLinks } from './netlink.ts'
 
@@ -20,17 +20,17 @@ const ETHERNET = buildLink({ mtu: 0 })
 
 /** Encodes an rtattr in hex: length, type, value and padding. */
 const attribute = (type: number, hex: string) => {
-  const value = toHex(fromHex(hex))
+  const value = encodeHex(decodeHex(hex))
   const length = 4 + value.length / 2
   const padding = '00'.repeat((4 - (length % 4)) % 4)
   return `${length.toString(16).padStart(2, '0')}00${type.toString(16).padStart(2, '0')}00${value}${padding}`
 }
-const textHex = (text: string) => toHex(new TextEncoder().encode(`${text}\0`))
+const textHex = (text: string) => encodeHex(new TextEncoder().encode(`${text}\0`))
 /** Encodes IFLA_LINKINFO with IFLA_INFO_KIND and, for a member link, IFLA_INFO_SLAVE_KIND. */
 const kind = (linkKind: string, memberOf = '') =>
   attribute(18, (linkKind && attribute(1, textHex(linkKind))) + (memberOf && attribute(4, textHex(memberOf))))
 const linkMessage = (index: string, flags: string, attributes: string) => {
-  const length = (32 + fromHex(attributes).length).toString(16).padStart(2, '0')
+  const length = (32 + decodeHex(attributes).length).toString(16).padStart(2, '0')
   return `${header(`${length}000000`, '1000')} ${info('0100', index, flags)} ${attributes}`
 }
 const ON_LINK_2 = attribute(5, '02000000')
@@ -100,14 +100,14 @@ const STACKED: Readonly<{ title: string; hex: string; expected: Link }>[] = [
 ]
 for (const { title, hex, expected } of STACKED) {
   test(`decodeLinks parses from the kernel's netlink link messages ${title}`, () =>
-    assert.deepEqual(decodeLinks(fromHex(hex)), [expected]))
+    assert.deepEqual(decodeLinks(decodeHex(hex)), [expected]))
 }
 
 const link = (fields: Partial<Link>): Link => ({ ...ETHERNET, ...fields })
 
 /** Encodes an RTM_NEWADDR message, by default for link 2, from the header flags, the scope and the attributes. */
 const address = (flags: string, scope: string, attributes: string, index = '02000000', family = '0a') => {
-  const bytes = (16 + 8 + fromHex(attributes).length).toString(16).padStart(2, '0')
+  const bytes = (16 + 8 + decodeHex(attributes).length).toString(16).padStart(2, '0')
   return `${header(`${bytes}000000`, '1400')} ${family} 40 ${flags} ${scope} ${index} ${attributes}`
 }
 const ip6 = (type: string, hex: string) => `1400 ${type} ${hex}`
@@ -188,7 +188,7 @@ const ADDRESSES: Readonly<{ title: string; hex: string; linkLocal: string | null
 ]
 for (const { title, hex, linkLocal } of ADDRESSES) {
   test(`when selecting an interface's link-local address from netlink messages, decodeLinks ${title}`, () => {
-    const [decoded] = decodeLinks(fromHex(ETH0 + hex))
+    const [decoded] = decodeLinks(decodeHex(ETH0 + hex))
     assert.equal(decoded?.linkLocal, linkLocal)
   })
 }
@@ -277,7 +277,7 @@ const OTHER_ADDRESS_CASES: Readonly<{
 ]
 for (const { title, hex, expected } of OTHER_ADDRESS_CASES) {
   test(`when listing an interface's addresses from netlink messages, decodeLinks ${title}`, () => {
-    const [decoded] = decodeLinks(fromHex(ETH0 + hex))
+    const [decoded] = decodeLinks(decodeHex(ETH0 + hex))
     assert.deepEqual(
       decoded?.addresses.map((one) => [one.address, one.prefixBits]),
       expected,
@@ -286,8 +286,8 @@ for (const { title, hex, expected } of OTHER_ADDRESS_CASES) {
 }
 
 test('decodeLinks ignores a truncated netlink address message without throwing', () => {
-  const whole = fromHex(ETH0 + address('80', 'fd', ip6('0100', FE80_2)))
-  for (let length = fromHex(ETH0).length; length < whole.length; length++)
+  const whole = decodeHex(ETH0 + address('80', 'fd', ip6('0100', FE80_2)))
+  for (let length = decodeHex(ETH0).length; length < whole.length; length++)
     assert.deepEqual(decodeLinks(whole.subarray(0, length)), [link({})])
 })
 
@@ -323,11 +323,11 @@ const VECTORS: Readonly<{ title: string; hex: string; expected: Link[] }>[] = [
 ]
 for (const { title, hex, expected } of VECTORS) {
   test(`when decoding the kernel's netlink link messages, decodeLinks ${title}`, () =>
-    assert.deepEqual(decodeLinks(fromHex(hex)), expected))
+    assert.deepEqual(decodeLinks(decodeHex(hex)), expected))
 }
 
 test('decodeLinks ignores a truncated netlink link message without throwing', () => {
-  const whole = fromHex(ETH0)
+  const whole = decodeHex(ETH0)
   for (let length = 0; length < whole.length; length++) assert.deepEqual(decodeLinks(whole.subarray(0, length)), [])
 })
 
@@ -371,5 +371,5 @@ for (const { title, hex, hasVrrp = false, expected } of [
   },
 ]) {
   test(`when decoding the kernel's interface addresses from netlink, decodeLinks ${title}`, () =>
-    assert.deepEqual(decodeLinks(fromHex(ETH0 + hex), { hasVrrp }), [link(expected)]))
+    assert.deepEqual(decodeLinks(decodeHex(ETH0 + hex), { hasVrrp }), [link(expected)]))
 }

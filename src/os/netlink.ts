@@ -10,7 +10,7 @@
  */
 import { formatMac } from '../net/bytes.ts'
 import { ADDRESS_BITS, formatIp, type Ip, type IpFamily } from '../net/ip.ts'
-import { ipFromBytes } from '../net/ip-bytes.ts'
+import { decodeIpFromBytes } from '../net/ip-bytes.ts'
 import type { Link, LinkAddress } from '../net/links.ts'
 import { isLinkLocal, maskIp } from '../net/prefix.ts'
 
@@ -38,7 +38,7 @@ const FLAG_LOWER_UP = 1 << 16
 
 /** The kernel's address family numbers, AF_INET and AF_INET6. */
 export const ADDRESS_FAMILY_NUMBERS = { ipv4: 2, ipv6: 10 } as const
-export const FAMILIES_BY_NUMBER = new Map<number | undefined, IpFamily>([
+export const IP_FAMILIES_BY_AF_NUMBER = new Map<number | undefined, IpFamily>([
   [2, 'ipv4'],
   [10, 'ipv6'],
 ])
@@ -121,7 +121,7 @@ type LinkLocal = Readonly<{ ip: Ip; skipsDad: boolean; createdCs: number }>
 type Addresses = { linkLocal: LinkLocal | null; readonly others: LinkAddress[] }
 
 function collectAddress(bytes: Uint8Array, addressesByLink: Map<number, Addresses>, hasVrrp: boolean): void {
-  const family = FAMILIES_BY_NUMBER.get(bytes[0])
+  const family = IP_FAMILIES_BY_AF_NUMBER.get(bytes[0])
   if (bytes.length < ADDR_BYTES || !family) return
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const attributes = decodeNetlinkAttributes(bytes.subarray(ADDR_BYTES))
@@ -170,7 +170,7 @@ function getLocalPrefixBits({ localIp, peerIp }: Readonly<{ localIp: Ip; peerIp:
 
 /** Reads an IP address from a netlink attribute. Returns null if the attribute is missing or has the wrong length. */
 export function readIpAttribute(bytes: Uint8Array | undefined, family: IpFamily): Ip | null {
-  return bytes && bytes.length * 8 === ADDRESS_BITS[family] ? ipFromBytes(bytes, family) : null
+  return bytes && bytes.length * 8 === ADDRESS_BITS[family] ? decodeIpFromBytes(bytes, family) : null
 }
 
 /**

@@ -5,17 +5,17 @@
  */
 import { close, readSync, writeSync } from 'node:fs'
 import type { Link } from '../net/links.ts'
-import type { NeighborProtocol, ProbeSocket } from '../net/neighbor-fast-path.ts'
+import type { ArpNdpProbeSocket, NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import {
   BPF_LOAD_BYTE,
   BPF_LOAD_HALF,
   BPF_LOAD_WORD,
   BPF_RETURN,
   type BpfInstruction,
-  bpfStatement,
+  buildBpfEtherTypeCheck,
+  buildBpfStatement,
+  buildBpfValueInListCheck,
   encodeBpfProgram,
-  requireEtherType,
-  requireOneOf,
 } from './bpf-filter.ts'
 import { createSystemError } from './errors.ts'
 import { loadNativeAddon } from './native-addon.ts'
@@ -26,8 +26,13 @@ const ETHER_TYPES = { arp: 0x0806, ndp: 0x86dd } as const
  * header.
  */
 const REPLY_FILTERS: Readonly<Record<NeighborProtocol, readonly BpfInstruction[]>> = {
-  arp: [bpfStatement(BPF_LOAD_HALF, 20), ...requireOneOf(2)],
-  ndp: [bpfStatement(BPF_LOAD_BYTE, 20), ...requireOneOf(58), bpfStatement(BPF_LOAD_BYTE, 54), ...requireOneOf(136)],
+  arp: [buildBpfStatement(BPF_LOAD_HALF, 20), ...buildBpfValueInListCheck(2)],
+  ndp: [
+    buildBpfStatement(BPF_LOAD_BYTE, 20),
+    ...buildBpfValueInListCheck(58),
+    buildBpfStatement(BPF_LOAD_BYTE, 54),
+    ...buildBpfValueInListCheck(136),
+  ],
 }
 const WHOLE_FRAME = 0xffff_ffff
 /**
@@ -40,7 +45,7 @@ const MAX_FRAME_BYTES = 1514
  * Opens a packet socket that receives all ARP replies or neighbour advertisements on a link. Throws an OperationalError
  * with code `noCapability`, `noLink`, `linkDown` or `system`.
  */
-export function openProbeSocket(protocol: NeighborProtocol, link: Link): ProbeSocket {
+export function openArpNdpProbeSocket(protocol: NeighborProtocol, link: Link): ArpNdpProbeSocket {
   return openPacketSocket(link, ETHER_TYPES[protocol], REPLY_FILTERS[protocol])
 }
 
@@ -48,16 +53,20 @@ export function openProbeSocket(protocol: NeighborProtocol, link: Link): ProbeSo
  * Opens a packet socket that receives all TCP packets from an IPv4 address, given as a 32-bit number. Throws an
  * OperationalError with code `noCapability`, `noLink`, `linkDown` or `system`.
  */
-export function openTcpCaptureSocket(from: number, link: Link): ProbeSocket {
-  const isTcp = [bpfStatement(BPF_LOAD_BYTE, 23), ...requireOneOf(6)]
-  return openPacketSocket(link, 0x0800, [...isTcp, bpfStatement(BPF_LOAD_WORD, 26), ...requireOneOf(from)])
+export function openTcpCaptureSocket(from: number, link: Link): ArpNdpProbeSocket {
+  const isTcp = [buildBpfStatement(BPF_LOAD_BYTE, 23), ...buildBpfValueInListCheck(6)]
+  return openPacketSocket(link, 0x0800, [
+    ...isTcp,
+    buildBpfStatement(BPF_LOAD_WORD, 26),
+    ...buildBpfValueInListCheck(from),
+  ])
 }
 
-function openPacketSocket(link: Link, etherType: number, conditions: readonly BpfInstruction[]): ProbeSocket {
+function openPacketSocket(link: Link, etherType: number, conditions: readonly BpfInstruction[]): ArpNdpProbeSocket {
   const filter = encodeBpfProgram([
-    ...requireEtherType(etherType),
+    ...buildBpfEtherTypeCheck(etherType),
     ...conditions,
-    bpfStatement(BPF_RETURN, WHOLE_FRAME),
+    buildBpfStatement(BPF_RETURN, WHOLE_FRAME),
   ])
   const descriptor = loadNativeAddon().packetOpen(etherType, link.index, filter)
   if (descriptor < 0) throw createSystemError(descriptor, `open a packet socket on interface ${link.name}`)

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { endianness } from 'node:os'
 import { formatIp } from '../net/ip.ts'
-import { ipFromBytes } from '../net/ip-bytes.ts'
+import { decodeIpFromBytes } from '../net/ip-bytes.ts'
 
 const IPV4_CONF_DIR = '/proc/sys/net/ipv4/conf'
 const ROUTES_PATH = '/proc/net/route'
@@ -35,7 +35,7 @@ export function hasStrictRpFilter(link: string): boolean {
  * Returns whether the kernel replies to ARP requests on a link for the addresses of other links (`arp_ignore`).
  * kube-proxy's strictARP disables this by setting 1.
  */
-export function repliesToArpForOtherLinks(link: string): boolean {
+export function isArpAnsweredForOtherLinks(link: string): boolean {
   return [0, 3].includes(
     Math.max(...['all', link].map((name) => Number(readOrEmpty(`${IPV4_CONF_DIR}/${name}/arp_ignore`)))),
   )
@@ -61,10 +61,10 @@ export function readGatewaysAndNameServers(): Readonly<Record<'gateways' | 'name
 export function parseDefaultGateways(routes: string, routes6: string): readonly string[] {
   const ipv4 = parseDefaultRoutes(routes).map(([, , gateway = '']) => {
     const bytes = Buffer.from(gateway, 'hex')
-    return ipFromBytes(endianness() === 'LE' ? bytes.toReversed() : bytes, 'ipv4')
+    return decodeIpFromBytes(endianness() === 'LE' ? bytes.toReversed() : bytes, 'ipv4')
   })
   const ipv6 = parseRows(`no heading\n${routes6}`).flatMap(([, prefixBits, , , gateway = '']) => {
-    return prefixBits === '00' ? ipFromBytes(Buffer.from(gateway, 'hex'), 'ipv6') : []
+    return prefixBits === '00' ? decodeIpFromBytes(Buffer.from(gateway, 'hex'), 'ipv6') : []
   })
   return [...ipv4, ...ipv6].filter(({ bits }) => bits !== 0n).map(formatIp)
 }

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../test/framework/fake/clock.ts'
-import type { RouterMessage } from '../net/router-advertisement.ts'
+import type { RouterDiscoveryMessage } from '../net/router-advertisement.ts'
 import { RouterDiscoverySession } from './router-discovery-session.ts'
 
-const FRR: RouterMessage = { type: 'advertisement', lifetimeS: 30, linkLayer: null }
-const SOLICITATION: RouterMessage = { type: 'solicitation', linkLayer: null }
+const FRR: RouterDiscoveryMessage = { type: 'advertisement', lifetimeS: 30, linkLayer: null }
+const SOLICITATION: RouterDiscoveryMessage = { type: 'solicitation', linkLayer: null }
 
 function setUp(random = 0) {
   const clock = new SimClock()

@@ -6,7 +6,7 @@
  * immediately) and never expires it.
  */
 import type { Clock, Timer } from '../lib/clock.ts'
-import type { RouterMessage } from '../net/router-advertisement.ts'
+import type { RouterDiscoveryMessage } from '../net/router-advertisement.ts'
 
 /**
  * Interval between router advertisements, the same as FRR's for an unnumbered peer. Jitter shortens it by up to a
@@ -41,7 +41,7 @@ export type RouterDiscoverySessionOptions = Readonly<{
   clock: Clock
   /** Returns a random number in [0, 1) for the timing of IPv6 router discovery. */
   random: () => number
-  send(type: RouterMessage['type']): void
+  send(type: RouterDiscoveryMessage['type']): void
   /** Called when the set of discovered routers changes. */
   onChange(): void
 }>
@@ -72,7 +72,7 @@ export class RouterDiscoverySession {
   }
 
   /** Handles a validated router solicitation or advertisement from the given address. */
-  handleMessage(from: string, message: RouterMessage): void {
+  handleMessage(from: string, message: RouterDiscoveryMessage): void {
     const nowMs = this.#options.clock.monotonicMs()
     // A newly discovered router may not have received an advertisement from this node yet.
     if (message.type === 'solicitation' || this.#recordRouter(from, nowMs)) this.#scheduleReply(nowMs)

@@ -5,9 +5,9 @@
  */
 import type { Timer } from '../lib/clock.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
-import { IPV6_UNSPECIFIED, ipFromBytes, ipToBytes } from '../net/ip-bytes.ts'
+import { decodeIpFromBytes, encodeIpToBytes, IPV6_UNSPECIFIED } from '../net/ip-bytes.ts'
 import type { Link } from '../net/links.ts'
-import { decodeRouterMessage, encodeRouterMessage, type RouterMessage } from '../net/router-advertisement.ts'
+import { decodeRouterMessage, encodeRouterMessage, type RouterDiscoveryMessage } from '../net/router-advertisement.ts'
 import { createSystemError } from './errors.ts'
 import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
 import { RouterDiscoverySession, type RouterDiscoverySessionOptions } from './router-discovery-session.ts'
@@ -83,13 +83,18 @@ export class RouterDiscoverySocket {
    * Sends an IPv6 router solicitation or router advertisement. Send errors are treated as packet loss, because the next
    * message follows soon.
    */
-  #send(type: RouterMessage['type']): void {
+  #send(type: RouterDiscoveryMessage['type']): void {
     const { linkLocal, mac: linkLayer } = this.#link
-    const from = ipToBytes(parseIp(linkLocal ?? '') ?? IPV6_UNSPECIFIED)
+    const from = encodeIpToBytes(parseIp(linkLocal ?? '') ?? IPV6_UNSPECIFIED)
     const message = encodeRouterMessage(
       type === 'advertisement' ? { type, lifetimeS: 0, linkLayer } : { type, linkLayer },
     )
-    this.#native.routersSend(this.#handle, from, ipToBytes(parseIp(DESTINATIONS[type]) ?? IPV6_UNSPECIFIED), message)
+    this.#native.routersSend(
+      this.#handle,
+      from,
+      encodeIpToBytes(parseIp(DESTINATIONS[type]) ?? IPV6_UNSPECIFIED),
+      message,
+    )
   }
 
   #read(): void {
@@ -106,7 +111,7 @@ export class RouterDiscoverySocket {
   }
 
   #handlePacket(received: Uint8Array): void {
-    const from = formatIp(ipFromBytes(received, 'ipv6'))
+    const from = formatIp(decodeIpFromBytes(received, 'ipv6'))
     const hopLimit = received[ADDRESS_BYTES] ?? 0
     const message = decodeRouterMessage({ bytes: received.subarray(HEADER_BYTES), from, hopLimit })
     if ('malformed' in message || this.#options.isLocalAddress(from)) return

@@ -6,7 +6,7 @@
  *          u8 type · u32 flags
  */
 import { ADDRESS_BITS, formatIp, type IpFamily, parseIp } from '../net/ip.ts'
-import { ipToBytes } from '../net/ip-bytes.ts'
+import { encodeIpToBytes } from '../net/ip-bytes.ts'
 import type { KernelRoute, Link, RouteQuery } from '../net/links.ts'
 import { type Cidr, formatCidr, isLinkLocal } from '../net/prefix.ts'
 import { loadNativeAddon } from './native-addon.ts'
@@ -15,7 +15,7 @@ import {
   decodeNetlinkAttributes,
   encodeNetlinkRequest,
   encodeUint32,
-  FAMILIES_BY_NUMBER,
+  IP_FAMILIES_BY_AF_NUMBER,
   readIpAttribute,
   readUint32,
   splitNetlinkMessages,
@@ -53,8 +53,8 @@ export type DirectRoute = Readonly<{ prefix: Cidr; index: number }>
 export function lookUpRoute({ to, from, device }: RouteQuery, links: readonly Link[]): KernelRoute | null {
   const header = new Uint8Array(RTMSG_BYTES)
   header.set([ADDRESS_FAMILY_NUMBERS[to.family], ADDRESS_BITS[to.family], from ? ADDRESS_BITS[from.family] : 0])
-  const attributes = new Map([[RTA_DST, ipToBytes(to)]])
-  if (from) attributes.set(RTA_SRC, ipToBytes(from))
+  const attributes = new Map([[RTA_DST, encodeIpToBytes(to)]])
+  if (from) attributes.set(RTA_SRC, encodeIpToBytes(from))
   if (device !== null) {
     const link = links.find(({ name }) => name === device)
     if (!link) return null
@@ -97,7 +97,7 @@ export function dumpDirectRoutes(): readonly DirectRoute[] | null {
 
 function decodeDirectRoute(body: Uint8Array, family: IpFamily): readonly DirectRoute[] {
   // A kernel without IPv6 responds to a request for that family with the routes of all families.
-  if (FAMILIES_BY_NUMBER.get(body[0]) !== family) return []
+  if (IP_FAMILIES_BY_AF_NUMBER.get(body[0]) !== family) return []
   const attributes = decodeNetlinkAttributes(body.subarray(RTMSG_BYTES))
   const [first, index] = [readIpAttribute(attributes.get(RTA_DST), family), readUint32(attributes.get(RTA_OIF))]
   return first && index !== null ? [{ prefix: { family, first: first.bits, prefixBits: body[1] ?? 0 }, index }] : []

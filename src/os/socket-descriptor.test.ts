@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import { after, test } from 'node:test'
-import { getPeerUid } from './socket-descriptor.ts'
+import { getUnixSocketPeerUid } from './socket-descriptor.ts'
 
 const server = createServer()
 const path = `\0metallb-test-${process.pid}`
@@ -11,16 +11,16 @@ server.listen(path)
 await once(server, 'listening')
 after(() => server.close())
 
-test('getPeerUid returns the user ID of the connected process on both ends of a Unix socket', async () => {
+test('getUnixSocketPeerUid returns the user ID of the connected process on both ends of a Unix socket', async () => {
   const arrived = Promise.withResolvers<Socket>()
   server.once('connection', arrived.resolve)
   const client = connect(path)
   const connected = once(client, 'connect')
   const accepted = await arrived.promise
   await connected
-  assert.equal(getPeerUid(accepted), process.getuid?.())
-  assert.equal(getPeerUid(client), process.getuid?.())
+  assert.equal(getUnixSocketPeerUid(accepted), process.getuid?.())
+  assert.equal(getUnixSocketPeerUid(client), process.getuid?.())
   client.destroy()
   accepted.destroy()
-  assert.equal(getPeerUid(accepted), null, 'a closed socket has no peer')
+  assert.equal(getUnixSocketPeerUid(accepted), null, 'a closed socket has no peer')
 })

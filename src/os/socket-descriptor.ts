@@ -13,7 +13,7 @@ export function getSocketDescriptor(socket: Socket | Server): number | null {
 }
 
 /** Returns the user ID of the process at the other end of a Unix socket, or null if the kernel does not provide it. */
-export function getPeerUid(socket: Socket): number | null {
+export function getUnixSocketPeerUid(socket: Socket): number | null {
   const fd = getSocketDescriptor(socket)
   const uid = fd === null ? -1 : loadNativeAddon().peerUser(fd)
   return uid < 0 ? null : uid

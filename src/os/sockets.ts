@@ -32,7 +32,7 @@ const MAX_UNSENT_BYTES = 256 * 1024
  * only, so that both wildcard addresses can be bound to the same port. Link-local source and destination addresses must
  * include their interface (`fe80::1%eth0`).
  */
-export function createLinuxNetwork(): SocketFactory {
+export function createLinuxSocketFactory(): SocketFactory {
   return { bindDatagrams, listenStreams, connectStream: (to, { timeoutMs }) => dialTcp({ to, timeoutMs }) }
 }
 

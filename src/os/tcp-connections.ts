@@ -12,9 +12,9 @@
 import { fstatSync, readdirSync } from 'node:fs'
 import { getSystemErrorName } from 'node:util'
 import { OperationalError } from '../lib/errors.ts'
-import type { ForeignConnection } from '../net/bgp-sockets.ts'
+import type { OtherProcessTcpConnection } from '../net/bgp-sockets.ts'
 import { ADDRESS_BITS, formatIp, type Ip, type IpFamily } from '../net/ip.ts'
-import { ipFromBytes, ipToBytes, unmapIpv4 } from '../net/ip-bytes.ts'
+import { decodeIpFromBytes, encodeIpToBytes, unmapIpv4 } from '../net/ip-bytes.ts'
 import type { SocketAddress } from '../net/sockets.ts'
 import type { OsError } from './errors.ts'
 import { loadNativeAddon } from './native-addon.ts'
@@ -38,7 +38,7 @@ const INET_DIAG_BC_JMP = 1
 const INET_DIAG_BC_D_COND = 8
 const ANY_PORT = -1
 
-type SocketEntry = ForeignConnection & Readonly<{ inode: number }>
+type SocketEntry = OtherProcessTcpConnection & Readonly<{ inode: number }>
 
 /**
  * Returns the established TCP connections that other processes have with the given remote addresses. Throws an
@@ -46,7 +46,7 @@ type SocketEntry = ForeignConnection & Readonly<{ inode: number }>
  *
  * Connections of a process that has exited are never included, because the kernel has started closing them.
  */
-export function listForeignConnections(remotes: readonly Ip[]): readonly ForeignConnection[] {
+export function listOtherProcessTcpConnections(remotes: readonly Ip[]): readonly OtherProcessTcpConnection[] {
   if (remotes.length === 0) return []
   // An IPv6 socket may carry IPv4, so IPv6 sockets are always listed.
   const families: IpFamily[] = remotes.some(({ family }) => family === 'ipv4') ? ['ipv4', 'ipv6'] : ['ipv6']
@@ -84,7 +84,7 @@ function dumpSockets(family: IpFamily, remotes: readonly Ip[]): readonly SocketE
  */
 function encodeFilter(remotes: readonly Ip[]): Uint8Array {
   return remotes.reduce((rest, ip) => {
-    const condition = Buffer.concat([new Uint8Array(12), ipToBytes(ip)])
+    const condition = Buffer.concat([new Uint8Array(12), encodeIpToBytes(ip)])
     condition.set([INET_DIAG_BC_D_COND, condition.length])
     condition.writeUInt16LE(condition.length + 4, 2)
     condition.set([ADDRESS_FAMILY_NUMBERS[ip.family], ADDRESS_BITS[ip.family]], 4)
@@ -99,7 +99,7 @@ function encodeFilter(remotes: readonly Ip[]): Uint8Array {
 function decodeSocket(body: Uint8Array, family: IpFamily): SocketEntry {
   const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
   const readAddress = (at: number) => {
-    const ip = ipFromBytes(body.subarray(at, at + ADDRESS_BITS[family] / 8), family)
+    const ip = decodeIpFromBytes(body.subarray(at, at + ADDRESS_BITS[family] / 8), family)
     return family === 'ipv6' ? unmapIpv4(ip) : ip
   }
   const remote = readAddress(24)

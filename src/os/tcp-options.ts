@@ -7,7 +7,7 @@
 import { getSystemErrorName } from 'node:util'
 import { OperationalError } from '../lib/errors.ts'
 import { type Ip, type IpFamily, parseIp } from '../net/ip.ts'
-import { ipToBytes, mapToIpv6 } from '../net/ip-bytes.ts'
+import { encodeIpToBytes, mapToIpv6 } from '../net/ip-bytes.ts'
 import type { Cidr } from '../net/prefix.ts'
 import type { NetworkErrorDetails, SocketAddress } from '../net/sockets.ts'
 import { createSystemError, type OsError } from './errors.ts'
@@ -64,7 +64,7 @@ export function encodeMd5Key(password: string): Uint8Array {
 export function setTcpMd5Key(fd: number, { family, first, prefixBits }: Cidr, key: Uint8Array | null): void {
   const result = loadNativeAddon().tcpSetKey(
     fd,
-    ipToBytes(mapToIpv6({ family, bits: first })),
+    encodeIpToBytes(mapToIpv6({ family, bits: first })),
     prefixBits,
     key ?? new Uint8Array(0),
   )
@@ -99,7 +99,12 @@ export function bindToDevice(fd: number, name: string, action: string): void {
  */
 export function bindToAddress(fd: number, { address, port }: SocketAddress, action: string): void {
   const { ip, scope } = parseScopedAddress(address)
-  const result = loadNativeAddon().tcpBind(fd, ipToBytes(mapToIpv6(ip)), port, new TextEncoder().encode(scope ?? ''))
+  const result = loadNativeAddon().tcpBind(
+    fd,
+    encodeIpToBytes(mapToIpv6(ip)),
+    port,
+    new TextEncoder().encode(scope ?? ''),
+  )
   if (result >= 0) return
   // The kernel returns EINVAL for a link-local address without an interface.
   if (result === -EINVAL && scope === null)

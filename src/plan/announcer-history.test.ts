@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { updateAnnouncerHistory } from './announcer-history.ts'
+import { updateFormerAnnouncerNodes } from './announcer-history.ts'
 
 const OLD = { key: 'default/old', externalTrafficPolicy: 'Local' } as const
 
@@ -28,9 +28,9 @@ const CASES = [
   },
 ] as const
 for (const { name, service, nodes, former } of CASES) {
-  test(`when tracking the nodes that formerly announced an address, updateAnnouncerHistory ${name}`, () => {
-    const withoutEndpoints = updateAnnouncerHistory(updateAnnouncerHistory(undefined, OLD, ['a', 'b']), OLD, [])
-    const changed = updateAnnouncerHistory(withoutEndpoints, service, nodes)
-    assert.deepEqual(updateAnnouncerHistory(changed, service, nodes)?.former, former)
+  test(`when tracking the nodes that formerly announced an address, updateFormerAnnouncerNodes ${name}`, () => {
+    const withoutEndpoints = updateFormerAnnouncerNodes(updateFormerAnnouncerNodes(undefined, OLD, ['a', 'b']), OLD, [])
+    const changed = updateFormerAnnouncerNodes(withoutEndpoints, service, nodes)
+    assert.deepEqual(updateFormerAnnouncerNodes(changed, service, nodes)?.former, former)
   })
 }

@@ -3,9 +3,9 @@
  * Tracks the nodes that announced an address while it pointed to other Pods. After `kubectl metallb move`, or a change
  * of the selector or the traffic policy, those Pods still run, and their nodes still hold connections.
  */
-import type { AnnouncedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
 
-export type AnnouncerHistory = Readonly<{
+export type CurrentAndFormerAnnouncerNodes = Readonly<{
   /**
    * The Service and traffic policy for which the list of nodes that may announce an address (`current`) was computed.
    */
@@ -29,11 +29,11 @@ const MAX_NODES = 4
  * announce it for `service`. A rolling update, which replaces the nodes one at a time, adds no former node because a
  * deleted Pod leaves no connections.
  */
-export function updateAnnouncerHistory(
-  before: AnnouncerHistory | undefined,
-  service: Pick<AnnouncedService, 'key' | 'externalTrafficPolicy'>,
+export function updateFormerAnnouncerNodes(
+  before: CurrentAndFormerAnnouncerNodes | undefined,
+  service: Pick<SpeakerCachedService, 'key' | 'externalTrafficPolicy'>,
   nodes: readonly string[],
-): AnnouncerHistory | undefined {
+): CurrentAndFormerAnnouncerNodes | undefined {
   // The EndpointSlices of a deleted Service may disappear before the Service does.
   if (nodes.length === 0) return before
   const source = `${service.key} ${service.externalTrafficPolicy}`

@@ -22,7 +22,7 @@ export function buildPeerRoutes(peer: Peer, { ads, ips, rank = null }: ServiceRo
   for (const ip of ips) {
     if (!supportsFamily(peer, ip.family)) continue
     for (const ad of ads) {
-      if (!targetsPeer(ad, peer)) continue
+      if (!doesAdvertisementTargetPeer(ad, peer)) continue
       const prefix = getAggregatePrefix(ip, ad)
       const group = groups.find((known) => isSameCidr(known.prefix, prefix))
       if (group) group.ads.push(ad)
@@ -34,7 +34,7 @@ export function buildPeerRoutes(peer: Peer, { ads, ips, rank = null }: ServiceRo
 }
 
 /** Reports whether a BGPAdvertisement applies to a peer. An advertisement without spec.peers applies to all peers. */
-export function targetsPeer({ peers }: BgpAdvertisement, { name }: Peer): boolean {
+export function doesAdvertisementTargetPeer({ peers }: BgpAdvertisement, { name }: Peer): boolean {
   return peers.size === 0 || peers.has(name)
 }
 

@@ -6,17 +6,17 @@
  */
 import { hash } from 'node:crypto'
 import type { Endpoint } from '../model/endpoint-slice.ts'
-import type { AnnouncedService } from '../model/service.ts'
-import { findPeerNodes, planBgp } from './bgp.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
+import { findNodesThatMayPeerWith, planBgp } from './bgp.ts'
 import type { ClusterState, PlanContext } from './cluster-state.ts'
-import { findNodesFromSeed } from './dependencies.ts'
+import { sampleMatchingNodes } from './dependencies.ts'
 
 /**
  * Reports whether a node that announces a Service over BGP is also its status reporter, which is the announcing node
  * with the lowest SHA-256 of `<node>#<namespace>/<name>`.
  */
 export function isBgpStatusReporter(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   context: PlanContext,
 ): boolean {
@@ -26,7 +26,7 @@ export function isBgpStatusReporter(
   const isPrecedingAnnouncer = (other: string) =>
     isBefore(other) &&
     getPeerCoverage(service, endpoints, { clusterState: nonDraining, node: other, dependsOn }) !== 'none'
-  const [preceding] = findNodesFromSeed(
+  const [preceding] = sampleMatchingNodes(
     findCandidates(service, endpoints, clusterState),
     { seed: service.key, count: 1 },
     isPrecedingAnnouncer,
@@ -47,7 +47,7 @@ function createPrecedesPredicate(node: string, key: string): (other: string) => 
  * peers.
  */
 export function findOtherBgpAnnouncer(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   { clusterState, node }: PlanContext,
 ): string | null {
@@ -64,7 +64,7 @@ export function findOtherBgpAnnouncer(
 
 /** Returns the live speakers that may announce the Service, without computing their plans. */
 function findCandidates(
-  { externalTrafficPolicy }: AnnouncedService,
+  { externalTrafficPolicy }: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   { speakers }: ClusterState,
 ): ReadonlySet<string> {
@@ -76,7 +76,7 @@ type PeerCoverage = 'none' | 'some' | 'all'
 
 /** Returns whether a node announces the Service to none, some or all of the peers with which it can have a session. */
 function getPeerCoverage(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   context: PlanContext,
 ): PeerCoverage {
@@ -84,7 +84,7 @@ function getPeerCoverage(
   const plan = planBgp(service, endpoints, context)
   if (!plan.announce) return 'none'
   const names = new Set(plan.routes.map(({ peer }) => peer))
-  const peers = clusterState.model.peers.filter((peer) => findPeerNodes(peer, clusterState.model).has(node))
+  const peers = clusterState.model.peers.filter((peer) => findNodesThatMayPeerWith(peer, clusterState.model).has(node))
   const announcedCount = peers.filter(({ name }) => names.has(name)).length
   if (announcedCount === 0) return 'none'
   return announcedCount === peers.length ? 'all' : 'some'

@@ -17,7 +17,7 @@ import type { Endpoint } from '../model/endpoint-slice.ts'
 import type { Service } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { formatCidr } from '../net/prefix.ts'
-import { filterUsablePeers, planBgp } from './bgp.ts'
+import { planBgp, removeRoutesToUnusablePeers } from './bgp.ts'
 import type { ClusterState } from './cluster-state.ts'
 import { buildSkippedPlan, type SkipReason } from './skip-reason.ts'
 
@@ -135,15 +135,15 @@ for (const { name, testCase, announcers } of LEAVING_CASES) {
   })
 }
 
-test("filterUsablePeers removes a Service's routes for unusable BGP peers and keeps the routes for usable peers", () => {
+test("removeRoutesToUnusablePeers removes a Service's routes for unusable BGP peers and keeps the routes for usable peers", () => {
   const result = planCase({ spec: { peers: [buildPeer('core', BOTH), tor] } })
   const reason = 'node n1 does not have the sourceAddress 192.0.2.9'
-  const filtered = filterUsablePeers(result, new Map([['core', reason]]))
+  const filtered = removeRoutesToUnusablePeers(result, new Map([['core', reason]]))
   assert.ok(result.announce && filtered.announce)
   assert.deepEqual(filtered.routes, result.routes.slice(1))
-  const skipped = filterUsablePeers(filtered, new Map([['tor', reason]]))
+  const skipped = removeRoutesToUnusablePeers(filtered, new Map([['tor', reason]]))
   assert.deepEqual(skipped, buildSkippedPlan('noPeer', `BGPPeer tor receives no routes from this node: ${reason}`))
-  assert.equal(filterUsablePeers(skipped, new Map([['core', reason]])), skipped)
+  assert.equal(removeRoutesToUnusablePeers(skipped, new Map([['core', reason]])), skipped)
 })
 
 const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; message: RegExp }>[] = [

@@ -11,16 +11,16 @@ import { matchesAnySelector } from '../model/label-selector.ts'
 import { hasLocalPrefConflict } from '../model/local-pref-conflicts.ts'
 import { formatList, joinClauses } from '../model/message-format.ts'
 import type { Peer } from '../model/peer.ts'
-import type { AnnouncedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
 import { isSameIp } from '../net/ip.ts'
-import { buildPeerRoutes, targetsPeer } from './bgp-routes.ts'
+import { buildPeerRoutes, doesAdvertisementTargetPeer } from './bgp-routes.ts'
 import type { ClusterState, PlanContext } from './cluster-state.ts'
 import { DEPENDS_ON_ALL_NODES } from './dependencies.ts'
 import { type AssignedAddresses, failsHealthCheck, resolveAssignedAddresses } from './eligibility.ts'
-import { buildClusterWithdrawnResult, resolveFleetRoute } from './fleet-routes.ts'
+import { buildServedByOtherClusterResult, resolveFleetRoute } from './fleet-routes.ts'
 import { parseServiceHealthCheck } from './health-check.ts'
 import { buildSkippedPlan, type SkippedPlan } from './skip-reason.ts'
-import { findTerminatingNodes } from './terminating-endpoints.ts'
+import { findNodesWithOnlyTerminatingEndpoints } from './terminating-endpoints.ts'
 
 export type { PeerRoute } from '../bgp/originated-routes.ts'
 
@@ -31,11 +31,11 @@ export type { PeerRoute } from '../bgp/originated-routes.ts'
 export type BgpPlan = Readonly<{ announce: true; routes: readonly PeerRoute[] }> | SkippedPlan
 
 /** Returns the BGP routes that a node announces for a Service and their peers, or the reason why it announces none. */
-export function planBgp(service: AnnouncedService, endpoints: readonly Endpoint[], context: PlanContext): BgpPlan {
+export function planBgp(service: SpeakerCachedService, endpoints: readonly Endpoint[], context: PlanContext): BgpPlan {
   const assigned = resolveAssignedAddresses(service, context.clusterState.model)
   if (!assigned.ok) return assigned.skipped
   const fleetRoute = resolveFleetRoute(service, assigned, context.clusterState)
-  if (!fleetRoute.announces) return buildClusterWithdrawnResult(service)
+  if (!fleetRoute.announces) return buildServedByOtherClusterResult(service)
   const poolAds = context.clusterState.model.bgpByPool.get(assigned.pool.name) ?? []
   const nodeAds = poolAds.filter(({ nodes }) => nodes.has(context.node))
   const ads = nodeAds.filter(({ serviceSelectors }) => matchesAnySelector(serviceSelectors, service.labels))
@@ -57,7 +57,7 @@ export function planBgp(service: AnnouncedService, endpoints: readonly Endpoint[
  * Removes from a BGP plan the routes to peers with which the local node cannot have a session. `unusablePeers` maps
  * BGPPeer names to reasons. If no peer remains, the Service is not announced.
  */
-export function filterUsablePeers(plan: BgpPlan, unusablePeers: ReadonlyMap<string, string>): BgpPlan {
+export function removeRoutesToUnusablePeers(plan: BgpPlan, unusablePeers: ReadonlyMap<string, string>): BgpPlan {
   if (!plan.announce || unusablePeers.size === 0) return plan
   const routes = plan.routes.filter(({ peer }) => !unusablePeers.has(peer))
   if (routes.length > 0) return { announce: true, routes }
@@ -71,7 +71,7 @@ export function filterUsablePeers(plan: BgpPlan, unusablePeers: ReadonlyMap<stri
 }
 
 function explainNoAdvertisement(
-  { key }: AnnouncedService,
+  { key }: SpeakerCachedService,
   { pool }: AssignedAddresses,
   { nodeAds, node }: Readonly<{ nodeAds: readonly BgpAdvertisement[]; node: string }>,
 ): SkippedPlan {
@@ -90,7 +90,7 @@ function explainNoAdvertisement(
  */
 function checkLocalPrefConflict(
   ads: readonly BgpAdvertisement[],
-  { key }: AnnouncedService,
+  { key }: SpeakerCachedService,
   { pool }: AssignedAddresses,
 ): SkippedPlan | null {
   for (const [at, ad] of ads.entries()) {
@@ -132,7 +132,7 @@ function checkNodeEligible({ clusterState, node }: PlanContext): SkippedPlan | n
  * endpoints weigh most, because the health check detects them only seconds later.
  */
 function checkBetterAnnouncer(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   {
     clusterState,
@@ -146,7 +146,7 @@ function checkBetterAnnouncer(
   const healthCheck = parseServiceHealthCheck(service)
   const getLeavingReason = (name: string) =>
     draining && name === node ? null : describeNodeLeaving(name, clusterState)
-  const terminating = findTerminatingNodes(service, endpoints, clusterState)
+  const terminating = findNodesWithOnlyTerminatingEndpoints(service, endpoints, clusterState)
   const getPenalty = (name: string) =>
     (terminating.has(name) ? 4 : 0) +
     (healthCheck && failsHealthCheck(name, healthCheck, clusterState) ? 2 : 0) +
@@ -156,7 +156,7 @@ function checkBetterAnnouncer(
   dependsOn?.(DEPENDS_ON_ALL_NODES)
   const ads = poolAds.filter(({ serviceSelectors }) => matchesAnySelector(serviceSelectors, service.labels))
   const nonDraining = { ...clusterState, draining: false }
-  const sessions = model.peers.map((peer) => ({ peer, nodes: findPeerNodes(peer, model) }))
+  const sessions = model.peers.map((peer) => ({ peer, nodes: findNodesThatMayPeerWith(peer, model) }))
   const routeInput = { ips: [...assigned.ips.values()] }
   const isBetter = (other: string) => {
     if (getPenalty(other) >= penalty || clusterState.noBgpSession?.has(other)) return false
@@ -192,7 +192,7 @@ function describeNodeLeaving(node: string, { model, drained }: ClusterState): st
  * Returns the nodes that may have a BGP session with a peer. A sourceAddress that belongs to a Node restricts the peer
  * to that node.
  */
-export function findPeerNodes({ nodes, sourceAddress }: Peer, model: ConfigModel): ReadonlySet<string> {
+export function findNodesThatMayPeerWith({ nodes, sourceAddress }: Peer, model: ConfigModel): ReadonlySet<string> {
   if (sourceAddress === null) return nodes
   const owners = [...model.nodes.values()].filter((node) => node.addresses.some((ip) => isSameIp(ip, sourceAddress)))
   return owners.length === 0 ? nodes : nodes.intersection(new Set(owners.map(({ name }) => name)))
@@ -204,7 +204,7 @@ export function findPeerNodes({ nodes, sourceAddress }: Peer, model: ConfigModel
  * EndpointSlices.
  */
 function checkServingEndpoints(
-  { key, externalTrafficPolicy }: AnnouncedService,
+  { key, externalTrafficPolicy }: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   { node }: PlanContext,
 ): SkippedPlan | null {
@@ -229,7 +229,7 @@ export function buildNoEndpointsResult(key: string): SkippedPlan {
 function explainNoPeer(ads: readonly BgpAdvertisement[], peers: readonly Peer[], { node }: PlanContext): SkippedPlan {
   if (peers.length === 0)
     return buildSkippedPlan('noPeer', `no BGPPeer selects node ${node}, so there is no session to announce on`)
-  const targeted = peers.filter((peer) => ads.some((ad) => targetsPeer(ad, peer)))
+  const targeted = peers.filter((peer) => ads.some((ad) => doesAdvertisementTargetPeer(ad, peer)))
   if (targeted.length === 0) {
     const wanted = formatList([...new Set(ads.flatMap((ad) => [...ad.peers]))].toSorted())
     const found = formatList(peers.map(({ name }) => name))

@@ -3,7 +3,7 @@
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import type { Cidr } from '../net/prefix.ts'
-import type { HealthCheckKey, MixedHealthCheckIndex } from './health-check.ts'
+import type { HealthCheckKey, SharedIpHealthCheckMismatchIndex } from './health-check.ts'
 import type { NodeSubnetIndex } from './node-subnet-index.ts'
 
 /**
@@ -16,7 +16,7 @@ export type FailbackState = Readonly<{ epoch: number; holdDown: boolean }>
 /**
  * Restrictions on the local node from the moment its memberlist interface loses carrier until it reaches a peer again.
  */
-export type LinkOutage = Readonly<{
+export type CarrierLossRestrictions = Readonly<{
   /** Name of the memberlist's network interface, which has lost carrier. */
   link: string
   /**
@@ -83,7 +83,7 @@ export type ClusterState = Readonly<{
    * Shared addresses whose Services request different health checks. The Layer 2 election ignores the health checks of
    * these addresses. Defaults to none.
    */
-  mixedHealthChecks?: Pick<MixedHealthCheckIndex, 'has'>
+  mixedHealthChecks?: Pick<SharedIpHealthCheckMismatchIndex, 'has'>
   /** Drained nodes, which announce only what no other node can. Defaults to none. */
   drained?: ReadonlySet<string>
   /**
@@ -104,7 +104,7 @@ export type ClusterState = Readonly<{
    */
   permits?: Pick<ReadonlySet<string>, 'has'>
   /** The restrictions on the local node's announcements, which are set while its memberlist interface has an outage. */
-  linkOutage?: LinkOutage | undefined
+  linkOutage?: CarrierLossRestrictions | undefined
   /** Whether speakers ignore the Node label that excludes a node from external load balancers (--ignore-exclude-lb). */
   ignoreExcludeLabel: boolean
   /**

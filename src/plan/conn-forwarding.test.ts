@@ -10,8 +10,8 @@ import {
   buildReadyEndpoint,
   buildService,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
-import { planConnectionForwarding, type ResetRisk } from './conn-forwarding.ts'
-import { rankCandidates } from './election.ts'
+import { type ConnectionResetRisk, planConnectionForwarding } from './conn-forwarding.ts'
+import { rankL2Candidates } from './election.ts'
 import { OnLinkNodeSet } from './on-link-nodes.ts'
 
 /** Nodes are numbered by their rank in the election, which in these tests is also the order of their addresses. */
@@ -42,8 +42,12 @@ function planCase({
   offSegment = [],
   routed,
   moved,
-}: ForwardingCase): Readonly<{ hops: number[]; returnTo: number | undefined; resetRisk: ResetRisk | undefined }> {
-  const names = rankCandidates({
+}: ForwardingCase): Readonly<{
+  hops: number[]
+  returnTo: number | undefined
+  resetRisk: ConnectionResetRisk | undefined
+}> {
+  const names = rankL2Candidates({
     candidates: Array.from({ length: nodes }, (_, at) => `n${at}`),
     ads: [],
     ip: '10.0.0.1',
@@ -196,7 +200,7 @@ for (const nodes of [1, 2, 3, 4, 5, 6, 30]) {
 }
 
 const SIX_PODS = { self: 2, nodes: 6, pods: [0, 1, 2, 3, 4, 5], routed: true } as const
-const RISKS: readonly Readonly<{ title: string; spec: ForwardingCase; risk?: ResetRisk }>[] = [
+const RISKS: readonly Readonly<{ title: string; spec: ForwardingCase; risk?: ConnectionResetRisk }>[] = [
   { title: 'all targets have the forwarding rules', spec: { self: 0, pods: [0, 1, 2] } },
   {
     title: 'a target has no forwarding rules',

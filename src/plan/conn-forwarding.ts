@@ -15,19 +15,19 @@
 
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { matchesAnySelector, type Selector } from '../model/label-selector.ts'
-import type { AnnouncedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
-import { type AnnouncerHistory, updateAnnouncerHistory } from './announcer-history.ts'
+import { type CurrentAndFormerAnnouncerNodes, updateFormerAnnouncerNodes } from './announcer-history.ts'
 import type { ClusterState, PlanContext } from './cluster-state.ts'
-import { DEPENDS_ON_ALL_NODES, findNodesFromSeed } from './dependencies.ts'
-import { createOutranksPredicate, type ElectionInput, rankCandidates } from './election.ts'
+import { DEPENDS_ON_ALL_NODES, sampleMatchingNodes } from './dependencies.ts'
+import { createOutranksPredicate, type ElectionInput, rankL2Candidates } from './election.ts'
 import { resolveAssignedAddresses } from './eligibility.ts'
 import { planL2ForAllNodes } from './l2.ts'
 import type { OnLinkNode, OnLinkNodeSet } from './on-link-nodes.ts'
-import { findTerminatingNodes } from './terminating-endpoints.ts'
+import { findNodesWithOnlyTerminatingEndpoints } from './terminating-endpoints.ts'
 
 /** Maximum number of nodes that a forwarded packet visits, including the ingress node. */
-export const MAX_FORWARDING_NODES = 4
+export const MAX_NODES_PER_FORWARDED_PACKET = 4
 
 /**
  * Maximum cluster size, in nodes, at which every node tracks which node announces each Layer 2 address, for connection
@@ -44,26 +44,26 @@ const MAX_OWNER_TRACKING_NODES = 8
  * The connection forwarding state of an address that is kept from one plan to the next, even if the address has moved
  * to another Service.
  */
-export type ForwardingHistory = Readonly<{
+export type ForwardingStateBetweenPlans = Readonly<{
   /** The nodes that have owned the address on Layer 2, most recent first. */
   owners: readonly string[]
   /**
    * The current and former announcing nodes of an address, for connection forwarding. It is unset until some node is
    * eligible to announce the address.
    */
-  announcers?: AnnouncerHistory | undefined
+  announcers?: CurrentAndFormerAnnouncerNodes | undefined
 }>
 
 /** Input of a node's connection forwarding plan. `isL2Owner` is true if the node announces the Service on Layer 2. */
-export type ForwardingContext = PlanContext &
-  ForwardingHistory &
+export type ForwardingPlanInput = PlanContext &
+  ForwardingStateBetweenPlans &
   Readonly<{ segments: Readonly<Record<IpFamily, OnLinkNodeSet>>; isL2Owner: boolean }>
 
 /**
  * Connection forwarding targets for one address. `targets[n]` receives a packet that has already been forwarded n
  * times. The list has three nodes or none, and never contains the local node.
  */
-export type AddressForwarding = Readonly<{
+export type AddressForwardingTargets = Readonly<{
   ip: Ip
   targets: readonly OnLinkNode[]
   /**
@@ -75,25 +75,26 @@ export type AddressForwarding = Readonly<{
    * Why a forwarded packet whose connection no other node knows might not return to this node, whose Pod could have
    * resumed the connection.
    */
-  resetRisk?: ResetRisk | undefined
+  resetRisk?: ConnectionResetRisk | undefined
 }>
 
 /**
  * Reason why connection forwarding may reset a connection. `targetWithoutRules`: a target without forwarding rules
  * keeps the packet. `tooManyNodes`: the last target cannot determine the ingress node.
  */
-export type ResetRisk = 'targetWithoutRules' | 'tooManyNodes'
+export type ConnectionResetRisk = 'targetWithoutRules' | 'tooManyNodes'
 
-export type ForwardingPlan = ForwardingHistory & Readonly<{ forwardings: readonly AddressForwarding[] }>
+export type ForwardingPlan = ForwardingStateBetweenPlans &
+  Readonly<{ forwardings: readonly AddressForwardingTargets[] }>
 
 /**
  * Returns, for each address of a Service, the nodes to which a node forwards packets of connections that it does not
  * know. An address is omitted if the node has no network segment of that IP family.
  */
 export function planConnectionForwarding(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
-  context: ForwardingContext,
+  context: ForwardingPlanInput,
 ): ForwardingPlan {
   const { clusterState, node, dependsOn } = context
   const assigned = resolveAssignedAddresses(service, clusterState.model)
@@ -118,9 +119,11 @@ export function planConnectionForwarding(
   const isSelected = (name: string) => [...l2, ...bgp].some(({ nodes }) => nodes.has(name)) && !isExcluded(name)
   const allOwners = tracksOwner ? updateOwnerHistory(context.owners, elect()) : []
   // With policy Cluster every node may announce, so a few of them represent all.
-  const candidates = pods ? [...pods] : bgp.flatMap(({ nodes }) => [...nodes.values().take(MAX_FORWARDING_NODES)])
+  const candidates = pods
+    ? [...pods]
+    : bgp.flatMap(({ nodes }) => [...nodes.values().take(MAX_NODES_PER_FORWARDED_PACKET)])
   const current = [...new Set([...allOwners.filter(hasPods), ...candidates.filter(isSelected)])]
-  const announcers = updateAnnouncerHistory(context.announcers, service, current)
+  const announcers = updateFormerAnnouncerNodes(context.announcers, service, current)
   const former = announcers?.former ?? []
   const owners = allOwners.filter((name) => hasPods(name) || former.includes(name) || current.length === 0)
   const forwardings = [...assigned.ips.values()].flatMap((ip) => {
@@ -137,11 +140,13 @@ export function planConnectionForwarding(
     const listTargets = (names: readonly string[]) =>
       toSegmentNodes(names).filter((item) => item.canForward || hasPods(item.name))
     const ranked = () =>
-      toSegmentNodes(rankCandidates({ ...electionInput, candidates: eligible.map(({ name }) => name) }))
-    const terminating = toSegmentNodes([...findTerminatingNodes(service, endpoints, clusterState)].filter(isSelected))
+      toSegmentNodes(rankL2Candidates({ ...electionInput, candidates: eligible.map(({ name }) => name) }))
+    const terminating = toSegmentNodes(
+      [...findNodesWithOnlyTerminatingEndpoints(service, endpoints, clusterState)].filter(isSelected),
+    )
     const input = { self, segment, eligible, terminating, owners: listTargets(owners), ranked }
     // With policy Cluster a connection is masqueraded, so losing its conntrack entry breaks it even without forwarding.
-    const addResetRisk = (forwarding: AddressForwarding, isOneWay = false): AddressForwarding =>
+    const addResetRisk = (forwarding: AddressForwardingTargets, isOneWay = false): AddressForwardingTargets =>
       pods?.has(node) ? { ...forwarding, resetRisk: findResetRisk(forwarding.targets, isOneWay) } : forwarding
     if (bgp.length === 0) {
       const forwarding = { ip, targets: selectLayer2Targets(input), returnTo: findLayer2ReturnNode(input, hasPods) }
@@ -154,7 +159,7 @@ export function planConnectionForwarding(
   return { forwardings, owners, announcers }
 }
 
-function findResetRisk(targets: Nodes, isOneWay: boolean): ResetRisk | undefined {
+function findResetRisk(targets: Nodes, isOneWay: boolean): ConnectionResetRisk | undefined {
   if (targets.some(({ canForward }) => !canForward)) return 'targetWithoutRules'
   return isOneWay && targets.length > 0 ? 'tooManyNodes' : undefined
 }
@@ -164,7 +169,7 @@ function findResetRisk(targets: Nodes, isOneWay: boolean): ResetRisk | undefined
  * all other nodes. That node then cannot return the packet to the ingress node.
  */
 function usesSharedThirdHop({ segment, eligible, terminating, owners }: TargetInput): boolean {
-  if (eligible.length <= MAX_FORWARDING_NODES) return false
+  if (eligible.length <= MAX_NODES_PER_FORWARDED_PACKET) return false
   const hasWithdrawn = terminating.length > 0 && terminating.length < eligible.length
   return hasWithdrawn || owners.length > 0 || segment.excludeLeaving(eligible).length < eligible.length
 }
@@ -174,8 +179,10 @@ function usesSharedThirdHop({ segment, eligible, terminating, owners }: TargetIn
  * packet can still visit all candidates.
  */
 function addFormerAnnouncers({ eligible, segment }: TargetInput, former: Nodes): Nodes {
-  if (former.length === 0 || eligible.length >= MAX_FORWARDING_NODES) return eligible
-  return segment.resolve([...new Set([...eligible, ...former])].slice(0, MAX_FORWARDING_NODES).map(({ name }) => name))
+  if (former.length === 0 || eligible.length >= MAX_NODES_PER_FORWARDED_PACKET) return eligible
+  return segment.resolve(
+    [...new Set([...eligible, ...former])].slice(0, MAX_NODES_PER_FORWARDED_PACKET).map(({ name }) => name),
+  )
 }
 
 /**
@@ -193,7 +200,7 @@ function findLayer2ReturnNode({ self, eligible, owners }: TargetInput, hasPods: 
  * unknown.
  */
 function findBgpReturnNode({ self, segment, eligible }: TargetInput, hasPods: (name: string) => boolean) {
-  const order = eligible.length <= MAX_FORWARDING_NODES ? eligible : segment.excludeLeaving(eligible)
+  const order = eligible.length <= MAX_NODES_PER_FORWARDED_PACKET ? eligible : segment.excludeLeaving(eligible)
   const position = findPosition(order, self, segment)
   if (order !== eligible) return [order[(position + 2) % order.length]].find((node) => node !== self)
   const others = [...order.slice(position), ...order.slice(0, position)].filter(
@@ -215,7 +222,7 @@ function isLikelyOwner(
   if (candidates.size <= MAX_SMALL_CLUSTER_NODES) return true
   const isBefore = createOutranksPredicate(node, electionInput)
   const isAhead = (other: string) => electionInput.ads.some(({ nodes }) => nodes.has(other)) && isBefore(other)
-  const ahead = findNodesFromSeed(candidates, { seed: electionInput.ip, count: MAX_OWNER_TRACKING_NODES }, isAhead)
+  const ahead = sampleMatchingNodes(candidates, { seed: electionInput.ip, count: MAX_OWNER_TRACKING_NODES }, isAhead)
   dependsOn?.(...(ahead.length < MAX_OWNER_TRACKING_NODES ? [isBefore] : ahead))
   return ahead.length < MAX_OWNER_TRACKING_NODES
 }
@@ -225,12 +232,12 @@ function isLikelyOwner(
  * list is longer than the list of connection forwarding targets, because some of its nodes may lose power.
  */
 function updateOwnerHistory(before: readonly string[], owner: string | undefined): readonly string[] {
-  return owner === undefined ? before : [...new Set([owner, ...before])].slice(0, 2 * MAX_FORWARDING_NODES)
+  return owner === undefined ? before : [...new Set([owner, ...before])].slice(0, 2 * MAX_NODES_PER_FORWARDED_PACKET)
 }
 
 /** Returns the L2Advertisements and BGPAdvertisements of a pool that select a Service. */
 export function findServiceAdvertisements(
-  { labels }: AnnouncedService,
+  { labels }: SpeakerCachedService,
   pool: string,
   { model }: Pick<ClusterState, 'model'>,
 ) {
@@ -264,12 +271,17 @@ type TargetInput = Readonly<{
 }>
 
 function selectLayer2Targets({ self, eligible, owners, ranked }: TargetInput): Nodes {
-  const known = owners.slice(0, MAX_FORWARDING_NODES)
+  const known = owners.slice(0, MAX_NODES_PER_FORWARDED_PACKET)
   const isL2Owner = known[0] === self
   // Guessing costs one hash per node, so in a large cluster only the owner guesses.
   const guesses =
-    known.length < MAX_FORWARDING_NODES && (isL2Owner || eligible.length <= MAX_FORWARDING_NODES) ? ranked() : []
-  const likely = [...new Set([...known, ...guesses.slice(0, MAX_FORWARDING_NODES)])].slice(0, MAX_FORWARDING_NODES)
+    known.length < MAX_NODES_PER_FORWARDED_PACKET && (isL2Owner || eligible.length <= MAX_NODES_PER_FORWARDED_PACKET)
+      ? ranked()
+      : []
+  const likely = [...new Set([...known, ...guesses.slice(0, MAX_NODES_PER_FORWARDED_PACKET)])].slice(
+    0,
+    MAX_NODES_PER_FORWARDED_PACKET,
+  )
   return assignHops(
     likely.filter((node) => node !== self),
     // The first of the other nodes is the owner, which has already checked the packet. If a packet returns to the
@@ -282,7 +294,7 @@ function selectBgpTargets({ self, segment, eligible, terminating, owners }: Targ
   // Nodes with only terminating endpoints have withdrawn their routes, unless no node has a ready one.
   const withdrawn = terminating.length < eligible.length ? terminating : []
   const routed = (nodes: Nodes) => (withdrawn.length === 0 ? nodes : nodes.filter((node) => !withdrawn.includes(node)))
-  const order = eligible.length <= MAX_FORWARDING_NODES ? eligible : routed(segment.excludeLeaving(eligible))
+  const order = eligible.length <= MAX_NODES_PER_FORWARDED_PACKET ? eligible : routed(segment.excludeLeaving(eligible))
   const position = findPosition(order, self, segment)
   const isOther = (node: OnLinkNode | undefined): node is OnLinkNode => node !== undefined && node !== self
   if (order === eligible) {

@@ -15,7 +15,7 @@ export const DEPENDS_ON_ALL_NODES: PlanDependencyPredicate = () => true
  * Number of speakers up to which the full Layer 2 election is always run. At that size it is as cheap as the shortcut
  * of finding one higher-ranked node, and it also identifies the winner.
  */
-export const MAX_FULL_ELECTION_SPEAKERS = 16
+export const MAX_SPEAKERS_FOR_FULL_ELECTION = 16
 
 /**
  * Reports whether the speaker can tell from each plan's recorded dependencies which Services a memberlist change
@@ -23,7 +23,7 @@ export const MAX_FULL_ELECTION_SPEAKERS = 16
  * because a third node then decides which of two others ranks first.
  */
 export function canTrackDependencies({ speakers, drained, legacySpeakers }: ClusterState): boolean {
-  return speakers.size > MAX_FULL_ELECTION_SPEAKERS && !(drained?.size && legacySpeakers?.size)
+  return speakers.size > MAX_SPEAKERS_FOR_FULL_ELECTION && !(drained?.size && legacySpeakers?.size)
 }
 
 const nodeArrayCache = new WeakMap<ReadonlySet<string>, readonly string[]>()
@@ -33,7 +33,7 @@ const nodeArrayCache = new WeakMap<ReadonlySet<string>, readonly string[]>()
  * as an IP address, so that the plans of only a few Services depend on each node, and its failure affects only those
  * Services.
  */
-export function findNodesFromSeed(
+export function sampleMatchingNodes(
   nodes: ReadonlySet<string>,
   { seed, count }: Readonly<{ seed: string; count: number }>,
   predicate: (node: string) => boolean,

@@ -19,7 +19,7 @@ import {
 import { buildMembershipView } from '../../test/framework/builders/speaker/membership-view-fixture.ts'
 import { parseCidr } from '../net/prefix.ts'
 import { HealthCheckAggregator } from '../speaker/membership/health-check-results.ts'
-import { diffMembershipViews, type LiveMember, MemberIndex } from '../speaker/membership/member-view.ts'
+import { diffMembershipViews, type LiveMember, LiveMemberMetadataIndex } from '../speaker/membership/member-view.ts'
 import { decodeSpeakerMetadata, type SpeakerMetadata } from '../speaker/membership/node-meta.ts'
 import type { CachedService } from '../speaker/service-cache.ts'
 import { createNotAnnouncedQuery } from '../speaker/snapshot.ts'
@@ -103,7 +103,7 @@ function createIncrementalPlanner(
     new HealthCheckAggregator(),
     new Map<string, unknown>(),
   ]
-  const [fixed, memberIndex] = [buildClusterState(sketch), new MemberIndex()]
+  const [fixed, memberIndex] = [buildClusterState(sketch), new LiveMemberMetadataIndex()]
   let before: Readonly<{ view: ReturnType<typeof buildMembershipView>; cluster: ClusterState }> | null = null
   return (members: readonly LiveMember[]) => {
     for (const name of fixed.speakers.difference(new Set(members.map((member) => member.name))))

@@ -13,7 +13,7 @@ import {
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { parseCidr } from '../net/prefix.ts'
 import type { ClusterState } from './cluster-state.ts'
-import { electL2, planL2 } from './l2.ts'
+import { planL2, runL2Election } from './l2.ts'
 import { NodeSubnetIndex } from './node-subnet-index.ts'
 import { assignProbeTargets } from './probe-assignment.ts'
 
@@ -67,7 +67,7 @@ const ENDPOINTS = NAMES.slice(3).map(buildReadyEndpoint)
 test('the optimized Layer 2 election lets only the winner of the full election announce, and exactly one node probes the address', () => {
   fc.assert(
     fc.property(clusterStates, services, (clusterState, svc) => {
-      const { owner } = electL2(svc, ENDPOINTS, clusterState)
+      const { owner } = runL2Election(svc, ENDPOINTS, clusterState)
       const contexts = [...clusterState.speakers].map((name) => ({ clusterState, node: name }))
       const announcers = contexts
         .filter((context) => planL2(svc, ENDPOINTS, context).announce)
@@ -85,8 +85,8 @@ test('the optimized Layer 2 election lets only the winner of the full election a
 test('the Layer 2 plan of the next node in the election names the owner, so that the address is replanned first when the owner fails', () => {
   fc.assert(
     fc.property(clusterStates, services, (clusterState, svc) => {
-      const { owner } = electL2(svc, ENDPOINTS, clusterState)
-      const successor = electL2(svc, ENDPOINTS, {
+      const { owner } = runL2Election(svc, ENDPOINTS, clusterState)
+      const successor = runL2Election(svc, ENDPOINTS, {
         ...clusterState,
         speakers: clusterState.speakers.difference(new Set([owner])),
       }).owner

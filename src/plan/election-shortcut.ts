@@ -5,9 +5,9 @@
  * nodes), and only the owner runs the full election. Nothing is cached, so the first plan is as fast as later ones.
  */
 
-import { findNodesFromSeed, MAX_FULL_ELECTION_SPEAKERS } from './dependencies.ts'
+import { MAX_SPEAKERS_FOR_FULL_ELECTION, sampleMatchingNodes } from './dependencies.ts'
 import { createOutranksPredicate } from './election.ts'
-import { createPenaltyFunction, type EligibilityInput, getIneligibleReason } from './eligibility.ts'
+import { createL2ElectionPenaltyFunction, type EligibilityInput, getIneligibleReason } from './eligibility.ts'
 
 /**
  * Returns a node that definitely outranks `node` in the Layer 2 election for `ip`, or null if only the full election
@@ -16,9 +16,9 @@ import { createPenaltyFunction, type EligibilityInput, getIneligibleReason } fro
 export function findHigherRankedNode(node: string, input: EligibilityInput & Readonly<{ ip: string }>): string | null {
   const { clusterState, serving, ads, ip } = input
   const { speakers, drained, legacySpeakers, failback } = clusterState
-  if ((serving ?? speakers).size <= MAX_FULL_ELECTION_SPEAKERS) return null
+  if ((serving ?? speakers).size <= MAX_SPEAKERS_FOR_FULL_ELECTION) return null
   const withoutHealthCheck = { ...input, healthCheck: null }
-  const getPenalty = createPenaltyFunction(input)
+  const getPenalty = createL2ElectionPenaltyFunction(input)
   const localPenalty = getIneligibleReason(node, withoutHealthCheck) === null ? getPenalty(node) : Infinity
   const isBefore = createOutranksPredicate(node, { ads, ip })
   const isDrained = drained?.has(node) ?? false
@@ -34,5 +34,5 @@ export function findHigherRankedNode(node: string, input: EligibilityInput & Rea
   }
   const isEligibleAndHigher = (other: string) =>
     other !== node && ranksHigher(other) && getIneligibleReason(other, withoutHealthCheck) === null
-  return findNodesFromSeed(serving ?? speakers, { seed: ip, count: 1 }, isEligibleAndHigher)[0] ?? null
+  return sampleMatchingNodes(serving ?? speakers, { seed: ip, count: 1 }, isEligibleAndHigher)[0] ?? null
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { buildL2Advertisement } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
-import { electWinner, rankCandidates } from './election.ts'
+import { electL2OwnerNode, rankL2Candidates } from './election.ts'
 
 // Test vectors that match upstream MetalLB's election: candidates with their scores, address, and expected order.
 const VECTORS: Readonly<{ name: string; scores: Record<string, number>; ip: string; order: string[] }>[] = [
@@ -48,12 +48,12 @@ const VECTORS: Readonly<{ name: string; scores: Record<string, number>; ip: stri
   { name: 'no candidates', scores: {}, ip: '10.20.30.1', order: [] },
 ]
 for (const { name, scores, ip, order } of VECTORS) {
-  test(`rankCandidates orders the nodes of a Layer 2 election as MetalLB does for ${name}`, () => {
+  test(`rankL2Candidates orders the nodes of a Layer 2 election as MetalLB does for ${name}`, () => {
     const nodes = Object.keys(scores)
     const ads = [buildL2Advertisement(nodes, { scores: new Map(Object.entries(scores)) })]
     for (const candidates of [nodes, nodes.toReversed()]) {
-      assert.deepEqual(rankCandidates({ candidates, ads, ip }), order)
-      assert.equal(electWinner({ candidates, ads, ip }), order[0] ?? null)
+      assert.deepEqual(rankL2Candidates({ candidates, ads, ip }), order)
+      assert.equal(electL2OwnerNode({ candidates, ads, ip }), order[0] ?? null)
     }
   })
 }
@@ -63,8 +63,8 @@ const buildPreferenceAd = (node: string, weight: number) =>
 test("the Layer 2 election adds up a node's preference scores from several advertisements", () => {
   const input = { candidates: ['a', 'b'], ip: '10.0.0.1' }
   const ads = [buildPreferenceAd('a', 60), buildPreferenceAd('b', 50), buildPreferenceAd('b', 20)]
-  assert.equal(electWinner({ ...input, ads }), 'b')
-  assert.equal(electWinner({ ...input, ads: ads.slice(0, 2) }), 'a')
+  assert.equal(electL2OwnerNode({ ...input, ads }), 'b')
+  assert.equal(electL2OwnerNode({ ...input, ads: ads.slice(0, 2) }), 'a')
 })
 
 const nodeNames = fc.uniqueArray(fc.stringMatching(/^[a-z]{1,3}$/), { minLength: 1, maxLength: 8 })
@@ -82,9 +82,9 @@ test('the Layer 2 election returns the top-ranked node regardless of the order o
   fc.assert(
     fc.property(elections, (election) => {
       const input = buildElectionInput(election)
-      const winner = electWinner(input)
-      assert.equal(rankCandidates(input)[0], winner)
-      assert.equal(electWinner({ ...input, candidates: input.candidates.toReversed() }), winner)
+      const winner = electL2OwnerNode(input)
+      assert.equal(rankL2Candidates(input)[0], winner)
+      assert.equal(electL2OwnerNode({ ...input, candidates: input.candidates.toReversed() }), winner)
     }),
   )
 })
@@ -95,8 +95,8 @@ test('the Layer 2 election keeps the order of the remaining nodes when any node 
       const input = buildElectionInput(election)
       const removed = input.candidates[pick % input.candidates.length]
       const isRemaining = (node: string) => node !== removed
-      const after = rankCandidates({ ...input, candidates: input.candidates.filter(isRemaining) })
-      assert.deepEqual(after, rankCandidates(input).filter(isRemaining))
+      const after = rankL2Candidates({ ...input, candidates: input.candidates.filter(isRemaining) })
+      assert.deepEqual(after, rankL2Candidates(input).filter(isRemaining))
     }),
   )
 })

@@ -25,9 +25,9 @@ export type ElectionInput = Pick<ClusterState, 'drained' | 'legacySpeakers'> &
 
 /**
  * Returns the node that wins the Layer 2 election, or null if there are no candidates. It equals the first entry of
- * `rankCandidates`, but avoids sorting.
+ * `rankL2Candidates`, but avoids sorting.
  */
-export function electWinner(input: ElectionInput): string | null {
+export function electL2OwnerNode(input: ElectionInput): string | null {
   const first = findTopCandidate(input)
   if (first === null || !input.drained?.has(first)) return first
   return (
@@ -67,7 +67,7 @@ function findTopCandidate(input: ElectionInput): string | null {
  * Returns all candidates of a Layer 2 election in order: the first announces, and the others are its successors on
  * failover.
  */
-export function rankCandidates(input: ElectionInput): string[] {
+export function rankL2Candidates(input: ElectionInput): string[] {
   const entries = input.candidates.map((node) => {
     return { node, score: getPreferenceScore(node, input), digest: hashCandidate(node, input.ip) }
   })

@@ -4,23 +4,23 @@
  * Layer 2.
  */
 
-import { describeLimit, findTruncatedField, type LimitedField } from '../lib/object-limits.ts'
+import { describeExceededFieldLimit, findTruncatedField, type SizeLimitedField } from '../lib/object-limits.ts'
 import { describeUnusableInterfaces } from '../lib/unusable-interface.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
 import { hasAnnotation } from '../model/annotations.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
-import { formatList, quote } from '../model/message-format.ts'
+import { formatList, quoteUserString } from '../model/message-format.ts'
 import { OUT_OF_SERVICE_TAINT } from '../model/node.ts'
 import type { Pool } from '../model/pool.ts'
-import type { AnnouncedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
 import { getNeighborProtocol, type NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import type { ClusterState } from './cluster-state.ts'
 import { formatHealthCheckKey, type NodeHealthCheck, parseServiceHealthCheck } from './health-check.ts'
 import { filterUnusableInterfaces, listPoolNeighborProtocols } from './interfaces.ts'
 import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
-import { findTerminatingNodes } from './terminating-endpoints.ts'
+import { findNodesWithOnlyTerminatingEndpoints } from './terminating-endpoints.ts'
 
 /**
  * The addresses of a Service, all from one pool, keyed by canonical text in the order of its status. `ip` is the first
@@ -29,10 +29,10 @@ import { findTerminatingNodes } from './terminating-endpoints.ts'
 export type AssignedAddresses = Readonly<{ ok: true; ips: ReadonlyMap<string, Ip>; ip: string; pool: Pool }>
 
 /** The planning result for a Service that no node announces, for a reason that is the same on all nodes. */
-export type SkippedService = Readonly<{ ok: false; skipped: SkippedPlan }>
+export type NotAnnouncedServiceResult = Readonly<{ ok: false; skipped: SkippedPlan }>
 
 /** Builds the result for a Service that no node announces, with a reason code and a message. */
-export function skipService(reason: SkipReason, message: string): SkippedService {
+export function buildNotAnnouncedServiceResult(reason: SkipReason, message: string): NotAnnouncedServiceResult {
   return { ok: false, skipped: buildSkippedPlan(reason, message) }
 }
 
@@ -41,38 +41,55 @@ export function skipService(reason: SkipReason, message: string): SkippedService
  * reason. The pool lookup ignores avoidBuggyIPs.
  */
 export function resolveAssignedAddresses(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   model: ConfigModel,
-): AssignedAddresses | SkippedService {
+): AssignedAddresses | NotAnnouncedServiceResult {
   const { key, type, ingress } = service
   if (type !== 'LoadBalancer') {
-    return skipService('notLoadBalancer', `${key} is of type ${type}; only Services of type LoadBalancer are announced`)
+    return buildNotAnnouncedServiceResult(
+      'notLoadBalancer',
+      `${key} is of type ${type}; only Services of type LoadBalancer are announced`,
+    )
   }
   const ips = new Map<string, Ip>()
   for (const { ip: text } of ingress) {
     const ip = parseIp(text)
     if (!ip) {
-      const found = text === '' ? 'an entry without ip' : `${quote(text)}, which is not an IP address`
-      return skipService('invalidIP', `status.loadBalancer.ingress of ${key} has ${found}; nothing of it is announced`)
+      const found = text === '' ? 'an entry without ip' : `${quoteUserString(text)}, which is not an IP address`
+      return buildNotAnnouncedServiceResult(
+        'invalidIP',
+        `status.loadBalancer.ingress of ${key} has ${found}; nothing of it is announced`,
+      )
     }
     ips.set(formatIp(ip), ip)
   }
   const [first] = ips.keys()
   if (first === undefined)
-    return skipService('noIPAllocated', `${key} has no address in status.loadBalancer.ingress yet`)
+    return buildNotAnnouncedServiceResult('noIPAllocated', `${key} has no address in status.loadBalancer.ingress yet`)
   const pool = model.poolIndex.findAll([...ips.values()])
   const unknown = pool && findUnknownField(service, pool, model)
-  if (unknown) return skipService('objectTooLarge', `${key} is not announced, because ${describeLimit(unknown)}`)
+  if (unknown)
+    return buildNotAnnouncedServiceResult(
+      'objectTooLarge',
+      `${key} is not announced, because ${describeExceededFieldLimit(unknown)}`,
+    )
   if (pool) return { ok: true, ips, ip: first, pool }
   const held = formatList([...ips.keys()])
-  return skipService('ipNotAllowed', `no single IPAddressPool holds ${held} of ${key}; the controller will reassign it`)
+  return buildNotAnnouncedServiceResult(
+    'ipNotAllowed',
+    `no single IPAddressPool holds ${held} of ${key}; the controller will reassign it`,
+  )
 }
 
 /**
  * Returns a field of the Service that was truncated and that affects how the Service is announced, if there is one.
  * Truncated labels matter only if an advertisement has serviceSelectors.
  */
-function findUnknownField(service: AnnouncedService, { name }: Pool, model: ConfigModel): LimitedField | undefined {
+function findUnknownField(
+  service: SpeakerCachedService,
+  { name }: Pool,
+  model: ConfigModel,
+): SizeLimitedField | undefined {
   if (!service.truncated) return undefined
   const ads = [...(model.l2ByPool.get(name) ?? []), ...(model.bgpByPool.get(name) ?? [])]
   const labels = ads.some(({ serviceSelectors }) => serviceSelectors.length > 0) ? (['metadata.labels'] as const) : []
@@ -111,7 +128,7 @@ export type EligibilityInput = Readonly<{
  * externalTrafficPolicy Local.
  */
 export function buildEligibilityInput(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   {
     clusterState,
@@ -127,7 +144,7 @@ export function buildEligibilityInput(
   const protocols = [...assigned.ips.keys()].map(getNeighborProtocol)
   // A single-stack and a dual-stack Service can share an address, so both use the families of their pool.
   const wanted = hasAnnotation(service, 'allow-shared-ip') ? listPoolNeighborProtocols(assigned.pool) : protocols
-  const terminating = findTerminatingNodes(service, endpoints, clusterState)
+  const terminating = findNodesWithOnlyTerminatingEndpoints(service, endpoints, clusterState)
   const common = {
     clusterState,
     ads,
@@ -148,7 +165,7 @@ export function buildEligibilityInput(
  */
 export function findL2Candidates(input: EligibilityInput): string[] {
   const withoutHealthCheck = { ...input, healthCheck: null }
-  const getPenalty = createPenaltyFunction(input)
+  const getPenalty = createL2ElectionPenaltyFunction(input)
   let minPenalty = Infinity
   let best: string[] = []
   for (const node of input.serving ?? input.clusterState.speakers) {
@@ -180,7 +197,7 @@ function applyFailbackHoldDown(nodes: string[], { failback, drained }: ClusterSt
  * health check. The health check weighs least because it lags: for some seconds it still passes for a terminating Pod,
  * and still fails for a new one.
  */
-export function createPenaltyFunction(input: EligibilityInput): (node: string) => number {
+export function createL2ElectionPenaltyFunction(input: EligibilityInput): (node: string) => number {
   const { healthCheck, clusterState, isInNetwork, terminating } = input
   const failingNodes = healthCheck
     ? clusterState.failingHealthChecks?.get(formatHealthCheckKey(healthCheck))
@@ -188,12 +205,12 @@ export function createPenaltyFunction(input: EligibilityInput): (node: string) =
   return (node) =>
     (isInNetwork?.(node) === false ? 8 : 0) +
     (terminating.has(node) ? 4 : 0) +
-    (isMissingPreferredProtocol(node, input) ? 2 : 0) +
+    (lacksPreferredNeighborProtocol(node, input) ? 2 : 0) +
     (failingNodes?.has(node) ? 1 : 0)
 }
 
 /** Reports whether a node has published that it cannot answer one of the preferred protocols (ARP or NDP). */
-export function isMissingPreferredProtocol(node: string, input: EligibilityInput): boolean {
+export function lacksPreferredNeighborProtocol(node: string, input: EligibilityInput): boolean {
   const { clusterState, preferredProtocols } = input
   return clusterState.unusable?.has(node) === true && !preferredProtocols.every((item) => canAnswer(node, item, input))
 }

@@ -6,18 +6,18 @@
 
 import {
   FLEET_ADDRESS_ANNOTATION,
-  FLEET_RANK_ANNOTATION,
-  type FleetRoute,
-  needsPermit,
-  parseFleetRoute,
+  FLEET_ROUTE_RANK_ANNOTATION,
+  type FleetRoutePreference,
+  needsAnnouncePermit,
+  parseFleetRouteRankAnnotation,
 } from '../model/fleet-annotations.ts'
-import type { AnnouncedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { ClusterState } from './cluster-state.ts'
 import type { AssignedAddresses } from './eligibility.ts'
 import { buildSkippedPlan, type SkippedPlan } from './skip-reason.ts'
 
-const AS_ADVERTISED: FleetRoute = { announces: true, rank: null }
+const AS_ADVERTISED: FleetRoutePreference = { announces: true, rank: null }
 
 /**
  * Returns whether this cluster announces a Service's addresses over BGP, and with which priority (rank) among the
@@ -25,27 +25,27 @@ const AS_ADVERTISED: FleetRoute = { announces: true, rank: null }
  * annotations cannot change while the API server is unavailable.
  */
 export function resolveFleetRoute(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   { ips }: Pick<AssignedAddresses, 'ips'>,
   { permits }: Pick<ClusterState, 'permits'> = {},
-): FleetRoute {
-  if (permits && needsPermit(service)) return permits.has(service.key) ? AS_ADVERTISED : { announces: false }
+): FleetRoutePreference {
+  if (permits && needsAnnouncePermit(service)) return permits.has(service.key) ? AS_ADVERTISED : { announces: false }
   const { annotations } = service
-  if (annotations[FLEET_RANK_ANNOTATION] === undefined) return AS_ADVERTISED
+  if (annotations[FLEET_ROUTE_RANK_ANNOTATION] === undefined) return AS_ADVERTISED
   return annotations[FLEET_ADDRESS_ANNOTATION] === undefined || isShared(service, { ips })
-    ? parseFleetRoute(service)
+    ? parseFleetRouteRankAnnotation(service)
     : AS_ADVERTISED
 }
 
 /** Reports whether other clusters may also announce one of the Service's addresses. */
-function isShared({ annotations }: AnnouncedService, { ips }: Pick<AssignedAddresses, 'ips'>): boolean {
+function isShared({ annotations }: SpeakerCachedService, { ips }: Pick<AssignedAddresses, 'ips'>): boolean {
   const address = annotations[FLEET_ADDRESS_ANNOTATION]
   const ip = address === undefined ? undefined : parseIp(address)
   return ip !== undefined && ips.has(formatIp(ip))
 }
 
 /** Builds the `clusterWithdrawn` skip result for a Service that other clusters serve. */
-export function buildClusterWithdrawnResult({ key, namespace, name }: AnnouncedService): SkippedPlan {
+export function buildServedByOtherClusterResult({ key, namespace, name }: SpeakerCachedService): SkippedPlan {
   const message =
     `this cluster has withdrawn ${key}, because other clusters serve it; ` +
     `kubectl -n ${namespace} get globalservice ${name} says why`
@@ -57,10 +57,10 @@ export function buildClusterWithdrawnResult({ key, namespace, name }: AnnouncedS
  * network would reply. Returns null if the address belongs only to this cluster.
  */
 export function checkL2AllowedByFleet(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   assigned: Pick<AssignedAddresses, 'ips' | 'ip'>,
 ): SkippedPlan | null {
-  if (needsPermit(service)) {
+  if (needsAnnouncePermit(service)) {
     // Neighbors cache a MAC address for minutes or hours, and keep sending to it.
     const message = `the GlobalService ${service.key} is strict, and only BGP can take an address away at once; add a BGPAdvertisement for its pool`
     return buildSkippedPlan('sharedByClusters', message)

@@ -4,7 +4,7 @@
  */
 
 import { getAnnotation, hasAnnotation } from '../model/annotations.ts'
-import type { AnnouncedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 
 /** HTTP health check that a node runs against itself, as `GET http://<node address>:<port><path>`. */
@@ -13,7 +13,7 @@ export type NodeHealthCheck = Readonly<{ port: number; path: '/' | '/healthz' }>
 /** String form of a node health check for use as a map key, such as `8080/` or `32100/healthz`. */
 export type HealthCheckKey = `${number}${NodeHealthCheck['path']}`
 
-type HealthCheckedService = Pick<AnnouncedService, 'annotations' | 'healthCheckNodePort'>
+type HealthCheckedService = Pick<SpeakerCachedService, 'annotations' | 'healthCheckNodePort'>
 
 /**
  * Returns the health check that a Service's healthCheckNodePort annotation requests, or null if the annotation is
@@ -42,7 +42,7 @@ export function parseHealthCheckKey(key: HealthCheckKey): NodeHealthCheck {
  * ignores health checks for these addresses, because each check could elect a different node. As in the election, only
  * a Service's first address is considered.
  */
-export class MixedHealthCheckIndex {
+export class SharedIpHealthCheckMismatchIndex {
   /** The Services that may share an address, by address and then by health check key ('' for none). */
   readonly #servicesByAddress = new Map<string, Map<string, Set<string>>>()
   readonly #entryByService = new Map<string, Readonly<{ ip: string; healthCheck: string }>>()
@@ -57,7 +57,7 @@ export class MixedHealthCheckIndex {
    * removes it if `service` is undefined. Returns the Services whose health check starts or stops being ignored as a
    * result.
    */
-  set(key: string, service: AnnouncedService | undefined): readonly string[] {
+  set(key: string, service: SpeakerCachedService | undefined): readonly string[] {
     const first = service && hasAnnotation(service, 'allow-shared-ip') && parseIp(service.ingress[0]?.ip ?? '')
     const healthCheck = first && parseServiceHealthCheck(service)
     const [before, now] = [

@@ -9,7 +9,7 @@ import {
   buildService,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
-import { electL2, planL2 } from './l2.ts'
+import { planL2, runL2Election } from './l2.ts'
 
 // The hash of 10.0.0.1 puts node-b first, then node-a, then node-c.
 const NODES = ['node-a', 'node-b', 'node-c']
@@ -101,7 +101,7 @@ for (const { name, unusable, on = ['node-b'], interfaces = ['eth0'], ips = ['10.
       { unusable: new Map(on.map((each) => [each, [unusable]])), hasLegacySpeaker: rest.hasLegacySpeaker ?? false },
     )
     const web = buildService({ ips, annotations: rest.isShared ? { 'metallb.io/allow-shared-ip': 'key' } : {} })
-    assert.equal(electL2(web, [buildReadyEndpoint('node-c')], cluster).owner, rest.owner)
+    assert.equal(runL2Election(web, [buildReadyEndpoint('node-c')], cluster).owner, rest.owner)
     const plan = planL2(web, [buildReadyEndpoint('node-c')], { clusterState: cluster, node: 'node-b' })
     assert.equal(plan.announce, rest.owner === 'node-b')
     if (rest.message) assert.match(plan.announce ? '' : plan.message, rest.message)

@@ -16,7 +16,7 @@ import type { Service } from '../model/service.ts'
 import { parseCidr } from '../net/prefix.ts'
 import type { ClusterState } from './cluster-state.ts'
 import type { HealthCheckKey } from './health-check.ts'
-import { electL2, planL2 } from './l2.ts'
+import { planL2, runL2Election } from './l2.ts'
 import { NodeSubnetIndex } from './node-subnet-index.ts'
 import type { SkipReason } from './skip-reason.ts'
 
@@ -42,7 +42,7 @@ const planCase = (testCase: Case) =>
     node: testCase.node ?? 'node-b',
   })
 const electOwner = (testCase: Case) =>
-  electL2(testCase.service ?? buildService(), getEndpoints(testCase), buildCaseState(testCase)).owner
+  runL2Election(testCase.service ?? buildService(), getEndpoints(testCase), buildCaseState(testCase)).owner
 
 const selective = buildL2Advertisement(NODES, {
   name: 'selective',

@@ -9,22 +9,22 @@ import { hasAnnotation } from '../model/annotations.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { matchesAnySelector } from '../model/label-selector.ts'
 import { formatList } from '../model/message-format.ts'
-import type { AnnouncedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
 import type { ClusterState, PlanContext, PlanDependency, PlanDependencyPredicate } from './cluster-state.ts'
-import { DEPENDS_ON_ALL_NODES, MAX_FULL_ELECTION_SPEAKERS } from './dependencies.ts'
-import { type ElectionInput, electWinner, rankCandidates } from './election.ts'
+import { DEPENDS_ON_ALL_NODES, MAX_SPEAKERS_FOR_FULL_ELECTION } from './dependencies.ts'
+import { type ElectionInput, electL2OwnerNode, rankL2Candidates } from './election.ts'
 import { findHigherRankedNode } from './election-shortcut.ts'
 import {
   buildEligibilityInput,
+  buildNotAnnouncedServiceResult,
   type EligibilityInput,
   explainUnusableInterfaces,
   findInterfacesWithoutCarrier,
   findL2Candidates,
   getIneligibleReason,
-  isMissingPreferredProtocol,
+  lacksPreferredNeighborProtocol,
+  type NotAnnouncedServiceResult,
   resolveAssignedAddresses,
-  type SkippedService,
-  skipService,
 } from './eligibility.ts'
 import { checkL2AllowedByFleet } from './fleet-routes.ts'
 import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
@@ -38,7 +38,7 @@ export type L2Plan =
   | (SkippedPlan & Readonly<{ outrankedBy?: string }>)
 
 /** Returns the addresses that a node announces for a Service on Layer 2, or the reason why it announces none. */
-export function planL2(service: AnnouncedService, endpoints: readonly Endpoint[], context: PlanContext): L2Plan {
+export function planL2(service: SpeakerCachedService, endpoints: readonly Endpoint[], context: PlanContext): L2Plan {
   const { clusterState, node, dependsOn } = context
   const election = prepareElection(service, endpoints, clusterState)
   if (!election.ok) return election.skipped
@@ -53,7 +53,7 @@ export function planL2(service: AnnouncedService, endpoints: readonly Endpoint[]
       election,
     })
   }
-  const owner = electWinner(buildElectionInput(election))
+  const owner = electL2OwnerNode(buildElectionInput(election))
   dependsOn?.(...getElectionDependencies(owner, election))
   if (owner === null && electIgnoringInterfaces(election) === node)
     return buildSkippedPlan('announceFailed', explainMissingInterface(node, { ...election, ads: nodeAds }))
@@ -73,13 +73,13 @@ export type L2ElectionResult = Readonly<{ owner: string | null; order: readonly 
  * Runs the Layer 2 election for a Service and returns the owner and the failover order. `planL2` announces only on the
  * owner.
  */
-export function electL2(
-  service: AnnouncedService,
+export function runL2Election(
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   clusterState: ClusterState,
 ): L2ElectionResult {
   const election = prepareElection(service, endpoints, clusterState)
-  const order = election.ok ? rankCandidates(buildElectionInput(election)) : []
+  const order = election.ok ? rankL2Candidates(buildElectionInput(election)) : []
   return { owner: order[0] ?? null, order }
 }
 
@@ -102,7 +102,7 @@ export type ClusterL2Plan = Readonly<{
  * election runs once instead of once per node.
  */
 export function planL2ForAllNodes(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   clusterState: ClusterState,
 ): ClusterL2Plan {
@@ -115,7 +115,7 @@ export function planL2ForAllNodes(
       getDependencies: () => [],
     }
   const { ads, ips } = election
-  const node = electWinner(buildElectionInput(election))
+  const node = electL2OwnerNode(buildElectionInput(election))
   const preferredOwner = node === null ? electIgnoringInterfaces(election) : null
   const interfaces = mergeInterfaces(ads.filter(({ nodes }) => node !== null && nodes.has(node)))
   return {
@@ -136,28 +136,31 @@ export function planL2ForAllNodes(
 type ElectionContext = EligibilityInput &
   ServiceWithEndpoints &
   Readonly<{ ok: true; ips: readonly string[]; ip: string; pool: string }>
-type ServiceWithEndpoints = Readonly<{ service: AnnouncedService; endpoints: readonly Endpoint[] }>
+type ServiceWithEndpoints = Readonly<{ service: SpeakerCachedService; endpoints: readonly Endpoint[] }>
 
 /** Evaluates the part of the Layer 2 decision that is the same on every node. */
 function prepareElection(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   clusterState: ClusterState,
-): ElectionContext | SkippedService {
+): ElectionContext | NotAnnouncedServiceResult {
   const assigned = resolveAssignedAddresses(service, clusterState.model)
   if (!assigned.ok) return assigned
   const shared = checkL2AllowedByFleet(service, assigned)
   if (shared) return { ok: false, skipped: shared }
   const { ips, ip, pool } = assigned
   if (!endpoints.some(({ canServe }) => canServe)) {
-    return skipService('notOwner', `${service.key} has no endpoint that can serve, so no node answers for it`)
+    return buildNotAnnouncedServiceResult(
+      'notOwner',
+      `${service.key} has no endpoint that can serve, so no node answers for it`,
+    )
   }
   const ads = (clusterState.model.l2ByPool.get(pool.name) ?? []).filter((ad) =>
     matchesAnySelector(ad.serviceSelectors, service.labels),
   )
   const selective = ads.find(({ serviceSelectors }) => serviceSelectors.length > 0)
   if (selective && hasAnnotation(service, 'allow-shared-ip')) {
-    return skipService('sharedIPWithServiceSelector', formatSharingConflict(service, selective))
+    return buildNotAnnouncedServiceResult('sharedIPWithServiceSelector', formatSharingConflict(service, selective))
   }
   return {
     ok: true,
@@ -179,7 +182,7 @@ function getElectionDependencies(
   { service, endpoints, ads, serving, clusterState }: ElectionContext,
 ): readonly PlanDependency[] {
   if (ads.length === 0) return []
-  if (owner !== null && serving && serving.size <= MAX_FULL_ELECTION_SPEAKERS) return [...serving]
+  if (owner !== null && serving && serving.size <= MAX_SPEAKERS_FOR_FULL_ELECTION) return [...serving]
   return owner === null || clusterState.failback
     ? [DEPENDS_ON_ALL_NODES]
     : [owner, createBeatsOwnerPredicate(owner, { service, endpoints })]
@@ -218,7 +221,7 @@ function buildElectionInput(election: ElectionContext): ElectionInput {
  * null if something else prevents the announcement. That node reports that no node has the interfaces.
  */
 function electIgnoringInterfaces(election: ElectionContext): string | null {
-  return electWinner(
+  return electL2OwnerNode(
     buildElectionInput({
       ...election,
       clusterState: { ...election.clusterState, interfaces: new Map(), noCarrier: new Map(), unusable: new Map() },
@@ -232,7 +235,7 @@ function mergeInterfaces(ads: readonly L2Advertisement[]): AddressClaim['interfa
   return [...new Set(ads.flatMap(({ interfaces }) => interfaces))].toSorted()
 }
 
-function formatSharingConflict({ key }: AnnouncedService, { name }: L2Advertisement): string {
+function formatSharingConflict({ key }: SpeakerCachedService, { name }: L2Advertisement): string {
   return (
     `${key} carries the annotation allow-shared-ip, but L2Advertisement ${name} has serviceSelectors, ` +
     'which could give one address to two nodes; remove one of them'
@@ -241,7 +244,7 @@ function formatSharingConflict({ key }: AnnouncedService, { name }: L2Advertisem
 
 function explainNoAdvertisement(
   node: string,
-  { key }: AnnouncedService,
+  { key }: SpeakerCachedService,
   { ads, pool, clusterState }: ElectionContext,
 ): string {
   const names = formatList(ads.map(({ name }) => name))
@@ -289,7 +292,7 @@ function explainLowerRank(node: string, owner: string, election: ElectionContext
   const { clusterState, isInNetwork, terminating, preferredProtocols } = election
   if (isInNetwork?.(owner) && !isInNetwork(node)) return 'has no address in that network on an interface with a carrier'
   if (terminating.has(node) && !terminating.has(owner)) return 'has only terminating endpoints'
-  if (isMissingPreferredProtocol(node, election) && !isMissingPreferredProtocol(owner, election))
+  if (lacksPreferredNeighborProtocol(node, election) && !lacksPreferredNeighborProtocol(owner, election))
     return `cannot answer for both address families (${explainUnusableInterfaces(node, preferredProtocols, election)})`
   if (clusterState.drained?.has(node)) return 'is drained'
   return clusterState.failback?.get(node)?.holdDown ? 'is waiting for failback' : null

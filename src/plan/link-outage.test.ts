@@ -12,11 +12,11 @@ import {
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import type { Node } from '../model/node.ts'
 import { parseCidr } from '../net/prefix.ts'
-import type { LinkOutage, PlanContext } from './cluster-state.ts'
-import { planBgpDuringOutage, planL2DuringOutage } from './link-outage.ts'
+import type { CarrierLossRestrictions, PlanContext } from './cluster-state.ts'
+import { planBgpDuringLinkOutage, planL2DuringLinkOutage } from './link-outage.ts'
 
 const NAMES = ['a', 'b']
-const OUTAGE: LinkOutage = {
+const OUTAGE: CarrierLossRestrictions = {
   link: 'eth0',
   peers: 'listed',
   intactLinks: ['eth1', 'eth2'],
@@ -29,7 +29,7 @@ const LOST_PEER = [buildNode('a'), buildNode('b', { isUnreachable: true })]
 /** Node `a` is the only speaker in its memberlist, so it wins each election. */
 type OutageCase = Readonly<{
   title: string
-  outage?: Partial<LinkOutage>
+  outage?: Partial<CarrierLossRestrictions>
   nodes?: readonly Node[]
   interfaces?: readonly string[]
   isDrained?: boolean
@@ -101,7 +101,7 @@ const L2_CASES: readonly (OutageCase & Readonly<{ answersOn: readonly string[] |
 ]
 for (const testCase of L2_CASES) {
   test(`during and after a link outage of the node, the Layer 2 plan ${testCase.title}`, () => {
-    const plan = planL2DuringOutage(buildService(testCase), [buildReadyEndpoint('a')], buildPlanContext(testCase))
+    const plan = planL2DuringLinkOutage(buildService(testCase), [buildReadyEndpoint('a')], buildPlanContext(testCase))
     assert.deepEqual(plan.announce ? plan.claims[0]?.interfaces : null, testCase.answersOn)
   })
 }
@@ -129,7 +129,7 @@ const BGP_CASES: readonly (OutageCase & Readonly<{ announces: boolean }>)[] = [
 for (const testCase of BGP_CASES) {
   test(`during and after a link outage of the node, the BGP plan ${testCase.title}`, () => {
     assert.equal(
-      planBgpDuringOutage(buildService(testCase), [buildReadyEndpoint('a')], buildPlanContext(testCase)).announce,
+      planBgpDuringLinkOutage(buildService(testCase), [buildReadyEndpoint('a')], buildPlanContext(testCase)).announce,
       testCase.announces,
     )
   })

@@ -5,11 +5,11 @@
  */
 
 import type { Endpoint } from '../model/endpoint-slice.ts'
-import type { AnnouncedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
-import { cidrContains } from '../net/prefix.ts'
+import { isIpInCidrPrefix } from '../net/prefix.ts'
 import { type BgpPlan, planBgp } from './bgp.ts'
-import type { ClusterState, LinkOutage, PlanContext } from './cluster-state.ts'
+import type { CarrierLossRestrictions, ClusterState, PlanContext } from './cluster-state.ts'
 import { type L2Plan, planL2, planL2ForAllNodes } from './l2.ts'
 import { buildSkippedPlan } from './skip-reason.ts'
 
@@ -34,8 +34,8 @@ function restorePublishedState(clusterState: ClusterState): ClusterState {
  * Returns a node's Layer 2 plan for a Service (see `planL2`), without the announcements that are forbidden during an
  * outage of the link that carries memberlist traffic.
  */
-export function planL2DuringOutage(
-  service: AnnouncedService,
+export function planL2DuringLinkOutage(
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   context: PlanContext,
 ): L2Plan {
@@ -69,8 +69,8 @@ export function planL2DuringOutage(
  * Returns a node's BGP plan for a Service (see `planBgp`), without the routes that are forbidden during an outage of
  * the link that carries memberlist traffic.
  */
-export function planBgpDuringOutage(
-  service: AnnouncedService,
+export function planBgpDuringLinkOutage(
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   context: PlanContext,
 ): BgpPlan {
@@ -97,11 +97,11 @@ function isOnlyNode({ clusterState }: PlanContext): boolean {
   return clusterState.model.nodes.size <= 1
 }
 
-function isOnLostNetwork(address: string, { lostNetworks }: LinkOutage): boolean {
+function isOnLostNetwork(address: string, { lostNetworks }: CarrierLossRestrictions): boolean {
   const ip = parseIp(address)
-  return ip !== undefined && lostNetworks.some((network) => cidrContains(network, ip))
+  return ip !== undefined && lostNetworks.some((network) => isIpInCidrPrefix(network, ip))
 }
 
-function describeOutage(node: string, { link }: LinkOutage): string {
+function describeOutage(node: string, { link }: CarrierLossRestrictions): string {
   return `node ${node} lost the carrier on ${link}, and announces there again when it has rejoined the memberlist`
 }

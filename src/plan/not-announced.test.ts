@@ -13,13 +13,13 @@ import {
   type ClusterStateSpec,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
-import { FLEET_PERMITS_ANNOTATION, FLEET_RANK_ANNOTATION } from '../model/fleet-annotations.ts'
+import { FLEET_PERMIT_REQUIRED_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../model/fleet-annotations.ts'
 import type { Service } from '../model/service.ts'
 import type { ClusterState } from './cluster-state.ts'
 import { NodeSubnetIndex } from './node-subnet-index.ts'
 import {
-  checkAdvertised,
-  checkAnnounced,
+  checkAnyNodeAnnounces,
+  checkServiceHasAdvertisement,
   checkSessionsEstablished,
   getNotAnnouncedReport,
   isNotAnnouncedReporter,
@@ -141,10 +141,10 @@ const REASON_CASES: Readonly<{
   },
 ]
 for (const { name, spec, fields, endpoints, expected } of REASON_CASES) {
-  test(`when explaining why no node announces a Service, checkAnnounced ${name}`, () => {
-    const status = checkAnnounced(buildService(fields), endpoints, buildClusterState(spec))
+  test(`when explaining why no node announces a Service, checkAnyNodeAnnounces ${name}`, () => {
+    const status = checkAnyNodeAnnounces(buildService(fields), endpoints, buildClusterState(spec))
     assert.match(status ? `${status.reason}: ${status.message}` : '', expected)
-    const configStatus = checkAdvertised(buildService(fields), buildClusterState(spec))
+    const configStatus = checkServiceHasAdvertisement(buildService(fields), buildClusterState(spec))
     if (configStatus) assert.deepEqual(configStatus, status)
   })
 }
@@ -153,7 +153,7 @@ const WITH_MEMBERLIST = { networks: new NodeSubnetIndex(new Map()) }
 const BGP = { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] }
 const ETH9 = { nodes: NODES, l2: [buildL2Advertisement(['a'], { name: 'lan', interfaces: ['eth9'] })] }
 const buildSingleActiveFields = (rank: string) => ({
-  annotations: { [FLEET_PERMITS_ANNOTATION]: 'x', [FLEET_RANK_ANNOTATION]: rank },
+  annotations: { [FLEET_PERMIT_REQUIRED_ANNOTATION]: 'x', [FLEET_ROUTE_RANK_ANNOTATION]: rank },
 })
 const ONLY_A = { ...WITH_MEMBERLIST, speakers: new Set(['a']) }
 
@@ -268,22 +268,32 @@ test('a speaker on an unreachable node is never chosen to report why a Service i
   for (let at = 0; at < 20; at++) assert.ok(isNotAnnouncedReporter(`default/web-${at}`, { clusterState, node: 'a' }))
 })
 
-test('checkAdvertised returns null only if an advertisement of the pool selects a node', () => {
-  assert.equal(checkAdvertised(buildService(), buildClusterState({ nodes: NODES }))?.reason, 'noMatchingAdvertisement')
+test('checkServiceHasAdvertisement returns null only if an advertisement of the pool selects a node', () => {
   assert.equal(
-    checkAdvertised(buildService(), buildClusterState({ nodes: NODES, l2: [buildL2Advertisement([])] }))?.reason,
+    checkServiceHasAdvertisement(buildService(), buildClusterState({ nodes: NODES }))?.reason,
     'noMatchingAdvertisement',
   )
   assert.equal(
-    checkAdvertised(buildService({ ingress: [{ ip: '192.0.2.1' }] }), buildClusterState({}))?.reason,
+    checkServiceHasAdvertisement(buildService(), buildClusterState({ nodes: NODES, l2: [buildL2Advertisement([])] }))
+      ?.reason,
+    'noMatchingAdvertisement',
+  )
+  assert.equal(
+    checkServiceHasAdvertisement(buildService({ ingress: [{ ip: '192.0.2.1' }] }), buildClusterState({}))?.reason,
     'ipNotAllowed',
   )
   assert.equal(
-    checkAdvertised(buildService(), buildClusterState({ nodes: NODES, l2: [buildL2Advertisement(['a'])] })),
+    checkServiceHasAdvertisement(
+      buildService(),
+      buildClusterState({ nodes: NODES, l2: [buildL2Advertisement(['a'])] }),
+    ),
     null,
   )
   assert.equal(
-    checkAdvertised(buildService(), buildClusterState({ nodes: NODES, bgp: [buildBgpAdvertisement(['a'])] })),
+    checkServiceHasAdvertisement(
+      buildService(),
+      buildClusterState({ nodes: NODES, bgp: [buildBgpAdvertisement(['a'])] }),
+    ),
     null,
   )
 })

@@ -5,15 +5,15 @@ import { hash } from 'node:crypto'
 import type { BgpAdvertisement, L2Advertisement } from '../model/advertisement.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
-import { needsPermit, parseFleetRoute } from '../model/fleet-annotations.ts'
+import { needsAnnouncePermit, parseFleetRouteRankAnnotation } from '../model/fleet-annotations.ts'
 import { formatList, joinClauses } from '../model/message-format.ts'
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
-import type { AnnouncedService, Service } from '../model/service.ts'
+import type { Service, SpeakerCachedService } from '../model/service.ts'
 import { type BgpPlan, buildNoEndpointsResult, planBgp } from './bgp.ts'
 import type { ClusterState, PlanContext, PlanDependency } from './cluster-state.ts'
-import { DEPENDS_ON_ALL_NODES, findNodesFromSeed } from './dependencies.ts'
+import { DEPENDS_ON_ALL_NODES, sampleMatchingNodes } from './dependencies.ts'
 import { resolveAssignedAddresses } from './eligibility.ts'
-import { buildClusterWithdrawnResult, resolveFleetRoute } from './fleet-routes.ts'
+import { buildServedByOtherClusterResult, resolveFleetRoute } from './fleet-routes.ts'
 import { type L2Plan, planL2, planL2ForAllNodes } from './l2.ts'
 import type { SkippedPlan, SkipReason } from './skip-reason.ts'
 
@@ -55,11 +55,14 @@ export type DownBgpSession = Readonly<{ node: string; peer: string; reason: stri
  * Returns the reason why no node can announce a Service regardless of its endpoints, or null if the endpoints must be
  * checked.
  */
-export function checkAdvertised(service: AnnouncedService, { model }: ClusterState): NotAnnouncedStatus | null {
+export function checkServiceHasAdvertisement(
+  service: SpeakerCachedService,
+  { model }: ClusterState,
+): NotAnnouncedStatus | null {
   const assigned = resolveAssignedAddresses(service, model)
   if (!assigned.ok) return toNotAnnouncedStatus(assigned.skipped)
   if (!resolveFleetRoute(service, assigned, AS_IF_PERMITTED).announces)
-    return toNotAnnouncedStatus(buildClusterWithdrawnResult(service))
+    return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
   const pool = assigned.pool.name
   if (listPoolAdvertisements(pool, model).some(({ nodes }) => nodes.size > 0)) return null
   return toNotAnnouncedStatus(buildUnadvertisedPlan(service, pool, [...model.nodes.keys()]))
@@ -70,7 +73,7 @@ export function checkAdvertised(service: AnnouncedService, { model }: ClusterSta
  * and null otherwise.
  */
 export function checkSessionsEstablished(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   { sessionsDown, ...known }: ClusterState & Readonly<{ sessionsDown: readonly DownBgpSession[] }>,
 ): NotAnnouncedStatus | null {
@@ -101,7 +104,7 @@ function listPoolAdvertisements(
  * The input from which a speaker determines why a Service is not announced. `interfaces` are the local interfaces that
  * an advertisement may name, and `arpInterfaces` are those that answer ARP.
  */
-export type ReporterContext = PlanContext &
+export type NotAnnouncedReporterContext = PlanContext &
   Readonly<{ interfaces: ReadonlySet<string>; arpInterfaces: readonly string[] }>
 
 /**
@@ -128,23 +131,24 @@ function listReporters({ speakers, legacySpeakers, model }: ClusterState): reado
 
 /**
  * Returns the reason that a speaker reports for a Service that no node announces. Returns null if a node announces it,
- * or if the leading controller can derive the reason from the configuration (`checkAdvertised`).
+ * or if the leading controller can derive the reason from the configuration (`checkServiceHasAdvertisement`).
  */
 export function getNotAnnouncedReport(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
-  reporter: ReporterContext,
+  reporter: NotAnnouncedReporterContext,
 ): NotAnnouncedStatus | null {
   const { clusterState, node, interfaces, arpInterfaces } = reporter
   const { key } = service
-  if (checkAdvertised(service, clusterState)) return null
+  if (checkServiceHasAdvertisement(service, clusterState)) return null
   // Without a memberlist, the elected node may be unreachable or may not have the interfaces.
   const owner = clusterState.networks ? null : planL2ForAllNodes(service, endpoints, clusterState).announcer?.node
   const alone = owner && { speakers: new Set(clusterState.model.nodes.get(owner)?.isUnreachable ? [] : [owner]) }
   const isOnlyLayer2 = alone && !findBgpAnnouncers(service, endpoints, clusterState).some(() => true)
   const known = isOnlyLayer2 ? { ...clusterState, ...alone, interfaces: new Map([[node, interfaces]]) } : clusterState
-  const status = checkAnnounced(service, endpoints, known)
-  if (!status) return needsPermit(service) && !clusterState.permits?.has(key) ? buildNoPermitStatus(service) : null
+  const status = checkAnyNodeAnnounces(service, endpoints, known)
+  if (!status)
+    return needsAnnouncePermit(service) && !clusterState.permits?.has(key) ? buildNoPermitStatus(service) : null
   if (status.reason === 'announceFailed')
     return { ...status, message: `${status.message}; ${node} has ${formatList(arpInterfaces) || 'none'}` }
   const all = { ...clusterState, ...AS_IF_PERMITTED, speakers: new Set(clusterState.model.nodes.keys()) }
@@ -166,7 +170,7 @@ const MAX_SAMPLED_NODES = 3
  * Service alone. Otherwise, any memberlist change may select a different speaker to report it.
  */
 export function getNotAnnouncedDependencies(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   clusterState: ClusterState,
 ): PlanDependency[] {
@@ -178,7 +182,7 @@ export function getNotAnnouncedDependencies(
       : listPoolAdvertisements(assigned.pool.name, clusterState.model).map(({ nodes }) => nodes)
   const search = { seed: assigned.ip, count: MAX_SAMPLED_NODES }
   const sampled = nodeSets.flatMap((nodes) =>
-    findNodesFromSeed(nodes, search, (node) => clusterState.speakers.has(node)),
+    sampleMatchingNodes(nodes, search, (node) => clusterState.speakers.has(node)),
   )
   const announcesAlone = (node: string) => {
     const alone = { ...clusterState, draining: false, speakers: new Set([node]) }
@@ -187,13 +191,17 @@ export function getNotAnnouncedDependencies(
       planBgp(service, endpoints, { clusterState: alone, node }).announce
     )
   }
-  const found = needsPermit(service) ? undefined : sampled.find(announcesAlone)
-  return found !== undefined ? [found] : checkAdvertised(service, clusterState) ? [] : [DEPENDS_ON_ALL_NODES]
+  const found = needsAnnouncePermit(service) ? undefined : sampled.find(announcesAlone)
+  return found !== undefined
+    ? [found]
+    : checkServiceHasAdvertisement(service, clusterState)
+      ? []
+      : [DEPENDS_ON_ALL_NODES]
 }
 
 /** Returns the nodes whose plans announce the Service over BGP. */
 function findBgpAnnouncers(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   clusterState: ClusterState,
 ): IteratorObject<string> {
@@ -204,8 +212,8 @@ function findBgpAnnouncers(
  * Returns the reason why no node's plan announces a Service, or null if one does. A Service that needs the fleet
  * controller's permission (a single-active Service) is treated as if it had it.
  */
-export function checkAnnounced(
-  service: AnnouncedService,
+export function checkAnyNodeAnnounces(
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   known: ClusterState,
 ): NotAnnouncedStatus | null {
@@ -213,7 +221,7 @@ export function checkAnnounced(
   const assigned = resolveAssignedAddresses(service, clusterState.model)
   if (!assigned.ok) return toNotAnnouncedStatus(assigned.skipped)
   if (!resolveFleetRoute(service, assigned, clusterState).announces)
-    return toNotAnnouncedStatus(buildClusterWithdrawnResult(service))
+    return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
   if (!endpoints.some(({ canServe }) => canServe)) return toNotAnnouncedStatus(buildNoEndpointsResult(service.key))
   const { announcer, preferredOwner: wouldBeOwner } = planL2ForAllNodes(service, endpoints, clusterState)
   if (announcer || findBgpAnnouncers(service, endpoints, clusterState).some(() => true)) return null
@@ -238,7 +246,7 @@ export function checkAnnounced(
  * excludes them from load balancers. Returns null if one of them may announce, or if no node is selected.
  */
 function checkAllNodesExcluded(
-  { key }: AnnouncedService,
+  { key }: SpeakerCachedService,
   pool: string,
   { model, ignoreExcludeLabel }: ClusterState,
 ): NotAnnouncedStatus | null {
@@ -280,7 +288,7 @@ function toNotAnnouncedStatus({ reason, message }: SkippedPlan): NotAnnouncedSta
   return { reason, message }
 }
 
-function buildUnadvertisedPlan({ key }: AnnouncedService, pool: string, nodes: readonly string[]): SkippedPlan {
+function buildUnadvertisedPlan({ key }: SpeakerCachedService, pool: string, nodes: readonly string[]): SkippedPlan {
   const message =
     nodes.length === 0
       ? `there are no Nodes that could announce ${key}`
@@ -301,8 +309,9 @@ export function buildNoSpeakerStatus({ key }: Pick<Service, 'key'>, nodes: reado
  * announce it but lack the fleet controller's permission. Its annotation determines whether other clusters serve it or
  * this one should.
  */
-function buildNoPermitStatus(service: AnnouncedService): NotAnnouncedStatus {
-  if (!parseFleetRoute(service).announces) return toNotAnnouncedStatus(buildClusterWithdrawnResult(service))
+function buildNoPermitStatus(service: SpeakerCachedService): NotAnnouncedStatus {
+  if (!parseFleetRouteRankAnnotation(service).announces)
+    return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
   const message = `the speakers have no permit for the strict Service ${service.key}; check that the fleet controller runs, and that they reach it`
   return { reason: 'noSpeakerOnEligibleNodes', message }
 }

@@ -22,7 +22,7 @@ import { formatCidr } from '../net/prefix.ts'
 import { planBgp } from './bgp.ts'
 import type { ClusterState } from './cluster-state.ts'
 import { groupEquivalentBgpNodes } from './equivalent-nodes.ts'
-import { electL2, planL2, planL2ForAllNodes } from './l2.ts'
+import { planL2, planL2ForAllNodes, runL2Election } from './l2.ts'
 
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
 const PEERS = ['p1', 'p2', 'p3']
@@ -171,7 +171,7 @@ test('planL2 announces on exactly one eligible node for any set of live nodes, o
       )
       const announcers = findL2Announcers(svc, endpoints, clusterState)
       assert.equal(announcers.length, eligible.length === 0 ? 0 : 1)
-      const election = electL2(svc, endpoints, clusterState)
+      const election = runL2Election(svc, endpoints, clusterState)
       assert.equal(election.owner, announcers[0] ?? null)
       assert.deepEqual(election.order.toSorted(), eligible.toSorted())
     }),
@@ -217,7 +217,7 @@ test('draining never removes the last announcer and never moves an address to a 
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, clusterState) => {
       const { drained = new Set(), legacySpeakers = new Set() } = clusterState
       const undrained = { ...clusterState, drained: new Set<string>() }
-      const [before, after] = [undrained, clusterState].map((each) => electL2(svc, endpoints, each))
+      const [before, after] = [undrained, clusterState].map((each) => runL2Election(svc, endpoints, each))
       assert.equal(before?.owner === null, after?.owner === null)
       const successors = before?.order.filter((name) => !drained.has(name) && !legacySpeakers.has(name)) ?? []
       const hasMoved = before?.owner !== after?.owner
@@ -233,21 +233,21 @@ test('draining never removes the last announcer and never moves an address to a 
   )
 })
 
-test('electL2 keeps the owner when another node leaves, and elects the next node in order when the owner leaves', () => {
+test('runL2Election keeps the owner when another node leaves, and elects the next node in order when the owner leaves', () => {
   fc.assert(
     fc.property(services, endpointLists, clusterStates, (svc, endpoints, generated) => {
       const clusterState = { ...generated, legacySpeakers: new Set<string>() }
-      const { owner, order } = electL2(svc, endpoints, clusterState)
+      const { owner, order } = runL2Election(svc, endpoints, clusterState)
       for (const removed of clusterState.speakers) {
         const rest = withSpeakers(clusterState, ...[...clusterState.speakers].filter((name) => name !== removed))
         const successor = removed === owner ? (order[1] ?? null) : owner
-        assert.equal(electL2(svc, endpoints, rest).owner, successor)
+        assert.equal(runL2Election(svc, endpoints, rest).owner, successor)
       }
     }),
   )
 })
 
-test('electL2 elects the same node for Services that share an address and have the same candidates', () => {
+test('runL2Election elects the same node for Services that share an address and have the same candidates', () => {
   fc.assert(
     fc.property(
       services,
@@ -257,8 +257,8 @@ test('electL2 elects the same node for Services that share an address and have t
       clusterStates,
       (first, second, firstEndpoints, secondEndpoints, clusterState) => {
         const shared = { ...second, ingress: first.ingress, labels: first.labels }
-        const a = electL2(first, firstEndpoints, clusterState)
-        const b = electL2(shared, secondEndpoints, clusterState)
+        const a = runL2Election(first, firstEndpoints, clusterState)
+        const b = runL2Election(shared, secondEndpoints, clusterState)
         fc.pre(a.order.toSorted().join() === b.order.toSorted().join())
         assert.equal(a.owner, b.owner)
       },

@@ -5,11 +5,11 @@
  */
 import type { AddressClaim } from '../l2/address-table.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
-import type { AnnouncedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import type { ClusterState, PlanContext } from './cluster-state.ts'
-import { DEPENDS_ON_ALL_NODES, findNodesFromSeed } from './dependencies.ts'
-import { createOutranksPredicate, electWinner } from './election.ts'
+import { DEPENDS_ON_ALL_NODES, sampleMatchingNodes } from './dependencies.ts'
+import { createOutranksPredicate, electL2OwnerNode } from './election.ts'
 import { planL2, planL2ForAllNodes } from './l2.ts'
 
 /** An address that a node probes with ARP/NDP, and the node that is expected to reply. */
@@ -21,7 +21,7 @@ export type L2ProbeTarget = AddressClaim & Readonly<{ owner: string }>
  * announce. If there is none, the announcing node probes for external hosts.
  */
 export function assignProbeTargets(
-  service: AnnouncedService,
+  service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
   context: PlanContext,
 ): readonly L2ProbeTarget[] {
@@ -44,7 +44,7 @@ function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsO
   const candidates = [...clusterState.speakers].filter(
     (item) => item !== owner && isInSubnet(item) && canProbe(item, clusterState),
   )
-  const prober = electWinner({ candidates, ads: [], ip })
+  const prober = electL2OwnerNode({ candidates, ads: [], ip })
   dependsOn?.(
     ...(prober === null ? [DEPENDS_ON_ALL_NODES] : [prober, createOutranksPredicate(prober, { ads: [], ip })]),
   )
@@ -62,7 +62,7 @@ function isAmongFirstTwo(text: string, { clusterState, node, dependsOn }: PlanCo
   if (!ip || !isInSubnet?.(node)) return false
   const isBefore = createOutranksPredicate(node, { ads: [], ip: formatIp(ip) })
   const isAhead = (item: string) => isInSubnet(item) && canProbe(item, clusterState) && isBefore(item)
-  const ahead = findNodesFromSeed(clusterState.speakers, { seed: text, count: 2 }, isAhead)
+  const ahead = sampleMatchingNodes(clusterState.speakers, { seed: text, count: 2 }, isAhead)
   dependsOn?.(...ahead)
   return ahead.length < 2
 }
@@ -71,7 +71,11 @@ function isAmongFirstTwo(text: string, { clusterState, node, dependsOn }: PlanCo
  * Reports whether the node announces a Layer 2 address that lies outside its subnets. No other node verifies such an
  * address with ARP/NDP probes.
  */
-function isOffSubnetOwner(service: AnnouncedService, endpoints: readonly Endpoint[], context: PlanContext): boolean {
+function isOffSubnetOwner(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  context: PlanContext,
+): boolean {
   const isOffSubnet = service.ingress.some(({ ip }) => !createSubnetPredicate(ip, context.clusterState)(context.node))
   return isOffSubnet && planL2(service, endpoints, context).announce
 }

@@ -5,7 +5,7 @@
  * no node with a ready endpoint can. kube-proxy orders endpoints the same way (KEP-1669).
  */
 import type { Endpoint } from '../model/endpoint-slice.ts'
-import type { AnnouncedService } from '../model/service.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
 import type { ClusterState } from './cluster-state.ts'
 
 const NO_NODES: ReadonlySet<string> = new Set()
@@ -15,8 +15,8 @@ const NO_NODES: ReadonlySet<string> = new Set()
  * Cluster, where kube-proxy chooses among all endpoints, and while terminating endpoints are treated as ready for
  * MetalLB compatibility.
  */
-export function findTerminatingNodes(
-  { externalTrafficPolicy }: Pick<AnnouncedService, 'externalTrafficPolicy'>,
+export function findNodesWithOnlyTerminatingEndpoints(
+  { externalTrafficPolicy }: Pick<SpeakerCachedService, 'externalTrafficPolicy'>,
   endpoints: readonly Endpoint[],
   { treatsTerminatingAsReady }: Pick<ClusterState, 'treatsTerminatingAsReady'>,
 ): ReadonlySet<string> {

@@ -8,7 +8,7 @@ import { createLog } from '../lib/log.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
 import { type AdminCommands, buildDebugBgpRequest, handleAdminCommand } from './admin-commands.ts'
 import { sendLocalCommand } from './local-client.ts'
-import { openLocalSocket } from './local-socket.ts'
+import { openAdminSocket } from './local-socket.ts'
 import { createLocalAdminHandler } from './read-handlers.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-orders-'))
@@ -69,7 +69,7 @@ test('sendLocalCommand runs an admin command over the local socket and returns t
   const commands = createRecordingCommands()
   const options = { component: `test-${process.pid}`, directory: { usable: true, path: scratch } as const }
   const sources = { metrics: new MetricRegistry(), adminHandlers: () => null }
-  const socket = await openLocalSocket(
+  const socket = await openAdminSocket(
     { ...options, adminCommands: () => commands },
     createLocalAdminHandler(sources),
     createLog('none'),

@@ -32,7 +32,7 @@ export function buildDebugBgpRequest(neighbor: string, enabled: boolean): Readon
 }
 
 /** Builds the admin API request that makes a speaker probe for an IP address. */
-export function buildWhoHasRequest(ip: string): Readonly<{ method: string; path: string }> {
+export function buildOnDemandL2ProbeRequest(ip: string): Readonly<{ method: string; path: string }> {
   return { method: 'POST', path: WHO_HAS_PATH + ip }
 }
 

@@ -20,7 +20,7 @@ import { OperationalError } from '../lib/errors.ts'
 import { createLog } from '../lib/log.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
 import { type DaemonServers, type DaemonServersOptions, startDaemonServers } from './daemon-servers.ts'
-import { isTrustedUser } from './local-socket.ts'
+import { isRootOrSameUser } from './local-socket.ts'
 import { ReadinessChecks } from './readiness.ts'
 import { prepareRunDirectory } from './run-directory.ts'
 import { createSelfSignedCertificate } from './serving-certificate.ts'
@@ -407,8 +407,8 @@ const PEER_USER_CASES: Readonly<{ name: string; user: number | null; selfUser: n
   { name: 'an unknown user', user: null, selfUser: 0, expected: false },
 ]
 for (const { name, user, selfUser, expected } of PEER_USER_CASES) {
-  test(`for access to the local admin socket, isTrustedUser returns ${expected} for ${name}`, () =>
-    assert.equal(isTrustedUser(user, selfUser), expected))
+  test(`for access to the local admin socket, isRootOrSameUser returns ${expected} for ${name}`, () =>
+    assert.equal(isRootOrSameUser(user, selfUser), expected))
 }
 
 const OPTIONAL_PORTS = [

@@ -12,15 +12,15 @@ import { DelegatedAuthorizer } from './delegated-auth.ts'
 import { startHealthServer } from './health.ts'
 import { createRequestListener } from './http-response.ts'
 import { createHttpServer, createHttpsServer, type ListenErrorDetails, type ListeningServer } from './http-server.ts'
-import { openLocalSocket } from './local-socket.ts'
+import { openAdminSocket } from './local-socket.ts'
 import {
   createAuthorizedHandler,
   createLocalAdminHandler,
   createPublicMetricsHandler,
-  type ReadHandlerSources,
+  type MetricsAndAdminSources,
 } from './read-handlers.ts'
 import type { ReadinessChecks } from './readiness.ts'
-import { type BindPort, bindPortOnce, RetryingPortBinder } from './retrying-binder.ts'
+import { type BindPortFn, bindPortOnce, RetryingPortBinder } from './retrying-binder.ts'
 import type { RunDirectory } from './run-directory.ts'
 import { createSelfSignedCertificate, type TlsKeyPair, watchCertificateDirectory } from './serving-certificate.ts'
 import { parseTlsFlags, type TlsSettings } from './tls-settings.ts'
@@ -37,7 +37,7 @@ type ServerFlags = Pick<
   | 'health-probe-port'
 >
 
-export type DaemonServersOptions = ReadHandlerSources &
+export type DaemonServersOptions = MetricsAndAdminSources &
   Readonly<{
     component: string
     flags: ServerFlags
@@ -82,7 +82,7 @@ const DEFAULT_HEALTH_PORT = 17_472
 export async function startDaemonServers(options: DaemonServersOptions): Promise<DaemonServers> {
   const { component, flags, readiness, clock, log } = options
   const binder = new RetryingPortBinder(clock, log)
-  const bind: BindPort = component === 'speaker' ? (server, request) => binder.bind(server, request) : bindPortOnce
+  const bind: BindPortFn = component === 'speaker' ? (server, request) => binder.bind(server, request) : bindPortOnce
   const started: { close(): Promise<void> }[] = []
   const track = <L extends { close(): Promise<void> }>(listener: L | null): L | null => {
     if (listener) started.push(listener)
@@ -106,7 +106,7 @@ export async function startDaemonServers(options: DaemonServersOptions): Promise
         ? await startSecureMetricsServer(options, { port, flag: 'secure-port', settings: getTlsSettings(flags) }, bind)
         : null,
     )
-    const socket = track(await openLocalSocket(options, createLocalAdminHandler(options), log))
+    const socket = track(await openAdminSocket(options, createLocalAdminHandler(options), log))
     const ports = { health: health?.port, metrics: metrics?.port, secure: secure?.port }
     log.info('listening', { socket: socket?.path.replace('\0', '@'), details: ports })
     return {
@@ -139,7 +139,7 @@ export function getTlsSettings(flags: ServerFlags): TlsSettings {
 async function startMetricsServer(
   options: DaemonServersOptions,
   port: number,
-  bind: BindPort,
+  bind: BindPortFn,
 ): Promise<ListeningServer> {
   const { flags } = options
   const settings = getTlsSettings(flags) // Invalid TLS flags are reported even if HTTPS is not used.
@@ -154,7 +154,7 @@ type SecureServerOptions = Readonly<{ port: number; flag: 'port' | 'secure-port'
 async function startSecureMetricsServer(
   options: DaemonServersOptions,
   { port, flag, settings }: SecureServerOptions,
-  bind: BindPort,
+  bind: BindPortFn,
 ): Promise<ListeningServer> {
   const { flags, api, clock, log, readiness } = options
   let authorizer: DelegatedAuthorizer | null = null

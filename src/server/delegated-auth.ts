@@ -58,7 +58,7 @@ export class DelegatedAuthorizer {
 
   /**
    * Decides whether the client with this Authorization header may get `path`. `source` identifies the client's address
-   * (`getSourceKey`). Throws a KubeError if the API server does not respond.
+   * (`getClientRateLimitKey`). Throws a KubeError if the API server does not respond.
    */
   async authorize(authorization: string | undefined, path: string, source: string): Promise<AccessDecision> {
     const token = /^Bearer +(\S+)$/i.exec(authorization ?? '')?.[1]

@@ -21,27 +21,27 @@ import { after, test } from 'node:test'
 import { systemClock } from '../lib/clock.ts'
 import { createLog } from '../lib/log.ts'
 import { streamJsonObject } from './admin-endpoints.ts'
-import { FlightRecorder } from './flight-recorder.ts'
+import { RecentLogBuffer } from './flight-recorder.ts'
 import { prepareRunDirectory } from './run-directory.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-history-'))
 after(() => rmSync(scratch, { recursive: true }))
 
 const createRecorder = (path: string) =>
-  new FlightRecorder({ component: 'controller', directory: prepareRunDirectory(path), clock: systemClock })
+  new RecentLogBuffer({ component: 'controller', directory: prepareRunDirectory(path), clock: systemClock })
 
 type HistoryResponse = Readonly<{
   storedIn: string
   reason?: string
   entries: readonly { msg: string; level: string }[]
 }>
-function read(recorder: FlightRecorder): HistoryResponse {
+function read(recorder: RecentLogBuffer): HistoryResponse {
   const response: HistoryResponse = JSON.parse([...streamJsonObject(recorder.buildResponse())].join(''))
   return response
 }
-const listMessages = (recorder: FlightRecorder) => read(recorder).entries.map(({ msg }) => msg)
+const listMessages = (recorder: RecentLogBuffer) => read(recorder).entries.map(({ msg }) => msg)
 
-test('FlightRecorder records entries above debug level regardless of the log level and forwards them to the logger', async () => {
+test('RecentLogBuffer records entries above debug level regardless of the log level and forwards them to the logger', async () => {
   const lines: string[] = []
   const recorder = createRecorder(join(scratch, 'levels'))
   const log = recorder.wrapLog(createLog('warn', (line) => lines.push(line)))
@@ -53,7 +53,7 @@ test('FlightRecorder records entries above debug level regardless of the log lev
   await recorder.close()
 })
 
-test('FlightRecorder entries survive a restart if the run directory is writable', async () => {
+test('RecentLogBuffer entries survive a restart if the run directory is writable', async () => {
   const path = join(scratch, 'run')
   const first = createRecorder(path)
   first.wrapLog(createLog('none')).info('before')
@@ -78,7 +78,7 @@ test("the flight recorder's log file starts a new line after an entry that a cra
   assert.deepEqual(listMessages(createRecorder(path)), ['before', 'after'])
 })
 
-test('FlightRecorder bounds its memory and disk usage', async () => {
+test('RecentLogBuffer bounds its memory and disk usage', async () => {
   const path = join(scratch, 'bounds')
   const recorder = createRecorder(path)
   const log = recorder.wrapLog(createLog('none'))
@@ -96,7 +96,7 @@ test('FlightRecorder bounds its memory and disk usage', async () => {
   assert.ok(Math.max(...bytes) < 2_000_000)
 })
 
-test('FlightRecorder keeps entries in memory and reports the reason if the run directory is not writable', async () => {
+test('RecentLogBuffer keeps entries in memory and reports the reason if the run directory is not writable', async () => {
   const recorder = createRecorder('/proc/metallb')
   recorder.wrapLog(createLog('none')).info('given')
   await recorder.close()
@@ -106,7 +106,7 @@ test('FlightRecorder keeps entries in memory and reports the reason if the run d
   assert.equal(entries.length, 1)
 })
 
-test('FlightRecorder reports a failed file write and keeps recording in memory', async () => {
+test('RecentLogBuffer reports a failed file write and keeps recording in memory', async () => {
   const path = join(scratch, 'gone')
   const recorder = createRecorder(path)
   const log = recorder.wrapLog(createLog('none'))
@@ -146,7 +146,7 @@ const UNSAFE_FILE_CASES: readonly Readonly<{
   },
 ]
 for (const [index, { name, plant, reason }] of UNSAFE_FILE_CASES.entries()) {
-  test(`FlightRecorder falls back to memory if its file path is ${name}`, async () => {
+  test(`RecentLogBuffer falls back to memory if its file path is ${name}`, async () => {
     const [directory, target] = [join(scratch, `trap-${index}`), join(scratch, `target-${index}`)]
     mkdirSync(directory)
     writeFileSync(target, 'precious')

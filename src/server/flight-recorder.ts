@@ -13,7 +13,7 @@ import type { Clock, Timer } from '../lib/clock.ts'
 import { getErrorCode, getErrorMessage } from '../lib/errors.ts'
 import type { Log, LogFunction, LogSeverity } from '../lib/log.ts'
 import { isRecord, tryParseJson } from '../lib/unstructured.ts'
-import { checkFileSafety, type RunDirectory, SAFE_OPEN_FLAGS } from './run-directory.ts'
+import { checkFileSafety, NOFOLLOW_NONBLOCK_OPEN_FLAGS, type RunDirectory } from './run-directory.ts'
 
 /** Number of log entries that are retained when the in-memory buffer is trimmed, about 300 kB. */
 const MAX_ENTRIES = 1000
@@ -37,10 +37,10 @@ const MAX_FILE_BYTES = 16 * ROTATE_AT_BYTES
  * this interval, and a shorter one would mean more writes.
  */
 const FLUSH_INTERVAL_MS = 200
-const APPEND_FLAGS = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | SAFE_OPEN_FLAGS
+const APPEND_FLAGS = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | NOFOLLOW_NONBLOCK_OPEN_FLAGS
 
 /** Keeps a bounded history of recent log entries in memory and, if possible, in the run directory. */
-export class FlightRecorder {
+export class RecentLogBuffer {
   readonly #clock: Clock
   readonly #path: string | null
   #lines: string[] = []
@@ -169,7 +169,7 @@ function readRecorderFile(path: string): string {
 
 function openIfExists(path: string): number | null {
   try {
-    return openSync(path, constants.O_RDONLY | SAFE_OPEN_FLAGS)
+    return openSync(path, constants.O_RDONLY | NOFOLLOW_NONBLOCK_OPEN_FLAGS)
   } catch (error) {
     if (getErrorCode(error) === 'ENOENT') return null
     throw error

@@ -6,7 +6,7 @@
 import { buildTextResponse, createRequestListener, type HttpResponse } from './http-response.ts'
 import { createHttpServer, type ListeningServer } from './http-server.ts'
 import type { ReadinessChecks } from './readiness.ts'
-import { type BindPort, bindPortOnce } from './retrying-binder.ts'
+import { type BindPortFn, bindPortOnce } from './retrying-binder.ts'
 
 /**
  * Starts the server for /healthz and /readyz on `host`, or on all interfaces if `host` is undefined. Throws an
@@ -15,7 +15,7 @@ import { type BindPort, bindPortOnce } from './retrying-binder.ts'
 export async function startHealthServer(
   readiness: ReadinessChecks,
   { port, host }: Readonly<{ port: number; host: string | undefined }>,
-  bind: BindPort = bindPortOnce,
+  bind: BindPortFn = bindPortOnce,
 ): Promise<ListeningServer> {
   const server = createHttpServer(
     createRequestListener('the health server', ({ url = '' }, path) =>

@@ -3,7 +3,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import { runInBackground } from '../lib/background-task.ts'
 import { OperationalError } from '../lib/errors.ts'
-import { FairScheduler, type ScheduleWork } from '../lib/fair-scheduler.ts'
+import { FairScheduler, type ScheduleTaskFn } from '../lib/fair-scheduler.ts'
 
 export type HttpResponse = Readonly<{
   status: number
@@ -17,7 +17,7 @@ export type RequestHandler = (request: IncomingMessage, path: string) => HttpRes
  * Executes an admin API request whose HTTP method is neither GET nor HEAD. Returns null if the request is not a known
  * command.
  */
-export type CommandHandler = (method: string, path: string) => HttpResponse | Promise<HttpResponse> | null
+export type MutatingRequestHandler = (method: string, path: string) => HttpResponse | Promise<HttpResponse> | null
 
 /**
  * Number of characters of an HTTP response that are generated before yielding to the event loop, which is a few
@@ -37,7 +37,7 @@ export function buildTextResponse(status: number, text: string): HttpResponse {
 export function createRequestListener(
   name: string,
   handleRead: RequestHandler,
-  handleCommand?: CommandHandler,
+  handleCommand?: MutatingRequestHandler,
 ): RequestListener {
   const scheduler = new FairScheduler()
   return (request, response) => {
@@ -61,7 +61,11 @@ async function handle(
     handleRead,
     handleCommand,
     schedule,
-  }: Readonly<{ handleRead: RequestHandler; handleCommand: CommandHandler | undefined; schedule: ScheduleWork }>,
+  }: Readonly<{
+    handleRead: RequestHandler
+    handleCommand: MutatingRequestHandler | undefined
+    schedule: ScheduleTaskFn
+  }>,
 ): Promise<void> {
   request.resume() // Request bodies are ignored.
   const { method = '', url = '/' } = request
@@ -78,7 +82,7 @@ async function handle(
   response.end()
 }
 
-async function sendChunks(response: ServerResponse, chunks: Iterable<string>, schedule: ScheduleWork): Promise<void> {
+async function sendChunks(response: ServerResponse, chunks: Iterable<string>, schedule: ScheduleTaskFn): Promise<void> {
   const rest = chunks[Symbol.iterator]()
   let slice: string
   do {

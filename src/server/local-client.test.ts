@@ -9,7 +9,7 @@ import { createLog } from '../lib/log.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
 import { type AdminApiHandlers, serveAdminEndpoint } from './admin-endpoints.ts'
 import { queryLocalDaemon } from './local-client.ts'
-import { openLocalSocket } from './local-socket.ts'
+import { openAdminSocket } from './local-socket.ts'
 import { createLocalAdminHandler } from './read-handlers.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-ask-'))
@@ -40,7 +40,7 @@ const SOCKET_LOCATIONS = [
 for (const { name, directory } of SOCKET_LOCATIONS) {
   test(`queryLocalDaemon reaches a daemon that listens on ${name}`, async () => {
     const sources = { metrics: new MetricRegistry(), adminHandlers: () => HANDLERS }
-    const socket = await openLocalSocket({ component, directory }, createLocalAdminHandler(sources), log)
+    const socket = await openAdminSocket({ component, directory }, createLocalAdminHandler(sources), log)
     const text = await queryLocalDaemon({ component, runDirectory: directory.path }, 'state')
     assert.deepEqual(JSON.parse(text), { count: 42, other: null })
     const part = await queryLocalDaemon({ component, runDirectory: directory.path }, 'state', { only: 'count,of' })
@@ -89,7 +89,7 @@ test('queryLocalDaemon lists the socket paths that it tried if no daemon is runn
 test('queryLocalDaemon reports that the daemon is still starting', async () => {
   const directory = { usable: true, path: scratch } as const
   const sources = { metrics: new MetricRegistry(), adminHandlers: () => null }
-  const socket = await openLocalSocket({ component, directory }, createLocalAdminHandler(sources), log)
+  const socket = await openAdminSocket({ component, directory }, createLocalAdminHandler(sources), log)
   await assert.rejects(
     queryLocalDaemon({ component, runDirectory: scratch }, 'plan'),
     /responded: the daemon is still starting/,

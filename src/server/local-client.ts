@@ -3,9 +3,9 @@
 import { request } from 'node:http'
 import type { Socket } from 'node:net'
 import { getErrorMessage, OperationalError } from '../lib/errors.ts'
-import { getPeerUid } from '../os/socket-descriptor.ts'
+import { getUnixSocketPeerUid } from '../os/socket-descriptor.ts'
 import { type AdminEndpoint, buildAdminPath } from './admin-endpoints.ts'
-import { isTrustedUser, listLocalSocketPaths } from './local-socket.ts'
+import { isRootOrSameUser, listAdminSocketPaths } from './local-socket.ts'
 
 /**
  * Error codes of the local admin API client. `refused` means that the daemon responded with an error status; the
@@ -42,7 +42,7 @@ export async function sendLocalCommand(daemon: LocalDaemonAddress, command: Admi
 
 async function requestFromDaemon(daemon: LocalDaemonAddress, adminRequest: AdminRequest): Promise<string> {
   const reasons: string[] = []
-  for (const socketPath of listLocalSocketPaths(daemon.component, daemon.runDirectory)) {
+  for (const socketPath of listAdminSocketPaths(daemon.component, daemon.runDirectory)) {
     const result = await sendRequest(socketPath, adminRequest).catch((error: unknown) => {
       reasons.push(getErrorMessage(error))
       return null
@@ -77,7 +77,7 @@ async function sendRequest(
 }
 
 function verifyPeerUser(socket: Socket): void {
-  const user = getPeerUid(socket)
-  if (isTrustedUser(user, process.geteuid?.() ?? 0)) return
+  const user = getUnixSocketPeerUid(socket)
+  if (isRootOrSameUser(user, process.geteuid?.() ?? 0)) return
   socket.destroy(new Error(`the socket belongs to user ${user ?? 'unknown'}, expected root or the current user`))
 }

@@ -10,13 +10,13 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { getErrorMessage, OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
-import { getPeerUid } from '../os/socket-descriptor.ts'
+import { getUnixSocketPeerUid } from '../os/socket-descriptor.ts'
 import { type AdminCommands, handleAdminCommand } from './admin-commands.ts'
 import { createRequestListener, type RequestHandler } from './http-response.ts'
 import { createHttpServer, type ListeningServer, listen } from './http-server.ts'
 import type { RunDirectory } from './run-directory.ts'
 
-export type LocalSocket = Readonly<{ path: string; close(): Promise<void> }>
+export type AdminSocketServer = Readonly<{ path: string; close(): Promise<void> }>
 type LocalSocketOptions = Readonly<{
   component: string
   directory: RunDirectory
@@ -28,7 +28,7 @@ type LocalSocketOptions = Readonly<{
  * Returns the possible addresses of a daemon's Unix socket in the order to try them: the file in the run directory,
  * then the abstract name.
  */
-export function listLocalSocketPaths(component: string, runDirectory: string): readonly string[] {
+export function listAdminSocketPaths(component: string, runDirectory: string): readonly string[] {
   return [join(runDirectory, `${component}.sock`), `\0metallb-${component}`]
 }
 
@@ -36,12 +36,12 @@ export function listLocalSocketPaths(component: string, runDirectory: string): r
  * Starts the admin API on the daemon's Unix socket. Returns null and logs a warning if neither the socket file nor the
  * abstract name can be bound.
  */
-export async function openLocalSocket(
+export async function openAdminSocket(
   { component, directory, adminCommands = () => null }: LocalSocketOptions,
   handler: RequestHandler,
   log: Log,
-): Promise<LocalSocket | null> {
-  const [file = '', abstract = ''] = listLocalSocketPaths(component, directory.path)
+): Promise<AdminSocketServer | null> {
+  const [file = '', abstract = ''] = listAdminSocketPaths(component, directory.path)
   const reasons: string[] = []
   for (const path of directory.usable ? [file, abstract] : [abstract]) {
     const server = createHttpServer(
@@ -66,13 +66,13 @@ export async function openLocalSocket(
  * Returns whether the uid of a Unix socket peer is root or equals `selfUser`. `user` is null if the kernel did not
  * report it, which is not trusted.
  */
-export function isTrustedUser(user: number | null, selfUser: number): boolean {
+export function isRootOrSameUser(user: number | null, selfUser: number): boolean {
   return user !== null && (user === 0 || user === selfUser)
 }
 
 function checkPeerUser(socket: Socket, log: Log): void {
-  const user = getPeerUid(socket)
-  if (isTrustedUser(user, process.geteuid?.() ?? 0)) return
+  const user = getUnixSocketPeerUid(socket)
+  if (isRootOrSameUser(user, process.geteuid?.() ?? 0)) return
   log.warn(`rejected a local connection from user ${user}: only root and the user of this process are allowed`)
   socket.destroy()
 }

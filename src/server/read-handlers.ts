@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the GET handlers for /metrics and the admin API, with and without token authorization. */
 
-import { getSourceKey } from '../lib/connection-limiter.ts'
+import { getClientRateLimitKey } from '../lib/connection-limiter.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 import { METRICS_CONTENT_TYPE, type MetricRegistry } from '../lib/metric-registry.ts'
@@ -15,7 +15,7 @@ import {
 import type { AccessDecision, DelegatedAuthorizer } from './delegated-auth.ts'
 import { buildTextResponse, type HttpResponse, type RequestHandler } from './http-response.ts'
 
-export type ReadHandlerSources = Readonly<{
+export type MetricsAndAdminSources = Readonly<{
   metrics: MetricRegistry
   /**
    * Returns the admin API handlers, or null while the daemon is starting. The servers listen before the daemon has any
@@ -30,7 +30,7 @@ const STARTING_RESPONSE = buildTextResponse(
 )
 
 /** Creates the handler for the plain HTTP port, which serves only /metrics and requires no authentication. */
-export function createPublicMetricsHandler({ metrics }: ReadHandlerSources): RequestHandler {
+export function createPublicMetricsHandler({ metrics }: MetricsAndAdminSources): RequestHandler {
   return (_request, path) => {
     if (path === '/metrics') return buildMetricsResponse(metrics)
     if (matchAdminEndpoint(path, ALL_ADMIN_ENDPOINTS) === null)
@@ -43,7 +43,7 @@ export function createPublicMetricsHandler({ metrics }: ReadHandlerSources): Req
 }
 
 /** Creates the handler for the local socket, which serves /metrics and the whole admin API without a token. */
-export function createLocalAdminHandler({ metrics, adminHandlers }: ReadHandlerSources): RequestHandler {
+export function createLocalAdminHandler({ metrics, adminHandlers }: MetricsAndAdminSources): RequestHandler {
   return ({ url = '' }, path) => {
     const name = matchAdminEndpoint(path, ALL_ADMIN_ENDPOINTS)
     if (name === null) return path === '/metrics' ? buildMetricsResponse(metrics) : buildNotFoundResponse(path)
@@ -57,7 +57,7 @@ export function createLocalAdminHandler({ metrics, adminHandlers }: ReadHandlerS
  * authorizes. `getAuthorizer` returns null while the daemon is starting.
  */
 export function createAuthorizedHandler(
-  sources: ReadHandlerSources,
+  sources: MetricsAndAdminSources,
   getAuthorizer: () => DelegatedAuthorizer | null,
   log: Log,
 ): RequestHandler {
@@ -66,7 +66,7 @@ export function createAuthorizedHandler(
     const authorizer = getAuthorizer()
     if (!authorizer) return STARTING_RESPONSE
     try {
-      const source = getSourceKey(request.socket.remoteAddress ?? '')
+      const source = getClientRateLimitKey(request.socket.remoteAddress ?? '')
       const decision = await authorizer.authorize(request.headers.authorization, path, source)
       return decision === 'allowed' ? await handle(request, path) : buildDenialResponse(decision, path)
     } catch (error) {

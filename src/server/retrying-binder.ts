@@ -13,7 +13,7 @@ import { type ListeningServer, listen } from './http-server.ts'
 const RETRY_INTERVAL_MS = 5000
 
 /** A TCP port to listen on. Without `host`, all addresses are bound. */
-export type PortRequest = Readonly<{
+export type TcpListenAddress = Readonly<{
   port: number
   host?: string | undefined
   flag: keyof typeof PORT_PURPOSES
@@ -23,7 +23,7 @@ export type PortRequest = Readonly<{
  * Starts a server on a TCP port. Throws an OperationalError with code `addressInUse` if the port is in use, or `system` for
  * other errors.
  */
-export type BindPort = (server: Server, request: PortRequest) => Promise<ListeningServer>
+export type BindPortFn = (server: Server, request: TcpListenAddress) => Promise<ListeningServer>
 
 /**
  * Describes each port flag for error messages: what the port serves, the effect of a conflict, and the Helm value that
@@ -46,7 +46,7 @@ const PORT_PURPOSES = {
 /**
  * Binds a server to a TCP port without retrying. Throws an OperationalError with code `addressInUse` if the port is in use.
  */
-export async function bindPortOnce(server: Server, { port, host, flag }: PortRequest): Promise<ListeningServer> {
+export async function bindPortOnce(server: Server, { port, host, flag }: TcpListenAddress): Promise<ListeningServer> {
   return await listen(
     server,
     { port, ...(host !== undefined && { host }) },
@@ -61,7 +61,7 @@ export async function bindPortOnce(server: Server, { port, host, flag }: PortReq
 export class RetryingPortBinder {
   readonly #clock: Clock
   readonly #log: Log
-  readonly #conflicts = new Map<PortRequest, string>()
+  readonly #conflicts = new Map<TcpListenAddress, string>()
 
   constructor(clock: Clock, log: Log) {
     this.#clock = clock
@@ -77,7 +77,7 @@ export class RetryingPortBinder {
    * Binds a server to a TCP port, and keeps retrying in the background if the port is in use. Resolves after the first
    * attempt. Throws an OperationalError with code `system` for any other error.
    */
-  async bind(server: Server, request: PortRequest): Promise<ListeningServer> {
+  async bind(server: Server, request: TcpListenAddress): Promise<ListeningServer> {
     try {
       return await bindPortOnce(server, request)
     } catch (error) {
@@ -98,7 +98,7 @@ export class RetryingPortBinder {
     return { port, close }
   }
 
-  async #retry(server: Server, request: PortRequest, signal: AbortSignal): Promise<ListeningServer | null> {
+  async #retry(server: Server, request: TcpListenAddress, signal: AbortSignal): Promise<ListeningServer | null> {
     for (;;) {
       await sleep(this.#clock, RETRY_INTERVAL_MS, signal)
       if (signal.aborted) return null

@@ -45,7 +45,7 @@ export function checkFileSafety(stats: Stats): string | null {
 }
 
 /** Flags for open(2) that prevent following a symbolic link and blocking on a named pipe. */
-export const SAFE_OPEN_FLAGS = constants.O_NOFOLLOW | constants.O_NONBLOCK
+export const NOFOLLOW_NONBLOCK_OPEN_FLAGS = constants.O_NOFOLLOW | constants.O_NONBLOCK
 
 function checkFileOwner({ uid }: Stats): string | null {
   return uid === 0 || uid === process.geteuid?.() ? null : `belongs to another user (uid ${uid})`

@@ -12,13 +12,13 @@ import { buildLink } from '../../test/framework/fake/link-builder.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { SimNeighborFastPath } from '../../test/framework/fake/neighbor-fast-path.ts'
 import { SimLinks } from '../../test/framework/fake/network-links.ts'
-import { registerClientMetrics } from '../daemon/client-metrics.ts'
+import { registerK8sClientMetrics } from '../daemon/client-metrics.ts'
 import { L2Responder } from '../l2/responder.ts'
 import { systemClock } from '../lib/clock.ts'
 import { createLog } from '../lib/log.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
 import { streamJsonObject } from '../server/admin-endpoints.ts'
-import { FlightRecorder } from '../server/flight-recorder.ts'
+import { RecentLogBuffer } from '../server/flight-recorder.ts'
 import { createSpeakerEndpoints } from './admin-endpoints.ts'
 import type { BgpPeerStats } from './bgp/peer-stats.ts'
 import { buildMembersResponse } from './membership/members-response.ts'
@@ -65,7 +65,7 @@ test("the speaker's admin API and metrics show announced Services and skip reaso
     ...services,
   )
   const directory = { usable: false, path: '/run', reason: 'a test' } as const
-  const history = new FlightRecorder({ component: 'speaker', directory, clock: systemClock })
+  const history = new RecentLogBuffer({ component: 'speaker', directory, clock: systemClock })
   const log = history.wrapLog(createLog('none'))
   const links = new SimLinks([LINK])
   const responderDeps = { fastPath: new SimNeighborFastPath(), links, clock: systemClock, excludeInterfaces: [] }
@@ -81,7 +81,7 @@ test("the speaker's admin API and metrics show announced Services and skip reaso
   })
   const metrics = new MetricRegistry()
   registerSpeakerMetrics(metrics, speaker.view)
-  registerClientMetrics(metrics, speaker.view)
+  registerK8sClientMetrics(metrics, speaker.view)
   const endpoints = createSpeakerEndpoints({
     view: speaker.view,
     history,

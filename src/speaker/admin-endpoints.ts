@@ -6,16 +6,16 @@
 import type { UnstructuredObject } from '../lib/unstructured.ts'
 import { VERSION } from '../lib/version.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
-import type { FlightRecorder } from '../server/flight-recorder.ts'
+import type { RecentLogBuffer } from '../server/flight-recorder.ts'
 import type { BgpPeerStats } from './bgp/peer-stats.ts'
 import { buildPeersResponse } from './bgp/peers-response.ts'
 import { ANNOUNCE_PROTOCOLS } from './decision-log.ts'
 import type { MembersResponse } from './membership/memberlist-debug.ts'
-import type { SpeakerSnapshot } from './snapshot.ts'
+import type { SpeakerStateView } from './snapshot.ts'
 
 export type SpeakerEndpointSources = Readonly<{
-  view: SpeakerSnapshot
-  history: FlightRecorder
+  view: SpeakerStateView
+  history: RecentLogBuffer
   members(): MembersResponse
   peers: BgpPeerStats
 }>
@@ -41,11 +41,11 @@ export function createSpeakerEndpoints({ view, history, members, peers }: Speake
 }
 
 /** Yields the addresses for which this node replies to ARP/NDP, with their counters. */
-function* listAnnouncedAddresses({ counters }: SpeakerSnapshot): Generator<UnstructuredObject> {
+function* listAnnouncedAddresses({ counters }: SpeakerStateView): Generator<UnstructuredObject> {
   yield* counters().addresses
 }
 
-function* listServiceDecisions({ decisions }: SpeakerSnapshot): Generator<UnstructuredObject> {
+function* listServiceDecisions({ decisions }: SpeakerStateView): Generator<UnstructuredObject> {
   for (const protocol of ANNOUNCE_PROTOCOLS) {
     for (const [service, { ips, skipReason }] of decisions(protocol)) {
       if (ips.length > 0) yield { service, protocol, announce: true, ips }

@@ -10,13 +10,13 @@ import {
   formatPermitIssuer,
   parsePermitIssuer,
 } from '../fleet/announce-permit.ts'
-import { RENEW_DEADLINE_MS } from '../fleet/lease-quorum.ts'
-import { getTenant } from '../lib/fair-share.ts'
-import type { ObjectEvent } from '../lib/kube-object.ts'
+import { LEASE_RENEW_DEADLINE_MS } from '../fleet/lease-quorum.ts'
+import { getTenantOfKey } from '../lib/fair-share.ts'
+import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
-import { FLEET_PERMITS_ANNOTATION, getPermitAnnotation } from '../model/fleet-annotations.ts'
+import { FLEET_PERMIT_REQUIRED_ANNOTATION, getPermitAnnotation } from '../model/fleet-annotations.ts'
 import { formatIp } from '../net/ip.ts'
-import { AnnounceLeaseClient, MAX_REQUESTS_PER_NAMESPACE } from './announce-lease-client.ts'
+import { AnnouncePermitClient, MAX_NAMESPACE_PERMIT_REQUESTS_PER_SECOND } from './announce-lease-client.ts'
 
 const SHOP = 'default/shop'
 const [TRUSTED, OTHER] = [generateKeyPairSync('ed25519'), generateKeyPairSync('ed25519')]
@@ -26,7 +26,7 @@ const formatIssuer = ({ publicKey: key }: typeof TRUSTED) =>
 const NAMESPACE = 'metallb-system'
 const FORGED = formatPermitIssuer({ ip: { family: 'ipv4', bits: 0x0a00_0002n }, key: OTHER.publicKey })
 
-function createIssuerEvent(issuer: string, namespace: string = NAMESPACE): ObjectEvent {
+function createIssuerEvent(issuer: string, namespace: string = NAMESPACE): ObjectWatchEvent {
   const metadata = { name: PERMIT_ISSUER_CONFIG_MAP, namespace, labels: {}, annotations: {} }
   return { type: 'applied', object: { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { issuer } } }
 }
@@ -34,7 +34,7 @@ function createIssuerEvent(issuer: string, namespace: string = NAMESPACE): Objec
 function createFixture({ annotation = 'required', trustsAnnotations = false } = {}) {
   const clock = new SimClock()
   const state = { sleptMs: 0, requests: [] as Buffer[], addresses: new Set<string>(), changes: [] as boolean[] }
-  const client = new AnnounceLeaseClient({
+  const client = new AnnouncePermitClient({
     namespace: NAMESPACE,
     trustsAnnotations,
     send(request, to) {
@@ -87,8 +87,8 @@ test("the speaker counts a single-active permit's lifetime from the time of its 
 
 test('the speaker counts the time in which the machine was suspended against the lifetime of a single-active permit', async () => {
   const { clock, state, client, firstRequest } = createFixture()
-  client.handleResponse(encodePermitResponse(firstRequest, RENEW_DEADLINE_MS, TRUSTED.privateKey))
-  state.sleptMs = RENEW_DEADLINE_MS
+  client.handleResponse(encodePermitResponse(firstRequest, LEASE_RENEW_DEADLINE_MS, TRUSTED.privateKey))
+  state.sleptMs = LEASE_RENEW_DEADLINE_MS
   await clock.advance(1000)
   assert.deepEqual(state.changes, [true, false])
 })
@@ -108,7 +108,7 @@ test('the speaker keeps its single-active permit while a new fleet controller le
 test('the speaker caps a single-active permit at the renew deadline of the Kubernetes Lease', async () => {
   const { clock, state, client, firstRequest } = createFixture()
   client.handleResponse(encodePermitResponse(firstRequest, 3_600_000, TRUSTED.privateKey))
-  await clock.advance(RENEW_DEADLINE_MS)
+  await clock.advance(LEASE_RENEW_DEADLINE_MS)
   assert.deepEqual(state.changes, [true, false])
 })
 
@@ -145,7 +145,7 @@ test('the speaker requests no single-active permit from an invalid issuer, and s
 })
 
 test('the speaker ignores the single-active permit annotation of a Service that has no address', () => {
-  const annotations = { [FLEET_PERMITS_ANNOTATION]: 'x' }
+  const annotations = { [FLEET_PERMIT_REQUIRED_ANNOTATION]: 'x' }
   const issuers = [[], [{ ip: '' }], [{ ip: '192.0.2.1' }]].map((ingress) =>
     getPermitAnnotation({ annotations, ingress }),
   )
@@ -157,7 +157,7 @@ for (const namespaces of [1, 3, 150]) {
     const clock = new SimClock()
     const startMs = clock.monotonicMs()
     const sent: string[] = []
-    const client: AnnounceLeaseClient = new AnnounceLeaseClient({
+    const client: AnnouncePermitClient = new AnnouncePermitClient({
       namespace: NAMESPACE,
       trustsAnnotations: false,
       send(request) {
@@ -182,8 +182,8 @@ for (const namespaces of [1, 3, 150]) {
     await new Promise(setImmediate)
     for (let second = 0; second < 6; second++) {
       forge(second)
-      for (const requests of Map.groupBy(sent.splice(0), (service) => getTenant(service)).values()) {
-        assert.ok(requests.length <= MAX_REQUESTS_PER_NAMESPACE)
+      for (const requests of Map.groupBy(sent.splice(0), (service) => getTenantOfKey(service)).values()) {
+        assert.ok(requests.length <= MAX_NAMESPACE_PERMIT_REQUESTS_PER_SECOND)
       }
       await clock.advance(1000)
       assert.equal(client.has(SHOP), true)

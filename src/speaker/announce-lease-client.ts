@@ -18,15 +18,15 @@ import {
   verifyPermitResponse,
 } from '../fleet/announce-permit.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
-import { getTenant, interleaveByTenant, TenantQuota } from '../lib/fair-share.ts'
-import type { ObjectEvent } from '../lib/kube-object.ts'
+import { getTenantOfKey, interleaveByTenant, TenantQuota } from '../lib/fair-share.ts'
+import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import type { Ip } from '../net/ip.ts'
-import { AnnounceLeaseSocketPool } from './announce-lease-sockets.ts'
+import { AnnouncePermitSocketPool } from './announce-lease-sockets.ts'
 
 /**
  * Sends a request for a time-limited lease to announce a Service to the fleet controller at `to`. Pass the responses to
- * `AnnounceLeaseClient.handleResponse`.
+ * `AnnouncePermitClient.handleResponse`.
  */
 type SendRequest = (request: Buffer, to: Ip) => void
 
@@ -73,7 +73,7 @@ const RESPONSE_TIMEOUT_MS = 3000
  * Maximum number of requests for announce leases (time-limited permissions to announce a Service) per namespace and
  * second. The fleet controller accepts fewer single-active GlobalServices than this from one namespace.
  */
-export const MAX_REQUESTS_PER_NAMESPACE = 64
+export const MAX_NAMESPACE_PERMIT_REQUESTS_PER_SECOND = 64
 /**
  * Time after a signed response during which a Service's announce lease (its time-limited permission to announce) is
  * renewed ahead of other leases. The window outlasts a change of the fleet controller's leader.
@@ -85,7 +85,7 @@ const NEVER_MS = Number.MIN_SAFE_INTEGER
  * Requests and renews the time-limited leases that this node needs to announce a Service whose address at most one
  * cluster may announce at a time (a single-active GlobalService).
  */
-export class AnnounceLeaseClient {
+export class AnnouncePermitClient {
   readonly #options: AnnounceLeaseClientOptions
   /**
    * This node's announce leases (time-limited permissions to announce a Service), by Service key (`namespace/name`).
@@ -100,7 +100,7 @@ export class AnnounceLeaseClient {
    * Per-namespace count of the requests for announce leases (time-limited permissions to announce a Service) sent since
    * the last timer tick.
    */
-  readonly #quota = new TenantQuota(MAX_REQUESTS_PER_NAMESPACE)
+  readonly #quota = new TenantQuota(MAX_NAMESPACE_PERMIT_REQUESTS_PER_SECOND)
   /**
    * The issuer of announce leases (time-limited permissions to announce a Service) that the ConfigMap names, or null if
    * there is none.
@@ -133,7 +133,7 @@ export class AnnounceLeaseClient {
    * Updates the issuer of announce leases (time-limited permissions to announce a Service) from a watch event. Returns
    * true if the event is about the ConfigMap that names the issuer, and false for any other object.
    */
-  apply(event: ObjectEvent): boolean {
+  apply(event: ObjectWatchEvent): boolean {
     const text = readPermitIssuer(event, this.#options.namespace)
     if (text === null) return false
     // Leases granted by the previous fleet controller leader stay valid. The next tick renews them with the new leader.
@@ -206,10 +206,10 @@ export class AnnounceLeaseClient {
   }
 
   #sendRequest(service: string, lease: AnnounceLease): void {
-    if (!this.#quota.allows(getTenant(service))) return
+    if (!this.#quota.allows(getTenantOfKey(service))) return
     const issuer = this.#options.trustsAnnotations ? parsePermitIssuer(lease.annotation) : this.#issuer
     if (!issuer) return
-    this.#quota.charge(getTenant(service))
+    this.#quota.charge(getTenantOfKey(service))
     lease.lastRequestMs = this.#options.bootMs()
     const nonce = randomBytes(PERMIT_NONCE_BYTES)
     const request = encodePermitRequest(service, nonce)
@@ -231,15 +231,15 @@ export class AnnounceLeaseClient {
  * Creates an announce lease client that sends its requests over UDP. Sockets are opened on first use and do not keep
  * the process alive.
  */
-export function createAnnounceLeaseClient(
+export function createAnnouncePermitClient(
   options: Omit<AnnounceLeaseClientOptions, 'send' | 'closeIdle'>,
-): AnnounceLeaseClient {
-  const sockets = new AnnounceLeaseSocketPool({
+): AnnouncePermitClient {
+  const sockets = new AnnouncePermitSocketPool({
     ...options,
     port: ANNOUNCE_PERMIT_PORT,
     onResponse: (response) => client.handleResponse(response),
   })
-  const client: AnnounceLeaseClient = new AnnounceLeaseClient({
+  const client: AnnouncePermitClient = new AnnouncePermitClient({
     ...options,
     send: (request, to) => sockets.send(request, to),
     closeIdle: () => sockets.closeIdle(),

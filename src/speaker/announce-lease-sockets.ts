@@ -16,7 +16,7 @@ import { formatIp, type Ip } from '../net/ip.ts'
  */
 const IDLE_TIMEOUT_MS = 5000
 
-export type AnnounceLeaseSocketPoolOptions = Readonly<{
+export type AnnouncePermitSocketPoolOptions = Readonly<{
   port: number
   clock: Clock
   log: Log
@@ -33,12 +33,12 @@ type Connection = { readonly socket: Socket; pending: Buffer[] | null; sentMs: n
  * Manages the UDP sockets over which a speaker asks fleet controllers for time-limited permission to announce a
  * Service. There is one socket per lease issuer.
  */
-export class AnnounceLeaseSocketPool {
-  readonly #options: AnnounceLeaseSocketPoolOptions
+export class AnnouncePermitSocketPool {
+  readonly #options: AnnouncePermitSocketPoolOptions
   /** The UDP connections to the fleet controllers that issue announce leases, by issuer address. */
   readonly #connections = new Map<string, Connection>()
 
-  constructor(options: AnnounceLeaseSocketPoolOptions) {
+  constructor(options: AnnouncePermitSocketPoolOptions) {
     this.#options = options
   }
 

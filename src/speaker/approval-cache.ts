@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { ObjectEvent } from '../lib/kube-object.ts'
-import { formatApproval, parseApprovals } from '../model/approved-addresses.ts'
+import type { ObjectWatchEvent } from '../lib/kube-object.ts'
+import { formatApprovedAddressEntry, parseApprovedAddresses } from '../model/approved-addresses.ts'
 
 /**
  * Caches the addresses that the controller has approved for Services of other load balancer classes
  * (model/approved-addresses.ts).
  */
-export class ApprovalCache {
+export class OtherClassAddressAllowlistCache {
   #approvals: ReadonlySet<string> = new Set()
 
   /**
@@ -14,10 +14,10 @@ export class ApprovalCache {
    * balancer classes, and returns the addresses whose approvals changed. Deletions are ignored, because the controller
    * recreates the ConfigMap and no address may be withdrawn in the meantime.
    */
-  apply({ type, object }: ObjectEvent): readonly string[] {
+  apply({ type, object }: ObjectWatchEvent): readonly string[] {
     if (type === 'deleted') return []
     const before = this.#approvals
-    this.#approvals = parseApprovals(object)
+    this.#approvals = parseApprovedAddresses(object)
     return Array.from(before.symmetricDifference(this.#approvals), (line) => line.slice(line.indexOf(' ') + 1))
   }
 
@@ -26,6 +26,6 @@ export class ApprovalCache {
    * (`namespace/name`) of another load balancer class.
    */
   isAllowed(service: string, address: string): boolean {
-    return this.#approvals.has(formatApproval(service, address))
+    return this.#approvals.has(formatApprovedAddressEntry(service, address))
   }
 }

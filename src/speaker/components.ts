@@ -6,7 +6,7 @@ import type { L2Responder } from '../l2/responder.ts'
 import type { LinkMonitor } from '../net/links.ts'
 import type { BgpSessionReconciler } from './bgp/session-reconciler.ts'
 import type { ConnectionForwarding } from './conn-forwarding/setup.ts'
-import type { MacResolver } from './l2-probe/mac-resolver.ts'
+import type { ProbeReplySenderIdentifier } from './l2-probe/mac-resolver.ts'
 import type { L2Prober } from './l2-probe/prober.ts'
 import type { AddressConflictReporter } from './layer2/address-conflict-reporter.ts'
 import type { MembershipComponents } from './membership/setup.ts'
@@ -25,7 +25,7 @@ export type SpeakerComponents = Readonly<{
    */
   forwarding: ConnectionForwarding | null
   /** Resolves which hosts on the local links reply to ARP/NDP for an address. */
-  macResolver: MacResolver
+  macResolver: ProbeReplySenderIdentifier
   l2Prober: L2Prober
   links: LinkMonitor
   excludeInterfaces: readonly InterfaceNamePattern[]

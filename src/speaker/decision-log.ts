@@ -30,7 +30,7 @@ export type AnnounceDecision = Readonly<{
 }>
 
 /** Stores the latest announcement decision per Service for one protocol, and logs each change. */
-export class DecisionLog {
+export class AnnounceDecisionLog {
   readonly #node: string
   readonly #protocol: AnnounceProtocol
   readonly #log: Log

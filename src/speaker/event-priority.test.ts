@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { getRefKey } from '../lib/kube-object.ts'
+import { getObjectRefKey } from '../lib/kube-object.ts'
 import { canBatchEndpointSliceEvent, canBatchServiceEvent } from './event-priority.ts'
 
 const WITH_ADDRESS = { status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } } }
@@ -71,7 +71,7 @@ const CASES = [
 for (const { name, canBatch, type, object, expected } of CASES) {
   test(name, () => {
     assert.equal(
-      canBatch({ type, object }, (ref) => getRefKey(ref) === 'Service/shop/web'),
+      canBatch({ type, object }, (ref) => getObjectRefKey(ref) === 'Service/shop/web'),
       expected,
     )
   })

@@ -9,10 +9,10 @@ import { join } from 'node:path'
 import { ConfigDeletionGuard } from '../daemon/config-deletion-guard.ts'
 import { CrdPresenceChecker } from '../daemon/crd-presence.ts'
 import { createDaemonKubeClient, type DaemonKubeClient, listWatchedConfigResources } from '../daemon/kube-client.ts'
-import { type NamespacedApi, readLastGoodConfigMap } from '../daemon/last-good-configmap.ts'
+import { type KubeApiWithNamespace, readLastGoodConfigMap } from '../daemon/last-good-configmap.ts'
 import type { DaemonContext, Startable } from '../daemon/lifecycle.ts'
 import { buildPermitIssuerWatch } from '../daemon/permit-issuer.ts'
-import { findSelfPod } from '../daemon/self-pod.ts'
+import { fetchOwnPodOwnerReference } from '../daemon/self-pod.ts'
 import { buildL2ProbeFindings, buildL2ProbeStatus } from '../diagnostics/l2-probe-report.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import type { KubeApi } from '../kube/api.ts'
@@ -24,13 +24,13 @@ import { systemClock as clock, type Timer } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { ObjectSource } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import { PASSWORDS_SECRET_NAME } from '../model/password-copy.ts'
+import { BGP_PASSWORDS_SECRET_NAME } from '../model/password-copy.ts'
 import { BgpPasswordSource } from './bgp/password-source.ts'
 import type { BgpSessionReconcilerOptions } from './bgp/session-reconciler-options.ts'
-import { isDaemonSetDeleted, isLastPodWithContainer } from './bgp/uninstall-detection.ts'
+import { isDaemonSetDeleted, willReplacementPodLackContainer } from './bgp/uninstall-detection.ts'
 import { CheckpointFile } from './checkpoint/checkpoint-file.ts'
 import { CheckpointHealth } from './checkpoint/checkpoint-health.ts'
-import { CheckpointSource } from './checkpoint/checkpoint-source.ts'
+import { CheckpointingObjectSource } from './checkpoint/checkpoint-source.ts'
 import type { SpeakerComponents } from './components.ts'
 import { DrainConnectionCounter } from './conn-forwarding/drain-counter.ts'
 import type { ConnectionForwarding } from './conn-forwarding/setup.ts'
@@ -42,7 +42,7 @@ import { collectNodeFindings } from './node-checks/collect-findings.ts'
 import { checkGossipPort } from './node-checks/gossip-port-check.ts'
 import { NodeCheckRunner } from './node-checks/runner.ts'
 import type { Speaker } from './reconciler.ts'
-import { acceptedOpenWithoutCapabilities } from './status/session-state-client.ts'
+import { hasAcceptedOpenWithoutCapabilities } from './status/session-state-client.ts'
 import { reportStartupError } from './status/startup-error.ts'
 import { SpeakerStatusReporter } from './status/status-reporter.ts'
 
@@ -123,7 +123,7 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
       await fresh
       await speaker.restoreLastGoodConfig() // The speaker may have started without the API server.
       await speaker.waitUntilIdle()
-      const owner = await findSelfPod({ ...kubeOptions, podName, search: podQuery }, signal)
+      const owner = await fetchOwnPodOwnerReference({ ...kubeOptions, podName, search: podQuery }, signal)
       podName = owner?.name ?? podName
       if (signal.aborted) return
       freeAddressScan.start()
@@ -157,8 +157,8 @@ export async function createKubeEnvironment(flags: SpeakerFlags, daemon: DaemonC
       ),
     loadLastGoodConfig: () => loadLastGoodConfig(kubeOptions),
     isDaemonSetDeleted: () => isDaemonSetDeleted({ ...kubeOptions, podName }),
-    isLastForwardingPod: () => isLastPodWithContainer('connections', { ...kubeOptions, podName }),
-    acceptedOpenWithoutCapabilities: (peer) => acceptedOpenWithoutCapabilities(peer, kubeOptions),
+    isLastForwardingPod: () => willReplacementPodLackContainer('connections', { ...kubeOptions, podName }),
+    acceptedOpenWithoutCapabilities: (peer) => hasAcceptedOpenWithoutCapabilities(peer, kubeOptions),
     createReporter,
   }
 }
@@ -259,7 +259,7 @@ async function createCheckpointSource(kube: KubeInformerSet, options: Checkpoint
     log.warn('cannot write a checkpoint to disk; a restart will require the API server', { error: directory.reason })
     health.record(directory.reason)
   }
-  return new CheckpointSource(kube, {
+  return new CheckpointingObjectSource(kube, {
     checkpointFile: runDirectory === null ? null : new CheckpointFile(join(runDirectory, 'speaker-state')),
     storesSecrets: runDirectory !== null && (await isMemoryFilesystem(runDirectory)),
     clock,
@@ -275,7 +275,10 @@ async function createCheckpointSource(kube: KubeInformerSet, options: Checkpoint
  * Reads the last known good configuration, or returns null on failure. It sends one request with a short timeout,
  * because this node announces nothing in the meantime.
  */
-async function loadLastGoodConfig({ log, ...kubeOptions }: NamespacedApi & { log: Log }): Promise<string | null> {
+async function loadLastGoodConfig({
+  log,
+  ...kubeOptions
+}: KubeApiWithNamespace & { log: Log }): Promise<string | null> {
   try {
     return await readLastGoodConfigMap(kubeOptions, RESTORE_TIMEOUT_MS)
   } catch (thrown) {
@@ -295,7 +298,7 @@ function listWatchedResources(namespace: string): readonly WatchedResource[] {
   return [
     { resource: SERVICES, fieldSelector: 'spec.type=LoadBalancer', canBatch: canBatchServiceEvent },
     { resource: ENDPOINT_SLICES, labelSelector: slices, canBatch: canBatchEndpointSliceEvent },
-    { resource: SECRETS, namespace, fieldSelector: `metadata.name=${PASSWORDS_SECRET_NAME}` },
+    { resource: SECRETS, namespace, fieldSelector: `metadata.name=${BGP_PASSWORDS_SECRET_NAME}` },
     ...listWatchedConfigResources(namespace),
     buildPermitIssuerWatch(namespace),
   ]

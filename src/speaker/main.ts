@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Entry point of `metallb speaker`. It creates the components in dependency order and wires them together. */
 
-import { registerClientMetrics } from '../daemon/client-metrics.ts'
+import { registerK8sClientMetrics } from '../daemon/client-metrics.ts'
 import {
   type DaemonContext,
   DEFAULT_NAMESPACE,
@@ -13,14 +13,14 @@ import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
 import type { SpeakerFlags } from '../flags/daemon-flags.ts'
 import type { InterfaceNamePattern } from '../l2/interface-filter.ts'
 import { runInBackground } from '../lib/background-task.ts'
-import { systemClock as clock, getBootTimeMs } from '../lib/clock.ts'
+import { systemClock as clock, getTimeSinceBootMs } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 import { readCpuLimitMillicores } from '../os/cpu-limit.ts'
 import { lookUpNeighborMac } from '../os/procfs.ts'
 import type { AdminCommands } from '../server/admin-commands.ts'
 import { createSpeakerEndpoints } from './admin-endpoints.ts'
-import { createAnnounceLeaseClient } from './announce-lease-client.ts'
+import { createAnnouncePermitClient } from './announce-lease-client.ts'
 import { registerPeerMetrics } from './bgp/metrics.ts'
 import { areAllBgpSessionsDown } from './bgp/readiness.ts'
 import { getBgpFlags, startBgpSessions } from './bgp/setup.ts'
@@ -28,17 +28,17 @@ import type { SpeakerComponents } from './components.ts'
 import { createForwardingHooks } from './conn-forwarding/forwarding-hooks.ts'
 import { createConnectionForwarding } from './conn-forwarding/setup.ts'
 import type { SpeakerEnvironment } from './kube-setup.ts'
-import { createMacResolver } from './l2-probe/mac-resolver-setup.ts'
+import { createProbeReplySenderIdentifier } from './l2-probe/mac-resolver-setup.ts'
 import { createL2Prober } from './l2-probe/prober-setup.ts'
-import { whoHas } from './l2-probe/who-has.ts'
+import { probeAddressOnDemand } from './l2-probe/who-has.ts'
 import { AddressConflictReporter } from './layer2/address-conflict-reporter.ts'
 import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
-import { ProbeSourcePolicy } from './layer2/probe-sources.ts'
+import { ProbeSenderAddressPolicy } from './layer2/probe-sources.ts'
 import { createLayer2Responder } from './layer2/setup.ts'
 import { type MemberlistConfig, readMemberlistConfig } from './membership/config.ts'
 import { createNodeDiscovery } from './membership/discovery.ts'
 import { buildMembersResponse } from './membership/members-response.ts'
-import { createSpeakerMembership, getPauseThresholdMs } from './membership/setup.ts'
+import { createSpeakerMembership, getProcessPauseThresholdMs } from './membership/setup.ts'
 import {
   registerForwardingMetrics,
   registerL2ProbeMetrics,
@@ -95,13 +95,13 @@ function registerObservability(
   })
   const commands: AdminCommands = {
     debugBgp: (neighbor, on) => bgpAnnouncer.adminCommands.debugBgp(neighbor, on),
-    whoHas: (ip) => whoHas(ip, buildWhoHasInput()),
+    whoHas: (ip) => probeAddressOnDemand(ip, buildWhoHasInput()),
   }
   registerSpeakerMetrics(metrics, view)
   if (membership) registerMemberlistMetrics(metrics, view.node, membership.speakerList)
   registerL2ProbeMetrics(metrics, components.l2Prober)
   if (components.forwarding) registerForwardingMetrics(metrics, components.forwarding)
-  registerClientMetrics(metrics, view)
+  registerK8sClientMetrics(metrics, view)
   registerPeerMetrics(metrics, peers)
   const endpoints = createSpeakerEndpoints({
     view,
@@ -183,11 +183,11 @@ async function createComponents(
     log,
     excludeInterfaces,
     repeatSeconds: repeatS,
-    pauseMs: getPauseThresholdMs(config),
+    pauseMs: getProcessPauseThresholdMs(config),
   })
   const { responder, links, l2Disabled } = layer2
   const { ignoreExcludeLabel, drainOnCordon } = bgp
-  const probeSources = new ProbeSourcePolicy({ isEnabled: flags['l2-probes'] })
+  const probeSources = new ProbeSenderAddressPolicy({ isEnabled: flags['l2-probes'] })
   const common = { node, log, links, excludeInterfaces, drainOnCordon, probeSources }
   const probesAnyPort = flags['health-check-annotation']
   const prefersReady = flags['prefer-ready-endpoints']
@@ -234,11 +234,11 @@ async function createComponents(
     bgpAnnouncer,
     conflicts,
     ...(forwarding && createForwardingHooks(forwarding.ruleSync)),
-    permits: createAnnounceLeaseClient({
+    permits: createAnnouncePermitClient({
       namespace,
       trustsAnnotations: environment.api === null,
       clock,
-      bootMs: getBootTimeMs,
+      bootMs: getTimeSinceBootMs,
       log,
     }),
     loadLastGoodConfig,
@@ -251,7 +251,11 @@ async function createComponents(
     drainOnCordon,
   })
   probeSources.setSpeaker(speaker)
-  const { macResolver, probeQueue: queries } = createMacResolver({ ...common, view: speaker.view, membership })
+  const { macResolver, probeQueue: queries } = createProbeReplySenderIdentifier({
+    ...common,
+    view: speaker.view,
+    membership,
+  })
   const l2Prober = createL2Prober({ speaker, membership, probeQueue: queries, macResolver, links, clock, log })
   // The kernel's neighbor table already has the MACs of the Nodes that the join loop contacts, before any probe has
   // resolved them.

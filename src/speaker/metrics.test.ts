@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { systemClock } from '../lib/clock.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
 import { type DaemonAdminEndpoint, streamJsonObject } from '../server/admin-endpoints.ts'
-import { FlightRecorder } from '../server/flight-recorder.ts'
+import { RecentLogBuffer } from '../server/flight-recorder.ts'
 import { prepareRunDirectory } from '../server/run-directory.ts'
 import { createSpeakerEndpoints } from './admin-endpoints.ts'
 import type { BgpPeerStats } from './bgp/peer-stats.ts'
@@ -15,7 +15,7 @@ import {
   registerMemberlistMetrics,
   registerSpeakerMetrics,
 } from './metrics.ts'
-import type { SpeakerSnapshot } from './snapshot.ts'
+import type { SpeakerStateView } from './snapshot.ts'
 
 const ARP_DROPS = { operation: 1, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 2 }
 
@@ -28,7 +28,7 @@ const CONFLICT = {
   frames: 4,
 }
 
-const VIEW: SpeakerSnapshot = {
+const VIEW: SpeakerStateView = {
   node: 'iris1',
   getErrorCount: () => 0,
   configuration: { model: null, problems: [], listReportedProblems: () => [], updates: 3 },
@@ -95,7 +95,7 @@ const NO_PEERS: BgpPeerStats = {
   bfd: () => [],
 }
 
-const history = new FlightRecorder({
+const history = new RecentLogBuffer({
   component: 'speaker',
   directory: prepareRunDirectory('/proc/metallb'),
   clock: systemClock,

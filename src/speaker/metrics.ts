@@ -8,10 +8,10 @@ import { ANNOUNCE_PROTOCOLS } from './decision-log.ts'
 import type { L2Prober } from './l2-probe/prober.ts'
 import { isLiveMember } from './membership/join-loop.ts'
 import type { SpeakerList } from './membership/speaker-list.ts'
-import type { SpeakerSnapshot } from './snapshot.ts'
+import type { SpeakerStateView } from './snapshot.ts'
 
 /** Registers the speaker's announcement and Layer 2 metrics. All values are read at scrape time. */
-export function registerSpeakerMetrics(metrics: MetricRegistry, view: SpeakerSnapshot): void {
+export function registerSpeakerMetrics(metrics: MetricRegistry, view: SpeakerStateView): void {
   metrics
     .gauge('metallb_speaker_announced', 'Addresses that this node announces, by Service and protocol. Always 1.', [
       'service',
@@ -92,7 +92,7 @@ export function registerForwardingMetrics(metrics: MetricRegistry, { read }: Pic
 function* listAnnouncedSamples({
   node,
   decisions,
-}: SpeakerSnapshot): Generator<MetricSample<'service' | 'protocol' | 'node' | 'ip'>> {
+}: SpeakerStateView): Generator<MetricSample<'service' | 'protocol' | 'node' | 'ip'>> {
   for (const protocol of ANNOUNCE_PROTOCOLS) {
     for (const [service, { ips }] of decisions(protocol)) {
       for (const ip of ips) yield [{ service, protocol, node, ip }, 1]
@@ -100,7 +100,7 @@ function* listAnnouncedSamples({
   }
 }
 
-function registerLayer2Metrics(metrics: MetricRegistry, { counters, conflicts }: SpeakerSnapshot): void {
+function registerLayer2Metrics(metrics: MetricRegistry, { counters, conflicts }: SpeakerStateView): void {
   const perAddress = [
     ['metallb_layer2_requests_received', 'ARP/NDP requests received for the address.', 'requests'],
     ['metallb_layer2_responses_sent', 'ARP/NDP replies sent for the address.', 'replies'],

@@ -22,7 +22,7 @@ export type PlannedService = Readonly<{
  * Receives each announcement decision with its reason, after the ARP/NDP responder and the BGP sessions have applied
  * it.
  */
-export interface SpeakerObserver {
+export interface AnnounceDecisionObserver {
   /** Called each time the speaker computes the announcement plan of a Service, even if the plan is unchanged. */
   onPlanned(planned: PlannedService): void
   /** Called when speakers join, leave or change their metadata. Only the affected Services are replanned. */

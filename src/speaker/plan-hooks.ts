@@ -32,7 +32,7 @@ export interface PlanObserver {
  * A condition that keeps the speaker from announcing at startup. When the condition is met, the component that provides
  * it must request that Services are planned again.
  */
-export interface ReadinessGate {
+export interface StartupAnnouncementGate {
   isOpen(): boolean
   /**
    * Resolves when the startup condition is met and the speaker may announce. Resolves immediately if not all Services
@@ -41,4 +41,4 @@ export interface ReadinessGate {
   waitUntilOpen(): Promise<void>
 }
 
-export type PlanHooks = Readonly<{ planObserver: PlanObserver; readinessGate: ReadinessGate }>
+export type PlanHooks = Readonly<{ planObserver: PlanObserver; readinessGate: StartupAnnouncementGate }>

@@ -9,8 +9,8 @@ import type { ConfigModel } from '../model/config-model.ts'
 import { type BgpPlan, planBgp } from '../plan/bgp.ts'
 import type { PlanContext } from '../plan/cluster-state.ts'
 import { type L2Plan, planL2 } from '../plan/l2.ts'
-import { planBgpDuringOutage, planL2DuringOutage } from '../plan/link-outage.ts'
-import { findTerminatingNodes } from '../plan/terminating-endpoints.ts'
+import { planBgpDuringLinkOutage, planL2DuringLinkOutage } from '../plan/link-outage.ts'
+import { findNodesWithOnlyTerminatingEndpoints } from '../plan/terminating-endpoints.ts'
 import type { CachedService } from './service-cache.ts'
 
 /** The Layer 2 and BGP plans for one Service. `bgp` is null if BGP is disabled or there are no BGP advertisements. */
@@ -61,7 +61,8 @@ export class ServicePlanner {
     }
     if (isAnnounced(plans)) this.#modelByService.set(key, clusterState.model)
     else this.forget(key)
-    if (findTerminatingNodes(cached.service, cached.endpoints, clusterState).size > 0) this.#terminating.add(key)
+    if (findNodesWithOnlyTerminatingEndpoints(cached.service, cached.endpoints, clusterState).size > 0)
+      this.#terminating.add(key)
     else this.#terminating.delete(key)
     return plans
   }
@@ -77,7 +78,7 @@ export class ServicePlanner {
   #buildPlans(context: PlanContext, { service, endpoints }: CachedService): ServicePlans {
     const isRouted = this.#options.isBgpEnabled && context.clusterState.model.bgpByPool.size > 0
     const [forL2, forBgp] = context.clusterState.linkOutage
-      ? [planL2DuringOutage, planBgpDuringOutage]
+      ? [planL2DuringLinkOutage, planBgpDuringLinkOutage]
       : [planL2, planBgp]
     return { l2: forL2(service, endpoints, context), bgp: isRouted ? forBgp(service, endpoints, context) : null }
   }

@@ -9,7 +9,7 @@
  */
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
-import { findTerminatingNodes } from '../plan/terminating-endpoints.ts'
+import { findNodesWithOnlyTerminatingEndpoints } from '../plan/terminating-endpoints.ts'
 
 /**
  * How long a newly ready endpoint is still treated as terminating: kube-proxy's default minSyncPeriod of 1 s, plus 1 s
@@ -45,11 +45,12 @@ export class EndpointReadinessDelay {
    * endpoints, it starts the delay that lets kube-proxy switch to the new Pod.
    */
   update(key: string, before: readonly Endpoint[], now: readonly Endpoint[]): void {
-    const candidates = findTerminatingNodes(LOCAL, before, {})
+    const candidates = findNodesWithOnlyTerminatingEndpoints(LOCAL, before, {})
     if (candidates.size === 0) return
     // The delay also starts when the old Pod is deleted, because kube-proxy may see the deletion as late as it sees the
     // new Pod.
-    for (const node of candidates.difference(findTerminatingNodes(LOCAL, now, {}))) this.#start(key, node)
+    for (const node of candidates.difference(findNodesWithOnlyTerminatingEndpoints(LOCAL, now, {})))
+      this.#start(key, node)
   }
 
   /**

@@ -9,36 +9,36 @@
  */
 import { setImmediate as nextTick } from 'node:timers/promises'
 import { ConfigStore } from '../daemon/config-store.ts'
-import { ProblemLogger } from '../daemon/problem-logger.ts'
+import { ConfigProblemLogger } from '../daemon/problem-logger.ts'
 import type { L2Responder } from '../l2/responder.ts'
 import { runInBackground } from '../lib/background-task.ts'
 import { type Clock, systemClock } from '../lib/clock.ts'
-import type { ObjectEvent, ObjectSource } from '../lib/kube-object.ts'
+import type { ObjectSource, ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import type { ObjectRef, Problem } from '../lib/problem.ts'
-import { SyncLoop } from '../lib/sync-loop.ts'
+import { CoalescingTaskRunner } from '../lib/sync-loop.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import { getPermitAnnotation } from '../model/fleet-annotations.ts'
 import { formatList } from '../model/message-format.ts'
-import { ignoresExcludeLabel } from '../model/node.ts'
-import { EXCLUDE_LABEL_CODES } from '../model/problem-codes.ts'
-import { filterUsablePeers } from '../plan/bgp.ts'
+import { shouldIgnoreExcludeFromLbLabel } from '../model/node.ts'
+import { EXCLUDE_FROM_LB_WARNING_CODES } from '../model/problem-codes.ts'
+import { removeRoutesToUnusablePeers } from '../plan/bgp.ts'
 import type { ClusterState } from '../plan/cluster-state.ts'
 import { PlanDependencyIndex } from '../plan/dependency-index.ts'
 import { parseServiceHealthCheck } from '../plan/health-check.ts'
-import type { AnnounceLeaseClient } from './announce-lease-client.ts'
+import type { AnnouncePermitClient } from './announce-lease-client.ts'
 import type { BgpAnnouncer } from './bgp/bgp-announcer.ts'
-import { type AnnounceProtocol, DecisionLog } from './decision-log.ts'
+import { AnnounceDecisionLog, type AnnounceProtocol } from './decision-log.ts'
 import { type AddressConflictStats, NO_ADDRESS_CONFLICTS } from './layer2/address-conflict-reporter.ts'
 import { advanceLifecycle, INITIAL_LIFECYCLE, type LifecycleEvent } from './lifecycle.ts'
 import { diffMembershipViews, type MembershipView } from './membership/member-view.ts'
 import type { SpeakerMembership } from './membership/membership.ts'
-import type { PlannedService, SpeakerObserver } from './observer.ts'
+import type { AnnounceDecisionObserver, PlannedService } from './observer.ts'
 import type { PlanHooks } from './plan-hooks.ts'
 import { ServicePlanner, type ServicePlans } from './planner.ts'
 import { EndpointReadinessDelay } from './readiness-delay.ts'
 import { type CachedService, ServiceCache, type ServiceCacheOptions } from './service-cache.ts'
-import { createPlanQueries, type SpeakerSnapshot } from './snapshot.ts'
+import { createPlanQueries, type SpeakerStateView } from './snapshot.ts'
 import { buildStaticMemberView } from './static-membership.ts'
 import { DrainStatusTracker } from './status/drain-status.ts'
 
@@ -80,9 +80,9 @@ export type SpeakerOptions = Readonly<{
    * The client that obtains time-limited permissions to announce from the fleet controller. Without it, no Service of a
    * single-active (`strict`) GlobalService is announced.
    */
-  permits?: AnnounceLeaseClient
+  permits?: AnnouncePermitClient
   /** Tracks other hosts that claim addresses which this node announces. */
-  conflicts?: AddressConflictStats & Pick<SpeakerObserver, 'onPlanned'>
+  conflicts?: AddressConflictStats & Pick<AnnounceDecisionObserver, 'onPlanned'>
 }> &
   Partial<PlanHooks> &
   ServiceCacheOptions
@@ -101,15 +101,15 @@ export class Speaker {
   readonly #serviceCache: ServiceCache
   readonly #readinessDelay: EndpointReadinessDelay
   readonly #dirty = new Set<string>()
-  readonly #loop = new SyncLoop(() => this.#reconcile())
-  readonly #problemLog: ProblemLogger
-  readonly #decisions: Readonly<Record<AnnounceProtocol, DecisionLog>>
+  readonly #loop = new CoalescingTaskRunner(() => this.#reconcile())
+  readonly #problemLog: ConfigProblemLogger
+  readonly #decisions: Readonly<Record<AnnounceProtocol, AnnounceDecisionLog>>
   readonly #drainTracker: DrainStatusTracker
   readonly #planner: ServicePlanner
   readonly #dependencies: PlanDependencyIndex
   #cluster: ClusterState | null = null
   #sourceProblems: readonly Problem[] = []
-  #pendingEvents: ObjectEvent[] = []
+  #pendingEvents: ObjectWatchEvent[] = []
   #membersStale = false
   #clusterStale = false
   /** The snapshot of the memberlist from which the speaker built its current cluster state. */
@@ -120,7 +120,7 @@ export class Speaker {
   /** Whether the warning about the missing local Node has been logged. */
   #isNodeMissing = false
   readonly #configured = Promise.withResolvers<void>()
-  readonly #observers: Partial<SpeakerObserver>[] = []
+  readonly #observers: Partial<AnnounceDecisionObserver>[] = []
 
   constructor(options: SpeakerOptions) {
     this.#options = options
@@ -130,9 +130,12 @@ export class Speaker {
     this.#serviceCache = new ServiceCache(options, this.#readinessDelay)
     this.#planner = new ServicePlanner({ ...options, isBgpEnabled: bgpAnnouncer !== undefined })
     this.#dependencies = new PlanDependencyIndex(options.node)
-    this.#decisions = { layer2: new DecisionLog(options, 'layer2'), bgp: new DecisionLog(options, 'bgp') }
+    this.#decisions = {
+      layer2: new AnnounceDecisionLog(options, 'layer2'),
+      bgp: new AnnounceDecisionLog(options, 'bgp'),
+    }
     this.#drainTracker = new DrainStatusTracker(options, this.#decisions)
-    this.#problemLog = new ProblemLogger(options.log, (problem) => options.source.locate(problem))
+    this.#problemLog = new ConfigProblemLogger(options.log, (problem) => options.source.locate(problem))
     responder.onSuspended((pausedMs) => runInBackground('planning after a pause', this.#recoverFromPause(pausedMs)))
     membership?.onChange(() => this.#onMembersChanged())
     options.permits?.onChange((key) => this.#requeue([key]))
@@ -144,7 +147,7 @@ export class Speaker {
   }
 
   /** Registers an observer for all future announcement decisions. */
-  observe(observer: Partial<SpeakerObserver>): void {
+  observe(observer: Partial<AnnounceDecisionObserver>): void {
     this.#observers.push(observer)
   }
 
@@ -242,7 +245,7 @@ export class Speaker {
   }
 
   /** A read-only view of the speaker's current state, for the metrics and the admin API. */
-  get view(): SpeakerSnapshot {
+  get view(): SpeakerStateView {
     return {
       ...createPlanQueries(() => ({
         cluster: this.#cluster,
@@ -287,7 +290,7 @@ export class Speaker {
     if (isReloaded) this.#reconfigure()
     if (this.#membersStale || this.#clusterStale) this.#refreshClusterState()
     const isExcludeLabelExplicit = this.#options.ignoreExcludeLabel !== null
-    const isRelevant = ({ code }: Problem) => !(isExcludeLabelExplicit && EXCLUDE_LABEL_CODES.has(code))
+    const isRelevant = ({ code }: Problem) => !(isExcludeLabelExplicit && EXCLUDE_FROM_LB_WARNING_CODES.has(code))
     const problems = this.#configuration.problems.filter(isRelevant)
     this.#problemLog.report([...this.#sourceProblems, ...problems, ...this.#serviceCache.problems()])
     if (isReloaded) {
@@ -374,7 +377,7 @@ export class Speaker {
 
   #buildClusterState(model: ConfigModel): ClusterState | null {
     const { membership, bgpAnnouncer, permits = new Set<string>() } = this.#options
-    const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, model.nodes)
+    const ignoreExcludeLabel = shouldIgnoreExcludeFromLbLabel(this.#options.ignoreExcludeLabel, model.nodes)
     const { mixedHealthChecks } = this.#serviceCache
     const local = { model, ignoreExcludeLabel, permits, mixedHealthChecks, draining: bgpAnnouncer?.isDraining ?? false }
     if (!membership) return { ...local, ...buildStaticMemberView(model, this.#options) }
@@ -406,7 +409,10 @@ export class Speaker {
     bgpAnnouncer?.set(key, bgp?.announce ? bgp.routes : [])
     // The sessions receive all routes. The log and the observers omit BGP peers with which this node cannot have a
     // session.
-    const effectivePlans = { l2, bgp: bgp && filterUsablePeers(bgp, bgpAnnouncer?.unusablePeers ?? new Map()) }
+    const effectivePlans = {
+      l2,
+      bgp: bgp && removeRoutesToUnusablePeers(bgp, bgpAnnouncer?.unusablePeers ?? new Map()),
+    }
     this.#recordDecisions(cached, effectivePlans)
     this.#notifyPlanned({
       key,

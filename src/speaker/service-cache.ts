@@ -1,20 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 import { isDeepStrictEqual } from 'node:util'
-import { AddressIndex } from '../ipam/address-index.ts'
-import { ReservationCache } from '../ipam/reservation-cache.ts'
-import { type KubeObject, type ObjectEvent, RESERVATION_KIND } from '../lib/kube-object.ts'
+import { ServiceAddressIndex } from '../ipam/address-index.ts'
+import { ReservedAddressOwnerCache } from '../ipam/reservation-cache.ts'
+import { type KubeObject, type ObjectWatchEvent, RESERVATION_KIND } from '../lib/kube-object.ts'
 import type { Problem } from '../lib/problem.ts'
-import { isApprovalList } from '../model/approved-addresses.ts'
+import { isApprovedAddressesConfigMap } from '../model/approved-addresses.ts'
 import { type Endpoint, parseEndpointSlice } from '../model/endpoint-slice.ts'
 import { PoolIndex } from '../model/pool-index.ts'
-import { type AnnouncedService, isHandledClass, parseService, selectAnnouncedAddresses } from '../model/service.ts'
+import {
+  isHandledLoadBalancerClass,
+  parseService,
+  type SpeakerCachedService,
+  selectOtherClassAddressesToAnnounce,
+} from '../model/service.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
-import { MixedHealthCheckIndex } from '../plan/health-check.ts'
-import { ApprovalCache } from './approval-cache.ts'
+import { SharedIpHealthCheckMismatchIndex } from '../plan/health-check.ts'
+import { OtherClassAddressAllowlistCache } from './approval-cache.ts'
 import type { EndpointReadinessDelay } from './readiness-delay.ts'
 
 /** A cached Service with its endpoints. `uid` is the Service's `metadata.uid`, or '' if it was read from a file. */
-export type CachedService = Readonly<{ service: AnnouncedService; uid: string; endpoints: readonly Endpoint[] }>
+export type CachedService = Readonly<{ service: SpeakerCachedService; uid: string; endpoints: readonly Endpoint[] }>
 
 export type ServiceCacheOptions = Readonly<{
   /** Load balancer classes from --lb-class, or empty if the flag is not set. */
@@ -51,26 +56,26 @@ const NO_SLICES: readonly CachedSlice[] = []
  * with the endpoints of their EndpointSlices. `apply` returns the Services that a watch event affects.
  */
 export class ServiceCache {
-  readonly mixedHealthChecks = new MixedHealthCheckIndex()
+  readonly mixedHealthChecks = new SharedIpHealthCheckMismatchIndex()
   #pools = new PoolIndex([])
   /**
    * Indexes by IP address of the Services that this speaker handles, and of the Services of other load balancer
    * classes. Both cover only pools with `announceClasses`.
    */
-  readonly #managedAddresses = new AddressIndex()
-  readonly #foreignAddresses = new AddressIndex()
-  readonly #reservations = new ReservationCache((address) => {
+  readonly #managedAddresses = new ServiceAddressIndex()
+  readonly #foreignAddresses = new ServiceAddressIndex()
+  readonly #reservations = new ReservedAddressOwnerCache((address) => {
     const ip = parseIp(address)
     return Boolean(ip && this.#pools.find(ip)?.announceClasses.length)
   })
-  readonly #approvals: ApprovalCache | null
+  readonly #approvals: OtherClassAddressAllowlistCache | null
   readonly #namespace: string | undefined
   readonly #classes: readonly string[]
   /**
    * The speaker's cached Services by key. This includes Services of other load balancer classes that have an address,
    * because a pool may list their class later.
    */
-  readonly #services = new Map<string, Readonly<{ service: AnnouncedService; uid: string }>>()
+  readonly #services = new Map<string, Readonly<{ service: SpeakerCachedService; uid: string }>>()
   readonly #problems = new Map<string, readonly Problem[]>()
   readonly #interner = new EndpointInterner()
   /** EndpointSlices by Service key. A Service rarely has more than one. */
@@ -82,7 +87,7 @@ export class ServiceCache {
   readonly #delay: EndpointReadinessDelay | undefined
 
   constructor({ classes, namespace, needsApprovals }: ServiceCacheOptions, delay?: EndpointReadinessDelay) {
-    this.#approvals = needsApprovals ? new ApprovalCache() : null
+    this.#approvals = needsApprovals ? new OtherClassAddressAllowlistCache() : null
     this.#namespace = namespace
     this.#delay = delay
     this.#classes = classes
@@ -100,13 +105,17 @@ export class ServiceCache {
   }
 
   /** Applies a watch event and returns the keys (`namespace/name`) of the Services that must be replanned. */
-  apply({ type, object }: ObjectEvent): readonly string[] {
+  apply({ type, object }: ObjectWatchEvent): readonly string[] {
     const present = type === 'applied'
     if (object.kind === 'Service') return this.#indexHealthChecks(this.#applyService(object, present))
     if (object.kind === 'EndpointSlice') return this.#applySlice(object, present)
     if (object.metadata.namespace !== this.#namespace) return []
     const cache =
-      object.kind === RESERVATION_KIND ? this.#reservations : isApprovalList(object) ? this.#approvals : null
+      object.kind === RESERVATION_KIND
+        ? this.#reservations
+        : isApprovedAddressesConfigMap(object)
+          ? this.#approvals
+          : null
     const addresses = cache?.apply({ type, object }) ?? []
     return this.#indexHealthChecks(addresses.flatMap((address) => this.#foreignAddresses.listServices(address)))
   }
@@ -123,13 +132,13 @@ export class ServiceCache {
    * Returns a copy of the Service with only the addresses that the speaker may announce for it, or undefined if it
    * belongs to another load balancer class and has no such address.
    */
-  #findAnnounceable(key: string): AnnouncedService | undefined {
+  #findAnnounceable(key: string): SpeakerCachedService | undefined {
     const service = this.#services.get(key)?.service
-    if (!service || isHandledClass(this.#classes, service)) return service
+    if (!service || isHandledLoadBalancerClass(this.#classes, service)) return service
     const isUnavailable = (address: string) =>
       this.#managedAddresses.findFirstService(address, key) !== undefined ||
       !(this.#approvals ?? this.#reservations).isAllowed(key, address)
-    return selectAnnouncedAddresses(service, this.#pools, isUnavailable) ?? undefined
+    return selectOtherClassAddressesToAnnounce(service, this.#pools, isUnavailable) ?? undefined
   }
 
   /**
@@ -183,7 +192,10 @@ export class ServiceCache {
     this.#problems.delete(key)
     const parsed = present ? parseService(object, WITHOUT_DEFAULTS) : null
     if (parsed?.ok === false) this.#problems.set(key, parsed.problems)
-    else if (parsed && (isHandledClass(this.#classes, parsed.service) || parsed.service.ingress.length > 0)) {
+    else if (
+      parsed &&
+      (isHandledLoadBalancerClass(this.#classes, parsed.service) || parsed.service.ingress.length > 0)
+    ) {
       this.#services.set(key, { service: parsed.service, uid: object.metadata.uid ?? '' })
     } else this.#services.delete(key)
     for (const [address, keys] of this.#tracked) {
@@ -203,7 +215,7 @@ export class ServiceCache {
       const ip = parseIp(text)
       return ip && this.#pools.find(ip)?.announceClasses.length ? formatIp(ip) : []
     })
-    const isManaged = service !== undefined && isHandledClass(this.#classes, service)
+    const isManaged = service !== undefined && isHandledLoadBalancerClass(this.#classes, service)
     this.#foreignAddresses.set(key, isManaged ? [] : listed)
     const { added, removed } = this.#managedAddresses.set(key, isManaged ? listed : [])
     return [...added, ...removed].flatMap((address) => this.#foreignAddresses.listServices(address))

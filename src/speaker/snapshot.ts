@@ -6,12 +6,12 @@ import type { L2Responder } from '../l2/responder.ts'
 import { findOtherBgpAnnouncer, isBgpStatusReporter } from '../plan/bgp-status-reporter.ts'
 import type { ClusterState, PlanContext } from '../plan/cluster-state.ts'
 import type { PlanDependencyIndex } from '../plan/dependency-index.ts'
-import { electL2 } from '../plan/l2.ts'
+import { runL2Election } from '../plan/l2.ts'
 import {
   getNotAnnouncedDependencies,
   getNotAnnouncedReport,
   isNotAnnouncedReporter,
-  type ReporterContext,
+  type NotAnnouncedReporterContext,
 } from '../plan/not-announced.ts'
 import { assignProbeTargets, type L2ProbeTarget } from '../plan/probe-assignment.ts'
 import type { AnnounceDecision, AnnounceProtocol } from './decision-log.ts'
@@ -21,7 +21,7 @@ import type { ServiceCache } from './service-cache.ts'
 type AddressLeader = Readonly<{ ip: string; service: string; leader: string | null }>
 
 /** A read-only view of a running speaker's state, used by the metrics, the admin API and the status reporters. */
-export type SpeakerSnapshot = Readonly<{
+export type SpeakerStateView = Readonly<{
   node: string
   /** Returns the number of errors found in Kubernetes objects so far. */
   getErrorCount(): number
@@ -53,7 +53,10 @@ export type SpeakerSnapshot = Readonly<{
    * Returns the entry for the leading controller that explains why no node announces the Service. Returns null if the
    * Service is announced or another speaker reports it.
    */
-  findNotAnnouncedReason(service: string, links: Omit<ReporterContext, keyof PlanContext>): NotAnnouncedEntry | null
+  findNotAnnouncedReason(
+    service: string,
+    links: Omit<NotAnnouncedReporterContext, keyof PlanContext>,
+  ): NotAnnouncedEntry | null
   counters(): ReturnType<L2Responder['counters']>
   conflicts: AddressConflictStats
 }>
@@ -69,13 +72,13 @@ type SpeakerState = Readonly<{
 }>
 
 /**
- * Creates the methods of the speaker's read-only view (`SpeakerSnapshot`) that compute announcement plans on demand
+ * Creates the methods of the speaker's read-only view (`SpeakerStateView`) that compute announcement plans on demand
  * from the current speaker state.
  */
 export function createPlanQueries(
   getState: () => SpeakerState,
 ): Pick<
-  SpeakerSnapshot,
+  SpeakerStateView,
   'members' | 'leaders' | 'reportsBgp' | 'findOtherBgpSender' | 'listProbeTargets' | 'findNotAnnouncedReason'
 > {
   return {
@@ -92,7 +95,7 @@ function* listLeaders({ cluster, serviceCache }: SpeakerState): Generator<Addres
   for (const key of cluster ? serviceCache.keys() : []) {
     const cached = serviceCache.get(key)
     if (!cluster || !cached) continue
-    const { owner } = electL2(cached.service, cached.endpoints, cluster)
+    const { owner } = runL2Election(cached.service, cached.endpoints, cluster)
     for (const { ip } of cached.service.ingress) yield { ip, service: key, leader: owner }
   }
 }
@@ -115,7 +118,7 @@ function runQuery<Result>(
 
 /** Creates the plan query that finds why no node announces a Service, given the interfaces of this node. */
 export function createNotAnnouncedQuery(
-  links: Omit<ReporterContext, keyof PlanContext>,
+  links: Omit<NotAnnouncedReporterContext, keyof PlanContext>,
 ): PlanQuery<NotAnnouncedEntry | null> {
   return (service, endpoints, context) => {
     context.dependsOn?.(...getNotAnnouncedDependencies(service, endpoints, context.clusterState))

@@ -8,7 +8,7 @@ import { type Finding, formatFindingSubject } from '../diagnostics/finding.ts'
 import {
   formatForwardingSummary,
   formatL2ProbeSummary,
-  formatServiceRemarks,
+  formatServiceNotes,
   type ServiceStatusRow,
   type StatusResponse,
 } from '../diagnostics/status-response.ts'
@@ -90,7 +90,7 @@ export function renderClusterPanel(status: StatusResponse): readonly DomChild[] 
     ...(findings.length === 0
       ? [createElement('p', { class: 'verdict' }, 'No problems found.')]
       : renderFindings(findings)),
-    ...formatServiceRemarks(status.services).map((remark) => createMutedParagraph(`${remark}.`)),
+    ...formatServiceNotes(status.services).map((remark) => createMutedParagraph(`${remark}.`)),
     ...unchecked.map((reason) => createMutedParagraph(`Not checked: ${reason}.`)),
     ...(l2Probe
       ? renderStep({ title: 'Layer 2', facts: [{ ok: null, subject: '', text: formatL2ProbeSummary(l2Probe) }] })

@@ -47,10 +47,10 @@ export function redrawIfChanged(container: HTMLElement, data: unknown, draw: () 
   const active = document.activeElement
   const focused = active && container.contains(active) ? active.getAttribute('href') : null
   container.replaceChildren(...draw())
-  if (focused !== null) findLinks(focused, container)[0]?.focus({ preventScroll: true })
+  if (focused !== null) findAnchorsByHref(focused, container)[0]?.focus({ preventScroll: true })
 }
 
 /** Returns the hyperlinks inside the web UI element `container` that have the given `href`. */
-export function findLinks(href: string, container: ParentNode = document): readonly HTMLElement[] {
+export function findAnchorsByHref(href: string, container: ParentNode = document): readonly HTMLElement[] {
   return [...container.querySelectorAll<HTMLElement>(`a[href="${CSS.escape(href)}"]`)]
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { AddressMoveRow, StatusResponse } from '../diagnostics/status-response.ts'
+import type { AnnouncerChangeRow, StatusResponse } from '../diagnostics/status-response.ts'
 import { createElement, createMutedParagraph, createSvgElement, type DomChild } from './dom.ts'
 import { buildSelectionHref, type UiSelection } from './selection.ts'
 import { formatCount } from './service-labels.ts'
@@ -11,7 +11,7 @@ const MAX_LISTED_FAILOVERS = 60
  * the selected object if any entries match.
  */
 export function renderFailoverList(
-  moves: readonly AddressMoveRow[] | null,
+  moves: readonly AnnouncerChangeRow[] | null,
   selection: UiSelection,
   { at, services }: StatusResponse,
 ): readonly DomChild[] {
@@ -36,7 +36,7 @@ export function renderFailoverList(
   ]
 }
 
-function renderFailoverItem({ at, service, node, protocol }: AddressMoveRow): DomChild {
+function renderFailoverItem({ at, service, node, protocol }: AnnouncerChangeRow): DomChild {
   return createElement(
     'li',
     {},
@@ -64,7 +64,7 @@ const MIN_STROKE_WIDTH = 0.004
  * now. For a single Layer 2 Service, it shows how long each node announced it. The failover list conveys the same
  * information as text.
  */
-function renderTimeline(moves: readonly AddressMoveRow[], nowMs: number): readonly DomChild[] {
+function renderTimeline(moves: readonly AnnouncerChangeRow[], nowMs: number): readonly DomChild[] {
   const nodes = [...new Set(moves.map(({ node }) => node))].toSorted((a, b) =>
     a.localeCompare(b, 'en', { numeric: true }),
   )
@@ -96,6 +96,6 @@ function renderTimeline(moves: readonly AddressMoveRow[], nowMs: number): readon
   })
 }
 
-function isLayer2({ protocol }: AddressMoveRow): boolean {
+function isLayer2({ protocol }: AnnouncerChangeRow): boolean {
   return protocol === 'layer2'
 }

@@ -4,10 +4,10 @@
  */
 import type { ExplainResponse } from '../diagnostics/explain-response.ts'
 import {
-  type AddressMoveRow,
-  type AddressMovesResponse,
-  formatServiceRemarks,
-  isUnhealthy,
+  type AnnouncerChangeRow,
+  type AnnouncerChangesResponse,
+  formatServiceNotes,
+  isServiceUnhealthy,
   type StatusResponse,
 } from '../diagnostics/status-response.ts'
 import { renderClusterPanel, renderExplanationPanel, renderRangePanel } from './detail-panel.ts'
@@ -16,7 +16,7 @@ import {
   createMutedParagraph,
   createSvgElement,
   type DomChild,
-  findLinks,
+  findAnchorsByHref,
   redrawIfChanged,
   requireElementById,
 } from './dom.ts'
@@ -38,7 +38,7 @@ const DETAILS_POLL_INTERVAL_MS = 10_000
 /** The data that `metallb ui -o FILE` embeds in an HTML snapshot. */
 type SnapshotData = Readonly<{
   status: StatusResponse
-  moves: AddressMovesResponse
+  moves: AnnouncerChangesResponse
   /** The `explain` responses for the unhealthy Services in a saved snapshot of the web UI, by `namespace/name`. */
   explanations: Readonly<Record<string, ExplainResponse>>
 }>
@@ -50,7 +50,7 @@ type SnapshotData = Readonly<{
 const snapshot: SnapshotData | null = JSON.parse(requireElementById('data').textContent || 'null')
 const search = requireElementById('search')
 let status: StatusResponse | null = null
-let moves: readonly AddressMoveRow[] | null = null
+let moves: readonly AnnouncerChangeRow[] | null = null
 let currentExplanation: ExplainResponse | null = null
 let lastDetailsPollMs = Number.NEGATIVE_INFINITY
 
@@ -80,7 +80,8 @@ function draw(): void {
   )
   drawDetailPanel(currentStatus, selection)
   for (const link of document.querySelectorAll('a[aria-current]')) link.removeAttribute('aria-current')
-  if (selection.kind !== '') for (const link of findLinks(location.hash)) link.setAttribute('aria-current', 'true')
+  if (selection.kind !== '')
+    for (const link of findAnchorsByHref(location.hash)) link.setAttribute('aria-current', 'true')
 }
 
 function drawDetailPanel(currentStatus: StatusResponse, { kind, name }: UiSelection): void {
@@ -115,7 +116,7 @@ function pickClusterPanelData({
   services,
 }: StatusResponse): unknown {
   return {
-    remarks: formatServiceRemarks(services),
+    remarks: formatServiceNotes(services),
     findings,
     unchecked,
     staleConfig,
@@ -133,7 +134,7 @@ function getSnapshotFallbackText(message: string | undefined): string {
 }
 
 function formatSummary({ services, nodes, sessions, conflicts, staleConfig, findings }: StatusResponse): string {
-  const unhealthy = services.filter(isUnhealthy).length
+  const unhealthy = services.filter(isServiceUnhealthy).length
   const down = sessions?.filter(({ state }) => state !== 'Established').length ?? 0
   return [
     formatCount(services.length, 'Service'),
@@ -188,7 +189,7 @@ function formatFreshness({ at, isLeader, leader }: StatusResponse): string {
  */
 async function refreshDetails(): Promise<void> {
   lastDetailsPollMs = performance.now()
-  const latest = await (snapshot?.moves ?? fetchApi<AddressMovesResponse>('moves'))
+  const latest = await (snapshot?.moves ?? fetchApi<AnnouncerChangesResponse>('moves'))
   if (latest) moves = latest.moves
   await explainSelected()
 }

@@ -6,13 +6,13 @@
 
 import {
   type AddressConflictRow,
-  isUnhealthy,
+  isServiceUnhealthy,
   type PoolStatusRow,
   type ReservationStatusRow,
   type ServiceStatusRow,
 } from '../diagnostics/status-response.ts'
 import { formatIp, type IpFamily, parseIp } from '../net/ip.ts'
-import { cidrToRange, type IpRange, parseCidr } from '../net/prefix.ts'
+import { convertCidrToRange, type IpRange, parseCidr } from '../net/prefix.ts'
 import { buildSelectionHref } from './selection.ts'
 
 export type PoolCellState = 'free' | 'used' | 'shared' | 'unhealthy' | 'conflict' | 'never' | 'reserved'
@@ -30,7 +30,7 @@ export type PoolCell = Readonly<{
   fill: number
 }>
 
-export type PoolBlock = Readonly<{ text: string; cells: readonly PoolCell[] }>
+export type PoolGridBlock = Readonly<{ text: string; cells: readonly PoolCell[] }>
 
 /**
  * Maximum size of a pool's address block that the web UI draws with one cell per address. Larger blocks are drawn as
@@ -81,7 +81,7 @@ export function indexUsedAddresses(
 }
 
 /** Builds the cells of the web UI's address grid for each address block of a pool, in the order of `spec.addresses`. */
-export function buildPoolBlocks(pool: PoolStatusRow, used: AddressesInUse): readonly PoolBlock[] {
+export function buildPoolBlocks(pool: PoolStatusRow, used: AddressesInUse): readonly PoolGridBlock[] {
   return pool.addresses.flatMap((text) => {
     const range = parseAddressBlock(text)
     return range ? { text, cells: buildCells(range, { used: used[range.family], pool }) } : []
@@ -93,7 +93,7 @@ export function parseAddressBlock(text: string): IpRange | undefined {
   const [from, to] = text.split('-').map((part) => parseIp(part.trim()))
   if (from && to) return { family: from.family, first: from.bits, last: to.bits }
   const cidr = parseCidr(text.trim())
-  return cidr && cidrToRange(cidr)
+  return cidr && convertCidrToRange(cidr)
 }
 
 type BlockContext = Readonly<{ used: readonly UsedAddress[]; pool: Pick<PoolStatusRow, 'avoidBuggyIps'> }>
@@ -130,7 +130,8 @@ function buildAddressCell({ ip, services, hasConflict, reservation }: UsedAddres
       href: buildSelectionHref('address', ip),
       fill: 1,
     }
-  if (services.some(isUnhealthy)) return { state: 'unhealthy', title: `${ip}: ${names}, unhealthy`, href, fill: 1 }
+  if (services.some(isServiceUnhealthy))
+    return { state: 'unhealthy', title: `${ip}: ${names}, unhealthy`, href, fill: 1 }
   return { state: services.length > 1 ? 'shared' : 'used', title: `${ip}: ${names}`, href, fill: 1 }
 }
 
@@ -155,7 +156,7 @@ function buildRangeCells({ family, first, last }: IpRange, used: readonly UsedAd
 
 function getRangeState(used: readonly UsedAddress[]): PoolCellState {
   if (used.some(({ hasConflict }) => hasConflict)) return 'conflict'
-  if (used.some(({ services }) => services.some(isUnhealthy))) return 'unhealthy'
+  if (used.some(({ services }) => services.some(isServiceUnhealthy))) return 'unhealthy'
   return used.length > 0 ? 'used' : 'free'
 }
 

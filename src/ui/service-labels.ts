@@ -2,11 +2,11 @@
 /** Defines the labels of Service states in the web UI, and the Service search filter. */
 import type { ServiceState, ServiceStatusRow } from '../diagnostics/status-response.ts'
 
-export type StatusTone = 'bad' | 'warn' | 'quiet' | 'fine'
+export type StatusColorTone = 'bad' | 'warn' | 'quiet' | 'fine'
 
 /** Label, symbol and color tone of each Service state. The symbols differ in shape as well as color. */
 export const SERVICE_STATE_LABELS: Readonly<
-  Record<ServiceState, Readonly<{ label: string; mark: string; tone: StatusTone }>>
+  Record<ServiceState, Readonly<{ label: string; mark: string; tone: StatusColorTone }>>
 > = {
   Pending: { label: 'no address', mark: '✕', tone: 'bad' },
   AddressInUse: { label: 'address in use elsewhere', mark: '✕', tone: 'bad' },

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { isUnhealthy, PROBE_RESULT_LABELS, type ServiceStatusRow } from '../diagnostics/status-response.ts'
+import { isServiceUnhealthy, PROBE_RESULT_LABELS, type ServiceStatusRow } from '../diagnostics/status-response.ts'
 import { createElement, type DomChild } from './dom.ts'
 import { buildSelectionHref } from './selection.ts'
 import { SERVICE_STATE_LABELS } from './service-labels.ts'
@@ -21,7 +21,7 @@ function renderServiceLink(row: ServiceStatusRow): DomChild {
   const slash = service.indexOf('/') + 1
   const nodes = [...new Set(announcers?.map(({ node }) => node))]
   const announcerText = nodes.length > 2 ? `${nodes.length} nodes` : nodes.join(', ')
-  const isBad = isUnhealthy(row)
+  const isBad = isServiceUnhealthy(row)
   return createElement(
     'a',
     { href: buildSelectionHref('service', service), class: `row ${tone}` },

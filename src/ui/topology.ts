@@ -5,15 +5,15 @@
  * into one vertex.
  */
 import {
-  isUnhealthy,
+  isServiceUnhealthy,
   type NodeStatusRow,
   type ServiceStatusRow,
   type StatusResponse,
 } from '../diagnostics/status-response.ts'
 import { buildSelectionHref, type UiSelection } from './selection.ts'
-import { formatCount, type StatusTone } from './service-labels.ts'
+import { formatCount, type StatusColorTone } from './service-labels.ts'
 
-export type TopologyVertex = Readonly<{ title: string; subtitle: string; tone: StatusTone; href: string | null }>
+export type TopologyVertex = Readonly<{ title: string; subtitle: string; tone: StatusColorTone; href: string | null }>
 
 /** An edge between two vertices in adjacent columns of the topology diagram, identified by their indexes. */
 export type TopologyEdge = Readonly<{
@@ -142,7 +142,7 @@ function buildNodeEntry(row: NodeStatusRow, isOnPath: boolean): VertexEntry {
  * Returns a short label and a color tone for why a node accepts no new announcements, or null if it does. Intentional
  * states, such as a drain, are not shown as errors.
  */
-function describeNodeProblem(row: NodeStatusRow): readonly [string, StatusTone] | null {
+function describeNodeProblem(row: NodeStatusRow): readonly [string, StatusColorTone] | null {
   if (!row.ready) return ['lost', 'bad']
   if (row.speaker === false) return ['no speaker', 'bad']
   if (row.networkUnavailable) return ['no network', 'bad']
@@ -172,7 +172,7 @@ function buildServiceVertices(
   const entries = Array.from(Map.groupBy(served, getKey), ([key, rows]): VertexEntry => {
     const [first] = rows
     const isPool = key.startsWith('pool ')
-    const unhealthy = rows.filter(isUnhealthy).length
+    const unhealthy = rows.filter(isServiceUnhealthy).length
     const names = rows.length === 1 ? (first?.service ?? '') : formatCount(rows.length, 'Service')
     const subtitle = unhealthy === 0 ? names : rows.length === 1 ? names : `${unhealthy} of ${names} unhealthy`
     const href = isPool

@@ -9,7 +9,7 @@ import { LAN_GOSSIP_CONFIG } from '../../src/gossip/config.ts'
 import { type Memberlist, startMemberlist } from '../../src/gossip/memberlist.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { createLinuxNetwork } from '../../src/os/sockets.ts'
+import { createLinuxSocketFactory } from '../../src/os/sockets.ts'
 import { encodeSpeakerMetadata } from '../../src/speaker/membership/node-meta.ts'
 import { DEFAULT_SPEAKER_METADATA } from './speaker-metadata-fixture.ts'
 
@@ -26,7 +26,7 @@ async function startMember({ name, address }: MemberAddress): Promise<Memberlist
     key: null,
     label: '',
     meta: encodeSpeakerMetadata(DEFAULT_SPEAKER_METADATA),
-    network: createLinuxNetwork(),
+    network: createLinuxSocketFactory(),
     clock: systemClock,
     random: Math.random,
     log: createLog('none'),

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { performance } from 'node:perf_hooks'
 import { AllocationTable } from '../../src/ipam/allocation-table.ts'
 import { convergeService } from '../../src/ipam/converge.ts'
-import { convergeAll } from '../../src/ipam/converge-all.ts'
+import { convergeServiceBatch } from '../../src/ipam/converge-all.ts'
 import type { Service } from '../../src/model/service.ts'
 import {
   applyAllocationToService,
@@ -44,7 +44,7 @@ function buildWorkload(name: string, buildFields: (index: number) => Partial<Ser
 /** Returns milliseconds as the median of five runs. The time of a single change is the mean of 1,000 changes. */
 export async function bench(): Promise<Measurement[]> {
   return WORKLOADS.flatMap(({ name, services }) => {
-    const allocated = [...convergeAll(new AllocationTable(POOLS), services)].map(([before, result]) =>
+    const allocated = [...convergeServiceBatch(new AllocationTable(POOLS), services)].map(([before, result]) =>
       applyAllocationToService(before, result),
     )
     const label = `${SERVICE_COUNT.toLocaleString('en-US')} ${name}`
@@ -73,14 +73,15 @@ export async function bench(): Promise<Measurement[]> {
 
 function measureAllocateAll(services: readonly Service[]): number {
   return measureMs(() => {
-    for (const [{ key }, { allocation }] of convergeAll(new AllocationTable(POOLS), services)) assert(allocation, key)
+    for (const [{ key }, { allocation }] of convergeServiceBatch(new AllocationTable(POOLS), services))
+      assert(allocation, key)
   })
 }
 
 /** Returns the mean milliseconds to release a Service's address and allocate the first free address to it again. */
 function measureSingleChange(services: readonly Service[]): number {
   const table = new AllocationTable(POOLS)
-  for (const _ of convergeAll(table, services));
+  for (const _ of convergeServiceBatch(table, services));
   const changed = services
     .filter((_, i) => i % (SERVICE_COUNT / CHANGES) === 0)
     .map((changedService) => ({ ...changedService, ingress: [] }))

@@ -15,7 +15,7 @@ import { createInformerSet } from '../../src/kube/informer-set.ts'
 import { ENDPOINT_SLICES, SERVICES } from '../../src/kube/resource.ts'
 import { ResourceVersionTracker } from '../../src/kube/resource-versions.ts'
 import { systemClock } from '../../src/lib/clock.ts'
-import type { ObjectEvent } from '../../src/lib/kube-object.ts'
+import type { ObjectWatchEvent } from '../../src/lib/kube-object.ts'
 import { createLog } from '../../src/lib/log.ts'
 import { type Measurement, median } from './measurement.ts'
 
@@ -64,7 +64,7 @@ async function measureInitialSync(url: string): Promise<{ readMs: number; longes
     clock: systemClock,
     random: Math.random,
   })
-  let receivedEvents: readonly ObjectEvent[] = []
+  let receivedEvents: readonly ObjectWatchEvent[] = []
   const monitor = new EventLoopMonitor()
   const started = performance.now()
   await source.start({ onEvents: (events) => (receivedEvents = events), onProblems: () => {} })

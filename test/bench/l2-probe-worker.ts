@@ -13,8 +13,8 @@ import { type Clock, systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { Link } from '../../src/net/links.ts'
 import { startLinkMonitor } from '../../src/os/link-monitor.ts'
-import { openProbeSocket } from '../../src/os/probe-socket.ts'
-import { MacResolver } from '../../src/speaker/l2-probe/mac-resolver.ts'
+import { openArpNdpProbeSocket } from '../../src/os/probe-socket.ts'
+import { ProbeReplySenderIdentifier } from '../../src/speaker/l2-probe/mac-resolver.ts'
 import { ProbeQueue } from '../../src/speaker/l2-probe/probe-queue.ts'
 import { L2Prober } from '../../src/speaker/l2-probe/prober.ts'
 import { runIp } from '../framework/netns/network-namespace.ts'
@@ -65,8 +65,8 @@ const members = new Set(['node-1', 'node-2', 'node-3'])
 const advertisedMacs = new Map([['node-2', [OWNER_MAC]]])
 const common = { node: 'node-1', clock, log: createLog('none') }
 let probeCount = 0
-const openPort: typeof openProbeSocket = (...args) => {
-  const port = openProbeSocket(...args)
+const openPort: typeof openArpNdpProbeSocket = (...args) => {
+  const port = openArpNdpProbeSocket(...args)
   return { ...port, send: (frame) => (probeCount++, port.send(frame)) }
 }
 const probeSources = {
@@ -82,7 +82,7 @@ const probeSender = new ProbeQueue({
   excludeInterfaces: [],
   openPort,
 })
-const macResolver = new MacResolver({
+const macResolver = new ProbeReplySenderIdentifier({
   ...common,
   probeQueue: probeSender,
   nodes: () => new Map(),
@@ -121,7 +121,7 @@ async function measureCpuShare(): Promise<number> {
  */
 async function measureControl(intervalMs: number): Promise<number> {
   const link = links.list().find(({ name }) => name === 'eth0') ?? assert.fail('interface eth0 is missing')
-  const port = openProbeSocket('arp', link)
+  const port = openArpNdpProbeSocket('arp', link)
   const request = encodeArpProbe(link, NODE_ADDRESS, { ip: '198.18.0.1', to: null })
   const timer = setInterval(() => {
     while (port.receive());

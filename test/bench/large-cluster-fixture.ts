@@ -9,7 +9,7 @@ import type { KubeObject } from '../../src/lib/kube-object.ts'
 import { createLog } from '../../src/lib/log.ts'
 import { parseCidr } from '../../src/net/prefix.ts'
 import { HealthCheckAggregator } from '../../src/speaker/membership/health-check-results.ts'
-import { type LiveMember, MemberIndex } from '../../src/speaker/membership/member-view.ts'
+import { type LiveMember, LiveMemberMetadataIndex } from '../../src/speaker/membership/member-view.ts'
 import type { SpeakerMembership } from '../../src/speaker/membership/membership.ts'
 import { decodeSpeakerMetadata, type SpeakerMetadata } from '../../src/speaker/membership/node-meta.ts'
 import { Speaker } from '../../src/speaker/reconciler.ts'
@@ -28,7 +28,7 @@ export class LargeClusterFixture {
   readonly put: (object: KubeObject) => void
   readonly #all: readonly LiveMember[]
   readonly #listeners: (() => void)[] = []
-  readonly #memberIndex = new MemberIndex()
+  readonly #memberIndex = new LiveMemberMetadataIndex()
   #dead: LiveMember | undefined
 
   constructor({ members, services, hasHealthChecks }: LargeClusterOptions) {

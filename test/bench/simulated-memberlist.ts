@@ -16,16 +16,16 @@ import {
   type Member,
   parseMemberAddress,
   toAliveMessage,
-  toRemoteState,
+  toPushPullMemberState,
 } from '../../src/gossip/member.ts'
-import type { GossipMessage, RemoteState } from '../../src/gossip/messages.ts'
+import type { GossipMessage, PushPullMemberState } from '../../src/gossip/messages.ts'
 import { decodeGossipPacket, encodeGossipPacket, type GossipWireConfig } from '../../src/gossip/packet.ts'
 import { PushPullTransport } from '../../src/gossip/push-pull.ts'
 import { systemClock as clock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
 import type { DatagramSocket } from '../../src/net/sockets.ts'
 import { startBfdFastPath } from '../../src/os/bfd-fast-path.ts'
-import { createLinuxNetwork } from '../../src/os/sockets.ts'
+import { createLinuxSocketFactory } from '../../src/os/sockets.ts'
 import { selectBfdMeshPeers } from '../../src/speaker/membership/bfd-mesh.ts'
 import {
   decodeSpeakerMetadata,
@@ -68,7 +68,7 @@ export class SimulatedMemberlist {
   /** Binds the sockets. Each member advertises `metadata` with a distinct instance ID and MAC address. */
   async open(metadata: SpeakerMetadata): Promise<void> {
     const { others, port } = this.#options
-    const network = createLinuxNetwork()
+    const network = createLinuxSocketFactory()
     this.#baseMetadata = metadata
     for (const [index, { name, address }] of others.entries()) {
       const onReceived = (bytes: Uint8Array) => this.#receive(index, bytes)
@@ -99,7 +99,7 @@ export class SimulatedMemberlist {
       timeoutMs: LAN_GOSSIP_CONFIG.tcpTimeoutMs,
       getMaxMessageBytes: () => 2 ** 24,
       hosts: () => new Set([this.#options.real.address]),
-      states: () => [...this.#members.map(({ member }) => member), restarted].map(toRemoteState),
+      states: () => [...this.#members.map(({ member }) => member), restarted].map(toPushPullMemberState),
       onStates: (states) => this.#onRemoteStates(states),
       onDrop: (reason) => assert.fail(reason),
       onEviction: () => {},
@@ -179,7 +179,7 @@ export class SimulatedMemberlist {
     })
   }
 
-  #onRemoteStates(states: readonly RemoteState[]): void {
+  #onRemoteStates(states: readonly PushPullMemberState[]): void {
     const meta = states.find(({ name, state }) => name === this.#options.real.name && state === 'alive')?.meta
     const metadata = meta && decodeSpeakerMetadata(meta)
     if (metadata) this.#realMetadata.resolve(metadata)

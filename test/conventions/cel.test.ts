@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseGlobalService } from '../../src/fleet/parse-global-service.ts'
-import { validateStructure } from '../../src/manifests/schema.ts'
+import { validateAgainstCrdSchema } from '../../src/manifests/schema.ts'
 import { loadConfig } from '../../src/model/load-config.ts'
 import { readCrds } from '../../tools/read-crds.ts'
 import {
@@ -224,7 +224,7 @@ test('the table of test cases covers exactly the CEL rules of the CRDs', () => {
 
 /** Returns the error codes from validating a manifest object together with a pool that covers all test addresses. */
 function getErrorCodes(object: ReturnType<typeof buildPeerObject>): readonly string[] {
-  const structure = validateStructure(object)
+  const structure = validateAgainstCrdSchema(object)
   const objects = structure.ok ? [structure.object, buildPoolObject('all', ['10.0.0.0/8', '2001:db8::/32'])] : []
   const parsed = object.kind === 'GlobalService' ? parseGlobalService(object) : null
   const specProblems = parsed?.ok === false ? parsed.problems : []

@@ -6,16 +6,16 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { WEBHOOK_CODES } from '../../src/admission/codes.ts'
+import { WEBHOOK_DENIAL_CODES } from '../../src/admission/codes.ts'
 import { STALE_CONFIG_CODE } from '../../src/daemon/problem-logger.ts'
 import { DOCTOR_FINDING_CODES, OTHER_LOAD_BALANCER_REASON } from '../../src/diagnostics/doctor-codes.ts'
 import { LINT_CODES } from '../../src/diagnostics/lint/codes.ts'
 import { SPEAKER_FINDING_SEVERITIES } from '../../src/diagnostics/speaker-finding-codes.ts'
 import { GLOBAL_SERVICE_PROBLEM_CODES } from '../../src/fleet/global-service-problems.ts'
 import { MEMBER_PROBLEM_CODES } from '../../src/fleet/member-problems.ts'
-import { GLOBAL_SERVICE_CODES } from '../../src/fleet/parse-global-service.ts'
+import { GLOBAL_SERVICE_VALIDATION_CODES } from '../../src/fleet/parse-global-service.ts'
 import { ALLOCATION_ERROR_CODES } from '../../src/ipam/allocation-error.ts'
-import { INFRASTRUCTURE_ADDRESS_CODE } from '../../src/ipam/excluded-addresses.ts'
+import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../src/ipam/excluded-addresses.ts'
 import { MANIFEST_PROBLEM_CODES } from '../../src/manifests/problem-codes.ts'
 import { SCHEMA_PROBLEM_CODES } from '../../src/manifests/schema.ts'
 import { CONFIG_PROBLEM_CODES } from '../../src/model/problem-codes.ts'
@@ -29,15 +29,15 @@ const sections = [...ERRORS_DOC.matchAll(/^## `(\w+)`$/gm)].map(([, code]) => co
 /** A code may appear in several lists. It then has the same meaning in all of them and is documented once. */
 const CODE_LISTS = {
   CONFIG_PROBLEM_CODES,
-  GLOBAL_SERVICE_CODES,
+  GLOBAL_SERVICE_CODES: GLOBAL_SERVICE_VALIDATION_CODES,
   ALLOCATION_ERROR_CODES,
   SKIP_REASONS,
   NOT_ANNOUNCED_REASONS,
   MANIFEST_PROBLEM_CODES,
   SCHEMA_PROBLEM_CODES,
   LINT_CODES,
-  WEBHOOK_CODES,
-  ADDRESS_IN_USE_CODES: [INFRASTRUCTURE_ADDRESS_CODE],
+  WEBHOOK_CODES: WEBHOOK_DENIAL_CODES,
+  ADDRESS_IN_USE_CODES: [INFRASTRUCTURE_ADDRESS_PROBLEM_CODE],
   CONFIGURATION_CODES: [STALE_CONFIG_CODE],
   NODE_CODES: Object.keys(SPEAKER_FINDING_SEVERITIES),
   DOCTOR_CODES: DOCTOR_FINDING_CODES,

@@ -9,7 +9,7 @@ import {
   registerServiceMetrics,
   registerWebhookMetrics,
 } from '../../src/controller/metrics.ts'
-import { registerClientMetrics } from '../../src/daemon/client-metrics.ts'
+import { registerK8sClientMetrics } from '../../src/daemon/client-metrics.ts'
 import type { DaemonName } from '../../src/daemon/lifecycle.ts'
 import { registerFleetMetrics } from '../../src/fleet-controller/metrics.ts'
 import { systemClock } from '../../src/lib/clock.ts'
@@ -54,7 +54,7 @@ function listRegisteredMetrics(daemon: DaemonName): string[] {
     return describeMetrics(metrics)
   }
   const configuration = { model: null, problems: [], listReportedProblems: () => [], updates: 3 }
-  registerClientMetrics(metrics, { getErrorCount: failIfCalled, configuration })
+  registerK8sClientMetrics(metrics, { getErrorCount: failIfCalled, configuration })
   if (daemon === 'controller') {
     registerAllocatorMetrics(metrics, {
       getPoolCounters: failIfCalled,

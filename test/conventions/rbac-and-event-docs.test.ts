@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
 import { GOSSIP_BLOCKED_CODES } from '../../src/diagnostics/speaker-finding-codes.ts'
-import { formatApiReason } from '../../src/lib/api-reason.ts'
+import { convertCodeToApiReason } from '../../src/lib/api-reason.ts'
 import { listRepoFiles, readRepoFile } from './repo-files.ts'
 
 type PolicyRule = Readonly<{
@@ -62,6 +62,8 @@ test('docs/events.md lists exactly the Event reasons that the sources emit', () 
   })
   assert.deepEqual(
     listed.toSorted((a, b) => a.localeCompare(b)),
-    [...new Set([...emitted, ...GOSSIP_BLOCKED_CODES])].map(formatApiReason).toSorted((a, b) => a.localeCompare(b)),
+    [...new Set([...emitted, ...GOSSIP_BLOCKED_CODES])]
+      .map(convertCodeToApiReason)
+      .toSorted((a, b) => a.localeCompare(b)),
   )
 })

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { electWinner } from '../../src/plan/election.ts'
+import { electL2OwnerNode } from '../../src/plan/election.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import { buildE2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import {
@@ -32,7 +32,8 @@ const MANIFEST = join(import.meta.dirname, '../../deploy/manifests/metallb-nativ
 const NODES = ['node-1', 'node-2', 'node-3']
 const POOL = Array.from({ length: 11 }, (_, at) => `192.168.1.${240 + at}`)
 /** A pool address that node-3 wins as soon as it has a speaker. */
-export const GUIDE_SERVICE_IP = POOL.find((ip) => electWinner({ candidates: NODES, ads: [], ip }) === 'node-3') ?? ''
+export const GUIDE_SERVICE_IP =
+  POOL.find((ip) => electL2OwnerNode({ candidates: NODES, ads: [], ip }) === 'node-3') ?? ''
 
 /** The guides' DaemonSet patches, each with the DaemonSet name that it uses. */
 const PATCHES = [

@@ -9,7 +9,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { fromHex } from '../../src/net/bytes.ts'
+import { decodeHex } from '../../src/net/bytes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const SECONDS = process.env['FUZZ_SECONDS'] ?? '20'
@@ -67,7 +67,7 @@ test('the BFD fuzz target builds with clang', () => {
 test('the BFD fuzz target matches the SipHash reference vectors and survives every truncation of every seed', () => {
   mkdirSync(corpus)
   for (const [name, hex] of SEEDS) {
-    const bytes = fromHex(hex)
+    const bytes = decodeHex(hex)
     for (let length = 0; length <= bytes.length; length++) {
       writeFileSync(join(corpus, `${name.replaceAll(' ', '-')}-${length}`), bytes.subarray(0, length))
     }

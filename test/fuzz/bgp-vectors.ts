@@ -5,7 +5,7 @@
  * from 64502 upwards.
  */
 import { type AddressFamily, type CodecOptions, INITIAL_CODEC_OPTIONS } from '../../src/bgp/codec/message.ts'
-import { fromHex } from '../../src/net/bytes.ts'
+import { decodeHex } from '../../src/net/bytes.ts'
 
 const BOTH_FAMILIES: ReadonlySet<AddressFamily> = new Set(['ipv4', 'ipv6'])
 /**
@@ -26,21 +26,21 @@ export const IBGP_OPTIONS: CodecOptions = { ...FOUR_OCTET_AS_OPTIONS, internal: 
  * marker.
  */
 export function prependBgpMarker(hex: string): Uint8Array {
-  return fromHex('ff'.repeat(16) + hex)
+  return decodeHex('ff'.repeat(16) + hex)
 }
 
 /** Wraps a body in a BGP message header with the given type and the correct length. */
 export function frameBgpMessage(type: number, body: string | Uint8Array): Uint8Array {
-  const bytes = typeof body === 'string' ? fromHex(body) : body
+  const bytes = typeof body === 'string' ? decodeHex(body) : body
   const length = 19 + bytes.length
   return Uint8Array.from([...new Uint8Array(16).fill(255), length >> 8, length & 255, type, ...bytes])
 }
 
 /** Builds a BGP UPDATE from hex path attributes, NLRI and withdrawn routes, and computes the length fields. */
 export function buildUpdateFromHex(attributes: string, nlri = '', withdrawn = ''): Uint8Array {
-  const [withdrawnBytes, attributeBytes] = [fromHex(withdrawn), fromHex(attributes)]
+  const [withdrawnBytes, attributeBytes] = [decodeHex(withdrawn), decodeHex(attributes)]
   const lengths = [withdrawnBytes, attributeBytes].map(({ length }) => [length >> 8, length & 255])
-  const body = [...(lengths[0] ?? []), ...withdrawnBytes, ...(lengths[1] ?? []), ...attributeBytes, ...fromHex(nlri)]
+  const body = [...(lengths[0] ?? []), ...withdrawnBytes, ...(lengths[1] ?? []), ...attributeBytes, ...decodeHex(nlri)]
   return frameBgpMessage(2, Uint8Array.from(body))
 }
 

@@ -14,7 +14,7 @@ import { BgpMessageFramer } from '../../src/bgp/codec/framer.ts'
 import type { BgpMessage, CodecOptions, MalformedMessage, UpdateMessage } from '../../src/bgp/codec/message.ts'
 import { formatNotification } from '../../src/bgp/codec/notification-names.ts'
 import { packAnnouncements } from '../../src/bgp/codec/update-encode.ts'
-import { fromHex, toHex } from '../../src/net/bytes.ts'
+import { decodeHex, encodeHex } from '../../src/net/bytes.ts'
 import { ADDRESS_BITS, parseIp } from '../../src/net/ip.ts'
 import { type Cidr, maskIp } from '../../src/net/prefix.ts'
 import {
@@ -57,7 +57,7 @@ const FRAGMENTS = `
 `
   .trim()
   .split(/\s+/)
-  .map(fromHex)
+  .map(decodeHex)
 
 /** Complete path attributes. The mandatory ones are listed several times, so that they are picked more often. */
 const MANDATORY_ATTRIBUTES = ['40010100', '40020602010000fbf6', '4002040201fbf6', '4003040a090002']
@@ -71,9 +71,9 @@ const ATTRIBUTES = [
   MP_REACH,
   MP_OVER_IPV6,
 ]
-  .map(fromHex)
+  .map(decodeHex)
   .concat(FRAGMENTS.filter((piece) => piece.length > 2 && piece.length === 3 + (piece[2] ?? 0)))
-const PREFIXES = '18c00002 20c0000201 00 10c000 0180 19c0000280 21c000020100 18c0'.split(' ').map(fromHex)
+const PREFIXES = '18c00002 20c0000201 00 10c000 0180 19c0000280 21c000020100 18c0'.split(' ').map(decodeHex)
 
 function buildMutatedMessage(random: () => number): Uint8Array {
   const randomBelow = (limit: number): number => Math.floor(random() * limit)
@@ -177,7 +177,7 @@ function checkRoundTrip(message: BgpMessage, { fourOctetAs, families }: CodecOpt
   const encoded = encodeBgpMessage(message, options)
   const decoded = decodeBgpMessage(encoded, options)
   assert(!('malformed' in decoded) && decoded.type === message.type)
-  if (fourOctetAs) assert.equal(toHex(encodeBgpMessage(decoded, options)), toHex(encoded))
+  if (fourOctetAs) assert.equal(encodeHex(encodeBgpMessage(decoded, options)), encodeHex(encoded))
 }
 
 function frameInChunks(bytes: Uint8Array, maxBytes: number, random: () => number): string[] {
@@ -291,7 +291,7 @@ const WORST_CASE_UPDATES: Readonly<{ description: string; attributes: string; re
 ]
 for (const { description, attributes, reachable } of WORST_CASE_UPDATES) {
   test(`the BGP decoder reads a maximum-size UPDATE full of ${description} within the CPU time limit`, () => {
-    const [path, nlri] = [fromHex(attributes), fromHex(reachable)]
+    const [path, nlri] = [decodeHex(attributes), decodeHex(reachable)]
     const body = Buffer.concat([Uint8Array.of(0, 0, path.length >> 8, path.length & 255), path, nlri])
     const bytes = frameBgpMessage(2, body)
     assert(bytes.length > 59_000 && bytes.length <= MAX_MESSAGE_BYTES, `${bytes.length} bytes`)

@@ -1,40 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fuzzes the input parsers of the connection forwarding agent with libFuzzer and AddressSanitizer. */
 import {
-  encodeCommand,
-  encodeDelete,
-  encodeIcmpPut,
-  encodeLinkPut,
-  encodePut,
-  encodeSourcePut,
+  encodeAgentCommand,
+  encodeAllowedInterfaceRecord,
+  encodeAllowedSourceRangeRecord,
+  encodeDeleteEntryRecord,
+  encodeForwardingEntryRecord,
+  encodeIcmpForwardingRecord,
 } from '../../src/conn-forwarding/codec.ts'
 import { defineParserFuzzTests } from './libfuzzer-harness.ts'
 
 const encodePutRecord = (family: 'ipv4' | 'ipv6', port: number) =>
-  encodePut({ ip: { family, bits: 80n }, port, targets: port === 0 ? [] : [{ family, bits: 2n }] })
-const buildSeed = (...records: readonly Buffer[]) => Buffer.concat([encodeCommand('whole'), ...records]).toString('hex')
-const COMMIT = encodeCommand('commit')
+  encodeForwardingEntryRecord({ ip: { family, bits: 80n }, port, targets: port === 0 ? [] : [{ family, bits: 2n }] })
+const buildSeed = (...records: readonly Buffer[]) =>
+  Buffer.concat([encodeAgentCommand('whole'), ...records]).toString('hex')
+const COMMIT = encodeAgentCommand('commit')
 
 defineParserFuzzTests(
   'conn-forwarding',
   [
     [
       'an entry that is added and deleted',
-      buildSeed(encodePutRecord('ipv6', 80), COMMIT, encodeDelete(encodePutRecord('ipv6', 80)), COMMIT),
+      buildSeed(encodePutRecord('ipv6', 80), COMMIT, encodeDeleteEntryRecord(encodePutRecord('ipv6', 80)), COMMIT),
     ],
     [
       'a list that is too long',
-      buildSeed(...[0, 1, 2, 3].map((port) => encodePutRecord('ipv4', port)), COMMIT, encodeCommand('remove')),
+      buildSeed(...[0, 1, 2, 3].map((port) => encodePutRecord('ipv4', port)), COMMIT, encodeAgentCommand('remove')),
     ],
-    ['ICMP errors', buildSeed(encodeIcmpPut({ family: 'ipv4', bits: 80n }, [{ family: 'ipv4', bits: 2n }]), COMMIT)],
+    [
+      'ICMP errors',
+      buildSeed(encodeIcmpForwardingRecord({ family: 'ipv4', bits: 80n }, [{ family: 'ipv4', bits: 2n }]), COMMIT),
+    ],
     [
       'an interface',
-      buildSeed(encodeLinkPut({ family: 'ipv4', bits: 80n }, { name: 'eth0', role: 'transit' }), COMMIT),
+      buildSeed(encodeAllowedInterfaceRecord({ family: 'ipv4', bits: 80n }, { name: 'eth0', role: 'transit' }), COMMIT),
     ],
     [
       'a source range',
       buildSeed(
-        encodeSourcePut({ family: 'ipv6', bits: 80n }, 80, { family: 'ipv6', first: 16n, prefixBits: 124 }),
+        encodeAllowedSourceRangeRecord({ family: 'ipv6', bits: 80n }, 80, {
+          family: 'ipv6',
+          first: 16n,
+          prefixBits: 124,
+        }),
         COMMIT,
       ),
     ],

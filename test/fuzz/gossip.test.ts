@@ -9,7 +9,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { decodeGossipMessage, encodeGossipMessage, MAX_REMOTE_STATES } from '../../src/gossip/codec.ts'
+import { decodeGossipMessage, encodeGossipMessage, MAX_PUSH_PULL_MEMBER_STATES } from '../../src/gossip/codec.ts'
 import { compressLzw, decompressLzw } from '../../src/gossip/lzw.ts'
 import { GOSSIP_DROP_REASONS, type GossipMessage, type MalformedGossip } from '../../src/gossip/messages.ts'
 import {
@@ -19,7 +19,7 @@ import {
   wrapCompressed,
 } from '../../src/gossip/packet.ts'
 import { encodeGossipStream, GossipStreamReader } from '../../src/gossip/stream.ts'
-import { fromHex } from '../../src/net/bytes.ts'
+import { decodeHex } from '../../src/net/bytes.ts'
 import { readThreadCpuMs } from './cpu-budget.ts'
 import {
   COMPRESSED_STREAMS,
@@ -45,13 +45,13 @@ const MAX_STREAM_BYTES = 2 ** 20
 const PLAINTEXT: GossipWireConfig = { key: null, label: '', compress: true, verifyIncoming: true, verifyOutgoing: true }
 const ENVELOPES: readonly GossipWireConfig[] = [
   PLAINTEXT,
-  { ...PLAINTEXT, key: fromHex(SERF_KEY) },
-  { ...PLAINTEXT, key: fromHex(SERF_KEY), verifyIncoming: false, compress: false },
+  { ...PLAINTEXT, key: decodeHex(SERF_KEY) },
+  { ...PLAINTEXT, key: decodeHex(SERF_KEY), verifyIncoming: false, compress: false },
   { ...PLAINTEXT, label: 'blue' },
 ]
 const CORPUS = [MESSAGES, PACKETS, ENCRYPTED_PACKETS, LABELLED_PACKETS, STREAMS, ENCRYPTED_STREAMS, COMPRESSED_STREAMS]
   .flat()
-  .map(({ hex }) => fromHex(hex))
+  .map(({ hex }) => decodeHex(hex))
 const FRAGMENTS = `
   00 ff 80 81 8f 90 9f a0 bf c0 c1 c2 ca3f800000 d3ffffffffffffffff c4ff c6ffffffff daffff dbffffffff
   dcffff ddffffffff deffff dfffffffff c9ffffffff00 ceffffffff cf0000000100000000 d27fffffff cdffff
@@ -60,7 +60,7 @@ const FRAGMENTS = `
 `
   .trim()
   .split(/\s+/)
-  .map(fromHex)
+  .map(decodeHex)
 
 function buildMutatedInput(random: () => number): Uint8Array {
   const randomBelow = (limit: number): number => Math.floor(random() * limit)
@@ -99,7 +99,7 @@ function checkMessage(message: GossipMessage | MalformedGossip): void {
     assert(GOSSIP_DROP_REASONS.includes(message.malformed))
     return
   }
-  if (message.type === 'pushPull') assert(message.nodes.length <= MAX_REMOTE_STATES)
+  if (message.type === 'pushPull') assert(message.nodes.length <= MAX_PUSH_PULL_MEMBER_STATES)
   assert.deepEqual(decodeGossipMessage(encodeGossipMessage(message)), message, 'an accepted message must round-trip')
 }
 

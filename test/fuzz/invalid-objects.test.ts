@@ -20,14 +20,14 @@ import { L2Responder } from '../../src/l2/responder.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import type { KubeObject } from '../../src/lib/kube-object.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { FIELD_LIMITS } from '../../src/lib/object-limits.ts'
+import { CACHED_FIELD_SIZE_LIMITS } from '../../src/lib/object-limits.ts'
 import type { Problem } from '../../src/lib/problem.ts'
 import { SCHEMA_PROBLEM_CODES } from '../../src/manifests/schema.ts'
 import { CONFIG_PROBLEM_CODES } from '../../src/model/problem-codes.ts'
 import { trimServiceForSpeaker } from '../../src/model/service.ts'
-import { FlightRecorder } from '../../src/server/flight-recorder.ts'
+import { RecentLogBuffer } from '../../src/server/flight-recorder.ts'
 import { Speaker } from '../../src/speaker/reconciler.ts'
-import { parseServiceStatus as readStatus } from '../../src/speaker/status/service-status-diff.ts'
+import { parseL2OrBgpStatusObject as readStatus } from '../../src/speaker/status/service-status-diff.ts'
 import { BGP_STATUS_KIND, L2_STATUS_KIND } from '../../src/speaker/status/service-status-kinds.ts'
 import { NAMESPACE } from '../framework/builders/model/kube-objects.ts'
 import { buildLink } from '../framework/fake/link-builder.ts'
@@ -62,7 +62,7 @@ const lines: string[] = []
 const log = createLog('warn', (line) => lines.push(line))
 const clock = { ...systemClock, after: (_delayMs: number, fire: () => void) => systemClock.after(0, fire) }
 
-const HISTORY = new FlightRecorder({
+const HISTORY = new RecentLogBuffer({
   component: 'controller',
   directory: { usable: false, path: '', reason: 'of a test' },
   clock,
@@ -259,7 +259,7 @@ async function checkSubstitution(
   const isDropped =
     path[1] === 'selector' &&
     path.length > 2 &&
-    (JSON.stringify(value)?.length ?? 0) > FIELD_LIMITS['spec.selector'].chars
+    (JSON.stringify(value)?.length ?? 0) > CACHED_FIELD_SIZE_LIMITS['spec.selector'].chars
   if (good.resource === SERVICES && hasOtherType && path[0] === 'spec' && !isDropped) {
     const schemaErrors = lines
       .map((line): Readonly<Record<string, unknown>> => JSON.parse(line))

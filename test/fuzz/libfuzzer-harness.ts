@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { fromHex } from '../../src/net/bytes.ts'
+import { decodeHex } from '../../src/net/bytes.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
@@ -47,7 +47,7 @@ export function defineParserFuzzTests(
   void test(`the parser in ${name}.c survives every truncation of every fuzz seed`, () => {
     mkdirSync(corpus)
     for (const [seed, hex] of seeds) {
-      const bytes = fromHex(hex)
+      const bytes = decodeHex(hex)
       for (let length = 0; length <= bytes.length; length++) {
         writeFileSync(join(corpus, `${seed.replaceAll(' ', '-')}-${length}`), bytes.subarray(0, length))
       }

@@ -5,12 +5,12 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fromHex } from '../../src/net/bytes.ts'
+import { decodeHex } from '../../src/net/bytes.ts'
 import {
   decodeRouterMessage,
   encodeRouterMessage,
   ROUTER_MESSAGE_DROP_REASONS,
-  type RouterMessage,
+  type RouterDiscoveryMessage,
 } from '../../src/net/router-advertisement.ts'
 import { readThreadCpuMs } from './cpu-budget.ts'
 import { createSeededRandom } from './manifest-mutator.ts'
@@ -19,14 +19,14 @@ const RUNS = Number(process.env['FUZZ_RUNS'] ?? '60000')
 /** Maximum size of a message that the socket delivers. */
 const MAX_MESSAGE_BYTES = 1500
 const MAC = '02:00:00:00:00:01'
-const MESSAGES: readonly RouterMessage[] = [
+const MESSAGES: readonly RouterDiscoveryMessage[] = [
   { type: 'advertisement', lifetimeS: 0, linkLayer: MAC },
   { type: 'advertisement', lifetimeS: 65_535, linkLayer: null },
   { type: 'solicitation', linkLayer: MAC },
   { type: 'solicitation', linkLayer: null },
 ]
 /** Options that real routers send: MTU, prefix information and recursive DNS server. */
-const OPTIONS = fromHex(`0501 0000000005dc 0304 40c0 ${'00'.repeat(28)} 1903 0000 0000003c ${'20'.repeat(16)}`)
+const OPTIONS = decodeHex(`0501 0000000005dc 0304 40c0 ${'00'.repeat(28)} 1903 0000 0000003c ${'20'.repeat(16)}`)
 const SOURCES = ['fe80::1', 'fe80::1', 'fe80::1', '::', '2001:db8::1', 'fe8::1', '192.0.2.1', '', 'fe80::1%eth0']
 
 /**

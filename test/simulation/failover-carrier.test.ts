@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ANNOUNCE_INTERVAL_MS } from '../../src/l2/announce-schedule.ts'
+import { GRATUITOUS_ANNOUNCE_INTERVAL_MS } from '../../src/l2/announce-schedule.ts'
 import { BROADCAST_MAC, encodeArpFrame } from '../../src/l2/arp.ts'
 import { runInBackground } from '../../src/lib/background-task.ts'
 import { parseIp } from '../../src/net/ip.ts'
@@ -224,7 +224,7 @@ test('with two NICs, a node whose memberlist link is down gives up its addresses
   const sendGratuitousArp = async (mac: string) => {
     for (let round = 0; round < 3; round++) {
       receiveGratuitousArp(node, own[0] ?? '', mac)
-      await cluster.advance(ANNOUNCE_INTERVAL_MS)
+      await cluster.advance(GRATUITOUS_ANNOUNCE_INTERVAL_MS)
     }
   }
   await sendGratuitousArp('02:00:00:00:ff:01')
@@ -289,7 +289,7 @@ test('while the switch that carries memberlist traffic is down, a node keeps an 
   const [address = ''] = cluster.listOwnedAddresses(cluster.getNode(0))
   for (let round = 0; round < 2; round++) {
     receiveGratuitousArp(cluster.getNode(0), address, linkOf(1, 'eth1', 1).mac ?? '')
-    await cluster.advance(ANNOUNCE_INTERVAL_MS)
+    await cluster.advance(GRATUITOUS_ANNOUNCE_INTERVAL_MS)
   }
   await cluster.advance(5000)
   assert.deepEqual(cluster.findOwnershipViolations(), [])

@@ -2,7 +2,7 @@
 /** Tests --l2-failback with complete speakers in simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { rankCandidates } from '../../src/plan/election.ts'
+import { rankL2Candidates } from '../../src/plan/election.ts'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
 import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
@@ -12,7 +12,7 @@ const MANUAL = { electionOptions: { failback: 'manual' } } as const
 const listOwners = (cluster: SimSpeakerCluster) => cluster.ips.map((ip) => cluster.listResponders(ip).join())
 
 function listHashWinners(cluster: SimSpeakerCluster, candidates = cluster.nodes.map(({ name }) => name)) {
-  return cluster.ips.map((ip) => rankCandidates({ candidates, ads: [], ip })[0])
+  return cluster.ips.map((ip) => rankL2Candidates({ candidates, ads: [], ip })[0])
 }
 
 /** Each function takes the node down and returns a function that brings it back. */

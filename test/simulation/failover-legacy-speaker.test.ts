@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fromHex } from '../../src/net/bytes.ts'
+import { decodeHex } from '../../src/net/bytes.ts'
 import { formatSimNodeAddress, MEMBERLIST_PORT, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
 
@@ -140,7 +140,7 @@ for (const { predecessor, meta } of [
   { predecessor: 'a metallb-ts speaker without BFD', meta: '4d6201 01 0001 01' },
 ] as const) {
   test(`no address moves when a speaker replaces ${predecessor} before its failure is detected`, async () => {
-    const [cluster, legacy] = await startMixedCluster(6, fromHex(meta))
+    const [cluster, legacy] = await startMixedCluster(6, decodeHex(meta))
     const legacyIps = cluster.ips.filter((ip) => legacy.repliesToArp(ip))
     legacy.halt()
     cluster.network.kill(legacy.address)

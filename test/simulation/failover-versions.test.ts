@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fromHex } from '../../src/net/bytes.ts'
+import { decodeHex } from '../../src/net/bytes.ts'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
 
@@ -33,7 +33,7 @@ for (const { name, meta, announces } of VERSIONS) {
   test(`a speaker of ${name} is ${announces ? 'also' : 'not yet'} a candidate in the Layer 2 election`, async () => {
     const cluster = new SimSpeakerCluster({ nodes: 3, services: 12 })
     await cluster.start([{}, {}])
-    const other = await SimUpstreamSpeaker.join(cluster, 2, fromHex(meta))
+    const other = await SimUpstreamSpeaker.join(cluster, 2, decodeHex(meta))
     await cluster.advance(3_000)
     const answering = cluster.ips.map((ip) => cluster.nodes.filter((node) => node.repliesToArp(ip)).length)
     const expected = cluster.ips.map((ip) => (announces && other.electOwner(ip) === other.name ? 0 : 1))

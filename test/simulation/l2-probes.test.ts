@@ -10,7 +10,7 @@ import { decodeArpFrame } from '../../src/l2/arp.ts'
 import type { EventWrite } from '../../src/lib/kube-object.ts'
 import { createLog } from '../../src/lib/log.ts'
 import { formatIp } from '../../src/net/ip.ts'
-import { createMacResolver } from '../../src/speaker/l2-probe/mac-resolver-setup.ts'
+import { createProbeReplySenderIdentifier } from '../../src/speaker/l2-probe/mac-resolver-setup.ts'
 import type { L2Prober } from '../../src/speaker/l2-probe/prober.ts'
 import { createL2Prober } from '../../src/speaker/l2-probe/prober-setup.ts'
 import { buildArpReply, SimArpProbeSocket } from '../framework/fake/arp-probe-socket.ts'
@@ -87,7 +87,13 @@ class ProbeFixture {
       })
       return port
     }
-    const resolvers = createMacResolver({ ...deps, view: speaker.view, links, excludeInterfaces: [], openPort })
+    const resolvers = createProbeReplySenderIdentifier({
+      ...deps,
+      view: speaker.view,
+      links,
+      excludeInterfaces: [],
+      openPort,
+    })
     const prober = createL2Prober({ ...deps, ...resolvers, speaker, links })
     prober.listen({ probeReport: (report) => this.reports.push(report), event: (event) => this.events.push(event) })
     this.probers.push(prober)

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
   CAPABILITY_FALLBACK_TTL_MS,
-  LAST_FALLBACK_DELAY_MS,
+  NO_CAPABILITIES_FALLBACK_DELAY_MS,
   omitsAllCapabilities,
 } from '../../src/bgp/capability-fallback.ts'
 import type { ByteStream } from '../../src/net/sockets.ts'
@@ -166,7 +166,7 @@ for (const { name, quirks } of [
 ] as const) {
   test(`${name} does not trigger the BGP capability fallback`, async () => {
     const { sim, node, opens } = await startFixture(quirks)
-    await sim.clock.advance(3 * LAST_FALLBACK_DELAY_MS)
+    await sim.clock.advance(3 * NO_CAPABILITIES_FALLBACK_DELAY_MS)
     assert.ok(opens.length > 5)
     assert.deepEqual(new Set(opens), new Set([ALL_CODES]))
     await node.stop()
@@ -178,7 +178,9 @@ for (const response of ['0204', 'close']) {
     const { node, opens, waitForSession, getStatusMessage, countWarnings } = await startFixture(
       rejectAllCapabilities(response),
     )
-    assert.ok((await waitForSession(1, LAST_FALLBACK_DELAY_MS + 20_000)) >= LAST_FALLBACK_DELAY_MS)
+    assert.ok(
+      (await waitForSession(1, NO_CAPABILITIES_FALLBACK_DELAY_MS + 20_000)) >= NO_CAPABILITIES_FALLBACK_DELAY_MS,
+    )
     assert.deepEqual(
       [opens.slice(0, 3), opens.indexOf(NO_CODES)],
       [[ALL_CODES, REDUCED_CODES, BASIC_CODES], opens.length - 1],
@@ -227,7 +229,7 @@ test('a router that stops rejecting capabilities just when the fallback OPEN wit
     }
     router.quirks = { rejectOpen: refuses }
     router.hangUp()
-    await waitForSession(times, 3 * LAST_FALLBACK_DELAY_MS)
+    await waitForSession(times, 3 * NO_CAPABILITIES_FALLBACK_DELAY_MS)
     assert.equal(countWarnings(), 0, `session ${times}`)
   }
   await node.stop()
@@ -275,7 +277,7 @@ test('a BGP session has all requested capabilities no matter how many connection
       { rejectOpen: () => (left-- > 0 ? 'close' : undefined) },
       RESTARTING,
     )
-    await waitForSession(1, 3 * LAST_FALLBACK_DELAY_MS)
+    await waitForSession(1, 3 * NO_CAPABILITIES_FALLBACK_DELAY_MS)
     const [view] = node.peering.stats.peers()
     assert.deepEqual(
       [view?.session.omittedCapabilities, countWarnings(), router.ups],
@@ -300,11 +302,11 @@ test('time in which the router is unreachable does not count towards the capabil
   const { sim, node, opens } = await startFixture({ rejectOpen: alwaysReject('0200') })
   await sim.clock.advance(10_000)
   sim.bgp.network.partition([NODE_IPV4], [TOR_ADDRESS])
-  await sim.clock.advance(2 * LAST_FALLBACK_DELAY_MS)
+  await sim.clock.advance(2 * NO_CAPABILITIES_FALLBACK_DELAY_MS)
   sim.bgp.network.heal()
-  await sim.clock.advance(LAST_FALLBACK_DELAY_MS - 5000)
+  await sim.clock.advance(NO_CAPABILITIES_FALLBACK_DELAY_MS - 5000)
   assert.ok(!opens.includes(NO_CODES))
-  await sim.clock.advance(2 * LAST_FALLBACK_DELAY_MS)
+  await sim.clock.advance(2 * NO_CAPABILITIES_FALLBACK_DELAY_MS)
   assert.equal(
     opens[opens.indexOf(NO_CODES) + 1],
     ALL_CODES,

@@ -9,7 +9,7 @@ import { L2Responder } from '../../src/l2/responder.ts'
 import type { KubeObject } from '../../src/lib/kube-object.ts'
 import { createLog, type Log } from '../../src/lib/log.ts'
 import { MetricRegistry } from '../../src/lib/metric-registry.ts'
-import type { ForeignConnection } from '../../src/net/bgp-sockets.ts'
+import type { OtherProcessTcpConnection } from '../../src/net/bgp-sockets.ts'
 import type { Link } from '../../src/net/links.ts'
 import { registerPeerMetrics } from '../../src/speaker/bgp/metrics.ts'
 import { BgpSessionReconciler } from '../../src/speaker/bgp/session-reconciler.ts'
@@ -100,7 +100,7 @@ export class PeeringSimulation {
   readonly datagrams = new SimNetwork(this.clock)
   readonly api = new MemoryApiServer()
   /** Lists the TCP connections of other processes on the node. Tests replace this function. */
-  listForeignConnections: () => readonly ForeignConnection[] = () => []
+  listForeignConnections: () => readonly OtherProcessTcpConnection[] = () => []
 
   constructor(...extraObjects: readonly KubeObject[]) {
     this.api.apply(...BASE_OBJECTS, ...extraObjects)

@@ -13,7 +13,7 @@ import { isBgpStatusReporter } from '../../src/plan/bgp-status-reporter.ts'
 import type { ClusterState } from '../../src/plan/cluster-state.ts'
 import { planL2 } from '../../src/plan/l2.ts'
 import { BGP_STATUS_KIND, buildBgpStatusContent } from '../../src/speaker/status/service-status-kinds.ts'
-import { ServiceStatusSampler } from '../../src/speaker/status/service-status-sampler.ts'
+import { StatusObjectCountLimiter } from '../../src/speaker/status/service-status-sampler.ts'
 import { SpeakerStatusReporter } from '../../src/speaker/status/status-reporter.ts'
 import {
   buildBgpAdvertisement,
@@ -269,7 +269,7 @@ function countReportedServices(
 ): number {
   const reported = new Set<string>()
   const clock = new SimClock()
-  const sampling = new ServiceStatusSampler({
+  const sampling = new StatusObjectCountLimiter({
     statusKind: BGP_STATUS_KIND,
     clock,
     liveSpeakers: () => advertised.speakers,

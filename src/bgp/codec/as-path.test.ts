@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildUpdateFromHex, FOUR_OCTET_AS_OPTIONS, TWO_OCTET_AS_OPTIONS } from '../../../test/fuzz/bgp-vectors.ts'
-import { toHex } from '../../net/bytes.ts'
+import { encodeHex } from '../../net/bytes.ts'
 import { decodeAsPath, encodeAsPath } from './as-path.ts'
 import { encodePathAttributes } from './attribute-encode.ts'
 import { decodeBgpMessage } from './codec.ts'
@@ -24,7 +24,7 @@ const NET = '18 c00002'
 const toHexByte = (value: number): string => value.toString(16).padStart(2, '0')
 
 function encodeAttribute(head: string, value: Uint8Array): string {
-  return `${head} ${toHexByte(value.length)} ${toHex(value)}`
+  return `${head} ${toHexByte(value.length)} ${encodeHex(value)}`
 }
 
 /** Decodes an UPDATE from a 2-octet AS speaker. Returns its attributes, or a description of its error. */
@@ -177,14 +177,14 @@ for (const text of TEXT_PATHS) {
 
   test(`the AS path '${text}' round-trips through AS_PATH and AS4_PATH for a peer that supports only 2-octet AS numbers`, () => {
     const bytes = encodePathAttributes({ origin: 'igp', asPath: parsePath(text) }, null, TWO_OCTET_AS_OPTIONS)
-    const result = decodeBgpMessage(buildUpdateFromHex(`${toHex(bytes)} ${NEXT_HOP}`, NET), TWO_OCTET_AS_OPTIONS)
+    const result = decodeBgpMessage(buildUpdateFromHex(`${encodeHex(bytes)} ${NEXT_HOP}`, NET), TWO_OCTET_AS_OPTIONS)
     assert(!('malformed' in result) && result.type === 'update')
     assert.deepEqual([result.attributes, result.updateError], [{ origin: 'igp', asPath: parsePath(text) }, null])
   })
 }
 
 function encodeToHex(attributes: PathAttributes, codecOptions = TWO_OCTET_AS_OPTIONS): string {
-  return toHex(encodePathAttributes(attributes, null, codecOptions))
+  return encodeHex(encodePathAttributes(attributes, null, codecOptions))
 }
 
 test('AS4_PATH and AS4_AGGREGATOR are sent only to 2-octet speakers, and only for 4-octet AS numbers', () => {
@@ -222,7 +222,7 @@ test('encodeAsPath splits segments with more than 255 AS numbers and omits empty
 })
 
 function encodeExtendedAttribute(head: string, value: Uint8Array): string {
-  return `${head} ${value.length.toString(16).padStart(4, '0')} ${toHex(value)}`
+  return `${head} ${value.length.toString(16).padStart(4, '0')} ${encodeHex(value)}`
 }
 
 test('merging AS_PATH and AS4_PATH never creates a segment with more than 255 AS numbers', () => {

@@ -4,7 +4,7 @@
  * each attribute).
  */
 import type { Ip } from '../../net/ip.ts'
-import { ipFromBytes } from '../../net/ip-bytes.ts'
+import { decodeIpFromBytes } from '../../net/ip-bytes.ts'
 import { decodeAsPath } from './as-path.ts'
 import type { PathAttributeName } from './attribute-table.ts'
 import type { AsPathSegment, CodecOptions, PathAttributes, ReachableNlri, WithdrawnNlri } from './message.ts'
@@ -35,7 +35,7 @@ const DECODERS: Partial<Record<PathAttributeName, AttributeDecoder>> = {
     return typeof asPath === 'string' ? asPath : { asPath }
   },
   nextHop(value) {
-    const nextHop = ipFromBytes(value, 'ipv4')
+    const nextHop = decodeIpFromBytes(value, 'ipv4')
     return isValidNextHop(nextHop) ? { nextHop } : 'not a unicast host address'
   },
   med: (value) => ({ med: readUint32(value) }),

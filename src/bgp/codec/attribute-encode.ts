@@ -3,7 +3,7 @@
  * Encodes BGP path attributes for one peer's negotiated codec options, in ascending order of type code (RFC 4271 §5).
  */
 import type { Ip } from '../../net/ip.ts'
-import { ipToBytes } from '../../net/ip-bytes.ts'
+import { encodeIpToBytes } from '../../net/ip-bytes.ts'
 import { AS_TRANS, buildAs4Path, encodeAsPath } from './as-path.ts'
 import { ATTRIBUTE_FLAGS, ATTRIBUTE_TYPE_CODES, getAttributeFlags, type PathAttributeName } from './attribute-table.ts'
 import type { CodecOptions, PathAttributes } from './message.ts'
@@ -12,7 +12,7 @@ const ORIGINS: Readonly<Record<NonNullable<PathAttributes['origin']>, number>> =
 /**
  * Maximum size in bytes of a BGP path attribute value whose length fits in one byte, without the Extended Length flag.
  */
-export const MAX_SHORT_ATTRIBUTE_BYTES = 255
+export const MAX_NON_EXTENDED_ATTRIBUTE_BYTES = 255
 
 type EncodedAttribute = Readonly<{ code: number; bytes: Uint8Array }>
 
@@ -50,7 +50,7 @@ function encodeKnownValues(
   return [
     ['origin', origin === undefined ? null : Uint8Array.of(ORIGINS[origin])],
     ...encodeAsPathValues(attributes.asPath, codecOptions),
-    ['nextHop', nextHop && ipToBytes(nextHop)],
+    ['nextHop', nextHop && encodeIpToBytes(nextHop)],
     ['med', med === undefined ? null : encodeUint32List([med])],
     ['localPref', localPref === undefined ? null : encodeUint32List([localPref])],
     ['atomicAggregate', attributes.atomicAggregate ? new Uint8Array(0) : null],
@@ -113,6 +113,6 @@ function encodeAttribute(code: number, flags: number, value: Uint8Array): Uint8A
 /** Encodes the flags, type code and length of a path attribute whose value has `length` bytes. */
 export function encodeAttributeHeader(code: number, flags: number, length: number): Uint8Array {
   const kind = flags & ~ATTRIBUTE_FLAGS.extendedLength
-  if (length <= MAX_SHORT_ATTRIBUTE_BYTES) return Uint8Array.of(kind, code, length)
+  if (length <= MAX_NON_EXTENDED_ATTRIBUTE_BYTES) return Uint8Array.of(kind, code, length)
   return Uint8Array.of(kind | ATTRIBUTE_FLAGS.extendedLength, code, length >> 8, length & 0xff)
 }

@@ -19,8 +19,8 @@ import {
   type UpdateErrorTreatment,
 } from './attribute-table.ts'
 import type { CodecOptions, PathAttributes } from './message.ts'
-import { decodeMpReachNlri, decodeMpUnreachNlri, type UndecodedNlri } from './multiprotocol.ts'
-import { buildDiscardError, type UpdateError, type UpdateErrorCollector } from './update-errors.ts'
+import { decodeMpReachNlri, decodeMpUnreachNlri, type MpNlriDecodeFailure } from './multiprotocol.ts'
+import { buildAttributeDiscardError, type UpdateError, type UpdateErrorCollector } from './update-errors.ts'
 
 type RawAttribute = Readonly<{ flags: number; code: number; value: Uint8Array; whole: Uint8Array }>
 type Unknown = NonNullable<PathAttributes['unknown']>[number]
@@ -108,11 +108,12 @@ type DecodeContext = Readonly<{
 function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, context: DecodeContext): void {
   const { draft, unknown, codecOptions, errors } = context
   const { name } = rule
-  if (rule.internal && !codecOptions.internal) return errors.add(buildDiscardError(`${name} from an external peer`))
+  if (rule.internal && !codecOptions.internal)
+    return errors.add(buildAttributeDiscardError(`${name} from an external peer`))
   // RFC 6793 §4.1: these attributes are meaningless between two speakers that support 4-octet AS numbers.
   const isAs4Attribute = name === 'as4Path' || name === 'as4Aggregator'
   if (isAs4Attribute && codecOptions.fourOctetAs)
-    return errors.add(buildDiscardError(`${name} from a 4-octet AS speaker`))
+    return errors.add(buildAttributeDiscardError(`${name} from a 4-octet AS speaker`))
   const reportError = (subcode: number, reason: string, treatment: UpdateErrorTreatment = rule.treatment): void =>
     errors.add({ treatment, subcode, data: raw.whole, reason: `${name}: ${reason}` })
   // RFC 7606 §3 c: wrong flags always cause treat-as-withdraw. The prefixes are still decoded so that they can be
@@ -136,8 +137,8 @@ function handleMultiprotocolAttribute(
   { draft, codecOptions, errors }: DecodeContext,
 ): void {
   const errorFields = { subcode: UPDATE_ERROR_SUBCODES.optional, data: raw.whole }
-  const reportUndecoded = (undecoded: UndecodedNlri): void => {
-    if ('ignored' in undecoded) errors.add(buildDiscardError(`${name}: ${undecoded.ignored}`))
+  const reportUndecoded = (undecoded: MpNlriDecodeFailure): void => {
+    if ('ignored' in undecoded) errors.add(buildAttributeDiscardError(`${name}: ${undecoded.ignored}`))
     else errors.add({ treatment: 'reset', ...errorFields, reason: `${name}: ${undecoded.unreadable}` })
   }
   if (name === 'mpUnreach') {

@@ -9,7 +9,7 @@ import {
   prependBgpMarker,
   TWO_OCTET_AS_OPTIONS,
 } from '../../../test/fuzz/bgp-vectors.ts'
-import { fromHex, toHex } from '../../net/bytes.ts'
+import { decodeHex, encodeHex } from '../../net/bytes.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import { type Cidr, parseCidr } from '../../net/prefix.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
@@ -68,7 +68,7 @@ function makeRestartCapability(restartSeconds: number, flags: string): BgpCapabi
 }
 
 const empty = new Uint8Array(0)
-const unknown = (code: number, value = ''): BgpCapability => ({ type: 'unknown', code, value: fromHex(value) })
+const unknown = (code: number, value = ''): BgpCapability => ({ type: 'unknown', code, value: decodeHex(value) })
 const BIRD_LINK = 'fe80::cc50:4ff:fed8:988d'
 const BIRD_CAPABILITIES: readonly BgpCapability[] = [
   ...both,
@@ -241,17 +241,17 @@ const EXPECTED_MESSAGES: Readonly<Record<string, BgpMessage>> = {
   'refresh begins': { ...refresh, afi: 1, family: 'ipv4', subtype: 1 },
   'refresh of IPv6 ends': { ...refresh, afi: 2, family: 'ipv6', subtype: 2 },
   'notification of FRR, invalid network': makeNotification(3, 10, empty),
-  'notification of BIRD, wrong AS': makeNotification(2, 2, fromHex('0000fbf7')),
+  'notification of BIRD, wrong AS': makeNotification(2, 2, decodeHex('0000fbf7')),
   'notification of BIRD, text in two scripts': makeNotification(
     6,
     2,
-    fromHex('1a 6d6f76656420746f207261636b203420e280932064c3a96ac3a0'),
+    decodeHex('1a 6d6f76656420746f207261636b203420e280932064c3a96ac3a0'),
     'moved to rack 4 – déjà',
   ),
   'notification of FRR, shutdown': makeNotification(
     6,
     2,
-    fromHex('15 6d61696e74656e616e63652077696e646f77203132'),
+    decodeHex('15 6d61696e74656e616e63652077696e646f77203132'),
     'maintenance window 12',
   ),
 }
@@ -261,7 +261,7 @@ for (const { name, asBytes, hex, canonicalHex } of BGP_TEST_VECTORS) {
     const message = decodeBgpMessage(prependBgpMarker(hex), codecOptions)
     assert.deepEqual(message, EXPECTED_MESSAGES[name])
     assert(!('malformed' in message))
-    assert.equal(toHex(encodeBgpMessage(message, codecOptions)), toHex(prependBgpMarker(canonicalHex ?? hex)))
+    assert.equal(encodeHex(encodeBgpMessage(message, codecOptions)), encodeHex(prependBgpMarker(canonicalHex ?? hex)))
     assert.deepEqual(decodeBgpMessage(prependBgpMarker(canonicalHex ?? hex), codecOptions), message)
   })
 }
@@ -348,12 +348,12 @@ const MALFORMED: Readonly<{ name: string; hex: string; expected: string; data: s
 ]
 for (const { name, hex, expected, data } of MALFORMED) {
   test(`decodeBgpMessage rejects ${name} with NOTIFICATION ${expected}`, () => {
-    const result = decodeBgpMessage(fromHex(hex), FOUR_OCTET_AS_OPTIONS)
+    const result = decodeBgpMessage(decodeHex(hex), FOUR_OCTET_AS_OPTIONS)
     assert('malformed' in result)
     const { code, subcode } = result.malformed
     assert.equal(`${code}/${subcode}`, expected)
     // RFC 7313 §5: the error data is the complete message.
-    assert.equal(toHex(result.malformed.data), toHex(code === 7 ? fromHex(hex) : fromHex(data)))
+    assert.equal(encodeHex(result.malformed.data), encodeHex(code === 7 ? decodeHex(hex) : decodeHex(data)))
     assert.notEqual(result.malformed.reason, '')
   })
 }

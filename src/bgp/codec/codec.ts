@@ -18,7 +18,13 @@
  * messages, and `packAnnouncements` and `packWithdrawals` fill UPDATEs up to the size limit.
  */
 import assert from 'node:assert/strict'
-import { BGP_HEADER_BYTES, BGP_MESSAGE_TYPES, buildBadLengthError, checkHeader, prependBgpHeader } from './header.ts'
+import {
+  BGP_HEADER_BYTES,
+  BGP_MESSAGE_TYPES,
+  buildBadLengthError,
+  prependBgpHeader,
+  validateBgpHeader,
+} from './header.ts'
 import type { BgpMessage, CodecOptions, MalformedMessage } from './message.ts'
 import { decodeNotification, encodeNotification } from './notification.ts'
 import { decodeOpen, encodeOpen } from './open.ts'
@@ -32,7 +38,7 @@ import { encodeUpdate } from './update-encode.ts'
  */
 export function decodeBgpMessage(bytes: Uint8Array, codecOptions: CodecOptions): BgpMessage | MalformedMessage {
   if (bytes.length < BGP_HEADER_BYTES) return buildBadLengthError(bytes, `invalid message length ${bytes.length}`)
-  const malformed = checkHeader(bytes, codecOptions.maxBytes)
+  const malformed = validateBgpHeader(bytes, codecOptions.maxBytes)
   if (malformed !== null) return malformed
   const length = ((bytes[16] ?? 0) << 8) | (bytes[17] ?? 0)
   if (length !== bytes.length)

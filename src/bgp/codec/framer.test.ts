@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BGP_TEST_VECTORS, frameBgpMessage, prependBgpMarker } from '../../../test/fuzz/bgp-vectors.ts'
-import { toHex } from '../../net/bytes.ts'
+import { encodeHex } from '../../net/bytes.ts'
 import { BgpMessageFramer } from './framer.ts'
 import type { MalformedMessage } from './message.ts'
 
@@ -13,12 +13,12 @@ function drain(framer: BgpMessageFramer, maxBytes = STANDARD_MAX_BYTES): (string
   const found: (string | MalformedMessage)[] = []
   for (let next = framer.next(maxBytes); next !== null; next = framer.next(maxBytes)) {
     if (!(next instanceof Uint8Array)) return [...found, next]
-    found.push(toHex(next))
+    found.push(encodeHex(next))
   }
   return found
 }
 
-const messages = BGP_TEST_VECTORS.map(({ hex }) => toHex(prependBgpMarker(hex)))
+const messages = BGP_TEST_VECTORS.map(({ hex }) => encodeHex(prependBgpMarker(hex)))
 const stream = Uint8Array.from(Buffer.from(messages.join(''), 'hex'))
 
 for (const size of [1, 2, 18, 19, 20, 4095, 65_536]) {
@@ -51,7 +51,7 @@ test('BgpMessageFramer splits a TCP segment that contains 1,000 BGP messages', (
   framer.push(Buffer.concat(Array.from({ length: 1000 }, () => keepalive)))
   assert.deepEqual(
     drain(framer),
-    Array.from({ length: 1000 }, () => toHex(keepalive)),
+    Array.from({ length: 1000 }, () => encodeHex(keepalive)),
   )
 })
 

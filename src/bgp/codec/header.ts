@@ -39,7 +39,7 @@ export function buildBadLengthError(bytes: Uint8Array, reason: string): Malforme
  * Validates the BGP header at the start of `bytes`, which must hold at least 19 bytes. Returns the error, or null if
  * the header is valid.
  */
-export function checkHeader(bytes: Uint8Array, maxBytes: number): MalformedMessage | null {
+export function validateBgpHeader(bytes: Uint8Array, maxBytes: number): MalformedMessage | null {
   for (let at = 0; at < MARKER_BYTES; at++) {
     if (bytes[at] === 0xff) continue
     return buildMalformedResult(

@@ -7,7 +7,7 @@
  *     AFI 2 | SAFI 1 | prefixes
  */
 import type { Ip } from '../../net/ip.ts'
-import { ipFromBytes, ipToBytes, mapToIpv6 } from '../../net/ip-bytes.ts'
+import { decodeIpFromBytes, encodeIpToBytes, mapToIpv6 } from '../../net/ip-bytes.ts'
 import { SAFI_UNICAST, toAddressFamily, toAfi } from './address-family.ts'
 import type { AddressFamily, CodecOptions, ReachableNlri, WithdrawnNlri } from './message.ts'
 import { decodeNlriPrefixes } from './nlri.ts'
@@ -18,9 +18,9 @@ const FAMILY_BYTES = 3
  * Reason why a multiprotocol attribute was not decoded. `ignored` means that its family was not negotiated, and
  * `unreadable` that its prefixes cannot be determined (RFC 7606 §7.11).
  */
-export type UndecodedNlri = Readonly<{ ignored: string }> | Readonly<{ unreadable: string }>
+export type MpNlriDecodeFailure = Readonly<{ ignored: string }> | Readonly<{ unreadable: string }>
 
-function decodeFamily(value: Uint8Array, { families }: CodecOptions): AddressFamily | UndecodedNlri {
+function decodeFamily(value: Uint8Array, { families }: CodecOptions): AddressFamily | MpNlriDecodeFailure {
   if (value.length < FAMILY_BYTES) return { unreadable: `${value.length} bytes` }
   const [afi, safi] = [((value[0] ?? 0) << 8) | (value[1] ?? 0), value[2] ?? 0]
   const family = toAddressFamily(afi, safi)
@@ -29,7 +29,7 @@ function decodeFamily(value: Uint8Array, { families }: CodecOptions): AddressFam
 }
 
 /** Decodes the value of an MP_REACH_NLRI attribute, or returns why it is ignored or malformed. */
-export function decodeMpReachNlri(value: Uint8Array, codecOptions: CodecOptions): ReachableNlri | UndecodedNlri {
+export function decodeMpReachNlri(value: Uint8Array, codecOptions: CodecOptions): ReachableNlri | MpNlriDecodeFailure {
   const family = decodeFamily(value, codecOptions)
   if (typeof family !== 'string') return family
   const length = value[FAMILY_BYTES] ?? 0
@@ -45,16 +45,19 @@ export function decodeMpReachNlri(value: Uint8Array, codecOptions: CodecOptions)
 }
 
 function readNextHops(bytes: Uint8Array, family: AddressFamily, { extendedNextHop }: CodecOptions): Ip[] | null {
-  if (bytes.length === 4 && family === 'ipv4') return [ipFromBytes(bytes, 'ipv4')]
+  if (bytes.length === 4 && family === 'ipv4') return [decodeIpFromBytes(bytes, 'ipv4')]
   if (family === 'ipv4' && !extendedNextHop.has(family)) return null
   if (bytes.length !== 16 && bytes.length !== 32) return null
-  const nextHops = [ipFromBytes(bytes, 'ipv6')]
-  if (bytes.length === 32) nextHops.push(ipFromBytes(bytes.subarray(16), 'ipv6'))
+  const nextHops = [decodeIpFromBytes(bytes, 'ipv6')]
+  if (bytes.length === 32) nextHops.push(decodeIpFromBytes(bytes.subarray(16), 'ipv6'))
   return nextHops
 }
 
 /** Decodes the value of an MP_UNREACH_NLRI attribute, or returns why it is ignored or malformed. */
-export function decodeMpUnreachNlri(value: Uint8Array, codecOptions: CodecOptions): WithdrawnNlri | UndecodedNlri {
+export function decodeMpUnreachNlri(
+  value: Uint8Array,
+  codecOptions: CodecOptions,
+): WithdrawnNlri | MpNlriDecodeFailure {
   const family = decodeFamily(value, codecOptions)
   if (typeof family !== 'string') return family
   const prefixes = decodeNlriPrefixes(value.subarray(FAMILY_BYTES), family)
@@ -63,7 +66,7 @@ export function decodeMpUnreachNlri(value: Uint8Array, codecOptions: CodecOption
 
 /** Encodes the part of an MP_REACH_NLRI value that precedes the prefixes: AFI, SAFI and next hops. */
 export function encodeMpReachHeader({ family, nextHops }: Pick<ReachableNlri, 'family' | 'nextHops'>): Uint8Array {
-  const addresses = nextHops.map((nextHop) => ipToBytes(family === 'ipv6' ? mapToIpv6(nextHop) : nextHop))
+  const addresses = nextHops.map((nextHop) => encodeIpToBytes(family === 'ipv6' ? mapToIpv6(nextHop) : nextHop))
   const length = addresses.reduce((sum, bytes) => sum + bytes.length, 0)
   return Buffer.concat([encodeMpUnreachHeader(family), Uint8Array.of(length), ...addresses, Uint8Array.of(0)])
 }

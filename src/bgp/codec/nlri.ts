@@ -4,7 +4,7 @@
  * those bits need.
  */
 import { ADDRESS_BITS } from '../../net/ip.ts'
-import { ipFromBytes } from '../../net/ip-bytes.ts'
+import { decodeIpFromBytes } from '../../net/ip-bytes.ts'
 import type { Cidr } from '../../net/prefix.ts'
 import type { AddressFamily } from './message.ts'
 
@@ -40,7 +40,7 @@ function readNetwork(bytes: Uint8Array, family: AddressFamily, prefixBits: numbe
   const hostBits = BigInt(128 - prefixBits)
   const whole = new Uint8Array(16)
   whole.set(bytes)
-  return (ipFromBytes(whole, 'ipv6').bits >> hostBits) << hostBits
+  return (decodeIpFromBytes(whole, 'ipv6').bits >> hostBits) << hostBits
 }
 
 /**

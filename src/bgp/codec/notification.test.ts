@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FOUR_OCTET_AS_OPTIONS, frameBgpMessage } from '../../../test/fuzz/bgp-vectors.ts'
-import { toHex } from '../../net/bytes.ts'
+import { encodeHex } from '../../net/bytes.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
 import { formatNotification } from './notification-names.ts'
 
-const hex = (text: string): string => toHex(new TextEncoder().encode(text))
+const hex = (text: string): string => encodeHex(new TextEncoder().encode(text))
 
 /** Each case has a NOTIFICATION body in hex and its expected human-readable form. */
 const FORMAT_CASES: Readonly<{ body: string; expected: string }>[] = [

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FOUR_OCTET_AS_OPTIONS, frameBgpMessage } from '../../../test/fuzz/bgp-vectors.ts'
-import { fromHex, toHex } from '../../net/bytes.ts'
+import { decodeHex, encodeHex } from '../../net/bytes.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
 import type { BgpCapability, OpenMessage } from './message.ts'
 
@@ -12,8 +12,8 @@ const AS4 = '41 04 0000fbf6'
 
 /** Builds an OPEN body in hex with one optional parameter of the given type, in the standard format. */
 function buildOpenBody(value: string, type = 2): string {
-  const length = fromHex(value).length
-  return `${FIXED} ${toHex(Uint8Array.of(length + 2, type, length))} ${value}`
+  const length = decodeHex(value).length
+  return `${FIXED} ${encodeHex(Uint8Array.of(length + 2, type, length))} ${value}`
 }
 
 function decodeCapabilities(body: string): readonly BgpCapability[] | string {
@@ -70,11 +70,11 @@ for (const { name, body, expected } of REJECTED_CASES) {
 test('decodeOpen returns the supported version as error data for an unsupported version', () => {
   const result = decodeBgpMessage(frameBgpMessage(1, '03 fbf6 005a 0a090002 00'), FOUR_OCTET_AS_OPTIONS)
   assert('malformed' in result)
-  assert.equal(toHex(result.malformed.data), '0004')
+  assert.equal(encodeHex(result.malformed.data), '0004')
 })
 
 const as4: BgpCapability = { type: 'fourOctetAs', asn: 64502 }
-const unknown = (code: number, value: string): BgpCapability => ({ type: 'unknown', code, value: fromHex(value) })
+const unknown = (code: number, value: string): BgpCapability => ({ type: 'unknown', code, value: decodeHex(value) })
 const makeRestartCapability = (restartSeconds: number): BgpCapability => ({
   type: 'gracefulRestart',
   restarting: false,
@@ -225,7 +225,7 @@ for (const { length, format } of [
   test(`encodeOpen wraps a capability of ${length} bytes in ${length > 250 ? 'extended' : 'plain'} optional parameters`, () => {
     const capabilities = [unknown(128, '00'.repeat(length))]
     const bytes = encodeBgpMessage({ ...open, capabilities }, FOUR_OCTET_AS_OPTIONS)
-    assert.equal(toHex(bytes), toHex(frameBgpMessage(1, `${FIXED} ${format} ${'00'.repeat(length)}`)))
+    assert.equal(encodeHex(bytes), encodeHex(frameBgpMessage(1, `${FIXED} ${format} ${'00'.repeat(length)}`)))
     assert.deepEqual(decodeBgpMessage(bytes, FOUR_OCTET_AS_OPTIONS), { ...open, capabilities })
   })
 }

@@ -17,7 +17,7 @@ import {
   frameBgpMessage,
   IBGP_OPTIONS,
 } from '../../../test/fuzz/bgp-vectors.ts'
-import { fromHex, toHex } from '../../net/bytes.ts'
+import { decodeHex, encodeHex } from '../../net/bytes.ts'
 import { formatIp } from '../../net/ip.ts'
 import { decodeBgpMessage } from './codec.ts'
 import type { CodecOptions, PathAttributes, UpdateMessage } from './message.ts'
@@ -58,7 +58,7 @@ test('decodeUpdate reports the most severe error in a BGP UPDATE, and the first 
 test('decodeUpdate returns the offending attribute as NOTIFICATION data', () => {
   const result = decodeBgpMessage(buildUpdateFromHex(`${BASE} 40 63 01 00`, NET), FOUR_OCTET_AS_OPTIONS)
   assert('malformed' in result)
-  assert.equal(toHex(result.malformed.data), '40630100')
+  assert.equal(encodeHex(result.malformed.data), '40630100')
 })
 
 test('decodeUpdate returns the same result for 100 identical malformed UPDATEs', () => {
@@ -129,9 +129,9 @@ const VALUES: Readonly<{
     codecOptions: FOUR_OCTET_AS_OPTIONS,
     expected: {
       unknown: [
-        { flags: 0xc0, code: 16, value: fromHex('0002fbf600000001') },
+        { flags: 0xc0, code: 16, value: decodeHex('0002fbf600000001') },
         { flags: 0xc0, code: 99, value: new Uint8Array(0) },
-        { flags: 0xe0, code: 100, value: fromHex('aa') },
+        { flags: 0xe0, code: 100, value: decodeHex('aa') },
       ],
     },
   },

@@ -19,7 +19,12 @@ import type {
   WithdrawnNlri,
 } from './message.ts'
 import { decodeNlriPrefixes } from './nlri.ts'
-import { buildDiscardError, toSessionResetError, type UpdateError, UpdateErrorCollector } from './update-errors.ts'
+import {
+  buildAttributeDiscardError,
+  toSessionResetError,
+  type UpdateError,
+  UpdateErrorCollector,
+} from './update-errors.ts'
 
 const LENGTHS_BYTES = 4
 const EMPTY_UPDATE: Omit<UpdateMessage, 'endOfRib'> = {
@@ -49,7 +54,7 @@ export function decodeUpdate(bytes: Uint8Array, codecOptions: CodecOptions): Upd
   const missing = findMissingAttribute(fields, read)
   if (missing !== null) errors.add(missing)
   if (!codecOptions.families.has('ipv4') && fields.withdrawn.length + fields.announced.length > 0) {
-    errors.add(buildDiscardError('IPv4 prefixes, which were not negotiated'))
+    errors.add(buildAttributeDiscardError('IPv4 prefixes, which were not negotiated'))
   }
   const worst = errors.worst
   if (worst !== null && requiresSessionReset(worst, fields, read)) return toSessionResetError(worst)

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildUpdateFromHex, FOUR_OCTET_AS_OPTIONS, IBGP_OPTIONS } from '../../../test/fuzz/bgp-vectors.ts'
-import { toHex } from '../../net/bytes.ts'
+import { encodeHex } from '../../net/bytes.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import { type Cidr, formatCidr, parseCidr } from '../../net/prefix.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
@@ -91,7 +91,7 @@ for (const { name, prefix, nextHops, attribute } of HOPS) {
     const prefixes = [cidr(prefix)]
     const reach: ReachableNlri = { family: prefixes[0]?.family ?? 'ipv4', nextHops: nextHops.map(ip), prefixes }
     const [bytes = new Uint8Array(0), ...more] = packAnnouncements(reach, LOCAL_ATTRIBUTES, FOUR_OCTET_AS_OPTIONS)
-    assert.equal(toHex(bytes), toHex(buildUpdateFromHex(`${attribute} 40010100 40020602010000fbf6`)))
+    assert.equal(encodeHex(bytes), encodeHex(buildUpdateFromHex(`${attribute} 40010100 40020602010000fbf6`)))
     assert.equal(more.length, 0)
     const update: UpdateMessage = {
       type: 'update',
@@ -185,7 +185,7 @@ for (const { length, header } of [
       { ...LOCAL_ATTRIBUTES, unknown },
       FOUR_OCTET_AS_OPTIONS,
     )
-    assert.ok(toHex(bytes).includes(`0a090002${header}07`))
+    assert.ok(encodeHex(bytes).includes(`0a090002${header}07`))
     const result = decodeBgpMessage(bytes, FOUR_OCTET_AS_OPTIONS)
     assert(!('malformed' in result) && result.type === 'update')
     assert.deepEqual(result.attributes.unknown?.[0]?.value, unknown[0]?.value)

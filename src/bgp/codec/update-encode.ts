@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict'
 import type { Cidr } from '../../net/prefix.ts'
-import { encodeAttributeHeader, encodePathAttributes, MAX_SHORT_ATTRIBUTE_BYTES } from './attribute-encode.ts'
+import { encodeAttributeHeader, encodePathAttributes, MAX_NON_EXTENDED_ATTRIBUTE_BYTES } from './attribute-encode.ts'
 import { ATTRIBUTE_TYPE_CODES, getAttributeFlags } from './attribute-table.ts'
 import { BGP_HEADER_BYTES, BGP_MESSAGE_TYPES, prependBgpHeader } from './header.ts'
 import type { CodecOptions, PathAttributes, ReachableNlri, UpdateMessage, WithdrawnNlri } from './message.ts'
@@ -92,7 +92,7 @@ export function* packWithdrawals(
  * possible and two otherwise.
  */
 function computeMultiprotocolBudget(budgetBytes: number, head: Uint8Array): number {
-  const short = Math.min(budgetBytes - SHORT_HEADER_BYTES, MAX_SHORT_ATTRIBUTE_BYTES)
+  const short = Math.min(budgetBytes - SHORT_HEADER_BYTES, MAX_NON_EXTENDED_ATTRIBUTE_BYTES)
   return Math.max(budgetBytes - EXTENDED_HEADER_BYTES, short) - head.length
 }
 

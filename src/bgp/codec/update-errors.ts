@@ -34,7 +34,7 @@ export class UpdateErrorCollector {
 }
 
 /** Builds an UPDATE error that is handled by discarding the attribute (RFC 7606). */
-export function buildDiscardError(reason: string): UpdateError {
+export function buildAttributeDiscardError(reason: string): UpdateError {
   return { treatment: 'attributeDiscard', subcode: UPDATE_ERROR_SUBCODES.optional, data: new Uint8Array(0), reason }
 }
 

@@ -4,20 +4,20 @@
  * loadBalancerClass.
  */
 
-import { buildWarning, type LintContext } from '../../diagnostics/lint/lint-context.ts'
+import { buildLintWarning, type LintContext } from '../../diagnostics/lint/lint-context.ts'
 import { ADDRESS_CONFLICT_CODES, AddressConflictChecker } from '../../ipam/address-conflicts.ts'
 import { getStatusAddresses } from '../../ipam/address-index.ts'
 import { isAutomaticRequest, parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import { AllocationTable } from '../../ipam/allocation-table.ts'
-import { convergeService, withAssignedAddresses } from '../../ipam/converge.ts'
-import { checkForeignClassService } from '../../ipam/foreign-class.ts'
+import { convergeService, copyServiceWithAddresses } from '../../ipam/converge.ts'
+import { checkOtherClassService } from '../../ipam/foreign-class.ts'
 import { hasIngressIp } from '../../ipam/validate-existing.ts'
 import { buildObjectKey, getObjectKey } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { formatFieldPath } from '../../lib/problem.ts'
 import type { Service } from '../../model/service.ts'
-import { MixedHealthCheckIndex, parseServiceHealthCheck } from '../../plan/health-check.ts'
-import { buildAllocationTable } from './address-requests.ts'
+import { parseServiceHealthCheck, SharedIpHealthCheckMismatchIndex } from '../../plan/health-check.ts'
+import { buildOtherClassAllocationTable } from './address-requests.ts'
 
 /**
  * Yields the address conflict warnings that the controller would record as Events, as well as `otherClass` and
@@ -25,13 +25,13 @@ import { buildAllocationTable } from './address-requests.ts'
  */
 export function* checkAddressConflicts(subject: LintContext): Generator<Problem> {
   const objects = new Map(subject.objects.map((object) => [getObjectKey(object), object]))
-  const allocations = buildAllocationTable(subject) ?? new AllocationTable([])
+  const allocations = buildOtherClassAllocationTable(subject) ?? new AllocationTable([])
   const candidates = [
     ...subject.services.map((service) => ({ service: withKnownAddresses(service, allocations), isForeign: false })),
     ...(subject.others ?? []).map((service) => ({ service, isForeign: service.type === 'LoadBalancer' })),
   ]
   const conflicts = new AddressConflictChecker(allocations, (_, other) => other)
-  const mixedHealthChecks = new MixedHealthCheckIndex()
+  const mixedHealthChecks = new SharedIpHealthCheckMismatchIndex()
   for (const { service } of candidates) {
     conflicts.observe(service)
     if (subject.draft.model.l2ByPool.size > 0) mixedHealthChecks.set(service.key, service)
@@ -39,22 +39,22 @@ export function* checkAddressConflicts(subject: LintContext): Generator<Problem>
   for (const candidate of candidates) {
     const object = objects.get(buildObjectKey('Service', candidate.service.namespace, candidate.service.name))
     if (!object) continue
-    const classMismatch = candidate.isForeign && checkForeignClassService(candidate.service, subject.draft.model)
+    const classMismatch = candidate.isForeign && checkOtherClassService(candidate.service, subject.draft.model)
     if (classMismatch) {
       const { annotation, message } = classMismatch
       const field =
         annotation === null ? 'status.loadBalancer' : formatFieldPath(['metadata', 'annotations', annotation])
-      yield buildWarning(object, { field, code: 'otherClass', message })
+      yield buildLintWarning(object, { field, code: 'otherClass', message })
     }
     const [ip = ''] = getStatusAddresses(candidate.service)
     if (parseServiceHealthCheck(candidate.service) && mixedHealthChecks.has(ip)) {
       const message = `the health check is ignored in Layer 2 mode; set the same healthCheckNodePort annotation on all Services that share ${ip}`
-      yield buildWarning(object, { field: 'metadata.annotations', code: 'healthCheckMismatch', message })
+      yield buildLintWarning(object, { field: 'metadata.annotations', code: 'healthCheckMismatch', message })
     }
     for (const { reason, message } of conflicts.getWarnings(candidate)) {
       const code = ADDRESS_CONFLICT_CODES.find((one) => one === reason)
       if (code)
-        yield buildWarning(object, { field: code === 'externalIPIgnored' ? 'spec.externalIPs' : '', code, message })
+        yield buildLintWarning(object, { field: code === 'externalIPIgnored' ? 'spec.externalIPs' : '', code, message })
     }
   }
 }
@@ -68,5 +68,5 @@ function withKnownAddresses(service: Service, allocations: AllocationTable): Ser
     return service
   const { allocation } = convergeService(allocations, service)
   allocations.release(service.key)
-  return withAssignedAddresses(service, allocation ?? { ips: [], pool: null })
+  return copyServiceWithAddresses(service, allocation ?? { ips: [], pool: null })
 }

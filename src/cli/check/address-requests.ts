@@ -4,7 +4,7 @@
  * isolation against an empty allocation table, so any error found here would persist even if addresses were freed.
  */
 
-import { buildWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
+import { buildLintWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
 import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
 import { getStatusAddresses } from '../../ipam/address-index.ts'
 import type { AllocationError } from '../../ipam/allocation-error.ts'
@@ -12,14 +12,14 @@ import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import type { AllocationRequest } from '../../ipam/allocation-request-types.ts'
 import { AllocationTable } from '../../ipam/allocation-table.ts'
 import { convergeService } from '../../ipam/converge.ts'
-import { AddressUsers, type SharingConflict } from '../../ipam/ip-sharing.ts'
-import { findMoveSource } from '../../ipam/reservation-policy.ts'
+import { ServicesSharingAddress, type SharingConflict } from '../../ipam/ip-sharing.ts'
+import { findPendingMoveSourceService } from '../../ipam/reservation-policy.ts'
 import { buildObjectKey, getObjectKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { formatFieldPath } from '../../lib/problem.ts'
-import { ANNOTATION_PREFIX, type AnnotationName, LEGACY_ANNOTATION_PREFIX } from '../../model/annotations.ts'
+import { ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX, type ServiceAnnotationName } from '../../model/annotations.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet-annotations.ts'
-import { formatList, quote } from '../../model/message-format.ts'
+import { formatList, quoteUserString } from '../../model/message-format.ts'
 import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
 import type { IPAddressPoolSpec } from '../../model/resources.generated.ts'
 import type { Service } from '../../model/service.ts'
@@ -31,17 +31,17 @@ import { formatIp } from '../../net/ip.ts'
  */
 export function* checkAddressRequests(subject: LintContext): Generator<Problem> {
   const objects = new Map(subject.objects.map((object) => [getObjectKey(object), object]))
-  const allocations = buildAllocationTable(subject)
+  const allocations = buildOtherClassAllocationTable(subject)
   if (allocations) yield* loadAndLintReservations(allocations, subject.objects)
   const isUncertain = createUncertaintyCheck(subject)
-  const usages = new Map<string, AddressUsers>()
+  const usages = new Map<string, ServicesSharingAddress>()
   for (const service of subject.services) {
     const object = objects.get(buildObjectKey('Service', service.namespace, service.name))
     if (!object) continue
     const error = findAllocationError(service, allocations)
     if (error && !isUncertain(error, service) && !isReportedOnOtherObject(error, service)) {
       const { code, message } = error
-      yield buildWarning(object, { field: findErrorField(service, code), code, message })
+      yield buildLintWarning(object, { field: findErrorField(service, code), code, message })
     }
     const request = parseAllocationRequest(service, allocations ?? undefined)
     const requestedIps = error ? listUnallocatedReservation(request, error) : listRequestedIps(request, allocations)
@@ -53,7 +53,7 @@ export function* checkAddressRequests(subject: LintContext): Generator<Problem> 
  * Builds an allocation table that contains only the addresses of Services with another loadBalancerClass. Returns null
  * if the pools are not known.
  */
-export function buildAllocationTable(subject: LintContext): AllocationTable | null {
+export function buildOtherClassAllocationTable(subject: LintContext): AllocationTable | null {
   if (!arePoolsKnown(subject)) return null
   const allocations = new AllocationTable(subject.draft.model.pools)
   for (const service of subject.others ?? []) allocations.setForeignAddresses(service.key, getStatusAddresses(service))
@@ -140,7 +140,7 @@ function findAddressField(service: Service): string | undefined {
   )
 }
 
-function findAnnotationField({ annotations }: Service, name: AnnotationName): string | undefined {
+function findAnnotationField({ annotations }: Service, name: ServiceAnnotationName): string | undefined {
   const key = [ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX]
     .map((prefix) => prefix + name)
     .find((known) => Object.hasOwn(annotations, known))
@@ -158,7 +158,7 @@ function listRequestedIps(
   const addresses = requested.ok && requested.ips.length > 0 ? requested.ips.map(formatIp) : getStatusAddresses(service)
   return addresses.filter((address) => {
     const reservation = allocations?.reservations.findReservations(address)[0]
-    return !reservation || findMoveSource(reservation) !== service.key
+    return !reservation || findPendingMoveSourceService(reservation) !== service.key
   })
 }
 
@@ -175,16 +175,20 @@ type ResolvedRequest = AllocationRequest & Readonly<{ requestedIps: readonly str
 function* checkDuplicateRequests(
   { service, sharing, requestedIps }: ResolvedRequest,
   object: KubeObject,
-  usages: Map<string, AddressUsers>,
+  usages: Map<string, ServicesSharingAddress>,
 ): Generator<Problem> {
   for (const address of requestedIps) {
-    const usage = usages.get(address) ?? new AddressUsers()
+    const usage = usages.get(address) ?? new ServicesSharingAddress()
     usages.set(address, usage)
     const conflict = usage.findConflict(service.key, sharing)
     if (!conflict) usage.add(service.key, sharing)
     else {
       const message = `${address} ${describeSharingConflict(conflict, sharing.sharingKey)}`
-      yield buildWarning(object, { field: findAddressField(service) ?? '', code: 'duplicateAddressRequest', message })
+      yield buildLintWarning(object, {
+        field: findAddressField(service) ?? '',
+        code: 'duplicateAddressRequest',
+        message,
+      })
     }
   }
 }
@@ -199,7 +203,7 @@ function describeSharingConflict(conflict: SharingConflict, sharingKey: string):
     return `${prefixText}; request a different address, or set the same ${ANNOTATION_PREFIX}allow-shared-ip value on all of these Services`
   }
   if (sharingKey !== existing.sharingKey) {
-    return `${prefixText} with sharing key ${quote(existing.sharingKey)} instead of ${quote(sharingKey)}; use the same sharing key`
+    return `${prefixText} with sharing key ${quoteUserString(existing.sharingKey)} instead of ${quoteUserString(sharingKey)}; use the same sharing key`
   }
   return `${prefixText}; to share it, all of these Services need externalTrafficPolicy Cluster, or Local with identical selectors`
 }

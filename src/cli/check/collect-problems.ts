@@ -10,16 +10,16 @@ import { lintNodeSelectors } from '../../diagnostics/lint/node-selectors.ts'
 import { findClusterNetworks } from '../../diagnostics/lint/pool-overlaps.ts'
 import { lintPools } from '../../diagnostics/lint/pools.ts'
 import { buildExcludedAddresses } from '../../ipam/excluded-addresses.ts'
-import { getRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
+import { getObjectRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { comparePaths } from '../../manifests/find-files.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { loadConfig } from '../../model/load-config.ts'
 import { validateReservationObject } from '../../model/reservation.ts'
-import { isHandledClass, parseService, type Service } from '../../model/service.ts'
-import { parseGlobalServices, withFleetAddress } from '../global-services.ts'
-import { findSkippedKinds, mayReferToSkippedObject } from '../skipped-objects.ts'
+import { isHandledLoadBalancerClass, parseService, type Service } from '../../model/service.ts'
+import { applyGlobalServiceAddress, parseGlobalServices } from '../global-services.ts'
+import { findUnrenderedTemplateKinds, mayReferToUnrenderedTemplate } from '../skipped-objects.ts'
 import { checkAddressConflicts } from './address-conflicts.ts'
 import { checkAddressRequests } from './address-requests.ts'
 import { checkDeprecations } from './deprecations.ts'
@@ -41,7 +41,7 @@ const RULES: readonly LintRule[] = [
  */
 const MAX_PROBLEMS_PER_CODE = 100
 
-export type CollectOptions = Readonly<{
+export type CollectProblemsOptions = Readonly<{
   /** Namespace in which metallb.io objects take effect. */
   namespace: string
   /** Value of --lb-class, which selects the Services to check. */
@@ -55,7 +55,7 @@ export type CollectOptions = Readonly<{
  */
 export function collectProblems(
   files: ManifestObjects,
-  options: CollectOptions,
+  options: CollectProblemsOptions,
   liveObjects: readonly KubeObject[] = [],
 ): readonly Problem[] {
   const objects = [...liveObjects, ...files.entries.flatMap(({ object }) => object ?? [])]
@@ -63,11 +63,12 @@ export function collectProblems(
   const draft = loadConfig(objects, { namespace: options.namespace })
   const parsed = parseServices(objects)
   const globalServices = parseGlobalServices(objects)
-  const isHandled = (service: Service) => service.type === 'LoadBalancer' && isHandledClass(options.classes, service)
+  const isHandled = (service: Service) =>
+    service.type === 'LoadBalancer' && isHandledLoadBalancerClass(options.classes, service)
   const others = parsed.services.filter((service) => !isHandled(service))
   const services = parsed.services
     .filter(isHandled)
-    .map((service) => withFleetAddress(service, globalServices))
+    .map((service) => applyGlobalServiceAddress(service, globalServices))
     .toSorted((a, b) => Number(a.ingress.length === 0) - Number(b.ingress.length === 0) || (a.key < b.key ? -1 : 1))
   const networks = [...options.networks, ...findClusterNetworks(objects)]
   const taken = [...buildExcludedAddresses(draft.model).values()]
@@ -80,7 +81,7 @@ export function collectProblems(
   const found = [...configProblems, ...reservations, ...parsed.problems, ...globalServices.problems, ...warnings]
   // Locate the problems one object at a time, because locating reparses the YAML document and only the last one is
   // cached.
-  const byObject = Map.groupBy(truncateSimilar(found.map(downgradeTransient)), ({ object }) => getRefKey(object))
+  const byObject = Map.groupBy(truncateSimilar(found.map(downgradeTransient)), ({ object }) => getObjectRefKey(object))
   const located = [...byObject.values()].flat().map((problem) => files.locate(problem))
   return deduplicate([...truncateSimilar(files.problems.map(escalateUnknownField)), ...located]).toSorted(
     compareByPosition,
@@ -89,7 +90,7 @@ export function collectProblems(
 
 function findUnusableKinds({ entries, problems }: ManifestObjects): ReadonlySet<string> {
   const kinds = entries.filter(({ object }) => object === null).map(({ ref }) => ref.kind)
-  return new Set([...kinds, ...findSkippedKinds(problems)])
+  return new Set([...kinds, ...findUnrenderedTemplateKinds(problems)])
 }
 
 function parseServices(objects: LintContext['objects']): { services: Service[]; problems: Problem[] } {
@@ -111,7 +112,7 @@ function parseServices(objects: LintContext['objects']): { services: Service[]; 
  * be invalid, or because the problem concerns a Node of the cluster.
  */
 function shouldSuppress(problem: Problem, { invalidKinds }: LintContext): boolean {
-  return problem.code === 'excludeLabelIgnored' || mayReferToSkippedObject(problem, invalidKinds)
+  return problem.code === 'excludeLabelIgnored' || mayReferToUnrenderedTemplate(problem, invalidKinds)
 }
 
 function downgradeTransient(problem: Problem): Problem {
@@ -131,7 +132,7 @@ function truncateSimilar(problems: readonly Problem[]): Problem[] {
   return [
     ...Map.groupBy(
       problems,
-      (problem) => `${problem.code} ${getRefKey(problem.object)} ${problem.file ?? ''}`,
+      (problem) => `${problem.code} ${getObjectRefKey(problem.object)} ${problem.file ?? ''}`,
     ).values(),
   ].flatMap((similar) => {
     const [first, ...others] = similar
@@ -145,7 +146,7 @@ function deduplicate(problems: readonly Problem[]): Problem[] {
   const byIdentity = new Map(
     problems.map((problem) => {
       const { object, file, line, column, field, code, message } = problem
-      return [JSON.stringify([getRefKey(object), file, line, column, field, code, message]), problem]
+      return [JSON.stringify([getObjectRefKey(object), file, line, column, field, code, message]), problem]
     }),
   )
   return [...byIdentity.values()]

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks for deprecated API versions and annotations, the unsupported legacy ConfigMap, and unknown annotations. */
 
-import { buildWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
+import { buildLintWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { formatFieldPath } from '../../lib/problem.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
@@ -11,7 +11,7 @@ import {
   isDeprecatedAnnotation,
   LEGACY_ANNOTATION_PREFIX,
 } from '../../model/annotations.ts'
-import { quote } from '../../model/message-format.ts'
+import { quoteUserString } from '../../model/message-format.ts'
 
 const DEPRECATED_PEER_VERSION = 'metallb.io/v1beta1'
 const CURRENT_PEER_VERSION = 'metallb.io/v1beta2'
@@ -27,16 +27,16 @@ export function* checkDeprecations(subject: LintContext): Generator<Problem> {
   for (const object of listMetallbObjects(subject, 'BGPPeer')) {
     if (object.apiVersion !== DEPRECATED_PEER_VERSION) continue
     const message = `BGPPeer ${DEPRECATED_PEER_VERSION} is deprecated; use ${CURRENT_PEER_VERSION}, which has the same field names`
-    yield buildWarning(object, { field: 'apiVersion', code: 'deprecatedVersion', message })
+    yield buildLintWarning(object, { field: 'apiVersion', code: 'deprecatedVersion', message })
   }
   for (const object of subject.objects) {
     if (object.kind === 'ConfigMap' && LEGACY_CONFIG_PATTERN.test(getNestedString(object['data'], 'config'))) {
-      yield buildWarning(object, { field: 'data.config', code: 'legacyConfigMap', message: LEGACY_CONFIG_MESSAGE })
+      yield buildLintWarning(object, { field: 'data.config', code: 'legacyConfigMap', message: LEGACY_CONFIG_MESSAGE })
     }
     if (object.kind !== 'Service' || getNestedString(object.spec, 'type') !== 'LoadBalancer') continue
     const { annotations } = object.metadata
     for (const { field, key, message } of findUnknownAnnotations(object.metadata)) {
-      yield buildWarning(object, {
+      yield buildLintWarning(object, {
         field: formatFieldPath(['metadata', field, key]),
         code: 'unknownAnnotation',
         message,
@@ -47,9 +47,9 @@ export function* checkDeprecations(subject: LintContext): Generator<Problem> {
       const hint = Object.hasOwn(annotations, current)
         ? `remove it, because ${current} is also set and takes precedence`
         : `use ${current} instead`
-      const message = `annotation ${quote(key)} is deprecated; ${hint}`
+      const message = `annotation ${quoteUserString(key)} is deprecated; ${hint}`
       const field = formatFieldPath(['metadata', 'annotations', key])
-      yield buildWarning(object, { field, code: 'deprecatedAnnotation', message })
+      yield buildLintWarning(object, { field, code: 'deprecatedAnnotation', message })
     }
   }
 }

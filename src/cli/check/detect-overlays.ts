@@ -6,10 +6,10 @@
  */
 import { dirname, normalize } from 'node:path'
 import type { WarningCode } from '../../diagnostics/lint/lint-context.ts'
-import { getRefKey } from '../../lib/kube-object.ts'
+import { getObjectRefKey } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { isMetallbRelated } from '../../manifests/foreign-documents.ts'
-import { groupOccurrences, mergeManifestFiles } from '../../manifests/merge-objects.ts'
+import { groupDefinitionsByObjectKey, mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import type { ManifestFile } from '../../manifests/parse-manifest.ts'
 import { METALLB_KINDS } from '../../manifests/schema.ts'
 import { loadConfig } from '../../model/load-config.ts'
@@ -23,7 +23,7 @@ type Files = readonly ManifestFile[]
  * paths diverge.
  */
 export function findOverlayDirectories(files: Files): ReadonlySet<string> {
-  const overlays = [...groupOccurrences(files).values()].flatMap((occurrences) => {
+  const overlays = [...groupDefinitionsByObjectKey(files).values()].flatMap((occurrences) => {
     const kind = occurrences[0]?.entry.ref.kind ?? ''
     const directories = [...new Set(occurrences.map(({ file }) => getDirectory(file)))]
     if (directories.length < 2 || (kind !== 'Service' && !METALLB_KINDS.has(kind))) return []
@@ -59,7 +59,7 @@ function getDirectory(file: string): string {
  * Codes of the `metallb check` problems that report a missing or unused object. When the manifests target several
  * clusters, the related object may be in another group of files.
  */
-export const CROSS_FILE_CODES: ReadonlySet<string> = new Set<WarningCode | ConfigProblemCode>([
+export const MISSING_OR_UNUSED_OBJECT_CODES: ReadonlySet<string> = new Set<WarningCode | ConfigProblemCode>([
   'addressInNoPool',
   'advertisesNoPool',
   'memberMissing',
@@ -78,10 +78,10 @@ export const CROSS_FILE_CODES: ReadonlySet<string> = new Set<WarningCode | Confi
  * example. A duplicate within one file remains an error. Duplicates that are irrelevant to MetalLB are dropped.
  */
 export function downgradeCrossFileDuplicates(problems: readonly Problem[], files: Files): readonly Problem[] {
-  const occurrences = groupOccurrences(files)
+  const occurrences = groupDefinitionsByObjectKey(files)
   return problems.flatMap((problem) => {
     if (problem.code !== 'duplicateObject') return problem
-    const definitions = occurrences.get(getRefKey(problem.object)) ?? []
+    const definitions = occurrences.get(getObjectRefKey(problem.object)) ?? []
     if (!definitions.some(({ entry: { object } }) => object === null || isMetallbRelated(object))) return []
     const isInSameFile = new Set(definitions.map(({ file }) => file)).size < definitions.length
     return isInSameFile ? problem : { ...problem, severity: 'warning' }

@@ -6,7 +6,7 @@ import type { Problem } from '../../lib/problem.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { VERSION } from '../../lib/version.ts'
 import { formatJsonOutput } from '../exit.ts'
-import { formatCount } from '../render-sections.ts'
+import { formatPluralizedCount } from '../render-sections.ts'
 import {
   type CheckReport,
   countBySeverity,
@@ -64,10 +64,10 @@ function redactPasswords(line: string): string {
 
 function formatSummary(problems: readonly Problem[], objects: number): string {
   const { errors, warnings } = countBySeverity(problems)
-  const parts = [formatCount(errors, 'error'), formatCount(warnings, 'warning')].filter(
+  const parts = [formatPluralizedCount(errors, 'error'), formatPluralizedCount(warnings, 'warning')].filter(
     (part) => !part.startsWith('0 '),
   )
-  return `${parts.length === 0 ? 'no problems' : parts.join(' and ')} in ${formatCount(objects, 'object')}`
+  return `${parts.length === 0 ? 'no problems' : parts.join(' and ')} in ${formatPluralizedCount(objects, 'object')}`
 }
 
 function formatSkippedCount(others: number): string {

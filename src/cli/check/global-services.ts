@@ -5,17 +5,17 @@
  */
 
 import {
-  buildWarning,
+  buildLintWarning,
   type LintContext,
+  type LintWarningDetails,
   listMetallbObjects,
-  type WarningDetails,
 } from '../../diagnostics/lint/lint-context.ts'
 import type { GlobalService } from '../../fleet/global-service.ts'
 import { checkLocalMember, type MemberProblem } from '../../fleet/member-problems.ts'
 import { buildObjectKey, getObjectKey, type KubeObject } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
-import { SHARED_POOL_ANNOTATION } from '../../model/fleet-annotations.ts'
+import { MULTI_CLUSTER_POOL_ANNOTATION } from '../../model/fleet-annotations.ts'
 import type { IPAddressPoolSpec } from '../../model/resources.generated.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import { parseGlobalServices } from '../global-services.ts'
@@ -28,9 +28,9 @@ export function* checkGlobalServices(subject: LintContext): Generator<Problem> {
   const { objects, draft, invalidKinds } = subject
   if (draft.model.pools.length === 0 || invalidKinds.has('IPAddressPool')) return
   const pools = listMetallbObjects(subject, 'IPAddressPool').filter(
-    ({ metadata }) => metadata.annotations[SHARED_POOL_ANNOTATION] === 'true',
+    ({ metadata }) => metadata.annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true',
   )
-  yield* pools.filter(isAutoAssign).map((pool) => buildWarning(pool, AUTO_ASSIGN_WARNING))
+  yield* pools.filter(isAutoAssign).map((pool) => buildLintWarning(pool, AUTO_ASSIGN_WARNING))
   const shared = new Set(pools.map(({ metadata }) => metadata.name))
   const objectsByKey = new Map(objects.map((object) => [getObjectKey(object), object]))
   for (const service of parseGlobalServices(objects).valid.values()) {
@@ -39,8 +39,8 @@ export function* checkGlobalServices(subject: LintContext): Generator<Problem> {
     if (!object) continue
     const member = objectsByKey.get(buildObjectKey('Service', namespace, name)) ?? null
     const problem = member || !invalidKinds.has('Service') ? checkMemberService(service, member) : null
-    if (problem) yield buildWarning(object, { field: 'metadata.name', ...problem })
-    if (address) yield* checkGlobalAddress(address, subject, shared).map((details) => buildWarning(object, details))
+    if (problem) yield buildLintWarning(object, { field: 'metadata.name', ...problem })
+    if (address) yield* checkGlobalAddress(address, subject, shared).map((details) => buildLintWarning(object, details))
   }
 }
 
@@ -59,7 +59,7 @@ function checkGlobalAddress(
   address: Ip,
   { draft, invalidKinds }: LintContext,
   shared: ReadonlySet<string>,
-): readonly WarningDetails[] {
+): readonly LintWarningDetails[] {
   const field = 'spec.address'
   const text = formatIp(address)
   const pool = draft.model.poolIndex.find(address)
@@ -67,9 +67,9 @@ function checkGlobalAddress(
     const message = `no IPAddressPool contains ${text}, so this cluster cannot announce it; add the address to a pool`
     return [{ field, code: 'addressInNoPool', message }]
   }
-  const warnings: WarningDetails[] = []
+  const warnings: LintWarningDetails[] = []
   if (!shared.has(pool.name)) {
-    const message = `IPAddressPool ${pool.name} contains ${text}, but is not marked as shared with other clusters; set its annotation ${SHARED_POOL_ANNOTATION}: "true"`
+    const message = `IPAddressPool ${pool.name} contains ${text}, but is not marked as shared with other clusters; set its annotation ${MULTI_CLUSTER_POOL_ANNOTATION}: "true"`
     warnings.push({ field, code: 'poolNotShared', message })
   }
   if (!draft.model.bgpByPool.has(pool.name) && !invalidKinds.has('BGPAdvertisement')) {
@@ -79,7 +79,7 @@ function checkGlobalAddress(
   return warnings
 }
 
-const AUTO_ASSIGN_WARNING: WarningDetails = {
+const AUTO_ASSIGN_WARNING: LintWarningDetails = {
   field: 'spec.autoAssign',
   code: 'sharedPoolAutoAssign',
   message:

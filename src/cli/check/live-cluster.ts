@@ -2,9 +2,9 @@
 /** Implements `metallb check --cluster`, which validates manifests as a change to the objects in a live cluster. */
 
 import { buildImpactWarnings } from '../../admission/impact-warnings.ts'
-import { createLiveReader, listUncached } from '../../admission/validate.ts'
+import { createAdmissionObjectReader, listFromApiServer } from '../../admission/validate.ts'
 import { createDaemonKubeClient } from '../../daemon/kube-client.ts'
-import { buildWarning } from '../../diagnostics/lint/lint-context.ts'
+import { buildLintWarning } from '../../diagnostics/lint/lint-context.ts'
 import { hasKubeErrorCode } from '../../kube/api.ts'
 import {
   ADDRESS_RESERVATIONS,
@@ -15,12 +15,12 @@ import {
   SERVICE_CIDRS,
   SERVICES,
 } from '../../kube/resource.ts'
-import { getObjectKey, getRefKey, type KubeObject } from '../../lib/kube-object.ts'
+import { getObjectKey, getObjectRefKey, type KubeObject } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
-import { validateStructure } from '../../manifests/schema.ts'
+import { validateAgainstCrdSchema } from '../../manifests/schema.ts'
 import { parseService } from '../../model/service.ts'
-import { type CollectOptions, collectProblems } from './collect-problems.ts'
+import { type CollectProblemsOptions, collectProblems } from './collect-problems.ts'
 
 export type LiveObjects = Readonly<{ objects: readonly KubeObject[]; namespace: string }>
 
@@ -34,18 +34,20 @@ export async function listLiveObjects(
   const { api, namespace } = await createDaemonKubeClient('controller', flags)
   const lists = [SERVICES, NODES, NAMESPACES, SERVICE_CIDRS, SECRETS, ADDRESS_RESERVATIONS, ...CONFIG_RESOURCES].map(
     async (resource) => {
-      return await listUncached(createLiveReader(api), resource, resource === SERVICES ? '' : namespace).catch(
-        (thrown: unknown) => {
-          // ServiceCIDRs do not exist before Kubernetes 1.33, and AddressReservations do not exist with MetalLB's CRDs.
-          if ((resource === SERVICE_CIDRS || resource === ADDRESS_RESERVATIONS) && hasKubeErrorCode(thrown, 'notFound'))
-            return []
-          throw thrown
-        },
-      )
+      return await listFromApiServer(
+        createAdmissionObjectReader(api),
+        resource,
+        resource === SERVICES ? '' : namespace,
+      ).catch((thrown: unknown) => {
+        // ServiceCIDRs do not exist before Kubernetes 1.33, and AddressReservations do not exist with MetalLB's CRDs.
+        if ((resource === SERVICE_CIDRS || resource === ADDRESS_RESERVATIONS) && hasKubeErrorCode(thrown, 'notFound'))
+          return []
+        throw thrown
+      })
     },
   )
   const objects = (await Promise.all(lists).finally(() => api.close())).flat().flatMap((object) => {
-    const structure = validateStructure(object)
+    const structure = validateAgainstCrdSchema(object)
     return structure.ok ? structure.object : []
   })
   return { objects, namespace }
@@ -58,9 +60,9 @@ export async function listLiveObjects(
 export function checkAgainstCluster(
   files: ManifestObjects,
   live: readonly KubeObject[],
-  options: CollectOptions,
+  options: CollectProblemsOptions,
 ): readonly Problem[] {
-  const manifestKeys = new Set(files.entries.map(({ ref }) => getRefKey(ref)))
+  const manifestKeys = new Set(files.entries.map(({ ref }) => getObjectRefKey(ref)))
   const others = live.filter((object) => !manifestKeys.has(getObjectKey(object)))
   const existingProblems = collectProblems({ ...files, entries: [], problems: [] }, options, live)
   const existingKeys = new Set(existingProblems.map(getProblemKey))
@@ -71,7 +73,7 @@ export function checkAgainstCluster(
 }
 
 function getProblemKey({ object, field, code }: Problem): string {
-  return `${getRefKey(object)} ${field} ${code}`
+  return `${getObjectRefKey(object)} ${field} ${code}`
 }
 
 function checkAddressLoss(files: ManifestObjects, live: readonly KubeObject[], namespace: string): readonly Problem[] {
@@ -87,6 +89,6 @@ function checkAddressLoss(files: ManifestObjects, live: readonly KubeObject[], n
   return manifestObjects.flatMap((fresh) => {
     const old = liveByKey.get(getObjectKey(fresh))
     const losses = old ? buildImpactWarnings({ old, updated: fresh }, { objects, namespace, services }) : []
-    return losses.map((message) => files.locate(buildWarning(fresh, { field: 'spec', code: 'inUse', message })))
+    return losses.map((message) => files.locate(buildLintWarning(fresh, { field: 'spec', code: 'inUse', message })))
   })
 }

@@ -2,19 +2,19 @@
 /** Implements `metallb check PATH…`, which validates manifests and reports all problems in one run. */
 import type { LintCode } from '../../diagnostics/lint/codes.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
-import { createGeneralProblem, type Problem } from '../../lib/problem.ts'
-import { OTHER_DOCUMENTS } from '../../manifests/foreign-documents.ts'
+import { createProblemWithoutObject, type Problem } from '../../lib/problem.ts'
+import { NON_KUBERNETES_DOCUMENTS_LABEL } from '../../manifests/foreign-documents.ts'
 import { type ManifestObjects, mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { METALLB_KINDS } from '../../manifests/schema.ts'
-import { cidrToRange, parseCidr } from '../../net/prefix.ts'
+import { convertCidrToRange, parseCidr } from '../../net/prefix.ts'
 import { type CommandOutput, createUsageError, EXIT_CODE } from '../exit.ts'
 import { DEFAULT_METALLB_NAMESPACE, loadManifests } from '../load-manifests.ts'
 import { collectProblems, compareByPosition } from './collect-problems.ts'
 import {
-  CROSS_FILE_CODES,
   downgradeCrossDirectoryOverlaps,
   downgradeCrossFileDuplicates,
   groupFilesByCluster,
+  MISSING_OR_UNUSED_OBJECT_CODES,
 } from './detect-overlays.ts'
 import { REPORT_FORMATTERS } from './formats.ts'
 import { countBySeverity, type OutputFormat } from './report.ts'
@@ -63,13 +63,13 @@ export async function runCheck(paths: readonly string[], options: CheckOptions):
       const problems = collectProblems(mergeManifestFiles(cluster), collectOptions)
       return downgradeCrossDirectoryOverlaps(downgradeCrossFileDuplicates(problems, cluster), cluster, namespace)
     })
-    .filter(({ code }) => clusters.length === 1 || !CROSS_FILE_CODES.has(code))
+    .filter(({ code }) => clusters.length === 1 || !MISSING_OR_UNUSED_OBJECT_CODES.has(code))
     .toSorted(compareByPosition)
   const all = mergeManifestFiles(files)
   const { entries, ignored, getLine } = all
   const namespaceWarnings =
     options.namespace || live || namespace === DEFAULT_METALLB_NAMESPACE ? [] : warnAboutNamespace(all)
-  const others = ignored.get(OTHER_DOCUMENTS) ?? 0
+  const others = ignored.get(NON_KUBERNETES_DOCUMENTS_LABEL) ?? 0
   const isEmpty = entries.length === 0 && ignored.size === (others > 0 ? 1 : 0) && found.length === 0
   const problems = isEmpty ? [createNothingFoundWarning(paths)] : [...namespaceWarnings, ...found]
   const text = REPORT_FORMATTERS[options.output]({
@@ -110,13 +110,13 @@ function warnAboutNamespace({ entries, locate }: ManifestObjects): readonly Prob
 function createNothingFoundWarning(paths: readonly string[]): Problem {
   const where = paths.map((path) => (path === '-' ? 'stdin' : path)).join(', ')
   const message = `no Kubernetes objects found in ${where}; specify manifest files, or directories that contain *.yaml, *.yml or *.json files`
-  return createGeneralProblem('warning', 'nothingFound' satisfies LintCode, message)
+  return createProblemWithoutObject('warning', 'nothingFound' satisfies LintCode, message)
 }
 
 function parseClusterNetworks(use: ClusterNetwork['use'], texts: readonly string[]): readonly ClusterNetwork[] {
   return texts.map((text) => {
     const cidr = parseCidr(text)
-    if (cidr) return { use, text, range: cidrToRange(cidr) }
+    if (cidr) return { use, text, range: convertCidrToRange(cidr) }
     throw createUsageError(
       `invalid --${use.toLowerCase()}-network ${JSON.stringify(text)}: expected a CIDR such as 10.244.0.0/16`,
     )

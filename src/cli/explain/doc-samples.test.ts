@@ -24,7 +24,7 @@ import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { VERSION } from '../../lib/version.ts'
 import { renderClusterStatus } from '../status/render.ts'
-import { loadErrorReference } from './main.ts'
+import { loadErrorCodeDocs } from './main.ts'
 import { renderExplanation } from './render.ts'
 
 const GUIDE = readFileSync(join(import.meta.dirname, '../../../docs/dev/samples.md'), 'utf8')
@@ -105,7 +105,7 @@ async function runCommand(command: string): Promise<string> {
     { view, cluster, history: { findEntries: () => [] } },
     { kind, name, nowMs: QUERY_TIME_MS },
   )
-  return renderExplanation(response, loadErrorReference().get(response.code ?? '') ?? [], layout)
+  return renderExplanation(response, loadErrorCodeDocs().get(response.code ?? '') ?? [], layout)
 }
 
 const SAMPLES = [...GUIDE.matchAll(/^```console\n\$ (kubectl metallb (?:status|explain).*)\n([\s\S]*?)^```$/gm)]

@@ -7,13 +7,13 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { EXPLAINED_KINDS, type ExplainResponse } from '../../diagnostics/explain-response.ts'
 import { findClosestMatch } from '../../lib/did-you-mean.ts'
-import { quote } from '../../model/message-format.ts'
+import { quoteUserString } from '../../model/message-format.ts'
 import { parseIp } from '../../net/ip.ts'
 import type { TerminalFlags } from '../client-flags.ts'
 import { queryController } from '../daemon-client.ts'
 import { createUsageError, EXIT_CODE, formatJsonOutput } from '../exit.ts'
 import { detectTerminalLayout, printStyledOutput } from '../terminal.ts'
-import { renderCodeReference, renderExplanation } from './render.ts'
+import { renderErrorCodeDocs, renderExplanation } from './render.ts'
 
 const MODULE_DIR = import.meta.dirname
 const ERROR_REFERENCE_PATHS = [join(MODULE_DIR, 'errors.md'), join(MODULE_DIR, '../../../docs/errors.md')]
@@ -33,13 +33,14 @@ export async function main(
   const { kind, name } = parseExplainTarget(args, namespace)
   const layout = detectTerminalLayout(flags)
   if (kind === 'code') {
-    const reference = loadErrorReference()
+    const reference = loadErrorCodeDocs()
     const section = reference.get(name)
-    if (!section) throw createUsageError(`unknown code ${quote(name)}${formatSuggestion(name, [...reference.keys()])}`)
+    if (!section)
+      throw createUsageError(`unknown code ${quoteUserString(name)}${formatSuggestion(name, [...reference.keys()])}`)
     const text =
       output === 'json'
         ? formatJsonOutput({ code: name, paragraphs: section })
-        : renderCodeReference(name, section, layout)
+        : renderErrorCodeDocs(name, section, layout)
     printStyledOutput({ text, status: EXIT_CODE.ok })
     return
   }
@@ -49,7 +50,7 @@ export async function main(
     ...(whoHasResult !== '' && { whoHasResult }),
   })
   if (!response.found) throw createUsageError(response.summary)
-  const section = response.code === null ? [] : (loadErrorReference().get(response.code) ?? [])
+  const section = response.code === null ? [] : (loadErrorCodeDocs().get(response.code) ?? [])
   const text = output === 'json' ? formatJsonOutput(response) : renderExplanation(response, section, layout)
   printStyledOutput({ text, status: response.isUnhealthy ? EXIT_CODE.problemsFound : EXIT_CODE.ok })
 }
@@ -77,7 +78,7 @@ export function parseExplainTarget(
   const kinds = [word, word.replace(/s$/, ''), word.replace(/es$/, '')].map((one) => KIND_ALIASES.get(one) ?? one)
   const kind = kinds.find((one) => KINDS.includes(one))
   if (kind === undefined)
-    throw createUsageError(`unknown kind ${quote(typedKind)}${formatSuggestion(typedKind, KINDS)}`)
+    throw createUsageError(`unknown kind ${quoteUserString(typedKind)}${formatSuggestion(typedKind, KINDS)}`)
   const name = parts.join('/')
   if (name === '') throw createUsageError(`missing ${kind} name; usage: explain ${kind} NAME`)
   return { kind, name: kind === 'service' && parts.length === 1 && namespace !== '' ? `${namespace}/${name}` : name }
@@ -93,16 +94,16 @@ function formatSuggestion(word: string, known: readonly string[]): string {
  * Loads docs/errors.md, which is shipped next to the bundle, as a map from error code to Markdown paragraphs without
  * links. Returns an empty map if the file is missing, as when only the bundle was copied.
  */
-export function loadErrorReference(): ReadonlyMap<string, readonly string[]> {
+export function loadErrorCodeDocs(): ReadonlyMap<string, readonly string[]> {
   const path = ERROR_REFERENCE_PATHS.find((candidate) => existsSync(candidate))
-  return path === undefined ? new Map() : parseErrorReference(readFileSync(path, 'utf8'))
+  return path === undefined ? new Map() : parseErrorCodeDocs(readFileSync(path, 'utf8'))
 }
 
 /**
  * Parses the Markdown of docs/errors.md into paragraphs by error code. A section ends at the next heading or subject
  * line (such as `*IPAddressPool*`).
  */
-export function parseErrorReference(markdown: string): ReadonlyMap<string, readonly string[]> {
+export function parseErrorCodeDocs(markdown: string): ReadonlyMap<string, readonly string[]> {
   const sections = new Map<string, readonly string[]>()
   for (const section of markdown.split(/^(?=#)/m)) {
     const code = /^## `(\w+)`\n/.exec(section)?.[1]

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
-import { loadErrorReference, parseErrorReference } from './main.ts'
+import { loadErrorCodeDocs, parseErrorCodeDocs } from './main.ts'
 import { renderExplanation } from './render.ts'
 
 const POOL_FULL_RESPONSE: ExplainResponse = {
@@ -69,10 +69,10 @@ ABOUT poolExhausted
   )
 })
 
-test('parseErrorReference splits the Markdown by error code and omits headings', () => {
+test('parseErrorCodeDocs splits the Markdown by error code and omits headings', () => {
   const markdown = '# A\n\n## `one`\n\nText.\n\nDo it.\n\n*IPAddressPool*\n\n## `two`\n\nMore.\n\n# B\n\nB.\n'
   assert.deepEqual(
-    [...parseErrorReference(markdown)],
+    [...parseErrorCodeDocs(markdown)],
     [
       ['one', ['Text.', 'Do it.']],
       ['two', ['More.']],
@@ -80,6 +80,6 @@ test('parseErrorReference splits the Markdown by error code and omits headings',
   )
 })
 
-test('loadErrorReference finds docs/errors.md in a source checkout', () => {
-  assert.match(loadErrorReference().get('poolExhausted')?.join(' ') ?? '', /no free address\. Add a range/)
+test('loadErrorCodeDocs finds docs/errors.md in a source checkout', () => {
+  assert.match(loadErrorCodeDocs().get('poolExhausted')?.join(' ') ?? '', /no free address\. Add a range/)
 })

@@ -8,7 +8,7 @@ import type { ExplainFact, ExplainResponse, ExplainStep } from '../../diagnostic
 import type { Remediation } from '../../diagnostics/finding.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { formatApproximateAge } from '../peers/format-duration.ts'
-import { renderProblemItems, toProblemItem, wrapShellCommand } from '../render-findings.ts'
+import { renderTerminalFindings, toTerminalFinding, wrapShellCommand } from '../render-findings.ts'
 import { type TerminalLayout, wrapText } from '../terminal.ts'
 
 /**
@@ -30,17 +30,17 @@ export function renderExplanation(
     headline.map((line) => paint(isUnhealthy ? 'bad' : 'good', line)),
     ...(others.length === 0
       ? []
-      : [[paint('title', 'PROBLEMS'), ...renderProblemItems(others.map(toProblemItem), layout)]]),
+      : [[paint('title', 'PROBLEMS'), ...renderTerminalFindings(others.map(toTerminalFinding), layout)]]),
     ...(remediation ? [renderRemediation(remediation, layout)] : []),
     ...steps.map((step) => renderStep(step, layout)),
     ...(history.length === 0 ? [] : [renderHistory(response, layout)]),
   ]
   const text = parts.map((lines) => `${lines.join('\n')}\n`).join('\n')
-  return code === null || section.length === 0 ? text : `${text}\n${renderCodeReference(code, section, layout)}`
+  return code === null || section.length === 0 ? text : `${text}\n${renderErrorCodeDocs(code, section, layout)}`
 }
 
 /** Renders the section of docs/errors.md for an error code as wrapped terminal text. */
-export function renderCodeReference(
+export function renderErrorCodeDocs(
   code: string,
   section: readonly string[],
   { width, paint }: TerminalLayout,

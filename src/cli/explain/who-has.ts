@@ -4,10 +4,10 @@
  * explain address` uses it.
  */
 
-import { writeEscaped } from '../../lib/terminal-escape.ts'
-import { quote } from '../../model/message-format.ts'
+import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
+import { quoteUserString } from '../../model/message-format.ts'
 import { parseIp } from '../../net/ip.ts'
-import { buildWhoHasRequest } from '../../server/admin-commands.ts'
+import { buildOnDemandL2ProbeRequest } from '../../server/admin-commands.ts'
 import { sendLocalCommand } from '../../server/local-client.ts'
 import { createUsageError } from '../exit.ts'
 
@@ -16,6 +16,8 @@ import { createUsageError } from '../exit.ts'
  * invalid address, and the errors of `sendLocalCommand`.
  */
 export async function main(address: string, runDirectory: string): Promise<void> {
-  if (!parseIp(address)) throw createUsageError(`invalid IP address ${quote(address)}`)
-  writeEscaped(`${await sendLocalCommand({ component: 'speaker', runDirectory }, buildWhoHasRequest(address))}\n`)
+  if (!parseIp(address)) throw createUsageError(`invalid IP address ${quoteUserString(address)}`)
+  writeTerminalSafeOutput(
+    `${await sendLocalCommand({ component: 'speaker', runDirectory }, buildOnDemandL2ProbeRequest(address))}\n`,
+  )
 }

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import type { LintCode } from '../../diagnostics/lint/codes.ts'
 import { findCrossClusterPoolProblems } from '../../fleet/pool-overlaps.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { createGeneralProblem, type Problem } from '../../lib/problem.ts'
+import { createProblemWithoutObject, type Problem } from '../../lib/problem.ts'
 import { MAX_MANIFEST_BYTES } from '../../manifests/find-files.ts'
 import { type ManifestObjects, mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { compareByPosition } from '../check/collect-problems.ts'
@@ -16,7 +16,7 @@ import { loadManifests, parseManifestContents } from '../load-manifests.ts'
 
 const POOL_KIND = 'IPAddressPool'
 
-export type ContextErrorKind = { code: 'clusterUnreadable' }
+export type ClusterUnreadableErrorKind = { code: 'clusterUnreadable' }
 
 const KUBECTL_ARGS = ['get', 'ipaddresspools.metallb.io', '--all-namespaces', '-o', 'json', '--request-timeout=10s']
 /** Timeout for kubectl to authenticate and respond. A cluster that takes longer is reported as unreadable. */
@@ -24,7 +24,7 @@ const KUBECTL_TIMEOUT_MS = 30_000
 
 const execFileAsync = promisify(execFile)
 
-export type FleetCheckOptions = Readonly<{
+export type PoolOverlapCheckOptions = Readonly<{
   output: OutputFormat
   /**
    * Names of the kubeconfig contexts that `metallb fleet check` reads. Each context, like each manifest path,
@@ -45,9 +45,9 @@ type Cluster = Readonly<{ name: string; objects: ManifestObjects; isLive: boolea
  * Runs `metallb fleet check` and returns the formatted report and the exit code. Throws an OperationalError if any
  * cluster cannot be read, because a partial comparison cannot rule out overlaps.
  */
-export async function checkFleet(
+export async function checkFleetPoolOverlaps(
   paths: readonly string[],
-  { output, contexts, namespace = '' }: FleetCheckOptions,
+  { output, contexts, namespace = '' }: PoolOverlapCheckOptions,
 ): Promise<CommandOutput> {
   if (paths.length + contexts.length < 2) {
     throw createUsageError(
@@ -63,7 +63,7 @@ export async function checkFleet(
       isLive: false,
     })
   }
-  for (const [index, bytes] of (await fetchPools(contexts)).entries()) {
+  for (const [index, bytes] of (await fetchPoolsOfKubeContexts(contexts)).entries()) {
     const name = `context ${contexts[index]}`
     clusters.push({
       name,
@@ -114,14 +114,18 @@ function locateProblem(problem: Problem, { name, objects, isLive }: Cluster): Pr
  * look like a cluster whose pools overlap with no others.
  */
 function createNoPoolsWarning(name: string): Problem {
-  return createGeneralProblem('warning', 'nothingFound' satisfies LintCode, `no ${POOL_KIND} was found in ${name}`)
+  return createProblemWithoutObject(
+    'warning',
+    'nothingFound' satisfies LintCode,
+    `no ${POOL_KIND} was found in ${name}`,
+  )
 }
 
 /**
  * Fetches the IPAddressPools of each kubeconfig context as JSON. Runs the user's kubectl, which supports every
  * authentication method. Throws an OperationalError with code `clusterUnreadable` that lists all contexts that failed.
  */
-export async function fetchPools(contexts: readonly string[]): Promise<readonly Buffer[]> {
+export async function fetchPoolsOfKubeContexts(contexts: readonly string[]): Promise<readonly Buffer[]> {
   const results = await Promise.allSettled(contexts.map(runKubectl))
   const failures = results.flatMap((result, index) => {
     return result.status === 'rejected'
@@ -129,7 +133,7 @@ export async function fetchPools(contexts: readonly string[]): Promise<readonly 
       : []
   })
   if (failures.length > 0)
-    throw new OperationalError<ContextErrorKind>({ code: 'clusterUnreadable' }, failures.join('\n'))
+    throw new OperationalError<ClusterUnreadableErrorKind>({ code: 'clusterUnreadable' }, failures.join('\n'))
   return results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
 }
 

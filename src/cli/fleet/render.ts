@@ -7,7 +7,7 @@ import type { FleetMemberSummary, FleetStatusResponse, GlobalServiceSummary } fr
 import { formatList } from '../../model/message-format.ts'
 import type { CommandOutput } from '../exit.ts'
 import { formatApproximateAge } from '../peers/format-duration.ts'
-import { formatCount, renderSections, type StatusSection } from '../render-sections.ts'
+import { formatPluralizedCount, renderSections, type StatusSection } from '../render-sections.ts'
 import type { TerminalLayout } from '../terminal.ts'
 
 /** Maximum number of healthy GlobalServices that `metallb fleet status` lists individually. */
@@ -106,7 +106,7 @@ function formatMember(service: GlobalServiceSummary, member: FleetMemberSummary,
   const idle = isMemberUnhealthy(member) ? 'does not serve' : announces ? 'is on standby' : 'does not announce'
   const servingText = impairment === 'failing' || impairment === 'unknown' ? 'receives traffic' : 'serves'
   const activity = `${serving.includes(cluster) ? servingText : impairment === 'unknown' ? describeUnreachableMember(service) : idle}${at}`
-  const endpointsText = endpoints === null ? '' : ` with ${formatCount(endpoints, 'endpoint')}`
+  const endpointsText = endpoints === null ? '' : ` with ${formatPluralizedCount(endpoints, 'endpoint')}`
   const facts = [
     `${cluster} ${impairment === 'withoutEndpoints' ? 'has no endpoints' : activity + endpointsText}`,
     ...(health === 'unknown' ? [] : [`${health} for ${formatAge(sinceMs, nowMs)}`]),
@@ -233,7 +233,7 @@ function formatLossImpact({ servedCount, unavailable, degraded }: ClusterLossImp
   const others = degraded.length - 1
   const parts = [
     ...(unavailable.length > 0 ? [`no cluster can serve ${formatList(unavailable)}`] : []),
-    ...(worst ? [`${worst.service} has ${formatCount(worst.left, 'endpoint')} instead of ${worst.now}`] : []),
+    ...(worst ? [`${worst.service} has ${formatPluralizedCount(worst.left, 'endpoint')} instead of ${worst.now}`] : []),
     ...(others > 0 ? [`${others} more ${others === 1 ? 'has' : 'have'} fewer endpoints`] : []),
   ]
   return (

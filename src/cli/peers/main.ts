@@ -3,10 +3,10 @@
 
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import { findClosestMatch } from '../../lib/did-you-mean.ts'
-import { writeEscaped } from '../../lib/terminal-escape.ts'
+import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
 import { formatTable } from '../../lib/text-table.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import type { ClientFlags } from '../client-flags.ts'
+import type { DaemonQueryFlags } from '../client-flags.ts'
 import { queryController } from '../daemon-client.ts'
 import { createUsageError, EXIT_CODE, formatJsonOutput } from '../exit.ts'
 import { renderPeerDetails } from './render-peer.ts'
@@ -16,28 +16,28 @@ import { filterResponseByPeer, queryPeers } from './response.ts'
 /** Runs `metallb peers` for the named BGP peer, or for all peers if `name` is undefined. */
 export async function main(
   name: string | undefined,
-  flags: ClientFlags & Readonly<{ cluster: boolean }>,
+  flags: DaemonQueryFlags & Readonly<{ cluster: boolean }>,
 ): Promise<void> {
-  if (flags.cluster) return void writeEscaped(await renderClusterSessions(name, flags))
+  if (flags.cluster) return void writeTerminalSafeOutput(await renderClusterSessions(name, flags))
   const { output, 'run-dir': runDirectory } = flags
   const isTable = name === undefined && output === 'table'
   const daemon = { component: 'speaker', runDirectory }
   const response = await queryPeers(daemon, isTable ? ['node', 'peers', 'suppressedRoutes'] : [])
   const selected = name === undefined ? response : filterResponseByPeer(response, name)
   if (selected === null) {
-    writeEscaped(`metallb peers: ${formatUnknownPeerError(response, name ?? '')}\n`, process.stderr)
+    writeTerminalSafeOutput(`metallb peers: ${formatUnknownPeerError(response, name ?? '')}\n`, process.stderr)
     process.exitCode = EXIT_CODE.problemsFound
     return
   }
   const nowMs = Date.now()
   const renderText = () => (name === undefined ? renderPeersTable(selected, nowMs) : renderPeerDetails(selected, nowMs))
-  writeEscaped(output === 'json' ? formatJsonOutput(selected) : renderText())
+  writeTerminalSafeOutput(output === 'json' ? formatJsonOutput(selected) : renderText())
 }
 
 /** Queries the controller for the BGP sessions of all nodes and renders them as a table or JSON. */
 async function renderClusterSessions(
   name: string | undefined,
-  { output, 'run-dir': runDirectory }: ClientFlags,
+  { output, 'run-dir': runDirectory }: DaemonQueryFlags,
 ): Promise<string> {
   const status = await queryController<StatusResponse>(runDirectory, 'status', { only: 'version,sessions' })
   if (!status.sessions) throw createUsageError('the controller cannot read the sessions from an API server')

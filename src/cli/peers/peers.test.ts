@@ -14,7 +14,7 @@ import { createLog } from '../../lib/log.ts'
 import { MetricRegistry } from '../../lib/metric-registry.ts'
 import { asRecord, getNestedList } from '../../lib/unstructured.ts'
 import { type AdminApiHandlers, streamJsonObject } from '../../server/admin-endpoints.ts'
-import { openLocalSocket } from '../../server/local-socket.ts'
+import { openAdminSocket } from '../../server/local-socket.ts'
 import { createLocalAdminHandler } from '../../server/read-handlers.ts'
 import { buildPeersResponse } from '../../speaker/bgp/peers-response.ts'
 import { formatUptime, formatUptimeSince } from './format-duration.ts'
@@ -199,7 +199,7 @@ async function runPeersCommand(args: readonly string[], documents: AdminApiHandl
   after(() => rmSync(runDir, { recursive: true }))
   const socketOptions = { component: 'speaker', directory: { usable: true, path: runDir } } as const
   const readable = { metrics: new MetricRegistry(), adminHandlers: () => documents }
-  const socket = await openLocalSocket(socketOptions, createLocalAdminHandler(readable), createLog('none'))
+  const socket = await openAdminSocket(socketOptions, createLocalAdminHandler(readable), createLog('none'))
   const { promise, resolve } = Promise.withResolvers<{ status: unknown; stdout: string; stderr: string }>()
   execFile(METALLB, ['peers', ...args, '--run-dir', runDir], (error, stdout, stderr) =>
     resolve({ status: error?.code ?? 0, stdout, stderr }),

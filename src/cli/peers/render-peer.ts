@@ -5,7 +5,7 @@ import { formatTableSection, sanitizeForTerminal, type TableRow } from '../../li
 import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatUptimeSince } from './format-duration.ts'
 import { formatPeerEndpoint } from './render-table.ts'
-import { getNeighborName, getNumberOrZero, getPeerAsn, getScalarText, joinListField } from './response.ts'
+import { getNeighborAddressOrInterface, getNumberOrZero, getPeerAsn, getScalarText, joinListField } from './response.ts'
 
 /**
  * Renders the session details, sent routes and suppressed routes of one BGP peer. `response` must contain only that
@@ -56,7 +56,7 @@ function buildSessionRows(peer: unknown, nowMs: number): DetailRow[] {
       : getNestedString(peer, 'remote', 'address') || getNestedString(peer, 'address')
   return [
     ['address', formatPeerEndpoint(peer)],
-    ['discovered', discoveredAddress === getNeighborName(peer) ? '' : discoveredAddress],
+    ['discovered', discoveredAddress === getNeighborAddressOrInterface(peer) ? '' : discoveredAddress],
     ['AS', `${getPeerAsn(peer)}, local ${getScalarText(peer, 'localAsn')}`],
     [
       'state',

@@ -4,7 +4,7 @@
 import { formatTableSection, sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatUptimeSince } from './format-duration.ts'
-import { getNeighborName, getPeerAsn, getScalarText, isEstablished } from './response.ts'
+import { getNeighborAddressOrInterface, getPeerAsn, getScalarText, isEstablished } from './response.ts'
 
 const HEADERS = ['PEER', 'ADDRESS', 'AS', 'STATE', 'AGE', 'ROUTES', 'BFD', 'LAST ERROR']
 const BGP_PORT = '179'
@@ -64,7 +64,11 @@ export function formatSessionError(peer: unknown): string {
 
 /** Formats a BGP peer's endpoint, such as `192.0.2.1`, `[2001:db8::1]:1790`, `eth0` or `192.0.2.1 in VRF red`. */
 export function formatPeerEndpoint(peer: unknown): string {
-  const [neighbor, port, vrf] = [getNeighborName(peer), getScalarText(peer, 'port'), getNestedString(peer, 'vrf')]
+  const [neighbor, port, vrf] = [
+    getNeighborAddressOrInterface(peer),
+    getScalarText(peer, 'port'),
+    getNestedString(peer, 'vrf'),
+  ]
   const host = neighbor.includes(':') ? `[${neighbor}]` : neighbor
   const endpoint = port === '' || port === BGP_PORT ? neighbor : `${host}:${port}`
   return vrf === '' ? endpoint : `${endpoint} in VRF ${vrf}`

@@ -40,7 +40,7 @@ export function isEstablished(peer: unknown): boolean {
 }
 
 /** Returns the interface name of an unnumbered BGP peer, or else its address. Returns '' if it has neither. */
-export function getNeighborName(peer: unknown): string {
+export function getNeighborAddressOrInterface(peer: unknown): string {
   return getNestedString(peer, 'interface') || getNestedString(peer, 'address')
 }
 

@@ -8,7 +8,7 @@ import {
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { parseIp } from '../../net/ip.ts'
-import { cidrToRange, formatCidr, parseCidr } from '../../net/prefix.ts'
+import { convertCidrToRange, formatCidr, parseCidr } from '../../net/prefix.ts'
 import { formatPrefixLists, type RouterSyntax, rangeToCidrs } from './prefixes.ts'
 
 function formatLines(objects: readonly KubeObject[], syntax: RouterSyntax): readonly string[] {
@@ -137,7 +137,7 @@ test('rangeToCidrs covers every address of a range exactly once and no other add
       for (const prefix of rangeToCidrs(range)) {
         assert.deepEqual(parseCidr(formatCidr(prefix)), prefix, 'the prefix must have no host bits set')
         assert.equal(prefix.first, next)
-        next = cidrToRange(prefix).last + 1n
+        next = convertCidrToRange(prefix).last + 1n
       }
       assert.equal(next, range.last + 1n)
     }

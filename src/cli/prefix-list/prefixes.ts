@@ -6,7 +6,7 @@
 
 import type { ConfigModel } from '../../model/config-model.ts'
 import { ADDRESS_BITS, type IpFamily } from '../../net/ip.ts'
-import { type Cidr, cidrToRange, formatCidr, type IpRange, maskIp } from '../../net/prefix.ts'
+import { type Cidr, convertCidrToRange, formatCidr, type IpRange, maskIp } from '../../net/prefix.ts'
 
 /** One prefix list entry, which permits all routes within `prefix` whose prefix length is `routeBits`. */
 export type PrefixListEntry = Readonly<{ prefix: Cidr; routeBits: number }>
@@ -51,7 +51,7 @@ export function computePrefixListEntries(
 function alignToAggregates({ family, first, last }: IpRange, routeBits: number): IpRange {
   const [start, end] = [first, last].map((bits) => ({ family, first: maskIp({ family, bits }, routeBits).bits }))
   if (!start || !end) throw new RangeError('a range has two ends')
-  return { family, first: start.first, last: cidrToRange({ ...end, prefixBits: routeBits }).last }
+  return { family, first: start.first, last: convertCidrToRange({ ...end, prefixBits: routeBits }).last }
 }
 
 /** Merges overlapping or adjacent ranges of one IP family. */
@@ -72,11 +72,11 @@ export function rangeToCidrs({ family, first, last }: IpRange): Cidr[] {
     let prefixBits: number = ADDRESS_BITS[family]
     const isInside = (bits: number) =>
       maskIp({ family, bits: start }, bits).bits === start &&
-      cidrToRange({ family, first: start, prefixBits: bits }).last <= last
+      convertCidrToRange({ family, first: start, prefixBits: bits }).last <= last
     while (prefixBits > 0 && isInside(prefixBits - 1)) prefixBits--
     const prefix = { family, first: start, prefixBits }
     prefixes.push(prefix)
-    start = cidrToRange(prefix).last + 1n
+    start = convertCidrToRange(prefix).last + 1n
   }
   return prefixes
 }

@@ -7,13 +7,13 @@
 import { setInterval } from 'node:timers/promises'
 import { ipv4ToNumber } from '../../l2/neighbor-protocols.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { writeEscaped } from '../../lib/terminal-escape.ts'
+import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
 import { parseIp } from '../../net/ip.ts'
-import type { ProbeSocket } from '../../net/neighbor-fast-path.ts'
+import type { ArpNdpProbeSocket } from '../../net/neighbor-fast-path.ts'
 import { startLinkMonitor } from '../../os/link-monitor.ts'
 import { openTcpCaptureSocket } from '../../os/probe-socket.ts'
 import { createUsageError } from '../exit.ts'
-import { type NextHop, resolveNextHop } from './next-hop.ts'
+import { type NextHopMacTracker, resolveNextHop } from './next-hop.ts'
 import { encodeTcpSegment, parseSynAckPort, type TcpEndpoint } from './tcp-syn.ts'
 
 /**
@@ -34,7 +34,7 @@ const SOURCE_PORT_COUNT = 28_000
  * One TCP connection attempt of `probe-address`: when it was sent, in milliseconds on an arbitrary clock, and whether
  * it was accepted.
  */
-export type ConnectionAttempt = { readonly atMs: number; isAccepted: boolean }
+export type TcpProbeAttempt = { readonly atMs: number; isAccepted: boolean }
 
 /**
  * Runs `metallb probe-address`: connects to the endpoint repeatedly and prints a summary such as `1500 connections, 3
@@ -54,12 +54,14 @@ export async function main(endpoint: string, options: ProbeOptions): Promise<voi
   const failed = attempts.filter(({ isAccepted }) => !isAccepted).length
   if (failed === attempts.length)
     throw new OperationalError({ code: 'refused' }, `all connection attempts to ${endpoint} failed`)
-  writeEscaped(`${attempts.length} connections, ${failed} failed, longest gap ${computeLongestOutageMs(attempts)} ms\n`)
+  writeTerminalSafeOutput(
+    `${attempts.length} connections, ${failed} failed, longest gap ${computeLongestOutageMs(attempts)} ms\n`,
+  )
 }
 
 type ProbeContext = Readonly<{
-  nextHop: NextHop
-  tcp: ProbeSocket
+  nextHop: NextHopMacTracker
+  tcp: ArpNdpProbeSocket
   from: Omit<TcpEndpoint, 'port'>
   to: Omit<TcpEndpoint, 'mac'>
 }>
@@ -67,8 +69,8 @@ type ProbeContext = Readonly<{
 async function sendSynProbes(
   { nextHop, tcp, from, to }: ProbeContext,
   options: ProbeOptions,
-): Promise<readonly ConnectionAttempt[]> {
-  const attempts: ConnectionAttempt[] = []
+): Promise<readonly TcpProbeAttempt[]> {
+  const attempts: TcpProbeAttempt[] = []
   const untilMs = performance.now() + options.for * 1000
   let [lastReplyMs, lastArpRequestMs] = [performance.now(), 0]
   for await (const _ of setInterval(options.every)) {
@@ -117,7 +119,7 @@ function parseEndpoint(endpoint: string): Omit<TcpEndpoint, 'mac'> {
  * attempt before a loss to the next accepted attempt. Losses at the start or end are measured to the first or last
  * attempt. Returns 0 if no attempt was lost.
  */
-export function computeLongestOutageMs(attempts: readonly Readonly<ConnectionAttempt>[]): number {
+export function computeLongestOutageMs(attempts: readonly Readonly<TcpProbeAttempt>[]): number {
   let longest = 0
   let sinceMs = attempts[0]?.atMs ?? 0
   let hasLost = false

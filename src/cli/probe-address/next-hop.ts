@@ -12,8 +12,8 @@ import { selectProbeSource } from '../../l2/probe-source.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { formatIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
-import type { ProbeSocket } from '../../net/neighbor-fast-path.ts'
-import { openProbeSocket } from '../../os/probe-socket.ts'
+import type { ArpNdpProbeSocket } from '../../net/neighbor-fast-path.ts'
+import { openArpNdpProbeSocket } from '../../os/probe-socket.ts'
 
 const ROUTE_TABLE_PATH = '/proc/net/route'
 const ARP_TIMEOUT_MS = 1000
@@ -25,15 +25,15 @@ type Sender = Readonly<{ link: Link; source: string }>
  * Tracks the MAC address of the next hop like a client's neighbor cache. It accepts any ARP packet that announces the
  * address, including gratuitous ARP, and is re-resolved when replies stop.
  */
-export class NextHop {
+export class NextHopMacTracker {
   readonly link: Link
   /** Permanent IPv4 address of the local interface, which `probe-address` uses as the source of all packets. */
   readonly source: string
   mac: string
   readonly #ip: number
-  readonly #socket: ProbeSocket
+  readonly #socket: ArpNdpProbeSocket
 
-  constructor({ link, source }: Sender, port: ProbeSocket, { ip, mac }: Readonly<{ ip: number; mac: string }>) {
+  constructor({ link, source }: Sender, port: ArpNdpProbeSocket, { ip, mac }: Readonly<{ ip: number; mac: string }>) {
     this.link = link
     this.source = source
     this.mac = mac
@@ -60,7 +60,11 @@ export class NextHop {
  * default gateways. `nodeAddress` is an address known to be permanent, or null. Throws an OperationalError if no host
  * replies, if no link has a permanent IPv4 address, or without CAP_NET_RAW.
  */
-export async function resolveNextHop(ip: number, links: readonly Link[], nodeAddress: string | null): Promise<NextHop> {
+export async function resolveNextHop(
+  ip: number,
+  links: readonly Link[],
+  nodeAddress: string | null,
+): Promise<NextHopMacTracker> {
   const local = [...filterExcludedLinks(links, []).values()].filter(({ addresses, mac }) => addresses.length > 0 && mac)
   const listSenders = (target: number): readonly Sender[] =>
     local.flatMap((link) => {
@@ -73,7 +77,7 @@ export async function resolveNextHop(ip: number, links: readonly Link[], nodeAdd
     throw new OperationalError({ code: 'noAddress' }, message)
   }
   for (const target of targets) {
-    const ports = listSenders(target).map((sender) => ({ sender, port: openProbeSocket('arp', sender.link) }))
+    const ports = listSenders(target).map((sender) => ({ sender, port: openArpNdpProbeSocket('arp', sender.link) }))
     for (const { sender, port } of ports) port.send(encodeRequest(target, sender))
     for (let remainingMs = ARP_TIMEOUT_MS; remainingMs > 0; remainingMs -= POLL_INTERVAL_MS) {
       await sleep(POLL_INTERVAL_MS)
@@ -81,7 +85,7 @@ export async function resolveNextHop(ip: number, links: readonly Link[], nodeAdd
         const mac = readLatestMac(port, target)
         if (mac === null) continue
         for (const other of ports) if (other.port !== port) other.port.close()
-        return new NextHop(sender, port, { ip: target, mac })
+        return new NextHopMacTracker(sender, port, { ip: target, mac })
       }
     }
     for (const { port } of ports) port.close()
@@ -110,7 +114,7 @@ function formatIpv4(ip: number): string {
 }
 
 /** Drains the socket and returns the MAC address from the latest ARP packet sent by `ip`, or null if there is none. */
-function readLatestMac(port: ProbeSocket, ip: number): string | null {
+function readLatestMac(port: ArpNdpProbeSocket, ip: number): string | null {
   let mac: string | null = null
   for (let frame = port.receive(); frame; frame = port.receive()) {
     const packet = decodeArpFrame(frame)

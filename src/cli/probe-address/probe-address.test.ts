@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fromHex, toHex } from '../../net/bytes.ts'
-import { type ConnectionAttempt, computeLongestOutageMs } from './main.ts'
+import { decodeHex, encodeHex } from '../../net/bytes.ts'
+import { computeLongestOutageMs, type TcpProbeAttempt } from './main.ts'
 import { encodeTcpSegment, parseSynAckPort } from './tcp-syn.ts'
 
 const NODE = { mac: '02:00:00:00:00:0b', ip: 0xc0_a8_01_0b, port: 40_000 }
@@ -19,8 +19,8 @@ function computeOnesComplementSum(bytes: Uint8Array, start = 0): number {
 
 test('encodeTcpSegment encodes a SYN with the given addresses and ports and valid checksums', () => {
   const frame = encodeTcpSegment('open', NODE, ADDRESS)
-  assert.match(toHex(frame), /^02000000000c02000000000b08004500002800000000/)
-  assert.equal(toHex(frame.subarray(26, 38)), 'c0a8010bc0a801f09c400050')
+  assert.match(encodeHex(frame), /^02000000000c02000000000b08004500002800000000/)
+  assert.equal(encodeHex(frame.subarray(26, 38)), 'c0a8010bc0a801f09c400050')
   assert.equal(computeOnesComplementSum(frame.subarray(14, 34)), 0xffff)
   assert.equal(computeOnesComplementSum(frame.subarray(26), 6 + 20), 0xffff)
 })
@@ -56,11 +56,11 @@ const REPLY_CASES: Readonly<{ name: string; hex: string; port: number | null }>[
 ]
 for (const { name, hex, port } of REPLY_CASES) {
   test(`parseSynAckPort returns the local port only for a complete SYN-ACK: ${name}`, () =>
-    assert.equal(parseSynAckPort(fromHex(hex.replaceAll(' ', ''))), port))
+    assert.equal(parseSynAckPort(decodeHex(hex.replaceAll(' ', ''))), port))
 }
 
 /** Builds connection attempts 10 ms apart from a string in which `+` is accepted and `-` is lost. */
-const parseAttempts = (signs: string): ConnectionAttempt[] =>
+const parseAttempts = (signs: string): TcpProbeAttempt[] =>
   signs.split('').map((sign, at) => ({ atMs: at * 10, isAccepted: sign === '+' }))
 const GAPS: Readonly<{ attempts: string; gapMs: number }>[] = [
   { attempts: '', gapMs: 0 },

@@ -6,17 +6,17 @@
 
 import type { AllocationError } from '../../ipam/allocation-error.ts'
 import type { AllocationTable, PoolCounters } from '../../ipam/allocation-table.ts'
-import { Allocator, type ServiceEntry } from '../../ipam/allocator.ts'
-import { ALLOCATED_FROM_POOL_ANNOTATION, withAssignedAddresses } from '../../ipam/converge.ts'
+import { Allocator, type AllocatorServiceEntry } from '../../ipam/allocator.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION, copyServiceWithAddresses } from '../../ipam/converge.ts'
 import { buildExcludedAddresses, type NodeNetwork } from '../../ipam/excluded-addresses.ts'
-import { isUnannounceable } from '../../ipam/reservation-policy.ts'
+import { isOtherClassAddressBlocked } from '../../ipam/reservation-policy.ts'
 import { ReservationStore } from '../../ipam/reservation-store.ts'
-import { buildPlaceholderService, parseServiceStatus } from '../../ipam/service-status.ts'
+import { buildUnparsableServicePlaceholder, parseServiceStatus } from '../../ipam/service-status.ts'
 import type { ServiceEvent } from '../../ipam/validate-existing.ts'
 import { type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
-import { isHandledClass, type Service, selectAnnouncedAddresses } from '../../model/service.ts'
+import { isHandledLoadBalancerClass, type Service, selectOtherClassAddressesToAnnounce } from '../../model/service.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import type { SimulatedCluster } from './cluster.ts'
 
@@ -38,7 +38,7 @@ export type SimulatedService = Readonly<{
 /** The simulated allocation results of one step, by Service key (`namespace/name`). */
 export type SimulatedServicesByKey = ReadonlyMap<string, SimulatedService>
 
-type SimulatedEntry = ServiceEntry & { error: AllocationError | null; events: readonly ServiceEvent[] }
+type SimulatedEntry = AllocatorServiceEntry & { error: AllocationError | null; events: readonly ServiceEvent[] }
 
 /** A Service with its current addresses, and the manifest it was parsed from. */
 type ExistingService = { readonly object: KubeObject; service: Service }
@@ -165,7 +165,7 @@ export class AllocationSimulator {
       const before = this.#previousServices.get(service.key)
       const isNew = before?.object !== object && (object['status'] ?? null) !== null
       const addresses = before && !isNew ? getAssignedAddresses(before.service) : parseServiceStatus(object)
-      services.set(service.key, { object, service: withAssignedAddresses(service, addresses) })
+      services.set(service.key, { object, service: copyServiceWithAddresses(service, addresses) })
     }
     return services
   }
@@ -179,14 +179,15 @@ export class AllocationSimulator {
     const foreign: Service[] = []
     this.#entries.clear()
     const addService = (service: Service, readable: boolean): void => {
-      if (service.type === 'LoadBalancer' && !isHandledClass(this.#classes, service)) return void foreign.push(service)
+      if (service.type === 'LoadBalancer' && !isHandledLoadBalancerClass(this.#classes, service))
+        return void foreign.push(service)
       const lastReported = before.get(service.key)?.lastEvents ?? null
       this.#entries.set(service.key, { service, readable, lastEvents: lastReported, error: null, events: [] })
       this.#allocator.requeue(service.key)
     }
     for (const { service } of services) addService(service, true)
     for (const object of unreadable.values()) {
-      const placeholder = buildPlaceholderService(object)
+      const placeholder = buildUnparsableServicePlaceholder(object)
       if (placeholder) addService(placeholder, false)
     }
     for (const key of before.keys()) if (!this.#entries.has(key)) this.#allocator.onServiceDeleted(key)
@@ -200,7 +201,7 @@ export class AllocationSimulator {
   }
 }
 
-function getAssignedAddresses({ ingress, annotations }: Service): Parameters<typeof withAssignedAddresses>[1] {
+function getAssignedAddresses({ ingress, annotations }: Service): Parameters<typeof copyServiceWithAddresses>[1] {
   return { ips: ingress.map(({ ip }) => ip), pool: annotations[ALLOCATED_FROM_POOL_ANNOTATION] ?? null }
 }
 
@@ -217,8 +218,8 @@ function toSimulatedService(
     announced: entry
       ? service
       : model &&
-        selectAnnouncedAddresses(service, model.poolIndex, (address) =>
-          isUnannounceable(allocations, service.key, address),
+        selectOtherClassAddressesToAnnounce(service, model.poolIndex, (address) =>
+          isOtherClassAddressBlocked(allocations, service.key, address),
         ),
     ips: areAllIpsValid ? parsed.map(formatIp) : service.ingress.map(({ ip }) => ip),
     pool: (areAllIpsValid && parsed.length > 0 && model?.poolIndex.findAll(parsed)?.name) || null,

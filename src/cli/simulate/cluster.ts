@@ -3,21 +3,21 @@
  * The immutable state of the simulated cluster: the objects that exist after a step, and the problems of their
  * manifests.
  */
-import { getRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
+import { getObjectRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { ObjectRef, Problem } from '../../lib/problem.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { METALLB_KINDS } from '../../manifests/schema.ts'
 import { parseService, type Service } from '../../model/service.ts'
-import { type ParsedGlobalServices, withFleetAddress } from '../global-services.ts'
+import { applyGlobalServiceAddress, type ParsedGlobalServices } from '../global-services.ts'
 
 /**
  * An object in the simulated cluster and the manifests it came from. `service` is the parsed Service, or null for other
  * kinds.
  */
-export type StoredObject = Readonly<{ object: KubeObject; service: Service | null; from: ManifestObjects }>
+export type SimulatedObject = Readonly<{ object: KubeObject; service: Service | null; from: ManifestObjects }>
 
 export type SimulatedCluster = Readonly<{
-  objects: ReadonlyMap<string, StoredObject>
+  objects: ReadonlyMap<string, SimulatedObject>
   /** Services in the simulated cluster whose manifest could not be parsed and that did not exist before. */
   unreadable: ReadonlyMap<string, KubeObject>
   /** The valid parts of metallb.io objects whose latest manifest was invalid. */
@@ -72,7 +72,7 @@ export function applyManifests(before: SimulatedCluster, from: ManifestObjects):
 }
 
 function getProblemKey(ref: ObjectRef): string {
-  return ref.kind === '' ? '' : getRefKey(ref)
+  return ref.kind === '' ? '' : getObjectRefKey(ref)
 }
 
 /** Returns the simulated cluster without the objects that have these keys, and without their problems. */
@@ -101,9 +101,15 @@ export function listConfigErrors({ documentProblems }: SimulatedCluster): readon
 }
 
 /** Returns the simulated cluster with the address annotations that the fleet controller would write to the Services. */
-export function withFleetAddresses(cluster: SimulatedCluster, globalServices: ParsedGlobalServices): SimulatedCluster {
-  const objects = [...cluster.objects].map(([key, stored]): [string, StoredObject] => {
-    return [key, stored.service ? { ...stored, service: withFleetAddress(stored.service, globalServices) } : stored]
+export function applyGlobalServiceAddresses(
+  cluster: SimulatedCluster,
+  globalServices: ParsedGlobalServices,
+): SimulatedCluster {
+  const objects = [...cluster.objects].map(([key, stored]): [string, SimulatedObject] => {
+    return [
+      key,
+      stored.service ? { ...stored, service: applyGlobalServiceAddress(stored.service, globalServices) } : stored,
+    ]
   })
   return globalServices.valid.size === 0 ? cluster : { ...cluster, objects: new Map(objects) }
 }
@@ -136,8 +142,8 @@ export function listClusterObjects({ objects }: SimulatedCluster): readonly Kube
 }
 
 /** Adds the source file, line and column to a problem of an object in the simulated cluster. */
-export function locateProblem({ objects }: SimulatedCluster, problem: Problem): Problem {
-  return objects.get(getRefKey(problem.object))?.from.locate(problem) ?? problem
+export function addProblemSourcePosition({ objects }: SimulatedCluster, problem: Problem): Problem {
+  return objects.get(getObjectRefKey(problem.object))?.from.locate(problem) ?? problem
 }
 
 /** Returns the names of all Nodes in the simulated cluster. */

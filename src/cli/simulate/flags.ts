@@ -51,7 +51,7 @@ export const SIMULATE_FLAGS = {
   }),
 }
 
-export const SIMULATE_NOTES = `\nPATH is a YAML or JSON file, a directory (read recursively), or - for stdin. Objects of unrelated kinds are only counted.
+export const SIMULATE_HELP_FOOTER = `\nPATH is a YAML or JSON file, a directory (read recursively), or - for stdin. Objects of unrelated kinds are only counted.
 The simulation assumes that all health checks pass and that no node has a pending failback.
 
 Exit status: 0 success; 1 an error or a Service without an address; 2 invalid arguments or unreadable files.

@@ -5,7 +5,7 @@
  */
 import { once } from 'node:events'
 import type { FlagValues } from '../../flags/parse.ts'
-import { writeEscaped } from '../../lib/terminal-escape.ts'
+import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
 import { mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { formatList } from '../../model/message-format.ts'
 import { findOverlayDirectories } from '../check/detect-overlays.ts'
@@ -65,7 +65,7 @@ function hasErrors({ problems, snapshot }: SimulationResult): boolean {
 async function writeChunks(chunks: Iterable<string>): Promise<void> {
   let buffer = ''
   const flush = async (): Promise<void> => {
-    if (!writeEscaped(buffer)) await once(process.stdout, 'drain')
+    if (!writeTerminalSafeOutput(buffer)) await once(process.stdout, 'drain')
     buffer = ''
   }
   for (const chunk of chunks) {

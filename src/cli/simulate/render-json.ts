@@ -3,7 +3,7 @@
  * Streams the result of `simulate` as JSON. 10,000 Services on 100 nodes produce about 300 MB of text, so only one
  * Service's chunk is held in memory at a time. All keys are always present and in a fixed order.
  */
-import { toJsonInteger } from '../../lib/json-integer.ts'
+import { toLosslessJsonInt64 } from '../../lib/json-integer.ts'
 import type { Problem } from '../../lib/problem.ts'
 import type { SimulatedService } from './allocation.ts'
 import { diffSnapshots } from './changes.ts'
@@ -25,7 +25,7 @@ export function* renderSimulationJson({
   yield `,\n"pools":`
   yield* streamArray(pools, ({ name, ...counters }) => ({
     name,
-    ...Object.fromEntries(Object.entries(counters).map(([key, count]) => [key, toJsonInteger(count)])),
+    ...Object.fromEntries(Object.entries(counters).map(([key, count]) => [key, toLosslessJsonInt64(count)])),
   }))
   yield `,\n"changes":`
   yield* streamArray(diffSnapshots(before, snapshot), (change) => change)

@@ -1,37 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the steps of a simulation in order and returns the state after the last step and after the one before it. */
 
-import { formatBlockingError } from '../../daemon/stale-config-messages.ts'
+import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import type { AllocationErrorCode } from '../../ipam/allocation-error.ts'
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import type { Problem } from '../../lib/problem.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import type { StaleConfigPart } from '../../model/error-scope.ts'
-import { EMPTY_MERGED_CONFIG, type MergedConfig, mergeLastGood } from '../../model/merge-last-good.ts'
-import { suggestAlternatives } from '../../model/message-format.ts'
-import { ignoresExcludeLabel, listDrainedNodes } from '../../model/node.ts'
-import { CEL_VALIDATED_CODES, EXCLUDE_LABEL_CODES } from '../../model/problem-codes.ts'
+import { EMPTY_MERGED_CONFIG, type MergedConfig, mergeWithLastGoodConfig } from '../../model/merge-last-good.ts'
+import { formatDidYouMeanHint } from '../../model/message-format.ts'
+import { listDrainedNodes, shouldIgnoreExcludeFromLbLabel } from '../../model/node.ts'
+import { CEL_VALIDATED_CODES, EXCLUDE_FROM_LB_WARNING_CODES } from '../../model/problem-codes.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import type { ClusterState } from '../../plan/cluster-state.ts'
 import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
 import { createUsageError } from '../exit.ts'
 import { parseGlobalServices } from '../global-services.ts'
-import { findSkippedKinds, mayReferToSkippedObject } from '../skipped-objects.ts'
+import { findUnrenderedTemplateKinds, mayReferToUnrenderedTemplate } from '../skipped-objects.ts'
 import { AllocationSimulator, type SimulatedService, type SimulatedServicesByKey } from './allocation.ts'
 import { AnnouncementSimulator } from './announcements.ts'
 import type { ObjectDeletion, SimulateArguments } from './arguments.ts'
 import {
+  addProblemSourcePosition,
+  applyGlobalServiceAddresses,
   applyManifests,
   EMPTY_CLUSTER,
   listClusterObjects,
   listConfigErrors,
   listInvalidObjects,
   listNodeNames,
-  locateProblem,
   removeObjects,
   type SimulatedCluster,
-  withFleetAddresses,
 } from './cluster.ts'
 
 export type SimulationStep = Readonly<{ objects: ManifestObjects; deletions: readonly ObjectDeletion[] }>
@@ -85,11 +85,11 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     for (const node of listNodeNames(cluster)) nodes.add(node)
     configErrors = listConfigErrors(cluster)
     const configInput = { objects: listClusterObjects(cluster), unparsable: listInvalidObjects(cluster, configErrors) }
-    activeConfig = mergeLastGood(configInput, activeConfig.lastGood, settings)
+    activeConfig = mergeWithLastGoodConfig(configInput, activeConfig.lastGood, settings)
     const { model } = activeConfig
-    const blockingError = formatBlockingError('pools', [...configErrors, ...activeConfig.problems])
+    const blockingError = formatStaleConfigCause('pools', [...configErrors, ...activeConfig.problems])
     globalServices = parseGlobalServices(listClusterObjects(cluster))
-    const withFleet = withFleetAddresses(cluster, globalServices)
+    const withFleet = applyGlobalServiceAddresses(cluster, globalServices)
     snapshots.push(
       buildSnapshot(withFleet, { model, assignment: allocator.step(withFleet, { model, blockingError }), settings }),
     )
@@ -100,10 +100,10 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
   const before = snapshots.at(-2) ?? null
   const configured = ![...configErrors, ...activeConfig.problems].some(({ severity }) => severity === 'error')
   const isExcludeFlagSet = settings.ignoreExcludeLabel !== null
-  const skippedKinds = findSkippedKinds([...cluster.documentProblems.values()].flat())
+  const skippedKinds = findUnrenderedTemplateKinds([...cluster.documentProblems.values()].flat())
   const modelProblems = activeConfig.problems.filter((problem) => {
-    if (isExcludeFlagSet && EXCLUDE_LABEL_CODES.has(problem.code)) return false
-    return problem.severity === 'error' || !mayReferToSkippedObject(problem, skippedKinds)
+    if (isExcludeFlagSet && EXCLUDE_FROM_LB_WARNING_CODES.has(problem.code)) return false
+    return problem.severity === 'error' || !mayReferToUnrenderedTemplate(problem, skippedKinds)
   })
   const problems = collectProblems(cluster, [
     ...modelProblems,
@@ -125,7 +125,7 @@ function applyDeletions(cluster: SimulatedCluster, deletions: readonly ObjectDel
   for (const { key, text } of deletions) {
     if (cluster.objects.has(key) || cluster.unreadable.has(key) || cluster.documentProblems.has(key)) continue
     throw createUsageError(
-      `--delete ${text}: object not found; ${suggestAlternatives(key, [...cluster.objects.keys()].toSorted(), 'objects')}`,
+      `--delete ${text}: object not found; ${formatDidYouMeanHint(key, [...cluster.objects.keys()].toSorted(), 'objects')}`,
     )
   }
   return removeObjects(
@@ -156,7 +156,7 @@ function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings 
     speakers: new Set(speakers),
     interfaces,
     networks: new NodeSubnetIndex(settings.networks),
-    ignoreExcludeLabel: ignoresExcludeLabel(settings.ignoreExcludeLabel, model.nodes),
+    ignoreExcludeLabel: shouldIgnoreExcludeFromLbLabel(settings.ignoreExcludeLabel, model.nodes),
     treatsTerminatingAsReady: !settings.prefersReady,
     drained: listDrainedNodes(model.nodes),
   }
@@ -205,7 +205,10 @@ function collectProblems(cluster: SimulatedCluster, modelProblems: readonly Prob
   const all = [
     ...[...cluster.documentProblems.values()].flat(),
     ...modelProblems.map((problem) =>
-      locateProblem(cluster, CEL_VALIDATED_CODES.has(problem.code) ? { ...problem, code: 'schema' } : problem),
+      addProblemSourcePosition(
+        cluster,
+        CEL_VALIDATED_CODES.has(problem.code) ? { ...problem, code: 'schema' } : problem,
+      ),
     ),
   ]
   const keyed = all.map((problem) => ({ problem, key: getSortKey(problem) }))
@@ -226,7 +229,7 @@ function validateNodeNames({ speakers, interfaces, networks }: SimulationSetting
     for (const name of names) {
       if (!nodes.has(name))
         throw createUsageError(
-          `${flag} ${name}: Node not found; ${suggestAlternatives(name, [...nodes].toSorted(), 'Nodes')}`,
+          `${flag} ${name}: Node not found; ${formatDidYouMeanHint(name, [...nodes].toSorted(), 'Nodes')}`,
         )
     }
   }

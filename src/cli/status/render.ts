@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders the controller's `status` response as a human-readable cluster overview. */
 
-import { type Finding, getAffectedNames } from '../../diagnostics/finding.ts'
+import { type Finding, getAffectedObjectNames } from '../../diagnostics/finding.ts'
 import { canNodeAnnounce, listNodeOptOutReasons } from '../../diagnostics/status-findings.ts'
 import {
   formatForwardingSummary,
   formatL2ProbeSummary,
   formatPoolUtilization,
-  formatServiceRemarks,
+  formatServiceNotes,
   type PoolStatusRow,
   type PoolUtilization,
   SERVICE_STATES,
@@ -15,8 +15,8 @@ import {
 } from '../../diagnostics/status-response.ts'
 import { type CommandOutput } from '../exit.ts'
 import { formatApproximateAge } from '../peers/format-duration.ts'
-import { type ProblemItem, toProblemItem } from '../render-findings.ts'
-import { formatCount, renderSections, type StatusSection } from '../render-sections.ts'
+import { type TerminalFinding, toTerminalFinding } from '../render-findings.ts'
+import { formatPluralizedCount, renderSections, type StatusSection } from '../render-sections.ts'
 import { type TerminalLayout, wrapText } from '../terminal.ts'
 
 const NOT_LEADER_NOTICE = '\nThis controller is not the leader and does not know which nodes announce.'
@@ -53,7 +53,7 @@ export function renderClusterStatus(response: StatusResponse, layout: TerminalLa
   const others = [...groups].flatMap(([title, groupFindings]): SectionSummary | readonly SectionSummary[] => {
     return known.some((part) => part.title === title)
       ? []
-      : { title, summary: formatCount(groupFindings.length, 'problem') }
+      : { title, summary: formatPluralizedCount(groupFindings.length, 'problem') }
   })
   const { width } = layout
   const fitLine = (line: string) => (line.length + 2 <= width ? line : wrapText(line, { width: width - 2, indent: 0 }))
@@ -77,12 +77,15 @@ function formatHeadline({ version, leader, at }: StatusResponse): string {
  * Converts a diagnostic finding to an entry of the `metallb status` output. If it concerns a single Service, the
  * headline also shows that Service's state and how long it has been in it.
  */
-function toItemWithState(finding: Finding, { services: rows, at }: StatusResponse): ProblemItem {
-  const [only] = finding.concerns?.length === 1 ? getAffectedNames(finding, 'Service') : []
+function toItemWithState(finding: Finding, { services: rows, at }: StatusResponse): TerminalFinding {
+  const [only] = finding.concerns?.length === 1 ? getAffectedObjectNames(finding, 'Service') : []
   const row = only === undefined ? undefined : rows.find(({ service }) => service === only)
-  if (!row) return toProblemItem(finding)
+  if (!row) return toTerminalFinding(finding)
   const duration = row.since === null ? '' : ` for ${formatApproximateAge(row.since, Date.parse(at))}`
-  return { ...toProblemItem(finding), headline: `${[row.service, ...row.addresses, row.state].join(' ')}${duration}` }
+  return {
+    ...toTerminalFinding(finding),
+    headline: `${[row.service, ...row.addresses, row.state].join(' ')}${duration}`,
+  }
 }
 
 function summarizeConfiguration({ staleConfig, findings }: StatusResponse): SectionSummary | null {
@@ -92,7 +95,8 @@ function summarizeConfiguration({ staleConfig, findings }: StatusResponse): Sect
   const groupFindings = findings.filter(({ group }) => group === 'configuration')
   // An error does not block the configuration if its object selects no node.
   const errors = groupFindings.filter(({ severity }) => severity === 'error').length
-  const found = errors > 0 ? formatCount(errors, 'error') : formatCount(groupFindings.length, 'warning')
+  const found =
+    errors > 0 ? formatPluralizedCount(errors, 'error') : formatPluralizedCount(groupFindings.length, 'warning')
   return groupFindings.length === 0 ? null : { title, summary: `in use, with ${found}` }
 }
 
@@ -104,7 +108,7 @@ function summarizeServices({ services: rows }: StatusResponse): SectionSummary {
   return {
     title: 'SERVICES',
     summary: counts.join(', ') || 'none of type LoadBalancer',
-    rest: formatServiceRemarks(rows),
+    rest: formatServiceNotes(rows),
   }
 }
 
@@ -117,7 +121,7 @@ function summarizeGlobalServices({ globalServices: rows }: StatusResponse): Sect
   })
   const omitted = rows.length - MAX_LISTED_ROWS
   const rest = omitted > 0 ? [...lines, `and ${omitted} more; use -o json to list all`] : lines
-  return { title: 'CLUSTERS', summary: `share ${formatCount(rows.length, 'Service')}`, rest }
+  return { title: 'CLUSTERS', summary: `share ${formatPluralizedCount(rows.length, 'Service')}`, rest }
 }
 
 function summarizeLayer2({ l2Probe: probeSummary }: StatusResponse): SectionSummary | null {

@@ -4,13 +4,13 @@
  * container. It is not an interactive shell and supports only a few `show` commands and `debug`.
  */
 import { OperationalError } from '../../lib/errors.ts'
-import { writeEscaped } from '../../lib/terminal-escape.ts'
+import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { buildDebugBgpRequest } from '../../server/admin-commands.ts'
 import { sendLocalCommand } from '../../server/local-client.ts'
 import { formatJsonOutput } from '../exit.ts'
 import { renderSessionDetails } from '../peers/render-peer.ts'
-import { getNeighborName, queryPeers } from '../peers/response.ts'
+import { getNeighborAddressOrInterface, queryPeers } from '../peers/response.ts'
 import { buildBfdCountersJson, buildBfdPeersJson, renderBfdCounters, renderBfdPeers } from './bfd.ts'
 import { parseVtyshCommand, SUPPORTED_VTYSH_COMMANDS, type VtyshCommand } from './parse-command.ts'
 import {
@@ -29,10 +29,10 @@ export async function main({ command, runDir }: VtyshOptions): Promise<void> {
   try {
     if (command.length === 0)
       throw createCommandError(`interactive mode is not supported; use -c with ${listSupportedCommands()}`)
-    for (const text of command) writeEscaped(await runCommand(text, runDir))
+    for (const text of command) writeTerminalSafeOutput(await runCommand(text, runDir))
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown
-    writeEscaped(`vtysh: ${thrown.message}\n`, process.stderr)
+    writeTerminalSafeOutput(`vtysh: ${thrown.message}\n`, process.stderr)
     process.exitCode = 1
   }
 }
@@ -101,10 +101,14 @@ function findPeers(response: unknown, neighbor: string | null): readonly unknown
   const peers = getNestedList(response, 'peers')
   if (neighbor === null) return peers
   const matches = peers.filter((peer) => {
-    return [getNeighborName(peer), getNestedString(peer, 'address'), getNestedString(peer, 'name')].includes(neighbor)
+    return [
+      getNeighborAddressOrInterface(peer),
+      getNestedString(peer, 'address'),
+      getNestedString(peer, 'name'),
+    ].includes(neighbor)
   })
   if (matches.length > 0) return matches
-  const neighborNames = peers.map(getNeighborName)
+  const neighborNames = peers.map(getNeighborAddressOrInterface)
   const available =
     neighborNames.length === 0 ? 'no neighbors are configured' : `available neighbors: ${neighborNames.join(', ')}`
   throw createCommandError(`BGP neighbor ${JSON.stringify(neighbor)} not found on this node; ${available}`)

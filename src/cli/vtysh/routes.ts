@@ -6,8 +6,8 @@
 
 import { formatTable } from '../../lib/text-table.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import { getNeighborName, getNumberOrZero, getScalarText, joinListField } from '../peers/response.ts'
-import { formatCount } from '../render-sections.ts'
+import { getNeighborAddressOrInterface, getNumberOrZero, getScalarText, joinListField } from '../peers/response.ts'
+import { formatPluralizedCount } from '../render-sections.ts'
 
 export const ADDRESS_FAMILIES = ['ipv4', 'ipv6'] as const
 export type AddressFamilyName = (typeof ADDRESS_FAMILIES)[number]
@@ -49,7 +49,7 @@ export function renderRoutes(response: unknown, family: AddressFamilyName | null
     ...(planned && { Node: (route: unknown) => getNestedString(route, 'node') }),
     'Advertised to': (route) => peers.get(route) ?? '',
   })
-  return `${planned ? PLANNED_ROUTES_NOTICE : SENT_ROUTES_NOTICE}\n\n${peers.size === 0 ? '' : `${table}\n`}${formatCount(peers.size, 'route')}\n`
+  return `${planned ? PLANNED_ROUTES_NOTICE : SENT_ROUTES_NOTICE}\n\n${peers.size === 0 ? '' : `${table}\n`}${formatPluralizedCount(peers.size, 'route')}\n`
 }
 
 /**
@@ -93,7 +93,7 @@ export function buildAdvertisedRoutesJson(response: unknown, filter: AdvertisedR
 /** Renders `show bgp neighbors NEIGHBOR advertised-routes` as a human-readable table. */
 export function renderAdvertisedRoutes(response: unknown, filter: AdvertisedRoutesFilter): string {
   const routes = listAdvertisedRoutes(response, filter)
-  const to = filter.peers.map(getNeighborName).join(', ')
+  const to = filter.peers.map(getNeighborAddressOrInterface).join(', ')
   return `Routes advertised to ${to}\n\n${formatTable(routes, COLUMNS)}\n${routes.length} routes\n`
 }
 

@@ -8,7 +8,13 @@ import { formatTable } from '../../lib/text-table.ts'
 import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatUptime, formatUptimeSince } from '../peers/format-duration.ts'
 import { formatSessionError } from '../peers/render-table.ts'
-import { getNeighborName, getNumberOrZero, getPeerAsn, getScalarText, isEstablished } from '../peers/response.ts'
+import {
+  getNeighborAddressOrInterface,
+  getNumberOrZero,
+  getPeerAsn,
+  getScalarText,
+  isEstablished,
+} from '../peers/response.ts'
 import { ADDRESS_FAMILIES, type AddressFamilyName, groupRoutesByPeer } from './routes.ts'
 
 const BGP_VERSION = 4
@@ -182,7 +188,7 @@ function filterPeersByFamily(response: unknown, family: AddressFamilyName | null
 }
 
 function getNeighborKey(peer: unknown): string {
-  return getNeighborName(peer) || getNestedString(peer, 'name')
+  return getNeighborAddressOrInterface(peer) || getNestedString(peer, 'name')
 }
 
 function formatUpDown(peer: unknown, nowMs: number): string {

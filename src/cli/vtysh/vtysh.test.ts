@@ -11,7 +11,7 @@ import { createLog } from '../../lib/log.ts'
 import { MetricRegistry } from '../../lib/metric-registry.ts'
 import { asRecord, getNestedField, getNestedList } from '../../lib/unstructured.ts'
 import { type AdminApiHandlers, streamJsonObject } from '../../server/admin-endpoints.ts'
-import { openLocalSocket } from '../../server/local-socket.ts'
+import { openAdminSocket } from '../../server/local-socket.ts'
 import { createLocalAdminHandler } from '../../server/read-handlers.ts'
 import { buildPeersResponse } from '../../speaker/bgp/peers-response.ts'
 import { renderShowCommand } from './main.ts'
@@ -318,7 +318,7 @@ async function runVtysh(args: readonly string[], { program, peers, debugCalls = 
     history: returnEmpty,
   }
   const readable = { metrics: new MetricRegistry(), adminHandlers: () => documents }
-  const socket = await openLocalSocket(socketOptions, createLocalAdminHandler(readable), createLog('none'))
+  const socket = await openAdminSocket(socketOptions, createLocalAdminHandler(readable), createLog('none'))
   const { promise, resolve } = Promise.withResolvers<{ status: unknown; stdout: string; stderr: string }>()
   execFile(METALLB, ['vtysh', ...args, '--run-dir', runDir], (error, stdout, stderr) =>
     resolve({ status: error?.code ?? 0, stdout, stderr }),

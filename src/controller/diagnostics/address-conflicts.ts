@@ -4,12 +4,16 @@
 import type { Finding } from '../../diagnostics/finding.ts'
 import { AddressConflictChecker } from '../../ipam/address-conflicts.ts'
 import { getStatusAddresses } from '../../ipam/address-index.ts'
-import { checkForeignClassService, explainForeignClassPending, isClassMistaken } from '../../ipam/foreign-class.ts'
-import { isUnannounceable } from '../../ipam/reservation-policy.ts'
+import {
+  checkOtherClassService,
+  explainOtherClassServicePending,
+  isLoadBalancerClassLikelyWrong,
+} from '../../ipam/foreign-class.ts'
+import { isOtherClassAddressBlocked } from '../../ipam/reservation-policy.ts'
 import { formatList } from '../../model/message-format.ts'
-import { type Service, selectAnnouncedAddresses } from '../../model/service.ts'
+import { type Service, selectOtherClassAddressesToAnnounce } from '../../model/service.ts'
 import type { ControllerView } from '../controller.ts'
-import { DryRun } from './dry-run.ts'
+import { ServiceDryRunner } from './dry-run.ts'
 
 /**
  * Returns diagnostic findings for the address conflicts of Services, with the same content as their Warning events.
@@ -20,7 +24,7 @@ export async function findAddressConflicts(view: ControllerView): Promise<readon
   const handled = Array.from(view.services.values(), ({ service }) => service)
   const foreign = Array.from(view.services.foreign.values(), ({ service }) => service)
   if (!model || (foreign.length === 0 && handled.every(({ externalIps }) => externalIps.length === 0))) return []
-  const table = await new DryRun({ view, key: '', endpoints: [], speakers: null }).buildAllocationTable(model)
+  const table = await new ServiceDryRunner({ view, key: '', endpoints: [], speakers: null }).buildAllocationTable(model)
   const checker = new AddressConflictChecker(table, (_, other) => other)
   for (const service of [...handled, ...foreign]) checker.observe(service)
   const listConflictFindings = (service: Service, isForeign: boolean) => {
@@ -30,12 +34,12 @@ export async function findAddressConflicts(view: ControllerView): Promise<readon
   }
   const announcers = view.listAnnouncers()
   const listForeignClassFindings = (service: Service) => {
-    const problem = checkForeignClassService(service, model)
+    const problem = checkOtherClassService(service, model)
     if (problem) return [buildWarning(service, 'otherClass', problem.message)]
-    if (isClassMistaken(service, model))
-      return [buildWarning(service, 'otherClass', explainForeignClassPending(service))]
-    const listed = selectAnnouncedAddresses(service, model.poolIndex, (address) =>
-      isUnannounceable(table, service.key, address),
+    if (isLoadBalancerClassLikelyWrong(service, model))
+      return [buildWarning(service, 'otherClass', explainOtherClassServicePending(service))]
+    const listed = selectOtherClassAddressesToAnnounce(service, model.poolIndex, (address) =>
+      isOtherClassAddressBlocked(table, service.key, address),
     )
     const addresses = listed ? getStatusAddresses(listed) : []
     if (addresses.length === 0 || announcers?.has(service.key) !== false) return []

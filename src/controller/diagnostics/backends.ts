@@ -11,7 +11,7 @@ import type { ControllerView } from '../controller.ts'
 import type { CachedService } from '../service-cache.ts'
 
 /** Returns whether the Service has both an address and a Pod selector, so that clients can reach Pods through it. */
-export function hasPods({ service, current }: CachedService): boolean {
+export function hasAddressAndPodSelector({ service, current }: CachedService): boolean {
   return current.ips.length > 0 && Object.keys(service.podSelector).length > 0
 }
 
@@ -23,7 +23,7 @@ export function prioritizeForPodCheck({ services }: ControllerView, focus: strin
   const rank = ({ service, current }: CachedService) =>
     service.key === focus ? 2 : Number(current.announced?.status === 'False')
   return [...services.values()]
-    .filter(hasPods)
+    .filter(hasAddressAndPodSelector)
     .toSorted((a, b) => rank(b) - rank(a) || getResourceVersion(b) - getResourceVersion(a))
     .map(({ object }) => object)
 }
@@ -36,7 +36,7 @@ function getResourceVersion({ object }: CachedService): number {
  * Returns a Service's row of the `metallb status` response, with the problems found in its Pods and source ranges
  * added.
  */
-export function withBackends(
+export function addBackendFindings(
   row: ServiceStatusRow,
   all: ReadonlyMap<string, ServiceBackends>,
   view: ControllerView,

@@ -2,10 +2,10 @@
 /** Reads from the API server, on demand, the data that diagnostics need and the controller does not cache. */
 
 import type { InstallationState } from '../../diagnostics/checks.ts'
-import { formatConflict, parseConflictEvent } from '../../diagnostics/conflict-event.ts'
+import { formatAddressConflict, parseConflictEvent } from '../../diagnostics/conflict-event.ts'
 import type {
   AddressConflictRow,
-  AddressMoveRow,
+  AnnouncerChangeRow,
   BgpSessionStatusRow,
   GlobalServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
@@ -19,7 +19,7 @@ import {
   SERVICE_CIDRS,
 } from '../../kube/resource.ts'
 import { ObjectTrimmer } from '../../kube/transform.ts'
-import { withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
@@ -28,7 +28,7 @@ import type { Service } from '../../model/service.ts'
 import { fetchServiceEndpoints } from '../status/not-announced-reason.ts'
 import type { RunningSpeakers, SpeakerInventory } from '../status/speaker-inventory.ts'
 import { createInstallationReader, type InstallationReaderDeps } from './installation.ts'
-import { createPodReader, type PodReader } from './pod-reader.ts'
+import { type BackendPodProber, createBackendPodProber } from './pod-reader.ts'
 
 /**
  * On-demand reads of cluster state for diagnostics. Each resolves with null if the API server does not respond in time.
@@ -50,9 +50,9 @@ export type ClusterReader = Readonly<{
    * cached for up to 10 s unless `refresh` is set.
    */
   installation(refresh: boolean): Promise<InstallationState | null>
-  moves(): Promise<readonly AddressMoveRow[] | null>
+  moves(): Promise<readonly AnnouncerChangeRow[] | null>
   endpoints(service: Pick<Service, 'namespace' | 'name'>): Promise<readonly Endpoint[] | null>
-  pods: PodReader
+  pods: BackendPodProber
   /** Lists the ServiceCIDRs. Also resolves with null before Kubernetes 1.33, which does not have them. */
   serviceCidrs(): Promise<readonly KubeObject[] | null>
   /** Lists all GlobalServices, or only the one for the given Service. */
@@ -92,7 +92,7 @@ type ClusterReaderDeps = InstallationReaderDeps &
 export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
   const { api, namespace, clock, speakers } = deps
   const asked = async <T>(work: Promise<T>): Promise<T | null> => {
-    const result = withTimeout(clock, READ_TIMEOUT_MS, work.catch(ignoreOperationalError))
+    const result = awaitWithTimeout(clock, READ_TIMEOUT_MS, work.catch(ignoreOperationalError))
     return (await result) ?? null
   }
   const listAll = async (path: string, query: Readonly<Record<string, string>> = {}): Promise<readonly unknown[]> => {
@@ -107,13 +107,14 @@ export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
       asked(
         listAll(buildResourcePath(BGP_SESSION_STATES, { namespace })).then((found) => found.flatMap(parseSessionRow)),
       ),
-    conflicts: () => asked(listEvents('AddressConflict').then((found) => parseRecentConflicts(found, clock.wallMs()))),
+    conflicts: () =>
+      asked(listEvents('AddressConflict').then((found) => parseAddressConflictEvents(found, clock.wallMs()))),
     states: () => asked(listAll(buildResourcePath(CONFIGURATION_STATES, { namespace }))),
     notRunningSpeakers: () => asked(speakers.listNotRunning()),
     installation: createInstallationReader(deps),
-    moves: () => asked(listEvents('nodeAssigned').then(parseAnnouncerChanges)),
+    moves: () => asked(listEvents('nodeAssigned').then(parseNodeAssignedEvents)),
     endpoints: (service) => asked(fetchServiceEndpoints(api, service)),
-    pods: createPodReader(api, clock),
+    pods: createBackendPodProber(api, clock),
     serviceCidrs() {
       const trimmer = new ObjectTrimmer(SERVICE_CIDRS)
       return asked(
@@ -129,7 +130,10 @@ export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
 }
 
 /** Parses the `AddressConflict` events of Services and returns the conflicts that were reported recently. */
-export function parseRecentConflicts(listEvents: readonly unknown[], nowMs: number): readonly AddressConflictRow[] {
+export function parseAddressConflictEvents(
+  listEvents: readonly unknown[],
+  nowMs: number,
+): readonly AddressConflictRow[] {
   return listEvents.flatMap((event) => {
     const [name, namespace] = [
       getNestedString(event, 'involvedObject', 'name'),
@@ -142,7 +146,7 @@ export function parseRecentConflicts(listEvents: readonly unknown[], nowMs: numb
       {
         service: `${namespace}/${name}`,
         address: conflict.address,
-        message: formatConflict(conflict),
+        message: formatAddressConflict(conflict),
         since: getNestedString(event, 'firstTimestamp') || null,
         lastSeen,
       },
@@ -156,7 +160,7 @@ const MAX_MOVES = 500
  * Parses the `nodeAssigned` events with which speakers report that they start announcing a Service. Returns the latest
  * first.
  */
-export function parseAnnouncerChanges(listEvents: readonly unknown[]): readonly AddressMoveRow[] {
+export function parseNodeAssignedEvents(listEvents: readonly unknown[]): readonly AnnouncerChangeRow[] {
   const all = listEvents.flatMap((event) => {
     const match = /^announcing from node "([^"]+)" with protocol "(layer2|bgp)"/.exec(getNestedString(event, 'message'))
     const service = `${getNestedString(event, 'involvedObject', 'namespace')}/${getNestedString(event, 'involvedObject', 'name')}`

@@ -4,7 +4,7 @@
  * runs the same configuration, allocation and planning code as the daemons and `simulate`, and writes nothing.
  */
 
-import { formatBlockingError } from '../../daemon/stale-config-messages.ts'
+import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import { applyObjectEdit, type ObjectEdit } from '../../diagnostics/object-patch.ts'
 import { getStatusAddresses } from '../../ipam/address-index.ts'
 import type { AllocationError } from '../../ipam/allocation-error.ts'
@@ -17,7 +17,7 @@ import { getObjectKey, type KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
-import { ignoresExcludeLabel, isNodeDrained, type Node } from '../../model/node.ts'
+import { isNodeDrained, type Node, shouldIgnoreExcludeFromLbLabel } from '../../model/node.ts'
 import { parseService, type Service } from '../../model/service.ts'
 import { parseIp } from '../../net/ip.ts'
 import { planBgp } from '../../plan/bgp.ts'
@@ -50,7 +50,7 @@ export type DryRunResult = Readonly<{
 const slicer = new TimeSlicer()
 
 /** Evaluates in memory which address and announcer a Service would get after hypothetical edits. */
-export class DryRun {
+export class ServiceDryRunner {
   readonly #input: DryRunInput
   /**
    * Cached address allocations of all Services except the one that the dry run evaluates. They are rebuilt when the
@@ -76,7 +76,7 @@ export class DryRun {
     const table = new AllocationTable(pools)
     table.setExcluded(this.#input.view.getExcludedAddresses())
     this.#input.view.reservationStore.copyTo(table)
-    const error = formatBlockingError('pools', this.#input.view.configuration.problems)
+    const error = formatStaleConfigCause('pools', this.#input.view.configuration.problems)
     table.staleConfig = pendingPools.length === 0 ? null : { pending: new AllocationTable(pendingPools), error }
     for (const { service } of services.values()) {
       if (service.key !== this.#input.key) recordAllocation(table, service)
@@ -106,7 +106,7 @@ export class DryRun {
     const moved = view.services.get(getDisplacedService(parseAllocationRequest(service, table)))
     if (moved) recordAllocation(table, moved.service)
     const after = { ...service, ingress: (allocation?.ips ?? []).map((ip) => ({ ip })) }
-    const announcer = findAnnouncer(after, endpoints, buildClusterState(model, speakers))
+    const announcer = findAnnouncer(after, endpoints, buildAnnouncementPlannerInput(model, speakers))
     return { service: after, error, announcer, model, table }
   }
 }
@@ -144,16 +144,16 @@ function applyConfigEdits(
  * Builds the cluster state for the announcement planner. `speakers` lists the nodes with a running speaker; null
  * assumes one on every reachable node.
  */
-export function buildClusterState(model: ConfigModel, speakers: RunningSpeakers | null): ClusterState {
+export function buildAnnouncementPlannerInput(model: ConfigModel, speakers: RunningSpeakers | null): ClusterState {
   const available = model.nodes
     .values()
     .filter(({ name, isUnreachable }) => !isUnreachable && (speakers?.has(name) ?? true))
-  const drained = model.nodes.values().filter((node) => isNodeDrained(node, getCordonPolicy(node, speakers)))
+  const drained = model.nodes.values().filter((node) => isNodeDrained(node, getDrainOnCordonPolicy(node, speakers)))
   return {
     model,
     speakers: new Set(available.map(({ name }) => name)),
     interfaces: new Map(),
-    ignoreExcludeLabel: ignoresExcludeLabel(null, model.nodes),
+    ignoreExcludeLabel: shouldIgnoreExcludeFromLbLabel(null, model.nodes),
     treatsTerminatingAsReady: speakers?.values().some((one) => one.treatsTerminatingAsReady) ?? false,
     drained: new Set(drained.map(({ name }) => name)),
   }
@@ -163,7 +163,7 @@ export function buildClusterState(model: ConfigModel, speakers: RunningSpeakers 
  * Returns whether the node's speaker moves its announcements to other nodes when the node is cordoned
  * (--drain-on-cordon).
  */
-export function getCordonPolicy(
+export function getDrainOnCordonPolicy(
   { name }: Pick<Node, 'name'>,
   speakers: RunningSpeakers | null,
 ): Readonly<{ onCordon: boolean }> {

@@ -6,12 +6,12 @@
 
 import type { Remediation } from '../../diagnostics/finding.ts'
 import { findClusterNetworks, type InfrastructureAddresses } from '../../diagnostics/lint/pool-overlaps.ts'
-import { shellQuote } from '../../diagnostics/object-patch.ts'
+import { quoteShellArgument } from '../../diagnostics/object-patch.ts'
 import { isAutomaticRequest, parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import {
   describeExcludedAddress,
   type ExcludedAddresses,
-  findMisassignedAddress,
+  findAssignedInfrastructureAddress,
   listInfrastructureAddresses,
 } from '../../ipam/excluded-addresses.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
@@ -23,7 +23,7 @@ import type { ClusterReader } from './cluster-reader.ts'
  * Returns the addresses and cluster networks that no pool should contain. ServiceCIDRs are omitted if the API server
  * does not list them in time.
  */
-export async function collectExcludedAddresses(
+export async function collectNonServiceAddresses(
   view: ControllerView,
   cluster: Pick<ClusterReader, 'serviceCidrs'>,
 ): Promise<InfrastructureAddresses> {
@@ -36,23 +36,23 @@ export async function collectExcludedAddresses(
 }
 
 /** Status patch that clears a Service's addresses, so that the controller allocates new ones. */
-const CLEAR_INGRESS_PATCH = shellQuote(JSON.stringify({ status: { loadBalancer: { ingress: null } } }))
+const CLEAR_INGRESS_PATCH = quoteShellArgument(JSON.stringify({ status: { loadBalancer: { ingress: null } } }))
 
 /**
  * Returns a problem description and a suggested fix if the Service has an address that something else uses, or null
  * otherwise.
  */
-export function checkExcludedAddress(
+export function checkNonServiceAddressConflict(
   service: Service,
   excluded: ExcludedAddresses,
   model: ConfigModel | null,
 ): Remediation | null {
-  const conflict = findMisassignedAddress(service, excluded)
+  const conflict = findAssignedInfrastructureAddress(service, excluded)
   if (!conflict) return null
   const { requested } = parseAllocationRequest(service, { findPool: (ip) => model?.poolIndex.find(ip) })
   if (!isAutomaticRequest(requested))
     return { message: `${describeExcludedAddress(conflict)}; change the Service to request another address`, fix: '' }
-  const patchArgs = `-n ${shellQuote(service.namespace)} patch service ${shellQuote(service.name)}`
+  const patchArgs = `-n ${quoteShellArgument(service.namespace)} patch service ${quoteShellArgument(service.name)}`
   return {
     message: `${describeExcludedAddress(conflict)}; give the Service another address`,
     fix: `kubectl ${patchArgs} --subresource status --type merge -p ${CLEAR_INGRESS_PATCH}`,

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Explains whether speakers announce a LoadBalancer Service of another class, and what would make them do so. */
 
-import { checkStatusOwnership } from '../../ipam/address-conflicts.ts'
+import { explainIgnoredStatusAddress } from '../../ipam/address-conflicts.ts'
 import { getStatusAddresses } from '../../ipam/address-index.ts'
-import { checkForeignClassService, explainForeignClassPending } from '../../ipam/foreign-class.ts'
-import { isUnannounceable } from '../../ipam/reservation-policy.ts'
+import { checkOtherClassService, explainOtherClassServicePending } from '../../ipam/foreign-class.ts'
+import { isOtherClassAddressBlocked } from '../../ipam/reservation-policy.ts'
 import { formatList } from '../../model/message-format.ts'
-import { describeLoadBalancerClass, type Service, selectAnnouncedAddresses } from '../../model/service.ts'
+import { describeLoadBalancerClass, type Service, selectOtherClassAddressesToAnnounce } from '../../model/service.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
-import { buildClusterState, DryRun } from './dry-run.ts'
-import { assumeEndpointsOnAllNodes, buildNodeSteps } from './explain-service.ts'
+import { buildAnnouncementPlannerInput, ServiceDryRunner } from './dry-run.ts'
+import { assumeEndpointsOnAllNodes, buildPerNodeExplanationSteps } from './explain-service.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
 
 const EMPTY_EXPLANATION = { code: null, since: null, steps: [], history: [], remediation: null } as const
@@ -21,7 +21,7 @@ export function explainNonLoadBalancer({ key, type }: Service): Explanation {
 }
 
 /** Returns the `metallb explain` report for a LoadBalancer Service whose class this controller does not handle. */
-export async function explainForeignService(
+export async function explainOtherClassService(
   service: Service,
   { view, cluster, status }: ExplainContext,
 ): Promise<Explanation> {
@@ -29,14 +29,19 @@ export async function explainForeignService(
   const summary = `it has ${describeLoadBalancerClass(service)}, so another controller assigns its address`
   const common = { ...EMPTY_EXPLANATION, summary, concerns: [`Service ${service.key}`] }
   if (!model) return common
-  const table = await new DryRun({ view, key: service.key, endpoints: [], speakers: null }).buildAllocationTable(model)
-  const problem = checkForeignClassService(service, model)
+  const table = await new ServiceDryRunner({
+    view,
+    key: service.key,
+    endpoints: [],
+    speakers: null,
+  }).buildAllocationTable(model)
+  const problem = checkOtherClassService(service, model)
   if (problem) return { ...common, summary: problem.message, code: 'otherClass' }
-  if (service.ingress.length === 0) return { ...common, summary: explainForeignClassPending(service) }
-  const notOwned = checkStatusOwnership(table, service)
+  if (service.ingress.length === 0) return { ...common, summary: explainOtherClassServicePending(service) }
+  const notOwned = explainIgnoredStatusAddress(table, service)
   if (notOwned !== null) return { ...common, summary: notOwned, code: 'addressNotOwned' }
-  const listed = selectAnnouncedAddresses(service, model.poolIndex, (address) =>
-    isUnannounceable(table, service.key, address),
+  const listed = selectOtherClassAddressesToAnnounce(service, model.poolIndex, (address) =>
+    isOtherClassAddressBlocked(table, service.key, address),
   )
   const assigned = listed && resolveAssignedAddresses(listed, model)
   if (!listed || !assigned?.ok) return common
@@ -45,7 +50,7 @@ export async function explainForeignService(
   const row = { pool: assigned.pool.name, announcers: all && (all.get(service.key) ?? []) }
   const context = {
     endpoints: endpoints ?? assumeEndpointsOnAllNodes(model),
-    clusterState: buildClusterState(model, speakers),
+    clusterState: buildAnnouncementPlannerInput(model, speakers),
     row,
     speakers,
     sessions: status.sessions ?? [],
@@ -55,6 +60,6 @@ export async function explainForeignService(
   return {
     ...common,
     summary: `${summary}; pool ${row.pool} lists the class, so ${formatList(getStatusAddresses(listed))} ${announcement}`,
-    steps: buildNodeSteps(listed, context),
+    steps: buildPerNodeExplanationSteps(listed, context),
   }
 }

@@ -9,11 +9,11 @@ import {
   formatPoolUtilization,
   type ServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
-import { explainWhoHasResult } from '../../diagnostics/who-has-result.ts'
+import { explainOnDemandL2ProbeResult } from '../../diagnostics/who-has-result.ts'
 import { getStatusAddresses } from '../../ipam/address-index.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/excluded-addresses.ts'
-import { listAutoAssignGroups } from '../../ipam/pool-selection.ts'
+import { listAutoAssignPoolGroups } from '../../ipam/pool-selection.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { Node } from '../../model/node.ts'
 import type { Peer } from '../../model/peer.ts'
@@ -54,7 +54,7 @@ export function explainAddress(ip: string, { view, status, probeReplies }: Expla
     network: users[0],
     steps: [
       ...(holders.length === 0 ? [] : [{ title: 'Services', facts: buildServiceFacts(users, foreign) }]),
-      ...(probeReplies ? [explainWhoHasResult(probeReplies, users)] : []),
+      ...(probeReplies ? [explainOnDemandL2ProbeResult(probeReplies, users)] : []),
     ],
   }
 }
@@ -230,5 +230,5 @@ function isWaitingForPool(
   if (!wanted.ok) return false
   if (wanted.ips.length > 0) return wanted.ips.some((ip) => model.poolIndex.find(ip) === pool)
   if (requested !== '') return false
-  return code === 'autoAssignOff' ? !pool.autoAssign : listAutoAssignGroups([pool], service).flat().length > 0
+  return code === 'autoAssignOff' ? !pool.autoAssign : listAutoAssignPoolGroups([pool], service).flat().length > 0
 }

@@ -23,25 +23,29 @@ import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { ANNOTATION_PREFIX, findUnknownAnnotations, getAnnotation } from '../../model/annotations.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
-import { FLEET_ADDRESS_ANNOTATION, isFleetManaged, parseFleetRoute } from '../../model/fleet-annotations.ts'
+import {
+  FLEET_ADDRESS_ANNOTATION,
+  isFleetManaged,
+  parseFleetRouteRankAnnotation,
+} from '../../model/fleet-annotations.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { Pool } from '../../model/pool.ts'
 import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
 import type { Service } from '../../model/service.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
-import { formatCidr, ipToRange, rangesOverlap } from '../../net/prefix.ts'
+import { convertIpToRange, doRangesOverlap, formatCidr } from '../../net/prefix.ts'
 import { planBgp } from '../../plan/bgp.ts'
 import type { ClusterState } from '../../plan/cluster-state.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { resolveFleetRoute } from '../../plan/fleet-routes.ts'
-import { electL2, planL2 } from '../../plan/l2.ts'
+import { planL2, runL2Election } from '../../plan/l2.ts'
 import { isIntentionallyNotAnnounced } from '../../plan/not-announced.ts'
 import type { SkippedPlan } from '../../plan/skip-reason.ts'
 import type { CachedService } from '../service-cache.ts'
 import type { RunningSpeakers } from '../status/speaker-inventory.ts'
-import { hasPods } from './backends.ts'
-import { buildClusterState, DryRun } from './dry-run.ts'
-import { collectExcludedAddresses } from './excluded-addresses.ts'
+import { hasAddressAndPodSelector } from './backends.ts'
+import { buildAnnouncementPlannerInput, ServiceDryRunner } from './dry-run.ts'
+import { collectNonServiceAddresses } from './excluded-addresses.ts'
 import type { ExplainContext, Explanation } from './explain-types.ts'
 import { buildServiceRow } from './status.ts'
 import { suggestFix } from './suggest-fix.ts'
@@ -58,11 +62,11 @@ export async function explainService(
 ): Promise<Explanation> {
   const { service } = entry
   const [backendsByService, fetchedEndpoints, speakers, shared, { networks }] = await Promise.all([
-    cluster.pods(hasPods(entry) ? [entry.object] : []),
+    cluster.pods(hasAddressAndPodSelector(entry) ? [entry.object] : []),
     cluster.endpoints(service),
     cluster.speakers(),
     isFleetManaged(service) ? cluster.globalServices(service) : null,
-    collectExcludedAddresses(view, cluster),
+    collectNonServiceAddresses(view, cluster),
   ])
   const { model } = view.configuration
   const row =
@@ -72,7 +76,7 @@ export async function explainService(
   // A pending Service may get its Pods later, so its announcer is planned as if they already existed.
   const isServed = endpoints.some(({ canServe }) => canServe)
   const input = { view, key: service.key, endpoints: isServed ? endpoints : everywhere, speakers }
-  const dryRun = new DryRun(input)
+  const dryRun = new ServiceDryRunner(input)
   const mayChange =
     model !== null && (isServed || row.state === 'Pending') && !['Standby', 'AddressInUse'].includes(row.state)
   const table = model && (await dryRun.buildAllocationTable(model))
@@ -83,7 +87,7 @@ export async function explainService(
   const forwardingFacts = model
     ? explainConnectionForwarding(service, {
         endpoints,
-        clusterState: buildClusterState(model, speakers),
+        clusterState: buildAnnouncementPlannerInput(model, speakers),
         summary: status.connectionForwarding,
       })
     : []
@@ -100,9 +104,9 @@ export async function explainService(
       ...(table ? listClaimSteps(service, table) : []),
       ...(model && table ? [buildPoolStep(service, model, table)] : []),
       ...(model && service.ingress.length > 0
-        ? buildNodeSteps(service, {
+        ? buildPerNodeExplanationSteps(service, {
             endpoints,
-            clusterState: buildClusterState(model, speakers),
+            clusterState: buildAnnouncementPlannerInput(model, speakers),
             row,
             speakers,
             sessions: status.sessions ?? [],
@@ -130,7 +134,7 @@ function buildClusterNetworkSteps(
 ): readonly ExplainStep[] {
   const facts = addresses.flatMap((address) => {
     const ip = parseIp(address)
-    const network = ip && networks.find(({ range }) => rangesOverlap(range, ipToRange(ip)))
+    const network = ip && networks.find(({ range }) => doRangesOverlap(range, convertIpToRange(ip)))
     if (!network) return []
     const hint = 'do not announce it, but give the pool addresses that nothing in the cluster uses'
     return buildFact(
@@ -222,7 +226,7 @@ function buildClustersStep(
   shared: GlobalServiceStatusRow | undefined,
 ): ExplainStep {
   const assignment = model && resolveAssignedAddresses(service, model)
-  const route = assignment?.ok ? resolveFleetRoute(service, assignment) : parseFleetRoute(service)
+  const route = assignment?.ok ? resolveFleetRoute(service, assignment) : parseFleetRouteRankAnnotation(service)
   const localState = !route.announces
     ? 'has withdrawn its routes'
     : route.rank === null
@@ -320,7 +324,7 @@ function explainSkippedNodes(
   const announcingNodes = new Set(
     row.announcers?.flatMap(({ node, protocol }) => (protocol === 'layer2' ? [node] : [])),
   )
-  const { order } = electL2(service, endpoints, clusterState)
+  const { order } = runL2Election(service, endpoints, clusterState)
   const rank = order.findIndex((node) => announcingNodes.has(node))
   return new Map(
     order.slice(0, Math.max(rank, 0)).map((node) => {
@@ -344,7 +348,7 @@ function formatSpeakerFindings(node: string, speakers: RunningSpeakers | null): 
 }
 
 /** Builds the Layer 2 and BGP steps of `metallb explain`, which state what each node does for the Service. */
-export function buildNodeSteps(service: Service, context: NodeStepContext): readonly ExplainStep[] {
+export function buildPerNodeExplanationSteps(service: Service, context: NodeStepContext): readonly ExplainStep[] {
   const { endpoints, clusterState, row, speakers, sessions } = context
   const { model } = clusterState
   const nodes = [...model.nodes.keys()].toSorted().slice(0, MAX_EXPLAINED_NODES)

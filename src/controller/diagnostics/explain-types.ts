@@ -2,16 +2,16 @@
 /** Input and result types shared by the modules that implement `metallb explain`. */
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
 import type { ServiceAnnouncer, StatusResponse } from '../../diagnostics/status-response.ts'
-import type { WhoHasResult } from '../../diagnostics/who-has-result.ts'
-import type { FlightRecorder } from '../../server/flight-recorder.ts'
+import type { OnDemandL2ProbeResult } from '../../diagnostics/who-has-result.ts'
+import type { RecentLogBuffer } from '../../server/flight-recorder.ts'
 import type { StatusSources } from './status.ts'
 
 /** The data sources that `metallb explain` uses. */
 export type ExplainInputs = Pick<StatusSources, 'view' | 'cluster' | 'certificate'> &
   Readonly<{
-    history: Pick<FlightRecorder, 'findEntries'>
+    history: Pick<RecentLogBuffer, 'findEntries'>
     /** The hosts that replied to an ARP or NDP probe for the queried address. */
-    probeReplies?: WhoHasResult | null
+    probeReplies?: OnDemandL2ProbeResult | null
   }>
 
 /** The data sources that `metallb explain` uses, together with the cluster status computed from them. */
@@ -25,7 +25,7 @@ export type ExplainContext = ExplainInputs & Readonly<{ status: StatusResponse }
  * that pool, restricted to the nodes in `announcers` if they are given.
  */
 export type Explanation = Pick<ExplainResponse, 'summary' | 'code' | 'since' | 'steps' | 'history' | 'remediation'> &
-  Readonly<{ concerns: readonly string[]; network?: PoolInUse | undefined }>
+  Readonly<{ concerns: readonly string[]; network?: ExplainedObjectPool | undefined }>
 
 /** The pool of the object that `metallb explain` describes and, optionally, the nodes that announce its addresses. */
-export type PoolInUse = Readonly<{ pool: string | null; announcers?: readonly ServiceAnnouncer[] | null }>
+export type ExplainedObjectPool = Readonly<{ pool: string | null; announcers?: readonly ServiceAnnouncer[] | null }>

@@ -14,7 +14,7 @@ import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import { Controller, type ControllerView } from '../controller.ts'
-import type { LinkFindings } from '../status/speaker-inventory.ts'
+import type { SpeakerInterfaceProblems } from '../status/speaker-inventory.ts'
 import { NOOP_CLUSTER_READER } from './cluster-reader.ts'
 import { explain } from './explain.ts'
 
@@ -199,7 +199,7 @@ const OFF = { spec: { taints: [{ key: 'node.kubernetes.io/out-of-service' }] } }
 const SKIPPED_NODE_CASES: Readonly<{
   name: string
   winnerFields: object
-  links: LinkFindings
+  links: SpeakerInterfaceProblems
   answering: string | null
   facts: string[]
   flags?: object

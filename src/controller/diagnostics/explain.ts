@@ -2,15 +2,15 @@
 /** Builds the response of `metallb explain` for a Service, address, pool, BGP peer or node. */
 
 import { EXPLAINED_KINDS, type ExplainedKind, type ExplainResponse } from '../../diagnostics/explain-response.ts'
-import { type Finding, getAffectedNames } from '../../diagnostics/finding.ts'
+import { type Finding, getAffectedObjectNames } from '../../diagnostics/finding.ts'
 import { findClosestMatch } from '../../lib/did-you-mean.ts'
-import { formatList, getNames, quote } from '../../model/message-format.ts'
+import { formatList, getNames, quoteUserString } from '../../model/message-format.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
-import type { CachedService, ForeignService } from '../service-cache.ts'
-import { explainForeignService, explainNonLoadBalancer } from './explain-foreign.ts'
+import type { CachedService, OtherClassService } from '../service-cache.ts'
+import { explainNonLoadBalancer, explainOtherClassService } from './explain-foreign.ts'
 import { explainAddress, explainNode, explainPeer, explainPool } from './explain-objects.ts'
 import { explainService } from './explain-service.ts'
-import type { ExplainContext, ExplainInputs, Explanation, PoolInUse } from './explain-types.ts'
+import type { ExplainContext, ExplainedObjectPool, ExplainInputs, Explanation } from './explain-types.ts'
 import { buildStatusResponse } from './status.ts'
 
 export type ExplainQuery = Readonly<{ kind: string; name: string; nowMs: number }>
@@ -40,9 +40,9 @@ export async function explain(inputs: ExplainInputs, { kind, name, nowMs }: Expl
  * Returns whether a problem that a speaker reports about its node's networks concerns the pool being explained and, if
  * announcing nodes are given, one of those nodes.
  */
-function concernsPoolNetwork(finding: Finding, { pool, announcers }: PoolInUse): boolean {
+function concernsPoolNetwork(finding: Finding, { pool, announcers }: ExplainedObjectPool): boolean {
   if (pool === null || !finding.pools?.includes(pool)) return false
-  const nodes = new Set(getAffectedNames(finding, 'Node'))
+  const nodes = new Set(getAffectedObjectNames(finding, 'Node'))
   return announcers?.some(({ node }) => nodes.has(node)) ?? true
 }
 
@@ -68,11 +68,13 @@ async function buildExplanation(
       const entry = findService(context, name)
       if (typeof entry === 'string') return entry
       if (entry.service.type !== 'LoadBalancer') return explainNonLoadBalancer(entry.service)
-      return await ('object' in entry ? explainService(entry, context) : explainForeignService(entry.service, context))
+      return await ('object' in entry
+        ? explainService(entry, context)
+        : explainOtherClassService(entry.service, context))
     }
     case 'address': {
       const ip = parseIp(name)
-      return ip ? explainAddress(formatIp(ip), context) : `${quote(name)} is not an IP address`
+      return ip ? explainAddress(formatIp(ip), context) : `${quoteUserString(name)} is not an IP address`
     }
     case 'pool': {
       const pools = model?.pools ?? []
@@ -95,7 +97,7 @@ async function buildExplanation(
  * Finds a Service by `namespace/name`, or by name alone if that is unambiguous, preferring LoadBalancers. Returns an
  * error message if there is no single match.
  */
-function findService({ view: { services } }: ExplainInputs, name: string): CachedService | ForeignService | string {
+function findService({ view: { services } }: ExplainInputs, name: string): CachedService | OtherClassService | string {
   const keys = [...services.values(), ...services.foreign.values()].flatMap(({ service }) =>
     service.type === 'LoadBalancer' ? service.key : [],
   )
@@ -113,7 +115,7 @@ function findService({ view: { services } }: ExplainInputs, name: string): Cache
 }
 
 function formatNotFound(what: string, name: string, names: readonly string[]): string {
-  const none = `there is no ${what} with the name ${quote(name)}`
+  const none = `there is no ${what} with the name ${quoteUserString(name)}`
   const suggestion = findClosestMatch(name, names)
   if (suggestion !== undefined) return `${none}; did you mean ${suggestion}?`
   return names.length === 0 ? `${none}, nor any other` : `${none}; there are ${formatList(names.toSorted())}`

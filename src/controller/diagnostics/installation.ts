@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fetches from the API server the facts about the installation that the diagnostic checks need. */
-import type { DeferredResult, InstallationState } from '../../diagnostics/checks.ts'
+import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/checks.ts'
 import { KUBE_PROXY_CONFIG_KEY, KUBE_PROXY_CONFIG_MAP } from '../../diagnostics/kube-proxy-strict-arp.ts'
 import { ignoreNotFound, type KubeApi } from '../../kube/api.ts'
 import { buildResourcePath, CONFIG_MAPS } from '../../kube/resource.ts'
-import { type Clock, withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { findLegacyConfigMap, findObsoleteCrds } from '../migration/legacy-resources.ts'
@@ -59,13 +59,13 @@ async function fetchInstallationFacts(deps: InstallationReaderDeps): Promise<Ins
   return { speakerCreationError: creationFailure, kubeProxy, obsoleteKinds, webhookError: uncalled }
 }
 
-function toFailedLookup(error: OperationalError<{ code: string }>): DeferredResult<never> {
+function toFailedLookup(error: OperationalError<{ code: string }>): FetchedValueOrThrow<never> {
   return () => {
     throw error
   }
 }
 
-async function runLookup<T>(clock: Clock, work: Promise<T>): Promise<DeferredResult<T>> {
+async function runLookup<T>(clock: Clock, work: Promise<T>): Promise<FetchedValueOrThrow<T>> {
   const timeoutError = new OperationalError({ code: 'late' }, `no response within ${LOOKUP_TIMEOUT_MS / 1000} s`)
   const result = work.then(
     (value) => () => value,
@@ -74,7 +74,7 @@ async function runLookup<T>(clock: Clock, work: Promise<T>): Promise<DeferredRes
       throw error
     },
   )
-  return (await withTimeout(clock, LOOKUP_TIMEOUT_MS, result)) ?? toFailedLookup(timeoutError)
+  return (await awaitWithTimeout(clock, LOOKUP_TIMEOUT_MS, result)) ?? toFailedLookup(timeoutError)
 }
 
 async function fetchKubeProxyConfig(api: KubeApi): Promise<string> {

@@ -13,7 +13,7 @@ import { systemClock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { parseNode } from '../../model/node.ts'
-import { createPodReader, MAX_SERVICES_PER_QUERY } from './pod-reader.ts'
+import { createBackendPodProber, MAX_POD_CHECKED_SERVICES_PER_QUERY } from './pod-reader.ts'
 
 /** Avoids 127.0.0.1, where other processes may be listening. */
 const HOST = '127.0.32.1'
@@ -109,7 +109,7 @@ const CASES: Readonly<{ name: string; items: readonly object[]; port: object; ex
 for (const { name, items, port, expected } of CASES) {
   test(name, async () => {
     const backends = (
-      await createPodReader(
+      await createBackendPodProber(
         createApi(() => streamList(items)),
         systemClock,
       )([buildService('web', port)])
@@ -124,19 +124,19 @@ for (const { name, items, port, expected } of CASES) {
   })
 }
 
-test('PodReader bounds the number of requests for many Services and concurrent queries', async () => {
+test('BackendPodProber bounds the number of requests for many Services and concurrent queries', async () => {
   let requests = 0
-  const read = createPodReader(
+  const read = createBackendPodProber(
     createApi(() => (requests++, streamList([]))),
     systemClock,
   )
   const services = Array.from({ length: 1000 }, (_, at) => buildService(`web-${at}`))
   await Promise.all(Array.from({ length: 20 }, () => read(services)))
-  assert.equal(requests, MAX_SERVICES_PER_QUERY)
+  assert.equal(requests, MAX_POD_CHECKED_SERVICES_PER_QUERY)
 })
 
-test('PodReader returns no results without permission to list Pods', async () => {
-  const read = createPodReader(
+test('BackendPodProber returns no results without permission to list Pods', async () => {
+  const read = createBackendPodProber(
     createApi(() => {
       throw new OperationalError({ code: 'forbidden' }, 'no')
     }),
@@ -148,7 +148,7 @@ test('PodReader returns no results without permission to list Pods', async () =>
 const createServices = (namespace: string, count: number) =>
   Array.from({ length: count }, (_, at) => buildService(`web-${at}`, {}, namespace))
 
-test('PodReader limits the size of a cached Pod even if every field of the Pod is huge', async () => {
+test('BackendPodProber limits the size of a cached Pod even if every field of the Pod is huge', async () => {
   const huge = 'x'.repeat(100_000)
   const status = {
     podIP: huge,
@@ -166,22 +166,22 @@ test('PodReader limits the size of a cached Pod even if every field of the Pod i
       'next',
     ),
   )
-  const backends = (await createPodReader(api, new SimClock())([buildService('web')])).get('shop/web')
+  const backends = (await createBackendPodProber(api, new SimClock())([buildService('web')])).get('shop/web')
   assert.deepEqual([backends?.pods.length, backends?.isComplete], [10, false])
   assert.ok(JSON.stringify(backends).length < 30_000)
 })
 
-test("PodReader does not let many Services in one namespace displace another namespace's Service from a size-limited query", async () => {
-  const read = createPodReader(
+test("BackendPodProber does not let many Services in one namespace displace another namespace's Service from a size-limited query", async () => {
+  const read = createBackendPodProber(
     createApi(() => streamList([])),
     new SimClock(),
   )
   const found = await read([...createServices('tenant', 1000), buildService('web')])
   assert.ok(found.has('shop/web'))
-  assert.equal(found.size, MAX_SERVICES_PER_QUERY)
+  assert.equal(found.size, MAX_POD_CHECKED_SERVICES_PER_QUERY)
 })
 
-test('PodReader aborts slow Pod list requests in one namespace and does not let them delay another namespace', async () => {
+test('BackendPodProber aborts slow Pod list requests in one namespace and does not let them delay another namespace', async () => {
   const clock = new SimClock()
   const slow: AbortSignal[] = []
   const api = createApi(async function* ({ path, signal }) {
@@ -192,8 +192,8 @@ test('PodReader aborts slow Pod list requests in one namespace and does not let 
     }
     yield* streamList([])
   })
-  const read = createPodReader(api, clock)
-  const starved = read(createServices('tenant', MAX_SERVICES_PER_QUERY))
+  const read = createBackendPodProber(api, clock)
+  const starved = read(createServices('tenant', MAX_POD_CHECKED_SERVICES_PER_QUERY))
   assert.ok((await read([buildService('web')])).has('shop/web'))
   assert.equal(slow.length, 2)
   await clock.advance(5000)

@@ -11,10 +11,10 @@ import {
   type TargetPortProbe,
 } from '../../diagnostics/backend-checks.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { copyString } from '../../kube/field-limiter.ts'
+import { copyStringToReleaseParent } from '../../kube/field-limiter.ts'
 import { listFirstPage } from '../../kube/list.ts'
 import { buildResourcePath, PODS } from '../../kube/resource.ts'
-import { type Clock, withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { FairQueue, interleaveByTenant, TenantQuota } from '../../lib/fair-share.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
@@ -25,7 +25,7 @@ import { getNestedField, getNestedList, getNestedString, toStringMap } from '../
  * Maximum number of Services whose Pods one diagnostic query checks, shared round-robin between namespaces. It also
  * limits the queued Pod list requests per namespace.
  */
-export const MAX_SERVICES_PER_QUERY = 30
+export const MAX_POD_CHECKED_SERVICES_PER_QUERY = 30
 /**
  * Limits of the diagnostic check of one Service: the number of Pods that are read, of ports that are probed, and of
  * ready Pods on which they are probed.
@@ -60,13 +60,13 @@ type CacheEntry = Readonly<{ version: string | undefined; atMs: number; backends
  * Checks the Pods of Services that have a selector, and returns the results that arrive in time, keyed by
  * `namespace/name`.
  */
-export type PodReader = (services: readonly KubeObject[]) => Promise<ReadonlyMap<string, ServiceBackends>>
+export type BackendPodProber = (services: readonly KubeObject[]) => Promise<ReadonlyMap<string, ServiceBackends>>
 
 /**
  * Creates a caching reader for the Pods behind Services. It returns no results without the RBAC permission to list
  * Pods.
  */
-export function createPodReader(api: KubeApi, clock: Clock): PodReader {
+export function createBackendPodProber(api: KubeApi, clock: Clock): BackendPodProber {
   const cache = new Map<string, CacheEntry>()
   /**
    * In-flight checks of a Service's Pods, keyed by Service and resourceVersion, so that concurrent diagnostic queries
@@ -84,7 +84,7 @@ export function createPodReader(api: KubeApi, clock: Clock): PodReader {
     const { namespace, resourceVersion: version } = service.metadata
     const found = await slots.run(namespace, () => readPods(service, { api, clock, slices: slicer }))
     if (!found) return
-    const backends = { ...found, ports: await probePorts(service.spec, found.pods) }
+    const backends = { ...found, ports: await probePodTargetPorts(service.spec, found.pods) }
     cache.set(formatServiceKey(service), { version, atMs: clock.monotonicMs(), backends })
   }
   const refresh = (service: KubeObject) => {
@@ -94,9 +94,9 @@ export function createPodReader(api: KubeApi, clock: Clock): PodReader {
     return running
   }
   return async (all) => {
-    const services = interleaveByTenant(all, formatServiceKey).slice(0, MAX_SERVICES_PER_QUERY)
+    const services = interleaveByTenant(all, formatServiceKey).slice(0, MAX_POD_CHECKED_SERVICES_PER_QUERY)
     for (const [key, { atMs }] of cache) if (clock.monotonicMs() - atMs >= CACHE_TTL_MS) cache.delete(key)
-    await withTimeout(
+    await awaitWithTimeout(
       clock,
       QUERY_TIMEOUT_MS,
       Promise.all(services.filter((service) => !getCached(service, REFRESH_AFTER_MS)).map(refresh)),
@@ -121,7 +121,7 @@ class ListSlots {
    * requests of the namespace are queued.
    */
   async run<Result>(namespace: string, list: () => Promise<Result>): Promise<Result | null> {
-    if (this.#waiting.count(namespace) >= MAX_SERVICES_PER_QUERY) return null
+    if (this.#waiting.count(namespace) >= MAX_POD_CHECKED_SERVICES_PER_QUERY) return null
     await new Promise<void>((resolve) => {
       this.#waiting.add(namespace, () => {
         this.#charge(namespace, 1)
@@ -208,11 +208,14 @@ function truncatePodStrings({
 }
 
 function truncateString(text: string): string {
-  return copyString(text.slice(0, MAX_TEXT_CHARS))
+  return copyStringToReleaseParent(text.slice(0, MAX_TEXT_CHARS))
 }
 
 /** Probes the TCP target ports in a Service's `spec` on some of its ready Pods. */
-export async function probePorts(spec: unknown, pods: readonly PodSummary[]): Promise<readonly TargetPortProbe[]> {
+export async function probePodTargetPorts(
+  spec: unknown,
+  pods: readonly PodSummary[],
+): Promise<readonly TargetPortProbe[]> {
   const ready = pods.filter(({ isReady, address }) => isReady && isIP(address) !== 0).slice(0, MAX_PROBED_PODS)
   const ports = getNestedList(spec, 'ports').filter((port) => getNestedString(port, 'protocol') === 'TCP')
   return ready.length === 0 ? [] : await Promise.all(ports.slice(0, MAX_PORTS).map((port) => probePort(port, ready)))

@@ -8,9 +8,9 @@ import { formatRemediation, type Remediation } from '../../diagnostics/finding.t
 import {
   expandNotAnnouncedEntry,
   type NotAnnouncedEntry,
-  parseNotAnnounced,
+  parseNotAnnouncedStatus,
 } from '../../diagnostics/not-announced-report.ts'
-import { buildRemediation } from '../../diagnostics/remediation-hints.ts'
+import { buildNotAnnouncedRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedList } from '../../lib/unstructured.ts'
@@ -35,7 +35,7 @@ export function createRemediationResolver({
 }: RemediationSources): (row: ServiceStatusRow) => ServiceStatusRow {
   const entries = new Map<string, NotAnnouncedEntry[]>()
   for (const state of states) {
-    for (const [key, entry] of parseNotAnnounced(getNestedList(state, 'status', 'notAnnounced'))) {
+    for (const [key, entry] of parseNotAnnouncedStatus(getNestedList(state, 'status', 'notAnnounced'))) {
       const existing = entries.get(key)
       if (existing) existing.push(entry)
       else if (services.get(key)) entries.set(key, [entry])
@@ -49,7 +49,7 @@ export function createRemediationResolver({
       return { ...row, remediation: installationFix }
     for (const entry of entries.get(row.service) ?? []) {
       const reason = expandNotAnnouncedEntry(entry, service)
-      const remediation = reason && buildRemediation(reason)
+      const remediation = reason && buildNotAnnouncedRemediation(reason)
       if (reason && remediation && formatRemediation(remediation) === row.message)
         return { ...row, cause: reason.message, ...(remediation.fix !== '' && { remediation }) }
     }

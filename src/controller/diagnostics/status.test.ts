@@ -15,7 +15,7 @@ import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { Controller } from '../controller.ts'
-import { type ClusterReader, NOOP_CLUSTER_READER, parseRecentConflicts } from './cluster-reader.ts'
+import { type ClusterReader, NOOP_CLUSTER_READER, parseAddressConflictEvents } from './cluster-reader.ts'
 import { buildServiceRow, buildStatusResponse } from './status.ts'
 
 const buildService = (name: string, annotations: Record<string, string> = {}) =>
@@ -163,7 +163,7 @@ test('metallb status considers only the address conflicts that a speaker has rep
     buildConflictEvent('new', '1970-01-01T00:04:00Z'),
     buildConflictEvent('bad', ''),
   ]
-  const found = parseRecentConflicts(events, 300_000)
+  const found = parseAddressConflictEvents(events, 300_000)
   assert.deepEqual(
     found.map(({ service: name }) => name),
     ['default/new'],
@@ -177,7 +177,7 @@ test("status ignores forged text and other Services' addresses in conflict event
     buildConflictEvent('b', at),
     buildConflictEvent('a', at, '::1'),
   ]
-  const conflicts = () => Promise.resolve(parseRecentConflicts([...events, buildConflictEvent('a', at)], 300_000))
+  const conflicts = () => Promise.resolve(parseAddressConflictEvents([...events, buildConflictEvent('a', at)], 300_000))
   const reported = (await buildStatus([LAN, buildService('a'), buildService('b')], { conflicts })).conflicts
   assert.deepEqual(reported, [
     {

@@ -14,14 +14,14 @@ import {
   parseL2ProbeReports,
   summarizeL2Probes,
 } from '../../diagnostics/l2-probe-summary.ts'
-import { type DoctorResponse, runChecks } from '../../diagnostics/run-checks.ts'
-import { markStaleSessions } from '../../diagnostics/speaker-liveness.ts'
+import { type DoctorResponse, runDoctorChecks } from '../../diagnostics/run-checks.ts'
+import { markDeadSpeakerBgpSessionsUnknown } from '../../diagnostics/speaker-liveness.ts'
 import { canNodeAnnounce } from '../../diagnostics/status-findings.ts'
 import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
 import {
   type AddressConflictRow,
   type ClusterOverview,
-  formatServiceRemarks,
+  formatServiceNotes,
   type NodeStatusRow,
   type PoolStatusRow,
   type PoolUtilization,
@@ -31,7 +31,7 @@ import {
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
-import { INFRASTRUCTURE_ADDRESS_CODE } from '../../ipam/excluded-addresses.ts'
+import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../ipam/excluded-addresses.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { findCondition } from '../../lib/kube-object.ts'
@@ -40,7 +40,7 @@ import { VERSION } from '../../lib/version.ts'
 import { getConfigPart } from '../../model/error-scope.ts'
 import { isFleetManaged } from '../../model/fleet-annotations.ts'
 import { loadConfig } from '../../model/load-config.ts'
-import { ignoresExcludeLabel, isNodeDrained, type Node } from '../../model/node.ts'
+import { isNodeDrained, type Node, shouldIgnoreExcludeFromLbLabel } from '../../model/node.ts'
 import type { Pool } from '../../model/pool.ts'
 import type { Service } from '../../model/service.ts'
 import { formatIp } from '../../net/ip.ts'
@@ -49,10 +49,10 @@ import type { ControllerView } from '../controller.ts'
 import type { CachedService } from '../service-cache.ts'
 import type { RunningSpeakers } from '../status/speaker-inventory.ts'
 import { findAddressConflicts } from './address-conflicts.ts'
-import { findAnnotationMistakes, prioritizeForPodCheck, withBackends } from './backends.ts'
+import { addBackendFindings, findAnnotationMistakes, prioritizeForPodCheck } from './backends.ts'
 import type { ClusterReader } from './cluster-reader.ts'
-import { getCordonPolicy } from './dry-run.ts'
-import { checkExcludedAddress, collectExcludedAddresses } from './excluded-addresses.ts'
+import { getDrainOnCordonPolicy } from './dry-run.ts'
+import { checkNonServiceAddressConflict, collectNonServiceAddresses } from './excluded-addresses.ts'
 import { buildReservationRows } from './reservations.ts'
 import { createRemediationResolver } from './service-remediation.ts'
 
@@ -80,7 +80,7 @@ export async function buildDoctorResponse(
   sources: StatusSources,
 ): Promise<DoctorResponse & Readonly<{ version: string }>> {
   const { overview, findings, checks } = await collectFindings(sources, true)
-  return { version: VERSION, findings, checks, remarks: formatServiceRemarks(overview.services) }
+  return { version: VERSION, findings, checks, remarks: formatServiceNotes(overview.services) }
 }
 
 const NO_INSTALLATION = {
@@ -98,7 +98,7 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     cluster.pods(prioritizeForPodCheck(view, sources.focus)),
     statesPromise,
     cluster.installation(refresh),
-    collectExcludedAddresses(view, cluster),
+    collectNonServiceAddresses(view, cluster),
     findAddressConflicts(view),
   ])
   const { speakerCreationError: getCreationFailure } = installation ?? NO_INSTALLATION
@@ -109,7 +109,7 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
   })
   const overview = {
     ...baseOverview,
-    services: baseOverview.services.map(addRemediation).map((row) => withBackends(row, backends, view)),
+    services: baseOverview.services.map(addRemediation).map((row) => addBackendFindings(row, backends, view)),
   }
   const { objects, problems, namespace } = view.configuration
   const unusable = new Set(problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind))
@@ -134,7 +134,7 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
   return {
     overview,
     hasCluster: installation !== null,
-    ...runChecks({ ...(installation ?? NO_INSTALLATION), ...snapshot }),
+    ...runDoctorChecks({ ...(installation ?? NO_INSTALLATION), ...snapshot }),
   }
 }
 
@@ -177,7 +177,7 @@ async function buildOverview(
     nodes,
     pools: (configuration.model?.pools ?? []).map((pool) => buildPoolRow(pool, view)),
     services,
-    sessions: sessions && markStaleSessions(sessions, nodes, states ?? []),
+    sessions: sessions && markDeadSpeakerBgpSessionsUnknown(sessions, nodes, states ?? []),
     conflicts: conflicts && filterCurrentConflicts(conflicts, services),
     ...(l2Probe && { l2Probe }),
     ...(reservationRows.length > 0 && { reservations: reservationRows }),
@@ -229,7 +229,7 @@ function buildNodeRows(
 ): readonly NodeStatusRow[] {
   if (!model) return []
   const counts = Map.groupBy([...(announcers?.values() ?? [])].flat(), ({ node }) => node)
-  const isExcludeIgnored = ignoresExcludeLabel(null, model.nodes)
+  const isExcludeIgnored = shouldIgnoreExcludeFromLbLabel(null, model.nodes)
   const buildRow = (node: Node): NodeStatusRow => {
     const { name, isUnreachable, excluded, leaving, drain, networkUnavailable, addresses } = node
     const announcements = counts.get(name) ?? []
@@ -241,7 +241,7 @@ function buildNodeRows(
       speaker: speakers?.has(name) ?? null,
       excluded: excluded && !isExcludeIgnored,
       leaving,
-      drained: drain ?? (isNodeDrained(node, getCordonPolicy(node, speakers)) ? 'cordoned' : null),
+      drained: drain ?? (isNodeDrained(node, getDrainOnCordonPolicy(node, speakers)) ? 'cordoned' : null),
       networkUnavailable,
       ...(node.outOfService && { outOfService: true }),
       ...(pod !== undefined && { pod }),
@@ -307,12 +307,12 @@ function buildCheckedServiceRow(
   const problem =
     row.state === 'Pending'
       ? null
-      : checkExcludedAddress(entry.service, view.getExcludedAddresses(), view.configuration.model)
+      : checkNonServiceAddressConflict(entry.service, view.getExcludedAddresses(), view.configuration.model)
   return problem
     ? {
         ...row,
         state: 'AddressInUse',
-        code: INFRASTRUCTURE_ADDRESS_CODE,
+        code: INFRASTRUCTURE_ADDRESS_PROBLEM_CODE,
         message: formatRemediation(problem),
         ...(problem.fix !== '' && { remediation: problem }),
         since: null,

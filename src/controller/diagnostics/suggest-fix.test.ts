@@ -14,7 +14,7 @@ import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { Controller } from '../controller.ts'
-import { DryRun } from './dry-run.ts'
+import { ServiceDryRunner } from './dry-run.ts'
 import { suggestFix } from './suggest-fix.ts'
 
 const buildService = (name: string, annotations: Record<string, string> = {}, spec: object = {}) => {
@@ -217,7 +217,7 @@ for (const { name, objects, expected, caution } of CASES) {
     await controller.start()
     const { view } = controller
     const endpoints = [{ nodeName: 'node-1', canServe: true, addresses: 1 }]
-    const dryRun = new DryRun({ view, key: 'shop/web', endpoints, speakers: null })
+    const dryRun = new ServiceDryRunner({ view, key: 'shop/web', endpoints, speakers: null })
     const fix = await suggestFix(view, 'shop/web', dryRun)
     await controller.stop()
     assert.equal(fix?.fix ?? '', expected.join('\n'))

@@ -12,7 +12,7 @@ import { getObjectKey } from '../../lib/kube-object.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import type { ControllerView } from '../controller.ts'
 import type { CachedService } from '../service-cache.ts'
-import type { DryRun, DryRunResult } from './dry-run.ts'
+import type { DryRunResult, ServiceDryRunner } from './dry-run.ts'
 
 /**
  * Maximum number of configuration changes in one fix that is suggested for a Service. A Service may need several, such
@@ -29,7 +29,7 @@ type EvaluatedFix = Readonly<{ proposal: FixCandidate; outcome: DryRunResult }>
 export async function suggestFix(
   { services, configuration }: Pick<ControllerView, 'configuration' | 'services'>,
   key: string,
-  dryRun: Pick<DryRun, 'evaluate'>,
+  dryRun: Pick<ServiceDryRunner, 'evaluate'>,
 ): Promise<ExplainResponse['remediation']> {
   const entry = services.get(key)
   let current = await dryRun.evaluate([])
@@ -85,7 +85,7 @@ type SearchState = Readonly<{
   entry: CachedService
   current: DryRunResult
   chosen: readonly FixCandidate[]
-  dryRun: Pick<DryRun, 'evaluate'>
+  dryRun: Pick<ServiceDryRunner, 'evaluate'>
 }>
 
 /**

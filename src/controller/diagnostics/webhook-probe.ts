@@ -5,7 +5,7 @@ import { buildResourcePath, COMMUNITIES } from '../../kube/resource.ts'
 import { getNestedList } from '../../lib/unstructured.ts'
 import {
   WEBHOOK_CONFIGURATION_NAME,
-  WEBHOOK_CONFIGURATIONS,
+  WEBHOOK_CONFIGURATION_RESOURCE,
   WEBHOOK_PROBE_OBJECT_NAME,
 } from '../webhooks/ca-injection.ts'
 
@@ -22,7 +22,11 @@ type WebhookProbeDeps = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: str
  */
 export async function checkWebhookReachability({ api, namespace }: WebhookProbeDeps): Promise<string | null> {
   const query = { fieldSelector: `metadata.name=${WEBHOOK_CONFIGURATION_NAME}` }
-  const registered = await api.request({ method: 'GET', path: buildResourcePath(WEBHOOK_CONFIGURATIONS), query })
+  const registered = await api.request({
+    method: 'GET',
+    path: buildResourcePath(WEBHOOK_CONFIGURATION_RESOURCE),
+    query,
+  })
   if (getNestedList(registered, 'items').length === 0) return null
   const { group, version, kind } = COMMUNITIES
   const metadata = { name: WEBHOOK_PROBE_OBJECT_NAME, namespace }

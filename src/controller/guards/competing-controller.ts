@@ -13,7 +13,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { EventWrite, KubeObject } from '../../lib/kube-object.ts'
 import { toObjectRef } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import { getDisableHint } from './identify-writer.ts'
+import { getDisableLoadBalancerHint } from './identify-writer.ts'
 
 /**
  * Number of times that a competing controller must overwrite a Service's status before the Service is left to it. Each
@@ -115,7 +115,7 @@ export class CompetingControllerGuard {
     const { recordEvent, writeCondition, log } = this.#options
     const writer = await this.#findWriter(service)
     if (!this.isYielded(key)) return
-    const message = `${writer || 'another controller'} keeps changing the address of this Service, which is left to it and tried again every 5 minutes; ${getDisableHint(writer)}`
+    const message = `${writer || 'another controller'} keeps changing the address of this Service, which is left to it and tried again every 5 minutes; ${getDisableLoadBalancerHint(writer)}`
     const { uid } = service.metadata
     const target = { object: toObjectRef(service), ...(uid === undefined ? {} : { uid }) }
     recordEvent({ ...target, type: 'Warning', reason: 'otherLoadBalancer', message })

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { findStatusFieldManager, getDisableHint } from './identify-writer.ts'
+import { findStatusFieldManager, getDisableLoadBalancerHint } from './identify-writer.ts'
 
 const ADDRESSES = { 'f:status': { 'f:loadBalancer': { 'f:ingress': {} } } }
 const buildEntry = (manager: string, time: string, fieldsV1: object = ADDRESSES) => ({ manager, time, fieldsV1 })
@@ -47,5 +47,5 @@ const HINTS = [
   { manager: '', hint: /loadBalancerClass/ },
 ] as const
 for (const { manager, hint } of HINTS)
-  test(`getDisableHint explains how to disable the competing load balancer whose field manager is '${manager}'`, () =>
-    assert.match(getDisableHint(manager), hint))
+  test(`getDisableLoadBalancerHint explains how to disable the competing load balancer whose field manager is '${manager}'`, () =>
+    assert.match(getDisableLoadBalancerHint(manager), hint))

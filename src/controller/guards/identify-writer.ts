@@ -20,7 +20,7 @@ const DEFAULT_REMEDIATION = 'disable its load balancer for Services, or give it 
  * Returns a message fragment that explains how to disable the competing load balancer controller with the given field
  * manager name.
  */
-export function getDisableHint(manager: string): string {
+export function getDisableLoadBalancerHint(manager: string): string {
   return REMEDIATIONS.find(([pattern]) => pattern.test(manager))?.[1] ?? DEFAULT_REMEDIATION
 }
 

@@ -88,7 +88,7 @@ test("the controller reallocates a Service's address after 10 s if its pool is s
   assert.equal(await after(1000), 'db 192.0.2.2, new 192.0.2.1')
 })
 
-test('MissingPoolGrace keeps addresses while the IPAddressPool CRD is missing or being deleted', async () => {
+test('MissingPoolGracePeriod keeps addresses while the IPAddressPool CRD is missing or being deleted', async () => {
   const { crdState, after } = await createFixture(A, buildAssignedService('db', '198.51.100.1'))
   crdState.reason = 'the definition is being deleted'
   assert.equal(await after(60_000), 'db 198.51.100.1')
@@ -120,7 +120,7 @@ function withPoolAnnotation(api: MemoryApiServer, name: string): KubeObject {
 }
 
 for (const order of ['new old web', 'new web old', 'old new web', 'old web new', 'web new old', 'web old new']) {
-  test(`PoolChangeGrace keeps a Service's address while a pool split is applied in the order ${order}`, async () => {
+  test(`PoolChangeGracePeriod keeps a Service's address while a pool split is applied in the order ${order}`, async () => {
     const { api, after } = await createFixture(A, buildAssignedService('web', '192.0.2.7'))
     await after(0)
     for (const step of order.split(' ')) {
@@ -131,7 +131,7 @@ for (const order of ['new old web', 'new web old', 'old new web', 'old web new',
   })
 }
 
-test('PoolChangeGrace releases an address after 3 s if no new pool appears, and does not reassign it earlier', async () => {
+test('PoolChangeGracePeriod releases an address after 3 s if no new pool appears, and does not reassign it earlier', async () => {
   const { api, after } = await createFixture(buildPool('a', '192.0.2.7/32'), buildAssignedService('web', '192.0.2.7'))
   await after(0)
   api.apply(withPoolAnnotation(api, 'new'), { ...buildAssignedService('next', ''), status: {} })

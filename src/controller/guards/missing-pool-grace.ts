@@ -20,7 +20,7 @@ import { parseIp } from '../../net/ip.ts'
 const POOL_STABILIZATION_MS = 10_000
 const POOL_KIND = 'IPAddressPool'
 
-export type MissingPoolGraceOptions = Readonly<{
+export type MissingPoolGracePeriodOptions = Readonly<{
   table: AllocationTable
   installation: Pick<CrdPresenceChecker, 'check'>
   clock: Clock
@@ -33,8 +33,8 @@ export type MissingPoolGraceOptions = Readonly<{
 }>
 
 /** Defers the release of addresses whose pool was already missing when this controller became the leader. */
-export class MissingPoolGrace {
-  readonly #options: MissingPoolGraceOptions
+export class MissingPoolGracePeriod {
+  readonly #options: MissingPoolGracePeriodOptions
   readonly #keys = new Set<string>()
   /** Whether the new leader's first reconcile pass over all Services is still in progress. */
   #isFirstPass = true
@@ -45,7 +45,7 @@ export class MissingPoolGrace {
    */
   #generation = 0
 
-  constructor(options: MissingPoolGraceOptions) {
+  constructor(options: MissingPoolGracePeriodOptions) {
     this.#options = options
   }
 

@@ -15,7 +15,7 @@ import { parseIp } from '../../net/ip.ts'
 
 const GRACE_PERIOD_MS = 3000
 
-export type PoolChangeGraceOptions = Readonly<{
+export type PoolChangeGracePeriodOptions = Readonly<{
   table: AllocationTable
   clock: Clock
   /** Schedules the Service (`namespace/name`) for another reconcile. */
@@ -26,15 +26,15 @@ export type PoolChangeGraceOptions = Readonly<{
  * Defers the release of a Service's addresses for a few seconds, while a change that spans several pool objects may be
  * only partly applied.
  */
-export class PoolChangeGrace {
-  readonly #options: PoolChangeGraceOptions
+export class PoolChangeGracePeriod {
+  readonly #options: PoolChangeGracePeriodOptions
   /**
    * Timers of the grace period in which a Service keeps its addresses after a pool change, keyed by Service. The value
    * is null once the grace period has expired.
    */
   readonly #timers = new Map<string, Timer | null>()
 
-  constructor(options: PoolChangeGraceOptions) {
+  constructor(options: PoolChangeGracePeriodOptions) {
     this.#options = options
   }
 

@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import {
   buildNodeExclusionPatch,
   type FrrRemovalStep,
-  parseExcludedNodes,
-  parseSpeakerPod,
+  parseDaemonSetExcludedNodes,
+  parseSpeakerPodMigrationState,
   planFrrRemovalStep,
 } from './frr-plan.ts'
 
@@ -116,9 +116,9 @@ function buildPatch(node: string, affinity: object = {}): object {
 
 test('buildNodeExclusionPatch excludes a node by name from the legacy FRR DaemonSet and keeps earlier exclusions', () => {
   const first = buildPatch('a')
-  assert.deepEqual(parseExcludedNodes(first), new Set(['a']))
-  assert.deepEqual(parseExcludedNodes(buildNodeExclusionPatch(first, 'b')), new Set(['a', 'b']))
-  assert.deepEqual(parseExcludedNodes({}), new Set())
+  assert.deepEqual(parseDaemonSetExcludedNodes(first), new Set(['a']))
+  assert.deepEqual(parseDaemonSetExcludedNodes(buildNodeExclusionPatch(first, 'b')), new Set(['a', 'b']))
+  assert.deepEqual(parseDaemonSetExcludedNodes({}), new Set())
 })
 
 test('buildNodeExclusionPatch adds the node exclusion to every nodeSelectorTerm of the FRR DaemonSet and keeps existing expressions', () => {
@@ -144,8 +144,8 @@ test('buildNodeExclusionPatch adds the node exclusion to every nodeSelectorTerm 
   })
 })
 
-test("parseSpeakerPod recognizes MetalLB's speakers by their termination grace period of 0", () => {
+test("parseSpeakerPodMigrationState recognizes MetalLB's speakers by their termination grace period of 0", () => {
   const status = { conditions: [{ type: 'Ready', status: 'True' }] }
-  assert.deepEqual(parseSpeakerPod({ spec: { terminationGracePeriodSeconds: 0 }, status }), SPEAKERS.old)
-  assert.deepEqual(parseSpeakerPod({ spec: { terminationGracePeriodSeconds: 10 } }), SPEAKERS.new)
+  assert.deepEqual(parseSpeakerPodMigrationState({ spec: { terminationGracePeriodSeconds: 0 }, status }), SPEAKERS.old)
+  assert.deepEqual(parseSpeakerPodMigrationState({ spec: { terminationGracePeriodSeconds: 10 } }), SPEAKERS.new)
 })

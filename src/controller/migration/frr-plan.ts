@@ -15,14 +15,14 @@ export type FrrRemovalState = Readonly<{
   running: ReadonlySet<string>
   /** Nodes that have been excluded from the FRR DaemonSet. */
   excluded: ReadonlySet<string>
-  speakers: ReadonlyMap<string, SpeakerPod>
+  speakers: ReadonlyMap<string, SpeakerPodMigrationState>
   /** Time in milliseconds since a node was last excluded from the DaemonSet of MetalLB's FRR. */
   sinceLastExclusionMs: number
   /** Time that a speaker needs to establish its BGP sessions after FRR has left its node, in milliseconds. */
   sessionSetupMs: number
 }>
 
-export type SpeakerPod = Readonly<{
+export type SpeakerPodMigrationState = Readonly<{
   /** False for an upstream MetalLB speaker, which announces through FRR. */
   isMetallbTs: boolean
   isReady: boolean
@@ -73,7 +73,7 @@ function isReady(speakers: FrrRemovalState['speakers'], node: string): boolean {
  * Returns whether a speaker Pod belongs to metallb-ts and whether it is ready. MetalLB's speakers are recognized by
  * their termination grace period of 0.
  */
-export function parseSpeakerPod(pod: unknown): SpeakerPod {
+export function parseSpeakerPodMigrationState(pod: unknown): SpeakerPodMigrationState {
   return {
     isMetallbTs: getNestedField(pod, 'spec', 'terminationGracePeriodSeconds') !== 0,
     isReady: findCondition(pod, 'Ready')['status'] === 'True',
@@ -85,7 +85,7 @@ const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution'
 const NAME = 'metadata.name'
 
 /** Returns the nodes that a DaemonSet's node affinity excludes by name. */
-export function parseExcludedNodes(daemonSet: unknown): ReadonlySet<string> {
+export function parseDaemonSetExcludedNodes(daemonSet: unknown): ReadonlySet<string> {
   const [term] = getNodeSelectorTerms(daemonSet)
   const fields = getNestedList(term, 'matchFields').filter((one) => getNestedString(one, 'operator') === 'NotIn')
   return new Set(fields.flatMap((one) => getNestedList(one, 'values')).map(String))

@@ -2,21 +2,21 @@
 /** Removes MetalLB's FRR from the nodes one at a time, as planned by frr-plan.ts, and then deletes its DaemonSet. */
 
 import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
-import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError, MERGE_PATCH } from '../../kube/api.ts'
+import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import { buildResourcePath, DAEMON_SETS, DEPLOYMENTS, defineResource, PODS } from '../../kube/resource.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import { WEBHOOK_CONFIGURATIONS } from '../webhooks/ca-injection.ts'
+import { WEBHOOK_CONFIGURATION_RESOURCE } from '../webhooks/ca-injection.ts'
 import {
   buildNodeExclusionPatch,
   type FrrRemovalStep,
-  parseExcludedNodes,
-  parseSpeakerPod,
+  parseDaemonSetExcludedNodes,
+  parseSpeakerPodMigrationState,
   planFrrRemovalStep,
-  type SpeakerPod,
+  type SpeakerPodMigrationState,
 } from './frr-plan.ts'
 
 export type FrrRemovalOptions = Readonly<{
@@ -112,7 +112,7 @@ async function fetchDaemonSet({ api, namespace, name }: FrrRemovalOptions, signa
 type NodePods = Readonly<{
   running: ReadonlySet<string>
   excluded: ReadonlySet<string>
-  speakers: ReadonlyMap<string, SpeakerPod>
+  speakers: ReadonlyMap<string, SpeakerPodMigrationState>
 }>
 
 async function listNodePods(
@@ -122,13 +122,13 @@ async function listNodePods(
 ): Promise<NodePods> {
   const uid = getNestedString(daemonSet, 'metadata', 'uid')
   const running = new Set<string>()
-  const speakers = new Map<string, SpeakerPod>()
+  const speakers = new Map<string, SpeakerPodMigrationState>()
   const onPod = (pod: unknown) => {
     const node = getNestedString(pod, 'spec', 'nodeName')
     if (node === '') return null
     if (getNestedList(pod, 'metadata', 'ownerReferences').some((one) => getNestedString(one, 'uid') === uid))
       running.add(node)
-    else if (isSpeakerPod(pod) && !isTerminating(pod)) speakers.set(node, parseSpeakerPod(pod))
+    else if (isSpeakerPod(pod) && !isTerminating(pod)) speakers.set(node, parseSpeakerPodMigrationState(pod))
     return null
   }
   await listAllObjects({
@@ -139,7 +139,7 @@ async function listNodePods(
     query: {},
     transform: onPod,
   })
-  return { running, excluded: parseExcludedNodes(daemonSet), speakers }
+  return { running, excluded: parseDaemonSetExcludedNodes(daemonSet), speakers }
 }
 
 function isTerminating(pod: unknown): boolean {
@@ -154,7 +154,7 @@ async function patchDaemonSet(
 ): Promise<void> {
   const path = buildResourcePath(DAEMON_SETS, { namespace, name })
   try {
-    await api.request({ method: 'PATCH', path, body, contentType: MERGE_PATCH, signal })
+    await api.request({ method: 'PATCH', path, body, contentType: MERGE_PATCH_CONTENT_TYPE, signal })
   } catch (error) {
     if (!hasKubeErrorCode(error, 'conflict')) throw error
   }
@@ -172,9 +172,9 @@ async function deleteFrrResources(
   const [uid, resourceVersion] = ['uid', 'resourceVersion'].map((field) =>
     getNestedString(daemonSet, 'metadata', field),
   )
-  const configNames = [...parseExcludedNodes(daemonSet)].map((node) => `metallb-${node}`)
+  const configNames = [...parseDaemonSetExcludedNodes(daemonSet)].map((node) => `metallb-${node}`)
   for (const [path, body] of [
-    [buildResourcePath(WEBHOOK_CONFIGURATIONS, { name: FRR_WEBHOOK_CONFIGURATION }), {}],
+    [buildResourcePath(WEBHOOK_CONFIGURATION_RESOURCE, { name: FRR_WEBHOOK_CONFIGURATION }), {}],
     ...configNames.map((each) => [buildResourcePath(FRR_CONFIGURATIONS, { namespace, name: each }), {}] as const),
     [buildResourcePath(DEPLOYMENTS, { namespace, name: `${name}-statuscleaner` }), {}],
     [buildResourcePath(DAEMON_SETS, { namespace, name }), { preconditions: { uid, resourceVersion } }],

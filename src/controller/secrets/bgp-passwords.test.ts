@@ -7,7 +7,7 @@ import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.
 import { createApiError, ScriptedKubeApi } from '../../../test/framework/fake/scripted-api.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
-import { PASSWORDS_SECRET_NAME } from '../../model/password-copy.ts'
+import { BGP_PASSWORDS_SECRET_NAME } from '../../model/password-copy.ts'
 import { BgpPasswordCopier } from './bgp-passwords.ts'
 
 const buildSecret = (name: string, password: string) =>
@@ -52,7 +52,7 @@ test('BgpPasswordCopier creates the password Secret only once a BGPPeer referenc
 })
 
 test('BgpPasswordCopier patches the Secret only on change, with the cached resourceVersion as precondition', async () => {
-  const copy = buildCoreObject('Secret', PASSWORDS_SECRET_NAME, { data: { a: encodePassword('x'), old: NONE } })
+  const copy = buildCoreObject('Secret', BGP_PASSWORDS_SECRET_NAME, { data: { a: encodePassword('x'), old: NONE } })
   const { objects, api, clock, takeWrites } = await createFixture({
     objects: [copy, buildSecret('a', 'x'), buildPeer('a'), buildPeer('old')],
   })
@@ -60,7 +60,7 @@ test('BgpPasswordCopier patches the Secret only on change, with the cached resou
   objects.delete('BGPPeer', 'metallb-system', 'to-old')
   objects.put(buildSecret('a', 'y'))
   await clock.advance(0)
-  const { resourceVersion } = objects.objects.get(`Secret/metallb-system/${PASSWORDS_SECRET_NAME}`)?.metadata ?? {}
+  const { resourceVersion } = objects.objects.get(`Secret/metallb-system/${BGP_PASSWORDS_SECRET_NAME}`)?.metadata ?? {}
   assert.deepEqual(
     api.requests.map(({ body }) => Object(body).metadata.resourceVersion),
     api.requests.map(() => resourceVersion),
@@ -69,9 +69,9 @@ test('BgpPasswordCopier patches the Secret only on change, with the cached resou
 })
 
 test('BgpPasswordCopier recreates the password Secret when it is deleted', async () => {
-  const copy = buildCoreObject('Secret', PASSWORDS_SECRET_NAME, { data: { a: encodePassword('x') } })
+  const copy = buildCoreObject('Secret', BGP_PASSWORDS_SECRET_NAME, { data: { a: encodePassword('x') } })
   const { objects, clock, takeWrites } = await createFixture({ objects: [copy, buildSecret('a', 'x'), buildPeer('a')] })
-  objects.delete('Secret', 'metallb-system', PASSWORDS_SECRET_NAME)
+  objects.delete('Secret', 'metallb-system', BGP_PASSWORDS_SECRET_NAME)
   await clock.advance(0)
   assert.deepEqual(takeWrites(), [['POST', { a: encodePassword('x') }]])
 })

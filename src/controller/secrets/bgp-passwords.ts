@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import { isDeepStrictEqual } from 'node:util'
 import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
-import { hasKubeErrorCode, type KubeApi, MERGE_PATCH } from '../../kube/api.ts'
+import { hasKubeErrorCode, type KubeApi, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
 import { buildResourcePath, SECRETS } from '../../kube/resource.ts'
 import type { Clock } from '../../lib/clock.ts'
-import type { KubeObject, ObjectEvent, ObjectListener, ObjectSource } from '../../lib/kube-object.ts'
+import type { KubeObject, ObjectSource, ObjectWatchEvent, ObjectWatchListener } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { asRecord } from '../../lib/unstructured.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
-import { buildPasswordCopy, PASSWORDS_SECRET_NAME } from '../../model/password-copy.ts'
+import { BGP_PASSWORDS_SECRET_NAME, buildBgpPasswordsSecretData } from '../../model/password-copy.ts'
 
 export type BgpPasswordCopierOptions = Readonly<{
   api: KubeApi
@@ -52,8 +52,8 @@ export class BgpPasswordCopier implements ObjectSource {
     })
   }
 
-  async start({ onEvents, onProblems }: ObjectListener): Promise<void> {
-    const handleEvents = (events: readonly ObjectEvent[]) => {
+  async start({ onEvents, onProblems }: ObjectWatchListener): Promise<void> {
+    const handleEvents = (events: readonly ObjectWatchEvent[]) => {
       onEvents(events)
       this.#onEvents(events)
     }
@@ -77,10 +77,10 @@ export class BgpPasswordCopier implements ObjectSource {
 
   /** Schedules a reconcile of the password Secret. A new leader calls this because it skipped writes as a follower. */
   trigger(): void {
-    if (this.#hasSynced) this.#queue.add(PASSWORDS_SECRET_NAME)
+    if (this.#hasSynced) this.#queue.add(BGP_PASSWORDS_SECRET_NAME)
   }
 
-  #onEvents(events: readonly ObjectEvent[]): void {
+  #onEvents(events: readonly ObjectWatchEvent[]): void {
     let isRelevant = false
     for (const { type, object } of events) {
       const cache = object.kind === 'BGPPeer' ? this.#peers : object.kind === 'Secret' ? this.#secrets : null
@@ -93,11 +93,11 @@ export class BgpPasswordCopier implements ObjectSource {
 
   async #reconcile(): Promise<void> {
     const { api, namespace, mayWrite } = this.#options
-    const existing = this.#secrets.get(PASSWORDS_SECRET_NAME)
+    const existing = this.#secrets.get(BGP_PASSWORDS_SECRET_NAME)
     const before = asRecord(existing?.['data'])
-    const data = buildPasswordCopy(this.#peers.values(), (name) => this.#secrets.get(name))
+    const data = buildBgpPasswordsSecretData(this.#peers.values(), (name) => this.#secrets.get(name))
     if (!mayWrite() || isDeepStrictEqual({ ...before }, data)) return
-    const ref = { namespace, name: PASSWORDS_SECRET_NAME }
+    const ref = { namespace, name: BGP_PASSWORDS_SECRET_NAME }
     const removed = Object.keys(before).filter((name) => !Object.hasOwn(data, name))
     const patch = {
       metadata: { resourceVersion: existing?.metadata.resourceVersion },
@@ -107,7 +107,12 @@ export class BgpPasswordCopier implements ObjectSource {
     try {
       await api.request(
         existing
-          ? { method: 'PATCH', path: buildResourcePath(SECRETS, ref), body: patch, contentType: MERGE_PATCH }
+          ? {
+              method: 'PATCH',
+              path: buildResourcePath(SECRETS, ref),
+              body: patch,
+              contentType: MERGE_PATCH_CONTENT_TYPE,
+            }
           : { method: 'POST', path: buildResourcePath(SECRETS, { namespace }), body: created },
       )
     } catch (error) {

@@ -8,7 +8,7 @@ import type { DaemonKubeClient } from '../../daemon/kube-client.ts'
 import type { ControllerFlags } from '../../flags/daemon-flags.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
 import { buildResourcePath, DEPLOYMENTS, SECRETS } from '../../kube/resource.ts'
-import { pauseMs } from '../../kube/retry-backoff.ts'
+import { computeRetryDelayMs } from '../../kube/retry-backoff.ts'
 import type { OwnerReference } from '../../kube/status-writer.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { systemClock as clock, sleep } from '../../lib/clock.ts'
@@ -65,7 +65,7 @@ async function ensureSecretWithRetry(secret: BootstrapSecret, deps: SecretDeps, 
         object: `Secret/${deps.namespace}/${secret.name}`,
         error: error.message,
       })
-      await sleep(clock, pauseMs(failures + 1, error.kind.retryAfterMs, Math.random()), signal)
+      await sleep(clock, computeRetryDelayMs(failures + 1, error.kind.retryAfterMs, Math.random()), signal)
     }
   }
 }

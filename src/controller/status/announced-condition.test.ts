@@ -5,15 +5,15 @@ import { MAX_CONDITION_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.
 import type { ObjectStore } from '../../kube/store.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { KubeObject, ObjectEvent } from '../../lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import type { NotAnnouncedStatus } from '../../plan/not-announced.ts'
 import {
   AnnouncedConditionReconciler,
   NOT_ANNOUNCED_GRACE_MS,
-  REASON_REFRESH_INTERVAL_MS,
+  NOT_ANNOUNCED_REASON_REFRESH_MS,
 } from './announced-condition.ts'
-import { type AnnouncementHooks, AnnouncementIndex, type AnnouncementWatch } from './announcement-index.ts'
+import { AnnouncementIndex, type AnnouncementIndexHooks, type SpeakerStatusWatch } from './announcement-index.ts'
 
 class TestClock implements Clock {
   #nowMs = 0
@@ -48,7 +48,7 @@ const buildStatus = (name: string, service: string, rest: Partial<KubeObject> = 
   },
   ...rest,
 })
-const toAppliedEvent = (object: KubeObject): ObjectEvent => ({ type: 'applied', object })
+const toAppliedEvent = (object: KubeObject): ObjectWatchEvent => ({ type: 'applied', object })
 const withoutLabels = ({ metadata, ...object }: KubeObject): KubeObject => ({
   ...object,
   metadata: { ...metadata, labels: {} },
@@ -76,7 +76,7 @@ class FakeSpeakers {
     return resolve
   }
 
-  startWatch(hooks: AnnouncementHooks): AnnouncementWatch {
+  startWatch(hooks: AnnouncementIndexHooks): SpeakerStatusWatch {
     const announcers = new AnnouncementIndex(hooks)
     this.#stores = [announcers.createStatusStore('layer2'), announcers.createStatusStore('bgp')]
     const listAll = async () => {
@@ -97,7 +97,7 @@ class FakeSpeakers {
     }
   }
 
-  emit({ type, object }: ObjectEvent): void {
+  emit({ type, object }: ObjectWatchEvent): void {
     const store = this.#getStore(object)
     const trimmed = store?.trim(object)
     if (type === 'applied') this.#statuses.set(object.metadata.name, object)
@@ -130,7 +130,7 @@ function createFixture() {
     onSessionsChanged: () => {},
   })
   const takeWrites = () => written.splice(0)
-  const emit = (event: ObjectEvent) => speakers.emit(event)
+  const emit = (event: ObjectWatchEvent) => speakers.emit(event)
   const lead = async () => {
     conditions.startLeading()
     await clock.advance(0)
@@ -290,7 +290,7 @@ test('AnnouncedConditionReconciler refreshes the reason on a config change and p
     assert.deepEqual(takeWrites(), expected)
   }
   setReason('notOwner')
-  await clock.advance(REASON_REFRESH_INTERVAL_MS)
+  await clock.advance(NOT_ANNOUNCED_REASON_REFRESH_MS)
   assert.deepEqual([takeWrites(), countLookups()], [['default/web False notOwner'], 4])
 })
 
@@ -364,7 +364,7 @@ test('AnnouncedConditionReconciler does not let many unannounced Services in one
   conditions.setService('default/web', WITH_ADDRESS)
   for (const reason of ['noEndpoints', 'noSession'] as const) {
     setReason(reason)
-    for (let second = 0; second < REASON_REFRESH_INTERVAL_MS / 1000 + 5; second++) await clock.advance(1000)
+    for (let second = 0; second < NOT_ANNOUNCED_REASON_REFRESH_MS / 1000 + 5; second++) await clock.advance(1000)
     assert.ok(takeWrites().includes(`default/web False ${reason}`), reason)
   }
 })

@@ -11,11 +11,11 @@ import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
 import type { ServiceCondition } from '../../ipam/service-status.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep, type Timer } from '../../lib/clock.ts'
-import { getTenant } from '../../lib/fair-share.ts'
+import { getTenantOfKey } from '../../lib/fair-share.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import type { NotAnnouncedStatus } from '../../plan/not-announced.ts'
-import type { AnnouncementHooks, AnnouncementWatch, DownBgpSessions } from './announcement-index.ts'
+import type { AnnouncementIndexHooks, DownBgpSessions, SpeakerStatusWatch } from './announcement-index.ts'
 import type { BgpSessionCount } from './bgp-session-index.ts'
 
 /**
@@ -27,7 +27,7 @@ export const NOT_ANNOUNCED_GRACE_MS = 10_000
  * Interval at which the reason why a Service is not announced is looked up again. Polling is needed because no event
  * reports changes of speakers or endpoints.
  */
-export const REASON_REFRESH_INTERVAL_MS = 30_000
+export const NOT_ANNOUNCED_REASON_REFRESH_MS = 30_000
 /**
  * Time that each unannounced Service adds to the interval for refreshing the reasons in Announced conditions. It limits
  * the lookup rate when many Services are affected.
@@ -40,7 +40,7 @@ export type AnnouncedConditionOptions = Readonly<{
   clock: Clock
   log: Log
   /** Starts watching the status objects of the speakers. */
-  startWatch(hooks: AnnouncementHooks): AnnouncementWatch
+  startWatch(hooks: AnnouncementIndexHooks): SpeakerStatusWatch
   /**
    * Resolves with the reason why no node announces the Service, or null if none is known. Rejects with an
    * OperationalError if the lookup fails.
@@ -86,7 +86,7 @@ export class AnnouncedConditionReconciler {
   readonly #unannounced = new Map<string, { readonly graceEndMs: number; nextLookupMs: number }>()
   readonly #queue: WorkQueue
   /** Watch on the speaker status objects; runs only while this controller is the leader. */
-  #watch: AnnouncementWatch | null = null
+  #watch: SpeakerStatusWatch | null = null
   #lostNodes: ReadonlySet<string> = new Set()
   /** Whether the initial list of speaker status objects for this leadership term has been read. */
   #hasSynced = false
@@ -273,20 +273,20 @@ export class AnnouncedConditionReconciler {
     const isStale = this.#isStale
     this.#isStale = false
     this.#timerAtMs = Number.POSITIVE_INFINITY
-    const namespaces = Map.groupBy(this.#unannounced.keys(), getTenant)
+    const namespaces = Map.groupBy(this.#unannounced.keys(), getTenantOfKey)
     for (const [key, unannounced] of this.#unannounced) {
       if ((isStale ? unannounced.graceEndMs : unannounced.nextLookupMs) <= nowMs) {
         const isStrict = this.#services.get(key)?.isStrict
         // Many unannounced Services in one namespace must not lengthen the refresh interval of other namespaces.
         const lookups = Math.min(
           this.#unannounced.size,
-          (namespaces.get(getTenant(key))?.length ?? 0) * namespaces.size,
+          (namespaces.get(getTenantOfKey(key))?.length ?? 0) * namespaces.size,
         )
         unannounced.nextLookupMs =
           nowMs +
           (isStrict
             ? NOT_ANNOUNCED_GRACE_MS
-            : Math.max(REASON_REFRESH_INTERVAL_MS, lookups * REFRESH_INTERVAL_PER_SERVICE_MS))
+            : Math.max(NOT_ANNOUNCED_REASON_REFRESH_MS, lookups * REFRESH_INTERVAL_PER_SERVICE_MS))
         this.#queue.add(key)
       }
       this.#scheduleCheck(unannounced.nextLookupMs)

@@ -7,7 +7,7 @@
  */
 import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { EventBatcher } from '../../kube/event-batcher.ts'
+import { WatchEventBatcher } from '../../kube/event-batcher.ts'
 import { Reflector } from '../../kube/reflector.ts'
 import { BGP_SESSION_STATES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/resource.ts'
 import type { ObjectStore } from '../../kube/store.ts'
@@ -17,9 +17,13 @@ import type { Log } from '../../lib/log.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { DownBgpSession } from '../../plan/not-announced.ts'
 import { type BgpSessionCount, BgpSessionIndex } from './bgp-session-index.ts'
-import { type ServiceStatusCount, ServiceStatusIndex, type StatusGroup } from './service-status-index.ts'
+import {
+  type L2BgpStatusObjectCount,
+  L2BgpStatusObjectIndex,
+  type StatusObjectsWithSamePeers,
+} from './service-status-index.ts'
 
-export type AnnouncementHooks = Readonly<{
+export type AnnouncementIndexHooks = Readonly<{
   /** Called when the Service (`namespace/name`) gains its first announcing speaker or loses its last one. */
   onChange(service: string): void
   /** Called when the BGP session counts may have changed. */
@@ -36,7 +40,7 @@ export type DownBgpSessions = Readonly<{
 }>
 
 /** A running watch on the speaker status objects. It ends when `stop` is called. */
-export type AnnouncementWatch = Pick<
+export type SpeakerStatusWatch = Pick<
   AnnouncementIndex,
   'isAnnounced' | 'getDownSessions' | 'getSessionCounts' | 'all' | 'setLostNodes'
 > &
@@ -46,13 +50,13 @@ export type AnnouncementWatch = Pick<
     stop(): void
   }>
 
-export type AnnouncementWatchOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock; log: Log }>
+export type SpeakerStatusWatchOptions = Readonly<{ api: KubeApi; namespace: string; clock: Clock; log: Log }>
 
 /** Starts watching the ServiceL2Status, ServiceBGPStatus and BGPSessionState objects of all speakers. */
-export function watchAnnouncements(
-  { api, namespace, clock, log }: AnnouncementWatchOptions,
-  hooks: AnnouncementHooks,
-): AnnouncementWatch {
+export function watchSpeakerStatusObjects(
+  { api, namespace, clock, log }: SpeakerStatusWatchOptions,
+  hooks: AnnouncementIndexHooks,
+): SpeakerStatusWatch {
   const index = new AnnouncementIndex(hooks)
   const slicer = new TimeSlicer()
   const resources = [
@@ -68,7 +72,7 @@ export function watchAnnouncements(
         watched: { ...wanted, namespace },
         store: known,
         slicer,
-        batcher: new EventBatcher(clock),
+        batcher: new WatchEventBatcher(clock),
         isKnown: () => false,
         log,
         clock,
@@ -92,13 +96,13 @@ export function watchAnnouncements(
 export class AnnouncementIndex {
   /** The reflector store for BGPSessionState objects. */
   readonly sessions: ObjectStore
-  readonly #hooks: AnnouncementHooks
-  readonly #tallies = new Map<string, ServiceStatusCount>()
-  readonly #statuses: ServiceStatusIndex[] = []
+  readonly #hooks: AnnouncementIndexHooks
+  readonly #tallies = new Map<string, L2BgpStatusObjectCount>()
+  readonly #statuses: L2BgpStatusObjectIndex[] = []
   readonly #sessions: BgpSessionIndex
   #lostNodes: ReadonlySet<string> = new Set()
 
-  constructor(hooks: AnnouncementHooks) {
+  constructor(hooks: AnnouncementIndexHooks) {
     this.#hooks = hooks
     this.#sessions = new BgpSessionIndex({
       onChange: (node) => this.#recount(node),
@@ -154,7 +158,7 @@ export class AnnouncementIndex {
    * announced Services and emits no events.
    */
   createStatusStore(protocol: 'layer2' | 'bgp'): ObjectStore {
-    const store = new ServiceStatusIndex(protocol, {
+    const store = new L2BgpStatusObjectIndex(protocol, {
       isActive: (node, peers) => this.#isActive(node, peers),
       onAdded: (service, group) => this.#onStatusAdded(service, group),
       onRemoved: (tally, group) => this.#onStatusRemoved(tally, group),
@@ -169,14 +173,14 @@ export class AnnouncementIndex {
     )
   }
 
-  #onStatusAdded(service: string, { isActive }: StatusGroup): ServiceStatusCount {
+  #onStatusAdded(service: string, { isActive }: StatusObjectsWithSamePeers): L2BgpStatusObjectCount {
     const tally = this.#tallies.get(service) ?? { service, total: 0, active: 0 }
     if (tally.total++ === 0) this.#tallies.set(service, tally)
     if (isActive) this.#adjustCount(tally, 1)
     return tally
   }
 
-  #onStatusRemoved(tally: ServiceStatusCount, { isActive }: StatusGroup): void {
+  #onStatusRemoved(tally: L2BgpStatusObjectCount, { isActive }: StatusObjectsWithSamePeers): void {
     if (--tally.total === 0) this.#tallies.delete(tally.service)
     if (isActive) this.#adjustCount(tally, -1)
   }
@@ -194,7 +198,7 @@ export class AnnouncementIndex {
     }
   }
 
-  #adjustCount(tally: ServiceStatusCount, delta: number): void {
+  #adjustCount(tally: L2BgpStatusObjectCount, delta: number): void {
     const before = tally.active
     tally.active += delta
     if (before === 0 || tally.active === 0) this.#hooks.onChange(tally.service)

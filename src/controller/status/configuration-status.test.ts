@@ -6,7 +6,7 @@ import { StatusWriteQueue } from '../../daemon/write-queue.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { StatusCache } from '../status-cache.ts'
+import { ConfigObjectStatusCache } from '../status-cache.ts'
 import { writeConfigurationState } from './configuration-status.ts'
 
 const A = { kind: 'IPAddressPool', namespace: 'metallb-system', name: 'a' }
@@ -27,7 +27,7 @@ async function collectWrites(...lists: Problem[][]) {
   const writer = new StatusWriteQueue(api.createClient(), log, systemClock)
   let wallMs = 0
   const clock = { ...systemClock, wallMs: () => wallMs }
-  const statuses = new StatusCache('metallb-system')
+  const statuses = new ConfigObjectStatusCache('metallb-system')
   for (const list of lists) {
     writeConfigurationState(list, { statuses, writer, clock, namespace: 'metallb-system' })
     await writer.waitForFlush()

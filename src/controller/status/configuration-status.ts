@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { buildConfigurationStateStatus } from '../../daemon/config-status.ts'
-import { formatErrorSummary } from '../../daemon/problem-logger.ts'
+import { formatConfigErrorSummary } from '../../daemon/problem-logger.ts'
 import type { Problem } from '../../lib/problem.ts'
-import type { RateLimitedStatusWriterOptions } from './rate-limited-writer.ts'
+import type { PoolAndPeerStatusWriterOptions } from './rate-limited-writer.ts'
 
 /**
  * Writes the complete list of configuration problems to the status of the ConfigurationState `controller`
@@ -11,11 +11,11 @@ import type { RateLimitedStatusWriterOptions } from './rate-limited-writer.ts'
  */
 export function writeConfigurationState(
   problems: readonly Problem[],
-  { statuses, writer, clock, namespace }: Omit<RateLimitedStatusWriterOptions, 'listDesired'>,
+  { statuses, writer, clock, namespace }: Omit<PoolAndPeerStatusWriterOptions, 'listDesired'>,
 ): void {
   const object = { kind: 'ConfigurationState', namespace, name: 'controller' }
   const current = statuses.get(object.kind, object.name) ?? null
-  const summary = formatErrorSummary(problems)
+  const summary = formatConfigErrorSummary(problems)
   const status = buildConfigurationStateStatus({
     type: 'poolReconcilerValid',
     summary,

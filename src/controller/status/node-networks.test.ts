@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import {
-  MAX_NETWORK_REPORTERS,
+  MAX_CACHED_SPEAKER_NETWORK_REPORTS,
   MAX_TOTAL_INTERFACE_ADDRESSES,
-  NETWORK_RETENTION_MS,
+  NODE_NETWORK_RETENTION_MS,
   NodeNetworkIndex,
 } from './node-networks.ts'
 
@@ -26,18 +26,18 @@ test('NodeNetworkIndex remembers a node network for a while after its report is 
   assert.deepEqual(listExcluded(), ['192.0.2.1', '192.0.2.0', '192.0.2.255', '192.0.2.9'])
   report('deleted', {})
   assert.deepEqual(listExcluded(), ['192.0.2.1', '192.0.2.0', '192.0.2.255'])
-  await clock.advance(NETWORK_RETENTION_MS)
+  await clock.advance(NODE_NETWORK_RETENTION_MS)
   assert.deepEqual(listExcluded(), [])
 })
 
 test('NodeNetworkIndex limits the number of node network reports that it stores from a compromised speaker', () => {
   const { report, listExcluded } = createFixture()
-  for (let at = 0; at < 2 * MAX_NETWORK_REPORTERS; at++) {
+  for (let at = 0; at < 2 * MAX_CACHED_SPEAKER_NETWORK_REPORTS; at++) {
     const first = `10.${at >> 8}.${at & 255}.0`
     report('applied', { networks: [{ prefix: `${first}/24`, gateways: [first] }] }, `speaker-${at}`)
     if (at % 2 === 0) report('deleted', {}, `speaker-${at}`)
   }
-  assert.equal(listExcluded().length, 2 * MAX_NETWORK_REPORTERS)
+  assert.equal(listExcluded().length, 2 * MAX_CACHED_SPEAKER_NETWORK_REPORTS)
 })
 
 test('NodeNetworkIndex limits the addresses in a report from a compromised speaker and drops malformed entries', () => {
@@ -69,7 +69,7 @@ test("NodeNetworkIndex excludes a node's interface address from allocation while
 
 test('NodeNetworkIndex limits the interface addresses that it stores without evicting the reports of node networks', () => {
   const { index, report } = createFixture()
-  const names = Array.from({ length: 2 * MAX_NETWORK_REPORTERS }, (_, at) => `n${at}`)
+  const names = Array.from({ length: 2 * MAX_CACHED_SPEAKER_NETWORK_REPORTS }, (_, at) => `n${at}`)
   for (const [at, name] of names.entries()) {
     const addresses = Array.from({ length: 50 }, (_, host) => `10.${at >> 8}.${at & 255}.${host}`)
     report('applied', { interfaceAddresses: addresses.map((address) => ({ address })) }, `speaker-${name}`)

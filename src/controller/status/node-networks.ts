@@ -4,15 +4,15 @@
  * excluded from allocation.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { buildExcludedAddresses, type ConfiguredHosts, type ExcludedAddresses } from '../../ipam/excluded-addresses.ts'
+import { buildExcludedAddresses, type ExcludedAddresses, type NodesAndBgpPeers } from '../../ipam/excluded-addresses.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import type { ObjectEvent } from '../../lib/kube-object.ts'
+import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
 import {
   type InterfaceAddress,
   type NodeNetworkInfo,
   parseExternalHosts,
   parseInterfaceAddresses,
-  parseProbeProgress,
+  parseNewPoolProbeProgress,
   parseReportedNetworks,
   type ReportedNetwork,
 } from '../../model/node-network.ts'
@@ -21,15 +21,15 @@ import {
  * Time for which the controller remembers a node network after a speaker last reported it. No speaker reports it during
  * a speaker handover or a Pod replacement, but its gateway still exists.
  */
-export const NETWORK_RETENTION_MS = 120_000
+export const NODE_NETWORK_RETENTION_MS = 120_000
 /**
  * Maximum number of speakers whose network reports are cached; one speaker reports each network. Further reports are
  * ignored, because a compromised speaker can create objects with arbitrary names.
  */
-export const MAX_NETWORK_REPORTERS = 256
+export const MAX_CACHED_SPEAKER_NETWORK_REPORTS = 256
 /**
  * Maximum number of interface addresses that the controller caches for all nodes together. Every speaker reports its
- * interfaces, so the limit on the number of reporting speakers (MAX_NETWORK_REPORTERS) does not apply.
+ * interfaces, so the limit on the number of reporting speakers (MAX_CACHED_SPEAKER_NETWORK_REPORTS) does not apply.
  */
 export const MAX_TOTAL_INTERFACE_ADDRESSES = 20_000
 const SPEAKER_PREFIX = 'speaker-'
@@ -41,7 +41,7 @@ type NetworkReport = Omit<NodeNetworkInfo, 'interfaceAddresses'>
  * The networks in which the speaker of `node` probes the addresses of new pools with ARP or NDP, and the pools that it
  * has probed.
  */
-export type ProbeProgress = Pick<NodeNetworkInfo, 'probedNetworks' | 'probedPools'> & Readonly<{ node: string }>
+export type NewPoolProbeProgress = Pick<NodeNetworkInfo, 'probedNetworks' | 'probedPools'> & Readonly<{ node: string }>
 
 type Options = Readonly<{ namespace: string; clock: Clock; onChange(): void }>
 
@@ -60,7 +60,7 @@ export class NodeNetworkIndex {
   /** The interface addresses that speakers report, by node name. Nodes that report none have no entry. */
   readonly #interfaces = new Map<string, readonly InterfaceAddress[]>()
   #interfaceAddressCount = 0
-  #cached: Readonly<{ model: ConfiguredHosts | null; excluded: ExcludedAddresses }> | null = null
+  #cached: Readonly<{ model: NodesAndBgpPeers | null; excluded: ExcludedAddresses }> | null = null
 
   /**
    * Creates an empty index of the node networks that speakers report. `onChange` is called when the addresses excluded
@@ -74,20 +74,20 @@ export class NodeNetworkIndex {
    * Updates the cache of the node networks that speakers report from a watch event. Ignores all objects except
    * ConfigurationStates.
    */
-  onEvent({ type, object: { kind, metadata, status } }: ObjectEvent): void {
+  onEvent({ type, object: { kind, metadata, status } }: ObjectWatchEvent): void {
     const { name, namespace } = metadata
     if (kind !== 'ConfigurationState' || namespace !== this.#options.namespace) return
     if (name.startsWith(SPEAKER_PREFIX))
       this.#setInterfaces(name.slice(SPEAKER_PREFIX.length), type === 'applied' ? parseInterfaceAddresses(status) : [])
     const isKnown = this.#reports.has(name) || this.#retained.has(name)
-    if (!isKnown && this.#reports.size + this.#retained.size >= MAX_NETWORK_REPORTERS) return
+    if (!isKnown && this.#reports.size + this.#retained.size >= MAX_CACHED_SPEAKER_NETWORK_REPORTS) return
     const before = this.#reports.get(name) ?? EMPTY_REPORT
     const current =
       type === 'applied'
         ? {
             networks: parseReportedNetworks(status),
             externalHosts: parseExternalHosts(status),
-            ...parseProbeProgress(status),
+            ...parseNewPoolProbeProgress(status),
           }
         : EMPTY_REPORT
     if (isDeepStrictEqual(before, current)) return
@@ -102,7 +102,7 @@ export class NodeNetworkIndex {
    * Returns the addresses excluded from allocation, including those of the Nodes and BGPPeers in `model`. Returns the
    * same map instance until something changes.
    */
-  getExcludedAddresses(model: ConfiguredHosts | null): ExcludedAddresses {
+  getExcludedAddresses(model: NodesAndBgpPeers | null): ExcludedAddresses {
     if (this.#cached && this.#cached.model === model) return this.#cached.excluded
     const reports = [...this.#reports.values()]
     const networks = [...reports, ...this.#retained.values()].flatMap((one) => one.networks)
@@ -113,7 +113,7 @@ export class NodeNetworkIndex {
   }
 
   /** Returns the progress of each speaker that probes the addresses of new pools with ARP or NDP. */
-  listProbeProgress(): readonly ProbeProgress[] {
+  listProbeProgress(): readonly NewPoolProbeProgress[] {
     return [...this.#reports].flatMap(([name, { probedNetworks, probedPools }]) =>
       probedNetworks.length === 0 ? [] : { node: name.slice(SPEAKER_PREFIX.length), probedNetworks, probedPools },
     )
@@ -135,7 +135,7 @@ export class NodeNetworkIndex {
 
   #retain(name: string, networks: readonly ReportedNetwork[]): void {
     this.#retained.get(name)?.timer.cancel()
-    const timer = this.#options.clock.after(NETWORK_RETENTION_MS, () => {
+    const timer = this.#options.clock.after(NODE_NETWORK_RETENTION_MS, () => {
       this.#retained.delete(name)
       this.#cached = null
       this.#options.onChange()

@@ -10,7 +10,7 @@ import {
   buildService,
   type ClusterStateSpec,
 } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
-import { FLEET_PERMITS_ANNOTATION } from '../../model/fleet-annotations.ts'
+import { FLEET_PERMIT_REQUIRED_ANNOTATION } from '../../model/fleet-annotations.ts'
 import type { Service } from '../../model/service.ts'
 import type { NotAnnouncedStatus } from '../../plan/not-announced.ts'
 import { attributeToConfigError, findNotAnnouncedReason } from './not-announced-reason.ts'
@@ -20,7 +20,7 @@ const nodes = BOTH.map((name) => buildNode(name))
 const L2 = { nodes, l2: [buildL2Advertisement(BOTH)] }
 const BGP = { nodes, bgp: [buildBgpAdvertisement(BOTH)], peers: [buildPeer('tor', BOTH)] }
 const LOCAL = { externalTrafficPolicy: 'Local' } as const
-const STRICT = { annotations: { [FLEET_PERMITS_ANNOTATION]: 'x' } }
+const STRICT = { annotations: { [FLEET_PERMIT_REQUIRED_ANNOTATION]: 'x' } }
 
 /**
  * Input of a test case. `down` lists the nodes without a BGP session. The only endpoint is on node a, whose speaker

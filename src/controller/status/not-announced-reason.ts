@@ -5,18 +5,18 @@
  */
 
 import type { ConfigStore } from '../../daemon/config-store.ts'
-import { formatBlockingError } from '../../daemon/stale-config-messages.ts'
+import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { buildResourcePath, ENDPOINT_SLICES } from '../../kube/resource.ts'
 import { getNestedField, getNestedList } from '../../lib/unstructured.ts'
 import { type Endpoint, parseEndpointSlice } from '../../model/endpoint-slice.ts'
-import { needsPermit } from '../../model/fleet-annotations.ts'
+import { needsAnnouncePermit } from '../../model/fleet-annotations.ts'
 import type { Service } from '../../model/service.ts'
 import type { ClusterState } from '../../plan/cluster-state.ts'
 import {
   buildNoSpeakerStatus,
-  checkAdvertised,
+  checkServiceHasAdvertisement,
   checkSessionsEstablished,
   type NotAnnouncedStatus,
 } from '../../plan/not-announced.ts'
@@ -35,12 +35,12 @@ const MAX_SPEAKER_LIST_AGE_MS = 300_000
  * What the speakers report about a Service. `getReportedReason` returns the reason given by a speaker whose node
  * satisfies `isRunning`.
  */
-export type SpeakerReports = Readonly<{
+export type NotAnnouncedReasonSources = Readonly<{
   getReportedReason(isRunning: (node: string) => boolean): NotAnnouncedStatus | null
   sessions: DownBgpSessions
 }>
 
-type DiagnosisDeps = SpeakerReports &
+type DiagnosisDeps = NotAnnouncedReasonSources &
   Readonly<{
     api: Pick<KubeApi, 'request'>
     speakers: Pick<SpeakerInventory, 'listRunning'>
@@ -67,10 +67,11 @@ export async function findNotAnnouncedReason(
     deps.getReportedReason((node) => running.size === 0 || running.has(node))
   const reported =
     findReported(await speakers.listRunning(MAX_SPEAKER_LIST_AGE_MS)) ?? findReported(await speakers.listRunning())
-  const unadvertised = checkAdvertised(service, clusterState)
+  const unadvertised = checkServiceHasAdvertisement(service, clusterState)
   // A single-active Service on standby can only take over with a BGP session, so check the sessions first.
   const isWaiting =
-    needsPermit(service) && (reported?.reason === 'clusterWithdrawn' || reported?.reason === 'noSpeakerOnEligibleNodes')
+    needsAnnouncePermit(service) &&
+    (reported?.reason === 'clusterWithdrawn' || reported?.reason === 'noSpeakerOnEligibleNodes')
   if (reported && !unadvertised && !(isWaiting && sessions.all.length > 0)) return reported
   const creationFailure = await podSecurityCheck.getCreationFailure()
   if (creationFailure) return { reason: creationFailure.reason, message: creationFailure.message }
@@ -99,7 +100,7 @@ async function checkBgpSessions(
   const everywhere = [...clusterState.speakers].map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
   const regardlessOfEndpoints = checkSessionsEstablished(service, everywhere, down)
   const isLocal =
-    service.externalTrafficPolicy === 'Local' && (sessions.hasOnlyInactiveStatuses || needsPermit(service))
+    service.externalTrafficPolicy === 'Local' && (sessions.hasOnlyInactiveStatuses || needsAnnouncePermit(service))
   return (
     regardlessOfEndpoints ??
     (isLocal ? checkSessionsEstablished(service, await fetchServiceEndpoints(api, service), down) : null)
@@ -117,7 +118,7 @@ export function attributeToConfigError(
 ): NotAnnouncedStatus | null {
   const found = staleParts.find(({ part }) => part !== 'pools')
   if (!found || (diagnosis?.reason !== 'noMatchingAdvertisement' && diagnosis?.reason !== 'noPeer')) return diagnosis
-  const error = formatBlockingError(found.part, problems)
+  const error = formatStaleConfigCause(found.part, problems)
   const message = `no advertisement or BGPPeer in use is for ${key}, and a configuration error blocks changes to them: ${error}`
   return { ...diagnosis, message }
 }

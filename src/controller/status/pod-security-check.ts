@@ -5,7 +5,7 @@
  * easy to miss.
  */
 
-import { SPEAKER_SELECTORS } from '../../daemon/speaker-pods.ts'
+import { SPEAKER_POD_LABEL_SELECTORS } from '../../daemon/speaker-pods.ts'
 import { formatRemediation, type Remediation } from '../../diagnostics/finding.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { buildResourcePath, EVENTS, PODS } from '../../kube/resource.ts'
@@ -94,7 +94,7 @@ export class PodSecurityCheck {
   }
 
   async #hasSpeaker(): Promise<boolean> {
-    for (const labelSelector of SPEAKER_SELECTORS) {
+    for (const labelSelector of SPEAKER_POD_LABEL_SELECTORS) {
       if (getNestedList(await this.#list(PODS, { labelSelector, limit: '1' }), 'items').length > 0) return true
     }
     return false

@@ -6,17 +6,17 @@ import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.
 import { StatusWriteQueue } from '../../daemon/write-queue.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
-import { StatusCache } from '../status-cache.ts'
-import { buildPoolStatus, RateLimitedStatusWriter } from './rate-limited-writer.ts'
+import { ConfigObjectStatusCache } from '../status-cache.ts'
+import { buildPoolStatus, PoolAndPeerStatusWriter } from './rate-limited-writer.ts'
 
 const clock = { ...systemClock, after: (_delayMs: number, fire: () => void) => systemClock.after(0, fire) }
 const A = { name: 'a', assignedIPv4: 1n, availableIPv4: 255n, assignedIPv6: 0n, availableIPv6: 0n }
 
 function createFixture(counters = A) {
   const api = new MemoryApiServer({ versioned: true })
-  const statuses = new StatusCache(NAMESPACE)
+  const statuses = new ConfigObjectStatusCache(NAMESPACE)
   const writer = new StatusWriteQueue(api.createClient(), createLog('none'), clock)
-  const status = new RateLimitedStatusWriter({
+  const status = new PoolAndPeerStatusWriter({
     listDesired: () => [buildPoolStatus(counters)],
     statuses,
     writer,
@@ -30,7 +30,7 @@ function createFixture(counters = A) {
   return { api, statuses, status, flush }
 }
 
-test('RateLimitedStatusWriter does not rewrite unchanged pool counters', async () => {
+test('PoolAndPeerStatusWriter does not rewrite unchanged pool counters', async () => {
   const { api, status, flush } = createFixture()
   api.apply(buildPoolObject('a', ['192.0.2.0/24']))
   for (let times = 3; times > 0; times--) {
@@ -52,7 +52,7 @@ test('the IPAddressPool status contains human-readable counts of used and free a
   assert.deepEqual([written?.['inUse'], written?.['free']], ['1 IPv4, 2 IPv6', '255 IPv4, many IPv6'])
 })
 
-test('RateLimitedStatusWriter writes the counters of a pool that is recreated while the configuration is stale', async () => {
+test('PoolAndPeerStatusWriter writes the counters of a pool that is recreated while the configuration is stale', async () => {
   const { api, status, flush } = createFixture()
   status.trigger()
   await flush() // The pool is deleted but still part of the configuration in use.
@@ -63,7 +63,7 @@ test('RateLimitedStatusWriter writes the counters of a pool that is recreated wh
 })
 
 for (const end of ['drop', 'close'] as const) {
-  test(`RateLimitedStatusWriter neither writes nor caches a status after ${end}() has been called`, async () => {
+  test(`PoolAndPeerStatusWriter neither writes nor caches a status after ${end}() has been called`, async () => {
     const { api, statuses, status, flush } = createFixture()
     api.apply(buildPoolObject('a', ['192.0.2.0/24']))
     status[end]()

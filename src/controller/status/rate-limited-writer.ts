@@ -3,8 +3,8 @@
 import type { StatusWriteQueue } from '../../daemon/write-queue.ts'
 import type { AllocationTable, PoolCounters } from '../../ipam/allocation-table.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import { toJsonInteger } from '../../lib/json-integer.ts'
-import type { StatusCache } from '../status-cache.ts'
+import { toLosslessJsonInt64 } from '../../lib/json-integer.ts'
+import type { ConfigObjectStatusCache } from '../status-cache.ts'
 import type { BgpSessionCount } from './bgp-session-index.ts'
 
 /**
@@ -14,15 +14,15 @@ import type { BgpSessionCount } from './bgp-session-index.ts'
 const MIN_WRITE_INTERVAL_MS = 1000
 
 /** The desired status fields of an IPAddressPool or BGPPeer. */
-export type DesiredObjectStatus = Readonly<{
+export type DesiredPoolOrPeerStatus = Readonly<{
   kind: string
   name: string
   fields: Readonly<Record<string, bigint | string>>
 }>
 
-export type RateLimitedStatusWriterOptions = Readonly<{
-  listDesired(): Iterable<DesiredObjectStatus>
-  statuses: StatusCache
+export type PoolAndPeerStatusWriterOptions = Readonly<{
+  listDesired(): Iterable<DesiredPoolOrPeerStatus>
+  statuses: ConfigObjectStatusCache
   writer: StatusWriteQueue
   clock: Clock
   namespace: string
@@ -32,13 +32,13 @@ export type RateLimitedStatusWriterOptions = Readonly<{
  * Writes the counters in the status of IPAddressPools and BGPPeers at most once per second, and skips unchanged
  * statuses.
  */
-export class RateLimitedStatusWriter {
-  readonly #options: RateLimitedStatusWriterOptions
+export class PoolAndPeerStatusWriter {
+  readonly #options: PoolAndPeerStatusWriterOptions
   #timer: Timer | null = null
   #lastMs = Number.NEGATIVE_INFINITY
   #isClosed = false
 
-  constructor(options: RateLimitedStatusWriterOptions) {
+  constructor(options: PoolAndPeerStatusWriterOptions) {
     this.#options = options
   }
 
@@ -73,7 +73,7 @@ export class RateLimitedStatusWriter {
       const asRead = mapIntegers(fields, Number)
       if (Object.entries(asRead).every(([field, value]) => current?.[field] === value)) continue
       statuses.set(kind, name, asRead)
-      const status = mapIntegers(fields, toJsonInteger)
+      const status = mapIntegers(fields, toLosslessJsonInt64)
       writer.enqueueStatus({ object: { kind, namespace, name }, status, annotations: {} }, ({ type }) => {
         if (type === 'gone') statuses.unset(kind, name) // A recreated object of the same name has no status yet.
       })
@@ -87,7 +87,7 @@ export class RateLimitedStatusWriter {
  * precision is still noticed through the pool's count of assigned addresses.
  */
 function mapIntegers(
-  fields: DesiredObjectStatus['fields'],
+  fields: DesiredPoolOrPeerStatus['fields'],
   convert: (value: bigint) => unknown,
 ): Readonly<Record<string, unknown>> {
   const entries = Object.entries(fields)
@@ -102,8 +102,8 @@ function mapIntegers(
 export function* buildPeerStatuses(
   peers: Iterable<string>,
   sessions: ReadonlyMap<string, BgpSessionCount>,
-  statuses: Pick<StatusCache, 'get'>,
-): Generator<DesiredObjectStatus> {
+  statuses: Pick<ConfigObjectStatusCache, 'get'>,
+): Generator<DesiredPoolOrPeerStatus> {
   for (const name of peers) {
     const count = sessions.get(name)
     if (!count && statuses.get('BGPPeer', name)?.['sessions'] === undefined) continue
@@ -121,8 +121,8 @@ const MAX_EXACT_COUNT = 1_000_000_000n
  */
 export function buildPoolStatuses(
   table: AllocationTable,
-  statuses: Pick<StatusCache, 'get'>,
-): readonly DesiredObjectStatus[] {
+  statuses: Pick<ConfigObjectStatusCache, 'get'>,
+): readonly DesiredPoolOrPeerStatus[] {
   return table
     .getCounters()
     .map(buildPoolStatus)
@@ -144,7 +144,7 @@ export function buildPoolStatuses(
  * Builds the status of an IPAddressPool, with its counters both as numbers and as text for the columns of `kubectl
  * get`.
  */
-export function buildPoolStatus({ name, ...counters }: PoolCounters): DesiredObjectStatus {
+export function buildPoolStatus({ name, ...counters }: PoolCounters): DesiredPoolOrPeerStatus {
   const { assignedIPv4, availableIPv4, assignedIPv6, availableIPv6 } = counters
   const numbers = { assignedIPv4, availableIPv4, assignedIPv6, availableIPv6 }
   return { kind: 'IPAddressPool', name, fields: { ...numbers, ...formatUsageColumns(numbers) } }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { createLog } from '../../lib/log.ts'
-import { MAX_WARNINGS_PER_PERIOD, ServiceEventLogger } from './service-log.ts'
+import { MAX_LOGGED_WARNINGS_PER_MINUTE, ServiceEventLogger } from './service-log.ts'
 
 test('ServiceEventLogger logs the first warnings of each minute and one summary line for the rest', async () => {
   const lines: string[] = []
@@ -17,7 +17,7 @@ test('ServiceEventLogger logs the first warnings of each minute and one summary 
       log.logEvent({ type: 'Warning', reason: 'AllocationFailed', message: 'full' }, `a/${i}`)
   }
   logFailures(10_000)
-  assert.equal(lines.length, MAX_WARNINGS_PER_PERIOD + 1)
+  assert.equal(lines.length, MAX_LOGGED_WARNINGS_PER_MINUTE + 1)
   assert.match(lines.at(-1) ?? '', /"level":"warn","msg":"more Services have warnings/)
   await clock.advance(60_000)
   logFailures(1)

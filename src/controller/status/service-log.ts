@@ -10,7 +10,7 @@ import type { LogFields } from '../../lib/log-fields.ts'
  * Maximum number of Service warnings logged per minute. Thousands of Services may have the same problem, and each
  * already gets an event.
  */
-export const MAX_WARNINGS_PER_PERIOD = 100
+export const MAX_LOGGED_WARNINGS_PER_MINUTE = 100
 const PERIOD_MS = 60_000
 
 /** Mirrors Service events to the leader's log: Normal events at info level, and Warning events with a rate limit. */
@@ -35,8 +35,8 @@ export class ServiceEventLogger {
       this.#warnings = 0
     }
     this.#warnings++
-    if (this.#warnings <= MAX_WARNINGS_PER_PERIOD) this.#log.warn(message, fields)
-    else if (this.#warnings === MAX_WARNINGS_PER_PERIOD + 1)
+    if (this.#warnings <= MAX_LOGGED_WARNINGS_PER_MINUTE) this.#log.warn(message, fields)
+    else if (this.#warnings === MAX_LOGGED_WARNINGS_PER_MINUTE + 1)
       this.#log.warn(
         'more Services have warnings; logging is suppressed for up to a minute, see their events and conditions',
       )

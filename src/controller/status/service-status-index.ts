@@ -12,7 +12,7 @@ import { getNestedField, getNestedList, getNestedString } from '../../lib/unstru
  * The number of speaker status objects that report one Service as announced: in total, and those that are currently
  * active.
  */
-export type ServiceStatusCount = {
+export type L2BgpStatusObjectCount = {
   readonly service: string
   total: number
   active: number
@@ -22,7 +22,7 @@ export type ServiceStatusCount = {
  * The ServiceL2Status or ServiceBGPStatus objects of one node that list the same BGPPeers. Either all of them count as
  * active announcements or none does.
  */
-export type StatusGroup = {
+export type StatusObjectsWithSamePeers = {
   /** Names of the BGPPeers that the status objects of this group list; empty for ServiceL2Status objects. */
   readonly peers: readonly string[]
   isActive: boolean
@@ -30,7 +30,7 @@ export type StatusGroup = {
    * For each speaker status object in this group, by name, the counter of how many status objects report its Service as
    * announced.
    */
-  readonly tallies: Map<string, ServiceStatusCount>
+  readonly tallies: Map<string, L2BgpStatusObjectCount>
 }
 
 type StatusIndexHooks = Readonly<{
@@ -38,9 +38,9 @@ type StatusIndexHooks = Readonly<{
    * Returns whether the status objects of this node that list these BGPPeers count as active announcements. Called when
    * the first of them appears.
    */
-  isActive(node: string, peers: StatusGroup['peers']): boolean
-  onAdded(service: string, group: StatusGroup): ServiceStatusCount
-  onRemoved(tally: ServiceStatusCount, group: StatusGroup): void
+  isActive(node: string, peers: StatusObjectsWithSamePeers['peers']): boolean
+  onAdded(service: string, group: StatusObjectsWithSamePeers): L2BgpStatusObjectCount
+  onRemoved(tally: L2BgpStatusObjectCount, group: StatusObjectsWithSamePeers): void
 }>
 
 const NONE = Object.freeze({})
@@ -50,7 +50,7 @@ const PEER_SEPARATOR = ','
 /**
  * Reflector store for the ServiceL2Status or ServiceBGPStatus objects of all speakers, grouped by node and BGPPeers.
  */
-export class ServiceStatusIndex implements ObjectStore {
+export class L2BgpStatusObjectIndex implements ObjectStore {
   readonly protocol: 'layer2' | 'bgp'
   readonly #hooks: StatusIndexHooks
   readonly #strings = new StringInterner()
@@ -58,12 +58,12 @@ export class ServiceStatusIndex implements ObjectStore {
    * The ServiceL2Status or ServiceBGPStatus objects, grouped by node and then by the joined names of the BGPPeers that
    * they list.
    */
-  #groups = new Map<string, Map<string, StatusGroup>>()
+  #groups = new Map<string, Map<string, StatusObjectsWithSamePeers>>()
   /**
    * The groups of speaker status objects from before the relist that is in progress. Their objects still count as
    * announcements until they are removed.
    */
-  #previousGroups = new Map<string, Map<string, StatusGroup>>()
+  #previousGroups = new Map<string, Map<string, StatusObjectsWithSamePeers>>()
 
   constructor(protocol: 'layer2' | 'bgp', hooks: StatusIndexHooks) {
     this.protocol = protocol
@@ -71,7 +71,7 @@ export class ServiceStatusIndex implements ObjectStore {
   }
 
   /** Yields the ServiceL2Status or ServiceBGPStatus objects of one node, grouped by the BGPPeers that they list. */
-  *listGroups(node: string): Generator<StatusGroup> {
+  *listGroups(node: string): Generator<StatusObjectsWithSamePeers> {
     for (const groups of [this.#groups, this.#previousGroups]) yield* groups.get(node)?.values() ?? []
   }
 
@@ -148,7 +148,7 @@ export class ServiceStatusIndex implements ObjectStore {
   #set(object: KubeObject, service: string): null {
     const { name } = object.metadata
     const [node, peers] = [getNestedString(object, 'node'), getNestedString(object, 'peers')]
-    const nodeGroups = this.#groups.get(node) ?? new Map<string, StatusGroup>()
+    const nodeGroups = this.#groups.get(node) ?? new Map<string, StatusObjectsWithSamePeers>()
     const before = findGroup(name, nodeGroups)
     const tally = before?.tallies.get(name)
     if (service === '' && !tally) return null
@@ -166,7 +166,7 @@ export class ServiceStatusIndex implements ObjectStore {
     return null
   }
 
-  #createGroup(node: string, names: string): StatusGroup {
+  #createGroup(node: string, names: string): StatusObjectsWithSamePeers {
     const peers = names === '' ? [] : names.split(PEER_SEPARATOR)
     return { peers, isActive: this.#hooks.isActive(node, peers), tallies: new Map() }
   }
@@ -176,7 +176,10 @@ export class ServiceStatusIndex implements ObjectStore {
  * Returns the group of a node's speaker status objects that contains the named one. A linear search suffices, because a
  * node has only one group per distinct list of BGPPeers.
  */
-function findGroup(name: string, groups: ReadonlyMap<string, StatusGroup> | undefined): StatusGroup | undefined {
+function findGroup(
+  name: string,
+  groups: ReadonlyMap<string, StatusObjectsWithSamePeers> | undefined,
+): StatusObjectsWithSamePeers | undefined {
   return groups?.values().find(({ tallies }) => tallies.has(name))
 }
 

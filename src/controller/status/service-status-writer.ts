@@ -9,7 +9,7 @@ import {
   type ServiceStatusFields,
 } from '../../ipam/service-status.ts'
 import type { Clock } from '../../lib/clock.ts'
-import type { KubeObject, StatusWrite, WriteOutcome } from '../../lib/kube-object.ts'
+import type { KubeObject, StatusWrite, StatusWriteOutcome } from '../../lib/kube-object.ts'
 import type { CachedService, ServiceCache } from '../service-cache.ts'
 
 export type ServiceStatusWriterOptions = Readonly<{
@@ -70,7 +70,7 @@ export class ServiceStatusWriter {
     )
   }
 
-  #onWriteResult({ key, base, desired, write }: InFlightWrite, outcome: WriteOutcome): void {
+  #onWriteResult({ key, base, desired, write }: InFlightWrite, outcome: StatusWriteOutcome): void {
     const entry = this.#options.services.get(key)
     if (!entry || this.#options.isClosed()) return
     const isLatest = entry.pending === desired

@@ -36,7 +36,7 @@ const LINK_CODES = [
 const MAX_FINDING_CHARS = 500
 
 /** The messages with which a speaker reports interface and connectivity problems, keyed by code. */
-export type LinkFindings = Readonly<Partial<Record<(typeof LINK_CODES)[number], string>>>
+export type SpeakerInterfaceProblems = Readonly<Partial<Record<(typeof LINK_CODES)[number], string>>>
 
 /**
  * The running speakers, keyed by node. `drainsOnCordon`: the speaker runs with --drain-on-cordon, a flag that the
@@ -46,7 +46,12 @@ export type LinkFindings = Readonly<Partial<Record<(typeof LINK_CODES)[number], 
  */
 export type RunningSpeakers = ReadonlyMap<
   string,
-  Readonly<{ drainsOnCordon: boolean; failbackFlag?: string; treatsTerminatingAsReady?: true; links?: LinkFindings }>
+  Readonly<{
+    drainsOnCordon: boolean
+    failbackFlag?: string
+    treatsTerminatingAsReady?: true
+    links?: SpeakerInterfaceProblems
+  }>
 >
 
 type Inventory = Readonly<{ running: RunningSpeakers; notRunning: ReadonlyMap<string, string> }>
@@ -135,7 +140,7 @@ export class SpeakerInventory {
   }
 }
 
-function parseLinkFindings(state: unknown): LinkFindings | null {
+function parseLinkFindings(state: unknown): SpeakerInterfaceProblems | null {
   const conditions = getNestedList(state, 'status', 'conditions')
   const found = LINK_CODES.flatMap((code) => {
     const condition = conditions.find((one) => getNestedString(one, 'type') === `${CONDITION_TYPE_PREFIX}${code}`)

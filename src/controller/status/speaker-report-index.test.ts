@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseNameGroups } from '../../lib/group-names-by-value.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
-import { MAX_TOTAL_REPORT_CHARS, SpeakerReportIndex } from './speaker-report-index.ts'
+import { ConfigurationStateListIndex, MAX_CACHED_SPEAKER_REPORT_CHARS } from './speaker-report-index.ts'
 
 const parse = (groups: readonly unknown[]) =>
   parseNameGroups(groups, 'names', (group) => getNestedString(group, 'message'))
@@ -11,7 +11,7 @@ const parse = (groups: readonly unknown[]) =>
 function createFixture() {
   const [changed, lost] = [new Array<string>(), new Set<string>()]
   const isLive = (node: string) => !lost.has(node)
-  const index = new SpeakerReportIndex({
+  const index = new ConfigurationStateListIndex({
     namespace: 'home',
     path: ['list'],
     parse,
@@ -27,7 +27,7 @@ function createFixture() {
   return { index, report, lost }
 }
 
-test('SpeakerReportIndex returns the latest status report of a live speaker and notifies its listener only of changes', () => {
+test('ConfigurationStateListIndex returns the latest status report of a live speaker and notifies its listener only of changes', () => {
   const { index, report, lost } = createFixture()
   assert.deepEqual(
     [report('a', ['x', 'y'], 'old'), report('a', ['x', 'z'], 'old'), report('b', ['x'], 'new')],
@@ -42,10 +42,10 @@ test('SpeakerReportIndex returns the latest status report of a live speaker and 
   assert.deepEqual([index.get('x'), [...index.all().keys()]], ['old', ['x', 'z']])
 })
 
-test('SpeakerReportIndex bounds the total size of reports from a compromised speaker', () => {
+test('ConfigurationStateListIndex bounds the total size of reports from a compromised speaker', () => {
   const { index, report } = createFixture()
   const overhead = JSON.stringify([{ names: ['100'], message: '' }]).length
   for (let at = 100; at < 200; at++)
-    report(`made-up-${at}`, [`${at}`], 'x'.repeat(MAX_TOTAL_REPORT_CHARS / 80 - overhead))
+    report(`made-up-${at}`, [`${at}`], 'x'.repeat(MAX_CACHED_SPEAKER_REPORT_CHARS / 80 - overhead))
   assert.equal(index.all().size, 80)
 })

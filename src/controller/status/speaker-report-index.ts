@@ -5,7 +5,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { ObjectEvent } from '../../lib/kube-object.ts'
+import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { getNestedList } from '../../lib/unstructured.ts'
 
 /**
@@ -13,7 +13,7 @@ import { getNestedList } from '../../lib/unstructured.ts'
  * 10,000 Services need. Further reports are ignored, because a compromised speaker can create objects with arbitrary
  * names.
  */
-export const MAX_TOTAL_REPORT_CHARS = 2_000_000
+export const MAX_CACHED_SPEAKER_REPORT_CHARS = 2_000_000
 
 type Options<Value> = Readonly<{
   namespace: string
@@ -31,7 +31,7 @@ type Options<Value> = Readonly<{
 }>
 
 /** Merges a list that every speaker reports in its ConfigurationState status, and indexes its entries by name. */
-export class SpeakerReportIndex<Value> {
+export class ConfigurationStateListIndex<Value> {
   readonly #options: Options<Value>
   /**
    * The non-empty lists that speakers report in their ConfigurationState status, keyed by node and ordered from least
@@ -48,7 +48,7 @@ export class SpeakerReportIndex<Value> {
    * Updates the index of the lists that speakers report from a watch event. Ignores all objects except the
    * ConfigurationStates of speakers.
    */
-  onEvent({ type, object }: ObjectEvent): void {
+  onEvent({ type, object }: ObjectWatchEvent): void {
     const { namespace, path, parse, onChange } = this.#options
     if (object.kind !== 'ConfigurationState' || object.metadata.namespace !== namespace) return
     const [, node] = /^speaker-(.+)/.exec(object.metadata.name) ?? []
@@ -58,7 +58,7 @@ export class SpeakerReportIndex<Value> {
     if (text === (before?.text ?? '')) return
     this.#reports.delete(node)
     this.#totalChars -= before?.text.length ?? 0
-    const values = parse(this.#totalChars + text.length <= MAX_TOTAL_REPORT_CHARS ? groups : [])
+    const values = parse(this.#totalChars + text.length <= MAX_CACHED_SPEAKER_REPORT_CHARS ? groups : [])
     if (values.size > 0) {
       this.#reports.set(node, { text, values })
       this.#totalChars += text.length

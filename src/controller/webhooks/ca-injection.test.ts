@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import { BGP_PEER_CRD_NAME, buildCaInjectionPatch, hasCaInAllBundles, parseSecretPath } from './ca-injection.ts'
+import { BGP_PEER_CRD_NAME, buildCaInjectionPatch, hasCaInAllBundles, parseWebhookAuthUrlPath } from './ca-injection.ts'
 
 const PEM = '-----BEGIN CERTIFICATE-----\nQUJD\n-----END CERTIFICATE-----\n'
 const OTHER = '-----BEGIN CERTIFICATE-----\nREVG\n-----END CERTIFICATE-----\n'
@@ -75,7 +75,7 @@ const SECRET = `/${'0a'.repeat(16)}`
 
 test('the webhook CA injection sets a new random secret URL path if the CA bundle changes or the path is guessable, else keeps it', () => {
   assert.deepEqual(
-    [parseSecretPath(buildComparisonWebhook('', SECRET)), parseSecretPath(buildWithBundles(''))],
+    [parseWebhookAuthUrlPath(buildComparisonWebhook('', SECRET)), parseWebhookAuthUrlPath(buildWithBundles(''))],
     [SECRET, null],
   )
   assert.equal(buildCaInjectionPatch(buildComparisonWebhook(base64(PEM), SECRET), PEM), null)
@@ -88,7 +88,7 @@ test('the webhook CA injection sets a new random secret URL path if the CA bundl
   ]
   const paths = patches.map(getPatchedPath)
   assert.deepEqual(
-    paths.map((path) => parseSecretPath(buildComparisonWebhook('', path ?? ''))),
+    paths.map((path) => parseWebhookAuthUrlPath(buildComparisonWebhook('', path ?? ''))),
     paths,
   )
   assert.equal(new Set([...paths, SECRET, null]).size, patches.length + 2)

@@ -8,9 +8,9 @@ import { randomBytes } from 'node:crypto'
 import { type ApiResource, CUSTOM_RESOURCE_DEFINITIONS, defineResource } from '../../kube/resource.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import { bundleContains } from './certificate-state.ts'
+import { isCertificateInBundle } from './certificate-state.ts'
 
-export const WEBHOOK_CONFIGURATIONS: ApiResource = {
+export const WEBHOOK_CONFIGURATION_RESOURCE: ApiResource = {
   ...defineResource(
     'admissionregistration.k8s.io/v1',
     'validatingwebhookconfigurations',
@@ -31,7 +31,7 @@ const COMPARISON_WEBHOOK_NAME = 'comparisonwebhook.metallb.io'
  * Returns the secret URL path in the webhook configuration, which only API servers and administrators know, or null if
  * none is set.
  */
-export function parseSecretPath(configuration: KubeObject | undefined): string | null {
+export function parseWebhookAuthUrlPath(configuration: KubeObject | undefined): string | null {
   const comparison = getNestedList(configuration, 'webhooks').find(
     (webhook) => getNestedString(webhook, 'name') === COMPARISON_WEBHOOK_NAME,
   )
@@ -42,7 +42,7 @@ export function parseSecretPath(configuration: KubeObject | undefined): string |
 /** Returns whether the caBundle of every webhook in a webhook configuration or CRD contains the given CA. */
 export function hasCaInAllBundles(object: KubeObject, ca: string): boolean {
   const bundles = listWebhooks(object).map((webhook) => getNestedString(webhook, 'clientConfig', 'caBundle'))
-  return bundles.every((caBundle) => bundleContains(Buffer.from(caBundle, 'base64').toString(), ca))
+  return bundles.every((caBundle) => isCertificateInBundle(Buffer.from(caBundle, 'base64').toString(), ca))
 }
 
 /**
@@ -55,7 +55,7 @@ export function buildCaInjectionPatch(object: KubeObject, bundle: string): objec
   const changes = listWebhooks(object).flatMap((webhook) => {
     const name = getNestedString(webhook, 'name')
     const isNew = bundle !== '' && getNestedString(webhook, 'clientConfig', 'caBundle') !== caBundle
-    const needsPath = name === COMPARISON_WEBHOOK_NAME && (isNew || parseSecretPath(object) === null)
+    const needsPath = name === COMPARISON_WEBHOOK_NAME && (isNew || parseWebhookAuthUrlPath(object) === null)
     const path = needsPath && { service: { path: `/${randomBytes(16).toString('hex')}` } }
     return isNew || path ? [{ ...(name && { name }), clientConfig: { ...(isNew && { caBundle }), ...path } }] : []
   })

@@ -11,28 +11,33 @@
  */
 
 import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
-import { hasKubeErrorCode, type KubeApi, MERGE_PATCH, STRATEGIC_MERGE_PATCH } from '../../kube/api.ts'
+import {
+  hasKubeErrorCode,
+  type KubeApi,
+  MERGE_PATCH_CONTENT_TYPE,
+  STRATEGIC_MERGE_PATCH_CONTENT_TYPE,
+} from '../../kube/api.ts'
 import { createInformerSet, type KubeInformerSet } from '../../kube/informer-set.ts'
 import { buildResourcePath, CUSTOM_RESOURCE_DEFINITIONS, SECRETS } from '../../kube/resource.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import type { KubeObject, ObjectEvent } from '../../lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import {
   BGP_PEER_CRD_NAME,
   buildCaInjectionPatch,
   hasCaInAllBundles,
-  parseSecretPath,
+  parseWebhookAuthUrlPath,
   WEBHOOK_CONFIGURATION_NAME,
-  WEBHOOK_CONFIGURATIONS,
+  WEBHOOK_CONFIGURATION_RESOURCE,
 } from './ca-injection.ts'
 import {
   buildCaBundle,
   CERT_BACKDATE_MS,
+  CERTIFICATE_SECRET_KEYS,
   findServingCertificate,
-  needsRenewal,
-  SECRET_KEYS,
+  needsCertificateRenewal,
   type ServingCertificate,
   type StoredCertificate,
 } from './certificate-state.ts'
@@ -120,7 +125,7 @@ export class CertRotator {
       versions: new ResourceVersionTracker(),
       resources: [
         ...(secretName === '' ? [] : [{ resource: SECRETS, namespace, fieldSelector: selectByName(secretName) }]),
-        { resource: WEBHOOK_CONFIGURATIONS, fieldSelector: selectByName(WEBHOOK_CONFIGURATION_NAME) },
+        { resource: WEBHOOK_CONFIGURATION_RESOURCE, fieldSelector: selectByName(WEBHOOK_CONFIGURATION_NAME) },
         { resource: CUSTOM_RESOURCE_DEFINITIONS, fieldSelector: selectByName(BGP_PEER_CRD_NAME) },
       ],
     })
@@ -141,7 +146,7 @@ export class CertRotator {
     await this.#source.stop()
   }
 
-  #onEvents(events: readonly ObjectEvent[]): void {
+  #onEvents(events: readonly ObjectWatchEvent[]): void {
     for (const { type, object } of events) {
       if (type === 'deleted') {
         const { labels, annotations } = this.#objects.get(object.kind)?.metadata ?? this.#deletedSecretMetadata
@@ -149,7 +154,7 @@ export class CertRotator {
         this.#objects.delete(object.kind)
       } else this.#objects.set(object.kind, stripCrdSchema(object))
     }
-    this.#options.onSecretPath(parseSecretPath(this.#objects.get(WEBHOOK_CONFIGURATIONS.kind)))
+    this.#options.onSecretPath(parseWebhookAuthUrlPath(this.#objects.get(WEBHOOK_CONFIGURATION_RESOURCE.kind)))
     this.#queue.add(QUEUE_KEY)
   }
 
@@ -173,7 +178,7 @@ export class CertRotator {
     const at = { nowMs: clock.wallMs(), host }
     const before = this.#objects.get(SECRETS.kind)
     const stored = this.#readSecret()
-    if (!needsRenewal(stored, at)) return
+    if (!needsCertificateRenewal(stored, at)) return
     await this.#write(before, await renewCertificate(stored, at))
     log.info('renewed the webhook certificate', {
       event: 'certificateRenewed',
@@ -188,7 +193,9 @@ export class CertRotator {
    */
   async #write(before: KubeObject | undefined, stored: StoredCertificate): Promise<void> {
     const { api, namespace, secretName } = this.#options
-    const data = Object.fromEntries(SECRET_KEYS.map((key) => [key, Buffer.from(stored[key]).toString('base64')]))
+    const data = Object.fromEntries(
+      CERTIFICATE_SECRET_KEYS.map((key) => [key, Buffer.from(stored[key]).toString('base64')]),
+    )
     const ref = { namespace, name: secretName }
     const created = {
       apiVersion: 'v1',
@@ -201,7 +208,13 @@ export class CertRotator {
     const query = { fieldManager: FIELD_MANAGER }
     await api.request(
       before
-        ? { method: 'PATCH', path: buildResourcePath(SECRETS, ref), query, body: patch, contentType: MERGE_PATCH }
+        ? {
+            method: 'PATCH',
+            path: buildResourcePath(SECRETS, ref),
+            query,
+            body: patch,
+            contentType: MERGE_PATCH_CONTENT_TYPE,
+          }
         : { method: 'POST', path: buildResourcePath(SECRETS, { namespace }), query, body: created },
     )
     // The watch delivers the same content with the resourceVersion that the next write needs. Keep that version if it
@@ -223,14 +236,14 @@ export class CertRotator {
   async #injectCaBundle(): Promise<void> {
     const { api, clock, log } = this.#options
     const bundle = buildCaBundle(this.#readSecret(), clock.wallMs())
-    for (const resource of [WEBHOOK_CONFIGURATIONS, CUSTOM_RESOURCE_DEFINITIONS]) {
+    for (const resource of [WEBHOOK_CONFIGURATION_RESOURCE, CUSTOM_RESOURCE_DEFINITIONS]) {
       const object = this.#objects.get(resource.kind)
       const patch = object ? buildCaInjectionPatch(object, bundle) : null
       if (!object || patch === null) continue
       const { name } = object.metadata
       const path = buildResourcePath(resource, { name })
       const query = { fieldManager: FIELD_MANAGER }
-      await api.request({ method: 'PATCH', path, query, body: patch, contentType: STRATEGIC_MERGE_PATCH })
+      await api.request({ method: 'PATCH', path, query, body: patch, contentType: STRATEGIC_MERGE_PATCH_CONTENT_TYPE })
       log.debug?.('injected the webhook CA bundle', { object: `${resource.kind}/${name}` })
     }
   }
@@ -238,7 +251,7 @@ export class CertRotator {
   #checkReadiness(): string | null {
     const serving = this.#serving
     if (serving === null) return 'there is no certificate yet'
-    for (const { kind } of [WEBHOOK_CONFIGURATIONS, CUSTOM_RESOURCE_DEFINITIONS]) {
+    for (const { kind } of [WEBHOOK_CONFIGURATION_RESOURCE, CUSTOM_RESOURCE_DEFINITIONS]) {
       const object = this.#objects.get(kind)
       if (object && !hasCaInAllBundles(object, serving.issuer))
         return `the caBundle of ${kind} ${object.metadata.name} does not contain the CA`
@@ -250,7 +263,7 @@ export class CertRotator {
     const secret = this.#objects.get(SECRETS.kind)
     const data: unknown = secret?.data
     if (typeof data !== 'object' || data === null) return EMPTY
-    const entries = SECRET_KEYS.map((key): [string, string] => {
+    const entries = CERTIFICATE_SECRET_KEYS.map((key): [string, string] => {
       const value: unknown = Object.hasOwn(data, key) ? Reflect.get(data, key) : ''
       return [key, typeof value === 'string' ? Buffer.from(value, 'base64').toString() : '']
     })

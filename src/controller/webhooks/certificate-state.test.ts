@@ -9,9 +9,9 @@ import { test } from 'node:test'
 import { renewCertificate } from './cert-rotator.ts'
 import {
   buildCaBundle,
-  bundleContains,
   findServingCertificate,
-  needsRenewal,
+  isCertificateInBundle,
+  needsCertificateRenewal,
   type StoredCertificate,
 } from './certificate-state.ts'
 
@@ -85,20 +85,20 @@ const CASES: readonly Readonly<{ name: string; stored: StoredCertificate; days: 
 ]
 for (const { name, stored, days, isDue } of CASES) {
   test(`certificate renewal is ${isDue ? 'due' : 'not due'} if the Secret holds ${name}`, () => {
-    assert.equal(needsRenewal(stored, at(days)), isDue)
+    assert.equal(needsCertificateRenewal(stored, at(days)), isDue)
   })
 }
 
 test('the webhook certificate needs renewal if it was issued for a different Service name', () => {
-  assert.equal(needsRenewal(fresh, at(0, 'other.metallb-system.svc')), true)
+  assert.equal(needsCertificateRenewal(fresh, at(0, 'other.metallb-system.svc')), true)
   assert.equal(findServingCertificate(fresh, at(0, 'other.metallb-system.svc')), null)
 })
 
 test('a renewed CA bundle keeps the previous CA until it expires, because other replicas may still serve the old certificate', async () => {
   const day = 365 - 89
   const renewed = await renewCertificate(metallbCertificate, at(day))
-  assert.ok(bundleContains(buildCaBundle(renewed, at(day).nowMs), metallbCertificate['ca.crt']))
+  assert.ok(isCertificateInBundle(buildCaBundle(renewed, at(day).nowMs), metallbCertificate['ca.crt']))
   assert.equal(findServingCertificate(renewed, at(day))?.identity.cert, renewed['tls.crt'])
   assert.equal(new X509Certificate(renewed['tls.crt']).subjectAltName, `DNS:${HOST}, DNS:${HOST}.cluster.local`)
-  assert.equal(bundleContains(buildCaBundle(renewed, at(3655).nowMs), metallbCertificate['ca.crt']), false)
+  assert.equal(isCertificateInBundle(buildCaBundle(renewed, at(3655).nowMs), metallbCertificate['ca.crt']), false)
 })

@@ -8,14 +8,14 @@
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 
-export const SECRET_KEYS = ['ca.crt', 'ca.key', 'tls.crt', 'tls.key'] as const
+export const CERTIFICATE_SECRET_KEYS = ['ca.crt', 'ca.key', 'tls.crt', 'tls.key'] as const
 /** The PEM content of each key of the webhook certificate Secret; '' if the key is missing. */
-export type StoredCertificate = Readonly<Record<(typeof SECRET_KEYS)[number], string>>
+export type StoredCertificate = Readonly<Record<(typeof CERTIFICATE_SECRET_KEYS)[number], string>>
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 /** Remaining validity at which the webhook certificate is renewed, as in MetalLB. */
-export const RENEW_BEFORE_MS = 90 * DAY_MS
+export const CERT_RENEW_BEFORE_EXPIRY_MS = 90 * DAY_MS
 /** Time by which a new certificate's notBefore is backdated, to tolerate clock skew in the cluster. */
 export const CERT_BACKDATE_MS = HOUR_MS
 
@@ -43,7 +43,7 @@ export function findServingCertificate(
 }
 
 /** Returns whether a new certificate is needed, because the stored one is unusable or it or its CA expires soon. */
-export function needsRenewal(stored: StoredCertificate, at: { nowMs: number; host: string }): boolean {
+export function needsCertificateRenewal(stored: StoredCertificate, at: { nowMs: number; host: string }): boolean {
   const serving = findServingCertificate(stored, at)
   return (
     !serving || [serving.identity.cert, serving.issuer].some((pem) => expiresSoon(new X509Certificate(pem), at.nowMs))
@@ -58,7 +58,7 @@ export function buildCaBundle(stored: StoredCertificate, nowMs: number): string 
 }
 
 /** Returns whether a PEM bundle contains the given certificate, ignoring whitespace. */
-export function bundleContains(bundle: string, certificate: string): boolean {
+export function isCertificateInBundle(bundle: string, certificate: string): boolean {
   return splitPem(bundle).some((pem) => normalizePem(pem) === normalizePem(certificate))
 }
 
@@ -80,7 +80,7 @@ function isValidAt({ validFromDate, validToDate }: X509Certificate, nowMs: numbe
 }
 
 function expiresSoon({ validToDate }: X509Certificate, nowMs: number): boolean {
-  return validToDate.getTime() - nowMs < RENEW_BEFORE_MS
+  return validToDate.getTime() - nowMs < CERT_RENEW_BEFORE_EXPIRY_MS
 }
 
 /**

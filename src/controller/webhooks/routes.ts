@@ -14,12 +14,12 @@ import type {
 import type { KubeApi } from '../../kube/api.ts'
 import { IP_ADDRESS_POOLS, SERVICES } from '../../kube/resource.ts'
 import type { WebhookRoute } from '../../kube/webhook-server.ts'
-import type { ScheduleWork } from '../../lib/fair-scheduler.ts'
+import type { ScheduleTaskFn } from '../../lib/fair-scheduler.ts'
 import { type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import { validateStructure } from '../../manifests/schema.ts'
+import { validateAgainstCrdSchema } from '../../manifests/schema.ts'
 import { findUnknownAnnotations } from '../../model/annotations.ts'
-import { convertBgpPeer, PEER_V1BETA1, PEER_V1BETA2 } from '../../model/convert-peer.ts'
+import { BGP_PEER_API_V1BETA1, BGP_PEER_API_V1BETA2, convertBgpPeer } from '../../model/convert-peer.ts'
 import { WEBHOOK_PROBE_OBJECT_NAME } from './ca-injection.ts'
 
 type WebhookRouteDeps = Readonly<{
@@ -38,7 +38,7 @@ type WebhookRouteDeps = Readonly<{
 export function createWebhookRoute(path: string, isSecretPath: boolean, context: WebhookRouteDeps): WebhookRoute {
   if (path === '/convert') return { review: 'conversion', decide: convertBgpPeers }
   const { api, namespace, log } = context
-  const decide = async (request: AdmissionRequest, compute: ScheduleWork): Promise<AdmissionDecision> => {
+  const decide = async (request: AdmissionRequest, compute: ScheduleTaskFn): Promise<AdmissionDecision> => {
     const { object, oldObject } = request
     const kind = (object ?? oldObject)?.kind
     if (object && kind === SERVICES.kind) return await checkServiceAnnotations(object, compute)
@@ -66,7 +66,7 @@ export function createWebhookRoute(path: string, isSecretPath: boolean, context:
  * Returns warnings about unknown annotations and never denies a Service. The API server calls this only for Services
  * that have such an annotation.
  */
-async function checkServiceAnnotations({ metadata }: KubeObject, compute: ScheduleWork): Promise<AdmissionDecision> {
+async function checkServiceAnnotations({ metadata }: KubeObject, compute: ScheduleTaskFn): Promise<AdmissionDecision> {
   const unknown = await compute(() => findUnknownAnnotations(metadata, MAX_WARNINGS))
   return { denial: null, warnings: unknown.map(({ message }) => message) }
 }
@@ -78,13 +78,13 @@ async function checkServiceAnnotations({ metadata }: KubeObject, compute: Schedu
 async function listOverlapWarnings(
   { object }: AdmissionRequest,
   { namespace, getExcludedAddresses }: WebhookRouteDeps,
-  compute: ScheduleWork,
+  compute: ScheduleTaskFn,
 ): Promise<readonly string[]> {
   if (object?.kind !== IP_ADDRESS_POOLS.kind || object.metadata.namespace !== namespace || !getExcludedAddresses)
     return []
   const excluded = await getExcludedAddresses()
   return await compute(() => {
-    const structure = validateStructure(object)
+    const structure = validateAgainstCrdSchema(object)
     return structure.ok
       ? Array.from(lintPoolOverlaps(structure.object, excluded).take(MAX_WARNINGS), formatAdmissionProblem)
       : []
@@ -92,7 +92,7 @@ async function listOverlapWarnings(
 }
 
 function listImpactWarnings({ object, oldObject }: AdmissionRequest, context: WebhookRouteDeps): readonly string[] {
-  const [old, updated] = [oldObject, object].map((one) => one && validateStructure(one))
+  const [old, updated] = [oldObject, object].map((one) => one && validateAgainstCrdSchema(one))
   if (!old?.ok || updated?.ok === false || isDeepStrictEqual(object?.spec, oldObject?.spec ?? {})) return []
   return context.getImpactWarnings({ old: old.object, updated: updated?.object ?? null })
 }
@@ -116,7 +116,7 @@ function convertBgpPeers({ desiredApiVersion, objects }: ConversionRequest): Con
   return { ok: true, objects: objects.map((object) => convertBgpPeer(object, version)) }
 }
 
-const VERSIONS = [PEER_V1BETA1, PEER_V1BETA2] as const
+const VERSIONS = [BGP_PEER_API_V1BETA1, BGP_PEER_API_V1BETA2] as const
 
 type ReviewRecord = Readonly<{ rule: AdmissionRule; request: AdmissionRequest; decision: AdmissionDecision }>
 

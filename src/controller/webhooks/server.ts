@@ -54,7 +54,7 @@ export type WebhooksOptions = Readonly<{
   getExcludedAddresses?: () => Promise<InfrastructureAddresses>
 }>
 
-export interface Webhooks {
+export interface RunningWebhookServer {
   readonly port: number
   /** Returns whether the webhooks are serving a certificate that the API server trusts. */
   isReady(): boolean
@@ -70,7 +70,7 @@ export interface Webhooks {
  * Starts the webhook server and resolves when its port is open. It becomes ready later, because setting up the
  * certificate needs the API server. Throws OperationalError if the port is in use.
  */
-export async function startWebhooks(options: WebhooksOptions): Promise<Webhooks> {
+export async function startWebhooks(options: WebhooksOptions): Promise<RunningWebhookServer> {
   const { tls, port, host, readiness, log } = options
   readiness.markNotReady(READINESS_CONDITION, 'there is no certificate yet')
   let secretPath: string | null = null

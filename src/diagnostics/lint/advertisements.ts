@@ -7,7 +7,7 @@ import { formatList } from '../../model/message-format.ts'
 import { haveCommonNode } from '../../model/node.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../../model/resources.generated.ts'
-import { buildWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
+import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
 
 type PoolSelection = Pick<L2AdvertisementSpec, 'ipAddressPools' | 'ipAddressPoolSelectors'>
 
@@ -37,10 +37,10 @@ function* warnNoPool(object: KubeObject, { draft, invalidKinds }: LintContext): 
     const pools = draft.model.pools.map(({ name }) => name)
     const existing = pools.length === 0 ? 'there is none' : `the IPAddressPools there are: ${formatList(pools)}`
     const message = `these labels are on no IPAddressPool, so nothing is advertised; ${existing}`
-    yield buildWarning(object, { field: 'spec.ipAddressPoolSelectors', code, message })
+    yield buildLintWarning(object, { field: 'spec.ipAddressPoolSelectors', code, message })
   } else if (ipAddressPools.length === 0) {
     const message = 'this is for all pools, but there is no IPAddressPool; create one'
-    yield buildWarning(object, { field: 'metadata.name', code, message })
+    yield buildLintWarning(object, { field: 'metadata.name', code, message })
   }
 }
 
@@ -63,7 +63,7 @@ function* lintPeers(context: LintContext): Generator<Problem> {
     const { name } = object.metadata
     if (!unused.has(name)) continue
     const message = `no BGPAdvertisement goes to BGPPeer ${name}, so it receives no routes; name it in spec.peers of one`
-    yield buildWarning(object, { field: 'metadata.name', code: 'unusedPeer', message })
+    yield buildLintWarning(object, { field: 'metadata.name', code: 'unusedPeer', message })
   }
 }
 
@@ -91,10 +91,10 @@ function* warnNoPeer(object: KubeObject, context: LintContext): Generator<Proble
   const code = 'reachesNoPeer'
   if (peers.length === 0 && existing.length === 0) {
     const message = 'this goes to all peers, but there is no BGPPeer; create one'
-    yield buildWarning(object, { field: 'metadata.name', code, message })
+    yield buildLintWarning(object, { field: 'metadata.name', code, message })
   } else if (targeted.length > 0 && readable.length === targeted.length) {
     const field = peers.length === 0 ? 'metadata.name' : 'spec.peers'
     const message = `no node that this selects has a session with BGPPeer ${formatList(targeted)}; make their nodeSelectors meet`
-    yield buildWarning(object, { field, code, message })
+    yield buildLintWarning(object, { field, code, message })
   }
 }

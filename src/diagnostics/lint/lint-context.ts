@@ -46,10 +46,10 @@ export type LintRule = (subject: LintContext) => Iterable<Problem>
  */
 export type WarningCode = LintCode | AllocationErrorCode | MemberProblemCode
 
-export type WarningDetails = Diagnostic<WarningCode> & Readonly<{ field: string }>
+export type LintWarningDetails = Diagnostic<WarningCode> & Readonly<{ field: string }>
 
 /** Builds a lint warning about a Kubernetes object. `field` is the field path as a user would write it. */
-export function buildWarning(object: KubeObject, details: WarningDetails): Problem {
+export function buildLintWarning(object: KubeObject, details: LintWarningDetails): Problem {
   return { severity: 'warning', object: toObjectRef(object), ...details, transient: false }
 }
 
@@ -62,4 +62,4 @@ export function listMetallbObjects({ objects }: LintContext, kind: string): read
  * Reporter that discards problems. It is used to parse fields again whose errors were reported when the configuration
  * was loaded.
  */
-export const NOOP_REPORTER: ProblemReporter = { error: () => {}, transient: () => {}, warning: () => {} }
+export const NOOP_PROBLEM_REPORTER: ProblemReporter = { error: () => {}, transient: () => {}, warning: () => {} }

@@ -9,17 +9,17 @@ import type { KubeObject } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { formatFieldPath } from '../../lib/problem.ts'
 import { matchesSelector, type Selector } from '../../model/label-selector.ts'
-import { formatList, suggestAlternatives } from '../../model/message-format.ts'
+import { formatDidYouMeanHint, formatList } from '../../model/message-format.ts'
 import type { Node } from '../../model/node.ts'
 import { parseLabelSelectors } from '../../model/parse-selector.ts'
 import { selectNodes } from '../../model/resolve-selectors.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../../model/resources.generated.ts'
 import {
-  buildWarning,
+  buildLintWarning,
   type LintContext,
+  type LintWarningDetails,
   listMetallbObjects,
-  NOOP_REPORTER,
-  type WarningDetails,
+  NOOP_PROBLEM_REPORTER,
 } from './lint-context.ts'
 
 type Spec = Pick<L2AdvertisementSpec, 'nodeSelectors' | 'preferredNodeSelectors'>
@@ -35,7 +35,7 @@ export function* lintNodeSelectors(context: LintContext): Generator<Problem> {
   for (const kind of ['L2Advertisement', 'BGPAdvertisement', 'BGPPeer']) {
     for (const object of listMetallbObjects(context, kind)) {
       const found = [...findUnknownLabels(object, labels)]
-      yield* found.map((details) => buildWarning(object, details))
+      yield* found.map((details) => buildLintWarning(object, details))
       if (found.length > 0) continue
       yield* warnEmptySelection(object, nodes)
       yield* warnIneffectiveExclusions(object, nodes)
@@ -50,7 +50,7 @@ function collectLabelValues(nodes: ReadonlyMap<string, Node>): LabelValues {
   return new Map(Array.from(byKey, ([key, pairs]) => [key, new Set(pairs.map(([, value]) => value))]))
 }
 
-function* findUnknownLabels({ spec }: KubeObject, labels: LabelValues): Generator<WarningDetails> {
+function* findUnknownLabels({ spec }: KubeObject, labels: LabelValues): Generator<LintWarningDetails> {
   const { nodeSelectors = [], preferredNodeSelectors = [] } = (spec ?? {}) as Spec
   for (const [index, selector] of nodeSelectors.entries()) {
     yield* findUnknownLabelsInSelector(selector, ['spec', 'nodeSelectors', index], labels)
@@ -64,7 +64,7 @@ function* findUnknownLabelsInSelector(
   selector: LabelSelector,
   path: Path,
   labels: LabelValues,
-): Generator<WarningDetails> {
+): Generator<LintWarningDetails> {
   for (const [key, value] of Object.entries(selector.matchLabels ?? {})) {
     const message = checkLabelExists(key, [value], labels)
     if (message) yield { field: formatFieldPath([...path, 'matchLabels', key]), code: 'unknownLabel', message }
@@ -82,11 +82,11 @@ function* findUnknownLabelsInSelector(
  */
 function checkLabelExists(key: string, wanted: readonly string[] | null, labels: LabelValues): string | null {
   const existing = labels.get(key)
-  if (!existing) return `no Node has a label ${key}; ${suggestAlternatives(key, [...labels.keys()], 'labels')}`
+  if (!existing) return `no Node has a label ${key}; ${formatDidYouMeanHint(key, [...labels.keys()], 'labels')}`
   if (wanted === null || wanted.some((value) => existing.has(value))) return null
   const [only = ''] = wanted
   if (wanted.length === 1)
-    return `no Node has label ${key}=${only}; ${suggestAlternatives(only, [...existing], 'values')}`
+    return `no Node has label ${key}=${only}; ${formatDidYouMeanHint(only, [...existing], 'values')}`
   return `no Node has label ${key} in (${formatList(wanted)}); the values there are: ${formatList([...existing])}`
 }
 
@@ -95,11 +95,11 @@ function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node
   const field = 'spec.nodeSelectors'
   if (
     nodeSelectors.length === 0 ||
-    selectNodes(parseLabelSelectors(nodeSelectors, field, NOOP_REPORTER), nodes).size > 0
+    selectNodes(parseLabelSelectors(nodeSelectors, field, NOOP_PROBLEM_REPORTER), nodes).size > 0
   )
     return
   const message = `no Node meets all of any one selector here, so this ${object.kind} has no effect; the Nodes there are: ${formatList([...nodes.keys()])}`
-  yield buildWarning(object, { field, code: 'selectsNoNode', message })
+  yield buildLintWarning(object, { field, code: 'selectsNoNode', message })
 }
 
 const EXCLUSION_OPERATORS: ReadonlySet<string> = new Set(['NotIn', 'DoesNotExist'])
@@ -112,7 +112,7 @@ function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<strin
   const selectors = parseLabelSelectors(
     ((object.spec ?? {}) as Spec).nodeSelectors,
     'spec.nodeSelectors',
-    NOOP_REPORTER,
+    NOOP_PROBLEM_REPORTER,
   )
   if (selectors.length < 2) return
   for (const [index, selector] of selectors.entries()) {
@@ -124,7 +124,7 @@ function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<strin
     const still = `${formatList(reselected)} ${reselected.length === 1 ? 'is' : 'are'} still selected`
     const message = `this excludes ${formatList(reselected)}, but a node needs to match only one selector, so ${still}; write all conditions into one selector`
     const field = `spec.nodeSelectors[${index}]`
-    yield buildWarning(object, { field, code: 'ineffectiveExclusion', message })
+    yield buildLintWarning(object, { field, code: 'ineffectiveExclusion', message })
   }
 }
 

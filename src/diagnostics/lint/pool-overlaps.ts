@@ -6,21 +6,21 @@ import { isBuggyIp } from '../../ipam/free-ranges.ts'
 import { type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import { formatList, joinClauses, quote } from '../../model/message-format.ts'
+import { formatList, joinClauses, quoteUserString } from '../../model/message-format.ts'
 import { parsePool } from '../../model/parse-pool.ts'
 import type { AddressBlock, Pool } from '../../model/pool.ts'
 import { ProblemCollector } from '../../model/problem-collector.ts'
 import { compareIp } from '../../net/ip.ts'
 import {
-  cidrToRange,
+  convertCidrToRange,
+  convertIpToRange,
+  doRangesOverlap,
   formatRange,
   type IpRange,
-  ipToRange,
   parseCidr,
-  rangesOverlap,
   subtractRanges,
 } from '../../net/prefix.ts'
-import { buildWarning, type ClusterNetwork } from './lint-context.ts'
+import { buildLintWarning, type ClusterNetwork } from './lint-context.ts'
 
 /** Addresses and networks that the cluster's infrastructure uses, and that pools must not overlap. */
 export type InfrastructureAddresses = Readonly<{
@@ -47,12 +47,12 @@ export function* lintPoolOverlaps(
     const field = getAddressFieldPath(block, object)
     const inside = findUsedAddresses(block, pool, taken)
     if (inside.length > 0)
-      yield buildWarning(object, { field, code: 'poolOverlapsNode', message: formatOverlapMessage(block, inside) })
-    const overlapping = networks.filter(({ range }) => rangesOverlap(block.range, range))
+      yield buildLintWarning(object, { field, code: 'poolOverlapsNode', message: formatOverlapMessage(block, inside) })
+    const overlapping = networks.filter(({ range }) => doRangesOverlap(block.range, range))
     for (const [use, group] of Map.groupBy(overlapping, (network) => network.use)) {
       const texts = formatList([...new Set(group.map(({ text }) => text))])
-      const message = `${quote(block.text)} overlaps the ${use} network ${texts}; choose addresses that nothing in the cluster uses`
-      yield buildWarning(object, { field, code: 'poolOverlapsNetwork', message })
+      const message = `${quoteUserString(block.text)} overlaps the ${use} network ${texts}; choose addresses that nothing in the cluster uses`
+      yield buildLintWarning(object, { field, code: 'poolOverlapsNetwork', message })
     }
   }
 }
@@ -86,7 +86,7 @@ export function findClusterNetworks(objects: readonly KubeObject[]): readonly Cl
 function parseNetworks(use: ClusterNetwork['use'], texts: readonly unknown[]): readonly ClusterNetwork[] {
   return texts.map(String).flatMap((text) => {
     const cidr = parseCidr(text)
-    return cidr ? { use, text, range: cidrToRange(cidr) } : []
+    return cidr ? { use, text, range: convertCidrToRange(cidr) } : []
   })
 }
 
@@ -99,12 +99,14 @@ function findUsedAddresses(
   { avoidBuggyIps }: Pool,
   taken: readonly ExcludedAddress[],
 ): readonly ExcludedAddress[] {
-  const inside = taken.filter(({ ip }) => rangesOverlap(range, ipToRange(ip)) && !(avoidBuggyIps && isBuggyIp(ip)))
+  const inside = taken.filter(
+    ({ ip }) => doRangesOverlap(range, convertIpToRange(ip)) && !(avoidBuggyIps && isBuggyIp(ip)),
+  )
   return inside.toSorted((a, b) => compareIp(a.ip, b.ip))
 }
 
 function splitRangeAround(range: IpRange, inside: readonly ExcludedAddress[]): readonly string[] {
-  const holes = inside.map(({ ip }) => ipToRange(ip))
+  const holes = inside.map(({ ip }) => convertIpToRange(ip))
   return subtractRanges(range, holes).map(formatRange)
 }
 
@@ -115,5 +117,5 @@ function formatOverlapMessage({ text, range }: AddressBlock, inside: readonly Ex
   const hint =
     ranges.length === 0 ? 'choose other addresses' : `write ${ranges.slice(0, MAX_SUGGESTED_RANGES).join(', ')}${more}`
   const details = joinClauses(machinesFirst.map(describeExcludedAddress), '; ')
-  return `${quote(text)} contains addresses in use, which a Service only gets if it requests them (${details}); ${hint} instead`
+  return `${quoteUserString(text)} contains addresses in use, which a Service only gets if it requests them (${details}); ${hint} instead`
 }

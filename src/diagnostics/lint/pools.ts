@@ -3,11 +3,11 @@
 import { FORBIDDEN_RANGES } from '../../fleet/protected-networks.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { quote } from '../../model/message-format.ts'
+import { quoteUserString } from '../../model/message-format.ts'
 import type { Pool } from '../../model/pool.ts'
 import { formatIp } from '../../net/ip.ts'
-import { rangesOverlap } from '../../net/prefix.ts'
-import { buildWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
+import { doRangesOverlap } from '../../net/prefix.ts'
+import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
 import { getAddressFieldPath, lintPoolOverlaps } from './pool-overlaps.ts'
 
 /** Largest plausible number of IPv4 addresses in a Layer 2 network: a /16. */
@@ -25,13 +25,13 @@ export function* lintPools(context: LintContext): Generator<Problem> {
     for (const block of context.draft.model.l2ByPool.has(pool.name) ? pool.blocks : []) {
       const size = block.range.last - block.range.first + 1n
       if (block.range.family !== 'ipv4' || size <= MAX_L2_POOL_SIZE) continue
-      const message = `${quote(block.text)} has ${size} addresses, more than any layer 2 network (a /16 has 65536); is the prefix length right?`
-      yield buildWarning(object, { field: getAddressFieldPath(block, object), code: 'largeL2Pool', message })
+      const message = `${quoteUserString(block.text)} has ${size} addresses, more than any layer 2 network (a /16 has 65536); is the prefix length right?`
+      yield buildLintWarning(object, { field: getAddressFieldPath(block, object), code: 'largeL2Pool', message })
     }
     if (overlaps.some(({ code }) => code === 'poolOverlapsNetwork')) continue // Such a pool should not be advertised.
     if (isUnadvertised(pool, context) && !(pool.overlapsWith && pool.blocks.length === 0)) {
       const message = `nothing advertises pool ${pool.name}, so its addresses are unreachable; add an L2Advertisement or a BGPAdvertisement for it`
-      yield buildWarning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
+      yield buildLintWarning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
     }
   }
 }
@@ -42,14 +42,14 @@ export function* lintPools(context: LintContext): Generator<Problem> {
  */
 function* findForbiddenAddresses(pool: Pool, object: KubeObject): Generator<Problem> {
   for (const block of pool.blocks) {
-    const forbidden = FORBIDDEN_RANGES.find(({ range }) => rangesOverlap(range, block.range))
+    const forbidden = FORBIDDEN_RANGES.find(({ range }) => doRangesOverlap(range, block.range))
     if (!forbidden) continue
     const { family, first, last } = forbidden.range
     const ip = formatIp({ family, bits: first > block.range.first ? first : block.range.first })
     const lastIp = formatIp({ family, bits: last < block.range.last ? last : block.range.last })
     const addresses = ip === lastIp ? ip : `${ip}-${lastIp}`
-    const message = `${quote(block.text)} contains ${ip}, which is ${forbidden.description}; our ValidatingAdmissionPolicy rejects such addresses, so a Service that is allocated one stays pending; remove ${addresses} from the pool`
-    yield buildWarning(object, {
+    const message = `${quoteUserString(block.text)} contains ${ip}, which is ${forbidden.description}; our ValidatingAdmissionPolicy rejects such addresses, so a Service that is allocated one stays pending; remove ${addresses} from the pool`
+    yield buildLintWarning(object, {
       field: getAddressFieldPath(block, object),
       code: 'poolHasForbiddenAddresses',
       message,

@@ -5,10 +5,10 @@
  */
 import type { AllocationTable } from '../../ipam/allocation-table.ts'
 import { validateReservation } from '../../ipam/reservation-policy.ts'
-import { isRetentionRecord, type KubeObject, RESERVATION_KIND, toObjectRef } from '../../lib/kube-object.ts'
+import { isAddressRetentionRecord, type KubeObject, RESERVATION_KIND, toObjectRef } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { parseReservation } from '../../model/reservation.ts'
-import { buildWarning } from './lint-context.ts'
+import { buildLintWarning } from './lint-context.ts'
 
 /**
  * Records the AddressReservations among `objects` in the allocation table, and returns a warning for each one that
@@ -16,7 +16,7 @@ import { buildWarning } from './lint-context.ts'
  */
 export function loadAndLintReservations(table: AllocationTable, objects: readonly KubeObject[]): readonly Problem[] {
   const reservationObjects = objects.filter(
-    (object) => object.kind === RESERVATION_KIND && !isRetentionRecord(toObjectRef(object)),
+    (object) => object.kind === RESERVATION_KIND && !isAddressRetentionRecord(toObjectRef(object)),
   )
   // A reservation that has not been created yet is treated as the newest.
   const loaded = reservationObjects.map((object) => {
@@ -27,6 +27,6 @@ export function loadAndLintReservations(table: AllocationTable, objects: readonl
   })
   return loaded.flatMap(({ object, reservation }) => {
     const message = reservation.error ? null : validateReservation(table, reservation)
-    return message === null ? [] : buildWarning(object, { field: 'spec', code: 'invalidReservation', message })
+    return message === null ? [] : buildLintWarning(object, { field: 'spec', code: 'invalidReservation', message })
   })
 }

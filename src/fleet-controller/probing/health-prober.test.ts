@@ -6,8 +6,8 @@ import type { HealthCheckConfig } from '../../fleet/global-service.ts'
 import {
   MAX_CONCURRENT_PROBES,
   MemberHealthProber,
+  MIN_CONCURRENT_PROBES_PER_TENANT,
   type ProbedMember,
-  RESERVED_PROBES_PER_TENANT,
 } from './health-prober.ts'
 
 const CHECK: HealthCheckConfig = {
@@ -120,7 +120,7 @@ for (const attackers of [1, 20]) {
     )
     await clock.advance(15_050)
     assert.ok(started.healthy >= 3, `${started.healthy} probes in three intervals`)
-    assert.ok(started.hanging <= MAX_CONCURRENT_PROBES + attackers * RESERVED_PROBES_PER_TENANT)
+    assert.ok(started.hanging <= MAX_CONCURRENT_PROBES + attackers * MIN_CONCURRENT_PROBES_PER_TENANT)
     prober.close()
   })
 }

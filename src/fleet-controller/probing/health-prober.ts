@@ -10,12 +10,12 @@
 import { parseListenAddress } from '../../flags/flag-types.ts'
 import type { HealthCheckConfig } from '../../fleet/global-service.ts'
 import {
-  createProbeHistory,
+  createHealthProbeHistory,
+  type HealthProbeHistory,
   type HealthProbeResult,
-  type ProbeHistory,
   recordProbeResult,
 } from '../../fleet/member-health.ts'
-import { probeServer } from '../../health/probe.ts'
+import { sendHealthProbe } from '../../health/probe.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { FairQueue, TenantQuota } from '../../lib/fair-share.ts'
 import { formatIp } from '../../net/ip.ts'
@@ -47,7 +47,7 @@ export type MemberHealthProberOptions = Readonly<{
 type ProbeState = {
   readonly key: string
   member: ProbedMember
-  history: ProbeHistory
+  history: HealthProbeHistory
   dueMs: number
   /**
    * Total number of failed health probes of the member cluster. After each failure, the cluster's next probe address is
@@ -77,7 +77,7 @@ export const MAX_CONCURRENT_PROBES = 500
  * Number of health probes that a tenant may run even if other tenants have exhausted the overall concurrency limit. It
  * applies separately to slow probes and to other probes.
  */
-export const RESERVED_PROBES_PER_TENANT = 10
+export const MIN_CONCURRENT_PROBES_PER_TENANT = 10
 const LANES = ['quick', 'slow'] as const
 
 /** Schedules the health checks of all GlobalService members and records their results. */
@@ -87,8 +87,8 @@ export class MemberHealthProber {
   /** Member clusters whose health probe is due, in the order in which they get a concurrency slot. */
   readonly #waiting = { slow: new FairQueue<ProbeState>(), quick: new FairQueue<ProbeState>() }
   readonly #reserved = {
-    slow: new TenantQuota(RESERVED_PROBES_PER_TENANT),
-    quick: new TenantQuota(RESERVED_PROBES_PER_TENANT),
+    slow: new TenantQuota(MIN_CONCURRENT_PROBES_PER_TENANT),
+    quick: new TenantQuota(MIN_CONCURRENT_PROBES_PER_TENANT),
   }
   readonly #inFlight = { slow: 0, quick: 0 }
   /**
@@ -118,7 +118,7 @@ export class MemberHealthProber {
   }
 
   /** Returns the health probe history of a member cluster, or undefined if it is not probed. */
-  getHistory(key: string): ProbeHistory | undefined {
+  getHistory(key: string): HealthProbeHistory | undefined {
     return this.#states.get(key)?.history
   }
 
@@ -141,7 +141,7 @@ export class MemberHealthProber {
     const dueMs = clock.monotonicMs() + this.#phase * Math.min(member.check.intervalMs, MAX_INITIAL_DELAY_MS)
     if (state) Object.assign(state, { member, dueMs })
     else {
-      const history = createProbeHistory(clock.wallMs())
+      const history = createHealthProbeHistory(clock.wallMs())
       this.#states.set(key, { key, member, history, dueMs, failures: 0, isRunning: false, isSlow: false })
     }
   }
@@ -221,5 +221,8 @@ function probeAddress(
   if (!endpoint?.address) return onEnd(`'${text}' is not an IP address with a port`, false)
   const { path, host: serverName } = config.type === 'tcp' ? NO_REQUEST : config
   const isHttps = config.type === 'https'
-  probeServer({ host: formatIp(endpoint.address), port: endpoint.port, path, serverName, isHttps, timeoutMs }, onEnd)
+  sendHealthProbe(
+    { host: formatIp(endpoint.address), port: endpoint.port, path, serverName, isHttps, timeoutMs },
+    onEnd,
+  )
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { CONNECTION_REFUSED_REASON, probeServer } from '../../health/probe.ts'
+import { CONNECTION_REFUSED_REASON, sendHealthProbe } from '../../health/probe.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 
 export type WitnessProbeOptions = Readonly<{
@@ -54,7 +54,7 @@ export class WitnessProbe {
   #probe(): void {
     const { address, port, clock } = this.#options
     this.#timer = clock.after(INTERVAL_MS, () => this.#probe())
-    probeServer({ host: address, port, path: null, timeoutMs: INTERVAL_MS }, (reason) => {
+    sendHealthProbe({ host: address, port, path: null, timeoutMs: INTERVAL_MS }, (reason) => {
       if (this.#timer === null) return
       const wasReachable = this.isReachable
       this.#failures = reason === '' || reason === CONNECTION_REFUSED_REASON ? 0 : this.#failures + 1

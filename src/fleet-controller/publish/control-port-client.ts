@@ -4,11 +4,11 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
-import { CONTROL_PORT_SERVER_NAME } from '../../lib/mtls-keys.ts'
+import { DNS_HAPROXY_TLS_SERVER_NAME } from '../../lib/mtls-keys.ts'
 import { readStreamText } from '../../lib/read-stream.ts'
 
 /** TCP port on which PowerDNS and HAProxy Pods accept configuration. It must match control.cfg in the chart. */
-export const SERVER_POD_CONTROL_PORT = 17_473
+export const DNS_HAPROXY_POD_CONTROL_PORT = 17_473
 /**
  * Maximum size of a response from a PowerDNS or HAProxy Pod, in MiB. It fits a zone with 100,000 records, or 500 load
  * balancer ports.
@@ -16,7 +16,7 @@ export const SERVER_POD_CONTROL_PORT = 17_473
 const MAX_RESPONSE_MIB = 32
 
 /** Opens mutually authenticated TLS connections to the control port of one PowerDNS or HAProxy Pod. */
-export class ControlPortClient {
+export class DnsOrHaproxyControlClient {
   readonly #host: string
   readonly #directory: string
   /**
@@ -55,7 +55,7 @@ export class ControlPortClient {
     } catch (error) {
       this.#throwKeyError(error)
     }
-    const endpoint = { host: this.#host, port: SERVER_POD_CONTROL_PORT, servername: CONTROL_PORT_SERVER_NAME }
+    const endpoint = { host: this.#host, port: DNS_HAPROXY_POD_CONTROL_PORT, servername: DNS_HAPROXY_TLS_SERVER_NAME }
     const context = this.#context
     const socket = connect({
       ...endpoint,
@@ -78,7 +78,7 @@ export class ControlPortClient {
  * Reads the response of a PowerDNS or HAProxy Pod, which may be compromised. Throws OperationalError if it exceeds 32
  * MiB, and propagates stream errors.
  */
-export async function readControlResponse(stream: AsyncIterable<unknown>): Promise<string> {
+export async function readControlPortResponse(stream: AsyncIterable<unknown>): Promise<string> {
   const response = await readStreamText(stream, MAX_RESPONSE_MIB * 2 ** 20)
   if (response === null)
     throw new OperationalError({ code: 'tooLong' }, `its response is larger than ${MAX_RESPONSE_MIB} MiB`)

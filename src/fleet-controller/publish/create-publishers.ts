@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { FleetFlags } from '../../flags/daemon-flags.ts'
-import { type AddressAllowlist, filterAllowedAddresses } from '../../fleet/address-allowlist.ts'
+import { filterAllowedAddresses, type RemoteAddressAllowlist } from '../../fleet/address-allowlist.ts'
 import type { GlobalServiceEvaluation } from '../../fleet/evaluation-types.ts'
 import type { GlobalServiceProblem } from '../../fleet/global-service-problems.ts'
-import { type FleetDnsConfig, mergeJoinedNameServers } from '../../fleet/name-servers.ts'
+import { type FleetDnsConfig, mergeFlagAndRemoteNameServers } from '../../fleet/name-servers.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -15,8 +15,8 @@ import type { RemoteClusterManager } from '../remote/remote-cluster-manager.ts'
 import { ExternalDnsPublisher } from './external-dns-publisher.ts'
 import { HaproxyPublisher } from './haproxy-publisher.ts'
 import { PowerDnsPublisher } from './powerdns-publisher.ts'
-import type { TrafficPublisher } from './publisher.ts'
-import type { ServerPod } from './server-pod-cache.ts'
+import type { TrafficTargetPublisher } from './publisher.ts'
+import type { DnsOrHaproxyPod } from './server-pod-cache.ts'
 
 export type PublishersOptions = Readonly<{
   /** Name of the local cluster. */
@@ -29,7 +29,7 @@ export type PublishersOptions = Readonly<{
   /** Returns whether this fleet controller replica is the leader. */
   isLeader(): boolean
   /** Returns the PowerDNS or HAProxy Pods, or null if another replica configures them or they are not known yet. */
-  listServerPods(server: 'dns' | 'balancer'): readonly ServerPod[] | null
+  listServerPods(server: 'dns' | 'balancer'): readonly DnsOrHaproxyPod[] | null
   clock: Clock
   log: Log
   /**
@@ -43,7 +43,10 @@ export type PublishersOptions = Readonly<{
  * Creates the publishers that the flags enable: PowerDNS, ExternalDNS and HAProxy. Throws OperationalError for
  * conflicting flags.
  */
-export function createTrafficPublishers(flags: FleetFlags, options: PublishersOptions): readonly TrafficPublisher[] {
+export function createTrafficTargetPublishers(
+  flags: FleetFlags,
+  options: PublishersOptions,
+): readonly TrafficTargetPublisher[] {
   return [
     ...createDnsPublisher(flags, options),
     ...createExternalDnsPublisher(flags, options),
@@ -51,7 +54,7 @@ export function createTrafficPublishers(flags: FleetFlags, options: PublishersOp
   ]
 }
 
-function createExternalDnsPublisher(flags: FleetFlags, options: PublishersOptions): readonly TrafficPublisher[] {
+function createExternalDnsPublisher(flags: FleetFlags, options: PublishersOptions): readonly TrafficTargetPublisher[] {
   if (!flags['external-dns']) return []
   const annotationPrefix = flags['external-dns-annotation-prefix']
   return [new ExternalDnsPublisher({ ...options, annotationPrefix, hasWitness: flags.witness !== null })]
@@ -60,12 +63,12 @@ function createExternalDnsPublisher(flags: FleetFlags, options: PublishersOption
 function createHaproxyPublisher(
   flags: FleetFlags,
   { listServerPods, clock, log, onChange }: PublishersOptions,
-): readonly TrafficPublisher[] {
+): readonly TrafficTargetPublisher[] {
   const servers = { pods: () => listServerPods('balancer'), keyDirectory: flags['control-keys'] }
   return flags.balancer ? [new HaproxyPublisher({ servers, clock, log, onChange: () => onChange(null) })] : []
 }
 
-function createDnsPublisher(flags: FleetFlags, common: PublishersOptions): readonly TrafficPublisher[] {
+function createDnsPublisher(flags: FleetFlags, common: PublishersOptions): readonly TrafficTargetPublisher[] {
   const setup = common.dns
   if (!setup) return flags['external-dns'] ? [] : [new MissingDnsPublisher()]
   const resolverAddress = flags['dns-resolver']
@@ -98,7 +101,7 @@ export function buildFleetDnsConfig(
     remotes,
     allowlist,
     log,
-  }: Readonly<{ remotes: Pick<RemoteClusterManager, 'nameServers'>; allowlist: AddressAllowlist; log: Log }>,
+  }: Readonly<{ remotes: Pick<RemoteClusterManager, 'nameServers'>; allowlist: RemoteAddressAllowlist; log: Log }>,
 ): FleetDnsConfig | null {
   const zones = flags['dns-zones']
   if (zones.length === 0) return null
@@ -126,7 +129,7 @@ export function buildFleetDnsConfig(
   return {
     zones,
     get nameServers() {
-      return mergeJoinedNameServers(configured, remotes.nameServers, isAllowed)
+      return mergeFlagAndRemoteNameServers(configured, remotes.nameServers, isAllowed)
     },
   }
 }
@@ -135,7 +138,7 @@ export function buildFleetDnsConfig(
  * Placeholder publisher for a cluster without a DNS server. It reports a problem for each GlobalService that has
  * hostnames.
  */
-class MissingDnsPublisher implements TrafficPublisher {
+class MissingDnsPublisher implements TrafficTargetPublisher {
   /** The first hostname of each GlobalService that has any. */
   readonly #names = new Map<string, string>()
 

@@ -7,14 +7,20 @@ import { isDeepStrictEqual } from 'node:util'
 import {
   checkDnsEndpointConflict,
   checkHostnameAnnotations,
+  DNS_ENDPOINT_OWNER_LABEL,
   type DnsEndpointSummary,
-  GLOBAL_SERVICE_LABEL,
 } from '../../fleet/dns-conflicts.ts'
 import { buildDnsEndpointRecords, type DnsEndpointRecord } from '../../fleet/dns-endpoint.ts'
 import type { GlobalServiceEvaluation } from '../../fleet/evaluation-types.ts'
 import type { GlobalServiceProblem } from '../../fleet/global-service-problems.ts'
 import { checkHostnameConflict, type HostnameClaim, indexHostnameOwners } from '../../fleet/hostname-ownership.ts'
-import { APPLY_PATCH, checkObjectExists, hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
+import {
+  APPLY_PATCH_CONTENT_TYPE,
+  checkObjectExists,
+  hasKubeErrorCode,
+  type KubeApi,
+  KubeError,
+} from '../../kube/api.ts'
 import { buildResourcePath, DNS_ENDPOINTS, GLOBAL_SERVICES } from '../../kube/resource.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -22,7 +28,7 @@ import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import type { LocalClusterCache } from '../local-cluster-cache.ts'
 import { type DnsEndpointIndex, listDnsEndpoints } from './list-dns-endpoints.ts'
-import type { TrafficPublisher } from './publisher.ts'
+import type { TrafficTargetPublisher } from './publisher.ts'
 
 export type ExternalDnsPublisherOptions = Readonly<{
   api: KubeApi
@@ -56,7 +62,7 @@ const TAKEOVER_DELAY_MS = 5000
 const OBSERVE_TIMEOUT_MS = 150_000
 
 /** Publishes the hostnames of GlobalServices by maintaining DNSEndpoint objects for ExternalDNS. */
-export class ExternalDnsPublisher implements TrafficPublisher {
+export class ExternalDnsPublisher implements TrafficTargetPublisher {
   readonly #options: ExternalDnsPublisherOptions
   readonly #queue: WorkQueue
   /** Desired hostnames and records, keyed by GlobalService. */
@@ -205,11 +211,11 @@ export class ExternalDnsPublisher implements TrafficPublisher {
       method: 'PATCH',
       path,
       query: { fieldManager: FIELD_MANAGER, force: 'true' },
-      contentType: APPLY_PATCH,
+      contentType: APPLY_PATCH_CONTENT_TYPE,
       body: {
         apiVersion: `${DNS_ENDPOINTS.group}/${DNS_ENDPOINTS.version}`,
         kind: DNS_ENDPOINTS.kind,
-        metadata: { ...metadata, labels: { [GLOBAL_SERVICE_LABEL]: name }, ownerReferences: [owner] },
+        metadata: { ...metadata, labels: { [DNS_ENDPOINT_OWNER_LABEL]: name }, ownerReferences: [owner] },
         spec: { endpoints: records },
       },
     })

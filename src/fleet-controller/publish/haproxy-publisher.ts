@@ -3,36 +3,36 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { GlobalServiceProblem } from '../../fleet/global-service-problems.ts'
 import {
-  type BackendTargets,
-  buildDeadlineCommands,
   buildHaproxyCommands,
+  buildHaproxyDeadlineCommands,
   type HaproxyBackend,
+  type HaproxyBackendTargets,
 } from '../../fleet/haproxy-backend.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import type { ControlPortClient } from './control-port-client.ts'
+import type { DnsOrHaproxyControlClient } from './control-port-client.ts'
 import { HaproxySyncer } from './haproxy-syncer.ts'
-import { PodSyncerSet, type ServerPodSource } from './pod-syncers.ts'
-import type { TrafficPublisher } from './publisher.ts'
+import { type DnsOrHaproxyPodSource, DnsOrHaproxySyncerManager } from './pod-syncers.ts'
+import type { TrafficTargetPublisher } from './publisher.ts'
 
 type HaproxyPublisherOptions = Readonly<{
-  servers: ServerPodSource
+  servers: DnsOrHaproxyPodSource
   clock: Clock
   log: Log
   /** Called when HAProxy's runtime API starts or stops failing. */
   onChange(): void
 }>
 
-const NO_TARGETS: BackendTargets = { members: [], targets: [] }
+const NO_TARGETS: HaproxyBackendTargets = { members: [], targets: [] }
 
 /** Keeps the backends of all HAProxy Pods pointed at the serving clusters. */
-export class HaproxyPublisher implements TrafficPublisher {
+export class HaproxyPublisher implements TrafficTargetPublisher {
   readonly #options: HaproxyPublisherOptions
   /** The clusters to which HAProxy should send clients, keyed by the `namespace/name` of the GlobalService. */
-  readonly #desired = new Map<string, BackendTargets>()
+  readonly #desired = new Map<string, HaproxyBackendTargets>()
   /** Backends as last read from HAProxy, or null before the first read. */
   #backends: readonly HaproxyBackend[] | null = null
-  readonly #syncers: PodSyncerSet<HaproxySyncer>
+  readonly #syncers: DnsOrHaproxySyncerManager<HaproxySyncer>
   /** Names of the HAProxy backends whose GlobalService does not exist. */
   #orphanedBackends: ReadonlySet<string> = new Set()
 
@@ -40,17 +40,17 @@ export class HaproxyPublisher implements TrafficPublisher {
     this.#options = options
     const buildCommands = (backends: readonly HaproxyBackend[]) => this.#buildCommands(backends)
     const buildDeadlines = (backends: readonly HaproxyBackend[]) =>
-      backends.flatMap((port) => buildDeadlineCommands(port, this.#desired.get(port.service) ?? NO_TARGETS))
-    const createSyncer = (port: ControlPortClient) =>
+      backends.flatMap((port) => buildHaproxyDeadlineCommands(port, this.#desired.get(port.service) ?? NO_TARGETS))
+    const createSyncer = (port: DnsOrHaproxyControlClient) =>
       new HaproxySyncer({ ...options, port, buildCommands, buildDeadlines })
-    this.#syncers = new PodSyncerSet({ ...options, createSyncer, onChange: () => this.#reportSyncState() })
+    this.#syncers = new DnsOrHaproxySyncerManager({ ...options, createSyncer, onChange: () => this.#reportSyncState() })
   }
 
   /**
    * Sets the desired targets of a GlobalService. HAProxy keeps its current servers if the GlobalService is deleted:
    * only removing the port from its configuration ends the service.
    */
-  publish(key: string, evaluation: BackendTargets | null): void {
+  publish(key: string, evaluation: HaproxyBackendTargets | null): void {
     const desired = evaluation && { members: evaluation.members, targets: evaluation.targets }
     if (isDeepStrictEqual(this.#desired.get(key) ?? null, desired)) return
     if (desired) this.#desired.set(key, desired)

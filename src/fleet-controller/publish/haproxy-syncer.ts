@@ -9,8 +9,8 @@ import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
-import { describeControlPortError, readControlResponse } from './control-port-client.ts'
-import type { PodSyncer } from './pod-syncers.ts'
+import { describeControlPortError, readControlPortResponse } from './control-port-client.ts'
+import type { DnsOrHaproxyPodSyncer } from './pod-syncers.ts'
 
 type HaproxySyncerOptions = Readonly<{
   port: Readonly<{ open(): Promise<Socket> }>
@@ -32,7 +32,7 @@ const MAX_COMMANDS_PER_LINE = 30
 const MAX_REASON_LENGTH = 100
 
 /** Keeps the backends of one HAProxy Pod in the desired state through its runtime API. */
-export class HaproxySyncer implements PodSyncer {
+export class HaproxySyncer implements DnsOrHaproxyPodSyncer {
   failure = ''
   readonly #options: HaproxySyncerOptions
   #isClosed = false
@@ -116,7 +116,7 @@ export class HaproxySyncer implements PodSyncer {
     socket.setTimeout(TIMEOUT_MS, () => socket.destroy(new Error(`no response within ${TIMEOUT_MS / 1000} s`)))
     socket.write(`${line}\n`)
     try {
-      return await readControlResponse(socket)
+      return await readControlPortResponse(socket)
     } catch (error) {
       throw new OperationalError({ code: 'noHaproxy' }, describeControlPortError(error), error)
     }

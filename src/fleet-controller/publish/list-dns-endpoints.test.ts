@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { streamList } from '../../../test/framework/fake/list-stream.ts'
-import { GLOBAL_SERVICE_LABEL } from '../../fleet/dns-conflicts.ts'
+import { DNS_ENDPOINT_OWNER_LABEL } from '../../fleet/dns-conflicts.ts'
 import { listDnsEndpoints } from './list-dns-endpoints.ts'
 
 const HOSTNAME = 'shop.example.com'
@@ -10,7 +10,7 @@ const HUGE = 'x'.repeat(500_000)
 
 function createEndpoint(key: string, endpoints: readonly object[], owner = 'shop'): object {
   const [namespace, name] = key.split('/')
-  const metadata = { namespace, name, labels: { [GLOBAL_SERVICE_LABEL]: owner }, annotations: { note: 'x' } }
+  const metadata = { namespace, name, labels: { [DNS_ENDPOINT_OWNER_LABEL]: owner }, annotations: { note: 'x' } }
   return { metadata, spec: { endpoints } }
 }
 

@@ -3,10 +3,10 @@
  * Lists the DNSEndpoints of all namespaces with bounded memory. Tenants control their number and size, so the list is
  * parsed one object at a time, and only one DNSEndpoint per GlobalService and one conflict per hostname are stored.
  */
-import { type DnsEndpointSummary, indexForeignDnsEndpoints, parseDnsEndpoint } from '../../fleet/dns-conflicts.ts'
+import { type DnsEndpointSummary, indexUnmanagedDnsEndpoints, parseDnsEndpoint } from '../../fleet/dns-conflicts.ts'
 import type { HostnameClaim } from '../../fleet/hostname-ownership.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { copyString, FieldLimiter, measureJson } from '../../kube/field-limiter.ts'
+import { copyStringToReleaseParent, FieldSizeLimiter, measureJsonChars } from '../../kube/field-limiter.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import { buildResourcePath, DNS_ENDPOINTS } from '../../kube/resource.ts'
 import { StringInterner } from '../../kube/string-interner.ts'
@@ -47,8 +47,8 @@ export async function listDnsEndpoints(
       return null
     }
     const foreign = { ...endpoint, owner: null }
-    for (const hostname of indexForeignDnsEndpoints([foreign]).keys()) {
-      if (hostnames.has(hostname)) conflicting.set(copyString(hostname), { ...foreign, records: [] })
+    for (const hostname of indexUnmanagedDnsEndpoints([foreign]).keys()) {
+      if (hostnames.has(hostname)) conflicting.set(copyStringToReleaseParent(hostname), { ...foreign, records: [] })
     }
     return null
   }
@@ -64,8 +64,8 @@ export async function listDnsEndpoints(
 }
 
 function limitRecords(endpoint: DnsEndpointSummary): DnsEndpointSummary {
-  const size = { items: endpoint.records.length, chars: measureJson(endpoint.records) }
-  return new FieldLimiter(new StringInterner()).fits('spec.endpoints', size)
+  const size = { items: endpoint.records.length, chars: measureJsonChars(endpoint.records) }
+  return new FieldSizeLimiter(new StringInterner()).fits('spec.endpoints', size)
     ? endpoint
     : { ...endpoint, records: UNKNOWN_RECORDS }
 }

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import { PodSyncerSet } from './pod-syncers.ts'
-import { SERVER_POD_LABEL, ServerPodCache } from './server-pod-cache.ts'
+import { DnsOrHaproxySyncerManager } from './pod-syncers.ts'
+import { DNS_HAPROXY_POD_ROLE_LABEL, DnsOrHaproxyPodCache } from './server-pod-cache.ts'
 
 const READY = { podIP: '10.0.0.1', conditions: [{ type: 'Ready', status: 'True' }] }
 const UNREADY = { podIP: '10.0.0.1' }
@@ -11,14 +11,19 @@ const UNREADY = { podIP: '10.0.0.1' }
 type Pod = readonly [status: object, failure: string]
 
 function createFixture(...initialPods: readonly Pod[]) {
-  const [clock, pods] = [new SimClock(), new ServerPodCache()]
+  const [clock, pods] = [new SimClock(), new DnsOrHaproxyPodCache()]
   const set = (type: 'applied' | 'deleted', name: string, status: object) => {
-    const metadata = { name, namespace: 'metallb-system', labels: { [SERVER_POD_LABEL]: 'dns' }, annotations: {} }
+    const metadata = {
+      name,
+      namespace: 'metallb-system',
+      labels: { [DNS_HAPROXY_POD_ROLE_LABEL]: 'dns' },
+      annotations: {},
+    }
     pods.applyEvents([{ type, object: { apiVersion: 'v1', kind: 'Pod', metadata, status } }])
   }
   for (const [index, [status]] of initialPods.entries()) set('applied', `p${index}`, status)
   const state = { opened: 0, closed: 0, follows: false }
-  const syncers = new PodSyncerSet({
+  const syncers = new DnsOrHaproxySyncerManager({
     servers: { pods: () => (state.follows ? null : pods.list('dns')), keyDirectory: '' },
     createSyncer: () => ({ failure: initialPods[state.opened++]?.[1] ?? '', close: () => void state.closed++ }),
     clock,
@@ -66,7 +71,7 @@ const CASES: readonly Readonly<{ name: string; failure: string; pods: Pod[] }>[]
   },
 ]
 for (const { name, failure, pods } of CASES) {
-  test(`the set of Pods that the fleet controller configures (PodSyncerSet) ${name}`, async () => {
+  test(`the set of Pods that the fleet controller configures (DnsOrHaproxySyncerManager) ${name}`, async () => {
     const { clock, syncers } = createFixture(...pods)
     await clock.advance(2900)
     assert.equal(syncers.persistentFailure, '')

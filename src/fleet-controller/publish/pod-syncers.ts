@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs one syncer for each PowerDNS or HAProxy Pod, so that a hanging Pod does not delay the others. */
 import type { Clock, Timer } from '../../lib/clock.ts'
-import { ControlPortClient } from './control-port-client.ts'
-import type { ServerPod } from './server-pod-cache.ts'
+import { DnsOrHaproxyControlClient } from './control-port-client.ts'
+import type { DnsOrHaproxyPod } from './server-pod-cache.ts'
 
 /** Pushes the desired configuration to one PowerDNS or HAProxy Pod. */
-export type PodSyncer = Readonly<{
+export type DnsOrHaproxyPodSyncer = Readonly<{
   /** Why the last configuration sync of this PowerDNS or HAProxy Pod failed, or '' if it succeeded. */
   failure: string
   /** Stops syncing the configuration of a PowerDNS or HAProxy Pod. The Pod keeps its current configuration. */
@@ -13,16 +13,16 @@ export type PodSyncer = Readonly<{
 }>
 
 /** Provides the Pods of the PowerDNS or HAProxy Deployment and the keys to connect to them. */
-export type ServerPodSource = Readonly<{
+export type DnsOrHaproxyPodSource = Readonly<{
   /** Returns the PowerDNS or HAProxy Pods to configure, or null if another fleet controller replica configures them. */
-  pods(): readonly ServerPod[] | null
+  pods(): readonly DnsOrHaproxyPod[] | null
   /** Directory with the TLS keys for connecting to the control ports of the PowerDNS and HAProxy Pods. */
   keyDirectory: string
 }>
 
 type PodSyncerSetOptions<F> = Readonly<{
-  servers: ServerPodSource
-  createSyncer(port: ControlPortClient): F
+  servers: DnsOrHaproxyPodSource
+  createSyncer(port: DnsOrHaproxyControlClient): F
   clock: Clock
   /** Called when syncing the PowerDNS or HAProxy Pods starts or stops failing persistently. */
   onChange(): void
@@ -39,7 +39,7 @@ const FAILURE_GRACE_MS = 3000
  * Runs one configuration syncer for each Pod of the PowerDNS or HAProxy Deployment, and reports sync failures that
  * persist.
  */
-export class PodSyncerSet<F extends PodSyncer> {
+export class DnsOrHaproxySyncerManager<F extends DnsOrHaproxyPodSyncer> {
   /**
    * Why the PowerDNS or HAProxy Pods may serve clients with an outdated configuration, or '' if syncing them works or
    * has failed only briefly.
@@ -77,7 +77,7 @@ export class PodSyncerSet<F extends PodSyncer> {
       this.#syncers.delete(key)
     }
     const results = [...desired].map(([key, { host, isReady }]) => {
-      const syncer = this.#syncers.get(key) ?? createSyncer(new ControlPortClient(host, servers.keyDirectory))
+      const syncer = this.#syncers.get(key) ?? createSyncer(new DnsOrHaproxyControlClient(host, servers.keyDirectory))
       this.#syncers.set(key, syncer)
       return { isReady, reason: syncer.failure && `Pod ${key}: ${syncer.failure}` }
     })

@@ -10,7 +10,11 @@ import type { DnsRecordSet } from '../../fleet/dns-zone.ts'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../../lib/unstructured.ts'
-import { type ControlPortClient, describeControlPortError, readControlResponse } from './control-port-client.ts'
+import {
+  type DnsOrHaproxyControlClient,
+  describeControlPortError,
+  readControlPortResponse,
+} from './control-port-client.ts'
 
 type ApiResponse = Readonly<{ status: number; body: unknown }>
 type Method = 'GET' | 'POST' | 'PATCH'
@@ -28,7 +32,7 @@ const MAX_REASON_LENGTH = 200
  * Reads and writes zones through the HTTP API of one PowerDNS Pod. Its methods throw OperationalError `dnsUnreachable`.
  */
 export class PowerDnsClient {
-  readonly #port: ControlPortClient
+  readonly #port: DnsOrHaproxyControlClient
   readonly #log: Pick<Log, 'warn'> | undefined
   #lastLoggedError = ''
   readonly #agent = new Agent({ keepAlive: true })
@@ -37,7 +41,7 @@ export class PowerDnsClient {
    * Creates a PowerDNS API client. `log` receives the errors with which PowerDNS rejects requests. They may contain
    * hostnames of any namespace, so thrown errors do not include them.
    */
-  constructor(port: ControlPortClient, log?: Pick<Log, 'warn'>) {
+  constructor(port: DnsOrHaproxyControlClient, log?: Pick<Log, 'warn'>) {
     this.#port = port
     this.#log = log
     this.#agent.createConnection = (_, onOpen) => {
@@ -138,7 +142,7 @@ async function send({ method, agent, path, key, body }: ApiRequest): Promise<Api
     // Some error responses are plain text.
     const resolveWithBody = (text: string) =>
       resolve({ status: response.statusCode ?? 0, body: tryParseJson(text) ?? { error: text } })
-    readControlResponse(response).then(resolveWithBody, reject)
+    readControlPortResponse(response).then(resolveWithBody, reject)
   })
   outgoing.end(body && JSON.stringify(body))
   try {

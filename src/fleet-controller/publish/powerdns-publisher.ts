@@ -14,15 +14,15 @@ import type { RemoteHostnames } from '../../fleet/remote-spec.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import type { ControlPortClient } from './control-port-client.ts'
-import { PodSyncerSet, type ServerPodSource } from './pod-syncers.ts'
+import type { DnsOrHaproxyControlClient } from './control-port-client.ts'
+import { type DnsOrHaproxyPodSource, DnsOrHaproxySyncerManager } from './pod-syncers.ts'
 import { PowerDnsClient } from './powerdns-client.ts'
 import { PowerDnsZoneSyncer } from './powerdns-zone-syncer.ts'
-import type { TrafficPublisher } from './publisher.ts'
+import type { TrafficTargetPublisher } from './publisher.ts'
 
 type PowerDnsPublisherOptions = Readonly<{
   config: FleetDnsConfig
-  servers: ServerPodSource
+  servers: DnsOrHaproxyPodSource
   /**
    * DNS resolver used to check that the fleet's zones are delegated to its name servers, as `address:port`. Null
    * selects the system resolver.
@@ -40,9 +40,9 @@ type PowerDnsPublisherOptions = Readonly<{
 }>
 
 /** Keeps the zones of all PowerDNS Pods in sync with the hostnames of local and remote GlobalServices. */
-export class PowerDnsPublisher implements TrafficPublisher {
+export class PowerDnsPublisher implements TrafficTargetPublisher {
   readonly #options: PowerDnsPublisherOptions
-  readonly #syncers: PodSyncerSet<PowerDnsZoneSyncer>
+  readonly #syncers: DnsOrHaproxySyncerManager<PowerDnsZoneSyncer>
   /**
    * Desired content of each DNS zone. It is empty until the GlobalServices are known, so that a running PowerDNS server
    * keeps its records and a new one responds with REFUSED.
@@ -61,7 +61,7 @@ export class PowerDnsPublisher implements TrafficPublisher {
   constructor(options: PowerDnsPublisherOptions) {
     const { config, servers, clock, resolver } = options
     this.#options = options
-    this.#syncers = new PodSyncerSet({
+    this.#syncers = new DnsOrHaproxySyncerManager({
       servers,
       createSyncer: (port) => this.#createSyncer(port),
       clock,
@@ -117,7 +117,7 @@ export class PowerDnsPublisher implements TrafficPublisher {
     this.#delegations.close()
   }
 
-  #createSyncer(port: ControlPortClient): PowerDnsZoneSyncer {
+  #createSyncer(port: DnsOrHaproxyControlClient): PowerDnsZoneSyncer {
     const { config, clock, random } = this.#options
     const syncer = new PowerDnsZoneSyncer({
       server: new PowerDnsClient(port, this.#options.log),

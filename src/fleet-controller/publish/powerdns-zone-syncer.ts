@@ -7,7 +7,7 @@
 import { applyZoneContent, type DnsRecordSet, type DnsZoneContent, diffZoneRecords } from '../../fleet/dns-zone.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
-import type { PodSyncer } from './pod-syncers.ts'
+import type { DnsOrHaproxyPodSyncer } from './pod-syncers.ts'
 import type { PowerDnsClient } from './powerdns-client.ts'
 
 export type PowerDnsZoneSyncerOptions = Readonly<{
@@ -23,7 +23,7 @@ type CachedZone = Readonly<{ sets: readonly DnsRecordSet[]; serial: number | nul
 const POLL_INTERVAL_MS = 2000
 
 /** Keeps the zones of one PowerDNS Pod in the desired state. */
-export class PowerDnsZoneSyncer implements PodSyncer {
+export class PowerDnsZoneSyncer implements DnsOrHaproxyPodSyncer {
   readonly #options: PowerDnsZoneSyncerOptions
   readonly #queue: WorkQueue
   readonly #desired = new Map<string, DnsZoneContent>()

@@ -8,7 +8,7 @@ import type { RemoteHostnames } from '../../fleet/remote-spec.ts'
  * Pushes traffic targets to a system outside Kubernetes, such as a DNS server or a balancer. Every replica passes its
  * evaluations to its publishers, whether or not it is the leader.
  */
-export type TrafficPublisher = Readonly<{
+export type TrafficTargetPublisher = Readonly<{
   /**
    * Publishes the traffic targets of the local GlobalService `namespace/name` to DNS or HAProxy. The evaluation is null
    * if there is no valid one. Does not block.

@@ -4,14 +4,14 @@
  * unavailable.
  */
 
-import { findCondition, type ObjectEvent } from '../../lib/kube-object.ts'
+import { findCondition, type ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { parseIp } from '../../net/ip.ts'
 
 /** Label that identifies PowerDNS Pods (value `dns`) and HAProxy Pods (value `balancer`). */
-export const SERVER_POD_LABEL = 'fleet.metallb.io/server'
+export const DNS_HAPROXY_POD_ROLE_LABEL = 'fleet.metallb.io/server'
 
-export type ServerPod = Readonly<{
+export type DnsOrHaproxyPod = Readonly<{
   name: string
   /** IP address of the Pod. */
   host: string
@@ -23,11 +23,11 @@ export type ServerPod = Readonly<{
 const TERMINAL_PHASES: ReadonlySet<string> = new Set(['Succeeded', 'Failed'])
 
 /** Cache of the running PowerDNS and HAProxy Pods. */
-export class ServerPodCache {
-  readonly #pods = new Map<string, ServerPod & Readonly<{ server: string }>>()
+export class DnsOrHaproxyPodCache {
+  readonly #pods = new Map<string, DnsOrHaproxyPod & Readonly<{ server: string }>>()
 
   /** Updates the cache of PowerDNS and HAProxy Pods from watch events, ignoring kinds other than Pod. */
-  applyEvents(events: readonly ObjectEvent[]): void {
+  applyEvents(events: readonly ObjectWatchEvent[]): void {
     for (const { type, object } of events) {
       if (object.kind !== 'Pod') continue
       const { name, labels, deletionTimestamp } = object.metadata
@@ -36,7 +36,7 @@ export class ServerPodCache {
         getNestedString(findCondition(object, 'Ready'), 'status') === 'True' && deletionTimestamp === undefined
       const isRunning =
         type === 'applied' && parseIp(host) && !TERMINAL_PHASES.has(getNestedString(object, 'status', 'phase'))
-      if (isRunning) this.#pods.set(name, { name, host, isReady, server: labels[SERVER_POD_LABEL] ?? '' })
+      if (isRunning) this.#pods.set(name, { name, host, isReady, server: labels[DNS_HAPROXY_POD_ROLE_LABEL] ?? '' })
       else this.#pods.delete(name)
     }
   }
@@ -45,7 +45,7 @@ export class ServerPodCache {
    * Returns the PowerDNS or HAProxy Pods. Unready Pods are included, because a Pod becomes ready only after it is
    * configured.
    */
-  list(server: 'dns' | 'balancer'): readonly ServerPod[] {
+  list(server: 'dns' | 'balancer'): readonly DnsOrHaproxyPod[] {
     return [...this.#pods.values()].filter((pod) => pod.server === server)
   }
 }

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { BgpSessionStateCache } from './bgp-session-cache.ts'
+import { BgpSessionTimerCache } from './bgp-session-cache.ts'
 
 function buildObject(kind: string, name: string, status: object = {}) {
   return { apiVersion: 'v1', kind, metadata: { name, namespace: '', labels: {}, annotations: {} }, status }
 }
 
-test('BgpSessionStateCache tracks changed and deleted sessions, and ignores those of lost nodes', () => {
-  const cache = new BgpSessionStateCache()
+test('BgpSessionTimerCache tracks changed and deleted sessions, and ignores those of lost nodes', () => {
+  const cache = new BgpSessionTimerCache()
   const findCode = () => cache.findProblem(buildObject('Service', 'shop'), new Map())?.code
   const applySession = (node: string, holdTime: string, type: 'applied' | 'deleted' = 'applied') => {
     const status = { node, bgpPeer: 'tor', bgpStatus: 'Established', holdTime }

@@ -5,28 +5,28 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { MemberProblem } from '../../fleet/member-problems.ts'
 import {
-  type AdvertisementScope,
+  type BgpAdvertisementScope,
   checkSessionWithdrawalTime,
-  findWithdrawalProblem,
-  findWorstSessions,
-  parseAdvertisementScope,
+  findSlowestWithdrawingSessions,
+  findSlowRouteWithdrawalProblem,
+  parseBgpAdvertisementScope,
+  type RouteWithdrawalCheckInput,
   type SessionWithdrawalCheck,
-  type WithdrawalInputs,
 } from '../../fleet/route-withdrawal-check.ts'
-import type { KubeObject, ObjectEvent } from '../../lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { parseNode } from '../../model/node.ts'
 
 /**
  * Caches the timers of BGP sessions and the Services and peers to which each BGPAdvertisement applies. It has no change
  * notification, because each single-active GlobalService is reconciled every two seconds anyway.
  */
-export class BgpSessionStateCache {
+export class BgpSessionTimerCache {
   /**
    * For each BGP session, whether its router drops a frozen speaker's routes in time. Keyed by the name of the
    * BGPSessionState.
    */
   readonly #sessions = new Map<string, SessionWithdrawalCheck>()
-  readonly #advertisements = new Map<string, AdvertisementScope>()
+  readonly #advertisements = new Map<string, BgpAdvertisementScope>()
   /**
    * Lost nodes, whose BGPSessionStates are ignored. The last state of a lost node stays in the API server until its
    * speaker Pod is deleted, and is stale.
@@ -36,15 +36,15 @@ export class BgpSessionStateCache {
    * For each BGPPeer, the session that is worst at dropping a failed speaker's routes in time. Null if it must be
    * recomputed.
    */
-  #worst: WithdrawalInputs['sessions'] | null = null
+  #worst: RouteWithdrawalCheckInput['sessions'] | null = null
 
   /** Updates the cache of BGP sessions and advertisements from a watch event, ignoring irrelevant kinds. */
-  apply({ type, object }: ObjectEvent): void {
+  apply({ type, object }: ObjectWatchEvent): void {
     const { name } = object.metadata
     const isDeleted = type === 'deleted'
     if (object.kind === 'BGPAdvertisement') {
       if (isDeleted) this.#advertisements.delete(name)
-      else this.#advertisements.set(name, parseAdvertisementScope(object))
+      else this.#advertisements.set(name, parseBgpAdvertisementScope(object))
     } else if (object.kind === 'BGPSessionState') {
       const session = isDeleted ? undefined : checkSessionWithdrawalTime(object['status'])
       if (!isDeepStrictEqual(session, this.#sessions.get(name))) this.#worst = null
@@ -62,9 +62,11 @@ export class BgpSessionStateCache {
    * Returns why BGP routers may keep the routes of a single-active Service for too long, or null if they are known to
    * drop them in time.
    */
-  findProblem(service: KubeObject, pools: WithdrawalInputs['pools']): MemberProblem | null {
-    this.#worst ??= findWorstSessions(this.#sessions.values().filter(({ node }) => !this.#lostNodes.has(node)))
+  findProblem(service: KubeObject, pools: RouteWithdrawalCheckInput['pools']): MemberProblem | null {
+    this.#worst ??= findSlowestWithdrawingSessions(
+      this.#sessions.values().filter(({ node }) => !this.#lostNodes.has(node)),
+    )
     const advertisements = [...this.#advertisements.values()]
-    return findWithdrawalProblem(service.metadata, { advertisements, pools, sessions: this.#worst })
+    return findSlowRouteWithdrawalProblem(service.metadata, { advertisements, pools, sessions: this.#worst })
   }
 }

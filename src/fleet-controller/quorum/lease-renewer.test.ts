@@ -2,18 +2,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkLeaseHistories, LeaseSimulation } from '../../../test/framework/fake/fleet-lease-properties.ts'
-import { LEASE_DURATION_MS, RENEW_DEADLINE_MS } from '../../fleet/lease-quorum.ts'
+import { LEASE_DURATION_MS, LEASE_RENEW_DEADLINE_MS } from '../../fleet/lease-quorum.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
-import { QuorumLeaseRenewer } from './lease-renewer.ts'
+import { SingleActiveLeaseRenewer } from './lease-renewer.ts'
 
-test('QuorumLeaseRenewer never lets two clusters serve in random histories, and one serves when faults end or API servers are only slow', () =>
-  checkLeaseHistories(3, (options) => new QuorumLeaseRenewer('default/shop', options)))
+test('SingleActiveLeaseRenewer never lets two clusters serve in random histories, and one serves when faults end or API servers are only slow', () =>
+  checkLeaseHistories(3, (options) => new SingleActiveLeaseRenewer('default/shop', options)))
 
 /** Starts the clusters a and b, and returns once a serves. From then on, b also tries to acquire the Leases. */
 async function startWithHolder(): Promise<LeaseSimulation> {
   const history = new LeaseSimulation(
     () => 0,
-    (options) => new QuorumLeaseRenewer('default/shop', options),
+    (options) => new SingleActiveLeaseRenewer('default/shop', options),
   )
   history.restart('b', 'release')
   await history.advance(LEASE_DURATION_MS + 5000)
@@ -26,7 +26,7 @@ function listHolders({ stores }: LeaseSimulation): readonly string[] {
   return [...stores.values()].map(({ lease }) => getNestedString(lease, 'spec', 'holderIdentity'))
 }
 
-test('QuorumLeaseRenewer does not overwrite a Lease with a delayed renewal after another cluster has acquired it', async () => {
+test('SingleActiveLeaseRenewer does not overwrite a Lease with a delayed renewal after another cluster has acquired it', async () => {
   const history = await startWithHolder()
   const DELAY_MS = 2 * LEASE_DURATION_MS
   // For one round only cluster a sends requests, and its renewals are delayed. Then it stops.
@@ -45,21 +45,21 @@ test('QuorumLeaseRenewer does not overwrite a Lease with a delayed renewal after
   assert.deepEqual(readLeases(), acquired)
 })
 
-test('QuorumLeaseRenewer retries a lost Lease renewal in time and does not treat the late timeout of the lost request as a failure', async () => {
+test('SingleActiveLeaseRenewer retries a lost Lease renewal in time and does not treat the late timeout of the lost request as a failure', async () => {
   const history = await startWithHolder()
   for (const server of history.stores.keys()) history.delays.set(`a ${server}`, Infinity)
   await history.advance(4000)
   history.delays.clear()
   for (const server of history.stores.keys()) history.latencies.set(server, () => [0, 1000])
-  for (let passedMs = 0; passedMs < 2 * RENEW_DEADLINE_MS; passedMs += 500) {
+  for (let passedMs = 0; passedMs < 2 * LEASE_RENEW_DEADLINE_MS; passedMs += 500) {
     assert.deepEqual(await history.advance(500), ['a'])
     assert.equal(history.rounds.get('a')?.view.leadingHolder, 'a')
   }
 })
 
-test('QuorumLeaseRenewer stops renewing when it gets no responses, so that another cluster takes over', async () => {
+test('SingleActiveLeaseRenewer stops renewing when it gets no responses, so that another cluster takes over', async () => {
   const history = await startWithHolder()
   history.dropsResponses.add('a a').add('a b')
-  await history.advance(RENEW_DEADLINE_MS + 2 * LEASE_DURATION_MS)
+  await history.advance(LEASE_RENEW_DEADLINE_MS + 2 * LEASE_DURATION_MS)
   assert.deepEqual(await history.advance(1000), ['b'])
 })

@@ -5,31 +5,31 @@
  *
  * A round never waits for an earlier round or for another API server, and a renewal is a single request. A lost renewal
  * is therefore retried after 2 s, and a late response is still used. If every response takes 5 s, the next renewal is
- * confirmed 7 s after the previous one was sent, which leaves 3 s of RENEW_DEADLINE_MS.
+ * confirmed 7 s after the previous one was sent, which leaves 3 s of LEASE_RENEW_DEADLINE_MS.
  */
 import { randomUUID } from 'node:crypto'
-import { stripRequestPrefix } from '../../daemon/retry-error-logger.ts'
+import { stripMethodAndPathFromKubeError } from '../../daemon/retry-error-logger.ts'
 import type { LeaseQuorumState } from '../../fleet/evaluation-types.ts'
 import {
-  computeQuorumDeadlineMs,
-  findLeadingLeaseHolder,
+  computeLeaseQuorumExpiryMs,
+  findClusterHoldingMostLeases,
+  LEASE_API_SERVER_COUNT,
   LEASE_DURATION_MS,
-  LEASE_SERVER_COUNT,
+  LEASE_RENEW_DEADLINE_MS,
+  type LeaseElectionInput,
   type LeaseIntent,
-  type ObservedLease,
-  type QuorumInput,
-  type QuorumLease,
-  RENEW_DEADLINE_MS,
+  type LeaseWithWriteTimeBounds,
   recordLeaseRead,
   recordLeaseWrite,
+  type SingleActiveLeaseRecord,
   selectLeasesToWrite,
-  usesOtherLeaseServers,
+  usesDifferentLeaseApiServers,
 } from '../../fleet/lease-quorum.ts'
 import { isValidClusterName } from '../../fleet/member-status.ts'
-import { checkLeaseServers } from '../../fleet/single-active.ts'
+import { checkLeaseApiServerQuorum } from '../../fleet/single-active.ts'
 import {
   ignoreNotFound,
-  JSON_PATCH,
+  JSON_PATCH_CONTENT_TYPE,
   type KubeApi,
   KubeError,
   type KubeErrorCode,
@@ -57,11 +57,11 @@ const TIMEOUT_MS = 4000
  * is useful, so at most five renewals per Lease are in flight. A timeout closes the connection, and the next TLS
  * handshake would slow a slow API server further.
  */
-const RENEWAL_TIMEOUT_MS = RENEW_DEADLINE_MS
+const RENEWAL_TIMEOUT_MS = LEASE_RENEW_DEADLINE_MS
 /** API error codes for a failed Lease renewal after which the Lease is read to find out its current state. */
 const RENEWAL_REJECTION_CODES: ReadonlySet<KubeErrorCode> = new Set(['invalid', 'notFound', 'conflict', 'forbidden'])
 
-export type QuorumLeaseRenewerOptions = Readonly<{
+export type SingleActiveLeaseRenewerOptions = Readonly<{
   /** Name of the local cluster. */
   self: string
   servers: Readonly<{ all: readonly LeaseApiServer[] }>
@@ -81,22 +81,22 @@ export type QuorumLeaseRenewerOptions = Readonly<{
  * The member clusters of a single-active GlobalService, and whether the local cluster wants to acquire, renew or
  * release its Leases.
  */
-export type LeaseCandidacy = Readonly<{ members: readonly string[]; intent: LeaseIntent }>
+export type MemberClustersAndLeaseIntent = Readonly<{ members: readonly string[]; intent: LeaseIntent }>
 
 type UsableServer = Readonly<{ name: string; api: Pick<KubeApi, 'request'> }>
 
 /** Acquires and renews the three Leases of one strict GlobalService. */
-export class QuorumLeaseRenewer {
-  candidacy: LeaseCandidacy = { members: [], intent: 'release' }
+export class SingleActiveLeaseRenewer {
+  candidacy: MemberClustersAndLeaseIntent = { members: [], intent: 'release' }
   /** State of a single-active GlobalService's Leases after the last polling round. */
   view: LeaseQuorumState = { leadingHolder: null, validUntilWallMs: null, problem: null }
   readonly #service: string
-  readonly #options: QuorumLeaseRenewerOptions
+  readonly #options: SingleActiveLeaseRenewerOptions
   /**
    * The last observed Lease of a single-active GlobalService in each API server, including servers that no longer
    * respond.
    */
-  readonly #leases = new Map<string, ObservedLease>()
+  readonly #leases = new Map<string, LeaseWithWriteTimeBounds>()
   /** The error of the last Lease request to each API server, and whether the polling round before it also failed. */
   readonly #failures = new Map<string, Readonly<{ reason: string; isPersistent: boolean }>>()
   /**
@@ -108,7 +108,7 @@ export class QuorumLeaseRenewer {
   readonly #closing = new AbortController()
 
   /** Starts polling the Leases of the GlobalService `service`, given as `namespace/name`. */
-  constructor(service: string, options: QuorumLeaseRenewerOptions) {
+  constructor(service: string, options: SingleActiveLeaseRenewerOptions) {
     this.#service = service
     this.#options = options
     runInBackground(`the Leases of ${service}`, this.#run())
@@ -120,7 +120,7 @@ export class QuorumLeaseRenewer {
    */
   get remainingMs(): number {
     const { self, bootMs } = this.#options
-    return computeQuorumDeadlineMs(self, [...this.#leases.values()]) - bootMs()
+    return computeLeaseQuorumExpiryMs(self, [...this.#leases.values()]) - bootMs()
   }
 
   /**
@@ -135,7 +135,7 @@ export class QuorumLeaseRenewer {
     const { signal } = this.#closing
     for (let round = 0; !signal.aborted; round++) {
       // Exactly three API servers are required: with four, two clusters could each hold two Leases.
-      for (const server of servers.all.length === LEASE_SERVER_COUNT ? servers.all : []) {
+      for (const server of servers.all.length === LEASE_API_SERVER_COUNT ? servers.all : []) {
         runInBackground(`the Leases of ${this.#service}`, this.#runRound(server, round))
       }
       await sleep(clock, ROUND_INTERVAL_MS, signal)
@@ -169,7 +169,9 @@ export class QuorumLeaseRenewer {
     } catch (error) {
       if (!(error instanceof KubeError)) throw error
       // Another writer won the race, and the next round shows which.
-      return ['conflict', 'alreadyExists'].includes(error.kind.code) ? null : stripRequestPrefix(error.message)
+      return ['conflict', 'alreadyExists'].includes(error.kind.code)
+        ? null
+        : stripMethodAndPathFromKubeError(error.message)
     }
   }
 
@@ -205,7 +207,7 @@ export class QuorumLeaseRenewer {
       await this.#send(server, {
         method: 'PATCH',
         path: this.#path,
-        contentType: JSON_PATCH,
+        contentType: JSON_PATCH_CONTENT_TYPE,
         body,
         timeoutMs: RENEWAL_TIMEOUT_MS,
       })
@@ -220,7 +222,7 @@ export class QuorumLeaseRenewer {
    * Returns the last observed version of a single-active GlobalService's Lease in one API server, if this replica must
    * write that Lease now.
    */
-  #findDueLease(name: string): ObservedLease | undefined {
+  #findDueLease(name: string): LeaseWithWriteTimeBounds | undefined {
     const { self, mayWrite } = this.#options
     if (!mayWrite()) return undefined
     const due = selectLeasesToWrite(this.#buildQuorumInput(name), {
@@ -235,8 +237,8 @@ export class QuorumLeaseRenewer {
    * Collects a single-active GlobalService's Leases for the quorum decision. It includes each API server whose last
    * poll succeeded, and `currentServer`, whose poll is in progress.
    */
-  #buildQuorumInput(currentServer?: string): QuorumInput {
-    const names = this.#names.length === LEASE_SERVER_COUNT ? this.#names : []
+  #buildQuorumInput(currentServer?: string): LeaseElectionInput {
+    const names = this.#names.length === LEASE_API_SERVER_COUNT ? this.#names : []
     const responding = names.filter((name) => name === currentServer || !this.#failures.has(name))
     const leases = responding.flatMap((name) => this.#leases.get(name) ?? [])
     return { members: this.candidacy.members, leases, nowMs: this.#options.bootMs() }
@@ -258,14 +260,14 @@ export class QuorumLeaseRenewer {
     })
     const input = this.#buildQuorumInput()
     const foreignLeases = input.leases.filter(
-      (observed) => observed.holder !== self && usesOtherLeaseServers(observed, names.join(',')),
+      (observed) => observed.holder !== self && usesDifferentLeaseApiServers(observed, names.join(',')),
     )
     const uids = input.leases.flatMap(({ uid }) => uid || [])
     const { remainingMs, view: before } = this
     this.view = {
-      leadingHolder: findLeadingLeaseHolder(input),
+      leadingHolder: findClusterHoldingMostLeases(input),
       validUntilWallMs: remainingMs > 0 ? clock.wallMs() + remainingMs : null,
-      problem: checkLeaseServers({
+      problem: checkLeaseApiServerQuorum({
         names,
         failures,
         foreignLeases,
@@ -295,7 +297,7 @@ export class QuorumLeaseRenewer {
    * Builds the request that creates or acquires a Lease. The API server rejects it if the Lease has changed since it
    * was observed.
    */
-  #buildWriteRequest({ version }: ObservedLease): KubeRequest {
+  #buildWriteRequest({ version }: LeaseWithWriteTimeBounds): KubeRequest {
     const { self } = this.#options
     const { annotations, renewTime } = this.#buildRenewalFields()
     const body = {
@@ -339,11 +341,11 @@ function summarizeView({ leadingHolder, validUntilWallMs, problem }: LeaseQuorum
  * Parses a Lease. Its names are validated, because another cluster wrote them and they are copied into the local
  * status.
  */
-function parseLease(response: unknown): QuorumLease {
+function parseLease(response: unknown): SingleActiveLeaseRecord {
   const holder = getNestedString(response, 'spec', 'holderIdentity')
   const apiServers = getNestedString(response, 'metadata', 'annotations', API_SERVERS_ANNOTATION).split(
     ',',
-    LEASE_SERVER_COUNT,
+    LEASE_API_SERVER_COUNT,
   )
   return {
     holder: holder === '' || isValidClusterName(holder) ? holder : '?',

@@ -9,10 +9,10 @@ import { createKubeClient } from '../../kube/client.ts'
 import { parseKubeconfig } from '../../kube/kubeconfig.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { KubeObject, ObjectEvent } from '../../lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
-import { CLUSTER_SECRET_LABEL } from '../remote/remote-cluster-manager.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../remote/remote-cluster-manager.ts'
 
 /**
  * Label on a cluster's kubeconfig Secret that marks it as being only for access to the Leases of single-active
@@ -34,7 +34,7 @@ export type LeaseApiServer = Readonly<{ name: string; api: Pick<KubeApi, 'reques
 type Connection = { name: string; kubeconfig: string; api: KubeApi | string }
 
 /** Returns whether a kubeconfig Secret is for accessing Leases, and not for reading a remote cluster. */
-export function isLeaseSecret({ metadata }: KubeObject): boolean {
+export function isLeaseKubeconfigSecret({ metadata }: KubeObject): boolean {
   return metadata.labels[LEASES_LABEL] === 'true'
 }
 
@@ -53,13 +53,13 @@ export class LeaseApiServerSet {
 
   /**
    * Updates the clients for the API servers that store Leases from a watch event of a kubeconfig Secret that has
-   * `CLUSTER_SECRET_LABEL`.
+   * `KUBECONFIG_SECRET_CLUSTER_LABEL`.
    */
-  applyEvents({ type, object }: ObjectEvent): void {
+  applyEvents({ type, object }: ObjectWatchEvent): void {
     const { name: secret, labels } = object.metadata
-    const name = labels[CLUSTER_SECRET_LABEL] ?? ''
+    const name = labels[KUBECONFIG_SECRET_CLUSTER_LABEL] ?? ''
     const kubeconfig = Buffer.from(getNestedString(object['data'], 'kubeconfig'), 'base64').toString()
-    const isWanted = type === 'applied' && isLeaseSecret(object) && isValidClusterName(name)
+    const isWanted = type === 'applied' && isLeaseKubeconfigSecret(object) && isValidClusterName(name)
     const previous = this.#connections.get(secret)
     if (isWanted && previous?.name === name && previous.kubeconfig === kubeconfig) return
     this.#drop(secret)

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import { MAX_STRICT_PER_NAMESPACE, SingleActiveCoordinator } from './single-active-coordinator.ts'
+import { MAX_SINGLE_ACTIVE_SERVICES_PER_NAMESPACE, SingleActiveCoordinator } from './single-active-coordinator.ts'
 
 test('SingleActiveCoordinator polls the Leases of at most 50 GlobalServices per namespace', async () => {
   const clock = new SimClock()
@@ -21,7 +21,7 @@ test('SingleActiveCoordinator polls the Leases of at most 50 GlobalServices per 
   for (let index = 0; index < 200; index++) coordinator.getQuorumState(`tenant/s${index}`)
   coordinator.getQuorumState('bank/db')
   await clock.advance(1000)
-  assert.equal(paths.size, MAX_STRICT_PER_NAMESPACE + 1)
+  assert.equal(paths.size, MAX_SINGLE_ACTIVE_SERVICES_PER_NAMESPACE + 1)
   assert.ok([...paths].some((path) => path.endsWith('bank.db')))
   assert.match(
     coordinator.getQuorumState('tenant/s199').problem?.message ?? '',

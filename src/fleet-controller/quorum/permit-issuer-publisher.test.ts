@@ -4,14 +4,14 @@ import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { PERMIT_ISSUER_CONFIG_MAP } from '../../daemon/permit-issuer.ts'
 import type { KubeRequest } from '../../kube/api.ts'
-import type { ObjectEvent } from '../../lib/kube-object.ts'
+import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { PermitIssuerPublisher } from './permit-issuer-publisher.ts'
 
 const namespace = 'metallb-system'
 
-function createEvent(issuer: string, type: ObjectEvent['type'] = 'applied'): ObjectEvent {
+function createEvent(issuer: string, type: ObjectWatchEvent['type'] = 'applied'): ObjectWatchEvent {
   const metadata = { name: PERMIT_ISSUER_CONFIG_MAP, namespace, labels: {}, annotations: {} }
   return { type, object: { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { issuer } } }
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { NamespacedApi } from '../../daemon/last-good-configmap.ts'
+import type { KubeApiWithNamespace } from '../../daemon/last-good-configmap.ts'
 import { PERMIT_ISSUER_CONFIG_MAP, readPermitIssuer, writePermitIssuer } from '../../daemon/permit-issuer.ts'
 import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
 import { KubeError } from '../../kube/api.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
-import type { ObjectEvent } from '../../lib/kube-object.ts'
+import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 
 const RETRY_MS = 1000
@@ -15,7 +15,7 @@ const RETRY_MS = 1000
  * Options of the component that publishes which fleet controller replica grants speakers permission to announce.
  * `issuer` is this replica's address and key, as formatted by `formatPermitIssuer`.
  */
-export type PermitIssuerPublisherOptions = NamespacedApi &
+export type PermitIssuerPublisherOptions = KubeApiWithNamespace &
   Readonly<{ issuer: string; isLeader(): boolean; clock: Clock; log: Log }>
 
 /**
@@ -53,7 +53,7 @@ export class PermitIssuerPublisher {
    * Applies a batch of watch events to learn which fleet controller replica is published as granting permission to
    * announce. Accepts events of any kind, starting with the initial list.
    */
-  apply(events: readonly ObjectEvent[]): void {
+  apply(events: readonly ObjectWatchEvent[]): void {
     this.#stored ??= ''
     for (const event of events) this.#stored = readPermitIssuer(event, this.#options.namespace) ?? this.#stored
     this.reconcile()

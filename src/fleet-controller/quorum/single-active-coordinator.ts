@@ -12,17 +12,17 @@ import {
   formatPermitIssuer,
 } from '../../fleet/announce-permit.ts'
 import type { LeaseQuorumState } from '../../fleet/evaluation-types.ts'
-import { type LeaseIntent, RENEW_DEADLINE_MS } from '../../fleet/lease-quorum.ts'
+import { LEASE_RENEW_DEADLINE_MS, type LeaseIntent } from '../../fleet/lease-quorum.ts'
 import type { MemberProblem } from '../../fleet/member-problems.ts'
-import { getTenant, TenantQuota } from '../../lib/fair-share.ts'
+import { getTenantOfKey, TenantQuota } from '../../lib/fair-share.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
-import { QuorumLeaseRenewer, type QuorumLeaseRenewerOptions } from './lease-renewer.ts'
+import { SingleActiveLeaseRenewer, type SingleActiveLeaseRenewerOptions } from './lease-renewer.ts'
 
 /**
  * Options of the coordinator that lets at most one cluster announce each single-active GlobalService. `podIp` is the
  * address at which speakers reach this fleet controller replica, or null if it is unknown.
  */
-export type SingleActiveCoordinatorOptions = QuorumLeaseRenewerOptions & Readonly<{ podIp: Ip | null }>
+export type SingleActiveCoordinatorOptions = SingleActiveLeaseRenewerOptions & Readonly<{ podIp: Ip | null }>
 
 /**
  * Rate limit, per sender and Service, of responses to speakers that ask for permission to announce a single-active
@@ -41,7 +41,7 @@ const HANDOVER_GRACE_MS = 45_000
  * Maximum number of strict GlobalServices per namespace: half of the 100 Leases that an API server allows. Each one
  * also causes requests that compete with the renewals of others.
  */
-export const MAX_STRICT_PER_NAMESPACE = 50
+export const MAX_SINGLE_ACTIVE_SERVICES_PER_NAMESPACE = 50
 
 /**
  * Ensures that at most one cluster announces each single-active GlobalService. The cluster must hold a quorum of
@@ -59,8 +59,8 @@ export class SingleActiveCoordinator {
    * The Lease renewer of each single-active GlobalService, keyed by `namespace/name`. `dueMs` is the time by which a
    * speaker should have asked for permission to announce it.
    */
-  readonly #services = new Map<string, { renewer: QuorumLeaseRenewer; dueMs: number }>()
-  readonly #quota = new TenantQuota(MAX_STRICT_PER_NAMESPACE)
+  readonly #services = new Map<string, { renewer: SingleActiveLeaseRenewer; dueMs: number }>()
+  readonly #quota = new TenantQuota(MAX_SINGLE_ACTIVE_SERVICES_PER_NAMESPACE)
   /** Single-active GlobalServices that get no Leases, because their namespace has reached its quota. */
   readonly #overQuota = new Set<string>()
   /**
@@ -83,16 +83,16 @@ export class SingleActiveCoordinator {
 
   /** Returns the state of a strict GlobalService's Leases. The first call starts polling them. */
   getQuorumState(key: string): LeaseQuorumState {
-    if (!this.#admit(key)) return buildOverQuotaState(getTenant(key))
+    if (!this.#admit(key)) return buildOverQuotaState(getTenantOfKey(key))
     const { clock, mayWrite } = this.#options
     const nowMs = clock.monotonicMs()
     const entry = this.#services.get(key) ?? {
-      renewer: new QuorumLeaseRenewer(key, this.#options),
-      dueMs: nowMs + RENEW_DEADLINE_MS,
+      renewer: new SingleActiveLeaseRenewer(key, this.#options),
+      dueMs: nowMs + LEASE_RENEW_DEADLINE_MS,
     }
     this.#services.set(key, entry)
     this.#listen()
-    if (!mayWrite()) entry.dueMs = nowMs + (entry.renewer.remainingMs > 0 ? HANDOVER_GRACE_MS : RENEW_DEADLINE_MS)
+    if (!mayWrite()) entry.dueMs = nowMs + (entry.renewer.remainingMs > 0 ? HANDOVER_GRACE_MS : LEASE_RENEW_DEADLINE_MS)
     const { view } = entry.renewer
     const noRequestProblem = nowMs >= entry.dueMs ? this.#buildNoRequestProblem() : null
     return { ...view, problem: noRequestProblem ?? view.problem }
@@ -115,8 +115,9 @@ export class SingleActiveCoordinator {
     this.#services.get(key)?.renewer.close()
     this.#overQuota.delete(key)
     if (!this.#services.delete(key)) return
-    this.#quota.charge(getTenant(key), -1)
-    for (const waiting of this.#overQuota) if (getTenant(waiting) === getTenant(key)) this.#options.onChange(waiting)
+    this.#quota.charge(getTenantOfKey(key), -1)
+    for (const waiting of this.#overQuota)
+      if (getTenantOfKey(waiting) === getTenantOfKey(key)) this.#options.onChange(waiting)
   }
 
   /**
@@ -125,12 +126,12 @@ export class SingleActiveCoordinator {
    */
   #admit(key: string): boolean {
     if (this.#services.has(key)) return true
-    if (!this.#quota.allows(getTenant(key))) {
+    if (!this.#quota.allows(getTenantOfKey(key))) {
       this.#overQuota.add(key)
       return false
     }
     this.#overQuota.delete(key)
-    this.#quota.charge(getTenant(key))
+    this.#quota.charge(getTenantOfKey(key))
     return true
   }
 
@@ -163,7 +164,7 @@ export class SingleActiveCoordinator {
     const count = counts.get(rateLimitKey) ?? 0
     if (count >= MAX_RESPONSES_PER_SECOND || counts.size >= MAX_RATE_LIMIT_KEYS) return null
     counts.set(rateLimitKey, count + 1)
-    entry.dueMs = nowMs + RENEW_DEADLINE_MS
+    entry.dueMs = nowMs + LEASE_RENEW_DEADLINE_MS
     return encodePermitResponse(request, entry.renewer.remainingMs, this.#keys.privateKey)
   }
 
@@ -181,6 +182,6 @@ export class SingleActiveCoordinator {
 }
 
 function buildOverQuotaState(namespace: string): LeaseQuorumState {
-  const message = `this cluster cannot serve, because namespace ${namespace} already has ${MAX_STRICT_PER_NAMESPACE} strict GlobalServices with Leases; delete one, or move this one to another namespace`
+  const message = `this cluster cannot serve, because namespace ${namespace} already has ${MAX_SINGLE_ACTIVE_SERVICES_PER_NAMESPACE} strict GlobalServices with Leases; delete one, or move this one to another namespace`
   return { leadingHolder: null, validUntilWallMs: null, problem: { code: 'noQuorum', message } }
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { type AddressAllowlist, filterAllowedAddresses } from '../../fleet/address-allowlist.ts'
+import { filterAllowedAddresses, type RemoteAddressAllowlist } from '../../fleet/address-allowlist.ts'
 import { checkRemoteMember, type MemberProblem } from '../../fleet/member-problems.ts'
 import type { MemberClusterStatus } from '../../fleet/member-status.ts'
 import type { RemoteGlobalServiceCopy } from '../../fleet/remote-spec.ts'
@@ -44,7 +44,7 @@ export type RemoteMemberStatuses = Readonly<{
  * the allowlist are removed.
  */
 export function readRemoteMemberStatuses(
-  { remotes, allowlist }: Readonly<{ remotes: RemoteClusterReader; allowlist: AddressAllowlist }>,
+  { remotes, allowlist }: Readonly<{ remotes: RemoteClusterReader; allowlist: RemoteAddressAllowlist }>,
   { key, fingerprints, shared, addresses: lastKnown }: MemberQuery,
   clusters: readonly string[],
 ): RemoteMemberStatuses {
@@ -87,7 +87,10 @@ export function readRemoteMemberStatuses(
 }
 
 /** Returns the copies of the GlobalService `namespace/name` in all remote clusters, including those that cannot be read now. */
-export function listRemoteCopies(remotes: RemoteClusterReader, key: string): readonly RemoteGlobalServiceCopy[] {
+export function listRemoteGlobalServiceCopies(
+  remotes: RemoteClusterReader,
+  key: string,
+): readonly RemoteGlobalServiceCopy[] {
   return remotes.names.flatMap((name) => {
     const cluster = remotes.get(name)
     const copy = cluster?.getGlobalService(key)

@@ -9,12 +9,12 @@ import { isValidClusterName } from '../../fleet/member-status.ts'
 import { parseKubeconfig } from '../../kube/kubeconfig.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { KubeObject, ObjectEvent } from '../../lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { RemoteCluster, type RemoteClusterOptions } from './remote-cluster.ts'
 
 /** Label on a kubeconfig Secret whose value is the name of the cluster that it connects to. */
-export const CLUSTER_SECRET_LABEL = 'fleet.metallb.io/cluster'
+export const KUBECONFIG_SECRET_CLUSTER_LABEL = 'fleet.metallb.io/cluster'
 /** Annotation on a kubeconfig Secret with the addresses of that cluster's DNS server. */
 const NAME_SERVER_ANNOTATION = 'fleet.metallb.io/name-server'
 const KUBECONFIG_KEY = 'kubeconfig'
@@ -97,12 +97,12 @@ export class RemoteClusterManager {
   getProblem(name: string): MemberProblem | null {
     const connection = this.#connections.get(name)
     if (connection) return connection.secretProblem ?? connection.next?.problem ?? connection.current?.problem ?? null
-    const message = `there is no Secret with the label ${CLUSTER_SECRET_LABEL}: ${name} and a kubeconfig; create it`
+    const message = `there is no Secret with the label ${KUBECONFIG_SECRET_CLUSTER_LABEL}: ${name} and a kubeconfig; create it`
     return { code: 'clusterUnreachable', message }
   }
 
   /** Applies watch events of the Secrets that are labeled as the kubeconfig of a remote cluster. */
-  applyEvents(events: readonly ObjectEvent[]): void {
+  applyEvents(events: readonly ObjectWatchEvent[]): void {
     const affected = new Set<string>()
     for (const { type, object } of events) {
       const { name } = object.metadata
@@ -194,7 +194,7 @@ export class RemoteClusterManager {
 }
 
 function getClusterName(secret: KubeObject | undefined): string {
-  return secret?.metadata.labels[CLUSTER_SECRET_LABEL] ?? ''
+  return secret?.metadata.labels[KUBECONFIG_SECRET_CLUSTER_LABEL] ?? ''
 }
 
 function isStateKnown(cluster: RemoteCluster): boolean {

@@ -4,14 +4,14 @@
  * bounded memory.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { stripRequestPrefix } from '../../daemon/retry-error-logger.ts'
+import { stripMethodAndPathFromKubeError } from '../../daemon/retry-error-logger.ts'
 import {
   CLUSTER_LIVENESS_TIMEOUT_MS,
-  checkClusterAccess,
   createClusterLiveness,
+  explainClusterNotAlive,
   isApiServerResponding,
   isClusterAlive,
-  type LeaseReadResult,
+  type RemoteLeaderLeaseReadResult,
   updateClusterLiveness,
 } from '../../fleet/cluster-liveness.ts'
 import type { MemberProblem } from '../../fleet/member-problems.ts'
@@ -29,13 +29,13 @@ import { buildResourcePath, GLOBAL_SERVICES, IP_ADDRESS_POOLS, LEASES } from '..
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
-import { type KubeObject, type ObjectEvent } from '../../lib/kube-object.ts'
+import { type KubeObject, type ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
-import { SHARED_POOL_ANNOTATION } from '../../model/fleet-annotations.ts'
+import { MULTI_CLUSTER_POOL_ANNOTATION } from '../../model/fleet-annotations.ts'
 
-export const FLEET_LEASE_NAME = 'metallb-fleet'
+export const FLEET_LEADER_ELECTION_LEASE_NAME = 'metallb-fleet'
 const INTERVAL_MS = 1000
 const TIMEOUT_MS = 1000
 /**
@@ -165,7 +165,7 @@ export class RemoteCluster {
   get problem(): MemberProblem | null {
     const { name, clock } = this.#options
     const nowMs = clock.monotonicMs()
-    const problem = checkClusterAccess(name, this.#liveness, nowMs)
+    const problem = explainClusterNotAlive(name, this.#liveness, nowMs)
     if (problem || this.#isFresh) return problem
     const { isDenied, reason } = this.#lastReadError
     // An API server that has just started denies access for a few seconds.
@@ -299,13 +299,19 @@ export class RemoteCluster {
       return true
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown
-      this.#lastReadError = { isDenied: DENIAL_CODES.has(thrown.kind.code), reason: stripRequestPrefix(thrown.message) }
+      this.#lastReadError = {
+        isDenied: DENIAL_CODES.has(thrown.kind.code),
+        reason: stripMethodAndPathFromKubeError(thrown.message),
+      }
       return false
     }
   }
 
-  async #readLease(): Promise<LeaseReadResult> {
-    const path = buildResourcePath(LEASES, { namespace: this.#options.namespace, name: FLEET_LEASE_NAME })
+  async #readLease(): Promise<RemoteLeaderLeaseReadResult> {
+    const path = buildResourcePath(LEASES, {
+      namespace: this.#options.namespace,
+      name: FLEET_LEADER_ELECTION_LEASE_NAME,
+    })
     const { signal } = this.#closing
     try {
       const lease = await this.#api.request({ method: 'GET', path, timeoutMs: TIMEOUT_MS, signal })
@@ -316,7 +322,7 @@ export class RemoteCluster {
       const { code } = thrown.kind
       if (code === 'notFound') return { ok: true, renewTime: '', wallMs: 0 }
       const isDenied = code === 'unauthorized' || code === 'forbidden'
-      return { ok: false, isDenied, reason: stripRequestPrefix(thrown.message) }
+      return { ok: false, isDenied, reason: stripMethodAndPathFromKubeError(thrown.message) }
     }
   }
 
@@ -338,7 +344,7 @@ export class RemoteCluster {
     else if (remote.leaderSince === '' || remote.leaderSince === this.#leaderSince) this.#confirmed.add(key)
   }
 
-  #applyEvents(events: readonly ObjectEvent[]): void {
+  #applyEvents(events: readonly ObjectWatchEvent[]): void {
     for (const { type, object } of events) {
       if (object.kind === IP_ADDRESS_POOLS.kind) {
         this.#applyPool(object, type === 'deleted')
@@ -388,7 +394,8 @@ export function trimRemoteObject(object: KubeObject): KubeObject | null {
   const { apiVersion, kind, metadata, spec, status } = object
   const { namespace, name, resourceVersion = '', annotations } = metadata
   if (`${namespace}${name}${resourceVersion}`.length > MAX_KEY_LENGTH) return null
-  const shared = annotations[SHARED_POOL_ANNOTATION] === 'true' ? { [SHARED_POOL_ANNOTATION]: 'true' } : {}
+  const shared =
+    annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true' ? { [MULTI_CLUSTER_POOL_ANNOTATION]: 'true' } : {}
   const trimmed = { apiVersion, kind, metadata: { namespace, name, resourceVersion, labels: {}, annotations: shared } }
   if (kind === GLOBAL_SERVICES.kind) {
     const hasNames = getNestedList(spec, 'hostnames').length > 0 && JSON.stringify(spec).length <= MAX_SPEC_LENGTH

@@ -18,18 +18,18 @@ import {
   type EventWrite,
   getObjectKey,
   type KubeObject,
-  type ObjectEvent,
-  type ObjectListener,
-  type ObjectSink,
   type ObjectSource,
+  type ObjectWatchEvent,
+  type ObjectWatchListener,
+  type StatusAndEventSink,
   type StatusWrite,
-  type WriteOutcome,
+  type StatusWriteOutcome,
 } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import { createGeneralProblem, type Problem } from '../../lib/problem.ts'
-import { SyncLoop } from '../../lib/sync-loop.ts'
+import { createProblemWithoutObject, type Problem } from '../../lib/problem.ts'
+import { CoalescingTaskRunner } from '../../lib/sync-loop.ts'
 import { DirectoryWatcher } from './directory-watcher.ts'
-import { type DirectoryErrorDetails, describeFileError, runFileWrite } from './errors.ts'
+import { type DirectoryErrorDetails, describeFileError, runFileWriteWrappingErrors } from './errors.ts'
 import { EventFileStore } from './event-files.ts'
 import { ManifestCache } from './manifest-cache.ts'
 import { StatusFileStore } from './status-files.ts'
@@ -59,7 +59,7 @@ const MAX_DEBOUNCE_MS = 250
  * Creates an object store backed by a manifest directory. Nothing is read or written before `start`, which throws
  * OperationalError if the directory is unusable.
  */
-export function createDirectoryStore(dir: string, options: DirectoryStoreOptions): ObjectSource & ObjectSink {
+export function createDirectoryStore(dir: string, options: DirectoryStoreOptions): ObjectSource & StatusAndEventSink {
   return new DirectoryStore(dir, options)
 }
 
@@ -69,11 +69,11 @@ export function createDirectoryStore(dir: string, options: DirectoryStoreOptions
  */
 type DeliveredObject = Readonly<{ object: KubeObject; manifest: KubeObject; written: WrittenStatus | undefined }>
 
-class DirectoryStore implements ObjectSource, ObjectSink {
+class DirectoryStore implements ObjectSource, StatusAndEventSink {
   readonly #dir: string
   readonly #options: DirectoryStoreOptions
   readonly #clock: Clock
-  readonly #loop = new SyncLoop(() => this.#sync())
+  readonly #loop = new CoalescingTaskRunner(() => this.#sync())
   readonly #manifestWatcher = new DirectoryWatcher(() => this.#scheduleReload())
   /**
    * Watches the status files that the controller writes. Unlike manifest changes, their changes are not debounced: the
@@ -85,7 +85,7 @@ class DirectoryStore implements ObjectSource, ObjectSink {
   readonly #statuses: StatusOverlay
   readonly #events: EventFileStore
   readonly #delivered = new Map<string, DeliveredObject>()
-  #listener: ObjectListener | null = null
+  #listener: ObjectWatchListener | null = null
   #problems: readonly Problem[] = []
   #isFirst = true
   #isSwept = false
@@ -103,7 +103,7 @@ class DirectoryStore implements ObjectSource, ObjectSink {
     this.#events = new EventFileStore(this.#files)
   }
 
-  async start(listener: ObjectListener): Promise<void> {
+  async start(listener: ObjectWatchListener): Promise<void> {
     assert(!this.#listener, 'a directory store can be started only once')
     requireDirectory(this.#dir)
     if (this.#options.role === 'controller') {
@@ -138,7 +138,7 @@ class DirectoryStore implements ObjectSource, ObjectSink {
     return Promise.resolve()
   }
 
-  async writeStatus(write: StatusWrite): Promise<WriteOutcome> {
+  async writeStatus(write: StatusWrite): Promise<StatusWriteOutcome> {
     this.#assertWriter()
     const { kind, namespace, name } = write.object
     const key = buildObjectKey(kind, namespace, name)
@@ -199,13 +199,13 @@ class DirectoryStore implements ObjectSource, ObjectSink {
    * Returns the object events that bring the listener up to date with the current contents of the manifest directory.
    * Yields at points where it may be interrupted.
    */
-  *#computeChanges(): Generator<void, ObjectEvent[]> {
+  *#computeChanges(): Generator<void, ObjectWatchEvent[]> {
     const retentionRecords = this.#statuses
       .listRetentionRecords()
       .map((object) => ({ key: getObjectKey(object), object }))
     const entries = [...this.#manifests.objects.entries, ...retentionRecords]
     const keys = new Set(entries.map(({ key }) => key))
-    const events: ObjectEvent[] = []
+    const events: ObjectWatchEvent[] = []
     for (const [key, { object }] of this.#delivered) {
       if (!keys.has(key) && this.#delivered.delete(key)) events.push({ type: 'deleted', object })
     }
@@ -232,7 +232,7 @@ class DirectoryStore implements ObjectSource, ObjectSink {
     return isDeepStrictEqual(before?.object, object) ? null : object
   }
 
-  #publish(changes: readonly ObjectEvent[]): void {
+  #publish(changes: readonly ObjectWatchEvent[]): void {
     const isController = this.#options.role === 'controller'
     if (isController) this.#removeStaleStatuses(changes)
     const retained = isController && this.#isFirst ? this.#statuses.readStoredReservations() : []
@@ -249,7 +249,7 @@ class DirectoryStore implements ObjectSource, ObjectSink {
   #collectProblems(): Problem[] {
     const readErrors = this.#manifests.readErrors
       .values()
-      .map((message) => createGeneralProblem('error', 'unreadable', message))
+      .map((message) => createProblemWithoutObject('error', 'unreadable', message))
     return [...readErrors, ...this.#manifests.objects.problems, ...this.#statuses.listProblems()]
   }
 
@@ -257,7 +257,7 @@ class DirectoryStore implements ObjectSource, ObjectSink {
    * Removes the controller's status files for objects that were deleted from the manifests. Files left by earlier runs
    * are removed only once all manifests are readable, because an unreadable file may still define the objects.
    */
-  #removeStaleStatuses(events: readonly ObjectEvent[]): void {
+  #removeStaleStatuses(events: readonly ObjectWatchEvent[]): void {
     try {
       for (const { type, object } of events) if (type === 'deleted') this.#statuses.forget(object)
       if (this.#isSwept || !this.#manifests.isComplete) return
@@ -301,7 +301,7 @@ const LOCK_FILE_PATTERN = /^controller\.(\d+)\.(\d+)\.([\da-f]+)\.lock$/
 function acquireLock(dir: string): void {
   const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8)
   const lockName = `controller.${process.pid}.${getProcessStartTime(process.pid)}.${bootId}.lock`
-  runFileWrite(join(dir, lockName), (path) => writeFileSync(path, ''))
+  runFileWriteWrappingErrors(join(dir, lockName), (path) => writeFileSync(path, ''))
   for (const name of readdirSync(dir)) {
     const [, pid = '', start, lockBootId] = LOCK_FILE_PATTERN.exec(name) ?? []
     if (pid === '' || name === lockName) continue
@@ -309,7 +309,7 @@ function acquireLock(dir: string): void {
       rmSync(join(dir, lockName))
       throw createLockedError(dir, Number(pid))
     }
-    runFileWrite(join(dir, name), (path) => rmSync(path, { force: true }))
+    runFileWriteWrappingErrors(join(dir, name), (path) => rmSync(path, { force: true }))
   }
 }
 

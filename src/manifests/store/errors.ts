@@ -29,7 +29,7 @@ export function describeFileError(thrown: unknown): string {
 }
 
 /** Runs a file system write for `path`, and converts any failure into OperationalError `cannotWrite`. */
-export function runFileWrite(path: string, action: (path: string) => void): void {
+export function runFileWriteWrappingErrors(path: string, action: (path: string) => void): void {
   try {
     action(path)
   } catch (thrown) {

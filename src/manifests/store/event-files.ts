@@ -7,7 +7,7 @@
 import { hash } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { formatApiReason } from '../../lib/api-reason.ts'
+import { convertCodeToApiReason } from '../../lib/api-reason.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import { asRecord } from '../../lib/unstructured.ts'
 import { buildStatusFileName, type StatusFileStore } from './status-files.ts'
@@ -40,7 +40,7 @@ export class EventFileStore {
       metadata: { name: basename(path, '.json').slice(namespace.length + 1), namespace },
       involvedObject: { kind, namespace, name },
       type,
-      reason: formatApiReason(reason),
+      reason: convertCodeToApiReason(reason),
       message,
       count: typeof count === 'number' ? count + 1 : 1,
       firstTimestamp,

@@ -6,7 +6,7 @@
 import { sep } from 'node:path'
 import { getErrorCode, OperationalError } from '../../lib/errors.ts'
 import { comparePaths, type FileReadResult, readFileIfChanged, walkManifestFiles } from '../find-files.ts'
-import { isRelevantKind } from '../kinds.ts'
+import { isKindReadByMetallb } from '../kinds.ts'
 import { type ManifestObjects, mergeManifestFiles } from '../merge-objects.ts'
 import { createUnreadableManifest, type ManifestFile, parseManifestFile } from '../parse-manifest.ts'
 import type { DirectoryWatcher } from './directory-watcher.ts'
@@ -119,7 +119,7 @@ export class ManifestCache {
     }
     return yield* parseManifestFile(
       { file: path, bytes: result.bytes },
-      { namespace: this.#options.namespace, isRelevantKind },
+      { namespace: this.#options.namespace, isRelevantKind: isKindReadByMetallb },
     )
   }
 }

@@ -12,7 +12,7 @@ import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:
 import { dirname, join } from 'node:path'
 import { getErrorCode } from '../../lib/errors.ts'
 import type { ObjectRef } from '../../lib/problem.ts'
-import { runFileWrite } from './errors.ts'
+import { runFileWriteWrappingErrors } from './errors.ts'
 
 /**
  * Writes, lists and removes the files in the `.status` directory. Paths are relative to it, and a failed write throws
@@ -31,19 +31,19 @@ export class StatusFileStore {
    * Creates the directories in which the controller writes its status files, so that other processes can watch them.
    */
   createDirectories(): void {
-    for (const folder of ['services', 'events']) runFileWrite(join(this.root, folder), mkdir)
+    for (const folder of ['services', 'events']) runFileWriteWrappingErrors(join(this.root, folder), mkdir)
   }
 
   /** Removes the temporary files left by a killed controller. The caller must hold the directory lock. */
   removeTemporaryFiles(): void {
     this.remove('.tmp')
-    runFileWrite(join(this.root, '.tmp'), mkdir)
+    runFileWriteWrappingErrors(join(this.root, '.tmp'), mkdir)
   }
 
   write(path: string, content: unknown): void {
     const text = `${JSON.stringify(content, null, 2)}\n`
     const temporary = join(this.root, '.tmp', `${process.pid}-${this.#counter++}`)
-    runFileWrite(join(this.root, path), (target) => {
+    runFileWriteWrappingErrors(join(this.root, path), (target) => {
       try {
         writeFileSync(temporary, text)
         renameSync(temporary, target)
@@ -60,7 +60,7 @@ export class StatusFileStore {
 
   /** Removes a status file or directory under `.status`, if it exists. */
   remove(path: string): void {
-    runFileWrite(join(this.root, path), (target) => rmSync(target, { recursive: true, force: true }))
+    runFileWriteWrappingErrors(join(this.root, path), (target) => rmSync(target, { recursive: true, force: true }))
   }
 
   /** Returns the paths of the files in a status directory, or an empty list if it does not exist. */

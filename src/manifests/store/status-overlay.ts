@@ -6,16 +6,16 @@
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import {
-  isRetentionRecord,
+  isAddressRetentionRecord,
   type KubeObject,
   RESERVATION_KIND,
   type StatusWrite,
   toObjectRef,
 } from '../../lib/kube-object.ts'
-import { createGeneralProblem, type ObjectRef, type Problem } from '../../lib/problem.ts'
+import { createProblemWithoutObject, type ObjectRef, type Problem } from '../../lib/problem.ts'
 import { asRecord, getNestedString, isRecord, tryParseJson } from '../../lib/unstructured.ts'
 import { type FileReadResult, readFileIfChanged } from '../find-files.ts'
-import { isMetallbCoreGroup } from '../kinds.ts'
+import { isMetallbIoGroup } from '../kinds.ts'
 import { getKindDirectory, getStatusFilePath, type StatusFileStore } from './status-files.ts'
 
 /**
@@ -118,7 +118,7 @@ export class StatusOverlay {
     // name.
     if (kind === 'Service' && !manifest) return false
     const path = getStatusFilePath(write.object)
-    if (isRetentionRecord(write.object) && Object.keys(write.status).length === 0) {
+    if (isAddressRetentionRecord(write.object) && Object.keys(write.status).length === 0) {
       this.#files.remove(path)
       return true
     }
@@ -134,7 +134,7 @@ export class StatusOverlay {
 
   /** Removes the status file of an object that was deleted from the manifests. Throws OperationalError on failure. */
   forget(object: KubeObject): void {
-    if (KINDS_WITH_STATUS.includes(object.kind) || isMetallbCoreGroup(object.apiVersion))
+    if (KINDS_WITH_STATUS.includes(object.kind) || isMetallbIoGroup(object.apiVersion))
       this.#files.remove(getStatusFilePath(toObjectRef(object)))
   }
 
@@ -144,7 +144,9 @@ export class StatusOverlay {
    */
   sweep(existing: readonly ObjectRef[]): void {
     const wanted = new Set(
-      [...existing, ...this.readStoredReservations().map(toObjectRef).filter(isRetentionRecord)].map(getStatusFilePath),
+      [...existing, ...this.readStoredReservations().map(toObjectRef).filter(isAddressRetentionRecord)].map(
+        getStatusFilePath,
+      ),
     )
     for (const path of KINDS_WITH_STATUS.flatMap((kind) => this.#files.list(getKindDirectory(kind))))
       if (!wanted.has(path)) this.#files.remove(path)
@@ -174,7 +176,7 @@ export class StatusOverlay {
     if (parsed) {
       const { ref, written } = parsed
       const metadata = { namespace: ref.namespace, name: ref.name, labels: {}, annotations: {} }
-      const retentionRecord = isRetentionRecord(ref) && {
+      const retentionRecord = isAddressRetentionRecord(ref) && {
         retentionRecord: { apiVersion: RESERVATION_API_VERSION, kind: RESERVATION_KIND, metadata },
       }
       return { id, written: isDeepStrictEqual(written, before) ? before : written, ...retentionRecord }
@@ -185,7 +187,7 @@ export class StatusOverlay {
     return {
       id,
       written: before,
-      problem: { ...createGeneralProblem('error', 'unreadableStatus', message), object, file },
+      problem: { ...createProblemWithoutObject('error', 'unreadableStatus', message), object, file },
     }
   }
 }

@@ -9,7 +9,7 @@ import type { BfdProfile } from '../../model/bfd-profile.ts'
 import type { Peer } from '../../model/peer.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
-import { type BfdPathState, buildBfdSessionConfig } from './bfd-config.ts'
+import { type BfdSessionConfigInput, buildBfdSessionConfig } from './bfd-config.ts'
 
 const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 const PROFILE: BfdProfile = {
@@ -32,7 +32,7 @@ const RED: Link = { ...ETH0, index: 7, name: 'red', linkLocal: null, addresses: 
 const IN_RED: Link = { ...ETH0, index: 8, name: 'eth8', hasMaster: true, master: 7 }
 const buildConfig = (
   fields: Partial<Peer> = {},
-  path: Partial<BfdPathState> = {},
+  path: Partial<BfdSessionConfigInput> = {},
   profile: Partial<BfdProfile> = {},
 ) => {
   const tor = buildPeer('tor', ['n1'], fields)
@@ -62,7 +62,7 @@ const ON_LINK = { link: 'eth0', isOnLink: true, source: '192.168.1.10' }
 const ENDPOINT_CASES: readonly Readonly<{
   name: string
   fields: Partial<Peer>
-  path: Partial<BfdPathState>
+  path: Partial<BfdSessionConfigInput>
   expected: string | null
 }>[] = [
   {
@@ -134,7 +134,7 @@ for (const { name, fields, path, expected } of ENDPOINT_CASES) {
 const CHANGE_CASES: readonly Readonly<{
   name: string
   before: Partial<Peer>
-  path: Partial<BfdPathState>
+  path: Partial<BfdSessionConfigInput>
   after: Partial<Peer>
   keepsSession: boolean
 }>[] = [

@@ -7,7 +7,7 @@ import type { BfdProfile } from '../../model/bfd-profile.ts'
 import type { Peer } from '../../model/peer.ts'
 import { formatIp } from '../../net/ip.ts'
 import type { KernelRoute, Link } from '../../net/links.ts'
-import { hasAddress, listPeerLinks } from './local-addresses.ts'
+import { isAddressAssignedToLinks, listLinksTowardPeer } from './local-addresses.ts'
 
 /**
  * Default interval for BFD sessions with BGP peers. Like the other BFD defaults, it matches FRR's, which the guides
@@ -19,7 +19,7 @@ const DEFAULT_DETECT_MULT = 3
 const DEFAULT_MIN_TTL = 254
 
 /** The local interfaces, route and current session from which a BGP peer's BFD session is configured. */
-export type BfdPathState = Readonly<{
+export type BfdSessionConfigInput = Readonly<{
   links: readonly Link[]
   /** The kernel's route to the BGP peer's address; null if there is none. */
   route: KernelRoute | null
@@ -35,7 +35,11 @@ export type BfdPathState = Readonly<{
  * the local address is missing. A session that is Up but has lost its link, local address or router advertisements is
  * left unchanged, so that BFD itself detects the failure and ends the BGP session.
  */
-export function buildBfdSessionConfig(peer: Peer, profile: BfdProfile, path: BfdPathState): BfdSessionConfig | null {
+export function buildBfdSessionConfig(
+  peer: Peer,
+  profile: BfdProfile,
+  path: BfdSessionConfigInput,
+): BfdSessionConfig | null {
   const found = deriveSessionConfig(peer, profile, path)
   const { live } = path
   if (!live || !matchesPeer(peer, live)) return found
@@ -54,9 +58,9 @@ function matchesPeer({ address, interface: link, sourceAddress, vrf }: Peer, liv
 function deriveSessionConfig(
   peer: Peer,
   profile: BfdProfile,
-  { links: all, neighbour, route }: BfdPathState,
+  { links: all, neighbour, route }: BfdSessionConfigInput,
 ): BfdSessionConfig | null {
-  const links = listPeerLinks(peer, all)
+  const links = listLinksTowardPeer(peer, all)
   const shared = { name: peer.name, device: peer.vrf, profile: profile.name, timers: buildBfdTimers(profile) }
   if (peer.interface !== null) {
     const link = links.find(({ name }) => name === peer.interface)
@@ -64,7 +68,7 @@ function deriveSessionConfig(
     return { ...shared, address: neighbour, local: link.linkLocal, link: link.name }
   }
   const { address, sourceAddress } = peer
-  if (!address || (sourceAddress && !hasAddress(sourceAddress, links))) return null
+  if (!address || (sourceAddress && !isAddressAssignedToLinks(sourceAddress, links))) return null
   const onLinkRoute = route?.isOnLink && !peer.ebgpMultiHop ? route : null
   const localAddress = sourceAddress ? formatIp(sourceAddress) : onLinkRoute?.source
   // For a multihop session, the kernel chooses the source address from the route.

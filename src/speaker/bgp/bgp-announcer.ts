@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { BgpDialBlocker, BgpPeerEvent } from '../../bgp/peer-config.ts'
+import type { BgpNotDialingReason, BgpPeerEvent } from '../../bgp/peer-config.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import type { PeerRoute } from '../../plan/bgp.ts'
 
@@ -20,7 +20,9 @@ export type BgpSessionEvent =
  * with another BGP daemon is treated as a failed attempt. That becomes a Kubernetes Event only if it persists, because
  * a conflict is expected for a few seconds during a migration from MetalLB.
  */
-export const DIAL_BLOCKER_EVENT_TYPES: Partial<Record<BgpDialBlocker['reason'], 'impossible' | 'failed'>> = {
+export const EVENT_TYPES_BY_NOT_DIALING_REASON: Partial<
+  Record<BgpNotDialingReason['reason'], 'impossible' | 'failed'>
+> = {
   notListening: 'impossible',
   bgpSessionConflict: 'failed',
 }

@@ -73,7 +73,7 @@ export class BgpDebugLog implements AdminCommands {
   message(bgpPeer: string, direction: 'sent' | 'received', message: BgpMessage | MalformedMessage | Uint8Array): void {
     if (this.#names.size === 0 || !this.#names.has(bgpPeer)) return
     const decoded = message instanceof Uint8Array ? decodeSent(message) : message
-    this.#log.info(`BGP message ${direction}`, { bgpPeer, details: toLogFields(decoded) })
+    this.#log.info(`BGP message ${direction}`, { bgpPeer, details: convertBgpMessageToLogFields(decoded) })
   }
 }
 
@@ -93,7 +93,7 @@ function decodeSent(bytes: Uint8Array): BgpMessage | MalformedMessage {
 }
 
 /** Converts a decoded BGP message to structured log fields. */
-export function toLogFields(message: BgpMessage | MalformedMessage): UnstructuredObject {
+export function convertBgpMessageToLogFields(message: BgpMessage | MalformedMessage): UnstructuredObject {
   if ('malformed' in message) return { type: 'malformed', reason: message.malformed.reason }
   const { type } = message
   switch (message.type) {

@@ -8,7 +8,7 @@ import type { Peer } from '../../model/peer.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
-import { hasAddress, listPeerLinks, selectNextHops, selectRouterId } from './local-addresses.ts'
+import { isAddressAssignedToLinks, listLinksTowardPeer, selectNextHops, selectRouterId } from './local-addresses.ts'
 
 const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
 
@@ -39,11 +39,11 @@ for (const { name, address, expected } of ON_LINK_CASES) {
   })
 }
 
-test("listPeerLinks and selectRouterId use only a VRF's links, even if its addresses overlap with the default VRF", () => {
+test("listLinksTowardPeer and selectRouterId use only a VRF's links, even if its addresses overlap with the default VRF", () => {
   const red = { ...makeLink('red', null), index: 7 }
   const inRed = { ...makeLink('eth8', 'fe80::8', '10.1.0.77/24'), index: 8, hasMaster: true, master: 7 }
   const all = [inRed, red, NARROW]
-  const listNames = (vrf: string | null) => listPeerLinks({ vrf }, all).map(({ name }) => name)
+  const listNames = (vrf: string | null) => listLinksTowardPeer({ vrf }, all).map(({ name }) => name)
   assert.deepEqual(
     [listNames('red'), listNames(null), listNames('blue')],
     [['eth8', 'red'], ['red', 'eth1', 'eth8'], []],
@@ -53,9 +53,9 @@ test("listPeerLinks and selectRouterId use only a VRF's links, even if its addre
   assert.deepEqual([getRouterId('red'), getRouterId(null)], [0x0a_01_00_4d, 0x0a_01_00_05])
 })
 
-test("hasAddress recognizes the node's assigned and link-local addresses and rejects other addresses", () => {
+test("isAddressAssignedToLinks recognizes the node's assigned and link-local addresses and rejects other addresses", () => {
   assert.deepEqual(
-    ['10.1.0.5', 'fe80::3', '10.1.0.6'].map((text) => hasAddress(mustParseIp(text), LINKS)),
+    ['10.1.0.5', 'fe80::3', '10.1.0.6'].map((text) => isAddressAssignedToLinks(mustParseIp(text), LINKS)),
     [true, true, false],
   )
 })

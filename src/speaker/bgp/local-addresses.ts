@@ -12,7 +12,7 @@ import { findOnLinkInterface } from '../../net/on-link.ts'
  * Returns the links that can lead to a BGP peer. For a peer in a VRF, these are the VRF device and its members.
  * Otherwise they are all links, those without a master first, because separate networks may use the same addresses.
  */
-export function listPeerLinks({ vrf }: Pick<Peer, 'vrf'>, links: readonly Link[]): readonly Link[] {
+export function listLinksTowardPeer({ vrf }: Pick<Peer, 'vrf'>, links: readonly Link[]): readonly Link[] {
   if (vrf === null)
     return [...links.filter(({ hasMaster }) => !hasMaster), ...links.filter(({ hasMaster }) => hasMaster)]
   const device = links.find(({ name }) => name === vrf)
@@ -20,7 +20,7 @@ export function listPeerLinks({ vrf }: Pick<Peer, 'vrf'>, links: readonly Link[]
 }
 
 /** Returns whether the address is assigned to one of the links. */
-export function hasAddress(ip: Ip, links: readonly Link[]): boolean {
+export function isAddressAssignedToLinks(ip: Ip, links: readonly Link[]): boolean {
   const text = formatIp(ip)
   return links.some(({ addresses, linkLocal }) => linkLocal === text || addresses.some((one) => one.address === text))
 }
@@ -46,7 +46,7 @@ export function selectNextHops(
   local: string,
   { links: all, route }: Readonly<{ links: readonly Link[]; route: KernelRoute | null }>,
 ): NextHopAddresses {
-  const links = listPeerLinks(peer, all)
+  const links = listLinksTowardPeer(peer, all)
   const [text = ''] = local.split('%')
   const localIp = parseIp(text)
   const link = links.find(
@@ -81,11 +81,11 @@ export function selectRouterId(
   node: Readonly<{ name: string; known: Node | undefined }>,
   all: readonly Link[],
 ): number {
-  const links = listPeerLinks(peer, all)
+  const links = listLinksTowardPeer(peer, all)
   const link =
     peer.address === null
       ? links.find(({ name }) => name === peer.interface)
-      : (links.find((one) => peer.sourceAddress && hasAddress(peer.sourceAddress, [one])) ??
+      : (links.find((one) => peer.sourceAddress && isAddressAssignedToLinks(peer.sourceAddress, [one])) ??
         findOnLinkInterface(peer.sourceAddress ?? peer.address, links)?.link)
   const onLinkAddress = peer.address?.family === 'ipv4' ? findOnLinkInterface(peer.address, links)?.localIp : undefined
   const candidates = [

@@ -9,7 +9,7 @@ import {
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { buildPasswordCopy, PASSWORDS_SECRET_NAME } from '../../model/password-copy.ts'
+import { BGP_PASSWORDS_SECRET_NAME, buildBgpPasswordsSecretData } from '../../model/password-copy.ts'
 import { BgpPasswordSource } from './password-source.ts'
 
 const makeSecret = (name: string, password = 'x') =>
@@ -22,8 +22,8 @@ const makePeer = (name: string, fields: object = {}) => buildPeerObject('tor', {
 function makePasswordCopy(secrets: readonly KubeObject[], missing: readonly string[] = []): KubeObject {
   const names = [...secrets.map(({ metadata }) => metadata.name), ...missing]
   const find = (name: string) => secrets.find(({ metadata }) => metadata.name === name)
-  return buildCoreObject('Secret', PASSWORDS_SECRET_NAME, {
-    data: buildPasswordCopy(
+  return buildCoreObject('Secret', BGP_PASSWORDS_SECRET_NAME, {
+    data: buildBgpPasswordsSecretData(
       names.map((name) => makePeer(name)),
       find,
     ),
@@ -93,7 +93,7 @@ test('BgpPasswordSource does not delay BGPPeers at startup if the Secret with th
 test('BgpPasswordSource keeps known BGP passwords when the Secret with their copies is deleted or emptied', async () => {
   const { api, clock, takeBatches } = await listen(makePeer('a'), makePasswordCopy([makeSecret('a')]))
   takeBatches()
-  api.delete('Secret', 'metallb-system', PASSWORDS_SECRET_NAME)
+  api.delete('Secret', 'metallb-system', BGP_PASSWORDS_SECRET_NAME)
   api.put(makePasswordCopy([]))
   await clock.advance(5000)
   assert.deepEqual(takeBatches(), [])

@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Clock, Timer } from '../../lib/clock.ts'
-import type { KubeObject, ObjectEvent, ObjectListener, ObjectSource } from '../../lib/kube-object.ts'
+import type { KubeObject, ObjectSource, ObjectWatchEvent, ObjectWatchListener } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
-import { buildPendingSecret, getPasswordSecretName, parsePasswordCopy } from '../../model/password-copy.ts'
+import {
+  buildUncopiedSecretPlaceholder,
+  getPasswordSecretName,
+  parseBgpPasswordsSecret,
+} from '../../model/password-copy.ts'
 
 /**
  * Maximum time that a BGPPeer waits for the copy of its password, which arrives through a separate watch. A longer
@@ -10,10 +14,10 @@ import { buildPendingSecret, getPasswordSecretName, parsePasswordCopy } from '..
  */
 const PASSWORD_WAIT_MS = 2000
 
-type DeferredPeer = Readonly<{ event: ObjectEvent; timer: Timer }>
+type DeferredPeer = Readonly<{ event: ObjectWatchEvent; timer: Timer }>
 
 /**
- * An object source that unpacks the aggregated BGP password Secret (see `parsePasswordCopy`), the only Secret that the speaker
+ * An object source that unpacks the aggregated BGP password Secret (see `parseBgpPasswordsSecret`), the only Secret that the speaker
  * watches, into the original Secrets. A BGPPeer that references a Secret missing from the copy is deferred briefly,
  * after which the model reports the missing Secret. A copied password stays known even if the copy is deleted, so that
  * no session ends because of that.
@@ -21,7 +25,7 @@ type DeferredPeer = Readonly<{ event: ObjectEvent; timer: Timer }>
 export class BgpPasswordSource implements ObjectSource {
   readonly #source: ObjectSource
   readonly #clock: Clock
-  #onEvents: ObjectListener['onEvents'] = () => {}
+  #onEvents: ObjectWatchListener['onEvents'] = () => {}
   /**
    * Names of the BGP password Secrets that are present in the aggregated copy from which the speaker reads passwords.
    */
@@ -35,7 +39,7 @@ export class BgpPasswordSource implements ObjectSource {
     this.#clock = clock
   }
 
-  start({ onEvents, onProblems }: ObjectListener): Promise<void> {
+  start({ onEvents, onProblems }: ObjectWatchListener): Promise<void> {
     this.#onEvents = onEvents
     return this.#source.start({ onEvents: (events) => this.#handleEvents(events), onProblems })
   }
@@ -53,8 +57,8 @@ export class BgpPasswordSource implements ObjectSource {
     return this.#source.stop()
   }
 
-  #handleEvents(events: readonly ObjectEvent[]): void {
-    const forwarded: ObjectEvent[] = []
+  #handleEvents(events: readonly ObjectWatchEvent[]): void {
+    const forwarded: ObjectWatchEvent[] = []
     for (const event of events) {
       const { kind } = event.object
       if (kind === 'Secret') forwarded.push(...this.#unpack(event))
@@ -67,15 +71,15 @@ export class BgpPasswordSource implements ObjectSource {
     this.#onEvents(forwarded)
   }
 
-  #unpack({ type, object }: ObjectEvent): readonly ObjectEvent[] {
+  #unpack({ type, object }: ObjectWatchEvent): readonly ObjectWatchEvent[] {
     if (type === 'deleted') return []
-    const secrets = parsePasswordCopy(object)
+    const secrets = parseBgpPasswordsSecret(object)
     this.#copied = new Set(secrets.map((secret) => secret.object.metadata.name))
     return secrets
   }
 
   /** Defers a BGPPeer event whose password has not been copied yet. Returns false if the event can be delivered now. */
-  #defer(event: ObjectEvent): boolean {
+  #defer(event: ObjectWatchEvent): boolean {
     const { name } = event.object.metadata
     this.#deferred.get(name)?.timer.cancel()
     this.#deferred.delete(name)
@@ -90,7 +94,7 @@ export class BgpPasswordSource implements ObjectSource {
     return name === '' || this.#copied.has(name)
   }
 
-  #release(name: string): ObjectEvent[] {
+  #release(name: string): ObjectWatchEvent[] {
     const deferred = this.#deferred.get(name)
     if (!deferred) return []
     deferred.timer.cancel()
@@ -98,7 +102,10 @@ export class BgpPasswordSource implements ObjectSource {
     const { object } = deferred.event
     if (this.#isCopied(object)) return [deferred.event]
     return [
-      { type: 'applied', object: buildPendingSecret(getPasswordSecretName(object), object.metadata.namespace) },
+      {
+        type: 'applied',
+        object: buildUncopiedSecretPlaceholder(getPasswordSecretName(object), object.metadata.namespace),
+      },
       deferred.event,
     ]
   }

@@ -5,13 +5,13 @@
  */
 import type { AddressFamily } from '../../bgp/codec/message.ts'
 import type { BgpSessionConfig } from '../../bgp/negotiate.ts'
-import type { BgpDialBlocker, BgpPeerConfig, BgpPeerTransport } from '../../bgp/peer-config.ts'
-import { NOT_LISTENING_MESSAGE } from '../../model/parse-peer.ts'
+import type { BgpNotDialingReason, BgpPeerConfig, BgpPeerTransport } from '../../bgp/peer-config.ts'
+import { PASSIVE_PEER_NO_LISTENER_MESSAGE } from '../../model/parse-peer.ts'
 import type { Peer } from '../../model/peer.ts'
 import { formatIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 import type { NodeDrainReason } from './graceful-shutdown.ts'
-import { hasAddress, listPeerLinks } from './local-addresses.ts'
+import { isAddressAssignedToLinks, listLinksTowardPeer } from './local-addresses.ts'
 
 /** The node state, in addition to the BGPPeer, from which a BGP session is configured. */
 export type BgpPeerContext = Readonly<{
@@ -47,7 +47,10 @@ export function buildBgpPeerConfig(peer: Peer, context: BgpPeerContext): BgpPeer
  * Prevents connection attempts to a BGP peer if `conflicts` reports that its session would collide with that of another
  * BGP daemon.
  */
-export function blockIfConflicting(config: BgpPeerConfig, conflicts: ReadonlyMap<string, string>): BgpPeerConfig {
+export function blockDialIfSessionConflicts(
+  config: BgpPeerConfig,
+  conflicts: ReadonlyMap<string, string>,
+): BgpPeerConfig {
   const message = conflicts.get(config.name)
   return message === undefined ? config : { ...config, transport: blockDial('bgpSessionConflict', message) }
 }
@@ -78,8 +81,8 @@ function listAddressFamilies({ address, dualStackAddressFamily }: Peer): readonl
 function buildTransport(peer: Peer, context: BgpPeerContext): BgpPeerTransport {
   const { sourceAddress, vrf, password, ttlSecurityHops } = peer
   if (context.leaving) return blockDial('nodeLeaving', context.leaving.message)
-  if (peer.passive && !context.listens) return blockDial('notListening', NOT_LISTENING_MESSAGE)
-  if (sourceAddress && !hasAddress(sourceAddress, listPeerLinks(peer, context.links)))
+  if (peer.passive && !context.listens) return blockDial('notListening', PASSIVE_PEER_NO_LISTENER_MESSAGE)
+  if (sourceAddress && !isAddressAssignedToLinks(sourceAddress, listLinksTowardPeer(peer, context.links)))
     return blockDial('sourceAddressMissing', describeMissingSource(peer, context))
   if (context.strictStart && context.bfdUp === false)
     return blockDial('waitsForBfd', `its BFD profile ${peer.bfdProfile} has strictStart, and BFD is not up yet`)
@@ -102,7 +105,7 @@ function buildTransport(peer: Peer, context: BgpPeerContext): BgpPeerTransport {
 function resolvePeerAddress(
   { address, interface: link }: Peer,
   { links, neighbour }: BgpPeerContext,
-): string | BgpDialBlocker {
+): string | BgpNotDialingReason {
   if (address) return formatIp(address)
   const name = link ?? ''
   if (!links.some((one) => one.name === name))
@@ -115,6 +118,6 @@ function describeMissingSource({ sourceAddress }: Peer, { node }: BgpPeerContext
   return `node ${node} does not have the sourceAddress ${sourceAddress ? formatIp(sourceAddress) : ''}`
 }
 
-function blockDial(reason: BgpDialBlocker['reason'], message: string): BgpPeerTransport {
+function blockDial(reason: BgpNotDialingReason['reason'], message: string): BgpPeerTransport {
   return { dial: null, dialBlocker: { reason, message } }
 }

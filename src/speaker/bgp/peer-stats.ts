@@ -6,7 +6,7 @@
 import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
 import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
 import type { AdvertisedRoute, SuppressedRoute } from '../../bgp/rib.ts'
-import { bgpPeerOf } from '../../bgp/rib-peer-keys.ts'
+import { getBgpPeerNameOfSession } from '../../bgp/rib-peer-keys.ts'
 import type { Peer } from '../../model/peer.ts'
 
 /** The BGPPeer fields that are displayed with its session. Excludes the password. */
@@ -26,8 +26,10 @@ export function isEstablished({ session }: Readonly<{ session: Pick<BgpPeerStatu
  */
 export function selectRepresentativeSessions(views: Iterable<BgpPeerStatus>): readonly BgpPeerStatus[] {
   const all = [...views]
-  const up = new Set(all.filter(isEstablished).map(({ name }) => bgpPeerOf(name)))
-  return all.filter((view) => (up.has(bgpPeerOf(view.name)) ? isEstablished(view) : view.name === bgpPeerOf(view.name)))
+  const up = new Set(all.filter(isEstablished).map(({ name }) => getBgpPeerNameOfSession(name)))
+  return all.filter((view) =>
+    up.has(getBgpPeerNameOfSession(view.name)) ? isEstablished(view) : view.name === getBgpPeerNameOfSession(view.name),
+  )
 }
 
 /** Accessors for the current state of the speaker's BGP sessions, BFD sessions and routes. */

@@ -8,7 +8,7 @@ import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
 import { formatAsPath, formatCapability, formatCommunity, formatRouterId, getSenderAsn } from '../../bgp/format.ts'
 import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
 import type { AdvertisedRoute } from '../../bgp/rib.ts'
-import { type BgpSessionStatus, describeCapabilityLimits, type TimestampedError } from '../../bgp/session-status.ts'
+import { type BgpSessionStatus, describeMissingCapabilities, type TimestampedError } from '../../bgp/session-status.ts'
 import type { UnstructuredObject } from '../../lib/unstructured.ts'
 import { formatIp } from '../../net/ip.ts'
 import { formatCidr } from '../../net/prefix.ts'
@@ -67,7 +67,7 @@ function toSessionFields({ session, dialBlocker, routes, received }: BgpPeerStat
     since: formatTimestamp(sinceMs),
     enabled,
     dialBlocker,
-    limits: describeCapabilityLimits(session),
+    limits: describeMissingCapabilities(session),
     local,
     remote,
     initiatedBy: remote === null ? null : isAccepted ? 'peer' : 'us',

@@ -14,7 +14,7 @@ const FIRST_SESSION_TIMEOUT_MS = 10_000
  * peer, so that a rolling update withdraws the next node's routes only after this node's are restored. `elapsedMs` is
  * the time since the BGPPeers were loaded.
  */
-export function checkFirstSessions(
+export function checkBgpStartupReadiness(
   peers: Iterable<Pick<BgpPeerStatus, 'name' | 'dialBlocker' | 'session'>>,
   elapsedMs: number,
 ): string | null {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { bgpPeerOf } from '../../bgp/rib-peer-keys.ts'
+import { getBgpPeerNameOfSession } from '../../bgp/rib-peer-keys.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { Link } from '../../net/links.ts'
 import { selectRouterId } from './local-addresses.ts'
@@ -13,7 +13,7 @@ export class RouterIdCache {
 
   get(peer: Peer, node: Parameters<typeof selectRouterId>[1], links: readonly Link[]): number {
     if (peer.routerId) return Number(peer.routerId.bits)
-    const name = bgpPeerOf(peer.name)
+    const name = getBgpPeerNameOfSession(peer.name)
     const id = this.#ids.get(name) ?? selectRouterId(peer, node, links)
     this.#ids.set(name, id)
     return id

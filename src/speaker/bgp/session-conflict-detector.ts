@@ -5,13 +5,13 @@
  * connections.
  */
 import type { BgpDialOptions, BgpPeerConfig, BgpPeerStatus } from '../../bgp/peer-config.ts'
-import { bgpPeerOf } from '../../bgp/rib-peer-keys.ts'
+import { getBgpPeerNameOfSession } from '../../bgp/rib-peer-keys.ts'
 import type { Timer } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { BgpSockets, BgpStream, ForeignConnection } from '../../net/bgp-sockets.ts'
+import type { BgpSockets, BgpStream, OtherProcessTcpConnection } from '../../net/bgp-sockets.ts'
 import { parseIp } from '../../net/ip.ts'
 import { isEstablished } from './peer-stats.ts'
-import { describeConflict, findConflictingConnection, type SessionEndpoints } from './session-conflict.ts'
+import { describeBgpSessionConflict, findConflictingConnection, type SessionEndpoints } from './session-conflict.ts'
 import type { BgpSessionReconcilerOptions } from './session-reconciler-options.ts'
 
 /**
@@ -26,7 +26,7 @@ const CONFLICT_POLL_MS = 500
 const IDLE_POLL_MS = 5000
 const CODE = 'bgpSessionConflict'
 
-export type BgpConflictDetectorOptions = Pick<
+export type OtherDaemonBgpSessionDetectorOptions = Pick<
   BgpSessionReconcilerOptions,
   'links' | 'clock' | 'log' | 'listForeignConnections'
 > &
@@ -40,8 +40,8 @@ export type BgpConflictDetectorOptions = Pick<
 type Target = Readonly<{ dial: BgpDialOptions; isPassive: boolean }>
 
 /** Detects BGP sessions of other daemons on this node that would collide with the speaker's sessions. */
-export class BgpConflictDetector {
-  readonly #options: BgpConflictDetectorOptions
+export class OtherDaemonBgpSessionDetector {
+  readonly #options: OtherDaemonBgpSessionDetectorOptions
   /**
    * The BGP sessions that the speaker would attempt if there were no conflicts with other BGP daemons, by session name.
    */
@@ -63,7 +63,7 @@ export class BgpConflictDetector {
   #timer: Timer | null = null
   #dueMs = Number.POSITIVE_INFINITY
 
-  constructor(options: BgpConflictDetectorOptions) {
+  constructor(options: OtherDaemonBgpSessionDetectorOptions) {
     this.#options = options
   }
 
@@ -136,7 +136,7 @@ export class BgpConflictDetector {
   #checkDial(dial: BgpDialOptions, source?: string): OperationalError<Readonly<{ code: string }>> | null {
     const endpoints = this.#findEndpoints(dial, source)
     return this.#hasConflict(endpoints, this.#check())
-      ? new OperationalError({ code: CODE }, describeConflict(endpoints, false))
+      ? new OperationalError({ code: CODE }, describeBgpSessionConflict(endpoints, false))
       : null
   }
 
@@ -152,7 +152,7 @@ export class BgpConflictDetector {
       if (!this.#hasConflict(endpoints, connections)) return true
       // The router may connect to a different local address than the one checked for the session.
       if (!this.#conflicts.has(name) && this.#acceptedAddresses.get(name) !== source)
-        this.#warn(name, describeConflict(endpoints, false))
+        this.#warn(name, describeBgpSessionConflict(endpoints, false))
       if (source) this.#acceptedAddresses.set(name, source)
       return false
     })
@@ -162,7 +162,7 @@ export class BgpConflictDetector {
    * Checks every BGP session for a conflict with another BGP daemon on the node. `established` maps each established
    * session to its source address.
    */
-  #check(established = this.#listEstablished()): readonly ForeignConnection[] {
+  #check(established = this.#listEstablished()): readonly OtherProcessTcpConnection[] {
     const connections = this.#listConnections()
     const conflicts = new Map<string, string>()
     const unconfirmed = new Set<string>()
@@ -174,7 +174,7 @@ export class BgpConflictDetector {
       if (!this.#hasConflict(endpoints, connections)) continue
       // A port probe or a connection that the router rejects is gone by the next check and should not cause a warning.
       const isConfirmed = !established.has(name) || this.#conflicts.has(name) || this.#unconfirmed.has(name)
-      if (isConfirmed) conflicts.set(name, describeConflict(endpoints, established.has(name)))
+      if (isConfirmed) conflicts.set(name, describeBgpSessionConflict(endpoints, established.has(name)))
       else unconfirmed.add(name)
     }
     for (const [name, message] of conflicts) if (this.#conflicts.get(name) !== message) this.#warn(name, message)
@@ -206,7 +206,7 @@ export class BgpConflictDetector {
     })
   }
 
-  #listConnections(): readonly ForeignConnection[] {
+  #listConnections(): readonly OtherProcessTcpConnection[] {
     const { listForeignConnections, log } = this.#options
     const remotes = [...this.#targets.values()].flatMap(({ dial }) => parseIp(removeScope(dial.to.address)) ?? [])
     try {
@@ -242,12 +242,12 @@ export class BgpConflictDetector {
     return { source: source ?? lookUp() ?? null, address, port: to.port, scope, vrf }
   }
 
-  #hasConflict(endpoints: SessionEndpoints, connections: readonly ForeignConnection[]): boolean {
+  #hasConflict(endpoints: SessionEndpoints, connections: readonly OtherProcessTcpConnection[]): boolean {
     return findConflictingConnection(endpoints, connections, this.#options.links.list()) !== null
   }
 
   #warn(session: string, message: string): void {
-    const bgpPeer = bgpPeerOf(session)
+    const bgpPeer = getBgpPeerNameOfSession(session)
     this.#options.log.warn(`BGPPeer ${bgpPeer}: ${message}`, { event: CODE, code: CODE, bgpPeer, protocol: 'bgp' })
   }
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildLink } from '../../../test/framework/fake/link-builder.ts'
-import type { ForeignConnection } from '../../net/bgp-sockets.ts'
+import type { OtherProcessTcpConnection } from '../../net/bgp-sockets.ts'
 import type { Link } from '../../net/links.ts'
 import { findConflictingConnection, type SessionEndpoints } from './session-conflict.ts'
 
@@ -24,7 +24,7 @@ type Case = Readonly<{
   session?: Partial<SessionEndpoints>
   /** The local and the remote port. */
   ports?: readonly [number, number]
-  foreign?: Partial<ForeignConnection>
+  foreign?: Partial<OtherProcessTcpConnection>
   isConflict: boolean
 }>
 

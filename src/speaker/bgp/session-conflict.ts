@@ -5,7 +5,7 @@
  * I/O.
  */
 
-import type { ForeignConnection } from '../../net/bgp-sockets.ts'
+import type { OtherProcessTcpConnection } from '../../net/bgp-sockets.ts'
 import type { Link } from '../../net/links.ts'
 
 /** The endpoints of one of the speaker's BGP sessions. Addresses are in canonical text form, without a zone. */
@@ -38,10 +38,10 @@ const MIN_EPHEMERAL_PORT = 32_768
  */
 export function findConflictingConnection(
   session: SessionEndpoints,
-  connections: readonly ForeignConnection[],
+  connections: readonly OtherProcessTcpConnection[],
   links: readonly Link[],
-): ForeignConnection | null {
-  const isConflict = (connection: ForeignConnection) =>
+): OtherProcessTcpConnection | null {
+  const isConflict = (connection: OtherProcessTcpConnection) =>
     connection.remote.address === session.address &&
     connection.local.address === session.source &&
     isBgp(connection, session.port) &&
@@ -53,7 +53,7 @@ export function findConflictingConnection(
  * Returns whether a connection looks like BGP. A router also opens other connections, such as those of a proxy to the
  * API server, so an incoming connection qualifies only if its local port or DSCP indicates BGP.
  */
-function isBgp({ local, remote, dscp }: ForeignConnection, peerPort: number): boolean {
+function isBgp({ local, remote, dscp }: OtherProcessTcpConnection, peerPort: number): boolean {
   if (remote.port === peerPort || local.port === peerPort || BGP_LISTEN_PORTS.has(local.port)) return true
   const isAccepted = local.port < MIN_EPHEMERAL_PORT
   return isAccepted && dscp === DSCP_NETWORK_CONTROL && !OTHER_ROUTING_PORTS.has(local.port)
@@ -63,7 +63,11 @@ function isBgp({ local, remote, dscp }: ForeignConnection, peerPort: number): bo
  * Returns whether a TCP connection is in the same VRF and link scope as a BGP session. A socket belongs to the VRF of
  * its bound device, and an unbound socket to the default VRF.
  */
-function isInSameScope({ deviceIndex }: ForeignConnection, session: SessionEndpoints, links: readonly Link[]): boolean {
+function isInSameScope(
+  { deviceIndex }: OtherProcessTcpConnection,
+  session: SessionEndpoints,
+  links: readonly Link[],
+): boolean {
   const device = links.find(({ index }) => index === deviceIndex)
   if (session.scope !== null && device?.name === session.scope) return true
   if (session.scope !== null && device && !device.isVrf) return false
@@ -75,7 +79,7 @@ function isInSameScope({ deviceIndex }: ForeignConnection, session: SessionEndpo
  * Returns the message about a BGP session conflict for the log, the status and `peers`. It omits ephemeral ports, so it
  * does not change when the other daemon reconnects.
  */
-export function describeConflict({ source, address, vrf }: SessionEndpoints, isEstablished: boolean): string {
+export function describeBgpSessionConflict({ source, address, vrf }: SessionEndpoints, isEstablished: boolean): string {
   const fact = `another process on this node has a BGP connection between ${source} and ${address}${vrf === null ? '' : ` in VRF ${vrf}`}`
   const effect = isEstablished
     ? 'the router may drop one of the two sessions'

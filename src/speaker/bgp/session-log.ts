@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Logs the state changes of BGP sessions, and each distinct failure reason once. */
-import type { BgpDialBlocker, BgpPeerEvent } from '../../bgp/peer-config.ts'
-import { bgpPeerOf } from '../../bgp/rib-peer-keys.ts'
+import type { BgpNotDialingReason, BgpPeerEvent } from '../../bgp/peer-config.ts'
+import { getBgpPeerNameOfSession } from '../../bgp/rib-peer-keys.ts'
 import type { Log } from '../../lib/log.ts'
 import type { BgpDrainState } from './graceful-shutdown.ts'
 
@@ -27,7 +27,7 @@ export class BgpSessionLogger {
 
   /** Logs a BGP session event. `address` is the peer as labelled in the metrics. */
   logEvent(event: BgpPeerEvent, address: string): void {
-    const fields = { peer: address, bgpPeer: bgpPeerOf(event.peer), protocol: 'bgp' }
+    const fields = { peer: address, bgpPeer: getBgpPeerNameOfSession(event.peer), protocol: 'bgp' }
     if (event.type === 'up') {
       this.#lastLogged.delete(event.peer)
       this.#log.info('session up', { event: 'sessionUp', ...fields })
@@ -44,10 +44,10 @@ export class BgpSessionLogger {
   }
 
   /** Logs that the speaker does not try to connect to a BGP peer. Returns true if that state or its reason is new. */
-  logBlocked(peer: string, { reason, message }: BgpDialBlocker): boolean {
+  logBlocked(peer: string, { reason, message }: BgpNotDialingReason): boolean {
     if (this.#lastLogged.get(peer) === message) return false
     this.#lastLogged.set(peer, message)
-    // BgpConflictDetector has already logged a warning with this message.
+    // OtherDaemonBgpSessionDetector has already logged a warning with this message.
     if (reason === 'bgpSessionConflict') return true
     this.#log.info(`BGP peer ${peer} is not dialled: ${message}`, {
       event: 'sessionWithheld',

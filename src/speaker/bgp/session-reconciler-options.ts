@@ -5,7 +5,7 @@ import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { BfdFastPath } from '../../net/bfd-fast-path.ts'
-import type { BgpSockets, ForeignConnection } from '../../net/bgp-sockets.ts'
+import type { BgpSockets, OtherProcessTcpConnection } from '../../net/bgp-sockets.ts'
 import type { Ip } from '../../net/ip.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import type { RouterDiscovery } from '../../net/router-discovery.ts'
@@ -19,7 +19,7 @@ export type BgpSessionReconcilerOptions = Readonly<{
    * Lists other processes' established TCP connections to these addresses. Throws an OperationalError if they cannot be
    * listed.
    */
-  listForeignConnections(remotes: readonly Ip[]): readonly ForeignConnection[]
+  listForeignConnections(remotes: readonly Ip[]): readonly OtherProcessTcpConnection[]
   /** Opens the router advertisement listener. Called for the first unnumbered peer. */
   openRouters(): RouterDiscovery
   /**

@@ -7,20 +7,20 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { BgpStopReason } from '../../bgp/fsm.ts'
 import type { PeerRoute } from '../../bgp/originated-routes.ts'
-import { type BgpPeerConfig, type BgpPeerEvent, findSessionBlocker } from '../../bgp/peer-config.ts'
-import { bgpPeerOf } from '../../bgp/rib-peer-keys.ts'
+import { type BgpPeerConfig, type BgpPeerEvent, findPeerMisconfiguration } from '../../bgp/peer-config.ts'
+import { getBgpPeerNameOfSession } from '../../bgp/rib-peer-keys.ts'
 import { BgpServer } from '../../bgp/server.ts'
 import { buildCapabilityWarning } from '../../bgp/session-status.ts'
 import { runInBackground } from '../../lib/background-task.ts'
-import { sleep, withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, sleep } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
-import { ignoresExcludeLabel, type Node } from '../../model/node.ts'
+import { type Node, shouldIgnoreExcludeFromLbLabel } from '../../model/node.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { SocketAddress } from '../../net/sockets.ts'
 import type { AdminCommands } from '../../server/admin-commands.ts'
 import { buildBfdSessionConfig } from './bfd-config.ts'
-import { type BgpAnnouncer, type BgpSessionEvent, DIAL_BLOCKER_EVENT_TYPES } from './bgp-announcer.ts'
+import { type BgpAnnouncer, type BgpSessionEvent, EVENT_TYPES_BY_NOT_DIALING_REASON } from './bgp-announcer.ts'
 import { BgpDebugLog } from './debug-log.ts'
 import {
   BgpDrainController,
@@ -30,13 +30,13 @@ import {
 } from './graceful-shutdown.ts'
 import { listRemovedAddresses, selectNextHops } from './local-addresses.ts'
 import { BgpPeerBfdManager } from './peer-bfd.ts'
-import { blockIfConflicting, buildBgpPeerConfig } from './peer-config.ts'
+import { blockDialIfSessionConflicts, buildBgpPeerConfig } from './peer-config.ts'
 import { findRenamedPeers, formatPeerAddress, hasPeerEndpointChanged } from './peer-identity.ts'
 import { PeerRouteMonitor } from './peer-route-monitor.ts'
 import { type BgpPeerStats, isEstablished, selectRepresentativeSessions } from './peer-stats.ts'
-import { checkFirstSessions } from './readiness.ts'
+import { checkBgpStartupReadiness } from './readiness.ts'
 import { RouterIdCache } from './router-ids.ts'
-import { BgpConflictDetector } from './session-conflict-detector.ts'
+import { OtherDaemonBgpSessionDetector } from './session-conflict-detector.ts'
 import { BgpSessionLogger } from './session-log.ts'
 import type { BgpSessionReconcilerOptions } from './session-reconciler-options.ts'
 import { chooseSessionStopReason, createDrainStopReason } from './shutdown-message.ts'
@@ -54,7 +54,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
   readonly #drain: BgpDrainController
   readonly #sessionLog: BgpSessionLogger
   readonly #debug: BgpDebugLog
-  readonly #detector: BgpConflictDetector
+  readonly #detector: OtherDaemonBgpSessionDetector
   readonly #routes: PeerRouteMonitor
   readonly #routerIds = new RouterIdCache()
   #model: ConfigModel | null = null
@@ -88,7 +88,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
       this.#reconcile()
       this.#notifySession({ type: 'conflictsChanged' })
     }
-    this.#detector = new BgpConflictDetector({ ...options, peers: () => this.#bgp.peers(), onChange })
+    this.#detector = new OtherDaemonBgpSessionDetector({ ...options, peers: () => this.#bgp.peers(), onChange })
     this.#routes = new PeerRouteMonitor(options, () => {
       this.#reconcile()
       this.#bgp.addressesChanged()
@@ -160,7 +160,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
   /** A message naming the BGP sessions that a starting speaker waits for before it is ready; null if there are none. */
   get notReadyReason(): string | null {
     if (this.#configuredAtMs === null) return null
-    return checkFirstSessions(
+    return checkBgpStartupReadiness(
       selectRepresentativeSessions(this.#bgp.peers()),
       this.#options.clock.monotonicMs() - this.#configuredAtMs,
     )
@@ -169,7 +169,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
   applyConfig(model: ConfigModel): void {
     const { node, clock, drainOnCordon } = this.#options
     this.#configuredAtMs ??= clock.monotonicMs()
-    const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, model.nodes)
+    const ignoreExcludeLabel = shouldIgnoreExcludeFromLbLabel(this.#options.ignoreExcludeLabel, model.nodes)
     const announced = this.#model?.nodes.has(node) ?? false
     const before = this.#peers
     this.#peersBefore = before
@@ -252,7 +252,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
   async #shutDown(): Promise<void> {
     const { node, isRemoved, drainOnCordon } = this.#options
     const nodes = this.#model?.nodes ?? new Map<string, Node>()
-    const ignoreExcludeLabel = ignoresExcludeLabel(this.#options.ignoreExcludeLabel, nodes)
+    const ignoreExcludeLabel = shouldIgnoreExcludeFromLbLabel(this.#options.ignoreExcludeLabel, nodes)
     // Whether another speaker will start matters only if a peer retains the routes through graceful restart.
     const mayReturn = this.#peers.some(({ gracefulRestart }) => gracefulRestart !== null)
     const daemonSetDeleted = mayReturn && isRemoved !== undefined && (await isRemoved())
@@ -300,7 +300,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
 
   /** Resolves when all pending UPDATEs have been sent, or after a timeout for slow routers. */
   async #flushUpdates(): Promise<void> {
-    await withTimeout(this.#options.clock, FLUSH_TIMEOUT_MS, this.#bgp.waitForFlush())
+    await awaitWithTimeout(this.#options.clock, FLUSH_TIMEOUT_MS, this.#bgp.waitForFlush())
   }
 
   /**
@@ -324,10 +324,12 @@ export class BgpSessionReconciler implements BgpAnnouncer {
     this.#routes.watch(this.#peers)
     this.#bfd.configure(bfdConfigs, (device) => links.find(({ name }) => name === device)?.index ?? null)
     const peerConfigs = sessions.map(({ peer, neighbour }) =>
-      blockIfConflicting(this.#buildPeerConfig(peer, neighbour), blocked),
+      blockDialIfSessionConflicts(this.#buildPeerConfig(peer, neighbour), blocked),
     )
     // A session survives the loss of its path, but not a reconfiguration to a path that does not exist yet.
-    const ended = peerConfigs.filter(({ name, transport }) => transport.dialBlocker && moved.has(bgpPeerOf(name)))
+    const ended = peerConfigs.filter(
+      ({ name, transport }) => transport.dialBlocker && moved.has(getBgpPeerNameOfSession(name)),
+    )
     if (ended.length > 0) this.#bgp.configure(peerConfigs.filter((config) => !ended.includes(config)))
     this.#bgp.configure(peerConfigs)
     this.#reportBlockedPeers(peerConfigs)
@@ -360,7 +362,7 @@ export class BgpSessionReconciler implements BgpAnnouncer {
    */
   #updateUnusablePeers(): void {
     const reasons = selectRepresentativeSessions(this.#bgp.peers()).map(
-      (view) => [view.name, findSessionBlocker(view)] as const,
+      (view) => [view.name, findPeerMisconfiguration(view)] as const,
     )
     const unusablePeers = new Map(reasons.flatMap(([name, reason]) => (reason === null ? [] : [[name, reason]])))
     if (isDeepStrictEqual(unusablePeers, this.#unusablePeers)) return
@@ -374,13 +376,14 @@ export class BgpSessionReconciler implements BgpAnnouncer {
     this.#routerIds.retainOnly(names)
     for (const { name, transport } of peerConfigs) {
       const isNew = transport.dialBlocker && this.#sessionLog.logBlocked(name, transport.dialBlocker)
-      const type = isNew && DIAL_BLOCKER_EVENT_TYPES[transport.dialBlocker.reason]
-      if (type) this.#notifySession({ type, peer: bgpPeerOf(name), reason: transport.dialBlocker.message })
+      const type = isNew && EVENT_TYPES_BY_NOT_DIALING_REASON[transport.dialBlocker.reason]
+      if (type)
+        this.#notifySession({ type, peer: getBgpPeerNameOfSession(name), reason: transport.dialBlocker.message })
     }
   }
 
   #findPeer(session: string): Peer | undefined {
-    return this.#peers.find(({ name }) => name === bgpPeerOf(session))
+    return this.#peers.find(({ name }) => name === getBgpPeerNameOfSession(session))
   }
 
   #selectNextHops(name: string, local: SocketAddress): ReturnType<typeof selectNextHops> {
@@ -390,10 +393,12 @@ export class BgpSessionReconciler implements BgpAnnouncer {
   }
 
   #onPeerEvent(event: BgpPeerEvent): void {
-    const bgpPeer = bgpPeerOf(event.peer)
+    const bgpPeer = getBgpPeerNameOfSession(event.peer)
     const peer = [...this.#peers, ...this.#peersBefore].find(({ name }) => name === bgpPeer)
     this.#sessionLog.logEvent(event, peer ? formatPeerAddress(peer) : bgpPeer)
-    const others = [...this.#bgp.peers()].filter(({ name }) => name !== event.peer && bgpPeerOf(name) === bgpPeer)
+    const others = [...this.#bgp.peers()].filter(
+      ({ name }) => name !== event.peer && getBgpPeerNameOfSession(name) === bgpPeer,
+    )
     if (!others.some(isEstablished)) this.#notifySession({ ...event, peer: bgpPeer })
     if (event.type === 'up') this.#bfd.onBgpEstablished(event.peer)
     if (event.type !== 'failed') this.#updateUnusablePeers()

@@ -3,13 +3,13 @@
 
 import type { SpeakerFlags } from '../../flags/daemon-flags.ts'
 import { systemClock } from '../../lib/clock.ts'
-import { secureRandom } from '../../lib/secure-random.ts'
+import { generateSecureRandom } from '../../lib/secure-random.ts'
 import { formatIp } from '../../net/ip.ts'
 import type { SocketAddress } from '../../net/sockets.ts'
 import { startBfdFastPath } from '../../os/bfd-fast-path.ts'
 import { createBgpSocketFactory } from '../../os/bgp-sockets.ts'
 import { createRouterDiscovery } from '../../os/router-discovery.ts'
-import { listForeignConnections } from '../../os/tcp-connections.ts'
+import { listOtherProcessTcpConnections } from '../../os/tcp-connections.ts'
 import { BgpSessionReconciler } from './session-reconciler.ts'
 import type { BgpSessionReconcilerOptions } from './session-reconciler-options.ts'
 
@@ -29,7 +29,7 @@ export async function startBgpSessions(
   const reconciler = new BgpSessionReconciler({
     ...options,
     sockets: createBgpSocketFactory(),
-    listForeignConnections,
+    listForeignConnections: listOtherProcessTcpConnections,
     openRouters: () =>
       createRouterDiscovery({
         links,
@@ -39,7 +39,7 @@ export async function startBgpSessions(
       }),
     openFastPath: () => startBfdFastPath(),
     clock: systemClock,
-    random: secureRandom,
+    random: generateSecureRandom,
   })
   await reconciler.start()
   return reconciler

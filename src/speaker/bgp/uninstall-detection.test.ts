@@ -5,7 +5,7 @@ import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { createApiError, ScriptedKubeApi } from '../../../test/framework/fake/scripted-api.ts'
 import { type KubeApi, KubeError, type KubeErrorCode, type KubeRequest } from '../../kube/api.ts'
 import { createLog } from '../../lib/log.ts'
-import { isDaemonSetDeleted, isLastPodWithContainer } from './uninstall-detection.ts'
+import { isDaemonSetDeleted, willReplacementPodLackContainer } from './uninstall-detection.ts'
 
 const makeOwner = (kind: string, name = 'speaker') => ({
   apiVersion: 'apps/v1',
@@ -121,11 +121,11 @@ const SUCCESSORS: readonly Readonly<{ name: string; responses: readonly (KubeErr
     { name: 'is false if the API server is unavailable', responses: [createApiError('unavailable')], expected: false },
   ]
 for (const { name, responses, expected } of SUCCESSORS) {
-  test(`the check whether this is the DaemonSet's last Pod with a given container (isLastPodWithContainer) ${name}`, async () => {
+  test(`the check whether this is the DaemonSet's last Pod with a given container (willReplacementPodLackContainer) ${name}`, async () => {
     const api = new ScriptedKubeApi()
     api.responses.push(...responses)
     const options = { api, namespace: 'metallb-system', clock: new SimClock(), log: createLog('info', () => {}) }
-    assert.equal(await isLastPodWithContainer('connections', { ...options, podName: 'speaker-x' }), expected)
+    assert.equal(await willReplacementPodLackContainer('connections', { ...options, podName: 'speaker-x' }), expected)
   })
 }
 

@@ -33,7 +33,10 @@ export async function isDaemonSetDeleted(options: DaemonSetLookupOptions): Promi
  * permissions before its Pod is stopped, so a 401 or 403 response yields true. Any other failure yields false. Never
  * throws.
  */
-export async function isLastPodWithContainer(container: string, options: DaemonSetLookupOptions): Promise<boolean> {
+export async function willReplacementPodLackContainer(
+  container: string,
+  options: DaemonSetLookupOptions,
+): Promise<boolean> {
   const next = await findSuccessor(options)
   return typeof next === 'string' ? next !== 'unknown' : !next.includes(container)
 }

@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { KubeObject, ObjectEvent } from '../../lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { CheckpointFile } from './checkpoint-file.ts'
 
 const cleanUps: (() => unknown)[] = []
@@ -35,13 +35,16 @@ const makeObject = (name: string, value: unknown): KubeObject => ({
   metadata: { name, namespace: '', labels: {}, annotations: {} },
   value,
 })
-const applyEvent = (name: string, value: unknown): ObjectEvent => ({ type: 'applied', object: makeObject(name, value) })
-const deleteEvent = (name: string): ObjectEvent => ({ type: 'deleted', object: makeObject(name, null) })
+const applyEvent = (name: string, value: unknown): ObjectWatchEvent => ({
+  type: 'applied',
+  object: makeObject(name, value),
+})
+const deleteEvent = (name: string): ObjectWatchEvent => ({ type: 'deleted', object: makeObject(name, null) })
 
 /** An event whose object JSON.stringify rejects. */
-const UNSERIALIZABLE: ObjectEvent = { type: 'applied', object: makeObject('b', 1n) }
+const UNSERIALIZABLE: ObjectWatchEvent = { type: 'applied', object: makeObject('b', 1n) }
 
-async function writeCheckpoint(path: string, ...steps: readonly (readonly ObjectEvent[])[]): Promise<void> {
+async function writeCheckpoint(path: string, ...steps: readonly (readonly ObjectWatchEvent[])[]): Promise<void> {
   const checkpoint = new CheckpointFile(path)
   for (const step of steps) await checkpoint.write(step)
   checkpoint.close()
@@ -58,7 +61,7 @@ function readValues(path: string): readonly unknown[] {
 
 const HISTORIES: Readonly<{
   name: string
-  steps: readonly (readonly ObjectEvent[])[]
+  steps: readonly (readonly ObjectWatchEvent[])[]
   expected: readonly unknown[]
 }>[] = [
   { name: 'no objects', steps: [], expected: [] },
@@ -198,7 +201,7 @@ test("CheckpointFile deletes the previous process's file if the first write fail
   assert.deepEqual(readValues(path), [2])
 })
 
-function createSlice(namespace: string, index: number, padding: string): ObjectEvent {
+function createSlice(namespace: string, index: number, padding: string): ObjectWatchEvent {
   const metadata = { name: `s${index}`, namespace, labels: {}, annotations: {} }
   const object = { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, value: namespace, padding }
   return { type: 'applied', object }

@@ -8,8 +8,8 @@ import { chmodSync, closeSync, constants, lstatSync, openSync, rmSync, statSync 
 import { DatabaseSync } from 'node:sqlite'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
-import { getObjectKey, type KubeObject, type ObjectEvent } from '../../lib/kube-object.ts'
-import { checkFileSafety, SAFE_OPEN_FLAGS } from '../../server/run-directory.ts'
+import { getObjectKey, type KubeObject, type ObjectWatchEvent } from '../../lib/kube-object.ts'
+import { checkFileSafety, NOFOLLOW_NONBLOCK_OPEN_FLAGS } from '../../server/run-directory.ts'
 import { CheckpointQuota } from './checkpoint-quota.ts'
 
 export type CheckpointErrorKind = Readonly<{ code: 'checkpoint' }>
@@ -76,7 +76,7 @@ export class CheckpointFile {
    * process. Throws OperationalError on failure, and the caller may retry the same changes. Until a retry succeeds no
    * process reads the file, because it could restore deleted Services.
    */
-  async write(events: Iterable<ObjectEvent>): Promise<void> {
+  async write(events: Iterable<ObjectWatchEvent>): Promise<void> {
     try {
       const database = this.#openOrRecreate()
       database.exec('BEGIN')
@@ -157,7 +157,7 @@ export class CheckpointFile {
       if (unsafeReason !== null) throw new Error(`${path} ${unsafeReason}`)
       if (stats && (stats.mode & 0o777) === STALE_MODE) throw new Error('it is out of date, because a write has failed')
     }
-    closeSync(openSync(this.#path, constants.O_RDWR | constants.O_CREAT | SAFE_OPEN_FLAGS, CURRENT_MODE))
+    closeSync(openSync(this.#path, constants.O_RDWR | constants.O_CREAT | NOFOLLOW_NONBLOCK_OPEN_FLAGS, CURRENT_MODE))
     this.#database = new DatabaseSync(this.#path, { timeout: BUSY_TIMEOUT_MS })
     this.#database.exec(INIT_SQL)
     return this.#database

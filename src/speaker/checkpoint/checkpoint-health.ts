@@ -2,7 +2,7 @@
 import type { Finding } from '../../diagnostics/finding.ts'
 import { SPEAKER_FINDING_SEVERITIES } from '../../diagnostics/speaker-finding-codes.ts'
 import type { MetricRegistry } from '../../lib/metric-registry.ts'
-import { describeOmitted } from './checkpoint-quota.ts'
+import { describeNamespacesOverQuota } from './checkpoint-quota.ts'
 
 /**
  * Reports whether the speaker can write its on-disk checkpoint of Kubernetes objects. The result is exposed as a
@@ -28,7 +28,7 @@ export class CheckpointHealth {
    * success) and the namespaces that were omitted.
    */
   record(error: string | null, omitted?: ReadonlySet<string>): void {
-    const omission = omitted?.size ? describeOmitted(omitted) : null
+    const omission = omitted?.size ? describeNamespacesOverQuota(omitted) : null
     if (error === this.#error && omission === this.#omission) return
     this.#omission = omission
     this.#error = error

@@ -80,7 +80,7 @@ export class CheckpointQuota {
  * Returns the message for the log and for diagnostics about namespaces that exceed their size quota in the speaker's
  * on-disk checkpoint. `namespaces` must not be empty.
  */
-export function describeOmitted(namespaces: ReadonlySet<string>): string {
+export function describeNamespacesOverQuota(namespaces: ReadonlySet<string>): string {
   const [first] = namespaces
   const more = namespaces.size > 1 ? ` (and ${namespaces.size - 1} more)` : ''
   return `the Services and EndpointSlices of namespace ${first}${more} exceed ${MAX_MIB_PER_NAMESPACE} MiB in the speaker's checkpoint, so after a restart it does not announce them until the API server answers; delete some of them, then restart the speaker`

@@ -15,7 +15,7 @@ import { MetricRegistry } from '../../lib/metric-registry.ts'
 import { ServiceCache } from '../service-cache.ts'
 import { CheckpointFile } from './checkpoint-file.ts'
 import { CheckpointHealth } from './checkpoint-health.ts'
-import { CheckpointSource, type CheckpointSourceOptions } from './checkpoint-source.ts'
+import { CheckpointingObjectSource, type CheckpointingObjectSourceOptions } from './checkpoint-source.ts'
 
 const cleanUps: (() => unknown)[] = []
 afterEach(async () => {
@@ -54,7 +54,7 @@ function createBlockedSource(api: MemoryApiServer): { source: ObjectSource; unbl
 }
 
 type SourceOverrides = Partial<
-  Pick<CheckpointSourceOptions, 'clock' | 'isApiUnavailable' | 'storesSecrets' | 'onWrite'>
+  Pick<CheckpointingObjectSourceOptions, 'clock' | 'isApiUnavailable' | 'storesSecrets' | 'onWrite'>
 >
 
 function startSource(source: ObjectSource, path: string, overrides: SourceOverrides = {}) {
@@ -63,7 +63,7 @@ function startSource(source: ObjectSource, path: string, overrides: SourceOverri
   const known = new Map<string, unknown>()
   const serviceCache = new ServiceCache({ classes: [] })
   let syncCount = 0
-  const checkpointSource = new CheckpointSource(source, {
+  const checkpointSource = new CheckpointingObjectSource(source, {
     checkpointFile: new CheckpointFile(path),
     storesSecrets,
     clock,

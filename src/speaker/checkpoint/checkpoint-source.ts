@@ -6,21 +6,21 @@
  */
 
 import { runInBackground } from '../../lib/background-task.ts'
-import { type Clock, type Timer, withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock, type Timer } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import {
   getObjectKey,
   type KubeObject,
-  type ObjectEvent,
-  type ObjectListener,
   type ObjectSource,
+  type ObjectWatchEvent,
+  type ObjectWatchListener,
 } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { asRecord } from '../../lib/unstructured.ts'
 import { trimServiceForSpeaker } from '../../model/service.ts'
 import type { CheckpointFile } from './checkpoint-file.ts'
-import { describeOmitted } from './checkpoint-quota.ts'
+import { describeNamespacesOverQuota } from './checkpoint-quota.ts'
 
 /**
  * Time for which a starting speaker waits for the API server before it falls back to its on-disk checkpoint of
@@ -47,7 +47,7 @@ const RETRY_DELAY_MS = 30_000
  */
 const MAX_PENDING_CHANGES = 20_000
 
-export type CheckpointSourceOptions = Readonly<{
+export type CheckpointingObjectSourceOptions = Readonly<{
   /** The file in which the speaker keeps a copy of its Kubernetes objects, or null if there is no directory for it. */
   checkpointFile: CheckpointFile | null
   /**
@@ -77,16 +77,16 @@ export type CheckpointSourceOptions = Readonly<{
  * Wraps the speaker's source of Kubernetes objects with an on-disk copy (checkpoint). `start` resolves once the first
  * objects are delivered, from the API server or from the checkpoint.
  */
-export class CheckpointSource implements ObjectSource {
+export class CheckpointingObjectSource implements ObjectSource {
   readonly #source: ObjectSource
-  readonly #options: CheckpointSourceOptions
+  readonly #options: CheckpointingObjectSourceOptions
   /** The file in which the speaker keeps a copy of its Kubernetes objects, or null if checkpointing is disabled. */
   #checkpointFile: CheckpointFile | null
   /**
    * The latest change of each Kubernetes object that has not yet been written to the speaker's on-disk checkpoint, by
    * object key.
    */
-  #pending = new Map<string, ObjectEvent>()
+  #pending = new Map<string, ObjectWatchEvent>()
   #timer: Timer | undefined
   /**
    * Whether the last write of the speaker's on-disk checkpoint failed. The next write then waits for RETRY_DELAY_MS
@@ -100,15 +100,15 @@ export class CheckpointSource implements ObjectSource {
    * A deletion watch event for each Kubernetes object that was restored from the speaker's on-disk checkpoint. It is
    * delivered if the API server no longer has that object.
    */
-  #tombstones = new Map<string, ObjectEvent>()
+  #tombstones = new Map<string, ObjectWatchEvent>()
 
-  constructor(source: ObjectSource, options: CheckpointSourceOptions) {
+  constructor(source: ObjectSource, options: CheckpointingObjectSourceOptions) {
     this.#source = source
     this.#options = options
     this.#checkpointFile = options.checkpointFile
   }
 
-  async start(listener: ObjectListener): Promise<void> {
+  async start(listener: ObjectWatchListener): Promise<void> {
     const started = this.#source.start({
       onEvents: (events) =>
         this.#onEvents(
@@ -117,7 +117,7 @@ export class CheckpointSource implements ObjectSource {
         ),
       onProblems: (problems) => listener.onProblems(problems),
     })
-    await withTimeout(this.#options.clock, API_GRACE_PERIOD_MS, started)
+    await awaitWithTimeout(this.#options.clock, API_GRACE_PERIOD_MS, started)
     if (this.#hasSynced || this.#isStopped || !this.#restore(listener)) return started
     runInBackground('waiting for the initial list from the API server', started)
   }
@@ -130,8 +130,8 @@ export class CheckpointSource implements ObjectSource {
     if (!this.#hasSynced) return
     const refreshed = this.#source.refresh()
     const { clock, isApiUnavailable } = this.#options
-    if (isApiUnavailable()) await withTimeout(clock, UNAVAILABLE_REFRESH_TIMEOUT_MS, refreshed)
-    if (!isApiUnavailable()) await withTimeout(clock, REFRESH_TIMEOUT_MS, refreshed)
+    if (isApiUnavailable()) await awaitWithTimeout(clock, UNAVAILABLE_REFRESH_TIMEOUT_MS, refreshed)
+    if (!isApiUnavailable()) await awaitWithTimeout(clock, REFRESH_TIMEOUT_MS, refreshed)
   }
 
   locate(problem: Problem): Problem {
@@ -151,7 +151,7 @@ export class CheckpointSource implements ObjectSource {
     this.#checkpointFile?.close()
   }
 
-  #onEvents(events: readonly ObjectEvent[], listener: ObjectListener): void {
+  #onEvents(events: readonly ObjectWatchEvent[], listener: ObjectWatchListener): void {
     // Write deletions immediately: a speaker killed before storing one would announce the deleted Service again.
     const isUrgent = this.#tombstones.size > 0 || events.some(isServiceDeletion)
     if (this.#hasSynced) listener.onEvents(events)
@@ -184,7 +184,7 @@ export class CheckpointSource implements ObjectSource {
    * Returns deletion events for the objects that were restored from the speaker's on-disk checkpoint but are missing
    * from the API server's first list.
    */
-  #takeTombstones(fresh: readonly ObjectEvent[]): readonly ObjectEvent[] {
+  #takeTombstones(fresh: readonly ObjectWatchEvent[]): readonly ObjectWatchEvent[] {
     const tombstones = this.#tombstones
     if (tombstones.size > 0) this.#options.log.info('the API server answers; its objects replace the last known state')
     this.#tombstones = new Map()
@@ -196,7 +196,7 @@ export class CheckpointSource implements ObjectSource {
    * Delivers the Kubernetes objects from the speaker's on-disk checkpoint to the listener. Returns false and logs the
    * reason if there are none.
    */
-  #restore(listener: ObjectListener): boolean {
+  #restore(listener: ObjectWatchListener): boolean {
     const { log, clock, isApiUnavailable } = this.#options
     const [cause, condition] = isApiUnavailable()
       ? ['the API server does not answer', 'it does']
@@ -233,7 +233,8 @@ export class CheckpointSource implements ObjectSource {
       const { omitted } = this.#checkpointFile
       const omittedBefore = omitted.size
       await this.#checkpointFile.write(events.values())
-      if (omitted.size > omittedBefore) this.#options.log.warn(describeOmitted(omitted), { code: 'checkpointFailed' })
+      if (omitted.size > omittedBefore)
+        this.#options.log.warn(describeNamespacesOverQuota(omitted), { code: 'checkpointFailed' })
       if (this.#isFailing) this.#options.log.info('the last known state is stored again')
       this.#isFailing = false
       this.#options.onWrite?.(null, omitted)
@@ -247,7 +248,7 @@ export class CheckpointSource implements ObjectSource {
    * Requeues the object changes of a failed write to the speaker's on-disk checkpoint, or abandons the checkpoint if
    * too many changes are pending.
    */
-  #requeue(events: ReadonlyMap<string, ObjectEvent>, error: string): void {
+  #requeue(events: ReadonlyMap<string, ObjectWatchEvent>, error: string): void {
     const { log } = this.#options
     const fields = { code: 'checkpointFailed', error }
     this.#isFailing = true
@@ -265,7 +266,7 @@ export class CheckpointSource implements ObjectSource {
   }
 }
 
-function isServiceDeletion({ type, object }: ObjectEvent): boolean {
+function isServiceDeletion({ type, object }: ObjectWatchEvent): boolean {
   return type === 'deleted' && object.kind === 'Service'
 }
 
@@ -273,7 +274,10 @@ function isServiceDeletion({ type, object }: ObjectEvent): boolean {
  * Strips the Service fields that the speaker does not need, because every node holds every Service in memory and in the
  * checkpoint.
  */
-function trimEvent({ type, object }: ObjectEvent, { keepsPorts }: CheckpointSourceOptions): ObjectEvent {
+function trimEvent(
+  { type, object }: ObjectWatchEvent,
+  { keepsPorts }: CheckpointingObjectSourceOptions,
+): ObjectWatchEvent {
   return { type, object: object.kind === 'Service' ? trimServiceForSpeaker(object, { keepsPorts }) : object }
 }
 

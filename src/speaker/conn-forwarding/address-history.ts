@@ -6,17 +6,17 @@
  */
 import type { ForwardingAgentClient } from '../../conn-forwarding/client.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import type { ForwardingHistory } from '../../plan/conn-forwarding.ts'
+import type { ForwardingStateBetweenPlans } from '../../plan/conn-forwarding.ts'
 
 /**
  * How long the list of previous owner nodes and the connection forwarding rules are retained after a Service releases
  * an address. Matches the time that `kubectl metallb move` waits for the controller.
  */
 const RETAIN_MS = 60_000
-const NO_HISTORY: ForwardingHistory = { owners: [] }
+const NO_HISTORY: ForwardingStateBetweenPlans = { owners: [] }
 
 /** Tracks the previous owner nodes of each load balancer address, for connection forwarding. */
-export class AddressHistory {
+export class PreviousAddressOwnerTracker {
   readonly #rules: Pick<ForwardingAgentClient, 'set' | 'retain'>
   readonly #clock: Clock
   /** The load balancer addresses currently assigned to each Service, by Service key. */
@@ -25,7 +25,7 @@ export class AddressHistory {
    * The connection forwarding history of each load balancer address. `references` counts the Services that have the
    * address or released it within RETAIN_MS.
    */
-  readonly #addresses = new Map<string, { references: number; history: ForwardingHistory }>()
+  readonly #addresses = new Map<string, { references: number; history: ForwardingStateBetweenPlans }>()
   readonly #timers = new Set<Timer>()
   #releases = 0
 
@@ -55,7 +55,7 @@ export class AddressHistory {
    * Returns the nodes that previously announced a Service, for connection forwarding. It uses the history of the
    * Service's first address that has one, or else an empty history.
    */
-  get(service: string): ForwardingHistory {
+  get(service: string): ForwardingStateBetweenPlans {
     return this.#listEntries(service).find(({ history }) => history !== NO_HISTORY)?.history ?? NO_HISTORY
   }
 
@@ -63,7 +63,7 @@ export class AddressHistory {
    * Stores the connection forwarding history, which lists the nodes that previously announced an address, for all
    * addresses of the Service.
    */
-  set(service: string, history: ForwardingHistory): void {
+  set(service: string, history: ForwardingStateBetweenPlans): void {
     for (const entry of this.#listEntries(service)) entry.history = history
   }
 

@@ -12,7 +12,7 @@ import { formatList } from '../../model/message-format.ts'
 import { ADDRESS_BITS, type Ip, type IpFamily, isSameIp, parseIp } from '../../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
-import { cidrContains } from '../../net/prefix.ts'
+import { isIpInCidrPrefix } from '../../net/prefix.ts'
 import type { ForwardingMetadata } from '../membership/forwarding-metadata.ts'
 import type { OnLinkNode } from './link-checks.ts'
 
@@ -82,7 +82,7 @@ function selectLocalAddress(link: Link, family: IpFamily): Ip | undefined {
     .filter(({ mayFloat }) => !mayFloat)
     .toSorted((a, b) => Number(a.prefixBits === ADDRESS_BITS[family]) - Number(b.prefixBits === ADDRESS_BITS[family]))
     .flatMap(({ address }) => parseIp(address) ?? [])
-    .find((ip) => ip.family === family && networks.some((network) => cidrContains(network, ip)))
+    .find((ip) => ip.family === family && networks.some((network) => isIpInCidrPrefix(network, ip)))
 }
 
 /**
@@ -126,7 +126,11 @@ export function chooseForwardingTargets(
 /**
  * Returns a message with a remediation for connections to `address` that the reverse-path filter of `nodes` would drop.
  */
-export function explainFilteredTargets(address: string, nodes: readonly string[], ingress: readonly string[]): string {
+export function explainTargetsBlockedByRpFilter(
+  address: string,
+  nodes: readonly string[],
+  ingress: readonly string[],
+): string {
   const cause =
     ingress.length === 1
       ? `they arrive on ${formatList(ingress)}, where no address of those nodes is known`

@@ -6,12 +6,12 @@ import type { Peer } from '../../model/peer.ts'
 import type { Ip } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
-import { targetsPeer } from '../../plan/bgp-routes.ts'
+import { doesAdvertisementTargetPeer } from '../../plan/bgp-routes.ts'
 
 /**
  * The advertisements of one Service, with the BGP peers and links needed to find its ingress interfaces on one node.
  */
-export type IngressInput = Readonly<{
+export type IngressLinkLookupInput = Readonly<{
   node: string
   l2: readonly L2Advertisement[]
   bgp: readonly BgpAdvertisement[]
@@ -25,7 +25,7 @@ export type IngressInput = Readonly<{
  * not determine them: for an address outside the node's networks whose L2Advertisement names no interface, and for a
  * multihop BGP peer.
  */
-export function findIngressLinks(ip: Ip, input: IngressInput): readonly string[] | null {
+export function findIngressLinks(ip: Ip, input: IngressLinkLookupInput): readonly string[] | null {
   const names = [...findLayer2Links(ip, input), ...findBgpLinks(input)]
   const known = names.filter((name) => name !== undefined)
   return known.length === 0 || known.length < names.length ? null : [...new Set(known)].toSorted()
@@ -35,7 +35,7 @@ export function findIngressLinks(ip: Ip, input: IngressInput): readonly string[]
  * Returns the interfaces on which client traffic for a Layer 2 address arrives. Clients and routers resolve an address
  * only on the network that contains it.
  */
-function findLayer2Links(ip: Ip, { node, l2, links }: IngressInput): readonly (string | undefined)[] {
+function findLayer2Links(ip: Ip, { node, l2, links }: IngressLinkLookupInput): readonly (string | undefined)[] {
   const ads = preferLocalAdvertisements(l2, node)
   if (ads.length === 0) return []
   if (ads.some(({ interfaces }) => interfaces.length === 0)) return [findOnLinkInterface(ip, links)?.link.name]
@@ -45,11 +45,11 @@ function findLayer2Links(ip: Ip, { node, l2, links }: IngressInput): readonly (s
   return inNetwork ? [inNetwork.link.name] : named
 }
 
-function findBgpLinks({ node, bgp, peers, links }: IngressInput): readonly (string | undefined)[] {
+function findBgpLinks({ node, bgp, peers, links }: IngressLinkLookupInput): readonly (string | undefined)[] {
   const ads = preferLocalAdvertisements(bgp, node)
   if (ads.length === 0) return []
   return peers
-    .filter((peer) => peer.nodes.has(node) && ads.some((ad) => targetsPeer(ad, peer)))
+    .filter((peer) => peer.nodes.has(node) && ads.some((ad) => doesAdvertisementTargetPeer(ad, peer)))
     .map(
       ({ address, interface: name }) => name ?? (address ? findOnLinkInterface(address, links)?.link.name : undefined),
     )

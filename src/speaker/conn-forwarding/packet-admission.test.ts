@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { PREFIX_STEP_BITS } from '../../conn-forwarding/codec.ts'
+import { SOURCE_PREFIX_LENGTH_STEP_BITS } from '../../conn-forwarding/codec.ts'
 import { ADDRESS_BITS } from '../../net/ip.ts'
-import { cidrContains, cidrToRange, formatCidr, parseCidr } from '../../net/prefix.ts'
-import { listAdmittedLinks, listAdmittedSources, MAX_SOURCE_ENTRIES } from './packet-admission.ts'
+import { convertCidrToRange, formatCidr, isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
+import {
+  listAllowedIngressLinks,
+  listAllowedSourceRanges,
+  MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS,
+} from './packet-admission.ts'
 
 type LinkCase = Readonly<{
   title: string
@@ -65,8 +69,8 @@ const LINK_CASES: readonly LinkCase[] = [
   },
 ]
 for (const { title, ingress, internalIpLink, egress, isAsymmetric, expected } of LINK_CASES) {
-  test(`when choosing the interfaces that accept forwarded connections, listAdmittedLinks ${title}`, () => {
-    const links = listAdmittedLinks({ ingress, internalIpLink, egress, isAsymmetric: () => isAsymmetric })
+  test(`when choosing the interfaces that accept forwarded connections, listAllowedIngressLinks ${title}`, () => {
+    const links = listAllowedIngressLinks({ ingress, internalIpLink, egress, isAsymmetric: () => isAsymmetric })
     assert.equal(links.map(({ role, name }) => `${role} ${name}`).join(), expected)
   })
 }
@@ -75,7 +79,7 @@ test('connection forwarding relaxes the reverse-path check on an interface only 
   const names = ['a', 'b', 'c']
   const subsets = Array.from({ length: 8 }, (_, bits) => names.filter((__, at) => bits & (1 << at)))
   for (const [ingress, egress] of subsets.flatMap((one) => subsets.map((other) => [one, other] as const))) {
-    for (const { name, role } of listAdmittedLinks({
+    for (const { name, role } of listAllowedIngressLinks({
       ingress,
       internalIpLink: 'a',
       egress,
@@ -87,16 +91,18 @@ test('connection forwarding relaxes the reverse-path check on an interface only 
   }
 })
 
-test('listAdmittedSources allows exactly the addresses of a loadBalancerSourceRanges entry, for every prefix length', () => {
+test('listAllowedSourceRanges allows exactly the addresses of a loadBalancerSourceRanges entry, for every prefix length', () => {
   for (const address of ['203.0.113.77', 'a5a5:a5a5:a5a5:a5a5:a5a5:a5a5:a5a5:a5a5']) {
     const family = address.includes(':') ? 'ipv6' : 'ipv4'
     for (let length = 1; length <= ADDRESS_BITS[family]; length++) {
       const original = parseCidr(`${address}/${length}`) ?? assert.fail()
-      const ranges = listAdmittedSources([` ${address}/${length} `], family, 1).ranges ?? assert.fail()
-      const parts = ranges.map(cidrToRange)
-      assert.ok(ranges.every(({ prefixBits }) => prefixBits % PREFIX_STEP_BITS === 0))
+      const ranges = listAllowedSourceRanges([` ${address}/${length} `], family, 1).ranges ?? assert.fail()
+      const parts = ranges.map(convertCidrToRange)
+      assert.ok(ranges.every(({ prefixBits }) => prefixBits % SOURCE_PREFIX_LENGTH_STEP_BITS === 0))
       assert.ok(
-        parts.every(({ last }, at) => cidrContains(original, { family, bits: last }) && last !== parts[at - 1]?.last),
+        parts.every(
+          ({ last }, at) => isIpInCidrPrefix(original, { family, bits: last }) && last !== parts[at - 1]?.last,
+        ),
       )
       const size = parts.reduce((sum, { first, last }) => sum + last - first + 1n, 0n)
       assert.equal(size, 1n << BigInt(ADDRESS_BITS[family] - length))
@@ -120,15 +126,15 @@ const SOURCE_CASES: readonly Readonly<{ title: string; sourceRanges: string[]; e
   { title: 'removes duplicate ranges', sourceRanges: ['10.0.0.0/8', '10.1.0.0/8'], expected: ['10.0.0.0/8'] },
 ]
 for (const { title, sourceRanges, expected } of SOURCE_CASES) {
-  test(`when applying loadBalancerSourceRanges to forwarded connections, listAdmittedSources ${title}`, () => {
-    assert.deepEqual(listAdmittedSources(sourceRanges, 'ipv4', 1).ranges?.map(formatCidr), expected)
+  test(`when applying loadBalancerSourceRanges to forwarded connections, listAllowedSourceRanges ${title}`, () => {
+    assert.deepEqual(listAllowedSourceRanges(sourceRanges, 'ipv4', 1).ranges?.map(formatCidr), expected)
   })
 }
 
 test('connection forwarding limits the number of source range entries per Service and reports truncation', () => {
   const sourceRanges = Array.from({ length: 64 }, (_, at) => `10.${at}.0.0/17`)
   for (const ports of [1, 3, 100]) {
-    const { ranges = [], isTruncated } = listAdmittedSources(sourceRanges, 'ipv4', ports)
-    assert.deepEqual([ranges.length, isTruncated], [Math.floor(MAX_SOURCE_ENTRIES / ports), true])
+    const { ranges = [], isTruncated } = listAllowedSourceRanges(sourceRanges, 'ipv4', ports)
+    assert.deepEqual([ranges.length, isTruncated], [Math.floor(MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS / ports), true])
   }
 })

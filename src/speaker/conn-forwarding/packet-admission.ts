@@ -6,7 +6,11 @@
  * which the packet arrived, the next node filters it as this node would have. A copy that crosses into another network
  * bypasses those filters, so it is made only after a strict reverse-path check.
  */
-import { type ForwardingInterface, isEncodableLinkName, PREFIX_STEP_BITS } from '../../conn-forwarding/codec.ts'
+import {
+  type ForwardingInterface,
+  isNftSafeInterfaceName,
+  SOURCE_PREFIX_LENGTH_STEP_BITS,
+} from '../../conn-forwarding/codec.ts'
 import { ADDRESS_BITS, type IpFamily } from '../../net/ip.ts'
 import { type Cidr, formatCidr, parseCidr } from '../../net/prefix.ts'
 
@@ -14,13 +18,13 @@ import { type Cidr, formatCidr, parseCidr } from '../../net/prefix.ts'
  * Maximum number of source range entries in the connection forwarding rules for one Service address. Each range needs
  * one entry per port on every node.
  */
-export const MAX_SOURCE_ENTRIES = 256
+export const MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS = 256
 
 /**
  * Input for choosing the interfaces on which one node forwards the packets of one address. All strings are interface
  * names.
  */
-export type LinkAdmissionInput = Readonly<{
+export type AllowedIngressLinksInput = Readonly<{
   /** Interfaces on which the address is announced. */
   ingress: readonly string[]
   /**
@@ -38,12 +42,12 @@ export type LinkAdmissionInput = Readonly<{
  * Returns the interfaces from which packets for a Service address may be forwarded to other nodes, each with the
  * reverse-path check that applies to it.
  */
-export function listAdmittedLinks({
+export function listAllowedIngressLinks({
   ingress,
   internalIpLink,
   egress,
   isAsymmetric,
-}: LinkAdmissionInput): readonly ForwardingInterface[] {
+}: AllowedIngressLinksInput): readonly ForwardingInterface[] {
   const isOnlyEgress = (link: string) => egress.every((name) => name === link)
   const links = ingress.map(
     (name): ForwardingInterface => ({
@@ -55,18 +59,18 @@ export function listAdmittedLinks({
   // grants no exemption.
   if (internalIpLink !== undefined && isOnlyEgress(internalIpLink) && ingress.some((name) => name !== internalIpLink))
     links.push({ name: internalIpLink, role: 'transit' })
-  return links.filter(({ name }) => isEncodableLinkName(name))
+  return links.filter(({ name }) => isNftSafeInterfaceName(name))
 }
 
 /**
  * Returns a message with a suggested fix if connections to `address` arrive on an interface on which the host accepts
- * them but from which they are not forwarded (see `listAdmittedLinks`). Returns null otherwise. `defaultLink` is the
+ * them but from which they are not forwarded (see `listAllowedIngressLinks`). Returns null otherwise. `defaultLink` is the
  * interface of the IPv4 default route. `hasTransitSenders` is true if some node that announces the address reaches this
  * node only through the InternalIP interface.
  */
-export function explainRejectedLinks(
+export function explainDisallowedIngressLinks(
   address: string,
-  { ingress, internalIpLink, egress, isAsymmetric }: LinkAdmissionInput,
+  { ingress, internalIpLink, egress, isAsymmetric }: AllowedIngressLinksInput,
   { defaultLink, hasTransitSenders }: Readonly<{ defaultLink: string | null; hasTransitSenders: boolean }>,
 ): string | null {
   const leavesNetwork = (link: string) => egress.some((name) => name !== link)
@@ -96,18 +100,18 @@ export function explainRejectedLinks(
  * Source prefixes whose connections may be forwarded. `ranges` is undefined if any source is allowed. `isTruncated` is
  * true if some allowed sources were omitted because of the entry limit.
  */
-export type AdmittedSources = Readonly<{ ranges: readonly Cidr[] | undefined; isTruncated: boolean }>
+export type AllowedSourceRanges = Readonly<{ ranges: readonly Cidr[] | undefined; isTruncated: boolean }>
 
 /**
  * Converts spec.loadBalancerSourceRanges to the prefixes of one IP family that the forwarding agent accepts, for a
  * Service with `portCount` forwarded ports. The result never allows more than `sourceRanges` does: malformed ranges and
  * ranges over the limit are omitted.
  */
-export function listAdmittedSources(
+export function listAllowedSourceRanges(
   sourceRanges: readonly string[],
   family: IpFamily,
   portCount: number,
-): AdmittedSources {
+): AllowedSourceRanges {
   // The API server allows spaces around a range.
   const parsed = sourceRanges.flatMap((text) => parseCidr(text.trim()) ?? []).filter((range) => range.family === family)
   if (sourceRanges.length === 0 || parsed.some(({ prefixBits }) => prefixBits === 0))
@@ -115,16 +119,16 @@ export function listAdmittedSources(
   const ranges = [
     ...new Map(parsed.flatMap(splitToAlignedPrefixes).map((range) => [formatCidr(range), range])).values(),
   ]
-  const limit = Math.floor(MAX_SOURCE_ENTRIES / portCount)
+  const limit = Math.floor(MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS / portCount)
   return { ranges: ranges.slice(0, limit), isTruncated: ranges.length > limit }
 }
 
 /**
- * Splits an IP prefix into up to eight longer prefixes, whose length is the next multiple of PREFIX_STEP_BITS.
+ * Splits an IP prefix into up to eight longer prefixes, whose length is the next multiple of SOURCE_PREFIX_LENGTH_STEP_BITS.
  * Connection forwarding uses them for source ranges.
  */
 function splitToAlignedPrefixes({ family, first, prefixBits: originalBits }: Cidr): readonly Cidr[] {
-  const prefixBits = Math.ceil(originalBits / PREFIX_STEP_BITS) * PREFIX_STEP_BITS
+  const prefixBits = Math.ceil(originalBits / SOURCE_PREFIX_LENGTH_STEP_BITS) * SOURCE_PREFIX_LENGTH_STEP_BITS
   const size = 1n << BigInt(ADDRESS_BITS[family] - prefixBits)
   return Array.from({ length: 2 ** (prefixBits - originalBits) }, (_, at) => ({
     family,
@@ -137,9 +141,9 @@ function splitToAlignedPrefixes({ family, first, prefixBits: originalBits }: Cid
  * Returns a message with a suggested fix for the Service `namespace/name`, whose source ranges exceed the limit on the
  * number of connection forwarding entries.
  */
-export function explainTruncatedSources(service: string): string {
+export function explainTruncatedSourceRanges(service: string): string {
   return (
     `connections to ${service} are forwarded for only some of its loadBalancerSourceRanges, because ranges times TCP ports ` +
-    `exceed ${MAX_SOURCE_ENTRIES}; use fewer of them, and prefix lengths that are multiples of ${PREFIX_STEP_BITS}`
+    `exceed ${MAX_SOURCE_RANGE_ENTRIES_PER_ADDRESS}; use fewer of them, and prefix lengths that are multiples of ${SOURCE_PREFIX_LENGTH_STEP_BITS}`
   )
 }

@@ -7,32 +7,36 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ForwardingAgentClient } from '../../conn-forwarding/client.ts'
 import type { ForwardingEntry, ServiceForwardingRules } from '../../conn-forwarding/codec.ts'
 import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
-import { type Clock, withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
-import { type AnnouncedService, selectForwardedPorts } from '../../model/service.ts'
+import { type SpeakerCachedService, selectConnectionForwardingPorts } from '../../model/service.ts'
 import { formatIp, type IpFamily, parseIp } from '../../net/ip.ts'
 import { type Link, type LinkMonitor, listAttachedNetworks } from '../../net/links.ts'
 import type { ClusterState, PlanContext } from '../../plan/cluster-state.ts'
 import {
-  type AddressForwarding,
+  type AddressForwardingTargets,
+  type ConnectionResetRisk,
   findServiceAdvertisements,
   planConnectionForwarding,
-  type ResetRisk,
 } from '../../plan/conn-forwarding.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { OnLinkNodeSet } from '../../plan/on-link-nodes.ts'
 import type { ServicePlans } from '../planner.ts'
 import type { CachedService } from '../service-cache.ts'
-import { AddressHistory } from './address-history.ts'
-import { chooseForwardingTargets, explainFilteredTargets, type ForwardingTargets } from './forwarding-targets.ts'
+import { PreviousAddressOwnerTracker } from './address-history.ts'
+import {
+  chooseForwardingTargets,
+  explainTargetsBlockedByRpFilter,
+  type ForwardingTargets,
+} from './forwarding-targets.ts'
 import { findIngressLinks } from './ingress-links.ts'
 import { checkForwardingLinks, type ForwardingLinkCheck, listForwardingLinks } from './link-checks.ts'
 import type { NodeReachability } from './node-reachability.ts'
 import {
-  explainRejectedLinks,
-  explainTruncatedSources,
-  listAdmittedLinks,
-  listAdmittedSources,
+  explainDisallowedIngressLinks,
+  explainTruncatedSourceRanges,
+  listAllowedIngressLinks,
+  listAllowedSourceRanges,
 } from './packet-admission.ts'
 import { ForwardingTopologyTracker, type ForwardingTopologyTrackerOptions } from './topology-tracker.ts'
 
@@ -79,7 +83,7 @@ export class ForwardingRuleSync {
   readonly #options: ForwardingRuleSyncOptions
   readonly #replanListeners: (() => void)[] = []
   readonly #topologyListeners: (() => void)[] = []
-  readonly #history: AddressHistory
+  readonly #history: PreviousAddressOwnerTracker
   /**
    * The reason why some target nodes or source ranges are omitted from a Service's connection forwarding rules, by
    * Service key. Most Services have no entry.
@@ -89,7 +93,7 @@ export class ForwardingRuleSync {
    * The reason why forwarding can reset a connection whose conntrack entry was lost, by Service key. Most Services have
    * no entry.
    */
-  readonly #resetRisks = new Map<string, ResetRisk>()
+  readonly #resetRisks = new Map<string, ConnectionResetRisk>()
   /**
    * Cache of the nodes to which connections can be forwarded, keyed by IP family and by the interfaces on which the
    * traffic arrives.
@@ -103,7 +107,7 @@ export class ForwardingRuleSync {
 
   constructor(options: ForwardingRuleSyncOptions) {
     this.#options = options
-    this.#history = new AddressHistory(options.rules, options.clock)
+    this.#history = new PreviousAddressOwnerTracker(options.rules, options.clock)
     const onChange = () => {
       this.#targets.clear()
       this.requestReplan()
@@ -158,7 +162,7 @@ export class ForwardingRuleSync {
    * The first Service for which forwarding packets to other nodes can reset a connection whose conntrack entry was
    * lost; null if there is none.
    */
-  get resetRisk(): Readonly<{ service: string; cause: ResetRisk }> | null {
+  get resetRisk(): Readonly<{ service: string; cause: ConnectionResetRisk }> | null {
     const [first] = this.#resetRisks
     return first ? { service: first[0], cause: first[1] } : null
   }
@@ -181,7 +185,7 @@ export class ForwardingRuleSync {
   ): void {
     const { node, isForwardingEnabled, rules } = this.#options
     const rejects = bgp?.announce ? service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []) : []
-    const ports = isForwardingEnabled ? selectForwardedPorts(service.ports) : []
+    const ports = isForwardingEnabled ? selectConnectionForwardingPorts(service.ports) : []
     this.#history.assign(service.key, ports.length === 0 ? [] : service.ingress.map(({ ip }) => ip))
     this.#limitations.delete(service.key)
     this.#resetRisks.delete(service.key)
@@ -196,8 +200,8 @@ export class ForwardingRuleSync {
     for (const { resetRisk } of forwardings) if (resetRisk) this.#resetRisks.set(service.key, resetRisk)
     const all = forwardings.flatMap((search) => {
       const { family } = search.ip
-      const { ranges, isTruncated } = listAdmittedSources(service.sourceRanges ?? [], family, ports.length)
-      if (isTruncated) this.#limitations.set(service.key, explainTruncatedSources(service.key))
+      const { ranges, isTruncated } = listAllowedSourceRanges(service.sourceRanges ?? [], family, ports.length)
+      if (isTruncated) this.#limitations.set(service.key, explainTruncatedSourceRanges(service.key))
       const entry = this.#buildAddressEntry(service.key, search, paths[family])
       return ports.map(({ port }) => ({ ...entry, port, sourceRanges: ranges }))
     })
@@ -230,7 +234,7 @@ export class ForwardingRuleSync {
    */
   #buildAddressEntry(
     key: string,
-    { ip, targets: ask, returnTo }: AddressForwarding,
+    { ip, targets: ask, returnTo }: AddressForwardingTargets,
     path: PacketPath | undefined,
   ): Omit<ForwardingEntry, 'port'> {
     const targets = returnTo && ask.length > 0 ? [...ask, returnTo] : ask
@@ -241,15 +245,15 @@ export class ForwardingRuleSync {
       isAsymmetric: (link: string) => this.topology.isAsymmetric(link),
     }
     const routing = { defaultLink: this.topology.defaultLink, hasTransitSenders: path?.hasTransitSenders === true }
-    const rejection = explainRejectedLinks(formatIp(ip), admission, routing)
+    const rejection = explainDisallowedIngressLinks(formatIp(ip), admission, routing)
     if (rejection !== null && !this.#limitations.has(key)) this.#limitations.set(key, rejection)
-    return { ip, targets: targets.map(({ address }) => address), links: listAdmittedLinks(admission) }
+    return { ip, targets: targets.map(({ address }) => address), links: listAllowedIngressLinks(admission) }
   }
 
   async #begin(): Promise<void> {
     const { rules, clock } = this.#options
     rules.start()
-    await withTimeout(clock, FIRST_RULES_TIMEOUT_MS, rules.waitUntilWritten())
+    await awaitWithTimeout(clock, FIRST_RULES_TIMEOUT_MS, rules.waitUntilWritten())
     this.#phase = 'ready'
     this.requestReplan()
   }
@@ -287,7 +291,7 @@ export class ForwardingRuleSync {
    * Returns, for each address of the Service, the nodes to which this node can forward connections over the network on
    * which that address's traffic arrives.
    */
-  #chooseSegments(service: AnnouncedService, cluster: ClusterState) {
+  #chooseSegments(service: SpeakerCachedService, cluster: ClusterState) {
     const { node, excludeInterfaces } = this.#options
     const paths: Partial<Record<IpFamily, PacketPath>> = {}
     const segments = { ipv4: NO_SEGMENT, ipv6: NO_SEGMENT }
@@ -320,7 +324,8 @@ export class ForwardingRuleSync {
       const missed = targets.filtered.filter(
         (name) => isSelected(name) && !isOutside(name) && this.#canForward(name, cluster) !== undefined,
       )
-      if (missed.length > 0) this.#limitations.set(service.key, explainFilteredTargets(text, missed, targets.ingress))
+      if (missed.length > 0)
+        this.#limitations.set(service.key, explainTargetsBlockedByRpFilter(text, missed, targets.ingress))
     }
     return { segments, paths }
   }

@@ -5,13 +5,13 @@
  */
 import { ForwardingAgentClient } from '../../conn-forwarding/client.ts'
 import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
-import { systemClock as clock, type Timer, withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, systemClock as clock, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { Node } from '../../model/node.ts'
 import { formatIp } from '../../net/ip.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import { hasStrictRpFilter, readDefaultRouteInterface } from '../../os/procfs.ts'
-import { createLinuxNetwork } from '../../os/sockets.ts'
+import { createLinuxSocketFactory } from '../../os/sockets.ts'
 import { isLiveMember } from '../membership/join-loop.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
 import type { MembershipComponents } from '../membership/setup.ts'
@@ -91,7 +91,7 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
   })
   const isDetectionSuspended = () => membership?.linkMonitor.isDetectionSuspended ?? false
   const reachability = new NodeReachability({
-    network: createLinuxNetwork(),
+    network: createLinuxSocketFactory(),
     clock,
     log,
     isNode: (name) => ruleSync.nodes?.has(name) ?? true,
@@ -122,7 +122,7 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
     ruleSync,
     async countOpenConnections() {
       return isForwarding()
-        ? ((await withTimeout(clock, COUNT_TIMEOUT_MS, rules.countOpenConnections())) ?? null)
+        ? ((await awaitWithTimeout(clock, COUNT_TIMEOUT_MS, rules.countOpenConnections())) ?? null)
         : null
     },
     read: () => ({
@@ -140,7 +140,7 @@ export function createConnectionForwarding(options: ConnectionForwardingOptions)
       reachability.close()
       refreshing?.cancel()
       ruleSync.close()
-      if (isRemovingRules) await withTimeout(clock, REMOVE_TIMEOUT_MS, rules.remove())
+      if (isRemovingRules) await awaitWithTimeout(clock, REMOVE_TIMEOUT_MS, rules.remove())
       if (isRemovingRules)
         log.info(
           'removed the forwarding rules, because no later speaker Pod on this node will have the forwarding agent',

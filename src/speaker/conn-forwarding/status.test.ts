@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { countForwarded, type ForwardingStatus, listForwardingFindings } from './status.ts'
+import { countForwardedConnections, type ForwardingStatus, listForwardingFindings } from './status.ts'
 
 const counters = { found: 12, passed: 90, limited: 0, blocked: 0 }
 const HEALTHY: ForwardingStatus = {
@@ -75,7 +75,7 @@ const CASES: readonly Readonly<{
 for (const { name, before, after, expected } of CASES) {
   test(`the status that a speaker reports for connection forwarding ${name}`, () => {
     const findings = listForwardingFindings({ ...HEALTHY, ...before }, { ...HEALTHY, ...after })
-    const count = countForwarded({ ...HEALTHY, ...before }, { ...HEALTHY, ...after })
+    const count = countForwardedConnections({ ...HEALTHY, ...before }, { ...HEALTHY, ...after })
     const parts = findings.map(({ code, message }) => `${code} ${message}`)
     assert.match([...(count === null ? [] : [`${count} forwarded`]), ...parts].join(), expected)
   })

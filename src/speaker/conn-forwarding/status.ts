@@ -5,7 +5,7 @@ import type { ForwardingCounters } from '../../conn-forwarding/codec.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import { MAX_FORWARDING_NODES, type ResetRisk } from '../../plan/conn-forwarding.ts'
+import { type ConnectionResetRisk, MAX_NODES_PER_FORWARDED_PACKET } from '../../plan/conn-forwarding.ts'
 
 /** A snapshot of the connection forwarding state on this node. */
 export type ForwardingStatus = Readonly<{
@@ -16,7 +16,7 @@ export type ForwardingStatus = Readonly<{
   /** The reason why the connections of a Service are not forwarded to some nodes, or null. */
   limitation: string | null
   /** A Service for which forwarding can reset a connection whose conntrack entry was lost. */
-  resetRisk?: Readonly<{ service: string; cause: ResetRisk }> | null
+  resetRisk?: Readonly<{ service: string; cause: ConnectionResetRisk }> | null
   /** The error that prevents the forwarding agent from writing rules, or null. */
   agentError: string | null
   counters: ForwardingCounters
@@ -28,9 +28,9 @@ export type ForwardingStatus = Readonly<{
  */
 const POLL_INTERVAL_MS = 10_000
 
-const RESET_CAUSES: Readonly<Record<ResetRisk, string>> = {
+const RESET_CAUSES: Readonly<Record<ConnectionResetRisk, string>> = {
   targetWithoutRules: 'a forwarding target lacks the rules; turn on connection forwarding on all nodes',
-  tooManyNodes: `one of its nodes is drained, has only terminating Pods or announces it on Layer 2 as well; let at most ${MAX_FORWARDING_NODES} nodes announce it by BGP`,
+  tooManyNodes: `one of its nodes is drained, has only terminating Pods or announces it on Layer 2 as well; let at most ${MAX_NODES_PER_FORWARDED_PACKET} nodes announce it by BGP`,
 }
 
 /**
@@ -58,7 +58,7 @@ export function listForwardingFindings(before: ForwardingStatus, now: Forwarding
  * Returns the speaker's status field `status.forwardedConnections`, computed from two consecutive snapshots of the
  * forwarding state, or null if the node does not forward connections.
  */
-export function countForwarded(
+export function countForwardedConnections(
   before: ForwardingStatus,
   { isForwardingEnabled, disabledReason, agentError, counters }: ForwardingStatus,
 ): number | null {
@@ -82,7 +82,7 @@ export function reportForwardingStatus(
   let timer: Timer
   const poll = (before: ForwardingStatus) => {
     const now = read()
-    report(listForwardingFindings(before, now), countForwarded(before, now))
+    report(listForwardingFindings(before, now), countForwardedConnections(before, now))
     timer = clock.after(POLL_INTERVAL_MS, () => poll(now))
   }
   poll(read())

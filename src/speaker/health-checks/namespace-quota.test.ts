@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HealthCheckKey } from '../../plan/health-check.ts'
-import { HealthCheckQuota } from './namespace-quota.ts'
+import { HealthCheckNamespaceQuota } from './namespace-quota.ts'
 
 const CASES: Readonly<{
   name: string
@@ -32,8 +32,8 @@ const CASES: Readonly<{
   },
 ]
 for (const { name, requested, expected } of CASES) {
-  test(`when listing the health checks of all namespaces in round-robin order, HealthCheckQuota ${name}`, () => {
-    const quota = new HealthCheckQuota()
+  test(`when listing the health checks of all namespaces in round-robin order, HealthCheckNamespaceQuota ${name}`, () => {
+    const quota = new HealthCheckNamespaceQuota()
     for (const [namespace, checks] of Object.entries(requested)) {
       for (const check of checks) for (const service of ['web', 'dns']) quota.add(check, `${namespace}/${service}`)
     }
@@ -42,8 +42,8 @@ for (const { name, requested, expected } of CASES) {
   })
 }
 
-test('HealthCheckQuota keeps a health check until the last Service that uses it, in any namespace, is removed', () => {
-  const quota = new HealthCheckQuota()
+test('HealthCheckNamespaceQuota keeps a health check until the last Service that uses it, in any namespace, is removed', () => {
+  const quota = new HealthCheckNamespaceQuota()
   const services = ['a/web', 'a/dns', 'b/web']
   for (const service of [...services, 'a/web']) quota.add('80/', service)
   quota.add('81/', 'a/web')

@@ -1,10 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-import { countEntries, getEntryByIndex, insertEntry, removeEntry, type SortedMap } from '../../lib/sorted-map.ts'
+import {
+  countSortedMapEntries,
+  getSortedMapEntryAt,
+  insertSortedMapEntry,
+  removeSortedMapEntry,
+  type SortedMap,
+} from '../../lib/sorted-map.ts'
 import type { HealthCheckKey } from '../../plan/health-check.ts'
 import { toHealthCheckId } from '../membership/health-check-codec.ts'
 
 /** Records which Services request which health checks, and orders the checks fairly across namespaces. */
-export class HealthCheckQuota {
+export class HealthCheckNamespaceQuota {
   /** Keys of the Services that request a node health check, by health check and then by namespace. */
   readonly #servicesByCheck = new Map<HealthCheckKey, Map<string, Set<string>>>()
   /** The node health checks that the Services of each namespace request, ordered by their numeric ID. */
@@ -35,7 +41,7 @@ export class HealthCheckQuota {
     byNamespace.set(namespace, (byNamespace.get(namespace) ?? new Set()).add(service))
     this.#checksByNamespace.set(
       namespace,
-      insertEntry(this.#checksByNamespace.get(namespace) ?? null, BigInt(toHealthCheckId(check)), check),
+      insertSortedMapEntry(this.#checksByNamespace.get(namespace) ?? null, BigInt(toHealthCheckId(check)), check),
     )
   }
 
@@ -46,7 +52,7 @@ export class HealthCheckQuota {
     if (!byNamespace || !services?.delete(service) || services.size > 0) return
     byNamespace.delete(namespace)
     if (byNamespace.size === 0) this.#servicesByCheck.delete(check)
-    const rest = removeEntry(this.#checksByNamespace.get(namespace) ?? null, BigInt(toHealthCheckId(check)))
+    const rest = removeSortedMapEntry(this.#checksByNamespace.get(namespace) ?? null, BigInt(toHealthCheckId(check)))
     if (rest) this.#checksByNamespace.set(namespace, rest)
     else this.#checksByNamespace.delete(namespace)
   }
@@ -59,10 +65,10 @@ export class HealthCheckQuota {
   *listRoundRobin(): Generator<HealthCheckKey> {
     const yielded = new Set<HealthCheckKey>()
     const shares = [...this.#checksByNamespace].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, checks]) => checks)
-    const longest = Math.max(0, ...shares.map(countEntries))
+    const longest = Math.max(0, ...shares.map(countSortedMapEntries))
     for (let round = 0; round < longest; round++) {
       for (const share of shares) {
-        const check = getEntryByIndex(share, round)?.value
+        const check = getSortedMapEntryAt(share, round)?.value
         if (check === undefined || yielded.has(check)) continue
         yielded.add(check)
         yield check

@@ -18,9 +18,9 @@ import {
   selectHealthChecksThatFit,
 } from '../membership/health-check-codec.ts'
 import type { HealthCheckAggregator } from '../membership/health-check-results.ts'
-import { MAX_HEALTH_CHECK_BYTES } from '../membership/node-meta.ts'
+import { MAX_HEALTH_CHECK_METADATA_BYTES } from '../membership/node-meta.ts'
 import type { PlannedService } from '../observer.ts'
-import { HealthCheckQuota } from './namespace-quota.ts'
+import { HealthCheckNamespaceQuota } from './namespace-quota.ts'
 
 export type HealthCheckRunnerOptions = Readonly<{
   clock: Clock
@@ -68,7 +68,7 @@ export class HealthCheckRunner {
    * of --health-check-annotation, and their results affect announcements.
    */
   readonly #unprobed = new Map<string, HealthCheckKey>()
-  readonly #quota = new HealthCheckQuota()
+  readonly #quota = new HealthCheckNamespaceQuota()
   /** The node health checks that this speaker runs and whose results it publishes to the memberlist. */
   #selected: readonly HealthCheckKey[] = []
   /**
@@ -186,7 +186,7 @@ export class HealthCheckRunner {
   }
 
   #sync(): void {
-    this.#selected = selectHealthChecksThatFit(this.#quota.listRoundRobin(), MAX_HEALTH_CHECK_BYTES)
+    this.#selected = selectHealthChecksThatFit(this.#quota.listRoundRobin(), MAX_HEALTH_CHECK_METADATA_BYTES)
     this.#warnIfOverQuota()
     // Peers must learn which checks this node is waiting for before they include it in elections.
     if (this.#isAnnouncing) this.#publishThrottled()

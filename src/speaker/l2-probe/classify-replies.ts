@@ -13,7 +13,7 @@ import type { ArpProxy, ProbeResponders } from './mac-resolver.ts'
  * - `otherKey`: not in the memberlist, and gossip messages arrive that cannot be decrypted.
  * - `none`: there is no speaker, or the memberlist is disabled.
  */
-export type PeerSpeakerState = 'native' | 'metallb' | 'changing' | 'unreachable' | 'otherKey' | 'none'
+export type OtherSpeakerKindAndLiveness = 'native' | 'metallb' | 'changing' | 'unreachable' | 'otherKey' | 'none'
 
 /**
  * The replies to one ARP/NDP probe that `node` sent on the interface `link`. `hasLocalKernelReply` is true if that
@@ -23,7 +23,10 @@ export type ProbeReplies = ProbeResponders &
   Readonly<{ node: string; link: string; owner: string; hasLocalKernelReply: boolean }>
 
 /** The memberlist port and the state of the other speakers, as seen by the probing node. */
-export type ProberMemberlistView = Readonly<{ port: number; getSpeakerState(node: string): PeerSpeakerState }>
+export type ProberMemberlistView = Readonly<{
+  port: number
+  getSpeakerState(node: string): OtherSpeakerKindAndLiveness
+}>
 
 /**
  * Outcome of verifying an announced address with an ARP/NDP probe. `ok`: only the announcing node replied.

@@ -5,8 +5,8 @@ import type { ConfigModel } from '../../model/config-model.ts'
 import { readGatewaysAndNameServers } from '../../os/procfs.ts'
 import type { SpeakerComponents } from '../components.ts'
 import { listInterfaceAddresses } from '../node-checks/interface-addresses.ts'
-import { buildNetworksStatus, isAmongFirstNodes } from '../node-checks/local-networks.ts'
-import { cacheNodeSettings, FreeAddressScanner, type FreeAddressScannerOptions } from './free-address-scan.ts'
+import { buildNetworksStatus, isAmongFirstNodesByName } from '../node-checks/local-networks.ts'
+import { FreeAddressScanner, type FreeAddressScannerOptions, memoizeWithExpiry } from './free-address-scan.ts'
 
 /**
  * Creates the scanner that probes the free addresses of the pools with ARP/NDP, and subscribes it to the speaker's
@@ -19,7 +19,7 @@ export function createFreeAddressScanner(
   const { speaker, membership, links, excludeInterfaces, macResolver } = parts
   const { services, view } = speaker
   const { node, configuration } = view
-  const settings = cacheNodeSettings(readGatewaysAndNameServers, clock)
+  const settings = memoizeWithExpiry(readGatewaysAndNameServers, clock)
   const networks = (model: ConfigModel) => {
     const withCarrier = [...filterExcludedLinks(links.list(), excludeInterfaces).values()].filter(isUsableWithCarrier)
     return buildNetworksStatus({ node, model, links: withCarrier, memberlist: membership?.view() ?? null }, settings)
@@ -30,7 +30,7 @@ export function createFreeAddressScanner(
     services,
     networks,
     listInterfaceAddresses: (model) => listInterfaceAddresses(node, links.list(), model),
-    mayBurst: (network, model) => membership !== null || isAmongFirstNodes(node, network, model),
+    mayBurst: (network, model) => membership !== null || isAmongFirstNodesByName(node, network, model),
     macResolver,
     report,
     clock,

@@ -13,10 +13,10 @@ import { ETH0 } from '../../../test/simulation/peering-fixture.ts'
 import { sleep } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { loadConfig } from '../../model/load-config.ts'
-import { EMPTY_NODE_NETWORK_INFO, MAX_EXTERNAL_HOSTS } from '../../model/node-network.ts'
+import { EMPTY_NODE_NETWORK_INFO, MAX_REPORTED_EXTERNAL_HOSTS } from '../../model/node-network.ts'
 import type { CachedService } from '../service-cache.ts'
-import { BURST_WINDOW_MS, MAX_BURST_PROBES, MAX_PROBES_PER_WINDOW } from './burst-planner.ts'
-import { cacheNodeSettings, FreeAddressScanner, MAX_REPLIES_PER_MAC } from './free-address-scan.ts'
+import { MAX_PROBES_PER_BURST, MAX_PROBES_PER_WINDOW, PROBE_BURST_RATE_WINDOW_MS } from './burst-planner.ts'
+import { FreeAddressScanner, MAX_REPORTED_ADDRESSES_PER_MAC, memoizeWithExpiry } from './free-address-scan.ts'
 
 const LAN = { prefix: '192.0.2.0/24', gateways: ['192.0.2.1'] }
 const MAC = '02:00:00:00:00:99'
@@ -161,10 +161,10 @@ for (const { name, allocatedAtMs } of ALLOCATION_RACES) {
 }
 
 test('FreeAddressScanner limits the reported replies of an ARP proxy and still reports a real host', async () => {
-  const printer = `192.0.2.${MAX_REPLIES_PER_MAC + 4}`
+  const printer = `192.0.2.${MAX_REPORTED_ADDRESSES_PER_MAC + 4}`
   const { collectProbes, report } = createFixture({ reply: (ip) => (ip === printer ? [MAC, PROXY_MAC] : [PROXY_MAC]) })
   await collectProbes(1000)
-  assert.equal(report.externalHosts.length, MAX_REPLIES_PER_MAC + 1)
+  assert.equal(report.externalHosts.length, MAX_REPORTED_ADDRESSES_PER_MAC + 1)
   assert.equal(report.externalHosts.find(({ address }) => address === printer)?.mac, MAC)
 })
 
@@ -175,8 +175,8 @@ test('FreeAddressScanner limits the reported replies of a host that uses a new M
     networks: [{ prefix: '10.0.0.0/16' }],
     reply: (ip) => [`mac of ${ip}`],
   })
-  assert.equal((await collectProbes(10_000)).length, MAX_EXTERNAL_HOSTS + 8)
-  assert.equal(report.externalHosts.length, MAX_EXTERNAL_HOSTS)
+  assert.equal((await collectProbes(10_000)).length, MAX_REPORTED_EXTERNAL_HOSTS + 8)
+  assert.equal(report.externalHosts.length, MAX_REPORTED_EXTERNAL_HOSTS)
 })
 
 test('FreeAddressScanner probes two new pools in one burst during a rate-limited scan and reports them together', async () => {
@@ -199,15 +199,15 @@ test('FreeAddressScanner probes two new pools in one burst during a rate-limited
   assert.deepEqual([report.probedPools.length, report.externalHosts], [1, []])
   await collectProbes(100)
   assert.deepEqual(burst.toSorted(), [
-    ...listAddresses(100, MAX_BURST_PROBES / 2),
-    ...listAddresses(200, MAX_BURST_PROBES / 2),
+    ...listAddresses(100, MAX_PROBES_PER_BURST / 2),
+    ...listAddresses(200, MAX_PROBES_PER_BURST / 2),
   ])
   assert.deepEqual([report.probedPools.length, report.externalHosts], [3, [{ address: '192.0.2.200', mac: MAC }]])
 })
 
 test('FreeAddressScanner limits its bursts of ARP/NDP probes when a pool changes repeatedly', async () => {
   const { configure, collectProbes, burst } = createFixture()
-  for (let at = 0; at < BURST_WINDOW_MS / 500 - 1; at++) {
+  for (let at = 0; at < PROBE_BURST_RATE_WINDOW_MS / 500 - 1; at++) {
     configure(buildPoolObject('lan', [`192.0.2.2-192.0.2.${100 + at}`]), buildL2Advertisement('all'))
     await collectProbes(500)
   }
@@ -231,10 +231,10 @@ for (const { name, options, probedNetworks } of WITHOUT_PROBES) {
   })
 }
 
-test("cacheNodeSettings reads the node's routes at most twice a minute", async () => {
+test("memoizeWithExpiry reads the node's routes at most twice a minute", async () => {
   const clock = new SimClock()
   let reads = 0
-  const settings = cacheNodeSettings(() => ++reads, clock)
+  const settings = memoizeWithExpiry(() => ++reads, clock)
   for (let second = 0; second < 60; second++) {
     settings()
     await clock.advance(1000)

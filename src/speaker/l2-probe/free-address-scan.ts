@@ -14,20 +14,20 @@ import type { Clock, Timer } from '../../lib/clock.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import {
-  type ExternalHost,
+  type HostUsingPoolAddress,
   type InterfaceAddress,
-  MAX_EXTERNAL_HOSTS,
+  MAX_REPORTED_EXTERNAL_HOSTS,
   type NodeNetworkInfo,
   type ReportedNetwork,
 } from '../../model/node-network.ts'
-import { type Pool, poolOverlapsNetwork } from '../../model/pool.ts'
+import { doesPoolOverlapNetwork, type Pool } from '../../model/pool.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
-import { type Cidr, cidrContains, formatCidr, parseCidr } from '../../net/prefix.ts'
+import { type Cidr, formatCidr, isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
 import { buildL2AdvertisementScope } from '../membership/local-links.ts'
 import type { ServiceCache } from '../service-cache.ts'
-import { MAX_BURST_PROBES, ProbeBurstPlanner } from './burst-planner.ts'
-import type { MacResolver } from './mac-resolver.ts'
+import { MAX_PROBES_PER_BURST, ProbeBurstPlanner } from './burst-planner.ts'
+import type { ProbeReplySenderIdentifier } from './mac-resolver.ts'
 
 export type FreeAddressScannerOptions = Readonly<{
   node: string
@@ -41,7 +41,7 @@ export type FreeAddressScannerOptions = Readonly<{
   listInterfaceAddresses(model: ConfigModel): readonly InterfaceAddress[]
   /** Returns whether this speaker may send bursts of ARP/NDP probes in the given IP network. */
   mayBurst(network: Cidr, model: ConfigModel): boolean
-  macResolver: Pick<MacResolver, 'findLink' | 'canProbe' | 'probe' | 'probeImmediately' | 'findNode'>
+  macResolver: Pick<ProbeReplySenderIdentifier, 'findLink' | 'canProbe' | 'probe' | 'probeImmediately' | 'findNode'>
   /**
    * Called with the node's complete report on its local networks and their probed addresses, even if the report has not
    * changed.
@@ -54,7 +54,7 @@ export type FreeAddressScannerOptions = Readonly<{
  * Number of next free addresses, per pool and IP family, that are checked with ARP/NDP probes before they are
  * allocated.
  */
-export const SCAN_AHEAD_COUNT = 8
+export const PROBED_FREE_ADDRESSES_PER_POOL = 8
 /**
  * Debounce delay before the free pool addresses are scanned with ARP/NDP probes, so that the scan never delays the
  * first ARP/NDP reply for a newly allocated address.
@@ -78,7 +78,7 @@ const MAX_ATTEMPTS = 3
  * Maximum number of reported addresses per MAC address. A proxy ARP router replies for every address and must not
  * displace real hosts from the report.
  */
-export const MAX_REPLIES_PER_MAC = 192
+export const MAX_REPORTED_ADDRESSES_PER_MAC = 192
 
 /**
  * Result of an ARP/NDP probe for a free pool address. `macs` holds the MAC addresses that replied and is empty if there
@@ -90,7 +90,7 @@ type ScanResult = Readonly<{ macs: readonly string[]; atMs: number }>
  * Wraps `read`, which reads the node's network settings, with a cache that expires after 30 s. Pod interfaces change
  * constantly, and kernel routing tables with a route per node are expensive to read.
  */
-export function cacheNodeSettings<T>(read: () => T, clock: Pick<Clock, 'monotonicMs'>): () => T {
+export function memoizeWithExpiry<T>(read: () => T, clock: Pick<Clock, 'monotonicMs'>): () => T {
   let last: Readonly<{ value: T; atMs: number }> | undefined
   return () => {
     const atMs = clock.monotonicMs()
@@ -185,7 +185,7 @@ export class FreeAddressScanner {
     this.#isRunning = true
     while (this.#isStarted) {
       await this.#syncAllocations()
-      const due = this.#listDueAddresses().slice(0, SCAN_AHEAD_COUNT)
+      const due = this.#listDueAddresses().slice(0, PROBED_FREE_ADDRESSES_PER_POOL)
       this.#report()
       if (due.length === 0) break
       await Promise.all(due.map((address) => this.#probe(address)))
@@ -209,7 +209,7 @@ export class FreeAddressScanner {
       (one) => model && mayBurst(one, model) && this.#findProbeLink(formatIp({ family: one.family, bits: one.first })),
     )
     const advertised = model ? buildL2AdvertisementScope(model).pools : []
-    const pools = advertised.filter((pool) => this.#prefixes.some((network) => poolOverlapsNetwork(pool, network)))
+    const pools = advertised.filter((pool) => this.#prefixes.some((network) => doesPoolOverlapNetwork(pool, network)))
     if (!isDeepStrictEqual(pools, this.#allocations?.pools ?? [])) {
       this.#allocations = pools.length === 0 ? null : new AllocationTable(pools)
       for (const key of this.#allocations ? services.keys() : []) this.#dirty.add(key)
@@ -218,7 +218,7 @@ export class FreeAddressScanner {
       buildExcludedAddresses(model, this.#networks, { interfaces: [[node, this.#interfaceAddresses]] }),
     )
     this.#bursts.setPools(
-      pools.filter((pool) => this.#burstNetworks.some((network) => poolOverlapsNetwork(pool, network))),
+      pools.filter((pool) => this.#burstNetworks.some((network) => doesPoolOverlapNetwork(pool, network))),
     )
     if (this.#networks.length > 0) {
       this.#resyncTimer ??= clock.after(RESYNC_INTERVAL_MS, () => {
@@ -258,8 +258,8 @@ export class FreeAddressScanner {
   }
 
   #listBurstCandidates({ name }: Pool): readonly (readonly string[])[] {
-    const isProbed = (ip: Ip) => this.#burstNetworks.some((network) => cidrContains(network, ip))
-    return this.#listNextFree(name, MAX_BURST_PROBES).map((ips) => ips.filter(isProbed).map(formatIp))
+    const isProbed = (ip: Ip) => this.#burstNetworks.some((network) => isIpInCidrPrefix(network, ip))
+    return this.#listNextFree(name, MAX_PROBES_PER_BURST).map((ips) => ips.filter(isProbed).map(formatIp))
   }
 
   /** Returns, for each IP family, the first `count` free addresses of the pool for which no host has replied. */
@@ -288,8 +288,10 @@ export class FreeAddressScanner {
   #listDueAddresses(): readonly string[] {
     const allocations = this.#allocations
     const isScanned = (ip: Ip | undefined) =>
-      ip && allocations?.findPool(ip) && this.#prefixes.some((one) => cidrContains(one, ip))
-    const nextFree = (allocations?.pools ?? []).flatMap(({ name }) => this.#listNextFree(name, SCAN_AHEAD_COUNT).flat())
+      ip && allocations?.findPool(ip) && this.#prefixes.some((one) => isIpInCidrPrefix(one, ip))
+    const nextFree = (allocations?.pools ?? []).flatMap(({ name }) =>
+      this.#listNextFree(name, PROBED_FREE_ADDRESSES_PER_POOL).flat(),
+    )
     const next = nextFree.filter(isScanned).map(formatIp)
     const replied = [...this.#results.keys()].filter((address) => this.#hasReplied(address))
     const stillFree = replied.filter(
@@ -349,7 +351,10 @@ export class FreeAddressScanner {
     const fits = () => {
       const counts = this.#countRepliesByMac()
       const replied = [...this.#results.values()].filter((one) => one.macs.length > 0).length
-      return replied < MAX_EXTERNAL_HOSTS && macs.some((mac) => (counts.get(mac) ?? 0) < MAX_REPLIES_PER_MAC)
+      return (
+        replied < MAX_REPORTED_EXTERNAL_HOSTS &&
+        macs.some((mac) => (counts.get(mac) ?? 0) < MAX_REPORTED_ADDRESSES_PER_MAC)
+      )
     }
     this.#results.set(address, { macs: macs.length === 0 || this.#hasReplied(address) || fits() ? macs : [], atMs })
   }
@@ -364,7 +369,7 @@ export class FreeAddressScanner {
    * Returns the host that answered the ARP/NDP probe for each supposedly free pool address. If several MAC addresses
    * replied, reports the one that replies for the fewest addresses, because the others may be ARP proxies.
    */
-  #listResponders(): readonly ExternalHost[] {
+  #listResponders(): readonly HostUsingPoolAddress[] {
     const counts = this.#countRepliesByMac()
     return [...this.#results].flatMap(([address, { macs }]) => {
       const [mac] = macs.toSorted((a, b) => (counts.get(a) ?? 0) - (counts.get(b) ?? 0))

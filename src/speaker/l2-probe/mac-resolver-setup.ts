@@ -1,25 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 import { systemClock as clock } from '../../lib/clock.ts'
-import { openProbeSocket } from '../../os/probe-socket.ts'
+import { openArpNdpProbeSocket } from '../../os/probe-socket.ts'
 import { findGatewayByMac } from '../../os/procfs.ts'
 import { isLiveMember } from '../membership/join-loop.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
 import type { MembershipComponents } from '../membership/setup.ts'
-import type { SpeakerSnapshot } from '../snapshot.ts'
-import { MacResolver } from './mac-resolver.ts'
+import type { SpeakerStateView } from '../snapshot.ts'
+import { ProbeReplySenderIdentifier } from './mac-resolver.ts'
 import { ProbeQueue, type ProbeQueueOptions } from './probe-queue.ts'
 
 type MacResolverDeps = Pick<ProbeQueueOptions, 'links' | 'excludeInterfaces' | 'probeSources' | 'log'> &
   Partial<Pick<ProbeQueueOptions, 'clock' | 'openPort'>> &
-  Readonly<{ view: SpeakerSnapshot; membership: MembershipComponents | null }>
+  Readonly<{ view: SpeakerStateView; membership: MembershipComponents | null }>
 
 /**
  * Creates the ARP/NDP probe queue and the MAC resolver. `clock` and `openPort` default to the system's implementations.
  * No socket is opened yet.
  */
-export function createMacResolver({ view, membership, ...deps }: MacResolverDeps) {
+export function createProbeReplySenderIdentifier({ view, membership, ...deps }: MacResolverDeps) {
   const { node } = view
-  const shared = { clock, openPort: openProbeSocket, ...deps, node }
+  const shared = { clock, openPort: openArpNdpProbeSocket, ...deps, node }
   const probeQueue = new ProbeQueue({ ...shared, liveSpeakers: () => view.members() })
   // Cached because every reply needs it and building it takes milliseconds with a thousand members.
   let macs: ReadonlyMap<string, readonly string[]> | null = null
@@ -36,6 +36,12 @@ export function createMacResolver({ view, membership, ...deps }: MacResolverDeps
   const nodes = () => view.configuration.model?.nodes ?? new Map()
   return {
     probeQueue,
-    macResolver: new MacResolver({ ...shared, probeQueue, nodes, getPublishedMacs, findGateway: findGatewayByMac }),
+    macResolver: new ProbeReplySenderIdentifier({
+      ...shared,
+      probeQueue,
+      nodes,
+      getPublishedMacs,
+      findGateway: findGatewayByMac,
+    }),
   }
 }

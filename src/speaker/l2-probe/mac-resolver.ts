@@ -4,7 +4,7 @@
  * replies are ignored.
  */
 
-import { setBounded } from '../../lib/bounded-map.ts'
+import { setEvictingOldest } from '../../lib/bounded-map.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Node } from '../../model/node.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
@@ -12,7 +12,7 @@ import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
 import type { ProbeQueue } from './probe-queue.ts'
 
-export type MacResolverOptions = Readonly<{
+export type ProbeReplySenderIdentifierOptions = Readonly<{
   node: string
   probeQueue: Pick<ProbeQueue, 'probe' | 'probeImmediately' | 'canProbe' | 'links'>
   nodes(): ReadonlyMap<string, Pick<Node, 'name' | 'addresses'>>
@@ -61,7 +61,7 @@ type ObservedHost = {
 }
 
 /** Number of addresses for which an external host must reply to be treated as a proxy ARP router or an attacker. */
-export const PROXY_ARP_THRESHOLD = 4
+export const MIN_ADDRESSES_TO_ASSUME_PROXY_ARP = 4
 /**
  * Total number of ARP/NDP probes needed to confirm that an announced address has failed. With the retry delay they are
  * over a second apart, which is longer than a failover.
@@ -71,7 +71,7 @@ const RETRY_DELAY_MS = 200
 /** Time after which the Nodes are probed again with ARP/NDP to find out which of them has a MAC address. */
 const MAC_CACHE_TTL_MS = 300_000
 /**
- * Time for which an ARP/NDP reply counts towards classifying its sender as a proxy ARP router (PROXY_ARP_THRESHOLD).
+ * Time for which an ARP/NDP reply counts towards classifying its sender as a proxy ARP router (MIN_ADDRESSES_TO_ASSUME_PROXY_ARP).
  */
 const PROXY_ARP_WINDOW_MS = 900_000
 const MAX_OBSERVED_HOSTS = 1024
@@ -82,15 +82,15 @@ const MAX_OBSERVED_HOSTS = 1024
 const MAX_CONCURRENT_NODE_PROBES = 4
 
 /** Probes addresses with ARP/NDP and identifies the hosts that reply. */
-export class MacResolver {
-  readonly #options: MacResolverOptions
+export class ProbeReplySenderIdentifier {
+  readonly #options: ProbeReplySenderIdentifierOptions
   readonly #hosts = new Map<string, ObservedHost>()
   /** The ARP/NDP sweep over all Node addresses that is currently running on each interface, by interface index. */
   readonly #nodeSweeps = new Map<number, Promise<void>>()
   #onProxyFound: () => void = () => {}
   #proxyCount = 0
 
-  constructor(options: MacResolverOptions) {
+  constructor(options: ProbeReplySenderIdentifierOptions) {
     this.#options = options
   }
 
@@ -139,7 +139,8 @@ export class MacResolver {
       .filter((mac) => this.#findPublisher(mac) === null)
       .map((mac) => this.#getOrAddHost(mac, link))
     const count = () => {
-      for (const { ips } of unpublished) setBounded(ips, { key: ip, value: nowMs, maxSize: PROXY_ARP_THRESHOLD })
+      for (const { ips } of unpublished)
+        setEvictingOldest(ips, { key: ip, value: nowMs, maxSize: MIN_ADDRESSES_TO_ASSUME_PROXY_ARP })
     }
     if (!isOwnerMacUnknown) count()
     const unknown = unpublished.filter(({ lastResolvedMs }) => nowMs - lastResolvedMs >= MAC_CACHE_TTL_MS)
@@ -210,13 +211,13 @@ export class MacResolver {
   }
 
   /**
-   * Returns whether a host is an ARP proxy. A speaker may probe fewer than PROXY_ARP_THRESHOLD addresses, so
+   * Returns whether a host is an ARP proxy. A speaker may probe fewer than MIN_ADDRESSES_TO_ASSUME_PROXY_ARP addresses, so
    * impersonating a Node is also sufficient evidence.
    */
   #isProxy({ nodes, ips, isImpersonating }: ObservedHost): boolean {
     const nowMs = this.#options.clock.monotonicMs()
     const { length } = [...ips.values()].filter((atMs) => nowMs - atMs < PROXY_ARP_WINDOW_MS)
-    return length + nodes.size >= PROXY_ARP_THRESHOLD || (isImpersonating && length > 0)
+    return length + nodes.size >= MIN_ADDRESSES_TO_ASSUME_PROXY_ARP || (isImpersonating && length > 0)
   }
 
   /**
@@ -243,7 +244,7 @@ export class MacResolver {
       lastResolvedMs: Number.NEGATIVE_INFINITY,
     }
     const value = this.#hosts.get(mac) ?? fresh
-    setBounded(this.#hosts, { key: mac, value, maxSize: MAX_OBSERVED_HOSTS })
+    setEvictingOldest(this.#hosts, { key: mac, value, maxSize: MAX_OBSERVED_HOSTS })
     return value
   }
 
@@ -293,7 +294,7 @@ export class MacResolver {
     }
     for (const mac of macs) {
       const host = this.#getOrAddHost(mac, link)
-      if (host.nodes.size < PROXY_ARP_THRESHOLD) host.nodes.add(node)
+      if (host.nodes.size < MIN_ADDRESSES_TO_ASSUME_PROXY_ARP) host.nodes.add(node)
       host.isImpersonating = !this.#mayBelongTo(node, mac)
     }
     return macs

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MAX_CONSECUTIVE_NEW_TARGETS, ProbeOrder } from './probe-order.ts'
+import { MAX_CONSECUTIVE_NEW_TARGETS, NextProbeTargetSelector } from './probe-order.ts'
 
 test("the order of ARP/NDP probes does not let one namespace's new addresses starve other namespaces or periodic probes", () => {
-  const probeOrder = new ProbeOrder()
+  const probeOrder = new NextProbeTargetSelector()
   probeOrder.add('198.51.100.1', 'healthy', 0)
   for (let at = 0; at < 100; at++) probeOrder.addNew(`192.0.2.${at}`, 'tenant')
   probeOrder.addNew('198.51.100.2', 'bank')

@@ -19,7 +19,7 @@ export const MAX_CONSECUTIVE_NEW_TARGETS = 9
 type Lane = keyof typeof REPROBE_INTERVAL_MS
 
 /** Decides which announced Layer 2 address the speaker verifies next with an ARP/NDP probe. */
-export class ProbeOrder {
+export class NextProbeTargetSelector {
   /**
    * The time at which each address is due for its next ARP/NDP probe, in one queue per kind of last result. All
    * addresses in a queue have the same interval, so insertion order is due order.

@@ -8,7 +8,7 @@ import { filterExcludedLinks, type InterfaceNamePattern, isUsableWithCarrier } f
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { Link, LinkMonitor } from '../../net/links.ts'
-import type { ProbeSourcePolicy } from '../layer2/probe-sources.ts'
+import type { ProbeSenderAddressPolicy } from '../layer2/probe-sources.ts'
 import { ClusterRateLimiter } from '../status/cluster-rate-limiter.ts'
 
 export type ProbeQueueOptions = Readonly<{
@@ -17,7 +17,7 @@ export type ProbeQueueOptions = Readonly<{
   liveSpeakers(): ReadonlySet<string>
   links: LinkMonitor
   excludeInterfaces: readonly InterfaceNamePattern[]
-  probeSources: Pick<ProbeSourcePolicy, 'select' | 'isEnabled'>
+  probeSources: Pick<ProbeSenderAddressPolicy, 'select' | 'isEnabled'>
   openPort: AddressProbeOptions['openSocket']
   clock: Clock
   log: Log

@@ -3,14 +3,14 @@ import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { formatIp } from '../../net/ip.ts'
 import type { Link, LinkMonitor } from '../../net/links.ts'
-import { repliesToArpForOtherLinks } from '../../os/procfs.ts'
+import { isArpAnsweredForOtherLinks } from '../../os/procfs.ts'
 import type { L2ProbeTarget } from '../../plan/probe-assignment.ts'
 import { isLiveMember } from '../membership/join-loop.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
 import type { MembershipComponents } from '../membership/setup.ts'
 import type { Speaker } from '../reconciler.ts'
-import type { PeerSpeakerState } from './classify-replies.ts'
-import type { MacResolver } from './mac-resolver.ts'
+import type { OtherSpeakerKindAndLiveness } from './classify-replies.ts'
+import type { ProbeReplySenderIdentifier } from './mac-resolver.ts'
 import type { ProbeQueue } from './probe-queue.ts'
 import { L2Prober } from './prober.ts'
 
@@ -18,7 +18,7 @@ type L2ProberDeps = Readonly<{
   speaker: Speaker
   membership: MembershipComponents | null
   probeQueue: ProbeQueue
-  macResolver: MacResolver
+  macResolver: ProbeReplySenderIdentifier
   links: Pick<LinkMonitor, 'list'>
   clock: Clock
   log: Log
@@ -39,7 +39,7 @@ export function createL2Prober({
 }: L2ProberDeps): L2Prober {
   const { node, configuration, listProbeTargets: listTargets } = speaker.view
   const listNodeAddresses = (name: string) => configuration.model?.nodes.get(name)?.addresses.map(formatIp) ?? []
-  const getSpeakerState = (name: string): PeerSpeakerState => {
+  const getSpeakerState = (name: string): OtherSpeakerKindAndLiveness => {
     if (!membership) return 'none'
     const { speakerList: memberlist } = membership
     const member = memberlist.members().find((one) => one.name === name)
@@ -61,7 +61,7 @@ export function createL2Prober({
   const doesKernelReply = (ip: string, link: Link) =>
     !ip.includes(':') &&
     links.list().some(({ addresses }) => addresses.some(({ address }) => address === ip)) &&
-    repliesToArpForOtherLinks(link.name)
+    isArpAnsweredForOtherLinks(link.name)
   const memberlist = { port: membership?.config.bind.port ?? 0, getSpeakerState }
   const { isEnabled } = probeQueue
   const prober = new L2Prober({

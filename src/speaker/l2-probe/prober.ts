@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { L2ProbeFailure, L2ProbeReport, L2ProbeResult } from '../../diagnostics/l2-probe-report.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import { getTenant } from '../../lib/fair-share.ts'
+import { getTenantOfKey } from '../../lib/fair-share.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import type { Link } from '../../net/links.ts'
@@ -19,13 +19,17 @@ import {
   type L2ProbeOutcome,
   type ProberMemberlistView,
 } from './classify-replies.ts'
-import { type MacResolver, PROXY_ARP_THRESHOLD, type ProbeResponders } from './mac-resolver.ts'
-import { ProbeOrder } from './probe-order.ts'
+import {
+  MIN_ADDRESSES_TO_ASSUME_PROXY_ARP,
+  type ProbeReplySenderIdentifier,
+  type ProbeResponders,
+} from './mac-resolver.ts'
+import { NextProbeTargetSelector } from './probe-order.ts'
 import { type ProbeTargetState, ProbeTargetTable } from './probe-targets.ts'
 
 export type L2ProberOptions = Readonly<{
   node: string
-  macResolver: MacResolver
+  macResolver: ProbeReplySenderIdentifier
   /** Whether ARP/NDP probes are enabled (--l2-probes). */
   isEnabled: boolean
   memberlist: ProberMemberlistView
@@ -84,7 +88,7 @@ const EVENTS = {
 export class L2Prober {
   readonly #options: L2ProberOptions
   readonly #targets = new ProbeTargetTable()
-  readonly #probeOrder = new ProbeOrder()
+  readonly #probeOrder = new NextProbeTargetSelector()
   /**
    * UIDs of the Services that were planned since the list of their addresses to verify with ARP/NDP probes was last
    * updated, by Service key.
@@ -189,7 +193,7 @@ export class L2Prober {
     this.#planned.delete(key)
     const { listTargets } = this.#options
     for (const ip of this.#targets.set(key, uid, listTargets(key))) {
-      if (this.#targets.get(ip)) this.#probeOrder.addNew(ip, getTenant(key))
+      if (this.#targets.get(ip)) this.#probeOrder.addNew(ip, getTenantOfKey(key))
       else this.#probeOrder.delete(ip)
       if (this.#lastReport.failures.has(ip)) this.#scheduleReport()
     }
@@ -203,7 +207,7 @@ export class L2Prober {
     const nowMs = this.#options.clock.monotonicMs()
     this.#timers.get('probe')?.cancel()
     this.#timers.delete('probe')
-    while (this.#isRunning && this.#probesInFlight < PROXY_ARP_THRESHOLD) {
+    while (this.#isRunning && this.#probesInFlight < MIN_ADDRESSES_TO_ASSUME_PROXY_ARP) {
       const ip = this.#probeOrder.take(nowMs, !this.#isRoutineProbeRunning)
       if (ip === null) {
         const { dueMs } = this.#probeOrder

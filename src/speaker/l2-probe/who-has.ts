@@ -3,17 +3,17 @@
  * Implements the `who-has` query: an on-demand ARP/NDP probe of one address, subject to the same rate limit as all
  * other probes.
  */
-import type { WhoHasResult } from '../../diagnostics/who-has-result.ts'
-import { type Clock, withTimeout } from '../../lib/clock.ts'
+import type { OnDemandL2ProbeResult } from '../../diagnostics/who-has-result.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import type { MembershipView } from '../membership/member-view.ts'
-import type { SpeakerSnapshot } from '../snapshot.ts'
-import type { MacResolver } from './mac-resolver.ts'
+import type { SpeakerStateView } from '../snapshot.ts'
+import type { ProbeReplySenderIdentifier } from './mac-resolver.ts'
 
 type WhoHasDeps = Readonly<{
-  view: Pick<SpeakerSnapshot, 'node' | 'decisions'>
+  view: Pick<SpeakerStateView, 'node' | 'decisions'>
   memberlist: Pick<MembershipView, 'speakers' | 'networks' | 'legacySpeakers' | 'l2Disabled'> | null
-  macResolver: Pick<MacResolver, 'findLink' | 'canProbe' | 'whoHas'>
+  macResolver: Pick<ProbeReplySenderIdentifier, 'findLink' | 'canProbe' | 'whoHas'>
   clock: Clock
 }>
 
@@ -24,10 +24,10 @@ const PROBE_TIMEOUT_MS = 4500
  * Probes an IP address with ARP/NDP and returns the hosts that replied. If another node is better placed to probe,
  * returns its name in the field `instead`. Returns null if the probe did not finish in time because of the rate limit.
  */
-export async function whoHas(
+export async function probeAddressOnDemand(
   address: Ip,
   { view: { node, decisions }, memberlist, macResolver, clock }: WhoHasDeps,
-): Promise<WhoHasResult | Readonly<{ instead: string }> | null> {
+): Promise<OnDemandL2ProbeResult | Readonly<{ instead: string }> | null> {
   const ip = formatIp(address)
   const link = macResolver.findLink(ip)
   const isOwner = Iterator.from(decisions('layer2')).some(([, { ips }]) => ips.includes(ip))
@@ -40,6 +40,6 @@ export async function whoHas(
   if (instead !== undefined && (!link || isOwner)) return { instead }
   if (!link) return { node, link: '', isOwner, nodes: [], externalHosts: [] }
   if (!canProbe) return { node, link: link.name, isOwner, isSkipped: true, nodes: [], externalHosts: [] }
-  const responders = await withTimeout(clock, PROBE_TIMEOUT_MS, macResolver.whoHas(ip, link))
+  const responders = await awaitWithTimeout(clock, PROBE_TIMEOUT_MS, macResolver.whoHas(ip, link))
   return responders ? { node, link: link.name, isOwner, ...responders } : null
 }

@@ -5,7 +5,7 @@
  * for the metrics and the admin API. The conflict detector decides what is a conflict. No packet is ever sent in
  * response to one.
  */
-import { buildConflictAnnotations, formatConflict } from '../../diagnostics/conflict-event.ts'
+import { buildConflictAnnotations, formatAddressConflict } from '../../diagnostics/conflict-event.ts'
 import { AddressConflictDetector } from '../../l2/conflict-detector.ts'
 import type { L2AddressConflict } from '../../l2/responder.ts'
 import type { Clock } from '../../lib/clock.ts'
@@ -136,7 +136,7 @@ export class AddressConflictReporter implements AddressConflictStats {
     const holders = [...this.#announced.values()].filter((planned) => listClaimedAddresses(planned).includes(ip))
     const services = holders.map(({ key }) => key)
     const conflict = { address: ip, mac, interface: link, node }
-    const [message, annotations] = [formatConflict(conflict), buildConflictAnnotations(conflict)]
+    const [message, annotations] = [formatAddressConflict(conflict), buildConflictAnnotations(conflict)]
     log.warn(message, { event: 'addressConflict', ips: [ip], mac, interface: link, services })
     for (const { key, uid } of holders) {
       const [namespace = '', name = ''] = key.split('/')

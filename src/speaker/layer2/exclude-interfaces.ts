@@ -8,7 +8,7 @@ import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
 import { isRecord } from '../../lib/unstructured.ts'
 
-export type ExcludeFileError = Readonly<{ code: 'badExcludeFile' }>
+export type ExcludeInterfacesFileError = Readonly<{ code: 'badExcludeFile' }>
 
 export const EXCLUDE_INTERFACES_FILE = '/etc/metallb/excludel2.yaml'
 const KEY = 'announcedInterfacesToExclude'
@@ -103,6 +103,6 @@ async function parseYamlList(text: string, path: string): Promise<readonly strin
   })
 }
 
-function createFileError(path: string, reason: string, cause?: unknown): OperationalError<ExcludeFileError> {
+function createFileError(path: string, reason: string, cause?: unknown): OperationalError<ExcludeInterfacesFileError> {
   return new OperationalError({ code: 'badExcludeFile' }, `${path}: ${reason}`, cause)
 }

@@ -4,7 +4,7 @@ import { type ProbeSourceSelector, selectProbeSource } from '../../l2/probe-sour
 import { formatIp } from '../../net/ip.ts'
 import type { Speaker } from '../reconciler.ts'
 
-export class ProbeSourcePolicy {
+export class ProbeSenderAddressPolicy {
   /** Whether the speaker may send ARP/NDP probes (--l2-probes). */
   readonly isEnabled: boolean
   #speaker: Pick<Speaker, 'view' | 'services'> | null = null

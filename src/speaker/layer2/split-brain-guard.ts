@@ -8,7 +8,7 @@
  */
 import { AddressProbe, type AddressProbeOptions } from '../../l2/address-probe.ts'
 import type { AddressClaim } from '../../l2/address-table.ts'
-import { ProbeSchedule } from '../../l2/probe-schedule.ts'
+import { DuplicateAddressProbeSchedule } from '../../l2/probe-schedule.ts'
 import type { L2Responder } from '../../l2/responder.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
@@ -53,7 +53,7 @@ type ProbeSession = {
   /** The IP addresses of the unreachable Nodes, and their MAC addresses on the local links. */
   readonly nodes: ReadonlySet<string>
   readonly macs: Set<string>
-  readonly schedule: ProbeSchedule
+  readonly schedule: DuplicateAddressProbeSchedule
   readonly prober: AddressProbe
   /**
    * Whether the split-brain probes are urgent because another node appears to have failed, so that clients are waiting.
@@ -134,7 +134,7 @@ export class SplitBrainGuard {
     this.#session = {
       nodes: new Set(unreachable),
       macs: new Set(),
-      schedule: new ProbeSchedule(isUrgent ? URGENT_PROBE_TIMEOUT_MS : PROBE_TIMEOUT_MS),
+      schedule: new DuplicateAddressProbeSchedule(isUrgent ? URGENT_PROBE_TIMEOUT_MS : PROBE_TIMEOUT_MS),
       prober: new AddressProbe({ links: links(), selectSource, openSocket, log }),
       isUrgent,
       deadlineMs: nowMs + MAX_DEFERRAL_MS,

@@ -8,12 +8,12 @@ import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import type { MemberView } from '../../gossip/memberlist.ts'
 import { createLog } from '../../lib/log.ts'
-import { fromHex } from '../../net/bytes.ts'
+import { decodeHex } from '../../net/bytes.ts'
 import { BfdFailureDetector, type BfdMeshCallbacks } from './bfd-failure-detector.ts'
 
 const NAMES = Array.from({ length: 60 }, (_, at) => `node-${at}`)
 /** The metadata of a speaker that announces and accepts BFD sessions on port 7947. */
-const METADATA = fromHex('4d6201 01 0001 01 03 0002 1f0b 08 0008 0123456789abcdef')
+const METADATA = decodeHex('4d6201 01 0001 01 03 0002 1f0b 08 0008 0123456789abcdef')
 
 /**
  * Creates a failure detector whose sessions with its initial neighbors are up. `answers` sets whether members respond

@@ -17,9 +17,9 @@ import type { Memberlist, MemberView } from '../../gossip/memberlist.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import { MESH_NEIGHBORS_PER_SIDE, selectBfdMeshPeers } from './bfd-mesh.ts'
+import { BFD_MESH_PEERS_PER_HASH_RING_SIDE, selectBfdMeshPeers } from './bfd-mesh.ts'
 import { isLiveMember } from './join-loop.ts'
-import { LostMemberTracker, toBfdMeshPeer } from './lost-members.ts'
+import { PossiblyPartitionedMemberTracker, toBfdMeshPeer } from './lost-members.ts'
 import { encodeSpeakerMetadata, type SpeakerMetadata } from './node-meta.ts'
 
 /** Delay before retrying a failed memberlist join with a lost speaker whose BFD session is up again. */
@@ -33,14 +33,14 @@ const CORRELATED_FAILURE_WINDOW_MS = 3000
 const NEIGHBOR_TIMEOUT_MS = 1200
 
 /** The operations that the failure detector performs on the BFD sessions between speakers. */
-export type FailureDetectorSessions = Pick<BfdMeshSessions, 'set' | 'isUp' | 'poll' | 'getState' | 'close'>
+export type BfdMeshSessionOperations = Pick<BfdMeshSessions, 'set' | 'isUp' | 'poll' | 'getState' | 'close'>
 
 export type BfdMeshCallbacks = Readonly<Record<'onUp' | 'onLost' | 'onEnded', (name: string) => void>>
 
 export type BfdFailureDetectorOptions = Readonly<{
   node: string
   /** Creates the BFD sessions with other speakers that detect node failures, or returns null if BFD is disabled. */
-  createSessions(callbacks: BfdMeshCallbacks): FailureDetectorSessions | null
+  createSessions(callbacks: BfdMeshCallbacks): BfdMeshSessionOperations | null
   getGossip(): Pick<Memberlist, 'members' | 'join' | 'pingOverTcp' | 'declareDead'>
   /** Called when BFD detects that a member is dead, just before it is declared dead in the memberlist. */
   onLost(name: string): void
@@ -55,9 +55,9 @@ export type BfdFailureDetectorOptions = Readonly<{
 
 /** Detects failed peer speakers with BFD and declares them dead in the memberlist. */
 export class BfdFailureDetector {
-  readonly lost = new LostMemberTracker()
+  readonly lost = new PossiblyPartitionedMemberTracker()
   /** The BFD sessions with other speakers that detect node failures, or null if BFD is disabled. */
-  readonly sessions: FailureDetectorSessions | null
+  readonly sessions: BfdMeshSessionOperations | null
   readonly #options: BfdFailureDetectorOptions
   /** The other live speakers in the memberlist that run BFD for failure detection, by name. */
   readonly #live = new Map<string, MemberView>()
@@ -168,7 +168,8 @@ export class BfdFailureDetector {
     for (const name of this.#staleMembers) if (!live.has(name) && !this.lost.get(name)) this.#staleMembers.delete(name)
     this.sessions.set(all.filter(({ name }) => !this.#staleMembers.has(name)))
     this.#everUp = this.#everUp.intersection(new Set(all.map(({ name }) => name)))
-    const sinceMs = this.#options.clock.monotonicMs() - (this.#failureTimesMs.at(-MESH_NEIGHBORS_PER_SIDE) ?? -Infinity)
+    const sinceMs =
+      this.#options.clock.monotonicMs() - (this.#failureTimesMs.at(-BFD_MESH_PEERS_PER_HASH_RING_SIDE) ?? -Infinity)
     for (const neighbor of sinceMs < CORRELATED_FAILURE_WINDOW_MS ? this.#neighbors : [])
       runInBackground('pinging a speaker', this.#verifyNeighbor(neighbor))
   }
@@ -219,7 +220,9 @@ export class BfdFailureDetector {
 
   #declareDead(name: string): void {
     if (this.#options.linkMonitor?.().confirmPeerLoss(name) === false) return
-    this.#failureTimesMs = [...this.#failureTimesMs, this.#options.clock.monotonicMs()].slice(-MESH_NEIGHBORS_PER_SIDE)
+    this.#failureTimesMs = [...this.#failureTimesMs, this.#options.clock.monotonicMs()].slice(
+      -BFD_MESH_PEERS_PER_HASH_RING_SIDE,
+    )
     this.#options.onLost(name)
     this.#options.getGossip().declareDead(name)
   }

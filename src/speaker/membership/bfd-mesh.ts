@@ -5,7 +5,7 @@
  */
 import { hash } from 'node:crypto'
 import { MAX_MEMBERS } from '../../gossip/member-table.ts'
-import { setBounded } from '../../lib/bounded-map.ts'
+import { setEvictingOldest } from '../../lib/bounded-map.ts'
 
 /** Maximum number of speakers up to which every speaker runs BFD with every other one (a full mesh). */
 const MAX_FULL_MESH_MEMBERS = 32
@@ -13,7 +13,7 @@ const MAX_FULL_MESH_MEMBERS = 32
  * Number of successors, and also of predecessors, on the hash ring with which each member runs BFD when the cluster is
  * too large for a full mesh.
  */
-export const MESH_NEIGHBORS_PER_SIDE = 3
+export const BFD_MESH_PEERS_PER_HASH_RING_SIDE = 3
 
 /**
  * Returns the speakers with which the local speaker (`self`) runs BFD, in their order on a hash ring of the SHA-256 of
@@ -27,8 +27,8 @@ export function selectBfdMeshPeers(self: string, members: readonly string[]): st
   const getNameAtOffset = (step: number) =>
     names[unsorted.indexOf(hashRing.at((selfIndex + step) % hashRing.length) ?? 0)] ?? ''
   if (hashRing.length <= MAX_FULL_MESH_MEMBERS) return listOffsets(hashRing.length - 1).map(getNameAtOffset)
-  const steps = listOffsets(MESH_NEIGHBORS_PER_SIDE)
-  return [...steps, ...steps.map((step) => step - MESH_NEIGHBORS_PER_SIDE - 1)].map(getNameAtOffset)
+  const steps = listOffsets(BFD_MESH_PEERS_PER_HASH_RING_SIDE)
+  return [...steps, ...steps.map((step) => step - BFD_MESH_PEERS_PER_HASH_RING_SIDE - 1)].map(getNameAtOffset)
 }
 
 function listOffsets(last: number): number[] {
@@ -49,6 +49,6 @@ function computeHashPosition(name: string): number {
   const cached = positionCache.get(name)
   if (cached !== undefined) return cached
   const value = hash('sha256', name, 'buffer').readUIntBE(0, 6)
-  setBounded(positionCache, { key: name, value, maxSize: MAX_MEMBERS })
+  setEvictingOldest(positionCache, { key: name, value, maxSize: MAX_MEMBERS })
   return value
 }

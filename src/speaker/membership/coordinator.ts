@@ -12,7 +12,7 @@ import type { FailbackController } from '../layer2/failback.ts'
 import type { SplitBrainGuard } from '../layer2/split-brain-guard.ts'
 import type { PlannedService } from '../observer.ts'
 import type { MemberlistConfig } from './config.ts'
-import type { LinkMonitor } from './link-monitor.ts'
+import type { MemberlistLinkMonitor } from './link-monitor.ts'
 import type { MembershipView } from './member-view.ts'
 import type { SpeakerMembership } from './membership.ts'
 import type { NodeCache } from './node-cache.ts'
@@ -26,7 +26,7 @@ export type MembershipCoordinatorOptions = Readonly<{
   drainOnCordon: boolean
   nodes: NodeCache
   speakerList: SpeakerList
-  linkMonitor: LinkMonitor
+  linkMonitor: MemberlistLinkMonitor
   failback: FailbackController | null
   portConflicts: readonly string[]
   claims: SplitBrainGuard
@@ -40,7 +40,7 @@ export type MembershipCoordinatorOptions = Readonly<{
 export class MembershipCoordinator implements SpeakerMembership {
   readonly speakerList: SpeakerList
   readonly config: MemberlistConfig
-  readonly linkMonitor: LinkMonitor
+  readonly linkMonitor: MemberlistLinkMonitor
   readonly failback: FailbackController | null
   readonly portConflicts: readonly string[]
   readonly claims: SplitBrainGuard

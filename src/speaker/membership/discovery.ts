@@ -3,7 +3,7 @@
 import { type KubeApi, KubeError } from '../../kube/api.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import { buildResourcePath, PODS } from '../../kube/resource.ts'
-import { type Clock, withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
@@ -87,7 +87,7 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
   async listPeers(): Promise<readonly SocketAddress[]> {
     const { clock, nodes, port, local } = this.#options
     if (clock.monotonicMs() >= this.#nextListMs) this.#refreshing ??= this.#refresh()
-    if (this.#refreshing) await withTimeout(clock, LIST_WAIT_MS, this.#refreshing)
+    if (this.#refreshing) await awaitWithTimeout(clock, LIST_WAIT_MS, this.#refreshing)
     return selectPeerAddresses(
       this.#pods ? addNodeAddresses(this.#pods, nodes()) : listNodeAddresses(nodes()),
       port,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { fromHex, toHex } from '../../net/bytes.ts'
+import { decodeHex, encodeHex } from '../../net/bytes.ts'
 import { formatHealthCheckKey, type HealthCheckKey } from '../../plan/health-check.ts'
 import {
   decodeHealthCheckResults,
@@ -11,7 +11,7 @@ import {
   type HealthCheckResults,
   selectHealthChecksThatFit,
 } from './health-check-codec.ts'
-import { MAX_HEALTH_CHECK_BYTES } from './node-meta.ts'
+import { MAX_HEALTH_CHECK_METADATA_BYTES } from './node-meta.ts'
 
 const VECTORS: Readonly<{ name: string; checks: [HealthCheckKey, HealthCheckResult][]; hex: string }>[] = [
   { name: 'none', checks: [], hex: '' },
@@ -30,10 +30,10 @@ const VECTORS: Readonly<{ name: string; checks: [HealthCheckKey, HealthCheckResu
 for (const { name, checks, hex } of VECTORS) {
   test(`the health check codec encodes and decodes a test vector: ${name}`, () => {
     assert.equal(
-      toHex(Uint8Array.from(encodeHealthCheckResults(new Map(checks.toReversed())))),
+      encodeHex(Uint8Array.from(encodeHealthCheckResults(new Map(checks.toReversed())))),
       hex.replaceAll(' ', ''),
     )
-    assert.deepEqual(decodeHealthCheckResults(fromHex(hex)), new Map(checks))
+    assert.deepEqual(decodeHealthCheckResults(decodeHex(hex)), new Map(checks))
   })
 }
 
@@ -55,7 +55,7 @@ const MALFORMED: Readonly<{ name: string; hex: string }>[] = [
 ]
 for (const { name, hex } of MALFORMED) {
   test(`the decoder of health check results in memberlist metadata stops at ${name}`, () =>
-    assert.deepEqual(decodeHealthCheckResults(fromHex(hex)), new Map([['1/', 'passing']])))
+    assert.deepEqual(decodeHealthCheckResults(decodeHex(hex)), new Map([['1/', 'passing']])))
 }
 
 const arbitraryResults: fc.Arbitrary<HealthCheckResults> = fc
@@ -101,6 +101,6 @@ for (const { spacing, minCount } of [
 ] as const) {
   test(`the memberlist metadata holds at least ${minCount} health checks whose ports are ${spacing} apart`, () => {
     const checks = Array.from({ length: 400 }, (_, at) => formatHealthCheckKey({ port: 1 + at * spacing, path: '/' }))
-    assert.ok(selectHealthChecksThatFit(checks, MAX_HEALTH_CHECK_BYTES).length >= minCount)
+    assert.ok(selectHealthChecksThatFit(checks, MAX_HEALTH_CHECK_METADATA_BYTES).length >= minCount)
   })
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
-  advanceJoin,
+  advanceJoinState,
   hasJoined,
   hasNameConflict,
   INITIAL_JOIN_STATE,
@@ -112,8 +112,8 @@ const CASES: readonly Case[] = [
 ]
 
 for (const { title, from, event, to, effect = null } of CASES) {
-  test(`the state machine for joining the memberlist (advanceJoin) ${title}`, () => {
-    assert.deepEqual(advanceJoin(from, event), { state: to, effect })
+  test(`the state machine for joining the memberlist (advanceJoinState) ${title}`, () => {
+    assert.deepEqual(advanceJoinState(from, event), { state: to, effect })
   })
 }
 

@@ -41,7 +41,7 @@ export type JoinTransition = Readonly<{ state: JoinState; effect: JoinEffect | n
 export const INITIAL_JOIN_STATE: JoinState = { phase: 'joining', isLeaving: false }
 
 /** Applies an event to the state of the memberlist join. An event that does not apply leaves the state unchanged. */
-export function advanceJoin(state: JoinState, event: JoinEvent): JoinTransition {
+export function advanceJoinState(state: JoinState, event: JoinEvent): JoinTransition {
   const enter = (phase: JoinState['phase'], effect: JoinEffect | null = null) => ({
     state: { ...state, phase },
     effect,

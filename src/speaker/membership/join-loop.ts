@@ -6,7 +6,7 @@
  */
 import type { Memberlist, MemberView } from '../../gossip/memberlist.ts'
 import { runInBackground } from '../../lib/background-task.ts'
-import { type Clock, type Timer, withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { SocketAddress } from '../../net/sockets.ts'
 import type { SpeakerDiscovery } from './discovery.ts'
@@ -79,7 +79,7 @@ export class MemberlistJoinLoop {
       for (const peer of batch) contacted.add(peer)
       const join = gossip.join(batch)
       joins.push(join)
-      await withTimeout(clock, BATCH_WAIT_MS, join)
+      await awaitWithTimeout(clock, BATCH_WAIT_MS, join)
       if (this.#stopped) return
     }
     const joinedCount = (await Promise.all(joins)).reduce((sum, count) => sum + count, 0)

@@ -7,25 +7,25 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Memberlist } from '../../gossip/memberlist.ts'
 import { filterExcludedLinks, type InterfaceNamePattern, supportsArp, supportsNdp } from '../../l2/interface-filter.ts'
 import { runInBackground } from '../../lib/background-task.ts'
-import { type Clock, sleep, withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { Node } from '../../model/node.ts'
 import { type Link, type LinkMonitor as Links, listAttachedNetworks } from '../../net/links.ts'
 import { isSameCidr } from '../../net/prefix.ts'
 import type { SocketAddress } from '../../net/sockets.ts'
-import type { LinkOutage } from '../../plan/cluster-state.ts'
+import type { CarrierLossRestrictions } from '../../plan/cluster-state.ts'
 import {
+  advanceMemberlistLinkState,
   CONNECTED_LINK_STATE,
+  isFailureDetectionSuspended,
   type LinkEvent,
   type LinkState,
-  nextLinkState,
   REJOIN_TIMEOUT_MS,
-  suspendsFailureDetection,
 } from './link-state.ts'
 import { decodeSpeakerMetadata } from './node-meta.ts'
 import type { SpeakerList } from './speaker-list.ts'
 
-export type LinkMonitorOptions = Readonly<{
+export type MemberlistLinkMonitorOptions = Readonly<{
   node: string
   /** The address and port of this node in the memberlist. */
   bind: SocketAddress
@@ -78,16 +78,16 @@ const HANDBACK_MS = 1000
  * Suspends failure detection while the memberlist's link has no carrier, and rejoins the memberlist when the carrier
  * returns.
  */
-export class LinkMonitor {
-  readonly #options: LinkMonitorOptions
+export class MemberlistLinkMonitor {
+  readonly #options: MemberlistLinkMonitorOptions
   #state: LinkState = CONNECTED_LINK_STATE
-  #outage: LinkOutage | undefined
+  #outage: CarrierLossRestrictions | undefined
   /**
    * The links that most recently had the memberlist address. DHCP clients and network managers remove the address when
    * the carrier is lost.
    */
   #linkNames: readonly string[] = []
-  #published: LinkOutage['published']
+  #published: CarrierLossRestrictions['published']
   #hasJoined = false
   readonly #listeners: (() => void)[] = []
   #rejoin = new AbortController()
@@ -96,7 +96,7 @@ export class LinkMonitor {
   readonly #firstJoin = Promise.withResolvers<void>()
   readonly #closing = new AbortController()
 
-  constructor(options: LinkMonitorOptions) {
+  constructor(options: MemberlistLinkMonitorOptions) {
     this.#options = options
     options.links.onChange(() => this.#observe())
     options.speakerList.onChange(() => this.#observe())
@@ -115,13 +115,13 @@ export class LinkMonitor {
    * The restrictions that a link outage puts on this node's announcements, or undefined if there are none. The object
    * is replaced only when its content changes.
    */
-  get outage(): LinkOutage | undefined {
+  get outage(): CarrierLossRestrictions | undefined {
     return this.#outage
   }
 
   /** Whether failure detection is suspended, so that an unresponsive peer must not be declared dead. */
   get isDetectionSuspended(): boolean {
-    return suspendsFailureDetection(this.#state)
+    return isFailureDetectionSuspended(this.#state)
   }
 
   /**
@@ -210,7 +210,7 @@ export class LinkMonitor {
   #dispatch(event: LinkEvent): void {
     if (this.#closing.signal.aborted) return
     const before = this.#state
-    this.#state = nextLinkState(before, event)
+    this.#state = advanceMemberlistLinkState(before, event)
     if (this.#state.phase !== before.phase) this.#enterPhase(this.#state)
     const outage = this.#buildOutage(this.#state)
     if (isDeepStrictEqual(outage, this.#outage)) return
@@ -233,7 +233,7 @@ export class LinkMonitor {
     }
   }
 
-  #buildOutage(state: LinkState): LinkOutage | undefined {
+  #buildOutage(state: LinkState): CarrierLossRestrictions | undefined {
     if (state.phase === 'connected') return undefined
     const link = this.#linkNames.join(', ')
     if (state.phase === 'isolated') {
@@ -249,10 +249,10 @@ export class LinkMonitor {
   async #runRejoin(signal: AbortSignal): Promise<void> {
     const { speakerList, getGossip, refreshObjects, clock, log } = this.#options
     const deadlineMs = clock.monotonicMs() + REJOIN_TIMEOUT_MS
-    const hasRejoined = await withTimeout(clock, REJOIN_TIMEOUT_MS, this.#reachPeer(signal))
+    const hasRejoined = await awaitWithTimeout(clock, REJOIN_TIMEOUT_MS, this.#reachPeer(signal))
     // The node may have been drained during the outage.
     const refreshMs = Math.min(REFRESH_TIMEOUT_MS, deadlineMs - clock.monotonicMs())
-    if (hasRejoined && !signal.aborted) await withTimeout(clock, Math.max(0, refreshMs), refreshObjects())
+    if (hasRejoined && !signal.aborted) await awaitWithTimeout(clock, Math.max(0, refreshMs), refreshObjects())
     if (signal.aborted) return
     const withoutBfd = speakerList.listLivePeers().filter(({ name }) => speakerList.getBfdState(name) !== 'Up')
     if (hasRejoined) {
@@ -288,7 +288,7 @@ export class LinkMonitor {
       const batch = missing.slice(first, first + MAX_JOINS_PER_INTERVAL).map((address) => ({ ...bind, address }))
       runInBackground('rejoining the memberlist', getGossip().join(batch))
       runInBackground('rejoining the memberlist', resync())
-      if (await withTimeout(clock, REJOIN_INTERVAL_MS, synced.promise)) return true
+      if (await awaitWithTimeout(clock, REJOIN_INTERVAL_MS, synced.promise)) return true
     }
     return false
   }

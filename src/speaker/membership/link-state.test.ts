@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
+  advanceMemberlistLinkState,
   CONNECTED_LINK_STATE,
   type LinkEvent,
   type LinkObservation,
   type LinkState,
-  nextLinkState,
 } from './link-state.ts'
 
 const UP: LinkObservation = {
@@ -137,6 +137,6 @@ const CASES: readonly Readonly<{ title: string; from: LinkState; event: LinkEven
   },
 ]
 for (const { title, from, event, to } of CASES) {
-  test(`the speaker's state machine for carrier loss and recovery (nextLinkState) ${title}`, () =>
-    assert.deepEqual(nextLinkState(from, event), to))
+  test(`the speaker's state machine for carrier loss and recovery (advanceMemberlistLinkState) ${title}`, () =>
+    assert.deepEqual(advanceMemberlistLinkState(from, event), to))
 }

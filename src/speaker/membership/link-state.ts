@@ -10,7 +10,7 @@
  *
  * Every phase leads to `noCarrier` when the carrier is lost. link-monitor.ts supplies the events and runs the effects.
  */
-import type { LinkOutage } from '../../plan/cluster-state.ts'
+import type { CarrierLossRestrictions } from '../../plan/cluster-state.ts'
 
 /**
  * How long a node tries to rejoin the memberlist after a link outage before it concludes that it is the last survivor.
@@ -19,7 +19,7 @@ export const REJOIN_TIMEOUT_MS = 10_000
 
 type Outage = Readonly<{
   startMs: number
-  peers: LinkOutage['peers']
+  peers: CarrierLossRestrictions['peers']
   /** Whether other speakers were alive, or may have been, when the memberlist's interface lost its carrier. */
   hadPeers: boolean
   /**
@@ -71,7 +71,7 @@ export const CONNECTED_LINK_STATE: LinkState = { phase: 'connected' }
  * Returns the state of the memberlist's link after an event. An event that does not apply to the current phase returns
  * `state` itself.
  */
-export function nextLinkState(state: LinkState, event: LinkEvent): LinkState {
+export function advanceMemberlistLinkState(state: LinkState, event: LinkEvent): LinkState {
   switch (state.phase) {
     case 'connected':
       if (event.type !== 'observed' || event.hasCarrier) return state
@@ -94,11 +94,11 @@ export function nextLinkState(state: LinkState, event: LinkEvent): LinkState {
  * Returns whether the detection of failed speakers is suspended in the given state of the memberlist's link. It is
  * suspended when the local link may be the reason why peers are unresponsive.
  */
-export function suspendsFailureDetection({ phase }: LinkState): boolean {
+export function isFailureDetectionSuspended({ phase }: LinkState): boolean {
   return phase === 'noCarrier' || phase === 'rejoining'
 }
 
-function beginOutage(observation: LinkObservation, peers: LinkOutage['peers']): LinkState {
+function beginOutage(observation: LinkObservation, peers: CarrierLossRestrictions['peers']): LinkState {
   return {
     phase: 'noCarrier',
     startMs: observation.nowMs,

@@ -7,7 +7,7 @@
 import { isUsableWithCarrier } from '../../l2/interface-filter.ts'
 import type { L2Responder } from '../../l2/responder.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
-import { type Pool, poolOverlapsNetwork } from '../../model/pool.ts'
+import { doesPoolOverlapNetwork, type Pool } from '../../model/pool.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { getNeighborProtocol } from '../../net/neighbor-fast-path.ts'
 import type { Cidr } from '../../net/prefix.ts'
@@ -42,7 +42,7 @@ export function buildLinkMetadata(
       return { ...link, addresses, onLinkPrefixes: link.onLinkPrefixes?.filter(canReply) ?? [] }
     }),
   )
-  const hasPool = (network: Cidr) => pools.some((pool) => poolOverlapsNetwork(pool, network))
+  const hasPool = (network: Cidr) => pools.some((pool) => doesPoolOverlapNetwork(pool, network))
   return {
     missingInterfaces: interfaceNames.difference(local),
     noCarrierInterfaces: interfaceNames.intersection(

@@ -7,7 +7,7 @@
 
 import type { MeshPeer } from '../../bfd/mesh-sessions.ts'
 import type { MemberView } from '../../gossip/memberlist.ts'
-import { setBounded } from '../../lib/bounded-map.ts'
+import { setEvictingOldest } from '../../lib/bounded-map.ts'
 import type { SocketAddress } from '../../net/sockets.ts'
 import { selectBfdMeshPeers } from './bfd-mesh.ts'
 import { decodeSpeakerMetadata } from './node-meta.ts'
@@ -22,7 +22,7 @@ type LostMember = SocketAddress & Readonly<{ meshPeer: MeshPeer; sinceMs: number
 const MAX_LOST_MEMBERS = 1024
 
 /** Remembers dead members, so that BFD sessions to them can detect when a partition heals. */
-export class LostMemberTracker {
+export class PossiblyPartitionedMemberTracker {
   readonly #members = new Map<string, LostMember>()
 
   /**
@@ -32,7 +32,11 @@ export class LostMemberTracker {
   update({ name, address, port, state, sinceMs }: MemberView, meshPeer: MeshPeer | null): void {
     if (state !== 'dead' || !meshPeer) this.#members.delete(name)
     else
-      setBounded(this.#members, { key: name, value: { address, port, meshPeer, sinceMs }, maxSize: MAX_LOST_MEMBERS })
+      setEvictingOldest(this.#members, {
+        key: name,
+        value: { address, port, meshPeer, sinceMs },
+        maxSize: MAX_LOST_MEMBERS,
+      })
   }
 
   /** Returns the memberlist address of a lost member, or undefined if the member is not lost. */

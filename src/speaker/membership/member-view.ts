@@ -44,7 +44,7 @@ export type MembershipView = Required<
 /**
  * Indexes the metadata of the live members, including this node. Updating one member does not iterate over the others.
  */
-export class MemberIndex {
+export class LiveMemberMetadataIndex {
   /**
    * The memberlist metadata of the speakers that have finished starting and are announcing, indexed by metadata field.
    */

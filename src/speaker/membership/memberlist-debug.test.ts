@@ -11,7 +11,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import { createLog } from '../../lib/log.ts'
 import { MetricRegistry } from '../../lib/metric-registry.ts'
 import type { AdminApiHandlers } from '../../server/admin-endpoints.ts'
-import { openLocalSocket } from '../../server/local-socket.ts'
+import { openAdminSocket } from '../../server/local-socket.ts'
 import { createLocalAdminHandler } from '../../server/read-handlers.ts'
 import { formatMemberTables, type MembersResponse, printMembers } from './memberlist-debug.ts'
 
@@ -140,7 +140,7 @@ async function withFakeSpeaker<T>(response: MembersResponse, component: string, 
   }
   const readable = { metrics: new MetricRegistry(), adminHandlers: () => endpoints }
   const location = { component: component, directory: { usable: true, path: scratch } } as const
-  const socket = await openLocalSocket(location, createLocalAdminHandler(readable), createLog('none'))
+  const socket = await openAdminSocket(location, createLocalAdminHandler(readable), createLog('none'))
   try {
     return await work()
   } finally {

@@ -4,7 +4,7 @@
  * machine.
  */
 import { OperationalError } from '../../lib/errors.ts'
-import { writeEscaped } from '../../lib/terminal-escape.ts'
+import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
 import { formatTableSection, type TableRow } from '../../lib/text-table.ts'
 import { getNestedField, getNestedList, getNestedString, isRecord, tryParseJson } from '../../lib/unstructured.ts'
 import { compareIp, parseIp } from '../../net/ip.ts'
@@ -60,7 +60,7 @@ export async function printMembers(
 /** Writes text to stdout, and exits without an error if the reader closes the pipe early (`| head`). */
 function writeToStdout(text: string): void {
   process.stdout.on('error', () => process.exit())
-  writeEscaped(text)
+  writeTerminalSafeOutput(text)
 }
 
 /** Formats a `members` response as tables. Fields that a speaker of another version does not send are left empty. */

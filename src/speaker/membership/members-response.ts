@@ -4,7 +4,7 @@
  * speaker.
  */
 
-import type { SpeakerSnapshot } from '../snapshot.ts'
+import type { SpeakerStateView } from '../snapshot.ts'
 import { formatMemberlistSettings, type MemberlistConfig } from './config.ts'
 import type { MemberRow, MembersResponse } from './memberlist-debug.ts'
 import { decodeSpeakerMetadata } from './node-meta.ts'
@@ -15,7 +15,7 @@ import type { SpeakerList } from './speaker-list.ts'
  * case every Node is listed as a member.
  */
 export function buildMembersResponse(
-  view: Pick<SpeakerSnapshot, 'members' | 'leaders' | 'node'>,
+  view: Pick<SpeakerStateView, 'members' | 'leaders' | 'node'>,
   membership: Readonly<{ speakerList: SpeakerList; config: MemberlistConfig }> | null,
 ): MembersResponse {
   const leaders = [...view.leaders()]

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import type { ConflictingNode } from '../../gossip/memberlist.ts'
+import type { DuplicateNameNode } from '../../gossip/memberlist.ts'
 import { createLog } from '../../lib/log.ts'
-import { NameConflictDetector, type NodeNameHolder, winsNameConflict } from './name-conflict.ts'
+import { isNameConflictWinner, NameConflictDetector, type NodeNameHolder } from './name-conflict.ts'
 
 const FIRST: NodeNameHolder = { address: '10.0.0.1', incarnation: 5, announces: true }
 
@@ -27,12 +27,12 @@ const PRECEDENCE_CASES: readonly Readonly<{
   { name: 'the lower address if both started at the same time', winner: {}, loser: { address: '10.0.0.2' } },
 ]
 for (const { name, winner, loser } of PRECEDENCE_CASES) {
-  test(`when two memberlist members use the same node name, winsNameConflict gives the name to ${name}`, () => {
+  test(`when two memberlist members use the same node name, isNameConflictWinner gives the name to ${name}`, () => {
     const [a, b] = [
       { ...FIRST, ...winner },
       { ...FIRST, ...loser },
     ]
-    assert.deepEqual([winsNameConflict(a, b), winsNameConflict(b, a)], [true, false])
+    assert.deepEqual([isNameConflictWinner(a, b), isNameConflictWinner(b, a)], [true, false])
   })
 }
 
@@ -66,7 +66,7 @@ function createFixture({ isAlive, joinedAt = 5 }: Readonly<{ isAlive: boolean; j
   return { clock, name, calls }
 }
 
-const OTHER: ConflictingNode = { address: '10.0.0.1', port: 7946, incarnation: 3, meta: new Uint8Array(0) }
+const OTHER: DuplicateNameNode = { address: '10.0.0.1', port: 7946, incarnation: 3, meta: new Uint8Array(0) }
 
 test('NameConflictDetector reports and logs a conflict once when an older machine has the node name', async () => {
   const { name, calls } = createFixture({ isAlive: true })

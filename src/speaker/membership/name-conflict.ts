@@ -5,7 +5,7 @@
  * different address may belong to a previous instance of this node whose death they have not noticed, so it is a
  * conflict only if the speaker there responds to a probe.
  */
-import type { ConflictingNode, Memberlist } from '../../gossip/memberlist.ts'
+import type { DuplicateNameNode, Memberlist } from '../../gossip/memberlist.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
@@ -49,7 +49,7 @@ export class NameConflictDetector {
    * Starts verifying a report that this node's memberlist name is in use at another address, unless a check is already
    * in progress.
    */
-  handleReport(other: ConflictingNode): void {
+  handleReport(other: DuplicateNameNode): void {
     if (this.#check) return
     this.#check = this.#verify(other)
     runInBackground('checking for a node name conflict', this.#check)
@@ -68,11 +68,11 @@ export class NameConflictDetector {
     this.#check = null
   }
 
-  async #verify(other: ConflictingNode): Promise<boolean> {
+  async #verify(other: DuplicateNameNode): Promise<boolean> {
     const { getSelf, getGossip, onConflict, clock } = this.#options
     const isAlive = await getGossip().probeNameConflict(other, PROBE_TIMEOUT_MS)
     const announces = decodeSpeakerMetadata(other.meta)?.announces !== false
-    if (isAlive && winsNameConflict({ ...other, announces }, getSelf())) {
+    if (isAlive && isNameConflictWinner({ ...other, announces }, getSelf())) {
       this.#logConflict(other)
       onConflict()
       return true
@@ -100,7 +100,7 @@ export class NameConflictDetector {
    * whether it did. It is rate-limited, because the report of the name conflict may be stale and two partitioned nodes
    * must not keep replacing each other.
    */
-  #replace(other: ConflictingNode): boolean {
+  #replace(other: DuplicateNameNode): boolean {
     const nowMs = this.#options.clock.monotonicMs()
     if (nowMs - this.#lastReplacedMs < RATE_LIMIT_INTERVAL_MS) return false
     this.#lastReplacedMs = nowMs
@@ -124,7 +124,7 @@ export class NameConflictDetector {
  * Returns whether `candidate` keeps a node name that `other` also claims. A speaker that announces wins, then the one
  * that started earlier. The lower address breaks ties, so that both sides reach the same result.
  */
-export function winsNameConflict(candidate: NodeNameHolder, other: NodeNameHolder): boolean {
+export function isNameConflictWinner(candidate: NodeNameHolder, other: NodeNameHolder): boolean {
   if (candidate.announces !== other.announces) return candidate.announces
   if (candidate.incarnation !== other.incarnation) return candidate.incarnation < other.incarnation
   return candidate.address < other.address

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { fromHex, toHex } from '../../net/bytes.ts'
+import { decodeHex, encodeHex } from '../../net/bytes.ts'
 import { parseCidr } from '../../net/prefix.ts'
 import { formatHealthCheckKey } from '../../plan/health-check.ts'
 import type { HealthCheckResults } from './health-check-codec.ts'
@@ -92,8 +92,8 @@ const VECTORS: Readonly<{ name: string; fields: Partial<SpeakerMetadata>; hex: s
 for (const { name, fields, hex } of VECTORS) {
   test(`a speaker's memberlist metadata is encoded and decoded correctly for ${name}`, () => {
     const metadata = { ...EMPTY_METADATA, ...fields }
-    assert.equal(toHex(encodeSpeakerMetadata(metadata)), hex.replaceAll(' ', ''))
-    assert.deepEqual(decodeSpeakerMetadata(fromHex(hex)), metadata)
+    assert.equal(encodeHex(encodeSpeakerMetadata(metadata)), hex.replaceAll(' ', ''))
+    assert.deepEqual(decodeSpeakerMetadata(decodeHex(hex)), metadata)
   })
 }
 
@@ -106,10 +106,10 @@ const INVALID: Readonly<{ name: string; hex: string }>[] = [
 ]
 for (const { name, hex } of INVALID)
   test(`the decoder of a speaker's memberlist metadata returns null for ${name}`, () =>
-    assert.equal(decodeSpeakerMetadata(fromHex(hex)), null))
+    assert.equal(decodeSpeakerMetadata(decodeHex(hex)), null))
 
 test('decodeSpeakerMetadata skips unknown fields', () => {
-  assert.deepEqual(decodeSpeakerMetadata(fromHex('4d6201 63 0003 616263 01 0001 01')), {
+  assert.deepEqual(decodeSpeakerMetadata(decodeHex('4d6201 63 0003 616263 01 0001 01')), {
     ...EMPTY_METADATA,
     announces: true,
   })
@@ -117,8 +117,8 @@ test('decodeSpeakerMetadata skips unknown fields', () => {
 
 test('decodeSpeakerMetadata clears the host bits of a network, and stops at an invalid or truncated one', () => {
   for (const rest of ['21 0a00000000', '18 0a00']) {
-    const value = fromHex(`09 0aff ${rest}`)
-    const bytes = Uint8Array.of(...fromHex('4d6201 01 0001 00 0b 00'), value.length, ...value)
+    const value = decodeHex(`09 0aff ${rest}`)
+    const bytes = Uint8Array.of(...decodeHex('4d6201 01 0001 00 0b 00'), value.length, ...value)
     assert.deepEqual(decodeSpeakerMetadata(bytes)?.networks, parseNetworks('10.128.0.0/9'))
   }
 })
@@ -130,7 +130,7 @@ test('speaker metadata encodes and decodes at most 16 IPv4 /24 networks', () => 
     many.slice(0, 16),
   )
   assert.equal(
-    decodeSpeakerMetadata(fromHex(`4d6201 01 0001 00 0b 0190 ${'180a0000'.repeat(100)}`))?.networks.length,
+    decodeSpeakerMetadata(decodeHex(`4d6201 01 0001 00 0b 0190 ${'180a0000'.repeat(100)}`))?.networks.length,
     16,
   )
 })

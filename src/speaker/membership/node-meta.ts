@@ -27,16 +27,16 @@
  */
 
 import { UNUSABLE_INTERFACE_REASONS, type UnusableInterface } from '../../lib/unusable-interface.ts'
-import { formatMac, fromHex, parseMac, toHex } from '../../net/bytes.ts'
+import { decodeHex, encodeHex, formatMac, parseMac } from '../../net/bytes.ts'
 import { ADDRESS_BITS } from '../../net/ip.ts'
-import { ipFromBytes, ipToBytes } from '../../net/ip-bytes.ts'
+import { decodeIpFromBytes, encodeIpToBytes } from '../../net/ip-bytes.ts'
 import { type Cidr, maskIp } from '../../net/prefix.ts'
 import type { FailbackState } from '../../plan/cluster-state.ts'
 import {
   decodeForwardingMetadata,
   encodeForwardingMetadata,
   type ForwardingMetadata,
-  MAX_FORWARDING_BYTES,
+  MAX_FORWARDING_METADATA_BYTES,
 } from './forwarding-metadata.ts'
 import {
   decodeHealthCheckResults,
@@ -51,7 +51,7 @@ export const MAX_METADATA_BYTES = 512
  * Maximum number of bytes of a speaker's memberlist metadata for the results of the health checks that tenants request.
  * The remaining bytes are reserved for the node's state.
  */
-export const MAX_HEALTH_CHECK_BYTES = 384
+export const MAX_HEALTH_CHECK_METADATA_BYTES = 384
 /**
  * Maximum number of bytes of a speaker's memberlist metadata for its IP networks: 16 IPv4 /24 prefixes, or 7 IPv6 /64
  * prefixes.
@@ -179,7 +179,7 @@ export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
   appendField(FIELD_TYPES.flags, [[flags | (metadata.forwardsConnections ? FLAG_FORWARDS_CONNECTIONS : 0)]])
   appendField(FIELD_TYPES.version, [[...new TextEncoder().encode(version).subarray(0, 64)]])
   appendField(FIELD_TYPES.bfdPort, [[bfdPort >> 8, bfdPort & 0xff]])
-  appendField(FIELD_TYPES.instanceId, [[...fromHex(instanceId)]])
+  appendField(FIELD_TYPES.instanceId, [[...decodeHex(instanceId)]])
   if (mtu > 0) appendField(FIELD_TYPES.mtu, [[(mtu >> 8) & 0xff, mtu & 0xff]])
   if (failback) appendField(FIELD_TYPES.failback, [encodeFailbackState(failback)])
   if (metadata.prefersReady) appendField(FIELD_TYPES.prefersReady, [[1]])
@@ -188,9 +188,9 @@ export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
   appendField(FIELD_TYPES.missingInterfaces, encodeNames(missingInterfaces))
   appendField(FIELD_TYPES.unusable, (metadata.unusable ?? []).map(encodeUnusable))
   if (metadata.forwarding)
-    appendField(FIELD_TYPES.forwarding, encodeForwardingMetadata(metadata.forwarding), MAX_FORWARDING_BYTES)
+    appendField(FIELD_TYPES.forwarding, encodeForwardingMetadata(metadata.forwarding), MAX_FORWARDING_METADATA_BYTES)
   const macBytes = 3 + 6 * Math.min(macs.length, MIN_MACS)
-  const availableBytes = Math.min(MAX_HEALTH_CHECK_BYTES, MAX_METADATA_BYTES - out.length - 3 - macBytes)
+  const availableBytes = Math.min(MAX_HEALTH_CHECK_METADATA_BYTES, MAX_METADATA_BYTES - out.length - 3 - macBytes)
   const included = selectHealthChecksThatFit([...healthChecks.keys()], availableBytes)
   appendField(FIELD_TYPES.healthChecks, [
     encodeHealthCheckResults(new Map(included.map((check) => [check, healthChecks.get(check) ?? 'pending']))),
@@ -240,7 +240,7 @@ function parseFields(bytes: Uint8Array): SpeakerMetadata | null {
     ...(getField('forwarding').length > 0 && { forwarding: decodeForwardingMetadata(getField('forwarding')) }),
     version: decodeText(getField('version')).replaceAll(/[^\w.+-]/g, ''),
     bfdPort: getField('bfdPort').length < 2 ? 0 : readUint16(getField('bfdPort'), 0),
-    instanceId: toHex(getField('instanceId')),
+    instanceId: encodeHex(getField('instanceId')),
     healthChecks: decodeHealthCheckResults(getField('healthChecks')),
     missingInterfaces: decodeNames(getField('missingInterfaces')),
     noCarrierInterfaces: decodeNames(getField('noCarrierInterfaces')),
@@ -307,7 +307,7 @@ function decodeUnusable(bytes: Uint8Array): UnusableInterface[] {
 }
 
 function encodeNetwork({ family, first, prefixBits }: Cidr): number[] {
-  const bytes = ipToBytes({ family, bits: first }).subarray(0, Math.ceil(prefixBits / 8))
+  const bytes = encodeIpToBytes({ family, bits: first }).subarray(0, Math.ceil(prefixBits / 8))
   return [prefixBits + (family === 'ipv6' ? IPV6 : 0), ...bytes]
 }
 
@@ -324,7 +324,7 @@ function decodeNetworks(bytes: Uint8Array): Cidr[] {
     if (prefixBits >= ADDRESS_BITS[family] || end > bytes.length) break
     const padded = new Uint8Array(16)
     padded.set(bytes.subarray(at, end))
-    networks.push({ family, first: maskIp(ipFromBytes(padded, family), prefixBits).bits, prefixBits })
+    networks.push({ family, first: maskIp(decodeIpFromBytes(padded, family), prefixBits).bits, prefixBits })
     at = end
   }
   return networks

@@ -13,7 +13,7 @@ import { type Clock, systemClock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import { secureRandom } from '../../lib/secure-random.ts'
+import { generateSecureRandom } from '../../lib/secure-random.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import type { Node } from '../../model/node.ts'
 import type { BfdFastPath } from '../../net/bfd-fast-path.ts'
@@ -21,28 +21,28 @@ import { formatIp, parseIp } from '../../net/ip.ts'
 import type { Link, LinkMonitor as Links } from '../../net/links.ts'
 import type { SocketFactory } from '../../net/sockets.ts'
 import { startBfdFastPath } from '../../os/bfd-fast-path.ts'
-import { openProbeSocket } from '../../os/probe-socket.ts'
+import { openArpNdpProbeSocket } from '../../os/probe-socket.ts'
 import { findGatewayByMac, lookUpNeighborMac } from '../../os/procfs.ts'
-import { createLinuxNetwork } from '../../os/sockets.ts'
+import { createLinuxSocketFactory } from '../../os/sockets.ts'
 import type { HealthCheckRunnerOptions } from '../health-checks/runner.ts'
 import { createHealthChecks } from '../health-checks/setup.ts'
 import { Layer2DrainSequencer } from '../layer2/drain.ts'
 import { createFailbackController, type FailbackController, type FailbackDelay } from '../layer2/failback.ts'
-import type { ProbeSourcePolicy } from '../layer2/probe-sources.ts'
+import type { ProbeSenderAddressPolicy } from '../layer2/probe-sources.ts'
 import { SplitBrainGuard, type SplitBrainGuardOptions } from '../layer2/split-brain-guard.ts'
 import { UnusableInterfaceTracker } from '../layer2/unusable-interfaces.ts'
 import type { BfdMeshCallbacks } from './bfd-failure-detector.ts'
 import { formatMemberlistSettings, type MemberlistConfig } from './config.ts'
 import { MembershipCoordinator, type MembershipCoordinatorOptions } from './coordinator.ts'
 import type { SpeakerDiscovery, SpeakerDiscoveryOptions } from './discovery.ts'
-import { LinkMonitor } from './link-monitor.ts'
+import { MemberlistLinkMonitor } from './link-monitor.ts'
 import { buildL2AdvertisementScope, buildLinkMetadata, type L2AdvertisementScope } from './local-links.ts'
 import type { SpeakerMembership } from './membership.ts'
 import { NodeCache } from './node-cache.ts'
 import { decodeSpeakerMetadata } from './node-meta.ts'
 import { SpeakerList } from './speaker-list.ts'
-import { TakeoverDetector } from './takeover-detector.ts'
-import { startWatchdog } from './watchdog.ts'
+import { AddressTakeoverDetector } from './takeover-detector.ts'
+import { startEventLoopWatchdog } from './watchdog.ts'
 
 export type SpeakerMembershipOptions = Readonly<{
   config: MemberlistConfig
@@ -53,7 +53,7 @@ export type SpeakerMembershipOptions = Readonly<{
   /** Whether this node is unable to reply to ARP/NDP. */
   l2Disabled: boolean
   excludeInterfaces: readonly InterfaceNamePattern[]
-  probeSources: Pick<ProbeSourcePolicy, 'select'>
+  probeSources: Pick<ProbeSenderAddressPolicy, 'select'>
   /** Whether a Service's health check annotation may name any port on the node (--health-check-annotation). */
   allowsAnyPort: boolean
   /** Whether the speaker moves its announcements to other nodes when its Node is cordoned (--drain-on-cordon). */
@@ -101,7 +101,7 @@ export type MembershipComponents = SpeakerMembership &
   Readonly<{
     speakerList: SpeakerList
     config: MemberlistConfig
-    linkMonitor: Pick<LinkMonitor, 'isDetectionSuspended'>
+    linkMonitor: Pick<MemberlistLinkMonitor, 'isDetectionSuspended'>
     /** Contains a message if the BFD failure detector is disabled because another process uses its port. */
     portConflicts: readonly string[]
     /** The failback controller, or null if a returning node takes its addresses back immediately. */
@@ -125,7 +125,7 @@ export async function createSpeakerMembership(options: SpeakerMembershipOptions)
   const { speakerList } = detection
   log.info('memberlist is configured', { event: 'memberlistConfig', details: formatMemberlistSettings(config) })
   const claims = createSplitBrainGuard(options, speakerList, deps)
-  const watchdog = startWatchdog(speakerList, clock, (timeoutMs) => {
+  const watchdog = startEventLoopWatchdog(speakerList, clock, (timeoutMs) => {
     responder.heartbeat(timeoutMs)
     fastPath?.heartbeat(timeoutMs)
   })
@@ -170,7 +170,7 @@ async function createFailureDetection(
   const failback = createFailbackController(speakerList, { node, clock, failback: options.failback ?? 0 })
   // The monitor subscribes to the links first, so that failure detection is suspended before anything else reacts to an
   // outage.
-  const linkMonitor: LinkMonitor = createLinkMonitor(options, { speakerList, getGossip, clock, failback })
+  const linkMonitor: MemberlistLinkMonitor = createLinkMonitor(options, { speakerList, getGossip, clock, failback })
   speakerList.updateMetadata({ prefersReady: options.prefersReady ?? true })
   return { speakerList, linkMonitor, failback, portConflicts, fastPath }
 }
@@ -186,21 +186,21 @@ type LinkMonitorDeps = Readonly<{
 function createLinkMonitor(
   options: SpeakerMembershipOptions,
   { speakerList, getGossip, clock, failback }: LinkMonitorDeps,
-): LinkMonitor {
+): MemberlistLinkMonitor {
   const { config, responder } = options
-  const linkMonitor = new LinkMonitor({
+  const linkMonitor = new MemberlistLinkMonitor({
     ...options,
     bind: config.bind,
     speakerList,
     getGossip,
     clock,
     onCarrierReturn(outageMs) {
-      if (outageMs > getPauseThresholdMs(config)) failback?.returnAfterOutage()
+      if (outageMs > getProcessPauseThresholdMs(config)) failback?.returnAfterOutage()
     },
     // Peers may have announced addresses that this node never gave up on another link.
     onRejoined: () => responder.reannounce(),
   })
-  const takeovers = new TakeoverDetector((ip) => responder.has(ip))
+  const takeovers = new AddressTakeoverDetector((ip) => responder.has(ip))
   responder.onConflict(({ ip, mac }) => {
     if (!linkMonitor.isDetectionSuspended || !speakerList.hasMac(mac)) return
     if (takeovers.recordConflict(ip, clock.monotonicMs())) linkMonitor.reportTakeover()
@@ -263,7 +263,7 @@ type SpeakerListDeps = SpeakerMembershipDeps &
     nodes(): ReadonlyMap<string, Node>
     /** Returns all addresses of all Nodes. */
     hosts(): ReadonlySet<string>
-    linkMonitor(): LinkMonitor
+    linkMonitor(): MemberlistLinkMonitor
     onRefuted(): void
     onPortConflict(message: string): void
   }>
@@ -304,7 +304,7 @@ async function createSpeakerList(
  * may answer ARP/NDP again. Peers may have received its last BFD packet one interval before the pause, and may have
  * declared it dead by then. Without BFD, that takes them seconds.
  */
-export function getPauseThresholdMs(config: MemberlistConfig | null): number {
+export function getProcessPauseThresholdMs(config: MemberlistConfig | null): number {
   const bfd = config?.bfd
   return bfd ? Math.min(MAX_PAUSE_THRESHOLD_MS, bfd.intervalMs * (bfd.detectMult - 1)) : MAX_PAUSE_THRESHOLD_MS
 }
@@ -338,10 +338,10 @@ function selectNodeAddress(node: Node | undefined, bindAddress: string): string 
 function createSystemDeps(): SpeakerMembershipDeps {
   return {
     clock: systemClock,
-    network: createLinuxNetwork(),
-    random: secureRandom,
+    network: createLinuxSocketFactory(),
+    random: generateSecureRandom,
     openBfdFastPath: startBfdFastPath,
-    openReplySocket: openProbeSocket,
+    openReplySocket: openArpNdpProbeSocket,
   }
 }
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import type { MeshPeer } from '../../bfd/mesh-sessions.ts'
-import type { Memberlist, MemberlistListener, MemberView } from '../../gossip/memberlist.ts'
+import type { Memberlist, MemberlistEventDelegate, MemberView } from '../../gossip/memberlist.ts'
 import { createLog } from '../../lib/log.ts'
 import type { SocketAddress } from '../../net/sockets.ts'
 import type { BfdMeshCallbacks } from './bfd-failure-detector.ts'
@@ -65,7 +65,7 @@ async function createFixture({ watched = true } = {}) {
     hasNameConflict: false,
   }
   const record = (text: string) => calls.push(`${clock.monotonicMs()} ${text}`)
-  const hooks: { gossip?: MemberlistListener; bfd?: BfdMeshCallbacks } = {}
+  const hooks: { gossip?: MemberlistEventDelegate; bfd?: BfdMeshCallbacks } = {}
   const gossip: Memberlist = {
     local: buildAddress(1),
     isHidden: false,

@@ -9,7 +9,7 @@
  */
 import type { Memberlist, MemberView } from '../../gossip/memberlist.ts'
 import { runInBackground } from '../../lib/background-task.ts'
-import { type Clock, sleep, type Timer, withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock, sleep, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { VERSION } from '../../lib/version.ts'
 import type { SocketAddress } from '../../net/sockets.ts'
@@ -18,9 +18,9 @@ import { BfdFailureDetector, type BfdFailureDetectorOptions } from './bfd-failur
 import type { SpeakerDiscovery } from './discovery.ts'
 import { MembershipEventLog } from './event-log.ts'
 import { HealthCheckAggregator } from './health-check-results.ts'
-import { advanceJoin, hasJoined, hasNameConflict, INITIAL_JOIN_STATE, type JoinEvent } from './join-fsm.ts'
+import { advanceJoinState, hasJoined, hasNameConflict, INITIAL_JOIN_STATE, type JoinEvent } from './join-fsm.ts'
 import { isLiveMember, MemberlistJoinLoop } from './join-loop.ts'
-import { MemberIndex, type MembershipView } from './member-view.ts'
+import { LiveMemberMetadataIndex, type MembershipView } from './member-view.ts'
 import { NameConflictDetector, type NodeNameHolder } from './name-conflict.ts'
 import { decodeSpeakerMetadata, encodeSpeakerMetadata, type SpeakerMetadata } from './node-meta.ts'
 
@@ -86,7 +86,7 @@ export class SpeakerList {
   #published: Uint8Array
   /** The other live speakers in the memberlist, by name. */
   readonly #others = new Map<string, MemberView>()
-  readonly #index = new MemberIndex()
+  readonly #index = new LiveMemberMetadataIndex()
   /** Caches the list of live peers and the membership view until the next change. */
   #cache: { listLivePeers?: readonly MemberView[]; view?: MembershipView } = {}
   #state = INITIAL_JOIN_STATE
@@ -145,7 +145,7 @@ export class SpeakerList {
 
   /** Advances the state machine for joining the memberlist, and returns the effect that the caller must run, if any. */
   #dispatch(event: JoinEvent) {
-    const { state, effect } = advanceJoin(this.#state, event)
+    const { state, effect } = advanceJoinState(this.#state, event)
     this.#state = state
     return effect
   }
@@ -192,7 +192,7 @@ export class SpeakerList {
   async #joinWithRetry(): Promise<void> {
     do {
       const round = this.#joinLoop.run().then(() => this.#broadcastAlive())
-      await withTimeout(this.#options.clock, JOIN_TIMEOUT_MS, round)
+      await awaitWithTimeout(this.#options.clock, JOIN_TIMEOUT_MS, round)
       const isNameTaken = await this.#nameConflicts.hasConflict()
       if (this.#dispatch({ type: 'attemptEnded', isNameTaken }) !== 'retry') return
       await this.#reopenAfterBackoff()
@@ -371,7 +371,7 @@ export class SpeakerList {
    */
   async resync(): Promise<void> {
     if (!hasJoined(this.#state) || this.isAlone) return
-    const isSynced = await withTimeout(this.#options.clock, RESYNC_TIMEOUT_MS, this.#gossip.resync())
+    const isSynced = await awaitWithTimeout(this.#options.clock, RESYNC_TIMEOUT_MS, this.#gossip.resync())
     if (isSynced !== true)
       this.#options.log.warn('no peer speaker responds; continuing with the previously known members', {})
   }

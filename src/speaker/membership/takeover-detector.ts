@@ -5,7 +5,7 @@
  * A single packet is no proof. Its sender may be about to notice that it has lost its own carrier, or may have learned a moment
  * earlier that the address follows a Pod. A node that yielded then would leave all its addresses without an owner.
  */
-import { ANNOUNCE_INTERVAL_MS } from '../../l2/announce-schedule.ts'
+import { GRATUITOUS_ANNOUNCE_INTERVAL_MS } from '../../l2/announce-schedule.ts'
 
 /**
  * Minimum duration of an ARP/NDP conflict that proves that a peer speaker has taken over an address. The third of the
@@ -16,9 +16,9 @@ const MIN_CONFLICT_MS = 2000
  * Maximum gap between the gratuitous ARP/NDP packets of one announcement by a peer speaker, which allows for one lost
  * round. A later packet belongs to a new announcement.
  */
-const MAX_GAP_MS = 2.5 * ANNOUNCE_INTERVAL_MS
+const MAX_GAP_MS = 2.5 * GRATUITOUS_ANNOUNCE_INTERVAL_MS
 
-export class TakeoverDetector {
+export class AddressTakeoverDetector {
   readonly #isAnnounced: (ip: string) => boolean
   #conflict: { ip: string; firstMs: number; lastMs: number } | undefined
 

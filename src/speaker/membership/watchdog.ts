@@ -18,7 +18,7 @@ const WATCHDOG_TIMEOUT_MS = 2500
  * returned timer is cancelled. While no peer speaker is alive that could take over, the timeout is 0, which disables
  * the watchdog.
  */
-export function startWatchdog(
+export function startEventLoopWatchdog(
   speakerList: Pick<SpeakerList, 'isAlone' | 'onChange'>,
   clock: Clock,
   sendHeartbeat: (timeoutMs: number) => void,

@@ -12,14 +12,14 @@ import { buildLink } from '../../../test/framework/fake/link-builder.ts'
 import { formatRemediation } from '../../diagnostics/finding.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import type { Link } from '../../net/links.ts'
-import { type NodeCheckInput, type PeerSpeakerInfo, runNodeChecks } from './checks.ts'
+import { type NodeCheckInput, type OtherSpeakerConnectivity, runNodeChecks } from './checks.ts'
 
 const makeLink = (name: string, address: string, mtu = 1500): Link =>
   buildLink({ name, mtu, addresses: [{ address, prefixBits: 24 }] })
 const ETH0 = makeLink('eth0', '192.168.1.11')
 const ETH1 = makeLink('eth1', '10.0.5.11')
 
-const makePeerSpeaker = (fields: Partial<PeerSpeakerInfo> = {}): PeerSpeakerInfo => ({
+const makePeerSpeaker = (fields: Partial<OtherSpeakerConnectivity> = {}): OtherSpeakerConnectivity => ({
   name: 'n2',
   address: '192.168.1.12',
   mtu: 1500,
@@ -27,7 +27,7 @@ const makePeerSpeaker = (fields: Partial<PeerSpeakerInfo> = {}): PeerSpeakerInfo
   isUdpBlocked: false,
   ...fields,
 })
-const withPeerSpeaker = (peerSpeaker: Partial<PeerSpeakerInfo> = {}, unreachable: readonly string[] = []) => ({
+const withPeerSpeaker = (peerSpeaker: Partial<OtherSpeakerConnectivity> = {}, unreachable: readonly string[] = []) => ({
   memberlist: {
     address: '192.168.1.11',
     port: 7946,

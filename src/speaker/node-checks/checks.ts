@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Node checks: detects the network and configuration problems of a node that only its speaker can observe. */
 
-import { bgpPeerOf } from '../../bgp/rib-peer-keys.ts'
+import { getBgpPeerNameOfSession } from '../../bgp/rib-peer-keys.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
 import { supportsArp } from '../../l2/interface-filter.ts'
@@ -9,7 +9,7 @@ import { describeUnusableInterfaces, type UnusableInterface } from '../../lib/un
 import type { L2Advertisement } from '../../model/advertisement.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import { formatList } from '../../model/message-format.ts'
-import { type Pool, poolOverlapsNetwork } from '../../model/pool.ts'
+import { doesPoolOverlapNetwork, type Pool } from '../../model/pool.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
@@ -17,7 +17,7 @@ import { formatCidr } from '../../net/prefix.ts'
 import { filterUnusableInterfaces, listPoolNeighborProtocols } from '../../plan/interfaces.ts'
 
 /** The state of another speaker in the memberlist, as input for the node checks. */
-export type PeerSpeakerInfo = Readonly<{
+export type OtherSpeakerConnectivity = Readonly<{
   name: string
   address: string
   /** MTU in bytes of the link that a peer speaker uses for the memberlist; 0 if unknown. */
@@ -45,13 +45,13 @@ export type NodeCheckInput = Readonly<{
     address: string
     port: number
     bfdPort: number
-    peerSpeakers: readonly PeerSpeakerInfo[]
+    peerSpeakers: readonly OtherSpeakerConnectivity[]
     /** Addresses of expected speakers that are not in the memberlist. */
     unreachable: readonly string[]
     /** Whether gossip messages arrive that the local key cannot decrypt. */
     hasKeyMismatch?: boolean
   }> | null
-  kernel: KernelNetworkSettings
+  kernel: RpFilterAndDefaultRoute
   /** Messages about other BGP daemons' sessions between the same addresses, by the name of the conflicting session. */
   bgpConflicts: ReadonlyMap<string, string>
   /** The reason why the speaker cannot check for conflicting BGP sessions; null if it can. */
@@ -61,7 +61,7 @@ export type NodeCheckInput = Readonly<{
 }>
 
 /** The reverse-path filter settings and default route of the speaker's network namespace. */
-export type KernelNetworkSettings = Readonly<{
+export type RpFilterAndDefaultRoute = Readonly<{
   /** Names of the links with a strict reverse-path filter. */
   strictLinks: ReadonlySet<string>
   /** The link of the default route; null if there is none. */
@@ -185,7 +185,7 @@ function isOnLink(link: Link, address: string): boolean {
  */
 function findBgpSessionConflict({ bgpConflicts }: NodeCheckInput): NodeCheckFailure | null {
   const [message] = bgpConflicts.values()
-  const names = [...new Set(bgpConflicts.keys().map(bgpPeerOf))]
+  const names = [...new Set(bgpConflicts.keys().map(getBgpPeerNameOfSession))]
   return message === undefined ? null : { message: `BGPPeer ${formatList(names)}: ${message}` }
 }
 
@@ -238,7 +238,7 @@ function checkCarrier({ node, model, links }: NodeCheckInput): NodeCheckFailure 
     const isPoolLink = (link: Link, { interfaces }: L2Advertisement) =>
       interfaces.length > 0
         ? interfaces.includes(link.name)
-        : listAttachedNetworks([link]).some((one) => poolOverlapsNetwork(pool, one))
+        : listAttachedNetworks([link]).some((one) => doesPoolOverlapNetwork(pool, one))
     return { pool, localLinks: links.filter((link) => ads.some((ad) => isPoolLink(link, ad))) }
   })
   const disconnected = poolLinks.filter(
@@ -258,7 +258,7 @@ function checkCarrier({ node, model, links }: NodeCheckInput): NodeCheckFailure 
 function checkL2PoolsOnLink({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
   const networks = listAttachedNetworks(links)
   const l2Pools = (model?.pools ?? []).filter(({ name }) => model?.l2ByPool.get(name)?.some((ad) => ad.nodes.has(node)))
-  const outside = l2Pools.filter((pool) => !networks.some((network) => poolOverlapsNetwork(pool, network)))
+  const outside = l2Pools.filter((pool) => !networks.some((network) => doesPoolOverlapNetwork(pool, network)))
   if (networks.length === 0 || outside.length === 0) return null
   const available = formatList(networks.map(formatCidr))
   const message = `pool ${formatPoolNames(outside)} is announced on Layer 2, and no network of this node contains it (${available}), so hosts send no ARP/NDP requests for its addresses; use addresses from that network, or announce the pool by BGP`
@@ -274,8 +274,8 @@ function checkBgpPoolsOffLink({ node, model, links }: NodeCheckInput): NodeCheck
   const routed = (model?.pools ?? []).filter(({ name }) => {
     return model?.bgpByPool.get(name)?.some((ad) => ad.nodes.has(node)) && !model.l2ByPool.has(name)
   })
-  const inside = routed.filter((pool) => networks.some((network) => poolOverlapsNetwork(pool, network)))
-  const network = networks.find((one) => inside.some((pool) => poolOverlapsNetwork(pool, one)))
+  const inside = routed.filter((pool) => networks.some((network) => doesPoolOverlapNetwork(pool, network)))
+  const network = networks.find((one) => inside.some((pool) => doesPoolOverlapNetwork(pool, one)))
   if (!network) return null
   const message = `pool ${formatPoolNames(inside)} is announced by BGP only and lies in ${formatCidr(network)}, a network of this node, whose hosts send ARP requests for it and get no reply; use addresses outside it, or add an L2Advertisement`
   return { message, pools: inside.map(({ name }) => name) }

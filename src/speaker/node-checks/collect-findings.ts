@@ -6,7 +6,7 @@ import { hasStrictRpFilter, readDefaultRouteInterface } from '../../os/procfs.ts
 import type { SpeakerComponents } from '../components.ts'
 import { listRequiredInterfaces, listUnusableInterfaces } from '../layer2/unusable-interfaces.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
-import { type NodeCheckInput, type PeerSpeakerInfo, runNodeChecks } from './checks.ts'
+import { type NodeCheckInput, type OtherSpeakerConnectivity, runNodeChecks } from './checks.ts'
 
 /**
  * Runs the node checks on the current state of this node and returns their findings. `listenerConflicts` has a message
@@ -44,12 +44,14 @@ function buildMemberlistInput({
   speakerList,
   config,
 }: NonNullable<SpeakerComponents['membership']>): NodeCheckInput['memberlist'] {
-  const peerSpeakers = speakerList.listLivePeers().map(({ name, address, meta, reachableVia }): PeerSpeakerInfo => {
-    const bfdState = speakerList.getBfdState(name)
-    const mtu = decodeSpeakerMetadata(meta)?.mtu ?? 0
-    const isUdpBlocked = reachableVia?.way === 'tcp'
-    return { name, address, mtu, isBfdUp: bfdState === null ? null : bfdState === 'Up', isUdpBlocked }
-  })
+  const peerSpeakers = speakerList
+    .listLivePeers()
+    .map(({ name, address, meta, reachableVia }): OtherSpeakerConnectivity => {
+      const bfdState = speakerList.getBfdState(name)
+      const mtu = decodeSpeakerMetadata(meta)?.mtu ?? 0
+      const isUdpBlocked = reachableVia?.way === 'tcp'
+      return { name, address, mtu, isBfdUp: bfdState === null ? null : bfdState === 'Up', isUdpBlocked }
+    })
   const { address, port } = config.bind
   return {
     address,

@@ -7,7 +7,7 @@ import {
   loadTestConfig,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { ETH0 } from '../../../test/simulation/peering-fixture.ts'
-import { MAX_INTERFACE_ADDRESSES } from '../../model/node-network.ts'
+import { MAX_REPORTED_INTERFACE_ADDRESSES } from '../../model/node-network.ts'
 import { listInterfaceAddresses } from './interface-addresses.ts'
 
 const NODE = buildNodeObject('a', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.11' }] })
@@ -51,6 +51,6 @@ for (const { name, links, expected } of CASES) {
 
 test('listInterfaceAddresses prefers addresses inside pools when it truncates the list', () => {
   const listed = listAddresses({ br0: Array.from({ length: 100 }, (_, at) => `10.0.0.${at}`), eth0: ['192.0.2.100'] })
-  assert.equal(listed.length, MAX_INTERFACE_ADDRESSES)
+  assert.equal(listed.length, MAX_REPORTED_INTERFACE_ADDRESSES)
   assert.equal(listed.at(-1), '192.0.2.100 eth0')
 })

@@ -2,7 +2,7 @@
 /** Lists the addresses of this node that are not in its Node object, so that the controller does not allocate them. */
 
 import type { ConfigModel } from '../../model/config-model.ts'
-import { type InterfaceAddress, MAX_INTERFACE_ADDRESSES } from '../../model/node-network.ts'
+import { type InterfaceAddress, MAX_REPORTED_INTERFACE_ADDRESSES } from '../../model/node-network.ts'
 import { compareIp, formatIp, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 
@@ -32,7 +32,7 @@ export function listInterfaceAddresses(
   )
   return found
     .toSorted((a, b) => Number(b.isInPool) - Number(a.isInPool))
-    .slice(0, MAX_INTERFACE_ADDRESSES)
+    .slice(0, MAX_REPORTED_INTERFACE_ADDRESSES)
     .toSorted((a, b) => compareIp(a.ip, b.ip))
     .map(({ entry }) => entry)
 }

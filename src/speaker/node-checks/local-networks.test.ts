@@ -7,7 +7,7 @@ import { buildExcludedAddresses } from '../../ipam/excluded-addresses.ts'
 import { loadConfig } from '../../model/load-config.ts'
 import { parseCidr } from '../../net/prefix.ts'
 import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
-import { buildNetworksStatus, isAmongFirstNodes } from './local-networks.ts'
+import { buildNetworksStatus, isAmongFirstNodesByName } from './local-networks.ts'
 
 /** InternalIPs by node. All nodes are also in 10.9.0.0/24, which their Node objects do not list. */
 const ADDRESSES = { a: '10.1.0.11', b: '10.1.0.12', c: '10.2.0.13' }
@@ -89,13 +89,13 @@ test('buildNetworksStatus lists the node address, gateways and name servers insi
   ])
 })
 
-test('isAmongFirstNodes selects three Nodes to report a network: from that network, or from the cluster if no Node is in it', () => {
+test('isAmongFirstNodesByName selects three Nodes to report a network: from that network, or from the cluster if no Node is in it', () => {
   const others = ['d', 'e'].map((name, at) =>
     buildNodeObject(name, {}, { addresses: [{ type: 'InternalIP', address: `10.1.0.2${at}` }] }),
   )
   const { model } = loadConfig([...NODES, ...others], { namespace: NAMESPACE })
   const select = (prefix: string, names: readonly string[]) =>
-    names.filter((name) => isAmongFirstNodes(name, parseCidr(prefix) ?? assert.fail(), model))
+    names.filter((name) => isAmongFirstNodesByName(name, parseCidr(prefix) ?? assert.fail(), model))
   assert.deepEqual(select('10.1.0.0/24', ['a', 'b', 'd', 'e']), ['a', 'b', 'd'])
   assert.deepEqual(select('10.9.0.0/24', ['a', 'b', 'c', 'd', 'e']), ['a', 'b', 'c'])
 })

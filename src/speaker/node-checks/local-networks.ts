@@ -6,9 +6,9 @@
 
 import type { ConfigModel } from '../../model/config-model.ts'
 import { buildReportedNetwork, MAX_REPORTED_NETWORKS, type ReportedNetwork } from '../../model/node-network.ts'
-import { poolOverlapsNetwork } from '../../model/pool.ts'
+import { doesPoolOverlapNetwork } from '../../model/pool.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
-import { type Cidr, cidrContains } from '../../net/prefix.ts'
+import { type Cidr, isIpInCidrPrefix } from '../../net/prefix.ts'
 import type { MembershipView } from '../membership/member-view.ts'
 
 export type LocalNetworksInput = Readonly<{
@@ -42,9 +42,9 @@ export function selectReportedNetworks({
     (name) => name < node && !memberlist?.legacySpeakers.has(name),
   )
   const isReporter = (network: Cidr) => {
-    const hasPool = pools.some((pool) => poolOverlapsNetwork(pool, network))
+    const hasPool = pools.some((pool) => doesPoolOverlapNetwork(pool, network))
     const isNodeInNetwork = (name: string) =>
-      nodes.get(name)?.addresses.some((ip) => cidrContains(network, ip)) ||
+      nodes.get(name)?.addresses.some((ip) => isIpInCidrPrefix(network, ip)) ||
       (hasPool && memberlist?.networks.has(name, network))
     return earlier.length === 0 || (isNodeInNetwork(node) && !earlier.some(isNodeInNetwork))
   }
@@ -81,8 +81,8 @@ const MAX_BURSTING_NODES = 3
  * reports its networks, and only these nodes probe a new pool in a burst, so that the number of probes does not grow
  * with the cluster. For a network that no Node lists, the first Nodes of the cluster are used.
  */
-export function isAmongFirstNodes(node: string, network: Cidr, { nodes }: Pick<ConfigModel, 'nodes'>): boolean {
+export function isAmongFirstNodesByName(node: string, network: Cidr, { nodes }: Pick<ConfigModel, 'nodes'>): boolean {
   const live = [...nodes.values()].filter(({ isUnreachable }) => !isUnreachable)
-  const inside = live.filter(({ addresses }) => addresses.some((ip) => cidrContains(network, ip)))
+  const inside = live.filter(({ addresses }) => addresses.some((ip) => isIpInCidrPrefix(network, ip)))
   return (inside.length > 0 ? inside : live).filter(({ name }) => name < node).length < MAX_BURSTING_NODES
 }

@@ -7,7 +7,7 @@ import type { Cidr } from '../../net/prefix.ts'
 import type { PeerRoute } from '../../plan/bgp.ts'
 import type { PlannedService } from '../observer.ts'
 import { AnnouncementReporter } from './announcement-reporter.ts'
-import { SESSION_GRACE_PERIOD_MS } from './bgp-session-events.ts'
+import { BGP_SESSION_DOWN_REPORT_DELAY_MS } from './bgp-session-events.ts'
 
 const makeClaim = (ip: string, interfaces: AddressClaim['interfaces'] = 'all'): AddressClaim => ({ ip, interfaces })
 const makeL2Plan = (...claims: readonly AddressClaim[]): PlannedService => ({
@@ -217,16 +217,16 @@ test('AnnouncementReporter names another announcing node once if this node has n
     reporter.onAnnouncementStart(key, 'bgp')
   }
   begin('a/web')
-  await clock.advance(SESSION_GRACE_PERIOD_MS)
+  await clock.advance(BGP_SESSION_DOWN_REPORT_DELAY_MS)
   assert.deepEqual([messages, clock.pendingTimerCount], [[], 0])
   setRemoteSender('n2')
   begin('a/db')
-  await clock.advance(SESSION_GRACE_PERIOD_MS - 1)
+  await clock.advance(BGP_SESSION_DOWN_REPORT_DELAY_MS - 1)
   assert.deepEqual(messages, [])
   await clock.advance(1)
   setRemoteSender('n3')
   reporter.onSessionChange('tor', true)
-  await clock.advance(SESSION_GRACE_PERIOD_MS)
+  await clock.advance(BGP_SESSION_DOWN_REPORT_DELAY_MS)
   assert.deepEqual(
     messages,
     ['a/web', 'a/db'].map((key) => `${key}: announcing from node "n2" with protocol "bgp"`),

@@ -18,7 +18,7 @@ import { formatList } from '../../model/message-format.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import type { PeerRoute } from '../../plan/bgp.ts'
 import type { PlannedService } from '../observer.ts'
-import { SESSION_GRACE_PERIOD_MS } from './bgp-session-events.ts'
+import { BGP_SESSION_DOWN_REPORT_DELAY_MS } from './bgp-session-events.ts'
 import {
   BGP_STATUS_KIND,
   type BgpStatusContent,
@@ -123,7 +123,7 @@ export class AnnouncementReporter {
    */
   onRemoteSessionsChange(): void {
     if (this.#unsent.size > 0)
-      this.#timer ??= this.#options.clock.after(SESSION_GRACE_PERIOD_MS, () => this.#reportRemoteSenders())
+      this.#timer ??= this.#options.clock.after(BGP_SESSION_DOWN_REPORT_DELAY_MS, () => this.#reportRemoteSenders())
   }
 
   /** Cancels the pending report about the Services whose BGP routes only other nodes send. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
-import { BgpSessionEventRecorder, MIN_EVENT_INTERVAL_MS } from './bgp-session-events.ts'
+import { BgpSessionEventRecorder, MIN_BGP_SESSION_EVENT_INTERVAL_MS } from './bgp-session-events.ts'
 
 const SECOND_MS = 1000
 
@@ -29,7 +29,7 @@ test('BgpSessionEventRecorder emits a Warning for a BGP session with limitations
   const { clock, events, written } = createFixture()
   events.up('tor')
   events.up('tor', 'the session lacks IPv6')
-  await clock.advance(MIN_EVENT_INTERVAL_MS)
+  await clock.advance(MIN_BGP_SESSION_EVENT_INTERVAL_MS)
   const expected = written.map(({ type, reason }) => `${type} ${reason}`)
   assert.deepEqual(expected, ['Normal BGPSessionUp', 'Normal BGPSessionUp', 'Warning BGPSessionLimited'])
   assert.equal(written.at(-1)?.message, 'node "n" has a BGP session with peer "tor", but the session lacks IPv6')
@@ -223,13 +223,13 @@ test('BgpSessionEventRecorder emits no further Event for a session that flaps wi
   events.up('tor')
   events.down('tor', 'first')
   assert.deepEqual(takeEvents(), ['tor Up', 'tor Down first'])
-  await clock.advance(MIN_EVENT_INTERVAL_MS - SECOND_MS)
+  await clock.advance(MIN_BGP_SESSION_EVENT_INTERVAL_MS - SECOND_MS)
   events.up('tor')
   events.down('tor', 'second')
   events.up('tor')
   events.down('tor', 'third')
   assert.deepEqual(takeEvents(), [])
-  await clock.advance(10 * MIN_EVENT_INTERVAL_MS)
+  await clock.advance(10 * MIN_BGP_SESSION_EVENT_INTERVAL_MS)
   assert.deepEqual(takeEvents(), [])
 })
 
@@ -240,7 +240,7 @@ test('BgpSessionEventRecorder limits 1,000 flaps in ten minutes to one Event per
     for (let flap = 0; flap < 100; flap++) {
       for (const peer of ['tor', 'spine']) events.up(peer)
       for (const peer of ['tor', 'spine']) events.down(peer, 'why')
-      await clock.advance(MIN_EVENT_INTERVAL_MS / 100)
+      await clock.advance(MIN_BGP_SESSION_EVENT_INTERVAL_MS / 100)
     }
     counts.push(takeEvents().length)
   }
@@ -273,6 +273,6 @@ test('BgpSessionEventRecorder emits no pending Event after close', async () => {
   events.up('tor')
   takeEvents()
   events.close()
-  await clock.advance(2 * MIN_EVENT_INTERVAL_MS)
+  await clock.advance(2 * MIN_BGP_SESSION_EVENT_INTERVAL_MS)
   assert.deepEqual(takeEvents(), [])
 })

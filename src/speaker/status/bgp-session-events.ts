@@ -7,12 +7,12 @@
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 
-export const MIN_EVENT_INTERVAL_MS = 60_000
+export const MIN_BGP_SESSION_EVENT_INTERVAL_MS = 60_000
 /**
  * Time for which a BGP session may be down before that is reported in an Event, because the first attempts can fail
  * while both sides start.
  */
-export const SESSION_GRACE_PERIOD_MS = 10_000
+export const BGP_SESSION_DOWN_REPORT_DELAY_MS = 10_000
 
 export type BgpSessionEventRecorderOptions = Readonly<{
   clock: Clock
@@ -77,7 +77,7 @@ export class BgpSessionEventRecorder {
   /** Records a failed attempt to connect to a BGP peer, so that it can be reported in an Event. */
   failed(peer: string, reason: string): void {
     const peerState = this.#peers.get(peer)
-    const fromMs = (peerState?.failingSinceMs ?? this.#options.clock.monotonicMs()) + SESSION_GRACE_PERIOD_MS
+    const fromMs = (peerState?.failingSinceMs ?? this.#options.clock.monotonicMs()) + BGP_SESSION_DOWN_REPORT_DELAY_MS
     const message = `node "${this.#options.node}" has no BGP session with peer "${peer}": ${reason}`
     this.#setState(peer, { state: 'down', cause: reason, fromMs, type: 'Warning', reason: 'BGPSessionDown', message })
   }
@@ -124,7 +124,7 @@ export class BgpSessionEventRecorder {
       const { current, lastReportedMs, causes } = peerState
       const isQuiet =
         getDueMs(peerState) === Number.POSITIVE_INFINITY &&
-        Math.max(lastReportedMs.up, lastReportedMs.down) + MIN_EVENT_INTERVAL_MS <= nowMs
+        Math.max(lastReportedMs.up, lastReportedMs.down) + MIN_BGP_SESSION_EVENT_INTERVAL_MS <= nowMs
       // The BGPPeer was deleted.
       if (isQuiet && current.state === 'down' && getPeerUid?.(name) === undefined) this.#peers.delete(name)
       if (getDueMs(peerState) > nowMs) continue
@@ -165,5 +165,7 @@ export class BgpSessionEventRecorder {
 function getDueMs({ current, reportedState, warning, causes, lastReportedMs }: PeerEventState): number {
   const { state, cause, fromMs = Number.NEGATIVE_INFINITY } = current
   const isReported = cause === undefined ? state === reportedState && current.warning === warning : causes.has(cause)
-  return isReported ? Number.POSITIVE_INFINITY : Math.max(lastReportedMs[state] + MIN_EVENT_INTERVAL_MS, fromMs)
+  return isReported
+    ? Number.POSITIVE_INFINITY
+    : Math.max(lastReportedMs[state] + MIN_BGP_SESSION_EVENT_INTERVAL_MS, fromMs)
 }

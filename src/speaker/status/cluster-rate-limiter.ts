@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { MAX_SPEAKER_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts'
-import { type Clock, sleep, withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock, sleep } from '../../lib/clock.ts'
 
 export type ClusterRateLimiterOptions = Readonly<{
   node: string
@@ -55,7 +55,7 @@ export class ClusterRateLimiter {
   async waitForSlot(afterMs = 0): Promise<void> {
     const { waitUntilReachable, waitUntilIdle } = this.#options
     await waitUntilReachable?.()
-    if (waitUntilIdle) await withTimeout(this.#clock, MAX_IDLE_WAIT_MS, waitUntilIdle())
+    if (waitUntilIdle) await awaitWithTimeout(this.#clock, MAX_IDLE_WAIT_MS, waitUntilIdle())
     this.#queue = this.#queue.then(() => this.#takeSlot(afterMs))
     await this.#queue
   }

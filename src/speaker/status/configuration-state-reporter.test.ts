@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { systemClock } from '../../lib/clock.ts'
-import type { ObjectEvent, StatusWrite } from '../../lib/kube-object.ts'
+import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { ConfigurationStateReporter } from './configuration-state-reporter.ts'
 
@@ -30,7 +30,7 @@ function createFixture() {
     node: 'n',
     write: (write, isUrgent) => (isUrgent ? urgent : writes).push(write),
   })
-  const deliverEvent = (type: ObjectEvent['type'], status: unknown) =>
+  const deliverEvent = (type: ObjectWatchEvent['type'], status: unknown) =>
     state.onEvent({ type, object: { ...OBJECT, status } })
   const takeWrites = (from = writes) => from.splice(0).map(({ status }) => status)
   return { state, deliverEvent, takeWrites, urgent, advanceClock: (ms: number) => (nowMs += ms) }

@@ -5,10 +5,10 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { buildConfigurationStateStatus } from '../../daemon/config-status.ts'
-import { formatErrorSummary } from '../../daemon/problem-logger.ts'
+import { formatConfigErrorSummary } from '../../daemon/problem-logger.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { Clock } from '../../lib/clock.ts'
-import type { ObjectEvent, StatusWrite } from '../../lib/kube-object.ts'
+import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'
 import type { Problem } from '../../lib/problem.ts'
 import { asRecord, type UnstructuredObject } from '../../lib/unstructured.ts'
 import { EMPTY_NODE_NETWORK_INFO, type NodeNetworkInfo } from '../../model/node-network.ts'
@@ -56,7 +56,7 @@ export class ConfigurationStateReporter {
    * Handles a watch event and returns whether it concerns this ConfigurationState. Rewrites the object if another
    * client changed or deleted it.
    */
-  onEvent({ type, object }: ObjectEvent): boolean {
+  onEvent({ type, object }: ObjectWatchEvent): boolean {
     if (object.kind !== 'ConfigurationState' || object.metadata.name !== this.#name) return false
     this.#current = type === 'applied' ? asRecord(object['status']) : null
     this.#sync()
@@ -65,7 +65,7 @@ export class ConfigurationStateReporter {
 
   /** Replaces the list of configuration problems in the speaker's ConfigurationState. */
   setProblems(problems: readonly Problem[]): void {
-    const summary = formatErrorSummary(problems)
+    const summary = formatConfigErrorSummary(problems)
     if (summary === this.#summary) return
     this.#summary = summary
     this.#sync()

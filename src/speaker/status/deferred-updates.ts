@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { runInBackground } from '../../lib/background-task.ts'
-import { type Clock, sleep, withTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock, sleep } from '../../lib/clock.ts'
 
 /**
  * Number of the speaker's deferred status updates that are applied per batch. The resulting 1,600 updates per second
@@ -66,7 +66,7 @@ export class DeferredStatusUpdates<Value> {
 
   async #drain(): Promise<void> {
     const { clock, waitUntilIdle, apply } = this.#options
-    await withTimeout(clock, MAX_WAIT_MS, waitUntilIdle())
+    await awaitWithTimeout(clock, MAX_WAIT_MS, waitUntilIdle())
     for (;;) {
       for (const [service, value] of this.#pending.entries().take(BATCH_SIZE)) {
         this.#pending.delete(service)

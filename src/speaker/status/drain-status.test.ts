@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildClusterState, buildNode } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { createLog } from '../../lib/log.ts'
-import { type AnnounceProtocol, DecisionLog } from '../decision-log.ts'
+import { AnnounceDecisionLog, type AnnounceProtocol } from '../decision-log.ts'
 import { DrainStatusTracker } from './drain-status.ts'
 
 const NO_SUCCESSOR = 'still announces Services that no other node can take over'
@@ -48,7 +48,10 @@ const CASES: Readonly<{
 for (const { name, hasMemberlist, announced, expected } of CASES) {
   test(`the speaker reports the drain status of a node with ${name}`, () => {
     const options = { node: 'n1', log: createLog('error', () => {}), membership: hasMemberlist ? {} : null }
-    const decisions = { layer2: new DecisionLog(options, 'layer2'), bgp: new DecisionLog(options, 'bgp') }
+    const decisions = {
+      layer2: new AnnounceDecisionLog(options, 'layer2'),
+      bgp: new AnnounceDecisionLog(options, 'bgp'),
+    }
     for (const protocol of ['layer2', 'bgp'] as const)
       for (const key of announced[protocol] ?? [])
         decisions[protocol].record(key, { announce: true, ips: ['192.0.2.1'] })

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Log } from '../../lib/log.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { ClusterState } from '../../plan/cluster-state.ts'
-import { ANNOUNCE_PROTOCOLS, type AnnounceProtocol, type DecisionLog } from '../decision-log.ts'
+import { ANNOUNCE_PROTOCOLS, type AnnounceDecisionLog, type AnnounceProtocol } from '../decision-log.ts'
 
 /** Options for tracking the drain status. `membership` is null or unset if the memberlist is disabled. */
 export type DrainStatusTrackerOptions = Readonly<{ node: string; log: Log; membership?: object | null }>
@@ -34,13 +34,13 @@ export class DrainStatusTracker {
   readonly #node: string
   readonly #log: Log
   readonly #hasMemberlist: boolean
-  readonly #decisions: Readonly<Record<AnnounceProtocol, DecisionLog>>
+  readonly #decisions: Readonly<Record<AnnounceProtocol, AnnounceDecisionLog>>
   #result: DrainResult | null = null
   #fingerprint = ''
 
   constructor(
     { node, log, membership }: DrainStatusTrackerOptions,
-    decisions: Readonly<Record<AnnounceProtocol, DecisionLog>>,
+    decisions: Readonly<Record<AnnounceProtocol, AnnounceDecisionLog>>,
   ) {
     this.#node = node
     this.#log = log

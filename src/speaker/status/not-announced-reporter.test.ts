@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import type { NotAnnouncedEntry } from '../../diagnostics/not-announced-report.ts'
-import { MIN_REASON_AGE_MS, NotAnnouncedReporter } from './not-announced-reporter.ts'
+import { NOT_ANNOUNCED_REPORT_DELAY_MS, NotAnnouncedReporter } from './not-announced-reporter.ts'
 
 function createFixture() {
   const clock = new SimClock()
@@ -30,7 +30,7 @@ function createFixture() {
 test('NotAnnouncedReporter writes nothing and leaves no timer for a Service whose Pods start promptly', async () => {
   const { clock, plan, collectWrites } = createFixture()
   plan('web', 'noEndpoints')
-  assert.deepEqual(await collectWrites(MIN_REASON_AGE_MS - 1000), [])
+  assert.deepEqual(await collectWrites(NOT_ANNOUNCED_REPORT_DELAY_MS - 1000), [])
   plan('web', null)
   assert.deepEqual([await collectWrites(60_000), clock.pendingTimerCount], [[], 0])
 })

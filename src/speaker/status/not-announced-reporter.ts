@@ -23,7 +23,7 @@ export type NotAnnouncedReporterOptions = Readonly<{
  * Time for which the reason why a Service is not announced must persist before it is published, so that starting Pods
  * or a failover cause no status write.
  */
-export const MIN_REASON_AGE_MS = 6000
+export const NOT_ANNOUNCED_REPORT_DELAY_MS = 6000
 /** Debounce delay between planning a Service and checking why it is not announced, so that announcements go first. */
 const DEBOUNCE_MS = 1000
 /**
@@ -89,7 +89,7 @@ export class NotAnnouncedReporter {
     for (const [service, dueMs] of this.#planned.entries().take(BATCH_SIZE))
       this.#checkService(service, Math.min(dueMs, nowMs))
     for (const [service, { entry, sinceMs }] of this.#unconfirmed) {
-      if (nowMs - sinceMs < MIN_REASON_AGE_MS) break
+      if (nowMs - sinceMs < NOT_ANNOUNCED_REPORT_DELAY_MS) break
       if (this.#planned.has(service)) continue
       this.#unconfirmed.delete(service)
       this.#published.set(service, entry)

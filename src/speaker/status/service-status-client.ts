@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-import { checkObjectExists, type KubeApi, MERGE_PATCH } from '../../kube/api.ts'
+import { checkObjectExists, type KubeApi, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
 import { iterateListPages } from '../../kube/list.ts'
 import { type ApiResource, buildResourcePath } from '../../kube/resource.ts'
 import type { OwnerReference } from '../../kube/status-writer.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { asRecord, getNestedField, getNestedString } from '../../lib/unstructured.ts'
-import { buildServiceStatusBody, NAMESPACE_LABEL, NODE_LABEL, SERVICE_LABEL } from './service-status-diff.ts'
+import {
+  buildServiceStatusBody,
+  STATUS_OBJECT_NODE_LABEL,
+  STATUS_OBJECT_SERVICE_NAME_LABEL,
+  STATUS_OBJECT_SERVICE_NAMESPACE_LABEL,
+} from './service-status-diff.ts'
 import type { ServiceStatusKind } from './service-status-kinds.ts'
 import type { ServiceStatusClient } from './service-status-reconciler.ts'
 
@@ -28,7 +33,11 @@ export function createServiceStatusClient<Content>(
   return {
     async create(service) {
       const [serviceNamespace = '', serviceName = ''] = service.split('/')
-      const labels = { [NODE_LABEL]: node, [SERVICE_LABEL]: serviceName, [NAMESPACE_LABEL]: serviceNamespace }
+      const labels = {
+        [STATUS_OBJECT_NODE_LABEL]: node,
+        [STATUS_OBJECT_SERVICE_NAME_LABEL]: serviceName,
+        [STATUS_OBJECT_SERVICE_NAMESPACE_LABEL]: serviceNamespace,
+      }
       const pod = owner()
       const metadata = { generateName, namespace, labels, ...(pod ? { ownerReferences: [pod] } : {}) }
       const apiVersion = `${resource.group}/${resource.version}`
@@ -42,7 +51,7 @@ export function createServiceStatusClient<Content>(
     async write(service, name, content) {
       const path = buildResourcePath(resource, { namespace, name, subresource: 'status' })
       const body = { status: buildServiceStatusBody(statusKind, service, { node, content }) }
-      return checkObjectExists(api.request({ method: 'PATCH', path, contentType: MERGE_PATCH, body }))
+      return checkObjectExists(api.request({ method: 'PATCH', path, contentType: MERGE_PATCH_CONTENT_TYPE, body }))
     },
     async delete(name) {
       await checkObjectExists(api.request({ method: 'DELETE', path: buildResourcePath(resource, { namespace, name }) }))
@@ -50,8 +59,13 @@ export function createServiceStatusClient<Content>(
     async listOtherNodes(service) {
       const [serviceNamespace = '', serviceName = ''] = service?.split('/') ?? []
       const serviceSelector =
-        service === null ? '' : `,${SERVICE_LABEL}=${serviceName},${NAMESPACE_LABEL}=${serviceNamespace}`
-      const query = { labelSelector: `${NODE_LABEL}!=${node}${serviceSelector}`, limit: String(PAGE_SIZE) }
+        service === null
+          ? ''
+          : `,${STATUS_OBJECT_SERVICE_NAME_LABEL}=${serviceName},${STATUS_OBJECT_SERVICE_NAMESPACE_LABEL}=${serviceNamespace}`
+      const query = {
+        labelSelector: `${STATUS_OBJECT_NODE_LABEL}!=${node}${serviceSelector}`,
+        limit: String(PAGE_SIZE),
+      }
       const path = buildResourcePath(resource, { namespace })
       const objects: KubeObject[] = []
       for await (const page of iterateListPages(api, () => ({ method: 'GET', path, query }))) {

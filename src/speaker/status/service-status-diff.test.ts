@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import {
   buildServiceStatusBody,
   diffServiceStatus,
-  parseServiceStatus,
+  parseL2OrBgpStatusObject,
   type ServiceStatusAction,
   type ServiceStatusObject,
 } from './service-status-diff.ts'
@@ -152,40 +152,40 @@ const makeObject = (labels: Readonly<Record<string, string>>, status?: unknown) 
 const roundTripJson = (body: object): unknown => JSON.parse(JSON.stringify(body))
 
 for (const content of [ALL, ETH]) {
-  test(`parseServiceStatus round-trips a ServiceL2Status with interfaces ${content.interfaces?.join(' and ') ?? 'all'}`, () => {
+  test(`parseL2OrBgpStatusObject round-trips a ServiceL2Status with interfaces ${content.interfaces?.join(' and ') ?? 'all'}`, () => {
     const body = buildServiceStatusBody(L2_STATUS_KIND, 'shop/web', { node: 'me', content })
     const expected = { service: 'shop/web', status: { name: 'x', node: 'me', status: content } }
-    assert.deepEqual(parseServiceStatus(L2_STATUS_KIND, makeObject(LABELS, roundTripJson(body))), expected)
+    assert.deepEqual(parseL2OrBgpStatusObject(L2_STATUS_KIND, makeObject(LABELS, roundTripJson(body))), expected)
   })
 }
 
-test('parseServiceStatus round-trips the peers of a ServiceBGPStatus', () => {
+test('parseL2OrBgpStatusObject round-trips the peers of a ServiceBGPStatus', () => {
   const body = buildServiceStatusBody(BGP_STATUS_KIND, 'shop/web', { node: 'me', content: PEERS })
   assert.deepEqual(body, { node: 'me', serviceName: 'web', serviceNamespace: 'shop', peers: ['tor-a', 'tor-b'] })
   const expected = { service: 'shop/web', status: { name: 'x', node: 'me', status: PEERS } }
-  assert.deepEqual(parseServiceStatus(BGP_STATUS_KIND, makeObject(LABELS, roundTripJson(body))), expected)
+  assert.deepEqual(parseL2OrBgpStatusObject(BGP_STATUS_KIND, makeObject(LABELS, roundTripJson(body))), expected)
 })
 
-test('parseServiceStatus returns a null status for an object whose status is missing or empty', () => {
+test('parseL2OrBgpStatusObject returns a null status for an object whose status is missing or empty', () => {
   for (const form of [L2_STATUS_KIND, BGP_STATUS_KIND]) {
-    assert.equal(parseServiceStatus<unknown>(form, makeObject(LABELS))?.status.status, null)
-    assert.equal(parseServiceStatus<unknown>(form, makeObject(LABELS, {}))?.status.status, null)
+    assert.equal(parseL2OrBgpStatusObject<unknown>(form, makeObject(LABELS))?.status.status, null)
+    assert.equal(parseL2OrBgpStatusObject<unknown>(form, makeObject(LABELS, {}))?.status.status, null)
   }
 })
 
 for (const label of Object.keys(LABELS)) {
-  test(`parseServiceStatus ignores an object without the label ${label}`, () => {
+  test(`parseL2OrBgpStatusObject ignores an object without the label ${label}`, () => {
     const rest = Object.fromEntries(Object.entries(LABELS).filter(([key]) => key !== label))
-    assert.equal(parseServiceStatus(L2_STATUS_KIND, makeObject(rest)), null)
+    assert.equal(parseL2OrBgpStatusObject(L2_STATUS_KIND, makeObject(rest)), null)
   })
 }
 
-test('parseServiceStatus reads malformed interface and peer names as empty strings', () => {
+test('parseL2OrBgpStatusObject reads malformed interface and peer names as empty strings', () => {
   const malformed: unknown = JSON.parse('[{"name":{"toString":null}},{},null,7]')
-  const l2 = parseServiceStatus(L2_STATUS_KIND, makeObject(LABELS, { node: 'me', interfaces: malformed }))
+  const l2 = parseL2OrBgpStatusObject(L2_STATUS_KIND, makeObject(LABELS, { node: 'me', interfaces: malformed }))
   assert.deepEqual(l2?.status.status, { interfaces: ['', '', '', ''] })
-  const bgp = parseServiceStatus(BGP_STATUS_KIND, makeObject(LABELS, { node: 'me', peers: malformed }))
+  const bgp = parseL2OrBgpStatusObject(BGP_STATUS_KIND, makeObject(LABELS, { node: 'me', peers: malformed }))
   assert.deepEqual(bgp?.status.status, { peers: ['', '', '', ''] })
-  const none = parseServiceStatus(BGP_STATUS_KIND, makeObject(LABELS, { node: 'me', peers: 'tor' }))
+  const none = parseL2OrBgpStatusObject(BGP_STATUS_KIND, makeObject(LABELS, { node: 'me', peers: 'tor' }))
   assert.deepEqual(none?.status.status, { peers: [] })
 })

@@ -8,9 +8,9 @@ import type { KubeObject } from '../../lib/kube-object.ts'
 import { asRecord, type UnstructuredObject } from '../../lib/unstructured.ts'
 import type { ServiceStatusKind } from './service-status-kinds.ts'
 
-export const NODE_LABEL = 'metallb.io/node'
-export const SERVICE_LABEL = 'metallb.io/service-name'
-export const NAMESPACE_LABEL = 'metallb.io/service-namespace'
+export const STATUS_OBJECT_NODE_LABEL = 'metallb.io/node'
+export const STATUS_OBJECT_SERVICE_NAME_LABEL = 'metallb.io/service-name'
+export const STATUS_OBJECT_SERVICE_NAMESPACE_LABEL = 'metallb.io/service-namespace'
 
 /** An existing ServiceL2Status or ServiceBGPStatus. `status` is null if it has not been written yet. */
 export type ServiceStatusObject<Content> = Readonly<{ name: string; node: string; status: Content | null }>
@@ -53,12 +53,16 @@ export function diffServiceStatus<Content>(
  * Parses a ServiceL2Status or ServiceBGPStatus into its Service key (`namespace/name`) and status. Returns null if its
  * identifying labels are missing, because then no speaker created it.
  */
-export function parseServiceStatus<Content>(
+export function parseL2OrBgpStatusObject<Content>(
   statusKind: Pick<ServiceStatusKind<Content>, 'read'>,
   object: KubeObject,
 ): Readonly<{ service: string; status: ServiceStatusObject<Content> }> | null {
   const { name, labels } = object.metadata
-  const [node, service, namespace] = [labels[NODE_LABEL], labels[SERVICE_LABEL], labels[NAMESPACE_LABEL]]
+  const [node, service, namespace] = [
+    labels[STATUS_OBJECT_NODE_LABEL],
+    labels[STATUS_OBJECT_SERVICE_NAME_LABEL],
+    labels[STATUS_OBJECT_SERVICE_NAMESPACE_LABEL],
+  ]
   if (!node || !service || !namespace) return null
   const fields = asRecord(object['status'])
   const status = Object.hasOwn(fields, 'node') ? statusKind.read(fields) : null

@@ -9,13 +9,13 @@
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { KubeObject, ObjectEvent } from '../../lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import type { ClusterRateLimiter } from './cluster-rate-limiter.ts'
 import {
   diffServiceStatus,
-  parseServiceStatus,
+  parseL2OrBgpStatusObject,
   type ServiceStatusAction,
   type ServiceStatusObject,
 } from './service-status-diff.ts'
@@ -103,7 +103,7 @@ export class ServiceStatusReconciler<Answer> {
    * Handles a watch event and returns whether it concerns the kind that this reconciler writes (ServiceL2Status or
    * ServiceBGPStatus). Status objects of other nodes are ignored.
    */
-  onEvent({ type, object }: ObjectEvent): boolean {
+  onEvent({ type, object }: ObjectWatchEvent): boolean {
     if (object.kind !== this.#options.statusKind.resource.kind) return false
     this.#recordObject(object, type === 'applied')
     return true
@@ -190,7 +190,7 @@ export class ServiceStatusReconciler<Answer> {
 
   /** Records another node's status object for a Service, which must be deleted if this node announces the Service. */
   #recordRemoteObject(object: KubeObject): void {
-    const parsed = parseServiceStatus(this.#options.statusKind, object)
+    const parsed = parseL2OrBgpStatusObject(this.#options.statusKind, object)
     if (!parsed || parsed.status.node === this.#options.node || !this.#desired.has(parsed.service)) return
     this.#upsert(parsed.service, parsed.status)
     if (this.#isStarted) this.#queue.add(parsed.service)
@@ -235,7 +235,7 @@ export class ServiceStatusReconciler<Answer> {
   }
 
   #recordObject(object: KubeObject, present: boolean): void {
-    const parsed = parseServiceStatus(this.#options.statusKind, object)
+    const parsed = parseL2OrBgpStatusObject(this.#options.statusKind, object)
     if (!parsed) return this.#recordUnlabeled(object.metadata.name, present)
     const { service, status } = parsed
     if (present && status.node !== this.#options.node) return

@@ -15,9 +15,9 @@ import { LastValueInterner, type ServiceStatusKind } from './service-status-kind
  * How long a node keeps its status object for a Service after another node becomes responsible for reporting that
  * Service. The new node may write its own object minutes later.
  */
-export const STATUS_RETENTION_MS = 600_000
+export const STATUS_HANDOVER_RETENTION_MS = 600_000
 
-export type ServiceStatusSamplerOptions<Content> = Readonly<{
+export type StatusObjectCountLimiterOptions<Content> = Readonly<{
   statusKind: Pick<ServiceStatusKind<Content>, 'same'>
   clock: Clock
   /** Returns the nodes with a live speaker. */
@@ -40,8 +40,8 @@ export type ServiceStatusSamplerOptions<Content> = Readonly<{
 }>
 
 /** Decides for which Services this node writes a per-node status object. */
-export class ServiceStatusSampler<Answer> {
-  readonly #options: ServiceStatusSamplerOptions<Answer>
+export class StatusObjectCountLimiter<Answer> {
+  readonly #options: StatusObjectCountLimiterOptions<Answer>
   readonly #interner: LastValueInterner<Answer>
   /** Status content of each Service that this node announces. */
   readonly #contents = new Map<string, Answer>()
@@ -54,7 +54,7 @@ export class ServiceStatusSampler<Answer> {
   readonly #retained = new Map<string, Timer>()
   #isSampling = false
 
-  constructor(options: ServiceStatusSamplerOptions<Answer>) {
+  constructor(options: StatusObjectCountLimiterOptions<Answer>) {
     this.#options = options
     this.#interner = new LastValueInterner(options.statusKind)
   }
@@ -107,7 +107,7 @@ export class ServiceStatusSampler<Answer> {
       this.#published.delete(service)
       this.#decide(service)
     }
-    this.#retained.set(service, this.#options.clock.after(STATUS_RETENTION_MS, end))
+    this.#retained.set(service, this.#options.clock.after(STATUS_HANDOVER_RETENTION_MS, end))
   }
 
   #release(service: string): void {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { omitsAllCapabilities } from '../../bgp/capability-fallback.ts'
-import { checkObjectExists, type KubeApi, KubeError, MERGE_PATCH } from '../../kube/api.ts'
+import { checkObjectExists, type KubeApi, KubeError, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
 import { BGP_SESSION_STATES, buildResourcePath } from '../../kube/resource.ts'
 import type { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import type { OwnerReference } from '../../kube/status-writer.ts'
@@ -8,7 +8,7 @@ import { buildObjectKey } from '../../lib/kube-object.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { ClusterRateLimiter } from './cluster-rate-limiter.ts'
-import { NODE_LABEL } from './service-status-diff.ts'
+import { STATUS_OBJECT_NODE_LABEL } from './service-status-diff.ts'
 import { type BgpSessionStatus, formatPeerLabel } from './session-state-diff.ts'
 import type { SessionStateClient } from './session-state-reconciler.ts'
 
@@ -37,7 +37,7 @@ export function createSessionStateClient(options: SessionStateClientOptions): Se
   const { group, version, kind } = BGP_SESSION_STATES
   const create = async (name: string, { node, peer, vrf }: BgpSessionStatus) => {
     const pod = owner()
-    const labels = { [NODE_LABEL]: node, [PEER_LABEL]: peer, 'metallb.io/vrf': vrf }
+    const labels = { [STATUS_OBJECT_NODE_LABEL]: node, [PEER_LABEL]: peer, 'metallb.io/vrf': vrf }
     const metadata = { name, namespace, labels, ...(pod ? { ownerReferences: [pod] } : {}) }
     const body = { apiVersion: `${group}/${version}`, kind, metadata }
     await api.request({ method: 'POST', path: buildResourcePath(BGP_SESSION_STATES, { namespace }), body })
@@ -46,7 +46,7 @@ export function createSessionStateClient(options: SessionStateClientOptions): Se
     const path = buildResourcePath(BGP_SESSION_STATES, { namespace, name, subresource: 'status' })
     // A merge patch keeps omitted fields and removes fields that are null.
     const body = { status: { omittedCapabilities: null, ...status } }
-    const response = await api.request({ method: 'PATCH', path, contentType: MERGE_PATCH, body })
+    const response = await api.request({ method: 'PATCH', path, contentType: MERGE_PATCH_CONTENT_TYPE, body })
     versions.recordWrite(
       buildObjectKey(kind, namespace, name),
       getNestedString(response, 'metadata', 'resourceVersion'),
@@ -79,7 +79,7 @@ const LIST_TIMEOUT_MS = 5000
  * Returns whether a BGPSessionState shows that the given router accepted a BGP OPEN without capabilities, from another
  * node or from the previous process on this node. Returns false if the API request fails.
  */
-export async function acceptedOpenWithoutCapabilities(
+export async function hasAcceptedOpenWithoutCapabilities(
   peer: Peer,
   { api, namespace }: Pick<SessionStateClientOptions, 'api' | 'namespace'>,
 ): Promise<boolean> {

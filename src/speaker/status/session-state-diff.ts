@@ -8,8 +8,8 @@ import { createHash } from 'node:crypto'
 import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
 import { toCapabilityIds } from '../../bgp/capability-fallback.ts'
 import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
-import { bgpPeerOf } from '../../bgp/rib-peer-keys.ts'
-import { describeCapabilityLimits } from '../../bgp/session-status.ts'
+import { getBgpPeerNameOfSession } from '../../bgp/rib-peer-keys.ts'
+import { describeMissingCapabilities } from '../../bgp/session-status.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Peer } from '../../model/peer.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
@@ -52,7 +52,7 @@ export function buildSessionStates({
       vrf: peer.vrf ?? '',
       bgpStatus: getBgpStatus(view),
       bfdStatus: peer.bfdProfile === null ? 'N/A' : isUp ? 'up' : 'down',
-      bgpPeer: bgpPeerOf(view.name),
+      bgpPeer: getBgpPeerNameOfSession(view.name),
       message: conflicts?.().get(view.name) ?? getStatusMessage(view),
       ...readTimers(view, bfdSessions.get(view.name)),
       ...(omittedCapabilities.length > 0 && { omittedCapabilities }),
@@ -63,7 +63,7 @@ export function buildSessionStates({
 }
 
 /** Parses the status of an existing BGPSessionState. Returns null if it has none. */
-export function readSessionState(status: unknown): BgpSessionStatus | null {
+export function parseBgpSessionStateStatus(status: unknown): BgpSessionStatus | null {
   const texts = FIELDS.map((field) => [field, getNestedString(status, field)] as const)
   const state = { node: '', peer: '', vrf: '', bgpStatus: '', bfdStatus: '', bgpPeer: '', message: '' }
   if (texts.every(([, text]) => text === '')) return null
@@ -107,7 +107,7 @@ function getBgpStatus({ session, dialBlocker }: BgpPeerStatus): string {
 }
 
 function getStatusMessage({ session, dialBlocker }: BgpPeerStatus): string {
-  if (session.state === 'Established') return describeCapabilityLimits(session)
+  if (session.state === 'Established') return describeMissingCapabilities(session)
   return dialBlocker?.message ?? session.lastError?.reason ?? ''
 }
 
@@ -158,16 +158,16 @@ const MINUTE_MS = 60_000
  * Maximum number of BGPSessionState writes per minute for a flapping BGP session. Each write carries the latest state.
  * A recovery is exempt from the limit, because Services would be treated as not announced in the meantime.
  */
-export const MAX_WRITES_PER_MINUTE = 4
+export const MAX_SESSION_STATE_WRITES_PER_MINUTE = 4
 
 /**
  * Returns the monotonic time at which a BGPSessionState must be written or deleted, or infinity if it is up to date.
  */
-export function getNextWriteMs({ desired, written, sinceMs, writtenMs }: SessionStateWriteInput): number {
+export function getNextSessionStateWriteMs({ desired, written, sinceMs, writtenMs }: SessionStateWriteInput): number {
   if (isSameSessionState(desired, written)) return Number.POSITIVE_INFINITY
   const isBack = desired?.bgpStatus === 'Established' && written !== null && written.bgpStatus !== 'Established'
   if (isBack) return sinceMs
-  const limitMs = (writtenMs.at(-MAX_WRITES_PER_MINUTE) ?? Number.NEGATIVE_INFINITY) + MINUTE_MS
+  const limitMs = (writtenMs.at(-MAX_SESSION_STATE_WRITES_PER_MINUTE) ?? Number.NEGATIVE_INFINITY) + MINUTE_MS
   return Math.max(sinceMs + getDebounceMs(desired, written), limitMs)
 }
 

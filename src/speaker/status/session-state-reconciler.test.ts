@@ -9,10 +9,10 @@ import {
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import type { OpenMessage } from '../../bgp/codec/message.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { ObjectEvent } from '../../lib/kube-object.ts'
+import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { ClusterRateLimiter } from './cluster-rate-limiter.ts'
-import { type BgpSessionStatus, buildSessionStates, readSessionState } from './session-state-diff.ts'
+import { type BgpSessionStatus, buildSessionStates, parseBgpSessionStateStatus } from './session-state-diff.ts'
 import { SessionStateReconciler } from './session-state-reconciler.ts'
 
 const SECOND_MS = 1000
@@ -27,7 +27,7 @@ test('buildSessionStates returns one frr-k8s-compatible state per BGPPeer, with 
       'iris1 | eth1 |  | Idle | N/A | uplink | no router has been heard on eth1 |  |  | ',
     ],
   )
-  for (const state of states.values()) assert.deepEqual(readSessionState(state), state)
+  for (const state of states.values()) assert.deepEqual(parseBgpSessionStateStatus(state), state)
   assert.deepEqual(
     [...states.keys()].map((name) => name.replace(/[0-9a-f]{8}$/, '')),
     ['iris1-tor-a-', 'iris1-tor-b-', 'iris1-uplink-'],
@@ -81,7 +81,7 @@ const TOR = { node: 'n', peer: '10.0.0.2', vrf: '', bfdStatus: 'N/A', bgpPeer: '
 const UP: BgpSessionStatus = { ...TOR, bgpStatus: 'Established', message: '' }
 const makeDownState = (message: string): BgpSessionStatus => ({ ...TOR, bgpStatus: 'Active', message })
 
-function makeEvent(type: ObjectEvent['type'], name: string, status?: BgpSessionStatus): ObjectEvent {
+function makeEvent(type: ObjectWatchEvent['type'], name: string, status?: BgpSessionStatus): ObjectWatchEvent {
   const metadata = { name, namespace: 'metallb-system', labels: {}, annotations: {} }
   const object = { apiVersion: 'metallb.io/v1beta1', kind: 'BGPSessionState', metadata, ...(status && { status }) }
   return { type, object }

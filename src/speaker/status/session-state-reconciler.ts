@@ -4,16 +4,16 @@
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { ObjectEvent } from '../../lib/kube-object.ts'
+import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import type { ClusterRateLimiter } from './cluster-rate-limiter.ts'
 import {
   type BgpSessionStatus,
-  getNextWriteMs,
+  getNextSessionStateWriteMs,
   isSameSessionState,
-  MAX_WRITES_PER_MINUTE,
-  readSessionState,
+  MAX_SESSION_STATE_WRITES_PER_MINUTE,
+  parseBgpSessionStateStatus,
 } from './session-state-diff.ts'
 
 /** API client for BGPSessionState objects. All methods throw KubeError on failure. */
@@ -72,10 +72,10 @@ export class SessionStateReconciler {
    * Handles a watch event and returns whether it concerns a BGPSessionState. Rewrites the object if another client
    * changed or deleted it.
    */
-  onEvent({ type, object }: ObjectEvent): boolean {
+  onEvent({ type, object }: ObjectWatchEvent): boolean {
     if (object.kind !== 'BGPSessionState') return false
     const entry = this.#getOrAddEntry(object.metadata.name)
-    const observed = type === 'applied' ? readSessionState(object['status']) : null
+    const observed = type === 'applied' ? parseBgpSessionStateStatus(object['status']) : null
     // Ignore the creation event, which arrives after the status was written.
     if (type === 'deleted' || observed || !entry.written) entry.written = observed
     this.#enqueueDue()
@@ -133,7 +133,7 @@ export class SessionStateReconciler {
     const nowMs = clock.monotonicMs()
     let nextMs = Number.POSITIVE_INFINITY
     for (const [name, entry] of this.#entries) {
-      const atMs = getNextWriteMs(entry)
+      const atMs = getNextSessionStateWriteMs(entry)
       if (atMs <= nowMs) this.#queue.add(name)
       else nextMs = Math.min(nextMs, atMs)
       if (entry.desired === null && entry.written === null) this.#entries.delete(name)
@@ -146,7 +146,7 @@ export class SessionStateReconciler {
   async #write(name: string): Promise<void> {
     const { api, clock, log, rateLimiter } = this.#options
     const entry = this.#entries.get(name)
-    if (!entry || getNextWriteMs(entry) > clock.monotonicMs()) return
+    if (!entry || getNextSessionStateWriteMs(entry) > clock.monotonicMs()) return
     await rateLimiter.waitForSlot()
     const { desired } = entry // Read after the wait, to write the latest state.
     if (isSameSessionState(desired, entry.written)) return
@@ -164,10 +164,10 @@ export class SessionStateReconciler {
         })
       // A name that is too long for a label stays invalid, but a missing CRD may be installed within the next minute.
       entry.written = code === 'invalid' ? desired : null
-      if (code === 'notFound') writes = MAX_WRITES_PER_MINUTE
+      if (code === 'notFound') writes = MAX_SESSION_STATE_WRITES_PER_MINUTE
     }
     const writeTimes = Array.from({ length: writes }, () => clock.monotonicMs())
-    entry.writtenMs = [...entry.writtenMs, ...writeTimes].slice(-MAX_WRITES_PER_MINUTE)
+    entry.writtenMs = [...entry.writtenMs, ...writeTimes].slice(-MAX_SESSION_STATE_WRITES_PER_MINUTE)
     this.#enqueueDue()
   }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { buildConfigurationStateStatus } from '../../daemon/config-status.ts'
-import { findSelfPod, type SelfPodOptions } from '../../daemon/self-pod.ts'
+import { fetchOwnPodOwnerReference, type SelfPodOptions } from '../../daemon/self-pod.ts'
 import { StatusWriteQueue } from '../../daemon/write-queue.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import { createStatusWriter } from '../../kube/status-writer.ts'
@@ -15,7 +15,7 @@ export async function reportStartupError(
   options: SelfPodOptions & Readonly<{ node: string }>,
 ): Promise<void> {
   const { api, namespace, node, clock, log } = options
-  const owner = await findSelfPod(options, new AbortController().signal) // Closing the API client aborts the request.
+  const owner = await fetchOwnPodOwnerReference(options, new AbortController().signal) // Closing the API client aborts the request.
   const common = { api, versions: new ResourceVersionTracker(), mayWrite: () => true, clock }
   const sink = createStatusWriter({ ...common, component: 'speaker', nodeName: node, getOwner: () => owner })
   const wallMs = clock.wallMs()

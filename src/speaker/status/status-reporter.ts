@@ -6,7 +6,7 @@
 
 import { StatusWriteQueue } from '../../daemon/write-queue.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
-import { buildNotAnnounced } from '../../diagnostics/not-announced-report.ts'
+import { buildNotAnnouncedStatus } from '../../diagnostics/not-announced-report.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { createInformerSet } from '../../kube/informer-set.ts'
 import {
@@ -29,8 +29,8 @@ import type { NodeNetworkInfo } from '../../model/node-network.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import type { BgpSessionEvent } from '../bgp/bgp-announcer.ts'
 import type { BgpPeerStats } from '../bgp/peer-stats.ts'
-import type { SpeakerObserver } from '../observer.ts'
-import type { SpeakerSnapshot } from '../snapshot.ts'
+import type { AnnounceDecisionObserver } from '../observer.ts'
+import type { SpeakerStateView } from '../snapshot.ts'
 import { AnnouncementReporter } from './announcement-reporter.ts'
 import { BgpSessionEventRecorder } from './bgp-session-events.ts'
 import { ClusterRateLimiter } from './cluster-rate-limiter.ts'
@@ -39,14 +39,14 @@ import { ConfigurationStateWriter } from './configuration-state-writer.ts'
 import { DeferredStatusUpdates } from './deferred-updates.ts'
 import { NotAnnouncedReporter } from './not-announced-reporter.ts'
 import { createServiceStatusClient } from './service-status-client.ts'
-import { NODE_LABEL } from './service-status-diff.ts'
+import { STATUS_OBJECT_NODE_LABEL } from './service-status-diff.ts'
 import { BGP_STATUS_KIND, type BgpStatusContent, L2_STATUS_KIND, type L2StatusContent } from './service-status-kinds.ts'
 import { ServiceStatusReconciler } from './service-status-reconciler.ts'
-import { ServiceStatusSampler } from './service-status-sampler.ts'
+import { StatusObjectCountLimiter } from './service-status-sampler.ts'
 import { createSessionStateClient } from './session-state-client.ts'
 import { buildSessionStates } from './session-state-diff.ts'
 import { SessionStateReconciler } from './session-state-reconciler.ts'
-import { StatusWriteHoldOff } from './write-hold-off.ts'
+import { BulkChangeStatusWriteDelay } from './write-hold-off.ts'
 
 export type SpeakerStatusReporterOptions = Readonly<{
   api: KubeApi
@@ -62,7 +62,7 @@ export type SpeakerStatusReporterOptions = Readonly<{
   reportsBgp(service: string): boolean
   /** Returns another node that is known to send the Service's routes to a router, or null. */
   otherSender(service: string): string | null
-  explainNotAnnounced: SpeakerSnapshot['findNotAnnouncedReason']
+  explainNotAnnounced: SpeakerStateView['findNotAnnouncedReason']
   /** Resolves when the API server is reachable. Writes wait for this instead of retrying. */
   waitUntilReachable(): Promise<void>
   /**
@@ -83,7 +83,7 @@ export class SpeakerStatusReporter {
    * Receives the speaker's announcement plans and state changes, so that they can be reported in status objects and
    * Events.
    */
-  readonly observer: SpeakerObserver
+  readonly observer: AnnounceDecisionObserver
   readonly #writer: StatusWriteQueue
   /** Writer for Events that a user is waiting for. It bypasses the rate limit, whose next slot may be minutes away. */
   readonly #urgentWriter: StatusWriteQueue
@@ -91,7 +91,7 @@ export class SpeakerStatusReporter {
   readonly #l2Statuses: ServiceStatusReconciler<L2StatusContent>
   readonly #bgpStatuses: ServiceStatusReconciler<BgpStatusContent>
   readonly #announcements: AnnouncementReporter
-  readonly #sampler: ServiceStatusSampler<BgpStatusContent>
+  readonly #sampler: StatusObjectCountLimiter<BgpStatusContent>
   /**
    * Queue that defers the updates of the Services' BGP status. Electing the node that reports a Service needs the plans
    * of other nodes, and computing them must not delay this node's routes.
@@ -109,7 +109,7 @@ export class SpeakerStatusReporter {
 
   constructor(options: SpeakerStatusReporterOptions) {
     const { api, namespace, node, liveSpeakers, reportsBgp, waitUntilReachable, waitUntilPlanned, clock, log } = options
-    const holdOff = new StatusWriteHoldOff(clock)
+    const holdOff = new BulkChangeStatusWriteDelay(clock)
     const waitUntilIdle = () => waitUntilPlanned().then(() => holdOff.wait())
     const apply = (service: string, content: BgpStatusContent | null) => this.#sampler.set(service, content)
     this.#bgpUpdates = new DeferredStatusUpdates({ clock, waitUntilIdle, apply })
@@ -157,7 +157,7 @@ export class SpeakerStatusReporter {
       clock,
       log,
     })
-    this.#sampler = new ServiceStatusSampler({
+    this.#sampler = new StatusObjectCountLimiter({
       statusKind: BGP_STATUS_KIND,
       clock,
       liveSpeakers,
@@ -188,7 +188,8 @@ export class SpeakerStatusReporter {
       clock,
       explainNotAnnounced: (service) =>
         options.explainNotAnnounced(service, { interfaces: local(), arpInterfaces: answering() }),
-      publish: (entries) => this.#state.setFindings([], 'notAnnounced', { notAnnounced: buildNotAnnounced(entries) }),
+      publish: (entries) =>
+        this.#state.setFindings([], 'notAnnounced', { notAnnounced: buildNotAnnouncedStatus(entries) }),
     })
     this.#announcements = new AnnouncementReporter({
       clock,
@@ -226,7 +227,7 @@ export class SpeakerStatusReporter {
         })
       },
     }
-    const labelSelector = `${NODE_LABEL}=${node}`
+    const labelSelector = `${STATUS_OBJECT_NODE_LABEL}=${node}`
     const fieldSelector = `metadata.name=speaker-${node}`
     this.#informers = createInformerSet({
       api,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import { StatusWriteHoldOff } from './write-hold-off.ts'
+import { BulkChangeStatusWriteDelay } from './write-hold-off.ts'
 
 /** In each step, `plans` Services are planned, and a write is requested `idleMs` later. Steps start 2 s apart. */
 const CASES = [
@@ -19,7 +19,7 @@ const CASES = [
 for (const { name, plans, idleMs, delaysMs } of CASES) {
   test(`the speaker's hold-off for status writes ${name}`, async () => {
     const clock = new SimClock()
-    const holdOff = new StatusWriteHoldOff(clock)
+    const holdOff = new BulkChangeStatusWriteDelay(clock)
     const measuredMs: number[] = []
     for (const count of plans) {
       for (let plan = 0; plan < count; plan++) holdOff.recordPlan()

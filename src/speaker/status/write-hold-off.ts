@@ -17,7 +17,7 @@ const MIN_INTERVAL_MS = 10_000
  * Delays status writes for a second after a bulk change. When this speaker has planned all Services, slower speakers
  * and the routers are still busy, and in a small cluster they share their CPUs with the API server.
  */
-export class StatusWriteHoldOff {
+export class BulkChangeStatusWriteDelay {
   readonly #clock: Clock
   #windowStartMs = Number.NEGATIVE_INFINITY
   #plansInWindow = 0

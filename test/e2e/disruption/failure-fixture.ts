@@ -5,7 +5,7 @@
  * node-3, which no scenario takes down, so that only the load balancer's failover time is measured.
  */
 import assert from 'node:assert/strict'
-import { rankCandidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/election.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
@@ -223,7 +223,7 @@ function getRunDirectory(name: string): string {
 
 function findAddressWithRanking(order: readonly string[]): string {
   const all = Array.from({ length: 11 }, (_, index) => `192.168.1.${240 + index}`)
-  const found = all.find((ip) => rankCandidates({ candidates: NODES, ads: [], ip }).join() === order.join())
+  const found = all.find((ip) => rankL2Candidates({ candidates: NODES, ads: [], ip }).join() === order.join())
   assert.ok(found, `no address has the election order ${order.join(', ')}`)
   return found
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { test } from 'node:test'
-import { QuorumLeaseRenewer } from '../../../src/fleet-controller/quorum/lease-renewer.ts'
+import { SingleActiveLeaseRenewer } from '../../../src/fleet-controller/quorum/lease-renewer.ts'
 import { checkLeaseHistories } from '../../framework/fake/fleet-lease-properties.ts'
 
 test('at most one cluster serves a single-active GlobalService, and one does after faults end, in 300 random histories', () =>
-  checkLeaseHistories(300, (options) => new QuorumLeaseRenewer('default/shop', options)))
+  checkLeaseHistories(300, (options) => new SingleActiveLeaseRenewer('default/shop', options)))

@@ -3,9 +3,9 @@
 import { decodeArpFrame, encodeArpFrame } from '../../../src/l2/arp.ts'
 import { parseIp } from '../../../src/net/ip.ts'
 import type { Link } from '../../../src/net/links.ts'
-import type { ProbeSocket } from '../../../src/net/neighbor-fast-path.ts'
+import type { ArpNdpProbeSocket } from '../../../src/net/neighbor-fast-path.ts'
 
-export class SimArpProbeSocket implements ProbeSocket {
+export class SimArpProbeSocket implements ArpNdpProbeSocket {
   readonly #respond: (frame: Uint8Array) => readonly Uint8Array[]
   readonly #replies: Uint8Array[] = []
 

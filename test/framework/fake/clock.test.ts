@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SyncLoop } from '../../../src/lib/sync-loop.ts'
+import { CoalescingTaskRunner } from '../../../src/lib/sync-loop.ts'
 import { SimClock } from './clock.ts'
 
 test('SimClock fires timers in deadline order, and in creation order for equal deadlines', async () => {
@@ -99,7 +99,7 @@ test('SimClock steps the wall clock without affecting timers', async () => {
 test('SimClock finishes work that spans several event loop iterations before advancing time', async () => {
   const clock = new SimClock()
   const seenMs: number[] = []
-  const loop = new SyncLoop(function* () {
+  const loop = new CoalescingTaskRunner(function* () {
     for (let step = 0; step < 4; step++) {
       // Each step exhausts its time slice, as on a busy machine.
       for (const end = performance.now() + 10; performance.now() < end; );

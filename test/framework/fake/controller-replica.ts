@@ -9,7 +9,12 @@ import type { ControllerOptions } from '../../../src/controller/options.ts'
 import { runInBackground } from '../../../src/lib/background-task.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
 import { OperationalError } from '../../../src/lib/errors.ts'
-import type { ObjectEvent, ObjectListener, ObjectSink, ObjectSource } from '../../../src/lib/kube-object.ts'
+import type {
+  ObjectSource,
+  ObjectWatchEvent,
+  ObjectWatchListener,
+  StatusAndEventSink,
+} from '../../../src/lib/kube-object.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import type { MemoryApiServer } from './memory-api-server.ts'
 
@@ -27,8 +32,8 @@ export class SimControllerReplica {
   /** Whether the replica may write. It is checked immediately before each request is sent. */
   mayWrite = false
   #dead = false
-  #pendingBatches: (readonly ObjectEvent[])[] = []
-  #listener: ObjectListener | null = null
+  #pendingBatches: (readonly ObjectWatchEvent[])[] = []
+  #listener: ObjectWatchListener | null = null
   readonly #delay: () => number
 
   constructor(api: MemoryApiServer, { create, delay }: ControllerReplicaOptions) {
@@ -75,7 +80,7 @@ export class SimControllerReplica {
     }
   }
 
-  #wrapSink(client: ObjectSink): ObjectSink {
+  #wrapSink(client: StatusAndEventSink): StatusAndEventSink {
     const send = async <T>(request: () => Promise<T>): Promise<T> => {
       if (!this.mayWrite) throw new OperationalError({ code: 'notLeading' }, 'no longer the leader')
       await this.#waitTicks()
@@ -94,7 +99,7 @@ export class SimControllerReplica {
     for (let left = this.#delay(); left > 0; left--) await new Promise(setImmediate)
   }
 
-  #deliver(events: readonly ObjectEvent[]): void {
+  #deliver(events: readonly ObjectWatchEvent[]): void {
     this.#pendingBatches.push(events)
     runInBackground('delayed watch events', this.#deliverNext())
   }

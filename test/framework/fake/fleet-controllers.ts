@@ -4,14 +4,14 @@
  * same trimming and parsing as from an API server. Each has a fake DNS server that resolves wildcards as in RFC 4592.
  */
 import assert from 'node:assert/strict'
-import type { AddressAllowlist } from '../../../src/fleet/address-allowlist.ts'
+import type { RemoteAddressAllowlist } from '../../../src/fleet/address-allowlist.ts'
 import { applyZoneContent, type DnsRecordSet, listAncestorDomains } from '../../../src/fleet/dns-zone.ts'
 import { DnsZoneBuilder } from '../../../src/fleet/dns-zone-builder.ts'
 import type { GlobalServiceEvaluation } from '../../../src/fleet/evaluation-types.ts'
 import { LocalClusterCache } from '../../../src/fleet-controller/local-cluster-cache.ts'
 import { PoolOverlapChecker } from '../../../src/fleet-controller/pool-overlap-check.ts'
 import type { ProbedMember } from '../../../src/fleet-controller/probing/health-prober.ts'
-import type { TrafficPublisher } from '../../../src/fleet-controller/publish/publisher.ts'
+import type { TrafficTargetPublisher } from '../../../src/fleet-controller/publish/publisher.ts'
 import { GlobalServiceReconciler } from '../../../src/fleet-controller/reconciler.ts'
 import { ClusterConnectivityTracker } from '../../../src/fleet-controller/remote/connectivity.ts'
 import {
@@ -52,7 +52,7 @@ export class SimFleet {
    */
   constructor(
     names: readonly string[],
-    allowlist: Pick<AddressAllowlist, 'services' | 'nodes'> = { services: [], nodes: [] },
+    allowlist: Pick<RemoteAddressAllowlist, 'services' | 'nodes'> = { services: [], nodes: [] },
   ) {
     this.nameServers = names.filter((name) => name in SIM_CLUSTER_ADDRESSES)
     for (const name of names) this.stored.set(name, new Map())
@@ -97,7 +97,7 @@ export class SimFleetController {
   readonly published = new Map<string, GlobalServiceEvaluation>()
   probed: ReadonlyMap<string, ProbedMember> = new Map()
   /** A test may add real publishers. */
-  readonly publishers: TrafficPublisher[] = [this.#createPublisher()]
+  readonly publishers: TrafficTargetPublisher[] = [this.#createPublisher()]
   /** Gets each write of a status or of annotations. */
   onWrite: (write: StatusWrite) => void = () => {}
   readonly #name: string
@@ -108,7 +108,7 @@ export class SimFleetController {
   #records: readonly DnsRecordSet[] = []
   #version = 0
 
-  constructor(self: string, simFleet: SimFleet, allowlist: Pick<AddressAllowlist, 'services' | 'nodes'>) {
+  constructor(self: string, simFleet: SimFleet, allowlist: Pick<RemoteAddressAllowlist, 'services' | 'nodes'>) {
     this.#name = self
     this.#simFleet = simFleet
     const { clock } = simFleet
@@ -227,7 +227,7 @@ export class SimFleetController {
     }
   }
 
-  #createPublisher(): TrafficPublisher {
+  #createPublisher(): TrafficTargetPublisher {
     return {
       publish: (key, outcome) => {
         this.#builder.setLocal(key, outcome)

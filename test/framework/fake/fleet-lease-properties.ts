@@ -7,8 +7,8 @@
 import assert from 'node:assert/strict'
 import { LEASE_DURATION_MS, type LeaseIntent } from '../../../src/fleet/lease-quorum.ts'
 import type {
-  QuorumLeaseRenewer,
-  QuorumLeaseRenewerOptions,
+  SingleActiveLeaseRenewer,
+  SingleActiveLeaseRenewerOptions,
 } from '../../../src/fleet-controller/quorum/lease-renewer.ts'
 import { KubeError, type KubeErrorCode, type KubeRequest } from '../../../src/kube/api.ts'
 import { sleep } from '../../../src/lib/clock.ts'
@@ -42,7 +42,7 @@ const SLOW_LATENCIES: readonly Latency[] = [
   (random, nowMs) => [Math.max(0, 2700 - (nowMs % 3000)), random() < 0.5 ? 3000 : 5],
 ]
 
-type LeaseRoundsFactory = (options: QuorumLeaseRenewerOptions) => QuorumLeaseRenewer
+type LeaseRoundsFactory = (options: SingleActiveLeaseRenewerOptions) => SingleActiveLeaseRenewer
 
 /** Fake API server that stores a single Lease. */
 class LeaseStore {
@@ -101,7 +101,7 @@ export class LeaseSimulation {
   /** Pairs `cluster server` whose requests are executed but whose responses are lost. */
   readonly dropsResponses = new Set<string>()
   readonly members: readonly string[]
-  readonly rounds = new Map<string, QuorumLeaseRenewer>()
+  readonly rounds = new Map<string, SingleActiveLeaseRenewer>()
   /** Time until which each cluster's speakers may announce. Permits outlive the fleet controller that issued them. */
   readonly permits = new Map<string, number>()
   readonly #random: () => number
@@ -124,7 +124,7 @@ export class LeaseSimulation {
   }
 
   /** Starts an additional fleet controller replica that writes the Leases for a cluster. */
-  startReplica(self: string, intent: LeaseIntent): QuorumLeaseRenewer {
+  startReplica(self: string, intent: LeaseIntent): SingleActiveLeaseRenewer {
     const { clock, members } = this
     const [offsetMs, rate] = [this.#random() * 1e6, 1 + this.#random() * 0.02]
     const all = SERVERS.map((name) => ({ name, api: { request: (one: KubeRequest) => this.#send(self, name, one) } }))

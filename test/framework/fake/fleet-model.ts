@@ -4,11 +4,11 @@
  * clients arrive by address, DNS and balancer.
  */
 
-import { createProbeHistory, observeMemberHealth } from '../../../src/fleet/member-health.ts'
-import type { ClusterReport } from '../../../src/fleet/member-status.ts'
+import { createHealthProbeHistory, observeMemberHealth } from '../../../src/fleet/member-health.ts'
+import type { MemberClusterReport } from '../../../src/fleet/member-status.ts'
 import { decideRouteRank, type RouteRankDecision, type RouteRankInput } from '../../../src/fleet/route-rank.ts'
 import { selectTrafficTargets } from '../../../src/fleet/traffic-targets.ts'
-import type { FleetRoute } from '../../../src/model/fleet-annotations.ts'
+import type { FleetRoutePreference } from '../../../src/model/fleet-annotations.ts'
 import { parseIp } from '../../../src/net/ip.ts'
 
 export type FleetModelMember = {
@@ -45,9 +45,9 @@ export class FleetModel {
   readonly partitions = new Set<string>()
   readonly decisions = new Map<string, RouteRankDecision>()
   /** Route that each cluster's speakers announce. */
-  readonly #routes = new Map<string, FleetRoute>()
+  readonly #routes = new Map<string, FleetRoutePreference>()
   /** Reports written by all clusters, most recent round first. */
-  #reportHistory: ReadonlyMap<string, ClusterReport>[] = []
+  #reportHistory: ReadonlyMap<string, MemberClusterReport>[] = []
   nowMs = 0
   readonly #options: FleetModelOptions
 
@@ -191,7 +191,7 @@ export class FleetModel {
     return !this.partitions.has(a + b) && !this.partitions.has(b + a)
   }
 
-  #buildReport(cluster: string): ClusterReport {
+  #buildReport(cluster: string): MemberClusterReport {
     const { names, hasWitness = false } = this.#options
     const { endpoints = 0, isDrained = false } = this.members.get(cluster) ?? {}
     const route = this.#routes.get(cluster)
@@ -199,7 +199,7 @@ export class FleetModel {
       const isReachable =
         name === cluster || (this.#canReach(cluster, name) && this.members.get(name)?.isLost === false)
       const health = this.#isHealthy(name) && isReachable ? ('up' as const) : ('down' as const)
-      const probed = { ...createProbeHistory(0), health, isUnresponsive: !isReachable }
+      const probed = { ...createHealthProbeHistory(0), health, isUnresponsive: !isReachable }
       return [
         name,
         observeMemberHealth({

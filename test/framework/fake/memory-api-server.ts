@@ -6,16 +6,16 @@ import {
   buildObjectKey,
   type EventWrite,
   getObjectKey,
-  isRetentionRecord,
+  isAddressRetentionRecord,
   type KubeObject,
-  type ObjectEvent,
-  type ObjectListener,
-  type ObjectSink,
   type ObjectSource,
+  type ObjectWatchEvent,
+  type ObjectWatchListener,
+  type StatusAndEventSink,
   type StatusWrite,
-  type WriteOutcome,
+  type StatusWriteOutcome,
 } from '../../../src/lib/kube-object.ts'
-import { validateStructure } from '../../../src/manifests/schema.ts'
+import { validateAgainstCrdSchema } from '../../../src/manifests/schema.ts'
 
 /** In-memory API server. The contract tests run it against the same suite as the real object sources. */
 export class MemoryApiServer {
@@ -30,7 +30,7 @@ export class MemoryApiServer {
   writeBarrier: Promise<void> = Promise.resolve()
   /** Status writes for which this returns true fail, and the writer retries them. */
   shouldFailWrite: (write: StatusWrite) => boolean = () => false
-  readonly #listeners = new Set<ObjectListener>()
+  readonly #listeners = new Set<ObjectWatchListener>()
   /** Next resourceVersion, or null if objects are unversioned, as in manifest files. */
   #version: number | null
 
@@ -39,8 +39,8 @@ export class MemoryApiServer {
   }
 
   /** Returns a client that watches the objects and writes their status and events. */
-  createClient(): ObjectSource & ObjectSink {
-    let listening: ObjectListener | null = null
+  createClient(): ObjectSource & StatusAndEventSink {
+    let listening: ObjectWatchListener | null = null
     return {
       start: async (listener) => {
         listening = listener
@@ -62,8 +62,8 @@ export class MemoryApiServer {
    * annotation. Fails the test if an object violates the schema.
    */
   apply(...objects: readonly KubeObject[]): void {
-    const events = objects.flatMap((object): ObjectEvent[] => {
-      const checked = validateStructure(object)
+    const events = objects.flatMap((object): ObjectWatchEvent[] => {
+      const checked = validateAgainstCrdSchema(object)
       assert(checked.ok, checked.ok ? '' : checked.problems[0]?.message)
       const existing = this.objects.get(getObjectKey(checked.object))
       const merged = existing ? mergeWithExisting(checked.object, existing) : checked.object
@@ -85,7 +85,7 @@ export class MemoryApiServer {
     this.#notify([{ type: 'deleted', object }])
   }
 
-  async #writeStatus(write: StatusWrite): Promise<WriteOutcome> {
+  async #writeStatus(write: StatusWrite): Promise<StatusWriteOutcome> {
     await this.#admitWrite()
     if (this.shouldFailWrite(write))
       throw new OperationalError({ code: 'unavailable' }, 'the API server rejected this write')
@@ -103,7 +103,7 @@ export class MemoryApiServer {
     }
     this.statusWrites.push(write)
     if (!existing) return { type: 'gone' }
-    if (isRetentionRecord(write.object) && Object.keys(write.status).length === 0) {
+    if (isAddressRetentionRecord(write.object) && Object.keys(write.status).length === 0) {
       this.delete(kind, namespace, name)
       return { type: 'written' }
     }
@@ -138,7 +138,7 @@ export class MemoryApiServer {
     throw new OperationalError({ code: 'unavailable' }, 'the API server is unavailable')
   }
 
-  #notify(events: readonly ObjectEvent[]): void {
+  #notify(events: readonly ObjectWatchEvent[]): void {
     if (events.length > 0) for (const listener of this.#listeners) listener.onEvents(events)
   }
 }
@@ -148,7 +148,7 @@ export class MemoryApiServer {
  * undefined for other kinds.
  */
 function buildImplicitObject({ object: { kind, namespace, name } }: StatusWrite): KubeObject | undefined {
-  if (kind !== 'ConfigurationState' && !isRetentionRecord({ kind, name })) return undefined
+  if (kind !== 'ConfigurationState' && !isAddressRetentionRecord({ kind, name })) return undefined
   return {
     apiVersion: kind === 'ConfigurationState' ? 'metallb.io/v1beta1' : 'ipam.metallb.io/v1alpha1',
     kind,

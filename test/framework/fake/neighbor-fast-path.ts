@@ -16,16 +16,16 @@ import type { Clock } from '../../../src/lib/clock.ts'
 import { formatIp, parseIp } from '../../../src/net/ip.ts'
 import type { Link } from '../../../src/net/links.ts'
 import {
-  type AddressUpdate,
   type ArpDropReason,
   type FrameSendResult,
-  type LinkAttachment,
+  type InterfaceWithNeighborProtocol,
   type LinkSelection,
   type NdpDropReason,
   type NeighborCounters,
   type NeighborFastPath,
   type NeighborFastPathListener,
   type NeighborProtocol,
+  type ResponderAddressUpdate,
 } from '../../../src/net/neighbor-fast-path.ts'
 import { SimClock } from './clock.ts'
 import { SimWatchdog } from './watchdog.ts'
@@ -63,18 +63,18 @@ export class SimNeighborFastPath implements NeighborFastPath {
     this.#attached[protocol].set(link.index, link)
   }
 
-  detach({ protocol, index }: LinkAttachment): void {
+  detach({ protocol, index }: InterfaceWithNeighborProtocol): void {
     this.#attached[protocol].delete(index)
   }
 
-  update(changes: readonly AddressUpdate[]): void {
+  update(changes: readonly ResponderAddressUpdate[]): void {
     for (const { ip, links } of changes) {
       if (links === null) this.#addresses.delete(ip)
       else this.#addresses.set(ip, { ...(this.#addresses.get(ip) ?? { requests: 0, replies: 0 }), reach: links })
     }
   }
 
-  send({ protocol, index }: LinkAttachment, frame: Uint8Array): FrameSendResult {
+  send({ protocol, index }: InterfaceWithNeighborProtocol, frame: Uint8Array): FrameSendResult {
     if (!this.#attached[protocol].has(index)) return 'lost'
     if (this.#isSuspended) return 'suspended'
     this.sent.push({ index, frame: frame.slice() })

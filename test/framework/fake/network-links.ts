@@ -3,7 +3,7 @@
 import { formatIp } from '../../../src/net/ip.ts'
 import type { KernelRoute, Link, LinkMonitor, RouteQuery } from '../../../src/net/links.ts'
 import { findOnLinkInterface } from '../../../src/net/on-link.ts'
-import { listPeerLinks } from '../../../src/speaker/bgp/local-addresses.ts'
+import { listLinksTowardPeer } from '../../../src/speaker/bgp/local-addresses.ts'
 
 export class SimLinks implements LinkMonitor {
   #links: readonly Link[]
@@ -20,7 +20,7 @@ export class SimLinks implements LinkMonitor {
 
   /** The simulated routing table has on-link routes only. */
   lookUpRoute({ to, from, device }: RouteQuery): KernelRoute | null {
-    const found = findOnLinkInterface(to, listPeerLinks({ vrf: device }, this.#links))
+    const found = findOnLinkInterface(to, listLinksTowardPeer({ vrf: device }, this.#links))
     return found && { link: found.link.name, isOnLink: true, source: formatIp(from ?? found.localIp) }
   }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { OperationalError } from '../../../src/lib/errors.ts'
-import type { KubeObject, ObjectEvent } from '../../../src/lib/kube-object.ts'
+import type { KubeObject, ObjectWatchEvent } from '../../../src/lib/kube-object.ts'
 import { buildServiceStatusBody } from '../../../src/speaker/status/service-status-diff.ts'
 import type { ServiceStatusKind } from '../../../src/speaker/status/service-status-kinds.ts'
 import type { ServiceStatusClient } from '../../../src/speaker/status/service-status-reconciler.ts'
@@ -16,7 +16,7 @@ export class FakeServiceStatusApi<Answer> {
   /** Errors to throw for the next requests, in order. */
   injectedErrors: OperationalError<{ code: string }>[] = []
   readonly #form: ServiceStatusKind<Answer>
-  #onEvent: ((event: ObjectEvent) => void) | null = null
+  #onEvent: ((event: ObjectWatchEvent) => void) | null = null
   #createdCount = 0
 
   constructor(form: ServiceStatusKind<Answer>) {
@@ -55,7 +55,7 @@ export class FakeServiceStatusApi<Answer> {
   }
 
   /** Emulates a list and watch filtered by this node's label. */
-  watch(onEvent: (event: ObjectEvent) => void): void {
+  watch(onEvent: (event: ObjectWatchEvent) => void): void {
     this.#onEvent = onEvent
     for (const object of this.objects.values()) {
       if (object.metadata.labels['metallb.io/node'] === 'me') onEvent({ type: 'applied', object })

@@ -8,12 +8,12 @@ import type { ObjectSource } from '../../../src/lib/kube-object.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import type { Link } from '../../../src/net/links.ts'
 import type { SocketFactory } from '../../../src/net/sockets.ts'
-import { ProbeSourcePolicy } from '../../../src/speaker/layer2/probe-sources.ts'
+import { ProbeSenderAddressPolicy } from '../../../src/speaker/layer2/probe-sources.ts'
 import type { MemberlistConfig } from '../../../src/speaker/membership/config.ts'
 import { createNodeDiscovery } from '../../../src/speaker/membership/discovery.ts'
 import {
   createSpeakerMembership,
-  getPauseThresholdMs,
+  getProcessPauseThresholdMs,
   type MembershipComponents,
   type SpeakerMembershipOptions,
 } from '../../../src/speaker/membership/setup.ts'
@@ -51,7 +51,7 @@ export class SimSpeakerNode {
   readonly speaker: Speaker
   readonly membership: MembershipComponents
   readonly links: SimLinks
-  readonly probeSources: ProbeSourcePolicy
+  readonly probeSources: ProbeSenderAddressPolicy
   /** Ports on this node whose health checks pass. */
   readonly healthyPorts = new Set<number>()
   /** The speaker's log lines at level `info` and above. */
@@ -77,7 +77,7 @@ export class SimSpeakerNode {
     this.healthyPorts = components.healthyPorts
     this.log = lines
     this.#clocks = clocks
-    this.#pauseLimitMs = getPauseThresholdMs(config)
+    this.#pauseLimitMs = getProcessPauseThresholdMs(config)
     const settings = {
       namespace: 'metallb-system',
       node: name,
@@ -192,7 +192,7 @@ type SpeakerComponents = Readonly<{
   bfdFastPath: SimBfdFastPath
   links: SimLinks
   responder: L2Responder
-  probeSources: ProbeSourcePolicy
+  probeSources: ProbeSenderAddressPolicy
   healthyPorts: Set<number>
   log: ReturnType<typeof createLog>
   lines: readonly SpeakerLogLine[]
@@ -215,7 +215,7 @@ async function createSpeakerComponents(
     log,
     excludeInterfaces: [],
   })
-  const probeSources = new ProbeSourcePolicy({ isEnabled: options.probes ?? true })
+  const probeSources = new ProbeSenderAddressPolicy({ isEnabled: options.probes ?? true })
   const source = deferWhileSuspended(processClock, options.api.createClient())
   const membership = await createSpeakerMembership({
     ...options.electionOptions,

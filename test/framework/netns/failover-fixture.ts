@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { rankCandidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/election.ts'
 import { buildNetwork, healSwitch, PARTITION_SWITCH, partitionSwitch } from './bridge-network.ts'
 import {
   type FailoverManifestOptions,
@@ -166,7 +166,7 @@ export class FailoverFixture {
   /** Returns the first `count` addresses whose election ranking starts with the nodes in `order`. */
   findAddressesByRanking(order: readonly string[], count: number): string[] {
     const found = this.addresses.filter((ip) => {
-      const ranking = rankCandidates({ candidates: this.nodes, ads: [], ip })
+      const ranking = rankL2Candidates({ candidates: this.nodes, ads: [], ip })
       return order.every((node, rank) => ranking[rank] === node)
     })
     assert(

@@ -10,7 +10,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync 
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
-import { fromHex, toHex } from '../../../src/net/bytes.ts'
+import { decodeHex, encodeHex } from '../../../src/net/bytes.ts'
 import { buildNestedTestRun } from './nested-test-run.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
@@ -113,13 +113,13 @@ export class EthernetTap {
     createInterface({ input: child.stdout }).on('line', (line) => {
       if (line === 'ready') ready.resolve()
       else if (line === 'sent') this.#unsent -= 1
-      else this.#frames.push(fromHex(line))
+      else this.#frames.push(decodeHex(line))
     })
   }
 
   send(frame: Uint8Array): void {
     this.#unsent += 1
-    this.#process.stdin?.write(`${toHex(frame)}\n`)
+    this.#process.stdin?.write(`${encodeHex(frame)}\n`)
   }
 
   /** Removes and returns the frames captured since the last call. */

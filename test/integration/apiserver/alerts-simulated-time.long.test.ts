@@ -10,7 +10,7 @@ import {
   registerServiceMetrics,
   registerWebhookMetrics,
 } from '../../../src/controller/metrics.ts'
-import { registerClientMetrics } from '../../../src/daemon/client-metrics.ts'
+import { registerK8sClientMetrics } from '../../../src/daemon/client-metrics.ts'
 import { AllocationTable } from '../../../src/ipam/allocation-table.ts'
 import { convergeService } from '../../../src/ipam/converge.ts'
 import { MetricRegistry } from '../../../src/lib/metric-registry.ts'
@@ -48,7 +48,7 @@ class SimulatedController {
     this.#step = step
     this.setPool(addresses)
     registerProcessMetrics(this.#metrics, 'controller', this.#clock)
-    registerClientMetrics(this.#metrics, { getErrorCount: () => 0, configuration: this.#configuration })
+    registerK8sClientMetrics(this.#metrics, { getErrorCount: () => 0, configuration: this.#configuration })
     registerAllocatorMetrics(this.#metrics, {
       getPoolCounters: () => this.#allocationTable.getCounters(),
       allocations: this.#allocations,

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
   FLEET_ADDRESS_ANNOTATION,
-  FLEET_PERMITS_ANNOTATION,
-  FLEET_RANK_ANNOTATION,
+  FLEET_PERMIT_REQUIRED_ANNOTATION,
+  FLEET_ROUTE_RANK_ANNOTATION,
 } from '../../../src/model/fleet-annotations.ts'
 import type { ApiServer } from '../../framework/apiserver/api-server.ts'
 import { createServiceAccountUser } from '../../framework/apiserver/credentials.ts'
@@ -52,11 +52,11 @@ export function testFleetAnnotationPolicy(server: () => ApiServer): void {
     assert.equal((await annotate(TENANT_ACCOUNT.name, 'own', { 'metallb.io/ip-allocated-from-pool': 'x' })).status, 200)
   })
 
-  test(`the admission policy lets a tenant set ${FLEET_PERMITS_ANNOTATION}, whose value speakers ignore`, async () => {
-    assert.equal((await annotate(TENANT_ACCOUNT.name, 'own', { [FLEET_PERMITS_ANNOTATION]: '1' })).status, 200)
+  test(`the admission policy lets a tenant set ${FLEET_PERMIT_REQUIRED_ANNOTATION}, whose value speakers ignore`, async () => {
+    assert.equal((await annotate(TENANT_ACCOUNT.name, 'own', { [FLEET_PERMIT_REQUIRED_ANNOTATION]: '1' })).status, 200)
   })
 
-  for (const key of [FLEET_ADDRESS_ANNOTATION, FLEET_RANK_ANNOTATION]) {
+  for (const key of [FLEET_ADDRESS_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION]) {
     test(`the admission policy lets a tenant keep or remove ${key}, but not set or change it`, async () => {
       const body = buildService('forged', {}, { annotations: { [key]: '1' } })
       assertDenied(await server().createClient(TENANT_ACCOUNT.name).send('POST', SERVICES, { body }))

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getNestedString } from '../../../src/lib/unstructured.ts'
-import { rankCandidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/election.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { LAUNCHER } from '../../framework/apiserver/metallb-process.ts'
 import {
@@ -73,7 +73,7 @@ after(async () => {
 /** Returns the addresses for which, since `fromMs`, no node or a node other than the elected one has replied. */
 function findMisownedAddresses(nodes: readonly (typeof NODE_NAMES)[number][], fromMs: number): readonly string[] {
   return IPS.filter((ip) => {
-    const owner = nodes.find((node) => node === rankCandidates({ candidates: nodes, ads: [], ip })[0])
+    const owner = nodes.find((node) => node === rankL2Candidates({ candidates: nodes, ads: [], ip })[0])
     const macs = [...prober.record.listClaimants(ip, { fromMs, toMs: monotonicMs() })]
     return macs.join() !== (owner && fixture.host(owner).config.mac)
   })

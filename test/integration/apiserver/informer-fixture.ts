@@ -9,7 +9,7 @@ import { createInformerSet, type KubeInformerSet } from '../../../src/kube/infor
 import { buildResourcePath, SERVICES } from '../../../src/kube/resource.ts'
 import { ResourceVersionTracker } from '../../../src/kube/resource-versions.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
-import { getObjectKey, type ObjectEvent, type ObjectListener } from '../../../src/lib/kube-object.ts'
+import { getObjectKey, type ObjectWatchEvent, type ObjectWatchListener } from '../../../src/lib/kube-object.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import type { ApiServer } from '../../framework/apiserver/api-server.ts'
 
@@ -28,13 +28,13 @@ export function buildKubeConfig(url: string, token: string, caFile: string | nul
   }
 }
 
-/** An ObjectListener that records the current objects and every delivered resourceVersion. */
-export class RecordingListener implements ObjectListener {
+/** An ObjectWatchListener that records the current objects and every delivered resourceVersion. */
+export class RecordingListener implements ObjectWatchListener {
   readonly objects = new Map<string, string>()
   readonly versions: string[] = []
   batches = 0
 
-  onEvents(events: readonly ObjectEvent[]): void {
+  onEvents(events: readonly ObjectWatchEvent[]): void {
     this.batches++
     for (const { type, object } of events) {
       const { name, resourceVersion = '' } = object.metadata

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs the ObjectSource and ObjectSink contract suite against the implementations for a real API server. */
+/** Runs the ObjectSource and StatusAndEventSink contract suite against the implementations for a real API server. */
 import { after, before } from 'node:test'
 import type { KubeApi } from '../../../src/kube/api.ts'
 import { createKubeClient } from '../../../src/kube/client.ts'
@@ -9,7 +9,7 @@ import { buildResourcePath, IP_ADDRESS_POOLS, SERVICES } from '../../../src/kube
 import { ResourceVersionTracker } from '../../../src/kube/resource-versions.ts'
 import { createStatusWriter } from '../../../src/kube/status-writer.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
-import type { ObjectSink, ObjectSource } from '../../../src/lib/kube-object.ts'
+import type { ObjectSource, StatusAndEventSink } from '../../../src/lib/kube-object.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import type { Manifest as Stored } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
@@ -37,7 +37,7 @@ const WANTED = [
 ]
 const log = createLog('none')
 
-function openController(): ObjectSource & ObjectSink {
+function openController(): ObjectSource & StatusAndEventSink {
   const versions = new ResourceVersionTracker()
   const source = createInformerSet({ api, resources: WANTED, versions, log, clock: systemClock, random: Math.random })
   const sink = createStatusWriter({

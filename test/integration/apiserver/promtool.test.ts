@@ -8,7 +8,7 @@ import { test } from 'node:test'
 import { parse } from 'yaml'
 import { AllocationCounters } from '../../../src/controller/allocation-counters.ts'
 import { registerAllocatorMetrics, registerWebhookMetrics } from '../../../src/controller/metrics.ts'
-import { registerClientMetrics } from '../../../src/daemon/client-metrics.ts'
+import { registerK8sClientMetrics } from '../../../src/daemon/client-metrics.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
 import { MetricRegistry } from '../../../src/lib/metric-registry.ts'
 import { registerProcessMetrics } from '../../../src/server/process-metrics.ts'
@@ -25,7 +25,7 @@ const DROPS = { operation: 1, destination: 0, notAnnounced: 0, notOnInterface: 0
 function renderAllMetrics(): string {
   const metrics = new MetricRegistry()
   registerProcessMetrics(metrics, 'both', systemClock)
-  registerClientMetrics(metrics, { getErrorCount: () => 1, configuration })
+  registerK8sClientMetrics(metrics, { getErrorCount: () => 1, configuration })
   const counters = { assignedIPv4: 1n, availableIPv4: 2n, assignedIPv6: 0n, availableIPv6: MAX_INT64 }
   registerAllocatorMetrics(metrics, {
     getPoolCounters: () => [{ name: 'a', ...counters }],

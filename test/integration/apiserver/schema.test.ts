@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks that `validateStructure` offline agrees with the API server: on whether an object is valid and, if so, on the
+ * Checks that `validateAgainstCrdSchema` offline agrees with the API server: on whether an object is valid and, if so, on the
  * object after defaulting and pruning.
  *
  * The server has two sets of CRDs. For structural validation it gets the schemas under another group, without CEL rules
@@ -13,7 +13,7 @@ import { parseGlobalService } from '../../../src/fleet/parse-global-service.ts'
 import type { KubeObject } from '../../../src/lib/kube-object.ts'
 import type { Problem } from '../../../src/lib/problem.ts'
 import { extractObjects } from '../../../src/manifests/extract-objects.ts'
-import { validateStructure } from '../../../src/manifests/schema.ts'
+import { validateAgainstCrdSchema } from '../../../src/manifests/schema.ts'
 import { loadConfig } from '../../../src/model/load-config.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
@@ -85,7 +85,7 @@ function validateOffline({ object }: SchemaCase): ValidationResult {
   if (objectNamespace !== getExpectedNamespace(object))
     return { error: `it is in namespace ${JSON.stringify(objectNamespace)}` }
   const written: KubeObject = JSON.parse(JSON.stringify(object))
-  const structure = validateStructure(written)
+  const structure = validateAgainstCrdSchema(written)
   const errors = structure.problems.filter(({ severity }) => severity === 'error')
   const error = errors.map(({ field, message }) => `${field}: ${message}`).join('; ')
   return structure.ok ? { object: pickSpecAndStatus(structure.object) } : { error }

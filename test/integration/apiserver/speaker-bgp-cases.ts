@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { LAST_FALLBACK_DELAY_MS } from '../../../src/bgp/capability-fallback.ts'
+import { NO_CAPABILITIES_FALLBACK_DELAY_MS } from '../../../src/bgp/capability-fallback.ts'
 import type { ApiClient, Manifest } from '../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyManifests, removeCrds } from '../../framework/apiserver/apply-manifests.ts'
@@ -393,7 +393,7 @@ test('the speaker falls back to an OPEN without capabilities early when another 
   const omittedCapabilities = ['routeRefresh', 'fourOctetAs', 'ipv4']
   await client.patchStatus(foreign, { node: 'node-9', bgpPeer: 'old', bgpStatus: 'Established', omittedCapabilities })
   const localPeer = await client.create(buildPeer('old', ROUTER.address, { peerPort: ROUTER.port + 2 }))
-  await waitUntil(() => old.routes.size > 0, 'the router to receive a route', LAST_FALLBACK_DELAY_MS / 2)
+  await waitUntil(() => old.routes.size > 0, 'the router to receive a route', NO_CAPABILITIES_FALLBACK_DELAY_MS / 2)
   await client.delete(localPeer)
 })
 

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { rankCandidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/election.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
@@ -163,7 +163,7 @@ export class MemberlistFixture {
     const { client } = this.server
     const all = Array.from({ length: 200 }, (_, at) => `192.0.2.${at + 1}`)
     const free = all.filter((each) => !this.#assignedAddresses.has(each))
-    const address = free.find((each) => rankCandidates({ candidates: NODE_NAMES, ads: [], ip: each })[0] === node)
+    const address = free.find((each) => rankL2Candidates({ candidates: NODE_NAMES, ads: [], ip: each })[0] === node)
     assert.ok(address)
     this.#assignedAddresses.add(address)
     await applyManifests(client, [buildService(name), buildEndpointSlice(name, NODE_NAMES)])

@@ -5,7 +5,7 @@ import { type BgpMessage, INITIAL_CODEC_OPTIONS } from '../../../src/bgp/codec/m
 import { buildNotification } from '../../../src/bgp/fsm-state.ts'
 import type { BgpListenSocket, BgpPeerSecurity, BgpStream } from '../../../src/net/bgp-sockets.ts'
 import { formatCidr } from '../../../src/net/prefix.ts'
-import { listenTcp } from '../../../src/os/bgp-tcp-listen.ts'
+import { listenForBgpPeers } from '../../../src/os/bgp-tcp-listen.ts'
 
 const KEEPALIVE_MS = 20_000
 
@@ -30,7 +30,7 @@ export class StubBgpRouter {
 
   /** Resolves when the router accepts connections. If a password is given, peers must use it for TCP MD5. */
   async listen(address: string, port: number, password?: string): Promise<void> {
-    this.#listener = await listenTcp({
+    this.#listener = await listenForBgpPeers({
       local: { address, port },
       peers: buildPeerAccess(password),
       onStream: (stream) => this.#serve(stream),

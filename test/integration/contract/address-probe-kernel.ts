@@ -11,7 +11,7 @@ import { type ProbeSourceSelector, selectProbeSource } from '../../../src/l2/pro
 import { createLog } from '../../../src/lib/log.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { startNeighborFastPath } from '../../../src/os/neighbor-fast-path.ts'
-import { openProbeSocket } from '../../../src/os/probe-socket.ts'
+import { openArpNdpProbeSocket } from '../../../src/os/probe-socket.ts'
 import {
   createVethPairWithoutIpv6,
   enableIpv6,
@@ -40,7 +40,12 @@ test('ARP and NDP probes get replies from the native responder for Service addre
   for (const protocol of ['arp', 'ndp'] as const) fastPath.attach(protocol, far)
   const claimed = ['10.9.9.9', '2001:db8::9']
   fastPath.update(claimed.map((address) => ({ ip: address, links: 'all' })))
-  const probe = new AddressProbe({ links: [near], selectSource, openSocket: openProbeSocket, log: createLog('none') })
+  const probe = new AddressProbe({
+    links: [near],
+    selectSource,
+    openSocket: openArpNdpProbeSocket,
+    log: createLog('none'),
+  })
   const targets = ['10.0.0.2', ...claimed, '10.9.9.8', '2001:db8::8']
   const probeAll = async (to: string | null): Promise<ProbeReply[]> => {
     for (const address of targets) probe.sendProbe({ ip: address, to })

@@ -12,7 +12,7 @@ import {
   decodeArpFrame,
   encodeArpFrame,
 } from '../../../src/l2/arp.ts'
-import { toHex } from '../../../src/net/bytes.ts'
+import { encodeHex } from '../../../src/net/bytes.ts'
 import type { Link, LinkMonitor } from '../../../src/net/links.ts'
 import type { ArpDropReason, NeighborFastPath } from '../../../src/net/neighbor-fast-path.ts'
 
@@ -204,7 +204,7 @@ export function defineArpAndLinkTests(name: string, createFixture: () => Promise
       const frame = encodeArpFrame(buildGratuitousArp('request', CLAIMED_IP, fixture.near().mac ?? ''))
       assert.equal(fixture.fastPath.send({ protocol: 'arp', index: fixture.near().index }, frame), 'sent')
       assert.equal(fixture.fastPath.send({ protocol: 'arp', index: fixture.other().index }, frame), 'lost')
-      assert.deepEqual((await fixture.received()).map(toHex), [toHex(frame)])
+      assert.deepEqual((await fixture.received()).map(encodeHex), [encodeHex(frame)])
     },
   )
 

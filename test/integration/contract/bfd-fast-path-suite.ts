@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { OperationalError } from '../../../src/lib/errors.ts'
 import type { BfdFastPath, BfdFastPathSession, BfdReceivedPacket, FastPathId } from '../../../src/net/bfd-fast-path.ts'
-import { toHex } from '../../../src/net/bytes.ts'
+import { encodeHex } from '../../../src/net/bytes.ts'
 import type { SocketAddress } from '../../../src/net/sockets.ts'
 
 export type BfdFastPathFixture = Readonly<{
@@ -78,7 +78,7 @@ function connectAuthenticated({ near, far, addresses }: BfdFastPathFixture): Aut
   return { nearSocket, authenticated, plain: far.openSession(farther, peer), received }
 }
 
-const toHexPackets = (arrivals: readonly BfdReceivedPacket[]): string[] => arrivals.map(({ bytes }) => toHex(bytes))
+const toHexPackets = (arrivals: readonly BfdReceivedPacket[]): string[] => arrivals.map(({ bytes }) => encodeHex(bytes))
 
 /**
  * Opens a session in each direction. The near session matches `DISCRIMINATOR`, and the far instance has no listener.
@@ -283,7 +283,7 @@ export function defineBfdFastPathTests(name: string, createFixture: () => Promis
       assert.ok(await fixture.waitUntil(() => near.counters().authFailed === 5))
       far.send(authenticated, buildPacket(9))
       assert.ok(await fixture.waitUntil(() => received.length === 2))
-      assert.deepEqual(toHexPackets(received), [buildPacket(8), buildPacket(9)].map(toHex))
+      assert.deepEqual(toHexPackets(received), [buildPacket(8), buildPacket(9)].map(encodeHex))
     },
   )
 
@@ -347,7 +347,7 @@ export function defineBfdFastPathTests(name: string, createFixture: () => Promis
     const { farSession, received } = connect(fixture)
     for (let i = 0; i < 250; i++) fixture.far.send(farSession, buildPacket(i, 0))
     fixture.far.send(farSession, buildPacket(7))
-    assert.ok(await fixture.waitUntil(() => toHexPackets(received).includes(toHex(buildPacket(7)))))
+    assert.ok(await fixture.waitUntil(() => toHexPackets(received).includes(encodeHex(buildPacket(7)))))
     assert.ok(fixture.near.counters().dropped.flood > 0)
   })
 

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { BfdMeshSessions } from '../../../src/bfd/mesh-sessions.ts'
 import { createLog } from '../../../src/lib/log.ts'
-import { fromHex } from '../../../src/net/bytes.ts'
+import { decodeHex } from '../../../src/net/bytes.ts'
 import { startBfdFastPath } from '../../../src/os/bfd-fast-path.ts'
 
 execFileSync(join(import.meta.dirname, '../../../tools/build-native'))
@@ -85,7 +85,7 @@ function defineTest(title: string, body: (fixture: MeshFixture) => Promise<void>
       instanceId: localAddress,
       intervalMs: 100,
       multiplier: 4,
-      key: fromHex(KEY),
+      key: decodeHex(KEY),
       random: Math.random,
       log: createLog('none'),
       onUp: () => reports.push('up'),

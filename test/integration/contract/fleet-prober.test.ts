@@ -10,7 +10,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { HealthCheckConfig } from '../../../src/fleet/global-service.ts'
-import type { ProbeHistory } from '../../../src/fleet/member-health.ts'
+import type { HealthProbeHistory } from '../../../src/fleet/member-health.ts'
 import { MemberHealthProber, type ProbedMember } from '../../../src/fleet-controller/probing/health-prober.ts'
 import { WitnessProbe } from '../../../src/fleet-controller/probing/witness-probe.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
@@ -72,7 +72,7 @@ async function waitUntil(condition: () => boolean): Promise<void> {
 async function waitForResult(
   prober: MemberHealthProber,
   key: string,
-): Promise<Pick<ProbeHistory, 'health' | 'reason'>> {
+): Promise<Pick<HealthProbeHistory, 'health' | 'reason'>> {
   await waitUntil(() => prober.getHistory(key)?.health !== 'unknown')
   const { health, reason } = prober.getHistory(key) ?? { health: 'unknown', reason: 'it is not probed' }
   return { health, reason }

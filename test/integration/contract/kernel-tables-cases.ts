@@ -13,7 +13,7 @@ import { listAttachedNetworks } from '../../../src/net/links.ts'
 import { findOnLinkInterface } from '../../../src/net/on-link.ts'
 import { formatCidr } from '../../../src/net/prefix.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
-import { listForeignConnections } from '../../../src/os/tcp-connections.ts'
+import { listOtherProcessTcpConnections } from '../../../src/os/tcp-connections.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 
 const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)
@@ -47,7 +47,7 @@ after(() => links.close())
 
 const findLink = (text: string) => findOnLinkInterface(mustParseIp(text), links.list())?.link.name
 const listConnections = (...remotes: readonly string[]) =>
-  listForeignConnections(remotes.map(mustParseIp)).map(
+  listOtherProcessTcpConnections(remotes.map(mustParseIp)).map(
     ({ local, remote }) => `${local.address}:${local.port} ${remote.address}`,
   )
 
@@ -103,7 +103,7 @@ test('on-link detection follows the routing table instead of the address prefixe
   )
 })
 
-test("listForeignConnections finds IPv4-mapped sockets and ignores both ends of this process's connections", async (context) => {
+test("listOtherProcessTcpConnections finds IPv4-mapped sockets and ignores both ends of this process's connections", async (context) => {
   const script =
     "require('node:net').createServer(() => console.log('accepted')).listen(179, '::', () => console.log())"
   const daemon = spawn(process.execPath, ['-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })

@@ -12,7 +12,7 @@ import { createConnection } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { type KubeApi, KubeError, type KubeRequest, MERGE_PATCH } from '../../../src/kube/api.ts'
+import { type KubeApi, KubeError, type KubeRequest, MERGE_PATCH_CONTENT_TYPE } from '../../../src/kube/api.ts'
 import { createKubeClient } from '../../../src/kube/client.ts'
 import type { DataOrFile, KubeConfig } from '../../../src/kube/config.ts'
 import { parseRetryAfter } from '../../../src/kube/errors.ts'
@@ -89,14 +89,14 @@ test('Kubernetes client sends the path, query, body, bearer token and User-Agent
     path: '/apis/x/y%20z',
     query: { fieldManager: 'a b' },
     body: { ä: 1 },
-    contentType: MERGE_PATCH,
+    contentType: MERGE_PATCH_CONTENT_TYPE,
   })
   assert.deepEqual(result, { answer: 42 })
   assert.deepEqual(seen, [
     'PATCH',
     '/prefix/apis/x/y%20z?fieldManager=a+b',
     'Bearer secret',
-    MERGE_PATCH,
+    MERGE_PATCH_CONTENT_TYPE,
     'test/1',
     'application/json',
     '{"ä":1}',

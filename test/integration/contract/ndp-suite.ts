@@ -13,7 +13,7 @@ import {
   type NeighborAdvertisement,
   type NeighborSolicitation,
 } from '../../../src/l2/ndp.ts'
-import { toHex } from '../../../src/net/bytes.ts'
+import { encodeHex } from '../../../src/net/bytes.ts'
 import type { Link } from '../../../src/net/links.ts'
 import type { NdpDropReason } from '../../../src/net/neighbor-fast-path.ts'
 import { type LinkFixture, waitForDrops } from './arp-and-links-suite.ts'
@@ -276,7 +276,7 @@ export function defineNdpTests(name: string, createFixture: () => Promise<LinkFi
     assert.equal(fixture.fastPath.send({ protocol: 'ndp', index: fixture.near().index }, frame), 'sent')
     assert.equal(fixture.fastPath.send({ protocol: 'arp', index: fixture.near().index }, frame), 'lost')
     assert.equal(fixture.fastPath.send({ protocol: 'ndp', index: fixture.other().index }, frame), 'lost')
-    assert.deepEqual((await receiveAdvertisements(fixture)).map(toHex), [toHex(frame)])
+    assert.deepEqual((await receiveAdvertisements(fixture)).map(encodeHex), [encodeHex(frame)])
   })
 
   defineTest('stops replying on a detached interface and resumes when it is reattached', async (fixture) => {

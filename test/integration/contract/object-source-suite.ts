@@ -1,11 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Contract tests that every `ObjectSource` and `ObjectSink` must pass. Each implementation runs them from its own test
+ * Contract tests that every `ObjectSource` and `StatusAndEventSink` must pass. Each implementation runs them from its own test
  * file, which defines how a user changes objects in that backend.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { KubeObject, ObjectEvent, ObjectListener, ObjectSink, ObjectSource } from '../../../src/lib/kube-object.ts'
+import type {
+  KubeObject,
+  ObjectSource,
+  ObjectWatchEvent,
+  ObjectWatchListener,
+  StatusAndEventSink,
+} from '../../../src/lib/kube-object.ts'
 import type { Problem } from '../../../src/lib/problem.ts'
 
 /** Kubernetes object as a user writes it in a manifest. */
@@ -22,7 +28,7 @@ export interface ObjectBackend {
    * Opens the source and sink of the controller, the only writer. It may be called again once the previous one has
    * stopped.
    */
-  openController(): ObjectSource & ObjectSink
+  openController(): ObjectSource & StatusAndEventSink
   openSpeaker(): ObjectSource
   apply(manifest: Manifest): Promise<void>
   delete(manifest: Manifest): Promise<void>
@@ -36,13 +42,13 @@ export interface ObjectBackend {
 const TIMEOUT_MS = 30_000
 
 /** Records the events and problems that an object source delivers, and lets a test wait for them. */
-export class RecordingObjectListener implements ObjectListener {
-  readonly events: ObjectEvent[] = []
-  readonly batches: (readonly ObjectEvent[])[] = []
+export class RecordingObjectListener implements ObjectWatchListener {
+  readonly events: ObjectWatchEvent[] = []
+  readonly batches: (readonly ObjectWatchEvent[])[] = []
   problems: readonly Problem[] = []
   #waiters: (() => void)[] = []
 
-  onEvents(events: readonly ObjectEvent[]): void {
+  onEvents(events: readonly ObjectWatchEvent[]): void {
     this.batches.push(events)
     this.events.push(...events)
     this.#notify()

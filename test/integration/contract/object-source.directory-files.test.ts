@@ -19,14 +19,14 @@ import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { OperationalError } from '../../../src/lib/errors.ts'
-import type { ObjectSink, ObjectSource } from '../../../src/lib/kube-object.ts'
+import type { ObjectSource, StatusAndEventSink } from '../../../src/lib/kube-object.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import { createDirectoryStore } from '../../../src/manifests/store/directory-store.ts'
 import { MAX_EVENT_FILES } from '../../../src/manifests/store/event-files.ts'
 import { buildServiceManifest, getNestedField, RecordingObjectListener } from './object-source-suite.ts'
 
 type Role = 'controller' | 'speaker'
-type OpenedSource = Readonly<{ directory: ObjectSource & ObjectSink; recorder: RecordingObjectListener }>
+type OpenedSource = Readonly<{ directory: ObjectSource & StatusAndEventSink; recorder: RecordingObjectListener }>
 
 /** Temporary manifest directory for one test, with the sources opened on it. */
 class DirectoryFixture {

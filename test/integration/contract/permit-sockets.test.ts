@@ -5,7 +5,7 @@ import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
 import { test } from 'node:test'
 import { createLog } from '../../../src/lib/log.ts'
 import { parseIp } from '../../../src/net/ip.ts'
-import { AnnounceLeaseSocketPool } from '../../../src/speaker/announce-lease-sockets.ts'
+import { AnnouncePermitSocketPool } from '../../../src/speaker/announce-lease-sockets.ts'
 import { SimClock } from '../../framework/fake/clock.ts'
 
 async function bind(address: string, port: number): Promise<Socket> {
@@ -21,7 +21,7 @@ test('the speaker uses one socket per issuer of single-active permits, ignores d
   t.after(() => void [honest.close(), forged.close()])
   const clock = new SimClock()
   const response = Promise.withResolvers<Buffer>()
-  const sockets = new AnnounceLeaseSocketPool({ port, clock, log: createLog('none'), onResponse: response.resolve })
+  const sockets = new AnnouncePermitSocketPool({ port, clock, log: createLog('none'), onResponse: response.resolve })
   const sendRequest = (issuer: Socket) => {
     sockets.send(Buffer.from('request'), parseIp(issuer.address().address) ?? assert.fail())
     return new Promise<RemoteInfo>((resolve) => issuer.once('message', (_, from) => resolve(from)))

@@ -7,7 +7,7 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { systemClock } from '../../../src/lib/clock.ts'
-import { fromHex, parseMac } from '../../../src/net/bytes.ts'
+import { decodeHex, parseMac } from '../../../src/net/bytes.ts'
 import type { LinkMonitor } from '../../../src/net/links.ts'
 import type { RouterDiscovery } from '../../../src/net/router-discovery.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
@@ -147,16 +147,16 @@ export function buildIcmpv6Frame({
   message,
   corruptChecksum = false,
 }: Icmpv6MessageSpec): Uint8Array {
-  const icmp = fromHex(message)
+  const icmp = decodeHex(message)
   const bytes = new Uint8Array(54 + icmp.length)
   const view = new DataView(bytes.buffer)
-  bytes.set(fromHex('333300000001'), 0)
+  bytes.set(decodeHex('333300000001'), 0)
   bytes.set(parseMac('02:00:00:00:00:ff') ?? [], 6)
-  bytes.set(fromHex('86dd 60000000'), 12)
+  bytes.set(decodeHex('86dd 60000000'), 12)
   view.setUint16(18, icmp.length)
   bytes.set([58, hopLimit], 20)
-  bytes.set(fromHex(from), 22)
-  bytes.set(fromHex('ff020000000000000000000000000001'), 38)
+  bytes.set(decodeHex(from), 22)
+  bytes.set(decodeHex('ff020000000000000000000000000001'), 38)
   bytes.set(icmp, 54)
   view.setUint16(56, 0)
   view.setUint16(56, computeChecksum(bytes.subarray(22), icmp.length) ^ (corruptChecksum ? 1 : 0))

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { getErrorMessage } from '../../../src/lib/errors.ts'
 import { dialTcp, type TcpDialOptions as TcpDial } from '../../../src/os/bgp-tcp.ts'
-import { type BgpTcpListener, listenTcp, type TcpListenOptions } from '../../../src/os/bgp-tcp-listen.ts'
+import { type BgpTcpListener, type BgpTcpListenOptions, listenForBgpPeers } from '../../../src/os/bgp-tcp-listen.ts'
 import type { TcpStream } from '../../../src/os/tcp-stream.ts'
 import { waitUntil } from '../../framework/netns/network-namespace.ts'
 import { failOnError, StreamRecorder } from './sockets-fixture.ts'
@@ -24,14 +24,14 @@ export type TcpTestServer = Readonly<{ listener: BgpTcpListener; accepted: TcpSt
 
 /** Starts a listener on a free port that records accepted connections and errors. */
 export async function startTcpServer(
-  listen: Omit<TcpListenOptions, 'local' | 'onStream' | 'onError'>,
+  listen: Omit<BgpTcpListenOptions, 'local' | 'onStream' | 'onError'>,
   address: string,
 ): Promise<TcpTestServer> {
   const accepted: TcpStream[] = []
   const errors: Error[] = []
   const onStream = (stream: TcpStream) => void accepted.push(stream)
   const onError = (error: Error) => void errors.push(error)
-  const listener = await listenTcp({ ...listen, local: { address, port: 0 }, onStream, onError })
+  const listener = await listenForBgpPeers({ ...listen, local: { address, port: 0 }, onStream, onError })
   return { listener, accepted, errors }
 }
 

@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { test } from 'node:test'
 import { dialTcp } from '../../../src/os/bgp-tcp.ts'
-import { listenTcp } from '../../../src/os/bgp-tcp-listen.ts'
+import { listenForBgpPeers } from '../../../src/os/bgp-tcp-listen.ts'
 import { createVethPairWithoutIpv6, enableIpv6, runIp, waitUntil } from '../../framework/netns/network-namespace.ts'
 import { failOnError } from './sockets-fixture.ts'
 import {
@@ -242,8 +242,12 @@ test('dialTcp binds a link-local source address without a zone when a device is 
   closeTcpServer(server)
 })
 
-const startListener = (address: string, port: number, overrides: Partial<Parameters<typeof listenTcp>[0]> = {}) =>
-  listenTcp({
+const startListener = (
+  address: string,
+  port: number,
+  overrides: Partial<Parameters<typeof listenForBgpPeers>[0]> = {},
+) =>
+  listenForBgpPeers({
     local: { address, port },
     peers: new Map(),
     onStream: () => undefined,
@@ -251,7 +255,7 @@ const startListener = (address: string, port: number, overrides: Partial<Paramet
     ...overrides,
   })
 
-test('listenTcp explains address, device and password errors', async () => {
+test('listenForBgpPeers explains address, device and password errors', async () => {
   const first = await startListener('127.0.0.1', 0)
   const { port } = first.local
   await assertRejectsWithCode(

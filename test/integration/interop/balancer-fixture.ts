@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
-import type { BackendTargets } from '../../../src/fleet/haproxy-backend.ts'
+import type { HaproxyBackendTargets } from '../../../src/fleet/haproxy-backend.ts'
 import { parseIp } from '../../../src/net/ip.ts'
 import { run } from '../../framework/netns/run-command.ts'
 
@@ -71,7 +71,7 @@ export async function queryBalancer(timeoutMs: number = POLL_TIMEOUT_MS): Promis
 }
 
 /** Parses a target list such as `a70 b20 | c`: the serving clusters with their weights, then the backups. */
-export function parseDestinations(text: string): BackendTargets {
+export function parseDestinations(text: string): HaproxyBackendTargets {
   const [serving = '', backups = ''] = text.split('|')
   const targets = [serving, backups].flatMap((part, index) => {
     return [...part.matchAll(/([abc])(\d*)/g)].map(([, cluster = '', weight]) => ({

@@ -6,9 +6,9 @@
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { toHex } from '../../../src/net/bytes.ts'
+import { encodeHex } from '../../../src/net/bytes.ts'
 import { parseIp } from '../../../src/net/ip.ts'
-import { ipToBytes } from '../../../src/net/ip-bytes.ts'
+import { encodeIpToBytes } from '../../../src/net/ip-bytes.ts'
 import type { BackendResponse } from '../../framework/netns/backend-pods.ts'
 import { EthernetTap } from '../../framework/netns/network-namespace.ts'
 import { buildIcmpv6Frame } from '../contract/router-discovery-fixture.ts'
@@ -140,7 +140,7 @@ function defineSessionTests(): void {
       assert(address)
       // Forge a lifetime of 1 s for the real router, and advertise a second router.
       const message = `8600 0000 40 00 ${from === known ? '0001' : '0708'} 00000000 00000000`
-      rogue.send(buildIcmpv6Frame({ from: toHex(ipToBytes(address)), message }))
+      rogue.send(buildIcmpv6Frame({ from: encodeHex(encodeIpToBytes(address)), message }))
     }
     await rogue.drainWhenIdle()
     await rogue.close()

@@ -6,7 +6,7 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
-import { SERVER_POD_CONTROL_PORT } from '../../../src/fleet-controller/publish/control-port-client.ts'
+import { DNS_HAPROXY_POD_CONTROL_PORT } from '../../../src/fleet-controller/publish/control-port-client.ts'
 import { generateMtlsKeys } from '../../../src/lib/mtls-keys.ts'
 
 /**
@@ -18,7 +18,7 @@ export async function assertControlPortRequiresFleetKey(
   request: string,
   expected: RegExp,
 ): Promise<void> {
-  const endpoint = { host: podIp, port: SERVER_POD_CONTROL_PORT }
+  const endpoint = { host: podIp, port: DNS_HAPROXY_POD_CONTROL_PORT }
   const connectWithCertificate = (pem?: string) =>
     connectTls({ ...endpoint, key: pem, cert: pem, rejectUnauthorized: false })
   const readKey = (name: string) => readFileSync(join(keys, name), 'utf8')

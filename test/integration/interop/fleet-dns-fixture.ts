@@ -9,7 +9,7 @@ import { evaluateGlobalService as conclude } from '../../../src/fleet/evaluate-g
 import type { GlobalServiceEvaluation } from '../../../src/fleet/evaluation-types.ts'
 import type { ObservedHealth } from '../../../src/fleet/member-health.ts'
 import { buildDelegationRecords, type FleetDnsConfig } from '../../../src/fleet/name-servers.ts'
-import { ControlPortClient } from '../../../src/fleet-controller/publish/control-port-client.ts'
+import { DnsOrHaproxyControlClient } from '../../../src/fleet-controller/publish/control-port-client.ts'
 import { PowerDnsClient } from '../../../src/fleet-controller/publish/powerdns-client.ts'
 import { PowerDnsPublisher } from '../../../src/fleet-controller/publish/powerdns-publisher.ts'
 import { type Clock, systemClock } from '../../../src/lib/clock.ts'
@@ -113,7 +113,7 @@ export class FleetDnsFixture {
   readonly keys = join(this.directory, 'keys')
   readonly podIp = SERVER_ADDRESS
   /** Second client of the PowerDNS API, independent of the publisher. */
-  readonly api = new PowerDnsClient(new ControlPortClient(SERVER_ADDRESS, this.keys))
+  readonly api = new PowerDnsClient(new DnsOrHaproxyControlClient(SERVER_ADDRESS, this.keys))
   /** Clusters that cannot be read. */
   readonly unreadableClusters = new Set<string>()
   readonly #changes: string[] = []

@@ -14,7 +14,7 @@ import { runInBackground } from '../../../src/lib/background-task.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import type { SocketAddress } from '../../../src/net/sockets.ts'
-import { createLinuxNetwork } from '../../../src/os/sockets.ts'
+import { createLinuxSocketFactory } from '../../../src/os/sockets.ts'
 
 export type GossipMemberOptions = Pick<
   MemberlistOptions,
@@ -74,7 +74,7 @@ async function handleCommand(command: GossipCommand): Promise<GossipCommandResul
 function buildGossipOptions(plan: GossipMemberOptions): MemberlistOptions {
   return {
     ...plan,
-    network: createLinuxNetwork(),
+    network: createLinuxSocketFactory(),
     clock: systemClock,
     random: Math.random,
     log: createLog('info'),

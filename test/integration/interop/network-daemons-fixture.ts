@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { parseWhoHasResult, type WhoHasResult } from '../../../src/diagnostics/who-has-result.ts'
-import { buildWhoHasRequest } from '../../../src/server/admin-commands.ts'
+import { type OnDemandL2ProbeResult, parseOnDemandL2ProbeResult } from '../../../src/diagnostics/who-has-result.ts'
+import { buildOnDemandL2ProbeRequest } from '../../../src/server/admin-commands.ts'
 import { sendLocalCommand } from '../../../src/server/local-client.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
@@ -72,9 +72,13 @@ export async function waitForIp(
 }
 
 /** Makes the speaker of the node probe an address, as `explain address` does. */
-export async function probeFrom(fixture: FailoverFixture, node: string, address: string): Promise<WhoHasResult> {
+export async function probeFrom(
+  fixture: FailoverFixture,
+  node: string,
+  address: string,
+): Promise<OnDemandL2ProbeResult> {
   const speaker = { component: 'speaker', runDirectory: fixture.getRunDirectory(node) } as const
-  const replies = parseWhoHasResult(await sendLocalCommand(speaker, buildWhoHasRequest(address)))
+  const replies = parseOnDemandL2ProbeResult(await sendLocalCommand(speaker, buildOnDemandL2ProbeRequest(address)))
   assert.ok(replies, `the speaker of ${node} has not probed ${address}`)
   return replies
 }

@@ -4,12 +4,12 @@
  */
 import assert from 'node:assert/strict'
 import { parseIp } from '../../../src/net/ip.ts'
-import { IPV6_UNSPECIFIED, ipToBytes } from '../../../src/net/ip-bytes.ts'
+import { encodeIpToBytes, IPV6_UNSPECIFIED } from '../../../src/net/ip-bytes.ts'
 import { encodeRouterMessage } from '../../../src/net/router-advertisement.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { loadNativeAddon } from '../../../src/os/native-addon.ts'
 
-const toBytes = (address = '') => ipToBytes(parseIp(address) ?? IPV6_UNSPECIFIED)
+const toBytes = (address = '') => encodeIpToBytes(parseIp(address) ?? IPV6_UNSPECIFIED)
 const [native, links] = [loadNativeAddon(), startLinkMonitor()]
 const link = links.list().find(({ name }) => name === 'eth0')
 assert.ok(link)

@@ -8,7 +8,7 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { rankCandidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/election.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { createFailoverFixture } from '../netns/failover-setup.ts'
@@ -72,7 +72,7 @@ test('a speaker becomes visible to serf once ready, shares the election with it,
   await serf.waitForStatus(SPEAKER_NODE, 'alive', 5000)
   const { members, leaders } = await readMemberlistDebug(fixture)
   assert.equal(members.get(SERF_NODE), 'alive memberlist')
-  const elected = fixture.addresses.map((ip) => [ip, rankCandidates({ candidates: nodes, ads: [], ip })[0]] as const)
+  const elected = fixture.addresses.map((ip) => [ip, rankL2Candidates({ candidates: nodes, ads: [], ip })[0]] as const)
   assert.deepEqual(leaders, new Map(elected))
   assert.deepEqual(new Set(leaders.values()), new Set(nodes), 'each member leads some addresses')
 

@@ -14,7 +14,7 @@ import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { ForwardingAgentClient } from '../../../src/conn-forwarding/client.ts'
 import type { ForwardingCounters, ServiceForwardingRules } from '../../../src/conn-forwarding/codec.ts'
-import { systemClock, withTimeout } from '../../../src/lib/clock.ts'
+import { awaitWithTimeout, systemClock } from '../../../src/lib/clock.ts'
 import { type Ip, parseIp } from '../../../src/net/ip.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { buildNativeTestTool } from '../../framework/netns/network-namespace.ts'
@@ -116,7 +116,7 @@ export class ForwardingAgentFixture {
   }
 
   async waitForCommit(): Promise<void> {
-    const acknowledged = await withTimeout(
+    const acknowledged = await awaitWithTimeout(
       systemClock,
       TIMEOUT_MS,
       this.rules.waitUntilWritten().then(() => true),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds and sends the packets that an attacker forges for the Service addresses of conn-forwarding-fixture.ts. */
 
-import { ipToBytes } from '../../../src/net/ip-bytes.ts'
+import { encodeIpToBytes } from '../../../src/net/ip-bytes.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { buildNetnsCommand, mustParseIp, PEER_TOOL, SERVICE_IPS } from './conn-forwarding-fixture.ts'
 
@@ -25,7 +25,7 @@ const isIpv6 = (address: string) => address.includes(':')
 const findServiceAddress = (source: string) => SERVICE_IPS[isIpv6(source) ? 1 : 0]
 const encodeWords = (...words: readonly number[]) => Buffer.from(words.flatMap((word) => [word >> 8, word & 255]))
 const encodeAddresses = (...addresses: readonly string[]) =>
-  Buffer.concat(addresses.map((address) => ipToBytes(mustParseIp(address))))
+  Buffer.concat(addresses.map((address) => encodeIpToBytes(mustParseIp(address))))
 
 /** Computes the Internet checksum (RFC 1071) over an even number of bytes. */
 function computeChecksum(...parts: readonly Buffer[]): number {

@@ -10,7 +10,11 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { encodeCommand, encodePut, type ServiceForwardingRules } from '../../../src/conn-forwarding/codec.ts'
+import {
+  encodeAgentCommand,
+  encodeForwardingEntryRecord,
+  type ServiceForwardingRules,
+} from '../../../src/conn-forwarding/codec.ts'
 import { formatIp } from '../../../src/net/ip.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
@@ -286,9 +290,13 @@ test('the connection forwarding agent writes only the changed entries to the ker
 test('the connection forwarding agent ignores text input, a list of changes without a preceding full list, and a truncated list', async () => {
   first.rules.close()
   const before = await listKernelElements()
-  const put = encodePut({ ip: mustParseIp('192.0.2.9'), port: 80, targets: [] })
+  const put = encodeForwardingEntryRecord({ ip: mustParseIp('192.0.2.9'), port: 80, targets: [] })
   const text = Buffer.from('flush ruleset\n'.repeat(10))
-  for (const records of [[text], [put, encodeCommand('commit')], [encodeCommand('whole'), put, put.subarray(0, 9)]]) {
+  for (const records of [
+    [text],
+    [put, encodeAgentCommand('commit')],
+    [encodeAgentCommand('whole'), put, put.subarray(0, 9)],
+  ]) {
     const socket = connect(first.socketPath).on('error', () => {})
     socket.end(Buffer.concat(records)).resume()
     await once(socket, 'close')

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Evaluates manifests without a network, by combining the pure configuration, allocation and announcement logic. */
 
-import { parseGlobalServices, withFleetAddress } from '../../../src/cli/global-services.ts'
+import { applyGlobalServiceAddress, parseGlobalServices } from '../../../src/cli/global-services.ts'
 import { AllocationTable } from '../../../src/ipam/allocation-table.ts'
 import { convergeService } from '../../../src/ipam/converge.ts'
 import type { KubeObject } from '../../../src/lib/kube-object.ts'
@@ -44,7 +44,7 @@ export function evaluateManifests(...files: readonly string[]): ManifestEvaluati
   const all = [...read.flatMap((file) => file.problems), ...problems, ...globalServices.problems]
   const services = objects
     .filter(({ kind }) => kind === 'Service')
-    .map((object) => withFleetAddress(toService(object), globalServices))
+    .map((object) => applyGlobalServiceAddress(toService(object), globalServices))
   if (!model) return { problems: all, model, addresses: {}, announcements: {}, routes: [] }
   const results = allocateAddresses(model, services)
   const addresses = Object.fromEntries(results.map(({ service, text }) => [service.key, text]))

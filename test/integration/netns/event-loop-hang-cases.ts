@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { rankCandidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/election.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
@@ -20,7 +20,8 @@ const MAX_DUAL_OWNER_MS = 2000
 
 test("other nodes announce existing and new Services while a speaker's main thread hangs, until it resumes", async () => {
   const { fixture, prober, owner } = await startSpeakerCluster()
-  const isOwnedByFirstNode = (ip: string) => rankCandidates({ candidates: fixture.nodes, ads: [], ip })[0] === 'node-1'
+  const isOwnedByFirstNode = (ip: string) =>
+    rankL2Candidates({ candidates: fixture.nodes, ads: [], ip })[0] === 'node-1'
   const added = generateServiceAddresses(100).slice(fixture.addresses.length).filter(isOwnedByFirstNode).slice(0, 3)
   const probers = [prober, await startArpProber(fixture, added, 'visitor')]
   await withMainThreadSuspended(fixture.speaker('node-1').pid, async () => {

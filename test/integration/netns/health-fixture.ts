@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { rankCandidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/election.ts'
 import { BASICS_EXAMPLE_DIR, buildDemoFixture, type DemoFixture } from '../../framework/netns/demo-fixture.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { applyManifestFile } from '../../framework/netns/manifest-directory.ts'
@@ -55,7 +55,7 @@ export class HealthCheckFixture {
   /** Returns the nodes in their election order for the address. */
   rankNodes(ip: string): NetnsHost[] {
     const { nodes } = this.cluster
-    const ranking = rankCandidates({ candidates: nodes.map(({ name }) => name), ads: [], ip })
+    const ranking = rankL2Candidates({ candidates: nodes.map(({ name }) => name), ads: [], ip })
     return ranking.flatMap((name) => nodes.find((node) => node.name === name) ?? [])
   }
 

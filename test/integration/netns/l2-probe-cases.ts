@@ -2,14 +2,14 @@
 /** Tests two speakers that probe each other's addresses on a real link. l2-probe.test.ts runs this file. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { rankCandidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/election.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { addHostAddresses, createL2ProbeFixture, LOG_TIMEOUT_MS, listProbeWarnings } from './l2-probe-fixture.ts'
 
 const nodes = ['node-1', 'node-2']
 const listAddressesOwnedBy = (node: string) =>
-  generateServiceAddresses(60).filter((ip) => rankCandidates({ candidates: nodes, ads: [], ip })[0] === node)
+  generateServiceAddresses(60).filter((ip) => rankL2Candidates({ candidates: nodes, ads: [], ip })[0] === node)
 
 test('ARP/NDP probes distinguish a conflicting host, a switch filter, kube-proxy without strictARP and proxy ARP', async () => {
   const [conflicting = '', unresponsive = '', healthy = '', bound = ''] = listAddressesOwnedBy('node-1')

@@ -2,7 +2,7 @@
 /** Tests L2 probes when two nodes announce one address on a real link. l2-probe.long.test.ts runs this file. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { rankCandidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/election.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
 import { createSecretDirectory } from './failover-setup.ts'
 import { addHostAddresses, createL2ProbeFixture, LOG_TIMEOUT_MS, listProbeWarnings } from './l2-probe-fixture.ts'
@@ -34,7 +34,7 @@ test('with the gossip port blocked between two speakers, the ARP/NDP probe repor
 
 test('ARP/NDP probes report a MetalLB speaker that disagrees on ownership, and an IPv6 address conflict', async () => {
   const all = ['node-1', 'node-2', 'node-3']
-  const findOwner = (ip: string) => rankCandidates({ candidates: all, ads: [], ip })[0]
+  const findOwner = (ip: string) => rankL2Candidates({ candidates: all, ads: [], ip })[0]
   const [agreed = '', unresponsive = ''] = generateServiceAddresses(60).filter((ip) => findOwner(ip) === 'node-3')
   const duplicated = generateServiceAddresses(60).find((ip) => findOwner(ip) === 'node-1') ?? ''
   const ipv6 =
@@ -50,7 +50,7 @@ test('ARP/NDP probes report a MetalLB speaker that disagrees on ownership, and a
   await addHostAddresses(fixture, 'node-3', [agreed, duplicated])
   await addHostAddresses(fixture, 'visitor', [ipv6])
   await Promise.all(nodes.map((node) => fixture.start(node)))
-  const proberNode = rankCandidates({ candidates: nodes, ads: [], ip: unresponsive })[0] ?? ''
+  const proberNode = rankL2Candidates({ candidates: nodes, ads: [], ip: unresponsive })[0] ?? ''
   await fixture.speaker(proberNode).waitForLog(`${unresponsive}: node-3 should answer`, LOG_TIMEOUT_MS)
   await fixture
     .speaker('node-2')

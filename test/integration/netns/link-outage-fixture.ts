@@ -7,7 +7,7 @@
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { rankCandidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/election.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
@@ -31,7 +31,7 @@ const START_TIMEOUT_MS = 60_000
 /** Returns the first address with the prefix for which the election chooses `owner`. */
 function findAddress(prefix: string, owner: string): string {
   const candidates = Array.from({ length: 100 }, (_, at) => `${prefix}${100 + at}`)
-  return candidates.find((ip) => rankCandidates({ candidates: NAMES, ads: [], ip })[0] === owner) ?? ''
+  return candidates.find((ip) => rankL2Candidates({ candidates: NAMES, ads: [], ip })[0] === owner) ?? ''
 }
 
 /** Layer 2 addresses that node-1 announces. */

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FLEET_ADDRESS_ANNOTATION, FLEET_RANK_ANNOTATION } from '../../../src/model/fleet-annotations.ts'
+import { FLEET_ADDRESS_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../../../src/model/fleet-annotations.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import type { ReceivedRoute, TestRouter } from '../../framework/routers/router.ts'
@@ -45,7 +45,7 @@ function getClusterAsn(cluster: ClusterName, { asn, isInternal }: RouterSpec): n
 
 /** Writes the rank annotation on a cluster's Service, as its fleet controller would. */
 function setRank(cluster: ClusterName, value: string): void {
-  const annotations = { [FLEET_ADDRESS_ANNOTATION]: ADDRESS, [FLEET_RANK_ANNOTATION]: value }
+  const annotations = { [FLEET_ADDRESS_ANNOTATION]: ADDRESS, [FLEET_ROUTE_RANK_ANNOTATION]: value }
   const [web, slice] = buildServiceWithEndpoint('web', [ADDRESS])
   assert.ok(web && slice)
   const shared = { ...web, metadata: { ...Object(web['metadata']), annotations } }

@@ -9,7 +9,7 @@ import {
   INITIAL_CODEC_OPTIONS,
   type PathAttributes,
 } from '../../../../src/bgp/codec/message.ts'
-import type { EgressContext } from '../../../../src/bgp/outbound-attributes.ts'
+import type { OutboundSessionParams } from '../../../../src/bgp/outbound-attributes.ts'
 import type { Rib } from '../../../../src/bgp/rib.ts'
 import type { BgpRoute } from '../../../../src/bgp/route.ts'
 import { type Ip, parseIp } from '../../../../src/net/ip.ts'
@@ -24,7 +24,7 @@ export const DUAL_STACK_CODEC_OPTIONS: CodecOptions = {
 }
 
 /** Egress settings of an eBGP session that supports both address families. */
-export const EGRESS: EgressContext = {
+export const EGRESS: OutboundSessionParams = {
   asn: 64_500,
   transport: 'ipv4',
   localAddresses: { ipv4: mustParseIp('192.0.2.1'), ipv6: mustParseIp('2001:db8::1'), linkLocal: null },

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { getObjectKey, type KubeObject, toObjectRef } from '../../../../src/lib/kube-object.ts'
 import type { Problem } from '../../../../src/lib/problem.ts'
-import { cidrToRange, parseCidr } from '../../../../src/net/prefix.ts'
+import { convertCidrToRange, parseCidr } from '../../../../src/net/prefix.ts'
 import { NAMESPACE } from '../model/kube-objects.ts'
 
 /**
@@ -24,7 +24,7 @@ export type LoadedManifests = Readonly<{
 type Options = Readonly<{
   namespace: string
   classes: readonly string[]
-  networks: readonly Readonly<{ use: 'Pod' | 'Service'; text: string; range: ReturnType<typeof cidrToRange> }>[]
+  networks: readonly Readonly<{ use: 'Pod' | 'Service'; text: string; range: ReturnType<typeof convertCidrToRange> }>[]
 }>
 export type ProblemCollector = (files: LoadedManifests, options: Options) => readonly Problem[]
 
@@ -40,7 +40,7 @@ export function toLoadedManifests(objects: readonly KubeObject[]): LoadedManifes
 export function buildClusterNetwork(use: 'Pod' | 'Service', text: string): Options['networks'][number] {
   const cidr = parseCidr(text)
   assert(cidr, text)
-  return { use, text, range: cidrToRange(cidr) }
+  return { use, text, range: convertCidrToRange(cidr) }
 }
 
 /**

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import type { AllocationTable } from '../../../../src/ipam/allocation-table.ts'
-import { Allocator, type ServiceEntry } from '../../../../src/ipam/allocator.ts'
+import { Allocator, type AllocatorServiceEntry } from '../../../../src/ipam/allocator.ts'
 import {
   ALLOCATED_FROM_POOL_ANNOTATION,
   type ConvergeResult,
-  withAssignedAddresses,
+  copyServiceWithAddresses,
 } from '../../../../src/ipam/converge.ts'
 import type { ExcludedAddresses } from '../../../../src/ipam/excluded-addresses.ts'
 import type { ReservationStatus } from '../../../../src/ipam/reservation-sync.ts'
@@ -22,7 +22,7 @@ export class AllocatorFixture {
   readonly results = new Map<string, ConvergeResult>()
   /** Events of all Services, in the order in which they were emitted. */
   readonly events: ServiceEvent[] = []
-  readonly #entries = new Map<string, ServiceEntry>()
+  readonly #entries = new Map<string, AllocatorServiceEntry>()
   readonly #allocator = new Allocator(this.#entries)
 
   /** Creates a fixture in which `services` already exist at startup with their given status. */
@@ -44,7 +44,7 @@ export class AllocatorFixture {
     for (const service of services) {
       const before = this.#entries.get(service.key)?.service
       const ips = before?.ingress.map(({ ip }) => ip) ?? []
-      const withStatus = withAssignedAddresses(service, {
+      const withStatus = copyServiceWithAddresses(service, {
         ips,
         pool: before?.annotations[ALLOCATED_FROM_POOL_ANNOTATION] ?? null,
       })

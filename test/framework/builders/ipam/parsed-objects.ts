@@ -8,7 +8,7 @@ import type { AddressBlock, Pool, ServiceAllocation } from '../../../../src/mode
 import type { Reservation } from '../../../../src/model/reservation.ts'
 import type { Service } from '../../../../src/model/service.ts'
 import { parseIp } from '../../../../src/net/ip.ts'
-import { cidrToRange, type IpRange, parseCidr } from '../../../../src/net/prefix.ts'
+import { convertCidrToRange, type IpRange, parseCidr } from '../../../../src/net/prefix.ts'
 
 /** Builds a parsed pool from space-separated entries such as `192.0.2.0/28` or `192.0.2.1-192.0.2.9`. */
 export function buildPool(name: string, addresses: string, fields: Partial<Pool> = {}): Pool {
@@ -24,7 +24,7 @@ function parseBlock(text: string): AddressBlock {
 function parseCidrRange(text: string): IpRange {
   const cidr = parseCidr(text)
   assert(cidr, text)
-  return cidrToRange(cidr)
+  return convertCidrToRange(cidr)
 }
 
 function parseDashRange(text: string): IpRange {

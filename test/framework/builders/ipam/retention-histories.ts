@@ -6,7 +6,7 @@
  * moves must be rejected.
  */
 import assert from 'node:assert/strict'
-import { Allocator, type ServiceEntry } from '../../../../src/ipam/allocator.ts'
+import { Allocator, type AllocatorServiceEntry } from '../../../../src/ipam/allocator.ts'
 import { RESERVATION_ANNOTATION, type Reservation, type RetentionRecord } from '../../../../src/model/reservation.ts'
 import type { Service } from '../../../../src/model/service.ts'
 import {
@@ -27,8 +27,8 @@ const STEPS = 30
 const FAMILIES = [{}, {}, IPV6_ONLY, PREFER_DUAL_STACK, PREFER_DUAL_STACK, REQUIRE_DUAL_STACK] as const
 
 type Leader = Readonly<{
-  allocator: Allocator<ServiceEntry>
-  entries: Map<string, ServiceEntry>
+  allocator: Allocator<AllocatorServiceEntry>
+  entries: Map<string, AllocatorServiceEntry>
   /** Pending API writes, by object. */
   writes: Map<string, () => void>
 }>
@@ -300,7 +300,7 @@ class History {
 
   #startLeader(): void {
     this.#trace.push('lead')
-    const entries = new Map<string, ServiceEntry>()
+    const entries = new Map<string, AllocatorServiceEntry>()
     for (const [key, item] of this.#services) entries.set(key, { service: item, readable: true, lastEvents: null })
     const allocator = new Allocator(entries)
     for (const [name, item] of this.#reservations) allocator.reservations.set(name, item)

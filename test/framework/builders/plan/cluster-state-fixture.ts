@@ -13,7 +13,7 @@ import type { Pool } from '../../../../src/model/pool.ts'
 import { PoolIndex } from '../../../../src/model/pool-index.ts'
 import type { Service } from '../../../../src/model/service.ts'
 import { parseIp } from '../../../../src/net/ip.ts'
-import { cidrToRange, formatCidr, parseCidr } from '../../../../src/net/prefix.ts'
+import { convertCidrToRange, formatCidr, parseCidr } from '../../../../src/net/prefix.ts'
 import type { ClusterState } from '../../../../src/plan/cluster-state.ts'
 
 /** Builds the Service `default/web`, with one address from the default pool `a`. */
@@ -75,7 +75,7 @@ export function buildPool(name: string, ...prefixes: string[]): Pool {
   const blocks = prefixes.map((text) => {
     const cidr = parseCidr(text)
     if (!cidr) throw new TypeError(`"${text}" is not a prefix`)
-    return { text: formatCidr(cidr), range: cidrToRange(cidr) }
+    return { text: formatCidr(cidr), range: convertCidrToRange(cidr) }
   })
   return {
     name,

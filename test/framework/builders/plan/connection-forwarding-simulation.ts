@@ -5,8 +5,8 @@
  * functions.
  */
 import { planBgp } from '../../../../src/plan/bgp.ts'
-import { type ForwardingHistory, planConnectionForwarding } from '../../../../src/plan/conn-forwarding.ts'
-import { electL2 } from '../../../../src/plan/l2.ts'
+import { type ForwardingStateBetweenPlans, planConnectionForwarding } from '../../../../src/plan/conn-forwarding.ts'
+import { runL2Election } from '../../../../src/plan/l2.ts'
 import { OnLinkNodeSet } from '../../../../src/plan/on-link-nodes.ts'
 import { createSeededRandom } from '../../../fuzz/manifest-mutator.ts'
 import {
@@ -43,7 +43,7 @@ type SimNode = {
   lacksAgent: boolean
   failure: NodeFailure | null
   hasStarted: boolean
-  history: ForwardingHistory
+  history: ForwardingStateBetweenPlans
   forwardTo: string[]
 }
 type Pod = { on: SimNode; isTerminating: boolean }
@@ -140,7 +140,7 @@ class SimulationRun {
   /** Lets the nodes observe the current state in random order. Traffic shifts as each node reacts. */
   #propagateState(): void {
     const { cluster: now, endpoints, segment } = this.#buildCurrentState()
-    const { owner } = electL2(this.#service, endpoints, now)
+    const { owner } = runL2Election(this.#service, endpoints, now)
     const running = [...this.#nodes.values()].filter(({ name }) => now.speakers.has(name))
     // A starting speaker installs its rules before the other nodes learn of it.
     const timed = running.map((one) => ({ one, at: one.hasStarted ? this.#random() : 0 }))

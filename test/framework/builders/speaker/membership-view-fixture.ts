@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { HealthCheckAggregator } from '../../../../src/speaker/membership/health-check-results.ts'
-import { type LiveMember, MemberIndex, type MembershipView } from '../../../../src/speaker/membership/member-view.ts'
+import {
+  type LiveMember,
+  LiveMemberMetadataIndex,
+  type MembershipView,
+} from '../../../../src/speaker/membership/member-view.ts'
 
 /** Builds the membership view of a speaker that knows exactly the given members. */
 export function buildMembershipView(members: readonly LiveMember[], tally: HealthCheckAggregator): MembershipView {
-  const index = new MemberIndex()
+  const index = new LiveMemberMetadataIndex()
   for (const member of members) index.set(member)
   return index.buildView(tally)
 }
