@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, describe, it, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { queryLocalDaemon } from './server/local-client.ts'
+import { queryLocalDaemon } from './server/admin-socket-client.ts'
 
 const MAIN = join(import.meta.dirname, 'main.ts')
 /** Timeout in milliseconds for a process that does not exit by itself. */

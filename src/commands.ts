@@ -4,8 +4,8 @@
  * the modules of the other daemons or of the CLI.
  */
 
-import { type CliCommand, defineCommand } from './flags/command.ts'
 import { CONTROLLER_FLAGS, FLEET_FLAGS, IGNORED_ENV_VARIABLES, SPEAKER_FLAGS } from './flags/daemon-flags.ts'
+import { type CliCommand, defineCommand } from './flags/define-subcommand.ts'
 import { runInBackground } from './lib/background-task.ts'
 import { ignoreStdioWriteErrors } from './lib/terminal-escape.ts'
 
@@ -56,7 +56,7 @@ async function exitWhenDone(running: Promise<void>): Promise<void> {
 }
 
 async function runCliCommand(args: readonly string[]): Promise<void> {
-  const { runCli } = await import('./cli/run.ts')
+  const { runCli } = await import('./cli/command-dispatch.ts')
   await runCli(args, DAEMONS)
 }
 

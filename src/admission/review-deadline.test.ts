@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeApi, KubeRequest } from '../kube/api.ts'
-import { NODES } from '../kube/resource.ts'
+import { NODES } from '../kube/api-resources.ts'
 import { createAdmissionObjectReader, listFromApiServer } from './validate.ts'
 
 /** Creates a fake API server that returns three empty list pages and records the requests. */

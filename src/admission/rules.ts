@@ -8,7 +8,7 @@ import {
   COMMUNITIES,
   IP_ADDRESS_POOLS,
   L2_ADVERTISEMENTS,
-} from '../kube/resource.ts'
+} from '../kube/api-resources.ts'
 
 export type AdmissionRule = Readonly<{
   resource: ApiResource

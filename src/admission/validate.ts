@@ -4,7 +4,6 @@ import { isDeepStrictEqual } from 'node:util'
 import { listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
 import type { AdmissionDecision, AdmissionDenial, AdmissionRequest } from '../kube/admission-review.ts'
 import { type KubeApi, KubeError, type KubeRequest } from '../kube/api.ts'
-import { iterateListPages } from '../kube/list.ts'
 import {
   type ApiResource,
   BFD_PROFILES,
@@ -14,13 +13,14 @@ import {
   NODES,
   PODS,
   SECRETS,
-} from '../kube/resource.ts'
-import { ObjectTrimmer } from '../kube/transform.ts'
+} from '../kube/api-resources.ts'
+import { iterateListPages } from '../kube/list.ts'
+import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import { formatProblem } from '../lib/config-problem.ts'
 import type { ScheduleTaskFn } from '../lib/fair-scheduler.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject, REPLACED_OBJECTS_ANNOTATION } from '../lib/kube-object.ts'
-import type { Problem } from '../lib/problem.ts'
-import { formatProblem } from '../lib/problem.ts'
-import { validateAgainstCrdSchema } from '../manifests/schema.ts'
+import { validateAgainstCrdSchema } from '../manifests/validate-against-crd.ts'
 import { type LoadConfigOptions, loadConfig } from '../model/load-config.ts'
 import { formatList } from '../model/message-format.ts'
 import { parseReplacedNames } from '../model/replaces-annotation.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decodeHex, encodeHex } from '../net/bytes.ts'
+import { decodeHex, encodeHex } from '../net/mac-and-hex.ts'
 import {
   type BfdControlPacket,
   clearPollAndFinalBits,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type BfdEvent, createInitialBfdState, stepBfdSession } from './fsm.ts'
 import { describeDownReason } from './shared-session.ts'
-import type { BfdRemoteParameters, BfdStateVariables } from './state.ts'
+import type { BfdRemoteParameters, BfdStateVariables } from './state-variables.ts'
 
 const remote: BfdRemoteParameters = {
   desiredMinTxUs: 300_000,

@@ -9,7 +9,7 @@ import {
   passesBfdSpoofingCheck,
   stepBfdSession,
 } from './fsm.ts'
-import type { BfdRemoteParameters, BfdRole, BfdStateVariables, BfdTimers } from './state.ts'
+import type { BfdRemoteParameters, BfdRole, BfdStateVariables, BfdTimers } from './state-variables.ts'
 
 const MS = 1000
 const timers: BfdTimers = { desiredMinTxUs: 100 * MS, requiredMinRxUs: 100 * MS, detectMult: 4 }

@@ -8,10 +8,10 @@
  *
  * `stepBfdSession` applies an event and returns the next state and whether a poll must be answered. In addition, the
  * result of `buildControlPacket` is sent periodically at the rate computed by timing.ts. The state machine has no
- * socket, timer or clock: codec.ts decodes packets, and session.ts sends them.
+ * socket, timer or clock: codec.ts decodes packets, and session-runner.ts sends them.
  */
 import type { BfdControlPacket, BfdDiagnostic, BfdState } from './codec.ts'
-import type { BfdRemoteParameters, BfdRole, BfdStateVariables, BfdTimers } from './state.ts'
+import type { BfdRemoteParameters, BfdRole, BfdStateVariables, BfdTimers } from './state-variables.ts'
 import { getAdvertisedTimers } from './timing.ts'
 
 /** Input to the BFD session state machine. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
 import { test } from 'node:test'
-import { encodeHex } from '../net/bytes.ts'
+import { encodeHex } from '../net/mac-and-hex.ts'
 import { deriveBfdAuthKeys } from './mesh-sessions.ts'
 
 const GOSSIP_KEY = Uint8Array.of(1, 2, 3)

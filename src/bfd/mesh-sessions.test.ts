@@ -7,7 +7,7 @@ import { SimClock } from '../../test/framework/fake/clock.ts'
 import { SimNetwork } from '../../test/framework/fake/network.ts'
 import { SuspendableClock } from '../../test/framework/fake/suspendable-clock.ts'
 import { createLog } from '../lib/log.ts'
-import type { DatagramSocket, SocketAddress, SocketFactory } from '../net/sockets.ts'
+import type { DatagramSocket, SocketAddress, SocketFactory } from '../net/socket-interfaces.ts'
 import { decodeControlPacket, encodeControlPacket } from './codec.ts'
 import { BfdMeshSessions, deriveBfdAuthKeys, type MeshSessionsOptions } from './mesh-sessions.ts'
 

@@ -12,10 +12,10 @@ import { getErrorMessage } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 import type { BfdFastPathCounters } from '../net/bfd-counters.ts'
 import type { BfdAuthKeys, BfdFastPath, BfdReceivedPacket, FastPathId } from '../net/bfd-fast-path.ts'
-import type { SocketAddress } from '../net/sockets.ts'
+import type { SocketAddress } from '../net/socket-interfaces.ts'
 import { type BfdDiagnostic, type BfdState, decodeControlPacket } from './codec.ts'
 import { createInitialBfdState } from './fsm.ts'
-import { allocateDiscriminator, BfdSessionRunner } from './session.ts'
+import { allocateDiscriminator, BfdSessionRunner } from './session-runner.ts'
 import { computeDetectionTimeUs, computeTxIntervalUs } from './timing.ts'
 
 /**

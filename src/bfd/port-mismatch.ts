@@ -11,7 +11,7 @@ import type { Log } from '../lib/log.ts'
 import type { BfdReceivedPacket } from '../net/bfd-fast-path.ts'
 import { type BfdSessionConfig, describeBfdPeer } from './session-config.ts'
 import type { SharedBfdSession } from './shared-session.ts'
-import { type BfdSocketPool, getBfdPort, getOtherBfdPort } from './sockets.ts'
+import { type BfdSocketPool, getBfdPort, getOtherBfdPort } from './socket-pool.ts'
 
 /**
  * Time for which it is remembered that a BFD peer sent to the wrong port (single-hop instead of multihop, or vice

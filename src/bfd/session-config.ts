@@ -3,7 +3,7 @@
  * Defines the BFD session configuration that a BGP peer requests, and groups peers with the same address into one
  * shared session. Performs no I/O.
  */
-import type { BfdRole, BfdTimers } from './state.ts'
+import type { BfdRole, BfdTimers } from './state-variables.ts'
 
 export type BfdProfileTimers = Readonly<{
   transmitMs: number

@@ -17,7 +17,7 @@ import type {
   BfdFastPathSession,
   FastPathId,
 } from '../net/bfd-fast-path.ts'
-import type { SocketAddress } from '../net/sockets.ts'
+import type { SocketAddress } from '../net/socket-interfaces.ts'
 import { type BfdControlPacket, encodeControlPacket } from './codec.ts'
 import { type BfdSessionConfig, BfdSessionManager } from './session-manager.ts'
 

@@ -19,7 +19,6 @@ import {
 } from './codec.ts'
 import { passesBfdSpoofingCheck } from './fsm.ts'
 import { BfdPortMismatchDetector } from './port-mismatch.ts'
-import { allocateDiscriminator } from './session.ts'
 import {
   type BfdSessionConfig,
   describeBfdPeer,
@@ -27,9 +26,10 @@ import {
   groupConfigsBySession,
   type SharedBfdConfig,
 } from './session-config.ts'
+import { allocateDiscriminator } from './session-runner.ts'
 import { type BfdSessionStatus, buildBfdSessionStatus } from './session-status.ts'
 import { type BfdSessionTransition, SharedBfdSession } from './shared-session.ts'
-import { BfdSocketPool } from './sockets.ts'
+import { BfdSocketPool } from './socket-pool.ts'
 
 export type { BfdProfileTimers, BfdSessionConfig } from './session-config.ts'
 export type { BfdSessionStatus } from './session-status.ts'

@@ -8,10 +8,10 @@ import type { Clock } from '../lib/clock.ts'
 import type { BfdFastPath, BfdFastPathPeer, FastPathId } from '../net/bfd-fast-path.ts'
 import type { BfdControlPacket, BfdDiagnostic } from './codec.ts'
 import { createInitialBfdState } from './fsm.ts'
-import { BfdSessionRunner } from './session.ts'
 import { getMinReceiveTtl, type SharedBfdConfig, toFsmSettings } from './session-config.ts'
-import { getBfdPort } from './sockets.ts'
-import type { BfdStateVariables } from './state.ts'
+import { BfdSessionRunner } from './session-runner.ts'
+import { getBfdPort } from './socket-pool.ts'
+import type { BfdStateVariables } from './state-variables.ts'
 import { computeDetectionTimeUs, computeEchoTimers } from './timing.ts'
 
 /** Transition of a BFD session into or out of state Up. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BfdState } from './codec.ts'
 import { buildControlPacket, createInitialBfdState } from './fsm.ts'
-import type { BfdRemoteParameters, BfdRole, BfdStateVariables, BfdTimers } from './state.ts'
+import type { BfdRemoteParameters, BfdRole, BfdStateVariables, BfdTimers } from './state-variables.ts'
 import { computeDetectionTimeUs, computeEchoTimers, computeTxIntervalUs } from './timing.ts'
 
 const MS = 1000

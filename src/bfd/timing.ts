@@ -3,7 +3,7 @@
  * Computes the transmit interval and detection time of a BFD session (RFC 5880 §6.8). All times are in microseconds.
  */
 import type { BfdEchoConfig } from '../net/bfd-fast-path.ts'
-import type { BfdStateVariables, BfdTimers } from './state.ts'
+import type { BfdStateVariables, BfdTimers } from './state-variables.ts'
 
 /** Minimum BFD transmit interval while a session is not Up, which keeps an absent peer cheap (RFC 5880 §6.8.3). */
 export const SLOW_TX_INTERVAL_US = 1_000_000

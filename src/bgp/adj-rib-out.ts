@@ -5,8 +5,7 @@
  * changes are either sent in order or the session ends.
  */
 
-import type { AddressFamily } from './codec/message.ts'
-import { RefCountedInterner } from './interner.ts'
+import type { AddressFamily } from './codec/message-types.ts'
 import type { OriginatedPrefix } from './originated-routes.ts'
 import {
   buildOutboundAttributes,
@@ -14,6 +13,7 @@ import {
   type OutboundSessionParams,
   type RouteSuppressionReason,
 } from './outbound-attributes.ts'
+import { RefCountedInterner } from './ref-counted-interner.ts'
 import type { BgpPath } from './route.ts'
 
 /**

@@ -6,7 +6,7 @@
  */
 import { parseUnsupportedCapabilities } from './codec/capabilities.ts'
 import { NOTIFICATION_ERROR_CODES } from './codec/header.ts'
-import type { BgpCapability, NotificationMessage } from './codec/message.ts'
+import type { BgpCapability, NotificationMessage } from './codec/message-types.ts'
 import { OPEN_ERROR_SUBCODES } from './codec/open.ts'
 import { MAX_CONNECT_RETRY_MS } from './timers.ts'
 

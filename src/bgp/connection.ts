@@ -5,12 +5,12 @@
  */
 import type { Clock } from '../lib/clock.ts'
 import type { BgpStream } from '../net/bgp-sockets.ts'
-import type { SocketAddress } from '../net/sockets.ts'
+import type { SocketAddress } from '../net/socket-interfaces.ts'
+import type { NegotiatedSession } from './capability-negotiation.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec/codec.ts'
 import { BgpMessageFramer } from './codec/framer.ts'
-import { type BgpMessage, type CodecOptions, INITIAL_CODEC_OPTIONS } from './codec/message.ts'
+import { type BgpMessage, type CodecOptions, INITIAL_CODEC_OPTIONS } from './codec/message-types.ts'
 import type { BgpConnectionRef, BgpFsmEvent } from './fsm.ts'
-import type { NegotiatedSession } from './negotiate.ts'
 import type { BgpSessionCounters } from './session-counters.ts'
 
 /** Time allowed for a final NOTIFICATION to be sent and for the peer to close its side of the connection. */

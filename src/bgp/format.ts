@@ -2,7 +2,7 @@
 /** Formats BGP values as text, using the notation of router CLIs. */
 
 import { formatIp } from '../net/ip.ts'
-import type { AsPathSegment, BgpCapability, OpenMessage } from './codec/message.ts'
+import type { AsPathSegment, BgpCapability, OpenMessage } from './codec/message-types.ts'
 
 /** Names of the well-known BGP communities 65535:x in the IANA registry, keyed by x. */
 const WELL_KNOWN_COMMUNITIES: ReadonlyMap<number, string> = new Map([

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the NOTIFICATION messages that the BGP state machine sends. */
 import { BGP_MESSAGE_TYPES } from './codec/header.ts'
-import type { BgpMessage, NotificationMessage } from './codec/message.ts'
+import type { BgpMessage, NotificationMessage } from './codec/message-types.ts'
 import { CEASE, MAX_SHUTDOWN_COMMUNICATION_BYTES } from './codec/notification.ts'
-import { encodeLengthPrefixedText } from './codec/peer-text.ts'
+import { encodeLengthPrefixedText } from './codec/text-fields.ts'
 import { type BgpFsmState, type BgpState, type BgpStopReason, buildNotification } from './fsm-state.ts'
 
 /** NOTIFICATION error code for Hold Timer Expired (RFC 4271 §4.5). */

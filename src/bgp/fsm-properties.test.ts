@@ -7,7 +7,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSeededRandom } from '../../test/fuzz/manifest-mutator.ts'
 import { INITIAL_CAPABILITY_FALLBACK } from './capability-fallback.ts'
-import type { BgpMessage, OpenMessage } from './codec/message.ts'
+import { type BgpSessionConfig, buildLocalOpen } from './capability-negotiation.ts'
+import type { BgpMessage, OpenMessage } from './codec/message-types.ts'
 import {
   type BgpFsmAction,
   type BgpFsmEvent,
@@ -15,7 +16,6 @@ import {
   createInitialBgpSession,
   stepBgpSession,
 } from './fsm.ts'
-import { type BgpSessionConfig, buildLocalOpen } from './negotiate.ts'
 import type { BgpTimerName } from './timers.ts'
 
 const NO_BYTES = new Uint8Array(0)

@@ -2,6 +2,7 @@
 /** Defines the state, events and actions of the BGP state machine, and constructors for the actions. */
 
 import { type CapabilityFallback, INITIAL_CAPABILITY_FALLBACK } from './capability-fallback.ts'
+import { type BgpSessionConfig, buildLocalOpen, type NegotiatedSession } from './capability-negotiation.ts'
 import type {
   AddressFamily,
   BgpMessage,
@@ -9,8 +10,7 @@ import type {
   NotificationMessage,
   RouteRefreshMessage,
   UpdateMessage,
-} from './codec/message.ts'
-import { type BgpSessionConfig, buildLocalOpen, type NegotiatedSession } from './negotiate.ts'
+} from './codec/message-types.ts'
 import { type BgpTimerName, DIAL_RETRY_MS } from './timers.ts'
 
 /** State of a BGP session (RFC 4271 §8.2.2). */

@@ -5,8 +5,9 @@
  */
 
 import { advanceFallbackOnRejection, getMaxFallbackDelayMs, mayBeCapabilityRejection } from './capability-fallback.ts'
+import { listLocalCapabilityNames } from './capability-negotiation.ts'
 import { NOTIFICATION_ERROR_CODES } from './codec/header.ts'
-import type { NotificationMessage } from './codec/message.ts'
+import type { NotificationMessage } from './codec/message-types.ts'
 import { CEASE } from './codec/notification.ts'
 import { formatNotification } from './codec/notification-names.ts'
 import { OPEN_ERROR_SUBCODES } from './codec/open.ts'
@@ -33,7 +34,6 @@ import {
   buildStopTimersAction,
   startConnecting,
 } from './fsm-state.ts'
-import { listLocalCapabilityNames } from './negotiate.ts'
 import {
   BFD_RECOVERY_TIMEOUT_MS,
   BGP_TIMER_NAMES,

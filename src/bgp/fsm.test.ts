@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { INITIAL_CAPABILITY_FALLBACK } from './capability-fallback.ts'
-import type { BgpMessage, NotificationMessage, OpenMessage, UpdateMessage } from './codec/message.ts'
+import { type BgpSessionConfig, buildLocalOpen, negotiateOpen } from './capability-negotiation.ts'
+import type { BgpMessage, NotificationMessage, OpenMessage, UpdateMessage } from './codec/message-types.ts'
 import {
   type BgpConnectionRef,
   type BgpFsmAction,
@@ -12,7 +13,6 @@ import {
   createInitialBgpSession,
   stepBgpSession,
 } from './fsm.ts'
-import { type BgpSessionConfig, buildLocalOpen, negotiateOpen } from './negotiate.ts'
 import { BGP_TIMER_NAMES } from './timers.ts'
 
 const NO_BYTES = new Uint8Array(0)

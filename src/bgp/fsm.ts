@@ -4,7 +4,7 @@
  * 5492 (capabilities), 6286 (router IDs), 6608 (unexpected messages), 9384 (BFD) and 9687 (send hold timer).
  *
  * `stepBgpSession` applies an event and returns the next state and the actions to execute. It has no socket, timer or
- * clock: session.ts executes the actions, negotiate.ts validates OPENs, and capability-fallback.ts decides which
+ * clock: session.ts executes the actions, capability-negotiation.ts validates OPENs, and capability-fallback.ts decides which
  * capabilities our OPEN omits. Until both sides have sent their OPENs there may be one connection in each direction:
  * `primary`, which `state` describes, and `colliding`.
  *
@@ -14,15 +14,15 @@
  */
 
 import { skipNoCapabilitiesFallbackDelay } from './capability-fallback.ts'
-import type { BgpMessage, UpdateMessage } from './codec/message.ts'
-import { HOLD_TIMER_EXPIRED_CODE } from './fsm-notification.ts'
+import type { BgpMessage, UpdateMessage } from './codec/message-types.ts'
 import {
   handleCollidingConnectionMessage,
   handleInboundConnection,
   handleMessageBeforeEstablished,
   handleOutboundConnected,
   handleOutboundConnectFailure,
-} from './fsm-open.ts'
+} from './fsm-connection-setup.ts'
+import { HOLD_TIMER_EXPIRED_CODE } from './fsm-notification.ts'
 import {
   type BgpConnectionRef,
   type BgpFsmAction,

@@ -5,7 +5,7 @@ import { runInBackground } from '../lib/background-task.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { BgpListenSocket, BgpPeerSecurity, BgpSockets, BgpStream } from '../net/bgp-sockets.ts'
-import type { SocketAddress } from '../net/sockets.ts'
+import type { SocketAddress } from '../net/socket-interfaces.ts'
 import type { BgpDialOptions, BgpPeerConfig } from './peer-config.ts'
 
 type ListenerOptions = Readonly<{

@@ -4,7 +4,7 @@
  * paths are interned and each prefix costs one small object.
  */
 import type { Cidr } from '../net/prefix.ts'
-import { RefCountedInterner } from './interner.ts'
+import { RefCountedInterner } from './ref-counted-interner.ts'
 import { areRoutesEqual, type BgpPath, type BgpRoute, formatPathKey, mergePaths } from './route.ts'
 
 /** A BGP route and the name of the peer to which it is advertised. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseIp } from '../net/ip.ts'
-import { type AddressFamily, INITIAL_CODEC_OPTIONS, type PathAttributes } from './codec/message.ts'
+import { type AddressFamily, INITIAL_CODEC_OPTIONS, type PathAttributes } from './codec/message-types.ts'
 import {
   buildOutboundAttributes,
   type OutboundAttributes,

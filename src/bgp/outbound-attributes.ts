@@ -4,7 +4,7 @@
  * suppressed.
  */
 import type { Ip } from '../net/ip.ts'
-import type { AddressFamily, AsPathSegment, CodecOptions, PathAttributes } from './codec/message.ts'
+import type { AddressFamily, AsPathSegment, CodecOptions, PathAttributes } from './codec/message-types.ts'
 import { canAttributesFitInUpdate } from './codec/update-encode.ts'
 import type { BgpPath } from './route.ts'
 

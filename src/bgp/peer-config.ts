@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the configuration, status and events of one BGP peer of this node. */
 import type { BgpDialOptions as PeerDial } from '../net/bgp-sockets.ts'
-import type { SocketAddress } from '../net/sockets.ts'
-import type { BgpSessionConfig } from './negotiate.ts'
+import type { SocketAddress } from '../net/socket-interfaces.ts'
+import type { BgpSessionConfig } from './capability-negotiation.ts'
 import type { NextHopAddresses } from './outbound-attributes.ts'
 import type { PeerRouteCounts } from './rib.ts'
 import type { BgpSessionStatus } from './session-status.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { BgpSessionConfig } from './negotiate.ts'
+import type { BgpSessionConfig } from './capability-negotiation.ts'
 import { areDialOptionsEqual, doesConfigChangeResetSession } from './peer.ts'
 import type { BgpDialOptions } from './peer-config.ts'
 

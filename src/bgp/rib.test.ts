@@ -9,7 +9,7 @@ import {
   mustParseIp,
 } from '../../test/framework/builders/bgp/rib-fixture.ts'
 import { formatCidr } from '../net/prefix.ts'
-import { INITIAL_CODEC_OPTIONS } from './codec/message.ts'
+import { INITIAL_CODEC_OPTIONS } from './codec/message-types.ts'
 import type { PeerRoute } from './originated-routes.ts'
 import { Rib } from './rib.ts'
 import type { BgpRoute } from './route.ts'

@@ -8,11 +8,11 @@ import assert from 'node:assert/strict'
 import type { Cidr } from '../net/prefix.ts'
 import { AdjRibOut } from './adj-rib-out.ts'
 import { encodeBgpMessage } from './codec/codec.ts'
-import type { AddressFamily, CodecOptions } from './codec/message.ts'
+import type { AddressFamily, CodecOptions } from './codec/message-types.ts'
 import { packAnnouncements, packWithdrawals } from './codec/update-encode.ts'
 import { getMergedPath, type OriginatedPrefix, OriginatedRouteTable, type PeerRoute } from './originated-routes.ts'
 import type { OutboundAttributes, OutboundSessionParams, RouteSuppressionReason } from './outbound-attributes.ts'
-import { getBgpPeerNameOfSession } from './rib-peer-keys.ts'
+import { getBgpPeerNameOfSession } from './peer-rename-tracker.ts'
 
 /** A route with the attributes that were advertised to a BGP peer. */
 export type AdvertisedRoute = Readonly<{ prefix: Cidr; outgoing: OutboundAttributes }>

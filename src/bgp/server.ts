@@ -27,16 +27,16 @@
 
 import { runInBackground } from '../lib/background-task.ts'
 import type { Clock } from '../lib/clock.ts'
-import { CoalescingTaskRunner } from '../lib/sync-loop.ts'
+import { CoalescingTaskRunner } from '../lib/coalescing-task-runner.ts'
 import type { BgpSockets, BgpStream } from '../net/bgp-sockets.ts'
-import type { SocketAddress } from '../net/sockets.ts'
+import type { SocketAddress } from '../net/socket-interfaces.ts'
 import type { BgpStopReason } from './fsm.ts'
 import { BgpListener, getListenDevice, getScopedPeerAddress } from './listener.ts'
 import type { PeerRoute } from './originated-routes.ts'
 import { type BgpPeerDeps, BgpPeerRunner } from './peer.ts'
 import type { BgpPeerConfig, BgpPeerEvent, BgpPeerStatus, NextHopResolver } from './peer-config.ts'
+import { BgpPeerRenameTracker, getBgpPeerNameOfSession } from './peer-rename-tracker.ts'
 import { type AdvertisedRoute, Rib, type SuppressedRoute } from './rib.ts'
-import { BgpPeerRenameTracker, getBgpPeerNameOfSession } from './rib-peer-keys.ts'
 
 export type BgpServerOptions = Readonly<{
   sockets: BgpSockets

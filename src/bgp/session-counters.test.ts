@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBgpMessage } from './codec/codec.ts'
-import { INITIAL_CODEC_OPTIONS } from './codec/message.ts'
+import { INITIAL_CODEC_OPTIONS } from './codec/message-types.ts'
 import { type BgpMessageObserver, BgpSessionCounters } from './session-counters.ts'
 
 const KEEPALIVE = { type: 'keepalive' } as const

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Counts the messages and state changes of a BGP session, and records its most recent errors. */
-import type { BgpMessage, MalformedMessage } from './codec/message.ts'
+import type { BgpMessage, MalformedMessage } from './codec/message-types.ts'
 import type { BgpMessageCounts, BgpSessionCounts, TimestampedError } from './session-status.ts'
 
 /**

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the status of a BGP session, as shown by the admin API, the CLI and metrics. */
-import type { SocketAddress } from '../net/sockets.ts'
+import type { SocketAddress } from '../net/socket-interfaces.ts'
 import type { CapabilityName } from './capability-fallback.ts'
-import type { AddressFamily, BgpMessage, OpenMessage } from './codec/message.ts'
+import { buildLocalOpen, listMissingCapabilityNames, listOmittedCapabilityNames } from './capability-negotiation.ts'
+import type { AddressFamily, BgpMessage, OpenMessage } from './codec/message-types.ts'
 import type { BgpFsmState, BgpState } from './fsm.ts'
-import { buildLocalOpen, listMissingCapabilityNames, listOmittedCapabilityNames } from './negotiate.ts'
 import type { BgpTimerName } from './timers.ts'
 
 export type BgpMessageCounts = Record<BgpMessage['type'], number>

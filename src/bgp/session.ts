@@ -8,9 +8,10 @@ import { runInBackground } from '../lib/background-task.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { BgpStream } from '../net/bgp-sockets.ts'
-import type { SocketAddress } from '../net/sockets.ts'
+import type { SocketAddress } from '../net/socket-interfaces.ts'
 import type { CapabilityFallback } from './capability-fallback.ts'
-import type { AddressFamily, UpdateMessage } from './codec/message.ts'
+import type { BgpSessionConfig, NegotiatedSession } from './capability-negotiation.ts'
+import type { AddressFamily, UpdateMessage } from './codec/message-types.ts'
 import { BgpConnectionSet } from './connection.ts'
 import {
   type BgpFsmAction,
@@ -21,7 +22,6 @@ import {
   type BgpFsmState as Machine,
   stepBgpSession,
 } from './fsm.ts'
-import type { BgpSessionConfig, NegotiatedSession } from './negotiate.ts'
 import { type BgpMessageObserver, BgpSessionCounters } from './session-counters.ts'
 import { type BgpSessionStatus, buildBgpSessionStatus } from './session-status.ts'
 import { applyTimerJitter, type BgpTimerName, HOLD_TIMER_GRACE_MS } from './timers.ts'

@@ -9,7 +9,7 @@ import {
   mustParseCidr,
 } from '../../test/framework/builders/bgp/rib-fixture.ts'
 import type { Cidr } from '../net/prefix.ts'
-import type { AddressFamily } from './codec/message.ts'
+import type { AddressFamily } from './codec/message-types.ts'
 import { buildOutboundAttributes, type OutboundSessionParams } from './outbound-attributes.ts'
 import { Rib, UpdateBatch } from './rib.ts'
 import type { BgpPath } from './route.ts'

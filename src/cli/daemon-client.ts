@@ -4,7 +4,7 @@ import { OperationalError } from '../lib/errors.ts'
 import { getNestedString } from '../lib/unstructured.ts'
 import { VERSION } from '../lib/version.ts'
 import type { AdminEndpoint, ClusterAdminEndpoint } from '../server/admin-endpoints.ts'
-import { type LocalDaemonAddress, queryLocalDaemon } from '../server/local-client.ts'
+import { type LocalDaemonAddress, queryLocalDaemon } from '../server/admin-socket-client.ts'
 
 type QueryParams = Readonly<Record<string, string>>
 

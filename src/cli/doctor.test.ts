@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { DoctorCheckResult } from '../diagnostics/run-checks.ts'
+import type { DoctorCheckResult } from '../diagnostics/run-doctor-checks.ts'
 import { renderDoctorReport } from './doctor.ts'
 
 const PLAIN = { width: 80, paint: (_: unknown, text: string) => text }

@@ -2,13 +2,13 @@
 /** Implements `metallb doctor`, which has the local controller check the installation for known problems. */
 
 import { type Finding, getAffectedObjectNames } from '../diagnostics/finding.ts'
-import type { DoctorCheckResult, DoctorResponse } from '../diagnostics/run-checks.ts'
+import type { DoctorCheckResult, DoctorResponse } from '../diagnostics/run-doctor-checks.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import type { TerminalFlags } from './client-flags.ts'
 import { queryController } from './daemon-client.ts'
-import { type CommandOutput, EXIT_CODE, formatJsonOutput } from './exit.ts'
+import { type CommandOutput, EXIT_CODE, formatJsonOutput } from './exit-codes-and-output.ts'
 import { renderTerminalFindings, toTerminalFinding } from './render-findings.ts'
-import { formatPluralizedCount } from './render-sections.ts'
+import { formatPluralizedCount } from './render-status-sections.ts'
 import { detectTerminalLayout, printStyledOutput, type TerminalLayout, wrapText } from './terminal.ts'
 
 const INDENT_COLUMNS = 6

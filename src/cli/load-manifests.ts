@@ -14,7 +14,7 @@ import {
   parseManifestFile,
 } from '../manifests/parse-manifest.ts'
 import { parseYamlDocument } from '../manifests/parse-yaml.ts'
-import { createUnreadablePathError, readManifestsAtPath } from './read-path.ts'
+import { createUnreadablePathError, readManifestsAtPath } from './read-path-arguments.ts'
 
 /**
  * Options for loading manifests. `namespace` is the namespace in which metallb.io objects take effect, or null to
@@ -29,7 +29,7 @@ export const DEFAULT_METALLB_NAMESPACE = 'metallb-system'
 
 /**
  * Loads manifests in argument order. Directories are read recursively in bytewise path order (`*.yaml`, `*.yml` and
- * `*.json`, excluding hidden names). Files may also contain unrelated documents (see manifests/foreign-documents.ts), and the
+ * `*.json`, excluding hidden names). Files may also contain unrelated documents (see manifests/unrelated-and-template-documents.ts), and the
  * patches listed in a kustomization.yaml are skipped.
  *
  * An unreadable file inside a directory produces a warning. Throws an OperationalError with code `unreadablePath` if an

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
-import { quoteShellArgument } from '../diagnostics/object-patch.ts'
+import { quoteShellArgument } from '../diagnostics/suggested-object-edit.ts'
 import { renderTerminalFindings, wrapShellCommand } from './render-findings.ts'
 
 const RANGES = Array.from({ length: 9 }, (_, at) => `192.168.${at}.240-192.168.${at}.250`)

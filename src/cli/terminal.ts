@@ -2,7 +2,7 @@
 /** Formats the CLI's terminal output: line width, colors and word wrapping. */
 import { styleText } from 'node:util'
 import { escapeForTerminal } from '../lib/terminal-escape.ts'
-import type { CommandOutput } from './exit.ts'
+import type { CommandOutput } from './exit-codes-and-output.ts'
 
 export type TerminalLayout = Readonly<{
   /** Line width of the terminal output in characters. */

@@ -11,7 +11,7 @@ import {
   type ForwardingInterface,
   getEntryKey,
   type ServiceForwardingRules,
-} from './codec.ts'
+} from './agent-protocol.ts'
 import { ForwardingEntryTable } from './entry-table.ts'
 
 const ip = (text: string): Ip => parseIp(text) ?? assert.fail(text)

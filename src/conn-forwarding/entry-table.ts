@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { getTenantOfKey, TenantQuota } from '../lib/fair-share.ts'
+import { getTenantOfKey, TenantQuota } from '../lib/tenant-fair-share.ts'
 import {
   encodeAllowedInterfaceRecord,
   encodeAllowedSourceRangeRecord,
@@ -11,7 +11,7 @@ import {
   isLooseReversePathRecord,
   isRejectRuleRecord,
   type ServiceForwardingRules,
-} from './codec.ts'
+} from './agent-protocol.ts'
 
 /**
  * Maximum number of connection forwarding entries per namespace, over both IP families and including retained copies.

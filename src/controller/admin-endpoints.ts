@@ -4,19 +4,23 @@
  * (diagnostics/).
  */
 
-import { parseOnDemandL2ProbeResult } from '../diagnostics/who-has-result.ts'
+import { parseOnDemandL2ProbeResult } from '../diagnostics/on-demand-l2-probe-result.ts'
 import type { ServiceStatusFields } from '../ipam/service-status.ts'
 import type { Clock } from '../lib/clock.ts'
-import { toLosslessJsonInt64 } from '../lib/json-integer.ts'
+import { toLosslessJsonInt64 } from '../lib/stringify-int64.ts'
 import type { UnstructuredObject } from '../lib/unstructured.ts'
 import { VERSION } from '../lib/version.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
-import type { RecentLogBuffer } from '../server/flight-recorder.ts'
+import type { RecentLogBuffer } from '../server/recent-log-buffer.ts'
 import type { ControllerView } from './controller.ts'
 import { NOOP_CLUSTER_READER } from './diagnostics/cluster-reader.ts'
 import { explain } from './diagnostics/explain.ts'
 import { listPlannedRoutes } from './diagnostics/planned-routes.ts'
-import { buildDoctorResponse, buildStatusResponse, type StatusSources } from './diagnostics/status.ts'
+import {
+  buildDoctorResponse,
+  buildStatusResponse,
+  type StatusSources,
+} from './diagnostics/status-and-doctor-responses.ts'
 
 export type AdminEndpointDeps = Omit<StatusSources, 'nowMs'> &
   Readonly<{ history: RecentLogBuffer; clock: Pick<Clock, 'wallMs'> }>

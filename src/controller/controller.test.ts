@@ -10,7 +10,7 @@ import {
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { buildImpactWarnings } from '../admission/impact-warnings.ts'
 import { AllocationTable } from '../ipam/allocation-table.ts'
-import { ALLOCATED_FROM_POOL_ANNOTATION } from '../ipam/converge.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION } from '../ipam/converge-service.ts'
 import { ADDRESS_ASSIGNED_CONDITION, parseServiceStatus } from '../ipam/service-status.ts'
 import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'

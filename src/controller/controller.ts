@@ -6,8 +6,8 @@
  * cache the objects, and only the leader reconciles and writes (service-reconciler.ts).
  */
 
+import { ConfigProblemLogger } from '../daemon/config-problem-logger.ts'
 import { ConfigStore } from '../daemon/config-store.ts'
-import { ConfigProblemLogger } from '../daemon/problem-logger.ts'
 import { formatStaleConfigCause } from '../daemon/stale-config-messages.ts'
 import { parseUnresponsiveAddresses } from '../diagnostics/l2-probe-report.ts'
 import {
@@ -18,26 +18,26 @@ import {
 import { appendRemediation } from '../diagnostics/remediation-hints.ts'
 import type { ServiceAnnouncer } from '../diagnostics/status-response.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
-import type { ExcludedAddresses } from '../ipam/excluded-addresses.ts'
+import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
 import { ReservationStore } from '../ipam/reservation-store.ts'
+import { CoalescingTaskRunner } from '../lib/coalescing-task-runner.ts'
+import type { Problem } from '../lib/config-problem.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { ObjectWatchEvent } from '../lib/kube-object.ts'
-import type { Problem } from '../lib/problem.ts'
-import { CoalescingTaskRunner } from '../lib/sync-loop.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import { needsAnnouncePermit } from '../model/fleet-annotations.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
 import { AllocationCounters } from './allocation-counters.ts'
+import { ConfigObjectStatusCache } from './config-object-status-cache.ts'
+import { NewPoolProbeWaiter } from './new-pool-probe-waiter.ts'
 import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
-import { NewPoolProbeWaiter } from './probe-waiter.ts'
 import { ServiceCache } from './service-cache.ts'
 import { ServiceReconciler } from './service-reconciler.ts'
 import { AnnouncedConditionReconciler } from './status/announced-condition.ts'
+import { ConfigurationStateListIndex } from './status/configuration-state-list-index.ts'
 import { NodeNetworkIndex } from './status/node-networks.ts'
 import { attributeToConfigError, type NotAnnouncedReasonSources } from './status/not-announced-reason.ts'
-import { buildPeerStatuses, type DesiredPoolOrPeerStatus } from './status/rate-limited-writer.ts'
-import { ConfigurationStateListIndex } from './status/speaker-report-index.ts'
-import { ConfigObjectStatusCache } from './status-cache.ts'
+import { buildPeerStatuses, type DesiredPoolOrPeerStatus } from './status/pool-and-peer-status-writer.ts'
 
 /** Read-only view of a running controller, for metrics, diagnostics and webhooks. */
 export type ControllerView = Readonly<{

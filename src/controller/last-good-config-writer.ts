@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { serializeLastGoodConfig } from '../daemon/last-good-codec.ts'
+import { serializeLastGoodConfig } from '../daemon/last-good-config-codec.ts'
 import {
   type KubeApiWithNamespace,
   readLastGoodConfigMap,

@@ -11,7 +11,7 @@ import {
 } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { ConfigStore } from '../daemon/config-store.ts'
-import { serializeLastGoodConfig } from '../daemon/last-good-codec.ts'
+import { serializeLastGoodConfig } from '../daemon/last-good-config-codec.ts'
 import { parseServiceStatus } from '../ipam/service-status.ts'
 import { runInBackground } from '../lib/background-task.ts'
 import { systemClock } from '../lib/clock.ts'

@@ -2,7 +2,7 @@
 /** Entry point of `metallb controller`. Constructs each component once, in dependency order. */
 
 import { buildImpactWarnings, type ConfigObjectChange } from '../admission/impact-warnings.ts'
-import { registerK8sClientMetrics } from '../daemon/client-metrics.ts'
+import { registerK8sClientMetrics } from '../daemon/k8s-client-metrics.ts'
 import {
   type DaemonContext,
   DEFAULT_NAMESPACE,
@@ -20,7 +20,7 @@ import { DEFAULT_UI_PORT, startUiServer } from '../server/ui-server.ts'
 import { createControllerAdminEndpoints } from './admin-endpoints.ts'
 import { Controller } from './controller.ts'
 import { NOOP_CLUSTER_READER } from './diagnostics/cluster-reader.ts'
-import { collectNonServiceAddresses } from './diagnostics/excluded-addresses.ts'
+import { collectNonServiceAddresses } from './diagnostics/non-service-addresses.ts'
 import type { ControllerEnvironment } from './kube-setup.ts'
 import { registerAllocatorMetrics, registerServiceMetrics, registerWebhookMetrics } from './metrics.ts'
 import { buildImpactAnalysisInput } from './service-cache.ts'

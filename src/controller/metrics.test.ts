@@ -10,7 +10,7 @@ import {
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
 import { ALLOCATION_ERROR_CODES } from '../ipam/allocation-error.ts'
 import { AllocationTable } from '../ipam/allocation-table.ts'
-import { convergeService } from '../ipam/converge.ts'
+import { convergeService } from '../ipam/converge-service.ts'
 import type { Clock } from '../lib/clock.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
 import type { Service } from '../model/service.ts'

@@ -7,7 +7,7 @@
 import { ALLOCATION_ERROR_CODES } from '../ipam/allocation-error.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { MetricRegistry } from '../lib/metric-registry.ts'
-import { isIntentionallyNotAnnounced, NOT_ANNOUNCED_REASONS } from '../plan/not-announced.ts'
+import { isIntentionallyNotAnnounced, NOT_ANNOUNCED_REASONS } from '../plan/not-announced-reason.ts'
 import { SKIP_REASONS } from '../plan/skip-reason.ts'
 import type { ControllerView } from './controller.ts'
 import type { RunningWebhookServer } from './webhooks/server.ts'

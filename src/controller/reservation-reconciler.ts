@@ -7,10 +7,10 @@
  * keeps these writes from delaying Services.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { StatusWriteQueue } from '../daemon/write-queue.ts'
+import { StatusWriteQueue } from '../daemon/status-write-queue.ts'
 import type { Allocator } from '../ipam/allocator.ts'
 import type { ReservationChange, ReservationStore } from '../ipam/reservation-store.ts'
-import { createWarningEvent } from '../ipam/validate-existing.ts'
+import { createWarningEvent } from '../ipam/validate-existing-addresses.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import { isAddressRetentionRecord, RESERVATION_KIND, type StatusAndEventSink } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { copyServiceWithAddresses } from '../ipam/converge.ts'
+import { copyServiceWithAddresses } from '../ipam/converge-service.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { ServiceCache } from './service-cache.ts'
 

@@ -8,15 +8,15 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ImpactAnalysisInput } from '../admission/impact-warnings.ts'
 import type { ConfigStore } from '../daemon/config-store.ts'
 import type { AllocatorServiceEntry } from '../ipam/allocator.ts'
-import { copyServiceWithAddresses } from '../ipam/converge.ts'
+import { copyServiceWithAddresses } from '../ipam/converge-service.ts'
 import {
   buildUnparsableServicePlaceholder,
   parseServiceStatus,
   type ServiceCondition,
   type ServiceStatusFields,
 } from '../ipam/service-status.ts'
+import type { Problem } from '../lib/config-problem.ts'
 import type { KubeObject, ObjectWatchEvent } from '../lib/kube-object.ts'
-import type { Problem } from '../lib/problem.ts'
 import { isHandledLoadBalancerClass, parseService, type Service } from '../model/service.ts'
 
 /**

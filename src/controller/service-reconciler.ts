@@ -7,11 +7,11 @@
  * them. If a write fails with a conflict, the newer object is reconciled again.
  */
 
-import { StatusWriteQueue } from '../daemon/write-queue.ts'
+import { StatusWriteQueue } from '../daemon/status-write-queue.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import { type AddressConflictWarning, type AllocationDecision, Allocator } from '../ipam/allocator.ts'
-import { ALLOCATED_FROM_POOL_ANNOTATION, type ConvergeResult } from '../ipam/converge.ts'
-import type { ExcludedAddresses } from '../ipam/excluded-addresses.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION, type ConvergeResult } from '../ipam/converge-service.ts'
+import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
 import type { ReservationChange, ReservationStore } from '../ipam/reservation-store.ts'
 import {
   buildDesiredStatus,
@@ -19,31 +19,31 @@ import {
   type ServiceCondition,
   type ServiceStatusFields,
 } from '../ipam/service-status.ts'
-import { createWarningEvent, type ServiceEvent } from '../ipam/validate-existing.ts'
+import { createWarningEvent, type ServiceEvent } from '../ipam/validate-existing-addresses.ts'
+import type { ObjectRef, Problem } from '../lib/config-problem.ts'
 import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
 import type { LogFields } from '../lib/log-fields.ts'
-import type { ObjectRef, Problem } from '../lib/problem.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import type { Service } from '../model/service.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
-import { isIntentionallyNotAnnounced } from '../plan/not-announced.ts'
+import { isIntentionallyNotAnnounced } from '../plan/not-announced-reason.ts'
 import type { AllocationCounters } from './allocation-counters.ts'
+import type { ConfigObjectStatusCache } from './config-object-status-cache.ts'
 import { CompetingControllerGuard } from './guards/competing-controller.ts'
-import { MissingPoolGracePeriod } from './guards/missing-pool-grace.ts'
-import { PoolChangeGracePeriod } from './guards/pool-change-grace.ts'
+import { MissingPoolGracePeriod } from './guards/missing-pool-grace-period.ts'
+import { PoolChangeGracePeriod } from './guards/pool-change-grace-period.ts'
 import type { ControllerOptions } from './options.ts'
 import { ReservationReconciler } from './reservation-reconciler.ts'
 import type { CachedService, OtherClassService, ServiceCache, ServiceCacheChange } from './service-cache.ts'
 import { ConfigErrorEventRecorder } from './status/config-error-events.ts'
-import { writeConfigurationState } from './status/configuration-status.ts'
+import { writeConfigurationState } from './status/configuration-state-writer.ts'
 import {
   buildPoolStatuses,
   type DesiredPoolOrPeerStatus,
   PoolAndPeerStatusWriter,
-} from './status/rate-limited-writer.ts'
-import { ServiceEventLogger } from './status/service-log.ts'
+} from './status/pool-and-peer-status-writer.ts'
+import { ServiceEventLogger } from './status/service-event-logger.ts'
 import { ServiceStatusWriter } from './status/service-status-writer.ts'
-import type { ConfigObjectStatusCache } from './status-cache.ts'
 
 export type ServiceReconcilerOptions = Pick<
   ControllerOptions,

@@ -8,9 +8,9 @@
 
 import { runInBackground } from '../lib/background-task.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
+import type { Problem } from '../lib/config-problem.ts'
 import { getObjectKey, type ObjectSource, type ObjectWatchEvent, type ObjectWatchListener } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import type { Problem } from '../lib/problem.ts'
 import { type CrdPresenceChecker, isConfigCrdKind } from './crd-presence.ts'
 
 /**

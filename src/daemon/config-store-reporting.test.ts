@@ -12,9 +12,9 @@ import {
 } from '../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
-import { registerK8sClientMetrics } from './client-metrics.ts'
+import { formatConfigErrorSummary } from './config-problem-logger.ts'
 import { ConfigStore } from './config-store.ts'
-import { formatConfigErrorSummary } from './problem-logger.ts'
+import { registerK8sClientMetrics } from './k8s-client-metrics.ts'
 
 const a = buildPoolObject('a', ['192.0.2.0/24'])
 

@@ -16,9 +16,9 @@ import {
   withReplacesAnnotation,
 } from '../../test/framework/builders/model/kube-objects.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { getConfigPart } from '../model/error-scope.ts'
+import { getConfigPart } from '../model/config-error-scope.ts'
 import { ConfigStore } from './config-store.ts'
-import { serializeLastGoodConfig } from './last-good-codec.ts'
+import { serializeLastGoodConfig } from './last-good-config-codec.ts'
 
 const a = buildPoolObject('a', ['192.0.2.0/24'])
 const buildReadyNode = (time: string, addresses: object[] = []) =>

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import { isDeepStrictEqual } from 'node:util'
+import type { ObjectRef, Problem } from '../lib/config-problem.ts'
 import { buildObjectKey, getObjectKey, type KubeObject, type ObjectWatchEvent } from '../lib/kube-object.ts'
-import type { ObjectRef, Problem } from '../lib/problem.ts'
-import { type SchemaValidationResult, validateAgainstCrdSchema } from '../manifests/schema.ts'
-import type { ConfigModel } from '../model/config-model.ts'
+import { type SchemaValidationResult, validateAgainstCrdSchema } from '../manifests/validate-against-crd.ts'
 import {
   CONFIG_FALLBACK_PARTS,
   type ConfigPart,
   getConfigPart,
   getNodesMatchingObjectSelectors,
   type StaleConfigPart,
-} from '../model/error-scope.ts'
+} from '../model/config-error-scope.ts'
+import type { ConfigModel } from '../model/config-model.ts'
 import { isConfigObject } from '../model/group-by-kind.ts'
 import type { LoadConfigOptions } from '../model/load-config.ts'
 import {
@@ -21,8 +21,8 @@ import {
 } from '../model/merge-last-good.ts'
 import { parseNode } from '../model/node.ts'
 import { pickConfigAnnotations } from '../model/replaces-annotation.ts'
-import { parseLastGoodConfig } from './last-good-codec.ts'
-import { STALE_CONFIG_CODE } from './problem-logger.ts'
+import { STALE_CONFIG_CODE } from './config-problem-logger.ts'
+import { parseLastGoodConfig } from './last-good-config-codec.ts'
 import { buildStaleConfigWarnings, formatStaleConfigCause } from './stale-config-messages.ts'
 
 /**

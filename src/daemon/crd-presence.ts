@@ -12,7 +12,7 @@ import {
   GLOBAL_SERVICES,
   IP_ADDRESS_POOLS,
   NAMESPACES,
-} from '../kube/resource.ts'
+} from '../kube/api-resources.ts'
 import { computeRetryDelayMs } from '../kube/retry-backoff.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import { getNestedString } from '../lib/unstructured.ts'

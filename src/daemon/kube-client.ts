@@ -4,12 +4,12 @@
  * speaker watch.
  */
 import type { KubeApi } from '../kube/api.ts'
+import { CONFIG_MAPS, CONFIG_RESOURCES, NODES } from '../kube/api-resources.ts'
 import { createKubeClient } from '../kube/client.ts'
 import { loadInClusterConfig } from '../kube/config.ts'
 import type { WatchedResource } from '../kube/informer-set.ts'
-import { CONFIG_MAPS, CONFIG_RESOURCES, NODES } from '../kube/resource.ts'
 import { VERSION } from '../lib/version.ts'
-import { APPROVED_ADDRESSES_CONFIG_MAP } from '../model/approved-addresses.ts'
+import { APPROVED_ADDRESSES_CONFIG_MAP } from '../model/other-class-address-allowlist.ts'
 import type { DaemonName } from './lifecycle.ts'
 
 /** A Kubernetes API client together with the namespace whose metallb.io objects take effect. */

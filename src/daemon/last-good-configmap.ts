@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Persists the last valid configuration (last-good-codec.ts) in a ConfigMap. The leading controller writes it, and a daemon
+ * Persists the last valid configuration (last-good-config-codec.ts) in a ConfigMap. The leading controller writes it, and a daemon
  * that starts while the configuration has an error reads it once.
  */
 import { promisify } from 'node:util'
 import { gunzip, gzip } from 'node:zlib'
 import { APPLY_PATCH_CONTENT_TYPE, ignoreNotFound, type KubeApi } from '../kube/api.ts'
-import { buildResourcePath, CONFIG_MAPS } from '../kube/resource.ts'
+import { buildResourcePath, CONFIG_MAPS } from '../kube/api-resources.ts'
 import { getErrorMessage, OperationalError } from '../lib/errors.ts'
 import { getNestedString } from '../lib/unstructured.ts'
 

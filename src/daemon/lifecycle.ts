@@ -14,9 +14,9 @@ import { VERSION } from '../lib/version.ts'
 import type { AdminCommands } from '../server/admin-commands.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
 import { startDaemonServers } from '../server/daemon-servers.ts'
-import { RecentLogBuffer } from '../server/flight-recorder.ts'
 import { registerProcessMetrics } from '../server/process-metrics.ts'
 import { ReadinessChecks } from '../server/readiness.ts'
+import { RecentLogBuffer } from '../server/recent-log-buffer.ts'
 import { prepareRunDirectory, type RunDirectory } from '../server/run-directory.ts'
 
 /** The name of a daemon, as used in socket names, metrics and Kubernetes objects. `fleet` is the fleet controller. */

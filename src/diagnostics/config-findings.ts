@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Converts configuration problems to findings, with the kubectl commands that fix them. */
+
+import { formatProblem, type Problem } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { formatProblem, type Problem } from '../lib/problem.ts'
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../model/resources.generated.ts'
 import type { Finding } from './finding.ts'
 import { type LintContext, listMetallbObjects } from './lint/lint-context.ts'
 import { excludeInfrastructureAddresses } from './lint/pool-overlaps.ts'
-import { quoteShellArgument } from './object-patch.ts'
+import { quoteShellArgument } from './suggested-object-edit.ts'
 
 /** Converts configuration problems to findings with fix commands, omitting problems that need no action. */
 export function configProblemsToFindings(problems: Iterable<Problem>, context: LintContext): readonly Finding[] {

@@ -4,8 +4,8 @@
  * formats share these types.
  */
 
+import type { Problem } from '../lib/config-problem.ts'
 import type { Diagnostic } from '../lib/diagnostic.ts'
-import type { Problem } from '../lib/problem.ts'
 
 export type Remediation = Readonly<{
   /** Human-readable description of the problem. If there is no fix command, it also explains what to do. */

@@ -10,6 +10,11 @@ import type { AllocationTable } from '../ipam/allocation-table.ts'
 import { findClosestMatch } from '../lib/did-you-mean.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import { getNames } from '../model/message-format.ts'
+import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
+import type { Pool } from '../model/pool.ts'
+import type { Service } from '../model/service.ts'
 import {
   ANNOTATION_PREFIX,
   findUnknownAnnotations,
@@ -18,15 +23,10 @@ import {
   LEGACY_ANNOTATION_PREFIX,
   type ServiceAnnotationName,
   suggestAnnotation,
-} from '../model/annotations.ts'
-import type { ConfigModel } from '../model/config-model.ts'
-import { getNames } from '../model/message-format.ts'
-import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
-import type { Pool } from '../model/pool.ts'
-import type { Service } from '../model/service.ts'
+} from '../model/service-annotations.ts'
 import { isInSameNamespace } from '../model/tenant-redaction.ts'
 import { ADDRESS_BITS, formatIp, parseIp } from '../net/ip.ts'
-import type { ObjectEdit } from './object-patch.ts'
+import type { ObjectEdit } from './suggested-object-edit.ts'
 
 /** An object edit that may fix a Service. `caution` is a message about what the user must check before applying it. */
 export type FixCandidate = ObjectEdit & Readonly<{ caution?: string }>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildConfigurationStateStatus } from '../daemon/config-status.ts'
+import { buildConfigurationStateStatus } from '../daemon/configuration-state-status.ts'
 import {
   buildL2ProbeFindings,
   buildL2ProbeStatus,

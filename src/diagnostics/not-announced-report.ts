@@ -7,7 +7,7 @@ import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../li
 import { getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
 import { needsAnnouncePermit } from '../model/fleet-annotations.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
-import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/not-announced.ts'
+import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import { SKIP_REASONS } from '../plan/skip-reason.ts'
 
 /**

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
-import type { NotAnnouncedStatus } from '../plan/not-announced.ts'
+import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import { formatRemediation, type Remediation } from './finding.ts'
 
 /**

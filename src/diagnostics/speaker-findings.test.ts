@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildConfigurationStateStatus } from '../daemon/config-status.ts'
+import { buildConfigurationStateStatus } from '../daemon/configuration-state-status.ts'
 import type { Finding } from './finding.ts'
 import { buildSpeakerFindingsStatus, MAX_OBJECT_NAMES_PER_FINDING, parseSpeakerFinding } from './speaker-findings.ts'
 

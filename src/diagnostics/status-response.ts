@@ -7,8 +7,8 @@
  * Lists are sorted with unhealthy entries first, then by name.
  */
 
-import type { Problem } from '../lib/problem.ts'
-import type { ConfigPart } from '../model/error-scope.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import type { ConfigPart } from '../model/config-error-scope.ts'
 import type { Finding, Remediation } from './finding.ts'
 
 export type StatusResponse = ClusterOverview &

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { formatIp } from '../net/ip.ts'
 import { formatCidr } from '../net/prefix.ts'
-import { formatHelp } from './command.ts'
 import { CONTROLLER_FLAGS, SPEAKER_FLAGS } from './daemon-flags.ts'
+import { formatHelp } from './define-subcommand.ts'
 import {
   defineBooleanFlag,
   defineDomainListFlag,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the fleet controller's admin API endpoints under /api/v1/. */
 
-import type { GlobalServiceEvaluation } from '../fleet/evaluation-types.ts'
+import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation-types.ts'
 import { buildDelegationRecords, type FleetDnsConfig, formatCoreDnsForwardBlock } from '../fleet/name-servers.ts'
 import type {
   DnsZoneSummary,
@@ -15,7 +15,7 @@ import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { VERSION } from '../lib/version.ts'
 import { formatIp } from '../net/ip.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
-import type { RecentLogBuffer } from '../server/flight-recorder.ts'
+import type { RecentLogBuffer } from '../server/recent-log-buffer.ts'
 import type { LocalClusterCache } from './local-cluster-cache.ts'
 import type { WitnessProbe } from './probing/witness-probe.ts'
 import type { GlobalServiceReconciler } from './reconciler.ts'

@@ -14,7 +14,7 @@ import {
   SimFleet,
 } from '../../test/framework/fake/fleet-controllers.ts'
 import { MAX_REMOTE_HOSTNAME_DNS_LABELS } from '../fleet/dns-zone-builder.ts'
-import { parseProbeAddressIp } from '../fleet/member-status.ts'
+import { parseProbeAddressIp } from '../fleet/global-service-status-codec.ts'
 import { createLog } from '../lib/log.ts'
 import { formatIp } from '../net/ip.ts'
 import { parseCidr } from '../net/prefix.ts'

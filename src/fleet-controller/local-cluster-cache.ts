@@ -5,12 +5,12 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { GlobalService } from '../fleet/global-service.ts'
-import { buildLocalServiceSummary, countServingEndpoints } from '../fleet/local-member.ts'
+import { buildLocalServiceSummary, countServingEndpoints } from '../fleet/local-service-summary.ts'
 import type { LocalServiceSummary, MemberProblem } from '../fleet/member-problems.ts'
 import { extractLocalNetworks, findProtectedNetworks, type ProtectedNetwork } from '../fleet/protected-networks.ts'
 import type { KubeApi } from '../kube/api.ts'
-import { type ApiResource, buildResourcePath, ENDPOINT_SLICES, SERVICES } from '../kube/resource.ts'
-import { ObjectTrimmer } from '../kube/transform.ts'
+import { type ApiResource, buildResourcePath, ENDPOINT_SLICES, SERVICES } from '../kube/api-resources.ts'
+import { ObjectTrimmer } from '../kube/trim-cached-objects.ts'
 import { setEvictingOldest } from '../lib/bounded-map.ts'
 import type { Clock } from '../lib/clock.ts'
 import { getObjectKey, type KubeObject, type ObjectWatchEvent } from '../lib/kube-object.ts'
@@ -21,7 +21,7 @@ import { type Endpoint, parseEndpointSlice } from '../model/endpoint-slice.ts'
 import { isFleetManaged } from '../model/fleet-annotations.ts'
 import { parseNode } from '../model/node.ts'
 import { formatIp, type Ip } from '../net/ip.ts'
-import { BgpSessionTimerCache } from './quorum/bgp-session-cache.ts'
+import { BgpSessionTimerCache } from './quorum/bgp-session-timer-cache.ts'
 
 export type LocalClusterCacheOptions = Readonly<{
   api: KubeApi

@@ -5,10 +5,10 @@ import { createDaemonKubeClient } from '../daemon/kube-client.ts'
 import { initializeDaemon, runUntilStopped, SHUTDOWN_TIMEOUT_MS } from '../daemon/lifecycle.ts'
 import { waitForUsableFiles } from '../daemon/wait-for-files.ts'
 import type { FleetFlags } from '../flags/daemon-flags.ts'
-import { isValidClusterName } from '../fleet/member-status.ts'
+import { isValidClusterName } from '../fleet/global-service-status-codec.ts'
 import { awaitWithTimeout } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
-import { createFleetReplica } from './replica.ts'
+import { createFleetReplica } from './create-replica.ts'
 
 /**
  * Runs the fleet controller until SIGTERM or SIGINT, then releases the Lease. Throws OperationalError if a flag is

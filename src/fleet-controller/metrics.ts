@@ -5,11 +5,11 @@
  * while there is no leader.
  */
 
-import type { GlobalServiceEvaluation } from '../fleet/evaluation-types.ts'
+import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation-types.ts'
+import type { Problem } from '../lib/config-problem.ts'
 import type { MetricRegistry } from '../lib/metric-registry.ts'
 import type { MetricSample } from '../lib/metric-types.ts'
-import type { Problem } from '../lib/problem.ts'
-import type { TrafficTargetPublisher } from './publish/publisher.ts'
+import type { TrafficTargetPublisher } from './publish/traffic-target-publisher.ts'
 
 export type FleetMetricSources = Readonly<{
   isLeader(): boolean

@@ -3,13 +3,13 @@
  * Compares the local pools with those of the remote clusters, and reports overlaps in the ConfigurationState `fleet`.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { buildConfigurationStateStatus } from '../daemon/config-status.ts'
-import { ConfigProblemLogger, formatConfigErrorSummary } from '../daemon/problem-logger.ts'
+import { ConfigProblemLogger, formatConfigErrorSummary } from '../daemon/config-problem-logger.ts'
+import { buildConfigurationStateStatus } from '../daemon/configuration-state-status.ts'
 import { type ClusterPools, findCrossClusterPoolProblems } from '../fleet/pool-overlaps.ts'
 import type { Clock } from '../lib/clock.ts'
+import type { Problem } from '../lib/config-problem.ts'
 import type { KubeObject, StatusWrite } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import type { Problem } from '../lib/problem.ts'
 import type { UnstructuredObject } from '../lib/unstructured.ts'
 
 export type PoolOverlapCheckerOptions = Readonly<{

@@ -5,29 +5,29 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { RemoteAddressAllowlist } from '../fleet/address-allowlist.ts'
 import { evaluateGlobalService } from '../fleet/evaluate-global-service.ts'
-import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput } from '../fleet/evaluation-types.ts'
 import type { GlobalService } from '../fleet/global-service.ts'
+import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput } from '../fleet/global-service-evaluation-types.ts'
+import { parseGlobalServiceStatus } from '../fleet/global-service-status-codec.ts'
 import {
   createHealthProbeHistory,
   type HealthObservationInput,
   type ObservedHealth,
   observeMemberHealth,
 } from '../fleet/member-health.ts'
-import { parseGlobalServiceStatus } from '../fleet/member-status.ts'
 import { parseGlobalService } from '../fleet/parse-global-service.ts'
-import { chooseRemoteCopyForDns, collectRemoteHostnames, sanitizeRemoteSpec } from '../fleet/remote-spec.ts'
+import type { RemoteAddressAllowlist } from '../fleet/remote-address-allowlist.ts'
 import type { RouteRankState } from '../fleet/route-rank.ts'
 import { decideLeaseIntent } from '../fleet/single-active.ts'
 import { computeFingerprint, computeSpecFingerprints, type SpecFingerprints } from '../fleet/spec-fingerprint.ts'
-import { UnreachableHaproxyBackendTracker } from '../fleet/unreachable-backends.ts'
+import { UnreachableHaproxyBackendTracker } from '../fleet/unreachable-haproxy-backends.ts'
+import { chooseRemoteCopyForDns, collectRemoteHostnames, sanitizeRemoteSpec } from '../fleet/untrusted-remote-spec.ts'
+import { findTruncatedField } from '../lib/cached-field-size-limits.ts'
 import type { Clock } from '../lib/clock.ts'
-import { getTenantOfKey } from '../lib/fair-share.ts'
+import type { Problem } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import { findTruncatedField } from '../lib/object-limits.ts'
-import type { Problem } from '../lib/problem.ts'
+import { getTenantOfKey } from '../lib/tenant-fair-share.ts'
 import {
   FLEET_ADDRESS_ANNOTATION,
   isClusterDrained,
@@ -37,7 +37,7 @@ import type { Ip } from '../net/ip.ts'
 import type { LocalClusterCache } from './local-cluster-cache.ts'
 import type { PoolOverlapChecker } from './pool-overlap-check.ts'
 import type { MemberHealthProber, ProbedMember } from './probing/health-prober.ts'
-import type { TrafficTargetPublisher } from './publish/publisher.ts'
+import type { TrafficTargetPublisher } from './publish/traffic-target-publisher.ts'
 import type { SingleActiveCoordinator } from './quorum/single-active-coordinator.ts'
 import type { ClusterConnectivityTracker } from './remote/connectivity.ts'
 import { listRemoteGlobalServiceCopies, readRemoteMemberStatuses } from './remote/read-member-status.ts'

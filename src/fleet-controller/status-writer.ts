@@ -6,15 +6,15 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { GlobalServiceEvaluation } from '../fleet/evaluation-types.ts'
+import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation-types.ts'
 import type { GlobalServiceProblem } from '../fleet/global-service-problems.ts'
+import { serializeGlobalServiceStatus } from '../fleet/global-service-status-codec.ts'
 import { findWorstClusterProblem, type MemberProblem } from '../fleet/member-problems.ts'
-import { serializeGlobalServiceStatus } from '../fleet/member-status.ts'
-import { convertCodeToApiReason } from '../lib/api-reason.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import { formatProblem } from '../lib/config-problem.ts'
+import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import { type KubeObject, type StatusWrite, toObjectRef } from '../lib/kube-object.ts'
-import type { Problem } from '../lib/problem.ts'
-import { formatProblem } from '../lib/problem.ts'
 import { asRecord, getNestedList, getNestedString, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 import {
   FLEET_ADDRESS_ANNOTATION,

@@ -11,11 +11,11 @@ import {
   type DnsZoneContent,
   type HostnameTargets,
   listAncestorDomains,
-} from './dns-zone.ts'
-import type { GlobalServiceEvaluation } from './evaluation-types.ts'
+} from './dns-zone-records.ts'
+import type { GlobalServiceEvaluation } from './global-service-evaluation-types.ts'
 import { assignHostnames, findEnclosingZone, type HostnameClaim, type HostnameOwnership } from './hostname-ownership.ts'
 import { type FleetDnsConfig, formatNameServerHostname } from './name-servers.ts'
-import { MAX_REMOTE_TTL_SECONDS, type RemoteHostnames } from './remote-spec.ts'
+import { MAX_REMOTE_TTL_SECONDS, type RemoteHostnames } from './untrusted-remote-spec.ts'
 
 /**
  * The target addresses and TTL of the DNS records for a GlobalService's hostnames. `betterInformed` lists the clusters

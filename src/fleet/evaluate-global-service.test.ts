@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseIp } from '../net/ip.ts'
 import { evaluateGlobalService } from './evaluate-global-service.ts'
-import type { GlobalServiceEvaluationInput } from './evaluation-types.ts'
+import type { GlobalServiceEvaluationInput } from './global-service-evaluation-types.ts'
+import { type MemberClusterStatus, parseGlobalServiceStatus } from './global-service-status-codec.ts'
 import type { ObservedHealth } from './member-health.ts'
 import type { LocalServiceSummary } from './member-problems.ts'
-import { type MemberClusterStatus, parseGlobalServiceStatus } from './member-status.ts'
 
 const ADDRESS = parseIp('203.0.113.10')
 assert.ok(ADDRESS)

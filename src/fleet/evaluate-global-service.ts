@@ -4,15 +4,24 @@
  * problems of each member.
  */
 import type { FleetRoutePreference } from '../model/fleet-annotations.ts'
-import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput, TrafficRouting } from './evaluation-types.ts'
+import type {
+  GlobalServiceEvaluation,
+  GlobalServiceEvaluationInput,
+  TrafficRouting,
+} from './global-service-evaluation-types.ts'
 import { listGlobalServiceWarnings } from './global-service-problems.ts'
+import type { MemberClusterReport } from './global-service-status-codec.ts'
+import {
+  filterHealthyServingClusters,
+  formatServingMessage,
+  listStandbyClusters,
+} from './global-service-status-message.ts'
 import {
   checkDuplicateMemberAddress,
   checkLocalMember,
   findWorstProblem,
   hasRequiredAddress,
 } from './member-problems.ts'
-import type { MemberClusterReport } from './member-status.ts'
 import {
   computeWorstRouteRank,
   decideRouteRank,
@@ -21,7 +30,6 @@ import {
   type RouteRankDecision,
 } from './route-rank.ts'
 import { computeRoutingFromLeaseHolder } from './single-active.ts'
-import { filterHealthyServingClusters, formatServingMessage, listStandbyClusters } from './status-message.ts'
 import { selectTrafficTargets, type TrafficTarget } from './traffic-targets.ts'
 
 /**

@@ -9,7 +9,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { formatIp } from '../net/ip.ts'
-import type { GlobalServiceEvaluation } from './evaluation-types.ts'
+import type { GlobalServiceEvaluation } from './global-service-evaluation-types.ts'
 import type { TrafficTarget } from './traffic-targets.ts'
 
 /** Current state of one server slot in an HAProxy backend. */

@@ -4,7 +4,7 @@
  * Routes, DNS and balancers all use this order. Missing information lowers a member's priority, but never causes
  * NXDOMAIN or withdraws a route.
  */
-import type { MemberClusterReport } from './member-status.ts'
+import type { MemberClusterReport } from './global-service-status-codec.ts'
 
 /**
  * Reasons not to send traffic to a member cluster of a GlobalService, ordered from best to worst. Null means that the

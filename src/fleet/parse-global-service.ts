@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import { describeExceededFieldLimit, findTruncatedField } from '../lib/cached-field-size-limits.ts'
+import type { Problem } from '../lib/config-problem.ts'
 import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
-import { describeExceededFieldLimit, findTruncatedField } from '../lib/object-limits.ts'
-import type { Problem } from '../lib/problem.ts'
 import { reportDuplicateListEntries } from '../model/duplicate-entries.ts'
 import { parseDuration } from '../model/duration.ts'
 import { FieldErrorCollector, FieldReader } from '../model/field-reader.ts'
 import { parseIp } from '../net/ip.ts'
 import type { GlobalService, HealthCheckConfig, HealthProbeConfig } from './global-service.ts'
-import { isValidClusterName } from './member-status.ts'
+import { isValidClusterName } from './global-service-status-codec.ts'
 
 /**
  * Error codes for conflicting or oversized fields of a GlobalService. A field that is invalid by itself has the code

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Detects overlapping IPAddressPools in different clusters. */
+
+import type { Problem } from '../lib/config-problem.ts'
 import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
-import type { Problem } from '../lib/problem.ts'
 import { MULTI_CLUSTER_POOL_ANNOTATION } from '../model/fleet-annotations.ts'
 import { formatList, quoteUserString } from '../model/message-format.ts'
 import { parsePool } from '../model/parse-pool.ts'

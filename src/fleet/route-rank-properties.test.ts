@@ -8,10 +8,10 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { parseIp } from '../net/ip.ts'
 import { evaluateGlobalService } from './evaluate-global-service.ts'
-import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput } from './evaluation-types.ts'
 import type { GlobalService } from './global-service.ts'
+import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput } from './global-service-evaluation-types.ts'
+import { type MemberClusterStatus, parseGlobalServiceStatus } from './global-service-status-codec.ts'
 import type { ObservedHealth } from './member-health.ts'
-import { type MemberClusterStatus, parseGlobalServiceStatus } from './member-status.ts'
 
 const NAMES = ['a', 'b', 'c', 'd']
 const ADDRESS = parseIp('203.0.113.10') ?? null

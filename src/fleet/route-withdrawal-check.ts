@@ -6,15 +6,15 @@
  */
 import type { KubeObject } from '../lib/kube-object.ts'
 import { getNestedString } from '../lib/unstructured.ts'
-import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX } from '../model/annotations.ts'
 import { parseDuration } from '../model/duration.ts'
 import { type Labels, matchesAnySelector, type Selector } from '../model/label-selector.ts'
 import { truncateName } from '../model/message-format.ts'
 import { parseLabelSelectors } from '../model/parse-selector.ts'
 import { ProblemCollector } from '../model/problem-collector.ts'
 import type { BGPAdvertisementSpec } from '../model/resources.generated.ts'
-import { LEASE_DURATION_MS, LEASE_RENEW_DEADLINE_MS } from './lease-quorum.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX } from '../model/service-annotations.ts'
 import type { MemberProblem } from './member-problems.ts'
+import { LEASE_DURATION_MS, LEASE_RENEW_DEADLINE_MS } from './single-active-lease-election.ts'
 
 /**
  * Interval at which a speaker checks whether its permissions to announce single-active addresses have expired. It may

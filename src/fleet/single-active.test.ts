@@ -3,14 +3,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildGlobalService } from '../../test/framework/builders/model/kube-objects.ts'
 import { parseIp } from '../net/ip.ts'
-import { buildHostnameRecords } from './dns-zone.ts'
+import { buildHostnameRecords } from './dns-zone-records.ts'
 import { evaluateGlobalService } from './evaluate-global-service.ts'
-import type { GlobalServiceEvaluationInput, LeaseQuorumState } from './evaluation-types.ts'
+import type { GlobalServiceEvaluationInput, LeaseQuorumState } from './global-service-evaluation-types.ts'
+import { parseGlobalServiceStatus } from './global-service-status-codec.ts'
 import { buildHaproxyCommands, buildHaproxyDeadlineCommands } from './haproxy-backend.ts'
-import type { LeaseIntent } from './lease-quorum.ts'
-import { parseGlobalServiceStatus } from './member-status.ts'
 import { parseGlobalService } from './parse-global-service.ts'
 import { checkLeaseApiServerQuorum, decideLeaseIntent } from './single-active.ts'
+import type { LeaseIntent } from './single-active-lease-election.ts'
 
 const requireIp = (text: string) => parseIp(text) ?? assert.fail(text)
 const [IP_A, IP_B] = [requireIp('192.0.2.1'), requireIp('192.0.2.2')]

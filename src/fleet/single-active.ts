@@ -1,19 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Implements single-active mode (`strict: true`), in which at most one cluster serves. The order in
- * member-impairment.ts determines which cluster should serve, and the Leases (lease-quorum.ts) determine which cluster
+ * member-impairment.ts determines which cluster should serve, and the Leases (single-active-lease-election.ts) determine which cluster
  * may. This is the only mode in which missing information withdraws routes and DNS answers.
  */
 import { formatList } from '../model/message-format.ts'
-import type { GlobalServiceEvaluation, GlobalServiceEvaluationInput, TrafficRouting } from './evaluation-types.ts'
+import type {
+  GlobalServiceEvaluation,
+  GlobalServiceEvaluationInput,
+  TrafficRouting,
+} from './global-service-evaluation-types.ts'
+import { MEMBER_IMPAIRMENTS } from './member-impairment.ts'
+import type { MemberProblem, MemberProblemCode } from './member-problems.ts'
 import {
   LEASE_API_SERVER_COUNT,
   LEASE_QUORUM_SIZE,
   type LeaseIntent,
   type SingleActiveLeaseRecord,
-} from './lease-quorum.ts'
-import { MEMBER_IMPAIRMENTS } from './member-impairment.ts'
-import type { MemberProblem, MemberProblemCode } from './member-problems.ts'
+} from './single-active-lease-election.ts'
 
 /**
  * Codes of the problems that would keep a cluster from serving a single-active GlobalService even if it acquired the

@@ -7,7 +7,7 @@
 import { runInBackground } from '../lib/background-task.ts'
 import type { LogFields } from '../lib/log-fields.ts'
 import { createZeroCounters } from '../lib/metric-types.ts'
-import type { DatagramSocket, SocketAddress } from '../net/sockets.ts'
+import type { DatagramSocket, SocketAddress } from '../net/socket-interfaces.ts'
 import { LocalHealthAwareness } from './awareness.ts'
 import {
   formatMemberAddress,
@@ -21,12 +21,12 @@ import { MemberTable, scalePushPullIntervalMs } from './member-table.ts'
 import type { MemberlistEventDelegate, MemberlistOptions } from './memberlist-options.ts'
 import { type MembershipEffect, type MemberUpdate, SwimMembership } from './membership-state.ts'
 import { GOSSIP_DROP_REASONS, type GossipMessage, type PushPullMemberState } from './messages.ts'
-import { decodeGossipPacket, type GossipWireConfig } from './packet.ts'
+import { GossipTimers } from './pause-detecting-timers.ts'
 import { SwimProbeRunner } from './probe-runner.ts'
 import { PushPullTransport } from './push-pull.ts'
 import { GossipSender } from './sender.ts'
-import { computeMaxStreamBytes } from './stream.ts'
-import { GossipTimers } from './timers.ts'
+import { computeMaxStreamBytes } from './tcp-stream-codec.ts'
+import { decodeGossipPacket, type GossipWireConfig } from './udp-packet-codec.ts'
 
 /** Maximum number of membership updates applied before yielding to the event loop. */
 const MAX_UPDATES_PER_TICK = 256

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import { generateLcgBytes, LZW, LZW_DIGESTS } from '../../test/fuzz/gossip-vectors.ts'
-import { decodeHex, encodeHex } from '../net/bytes.ts'
+import { decodeHex, encodeHex } from '../net/mac-and-hex.ts'
 import { compressLzw, decompressLzw } from './lzw.ts'
 
 const INPUTS: Readonly<Record<string, Uint8Array>> = {

@@ -2,7 +2,7 @@
 /** Defines the record of a memberlist member, with conversions and validation for its fields. */
 import { formatIp, parseIp } from '../net/ip.ts'
 import { decodeIpFromBytes, encodeIpToBytes, unmapIpv4 } from '../net/ip-bytes.ts'
-import type { SocketAddress } from '../net/sockets.ts'
+import type { SocketAddress } from '../net/socket-interfaces.ts'
 import type { AliveMessage, PushPullMemberState } from './messages.ts'
 
 export type MemberState = PushPullMemberState['state']

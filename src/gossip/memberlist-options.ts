@@ -2,7 +2,7 @@
 /** Options and public interface of the memberlist implementation. */
 import type { Clock } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
-import type { SocketAddress, SocketFactory } from '../net/sockets.ts'
+import type { SocketAddress, SocketFactory } from '../net/socket-interfaces.ts'
 import type { GossipConfig } from './config.ts'
 import type { Member, MemberView } from './member.ts'
 import type { GossipDropReason } from './messages.ts'

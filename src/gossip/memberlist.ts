@@ -13,7 +13,7 @@
  * - A member that restarts in a large cluster does not rebroadcast the state list that it receives.
  */
 import { OperationalError } from '../lib/errors.ts'
-import type { DatagramSocket, NetworkErrorDetails, SocketAddress, StreamServer } from '../net/sockets.ts'
+import type { DatagramSocket, NetworkErrorDetails, SocketAddress, StreamServer } from '../net/socket-interfaces.ts'
 import { GossipDispatcher } from './dispatcher.ts'
 import {
   isDeadOrLeft,

@@ -6,9 +6,9 @@
 
 import { runInBackground } from '../lib/background-task.ts'
 import type { Clock } from '../lib/clock.ts'
-import type { SocketAddress } from '../net/sockets.ts'
+import type { SocketAddress } from '../net/socket-interfaces.ts'
 import type { LocalHealthAwareness } from './awareness.ts'
-import { type DirectPingRetry, DirectPingRetryTracker } from './direct-path-check.ts'
+import { type DirectPingRetry, DirectPingRetryTracker } from './direct-ping-retry.ts'
 import { SwimFailureDetector, type SwimProbeAction, type SwimProbeConfig, supportsNacks } from './failure-detector.ts'
 import {
   formatMemberAddress,
@@ -21,9 +21,9 @@ import {
 import type { MemberTable, RandomSource } from './member-table.ts'
 import type { MembershipEffect, SwimMembership } from './membership-state.ts'
 import type { AckMessage, GossipMessage, IndirectPingMessage, NackMessage, PingMessage } from './messages.ts'
+import type { GossipTimers } from './pause-detecting-timers.ts'
 import type { PushPullTransport } from './push-pull.ts'
 import type { GossipSender } from './sender.ts'
-import type { GossipTimers } from './timers.ts'
 
 type ProbeRunnerDeps = Readonly<{
   members: MemberTable

@@ -5,13 +5,13 @@
  */
 import type { Clock, Timer } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
-import type { ByteStream, SocketAddress, SocketFactory } from '../net/sockets.ts'
+import type { ByteStream, SocketAddress, SocketFactory } from '../net/socket-interfaces.ts'
 import { encodeGossipMessage } from './codec.ts'
 import { areBytesEqual, type Member } from './member.ts'
 import type { GossipDropReason, GossipMessage, PingMessage, PushPullMemberState, PushPullMessage } from './messages.ts'
-import type { GossipWireConfig } from './packet.ts'
-import { encodeGossipStream, GossipStreamReader } from './stream.ts'
 import { GossipStreamLimiter, type GossipStreamLimiterOptions } from './stream-limiter.ts'
+import { encodeGossipStream, GossipStreamReader } from './tcp-stream-codec.ts'
+import type { GossipWireConfig } from './udp-packet-codec.ts'
 
 /** Maximum number of incoming push/pull requests served concurrently, as in memberlist. */
 const MAX_CONCURRENT_PUSH_PULLS = 128

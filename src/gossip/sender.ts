@@ -3,8 +3,8 @@
  * Sends gossip over UDP: individual messages with piggybacked updates, periodic gossip rounds, and urgent broadcasts.
  */
 
-import { countBucketTokens, type TokenBucket } from '../lib/rate-limit.ts'
-import type { DatagramSocket } from '../net/sockets.ts'
+import { countBucketTokens, type TokenBucket } from '../lib/token-bucket.ts'
+import type { DatagramSocket } from '../net/socket-interfaces.ts'
 import { BroadcastQueue, computeRetransmitLimit } from './broadcast-queue.ts'
 import { encodeGossipMessage } from './codec.ts'
 import type { GossipConfig } from './config.ts'
@@ -18,7 +18,7 @@ import {
   encodeGossipPacket,
   type GossipWireConfig,
   MAX_COMPOUND_MESSAGES,
-} from './packet.ts'
+} from './udp-packet-codec.ts'
 
 /**
  * Maximum number of memberlist members to which an urgent membership update is sent directly. In larger clusters, the

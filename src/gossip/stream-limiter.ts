@@ -5,7 +5,7 @@
  * bytes are charged until it is complete, because only a complete message can be authenticated.
  */
 import { ConnectionLimiter, getClientRateLimitKey } from '../lib/connection-limiter.ts'
-import type { ByteStream } from '../net/sockets.ts'
+import type { ByteStream } from '../net/socket-interfaces.ts'
 
 /** Bytes that a memberlist TCP stream without buffered data counts against the memory budget. */
 const IDLE_STREAM_COST_BYTES = 8 * 1024

@@ -11,16 +11,16 @@
  *   in its status, from another controller    it is reserved or retained for another Service        addressNotOwned
  */
 
-import { describeExceededFieldLimit, findTruncatedField } from '../lib/object-limits.ts'
+import { describeExceededFieldLimit, findTruncatedField } from '../lib/cached-field-size-limits.ts'
 import type { Pool } from '../model/pool.ts'
 import { describeLoadBalancerClass, type Service } from '../model/service.ts'
 import { describeServiceForTenant } from '../model/tenant-redaction.ts'
 import { parseIp } from '../net/ip.ts'
-import { canonicalizeAddresses, getStatusAddresses, ServiceAddressIndex } from './address-index.ts'
 import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
 import type { AllocationTable } from './allocation-table.ts'
 import { isStatusAddressIgnored } from './reservation-policy.ts'
-import { createWarningEvent, type ServiceEvent } from './validate-existing.ts'
+import { canonicalizeAddresses, getStatusAddresses, ServiceAddressIndex } from './service-address-index.ts'
+import { createWarningEvent, type ServiceEvent } from './validate-existing-addresses.ts'
 
 /** Event reasons of address conflict warnings. The `check` command uses the same strings as problem codes. */
 export const ADDRESS_CONFLICT_CODES = ['externalIPIgnored', 'duplicateAddress', 'addressNotOwned'] as const

@@ -2,7 +2,6 @@
 
 import { describeServiceForTenant } from '../model/tenant-redaction.ts'
 import { formatIp, type Ip } from '../net/ip.ts'
-import { getStatusAddresses } from './address-index.ts'
 import {
   type AllocationError,
   createAddressesInTwoPoolsError,
@@ -25,6 +24,7 @@ import {
   formatMoveCommandHint,
   isStatusAddressIgnored,
 } from './reservation-policy.ts'
+import { getStatusAddresses } from './service-address-index.ts'
 
 /** Result of an address search: a candidate allocation that the Service may claim now, or the allocation error. */
 export type AllocateResult =

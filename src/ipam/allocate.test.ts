@@ -19,7 +19,7 @@ import { findAllocation } from './allocate.ts'
 import type { AllocationErrorCode } from './allocation-error.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import { AllocationTable } from './allocation-table.ts'
-import { convergeService } from './converge.ts'
+import { convergeService } from './converge-service.ts'
 
 type Fields = Partial<Service>
 type Fixture = Readonly<{ pools: Pool[]; others?: Service[] }>

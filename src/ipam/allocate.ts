@@ -16,15 +16,15 @@ import {
   createUnknownFamilyError,
   createUnknownPoolError,
 } from './allocation-error.ts'
-import type { AllocationRequest } from './allocation-request-types.ts'
-import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
 import {
   explainNoAutoAssignPool,
   explainNoFreeAddress,
   explainReportedInfrastructureAddress,
   hasPoolRequiredFamilies,
   preferStaleConfigError,
-} from './failure-reason.ts'
+} from './allocation-failure-reason.ts'
+import type { AllocationRequest } from './allocation-request-types.ts'
+import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
 import { getPrimaryFamily, listFamilies } from './ip-family.ts'
 import { checkOversizedNamespace } from './oversized-objects.ts'
 import { checkServiceAllocation, listAutoAssignPoolGroups } from './pool-selection.ts'
@@ -32,7 +32,7 @@ import { mayReuseAddressDespiteInUseHint, reusePreviousAddresses } from './previ
 
 /**
  * Returns the addresses that a Service without an allocation may claim now, or the allocation error that is most
- * actionable for the user (see failure-reason.ts).
+ * actionable for the user (see allocation-failure-reason.ts).
  */
 export function findAllocation(table: AllocationTable, request: AllocationRequest): AllocateResult {
   if (request.chosen) return { ok: true, candidate: request.chosen }
@@ -105,7 +105,7 @@ function allocateAutomatically(table: AllocationTable, request: AllocationReques
  * Returns addresses from the first of `pools` that satisfies the Service's IP families and ipFamilyPolicy, or null.
  * PreferDualStack gets one address of each family if a pool has both, else one of the primary family, else one of the
  * other family. A pool that has only retained addresses left is tried last. Hints that another host uses an address
- * (excluded-addresses.ts) do not affect the choice of the pool.
+ * (infrastructure-addresses.ts) do not affect the choice of the pool.
  */
 function chooseFromPools(
   table: AllocationTable,

@@ -9,7 +9,7 @@ import type { Diagnostic } from '../lib/diagnostic.ts'
 import { formatDidYouMeanHint, formatList, joinClauses, quoteUserString } from '../model/message-format.ts'
 import { describeServiceForTenant, describeServicesForTenant, isInSameNamespace } from '../model/tenant-redaction.ts'
 import { formatIp, type Ip, type IpFamily } from '../net/ip.ts'
-import { describeExcludedAddress, type ExcludedAddress } from './excluded-addresses.ts'
+import { describeExcludedAddress, type ExcludedAddress } from './infrastructure-addresses.ts'
 import type { FamilySet } from './ip-family.ts'
 import type { SharingConflict, SharingParams } from './ip-sharing.ts'
 

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { getAnnotation } from '../model/annotations.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../model/fleet-annotations.ts'
 import { quoteUserString } from '../model/message-format.ts'
 import type { Service } from '../model/service.ts'
+import { getAnnotation } from '../model/service-annotations.ts'
 import { formatIp, type Ip, isSameIp, parseIp } from '../net/ip.ts'
-import { canonicalizeAddresses } from './address-index.ts'
 import type { AllocationRequest, RequestedIps } from './allocation-request-types.ts'
 import type { AllocationTable } from './allocation-table.ts'
 import { toFamilySet } from './ip-family.ts'
 import { getSharingParams } from './ip-sharing.ts'
 import { checkOversizedService } from './oversized-objects.ts'
 import { applyReservation } from './reservation-policy.ts'
+import { canonicalizeAddresses } from './service-address-index.ts'
 
 /**
  * Parses the address request of a Service. An invalid address list becomes an error in `requested`. Without `pools`,

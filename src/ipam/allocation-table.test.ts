@@ -11,7 +11,7 @@ import {
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
 import type { Pool } from '../model/pool.ts'
 import { type Allocation, AllocationTable } from './allocation-table.ts'
-import { convergeService } from './converge.ts'
+import { convergeService } from './converge-service.ts'
 
 const both = buildPool('a', '192.0.2.0/30 2001:db8::/126')
 

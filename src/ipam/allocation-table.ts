@@ -5,12 +5,16 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Pool } from '../model/pool.ts'
 import { PoolIndex } from '../model/pool-index.ts'
 import { formatIp, type Ip, type IpFamily, isSameIp, parseIp } from '../net/ip.ts'
-import { ServiceAddressIndex } from './address-index.ts'
-import { type ExcludedAddress, type ExcludedAddresses, hasOnlyUnauthenticatedEvidence } from './excluded-addresses.ts'
 import { isBuggyIp, UNBOUNDED_CAPACITY } from './free-ranges.ts'
+import {
+  type ExcludedAddress,
+  type ExcludedAddresses,
+  hasOnlyUnauthenticatedEvidence,
+} from './infrastructure-addresses.ts'
 import type { SharingConflict, SharingParams } from './ip-sharing.ts'
 import { PoolAddressUsageTracker } from './pool-usage.ts'
 import { ReservationIndex } from './reservation-index.ts'
+import { ServiceAddressIndex } from './service-address-index.ts'
 
 /** Addresses allocated to a Service, in canonical form and in order of assignment. All come from one pool. */
 export type Allocation = Readonly<{ pool: string; ips: readonly string[] }>
@@ -35,7 +39,7 @@ type DualStackUsage = Readonly<{ pool: Pool; ipv4: PoolAddressUsageTracker; ipv6
 type AllocationEntry = Readonly<{ allocation: Allocation; ips: readonly Ip[]; sharing: SharingParams }>
 
 /**
- * Records which Service has which address. The table only stores state; validate-existing.ts and allocate.ts decide what a Service
+ * Records which Service has which address. The table only stores state; validate-existing-addresses.ts and allocate.ts decide what a Service
  * may have. It uses no clock and no I/O, and does not store allocation errors. After a restart it is rebuilt from the
  * status of the Services. Every call except `setPools`, `setExcluded` and `getCounters` costs O(log n) in the number of
  * Services.

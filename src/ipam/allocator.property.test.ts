@@ -17,10 +17,10 @@ import { formatIp, parseIp } from '../net/ip.ts'
 import { findAllocation } from './allocate.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import { AllocationTable } from './allocation-table.ts'
-import { convergeServiceBatch } from './converge-all.ts'
+import { convergeServiceBatch } from './converge-service-batch.ts'
 import { isBuggyIp } from './free-ranges.ts'
 import { getSharingParams } from './ip-sharing.ts'
-import { validateExistingAddresses } from './validate-existing.ts'
+import { validateExistingAddresses } from './validate-existing-addresses.ts'
 
 const ADDRESSES = [
   '192.0.2.254-192.0.3.1',

@@ -13,7 +13,7 @@ import type { ConfigModel } from '../model/config-model.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
 import { AddressConflictChecker, type ServiceUnderConflictCheck } from './address-conflicts.ts'
-import { getStatusAddresses } from './address-index.ts'
+import { AddressRetentionTracker } from './address-retention.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import { AllocationTable } from './allocation-table.ts'
 import {
@@ -21,15 +21,15 @@ import {
   type ConvergeResult,
   copyServiceWithAddresses,
   isStatusUpToDate,
-} from './converge.ts'
-import { convergeServiceBatchIncrementally } from './converge-all.ts'
-import type { ExcludedAddresses } from './excluded-addresses.ts'
+} from './converge-service.ts'
+import { convergeServiceBatchIncrementally } from './converge-service-batch.ts'
+import { mustAwaitDuplicateAddressProbes, undoAllocation } from './duplicate-address-probe-wait.ts'
+import type { ExcludedAddresses } from './infrastructure-addresses.ts'
 import { PendingServiceQueue } from './pending-queue.ts'
-import { mustAwaitDuplicateAddressProbes, undoAllocation } from './probe-deferral.ts'
 import { findReservation } from './reservation-policy.ts'
-import { ReservationTracker } from './reservation-sync.ts'
-import { AddressRetentionTracker } from './retention.ts'
-import { type ServiceEvent, validateExistingAddresses } from './validate-existing.ts'
+import { ReservationTracker } from './reservation-tracker.ts'
+import { getStatusAddresses } from './service-address-index.ts'
+import { type ServiceEvent, validateExistingAddresses } from './validate-existing-addresses.ts'
 
 /** Cache entry of a Service. The caller owns the entry, and the allocator records its decisions in it. */
 export type AllocatorServiceEntry = {

@@ -20,7 +20,7 @@ import {
 } from '../../test/framework/builders/ipam/parsed-objects.ts'
 import type { Service } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
-import { buildExcludedAddresses, type ExcludedAddresses } from './excluded-addresses.ts'
+import { buildExcludedAddresses, type ExcludedAddresses } from './infrastructure-addresses.ts'
 
 const HOUR_MS = 3_600_000
 const INTERNAL = ['192.0.2.1', '192.0.2.2', '192.0.2.3', '2001:db8::1', '2001:db8::2']

@@ -15,7 +15,7 @@ import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { Allocator, type AllocatorServiceEntry } from './allocator.ts'
-import { buildExcludedAddresses, findAssignedInfrastructureAddress } from './excluded-addresses.ts'
+import { buildExcludedAddresses, findAssignedInfrastructureAddress } from './infrastructure-addresses.ts'
 
 const THREE = '192.0.2.1-192.0.2.3'
 const INTERNAL = buildPool('internal', THREE, withServiceAllocation({ priority: 1, namespaces: ['default'] }))

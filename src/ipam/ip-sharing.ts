@@ -5,9 +5,9 @@
  * Cluster, and no port is used twice.
  */
 
-import { findTruncatedField, type SizeLimitedField } from '../lib/object-limits.ts'
-import { getAnnotation, hasAnnotation } from '../model/annotations.ts'
+import { findTruncatedField, type SizeLimitedField } from '../lib/cached-field-size-limits.ts'
 import type { Service } from '../model/service.ts'
+import { getAnnotation, hasAnnotation } from '../model/service-annotations.ts'
 
 /** Properties of a Service that decide whether it may share an address with another Service. */
 export type SharingParams = Readonly<{

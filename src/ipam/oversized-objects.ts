@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Handles Services for which a field that affects allocation exceeds its size limit (`lib/object-limits.ts`) and is
+ * Handles Services for which a field that affects allocation exceeds its size limit (`lib/cached-field-size-limits.ts`) and is
  * therefore unknown. Such a Service gets no new address. It keeps its current address unless it would have to share it
  * with unknown sharing parameters.
  */
-import { describeExceededFieldLimit, findTruncatedField } from '../lib/object-limits.ts'
+import { describeExceededFieldLimit, findTruncatedField } from '../lib/cached-field-size-limits.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
 import type { AllocationError } from './allocation-error.ts'

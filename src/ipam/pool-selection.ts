@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Selects the pools that a Service may use, and the order in which they are tried. */
-import { findTruncatedField } from '../lib/object-limits.ts'
+import { findTruncatedField } from '../lib/cached-field-size-limits.ts'
 import { type LabelRequirement, matchesSelector, type Selector } from '../model/label-selector.ts'
 import { formatList, joinClauses } from '../model/message-format.ts'
 import type { Pool } from '../model/pool.ts'

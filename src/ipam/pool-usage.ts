@@ -13,8 +13,8 @@ import {
 } from '../lib/sorted-map.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
-import type { ExcludedAddress } from './excluded-addresses.ts'
 import { FreeAddressRanges, getPoolCapacity } from './free-ranges.ts'
+import type { ExcludedAddress } from './infrastructure-addresses.ts'
 import { ServicesSharingAddress, type SharingConflict, type SharingParams } from './ip-sharing.ts'
 import type { ReservedAddressState } from './reservation-index.ts'
 import { RetainedAddressQueue } from './retained-address-queue.ts'
@@ -43,7 +43,7 @@ export class PoolAddressUsageTracker {
    */
   readonly #unmanaged = new Set<bigint>()
   /**
-   * Pool addresses that belong to another host (excluded-addresses.ts), are reserved or are retained. They are never in
+   * Pool addresses that belong to another host (infrastructure-addresses.ts), are reserved or are retained. They are never in
    * the set of free addresses.
    */
   readonly #states = new Map<bigint, AddressUnavailableReason>()

@@ -13,11 +13,11 @@ import {
   describeExcludedAddress,
   hasOnlyUnauthenticatedEvidence,
   isServiceThePeerOrNameServer,
-} from './excluded-addresses.ts'
+} from './infrastructure-addresses.ts'
 import { listFamilies } from './ip-family.ts'
 import { listAutoAssignPoolGroups } from './pool-selection.ts'
 import { parseReservationIps } from './reservation-policy.ts'
-import { createWarningEvent, type ServiceEvent } from './validate-existing.ts'
+import { createWarningEvent, type ServiceEvent } from './validate-existing-addresses.ts'
 
 /**
  * Returns the previous addresses that the Service can reuse, without those that are ruled out because another host

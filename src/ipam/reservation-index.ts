@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Stores the state of the allocation table other than allocations: AddressReservations and retention records.
- * reservation-policy.ts defines what they mean for a Service, and retention.ts and reservation-sync.ts keep them up to date.
+ * reservation-policy.ts defines what they mean for a Service, and address-retention.ts and reservation-tracker.ts keep them up to date.
  */
 import { compareStrings } from '../lib/compare.ts'
 import { getNamespaceOfServiceKey, type Reservation, type RetentionRecord } from '../model/reservation.ts'
-import { ServiceAddressIndex } from './address-index.ts'
+import { ServiceAddressIndex } from './service-address-index.ts'
 
 /**
  * Reason why a reserved or retained address is not offered. `description` completes the phrase "192.0.2.1 is". It names

@@ -21,13 +21,13 @@ import {
 import type { Service } from '../model/service.ts'
 import { describeReservationForTenant, describeServiceForTenant, isInSameNamespace } from '../model/tenant-redaction.ts'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
-import { getStatusAddresses } from './address-index.ts'
 import { type AllocationError, IP_FAMILY_NAMES } from './allocation-error.ts'
 import type { AllocationRequest, RequestedIps } from './allocation-request-types.ts'
 import type { AllocationTable } from './allocation-table.ts'
 import { isBuggyIp } from './free-ranges.ts'
 import { listFamilies, toFamilySet } from './ip-family.ts'
 import type { SharingParams } from './ip-sharing.ts'
+import { getStatusAddresses } from './service-address-index.ts'
 
 /**
  * Returns the AddressReservation whose spec.service names the Service, or else the one that the Service binds by
@@ -43,7 +43,7 @@ export function findReservation(
 /**
  * Returns whether a Service (`namespace/name`) may use an address that another controller wrote into its status.
  * `reservation` is the reservation in effect for the address, and `retainedFor` lists the Services for which the
- * address is retained. The allocator and reservation-cache.ts share this rule.
+ * address is retained. The allocator and reserved-address-owners.ts share this rule.
  */
 export function mayUseReservedAddress(
   service: string,

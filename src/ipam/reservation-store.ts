@@ -4,6 +4,7 @@
  * (controller/reservation-reconciler.ts).
  */
 
+import type { Problem } from '../lib/config-problem.ts'
 import {
   isAddressRetentionRecord,
   type KubeObject,
@@ -11,7 +12,6 @@ import {
   RESERVATION_KIND,
   toObjectRef,
 } from '../lib/kube-object.ts'
-import type { Problem } from '../lib/problem.ts'
 import { asRecord, type UnstructuredObject } from '../lib/unstructured.ts'
 import {
   parseReservation,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { ALLOCATED_FROM_POOL_ANNOTATION } from './converge.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION } from './converge-service.ts'
 import {
   ADDRESS_ASSIGNED_CONDITION,
   buildDesiredStatus,

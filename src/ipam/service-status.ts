@@ -4,9 +4,9 @@
  * pool annotation and the metallb.io conditions.
  */
 
-import { convertCodeToApiReason, parseConditionReason } from '../lib/api-reason.ts'
+import { findTruncatedField } from '../lib/cached-field-size-limits.ts'
+import { convertCodeToApiReason, parseConditionReason } from '../lib/event-condition-reason.ts'
 import { findCondition, type KubeObject, type StatusWrite, toObjectRef } from '../lib/kube-object.ts'
-import { findTruncatedField } from '../lib/object-limits.ts'
 import {
   asRecord,
   getNestedField,
@@ -16,7 +16,7 @@ import {
 } from '../lib/unstructured.ts'
 import { parseService, type Service } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
-import { ALLOCATED_FROM_POOL_ANNOTATION, type ConvergeResult } from './converge.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION, type ConvergeResult } from './converge-service.ts'
 
 /** Type of the Service condition that reports the result of address allocation. */
 export const ADDRESS_ASSIGNED_CONDITION = 'metallb.io/AddressAssigned'

@@ -6,13 +6,13 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { convertCodeToApiReason } from '../lib/api-reason.ts'
 import { setEvictingOldest } from '../lib/bounded-map.ts'
 import type { Clock } from '../lib/clock.ts'
+import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import { type EventWrite, getObjectRefKey } from '../lib/kube-object.ts'
-import { countBucketTokens, type TokenBucket } from '../lib/rate-limit.ts'
+import { countBucketTokens, type TokenBucket } from '../lib/token-bucket.ts'
 import { hasKubeErrorCode, type KubeRequest, MERGE_PATCH_CONTENT_TYPE } from './api.ts'
-import { buildResourcePath, EVENTS } from './resource.ts'
+import { buildResourcePath, EVENTS } from './api-resources.ts'
 
 /** Maximum number of Events cached for deduplication. Repeating an evicted Event creates a new one. */
 const MAX_CACHED_EVENTS = 1000

@@ -6,7 +6,9 @@
 
 import assert from 'node:assert/strict'
 import { runInBackground } from '../lib/background-task.ts'
+import { describeExceededFieldLimit } from '../lib/cached-field-size-limits.ts'
 import type { Clock } from '../lib/clock.ts'
+import type { ObjectRef, Problem } from '../lib/config-problem.ts'
 import {
   getObjectKey,
   getObjectRefKey,
@@ -16,15 +18,13 @@ import {
   type ObjectWatchListener,
 } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import { describeExceededFieldLimit } from '../lib/object-limits.ts'
-import type { ObjectRef, Problem } from '../lib/problem.ts'
 import { TimeSlicer } from '../lib/time-slicer.ts'
 import type { KubeApi } from './api.ts'
-import { WatchEventBatcher } from './event-batcher.ts'
 import { Reflector, type WatchedResource } from './reflector.ts'
+import { ObjectVersionStore } from './reflector-store.ts'
 import type { ResourceVersionTracker } from './resource-versions.ts'
-import { ObjectVersionStore } from './store.ts'
-import { ObjectTrimmer } from './transform.ts'
+import { ObjectTrimmer } from './trim-cached-objects.ts'
+import { WatchEventBatcher } from './watch-event-batcher.ts'
 
 export type { WatchedResource } from './reflector.ts'
 

@@ -13,6 +13,7 @@ import type { Clock, Timer } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import { asRecord, getNestedField, getNestedString } from '../lib/unstructured.ts'
 import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError, type KubeRequest } from './api.ts'
+import { buildResourcePath, LEASES } from './api-resources.ts'
 import { JsonLineScanner, parseJsonItem } from './json-stream.ts'
 import {
   createLeaderElectionState,
@@ -26,7 +27,6 @@ import {
   RETRY_PERIOD_MS,
   stepLeaderElection,
 } from './leader-election-fsm.ts'
-import { buildResourcePath, LEASES } from './resource.ts'
 
 /**
  * Timeout of a Lease request. It leaves time for two attempts per renewal, and the second may reach another API server.

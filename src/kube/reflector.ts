@@ -9,19 +9,19 @@
  *     └── failed: retry with exponential backoff, honoring Retry-After
  */
 import { type Clock, sleep, type Timer } from '../lib/clock.ts'
+import type { ObjectRef } from '../lib/config-problem.ts'
 import { OperationalError } from '../lib/errors.ts'
 import { compareResourceVersions, type KubeObject, type ObjectWatchEvent } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
-import type { ObjectRef } from '../lib/problem.ts'
 import type { TimeSlicer } from '../lib/time-slicer.ts'
 import { getNestedString } from '../lib/unstructured.ts'
 import { type KubeApi, KubeError, type KubeErrorCode } from './api.ts'
-import type { WatchEventBatcher } from './event-batcher.ts'
+import { type ApiResource, buildResourcePath } from './api-resources.ts'
 import { listAllObjects } from './list.ts'
-import { type ApiResource, buildResourcePath } from './resource.ts'
+import type { ObjectStore } from './reflector-store.ts'
 import { computeRetryDelayMs } from './retry-backoff.ts'
-import type { ObjectStore } from './store.ts'
 import { ResourceWatch, type WatchEvent } from './watch.ts'
+import type { WatchEventBatcher } from './watch-event-batcher.ts'
 
 /** A resource that an informer lists and watches, with its selectors and cache options. */
 export type WatchedResource = Readonly<{

@@ -34,7 +34,6 @@ import {
   MERGE_PATCH_CONTENT_TYPE,
   STRATEGIC_MERGE_PATCH_CONTENT_TYPE,
 } from './api.ts'
-import { EventRecorder } from './event-recorder.ts'
 import {
   ADDRESS_RESERVATIONS,
   type ApiResource,
@@ -44,7 +43,8 @@ import {
   GLOBAL_SERVICES,
   IP_ADDRESS_POOLS,
   SERVICES,
-} from './resource.ts'
+} from './api-resources.ts'
+import { EventRecorder } from './event-recorder.ts'
 
 /** An entry of metadata.ownerReferences. Kubernetes garbage-collects the object when its owner is deleted. */
 export type OwnerReference = Readonly<{ apiVersion: string; kind: string; name: string; uid: string }>

@@ -4,7 +4,7 @@
  */
 import { MAX_EXTERNAL_IPS } from '../lib/kube-object.ts'
 import { getNestedField, getNestedString, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
-import { copyStringToReleaseParent, type FieldSizeLimiter, measureJsonChars } from './field-limiter.ts'
+import { copyStringToReleaseParent, type FieldSizeLimiter, measureJsonChars } from './field-size-limiter.ts'
 
 type FieldTrimmers = Readonly<Record<string, (value: unknown, limiter: FieldSizeLimiter) => unknown>>
 

@@ -6,12 +6,12 @@ import { SimClock } from '../../test/framework/fake/clock.ts'
 import { TimeSlicer } from '../lib/time-slicer.ts'
 import { getNestedString } from '../lib/unstructured.ts'
 import type { KubeApi, KubeRequest } from './api.ts'
-import { WatchEventBatcher } from './event-batcher.ts'
-import { SERVICES } from './resource.ts'
+import { SERVICES } from './api-resources.ts'
+import { ObjectVersionStore } from './reflector-store.ts'
 import { ResourceVersionTracker } from './resource-versions.ts'
-import { ObjectVersionStore } from './store.ts'
-import { ObjectTrimmer } from './transform.ts'
+import { ObjectTrimmer } from './trim-cached-objects.ts'
 import { ResourceWatch } from './watch.ts'
+import { WatchEventBatcher } from './watch-event-batcher.ts'
 
 /**
  * Runs a watch over the given chunks, where a number is a pause in milliseconds. Returns the request, the final

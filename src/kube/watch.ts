@@ -4,10 +4,10 @@ import type { TimeSlicer } from '../lib/time-slicer.ts'
 import { getNestedField, getNestedString } from '../lib/unstructured.ts'
 import type { KubeApi, KubeRequest } from './api.ts'
 import { parseWatchErrorEvent } from './errors.ts'
-import type { WatchEventBatcher } from './event-batcher.ts'
 import { JsonLineScanner, parseJsonItem } from './json-stream.ts'
 import { prefixErrorWithRequest } from './list.ts'
-import type { ObjectStore } from './store.ts'
+import type { ObjectStore } from './reflector-store.ts'
+import type { WatchEventBatcher } from './watch-event-batcher.ts'
 
 /** Range of a watch's timeoutSeconds. The value is randomized so that watches do not all restart at the same time. */
 const MIN_WATCH_S = 300

@@ -9,7 +9,7 @@ import type { NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import { AddressProbe } from './address-probe.ts'
 import { buildGratuitousArp, decodeArpFrame as decodeArp, encodeArpFrame as encodeArp } from './arp.ts'
 import { buildUnsolicitedAdvertisement, decodeNdpFrame as decodeNdp, encodeNdpFrame as encodeNdp } from './ndp.ts'
-import { selectProbeSource } from './probe-source.ts'
+import { selectProbeSource } from './probe-sender-address.ts'
 
 const LOCAL_MAC = '02:00:00:00:00:01'
 const REMOTE_MAC = '02:00:00:00:00:02'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Sends ARP and NDP probes, and reads the replies. A probe is the request that an ordinary client would send, from a
- * permanent address of the link (probe-source.ts). It is never an address conflict probe in the sense of RFC 5227.
+ * permanent address of the link (probe-sender-address.ts). It is never an address conflict probe in the sense of RFC 5227.
  */
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
@@ -9,10 +9,10 @@ import { formatIp } from '../net/ip.ts'
 import type { Link } from '../net/links.ts'
 import { type ArpNdpProbeSocket, getNeighborProtocol, type NeighborProtocol } from '../net/neighbor-fast-path.ts'
 import { BROADCAST_MAC, decodeArpFrame as decodeArp, encodeArpFrame as encodeArp } from './arp.ts'
+import type { AddressProbeRequest } from './duplicate-address-probe-schedule.ts'
 import { decodeNdpFrame as decodeNdp, encodeNdpFrame as encodeNdp, getSolicitedNodeGroup } from './ndp.ts'
 import { ipv4ToNumber, NEIGHBOR_PROTOCOL_OPS } from './neighbor-protocols.ts'
-import type { AddressProbeRequest } from './probe-schedule.ts'
-import type { ProbeSourceSelector } from './probe-source.ts'
+import type { ProbeSourceSelector } from './probe-sender-address.ts'
 
 /** A reply to an ARP or NDP probe: the host with this MAC address has this IP address, given in canonical form. */
 export type ProbeReply = Readonly<{ ip: string; mac: string }>

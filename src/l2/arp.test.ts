@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { decodeHex, encodeHex, formatMac } from '../net/bytes.ts'
+import { decodeHex, encodeHex, formatMac } from '../net/mac-and-hex.ts'
 import {
   type ArpFrame,
   BROADCAST_MAC,

@@ -9,7 +9,7 @@
  *   |         |         |     |  1  |0800 |  6  |  4  |1, 2 |MAC      |IP   |MAC      |IP   |
  *   +---------+---------+-----+-----+-----+-----+-----+-----+---------+-----+---------+-----+
  */
-import { formatMac, parseMac } from '../net/bytes.ts'
+import { formatMac, parseMac } from '../net/mac-and-hex.ts'
 
 export type ArpOperation = 'request' | 'reply'
 

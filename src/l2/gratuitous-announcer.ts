@@ -3,7 +3,7 @@
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { Log } from '../lib/log.ts'
 import { getNeighborProtocol } from '../net/neighbor-fast-path.ts'
-import type { ResponderInterface, ResponderInterfaceSet } from './attached-interfaces.ts'
+import type { ResponderInterface, ResponderInterfaceSet } from './responder-interfaces.ts'
 
 /**
  * Maximum number of gratuitous ARP or NDP rounds sent before yielding to the event loop. That many take about 2 ms.

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { decodeHex, encodeHex, formatMac } from '../net/bytes.ts'
 import { formatIp } from '../net/ip.ts'
+import { decodeHex, encodeHex, formatMac } from '../net/mac-and-hex.ts'
 import {
   buildUnsolicitedAdvertisement,
   decodeNdpFrame,

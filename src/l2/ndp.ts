@@ -11,9 +11,10 @@
  *   +--------+--------+-----+-------+-----+----+----+-------+-------+-----+----+--------+------+-------+---------+
  *   option: type (1: source, 2: target link-layer address) · its length in units of 8 bytes · value
  */
-import { formatMac, parseMac } from '../net/bytes.ts'
+
 import { formatIp, parseIp } from '../net/ip.ts'
 import { decodeIpFromBytes, encodeIpToBytes, IPV6_UNSPECIFIED, mapToIpv6 } from '../net/ip-bytes.ts'
+import { formatMac, parseMac } from '../net/mac-and-hex.ts'
 
 type NdpAddresses = Readonly<{
   /** Destination and source MAC addresses in the Ethernet header of an NDP frame. */

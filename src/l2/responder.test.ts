@@ -7,8 +7,8 @@ import { SimLinks } from '../../test/framework/fake/network-links.ts'
 import type { Clock } from '../lib/clock.ts'
 import { createLog } from '../lib/log.ts'
 import type { Link } from '../net/links.ts'
-import type { AddressClaim } from './address-table.ts'
 import { type ArpFrame, buildGratuitousArp, decodeArpFrame, encodeArpFrame } from './arp.ts'
+import type { AddressClaim } from './claimed-address-table.ts'
 import {
   buildUnsolicitedAdvertisement,
   decodeNdpFrame as decodeNdp,

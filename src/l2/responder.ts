@@ -19,12 +19,12 @@ import {
   type NeighborProtocol,
   type ResponderAddressUpdate,
 } from '../net/neighbor-fast-path.ts'
-import { type AddressClaim, type AddressClaimChange, ClaimedAddressTable } from './address-table.ts'
-import { GRATUITOUS_ANNOUNCE_INTERVAL_MS, GRATUITOUS_ANNOUNCE_ROUNDS } from './announce-schedule.ts'
-import { ResponderInterfaceSet } from './attached-interfaces.ts'
+import { type AddressClaim, type AddressClaimChange, ClaimedAddressTable } from './claimed-address-table.ts'
+import { GRATUITOUS_ANNOUNCE_INTERVAL_MS, GRATUITOUS_ANNOUNCE_ROUNDS } from './gratuitous-announce-schedule.ts'
 import { GratuitousAnnouncer } from './gratuitous-announcer.ts'
 import { filterExcludedLinks, findUnusableInterfaces, type InterfaceNamePattern } from './interface-filter.ts'
 import { NEIGHBOR_PROTOCOL_OPS } from './neighbor-protocols.ts'
+import { ResponderInterfaceSet } from './responder-interfaces.ts'
 
 type AddressCounters = Readonly<{
   ip: string

@@ -3,7 +3,7 @@
  * Stores a value for each of many names in a status field of bounded size. Names with equal values share one list entry,
  * such as `{ reason: 'noEndpoints', services: ['default/web', 'shop/cart'] }`.
  */
-import { interleaveByTenant } from './fair-share.ts'
+import { interleaveByTenant } from './tenant-fair-share.ts'
 import { getNestedList, type UnstructuredObject } from './unstructured.ts'
 
 /**

@@ -2,8 +2,8 @@
 /**
  * The metadata of a Kubernetes object as an object source delivers it, before the object's other fields are validated.
  */
-import type { SizeLimitedField } from './object-limits.ts'
-import type { ObjectRef, Problem } from './problem.ts'
+import type { SizeLimitedField } from './cached-field-size-limits.ts'
+import type { ObjectRef, Problem } from './config-problem.ts'
 import { asRecord, getNestedList, getNestedString, type UnstructuredObject } from './unstructured.ts'
 
 export type ObjectMeta = Readonly<{
@@ -18,7 +18,7 @@ export type ObjectMeta = Readonly<{
   uid?: string
   resourceVersion?: string
   /**
-   * Fields that exceeded their size limits and were truncated by `kube/transform.ts`. It is absent if there are none.
+   * Fields that exceeded their size limits and were truncated by `kube/trim-cached-objects.ts`. It is absent if there are none.
    */
   truncated?: readonly SizeLimitedField[]
 }>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { computeTimeSliceDeadline } from './time-slice.ts'
+import { computeTimeSliceDeadline } from './time-slice-deadline.ts'
 
 /**
  * Cooperative time slicing: limits the long-running work of several async tasks to one shared slice per event loop

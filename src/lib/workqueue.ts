@@ -4,7 +4,7 @@
  * while it is being processed is processed again. After an OperationalError, a key is retried with exponential backoff
  * and jitter.
  *
- * Tenants are served round-robin (see fair-share.ts), so that one namespace's backlog does not delay another. For that
+ * Tenants are served round-robin (see tenant-fair-share.ts), so that one namespace's backlog does not delay another. For that
  * to hold, `work` must not loop while its key keeps changing.
  */
 
@@ -12,7 +12,7 @@ import { runInBackground } from './background-task.ts'
 import { applyJitter, computeBackoffMs } from './backoff.ts'
 import type { Clock, Timer } from './clock.ts'
 import { OperationalError } from './errors.ts'
-import { FairQueue, getTenantOfKey } from './fair-share.ts'
+import { FairQueue, getTenantOfKey } from './tenant-fair-share.ts'
 
 /**
  * Delay before the work queue retries a key after its first failure; it doubles with each further failure. Most

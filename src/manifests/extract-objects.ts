@@ -3,20 +3,25 @@
  * Extracts the Kubernetes objects from a parsed YAML or JSON document: flattens Lists, validates type metadata and
  * schema, and applies defaults.
  */
+
+import { createProblemWithoutObject, type ObjectRef, type Problem } from '../lib/config-problem.ts'
 import { buildObjectKey, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
-import { createProblemWithoutObject, type ObjectRef, type Problem } from '../lib/problem.ts'
 import { isRecord } from '../lib/unstructured.ts'
-import { checkForPlaceholders, isMetallbRelated, NON_KUBERNETES_DOCUMENTS_LABEL } from './foreign-documents.ts'
 import { isMetallbIoGroup } from './kinds.ts'
 import { OBJECT_META_SCHEMA } from './object-meta-schema.ts'
 import { type FieldPath, pruneAndDefault, type StructuralSchema, type UnknownField } from './prune-and-default.ts'
-import { validateAgainstCrdSchema } from './schema.ts'
 import { toUnknownFieldProblems } from './schema-problems.ts'
 import { type ParseObjectResult, parseKubeObject } from './type-meta.ts'
+import {
+  checkForPlaceholders,
+  isMetallbRelated,
+  NON_KUBERNETES_DOCUMENTS_LABEL,
+} from './unrelated-and-template-documents.ts'
+import { validateAgainstCrdSchema } from './validate-against-crd.ts'
 
 /**
  * A Kubernetes object extracted from a manifest. If it is invalid, `object` is null and `rest` holds its valid parts
- * (see schema.ts).
+ * (see validate-against-crd.ts).
  */
 export type ExtractedObject = Readonly<{ key: string; ref: ObjectRef; object: KubeObject | null; rest?: KubeObject }>
 
@@ -41,7 +46,7 @@ export type ExtractOptions = Readonly<{
   isRelevantKind?: (apiVersion: string, kind: string) => boolean
   /**
    * Whether files may contain arbitrary YAML. Documents unrelated to MetalLB are then counted but not validated (see
-   * foreign-documents.ts).
+   * unrelated-and-template-documents.ts).
    */
   allowForeignDocuments?: boolean
 }>

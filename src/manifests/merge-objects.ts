@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges the objects of several manifest files into one set, as if they were applied to one cluster. */
 import { dirname } from 'node:path'
+import type { ObjectRef, Problem } from '../lib/config-problem.ts'
 import { buildObjectKey } from '../lib/kube-object.ts'
-import type { ObjectRef, Problem } from '../lib/problem.ts'
 import type { ExtractedObject } from './extract-objects.ts'
 import type { ManifestEntry, ManifestFile } from './parse-manifest.ts'
-import { METALLB_KINDS } from './schema.ts'
 import type { SourcePosition } from './source-position.ts'
+import { METALLB_KINDS } from './validate-against-crd.ts'
 
 /** One definition of an object in a manifest file. */
 type Occurrence = Readonly<{ file: string; entry: ManifestEntry }>

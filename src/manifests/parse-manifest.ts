@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** An object extracted from a manifest file, with its location in that file. */
-import { createProblemWithoutObject, type ObjectRef, type Problem } from '../lib/problem.ts'
+import { createProblemWithoutObject, type ObjectRef, type Problem } from '../lib/config-problem.ts'
 import { tryParseJson } from '../lib/unstructured.ts'
 import { decodeManifestText } from './decode-text.ts'
 import { type ExtractedObject, type ExtractOptions, extractObjects } from './extract-objects.ts'
+import { getYamlTokenBudget, parseYamlDocument } from './parse-yaml.ts'
+import type { TextDiagnostic } from './problem-codes.ts'
+import { type ManifestLocation, ManifestPositionIndex } from './source-position.ts'
 import {
   checkForUnrenderedTemplate,
   mayContainMetallbObjects,
   NON_KUBERNETES_DOCUMENTS_LABEL,
-} from './foreign-documents.ts'
-import { getYamlTokenBudget, parseYamlDocument } from './parse-yaml.ts'
-import type { TextDiagnostic } from './problem-codes.ts'
-import { type ManifestLocation, ManifestPositionIndex } from './source-position.ts'
+} from './unrelated-and-template-documents.ts'
 import { MAX_YAML_DEPTH } from './yaml-to-json.ts'
 
 export type ManifestEntry = ExtractedObject & Readonly<{ location: ManifestLocation }>

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isWithinOneCpuSecond } from '../../test/fuzz/cpu-budget.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { type SchemaValidationResult, validateAgainstCrdSchema } from './schema.ts'
+import { type SchemaValidationResult, validateAgainstCrdSchema } from './validate-against-crd.ts'
 
 const META = { name: 'subject', namespace: 'metallb-system', labels: {}, annotations: {} }
 

@@ -6,12 +6,12 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { formatFieldPath } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { formatFieldPath } from '../lib/problem.ts'
 import { isRecord } from '../lib/unstructured.ts'
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
 import { type FieldPath, type StructuralSchema } from './prune-and-default.ts'
-import { validateAgainstCrdSchema } from './schema.ts'
+import { validateAgainstCrdSchema } from './validate-against-crd.ts'
 
 const SAMPLE_BY_FORMAT: Readonly<Record<string, string>> = { 'date-time': '2026-01-31T12:00:00Z' }
 

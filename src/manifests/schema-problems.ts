@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import type { ObjectRef, Problem } from '../lib/config-problem.ts'
+import { formatFieldPath } from '../lib/config-problem.ts'
 import { findClosestMatch } from '../lib/did-you-mean.ts'
-import type { ObjectRef, Problem } from '../lib/problem.ts'
-import { formatFieldPath } from '../lib/problem.ts'
+import type { SchemaViolation } from './find-schema-violations.ts'
 import type { FieldPath, UnknownField } from './prune-and-default.ts'
 import { describeActualValue, describeExpectedValue, suggestValueFix } from './schema-messages.ts'
-import type { SchemaViolation } from './schema-validate.ts'
 
 /**
  * Maximum number of schema problems with the same code that are listed for one manifest object. A final entry says how

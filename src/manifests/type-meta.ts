@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Describes why a manifest lacks a valid apiVersion, kind or metadata, which every Kubernetes object must have. */
 
+import type { ObjectRef } from '../lib/config-problem.ts'
 import type { Diagnostic } from '../lib/diagnostic.ts'
 import type { KubeObject, ObjectMeta } from '../lib/kube-object.ts'
-import type { ObjectRef } from '../lib/problem.ts'
 import { isRecord, toStringMap, type UnstructuredObject } from '../lib/unstructured.ts'
 import { quoteForMessage } from './decode-text.ts'
 import { isClusterScoped, isMetallbCrdGroup, isMetallbIoGroup } from './kinds.ts'

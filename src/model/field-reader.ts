@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { ObjectRef, Problem } from '../lib/problem.ts'
+import type { ObjectRef, Problem } from '../lib/config-problem.ts'
 import { isRecord } from '../lib/unstructured.ts'
 import type { Labels } from './label-selector.ts'
 import { quoteUserString } from './message-format.ts'

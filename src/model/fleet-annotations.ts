@@ -19,7 +19,7 @@ export const FLEET_ADDRESS_ANNOTATION = `${PREFIX}address`
 export const FLEET_ROUTE_RANK_ANNOTATION = `${PREFIX}rank`
 /**
  * Annotation on the Service of a GlobalService with `strict: true`. Whatever its value, speakers announce the Service
- * only while they have a time-limited authorization from the multi-cluster controller (fleet/announce-permit.ts).
+ * only while they have a time-limited authorization from the multi-cluster controller (fleet/announce-permit-codec.ts).
  */
 export const FLEET_PERMIT_REQUIRED_ANNOTATION = `${PREFIX}permits`
 /** All annotations that the multi-cluster (fleet) controller writes to a Service. */

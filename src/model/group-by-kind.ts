@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { KubeObject } from '../lib/kube-object.ts'
-import { isApprovedAddressesConfigMap } from './approved-addresses.ts'
+import { isApprovedAddressesConfigMap } from './other-class-address-allowlist.ts'
 import type { ProblemCollector } from './problem-collector.ts'
 
 const CONFIGURATION_KINDS: ReadonlySet<string> = new Set([

@@ -8,9 +8,9 @@
  * for those that only protect FRR: there is a single BGP engine, and it supports several ASNs and router IDs per node.
  */
 
+import { findTruncatedField } from '../lib/cached-field-size-limits.ts'
+import type { Problem } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import { findTruncatedField } from '../lib/object-limits.ts'
-import type { Problem } from '../lib/problem.ts'
 import { getNestedField } from '../lib/unstructured.ts'
 import { doRangesOverlap, type IpRange } from '../net/prefix.ts'
 import {
@@ -20,8 +20,9 @@ import {
   groupL2AdvertisementsByPool,
   type L2Advertisement,
 } from './advertisement.ts'
-import { applyPeerReplacements, applyPoolReplacements } from './apply-replaces.ts'
+import { applyPeerReplacements, applyPoolReplacements } from './apply-replaces-annotation.ts'
 import { parseBfdProfile } from './bfd-profile.ts'
+import { reportAdvertisementPeerConflicts, reportOversizedAggregates } from './bgp-advertisement-conflicts.ts'
 import type { ConfigModel } from './config-model.ts'
 import { groupObjectsByKind, type ObjectsByKind } from './group-by-kind.ts'
 import { reportLocalPrefConflicts } from './local-pref-conflicts.ts'
@@ -36,7 +37,6 @@ import { reportBfdConflicts, reportPeerConflicts } from './peer-conflicts.ts'
 import { PoolIndex } from './pool-index.ts'
 import { ProblemCollector, type ProblemReporter } from './problem-collector.ts'
 import { type AdmissionContext, ReplacementGraph } from './replaces-annotation.ts'
-import { reportAdvertisementPeerConflicts, reportOversizedAggregates } from './route-conflicts.ts'
 
 /**
  * A configuration as far as it could be parsed, with its problems. merge-last-good.ts decides what takes effect if it has

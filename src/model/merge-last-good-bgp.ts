@@ -10,8 +10,8 @@
  */
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { BgpAdvertisement } from './advertisement.ts'
+import { findInvalidObjects, getNodesMatchingObjectSelectors, type StaleConfigPart } from './config-error-scope.ts'
 import type { ConfigModel } from './config-model.ts'
-import { findInvalidObjects, getNodesMatchingObjectSelectors, type StaleConfigPart } from './error-scope.ts'
 import { type LoadConfigOptions, loadConfig } from './load-config.ts'
 import type { Node } from './node.ts'
 

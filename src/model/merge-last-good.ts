@@ -10,16 +10,16 @@
  * also applies to a new pool.
  */
 import { isDeepStrictEqual } from 'node:util'
+import type { Problem } from '../lib/config-problem.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
-import type { Problem } from '../lib/problem.ts'
-import type { ConfigModel } from './config-model.ts'
 import {
   CONFIG_FALLBACK_PARTS,
   type ConfigPart,
   findInvalidObjects,
   getConfigPart,
   type StaleConfigPart,
-} from './error-scope.ts'
+} from './config-error-scope.ts'
+import type { ConfigModel } from './config-model.ts'
 import { type LoadConfigOptions, loadConfig } from './load-config.ts'
 import { type BgpConfigHistory, mergeLastGoodBgp } from './merge-last-good-bgp.ts'
 import type { Pool } from './pool.ts'

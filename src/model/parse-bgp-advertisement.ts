@@ -50,7 +50,7 @@ export function parseBgpAdvertisement(
 }
 
 /**
- * Validates the aggregation lengths of a BGPAdvertisement on their own. route-conflicts.ts compares them with the
+ * Validates the aggregation lengths of a BGPAdvertisement on their own. bgp-advertisement-conflicts.ts compares them with the
  * pools.
  */
 function checkAggregation(spec: Spec, reporter: ProblemReporter): void {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import { compareStrings } from '../lib/compare.ts'
+import type { ObjectRef, Problem } from '../lib/config-problem.ts'
 import { getObjectRefKey } from '../lib/kube-object.ts'
-import type { ObjectRef, Problem } from '../lib/problem.ts'
 import type { ConfigProblemCode } from './problem-codes.ts'
 
 /**

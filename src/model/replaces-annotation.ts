@@ -11,7 +11,7 @@ import type { ProblemCollector } from './problem-collector.ts'
 const FIELD = `metadata.annotations["${REPLACED_OBJECTS_ANNOTATION}"]`
 /**
  * Maximum length of the metallb.io/replaces annotation in characters, which bounds the work per object. The controller
- * and the speaker do not cache much longer annotations (kube/transform.ts).
+ * and the speaker do not cache much longer annotations (kube/trim-cached-objects.ts).
  */
 const MAX_ANNOTATION_LENGTH = 2000
 

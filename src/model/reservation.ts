@@ -5,8 +5,8 @@
  * `Reservation`. An object that the controller creates has only a status and is a `RetentionRecord`.
  */
 
+import type { Problem } from '../lib/config-problem.ts'
 import { isAddressRetentionRecord, type KubeObject, toObjectRef } from '../lib/kube-object.ts'
-import type { Problem } from '../lib/problem.ts'
 import { getNestedField, getNestedList, getNestedString, type UnstructuredObject } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import { quoteUserString } from './message-format.ts'

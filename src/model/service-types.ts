@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the types of a parsed Kubernetes Service. `parseService` in service.ts creates these values. */
 
-import type { SizeLimitedField } from '../lib/object-limits.ts'
+import type { SizeLimitedField } from '../lib/cached-field-size-limits.ts'
 import type { IpFamily } from '../net/ip.ts'
 import type { Labels } from './label-selector.ts'
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { KubeObject, ObjectMeta } from '../lib/kube-object.ts'
-import { getAnnotation, hasAnnotation } from './annotations.ts'
 import { isHandledLoadBalancerClass, parseService, type Service, trimServiceForSpeaker } from './service.ts'
+import { getAnnotation, hasAnnotation } from './service-annotations.ts'
 
 function buildService(spec: unknown, status: unknown = {}, given: Partial<ObjectMeta> = {}): KubeObject {
   const metadata = { name: 'web', namespace: 'default', labels: { app: 'web' }, annotations: { note: 'x' } }

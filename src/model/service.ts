@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import type { Problem } from '../lib/config-problem.ts'
 import { type KubeObject, MAX_EXTERNAL_IPS, toObjectRef } from '../lib/kube-object.ts'
-import type { Problem } from '../lib/problem.ts'
 import { asRecord, getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { formatIp, getOtherFamily, type IpFamily, parseIp } from '../net/ip.ts'
-import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX, stripAnnotationPrefix } from './annotations.ts'
 import { FieldErrorCollector, FieldReader } from './field-reader.ts'
 import { FLEET_ANNOTATIONS } from './fleet-annotations.ts'
 import { quoteUserString } from './message-format.ts'
 import type { PoolIndex } from './pool-index.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX, stripAnnotationPrefix } from './service-annotations.ts'
 import type { Service, SpeakerCachedService } from './service-types.ts'
 
 export type { Service, ServicePort, SpeakerCachedService } from './service-types.ts'

@@ -8,7 +8,7 @@
  * packets and expired detection timers.
  */
 import type { BfdFastPathCounters, BfdSessionCounters } from './bfd-counters.ts'
-import type { SocketAddress } from './sockets.ts'
+import type { SocketAddress } from './socket-interfaces.ts'
 
 /** Identifier of a socket or session within one native BFD thread. It is never reused. */
 export type FastPathId = number

@@ -3,7 +3,7 @@
  * A TCP connection with the socket features that BGP needs. There is a Linux implementation and an in-memory one for
  * the simulator.
  */
-import type { ByteStream, SocketAddress } from './sockets.ts'
+import type { ByteStream, SocketAddress } from './socket-interfaces.ts'
 
 export type BgpStream = ByteStream &
   Readonly<{

@@ -11,8 +11,9 @@
  *   +----+----+--------+---------------------------+----------
  *   option: type (1: source link-layer address) · length in units of 8 bytes · value
  */
-import { formatMac, parseMac } from './bytes.ts'
+
 import { parseIp } from './ip.ts'
+import { formatMac, parseMac } from './mac-and-hex.ts'
 import { isLinkLocal } from './prefix.ts'
 
 /** An IPv6 router solicitation. `linkLayer` is the sender's MAC address, or null if the message omits it. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { runBpfFilter as passesFilter } from '../../test/framework/fake/bpf-interpreter.ts'
-import { decodeHex } from '../net/bytes.ts'
+import { decodeHex } from '../net/mac-and-hex.ts'
 import {
   BPF_JUMP_EQUAL,
   type BpfInstruction,

@@ -14,10 +14,10 @@ import type {
   BfdFastPathSession,
   FastPathId,
 } from '../net/bfd-fast-path.ts'
-import { asByteView } from '../net/bytes.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import { decodeIpFromBytes, encodeIpToBytes, mapToIpv6, unmapIpv4 } from '../net/ip-bytes.ts'
-import type { NetworkErrorDetails, SocketAddress } from '../net/sockets.ts'
+import { asByteView } from '../net/mac-and-hex.ts'
+import type { NetworkErrorDetails, SocketAddress } from '../net/socket-interfaces.ts'
 import { createSystemError } from './errors.ts'
 import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
 

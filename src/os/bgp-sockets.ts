@@ -4,7 +4,7 @@
  * accept.
  */
 import type { BgpSockets } from '../net/bgp-sockets.ts'
-import { dialTcp } from './bgp-tcp.ts'
+import { dialTcp } from './bgp-tcp-dial.ts'
 import { listenForBgpPeers } from './bgp-tcp-listen.ts'
 
 /**

@@ -10,7 +10,7 @@ import { OperationalError } from '../lib/errors.ts'
 import type { BgpListenOptions, BgpListenSocket, BgpPeerSecurity } from '../net/bgp-sockets.ts'
 import { ADDRESS_BITS, type IpFamily } from '../net/ip.ts'
 import { formatCidr } from '../net/prefix.ts'
-import type { SocketAddress } from '../net/sockets.ts'
+import type { SocketAddress } from '../net/socket-interfaces.ts'
 import { limitAcceptRate } from './accept-rate-limit.ts'
 import {
   collectMd5Keys,
@@ -19,11 +19,11 @@ import {
   type PeerAccessRules,
   parsePeerAccessRules,
   type TcpMd5Keys,
-} from './bgp-tcp-peers.ts'
+} from './bgp-peer-access-rules.ts'
+import { startListening } from './memberlist-sockets.ts'
 import { loadNativeAddon } from './native-addon.ts'
 import { formatSocketAddress, toNetworkError } from './network-errors.ts'
 import { getSocketDescriptor } from './socket-descriptor.ts'
-import { startListening } from './sockets.ts'
 import {
   bindToAddress,
   bindToDevice,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decodeHex } from '../net/bytes.ts'
+import { decodeHex } from '../net/mac-and-hex.ts'
 import { parseSavedTcpSyn, type TcpSynSecurityInfo } from './bgp-tcp-listen.ts'
 
 const hex = (text: string) => decodeHex(text.replaceAll(/\s/g, ''))

@@ -4,7 +4,7 @@
  * per iteration and causes no wakeups, whereas perf_hooks.monitorEventLoopDelay wakes an idle process 50 times per
  * second.
  */
-import { asByteView } from '../net/bytes.ts'
+import { asByteView } from '../net/mac-and-hex.ts'
 import { loadNativeAddon } from './native-addon.ts'
 
 export type EventLoopStats = Readonly<{

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { runBpfFilter } from '../../test/framework/fake/bpf-interpreter.ts'
 import { buildNdpFilter, computeBpfFilterPrefixSet, toNdpFilterKey } from './bpf-filter.ts'
-import { parseIpToWireBytes } from './neighbor-table-sync.ts'
+import { parseIpToWireBytes } from './native-responder-table-sync.ts'
 
 const CLAIMED = parseIpToWireBytes('2001:db8::1')
 

@@ -3,8 +3,9 @@
  * The Linux implementation of the ARP/NDP responder. It passes the addresses that this node announces to the native
  * thread that sends the replies.
  */
-import { formatMac } from '../net/bytes.ts'
+
 import type { Link } from '../net/links.ts'
+import { formatMac } from '../net/mac-and-hex.ts'
 import {
   ARP_DROP_REASONS,
   type FrameSendResult,
@@ -20,8 +21,8 @@ import {
 } from '../net/neighbor-fast-path.ts'
 import { createSystemError } from './errors.ts'
 import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
+import { formatIpFromWireBytes, NativeResponderTableSyncer, parseIpToWireBytes } from './native-responder-table-sync.ts'
 import { NdpMulticastGroups } from './ndp-multicast-groups.ts'
-import { formatIpFromWireBytes, NativeResponderTableSyncer, parseIpToWireBytes } from './neighbor-table-sync.ts'
 
 const ECANCELED = -125
 /** Kinds of events that the native ARP/NDP responder thread reports. The values must match its C enum. */

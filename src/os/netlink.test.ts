@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildLink } from '../../test/framework/fake/link-builder.ts'
-import { decodeHex, encodeHex } from '../net/bytes.ts'
 import type { Link } from '../net/links.ts'
+import { decodeHex, encodeHex } from '../net/mac-and-hex.ts'
 import { decodeLinks } from './netlink.ts'
 
 const header = (length: string, type: string) => `${length} ${type} 0200 01000000 00000000`

@@ -8,10 +8,11 @@
  *   ifaddrmsg  u8 family · u8 prefix length · u8 flags · u8 scope · u32 index of the link
  *   rtattr     u16 length · u16 type · value, padded to 4 bytes
  */
-import { formatMac } from '../net/bytes.ts'
+
 import { ADDRESS_BITS, formatIp, type Ip, type IpFamily } from '../net/ip.ts'
 import { decodeIpFromBytes } from '../net/ip-bytes.ts'
 import type { Link, LinkAddress } from '../net/links.ts'
+import { formatMac } from '../net/mac-and-hex.ts'
 import { isLinkLocal, maskIp } from '../net/prefix.ts'
 
 const NEWLINK = 16

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { getErrorMessage, OperationalError } from '../lib/errors.ts'
-import type { NetworkErrorDetails, SocketAddress } from '../net/sockets.ts'
+import type { NetworkErrorDetails, SocketAddress } from '../net/socket-interfaces.ts'
 
 /** Error code and human-readable description for each socket errno. */
 const ERRNO_DESCRIPTIONS: Readonly<Record<string, readonly [NetworkErrorDetails['code'], string]>> = {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
 import { formatIp } from '../net/ip.ts'
-import type { ByteStream, SocketAddress, StreamListener } from '../net/sockets.ts'
+import type { ByteStream, SocketAddress, StreamListener } from '../net/socket-interfaces.ts'
 import { loadNativeAddon } from './native-addon.ts'
 import { formatSocketAddress, toNetworkError } from './network-errors.ts'
 import { getSocketDescriptor } from './socket-descriptor.ts'

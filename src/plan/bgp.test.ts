@@ -18,7 +18,7 @@ import type { Service } from '../model/service.ts'
 import { parseIp } from '../net/ip.ts'
 import { formatCidr } from '../net/prefix.ts'
 import { planBgp, removeRoutesToUnusablePeers } from './bgp.ts'
-import type { ClusterState } from './cluster-state.ts'
+import type { ClusterState } from './planner-input.ts'
 import { buildSkippedPlan, type SkipReason } from './skip-reason.ts'
 
 const N1 = ['n1']

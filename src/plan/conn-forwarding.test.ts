@@ -11,7 +11,7 @@ import {
   buildService,
 } from '../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { type ConnectionResetRisk, planConnectionForwarding } from './conn-forwarding.ts'
-import { rankL2Candidates } from './election.ts'
+import { rankL2Candidates } from './l2-election.ts'
 import { OnLinkNodeSet } from './on-link-nodes.ts'
 
 /** Nodes are numbered by their rank in the election, which in these tests is also the order of their addresses. */

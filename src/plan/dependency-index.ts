@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Indexes the nodes on which each Service's plan depends (plan/dependencies.ts), so that a membership change replans only
+ * Indexes the nodes on which each Service's plan depends (plan/plan-node-dependencies.ts), so that a membership change replans only
  * the affected Services.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { ClusterState, PlanContext, PlanDependency, PlanDependencyPredicate } from './cluster-state.ts'
-import { canTrackDependencies, DEPENDS_ON_ALL_NODES } from './dependencies.ts'
+import { canTrackDependencies, DEPENDS_ON_ALL_NODES } from './plan-node-dependencies.ts'
+import type { ClusterState, PlanContext, PlanDependency, PlanDependencyPredicate } from './planner-input.ts'
 
 /**
  * Maximum number of predicates per Service that describe the nodes on which its plan depends. Queries can repeat

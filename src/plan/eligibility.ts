@@ -4,21 +4,25 @@
  * Layer 2.
  */
 
-import { describeExceededFieldLimit, findTruncatedField, type SizeLimitedField } from '../lib/object-limits.ts'
+import {
+  describeExceededFieldLimit,
+  findTruncatedField,
+  type SizeLimitedField,
+} from '../lib/cached-field-size-limits.ts'
 import { describeUnusableInterfaces } from '../lib/unusable-interface.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
-import { hasAnnotation } from '../model/annotations.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { formatList, quoteUserString } from '../model/message-format.ts'
 import { OUT_OF_SERVICE_TAINT } from '../model/node.ts'
 import type { Pool } from '../model/pool.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
+import { hasAnnotation } from '../model/service-annotations.ts'
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
 import { getNeighborProtocol, type NeighborProtocol } from '../net/neighbor-fast-path.ts'
-import type { ClusterState } from './cluster-state.ts'
 import { formatHealthCheckKey, type NodeHealthCheck, parseServiceHealthCheck } from './health-check.ts'
-import { filterUnusableInterfaces, listPoolNeighborProtocols } from './interfaces.ts'
+import { filterUnusableInterfaces, listPoolNeighborProtocols } from './l2-usable-interfaces.ts'
+import type { ClusterState } from './planner-input.ts'
 import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
 import { findNodesWithOnlyTerminatingEndpoints } from './terminating-endpoints.ts'
 

@@ -13,8 +13,8 @@ import {
 } from '../model/fleet-annotations.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
-import type { ClusterState } from './cluster-state.ts'
 import type { AssignedAddresses } from './eligibility.ts'
+import type { ClusterState } from './planner-input.ts'
 import { buildSkippedPlan, type SkippedPlan } from './skip-reason.ts'
 
 const AS_ADVERTISED: FleetRoutePreference = { announces: true, rank: null }

@@ -3,8 +3,8 @@
  * Implements the per-node health check of a Service: an HTTP port that each node probes on itself before it announces.
  */
 
-import { getAnnotation, hasAnnotation } from '../model/annotations.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
+import { getAnnotation, hasAnnotation } from '../model/service-annotations.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 
 /** HTTP health check that a node runs against itself, as `GET http://<node address>:<port><path>`. */

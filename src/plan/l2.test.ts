@@ -14,10 +14,10 @@ import {
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import type { Service } from '../model/service.ts'
 import { parseCidr } from '../net/prefix.ts'
-import type { ClusterState } from './cluster-state.ts'
 import type { HealthCheckKey } from './health-check.ts'
 import { planL2, runL2Election } from './l2.ts'
 import { NodeSubnetIndex } from './node-subnet-index.ts'
+import type { ClusterState } from './planner-input.ts'
 import type { SkipReason } from './skip-reason.ts'
 
 // The hash of 10.0.0.1 ranks node-b first, then node-a, then node-c.

@@ -3,17 +3,13 @@
  * Plans the Layer 2 announcements of one node for one Service. At most one node answers ARP and NDP for a Service's
  * addresses.
  */
-import type { AddressClaim } from '../l2/address-table.ts'
+import type { AddressClaim } from '../l2/claimed-address-table.ts'
 import type { L2Advertisement } from '../model/advertisement.ts'
-import { hasAnnotation } from '../model/annotations.ts'
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import { matchesAnySelector } from '../model/label-selector.ts'
 import { formatList } from '../model/message-format.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
-import type { ClusterState, PlanContext, PlanDependency, PlanDependencyPredicate } from './cluster-state.ts'
-import { DEPENDS_ON_ALL_NODES, MAX_SPEAKERS_FOR_FULL_ELECTION } from './dependencies.ts'
-import { type ElectionInput, electL2OwnerNode, rankL2Candidates } from './election.ts'
-import { findHigherRankedNode } from './election-shortcut.ts'
+import { hasAnnotation } from '../model/service-annotations.ts'
 import {
   buildEligibilityInput,
   buildNotAnnouncedServiceResult,
@@ -27,6 +23,10 @@ import {
   resolveAssignedAddresses,
 } from './eligibility.ts'
 import { checkL2AllowedByFleet } from './fleet-routes.ts'
+import { type ElectionInput, electL2OwnerNode, rankL2Candidates } from './l2-election.ts'
+import { findHigherRankedNode } from './l2-election-early-exit.ts'
+import { DEPENDS_ON_ALL_NODES, MAX_SPEAKERS_FOR_FULL_ELECTION } from './plan-node-dependencies.ts'
+import type { ClusterState, PlanContext, PlanDependency, PlanDependencyPredicate } from './planner-input.ts'
 import { buildSkippedPlan, type SkippedPlan, type SkipReason } from './skip-reason.ts'
 
 /**

@@ -20,9 +20,9 @@ import type { Peer } from '../model/peer.ts'
 import type { Service } from '../model/service.ts'
 import { formatCidr } from '../net/prefix.ts'
 import { planBgp } from './bgp.ts'
-import type { ClusterState } from './cluster-state.ts'
-import { groupEquivalentBgpNodes } from './equivalent-nodes.ts'
+import { groupEquivalentBgpNodes } from './equivalent-bgp-nodes.ts'
 import { planL2, planL2ForAllNodes, runL2Election } from './l2.ts'
+import type { ClusterState } from './planner-input.ts'
 
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
 const PEERS = ['p1', 'p2', 'p3']

@@ -15,9 +15,9 @@ import type { Endpoint } from '../model/endpoint-slice.ts'
 import type { Service } from '../model/service.ts'
 import { parseCidr } from '../net/prefix.ts'
 import { planBgp } from './bgp.ts'
-import type { ClusterState } from './cluster-state.ts'
 import { planL2 } from './l2.ts'
 import { NodeSubnetIndex } from './node-subnet-index.ts'
+import type { ClusterState } from './planner-input.ts'
 
 // The hash of 10.0.0.1 ranks node-b first, then node-a, then node-c.
 const [A, B, C] = ['node-a', 'node-b', 'node-c'] as const

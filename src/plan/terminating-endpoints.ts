@@ -6,7 +6,7 @@
  */
 import type { Endpoint } from '../model/endpoint-slice.ts'
 import type { SpeakerCachedService } from '../model/service.ts'
-import type { ClusterState } from './cluster-state.ts'
+import type { ClusterState } from './planner-input.ts'
 
 const NO_NODES: ReadonlySet<string> = new Set()
 

@@ -7,9 +7,9 @@ import { after, test } from 'node:test'
 import { createLog } from '../lib/log.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
 import { type AdminCommands, buildDebugBgpRequest, handleAdminCommand } from './admin-commands.ts'
-import { sendLocalCommand } from './local-client.ts'
-import { openAdminSocket } from './local-socket.ts'
-import { createLocalAdminHandler } from './read-handlers.ts'
+import { sendLocalCommand } from './admin-socket-client.ts'
+import { openAdminSocket } from './admin-socket-server.ts'
+import { createLocalAdminHandler } from './metrics-and-admin-handlers.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'metallb-orders-'))
 after(() => rmSync(scratch, { recursive: true }))

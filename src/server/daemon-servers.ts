@@ -8,19 +8,19 @@ import type { Clock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { Log } from '../lib/log.ts'
 import type { AdminCommands } from './admin-commands.ts'
+import { openAdminSocket } from './admin-socket-server.ts'
 import { DelegatedAuthorizer } from './delegated-auth.ts'
 import { startHealthServer } from './health.ts'
 import { createRequestListener } from './http-response.ts'
 import { createHttpServer, createHttpsServer, type ListenErrorDetails, type ListeningServer } from './http-server.ts'
-import { openAdminSocket } from './local-socket.ts'
 import {
   createAuthorizedHandler,
   createLocalAdminHandler,
   createPublicMetricsHandler,
   type MetricsAndAdminSources,
-} from './read-handlers.ts'
+} from './metrics-and-admin-handlers.ts'
 import type { ReadinessChecks } from './readiness.ts'
-import { type BindPortFn, bindPortOnce, RetryingPortBinder } from './retrying-binder.ts'
+import { type BindPortFn, bindPortOnce, RetryingPortBinder } from './retrying-port-binder.ts'
 import type { RunDirectory } from './run-directory.ts'
 import { createSelfSignedCertificate, type TlsKeyPair, watchCertificateDirectory } from './serving-certificate.ts'
 import { parseTlsFlags, type TlsSettings } from './tls-settings.ts'

@@ -6,7 +6,7 @@
 import { buildTextResponse, createRequestListener, type HttpResponse } from './http-response.ts'
 import { createHttpServer, type ListeningServer } from './http-server.ts'
 import type { ReadinessChecks } from './readiness.ts'
-import { type BindPortFn, bindPortOnce } from './retrying-binder.ts'
+import { type BindPortFn, bindPortOnce } from './retrying-port-binder.ts'
 
 /**
  * Starts the server for /healthz and /readyz on `host`, or on all interfaces if `host` is undefined. Throws an

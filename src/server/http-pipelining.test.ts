@@ -6,8 +6,8 @@ import { systemClock } from '../lib/clock.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
 import { createRequestListener } from './http-response.ts'
 import { createHttpServer, listen } from './http-server.ts'
+import { createPublicMetricsHandler } from './metrics-and-admin-handlers.ts'
 import { registerProcessMetrics } from './process-metrics.ts'
-import { createPublicMetricsHandler } from './read-handlers.ts'
 
 const metrics = new MetricRegistry()
 registerProcessMetrics(metrics, 'controller', systemClock)

@@ -6,12 +6,12 @@
 import type { UnstructuredObject } from '../lib/unstructured.ts'
 import { VERSION } from '../lib/version.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
-import type { RecentLogBuffer } from '../server/flight-recorder.ts'
+import type { RecentLogBuffer } from '../server/recent-log-buffer.ts'
+import { ANNOUNCE_PROTOCOLS } from './announce-decision-log.ts'
 import type { BgpPeerStats } from './bgp/peer-stats.ts'
 import { buildPeersResponse } from './bgp/peers-response.ts'
-import { ANNOUNCE_PROTOCOLS } from './decision-log.ts'
 import type { MembersResponse } from './membership/memberlist-debug.ts'
-import type { SpeakerStateView } from './snapshot.ts'
+import type { SpeakerStateView } from './read-only-state-view.ts'
 
 export type SpeakerEndpointSources = Readonly<{
   view: SpeakerStateView

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Entry point of `metallb speaker`. It creates the components in dependency order and wires them together. */
 
-import { registerK8sClientMetrics } from '../daemon/client-metrics.ts'
+import { registerK8sClientMetrics } from '../daemon/k8s-client-metrics.ts'
 import {
   type DaemonContext,
   DEFAULT_NAMESPACE,
@@ -20,20 +20,19 @@ import { readCpuLimitMillicores } from '../os/cpu-limit.ts'
 import { lookUpNeighborMac } from '../os/procfs.ts'
 import type { AdminCommands } from '../server/admin-commands.ts'
 import { createSpeakerEndpoints } from './admin-endpoints.ts'
-import { createAnnouncePermitClient } from './announce-lease-client.ts'
+import { createAnnouncePermitClient } from './announce-permit-client.ts'
 import { registerPeerMetrics } from './bgp/metrics.ts'
 import { areAllBgpSessionsDown } from './bgp/readiness.ts'
 import { getBgpFlags, startBgpSessions } from './bgp/setup.ts'
-import type { SpeakerComponents } from './components.ts'
 import { createForwardingHooks } from './conn-forwarding/forwarding-hooks.ts'
 import { createConnectionForwarding } from './conn-forwarding/setup.ts'
 import type { SpeakerEnvironment } from './kube-setup.ts'
-import { createProbeReplySenderIdentifier } from './l2-probe/mac-resolver-setup.ts'
+import { probeAddressOnDemand } from './l2-probe/on-demand-probe.ts'
 import { createL2Prober } from './l2-probe/prober-setup.ts'
-import { probeAddressOnDemand } from './l2-probe/who-has.ts'
+import { createProbeReplySenderIdentifier } from './l2-probe/reply-sender-identifier-setup.ts'
 import { AddressConflictReporter } from './layer2/address-conflict-reporter.ts'
 import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
-import { ProbeSenderAddressPolicy } from './layer2/probe-sources.ts'
+import { ProbeSenderAddressPolicy } from './layer2/probe-sender-policy.ts'
 import { createLayer2Responder } from './layer2/setup.ts'
 import { type MemberlistConfig, readMemberlistConfig } from './membership/config.ts'
 import { createNodeDiscovery } from './membership/discovery.ts'
@@ -46,6 +45,7 @@ import {
   registerSpeakerMetrics,
 } from './metrics.ts'
 import { Speaker } from './reconciler.ts'
+import type { SpeakerComponents } from './reported-component-types.ts'
 
 /**
  * Runs the speaker until SIGTERM or SIGINT, then withdraws all announcements. Throws OperationalError if a flag is

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { systemClock } from '../lib/clock.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
 import { type DaemonAdminEndpoint, streamJsonObject } from '../server/admin-endpoints.ts'
-import { RecentLogBuffer } from '../server/flight-recorder.ts'
+import { RecentLogBuffer } from '../server/recent-log-buffer.ts'
 import { prepareRunDirectory } from '../server/run-directory.ts'
 import { createSpeakerEndpoints } from './admin-endpoints.ts'
 import type { BgpPeerStats } from './bgp/peer-stats.ts'
@@ -15,7 +15,7 @@ import {
   registerMemberlistMetrics,
   registerSpeakerMetrics,
 } from './metrics.ts'
-import type { SpeakerStateView } from './snapshot.ts'
+import type { SpeakerStateView } from './read-only-state-view.ts'
 
 const ARP_DROPS = { operation: 1, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 2 }
 

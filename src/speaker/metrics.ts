@@ -3,12 +3,12 @@
 
 import type { MetricRegistry } from '../lib/metric-registry.ts'
 import type { MetricSample } from '../lib/metric-types.ts'
+import { ANNOUNCE_PROTOCOLS } from './announce-decision-log.ts'
 import type { ConnectionForwarding } from './conn-forwarding/setup.ts'
-import { ANNOUNCE_PROTOCOLS } from './decision-log.ts'
 import type { L2Prober } from './l2-probe/prober.ts'
 import { isLiveMember } from './membership/join-loop.ts'
 import type { SpeakerList } from './membership/speaker-list.ts'
-import type { SpeakerStateView } from './snapshot.ts'
+import type { SpeakerStateView } from './read-only-state-view.ts'
 
 /** Registers the speaker's announcement and Layer 2 metrics. All values are read at scrape time. */
 export function registerSpeakerMetrics(metrics: MetricRegistry, view: SpeakerStateView): void {

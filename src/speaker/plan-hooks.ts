@@ -3,7 +3,7 @@
  * Defines the two hooks through which an optional data plane, such as connection forwarding, takes part in the
  * speaker's planning of announcements.
  */
-import type { ClusterState, PlanContext } from '../plan/cluster-state.ts'
+import type { ClusterState, PlanContext } from '../plan/planner-input.ts'
 import type { ServicePlans } from './planner.ts'
 import type { CachedService } from './service-cache.ts'
 

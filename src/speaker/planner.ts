@@ -7,9 +7,9 @@
 import type { Log } from '../lib/log.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import { type BgpPlan, planBgp } from '../plan/bgp.ts'
-import type { PlanContext } from '../plan/cluster-state.ts'
 import { type L2Plan, planL2 } from '../plan/l2.ts'
-import { planBgpDuringLinkOutage, planL2DuringLinkOutage } from '../plan/link-outage.ts'
+import { planBgpDuringLinkOutage, planL2DuringLinkOutage } from '../plan/memberlist-link-outage.ts'
+import type { PlanContext } from '../plan/planner-input.ts'
 import { findNodesWithOnlyTerminatingEndpoints } from '../plan/terminating-endpoints.ts'
 import type { CachedService } from './service-cache.ts'
 

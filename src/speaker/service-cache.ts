@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import { isDeepStrictEqual } from 'node:util'
-import { ServiceAddressIndex } from '../ipam/address-index.ts'
-import { ReservedAddressOwnerCache } from '../ipam/reservation-cache.ts'
+import { ReservedAddressOwnerCache } from '../ipam/reserved-address-owners.ts'
+import { ServiceAddressIndex } from '../ipam/service-address-index.ts'
+import type { Problem } from '../lib/config-problem.ts'
 import { type KubeObject, type ObjectWatchEvent, RESERVATION_KIND } from '../lib/kube-object.ts'
-import type { Problem } from '../lib/problem.ts'
-import { isApprovedAddressesConfigMap } from '../model/approved-addresses.ts'
 import { type Endpoint, parseEndpointSlice } from '../model/endpoint-slice.ts'
+import { isApprovedAddressesConfigMap } from '../model/other-class-address-allowlist.ts'
 import { PoolIndex } from '../model/pool-index.ts'
 import {
   isHandledLoadBalancerClass,
@@ -15,8 +15,8 @@ import {
 } from '../model/service.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
 import { SharedIpHealthCheckMismatchIndex } from '../plan/health-check.ts'
-import { OtherClassAddressAllowlistCache } from './approval-cache.ts'
-import type { EndpointReadinessDelay } from './readiness-delay.ts'
+import type { EndpointReadinessDelay } from './endpoint-readiness-delay.ts'
+import { OtherClassAddressAllowlistCache } from './other-class-allowlist-cache.ts'
 
 /** A cached Service with its endpoints. `uid` is the Service's `metadata.uid`, or '' if it was read from a file. */
 export type CachedService = Readonly<{ service: SpeakerCachedService; uid: string; endpoints: readonly Endpoint[] }>

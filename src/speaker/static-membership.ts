@@ -2,7 +2,7 @@
 /** Derives the set of speakers from the Nodes when the memberlist is disabled. */
 import type { ConfigModel } from '../model/config-model.ts'
 import { listDrainedNodes } from '../model/node.ts'
-import type { ClusterState } from '../plan/cluster-state.ts'
+import type { ClusterState } from '../plan/planner-input.ts'
 
 /** The speaker options that are needed to derive the set of speakers from the Nodes when the memberlist is disabled. */
 type LocalSettings = Readonly<{ node: string; drainOnCordon: boolean; l2Disabled?: boolean; prefersReady?: boolean }>

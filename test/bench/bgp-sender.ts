@@ -10,7 +10,7 @@ import type { BgpRoute } from '../../src/bgp/route.ts'
 import { BgpServer } from '../../src/bgp/server.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { parseIp } from '../../src/net/ip.ts'
-import type { SocketAddress } from '../../src/net/sockets.ts'
+import type { SocketAddress } from '../../src/net/socket-interfaces.ts'
 import { createBgpSocketFactory } from '../../src/os/bgp-sockets.ts'
 import { buildTableRoutes } from './bgp-table.ts'
 

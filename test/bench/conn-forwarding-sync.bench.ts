@@ -8,7 +8,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { ForwardingAgentClient } from '../../src/conn-forwarding/client.ts'
+import { ForwardingAgentClient } from '../../src/conn-forwarding/agent-client.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import {
   buildLocalService,

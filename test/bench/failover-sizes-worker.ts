@@ -5,8 +5,8 @@
  */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { queryLocalDaemon } from '../../src/server/local-client.ts'
-import { selectBfdMeshPeers } from '../../src/speaker/membership/bfd-mesh.ts'
+import { queryLocalDaemon } from '../../src/server/admin-socket-client.ts'
+import { selectBfdMeshPeers } from '../../src/speaker/membership/bfd-mesh-peer-selection.ts'
 import type { MembersResponse } from '../../src/speaker/membership/memberlist-debug.ts'
 import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
 import { FailoverFixture } from '../framework/netns/failover-fixture.ts'

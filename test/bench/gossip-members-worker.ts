@@ -9,7 +9,7 @@ import { LAN_GOSSIP_CONFIG } from '../../src/gossip/config.ts'
 import { type Memberlist, startMemberlist } from '../../src/gossip/memberlist.ts'
 import { systemClock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
-import { createLinuxSocketFactory } from '../../src/os/sockets.ts'
+import { createLinuxSocketFactory } from '../../src/os/memberlist-sockets.ts'
 import { encodeSpeakerMetadata } from '../../src/speaker/membership/node-meta.ts'
 import { DEFAULT_SPEAKER_METADATA } from './speaker-metadata-fixture.ts'
 

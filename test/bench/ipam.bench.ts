@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict'
 import { performance } from 'node:perf_hooks'
 import { AllocationTable } from '../../src/ipam/allocation-table.ts'
-import { convergeService } from '../../src/ipam/converge.ts'
-import { convergeServiceBatch } from '../../src/ipam/converge-all.ts'
+import { convergeService } from '../../src/ipam/converge-service.ts'
+import { convergeServiceBatch } from '../../src/ipam/converge-service-batch.ts'
 import type { Service } from '../../src/model/service.ts'
 import {
   applyAllocationToService,

@@ -4,8 +4,8 @@ import { performance } from 'node:perf_hooks'
 import type { Endpoint } from '../../src/model/endpoint-slice.ts'
 import type { Service } from '../../src/model/service.ts'
 import { planBgp } from '../../src/plan/bgp.ts'
-import type { PlanContext } from '../../src/plan/cluster-state.ts'
 import { planL2 } from '../../src/plan/l2.ts'
+import type { PlanContext } from '../../src/plan/planner-input.ts'
 import {
   buildBgpAdvertisement,
   buildClusterState,

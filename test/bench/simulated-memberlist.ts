@@ -19,14 +19,14 @@ import {
   toPushPullMemberState,
 } from '../../src/gossip/member.ts'
 import type { GossipMessage, PushPullMemberState } from '../../src/gossip/messages.ts'
-import { decodeGossipPacket, encodeGossipPacket, type GossipWireConfig } from '../../src/gossip/packet.ts'
 import { PushPullTransport } from '../../src/gossip/push-pull.ts'
+import { decodeGossipPacket, encodeGossipPacket, type GossipWireConfig } from '../../src/gossip/udp-packet-codec.ts'
 import { systemClock as clock } from '../../src/lib/clock.ts'
 import { createLog } from '../../src/lib/log.ts'
-import type { DatagramSocket } from '../../src/net/sockets.ts'
+import type { DatagramSocket } from '../../src/net/socket-interfaces.ts'
 import { startBfdFastPath } from '../../src/os/bfd-fast-path.ts'
-import { createLinuxSocketFactory } from '../../src/os/sockets.ts'
-import { selectBfdMeshPeers } from '../../src/speaker/membership/bfd-mesh.ts'
+import { createLinuxSocketFactory } from '../../src/os/memberlist-sockets.ts'
+import { selectBfdMeshPeers } from '../../src/speaker/membership/bfd-mesh-peer-selection.ts'
 import {
   decodeSpeakerMetadata,
   encodeSpeakerMetadata,

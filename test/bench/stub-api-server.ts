@@ -5,7 +5,7 @@
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
-import { type ApiResource, ENDPOINT_SLICES, SERVICES } from '../../src/kube/resource.ts'
+import { type ApiResource, ENDPOINT_SLICES, SERVICES } from '../../src/kube/api-resources.ts'
 import { createSelfSignedCertificate } from '../../src/lib/x509.ts'
 
 type ApiObject = Readonly<{ metadata: object; [section: string]: unknown }>

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseGlobalService } from '../../src/fleet/parse-global-service.ts'
-import { validateAgainstCrdSchema } from '../../src/manifests/schema.ts'
+import { validateAgainstCrdSchema } from '../../src/manifests/validate-against-crd.ts'
 import { loadConfig } from '../../src/model/load-config.ts'
 import { readCrds } from '../../tools/read-crds.ts'
 import {

@@ -9,7 +9,7 @@ import {
   registerServiceMetrics,
   registerWebhookMetrics,
 } from '../../src/controller/metrics.ts'
-import { registerK8sClientMetrics } from '../../src/daemon/client-metrics.ts'
+import { registerK8sClientMetrics } from '../../src/daemon/k8s-client-metrics.ts'
 import type { DaemonName } from '../../src/daemon/lifecycle.ts'
 import { registerFleetMetrics } from '../../src/fleet-controller/metrics.ts'
 import { systemClock } from '../../src/lib/clock.ts'

@@ -28,7 +28,7 @@ test('no file contains a to-do marker', () => {
 
 const PATH_CASES: Readonly<{ path: string; isValid: boolean }>[] = [
   { path: 'src/ipam/allocation-table.ts', isValid: true },
-  { path: 'src/ipam/converge-all.test.ts', isValid: true },
+  { path: 'src/ipam/converge-service-batch.test.ts', isValid: true },
   { path: 'src/model/resources.generated.ts', isValid: true },
   { path: 'src/os/native/neighbor-fast-path.c', isValid: true },
   { path: 'test/integration/contract/object-source-kill.long.test.ts', isValid: true },

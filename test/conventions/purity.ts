@@ -19,10 +19,10 @@ const PURE_FILES = [
   'fsm.ts',
   'timing.ts',
   'rib.ts',
-  'address-table.ts',
+  'claimed-address-table.ts',
   'arp.ts',
-  'bfd-mesh.ts',
-  'speaker/lifecycle.ts',
+  'bfd-mesh-peer-selection.ts',
+  'speaker/lifecycle-fsm.ts',
   'join-fsm.ts',
   'sorted-map.ts',
 ]

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { electL2OwnerNode } from '../../src/plan/election.ts'
+import { electL2OwnerNode } from '../../src/plan/l2-election.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import { buildE2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import {

@@ -19,7 +19,7 @@ import {
   SECRETS,
   SERVICE_L2_STATUSES,
   SERVICES,
-} from '../../src/kube/resource.ts'
+} from '../../src/kube/api-resources.ts'
 import { NAMESPACE } from '../framework/builders/model/kube-objects.ts'
 
 /** A Kubernetes object as the API server sends it, together with its resource type. */

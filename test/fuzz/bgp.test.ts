@@ -11,11 +11,11 @@ import { runInNewContext } from 'node:vm'
 import { MAX_PATH_ASNS } from '../../src/bgp/codec/as-path.ts'
 import { decodeBgpMessage, encodeBgpMessage } from '../../src/bgp/codec/codec.ts'
 import { BgpMessageFramer } from '../../src/bgp/codec/framer.ts'
-import type { BgpMessage, CodecOptions, MalformedMessage, UpdateMessage } from '../../src/bgp/codec/message.ts'
+import type { BgpMessage, CodecOptions, MalformedMessage, UpdateMessage } from '../../src/bgp/codec/message-types.ts'
 import { formatNotification } from '../../src/bgp/codec/notification-names.ts'
 import { packAnnouncements } from '../../src/bgp/codec/update-encode.ts'
-import { decodeHex, encodeHex } from '../../src/net/bytes.ts'
 import { ADDRESS_BITS, parseIp } from '../../src/net/ip.ts'
+import { decodeHex, encodeHex } from '../../src/net/mac-and-hex.ts'
 import { type Cidr, maskIp } from '../../src/net/prefix.ts'
 import {
   BGP_TEST_VECTORS,

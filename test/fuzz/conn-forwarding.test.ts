@@ -7,7 +7,7 @@ import {
   encodeDeleteEntryRecord,
   encodeForwardingEntryRecord,
   encodeIcmpForwardingRecord,
-} from '../../src/conn-forwarding/codec.ts'
+} from '../../src/conn-forwarding/agent-protocol.ts'
 import { defineParserFuzzTests } from './libfuzzer-harness.ts'
 
 const encodePutRecord = (family: 'ipv4' | 'ipv6', port: number) =>

@@ -12,14 +12,14 @@ import { runInNewContext } from 'node:vm'
 import { decodeGossipMessage, encodeGossipMessage, MAX_PUSH_PULL_MEMBER_STATES } from '../../src/gossip/codec.ts'
 import { compressLzw, decompressLzw } from '../../src/gossip/lzw.ts'
 import { GOSSIP_DROP_REASONS, type GossipMessage, type MalformedGossip } from '../../src/gossip/messages.ts'
+import { encodeGossipStream, GossipStreamReader } from '../../src/gossip/tcp-stream-codec.ts'
 import {
   decodeGossipPacket,
   encodeGossipPacket,
   type GossipWireConfig,
   wrapCompressed,
-} from '../../src/gossip/packet.ts'
-import { encodeGossipStream, GossipStreamReader } from '../../src/gossip/stream.ts'
-import { decodeHex } from '../../src/net/bytes.ts'
+} from '../../src/gossip/udp-packet-codec.ts'
+import { decodeHex } from '../../src/net/mac-and-hex.ts'
 import { readThreadCpuMs } from './cpu-budget.ts'
 import {
   COMPRESSED_STREAMS,

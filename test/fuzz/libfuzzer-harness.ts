@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { decodeHex } from '../../src/net/bytes.ts'
+import { decodeHex } from '../../src/net/mac-and-hex.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decodeHex } from '../../src/net/bytes.ts'
+import { decodeHex } from '../../src/net/mac-and-hex.ts'
 import {
   decodeRouterMessage,
   encodeRouterMessage,

@@ -8,7 +8,7 @@ import { defineRules } from './behavior-rule.ts'
 const AREA = 'allocation'
 
 export const ORDER_RULES = [
-  ...defineRules(`${AREA}-order`, 'src/ipam/converge-all.ts', [
+  ...defineRules(`${AREA}-order`, 'src/ipam/converge-service-batch.ts', [
     [
       'unchanged-first',
       'a Service that can keep its address is never displaced by one that must move',
@@ -53,7 +53,7 @@ export const ORDER_RULES = [
       '(a.service.key < b.service.key ? 1 : -1)',
     ],
   ]),
-  ...defineRules(`${AREA}-order`, 'src/ipam/converge-all.ts', [
+  ...defineRules(`${AREA}-order`, 'src/ipam/converge-service-batch.ts', [
     [
       'first-addresses-first',
       'no Service gets an optional second new address while another waits for its first',
@@ -75,7 +75,7 @@ export const ORDER_RULES = [
       'allocation })',
     ],
   ]),
-  ...defineRules(`${AREA}-change`, 'src/ipam/validate-existing.ts', [
+  ...defineRules(`${AREA}-change`, 'src/ipam/validate-existing-addresses.ts', [
     [
       'better-pool-moves-nobody',
       'a Service keeps its address when its pool loses autoAssign or priority',

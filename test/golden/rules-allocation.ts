@@ -121,7 +121,7 @@ export const ALLOCATION_RULES = [
       'const groups = [listAutoAssignGroups(table.pools, request.service).flat()]',
     ],
   ]),
-  ...defineRules(AREA, 'src/ipam/failure-reason.ts', [
+  ...defineRules(AREA, 'src/ipam/allocation-failure-reason.ts', [
     [
       'pool-lacks-family',
       'a pool without the required family is reported differently from an exhausted pool',

@@ -175,7 +175,7 @@ export const CONFIGURATION_RULES = [
       "for (const key of ['aggregationLength'] as const) {",
     ],
   ]),
-  ...defineRules('advertisement', 'src/model/route-conflicts.ts', [
+  ...defineRules('advertisement', 'src/model/bgp-advertisement-conflicts.ts', [
     [
       'wider-than-pool',
       "an aggregated route must not be wider than the pool's prefix",
@@ -240,7 +240,7 @@ export const CONFIGURATION_RULES = [
     ],
     ['local-pref-pools', 'different localPrefs are allowed for different pools', 'laterPools.has(pool) && ', ''],
   ]),
-  ...defineRules('advertisement', 'src/model/route-conflicts.ts', [
+  ...defineRules('advertisement', 'src/model/bgp-advertisement-conflicts.ts', [
     [
       'echo-ipv6',
       'an IPv6 pool must not be advertised to a peer with BFD echo mode',
@@ -248,7 +248,7 @@ export const CONFIGURATION_RULES = [
       'return',
     ],
   ]),
-  ...defineRules('ext-advertisement', 'src/model/route-conflicts.ts', [
+  ...defineRules('ext-advertisement', 'src/model/bgp-advertisement-conflicts.ts', [
     [
       'local-pref-external',
       'localPref causes a warning if all peers are eBGP',

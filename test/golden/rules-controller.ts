@@ -8,7 +8,7 @@ import { defineRules } from './behavior-rule.ts'
 const AREA = 'controller'
 
 export const CONTROLLER_RULES = [
-  ...defineRules(`${AREA}-annotation`, 'src/model/annotations.ts', [
+  ...defineRules(`${AREA}-annotation`, 'src/model/service-annotations.ts', [
     [
       'current-first',
       'a metallb.io annotation takes precedence over the same one with the legacy prefix',
@@ -69,7 +69,7 @@ export const CONTROLLER_RULES = [
       'return loadBalancerClass !== null && loadBalancerClass.startsWith(ANNOTATION_PREFIX)',
     ],
   ]),
-  ...defineRules(`${AREA}-row`, 'src/ipam/validate-existing.ts', [
+  ...defineRules(`${AREA}-row`, 'src/ipam/validate-existing-addresses.ts', [
     [
       '1-other-type',
       'a Service that is no longer of type LoadBalancer releases its address',
@@ -169,7 +169,7 @@ export const CONTROLLER_RULES = [
       'requested.every((ip, at) => ip.bits === held[at]?.bits)',
     ],
   ]),
-  ...defineRules(`${AREA}-row`, 'src/ipam/converge.ts', [
+  ...defineRules(`${AREA}-row`, 'src/ipam/converge-service.ts', [
     [
       '12-second-address',
       'PreferDualStack with one address gets the second family when an address is free',

@@ -38,7 +38,7 @@ export const EXTENSION_RULES = [
   ...defineRules(AREA, 'src/flags/flag-types.ts', [
     ['class-list', '--lb-class accepts a comma-separated list', ".split(',')", ".split(';')"],
   ]),
-  ...defineRules(AREA, 'src/ipam/converge.ts', [
+  ...defineRules(AREA, 'src/ipam/converge-service.ts', [
     [
       'no-flip-flop',
       'PreferDualStack with cluster IPs of one family gets no second address',

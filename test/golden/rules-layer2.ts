@@ -149,7 +149,7 @@ export const LAYER2_RULES = [
       'nodes',
     ],
   ]),
-  ...defineRules(AREA, 'src/plan/election.ts', [
+  ...defineRules(AREA, 'src/plan/l2-election.ts', [
     ['score-first', 'preferred nodes outrank all other candidates', 'score += scores.get(node) ?? 0', 'score += 0'],
     [
       'scores-add-up',

@@ -21,7 +21,7 @@ export const MANIFEST_RULES = [
     ['object-twice', 'a duplicate object is reported', ', ...duplicates],', '],'],
     ['object-twice-last', 'the later of two duplicate objects is used', 'occurrences.findLast(', 'occurrences.find('],
   ]),
-  ...defineRules('schema', 'src/manifests/schema-validate.ts', [
+  ...defineRules('schema', 'src/manifests/find-schema-violations.ts', [
     ['bfd-interval', 'receiveInterval of a BFDProfile must be at least 10 ms', 'value >= minimum && ', ''],
   ]),
 ]

@@ -116,7 +116,7 @@ export const PEER_RULES = [
       "apiVersion.startsWith(kind === 'BGPPeer' ? 'metallb.io/v1beta2' : 'metallb.io/') && CONFIGURATION_KINDS.has(kind)",
     ],
   ]),
-  ...defineRules('peer', 'src/model/parse-password.ts', [
+  ...defineRules('peer', 'src/model/parse-bgp-password.ts', [
     ['password-twice', 'password and passwordSecret must not both be set', 'if (spec.password) {', 'if (false) {'],
     [
       'secret-missing',
@@ -137,7 +137,7 @@ export const PEER_RULES = [
       '',
     ],
   ]),
-  ...defineRules('ext-peer', 'src/model/parse-password.ts', [
+  ...defineRules('ext-peer', 'src/model/parse-bgp-password.ts', [
     [
       'secret-opaque',
       'a password Secret of type Opaque is accepted',

@@ -11,7 +11,7 @@ import {
   type BfdSessionStatus,
 } from '../../src/bfd/session-manager.ts'
 import { createLog } from '../../src/lib/log.ts'
-import type { DatagramSocket, SocketAddress, SocketFactory } from '../../src/net/sockets.ts'
+import type { DatagramSocket, SocketAddress, SocketFactory } from '../../src/net/socket-interfaces.ts'
 import { SimBfdFastPath } from '../framework/fake/bfd-fast-path.ts'
 import { SimClock } from '../framework/fake/clock.ts'
 import { SimNetwork } from '../framework/fake/network.ts'

@@ -6,9 +6,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBgpMessage } from '../../src/bgp/codec/codec.ts'
-import type { BgpMessage, UpdateMessage } from '../../src/bgp/codec/message.ts'
+import type { BgpMessage, UpdateMessage } from '../../src/bgp/codec/message-types.ts'
 import type { BgpStream } from '../../src/net/bgp-sockets.ts'
-import type { StreamListener } from '../../src/net/sockets.ts'
+import type { StreamListener } from '../../src/net/socket-interfaces.ts'
 import {
   BgpSessionHost,
   BgpSessionSimulation,

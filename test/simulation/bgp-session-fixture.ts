@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fixture for BgpSession tests: sessions on a simulated network, and a scripted peer that sends arbitrary messages. */
 import assert from 'node:assert/strict'
+import type { BgpSessionConfig, NegotiatedSession } from '../../src/bgp/capability-negotiation.ts'
 import { decodeBgpMessage, encodeBgpMessage } from '../../src/bgp/codec/codec.ts'
 import { BgpMessageFramer } from '../../src/bgp/codec/framer.ts'
 import {
@@ -9,11 +10,10 @@ import {
   INITIAL_CODEC_OPTIONS,
   type OpenMessage,
   type UpdateMessage,
-} from '../../src/bgp/codec/message.ts'
-import type { BgpSessionConfig, NegotiatedSession } from '../../src/bgp/negotiate.ts'
+} from '../../src/bgp/codec/message-types.ts'
 import { BgpSession, type SendMessageFn } from '../../src/bgp/session.ts'
 import type { Clock } from '../../src/lib/clock.ts'
-import type { ByteStream, SocketAddress, SocketFactory } from '../../src/net/sockets.ts'
+import type { ByteStream, SocketAddress, SocketFactory } from '../../src/net/socket-interfaces.ts'
 import { SimClock } from '../framework/fake/clock.ts'
 import { SimNetwork } from '../framework/fake/network.ts'
 import { SuspendableClock } from '../framework/fake/suspendable-clock.ts'

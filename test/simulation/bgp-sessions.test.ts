@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBgpMessage } from '../../src/bgp/codec/codec.ts'
-import type { BgpMessage } from '../../src/bgp/codec/message.ts'
+import type { BgpMessage } from '../../src/bgp/codec/message-types.ts'
 import {
   BgpSessionHost,
   BgpSessionSimulation,

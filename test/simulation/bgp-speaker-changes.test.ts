@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { OpenMessage } from '../../src/bgp/codec/message.ts'
+import type { OpenMessage } from '../../src/bgp/codec/message-types.ts'
 import type { BgpPeerConfig } from '../../src/bgp/peer-config.ts'
 import {
   BGP_PORT,

@@ -4,6 +4,7 @@
  * they receive.
  */
 import assert from 'node:assert/strict'
+import type { BgpSessionConfig } from '../../src/bgp/capability-negotiation.ts'
 import { encodeBgpMessage } from '../../src/bgp/codec/codec.ts'
 import {
   type AddressFamily,
@@ -12,8 +13,7 @@ import {
   INITIAL_CODEC_OPTIONS,
   type PathAttributes,
   type UpdateMessage,
-} from '../../src/bgp/codec/message.ts'
-import type { BgpSessionConfig } from '../../src/bgp/negotiate.ts'
+} from '../../src/bgp/codec/message-types.ts'
 import type { PeerRoute } from '../../src/bgp/originated-routes.ts'
 import type { NextHopAddresses } from '../../src/bgp/outbound-attributes.ts'
 import type { BgpPeerConfig, BgpPeerEvent, BgpPeerStatus } from '../../src/bgp/peer-config.ts'

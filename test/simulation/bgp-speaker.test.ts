@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { BgpMessage } from '../../src/bgp/codec/message.ts'
+import type { BgpMessage } from '../../src/bgp/codec/message-types.ts'
 import { parseIp } from '../../src/net/ip.ts'
 import { formatCidr } from '../../src/net/prefix.ts'
 import {

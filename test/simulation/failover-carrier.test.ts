@@ -5,8 +5,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { GRATUITOUS_ANNOUNCE_INTERVAL_MS } from '../../src/l2/announce-schedule.ts'
 import { BROADCAST_MAC, encodeArpFrame } from '../../src/l2/arp.ts'
+import { GRATUITOUS_ANNOUNCE_INTERVAL_MS } from '../../src/l2/gratuitous-announce-schedule.ts'
 import { runInBackground } from '../../src/lib/background-task.ts'
 import { parseIp } from '../../src/net/ip.ts'
 import {

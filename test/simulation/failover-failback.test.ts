@@ -2,7 +2,7 @@
 /** Tests --l2-failback with complete speakers in simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { rankL2Candidates } from '../../src/plan/election.ts'
+import { rankL2Candidates } from '../../src/plan/l2-election.ts'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
 import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'

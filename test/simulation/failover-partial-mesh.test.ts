@@ -2,7 +2,7 @@
 /** Tests Layer 2 failover in simulated time in a memberlist that is too large for a full BFD mesh. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { selectBfdMeshPeers } from '../../src/speaker/membership/bfd-mesh.ts'
+import { selectBfdMeshPeers } from '../../src/speaker/membership/bfd-mesh-peer-selection.ts'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
 test('when a node crashes together with all its BFD mesh peers, failover takes at most 2 s and moves no other address', async () => {

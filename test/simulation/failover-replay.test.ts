@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runInBackground } from '../../src/lib/background-task.ts'
-import type { ByteStream, SocketAddress } from '../../src/net/sockets.ts'
+import type { ByteStream, SocketAddress } from '../../src/net/socket-interfaces.ts'
 import type { WireDatagram } from '../framework/fake/network-host.ts'
 import { formatSimNodeAddress, MEMBERLIST_PORT, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 

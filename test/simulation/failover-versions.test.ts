@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decodeHex } from '../../src/net/bytes.ts'
+import { decodeHex } from '../../src/net/mac-and-hex.ts'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
 

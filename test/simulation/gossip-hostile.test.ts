@@ -9,9 +9,9 @@ import { encodeGossipMessage } from '../../src/gossip/codec.ts'
 import { MAX_INCARNATION, MEMBERLIST_VERSIONS } from '../../src/gossip/member.ts'
 import { MAX_MEMBERS } from '../../src/gossip/member-table.ts'
 import type { GossipMessage } from '../../src/gossip/messages.ts'
-import { encodeGossipPacket, type GossipWireConfig } from '../../src/gossip/packet.ts'
-import { encodeGossipStream } from '../../src/gossip/stream.ts'
-import type { ByteStream, DatagramSocket, SocketFactory } from '../../src/net/sockets.ts'
+import { encodeGossipStream } from '../../src/gossip/tcp-stream-codec.ts'
+import { encodeGossipPacket, type GossipWireConfig } from '../../src/gossip/udp-packet-codec.ts'
+import type { ByteStream, DatagramSocket, SocketFactory } from '../../src/net/socket-interfaces.ts'
 import { createSeededRandom, SimMemberlistCluster, type SimMemberlistNode } from './memberlist-fixture.ts'
 
 const PORT = 7946

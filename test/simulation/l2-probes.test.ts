@@ -10,9 +10,9 @@ import { decodeArpFrame } from '../../src/l2/arp.ts'
 import type { EventWrite } from '../../src/lib/kube-object.ts'
 import { createLog } from '../../src/lib/log.ts'
 import { formatIp } from '../../src/net/ip.ts'
-import { createProbeReplySenderIdentifier } from '../../src/speaker/l2-probe/mac-resolver-setup.ts'
 import type { L2Prober } from '../../src/speaker/l2-probe/prober.ts'
 import { createL2Prober } from '../../src/speaker/l2-probe/prober-setup.ts'
+import { createProbeReplySenderIdentifier } from '../../src/speaker/l2-probe/reply-sender-identifier-setup.ts'
 import { buildArpReply, SimArpProbeSocket } from '../framework/fake/arp-probe-socket.ts'
 import {
   buildServiceObjects,

@@ -9,7 +9,7 @@ import {
   startMemberlist,
 } from '../../src/gossip/memberlist.ts'
 import { createLog } from '../../src/lib/log.ts'
-import type { SocketFactory } from '../../src/net/sockets.ts'
+import type { SocketFactory } from '../../src/net/socket-interfaces.ts'
 import { SimClock } from '../framework/fake/clock.ts'
 import { SimNetwork } from '../framework/fake/network.ts'
 import { SuspendableClock } from '../framework/fake/suspendable-clock.ts'

@@ -10,8 +10,8 @@ import {
   NO_CAPABILITIES_FALLBACK_DELAY_MS,
   omitsAllCapabilities,
 } from '../../src/bgp/capability-fallback.ts'
-import type { ByteStream } from '../../src/net/sockets.ts'
-import { buildSessionStates } from '../../src/speaker/status/session-state-diff.ts'
+import type { ByteStream } from '../../src/net/socket-interfaces.ts'
+import { buildSessionStates } from '../../src/speaker/status/bgp-session-state-content.ts'
 import {
   encodeFourOctetAsCapability,
   IPV4,

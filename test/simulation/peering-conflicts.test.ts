@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { OperationalError } from '../../src/lib/errors.ts'
-import { buildSessionStates } from '../../src/speaker/status/session-state-diff.ts'
+import { buildSessionStates } from '../../src/speaker/status/bgp-session-state-content.ts'
 import {
   buildSpinePeer,
   buildTorPeer,

@@ -4,7 +4,7 @@
  * on an in-memory API server, with simulated TCP, BFD, links and router advertisements.
  */
 import assert from 'node:assert/strict'
-import type { BgpSessionConfig } from '../../src/bgp/negotiate.ts'
+import type { BgpSessionConfig } from '../../src/bgp/capability-negotiation.ts'
 import { L2Responder } from '../../src/l2/responder.ts'
 import type { KubeObject } from '../../src/lib/kube-object.ts'
 import { createLog, type Log } from '../../src/lib/log.ts'

@@ -9,11 +9,11 @@ import { MAX_SPEAKER_WRITES_PER_SECOND } from '../../src/daemon/write-rate-limit
 import { createLog } from '../../src/lib/log.ts'
 import type { Service } from '../../src/model/service.ts'
 import { planBgp } from '../../src/plan/bgp.ts'
-import { isBgpStatusReporter } from '../../src/plan/bgp-status-reporter.ts'
-import type { ClusterState } from '../../src/plan/cluster-state.ts'
+import { isBgpStatusReporter } from '../../src/plan/elect-bgp-status-writer.ts'
 import { planL2 } from '../../src/plan/l2.ts'
+import type { ClusterState } from '../../src/plan/planner-input.ts'
 import { BGP_STATUS_KIND, buildBgpStatusContent } from '../../src/speaker/status/service-status-kinds.ts'
-import { StatusObjectCountLimiter } from '../../src/speaker/status/service-status-sampler.ts'
+import { StatusObjectCountLimiter } from '../../src/speaker/status/status-object-count-limiter.ts'
 import { SpeakerStatusReporter } from '../../src/speaker/status/status-reporter.ts'
 import {
   buildBgpAdvertisement,

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ConfigStore } from '../../src/daemon/config-store.ts'
-import { serializeLastGoodConfig } from '../../src/daemon/last-good-codec.ts'
+import { serializeLastGoodConfig } from '../../src/daemon/last-good-config-codec.ts'
 import type { KubeObject } from '../../src/lib/kube-object.ts'
 import { AllocatorFixture } from '../framework/builders/ipam/allocator-fixture.ts'
 import {

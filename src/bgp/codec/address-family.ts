@@ -3,7 +3,7 @@
  * Converts between address families and their AFI and SAFI numbers (RFC 4760 §3). AFI 1 is IPv4, AFI 2 is IPv6, and
  * SAFI 1 is unicast.
  */
-import type { AddressFamily } from './message.ts'
+import type { AddressFamily } from './message-types.ts'
 
 export const SAFI_UNICAST = 1
 

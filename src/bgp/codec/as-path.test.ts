@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildUpdateFromHex, FOUR_OCTET_AS_OPTIONS, TWO_OCTET_AS_OPTIONS } from '../../../test/fuzz/bgp-vectors.ts'
-import { encodeHex } from '../../net/bytes.ts'
+import { encodeHex } from '../../net/mac-and-hex.ts'
 import { decodeAsPath, encodeAsPath } from './as-path.ts'
 import { encodePathAttributes } from './attribute-encode.ts'
 import { decodeBgpMessage } from './codec.ts'
-import type { AsPathSegment, PathAttributes } from './message.ts'
+import type { AsPathSegment, PathAttributes } from './message-types.ts'
 
 const TYPES = { '(': 'confedSequence', '{': 'set', '[': 'confedSet', '': 'sequence' } as const
 

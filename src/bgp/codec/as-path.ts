@@ -3,7 +3,7 @@
  * Encodes and decodes AS_PATH and AS4_PATH (RFC 4271 §4.3, RFC 6793). Each segment has a type byte, a count byte, and
  * AS numbers of 2 or 4 bytes.
  */
-import type { AsPathSegment } from './message.ts'
+import type { AsPathSegment } from './message-types.ts'
 
 /** Reserved AS number that stands in for a 4-octet AS number in a 2-octet field (RFC 6793 §9). */
 export const AS_TRANS = 23456

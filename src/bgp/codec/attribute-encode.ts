@@ -5,8 +5,13 @@
 import type { Ip } from '../../net/ip.ts'
 import { encodeIpToBytes } from '../../net/ip-bytes.ts'
 import { AS_TRANS, buildAs4Path, encodeAsPath } from './as-path.ts'
-import { ATTRIBUTE_FLAGS, ATTRIBUTE_TYPE_CODES, getAttributeFlags, type PathAttributeName } from './attribute-table.ts'
-import type { CodecOptions, PathAttributes } from './message.ts'
+import {
+  ATTRIBUTE_FLAGS,
+  ATTRIBUTE_TYPE_CODES,
+  getAttributeFlags,
+  type PathAttributeName,
+} from './attribute-definitions.ts'
+import type { CodecOptions, PathAttributes } from './message-types.ts'
 
 const ORIGINS: Readonly<Record<NonNullable<PathAttributes['origin']>, number>> = { igp: 0, egp: 1, incomplete: 2 }
 /**

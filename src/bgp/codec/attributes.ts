@@ -8,7 +8,6 @@
  * Decoding takes linear time for any input.
  */
 import { AS_TRANS, mergeAs4Path, removeConfederationSegments } from './as-path.ts'
-import { decodeAttributeValue, isValidNextHop, type PartialAttributes } from './attribute-decode.ts'
 import {
   ATTRIBUTE_CATEGORY_MASK,
   ATTRIBUTE_FLAGS,
@@ -17,8 +16,9 @@ import {
   type PathAttributeRule,
   UPDATE_ERROR_SUBCODES,
   type UpdateErrorTreatment,
-} from './attribute-table.ts'
-import type { CodecOptions, PathAttributes } from './message.ts'
+} from './attribute-definitions.ts'
+import { decodeAttributeValue, isValidNextHop, type PartialAttributes } from './attribute-value-decode.ts'
+import type { CodecOptions, PathAttributes } from './message-types.ts'
 import { decodeMpReachNlri, decodeMpUnreachNlri, type MpNlriDecodeFailure } from './multiprotocol.ts'
 import { buildAttributeDiscardError, type UpdateError, type UpdateErrorCollector } from './update-errors.ts'
 

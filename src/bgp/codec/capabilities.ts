@@ -5,8 +5,8 @@
  * error, because these two determine how later messages are decoded.
  */
 import { SAFI_UNICAST, toAddressFamily, toAfi } from './address-family.ts'
-import type { BgpCapability, GracefulRestartCapability } from './message.ts'
-import { decodeSanitizedText, encodeLengthPrefixedText } from './peer-text.ts'
+import type { BgpCapability, GracefulRestartCapability } from './message-types.ts'
+import { decodeSanitizedText, encodeLengthPrefixedText } from './text-fields.ts'
 
 const CAPABILITY_CODES = {
   multiprotocol: 1,

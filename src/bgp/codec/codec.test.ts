@@ -9,8 +9,8 @@ import {
   prependBgpMarker,
   TWO_OCTET_AS_OPTIONS,
 } from '../../../test/fuzz/bgp-vectors.ts'
-import { decodeHex, encodeHex } from '../../net/bytes.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
+import { decodeHex, encodeHex } from '../../net/mac-and-hex.ts'
 import { type Cidr, parseCidr } from '../../net/prefix.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
 import type {
@@ -21,7 +21,7 @@ import type {
   PathAttributes,
   ReachableNlri,
   UpdateMessage,
-} from './message.ts'
+} from './message-types.ts'
 
 function ip(text: string): Ip {
   const parsed = parseIp(text)

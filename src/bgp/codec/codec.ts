@@ -25,7 +25,7 @@ import {
   prependBgpHeader,
   validateBgpHeader,
 } from './header.ts'
-import type { BgpMessage, CodecOptions, MalformedMessage } from './message.ts'
+import type { BgpMessage, CodecOptions, MalformedMessage } from './message-types.ts'
 import { decodeNotification, encodeNotification } from './notification.ts'
 import { decodeOpen, encodeOpen } from './open.ts'
 import { decodeRouteRefresh, encodeRouteRefresh } from './route-refresh.ts'

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BGP_TEST_VECTORS, frameBgpMessage, prependBgpMarker } from '../../../test/fuzz/bgp-vectors.ts'
-import { encodeHex } from '../../net/bytes.ts'
+import { encodeHex } from '../../net/mac-and-hex.ts'
 import { BgpMessageFramer } from './framer.ts'
-import type { MalformedMessage } from './message.ts'
+import type { MalformedMessage } from './message-types.ts'
 
 const STANDARD_MAX_BYTES = 4096
 

@@ -4,7 +4,7 @@
  * following bytes are decoded, even within one segment.
  */
 import { BGP_HEADER_BYTES, validateBgpHeader } from './header.ts'
-import type { MalformedMessage } from './message.ts'
+import type { MalformedMessage } from './message-types.ts'
 
 const NO_BYTES: Uint8Array = new Uint8Array(0)
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Encodes and validates the BGP message header (RFC 4271 §4.1, §6.1). */
-import type { MalformedMessage } from './message.ts'
+import type { MalformedMessage } from './message-types.ts'
 
 export const BGP_HEADER_BYTES = 19
 const MARKER_BYTES = 16

@@ -9,7 +9,7 @@
 import type { Ip } from '../../net/ip.ts'
 import { decodeIpFromBytes, encodeIpToBytes, mapToIpv6 } from '../../net/ip-bytes.ts'
 import { SAFI_UNICAST, toAddressFamily, toAfi } from './address-family.ts'
-import type { AddressFamily, CodecOptions, ReachableNlri, WithdrawnNlri } from './message.ts'
+import type { AddressFamily, CodecOptions, ReachableNlri, WithdrawnNlri } from './message-types.ts'
 import { decodeNlriPrefixes } from './nlri.ts'
 
 const FAMILY_BYTES = 3

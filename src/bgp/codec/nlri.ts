@@ -6,7 +6,7 @@
 import { ADDRESS_BITS } from '../../net/ip.ts'
 import { decodeIpFromBytes } from '../../net/ip-bytes.ts'
 import type { Cidr } from '../../net/prefix.ts'
-import type { AddressFamily } from './message.ts'
+import type { AddressFamily } from './message-types.ts'
 
 /** Returns the size in bytes of a prefix in NLRI encoding. */
 export function getEncodedPrefixSize({ prefixBits }: Cidr): number {

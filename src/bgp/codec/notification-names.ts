@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats BGP NOTIFICATION messages with the names from IANA's registry of BGP error codes. */
-import type { NotificationMessage } from './message.ts'
+import type { NotificationMessage } from './message-types.ts'
 import { CEASE, decodeHardResetCause } from './notification.ts'
 
 type ErrorCodeNames = Readonly<{ name: string; subcodes: readonly (string | undefined)[] }>

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FOUR_OCTET_AS_OPTIONS, frameBgpMessage } from '../../../test/fuzz/bgp-vectors.ts'
-import { encodeHex } from '../../net/bytes.ts'
+import { encodeHex } from '../../net/mac-and-hex.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
 import { formatNotification } from './notification-names.ts'
 

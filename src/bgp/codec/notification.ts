@@ -4,8 +4,8 @@
  * data is a shutdown communication (RFC 9003).
  */
 import { BGP_HEADER_BYTES, BGP_MESSAGE_TYPES, prependBgpHeader } from './header.ts'
-import type { CodecOptions, NotificationMessage } from './message.ts'
-import { decodeSanitizedText, encodeLengthPrefixedText } from './peer-text.ts'
+import type { CodecOptions, NotificationMessage } from './message-types.ts'
+import { decodeSanitizedText, encodeLengthPrefixedText } from './text-fields.ts'
 
 /** Error code and subcodes of the BGP Cease NOTIFICATION (RFC 4486, RFC 8538, RFC 9384). */
 export const CEASE = {

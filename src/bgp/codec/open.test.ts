@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FOUR_OCTET_AS_OPTIONS, frameBgpMessage } from '../../../test/fuzz/bgp-vectors.ts'
-import { decodeHex, encodeHex } from '../../net/bytes.ts'
+import { decodeHex, encodeHex } from '../../net/mac-and-hex.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
-import type { BgpCapability, OpenMessage } from './message.ts'
+import type { BgpCapability, OpenMessage } from './message-types.ts'
 
 /** Fixed OPEN fields: version 4, AS 64502, hold time 90 s and identifier 10.9.0.2. */
 const FIXED = '04 fbf6 005a 0a090002'

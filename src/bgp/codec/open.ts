@@ -17,7 +17,7 @@ import {
   NOTIFICATION_ERROR_CODES,
   prependBgpHeader,
 } from './header.ts'
-import type { BgpCapability, MalformedMessage, OpenMessage } from './message.ts'
+import type { BgpCapability, MalformedMessage, OpenMessage } from './message-types.ts'
 
 const VERSION = 4
 const CAPABILITIES_PARAMETER_TYPE = 2

@@ -15,7 +15,7 @@ import type {
   OpenMessage,
   PathAttributes,
   UpdateMessage,
-} from './message.ts'
+} from './message-types.ts'
 
 const EXTENDED_MESSAGES: CodecOptions = { ...IBGP_OPTIONS, maxBytes: 65_535 }
 const uint32 = fc.integer({ min: 0, max: 0xffff_ffff })

@@ -11,7 +11,7 @@ import {
   NOTIFICATION_ERROR_CODES,
   prependBgpHeader,
 } from './header.ts'
-import type { MalformedMessage, RouteRefreshMessage } from './message.ts'
+import type { MalformedMessage, RouteRefreshMessage } from './message-types.ts'
 
 const BODY_BYTES = 4
 const INVALID_LENGTH = 1

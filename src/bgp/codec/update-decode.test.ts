@@ -17,10 +17,10 @@ import {
   frameBgpMessage,
   IBGP_OPTIONS,
 } from '../../../test/fuzz/bgp-vectors.ts'
-import { decodeHex, encodeHex } from '../../net/bytes.ts'
 import { formatIp } from '../../net/ip.ts'
+import { decodeHex, encodeHex } from '../../net/mac-and-hex.ts'
 import { decodeBgpMessage } from './codec.ts'
-import type { CodecOptions, PathAttributes, UpdateMessage } from './message.ts'
+import type { CodecOptions, PathAttributes, UpdateMessage } from './message-types.ts'
 
 /** UPDATE bodies with invalid field lengths. */
 const BODIES: Readonly<{ name: string; body: string }>[] = [

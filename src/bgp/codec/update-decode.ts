@@ -7,7 +7,7 @@
  */
 import type { Ip } from '../../net/ip.ts'
 import type { Cidr } from '../../net/prefix.ts'
-import { ATTRIBUTE_TYPE_CODES, UPDATE_ERROR_SUBCODES } from './attribute-table.ts'
+import { ATTRIBUTE_TYPE_CODES, UPDATE_ERROR_SUBCODES } from './attribute-definitions.ts'
 import { type DecodedAttributes, decodePathAttributes } from './attributes.ts'
 import { BGP_HEADER_BYTES, buildMalformedResult, NOTIFICATION_ERROR_CODES } from './header.ts'
 import type {
@@ -17,7 +17,7 @@ import type {
   ReachableNlri,
   UpdateMessage,
   WithdrawnNlri,
-} from './message.ts'
+} from './message-types.ts'
 import { decodeNlriPrefixes } from './nlri.ts'
 import {
   buildAttributeDiscardError,

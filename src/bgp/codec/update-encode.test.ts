@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildUpdateFromHex, FOUR_OCTET_AS_OPTIONS, IBGP_OPTIONS } from '../../../test/fuzz/bgp-vectors.ts'
-import { encodeHex } from '../../net/bytes.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
+import { encodeHex } from '../../net/mac-and-hex.ts'
 import { type Cidr, formatCidr, parseCidr } from '../../net/prefix.ts'
 import { decodeBgpMessage, encodeBgpMessage } from './codec.ts'
-import type { CodecOptions, PathAttributes, ReachableNlri, UpdateMessage } from './message.ts'
+import type { CodecOptions, PathAttributes, ReachableNlri, UpdateMessage } from './message-types.ts'
 import { getEncodedPrefixSize } from './nlri.ts'
 import { canAttributesFitInUpdate, packAnnouncements, packWithdrawals } from './update-encode.ts'
 

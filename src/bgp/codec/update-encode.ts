@@ -6,10 +6,10 @@
  */
 import assert from 'node:assert/strict'
 import type { Cidr } from '../../net/prefix.ts'
+import { ATTRIBUTE_TYPE_CODES, getAttributeFlags } from './attribute-definitions.ts'
 import { encodeAttributeHeader, encodePathAttributes, MAX_NON_EXTENDED_ATTRIBUTE_BYTES } from './attribute-encode.ts'
-import { ATTRIBUTE_TYPE_CODES, getAttributeFlags } from './attribute-table.ts'
 import { BGP_HEADER_BYTES, BGP_MESSAGE_TYPES, prependBgpHeader } from './header.ts'
-import type { CodecOptions, PathAttributes, ReachableNlri, UpdateMessage, WithdrawnNlri } from './message.ts'
+import type { CodecOptions, PathAttributes, ReachableNlri, UpdateMessage, WithdrawnNlri } from './message-types.ts'
 import { encodeMpReachHeader, encodeMpUnreachHeader } from './multiprotocol.ts'
 import { getEncodedPrefixSize, writeNlriPrefix } from './nlri.ts'
 

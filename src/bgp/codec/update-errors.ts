@@ -2,9 +2,9 @@
 /**
  * Collects the errors in one BGP UPDATE. The most severe error determines how the UPDATE is handled (RFC 7606 §3 h).
  */
-import { UPDATE_ERROR_SUBCODES, type UpdateErrorTreatment } from './attribute-table.ts'
+import { UPDATE_ERROR_SUBCODES, type UpdateErrorTreatment } from './attribute-definitions.ts'
 import { buildMalformedResult, NOTIFICATION_ERROR_CODES } from './header.ts'
-import type { MalformedMessage } from './message.ts'
+import type { MalformedMessage } from './message-types.ts'
 
 /**
  * An error in a BGP UPDATE and its RFC 7606 treatment. `reset` ends the session with a NOTIFICATION that carries

@@ -6,18 +6,18 @@
 
 import { buildLintWarning, type LintContext } from '../../diagnostics/lint/lint-context.ts'
 import { ADDRESS_CONFLICT_CODES, AddressConflictChecker } from '../../ipam/address-conflicts.ts'
-import { getStatusAddresses } from '../../ipam/address-index.ts'
 import { isAutomaticRequest, parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import { AllocationTable } from '../../ipam/allocation-table.ts'
-import { convergeService, copyServiceWithAddresses } from '../../ipam/converge.ts'
-import { checkOtherClassService } from '../../ipam/foreign-class.ts'
-import { hasIngressIp } from '../../ipam/validate-existing.ts'
+import { convergeService, copyServiceWithAddresses } from '../../ipam/converge-service.ts'
+import { checkOtherClassService } from '../../ipam/other-load-balancer-class.ts'
+import { getStatusAddresses } from '../../ipam/service-address-index.ts'
+import { hasIngressIp } from '../../ipam/validate-existing-addresses.ts'
+import type { Problem } from '../../lib/config-problem.ts'
+import { formatFieldPath } from '../../lib/config-problem.ts'
 import { buildObjectKey, getObjectKey } from '../../lib/kube-object.ts'
-import type { Problem } from '../../lib/problem.ts'
-import { formatFieldPath } from '../../lib/problem.ts'
 import type { Service } from '../../model/service.ts'
 import { parseServiceHealthCheck, SharedIpHealthCheckMismatchIndex } from '../../plan/health-check.ts'
-import { buildOtherClassAllocationTable } from './address-requests.ts'
+import { buildOtherClassAllocationTable } from './unsatisfiable-address-requests.ts'
 
 /**
  * Yields the address conflict warnings that the controller would record as Events, as well as `otherClass` and

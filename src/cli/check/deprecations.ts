@@ -2,16 +2,16 @@
 /** Checks for deprecated API versions and annotations, the unsupported legacy ConfigMap, and unknown annotations. */
 
 import { buildLintWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
-import type { Problem } from '../../lib/problem.ts'
-import { formatFieldPath } from '../../lib/problem.ts'
+import type { Problem } from '../../lib/config-problem.ts'
+import { formatFieldPath } from '../../lib/config-problem.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
+import { quoteUserString } from '../../model/message-format.ts'
 import {
   ANNOTATION_PREFIX,
   findUnknownAnnotations,
   isDeprecatedAnnotation,
   LEGACY_ANNOTATION_PREFIX,
-} from '../../model/annotations.ts'
-import { quoteUserString } from '../../model/message-format.ts'
+} from '../../model/service-annotations.ts'
 
 const DEPRECATED_PEER_VERSION = 'metallb.io/v1beta1'
 const CURRENT_PEER_VERSION = 'metallb.io/v1beta2'

@@ -6,12 +6,12 @@
  */
 import { dirname, normalize } from 'node:path'
 import type { WarningCode } from '../../diagnostics/lint/lint-context.ts'
+import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectRefKey } from '../../lib/kube-object.ts'
-import type { Problem } from '../../lib/problem.ts'
-import { isMetallbRelated } from '../../manifests/foreign-documents.ts'
 import { groupDefinitionsByObjectKey, mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import type { ManifestFile } from '../../manifests/parse-manifest.ts'
-import { METALLB_KINDS } from '../../manifests/schema.ts'
+import { isMetallbRelated } from '../../manifests/unrelated-and-template-documents.ts'
+import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
 import { loadConfig } from '../../model/load-config.ts'
 import type { ConfigProblemCode } from '../../model/problem-codes.ts'
 

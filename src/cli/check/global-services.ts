@@ -12,13 +12,13 @@ import {
 } from '../../diagnostics/lint/lint-context.ts'
 import type { GlobalService } from '../../fleet/global-service.ts'
 import { checkLocalMember, type MemberProblem } from '../../fleet/member-problems.ts'
+import type { Problem } from '../../lib/config-problem.ts'
 import { buildObjectKey, getObjectKey, type KubeObject } from '../../lib/kube-object.ts'
-import type { Problem } from '../../lib/problem.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { MULTI_CLUSTER_POOL_ANNOTATION } from '../../model/fleet-annotations.ts'
 import type { IPAddressPoolSpec } from '../../model/resources.generated.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
-import { parseGlobalServices } from '../global-services.ts'
+import { parseGlobalServices } from '../global-service-manifests.ts'
 
 /**
  * Yields the `metallb check` warnings for pools that several clusters share and then for GlobalServices, each in

@@ -2,12 +2,12 @@
 /** Implements `metallb check PATH…`, which validates manifests and reports all problems in one run. */
 import type { LintCode } from '../../diagnostics/lint/codes.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
-import { createProblemWithoutObject, type Problem } from '../../lib/problem.ts'
-import { NON_KUBERNETES_DOCUMENTS_LABEL } from '../../manifests/foreign-documents.ts'
+import { createProblemWithoutObject, type Problem } from '../../lib/config-problem.ts'
 import { type ManifestObjects, mergeManifestFiles } from '../../manifests/merge-objects.ts'
-import { METALLB_KINDS } from '../../manifests/schema.ts'
+import { NON_KUBERNETES_DOCUMENTS_LABEL } from '../../manifests/unrelated-and-template-documents.ts'
+import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
 import { convertCidrToRange, parseCidr } from '../../net/prefix.ts'
-import { type CommandOutput, createUsageError, EXIT_CODE } from '../exit.ts'
+import { type CommandOutput, createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { DEFAULT_METALLB_NAMESPACE, loadManifests } from '../load-manifests.ts'
 import { collectProblems, compareByPosition } from './collect-problems.ts'
 import {
@@ -16,7 +16,7 @@ import {
   groupFilesByCluster,
   MISSING_OR_UNUSED_OBJECT_CODES,
 } from './detect-overlays.ts'
-import { REPORT_FORMATTERS } from './formats.ts'
+import { REPORT_FORMATTERS } from './output-formats.ts'
 import { countBySeverity, type OutputFormat } from './report.ts'
 
 export type CheckOptions = Readonly<{
@@ -45,7 +45,7 @@ export async function runCheck(paths: readonly string[], options: CheckOptions):
     ...parseClusterNetworks('Pod', options.podNetwork),
     ...parseClusterNetworks('Service', options.serviceNetwork),
   ]
-  const liveModule = isInPod || kubeconfig !== '' ? await import('./live-cluster.ts') : null
+  const liveModule = isInPod || kubeconfig !== '' ? await import('./check-against-cluster.ts') : null
   const live = await liveModule?.listLiveObjects({
     kubeconfig,
     namespace: options.namespace || (isInPod ? '' : DEFAULT_METALLB_NAMESPACE),

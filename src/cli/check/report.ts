@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the report that `check` produces and the names of its output formats. */
-import type { Problem } from '../../lib/problem.ts'
+import type { Problem } from '../../lib/config-problem.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 
 /** Output formats that `check -o` accepts. */

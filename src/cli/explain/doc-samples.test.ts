@@ -18,7 +18,7 @@ import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.
 import { Controller } from '../../controller/controller.ts'
 import { NOOP_CLUSTER_READER } from '../../controller/diagnostics/cluster-reader.ts'
 import { explain } from '../../controller/diagnostics/explain.ts'
-import { buildStatusResponse } from '../../controller/diagnostics/status.ts'
+import { buildStatusResponse } from '../../controller/diagnostics/status-and-doctor-responses.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'

@@ -11,7 +11,7 @@ import { quoteUserString } from '../../model/message-format.ts'
 import { parseIp } from '../../net/ip.ts'
 import type { TerminalFlags } from '../client-flags.ts'
 import { queryController } from '../daemon-client.ts'
-import { createUsageError, EXIT_CODE, formatJsonOutput } from '../exit.ts'
+import { createUsageError, EXIT_CODE, formatJsonOutput } from '../exit-codes-and-output.ts'
 import { detectTerminalLayout, printStyledOutput } from '../terminal.ts'
 import { renderErrorCodeDocs, renderExplanation } from './render.ts'
 

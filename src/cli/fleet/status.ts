@@ -6,9 +6,9 @@
 import type { FleetStatusResponse } from '../../fleet/status-response.ts'
 import type { TerminalFlags } from '../client-flags.ts'
 import { queryDaemon } from '../daemon-client.ts'
-import { formatJsonOutput } from '../exit.ts'
+import { formatJsonOutput } from '../exit-codes-and-output.ts'
 import { detectTerminalLayout, printStyledOutput } from '../terminal.ts'
-import { renderFleetStatus } from './render.ts'
+import { renderFleetStatus } from './render-status.ts'
 
 /** Runs `metallb fleet status`, printing the fleet's state to stdout and setting the exit code. */
 export async function main({ output, 'run-dir': runDirectory, ...flags }: TerminalFlags): Promise<void> {

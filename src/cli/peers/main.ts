@@ -8,10 +8,10 @@ import { formatTable } from '../../lib/text-table.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { DaemonQueryFlags } from '../client-flags.ts'
 import { queryController } from '../daemon-client.ts'
-import { createUsageError, EXIT_CODE, formatJsonOutput } from '../exit.ts'
+import { createUsageError, EXIT_CODE, formatJsonOutput } from '../exit-codes-and-output.ts'
+import { filterResponseByPeer, queryPeers } from './daemon-response.ts'
 import { renderPeerDetails } from './render-peer.ts'
 import { renderPeersTable } from './render-table.ts'
-import { filterResponseByPeer, queryPeers } from './response.ts'
 
 /** Runs `metallb peers` for the named BGP peer, or for all peers if `name` is undefined. */
 export async function main(

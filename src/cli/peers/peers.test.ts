@@ -14,14 +14,14 @@ import { createLog } from '../../lib/log.ts'
 import { MetricRegistry } from '../../lib/metric-registry.ts'
 import { asRecord, getNestedList } from '../../lib/unstructured.ts'
 import { type AdminApiHandlers, streamJsonObject } from '../../server/admin-endpoints.ts'
-import { openAdminSocket } from '../../server/local-socket.ts'
-import { createLocalAdminHandler } from '../../server/read-handlers.ts'
+import { openAdminSocket } from '../../server/admin-socket-server.ts'
+import { createLocalAdminHandler } from '../../server/metrics-and-admin-handlers.ts'
 import { buildPeersResponse } from '../../speaker/bgp/peers-response.ts'
+import { filterResponseByPeer } from './daemon-response.ts'
 import { formatUptime, formatUptimeSince } from './format-duration.ts'
 import { formatUnknownPeerError } from './main.ts'
 import { renderPeerDetails } from './render-peer.ts'
 import { renderPeersTable } from './render-table.ts'
-import { filterResponseByPeer } from './response.ts'
 
 const RESPONSE: unknown = JSON.parse([...streamJsonObject(buildPeersResponse(SAMPLE_PEER_STATS))].join(''))
 

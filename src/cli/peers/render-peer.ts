@@ -3,9 +3,15 @@
 
 import { formatTableSection, sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import {
+  getNeighborAddressOrInterface,
+  getNumberOrZero,
+  getPeerAsn,
+  getScalarText,
+  joinListField,
+} from './daemon-response.ts'
 import { formatUptimeSince } from './format-duration.ts'
 import { formatPeerEndpoint } from './render-table.ts'
-import { getNeighborAddressOrInterface, getNumberOrZero, getPeerAsn, getScalarText, joinListField } from './response.ts'
 
 /**
  * Renders the session details, sent routes and suppressed routes of one BGP peer. `response` must contain only that

@@ -3,8 +3,8 @@
 
 import { formatTableSection, sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { getNeighborAddressOrInterface, getPeerAsn, getScalarText, isEstablished } from './daemon-response.ts'
 import { formatUptimeSince } from './format-duration.ts'
-import { getNeighborAddressOrInterface, getPeerAsn, getScalarText, isEstablished } from './response.ts'
 
 const HEADERS = ['PEER', 'ADDRESS', 'AS', 'STATE', 'AGE', 'ROUTES', 'BFD', 'LAST ERROR']
 const BGP_PORT = '179'

@@ -7,9 +7,9 @@
 import { mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { loadConfig } from '../../model/load-config.ts'
 import { formatProblemLine } from '../check/report.ts'
-import { createUsageError } from '../exit.ts'
+import { createUsageError } from '../exit-codes-and-output.ts'
 import { loadManifests } from '../load-manifests.ts'
-import { formatPrefixLists, type RouterSyntax } from './prefixes.ts'
+import { formatPrefixLists, type RouterSyntax } from './generate-prefix-lists.ts'
 
 export type PrefixListOptions = Readonly<{
   output: RouterSyntax

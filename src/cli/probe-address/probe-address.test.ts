@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decodeHex, encodeHex } from '../../net/bytes.ts'
+import { decodeHex, encodeHex } from '../../net/mac-and-hex.ts'
 import { computeLongestOutageMs, type TcpProbeAttempt } from './main.ts'
 import { encodeTcpSegment, parseSynAckPort } from './tcp-syn.ts'
 

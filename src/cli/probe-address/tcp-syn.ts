@@ -9,7 +9,7 @@
  *   |        |        |     |...        |  6   |     |IP     |IP     |port  |port  |     |     |5 words |2, 18 |     |... |
  *   +--------+--------+-----+-----------+------+-----+-------+-------+------+------+-----+-----+--------+------+-----+----+
  */
-import { parseMac } from '../../net/bytes.ts'
+import { parseMac } from '../../net/mac-and-hex.ts'
 
 /** One endpoint of a TCP connection: its MAC address as text, its IPv4 address as a 32-bit number, and its port. */
 export type TcpEndpoint = Readonly<{ mac: string; ip: number; port: number }>

@@ -4,9 +4,9 @@
 import { splitCommaList } from '../../flags/flag-types.ts'
 import { type FlagValues, parseFlags } from '../../flags/parse.ts'
 import { buildObjectKey } from '../../lib/kube-object.ts'
-import { METALLB_KINDS } from '../../manifests/schema.ts'
+import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
 import { type Cidr, parseCidr } from '../../net/prefix.ts'
-import { createUsageError } from '../exit.ts'
+import { createUsageError } from '../exit-codes-and-output.ts'
 import { SIMULATE_FLAGS } from './flags.ts'
 
 export type StepArguments = Readonly<{ paths: readonly string[]; deletions: readonly ObjectDeletion[] }>

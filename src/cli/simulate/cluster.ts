@@ -3,12 +3,13 @@
  * The immutable state of the simulated cluster: the objects that exist after a step, and the problems of their
  * manifests.
  */
+
+import type { ObjectRef, Problem } from '../../lib/config-problem.ts'
 import { getObjectRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
-import type { ObjectRef, Problem } from '../../lib/problem.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
-import { METALLB_KINDS } from '../../manifests/schema.ts'
+import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
 import { parseService, type Service } from '../../model/service.ts'
-import { applyGlobalServiceAddress, type ParsedGlobalServices } from '../global-services.ts'
+import { applyGlobalServiceAddress, type ParsedGlobalServices } from '../global-service-manifests.ts'
 
 /**
  * An object in the simulated cluster and the manifests it came from. `service` is the parsed Service, or null for other

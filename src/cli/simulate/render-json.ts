@@ -3,10 +3,11 @@
  * Streams the result of `simulate` as JSON. 10,000 Services on 100 nodes produce about 300 MB of text, so only one
  * Service's chunk is held in memory at a time. All keys are always present and in a fixed order.
  */
-import { toLosslessJsonInt64 } from '../../lib/json-integer.ts'
-import type { Problem } from '../../lib/problem.ts'
+
+import type { Problem } from '../../lib/config-problem.ts'
+import { toLosslessJsonInt64 } from '../../lib/stringify-int64.ts'
 import type { SimulatedService } from './allocation.ts'
-import { diffSnapshots } from './changes.ts'
+import { diffSnapshots } from './service-diff.ts'
 import type { SimulationResult, StepSnapshot } from './simulation.ts'
 
 /** Yields the simulation result as chunks that together form one newline-terminated JSON document. */

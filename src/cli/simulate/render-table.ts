@@ -3,12 +3,12 @@
 
 import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
 import { ADDRESS_CONFLICT_CODES } from '../../ipam/address-conflicts.ts'
-import type { Problem } from '../../lib/problem.ts'
+import type { Problem } from '../../lib/config-problem.ts'
 import { formatTableSection, sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet-annotations.ts'
 import type { SimulatedService } from './allocation.ts'
 import type { AnnouncementSimulator, BgpRouteRow } from './announcements.ts'
-import { diffSnapshots, type ServiceChange } from './changes.ts'
+import { diffSnapshots, type ServiceChange } from './service-diff.ts'
 import type { SimulationResult } from './simulation.ts'
 
 /** Maximum number of nodes that `simulate` lists in a table cell. The JSON output lists all of them. */

@@ -13,10 +13,10 @@ import {
   SERVICE_STATES,
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
-import { type CommandOutput } from '../exit.ts'
+import { type CommandOutput } from '../exit-codes-and-output.ts'
 import { formatApproximateAge } from '../peers/format-duration.ts'
 import { type TerminalFinding, toTerminalFinding } from '../render-findings.ts'
-import { formatPluralizedCount, renderSections, type StatusSection } from '../render-sections.ts'
+import { formatPluralizedCount, renderSections, type StatusSection } from '../render-status-sections.ts'
 import { type TerminalLayout, wrapText } from '../terminal.ts'
 
 const NOT_LEADER_NOTICE = '\nThis controller is not the leader and does not know which nodes announce.'

@@ -7,20 +7,20 @@ import { OperationalError } from '../../lib/errors.ts'
 import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { buildDebugBgpRequest } from '../../server/admin-commands.ts'
-import { sendLocalCommand } from '../../server/local-client.ts'
-import { formatJsonOutput } from '../exit.ts'
+import { sendLocalCommand } from '../../server/admin-socket-client.ts'
+import { formatJsonOutput } from '../exit-codes-and-output.ts'
+import { getNeighborAddressOrInterface, queryPeers } from '../peers/daemon-response.ts'
 import { renderSessionDetails } from '../peers/render-peer.ts'
-import { getNeighborAddressOrInterface, queryPeers } from '../peers/response.ts'
-import { buildBfdCountersJson, buildBfdPeersJson, renderBfdCounters, renderBfdPeers } from './bfd.ts'
 import { parseVtyshCommand, SUPPORTED_VTYSH_COMMANDS, type VtyshCommand } from './parse-command.ts'
+import { buildBfdCountersJson, buildBfdPeersJson, renderBfdCounters, renderBfdPeers } from './show-bfd-peers.ts'
+import { buildBgpSummaryJson, buildNeighborsJson, renderBgpSummary } from './show-bgp-neighbors.ts'
 import {
   buildAdvertisedRoutesJson,
   buildRoutesJson,
   isControllerResponse,
   renderAdvertisedRoutes,
   renderRoutes,
-} from './routes.ts'
-import { buildBgpSummaryJson, buildNeighborsJson, renderBgpSummary } from './sessions.ts'
+} from './show-bgp-routes.ts'
 
 export type VtyshOptions = Readonly<{ command: readonly string[]; runDir: string }>
 

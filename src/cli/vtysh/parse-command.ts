@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Parses the supported subset of FRR's vtysh commands. */
-import type { AddressFamilyName } from './routes.ts'
+import type { AddressFamilyName } from './show-bgp-routes.ts'
 
 /**
  * A parsed vtysh command. A null `family` means both IPv4 and IPv6, and a null `neighbour` means all neighbors.

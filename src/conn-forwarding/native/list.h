@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
  * The desired forwarding entries and their state in the kernel. This is the only code that parses input from the
- * speaker, and it calls nothing but the allocator. ../codec.ts documents the record format.
+ * speaker, and it calls nothing but the allocator. ../agent-protocol.ts documents the record format.
  */
 #ifndef METALLB_LIST_H
 #define METALLB_LIST_H

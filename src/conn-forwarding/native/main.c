@@ -37,7 +37,7 @@ static const char USAGE[] =
     "  --lifetime=SECONDS      how long the rules work without a speaker, from 2 to 10000000 (default: 3600)\n"
     "  --remove                delete the rules, and end\n";
 
-/* Status report to the speaker. ../codec.ts documents the format. */
+/* Status report to the speaker. ../agent-protocol.ts documents the format. */
 struct report {
   uint8_t version, unused;
   uint16_t error;

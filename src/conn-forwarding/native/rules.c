@@ -133,7 +133,7 @@ static void check_source(const struct family *family) {
 /*
  * Checks the input interface. On every hop, this is the only way into the `search` chain. Packets are copied before
  * routing and before FORWARD and INPUT, so this chain replaces the filters there. All other packets are left to the
- * host. ../codec.ts describes the three interface sets.
+ * host. ../agent-protocol.ts describes the three interface sets.
  */
 static void check_link(const struct family *family) {
   for (int type = ENTRY_INGRESS; is_interface_type(type); type++) {

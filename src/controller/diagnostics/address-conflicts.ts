@@ -3,17 +3,17 @@
 
 import type { Finding } from '../../diagnostics/finding.ts'
 import { AddressConflictChecker } from '../../ipam/address-conflicts.ts'
-import { getStatusAddresses } from '../../ipam/address-index.ts'
 import {
   checkOtherClassService,
   explainOtherClassServicePending,
   isLoadBalancerClassLikelyWrong,
-} from '../../ipam/foreign-class.ts'
+} from '../../ipam/other-load-balancer-class.ts'
 import { isOtherClassAddressBlocked } from '../../ipam/reservation-policy.ts'
+import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import { formatList } from '../../model/message-format.ts'
 import { type Service, selectOtherClassAddressesToAnnounce } from '../../model/service.ts'
 import type { ControllerView } from '../controller.ts'
-import { ServiceDryRunner } from './dry-run.ts'
+import { ServiceDryRunner } from './service-dry-run.ts'
 
 /**
  * Returns diagnostic findings for the address conflicts of Services, with the same content as their Warning events.

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads from the API server, on demand, the data that diagnostics need and the controller does not cache. */
 
-import type { InstallationState } from '../../diagnostics/checks.ts'
-import { formatAddressConflict, parseConflictEvent } from '../../diagnostics/conflict-event.ts'
+import { formatAddressConflict, parseConflictEvent } from '../../diagnostics/address-conflict-event.ts'
+import type { InstallationState } from '../../diagnostics/doctor-checks.ts'
 import type {
   AddressConflictRow,
   AnnouncerChangeRow,
   BgpSessionStatusRow,
   GlobalServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
-import { iterateListPages } from '../../kube/list.ts'
 import {
   BGP_SESSION_STATES,
   buildResourcePath,
@@ -17,8 +16,9 @@ import {
   EVENTS,
   GLOBAL_SERVICES,
   SERVICE_CIDRS,
-} from '../../kube/resource.ts'
-import { ObjectTrimmer } from '../../kube/transform.ts'
+} from '../../kube/api-resources.ts'
+import { iterateListPages } from '../../kube/list.ts'
+import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { awaitWithTimeout } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
@@ -27,8 +27,8 @@ import type { Endpoint } from '../../model/endpoint-slice.ts'
 import type { Service } from '../../model/service.ts'
 import { fetchServiceEndpoints } from '../status/not-announced-reason.ts'
 import type { RunningSpeakers, SpeakerInventory } from '../status/speaker-inventory.ts'
-import { createInstallationReader, type InstallationReaderDeps } from './installation.ts'
-import { type BackendPodProber, createBackendPodProber } from './pod-reader.ts'
+import { type BackendPodProber, createBackendPodProber } from './backend-pod-prober.ts'
+import { createInstallationReader, type InstallationReaderDeps } from './installation-facts-reader.ts'
 
 /**
  * On-demand reads of cluster state for diagnostics. Each resolves with null if the API server does not respond in time.

@@ -2,6 +2,7 @@
 /** Implements `metallb explain` for addresses, pools, BGP peers and nodes. */
 
 import type { ExplainFact } from '../../diagnostics/explain-response.ts'
+import { explainOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import { canNodeAnnounce, listNodeOptOutReasons, stripFixCommand } from '../../diagnostics/status-findings.ts'
 import {
   type BgpSessionStatusRow,
@@ -9,11 +10,10 @@ import {
   formatPoolUtilization,
   type ServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
-import { explainOnDemandL2ProbeResult } from '../../diagnostics/who-has-result.ts'
-import { getStatusAddresses } from '../../ipam/address-index.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
-import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/excluded-addresses.ts'
+import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
 import { listAutoAssignPoolGroups } from '../../ipam/pool-selection.ts'
+import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { Node } from '../../model/node.ts'
 import type { Peer } from '../../model/peer.ts'

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Input and result types shared by the modules that implement `metallb explain`. */
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
+import type { OnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import type { ServiceAnnouncer, StatusResponse } from '../../diagnostics/status-response.ts'
-import type { OnDemandL2ProbeResult } from '../../diagnostics/who-has-result.ts'
-import type { RecentLogBuffer } from '../../server/flight-recorder.ts'
-import type { StatusSources } from './status.ts'
+import type { RecentLogBuffer } from '../../server/recent-log-buffer.ts'
+import type { StatusSources } from './status-and-doctor-responses.ts'
 
 /** The data sources that `metallb explain` uses. */
 export type ExplainInputs = Pick<StatusSources, 'view' | 'cluster' | 'certificate'> &

@@ -7,11 +7,11 @@ import { findClosestMatch } from '../../lib/did-you-mean.ts'
 import { formatList, getNames, quoteUserString } from '../../model/message-format.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
 import type { CachedService, OtherClassService } from '../service-cache.ts'
-import { explainNonLoadBalancer, explainOtherClassService } from './explain-foreign.ts'
 import { explainAddress, explainNode, explainPeer, explainPool } from './explain-objects.ts'
+import { explainNonLoadBalancer, explainOtherClassService } from './explain-other-class-service.ts'
 import { explainService } from './explain-service.ts'
 import type { ExplainContext, ExplainedObjectPool, ExplainInputs, Explanation } from './explain-types.ts'
-import { buildStatusResponse } from './status.ts'
+import { buildStatusResponse } from './status-and-doctor-responses.ts'
 
 export type ExplainQuery = Readonly<{ kind: string; name: string; nowMs: number }>
 

@@ -14,7 +14,7 @@ import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { Controller } from '../controller.ts'
-import { ServiceDryRunner } from './dry-run.ts'
+import { ServiceDryRunner } from './service-dry-run.ts'
 import { suggestFix } from './suggest-fix.ts'
 
 const buildService = (name: string, annotations: Record<string, string> = {}, spec: object = {}) => {

@@ -7,12 +7,12 @@ import {
   generateAnnotationTypoFixes,
   generateFixCandidates,
 } from '../../diagnostics/fix-candidates.ts'
-import { applyObjectEdit, formatKubectlCommand } from '../../diagnostics/object-patch.ts'
+import { applyObjectEdit, formatKubectlCommand } from '../../diagnostics/suggested-object-edit.ts'
 import { getObjectKey } from '../../lib/kube-object.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import type { ControllerView } from '../controller.ts'
 import type { CachedService } from '../service-cache.ts'
-import type { DryRunResult, ServiceDryRunner } from './dry-run.ts'
+import type { DryRunResult, ServiceDryRunner } from './service-dry-run.ts'
 
 /**
  * Maximum number of configuration changes in one fix that is suggested for a Service. A Service may need several, such

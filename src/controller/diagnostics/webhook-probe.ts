@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks with a dry-run request whether the API server can call the admission webhooks. */
 import { type KubeApi, KubeError } from '../../kube/api.ts'
-import { buildResourcePath, COMMUNITIES } from '../../kube/resource.ts'
+import { buildResourcePath, COMMUNITIES } from '../../kube/api-resources.ts'
 import { getNestedList } from '../../lib/unstructured.ts'
 import {
   WEBHOOK_CONFIGURATION_NAME,

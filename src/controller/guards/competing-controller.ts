@@ -13,7 +13,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { EventWrite, KubeObject } from '../../lib/kube-object.ts'
 import { toObjectRef } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import { getDisableLoadBalancerHint } from './identify-writer.ts'
+import { getDisableLoadBalancerHint } from './identify-competing-controller.ts'
 
 /**
  * Number of times that a competing controller must overwrite a Service's status before the Service is left to it. Each

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { type KubeApi, KubeError, type KubeRequest } from '../../kube/api.ts'
 import { createLog } from '../../lib/log.ts'
-import { parseDaemonSetExcludedNodes } from './frr-plan.ts'
+import { parseDaemonSetExcludedNodes } from './frr-removal-plan.ts'
 import { removeLegacyFrr } from './frr-remover.ts'
 
 const NAME = 'metallb-frr-k8s'

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Removes MetalLB's FRR from the nodes one at a time, as planned by frr-plan.ts, and then deletes its DaemonSet. */
+/** Removes MetalLB's FRR from the nodes one at a time, as planned by frr-removal-plan.ts, and then deletes its DaemonSet. */
 
 import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
 import { hasKubeErrorCode, ignoreNotFound, type KubeApi, KubeError, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
+import { buildResourcePath, DAEMON_SETS, DEPLOYMENTS, defineResource, PODS } from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
-import { buildResourcePath, DAEMON_SETS, DEPLOYMENTS, defineResource, PODS } from '../../kube/resource.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
@@ -17,7 +17,7 @@ import {
   parseSpeakerPodMigrationState,
   planFrrRemovalStep,
   type SpeakerPodMigrationState,
-} from './frr-plan.ts'
+} from './frr-removal-plan.ts'
 
 export type FrrRemovalOptions = Readonly<{
   api: KubeApi

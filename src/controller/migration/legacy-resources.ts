@@ -2,7 +2,7 @@
 /** Detects misleading leftovers of earlier MetalLB installations: obsolete CRDs and the legacy ConfigMap. */
 import { formatRemediation, type Remediation } from '../../diagnostics/finding.ts'
 import { checkObjectExists, ignoreNotFound, type KubeApi, KubeError } from '../../kube/api.ts'
-import { buildResourcePath, CONFIG_MAPS, CUSTOM_RESOURCE_DEFINITIONS } from '../../kube/resource.ts'
+import { buildResourcePath, CONFIG_MAPS, CUSTOM_RESOURCE_DEFINITIONS } from '../../kube/api-resources.ts'
 import type { Log } from '../../lib/log.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 

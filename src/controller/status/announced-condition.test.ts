@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MAX_CONDITION_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts'
-import type { ObjectStore } from '../../kube/store.ts'
+import type { ObjectStore } from '../../kube/reflector-store.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
-import type { NotAnnouncedStatus } from '../../plan/not-announced.ts'
+import type { NotAnnouncedStatus } from '../../plan/not-announced-reason.ts'
 import {
   AnnouncedConditionReconciler,
   NOT_ANNOUNCED_GRACE_MS,

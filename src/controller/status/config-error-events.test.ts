@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import type { Problem } from '../../lib/problem.ts'
+import type { Problem } from '../../lib/config-problem.ts'
 import { ConfigErrorEventRecorder } from './config-error-events.ts'
 
 const buildProblem = (name: string, fields: Partial<Problem> = {}): Problem => ({

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Clock, Timer } from '../../lib/clock.ts'
+import type { ObjectRef, Problem } from '../../lib/config-problem.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
-import type { ObjectRef, Problem } from '../../lib/problem.ts'
 
 /**
  * Delay before configuration errors are recorded. Objects that are applied together arrive one at a time, so references

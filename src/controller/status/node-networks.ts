@@ -4,7 +4,11 @@
  * excluded from allocation.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { buildExcludedAddresses, type ExcludedAddresses, type NodesAndBgpPeers } from '../../ipam/excluded-addresses.ts'
+import {
+  buildExcludedAddresses,
+  type ExcludedAddresses,
+  type NodesAndBgpPeers,
+} from '../../ipam/infrastructure-addresses.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
 import {

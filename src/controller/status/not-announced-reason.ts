@@ -8,18 +8,18 @@ import type { ConfigStore } from '../../daemon/config-store.ts'
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { buildResourcePath, ENDPOINT_SLICES } from '../../kube/resource.ts'
+import { buildResourcePath, ENDPOINT_SLICES } from '../../kube/api-resources.ts'
 import { getNestedField, getNestedList } from '../../lib/unstructured.ts'
 import { type Endpoint, parseEndpointSlice } from '../../model/endpoint-slice.ts'
 import { needsAnnouncePermit } from '../../model/fleet-annotations.ts'
 import type { Service } from '../../model/service.ts'
-import type { ClusterState } from '../../plan/cluster-state.ts'
 import {
   buildNoSpeakerStatus,
   checkServiceHasAdvertisement,
   checkSessionsEstablished,
   type NotAnnouncedStatus,
-} from '../../plan/not-announced.ts'
+} from '../../plan/not-announced-reason.ts'
+import type { ClusterState } from '../../plan/planner-input.ts'
 import type { DownBgpSessions } from './announcement-index.ts'
 import type { PodSecurityCheck } from './pod-security-check.ts'
 import type { RunningSpeakers, SpeakerInventory } from './speaker-inventory.ts'

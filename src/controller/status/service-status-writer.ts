@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes the status of Services, and tracks each pending write until the API server accepts or rejects it. */
 
-import type { StatusWriteQueue } from '../../daemon/write-queue.ts'
+import type { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import {
   applyStatusWrite,
   buildStatusWrite,

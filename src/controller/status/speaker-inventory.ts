@@ -8,8 +8,8 @@ import {
   type SpeakerFindingCode,
 } from '../../diagnostics/speaker-finding-codes.ts'
 import type { KubeApi } from '../../kube/api.ts'
+import { type ApiResource, buildResourcePath, CONFIGURATION_STATES, PODS } from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
-import { type ApiResource, buildResourcePath, CONFIGURATION_STATES, PODS } from '../../kube/resource.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'

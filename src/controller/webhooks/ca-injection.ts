@@ -5,10 +5,10 @@
  * configurations.
  */
 import { randomBytes } from 'node:crypto'
-import { type ApiResource, CUSTOM_RESOURCE_DEFINITIONS, defineResource } from '../../kube/resource.ts'
+import { type ApiResource, CUSTOM_RESOURCE_DEFINITIONS, defineResource } from '../../kube/api-resources.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import { isCertificateInBundle } from './certificate-state.ts'
+import { isCertificateInBundle } from './certificate-secret.ts'
 
 export const WEBHOOK_CONFIGURATION_RESOURCE: ApiResource = {
   ...defineResource(

@@ -17,8 +17,8 @@ import {
   MERGE_PATCH_CONTENT_TYPE,
   STRATEGIC_MERGE_PATCH_CONTENT_TYPE,
 } from '../../kube/api.ts'
+import { buildResourcePath, CUSTOM_RESOURCE_DEFINITIONS, SECRETS } from '../../kube/api-resources.ts'
 import { createInformerSet, type KubeInformerSet } from '../../kube/informer-set.ts'
-import { buildResourcePath, CUSTOM_RESOURCE_DEFINITIONS, SECRETS } from '../../kube/resource.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
@@ -40,7 +40,7 @@ import {
   needsCertificateRenewal,
   type ServingCertificate,
   type StoredCertificate,
-} from './certificate-state.ts'
+} from './certificate-secret.ts'
 
 const RESYNC_INTERVAL_MS = 12 * 3_600_000
 /** The only key in the work queue that reconciles the webhook certificate. */

@@ -12,14 +12,14 @@ import type {
   ConversionResult,
 } from '../../kube/admission-review.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { IP_ADDRESS_POOLS, SERVICES } from '../../kube/resource.ts'
+import { IP_ADDRESS_POOLS, SERVICES } from '../../kube/api-resources.ts'
 import type { WebhookRoute } from '../../kube/webhook-server.ts'
 import type { ScheduleTaskFn } from '../../lib/fair-scheduler.ts'
 import { type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import { validateAgainstCrdSchema } from '../../manifests/schema.ts'
-import { findUnknownAnnotations } from '../../model/annotations.ts'
-import { BGP_PEER_API_V1BETA1, BGP_PEER_API_V1BETA2, convertBgpPeer } from '../../model/convert-peer.ts'
+import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
+import { BGP_PEER_API_V1BETA1, BGP_PEER_API_V1BETA2, convertBgpPeer } from '../../model/convert-bgp-peer-version.ts'
+import { findUnknownAnnotations } from '../../model/service-annotations.ts'
 import { WEBHOOK_PROBE_OBJECT_NAME } from './ca-injection.ts'
 
 type WebhookRouteDeps = Readonly<{

@@ -16,7 +16,7 @@ import type { ReadinessChecks } from '../../server/readiness.ts'
 import { watchCertificateDirectory } from '../../server/serving-certificate.ts'
 import type { TlsSettings } from '../../server/tls-settings.ts'
 import { CertRotator } from './cert-rotator.ts'
-import type { ServingCertificate } from './certificate-state.ts'
+import type { ServingCertificate } from './certificate-secret.ts'
 import { createWebhookRoute } from './routes.ts'
 
 /** Port of the webhook server, to which the webhook Service in the manifests forwards. */

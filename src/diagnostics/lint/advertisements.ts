@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lint rules for advertisements that match no pool or peer, and for BGPPeers that no advertisement uses. */
+
+import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import type { Problem } from '../../lib/problem.ts'
 import type { BgpAdvertisement } from '../../model/advertisement.ts'
 import { formatList } from '../../model/message-format.ts'
 import { haveCommonNode } from '../../model/node.ts'

@@ -3,10 +3,10 @@
 
 import type { MemberProblemCode } from '../../fleet/member-problems.ts'
 import type { AllocationErrorCode } from '../../ipam/allocation-error.ts'
-import type { ExcludedAddress } from '../../ipam/excluded-addresses.ts'
+import type { ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
+import type { Problem } from '../../lib/config-problem.ts'
 import type { Diagnostic } from '../../lib/diagnostic.ts'
 import { type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
-import type { Problem } from '../../lib/problem.ts'
 import type { LoadedConfig } from '../../model/load-config.ts'
 import type { ProblemReporter } from '../../model/problem-collector.ts'
 import type { Service } from '../../model/service.ts'

@@ -5,9 +5,9 @@
  */
 
 import { compareStrings } from '../../lib/compare.ts'
+import type { Problem } from '../../lib/config-problem.ts'
+import { formatFieldPath } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import type { Problem } from '../../lib/problem.ts'
-import { formatFieldPath } from '../../lib/problem.ts'
 import { matchesSelector, type Selector } from '../../model/label-selector.ts'
 import { formatDidYouMeanHint, formatList } from '../../model/message-format.ts'
 import type { Node } from '../../model/node.ts'

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lint rules for pools that overlap node addresses, gateways, the Pod network or the Service network. */
 
-import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/excluded-addresses.ts'
 import { isBuggyIp } from '../../ipam/free-ranges.ts'
+import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/infrastructure-addresses.ts'
+import type { Problem } from '../../lib/config-problem.ts'
 import { type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
-import type { Problem } from '../../lib/problem.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { formatList, joinClauses, quoteUserString } from '../../model/message-format.ts'
 import { parsePool } from '../../model/parse-pool.ts'

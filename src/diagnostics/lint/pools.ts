@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lint rules for pools that overlap addresses in use, are too large, or are not advertised. */
 import { FORBIDDEN_RANGES } from '../../fleet/protected-networks.ts'
+import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import type { Problem } from '../../lib/problem.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { Pool } from '../../model/pool.ts'
 import { formatIp } from '../../net/ip.ts'

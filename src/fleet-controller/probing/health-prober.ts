@@ -17,7 +17,7 @@ import {
 } from '../../fleet/member-health.ts'
 import { sendHealthProbe } from '../../health/probe.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import { FairQueue, TenantQuota } from '../../lib/fair-share.ts'
+import { FairQueue, TenantQuota } from '../../lib/tenant-fair-share.ts'
 import { formatIp } from '../../net/ip.ts'
 
 /**

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { FleetFlags } from '../../flags/daemon-flags.ts'
-import { filterAllowedAddresses, type RemoteAddressAllowlist } from '../../fleet/address-allowlist.ts'
-import type { GlobalServiceEvaluation } from '../../fleet/evaluation-types.ts'
+import type { GlobalServiceEvaluation } from '../../fleet/global-service-evaluation-types.ts'
 import type { GlobalServiceProblem } from '../../fleet/global-service-problems.ts'
 import { type FleetDnsConfig, mergeFlagAndRemoteNameServers } from '../../fleet/name-servers.ts'
+import { filterAllowedAddresses, type RemoteAddressAllowlist } from '../../fleet/remote-address-allowlist.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -12,11 +12,11 @@ import type { Log } from '../../lib/log.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import type { LocalClusterCache } from '../local-cluster-cache.ts'
 import type { RemoteClusterManager } from '../remote/remote-cluster-manager.ts'
+import type { DnsOrHaproxyPod } from './dns-haproxy-pod-cache.ts'
 import { ExternalDnsPublisher } from './external-dns-publisher.ts'
 import { HaproxyPublisher } from './haproxy-publisher.ts'
 import { PowerDnsPublisher } from './powerdns-publisher.ts'
-import type { TrafficTargetPublisher } from './publisher.ts'
-import type { DnsOrHaproxyPod } from './server-pod-cache.ts'
+import type { TrafficTargetPublisher } from './traffic-target-publisher.ts'
 
 export type PublishersOptions = Readonly<{
   /** Name of the local cluster. */

@@ -9,9 +9,9 @@ import {
   checkHostnameAnnotations,
   DNS_ENDPOINT_OWNER_LABEL,
   type DnsEndpointSummary,
-} from '../../fleet/dns-conflicts.ts'
-import { buildDnsEndpointRecords, type DnsEndpointRecord } from '../../fleet/dns-endpoint.ts'
-import type { GlobalServiceEvaluation } from '../../fleet/evaluation-types.ts'
+} from '../../fleet/external-dns-conflicts.ts'
+import { buildDnsEndpointRecords, type DnsEndpointRecord } from '../../fleet/external-dns-records.ts'
+import type { GlobalServiceEvaluation } from '../../fleet/global-service-evaluation-types.ts'
 import type { GlobalServiceProblem } from '../../fleet/global-service-problems.ts'
 import { checkHostnameConflict, type HostnameClaim, indexHostnameOwners } from '../../fleet/hostname-ownership.ts'
 import {
@@ -21,14 +21,14 @@ import {
   type KubeApi,
   KubeError,
 } from '../../kube/api.ts'
-import { buildResourcePath, DNS_ENDPOINTS, GLOBAL_SERVICES } from '../../kube/resource.ts'
+import { buildResourcePath, DNS_ENDPOINTS, GLOBAL_SERVICES } from '../../kube/api-resources.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import type { LocalClusterCache } from '../local-cluster-cache.ts'
 import { type DnsEndpointIndex, listDnsEndpoints } from './list-dns-endpoints.ts'
-import type { TrafficTargetPublisher } from './publisher.ts'
+import type { TrafficTargetPublisher } from './traffic-target-publisher.ts'
 
 export type ExternalDnsPublisherOptions = Readonly<{
   api: KubeApi

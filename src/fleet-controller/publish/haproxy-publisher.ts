@@ -10,10 +10,10 @@ import {
 } from '../../fleet/haproxy-backend.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import type { DnsOrHaproxyControlClient } from './control-port-client.ts'
+import type { DnsOrHaproxyControlClient } from './dns-haproxy-control-client.ts'
+import { type DnsOrHaproxyPodSource, DnsOrHaproxySyncerManager } from './dns-haproxy-pod-syncers.ts'
 import { HaproxySyncer } from './haproxy-syncer.ts'
-import { type DnsOrHaproxyPodSource, DnsOrHaproxySyncerManager } from './pod-syncers.ts'
-import type { TrafficTargetPublisher } from './publisher.ts'
+import type { TrafficTargetPublisher } from './traffic-target-publisher.ts'
 
 type HaproxyPublisherOptions = Readonly<{
   servers: DnsOrHaproxyPodSource

@@ -9,8 +9,8 @@ import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
-import { describeControlPortError, readControlPortResponse } from './control-port-client.ts'
-import type { DnsOrHaproxyPodSyncer } from './pod-syncers.ts'
+import { describeControlPortError, readControlPortResponse } from './dns-haproxy-control-client.ts'
+import type { DnsOrHaproxyPodSyncer } from './dns-haproxy-pod-syncers.ts'
 
 type HaproxySyncerOptions = Readonly<{
   port: Readonly<{ open(): Promise<Socket> }>

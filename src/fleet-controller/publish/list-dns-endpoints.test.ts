@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { streamList } from '../../../test/framework/fake/list-stream.ts'
-import { DNS_ENDPOINT_OWNER_LABEL } from '../../fleet/dns-conflicts.ts'
+import { DNS_ENDPOINT_OWNER_LABEL } from '../../fleet/external-dns-conflicts.ts'
 import { listDnsEndpoints } from './list-dns-endpoints.ts'
 
 const HOSTNAME = 'shop.example.com'

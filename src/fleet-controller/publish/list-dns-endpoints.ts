@@ -3,12 +3,16 @@
  * Lists the DNSEndpoints of all namespaces with bounded memory. Tenants control their number and size, so the list is
  * parsed one object at a time, and only one DNSEndpoint per GlobalService and one conflict per hostname are stored.
  */
-import { type DnsEndpointSummary, indexUnmanagedDnsEndpoints, parseDnsEndpoint } from '../../fleet/dns-conflicts.ts'
+import {
+  type DnsEndpointSummary,
+  indexUnmanagedDnsEndpoints,
+  parseDnsEndpoint,
+} from '../../fleet/external-dns-conflicts.ts'
 import type { HostnameClaim } from '../../fleet/hostname-ownership.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { copyStringToReleaseParent, FieldSizeLimiter, measureJsonChars } from '../../kube/field-limiter.ts'
+import { buildResourcePath, DNS_ENDPOINTS } from '../../kube/api-resources.ts'
+import { copyStringToReleaseParent, FieldSizeLimiter, measureJsonChars } from '../../kube/field-size-limiter.ts'
 import { listAllObjects } from '../../kube/list.ts'
-import { buildResourcePath, DNS_ENDPOINTS } from '../../kube/resource.ts'
 import { StringInterner } from '../../kube/string-interner.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 

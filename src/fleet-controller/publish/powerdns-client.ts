@@ -6,7 +6,7 @@
 
 import { Agent, request } from 'node:http'
 import { Socket } from 'node:net'
-import type { DnsRecordSet } from '../../fleet/dns-zone.ts'
+import type { DnsRecordSet } from '../../fleet/dns-zone-records.ts'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../../lib/unstructured.ts'
@@ -14,7 +14,7 @@ import {
   type DnsOrHaproxyControlClient,
   describeControlPortError,
   readControlPortResponse,
-} from './control-port-client.ts'
+} from './dns-haproxy-control-client.ts'
 
 type ApiResponse = Readonly<{ status: number; body: unknown }>
 type Method = 'GET' | 'POST' | 'PATCH'

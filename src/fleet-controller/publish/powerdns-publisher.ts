@@ -4,21 +4,21 @@
  */
 import { Resolver } from 'node:dns/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { buildSoaRecord, type DnsZoneContent } from '../../fleet/dns-zone.ts'
 import { DnsZoneBuilder } from '../../fleet/dns-zone-builder.ts'
-import type { GlobalServiceEvaluation } from '../../fleet/evaluation-types.ts'
+import { buildSoaRecord, type DnsZoneContent } from '../../fleet/dns-zone-records.ts'
+import type { GlobalServiceEvaluation } from '../../fleet/global-service-evaluation-types.ts'
 import type { GlobalServiceProblem, GlobalServiceProblemCode } from '../../fleet/global-service-problems.ts'
 import type { HostnameOwnership } from '../../fleet/hostname-ownership.ts'
 import { buildDelegationRecords, type FleetDnsConfig, formatNameServerHostname } from '../../fleet/name-servers.ts'
-import type { RemoteHostnames } from '../../fleet/remote-spec.ts'
+import type { RemoteHostnames } from '../../fleet/untrusted-remote-spec.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import type { DnsOrHaproxyControlClient } from './control-port-client.ts'
-import { type DnsOrHaproxyPodSource, DnsOrHaproxySyncerManager } from './pod-syncers.ts'
+import type { DnsOrHaproxyControlClient } from './dns-haproxy-control-client.ts'
+import { type DnsOrHaproxyPodSource, DnsOrHaproxySyncerManager } from './dns-haproxy-pod-syncers.ts'
 import { PowerDnsClient } from './powerdns-client.ts'
 import { PowerDnsZoneSyncer } from './powerdns-zone-syncer.ts'
-import type { TrafficTargetPublisher } from './publisher.ts'
+import type { TrafficTargetPublisher } from './traffic-target-publisher.ts'
 
 type PowerDnsPublisherOptions = Readonly<{
   config: FleetDnsConfig

@@ -4,10 +4,15 @@
  * polls the serial number to detect that another client has changed the zone, or that the server has restarted without
  * it.
  */
-import { applyZoneContent, type DnsRecordSet, type DnsZoneContent, diffZoneRecords } from '../../fleet/dns-zone.ts'
+import {
+  applyZoneContent,
+  type DnsRecordSet,
+  type DnsZoneContent,
+  diffZoneRecords,
+} from '../../fleet/dns-zone-records.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
-import type { DnsOrHaproxyPodSyncer } from './pod-syncers.ts'
+import type { DnsOrHaproxyPodSyncer } from './dns-haproxy-pod-syncers.ts'
 import type { PowerDnsClient } from './powerdns-client.ts'
 
 export type PowerDnsZoneSyncerOptions = Readonly<{

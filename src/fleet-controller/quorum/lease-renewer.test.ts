@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { checkLeaseHistories, LeaseSimulation } from '../../../test/framework/fake/fleet-lease-properties.ts'
-import { LEASE_DURATION_MS, LEASE_RENEW_DEADLINE_MS } from '../../fleet/lease-quorum.ts'
+import { LEASE_DURATION_MS, LEASE_RENEW_DEADLINE_MS } from '../../fleet/single-active-lease-election.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { SingleActiveLeaseRenewer } from './lease-renewer.ts'
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Polls the three Leases of one strict GlobalService every two seconds, and writes those that fleet/lease-quorum.ts
+ * Polls the three Leases of one strict GlobalService every two seconds, and writes those that fleet/single-active-lease-election.ts
  * selects.
  *
  * A round never waits for an earlier round or for another API server, and a renewal is a single request. A lost renewal
@@ -9,7 +9,9 @@
  */
 import { randomUUID } from 'node:crypto'
 import { stripMethodAndPathFromKubeError } from '../../daemon/retry-error-logger.ts'
-import type { LeaseQuorumState } from '../../fleet/evaluation-types.ts'
+import type { LeaseQuorumState } from '../../fleet/global-service-evaluation-types.ts'
+import { isValidClusterName } from '../../fleet/global-service-status-codec.ts'
+import { checkLeaseApiServerQuorum } from '../../fleet/single-active.ts'
 import {
   computeLeaseQuorumExpiryMs,
   findClusterHoldingMostLeases,
@@ -24,9 +26,7 @@ import {
   type SingleActiveLeaseRecord,
   selectLeasesToWrite,
   usesDifferentLeaseApiServers,
-} from '../../fleet/lease-quorum.ts'
-import { isValidClusterName } from '../../fleet/member-status.ts'
-import { checkLeaseApiServerQuorum } from '../../fleet/single-active.ts'
+} from '../../fleet/single-active-lease-election.ts'
 import {
   ignoreNotFound,
   JSON_PATCH_CONTENT_TYPE,
@@ -35,11 +35,11 @@ import {
   type KubeErrorCode,
   type KubeRequest,
 } from '../../kube/api.ts'
-import { buildResourcePath, LEASES } from '../../kube/resource.ts'
+import { buildResourcePath, LEASES } from '../../kube/api-resources.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
-import type { LeaseApiServer } from './lease-servers.ts'
+import type { LeaseApiServer } from './lease-api-servers.ts'
 
 /** Namespace of the Leases of single-active GlobalServices. It must match deploy/manifests/leases.yaml. */
 const NAMESPACE = 'metallb-leases'

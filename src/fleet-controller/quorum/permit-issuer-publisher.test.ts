@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import { PERMIT_ISSUER_CONFIG_MAP } from '../../daemon/permit-issuer.ts'
+import { PERMIT_ISSUER_CONFIG_MAP } from '../../daemon/permit-issuer-configmap.ts'
 import type { KubeRequest } from '../../kube/api.ts'
 import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import type { KubeApiWithNamespace } from '../../daemon/last-good-configmap.ts'
-import { PERMIT_ISSUER_CONFIG_MAP, readPermitIssuer, writePermitIssuer } from '../../daemon/permit-issuer.ts'
+import { PERMIT_ISSUER_CONFIG_MAP, readPermitIssuer, writePermitIssuer } from '../../daemon/permit-issuer-configmap.ts'
 import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
 import { KubeError } from '../../kube/api.ts'
 import { runInBackground } from '../../lib/background-task.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Coordinates strict (single-active) GlobalServices: renews their Leases, and grants speakers time-limited permission
- * to announce over UDP (fleet/announce-permit.ts).
+ * to announce over UDP (fleet/announce-permit-codec.ts).
  */
 import { generateKeyPairSync } from 'node:crypto'
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
@@ -10,11 +10,11 @@ import {
   decodePermitRequest,
   encodePermitResponse,
   formatPermitIssuer,
-} from '../../fleet/announce-permit.ts'
-import type { LeaseQuorumState } from '../../fleet/evaluation-types.ts'
-import { LEASE_RENEW_DEADLINE_MS, type LeaseIntent } from '../../fleet/lease-quorum.ts'
+} from '../../fleet/announce-permit-codec.ts'
+import type { LeaseQuorumState } from '../../fleet/global-service-evaluation-types.ts'
 import type { MemberProblem } from '../../fleet/member-problems.ts'
-import { getTenantOfKey, TenantQuota } from '../../lib/fair-share.ts'
+import { LEASE_RENEW_DEADLINE_MS, type LeaseIntent } from '../../fleet/single-active-lease-election.ts'
+import { getTenantOfKey, TenantQuota } from '../../lib/tenant-fair-share.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import { SingleActiveLeaseRenewer, type SingleActiveLeaseRenewerOptions } from './lease-renewer.ts'
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { filterAllowedAddresses, type RemoteAddressAllowlist } from '../../fleet/address-allowlist.ts'
+import type { MemberClusterStatus } from '../../fleet/global-service-status-codec.ts'
 import { checkRemoteMember, type MemberProblem } from '../../fleet/member-problems.ts'
-import type { MemberClusterStatus } from '../../fleet/member-status.ts'
-import type { RemoteGlobalServiceCopy } from '../../fleet/remote-spec.ts'
+import { filterAllowedAddresses, type RemoteAddressAllowlist } from '../../fleet/remote-address-allowlist.ts'
 import { diffSpecFingerprints, type SpecFingerprints } from '../../fleet/spec-fingerprint.ts'
+import type { RemoteGlobalServiceCopy } from '../../fleet/untrusted-remote-spec.ts'
 import type { Ip } from '../../net/ip.ts'
 import type { RemoteClusterReader } from './remote-cluster-manager.ts'
 

@@ -4,8 +4,9 @@
  * reconnect, and the old connection stays in use until the new one works. An unusable Secret does not affect the
  * others.
  */
+
+import { isValidClusterName } from '../../fleet/global-service-status-codec.ts'
 import type { MemberProblem } from '../../fleet/member-problems.ts'
-import { isValidClusterName } from '../../fleet/member-status.ts'
 import { parseKubeconfig } from '../../kube/kubeconfig.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { OperationalError } from '../../lib/errors.ts'

@@ -14,18 +14,18 @@ import {
   type RemoteLeaderLeaseReadResult,
   updateClusterLiveness,
 } from '../../fleet/cluster-liveness.ts'
-import type { MemberProblem } from '../../fleet/member-problems.ts'
 import {
   type MemberClusterStatus,
   parseGlobalServiceStatus,
   serializeGlobalServiceStatus,
-} from '../../fleet/member-status.ts'
+} from '../../fleet/global-service-status-codec.ts'
+import type { MemberProblem } from '../../fleet/member-problems.ts'
 import { computeSpecFingerprints, type SpecFingerprints } from '../../fleet/spec-fingerprint.ts'
 import { KubeError, type KubeRequest } from '../../kube/api.ts'
+import { buildResourcePath, GLOBAL_SERVICES, IP_ADDRESS_POOLS, LEASES } from '../../kube/api-resources.ts'
 import { createKubeClient } from '../../kube/client.ts'
 import type { KubeConfig } from '../../kube/config.ts'
 import { createInformerSet, type KubeInformerSet } from '../../kube/informer-set.ts'
-import { buildResourcePath, GLOBAL_SERVICES, IP_ADDRESS_POOLS, LEASES } from '../../kube/resource.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'

@@ -12,6 +12,8 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { basename, dirname, join, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { type Clock, systemClock, type Timer } from '../../lib/clock.ts'
+import { CoalescingTaskRunner } from '../../lib/coalescing-task-runner.ts'
+import { createProblemWithoutObject, type Problem } from '../../lib/config-problem.ts'
 import { getErrorCode, OperationalError } from '../../lib/errors.ts'
 import {
   buildObjectKey,
@@ -26,8 +28,6 @@ import {
   type StatusWriteOutcome,
 } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import { createProblemWithoutObject, type Problem } from '../../lib/problem.ts'
-import { CoalescingTaskRunner } from '../../lib/sync-loop.ts'
 import { DirectoryWatcher } from './directory-watcher.ts'
 import { type DirectoryErrorDetails, describeFileError, runFileWriteWrappingErrors } from './errors.ts'
 import { EventFileStore } from './event-files.ts'

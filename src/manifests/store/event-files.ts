@@ -7,7 +7,7 @@
 import { hash } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { convertCodeToApiReason } from '../../lib/api-reason.ts'
+import { convertCodeToApiReason } from '../../lib/event-condition-reason.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import { asRecord } from '../../lib/unstructured.ts'
 import { buildStatusFileName, type StatusFileStore } from './status-files.ts'

@@ -10,8 +10,8 @@
 import { hash } from 'node:crypto'
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import type { ObjectRef } from '../../lib/config-problem.ts'
 import { getErrorCode } from '../../lib/errors.ts'
-import type { ObjectRef } from '../../lib/problem.ts'
 import { runFileWriteWrappingErrors } from './errors.ts'
 
 /**

@@ -5,6 +5,7 @@
  */
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import { createProblemWithoutObject, type ObjectRef, type Problem } from '../../lib/config-problem.ts'
 import {
   isAddressRetentionRecord,
   type KubeObject,
@@ -12,7 +13,6 @@ import {
   type StatusWrite,
   toObjectRef,
 } from '../../lib/kube-object.ts'
-import { createProblemWithoutObject, type ObjectRef, type Problem } from '../../lib/problem.ts'
 import { asRecord, getNestedString, isRecord, tryParseJson } from '../../lib/unstructured.ts'
 import { type FileReadResult, readFileIfChanged } from '../find-files.ts'
 import { isMetallbIoGroup } from '../kinds.ts'

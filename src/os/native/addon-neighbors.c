@@ -52,7 +52,7 @@ static napi_value neighbor_open(napi_env env, napi_callback_info info) {
 }
 
 /*
- * Parses a protocol number of src/os/neighbor-table-sync.ts. Returns false with an exception pending if it is invalid.
+ * Parses a protocol number of src/os/native-responder-table-sync.ts. Returns false with an exception pending if it is invalid.
  */
 static bool parse_protocol(napi_env env, napi_value value, enum fast_path_protocol *protocol) {
   int32_t number = addon_int32(env, value);

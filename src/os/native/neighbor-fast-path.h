@@ -12,7 +12,7 @@
 
 #define FAST_PATH_KEY_BYTES 16 /* size of the longest address */
 
-/* The values must match src/os/neighbor-table-sync.ts. */
+/* The values must match src/os/native-responder-table-sync.ts. */
 enum fast_path_protocol { FAST_PATH_ARP, FAST_PATH_NDP, FAST_PATH_PROTOCOLS };
 
 /* FAST_PATH_LINK_DOWN: an attached link went down or was deleted. It may be back, without its multicast memberships. */

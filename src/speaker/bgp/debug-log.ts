@@ -10,7 +10,7 @@ import {
   INITIAL_CODEC_OPTIONS,
   type MalformedMessage,
   type UpdateMessage,
-} from '../../bgp/codec/message.ts'
+} from '../../bgp/codec/message-types.ts'
 import { formatNotification } from '../../bgp/codec/notification-names.ts'
 import { formatAsPath, formatCapability, formatCommunity, formatRouterId, getSenderAsn } from '../../bgp/format.ts'
 import type { BgpPeerStatus } from '../../bgp/peer-config.ts'

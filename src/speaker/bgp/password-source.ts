@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject, ObjectSource, ObjectWatchEvent, ObjectWatchListener } from '../../lib/kube-object.ts'
-import type { Problem } from '../../lib/problem.ts'
 import {
   buildUncopiedSecretPlaceholder,
   getPasswordSecretName,
   parseBgpPasswordsSecret,
-} from '../../model/password-copy.ts'
+} from '../../model/bgp-passwords-secret.ts'
 
 /**
  * Maximum time that a BGPPeer waits for the copy of its password, which arrives through a separate watch. A longer

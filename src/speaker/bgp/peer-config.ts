@@ -3,8 +3,9 @@
  * Translates a BGPPeer into this node's session configuration: the OPEN parameters and the transport to the peer.
  * Performs no I/O.
  */
-import type { AddressFamily } from '../../bgp/codec/message.ts'
-import type { BgpSessionConfig } from '../../bgp/negotiate.ts'
+
+import type { BgpSessionConfig } from '../../bgp/capability-negotiation.ts'
+import type { AddressFamily } from '../../bgp/codec/message-types.ts'
 import type { BgpNotDialingReason, BgpPeerConfig, BgpPeerTransport } from '../../bgp/peer-config.ts'
 import { PASSIVE_PEER_NO_LISTENER_MESSAGE } from '../../model/parse-peer.ts'
 import type { Peer } from '../../model/peer.ts'

@@ -5,8 +5,8 @@
  */
 import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
 import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
+import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
 import type { AdvertisedRoute, SuppressedRoute } from '../../bgp/rib.ts'
-import { getBgpPeerNameOfSession } from '../../bgp/rib-peer-keys.ts'
 import type { Peer } from '../../model/peer.ts'
 
 /** The BGPPeer fields that are displayed with its session. Excludes the password. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { getBgpPeerNameOfSession } from '../../bgp/rib-peer-keys.ts'
+import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
 import type { Peer } from '../../model/peer.ts'
 import type { Link } from '../../net/links.ts'
 import { selectRouterId } from './local-addresses.ts'

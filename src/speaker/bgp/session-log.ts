@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Logs the state changes of BGP sessions, and each distinct failure reason once. */
 import type { BgpNotDialingReason, BgpPeerEvent } from '../../bgp/peer-config.ts'
-import { getBgpPeerNameOfSession } from '../../bgp/rib-peer-keys.ts'
+import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
 import type { Log } from '../../lib/log.ts'
 import type { BgpDrainState } from './graceful-shutdown.ts'
 

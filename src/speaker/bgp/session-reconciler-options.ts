@@ -9,7 +9,7 @@ import type { BgpSockets, OtherProcessTcpConnection } from '../../net/bgp-socket
 import type { Ip } from '../../net/ip.ts'
 import type { LinkMonitor } from '../../net/links.ts'
 import type { RouterDiscovery } from '../../net/router-discovery.ts'
-import type { SocketAddress } from '../../net/sockets.ts'
+import type { SocketAddress } from '../../net/socket-interfaces.ts'
 
 export type BgpSessionReconcilerOptions = Readonly<{
   node: string

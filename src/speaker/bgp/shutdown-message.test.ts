@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { BgpCapability } from '../../bgp/codec/message.ts'
+import type { BgpCapability } from '../../bgp/codec/message-types.ts'
 import type { NodeDrainReason } from './graceful-shutdown.ts'
 import { chooseSessionStopReason } from './shutdown-message.ts'
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { type KubeApi, KubeError } from '../../kube/api.ts'
-import { buildResourcePath, DAEMON_SETS, PODS } from '../../kube/resource.ts'
+import { buildResourcePath, DAEMON_SETS, PODS } from '../../kube/api-resources.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'

@@ -10,7 +10,7 @@ import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
-import type { SocketAddress, SocketFactory } from '../../net/sockets.ts'
+import type { SocketAddress, SocketFactory } from '../../net/socket-interfaces.ts'
 import type { SpeakerMetadata } from '../membership/node-meta.ts'
 
 /** A node that runs or should run a speaker, with its memberlist address and port. */

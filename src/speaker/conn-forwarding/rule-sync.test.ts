@@ -13,7 +13,7 @@ import {
   UPLINK,
 } from '../../../test/framework/builders/speaker/connection-forwarding-fixture.ts'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import type { ServiceForwardingRules } from '../../conn-forwarding/codec.ts'
+import type { ServiceForwardingRules } from '../../conn-forwarding/agent-protocol.ts'
 import { asRecord } from '../../lib/unstructured.ts'
 import { trimServiceForSpeaker } from '../../model/service.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'

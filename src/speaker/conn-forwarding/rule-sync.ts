@@ -4,15 +4,14 @@
  * nodes to which packets of unknown connections are forwarded, and the addresses whose packets are rejected.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { ForwardingAgentClient } from '../../conn-forwarding/client.ts'
-import type { ForwardingEntry, ServiceForwardingRules } from '../../conn-forwarding/codec.ts'
+import type { ForwardingAgentClient } from '../../conn-forwarding/agent-client.ts'
+import type { ForwardingEntry, ServiceForwardingRules } from '../../conn-forwarding/agent-protocol.ts'
 import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import { type SpeakerCachedService, selectConnectionForwardingPorts } from '../../model/service.ts'
 import { formatIp, type IpFamily, parseIp } from '../../net/ip.ts'
 import { type Link, type LinkMonitor, listAttachedNetworks } from '../../net/links.ts'
-import type { ClusterState, PlanContext } from '../../plan/cluster-state.ts'
 import {
   type AddressForwardingTargets,
   type ConnectionResetRisk,
@@ -21,9 +20,15 @@ import {
 } from '../../plan/conn-forwarding.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { OnLinkNodeSet } from '../../plan/on-link-nodes.ts'
+import type { ClusterState, PlanContext } from '../../plan/planner-input.ts'
 import type { ServicePlans } from '../planner.ts'
 import type { CachedService } from '../service-cache.ts'
-import { PreviousAddressOwnerTracker } from './address-history.ts'
+import {
+  explainDisallowedIngressLinks,
+  explainTruncatedSourceRanges,
+  listAllowedIngressLinks,
+  listAllowedSourceRanges,
+} from './allowed-interfaces-and-sources.ts'
 import {
   chooseForwardingTargets,
   explainTargetsBlockedByRpFilter,
@@ -32,12 +37,7 @@ import {
 import { findIngressLinks } from './ingress-links.ts'
 import { checkForwardingLinks, type ForwardingLinkCheck, listForwardingLinks } from './link-checks.ts'
 import type { NodeReachability } from './node-reachability.ts'
-import {
-  explainDisallowedIngressLinks,
-  explainTruncatedSourceRanges,
-  listAllowedIngressLinks,
-  listAllowedSourceRanges,
-} from './packet-admission.ts'
+import { PreviousAddressOwnerTracker } from './previous-address-owners.ts'
 import { ForwardingTopologyTracker, type ForwardingTopologyTrackerOptions } from './topology-tracker.ts'
 
 export type ForwardingRuleSyncOptions = Readonly<{

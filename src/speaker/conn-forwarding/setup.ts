@@ -3,15 +3,15 @@
  * Sets up connection forwarding: connects the rule sync to the forwarding agent (the `connections` container), the
  * memberlist and the speaker's shutdown.
  */
-import { ForwardingAgentClient } from '../../conn-forwarding/client.ts'
+import { ForwardingAgentClient } from '../../conn-forwarding/agent-client.ts'
 import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
 import { awaitWithTimeout, systemClock as clock, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { Node } from '../../model/node.ts'
 import { formatIp } from '../../net/ip.ts'
 import type { LinkMonitor } from '../../net/links.ts'
+import { createLinuxSocketFactory } from '../../os/memberlist-sockets.ts'
 import { hasStrictRpFilter, readDefaultRouteInterface } from '../../os/procfs.ts'
-import { createLinuxSocketFactory } from '../../os/sockets.ts'
 import { isLiveMember } from '../membership/join-loop.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
 import type { MembershipComponents } from '../membership/setup.ts'

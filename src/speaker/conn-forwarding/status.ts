@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Computes the connection forwarding status that the speaker reports in its ConfigurationState. */
 
-import type { ForwardingCounters } from '../../conn-forwarding/codec.ts'
+import type { ForwardingCounters } from '../../conn-forwarding/agent-protocol.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'

@@ -3,7 +3,7 @@
 
 import type { L2ProbeFailure } from '../../diagnostics/l2-probe-report.ts'
 import { formatList } from '../../model/message-format.ts'
-import type { ArpProxy, ProbeResponders } from './mac-resolver.ts'
+import type { ArpProxy, ProbeResponders } from './reply-sender-identifier.ts'
 
 /**
  * State of another node's speaker as seen by the probing node.

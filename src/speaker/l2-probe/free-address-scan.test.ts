@@ -15,8 +15,12 @@ import type { KubeObject } from '../../lib/kube-object.ts'
 import { loadConfig } from '../../model/load-config.ts'
 import { EMPTY_NODE_NETWORK_INFO, MAX_REPORTED_EXTERNAL_HOSTS } from '../../model/node-network.ts'
 import type { CachedService } from '../service-cache.ts'
-import { MAX_PROBES_PER_BURST, MAX_PROBES_PER_WINDOW, PROBE_BURST_RATE_WINDOW_MS } from './burst-planner.ts'
 import { FreeAddressScanner, MAX_REPORTED_ADDRESSES_PER_MAC, memoizeWithExpiry } from './free-address-scan.ts'
+import {
+  MAX_PROBES_PER_BURST,
+  MAX_PROBES_PER_WINDOW,
+  PROBE_BURST_RATE_WINDOW_MS,
+} from './new-pool-probe-burst-planner.ts'
 
 const LAN = { prefix: '192.0.2.0/24', gateways: ['192.0.2.1'] }
 const MAC = '02:00:00:00:00:99'

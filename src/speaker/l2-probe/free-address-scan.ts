@@ -3,12 +3,12 @@
  * Duplicate address detection before allocation: reports the addresses that the controller must not allocate. Every
  * speaker reports the addresses on its node's interfaces. The first speaker by name in each network also reports its
  * gateways and name servers, and probes the next free addresses of the Layer 2 pools with ARP/NDP: in one burst when a
- * pool is new (burst-planner.ts), and afterwards under the rate limit shared by all probes.
+ * pool is new (new-pool-probe-burst-planner.ts), and afterwards under the rate limit shared by all probes.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { getStatusAddresses } from '../../ipam/address-index.ts'
 import { AllocationTable } from '../../ipam/allocation-table.ts'
-import { buildExcludedAddresses } from '../../ipam/excluded-addresses.ts'
+import { buildExcludedAddresses } from '../../ipam/infrastructure-addresses.ts'
+import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
@@ -24,10 +24,10 @@ import { doesPoolOverlapNetwork, type Pool } from '../../model/pool.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 import { type Cidr, formatCidr, isIpInCidrPrefix, parseCidr } from '../../net/prefix.ts'
-import { buildL2AdvertisementScope } from '../membership/local-links.ts'
+import { buildL2AdvertisementScope } from '../membership/interface-metadata.ts'
 import type { ServiceCache } from '../service-cache.ts'
-import { MAX_PROBES_PER_BURST, ProbeBurstPlanner } from './burst-planner.ts'
-import type { ProbeReplySenderIdentifier } from './mac-resolver.ts'
+import { MAX_PROBES_PER_BURST, ProbeBurstPlanner } from './new-pool-probe-burst-planner.ts'
+import type { ProbeReplySenderIdentifier } from './reply-sender-identifier.ts'
 
 export type FreeAddressScannerOptions = Readonly<{
   node: string

@@ -3,7 +3,7 @@
  * Orders the Service addresses that a speaker verifies with ARP/NDP probes: new and moved addresses first, then
  * alternately failed and healthy ones.
  */
-import { FairQueue } from '../../lib/fair-share.ts'
+import { FairQueue } from '../../lib/tenant-fair-share.ts'
 
 /**
  * Interval between two ARP/NDP probes of an announced address, depending on the result of the last probe. The rate

@@ -8,7 +8,7 @@ import { filterExcludedLinks, type InterfaceNamePattern, isUsableWithCarrier } f
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
 import type { Link, LinkMonitor } from '../../net/links.ts'
-import type { ProbeSenderAddressPolicy } from '../layer2/probe-sources.ts'
+import type { ProbeSenderAddressPolicy } from '../layer2/probe-sender-policy.ts'
 import { ClusterRateLimiter } from '../status/cluster-rate-limiter.ts'
 
 export type ProbeQueueOptions = Readonly<{
@@ -116,7 +116,7 @@ export class ProbeQueue {
 
   /**
    * Sends one ARP/NDP probe without waiting for a rate limit slot, and resolves to the MAC addresses that reply within
-   * 200 ms. The caller must limit the number of such probes (burst-planner.ts).
+   * 200 ms. The caller must limit the number of such probes (new-pool-probe-burst-planner.ts).
    */
   async probeImmediately(ip: string, link: Link): Promise<ReadonlySet<string>> {
     this.#readReplies(link.index) // Earlier replies must not be attributed to this probe.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tracks the addresses that this speaker probes with ARP/NDP, with their Services and latest probe results. */
-import type { L2ProbeTarget } from '../../plan/probe-assignment.ts'
+import type { L2ProbeTarget } from '../../plan/l2-probe-node-assignment.ts'
 import type { L2ProbeOutcome } from './classify-replies.ts'
 
 /**

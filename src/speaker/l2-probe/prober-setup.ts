@@ -4,15 +4,15 @@ import type { Log } from '../../lib/log.ts'
 import { formatIp } from '../../net/ip.ts'
 import type { Link, LinkMonitor } from '../../net/links.ts'
 import { isArpAnsweredForOtherLinks } from '../../os/procfs.ts'
-import type { L2ProbeTarget } from '../../plan/probe-assignment.ts'
+import type { L2ProbeTarget } from '../../plan/l2-probe-node-assignment.ts'
 import { isLiveMember } from '../membership/join-loop.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
 import type { MembershipComponents } from '../membership/setup.ts'
 import type { Speaker } from '../reconciler.ts'
 import type { OtherSpeakerKindAndLiveness } from './classify-replies.ts'
-import type { ProbeReplySenderIdentifier } from './mac-resolver.ts'
 import type { ProbeQueue } from './probe-queue.ts'
 import { L2Prober } from './prober.ts'
+import type { ProbeReplySenderIdentifier } from './reply-sender-identifier.ts'
 
 type L2ProberDeps = Readonly<{
   speaker: Speaker

@@ -7,25 +7,25 @@ import { isDeepStrictEqual } from 'node:util'
 import type { L2ProbeFailure, L2ProbeReport, L2ProbeResult } from '../../diagnostics/l2-probe-report.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import { getTenantOfKey } from '../../lib/fair-share.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
+import { getTenantOfKey } from '../../lib/tenant-fair-share.ts'
 import type { Link } from '../../net/links.ts'
-import type { L2ProbeTarget } from '../../plan/probe-assignment.ts'
-import type { PlannedService } from '../observer.ts'
+import type { L2ProbeTarget } from '../../plan/l2-probe-node-assignment.ts'
+import type { PlannedService } from '../announce-decision-observer.ts'
 import {
   classifyProbeReplies,
   formatProxyArpWarning,
   type L2ProbeOutcome,
   type ProberMemberlistView,
 } from './classify-replies.ts'
+import { NextProbeTargetSelector } from './probe-order.ts'
+import { type ProbeTargetState, ProbeTargetTable } from './probe-targets.ts'
 import {
   MIN_ADDRESSES_TO_ASSUME_PROXY_ARP,
   type ProbeReplySenderIdentifier,
   type ProbeResponders,
-} from './mac-resolver.ts'
-import { NextProbeTargetSelector } from './probe-order.ts'
-import { type ProbeTargetState, ProbeTargetTable } from './probe-targets.ts'
+} from './reply-sender-identifier.ts'
 
 export type L2ProberOptions = Readonly<{
   node: string

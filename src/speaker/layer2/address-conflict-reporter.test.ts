@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
-import type { PlannedService } from '../observer.ts'
+import type { PlannedService } from '../announce-decision-observer.ts'
 import { AddressConflictReporter } from './address-conflict-reporter.ts'
 
 const IP = '192.0.2.1'

@@ -5,14 +5,14 @@
  * for the metrics and the admin API. The conflict detector decides what is a conflict. No packet is ever sent in
  * response to one.
  */
-import { buildConflictAnnotations, formatAddressConflict } from '../../diagnostics/conflict-event.ts'
+import { buildConflictAnnotations, formatAddressConflict } from '../../diagnostics/address-conflict-event.ts'
 import { AddressConflictDetector } from '../../l2/conflict-detector.ts'
 import type { L2AddressConflict } from '../../l2/responder.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { formatIp, parseIp } from '../../net/ip.ts'
-import type { PlannedService } from '../observer.ts'
+import type { PlannedService } from '../announce-decision-observer.ts'
 
 export type AddressConflictReporterOptions = Readonly<{
   node: string

@@ -8,10 +8,10 @@
 
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import type { FailbackState } from '../../plan/cluster-state.ts'
+import type { FailbackState } from '../../plan/planner-input.ts'
+import type { PlannedService } from '../announce-decision-observer.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
 import type { SpeakerList } from '../membership/speaker-list.ts'
-import type { PlannedService } from '../observer.ts'
 
 /** Failback delay in milliseconds, or `manual`. With 0, a returning node takes its addresses back immediately. */
 export type FailbackDelay = number | 'manual'

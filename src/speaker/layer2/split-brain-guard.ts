@@ -7,8 +7,8 @@
  * finds them.
  */
 import { AddressProbe, type AddressProbeOptions } from '../../l2/address-probe.ts'
-import type { AddressClaim } from '../../l2/address-table.ts'
-import { DuplicateAddressProbeSchedule } from '../../l2/probe-schedule.ts'
+import type { AddressClaim } from '../../l2/claimed-address-table.ts'
+import { DuplicateAddressProbeSchedule } from '../../l2/duplicate-address-probe-schedule.ts'
 import type { L2Responder } from '../../l2/responder.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'

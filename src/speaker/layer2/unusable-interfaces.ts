@@ -8,7 +8,7 @@ import type { Log } from '../../lib/log.ts'
 import { describeUnusableInterfaces, type UnusableInterface } from '../../lib/unusable-interface.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import type { NeighborProtocol } from '../../net/neighbor-fast-path.ts'
-import { listPoolNeighborProtocols } from '../../plan/interfaces.ts'
+import { listPoolNeighborProtocols } from '../../plan/l2-usable-interfaces.ts'
 
 type UnusableInterfacesOptions = Readonly<{ node: string; responder: Pick<L2Responder, 'findUnusable'>; log: Log }>
 

@@ -8,7 +8,7 @@ import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import type { MemberView } from '../../gossip/memberlist.ts'
 import { createLog } from '../../lib/log.ts'
-import { decodeHex } from '../../net/bytes.ts'
+import { decodeHex } from '../../net/mac-and-hex.ts'
 import { BfdFailureDetector, type BfdMeshCallbacks } from './bfd-failure-detector.ts'
 
 const NAMES = Array.from({ length: 60 }, (_, at) => `node-${at}`)

@@ -17,10 +17,10 @@ import type { Memberlist, MemberView } from '../../gossip/memberlist.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import { BFD_MESH_PEERS_PER_HASH_RING_SIDE, selectBfdMeshPeers } from './bfd-mesh.ts'
+import { BFD_MESH_PEERS_PER_HASH_RING_SIDE, selectBfdMeshPeers } from './bfd-mesh-peer-selection.ts'
 import { isLiveMember } from './join-loop.ts'
-import { PossiblyPartitionedMemberTracker, toBfdMeshPeer } from './lost-members.ts'
 import { encodeSpeakerMetadata, type SpeakerMetadata } from './node-meta.ts'
+import { PossiblyPartitionedMemberTracker, toBfdMeshPeer } from './possibly-partitioned-members.ts'
 
 /** Delay before retrying a failed memberlist join with a lost speaker whose BFD session is up again. */
 const REJOIN_RETRY_MS = 1000

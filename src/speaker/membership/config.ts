@@ -12,7 +12,7 @@ import { deriveMemberlistKey } from '../../gossip/crypto.ts'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
-import type { SocketAddress } from '../../net/sockets.ts'
+import type { SocketAddress } from '../../net/socket-interfaces.ts'
 import { describeValidDuration, parseMemberlistConfigFile, parseMemberlistDuration } from './config-file.ts'
 
 export type MemberlistConfig = Readonly<{

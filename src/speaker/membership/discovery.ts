@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Discovers the peer speakers to join in the memberlist, from their Pods or from the Nodes. */
 import { type KubeApi, KubeError } from '../../kube/api.ts'
+import { buildResourcePath, PODS } from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
-import { buildResourcePath, PODS } from '../../kube/resource.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
@@ -10,7 +10,7 @@ import { TimeSlicer } from '../../lib/time-slicer.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Node } from '../../model/node.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
-import type { SocketAddress } from '../../net/sockets.ts'
+import type { SocketAddress } from '../../net/socket-interfaces.ts'
 
 export type SpeakerDiscovery = Readonly<{
   /**

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import type { MemberlistCounters } from '../../gossip/memberlist.ts'
 import { createLog } from '../../lib/log.ts'
-import type { SocketAddress } from '../../net/sockets.ts'
+import type { SocketAddress } from '../../net/socket-interfaces.ts'
 import { MemberlistJoinLoop } from './join-loop.ts'
 
 const JOIN_TIMEOUT_MS = 10_000

@@ -8,7 +8,7 @@ import type { Memberlist, MemberView } from '../../gossip/memberlist.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { awaitWithTimeout, type Clock, type Timer } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import type { SocketAddress } from '../../net/sockets.ts'
+import type { SocketAddress } from '../../net/socket-interfaces.ts'
 import type { SpeakerDiscovery } from './discovery.ts'
 
 const BACKOFF_MS = [500, 1000, 2000, 4000, 8000, 15_000, 30_000]

@@ -4,9 +4,9 @@
  * health checks fail.
  */
 
-import type { ClusterState, FailbackState } from '../../plan/cluster-state.ts'
 import { NodeSubnetIndex } from '../../plan/node-subnet-index.ts'
-import type { HealthCheckAggregator } from './health-check-results.ts'
+import type { ClusterState, FailbackState } from '../../plan/planner-input.ts'
+import type { HealthCheckAggregator } from './health-check-aggregator.ts'
 import type { SpeakerMetadata } from './node-meta.ts'
 
 /**

@@ -11,8 +11,8 @@ import { OperationalError } from '../../lib/errors.ts'
 import { createLog } from '../../lib/log.ts'
 import { MetricRegistry } from '../../lib/metric-registry.ts'
 import type { AdminApiHandlers } from '../../server/admin-endpoints.ts'
-import { openAdminSocket } from '../../server/local-socket.ts'
-import { createLocalAdminHandler } from '../../server/read-handlers.ts'
+import { openAdminSocket } from '../../server/admin-socket-server.ts'
+import { createLocalAdminHandler } from '../../server/metrics-and-admin-handlers.ts'
 import { formatMemberTables, type MembersResponse, printMembers } from './memberlist-debug.ts'
 
 const RESPONSE: MembersResponse = {

@@ -8,7 +8,7 @@ import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
 import { formatTableSection, type TableRow } from '../../lib/text-table.ts'
 import { getNestedField, getNestedList, getNestedString, isRecord, tryParseJson } from '../../lib/unstructured.ts'
 import { compareIp, parseIp } from '../../net/ip.ts'
-import { queryLocalDaemon } from '../../server/local-client.ts'
+import { queryLocalDaemon } from '../../server/admin-socket-client.ts'
 
 /** Response of the speaker's `members` admin API endpoint. */
 export type MembersResponse = Readonly<{

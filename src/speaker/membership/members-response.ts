@@ -4,7 +4,7 @@
  * speaker.
  */
 
-import type { SpeakerStateView } from '../snapshot.ts'
+import type { SpeakerStateView } from '../read-only-state-view.ts'
 import { formatMemberlistSettings, type MemberlistConfig } from './config.ts'
 import type { MemberRow, MembersResponse } from './memberlist-debug.ts'
 import { decodeSpeakerMetadata } from './node-meta.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import type { L2Responder } from '../../l2/responder.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
-import type { PlannedService } from '../observer.ts'
+import type { PlannedService } from '../announce-decision-observer.ts'
 import type { MembershipView } from './member-view.ts'
 
 /** The interface through which the speaker's reconciler observes and coordinates with its peer speakers. */

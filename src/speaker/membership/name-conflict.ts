@@ -9,7 +9,7 @@ import type { DuplicateNameNode, Memberlist } from '../../gossip/memberlist.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { Log } from '../../lib/log.ts'
-import type { SocketAddress } from '../../net/sockets.ts'
+import type { SocketAddress } from '../../net/socket-interfaces.ts'
 import { decodeSpeakerMetadata } from './node-meta.ts'
 
 /** A speaker that claims this node's name in the memberlist. */

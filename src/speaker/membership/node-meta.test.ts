@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { decodeHex, encodeHex } from '../../net/bytes.ts'
+import { decodeHex, encodeHex } from '../../net/mac-and-hex.ts'
 import { parseCidr } from '../../net/prefix.ts'
 import { formatHealthCheckKey } from '../../plan/health-check.ts'
 import type { HealthCheckResults } from './health-check-codec.ts'

@@ -27,11 +27,11 @@
  */
 
 import { UNUSABLE_INTERFACE_REASONS, type UnusableInterface } from '../../lib/unusable-interface.ts'
-import { decodeHex, encodeHex, formatMac, parseMac } from '../../net/bytes.ts'
 import { ADDRESS_BITS } from '../../net/ip.ts'
 import { decodeIpFromBytes, encodeIpToBytes } from '../../net/ip-bytes.ts'
+import { decodeHex, encodeHex, formatMac, parseMac } from '../../net/mac-and-hex.ts'
 import { type Cidr, maskIp } from '../../net/prefix.ts'
-import type { FailbackState } from '../../plan/cluster-state.ts'
+import type { FailbackState } from '../../plan/planner-input.ts'
 import {
   decodeForwardingMetadata,
   encodeForwardingMetadata,

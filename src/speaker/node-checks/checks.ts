@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Node checks: detects the network and configuration problems of a node that only its speaker can observe. */
 
-import { getBgpPeerNameOfSession } from '../../bgp/rib-peer-keys.ts'
+import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import { SPEAKER_FINDING_SEVERITIES, type SpeakerFindingCode } from '../../diagnostics/speaker-finding-codes.ts'
 import { supportsArp } from '../../l2/interface-filter.ts'
@@ -14,7 +14,7 @@ import { formatIp, parseIp } from '../../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
 import { formatCidr } from '../../net/prefix.ts'
-import { filterUnusableInterfaces, listPoolNeighborProtocols } from '../../plan/interfaces.ts'
+import { filterUnusableInterfaces, listPoolNeighborProtocols } from '../../plan/l2-usable-interfaces.ts'
 
 /** The state of another speaker in the memberlist, as input for the node checks. */
 export type OtherSpeakerConnectivity = Readonly<{

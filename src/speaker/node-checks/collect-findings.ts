@@ -3,9 +3,9 @@
 import type { Finding } from '../../diagnostics/finding.ts'
 import { filterExcludedLinks } from '../../l2/interface-filter.ts'
 import { hasStrictRpFilter, readDefaultRouteInterface } from '../../os/procfs.ts'
-import type { SpeakerComponents } from '../components.ts'
 import { listRequiredInterfaces, listUnusableInterfaces } from '../layer2/unusable-interfaces.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
+import type { SpeakerComponents } from '../reported-component-types.ts'
 import { type NodeCheckInput, type OtherSpeakerConnectivity, runNodeChecks } from './checks.ts'
 
 /**

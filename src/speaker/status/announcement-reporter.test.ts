@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
-import type { AddressClaim } from '../../l2/address-table.ts'
+import type { AddressClaim } from '../../l2/claimed-address-table.ts'
 import type { Cidr } from '../../net/prefix.ts'
 import type { PeerRoute } from '../../plan/bgp.ts'
-import type { PlannedService } from '../observer.ts'
+import type { PlannedService } from '../announce-decision-observer.ts'
 import { AnnouncementReporter } from './announcement-reporter.ts'
 import { BGP_SESSION_DOWN_REPORT_DELAY_MS } from './bgp-session-events.ts'
 

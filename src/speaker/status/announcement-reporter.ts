@@ -11,13 +11,13 @@
  * the routers use the routes is unknown. Many nodes start at once, so one of them emits the Event, even if only other
  * nodes have a session.
  */
-import type { AddressClaim } from '../../l2/address-table.ts'
+import type { AddressClaim } from '../../l2/claimed-address-table.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
 import { formatList } from '../../model/message-format.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import type { PeerRoute } from '../../plan/bgp.ts'
-import type { PlannedService } from '../observer.ts'
+import type { PlannedService } from '../announce-decision-observer.ts'
 import { BGP_SESSION_DOWN_REPORT_DELAY_MS } from './bgp-session-events.ts'
 import {
   BGP_STATUS_KIND,

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { systemClock } from '../../lib/clock.ts'
+import type { Problem } from '../../lib/config-problem.ts'
 import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'
-import type { Problem } from '../../lib/problem.ts'
 import { ConfigurationStateReporter } from './configuration-state-reporter.ts'
 
 const makeProblem = (name: string, severity: Problem['severity'] = 'error'): Problem => ({

@@ -4,12 +4,12 @@
  * findings of the node checks, and the drain status.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { buildConfigurationStateStatus } from '../../daemon/config-status.ts'
-import { formatConfigErrorSummary } from '../../daemon/problem-logger.ts'
+import { formatConfigErrorSummary } from '../../daemon/config-problem-logger.ts'
+import { buildConfigurationStateStatus } from '../../daemon/configuration-state-status.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { Clock } from '../../lib/clock.ts'
+import type { Problem } from '../../lib/config-problem.ts'
 import type { ObjectWatchEvent, StatusWrite } from '../../lib/kube-object.ts'
-import type { Problem } from '../../lib/problem.ts'
 import { asRecord, type UnstructuredObject } from '../../lib/unstructured.ts'
 import { EMPTY_NODE_NETWORK_INFO, type NodeNetworkInfo } from '../../model/node-network.ts'
 import type { DrainResult } from './drain-status.ts'

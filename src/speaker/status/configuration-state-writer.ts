@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { StatusWriteQueue } from '../../daemon/write-queue.ts'
+import type { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import type { StatusWrite } from '../../lib/kube-object.ts'
 import type { ClusterRateLimiter } from './cluster-rate-limiter.ts'
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildClusterState, buildNode } from '../../../test/framework/builders/plan/cluster-state-fixture.ts'
 import { createLog } from '../../lib/log.ts'
-import { AnnounceDecisionLog, type AnnounceProtocol } from '../decision-log.ts'
+import { AnnounceDecisionLog, type AnnounceProtocol } from '../announce-decision-log.ts'
 import { DrainStatusTracker } from './drain-status.ts'
 
 const NO_SUCCESSOR = 'still announces Services that no other node can take over'

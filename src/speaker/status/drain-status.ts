@@ -7,8 +7,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Log } from '../../lib/log.ts'
 import { formatList } from '../../model/message-format.ts'
-import type { ClusterState } from '../../plan/cluster-state.ts'
-import { ANNOUNCE_PROTOCOLS, type AnnounceDecisionLog, type AnnounceProtocol } from '../decision-log.ts'
+import type { ClusterState } from '../../plan/planner-input.ts'
+import { ANNOUNCE_PROTOCOLS, type AnnounceDecisionLog, type AnnounceProtocol } from '../announce-decision-log.ts'
 
 /** Options for tracking the drain status. `membership` is null or unset if the memberlist is disabled. */
 export type DrainStatusTrackerOptions = Readonly<{ node: string; log: Log; membership?: object | null }>

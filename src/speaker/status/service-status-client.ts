@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { checkObjectExists, type KubeApi, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
+import { type ApiResource, buildResourcePath } from '../../kube/api-resources.ts'
 import { iterateListPages } from '../../kube/list.ts'
-import { type ApiResource, buildResourcePath } from '../../kube/resource.ts'
 import type { OwnerReference } from '../../kube/status-writer.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { asRecord, getNestedField, getNestedString } from '../../lib/unstructured.ts'

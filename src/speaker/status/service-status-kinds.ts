@@ -5,7 +5,7 @@
  * node. The latter names the peers that should receive the Service's routes, whether or not their sessions are up.
  * Unlike MetalLB's, it omits the peers of another Service with the same prefix.
  */
-import { type ApiResource, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/resource.ts'
+import { type ApiResource, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
 import { getNestedList, getNestedString, type UnstructuredObject } from '../../lib/unstructured.ts'
 import type { BgpPlan } from '../../plan/bgp.ts'
 

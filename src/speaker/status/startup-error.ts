@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import { buildConfigurationStateStatus } from '../../daemon/config-status.ts'
+import { buildConfigurationStateStatus } from '../../daemon/configuration-state-status.ts'
 import { fetchOwnPodOwnerReference, type SelfPodOptions } from '../../daemon/self-pod.ts'
-import { StatusWriteQueue } from '../../daemon/write-queue.ts'
+import { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import { createStatusWriter } from '../../kube/status-writer.ts'
 

@@ -4,35 +4,39 @@
  * its ConfigurationState, and Events. All speakers share one rate limit, and announcements never wait for these writes.
  */
 
-import { StatusWriteQueue } from '../../daemon/write-queue.ts'
+import { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import { buildNotAnnouncedStatus } from '../../diagnostics/not-announced-report.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { createInformerSet } from '../../kube/informer-set.ts'
 import {
   BGP_SESSION_STATES,
   CONFIGURATION_STATES,
   SERVICE_BGP_STATUSES,
   SERVICE_L2_STATUSES,
-} from '../../kube/resource.ts'
+} from '../../kube/api-resources.ts'
+import { createInformerSet } from '../../kube/informer-set.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import { createStatusWriter, type OwnerReference } from '../../kube/status-writer.ts'
 import type { InterfaceNamePattern } from '../../l2/interface-filter.ts'
 import { filterExcludedLinks, supportsArp, supportsNdp } from '../../l2/interface-filter.ts'
 import type { Clock } from '../../lib/clock.ts'
+import type { Problem } from '../../lib/config-problem.ts'
 import type { EventWrite, ObjectSource } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import type { Problem } from '../../lib/problem.ts'
 import type { UnstructuredObject } from '../../lib/unstructured.ts'
 import { getNames } from '../../model/message-format.ts'
 import type { NodeNetworkInfo } from '../../model/node-network.ts'
 import type { LinkMonitor } from '../../net/links.ts'
+import type { AnnounceDecisionObserver } from '../announce-decision-observer.ts'
 import type { BgpSessionEvent } from '../bgp/bgp-announcer.ts'
 import type { BgpPeerStats } from '../bgp/peer-stats.ts'
-import type { AnnounceDecisionObserver } from '../observer.ts'
-import type { SpeakerStateView } from '../snapshot.ts'
+import type { SpeakerStateView } from '../read-only-state-view.ts'
 import { AnnouncementReporter } from './announcement-reporter.ts'
 import { BgpSessionEventRecorder } from './bgp-session-events.ts'
+import { createSessionStateClient } from './bgp-session-state-client.ts'
+import { buildSessionStates } from './bgp-session-state-content.ts'
+import { SessionStateReconciler } from './bgp-session-state-reconciler.ts'
+import { BulkChangeStatusWriteDelay } from './bulk-change-write-delay.ts'
 import { ClusterRateLimiter } from './cluster-rate-limiter.ts'
 import { ConfigurationStateReporter } from './configuration-state-reporter.ts'
 import { ConfigurationStateWriter } from './configuration-state-writer.ts'
@@ -42,11 +46,7 @@ import { createServiceStatusClient } from './service-status-client.ts'
 import { STATUS_OBJECT_NODE_LABEL } from './service-status-diff.ts'
 import { BGP_STATUS_KIND, type BgpStatusContent, L2_STATUS_KIND, type L2StatusContent } from './service-status-kinds.ts'
 import { ServiceStatusReconciler } from './service-status-reconciler.ts'
-import { StatusObjectCountLimiter } from './service-status-sampler.ts'
-import { createSessionStateClient } from './session-state-client.ts'
-import { buildSessionStates } from './session-state-diff.ts'
-import { SessionStateReconciler } from './session-state-reconciler.ts'
-import { BulkChangeStatusWriteDelay } from './write-hold-off.ts'
+import { StatusObjectCountLimiter } from './status-object-count-limiter.ts'
 
 export type SpeakerStatusReporterOptions = Readonly<{
   api: KubeApi

@@ -5,7 +5,7 @@
  * node-3, which no scenario takes down, so that only the load balancer's failover time is measured.
  */
 import assert from 'node:assert/strict'
-import { rankL2Candidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'

@@ -4,7 +4,7 @@
  * simulated network supports.
  */
 import type { BfdEchoConfig, BfdFastPathPeer } from '../../../src/net/bfd-fast-path.ts'
-import type { DatagramSocket, SocketAddress, SocketFactory } from '../../../src/net/sockets.ts'
+import type { DatagramSocket, SocketAddress, SocketFactory } from '../../../src/net/socket-interfaces.ts'
 
 const ECHO_PORT = 3785
 const ECHO_BYTES = 24

@@ -14,7 +14,12 @@ import type {
   FastPathId,
 } from '../../../src/net/bfd-fast-path.ts'
 import { parseIp } from '../../../src/net/ip.ts'
-import type { DatagramSocket, NetworkErrorDetails, SocketAddress, SocketFactory } from '../../../src/net/sockets.ts'
+import type {
+  DatagramSocket,
+  NetworkErrorDetails,
+  SocketAddress,
+  SocketFactory,
+} from '../../../src/net/socket-interfaces.ts'
 import { SimBfdAuth } from './bfd-auth.ts'
 import { matchesBfdSession, readYourDiscriminator } from './bfd-demultiplex.ts'
 import {

@@ -12,7 +12,7 @@ import type {
   BgpSockets,
   BgpStream,
 } from '../../../src/net/bgp-sockets.ts'
-import type { ByteStream, SocketAddress, SocketFactory, StreamServer } from '../../../src/net/sockets.ts'
+import type { ByteStream, SocketAddress, SocketFactory, StreamServer } from '../../../src/net/socket-interfaces.ts'
 import type { SimClock } from './clock.ts'
 import type { SimNetwork } from './network.ts'
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CoalescingTaskRunner } from '../../../src/lib/sync-loop.ts'
+import { CoalescingTaskRunner } from '../../../src/lib/coalescing-task-runner.ts'
 import { SimClock } from './clock.ts'
 
 test('SimClock fires timers in deadline order, and in creation order for equal deadlines', async () => {

@@ -4,14 +4,14 @@
  * same trimming and parsing as from an API server. Each has a fake DNS server that resolves wildcards as in RFC 4592.
  */
 import assert from 'node:assert/strict'
-import type { RemoteAddressAllowlist } from '../../../src/fleet/address-allowlist.ts'
-import { applyZoneContent, type DnsRecordSet, listAncestorDomains } from '../../../src/fleet/dns-zone.ts'
 import { DnsZoneBuilder } from '../../../src/fleet/dns-zone-builder.ts'
-import type { GlobalServiceEvaluation } from '../../../src/fleet/evaluation-types.ts'
+import { applyZoneContent, type DnsRecordSet, listAncestorDomains } from '../../../src/fleet/dns-zone-records.ts'
+import type { GlobalServiceEvaluation } from '../../../src/fleet/global-service-evaluation-types.ts'
+import type { RemoteAddressAllowlist } from '../../../src/fleet/remote-address-allowlist.ts'
 import { LocalClusterCache } from '../../../src/fleet-controller/local-cluster-cache.ts'
 import { PoolOverlapChecker } from '../../../src/fleet-controller/pool-overlap-check.ts'
 import type { ProbedMember } from '../../../src/fleet-controller/probing/health-prober.ts'
-import type { TrafficTargetPublisher } from '../../../src/fleet-controller/publish/publisher.ts'
+import type { TrafficTargetPublisher } from '../../../src/fleet-controller/publish/traffic-target-publisher.ts'
 import { GlobalServiceReconciler } from '../../../src/fleet-controller/reconciler.ts'
 import { ClusterConnectivityTracker } from '../../../src/fleet-controller/remote/connectivity.ts'
 import {

@@ -5,7 +5,7 @@
  * arbitrary lease intents.
  */
 import assert from 'node:assert/strict'
-import { LEASE_DURATION_MS, type LeaseIntent } from '../../../src/fleet/lease-quorum.ts'
+import { LEASE_DURATION_MS, type LeaseIntent } from '../../../src/fleet/single-active-lease-election.ts'
 import type {
   SingleActiveLeaseRenewer,
   SingleActiveLeaseRenewerOptions,

@@ -4,8 +4,8 @@
  * clients arrive by address, DNS and balancer.
  */
 
+import type { MemberClusterReport } from '../../../src/fleet/global-service-status-codec.ts'
 import { createHealthProbeHistory, observeMemberHealth } from '../../../src/fleet/member-health.ts'
-import type { MemberClusterReport } from '../../../src/fleet/member-status.ts'
 import { decideRouteRank, type RouteRankDecision, type RouteRankInput } from '../../../src/fleet/route-rank.ts'
 import { selectTrafficTargets } from '../../../src/fleet/traffic-targets.ts'
 import type { FleetRoutePreference } from '../../../src/model/fleet-annotations.ts'

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import { type ApiResource, buildResourcePath } from '../../../src/kube/resource.ts'
+import { type ApiResource, buildResourcePath } from '../../../src/kube/api-resources.ts'
 
 type StoredObject = Readonly<{
   metadata: Readonly<{ name: string; resourceVersion: string }>

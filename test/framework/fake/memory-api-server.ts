@@ -15,7 +15,7 @@ import {
   type StatusWrite,
   type StatusWriteOutcome,
 } from '../../../src/lib/kube-object.ts'
-import { validateAgainstCrdSchema } from '../../../src/manifests/schema.ts'
+import { validateAgainstCrdSchema } from '../../../src/manifests/validate-against-crd.ts'
 
 /** In-memory API server. The contract tests run it against the same suite as the real object sources. */
 export class MemoryApiServer {

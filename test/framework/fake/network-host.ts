@@ -12,7 +12,7 @@ import type {
   SocketAddress,
   SocketFactory,
   StreamServer,
-} from '../../../src/net/sockets.ts'
+} from '../../../src/net/socket-interfaces.ts'
 import { PortTable } from './port-table.ts'
 import { createStreamPair } from './tcp-stream.ts'
 

@@ -2,7 +2,7 @@
 /** Tests the fault injection of the simulated network, which goes beyond the socket contract. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ByteStream, DatagramSocket } from '../../../src/net/sockets.ts'
+import type { ByteStream, DatagramSocket } from '../../../src/net/socket-interfaces.ts'
 import { SimClock } from './clock.ts'
 import { SimNetwork } from './network.ts'
 import { SuspendableClock } from './suspendable-clock.ts'

@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict'
 import type { Clock } from '../../../src/lib/clock.ts'
-import type { SocketFactory } from '../../../src/net/sockets.ts'
+import type { SocketFactory } from '../../../src/net/socket-interfaces.ts'
 import { ANY_HOST, type DelayRangeMs, NetworkConditions } from './network-conditions.ts'
 import { type DatagramCounters, SimHost, type WireDatagram } from './network-host.ts'
 

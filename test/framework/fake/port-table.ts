@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tracks the port bindings of one protocol on a simulated host. */
 import { OperationalError } from '../../../src/lib/errors.ts'
-import type { NetworkErrorDetails, SocketAddress } from '../../../src/net/sockets.ts'
+import type { NetworkErrorDetails, SocketAddress } from '../../../src/net/socket-interfaces.ts'
 
 export type PortBinding<Handler> = Readonly<{
   local: SocketAddress

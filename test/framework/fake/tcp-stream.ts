@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A simulated TCP connection: two stream ends with one channel in each direction. */
 import { OperationalError } from '../../../src/lib/errors.ts'
-import type { ByteStream, NetworkErrorDetails, SocketAddress, StreamListener } from '../../../src/net/sockets.ts'
+import type {
+  ByteStream,
+  NetworkErrorDetails,
+  SocketAddress,
+  StreamListener,
+} from '../../../src/net/socket-interfaces.ts'
 import { SimTcpChannel, type StreamHost, type TcpSegment } from './tcp-channel.ts'
 
 /** As in the real stream, `write` returns false once this many bytes are buffered. */

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { rankL2Candidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
 import { buildNetwork, healSwitch, PARTITION_SWITCH, partitionSwitch } from './bridge-network.ts'
 import {
   type FailoverManifestOptions,

@@ -10,7 +10,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync 
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
-import { decodeHex, encodeHex } from '../../../src/net/bytes.ts'
+import { decodeHex, encodeHex } from '../../../src/net/mac-and-hex.ts'
 import { buildNestedTestRun } from './nested-test-run.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')

@@ -10,9 +10,9 @@ import {
   registerServiceMetrics,
   registerWebhookMetrics,
 } from '../../../src/controller/metrics.ts'
-import { registerK8sClientMetrics } from '../../../src/daemon/client-metrics.ts'
+import { registerK8sClientMetrics } from '../../../src/daemon/k8s-client-metrics.ts'
 import { AllocationTable } from '../../../src/ipam/allocation-table.ts'
-import { convergeService } from '../../../src/ipam/converge.ts'
+import { convergeService } from '../../../src/ipam/converge-service.ts'
 import { MetricRegistry } from '../../../src/lib/metric-registry.ts'
 import { registerProcessMetrics } from '../../../src/server/process-metrics.ts'
 import { buildPool, buildService } from '../../framework/builders/ipam/parsed-objects.ts'

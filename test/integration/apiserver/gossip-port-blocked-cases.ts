@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getNestedString } from '../../../src/lib/unstructured.ts'
-import { rankL2Candidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { LAUNCHER } from '../../framework/apiserver/metallb-process.ts'
 import {

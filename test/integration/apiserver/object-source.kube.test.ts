@@ -2,10 +2,10 @@
 /** Runs the ObjectSource and StatusAndEventSink contract suite against the implementations for a real API server. */
 import { after, before } from 'node:test'
 import type { KubeApi } from '../../../src/kube/api.ts'
+import { buildResourcePath, IP_ADDRESS_POOLS, SERVICES } from '../../../src/kube/api-resources.ts'
 import { createKubeClient } from '../../../src/kube/client.ts'
 import { createInformerSet } from '../../../src/kube/informer-set.ts'
 import { readKubeconfig } from '../../../src/kube/kubeconfig.ts'
-import { buildResourcePath, IP_ADDRESS_POOLS, SERVICES } from '../../../src/kube/resource.ts'
 import { ResourceVersionTracker } from '../../../src/kube/resource-versions.ts'
 import { createStatusWriter } from '../../../src/kube/status-writer.ts'
 import { systemClock } from '../../../src/lib/clock.ts'

@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { chmodSync, existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { queryLocalDaemon } from '../../../src/server/local-client.ts'
+import { queryLocalDaemon } from '../../../src/server/admin-socket-client.ts'
 import { LAUNCHER, MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { buildNetwork } from '../../framework/netns/bridge-network.ts'

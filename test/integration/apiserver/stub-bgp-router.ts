@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { decodeBgpMessage, encodeBgpMessage } from '../../../src/bgp/codec/codec.ts'
 import { BgpMessageFramer } from '../../../src/bgp/codec/framer.ts'
-import { type BgpMessage, INITIAL_CODEC_OPTIONS } from '../../../src/bgp/codec/message.ts'
+import { type BgpMessage, INITIAL_CODEC_OPTIONS } from '../../../src/bgp/codec/message-types.ts'
 import { buildNotification } from '../../../src/bgp/fsm-state.ts'
 import type { BgpListenSocket, BgpPeerSecurity, BgpStream } from '../../../src/net/bgp-sockets.ts'
 import { formatCidr } from '../../../src/net/prefix.ts'

@@ -8,7 +8,7 @@ import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import { test } from 'node:test'
 import { limitAcceptRate } from '../../../src/os/accept-rate-limit.ts'
-import { dialTcp } from '../../../src/os/bgp-tcp.ts'
+import { dialTcp } from '../../../src/os/bgp-tcp-dial.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
 
 /** Number of connections per second from one source that triggers the rate limit. */

@@ -7,11 +7,11 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { AddressProbe, type ProbeReply } from '../../../src/l2/address-probe.ts'
-import { type ProbeSourceSelector, selectProbeSource } from '../../../src/l2/probe-source.ts'
+import { type ProbeSourceSelector, selectProbeSource } from '../../../src/l2/probe-sender-address.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { startNeighborFastPath } from '../../../src/os/neighbor-fast-path.ts'
-import { openArpNdpProbeSocket } from '../../../src/os/probe-socket.ts'
+import { openArpNdpProbeSocket } from '../../../src/os/packet-sockets.ts'
 import {
   createVethPairWithoutIpv6,
   enableIpv6,

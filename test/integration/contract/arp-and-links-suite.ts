@@ -12,8 +12,8 @@ import {
   decodeArpFrame,
   encodeArpFrame,
 } from '../../../src/l2/arp.ts'
-import { encodeHex } from '../../../src/net/bytes.ts'
 import type { Link, LinkMonitor } from '../../../src/net/links.ts'
+import { encodeHex } from '../../../src/net/mac-and-hex.ts'
 import type { ArpDropReason, NeighborFastPath } from '../../../src/net/neighbor-fast-path.ts'
 
 export type LinkFixture = Readonly<{

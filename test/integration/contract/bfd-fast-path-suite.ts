@@ -7,8 +7,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { OperationalError } from '../../../src/lib/errors.ts'
 import type { BfdFastPath, BfdFastPathSession, BfdReceivedPacket, FastPathId } from '../../../src/net/bfd-fast-path.ts'
-import { encodeHex } from '../../../src/net/bytes.ts'
-import type { SocketAddress } from '../../../src/net/sockets.ts'
+import { encodeHex } from '../../../src/net/mac-and-hex.ts'
+import type { SocketAddress } from '../../../src/net/socket-interfaces.ts'
 
 export type BfdFastPathFixture = Readonly<{
   near: BfdFastPath

@@ -11,7 +11,7 @@ import { createInterface } from 'node:readline'
 import { isMainThread } from 'node:worker_threads'
 import { BfdMeshSessions } from '../../../src/bfd/mesh-sessions.ts'
 import { createLog } from '../../../src/lib/log.ts'
-import { decodeHex } from '../../../src/net/bytes.ts'
+import { decodeHex } from '../../../src/net/mac-and-hex.ts'
 import { startBfdFastPath } from '../../../src/os/bfd-fast-path.ts'
 
 const [, , address = '', peerAddress = '', key = '', instanceId = address] = process.argv

@@ -13,7 +13,7 @@ import { listAttachedNetworks } from '../../../src/net/links.ts'
 import { findOnLinkInterface } from '../../../src/net/on-link.ts'
 import { formatCidr } from '../../../src/net/prefix.ts'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
-import { listOtherProcessTcpConnections } from '../../../src/os/tcp-connections.ts'
+import { listOtherProcessTcpConnections } from '../../../src/os/other-process-tcp-connections.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 
 const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(text)

@@ -2,9 +2,9 @@
 /** Tests how the informer copes with API server failures, through the real Kubernetes client. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { SERVICES } from '../../../src/kube/api-resources.ts'
 import { createKubeClient } from '../../../src/kube/client.ts'
 import { createInformerSet, type KubeInformerSet, type WatchedResource } from '../../../src/kube/informer-set.ts'
-import { SERVICES } from '../../../src/kube/resource.ts'
 import { ResourceVersionTracker } from '../../../src/kube/resource-versions.ts'
 import type { Clock } from '../../../src/lib/clock.ts'
 import { buildObjectKey } from '../../../src/lib/kube-object.ts'

@@ -13,8 +13,8 @@ import {
   type NeighborAdvertisement,
   type NeighborSolicitation,
 } from '../../../src/l2/ndp.ts'
-import { encodeHex } from '../../../src/net/bytes.ts'
 import type { Link } from '../../../src/net/links.ts'
+import { encodeHex } from '../../../src/net/mac-and-hex.ts'
 import type { NdpDropReason } from '../../../src/net/neighbor-fast-path.ts'
 import { type LinkFixture, waitForDrops } from './arp-and-links-suite.ts'
 

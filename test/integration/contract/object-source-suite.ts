@@ -5,6 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Problem } from '../../../src/lib/config-problem.ts'
 import type {
   KubeObject,
   ObjectSource,
@@ -12,7 +13,6 @@ import type {
   ObjectWatchListener,
   StatusAndEventSink,
 } from '../../../src/lib/kube-object.ts'
-import type { Problem } from '../../../src/lib/problem.ts'
 
 /** Kubernetes object as a user writes it in a manifest. */
 export type Manifest = Readonly<{

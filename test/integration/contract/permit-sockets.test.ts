@@ -5,7 +5,7 @@ import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
 import { test } from 'node:test'
 import { createLog } from '../../../src/lib/log.ts'
 import { parseIp } from '../../../src/net/ip.ts'
-import { AnnouncePermitSocketPool } from '../../../src/speaker/announce-lease-sockets.ts'
+import { AnnouncePermitSocketPool } from '../../../src/speaker/announce-permit-sockets.ts'
 import { SimClock } from '../../framework/fake/clock.ts'
 
 async function bind(address: string, port: number): Promise<Socket> {

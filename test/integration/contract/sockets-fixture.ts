@@ -7,7 +7,7 @@ import type {
   NetworkErrorDetails,
   SocketAddress,
   SocketFactory,
-} from '../../../src/net/sockets.ts'
+} from '../../../src/net/socket-interfaces.ts'
 
 export const NEAR_IPV4 = '127.0.0.1'
 export const FAR_IPV4 = '127.0.0.2'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createLinuxSocketFactory } from '../../../src/os/sockets.ts'
+import { createLinuxSocketFactory } from '../../../src/os/memberlist-sockets.ts'
 import { runIp } from '../../framework/netns/network-namespace.ts'
 import { FAR_IPV4, FAR_IPV6, NEAR_IPV6 } from './sockets-fixture.ts'
 import { defineSocketsTests } from './sockets-suite.ts'

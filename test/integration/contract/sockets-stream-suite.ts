@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Contract tests for TCP streams in the `Network` interface. */
 import assert from 'node:assert/strict'
-import type { ByteStream } from '../../../src/net/sockets.ts'
+import type { ByteStream } from '../../../src/net/socket-interfaces.ts'
 import {
   assertNetworkError,
   connectRecordedPair,

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { getErrorMessage } from '../../../src/lib/errors.ts'
-import { dialTcp, type TcpDialOptions as TcpDial } from '../../../src/os/bgp-tcp.ts'
+import { dialTcp, type TcpDialOptions as TcpDial } from '../../../src/os/bgp-tcp-dial.ts'
 import { type BgpTcpListener, type BgpTcpListenOptions, listenForBgpPeers } from '../../../src/os/bgp-tcp-listen.ts'
 import type { TcpStream } from '../../../src/os/tcp-stream.ts'
 import { waitUntil } from '../../framework/netns/network-namespace.ts'

@@ -13,8 +13,8 @@ import type { MemberlistOptions } from '../../../src/gossip/memberlist-options.t
 import { runInBackground } from '../../../src/lib/background-task.ts'
 import { systemClock } from '../../../src/lib/clock.ts'
 import { createLog } from '../../../src/lib/log.ts'
-import type { SocketAddress } from '../../../src/net/sockets.ts'
-import { createLinuxSocketFactory } from '../../../src/os/sockets.ts'
+import type { SocketAddress } from '../../../src/net/socket-interfaces.ts'
+import { createLinuxSocketFactory } from '../../../src/os/memberlist-sockets.ts'
 
 export type GossipMemberOptions = Pick<
   MemberlistOptions,

@@ -3,9 +3,12 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { type OnDemandL2ProbeResult, parseOnDemandL2ProbeResult } from '../../../src/diagnostics/who-has-result.ts'
+import {
+  type OnDemandL2ProbeResult,
+  parseOnDemandL2ProbeResult,
+} from '../../../src/diagnostics/on-demand-l2-probe-result.ts'
 import { buildOnDemandL2ProbeRequest } from '../../../src/server/admin-commands.ts'
-import { sendLocalCommand } from '../../../src/server/local-client.ts'
+import { sendLocalCommand } from '../../../src/server/admin-socket-client.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'

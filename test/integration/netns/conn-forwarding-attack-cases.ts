@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { connect } from 'node:net'
 import { after, test } from 'node:test'
-import type { ForwardingEntry, ForwardingInterface } from '../../../src/conn-forwarding/codec.ts'
+import type { ForwardingEntry, ForwardingInterface } from '../../../src/conn-forwarding/agent-protocol.ts'
 import { parseCidr } from '../../../src/net/prefix.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import {

@@ -14,7 +14,7 @@ import {
   encodeAgentCommand,
   encodeForwardingEntryRecord,
   type ServiceForwardingRules,
-} from '../../../src/conn-forwarding/codec.ts'
+} from '../../../src/conn-forwarding/agent-protocol.ts'
 import { formatIp } from '../../../src/net/ip.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Evaluates manifests without a network, by combining the pure configuration, allocation and announcement logic. */
 
-import { applyGlobalServiceAddress, parseGlobalServices } from '../../../src/cli/global-services.ts'
+import { applyGlobalServiceAddress, parseGlobalServices } from '../../../src/cli/global-service-manifests.ts'
 import { AllocationTable } from '../../../src/ipam/allocation-table.ts'
-import { convergeService } from '../../../src/ipam/converge.ts'
+import { convergeService } from '../../../src/ipam/converge-service.ts'
+import type { Problem } from '../../../src/lib/config-problem.ts'
 import type { KubeObject } from '../../../src/lib/kube-object.ts'
-import type { Problem } from '../../../src/lib/problem.ts'
 import { parseManifestFile } from '../../../src/manifests/parse-manifest.ts'
 import type { ConfigModel } from '../../../src/model/config-model.ts'
 import { type Endpoint, parseEndpointSlice } from '../../../src/model/endpoint-slice.ts'

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { rankL2Candidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'

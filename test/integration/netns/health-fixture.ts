@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { rankL2Candidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
 import { BASICS_EXAMPLE_DIR, buildDemoFixture, type DemoFixture } from '../../framework/netns/demo-fixture.ts'
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { applyManifestFile } from '../../framework/netns/manifest-directory.ts'

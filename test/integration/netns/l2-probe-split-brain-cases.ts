@@ -2,7 +2,7 @@
 /** Tests L2 probes when two nodes announce one address on a real link. l2-probe.long.test.ts runs this file. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { rankL2Candidates } from '../../../src/plan/election.ts'
+import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
 import { createSecretDirectory } from './failover-setup.ts'
 import { addHostAddresses, createL2ProbeFixture, LOG_TIMEOUT_MS, listProbeWarnings } from './l2-probe-fixture.ts'

@@ -5,8 +5,8 @@
  */
 import { afterEach } from 'node:test'
 import { buildGratuitousArp, encodeArpFrame } from '../../../src/l2/arp.ts'
-import { parseMac } from '../../../src/net/bytes.ts'
-import type { SocketAddress } from '../../../src/net/sockets.ts'
+import { parseMac } from '../../../src/net/mac-and-hex.ts'
+import type { SocketAddress } from '../../../src/net/socket-interfaces.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import type { HostConfig } from '../../framework/netns/netns-host.ts'
 import { EthernetTap } from '../../framework/netns/network-namespace.ts'

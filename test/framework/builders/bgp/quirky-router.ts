@@ -5,8 +5,12 @@
  */
 import { decodeBgpMessage } from '../../../../src/bgp/codec/codec.ts'
 import { BgpMessageFramer } from '../../../../src/bgp/codec/framer.ts'
-import { type CodecOptions, INITIAL_CODEC_OPTIONS, type UpdateMessage } from '../../../../src/bgp/codec/message.ts'
-import type { ByteStream } from '../../../../src/net/sockets.ts'
+import {
+  type CodecOptions,
+  INITIAL_CODEC_OPTIONS,
+  type UpdateMessage,
+} from '../../../../src/bgp/codec/message-types.ts'
+import type { ByteStream } from '../../../../src/net/socket-interfaces.ts'
 
 /** Vendor-specific behavior of a fake BGP router. All byte strings are hexadecimal. */
 export type RouterQuirks = Readonly<{

@@ -8,7 +8,7 @@ import {
   type CodecOptions,
   INITIAL_CODEC_OPTIONS,
   type PathAttributes,
-} from '../../../../src/bgp/codec/message.ts'
+} from '../../../../src/bgp/codec/message-types.ts'
 import type { OutboundSessionParams } from '../../../../src/bgp/outbound-attributes.ts'
 import type { Rib } from '../../../../src/bgp/rib.ts'
 import type { BgpRoute } from '../../../../src/bgp/route.ts'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeBgpMessage } from '../../../../src/bgp/codec/codec.ts'
-import type { BgpMessage, CodecOptions, MalformedMessage } from '../../../../src/bgp/codec/message.ts'
+import type { BgpMessage, CodecOptions, MalformedMessage } from '../../../../src/bgp/codec/message-types.ts'
 import { formatCidr } from '../../../../src/net/prefix.ts'
 import { buildUpdateFromHex, FOUR_OCTET_AS_OPTIONS } from '../../../fuzz/bgp-vectors.ts'
 

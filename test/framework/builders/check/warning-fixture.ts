@@ -2,8 +2,8 @@
 /** Runs `metallb check` rules on in-memory objects instead of files, for table-driven tests of its warnings. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Problem } from '../../../../src/lib/config-problem.ts'
 import { getObjectKey, type KubeObject, toObjectRef } from '../../../../src/lib/kube-object.ts'
-import type { Problem } from '../../../../src/lib/problem.ts'
 import { convertCidrToRange, parseCidr } from '../../../../src/net/prefix.ts'
 import { NAMESPACE } from '../model/kube-objects.ts'
 

@@ -6,10 +6,10 @@ import {
   ALLOCATED_FROM_POOL_ANNOTATION,
   type ConvergeResult,
   copyServiceWithAddresses,
-} from '../../../../src/ipam/converge.ts'
-import type { ExcludedAddresses } from '../../../../src/ipam/excluded-addresses.ts'
-import type { ReservationStatus } from '../../../../src/ipam/reservation-sync.ts'
-import type { ServiceEvent } from '../../../../src/ipam/validate-existing.ts'
+} from '../../../../src/ipam/converge-service.ts'
+import type { ExcludedAddresses } from '../../../../src/ipam/infrastructure-addresses.ts'
+import type { ReservationStatus } from '../../../../src/ipam/reservation-tracker.ts'
+import type { ServiceEvent } from '../../../../src/ipam/validate-existing-addresses.ts'
 import type { Pool } from '../../../../src/model/pool.ts'
 import type { Reservation } from '../../../../src/model/reservation.ts'
 import type { Service } from '../../../../src/model/service.ts'

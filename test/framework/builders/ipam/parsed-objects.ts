@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builders of parsed pools, Services and reservations for allocation tests and benchmarks. */
 import assert from 'node:assert/strict'
-import type { ConvergeResult } from '../../../../src/ipam/converge.ts'
-import { ALLOCATED_FROM_POOL_ANNOTATION } from '../../../../src/ipam/converge.ts'
+import type { ConvergeResult } from '../../../../src/ipam/converge-service.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION } from '../../../../src/ipam/converge-service.ts'
 import type { Selector } from '../../../../src/model/label-selector.ts'
 import type { AddressBlock, Pool, ServiceAllocation } from '../../../../src/model/pool.ts'
 import type { Reservation } from '../../../../src/model/reservation.ts'

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builders of minimal Kubernetes objects for configuration tests. */
 
+import type { Problem } from '../../../../src/lib/config-problem.ts'
 import type { KubeObject } from '../../../../src/lib/kube-object.ts'
-import type { Problem } from '../../../../src/lib/problem.ts'
 import type { ConfigModel } from '../../../../src/model/config-model.ts'
 import { loadConfig } from '../../../../src/model/load-config.ts'
 

@@ -14,7 +14,7 @@ import { PoolIndex } from '../../../../src/model/pool-index.ts'
 import type { Service } from '../../../../src/model/service.ts'
 import { parseIp } from '../../../../src/net/ip.ts'
 import { convertCidrToRange, formatCidr, parseCidr } from '../../../../src/net/prefix.ts'
-import type { ClusterState } from '../../../../src/plan/cluster-state.ts'
+import type { ClusterState } from '../../../../src/plan/planner-input.ts'
 
 /** Builds the Service `default/web`, with one address from the default pool `a`. */
 export function buildService(fields: Partial<Service> & { ips?: readonly string[] } = {}): Service {

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import type { BfdSessionStatus } from '../../../../src/bfd/session-manager.ts'
-import type { OpenMessage, PathAttributes } from '../../../../src/bgp/codec/message.ts'
+import type { OpenMessage, PathAttributes } from '../../../../src/bgp/codec/message-types.ts'
 import type { BgpPeerStatus } from '../../../../src/bgp/peer-config.ts'
 import type { AdvertisedRoute, SuppressedRoute } from '../../../../src/bgp/rib.ts'
 import type { BgpMessageCounts, BgpSessionStatus } from '../../../../src/bgp/session-status.ts'

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { HealthCheckAggregator } from '../../../../src/speaker/membership/health-check-results.ts'
+import type { HealthCheckAggregator } from '../../../../src/speaker/membership/health-check-aggregator.ts'
 import {
   type LiveMember,
   LiveMemberMetadataIndex,

@@ -1,0 +1,283 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements connection setup in the BGP state machine, from the TCP handshake until both OPENs are accepted, including
+ * collision detection (RFC 4271 §6.2, §6.8).
+ */
+
+import {
+  expireCapabilityFallback,
+  recordFallbackSuccess,
+  restorePeerCapabilities,
+  toCapabilityNames,
+} from './capability-fallback.ts'
+import {
+  buildLocalOpen,
+  listMissingCapabilityNames,
+  listOmittedCapabilityNames,
+  type NegotiatedSession,
+  negotiateOpen,
+} from './capability-negotiation.ts'
+import { NOTIFICATION_ERROR_CODES } from './codec/header.ts'
+import type { BgpMessage, NotificationMessage, OpenMessage } from './codec/message-types.ts'
+import { CEASE } from './codec/notification.ts'
+import { buildFsmErrorNotification } from './fsm-notification.ts'
+import {
+  type BgpConnectionRef,
+  type BgpFsmAction,
+  type BgpFsmState,
+  type BgpFsmStep,
+  buildCloseConnectionAction,
+  buildNotification,
+  buildSendMessageAction,
+  buildSendOpenAction,
+  buildStartTimerAction,
+  buildStopTimersAction,
+} from './fsm-state.ts'
+import {
+  closeCollidingConnection,
+  handlePrimaryConnectionLost,
+  handleReceivedNotification,
+  handleUnexpectedMessage,
+  replaceConnectionAfterPeerRestart,
+  transitionToActive,
+  transitionToIdle,
+} from './fsm-teardown.ts'
+import { computeSendHoldMs, OPEN_TIMEOUT_MS, STABLE_SESSION_MS, STALE_ROUTES_TIMEOUT_MS } from './timers.ts'
+
+const KEEPALIVE: BgpMessage = { type: 'keepalive' }
+
+/** Handles a successful outbound TCP connection to the BGP peer. */
+export function handleOutboundConnected(session: BgpFsmState, id: number): BgpFsmStep {
+  // This connection attempt was abandoned earlier.
+  if (session.dialling !== id) return [session, [buildCloseConnectionAction(id)]]
+  const next: BgpFsmState = { ...session, dialling: null }
+  if (session.colliding !== null) return [next, [buildCloseConnectionAction(id)]]
+  const connection: BgpConnectionRef = { id, initiator: 'local' }
+  return session.state === 'Connect'
+    ? openPrimaryConnection(next, connection, [buildStopTimersAction('connectRetry')])
+    : openCollidingConnection(next, connection, [])
+}
+
+/** Handles a failed outbound TCP connection attempt to the BGP peer. */
+export function handleOutboundConnectFailure(session: BgpFsmState, id: number, reason: string): BgpFsmStep {
+  if (session.dialling !== id) return [session, []]
+  // The inbound connection from the peer continues.
+  if (session.state !== 'Connect') return [{ ...session, dialling: null }, []]
+  const [waiting, actions] = transitionToActive({ ...session, dialling: null, attempts: session.attempts + 1 })
+  return [waiting, [{ type: 'failed', reason }, ...actions]]
+}
+
+/** Handles an inbound TCP connection from the BGP peer by adopting or rejecting it. */
+export function handleInboundConnection(session: BgpFsmState): BgpFsmStep {
+  const { state, colliding, nextId } = session
+  if (state === 'Idle') return [session, [rejectConnection(CEASE.rejected)]] // RFC 4271 §8.2.2: Idle refuses all connections.
+  if (colliding !== null) return [session, [rejectConnection(CEASE.collision)]]
+  const connection: BgpConnectionRef = { id: nextId, initiator: 'peer' }
+  const next: BgpFsmState = { ...session, nextId: nextId + 1 }
+  const adopt: BgpFsmAction = { type: 'adopt', id: nextId }
+  // A pending outbound attempt continues. If it were abandoned here, the peer might abandon its connection at the same
+  // time.
+  if (session.primary === null)
+    return openPrimaryConnection(next, connection, [adopt, buildStopTimersAction('connectRetry')])
+  // RFC 4271 §6.8: the collision is resolved when the peer's OPEN arrives.
+  return openCollidingConnection(next, connection, [adopt])
+}
+
+/** Sends our OPEN on the primary connection and enters OpenSent. */
+function openPrimaryConnection(
+  before: BgpFsmState,
+  connection: BgpConnectionRef,
+  actions: readonly BgpFsmAction[],
+): BgpFsmStep {
+  const session = { ...before, fallback: expireCapabilityFallback(before.fallback, before.nowMs) }
+  return [
+    { ...session, state: 'OpenSent', primary: connection },
+    [...actions, buildSendOpenAction(session, connection), buildStartTimerAction('hold', OPEN_TIMEOUT_MS)],
+  ]
+}
+
+function openCollidingConnection(
+  session: BgpFsmState,
+  connection: BgpConnectionRef,
+  actions: readonly BgpFsmAction[],
+): BgpFsmStep {
+  return [
+    { ...session, colliding: connection },
+    [...actions, buildSendOpenAction(session, connection), buildStartTimerAction('collisionHold', OPEN_TIMEOUT_MS)],
+  ]
+}
+
+function rejectConnection(subcode: number): BgpFsmAction {
+  return { type: 'refuse', message: buildNotification(CEASE.code, subcode) }
+}
+
+/** Handles a BGP message received on the primary connection before the session is Established. */
+export function handleMessageBeforeEstablished(
+  session: BgpFsmState,
+  connection: BgpConnectionRef,
+  message: BgpMessage,
+): BgpFsmStep {
+  if (message.type === 'notification') return handleReceivedNotification(session, message)
+  if (session.state === 'OpenSent' && message.type === 'open') return onOpen(session, connection, message)
+  if (session.state === 'OpenConfirm' && message.type === 'keepalive') return establish(session, connection)
+  return handleUnexpectedMessage(session, message.type)
+}
+
+function onOpen(session: BgpFsmState, connection: BgpConnectionRef, open: OpenMessage): BgpFsmStep {
+  const result = negotiateOpen(session.config, buildLocalOpen(session.config, session), open)
+  if (!result.ok) {
+    return transitionToIdle(session, {
+      reason: result.reason,
+      notification: buildNotification(NOTIFICATION_ERROR_CODES.open, result.subcode, result.data),
+    })
+  }
+  const { negotiated } = result
+  const retry = retryWithMoreCapabilities(session, negotiated)
+  if (retry) return retry
+  if (session.colliding === null) return enterOpenConfirm(session, connection, negotiated)
+  if (winsCollision(session, { call: connection, other: session.colliding }, negotiated)) {
+    const [withoutCollision, actions] = closeCollidingConnection(session, buildCollisionNotification())
+    const [confirmed, moreActions] = enterOpenConfirm(withoutCollision, connection, negotiated)
+    return [confirmed, [...actions, ...moreActions]]
+  }
+  const [next, actions] = handlePrimaryConnectionLost(session, 'collision')
+  return [next, [buildSendMessageAction(connection, buildCollisionNotification()), ...actions]]
+}
+
+/**
+ * Aborts the attempt to open a BGP session if it would lack a capability that our OPEN omitted but the peer's OPEN
+ * contains. That capability cannot have caused the earlier rejection, so the next OPEN includes it. Returns null if the
+ * attempt can continue.
+ */
+function retryWithMoreCapabilities(session: BgpFsmState, negotiated: NegotiatedSession): BgpFsmStep | null {
+  const { config } = session
+  const [omittedCapabilities, peerFeatures] = [
+    listOmittedCapabilityNames(config, negotiated.sent),
+    toCapabilityNames(negotiated.received.capabilities),
+  ]
+  const missed = listMissingCapabilityNames(config, negotiated).filter(
+    (feature) => omittedCapabilities.includes(feature) && peerFeatures.includes(feature),
+  )
+  const fallback = restorePeerCapabilities(session.fallback, missed)
+  if (fallback === null) return null
+  const reason = `the peer supports ${missed.join(', ')}, which our OPEN omitted; retrying with more capabilities`
+  return transitionToIdle(
+    { ...session, fallback, attempts: 1 },
+    { reason, notification: buildNotification(CEASE.code, CEASE.otherChange) },
+  )
+}
+
+function enterOpenConfirm(
+  session: BgpFsmState,
+  connection: BgpConnectionRef,
+  negotiated: NegotiatedSession,
+): BgpFsmStep {
+  const { holdMs, keepaliveMs } = negotiated
+  // RFC 4271 §4.2 runs no hold timer with hold time 0, but the confirming KEEPALIVE still needs a timeout.
+  const timers =
+    holdMs === 0
+      ? [buildStopTimersAction('keepalive'), buildStartTimerAction('hold', OPEN_TIMEOUT_MS)]
+      : [buildStartTimerAction('hold', holdMs), buildStartTimerAction('keepalive', keepaliveMs)]
+  return [
+    { ...session, state: 'OpenConfirm', primary: connection, negotiated },
+    [buildSendMessageAction(connection, KEEPALIVE), ...timers],
+  ]
+}
+
+/**
+ * Handles a BGP message received on the colliding connection. An error there does not affect the primary connection.
+ */
+export function handleCollidingConnectionMessage(
+  session: BgpFsmState,
+  colliding: BgpConnectionRef,
+  message: BgpMessage,
+): BgpFsmStep {
+  if (message.type === 'notification') return closeCollidingConnection(session, null)
+  if (message.type !== 'open')
+    return closeCollidingConnection(session, buildFsmErrorNotification('OpenSent', message.type))
+  const result = negotiateOpen(session.config, buildLocalOpen(session.config, session), message)
+  if (!result.ok)
+    return closeCollidingConnection(
+      session,
+      buildNotification(NOTIFICATION_ERROR_CODES.open, result.subcode, result.data),
+    )
+  const { negotiated } = result
+  if (session.state === 'Established') return onOpenWhileEstablished(session, colliding, negotiated)
+  const retry = retryWithMoreCapabilities(session, negotiated)
+  if (retry) return retry
+  const { primary: connection } = session
+  if (connection === null || !winsCollision(session, { call: colliding, other: connection }, negotiated)) {
+    return closeCollidingConnection(session, buildCollisionNotification())
+  }
+  const [next, actions] = handlePrimaryConnectionLost(session, 'collision')
+  const [confirmed, moreActions] = enterOpenConfirm(next, colliding, negotiated)
+  return [confirmed, [buildSendMessageAction(connection, buildCollisionNotification()), ...actions, ...moreActions]]
+}
+
+/**
+ * Handles an OPEN on a second connection while Established. The existing session is kept (RFC 4271 §6.8) unless the
+ * OPEN signals a restart (RFC 4724 §4.2).
+ */
+function onOpenWhileEstablished(
+  session: BgpFsmState,
+  colliding: BgpConnectionRef,
+  negotiated: NegotiatedSession,
+): BgpFsmStep {
+  if (negotiated.peerRestart?.restarting !== true)
+    return closeCollidingConnection(session, buildCollisionNotification())
+  const [next, actions] = replaceConnectionAfterPeerRestart(session, colliding, 'the peer has restarted')
+  const [confirmed, moreActions] = enterOpenConfirm(next, colliding, negotiated)
+  return [confirmed, [...actions, ...moreActions]]
+}
+
+/**
+ * Returns whether `connection` wins a BGP connection collision. The connection initiated by the speaker with the higher
+ * router ID wins (RFC 4271 §6.8), with the higher AS number as the tiebreaker (RFC 6286 §2.3). The first OPEN decides,
+ * because it carries the peer's router ID. Waiting for confirmation could let one connection become Established while
+ * the peer chooses the other.
+ */
+function winsCollision(
+  { config }: BgpFsmState,
+  { call: connection, other }: Readonly<{ call: BgpConnectionRef; other: BgpConnectionRef }>,
+  { peerRouterId, peerAsn }: NegotiatedSession,
+): boolean {
+  // A speaker that opens a second connection has abandoned its first.
+  if (connection.initiator === other.initiator) return connection.id > other.id
+  const isHigher = config.routerId === peerRouterId ? config.localAsn > peerAsn : config.routerId > peerRouterId
+  return connection.initiator === (isHigher ? 'local' : 'peer')
+}
+
+function buildCollisionNotification(): NotificationMessage {
+  return buildNotification(CEASE.code, CEASE.collision)
+}
+
+function establish(session: BgpFsmState, connection: BgpConnectionRef): BgpFsmStep {
+  const { negotiated, dialling } = session
+  if (negotiated === null) return [session, []]
+  const [withoutCollision, actions] = closeCollidingConnection(session, buildCollisionNotification())
+  const stale = filterPreservedFamilies(session, negotiated)
+  const fallback = recordFallbackSuccess(session.fallback, session.nowMs)
+  const fresh = { dialling: null, restarting: false, attempts: 0, stale, fallback } as const
+  return [
+    { ...withoutCollision, ...fresh, state: 'Established', primary: connection },
+    [
+      ...actions,
+      ...(dialling === null ? [] : [buildCloseConnectionAction(dialling)]),
+      negotiated.holdMs === 0 ? buildStopTimersAction('hold') : buildStartTimerAction('hold', negotiated.holdMs),
+      buildStartTimerAction('sendHold', computeSendHoldMs(negotiated.holdMs)),
+      buildStartTimerAction('stable', STABLE_SESSION_MS),
+      ...(stale.length > 0 ? [buildStartTimerAction('stale', STALE_ROUTES_TIMEOUT_MS)] : []),
+      ...(stale.length === 0 && session.stale.length > 0 ? [buildStopTimersAction('stale')] : []),
+      { type: 'established', negotiated },
+    ],
+  ]
+}
+
+/**
+ * Returns the address families with stale routes for which the BGP peer preserved forwarding state during its graceful
+ * restart. Only their routes stay in use (RFC 4724 §4.2).
+ */
+function filterPreservedFamilies({ stale }: BgpFsmState, { peerRestart }: NegotiatedSession): BgpFsmState['stale'] {
+  const preserved = peerRestart?.families.filter((entry) => entry.preserved).map(({ family }) => family) ?? []
+  return stale.filter((family) => preserved.includes(family))
+}

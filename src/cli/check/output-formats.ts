@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements the output formats of `check`: text, JSON, SARIF and GitHub Actions annotations. */
+import { isAbsolute, sep } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { Problem } from '../../lib/config-problem.ts'
+import { sanitizeForTerminal } from '../../lib/text-table.ts'
+import { VERSION } from '../../lib/version.ts'
+import { formatJsonOutput } from '../exit-codes-and-output.ts'
+import { formatPluralizedCount } from '../render-status-sections.ts'
+import {
+  type CheckReport,
+  countBySeverity,
+  formatProblemLine,
+  type OutputFormat,
+  type ReportFormatter,
+} from './report.ts'
+
+export const REPORT_FORMATTERS: Readonly<Record<OutputFormat, ReportFormatter>> = {
+  text: formatText,
+  json: formatJson,
+  sarif: formatSarif,
+  github: formatGithub,
+}
+
+/**
+ * Maximum width of the manifest line that `metallb check` shows with a problem. Longer lines are trimmed to the part
+ * around the problem's column.
+ */
+const MAX_EXCERPT_COLUMNS = 100
+const EXCERPT_LEADING_COLUMNS = 40
+
+/**
+ * Formats problems as human-readable compiler-style diagnostics (`file:line:column`), so that editors can jump to them.
+ */
+function formatText({ problems, objects, skippedDocuments, getSourceLine }: CheckReport): string {
+  const blocks = problems.map((problem) => `${formatHeadline(problem)}\n${formatExcerpt(problem, getSourceLine)}`)
+  return `${blocks.join('\n')}${blocks.length > 0 ? '\n' : ''}${formatSummary(problems, objects)}${formatSkippedCount(skippedDocuments)}\n`
+}
+
+function formatHeadline(problem: Problem): string {
+  const { file, line, column, severity, code } = problem
+  const position = [file ?? '', line, column].filter((part) => part !== undefined && part !== '').join(':')
+  return `${position === '' ? '' : `${sanitizeForTerminal(position)}: `}${severity}: ${formatProblemLine(problem)} [${code}]`
+}
+
+function formatExcerpt({ object, file, line, column = 1 }: Problem, lineOf: CheckReport['getSourceLine']): string {
+  const sourceLine =
+    file === undefined || line === undefined || object.kind === 'Secret' ? undefined : lineOf(file, line)
+  if (sourceLine === undefined) return ''
+  const text = redactPasswords(sourceLine)
+  const start = text.length <= MAX_EXCERPT_COLUMNS ? 0 : Math.max(0, column - 1 - EXCERPT_LEADING_COLUMNS)
+  const ellipsis = start > 0 ? '…' : ''
+  const shown = `${ellipsis}${sanitizeForTerminal(text.slice(start, start + MAX_EXCERPT_COLUMNS))}${start + MAX_EXCERPT_COLUMNS < text.length ? '…' : ''}`
+  const margin = String(line)
+  const mark = ' '.repeat(ellipsis.length + column - 1 - start)
+  return `  ${margin} | ${shown}\n  ${' '.repeat(margin.length)} | ${mark}^\n`
+}
+
+/** Redacts passwords in a manifest line that `metallb check` quotes, because the output is retained in CI logs. */
+function redactPasswords(line: string): string {
+  const secret = /(\bpassword(?:["']?\s*:\s*|Secret["']?\s*:\s*(?=[^\s{])))(.+)/i
+  return line.replace(secret, (_, key: string, rest: string) => key + '*'.repeat(rest.length))
+}
+
+function formatSummary(problems: readonly Problem[], objects: number): string {
+  const { errors, warnings } = countBySeverity(problems)
+  const parts = [formatPluralizedCount(errors, 'error'), formatPluralizedCount(warnings, 'warning')].filter(
+    (part) => !part.startsWith('0 '),
+  )
+  return `${parts.length === 0 ? 'no problems' : parts.join(' and ')} in ${formatPluralizedCount(objects, 'object')}`
+}
+
+function formatSkippedCount(others: number): string {
+  if (others === 0) return ''
+  return `; skipped ${others === 1 ? '1 document that is not a Kubernetes object' : `${others} documents that are not Kubernetes objects`}`
+}
+
+/**
+ * Formats problems as one JSON object. For a problem without a source position, `file` is '' and `line` and `column`
+ * are 0.
+ */
+function formatJson({ problems }: CheckReport): string {
+  const rows = problems.map(({ severity, object, field, code, message, file = '', line = 0, column = 0 }) => {
+    return { severity, ...object, field, code, message, file, line, column }
+  })
+  return formatJsonOutput({ problems: rows, ...countBySeverity(problems) })
+}
+
+const SARIF_SCHEMA_URL = 'https://docs.oasis-open.org/sarif/sarif/v2.1.0/os/schemas/sarif-schema-2.1.0.json'
+
+/**
+ * Formats problems as a SARIF 2.1.0 (OASIS) log with a single run, for code scanning tools. `rules` lists the reported
+ * codes in alphabetical order.
+ */
+function formatSarif({ problems }: CheckReport): string {
+  const codes = [...new Set(problems.map(({ code }) => code))].toSorted()
+  const indexes = new Map(codes.map((code, index) => [code, index]))
+  const run = {
+    tool: { driver: { name: 'metallb', semanticVersion: VERSION, rules: codes.map(toSarifRule) } },
+    columnKind: 'utf16CodeUnits', // This is the unit of the reported columns (SARIF §3.14.17).
+    results: problems.map((problem) => toSarifResult(problem, indexes.get(problem.code) ?? -1)),
+  }
+  return formatJsonOutput({ $schema: SARIF_SCHEMA_URL, version: '2.1.0', runs: [run] })
+}
+
+function toSarifRule(code: string): object {
+  const description = code.replaceAll(/[A-Z]+/g, (letters) => ` ${letters.toLowerCase()}`)
+  return {
+    id: code,
+    shortDescription: { text: description },
+    help: { text: `Explained in docs/errors.md under ${code}.` },
+  }
+}
+
+function toSarifResult(problem: Problem, ruleIndex: number): object {
+  const { code, severity, file, line, column } = problem
+  const region = line === undefined ? {} : { region: { startLine: line, startColumn: column ?? 1 } }
+  const physicalLocation = { artifactLocation: { uri: toSarifUri(file ?? '') }, ...region }
+  return {
+    ruleId: code,
+    ruleIndex,
+    level: severity,
+    message: { text: formatProblemLine(problem) },
+    locations: file === undefined ? [] : [{ physicalLocation }],
+  }
+}
+
+/**
+ * Converts a path to a SARIF artifact URI (SARIF §3.4.3): a relative reference, which the consumer resolves against the
+ * checkout, or a file URI.
+ */
+function toSarifUri(file: string): string {
+  if (file === '-') return 'stdin'
+  if (isAbsolute(file)) return pathToFileURL(file).href
+  return file.split(sep).map(encodeURIComponent).join('/')
+}
+
+/**
+ * Formats problems as GitHub Actions workflow commands, which appear as annotations on the changed lines. Returns an
+ * empty string if there are no problems.
+ */
+function formatGithub({ problems }: CheckReport): string {
+  return problems.map((problem) => `${formatWorkflowCommand(problem)}\n`).join('')
+}
+
+function formatWorkflowCommand(problem: Problem): string {
+  const { severity, file, line, column, code } = problem
+  const properties = Object.entries({ file, line, col: column, title: code })
+  const pairs = properties.flatMap(([key, value]) =>
+    value === undefined ? [] : `${key}=${escapeWorkflowProperty(String(value))}`,
+  )
+  return `::${severity} ${pairs.join(',')}::${escapeWorkflowData(formatProblemLine(problem))}`
+}
+
+/** Escapes the characters that the GitHub Actions runner decodes in the message of a workflow command. */
+function escapeWorkflowData(text: string): string {
+  return text.replaceAll('%', '%25').replaceAll('\r', '%0D').replaceAll('\n', '%0A')
+}
+
+/** Escapes a property value of a GitHub Actions workflow command, including the separators `:` and `,`. */
+function escapeWorkflowProperty(text: string): string {
+  return escapeWorkflowData(text).replaceAll(':', '%3A').replaceAll(',', '%2C')
+}

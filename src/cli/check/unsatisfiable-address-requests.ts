@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks for Services whose address requests can never be satisfied. The controller's allocator runs on each Service in
+ * isolation against an empty allocation table, so any error found here would persist even if addresses were freed.
+ */
+
+import { buildLintWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
+import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
+import type { AllocationError } from '../../ipam/allocation-error.ts'
+import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
+import type { AllocationRequest } from '../../ipam/allocation-request-types.ts'
+import { AllocationTable } from '../../ipam/allocation-table.ts'
+import { convergeService } from '../../ipam/converge-service.ts'
+import { ServicesSharingAddress, type SharingConflict } from '../../ipam/ip-sharing.ts'
+import { findPendingMoveSourceService } from '../../ipam/reservation-policy.ts'
+import { getStatusAddresses } from '../../ipam/service-address-index.ts'
+import type { Problem } from '../../lib/config-problem.ts'
+import { formatFieldPath } from '../../lib/config-problem.ts'
+import { buildObjectKey, getObjectKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
+import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet-annotations.ts'
+import { formatList, quoteUserString } from '../../model/message-format.ts'
+import { RESERVATION_ANNOTATION } from '../../model/reservation.ts'
+import type { IPAddressPoolSpec } from '../../model/resources.generated.ts'
+import type { Service } from '../../model/service.ts'
+import {
+  ANNOTATION_PREFIX,
+  LEGACY_ANNOTATION_PREFIX,
+  type ServiceAnnotationName,
+} from '../../model/service-annotations.ts'
+import { formatIp } from '../../net/ip.ts'
+
+/**
+ * Yields warnings for unsatisfiable address requests, in Service order. If two Services request or hold the same
+ * address, the later one gets the warning.
+ */
+export function* checkAddressRequests(subject: LintContext): Generator<Problem> {
+  const objects = new Map(subject.objects.map((object) => [getObjectKey(object), object]))
+  const allocations = buildOtherClassAllocationTable(subject)
+  if (allocations) yield* loadAndLintReservations(allocations, subject.objects)
+  const isUncertain = createUncertaintyCheck(subject)
+  const usages = new Map<string, ServicesSharingAddress>()
+  for (const service of subject.services) {
+    const object = objects.get(buildObjectKey('Service', service.namespace, service.name))
+    if (!object) continue
+    const error = findAllocationError(service, allocations)
+    if (error && !isUncertain(error, service) && !isReportedOnOtherObject(error, service)) {
+      const { code, message } = error
+      yield buildLintWarning(object, { field: findErrorField(service, code), code, message })
+    }
+    const request = parseAllocationRequest(service, allocations ?? undefined)
+    const requestedIps = error ? listUnallocatedReservation(request, error) : listRequestedIps(request, allocations)
+    yield* checkDuplicateRequests({ ...request, requestedIps }, object, usages)
+  }
+}
+
+/**
+ * Builds an allocation table that contains only the addresses of Services with another loadBalancerClass. Returns null
+ * if the pools are not known.
+ */
+export function buildOtherClassAllocationTable(subject: LintContext): AllocationTable | null {
+  if (!arePoolsKnown(subject)) return null
+  const allocations = new AllocationTable(subject.draft.model.pools)
+  for (const service of subject.others ?? []) allocations.setForeignAddresses(service.key, getStatusAddresses(service))
+  return allocations
+}
+
+/**
+ * Returns true if the manifests define pools and all of them are valid. Otherwise the pools may be in other files, or
+ * allocation results would be unreliable.
+ */
+function arePoolsKnown({ draft, invalidKinds }: LintContext): boolean {
+  const hasPoolError = draft.problems.some(
+    ({ severity, object }) => severity === 'error' && object.kind === 'IPAddressPool',
+  )
+  return draft.model.pools.length > 0 && !hasPoolError && !invalidKinds.has('IPAddressPool')
+}
+
+/**
+ * Returns the allocation error for the Service, or null if it can get an address. Without an allocation table, only
+ * requests that are invalid in every cluster fail.
+ */
+function findAllocationError(service: Service, allocations: AllocationTable | null): AllocationError | null {
+  if (!allocations) {
+    const { requested } = parseAllocationRequest(service)
+    return requested.ok ? null : requested.error
+  }
+  const { error } = convergeService(allocations, service)
+  allocations.release(service.key)
+  return error
+}
+
+/**
+ * Returns a predicate that reports whether an allocation error depends on a Namespace or AddressReservation that is not
+ * in the manifests.
+ */
+function createUncertaintyCheck(subject: LintContext): (error: AllocationError, service: Service) => boolean {
+  const known = new Set(subject.objects.filter(({ kind }) => kind === 'Namespace').map(({ metadata }) => metadata.name))
+  const hasNamespaceSelectors = listMetallbObjects(subject, 'IPAddressPool').some(({ spec }) => {
+    const { serviceAllocation } = (spec ?? {}) as Partial<IPAddressPoolSpec>
+    return (serviceAllocation?.namespaceSelectors ?? []).length > 0
+  })
+  const hasReservations = subject.objects.some(({ kind }) => kind === RESERVATION_KIND)
+  return ({ code }, { namespace }) => {
+    if (code === 'unknownReservation') return !hasReservations
+    return (
+      hasNamespaceSelectors && !known.has(namespace) && (code === 'noAvailablePool' || code === 'poolNotForService')
+    )
+  }
+}
+
+/**
+ * Returns true if the allocation error is already reported on the AddressReservation or GlobalService that specifies
+ * the address.
+ */
+function isReportedOnOtherObject({ code }: AllocationError, { annotations }: Service): boolean {
+  return (
+    code === 'invalidReservation' ||
+    (code === 'addressInNoPool' && Object.hasOwn(annotations, FLEET_ADDRESS_ANNOTATION))
+  )
+}
+
+/** Returns the path of the Service field that contains the address request that cannot be satisfied. */
+function findErrorField(service: Service, code: AllocationError['code']): string {
+  switch (code) {
+    case 'unknownFamily':
+      return 'spec.clusterIP'
+    case 'notEnoughClusterIPs':
+      return 'spec.ipFamilyPolicy'
+    case 'unknownPool':
+    case 'poolMismatch':
+      return findAnnotationField(service, 'address-pool') ?? ''
+    default:
+      return findAddressField(service) ?? findAnnotationField(service, 'address-pool') ?? 'spec.type'
+  }
+}
+
+function findAddressField(service: Service): string | undefined {
+  if (Object.hasOwn(service.annotations, RESERVATION_ANNOTATION))
+    return formatFieldPath(['metadata', 'annotations', RESERVATION_ANNOTATION])
+  const external = service.externalIps.length === 0 ? undefined : 'spec.externalIPs'
+  return (
+    findAnnotationField(service, 'loadBalancerIPs') ??
+    (service.loadBalancerIp === '' ? external : 'spec.loadBalancerIP')
+  )
+}
+
+function findAnnotationField({ annotations }: Service, name: ServiceAnnotationName): string | undefined {
+  const key = [ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX]
+    .map((prefix) => prefix + name)
+    .find((known) => Object.hasOwn(annotations, known))
+  return key === undefined ? undefined : formatFieldPath(['metadata', 'annotations', key])
+}
+
+/**
+ * Returns the addresses that the Service requests or holds, excluding those that are being moved from it to another
+ * Service.
+ */
+function listRequestedIps(
+  { service, requested }: AllocationRequest,
+  allocations: AllocationTable | null,
+): readonly string[] {
+  const addresses = requested.ok && requested.ips.length > 0 ? requested.ips.map(formatIp) : getStatusAddresses(service)
+  return addresses.filter((address) => {
+    const reservation = allocations?.reservations.findReservations(address)[0]
+    return !reservation || findPendingMoveSourceService(reservation) !== service.key
+  })
+}
+
+/**
+ * Returns a placeholder for the address of the Service's AddressReservation if the controller has not allocated it yet.
+ */
+function listUnallocatedReservation({ reservation }: AllocationRequest, { code }: AllocationError): readonly string[] {
+  const isUnallocated = code === 'invalidReservation' && reservation?.addresses.length === 0
+  return isUnallocated ? [`the address of AddressReservation ${reservation.name}`] : []
+}
+
+type ResolvedRequest = AllocationRequest & Readonly<{ requestedIps: readonly string[] }>
+
+function* checkDuplicateRequests(
+  { service, sharing, requestedIps }: ResolvedRequest,
+  object: KubeObject,
+  usages: Map<string, ServicesSharingAddress>,
+): Generator<Problem> {
+  for (const address of requestedIps) {
+    const usage = usages.get(address) ?? new ServicesSharingAddress()
+    usages.set(address, usage)
+    const conflict = usage.findConflict(service.key, sharing)
+    if (!conflict) usage.add(service.key, sharing)
+    else {
+      const message = `${address} ${describeSharingConflict(conflict, sharing.sharingKey)}`
+      yield buildLintWarning(object, {
+        field: findAddressField(service) ?? '',
+        code: 'duplicateAddressRequest',
+        message,
+      })
+    }
+  }
+}
+
+function describeSharingConflict(conflict: SharingConflict, sharingKey: string): string {
+  if (conflict.type === 'port') {
+    return `is also requested by ${conflict.user} with the same port ${conflict.port}; change the port or the address`
+  }
+  const { users, existing } = conflict
+  const prefixText = `is also requested by ${formatList(users)}`
+  if (sharingKey === '' || existing.sharingKey === '') {
+    return `${prefixText}; request a different address, or set the same ${ANNOTATION_PREFIX}allow-shared-ip value on all of these Services`
+  }
+  if (sharingKey !== existing.sharingKey) {
+    return `${prefixText} with sharing key ${quoteUserString(existing.sharingKey)} instead of ${quoteUserString(sharingKey)}; use the same sharing key`
+  }
+  return `${prefixText}; to share it, all of these Services need externalTrafficPolicy Cluster, or Local with identical selectors`
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Parses the GlobalServices in a set of manifests and applies their addresses to Services, as the fleet controller
+ * would.
+ */
+import type { GlobalService } from '../fleet/global-service.ts'
+import { parseGlobalService } from '../fleet/parse-global-service.ts'
+import type { Problem } from '../lib/config-problem.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { FLEET_ADDRESS_ANNOTATION } from '../model/fleet-annotations.ts'
+import type { Service } from '../model/service.ts'
+import { formatIp } from '../net/ip.ts'
+
+export type ParsedGlobalServices = Readonly<{
+  /** Valid GlobalServices by `namespace/name`, which is also the key of the corresponding Service. */
+  valid: ReadonlyMap<string, GlobalService>
+  problems: readonly Problem[]
+}>
+
+/** Parses every GlobalService among `objects`. Returns the valid ones and the validation problems of the others. */
+export function parseGlobalServices(objects: Iterable<KubeObject>): ParsedGlobalServices {
+  const valid = new Map<string, GlobalService>()
+  const problems: Problem[] = []
+  for (const object of objects) {
+    if (object.kind !== 'GlobalService') continue
+    const parsed = parseGlobalService(object)
+    if (parsed.ok) valid.set(`${parsed.service.namespace}/${parsed.service.name}`, parsed.service)
+    else problems.push(...parsed.problems)
+  }
+  return { valid, problems }
+}
+
+/** Returns the Service annotated with the address that its GlobalService requests, or unchanged if there is none. */
+export function applyGlobalServiceAddress(service: Service, { valid }: ParsedGlobalServices): Service {
+  const address = valid.get(service.key)?.address
+  if (!address) return service
+  return { ...service, annotations: { ...service.annotations, [FLEET_ADDRESS_ANNOTATION]: formatIp(address) } }
+}

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests what the forwarding client sends to an agent that is stalled or full. The integration tests cover the real
+ * agent.
+ */
+import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer, type Socket } from 'node:net'
+import { constants } from 'node:os'
+import { type TestContext, test } from 'node:test'
+import { systemClock as clock } from '../lib/clock.ts'
+import { ForwardingAgentClient } from './agent-client.ts'
+import {
+  AGENT_RECORD_BYTES,
+  AGENT_STATUS_REPORT_BYTES,
+  encodeAgentCommand,
+  type ServiceForwardingRules,
+} from './agent-protocol.ts'
+
+const buildPortList = (port: number): ServiceForwardingRules => ({
+  forwards: [{ ip: { family: 'ipv4', bits: 1n }, port, targets: [] }],
+  rejects: [],
+})
+
+/** Returns a client that has sent its first list, which contains port 1. */
+async function createConnectedClient(t: TestContext) {
+  const socketPath = `\0metallb-${randomUUID()}`
+  const server = createServer().listen(socketPath)
+  const rules = new ForwardingAgentClient({ socketPath, clock, onChange: () => {} })
+  const socket = await new Promise<Socket>((resolve) => server.once('connection', resolve))
+  t.after(() => {
+    rules.close()
+    socket.destroy()
+    server.close()
+  })
+  let unread = Buffer.alloc(0)
+  socket.on('data', (bytes: Buffer) => (unread = Buffer.concat([unread, bytes])))
+  /**
+   * Reads the records up to the next commit. Each is returned as `whole` or as the entry's port, which is negative for
+   * a deletion.
+   */
+  const readCommit = async () => {
+    while (!unread.subarray(-AGENT_RECORD_BYTES).equals(encodeAgentCommand('commit'))) await once(socket, 'data')
+    const bytes = unread
+    unread = Buffer.alloc(0)
+    return Array.from({ length: bytes.length / AGENT_RECORD_BYTES - 1 }, (_, at) => {
+      const [kind, port] = [bytes[at * AGENT_RECORD_BYTES], bytes.readUInt16BE(at * AGENT_RECORD_BYTES + 2)]
+      return kind === 1 ? 'whole' : kind === 2 ? port : -port
+    })
+  }
+  const sendReport = (done: number, errno = 0) =>
+    socket.write(Buffer.concat([Buffer.of(3, 0, 0, errno, 0, 0, 0, done)], AGENT_STATUS_REPORT_BYTES))
+  rules.set('a', buildPortList(1))
+  rules.start()
+  assert.deepEqual(await readCommit(), ['whole', 1])
+  return { rules, readCommit, sendReport }
+}
+
+test('the speaker resends all entries after the connection forwarding agent dropped some with E2BIG, then sends only changes again', async (t) => {
+  const { rules, readCommit, sendReport } = await createConnectedClient(t)
+  rules.set('b', buildPortList(2))
+  sendReport(1, constants.errno.E2BIG)
+  assert.deepEqual(await readCommit(), ['whole', 1, 2])
+  rules.set('b', buildPortList(3))
+  sendReport(2)
+  assert.deepEqual(await readCommit(), [-2, 3])
+})
+
+test("the client of the connection forwarding agent does not accumulate a Service's removed ports while the agent is stalled", async (t) => {
+  const { rules, readCommit, sendReport } = await createConnectedClient(t)
+  for (let port = 2; port <= 3000; port++) rules.set('a', buildPortList(port))
+  sendReport(1)
+  assert.deepEqual(await readCommit(), ['whole', 3000])
+})

@@ -1,0 +1,276 @@
+// SPDX-License-Identifier: Apache-2.0
+import { connect, type Socket } from 'node:net'
+import { getSystemErrorName } from 'node:util'
+import type { Clock, Timer } from '../lib/clock.ts'
+import {
+  AGENT_STATUS_REPORT_BYTES,
+  decodeAgentReport,
+  encodeAgentCommand,
+  type ForwardingAgentReport,
+  type ForwardingCounters,
+  MAX_FORWARDING_ENTRIES,
+  type ServiceForwardingRules,
+} from './agent-protocol.ts'
+import { ForwardingEntryTable, MAX_ENTRIES_PER_NAMESPACE } from './entry-table.ts'
+
+/**
+ * Path of the Unix socket on which the connection forwarding agent listens, unless --socket overrides it. The Helm
+ * chart mounts this directory in both containers.
+ */
+export const FORWARDING_AGENT_SOCKET_PATH = '/run/metallb-connections/socket'
+const RETRY_MS = 200
+/**
+ * If the pending changes outnumber the connection forwarding entries by more than this, the speaker sends the
+ * forwarding agent the full list instead of the changes.
+ */
+const MAX_EXCESS_CHANGES = 1000
+
+/**
+ * State of the connection forwarding agent, as seen by the speaker.
+ *
+ * - `starting`: the agent has not yet written a list received on this connection.
+ * - `writing`: the kernel accepted the last list.
+ * - `absent`: the agent is unreachable. The rules that it wrote remain in place.
+ * - `failing`: the kernel rejects the rules. The agent retries every second.
+ */
+export type ForwardingAgentState = Readonly<
+  { code: 'starting' | 'writing' } | { code: 'absent' | 'failing'; reason: string }
+>
+
+export type ForwardingAgentClientOptions = Readonly<{
+  socketPath: string
+  clock: Clock
+  /** Called when the state of the forwarding agent changes. */
+  onChange(state: ForwardingAgentState): void
+}>
+
+const REMEDIATIONS: Readonly<Record<string, string>> = {
+  EPERM: 'give the container "connections" the capability NET_ADMIN, outside of a user namespace',
+  ENOENT: 'load the kernel modules of nftables for ct, dup, fib, hash, limit and reject',
+  ENOTSUP: 'use Linux 5.10 or newer, with nftables',
+  EPROTONOSUPPORT: 'load the kernel module nf_tables',
+  E2BIG: `the limit is ${MAX_FORWARDING_ENTRIES} ports, addresses and source ranges of Services in each IP family; delete Services that have many of them`,
+}
+
+/**
+ * The speaker's client for the connection forwarding agent, which writes the nftables rules. It sends changes once per
+ * event-loop iteration, reconnects automatically, and resends the full list after reconnecting. Agent failures are
+ * reported through `state` and never thrown.
+ */
+export class ForwardingAgentClient {
+  state: ForwardingAgentState = { code: 'starting' }
+  /**
+   * The packet and connection counters that the connection forwarding agent last reported. They are at most one second
+   * old while the agent is responsive.
+   */
+  counters: ForwardingCounters = { found: 0, passed: 0, limited: 0, blocked: 0 }
+  readonly #options: ForwardingAgentClientOptions
+  readonly #entries = new ForwardingEntryTable()
+  #socket: Socket | undefined
+  #timer: Timer | undefined
+  #phase: 'collecting' | 'running' | 'removing' | 'closed' = 'collecting'
+  /** What remains to be sent to the connection forwarding agent. */
+  #pending: 'nothing' | 'changes' | 'everything' = 'everything'
+  /**
+   * Number of `commit` and `remove` commands sent to the connection forwarding agent since connecting to it, and number
+   * of those that it has applied.
+   */
+  #sent = 0
+  #done = 0
+  /**
+   * Whether the connection forwarding agent dropped entries because its table was full. It does not record which ones.
+   */
+  #isFull = false
+  /**
+   * Callers that wait until the connection forwarding agent has applied a given number of commits (`#done`). The value
+   * 0 stands for the next commit.
+   */
+  #waiting: { done: number; resolve: () => void }[] = []
+  /**
+   * The pending request to the connection forwarding agent to count open connections, and the number of such requests
+   * that it has completed since the speaker connected.
+   */
+  #count: PromiseWithResolvers<number | null> | null = null
+  #countsDone = 0
+
+  constructor(options: ForwardingAgentClientOptions) {
+    this.#options = options
+    this.#connect()
+  }
+
+  /**
+   * Returns a message that names a Service whose established connections are not forwarded between nodes because its
+   * namespace exceeds its quota of forwarding entries. Returns null if there is none.
+   */
+  get limitation(): string | null {
+    const [service] = this.#entries.overQuota
+    if (service === undefined) return null
+    return `the connections of ${service} are not forwarded, because its namespace needs more than ${MAX_ENTRIES_PER_NAMESPACE} entries for ports and addresses; delete Services that have many ports, and then change this one`
+  }
+
+  /**
+   * Replaces the connection forwarding entries of one Service. Empty lists remove the Service. The cost is independent
+   * of the number of Services.
+   */
+  set(service: string, list: ServiceForwardingRules): void {
+    if (!this.#entries.set(service, list)) return
+    if (this.#pending === 'nothing') {
+      this.#pending = 'changes'
+      setImmediate(() => this.#send())
+    }
+    if (this.#entries.changed > this.#entries.size + MAX_EXCESS_CHANGES) this.#pending = 'everything'
+    if (this.#pending === 'everything') this.#entries.drainChanges()
+  }
+
+  /**
+   * Copies the current connection forwarding entries of a Service to the unused name `copy`. The copy stays in effect
+   * until `set` is called for that name with empty lists.
+   */
+  retain(service: string, copy: string): void {
+    this.#entries.retain(service, copy)
+  }
+
+  /**
+   * Resolves to the number of open TCP connections to the listed addresses and ports in this node's conntrack table; null
+   * if the agent is absent or cannot read the table. The agent reads the whole table for it. Wait with a time limit.
+   */
+  countOpenConnections(): Promise<number | null> {
+    if (!this.#socket || this.#phase !== 'running') return Promise.resolve(null)
+    if (!this.#count) this.#socket.write(encodeAgentCommand('count'))
+    this.#count ??= Promise.withResolvers()
+    return this.#count.promise
+  }
+
+  /**
+   * Starts sending entries to the connection forwarding agent. Call it once the entries of all Services have been set.
+   * Until then, the kernel keeps the rules of the previous speaker process.
+   */
+  start(): void {
+    if (this.#phase !== 'collecting') return
+    this.#phase = 'running'
+    this.#send()
+  }
+
+  /**
+   * Resolves when the connection forwarding agent has acknowledged all entries set so far, or after `close`. Callers
+   * must apply their own timeout.
+   */
+  waitUntilWritten(): Promise<void> {
+    const idle = this.#pending === 'nothing'
+    if (this.#phase === 'closed' || (idle && this.#done === this.#sent)) return Promise.resolve()
+    return new Promise((resolve) => this.#waiting.push({ done: idle ? this.#sent : 0, resolve }))
+  }
+
+  /**
+   * Makes the connection forwarding agent delete its nftables tables, even before `start` was called, and stops all
+   * further writes. Resolves when the agent has acknowledged the removal, or after `close`.
+   */
+  remove(): Promise<void> {
+    if (this.#phase === 'closed') return Promise.resolve()
+    this.#phase = 'removing'
+    this.#pending = 'everything'
+    this.#send()
+    return this.waitUntilWritten()
+  }
+
+  /**
+   * Closes the socket to the connection forwarding agent and leaves its rules in the kernel. An agent that has already
+   * been asked to terminate exits now.
+   */
+  close(): void {
+    this.#phase = 'closed'
+    this.#timer?.cancel()
+    this.#socket?.destroy()
+    for (const { resolve } of this.#waiting.splice(0)) resolve()
+  }
+
+  #connect(): void {
+    const { socketPath, clock } = this.#options
+    const socket = connect(socketPath, () => {
+      this.#socket = socket
+      this.#setState({ code: 'starting' })
+      if (this.#phase === 'closed') socket.destroy()
+      else this.#send()
+    })
+    let reason = 'connection closed by the agent'
+    let unread: Buffer = Buffer.alloc(0)
+    socket.on('data', (bytes: Buffer) => {
+      unread = Buffer.concat([unread, bytes])
+      for (
+        ;
+        unread.length >= AGENT_STATUS_REPORT_BYTES && !socket.destroyed;
+        unread = unread.subarray(AGENT_STATUS_REPORT_BYTES)
+      ) {
+        const report = decodeAgentReport(unread)
+        if (report) this.#onReport(report)
+        else socket.destroy(new Error("its protocol version differs from the speaker's"))
+      }
+    })
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      reason = error.code ?? error.message
+    })
+    socket.on('close', () => {
+      this.#resolveCount(0, null)
+      if (this.#phase === 'closed') return
+      this.#socket = undefined
+      this.#pending = 'everything'
+      this.#sent = 0
+      this.#done = 0
+      for (const waiter of this.#waiting) waiter.done = 0
+      this.#timer = clock.after(RETRY_MS, () => this.#connect())
+      this.#setState({
+        code: 'absent',
+        reason: `the forwarding agent (container "connections") is unreachable at ${socketPath} (${reason})`,
+      })
+    })
+  }
+
+  /**
+   * Sends the pending rule changes to the connection forwarding agent, with at most one commit in flight. While the
+   * agent is stalled, newer changes replace older ones, so memory use stays bounded.
+   */
+  #send(): void {
+    if (this.#phase === 'collecting' || this.#phase === 'closed' || this.#pending === 'nothing') return
+    if (!this.#socket || this.#done < this.#sent) return
+    if (this.#isFull && this.#entries.size <= MAX_FORWARDING_ENTRIES) this.#pending = 'everything'
+    const changes = this.#entries.drainChanges()
+    const list = this.#pending === 'everything' ? [encodeAgentCommand('whole'), ...this.#entries.all()] : changes
+    const records =
+      this.#phase === 'removing' ? [encodeAgentCommand('remove')] : [...list, encodeAgentCommand('commit')]
+    this.#socket.write(Buffer.concat(records))
+    this.#pending = 'nothing'
+    this.#sent++
+    for (const waiter of this.#waiting) waiter.done ||= this.#sent
+  }
+
+  #resolveCount(countsDone: number, openConnections: number | null): void {
+    this.#countsDone = countsDone
+    this.#count?.resolve(openConnections)
+    this.#count = null
+  }
+
+  #onReport({ errno, done, counters, countsDone, openConnections }: ForwardingAgentReport): void {
+    if (countsDone !== this.#countsDone) this.#resolveCount(countsDone, openConnections)
+    this.counters = counters
+    this.#done = done
+    this.#isFull = errno !== 0 && getSystemErrorName(-errno) === 'E2BIG'
+    if (errno !== 0) this.#setState({ code: 'failing', reason: formatWriteError(errno) })
+    else if (done > 0) this.#setState({ code: 'writing' })
+    const waiting = Object.groupBy(this.#waiting, (waiter) => (waiter.done > 0 && waiter.done <= done ? 'over' : 'on'))
+    this.#waiting = waiting.on ?? []
+    for (const { resolve } of waiting.over ?? []) resolve()
+    this.#send()
+  }
+
+  #setState(state: ForwardingAgentState): void {
+    if (this.#phase === 'closed' || JSON.stringify(state) === JSON.stringify(this.state)) return
+    this.state = state
+    this.#options.onChange(state)
+  }
+}
+
+function formatWriteError(errno: number): string {
+  const name = getSystemErrorName(-errno)
+  const remediation = REMEDIATIONS[name] ?? 'read the log of the container "connections"'
+  return `the forwarding agent (container "connections") cannot write its rules (${name}): ${remediation}`
+}

@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The Pods are simulated by loopback servers. An end-to-end test covers real Pods. */
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer } from 'node:net'
+import { after, test } from 'node:test'
+import { buildCoreObject, buildNodeObject } from '../../../test/framework/builders/model/kube-objects.ts'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import { streamList } from '../../../test/framework/fake/list-stream.ts'
+import { explainBackendPods } from '../../diagnostics/backend-checks.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import { systemClock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { getNestedField } from '../../lib/unstructured.ts'
+import { parseNode } from '../../model/node.ts'
+import { createBackendPodProber, MAX_POD_CHECKED_SERVICES_PER_QUERY } from './backend-pod-prober.ts'
+
+/** Avoids 127.0.0.1, where other processes may be listening. */
+const HOST = '127.0.32.1'
+const server = createServer((socket) => socket.destroy()).listen(0, HOST)
+await once(server, 'listening')
+after(() => server.close())
+const OPEN = Number(getNestedField(server.address(), 'port'))
+const NODES = ['n1', 'n2'].map((name) =>
+  parseNode({ ...buildNodeObject(name, { name }), spec: { unschedulable: true } }),
+)
+
+const buildPod = (status: object, spec: object = {}) => ({ metadata: { name: 'p' }, spec, status })
+const buildReadyPod = (...ports: readonly object[]) => {
+  return buildPod({ podIP: HOST, conditions: [{ type: 'Ready', status: 'True' }] }, { containers: [{ ports }] })
+}
+const buildPendingPod = (message: string, spec = {}) =>
+  buildPod({ conditions: [{ type: 'PodScheduled', status: 'False', message }] }, spec)
+const HTTP = { name: 'http', containerPort: OPEN, protocol: 'TCP' }
+const buildService = (name: string, port: object = {}, namespace = 'shop') => {
+  const spec = { selector: { app: 'web' }, ports: [{ protocol: 'TCP', port: 2, ...port }] }
+  return buildCoreObject('Service', name, { spec }, { namespace })
+}
+const createApi = (stream: KubeApi['stream']): KubeApi => ({ stream, request: () => assert.fail(), close() {} })
+
+const CASES: Readonly<{ name: string; items: readonly object[]; port: object; expected: RegExp }>[] = [
+  {
+    name: 'Pod check reports ready Pods and an open target port',
+    items: [buildReadyPod(), buildPod({})],
+    port: { targetPort: OPEN },
+    expected: /^true 1 of 2 is ready,true a Pod answers on port \d+$/,
+  },
+  {
+    name: 'Pod check resolves a named target port',
+    items: [buildReadyPod(HTTP)],
+    port: { targetPort: 'http' },
+    expected: /true a Pod answers on port http$/,
+  },
+  {
+    name: 'Pod check reports a target port name that no Pod declares',
+    items: [buildReadyPod(HTTP)],
+    port: { targetPort: 'web' },
+    expected: /false no Pod has a port with the name "web"/,
+  },
+  {
+    name: 'Pod check reports that the Pods listen on a different port than the target port',
+    items: [buildReadyPod(HTTP)],
+    port: { targetPort: 1 },
+    expected: /false no Pod answers on port 1, but on port \d+/,
+  },
+  {
+    name: 'Pod check reports that the Pods listen on the Service port instead of the target port',
+    items: [buildReadyPod()],
+    port: { port: OPEN, targetPort: 1 },
+    expected: /false .* but on port \d+/,
+  },
+  {
+    name: 'Pod check does not probe UDP ports',
+    items: [buildReadyPod()],
+    port: { protocol: 'UDP' },
+    expected: /^true 1 of 1 is ready$/,
+  },
+  {
+    name: 'Pod check does not resolve a hostname in podIP',
+    items: [{ ...buildReadyPod(), status: { ...buildReadyPod().status, podIP: 'localhost' } }],
+    port: {},
+    expected: /ready$/,
+  },
+  {
+    name: 'Pod check reports that no Pod matches the selector',
+    items: [],
+    port: {},
+    expected: /^false no Pod has the labels app=web/,
+  },
+  {
+    name: 'Pod check reports an image pull error',
+    items: [buildPod({ containerStatuses: [{ state: { waiting: { reason: 'ErrImagePull' } } }] })],
+    port: {},
+    expected: /p is in ErrImagePull/,
+  },
+  {
+    name: 'Pod check reports a Pod that is pending on a cordoned node',
+    items: [buildPendingPod('2 node(s) were unschedulable', { nodeSelector: { name: 'n2' } })],
+    port: {},
+    expected: /^false its Pod p is Pending: n2 is cordoned: run kubectl uncordon n2$/,
+  },
+  {
+    name: "Pod check quotes the scheduler's message for an unschedulable Pod",
+    items: [buildPendingPod('2 Insufficient cpu')],
+    port: {},
+    expected: /the scheduler says "2 Insufficient cpu"$/,
+  },
+]
+for (const { name, items, port, expected } of CASES) {
+  test(name, async () => {
+    const backends = (
+      await createBackendPodProber(
+        createApi(() => streamList(items)),
+        systemClock,
+      )([buildService('web', port)])
+    ).get('shop/web')
+    assert.ok(backends)
+    assert.match(
+      explainBackendPods(backends, NODES)
+        .map(({ ok, text }) => `${ok} ${text}`)
+        .join(),
+      expected,
+    )
+  })
+}
+
+test('BackendPodProber bounds the number of requests for many Services and concurrent queries', async () => {
+  let requests = 0
+  const read = createBackendPodProber(
+    createApi(() => (requests++, streamList([]))),
+    systemClock,
+  )
+  const services = Array.from({ length: 1000 }, (_, at) => buildService(`web-${at}`))
+  await Promise.all(Array.from({ length: 20 }, () => read(services)))
+  assert.equal(requests, MAX_POD_CHECKED_SERVICES_PER_QUERY)
+})
+
+test('BackendPodProber returns no results without permission to list Pods', async () => {
+  const read = createBackendPodProber(
+    createApi(() => {
+      throw new OperationalError({ code: 'forbidden' }, 'no')
+    }),
+    systemClock,
+  )
+  assert.equal((await read([buildService('web')])).size, 0)
+})
+
+const createServices = (namespace: string, count: number) =>
+  Array.from({ length: count }, (_, at) => buildService(`web-${at}`, {}, namespace))
+
+test('BackendPodProber limits the size of a cached Pod even if every field of the Pod is huge', async () => {
+  const huge = 'x'.repeat(100_000)
+  const status = {
+    podIP: huge,
+    conditions: [{ type: 'PodScheduled', status: 'False', message: huge }],
+    containerStatuses: [{ state: { waiting: { reason: huge } } }],
+  }
+  const ports = [{ ...HTTP, name: huge }, ...Array.from({ length: 1000 }, () => HTTP)]
+  const item = {
+    ...buildPod(status, { nodeSelector: { [huge]: huge }, containers: [{ ports }] }),
+    metadata: { name: huge },
+  }
+  const api = createApi(() =>
+    streamList(
+      Array.from({ length: 15 }, () => item),
+      'next',
+    ),
+  )
+  const backends = (await createBackendPodProber(api, new SimClock())([buildService('web')])).get('shop/web')
+  assert.deepEqual([backends?.pods.length, backends?.isComplete], [10, false])
+  assert.ok(JSON.stringify(backends).length < 30_000)
+})
+
+test("BackendPodProber does not let many Services in one namespace displace another namespace's Service from a size-limited query", async () => {
+  const read = createBackendPodProber(
+    createApi(() => streamList([])),
+    new SimClock(),
+  )
+  const found = await read([...createServices('tenant', 1000), buildService('web')])
+  assert.ok(found.has('shop/web'))
+  assert.equal(found.size, MAX_POD_CHECKED_SERVICES_PER_QUERY)
+})
+
+test('BackendPodProber aborts slow Pod list requests in one namespace and does not let them delay another namespace', async () => {
+  const clock = new SimClock()
+  const slow: AbortSignal[] = []
+  const api = createApi(async function* ({ path, signal }) {
+    if (signal && path.includes('/tenant/')) {
+      slow.push(signal)
+      await once(signal, 'abort')
+      throw new OperationalError({ code: 'aborted' }, 'aborted')
+    }
+    yield* streamList([])
+  })
+  const read = createBackendPodProber(api, clock)
+  const starved = read(createServices('tenant', MAX_POD_CHECKED_SERVICES_PER_QUERY))
+  assert.ok((await read([buildService('web')])).has('shop/web'))
+  assert.equal(slow.length, 2)
+  await clock.advance(5000)
+  assert.equal((await starved).size, 0)
+  assert.deepEqual(
+    slow.map(({ aborted }) => aborted),
+    [true, true, false, false],
+  )
+})

@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks the Pods of Services on demand: lists a few and opens TCP connections to their ports without sending data. It
+ * uses the Pod addresses that kubelets report, never those of EndpointSlices, which a tenant may be able to write.
+ */
+import { connect, isIP } from 'node:net'
+import {
+  type PodSummary,
+  parsePodSummary,
+  type ServiceBackends,
+  type TargetPortProbe,
+} from '../../diagnostics/backend-checks.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import { buildResourcePath, PODS } from '../../kube/api-resources.ts'
+import { copyStringToReleaseParent } from '../../kube/field-size-limiter.ts'
+import { listFirstPage } from '../../kube/list.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { FairQueue, interleaveByTenant, TenantQuota } from '../../lib/tenant-fair-share.ts'
+import { TimeSlicer } from '../../lib/time-slicer.ts'
+import { getNestedField, getNestedList, getNestedString, toStringMap } from '../../lib/unstructured.ts'
+
+/**
+ * Maximum number of Services whose Pods one diagnostic query checks, shared round-robin between namespaces. It also
+ * limits the queued Pod list requests per namespace.
+ */
+export const MAX_POD_CHECKED_SERVICES_PER_QUERY = 30
+/**
+ * Limits of the diagnostic check of one Service: the number of Pods that are read, of ports that are probed, and of
+ * ready Pods on which they are probed.
+ */
+const MAX_PODS = 10
+const MAX_PORTS = 4
+const MAX_PROBED_PODS = 3
+/**
+ * Maximum number of concurrent Pod lists, in total and per namespace. Very many or very large Pods make a list slow.
+ */
+const MAX_LISTS = 4
+const MAX_LISTS_PER_NAMESPACE = 2
+const LIST_TIMEOUT_MS = 5000
+/**
+ * Maximum length of a string in a cached Pod summary. It is the length of the longest valid label key, which exceeds
+ * any valid name, address or label value.
+ */
+const MAX_TEXT_CHARS = 317
+const CONNECT_TIMEOUT_MS = 300
+const QUERY_TIMEOUT_MS = 1500
+/**
+ * Results of checking a Service's Pods are cached, because the UI polls constantly. An entry is refreshed after
+ * REFRESH_AFTER_MS and evicted after CACHE_TTL_MS.
+ */
+const REFRESH_AFTER_MS = 5000
+const CACHE_TTL_MS = 15_000
+
+type ConnectResult = Exclude<TargetPortProbe['result'], 'undeclared'>
+type CacheEntry = Readonly<{ version: string | undefined; atMs: number; backends: ServiceBackends }>
+
+/**
+ * Checks the Pods of Services that have a selector, and returns the results that arrive in time, keyed by
+ * `namespace/name`.
+ */
+export type BackendPodProber = (services: readonly KubeObject[]) => Promise<ReadonlyMap<string, ServiceBackends>>
+
+/**
+ * Creates a caching reader for the Pods behind Services. It returns no results without the RBAC permission to list
+ * Pods.
+ */
+export function createBackendPodProber(api: KubeApi, clock: Clock): BackendPodProber {
+  const cache = new Map<string, CacheEntry>()
+  /**
+   * In-flight checks of a Service's Pods, keyed by Service and resourceVersion, so that concurrent diagnostic queries
+   * share one request.
+   */
+  const pending = new Map<string, Promise<void>>()
+  const slots = new ListSlots()
+  const slicer = new TimeSlicer()
+  const getCached = (service: KubeObject, maxAgeMs: number) => {
+    const entry = cache.get(formatServiceKey(service))
+    const isValid = entry?.version === service.metadata.resourceVersion
+    return entry && isValid && clock.monotonicMs() - entry.atMs < maxAgeMs ? entry : undefined
+  }
+  const fetchBackends = async (service: KubeObject) => {
+    const { namespace, resourceVersion: version } = service.metadata
+    const found = await slots.run(namespace, () => readPods(service, { api, clock, slices: slicer }))
+    if (!found) return
+    const backends = { ...found, ports: await probePodTargetPorts(service.spec, found.pods) }
+    cache.set(formatServiceKey(service), { version, atMs: clock.monotonicMs(), backends })
+  }
+  const refresh = (service: KubeObject) => {
+    const id = `${formatServiceKey(service)}/${service.metadata.resourceVersion}`
+    const running = pending.get(id) ?? fetchBackends(service).finally(() => pending.delete(id))
+    pending.set(id, running)
+    return running
+  }
+  return async (all) => {
+    const services = interleaveByTenant(all, formatServiceKey).slice(0, MAX_POD_CHECKED_SERVICES_PER_QUERY)
+    for (const [key, { atMs }] of cache) if (clock.monotonicMs() - atMs >= CACHE_TTL_MS) cache.delete(key)
+    await awaitWithTimeout(
+      clock,
+      QUERY_TIMEOUT_MS,
+      Promise.all(services.filter((service) => !getCached(service, REFRESH_AFTER_MS)).map(refresh)),
+    )
+    return new Map(
+      services.flatMap((service) => {
+        const entry = getCached(service, CACHE_TTL_MS)
+        return entry ? [[formatServiceKey(service), entry.backends] as const] : []
+      }),
+    )
+  }
+}
+
+/** Limits the number of concurrent Pod lists and assigns free slots to namespaces round-robin. */
+class ListSlots {
+  readonly #waiting = new FairQueue<() => void>()
+  readonly #quota = new TenantQuota(MAX_LISTS_PER_NAMESPACE)
+  #running = 0
+
+  /**
+   * Calls `list` to list Pods as soon as the concurrency limit allows it. Returns null immediately if too many list
+   * requests of the namespace are queued.
+   */
+  async run<Result>(namespace: string, list: () => Promise<Result>): Promise<Result | null> {
+    if (this.#waiting.count(namespace) >= MAX_POD_CHECKED_SERVICES_PER_QUERY) return null
+    await new Promise<void>((resolve) => {
+      this.#waiting.add(namespace, () => {
+        this.#charge(namespace, 1)
+        resolve()
+      })
+      this.#startNext()
+    })
+    try {
+      return await list()
+    } finally {
+      this.#charge(namespace, -1)
+      this.#startNext()
+    }
+  }
+
+  #charge(namespace: string, lists: number): void {
+    this.#running += lists
+    this.#quota.charge(namespace, lists)
+  }
+
+  #startNext(): void {
+    if (this.#running < MAX_LISTS) this.#waiting.take((namespace) => this.#quota.allows(namespace))?.()
+  }
+}
+
+function formatServiceKey({ metadata }: KubeObject): string {
+  return `${metadata.namespace}/${metadata.name}`
+}
+
+async function readPods(
+  { metadata, spec }: KubeObject,
+  { api, clock, slices: slicer }: Readonly<{ api: KubeApi; clock: Clock; slices: TimeSlicer }>,
+) {
+  const selector = toStringMap(getNestedField(spec, 'selector'))
+  const query = {
+    labelSelector: Object.entries(selector)
+      .map(([key, value]) => `${key}=${value}`)
+      .join(),
+    fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
+  }
+  const pods: PodSummary[] = []
+  const onPod = (pod: unknown) => {
+    if (pods.length < MAX_PODS) pods.push(truncatePodStrings(parsePodSummary(pod)))
+    return null
+  }
+  const path = buildResourcePath(PODS, { namespace: metadata.namespace })
+  const timeout = new AbortController()
+  const timer = clock.after(LIST_TIMEOUT_MS, () => timeout.abort())
+  try {
+    const isAll = await listFirstPage({ api, slicer, signal: timeout.signal, path, query, transform: onPod }, MAX_PODS)
+    return { selector, pods, isComplete: isAll }
+  } catch (error) {
+    if (error instanceof OperationalError) return null
+    throw error
+  } finally {
+    timer.cancel()
+  }
+}
+
+/**
+ * Truncates and copies each string of a Pod summary, because a substring would keep its whole original in memory.
+ * `parsePodSummary` has already limited the lists.
+ */
+function truncatePodStrings({
+  name,
+  address,
+  isReady,
+  waitingReason,
+  schedulingError,
+  nodeSelector,
+  ports,
+}: PodSummary): PodSummary {
+  return {
+    name: truncateString(name),
+    address: truncateString(address),
+    isReady,
+    waitingReason: truncateString(waitingReason),
+    schedulingError: truncateString(schedulingError),
+    nodeSelector: Object.fromEntries(
+      Object.entries(nodeSelector).map(([key, value]) => [truncateString(key), truncateString(value)]),
+    ),
+    ports: ports.map((port) => ({ ...port, name: truncateString(port.name) })),
+  }
+}
+
+function truncateString(text: string): string {
+  return copyStringToReleaseParent(text.slice(0, MAX_TEXT_CHARS))
+}
+
+/** Probes the TCP target ports in a Service's `spec` on some of its ready Pods. */
+export async function probePodTargetPorts(
+  spec: unknown,
+  pods: readonly PodSummary[],
+): Promise<readonly TargetPortProbe[]> {
+  const ready = pods.filter(({ isReady, address }) => isReady && isIP(address) !== 0).slice(0, MAX_PROBED_PODS)
+  const ports = getNestedList(spec, 'ports').filter((port) => getNestedString(port, 'protocol') === 'TCP')
+  return ready.length === 0 ? [] : await Promise.all(ports.slice(0, MAX_PORTS).map((port) => probePort(port, ready)))
+}
+
+async function probePort(servicePort: unknown, pods: readonly PodSummary[]): Promise<TargetPortProbe> {
+  const servicePortNumber = Number(getNestedField(servicePort, 'port'))
+  const target =
+    getNestedString(servicePort, 'targetPort') || Number(getNestedField(servicePort, 'targetPort') ?? servicePortNumber)
+  let refusing: PodSummary | undefined
+  for (const pod of pods) {
+    const port = typeof target === 'number' ? target : pod.ports.find(({ name }) => name === target)?.port
+    const outcome = port === undefined ? null : await probeTcpPort(pod.address, port)
+    if (outcome === 'open' || outcome === 'timeout') return { target, result: outcome }
+    if (outcome) refusing = pod
+  }
+  if (!refusing) return { target, result: 'undeclared' }
+  // Some CNI plugins refuse connections to enforce a NetworkPolicy. Another open port on the same Pod rules that out.
+  const { address, ports } = refusing
+  const others = [...new Set([...ports.slice(0, MAX_PORTS).map(({ port }) => port), servicePortNumber, 80])]
+  const results = await Promise.all(others.map((port) => probeTcpPort(address, port)))
+  const instead = others[results.indexOf('open')]
+  return { target, result: 'refused', ...(instead !== undefined && { openPort: instead }) }
+}
+
+function probeTcpPort(host: string, port: number): Promise<ConnectResult> {
+  if (!(port >= 1 && port <= 65_535)) return Promise.resolve('timeout')
+  return new Promise((resolve) => {
+    const finish = (outcome: ConnectResult) => {
+      socket.destroy()
+      resolve(outcome)
+    }
+    const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS }, () => finish('open'))
+    socket.on('timeout', () => finish('timeout'))
+    socket.on('error', ({ code }: NodeJS.ErrnoException) => finish(code === 'ECONNREFUSED' ? 'refused' : 'timeout'))
+  })
+}

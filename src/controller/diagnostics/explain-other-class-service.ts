@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Explains whether speakers announce a LoadBalancer Service of another class, and what would make them do so. */
+
+import { explainIgnoredStatusAddress } from '../../ipam/address-conflicts.ts'
+import { checkOtherClassService, explainOtherClassServicePending } from '../../ipam/other-load-balancer-class.ts'
+import { isOtherClassAddressBlocked } from '../../ipam/reservation-policy.ts'
+import { getStatusAddresses } from '../../ipam/service-address-index.ts'
+import { formatList } from '../../model/message-format.ts'
+import { describeLoadBalancerClass, type Service, selectOtherClassAddressesToAnnounce } from '../../model/service.ts'
+import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
+import { assumeEndpointsOnAllNodes, buildPerNodeExplanationSteps } from './explain-service.ts'
+import type { ExplainContext, Explanation } from './explain-types.ts'
+import { buildAnnouncementPlannerInput, ServiceDryRunner } from './service-dry-run.ts'
+
+const EMPTY_EXPLANATION = { code: null, since: null, steps: [], history: [], remediation: null } as const
+
+/** Returns the `metallb explain` report for a Service whose type is not LoadBalancer. */
+export function explainNonLoadBalancer({ key, type }: Service): Explanation {
+  const summary = `it is of type ${type}, and only Services of type LoadBalancer get an address`
+  return { ...EMPTY_EXPLANATION, summary, concerns: [`Service ${key}`] }
+}
+
+/** Returns the `metallb explain` report for a LoadBalancer Service whose class this controller does not handle. */
+export async function explainOtherClassService(
+  service: Service,
+  { view, cluster, status }: ExplainContext,
+): Promise<Explanation> {
+  const { model } = view.configuration
+  const summary = `it has ${describeLoadBalancerClass(service)}, so another controller assigns its address`
+  const common = { ...EMPTY_EXPLANATION, summary, concerns: [`Service ${service.key}`] }
+  if (!model) return common
+  const table = await new ServiceDryRunner({
+    view,
+    key: service.key,
+    endpoints: [],
+    speakers: null,
+  }).buildAllocationTable(model)
+  const problem = checkOtherClassService(service, model)
+  if (problem) return { ...common, summary: problem.message, code: 'otherClass' }
+  if (service.ingress.length === 0) return { ...common, summary: explainOtherClassServicePending(service) }
+  const notOwned = explainIgnoredStatusAddress(table, service)
+  if (notOwned !== null) return { ...common, summary: notOwned, code: 'addressNotOwned' }
+  const listed = selectOtherClassAddressesToAnnounce(service, model.poolIndex, (address) =>
+    isOtherClassAddressBlocked(table, service.key, address),
+  )
+  const assigned = listed && resolveAssignedAddresses(listed, model)
+  if (!listed || !assigned?.ok) return common
+  const [endpoints, speakers] = await Promise.all([cluster.endpoints(service), cluster.speakers()])
+  const all = view.listAnnouncers()
+  const row = { pool: assigned.pool.name, announcers: all && (all.get(service.key) ?? []) }
+  const context = {
+    endpoints: endpoints ?? assumeEndpointsOnAllNodes(model),
+    clusterState: buildAnnouncementPlannerInput(model, speakers),
+    row,
+    speakers,
+    sessions: status.sessions ?? [],
+  }
+  const nodes = [...new Set(row.announcers?.map(({ node }) => node))]
+  const announcement = nodes.length === 0 ? 'may be announced' : `is announced by ${formatList(nodes)}`
+  return {
+    ...common,
+    summary: `${summary}; pool ${row.pool} lists the class, so ${formatList(getStatusAddresses(listed))} ${announcement}`,
+    steps: buildPerNodeExplanationSteps(listed, context),
+  }
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Fetches from the API server the facts about the installation that the diagnostic checks need. */
+import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/doctor-checks.ts'
+import { KUBE_PROXY_CONFIG_KEY, KUBE_PROXY_CONFIG_MAP } from '../../diagnostics/kube-proxy-strict-arp.ts'
+import { ignoreNotFound, type KubeApi } from '../../kube/api.ts'
+import { buildResourcePath, CONFIG_MAPS } from '../../kube/api-resources.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import { findLegacyConfigMap, findObsoleteCrds } from '../migration/legacy-resources.ts'
+import type { PodSecurityCheck } from '../status/pod-security-check.ts'
+import { checkWebhookReachability } from './webhook-probe.ts'
+
+export type InstallationReaderDeps = Readonly<{
+  api: KubeApi
+  namespace: string
+  clock: Clock
+  podSecurityCheck: Pick<PodSecurityCheck, 'getCreationFailure'>
+  hasWebhooks: boolean
+}>
+
+/**
+ * Timeout for each API lookup that the diagnostics make about the installation. A user is waiting, and a partial result
+ * is more useful than a slow one.
+ */
+const LOOKUP_TIMEOUT_MS = 3500
+/**
+ * Time for which the facts about the installation that diagnostic checks need are cached. The UI polls every 2 s, and
+ * the webhook probe can take 3 s.
+ */
+const CACHE_TTL_MS = 10_000
+
+/**
+ * Returns a function that reads the facts about the installation that diagnostic checks need. It reuses a recent result
+ * unless `refresh` is set.
+ */
+export function createInstallationReader(
+  deps: InstallationReaderDeps,
+): (refresh: boolean) => Promise<InstallationState> {
+  let cached: Readonly<{ facts: Promise<InstallationState>; atMs: number }> | null = null
+  return (refresh) => {
+    const atMs = deps.clock.monotonicMs()
+    if (refresh || !cached || atMs - cached.atMs >= CACHE_TTL_MS) cached = { facts: fetchInstallationFacts(deps), atMs }
+    return cached.facts
+  }
+}
+
+async function fetchInstallationFacts(deps: InstallationReaderDeps): Promise<InstallationState> {
+  const { api, clock } = deps
+  const [creationFailure, kubeProxy, obsoleteKinds, uncalled] = await Promise.all([
+    runLookup(clock, deps.podSecurityCheck.getCreationFailure()),
+    runLookup(clock, fetchKubeProxyConfig(api)),
+    runLookup(
+      clock,
+      Promise.all([findObsoleteCrds(api), findLegacyConfigMap(api, deps.namespace)]).then((found) => found.flat()),
+    ),
+    runLookup(clock, deps.hasWebhooks ? checkWebhookReachability(deps) : Promise.resolve(null)),
+  ])
+  return { speakerCreationError: creationFailure, kubeProxy, obsoleteKinds, webhookError: uncalled }
+}
+
+function toFailedLookup(error: OperationalError<{ code: string }>): FetchedValueOrThrow<never> {
+  return () => {
+    throw error
+  }
+}
+
+async function runLookup<T>(clock: Clock, work: Promise<T>): Promise<FetchedValueOrThrow<T>> {
+  const timeoutError = new OperationalError({ code: 'late' }, `no response within ${LOOKUP_TIMEOUT_MS / 1000} s`)
+  const result = work.then(
+    (value) => () => value,
+    (error: unknown) => {
+      if (error instanceof OperationalError) return toFailedLookup(error)
+      throw error
+    },
+  )
+  return (await awaitWithTimeout(clock, LOOKUP_TIMEOUT_MS, result)) ?? toFailedLookup(timeoutError)
+}
+
+async function fetchKubeProxyConfig(api: KubeApi): Promise<string> {
+  const configMap = await ignoreNotFound(
+    api.request({ method: 'GET', path: buildResourcePath(CONFIG_MAPS, KUBE_PROXY_CONFIG_MAP) }),
+  )
+  return getNestedString(configMap, 'data', KUBE_PROXY_CONFIG_KEY)
+}

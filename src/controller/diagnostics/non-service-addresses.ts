@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Collects the addresses in use by something other than a Service, for the pool webhook, `status`, `explain` and
+ * `doctor`.
+ */
+
+import type { Remediation } from '../../diagnostics/finding.ts'
+import { findClusterNetworks, type InfrastructureAddresses } from '../../diagnostics/lint/pool-overlaps.ts'
+import { quoteShellArgument } from '../../diagnostics/suggested-object-edit.ts'
+import { isAutomaticRequest, parseAllocationRequest } from '../../ipam/allocation-request.ts'
+import {
+  describeExcludedAddress,
+  type ExcludedAddresses,
+  findAssignedInfrastructureAddress,
+  listInfrastructureAddresses,
+} from '../../ipam/infrastructure-addresses.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import type { Service } from '../../model/service.ts'
+import type { ControllerView } from '../controller.ts'
+import type { ClusterReader } from './cluster-reader.ts'
+
+/**
+ * Returns the addresses and cluster networks that no pool should contain. ServiceCIDRs are omitted if the API server
+ * does not list them in time.
+ */
+export async function collectNonServiceAddresses(
+  view: ControllerView,
+  cluster: Pick<ClusterReader, 'serviceCidrs'>,
+): Promise<InfrastructureAddresses> {
+  const cidrs = (await cluster.serviceCidrs()) ?? []
+  const services = Iterator.from(view.services.values()).map(({ service }) => service)
+  return {
+    taken: listInfrastructureAddresses(view.getExcludedAddresses(), services),
+    networks: findClusterNetworks([...view.configuration.objects, ...cidrs]),
+  }
+}
+
+/** Status patch that clears a Service's addresses, so that the controller allocates new ones. */
+const CLEAR_INGRESS_PATCH = quoteShellArgument(JSON.stringify({ status: { loadBalancer: { ingress: null } } }))
+
+/**
+ * Returns a problem description and a suggested fix if the Service has an address that something else uses, or null
+ * otherwise.
+ */
+export function checkNonServiceAddressConflict(
+  service: Service,
+  excluded: ExcludedAddresses,
+  model: ConfigModel | null,
+): Remediation | null {
+  const conflict = findAssignedInfrastructureAddress(service, excluded)
+  if (!conflict) return null
+  const { requested } = parseAllocationRequest(service, { findPool: (ip) => model?.poolIndex.find(ip) })
+  if (!isAutomaticRequest(requested))
+    return { message: `${describeExcludedAddress(conflict)}; change the Service to request another address`, fix: '' }
+  const patchArgs = `-n ${quoteShellArgument(service.namespace)} patch service ${quoteShellArgument(service.name)}`
+  return {
+    message: `${describeExcludedAddress(conflict)}; give the Service another address`,
+    fix: `kubectl ${patchArgs} --subresource status --type merge -p ${CLEAR_INGRESS_PATCH}`,
+  }
+}

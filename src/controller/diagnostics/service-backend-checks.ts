@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements the checks that `metallb status` runs on Service specs and on the Pods behind the Services. */
+
+import { addPodDiagnosis, listAccessRestrictions, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
+import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import type { Service } from '../../model/service.ts'
+import { findUnknownAnnotations, getAnnotation } from '../../model/service-annotations.ts'
+import type { ControllerView } from '../controller.ts'
+import type { CachedService } from '../service-cache.ts'
+
+/** Returns whether the Service has both an address and a Pod selector, so that clients can reach Pods through it. */
+export function hasAddressAndPodSelector({ service, current }: CachedService): boolean {
+  return current.ips.length > 0 && Object.keys(service.podSelector).length > 0
+}
+
+/**
+ * Returns the Services whose Pods the diagnostics can check, in priority order: the Service named by `focus`, then
+ * unannounced Services, then the most recently changed.
+ */
+export function prioritizeForPodCheck({ services }: ControllerView, focus: string | undefined): readonly KubeObject[] {
+  const rank = ({ service, current }: CachedService) =>
+    service.key === focus ? 2 : Number(current.announced?.status === 'False')
+  return [...services.values()]
+    .filter(hasAddressAndPodSelector)
+    .toSorted((a, b) => rank(b) - rank(a) || getResourceVersion(b) - getResourceVersion(a))
+    .map(({ object }) => object)
+}
+
+function getResourceVersion({ object }: CachedService): number {
+  return Number(object.metadata.resourceVersion) || 0
+}
+
+/**
+ * Returns a Service's row of the `metallb status` response, with the problems found in its Pods and source ranges
+ * added.
+ */
+export function addBackendFindings(
+  row: ServiceStatusRow,
+  all: ReadonlyMap<string, ServiceBackends>,
+  view: ControllerView,
+): ServiceStatusRow {
+  const backends = all.get(row.service)
+  const remarks = listAccessRestrictions(view.services.get(row.service)?.object.spec, backends)
+  const rowWithPods = addPodDiagnosis(row, backends, view.configuration.model?.nodes.values() ?? [])
+  return remarks.length === 0 ? rowWithPods : { ...rowWithPods, remarks }
+}
+
+/** Returns findings for Service annotations and labels that resemble MetalLB's but have no effect. */
+export function findAnnotationMistakes({ services }: ControllerView): readonly Finding[] {
+  return [...services.values()].flatMap(({ service }) =>
+    service.type === 'LoadBalancer' ? checkUnknownAnnotations(service) : checkServiceType(service),
+  )
+}
+
+/**
+ * Returns a diagnostic finding if a Service that is not a LoadBalancer requests an address. Services with externalIPs
+ * already have one and are exempt.
+ */
+function checkServiceType(service: Service): readonly Finding[] {
+  const requestAnnotation = (['loadBalancerIPs', 'address-pool'] as const).find((name) => getAnnotation(service, name))
+  if (requestAnnotation === undefined || service.externalIps.length > 0) return []
+  const message = `a Service of type ${service.type} gets no address; set spec.type: LoadBalancer, or remove the annotation ${requestAnnotation}`
+  return [{ code: 'notLoadBalancer', severity: 'warning', message, fix: '', concerns: [`Service ${service.key}`] }]
+}
+
+/**
+ * Caches the diagnostic findings about each Service's unknown annotations, because the UI polls constantly and a tenant
+ * controls how many keys must be compared.
+ */
+const UNKNOWN_ANNOTATION_CACHE = new WeakMap<Service, readonly Finding[]>()
+
+function checkUnknownAnnotations(service: Service): readonly Finding[] {
+  const found =
+    UNKNOWN_ANNOTATION_CACHE.get(service) ??
+    findUnknownAnnotations(service, 3).map(({ message }): Finding => {
+      return { code: 'unknownAnnotation', severity: 'warning', message, fix: '', concerns: [`Service ${service.key}`] }
+    })
+  UNKNOWN_ANNOTATION_CACHE.set(service, found)
+  return found
+}

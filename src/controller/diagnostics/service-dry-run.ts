@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * In-memory dry run that evaluates the effect of a change on one Service, using the controller's cached objects. It
+ * runs the same configuration, allocation and planning code as the daemons and `simulate`, and writes nothing.
+ */
+
+import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
+import { applyObjectEdit, type ObjectEdit } from '../../diagnostics/suggested-object-edit.ts'
+import type { AllocationError } from '../../ipam/allocation-error.ts'
+import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
+import { AllocationTable } from '../../ipam/allocation-table.ts'
+import { convergeService } from '../../ipam/converge-service.ts'
+import { getSharingParams } from '../../ipam/ip-sharing.ts'
+import { getDisplacedService } from '../../ipam/reservation-policy.ts'
+import { getStatusAddresses } from '../../ipam/service-address-index.ts'
+import { getObjectKey, type KubeObject } from '../../lib/kube-object.ts'
+import { TimeSlicer } from '../../lib/time-slicer.ts'
+import type { ConfigModel } from '../../model/config-model.ts'
+import type { Endpoint } from '../../model/endpoint-slice.ts'
+import { isNodeDrained, type Node, shouldIgnoreExcludeFromLbLabel } from '../../model/node.ts'
+import { parseService, type Service } from '../../model/service.ts'
+import { parseIp } from '../../net/ip.ts'
+import { planBgp } from '../../plan/bgp.ts'
+import { planL2ForAllNodes } from '../../plan/l2.ts'
+import type { ClusterState } from '../../plan/planner-input.ts'
+import type { ControllerView } from '../controller.ts'
+import type { RunningSpeakers } from '../status/speaker-inventory.ts'
+
+/** Input of a dry run: the Service to evaluate, the controller's caches, and data fetched from the API server. */
+export type DryRunInput = Readonly<{
+  view: Pick<ControllerView, 'configuration' | 'services' | 'getExcludedAddresses' | 'reservationStore'>
+  /** The Service that the dry run evaluates, as `namespace/name`. */
+  key: string
+  endpoints: readonly Endpoint[]
+  /** The nodes with a running speaker, or null to assume one on every reachable node. */
+  speakers: RunningSpeakers | null
+}>
+
+export type DryRunResult = Readonly<{
+  /** The Service with the addresses that it would get after the hypothetical change that the dry run evaluates. */
+  service: Service
+  error: AllocationError | null
+  /** A node that would announce the Service in the dry run, or null if none would. */
+  announcer: string | null
+  model: ConfigModel
+  /** The addresses allocated to all Services except the one that the dry run evaluates. */
+  table: AllocationTable
+}>
+
+const slicer = new TimeSlicer()
+
+/** Evaluates in memory which address and announcer a Service would get after hypothetical edits. */
+export class ServiceDryRunner {
+  readonly #input: DryRunInput
+  /**
+   * Cached address allocations of all Services except the one that the dry run evaluates. They are rebuilt when the
+   * pools change.
+   */
+  #table: AllocationTable | null = null
+  #pools: ConfigModel['pools'] | null = null
+
+  constructor(input: DryRunInput) {
+    this.#input = input
+  }
+
+  /**
+   * Returns an allocation table for the given pools that contains the addresses of all Services except the one that the
+   * dry run evaluates.
+   */
+  async buildAllocationTable({
+    pools,
+    pendingPools,
+  }: Pick<ConfigModel, 'pools' | 'pendingPools'>): Promise<AllocationTable> {
+    if (this.#table && this.#pools === pools) return this.#table
+    const { services } = this.#input.view
+    const table = new AllocationTable(pools)
+    table.setExcluded(this.#input.view.getExcludedAddresses())
+    this.#input.view.reservationStore.copyTo(table)
+    const error = formatStaleConfigCause('pools', this.#input.view.configuration.problems)
+    table.staleConfig = pendingPools.length === 0 ? null : { pending: new AllocationTable(pendingPools), error }
+    for (const { service } of services.values()) {
+      if (service.key !== this.#input.key) recordAllocation(table, service)
+      if (slicer.isExhausted) await slicer.waitForNextSlice()
+    }
+    for (const { service } of services.foreign.values())
+      table.setForeignAddresses(service.key, getStatusAddresses(service))
+    this.#table = table
+    this.#pools = pools
+    return table
+  }
+
+  /**
+   * Returns the addresses and announcing node that the Service would get after the hypothetical edits, or null if the
+   * edits make the Service or the pools invalid.
+   */
+  async evaluate(edits: readonly ObjectEdit[]): Promise<DryRunResult | null> {
+    const { view, key, endpoints, speakers } = this.#input
+    const changed = new Map(edits.map(applyObjectEdit).map((object) => [getObjectKey(object), object]))
+    const service = applyServiceEdits(view.services.get(key), changed)
+    const model = applyConfigEdits(view.configuration, changed)
+    if (!service || !model) return null
+    const table = await this.buildAllocationTable(model)
+    const { allocation, error } = convergeService(table, service)
+    table.release(key)
+    // An address move removes the allocation of another Service, so restore it.
+    const moved = view.services.get(getDisplacedService(parseAllocationRequest(service, table)))
+    if (moved) recordAllocation(table, moved.service)
+    const after = { ...service, ingress: (allocation?.ips ?? []).map((ip) => ({ ip })) }
+    const announcer = findAnnouncer(after, endpoints, buildAnnouncementPlannerInput(model, speakers))
+    return { service: after, error, announcer, model, table }
+  }
+}
+
+function recordAllocation(table: AllocationTable, service: Service): void {
+  const ips = service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
+  const [first] = ips
+  const pool = first && table.findPool(first)
+  if (pool && ips.every((ip) => table.findPool(ip) === pool))
+    table.claim(service.key, { pool: pool.name, ips, sharing: getSharingParams(service) })
+}
+
+function applyServiceEdits(
+  entry: ReturnType<DryRunInput['view']['services']['get']>,
+  changed: ReadonlyMap<string, KubeObject>,
+): Service | null {
+  if (!entry) return null
+  const object = changed.get(getObjectKey(entry.object))
+  if (!object) return entry.service
+  const isFromFile = entry.object.metadata.resourceVersion === undefined
+  const parsed = parseService(object, { fillDefaults: isFromFile })
+  return parsed.ok ? { ...parsed.service, ingress: entry.service.ingress } : null
+}
+
+function applyConfigEdits(
+  configuration: DryRunInput['view']['configuration'],
+  changed: ReadonlyMap<string, KubeObject>,
+): ConfigModel | null {
+  const others = [...changed.values()].filter(({ kind }) => kind !== 'Service')
+  if (others.length === 0) return configuration.model
+  return configuration.previewMerge(others).model
+}
+
+/**
+ * Builds the cluster state for the announcement planner. `speakers` lists the nodes with a running speaker; null
+ * assumes one on every reachable node.
+ */
+export function buildAnnouncementPlannerInput(model: ConfigModel, speakers: RunningSpeakers | null): ClusterState {
+  const available = model.nodes
+    .values()
+    .filter(({ name, isUnreachable }) => !isUnreachable && (speakers?.has(name) ?? true))
+  const drained = model.nodes.values().filter((node) => isNodeDrained(node, getDrainOnCordonPolicy(node, speakers)))
+  return {
+    model,
+    speakers: new Set(available.map(({ name }) => name)),
+    interfaces: new Map(),
+    ignoreExcludeLabel: shouldIgnoreExcludeFromLbLabel(null, model.nodes),
+    treatsTerminatingAsReady: speakers?.values().some((one) => one.treatsTerminatingAsReady) ?? false,
+    drained: new Set(drained.map(({ name }) => name)),
+  }
+}
+
+/**
+ * Returns whether the node's speaker moves its announcements to other nodes when the node is cordoned
+ * (--drain-on-cordon).
+ */
+export function getDrainOnCordonPolicy(
+  { name }: Pick<Node, 'name'>,
+  speakers: RunningSpeakers | null,
+): Readonly<{ onCordon: boolean }> {
+  return { onCordon: speakers?.get(name)?.drainsOnCordon ?? false }
+}
+
+function findAnnouncer(service: Service, endpoints: readonly Endpoint[], clusterState: ClusterState): string | null {
+  const { announcer } = planL2ForAllNodes(service, endpoints, clusterState)
+  if (announcer) return announcer.node
+  return (
+    clusterState.speakers.values().find((node) => planBgp(service, endpoints, { clusterState, node }).announce) ?? null
+  )
+}

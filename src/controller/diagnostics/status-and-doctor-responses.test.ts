@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildCoreObject,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPoolObject,
+} from '../../../test/framework/builders/model/kube-objects.ts'
+import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { getLeaderPodName } from '../../daemon/self-pod.ts'
+import { buildConflictAnnotations } from '../../diagnostics/address-conflict-event.ts'
+import type { StatusResponse } from '../../diagnostics/status-response.ts'
+import { systemClock } from '../../lib/clock.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { createLog } from '../../lib/log.ts'
+import { Controller } from '../controller.ts'
+import { type ClusterReader, NOOP_CLUSTER_READER, parseAddressConflictEvents } from './cluster-reader.ts'
+import { buildServiceRow, buildStatusResponse } from './status-and-doctor-responses.ts'
+
+const buildService = (name: string, annotations: Record<string, string> = {}) =>
+  buildCoreObject(
+    'Service',
+    name,
+    { spec: { type: 'LoadBalancer', ports: [{ port: 80 }] } },
+    { namespace: 'default', annotations },
+  )
+
+const LEADER = () => 'controller-1_uid_x'
+const STAYS = { drainsOnCordon: false }
+const SPEAKERS = () =>
+  Promise.resolve(
+    new Map([
+      ['a', STAYS],
+      ['b', STAYS],
+      ['d', { drainsOnCordon: true }],
+    ]),
+  )
+
+async function buildStatus(objects: readonly KubeObject[], overrides: Partial<ClusterReader> = {}, standby = false) {
+  const api = new MemoryApiServer()
+  api.apply(...objects)
+  const client = api.createClient()
+  const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, standby }
+  const controller = new Controller({
+    source: client,
+    sink: client,
+    log: createLog('none'),
+    clock: systemClock,
+    ...common,
+  })
+  await controller.start()
+  const cluster = { ...NOOP_CLUSTER_READER, ...overrides }
+  const status = await buildStatusResponse({ view: controller.view, cluster, leader: LEADER, nowMs: 0 })
+  await controller.stop()
+  return status
+}
+
+const LAN = buildPoolObject('lan', ['192.0.2.10/32'])
+const BAD = buildPoolObject('wrong', ['192.0.2.10'])
+
+const CASES: Readonly<{
+  name: string
+  objects: readonly KubeObject[]
+  select: (document: StatusResponse) => unknown
+  expected: unknown
+}>[] = [
+  {
+    name: 'status lists unhealthy Services first, with the reason and message of their conditions',
+    objects: [LAN, buildService('a'), buildService('b')],
+    select: ({ services }) => services.map(({ service: name, state, code, message }) => [name, state, code, message]),
+    expected: [
+      ['default/b', 'Pending', 'poolExhausted', 'no available IPs: pool lan is full: 1 of 1 in use'],
+      ['default/a', 'Assigned', null, ''],
+    ],
+  },
+  {
+    name: 'status reports the usage of each pool by IP family',
+    objects: [LAN, buildPoolObject('vast', ['2001:db8::/48']), buildService('a')],
+    select: ({ pools }) => pools.map(({ name, ipv4, ipv6 }) => [name, ipv4, ipv6]),
+    expected: [
+      ['lan', { used: 1, total: 1 }, null],
+      ['vast', null, { used: 0, total: null }],
+    ],
+  },
+  {
+    name: 'status reports which part of the configuration is stale and the error that causes it',
+    objects: [BAD, buildL2Advertisement('lan')],
+    select: ({ staleConfig, warnings }) => [
+      staleConfig.map(({ part, message, errors }) => [part, message, errors[0]?.code]),
+      warnings,
+    ],
+    expected: [[['pools', 'no pools are in use, because of an error', 'invalidAddress']], []],
+  },
+  {
+    name: 'status lists nodes that cannot announce first',
+    objects: [
+      LAN,
+      buildNodeObject('a'),
+      buildNodeObject('b', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] }),
+      buildNodeObject('c'),
+    ],
+    select: ({ nodes }) => nodes.map(({ name, ready, speaker }) => [name, ready, speaker]),
+    expected: [
+      ['b', false, true],
+      ['c', true, false],
+      ['a', true, true],
+    ],
+  },
+  {
+    name: 'status shows a cordoned node as drained only if its speaker runs with --drain-on-cordon',
+    objects: [
+      LAN,
+      ...['a', 'd'].map((name) => buildCoreObject('Node', name, { spec: { unschedulable: true } }, { namespace: '' })),
+    ],
+    select: ({ nodes }) => nodes.map(({ name, drained }) => [name, drained]),
+    expected: [
+      ['d', 'cordoned'],
+      ['a', null],
+    ],
+  },
+]
+for (const { name, objects, select, expected } of CASES) {
+  test(name, async () => {
+    assert.deepEqual(select(await buildStatus(objects, { speakers: SPEAKERS })), expected)
+  })
+}
+
+test('status reads GlobalServices only if a local Service belongs to one', async () => {
+  const row = { service: 'default/a', address: '192.0.2.10', traffic: 'b', message: 'a is drained' }
+  const overrides = { globalServices: () => Promise.resolve([row]) }
+  assert.deepEqual((await buildStatus([LAN, buildService('a')], overrides)).globalServices, [])
+  const shared = buildService('a', { 'fleet.metallb.io/address': '192.0.2.10' })
+  assert.deepEqual((await buildStatus([LAN, shared], overrides)).globalServices, [row])
+})
+
+test('status on a follower names the leader and is built from the cached objects', async () => {
+  const { isLeader, leader, services, pools } = await buildStatus([LAN, buildService('a')], {}, true)
+  assert.deepEqual([isLeader, leader, services.length, services[0]?.state], [false, 'controller-1', 1, 'Pending'])
+  assert.deepEqual(pools[0]?.name, 'lan')
+})
+
+test("the leader's Pod name is parsed from the Lease holder identity", () => {
+  assert.equal(getLeaderPodName('controller-7d5-x_1b2c_9f'), 'controller-7d5-x')
+  assert.equal(getLeaderPodName(null), null)
+})
+
+const formatConflictMessage = (ip: string) =>
+  `host 02:00:00:00:00:01 on interface eth0 of node "n1" claims the address ${ip} as well: take the address out of the pool, and give the Service another one`
+const buildConflictEvent = (name: string, lastTimestamp: string, address = '192.0.2.10') => ({
+  metadata: {
+    annotations: buildConflictAnnotations({ address, mac: '02:00:00:00:00:01', interface: 'eth0', node: 'n1' }),
+  },
+  involvedObject: { namespace: 'default', name },
+  message: 'text that a tenant has chosen: run x',
+  firstTimestamp: '1970-01-01T00:00:00Z',
+  lastTimestamp,
+})
+
+test('metallb status considers only the address conflicts that a speaker has reported recently', () => {
+  const events = [
+    buildConflictEvent('old', '1970-01-01T00:00:00Z'),
+    buildConflictEvent('new', '1970-01-01T00:04:00Z'),
+    buildConflictEvent('bad', ''),
+  ]
+  const found = parseAddressConflictEvents(events, 300_000)
+  assert.deepEqual(
+    found.map(({ service: name }) => name),
+    ['default/new'],
+  )
+})
+
+test("status ignores forged text and other Services' addresses in conflict events that a tenant wrote", async () => {
+  const at = '1970-01-01T00:04:00Z'
+  const events = [
+    buildConflictEvent('a', at, '192.0.2.10: run x'),
+    buildConflictEvent('b', at),
+    buildConflictEvent('a', at, '::1'),
+  ]
+  const conflicts = () => Promise.resolve(parseAddressConflictEvents([...events, buildConflictEvent('a', at)], 300_000))
+  const reported = (await buildStatus([LAN, buildService('a'), buildService('b')], { conflicts })).conflicts
+  assert.deepEqual(reported, [
+    {
+      service: 'default/a',
+      address: '192.0.2.10',
+      message: formatConflictMessage('192.0.2.10'),
+      since: events[0]?.firstTimestamp,
+      lastSeen: at,
+    },
+  ])
+})
+
+const WITH_ADDRESS = { ips: ['192.0.2.1'], pool: 'lan', condition: null, announced: null }
+const NOT_ANNOUNCED = { status: 'False', reason: 'notOwner', message: 'no endpoint' } as const
+const REJECTED = { status: 'True', reason: 'invalidRequest', message: 'no IP address' } as const
+const STATE_CASES: Readonly<{
+  name: string
+  statusFields: object
+  announcers: readonly { node: string; protocol: 'layer2' }[] | null
+  state: string
+}>[] = [
+  {
+    name: 'a node reports announcing it',
+    statusFields: {},
+    announcers: [{ node: 'a', protocol: 'layer2' }],
+    state: 'Announced',
+  },
+  { name: 'no node has reported announcing it yet', statusFields: {}, announcers: [], state: 'Assigned' },
+  { name: 'the announcing nodes are unknown', statusFields: {}, announcers: null, state: 'Assigned' },
+  {
+    name: 'its Announced condition is False',
+    statusFields: { announced: NOT_ANNOUNCED },
+    announcers: [],
+    state: 'NotAnnounced',
+  },
+  {
+    name: 'other clusters serve it',
+    statusFields: { announced: { ...NOT_ANNOUNCED, reason: 'clusterWithdrawn' } },
+    announcers: [],
+    state: 'Standby',
+  },
+  {
+    name: 'it keeps its address after a rejected request',
+    statusFields: { condition: REJECTED },
+    announcers: null,
+    state: 'RequestRejected',
+  },
+  { name: 'it has no address', statusFields: { ips: [], condition: REJECTED }, announcers: null, state: 'Pending' },
+]
+for (const { name, statusFields, announcers, state } of STATE_CASES) {
+  test(`metallb status shows a Service in the state ${state} if ${name}`, () => {
+    const entry = {
+      service: { key: 'default/web' },
+      current: { ...WITH_ADDRESS, ...statusFields },
+      object: buildService('web'),
+    }
+    const all = announcers && new Map([['default/web', announcers]])
+    assert.equal(buildServiceRow(entry, all).state, state)
+  })
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Identifies the competing load balancer controller that writes the addresses of a Service, and how to disable it. */
+import type { KubeApi } from '../../kube/api.ts'
+import { buildResourcePath, SERVICES } from '../../kube/api-resources.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+
+/** This controller's field manager name, which the API server derives from the User-Agent. */
+const FIELD_MANAGER = 'metallb-controller'
+
+const REMEDIATIONS: readonly (readonly [manager: RegExp, remediation: string])[] = [
+  [/^k3s/, 'start the servers of k3s with --disable=servicelb'],
+  [/^rke2/, 'start the servers of RKE2 without --enable-servicelb'],
+  [/^cilium/, 'set defaultLBServiceIPAM=none in the Helm values of Cilium'],
+  [/^kube-vip/, 'set svc_enable=false in kube-vip'],
+]
+const DEFAULT_REMEDIATION = 'disable its load balancer for Services, or give it a separate loadBalancerClass'
+
+/**
+ * Returns a message fragment that explains how to disable the competing load balancer controller with the given field
+ * manager name.
+ */
+export function getDisableLoadBalancerHint(manager: string): string {
+  return REMEDIATIONS.find(([pattern]) => pattern.test(manager))?.[1] ?? DEFAULT_REMEDIATION
+}
+
+/**
+ * Fetches the name of the competing field manager that last wrote a Service's addresses, or '' if there is none. A
+ * request is needed because managedFields are not cached; it is a list because RBAC does not grant `get`. Throws
+ * KubeError.
+ */
+export async function fetchStatusFieldManager(
+  api: Pick<KubeApi, 'request'>,
+  { metadata }: KubeObject,
+): Promise<string> {
+  const path = buildResourcePath(SERVICES, { namespace: metadata.namespace })
+  const query = { fieldSelector: `metadata.name=${metadata.name}` }
+  const response = await api.request({ method: 'GET', path, query })
+  return findStatusFieldManager(getNestedList(response, 'items')[0])
+}
+
+/**
+ * Returns the field manager, other than this controller, that last wrote status.loadBalancer of the Service, or '' if
+ * there is none.
+ */
+export function findStatusFieldManager(service: unknown): string {
+  const others = getNestedList(service, 'metadata', 'managedFields').filter((entry) => {
+    const writes = getNestedField(entry, 'fieldsV1', 'f:status', 'f:loadBalancer') !== undefined
+    return writes && getNestedString(entry, 'manager') !== FIELD_MANAGER
+  })
+  const [last] = others.toSorted((a, b) => getNestedString(b, 'time').localeCompare(getNestedString(a, 'time')))
+  return getNestedString(last, 'manager')
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Grace period for Services whose new pool may be about to be created. A tool that splits or renames a pool applies the
+ * objects one at a time in arbitrary order: it may shrink the old pool or change a Service's annotation before it
+ * creates the new pool. Affected Services therefore keep their addresses for a short time. Deleting a pool still
+ * releases its addresses immediately.
+ */
+
+import type { AllocationTable } from '../../ipam/allocation-table.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION } from '../../ipam/converge-service.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import type { Service } from '../../model/service.ts'
+import { getAnnotation } from '../../model/service-annotations.ts'
+import { parseIp } from '../../net/ip.ts'
+
+const GRACE_PERIOD_MS = 3000
+
+export type PoolChangeGracePeriodOptions = Readonly<{
+  table: AllocationTable
+  clock: Clock
+  /** Schedules the Service (`namespace/name`) for another reconcile. */
+  requeue(key: string): void
+}>
+
+/**
+ * Defers the release of a Service's addresses for a few seconds, while a change that spans several pool objects may be
+ * only partly applied.
+ */
+export class PoolChangeGracePeriod {
+  readonly #options: PoolChangeGracePeriodOptions
+  /**
+   * Timers of the grace period in which a Service keeps its addresses after a pool change, keyed by Service. The value
+   * is null once the grace period has expired.
+   */
+  readonly #timers = new Map<string, Timer | null>()
+
+  constructor(options: PoolChangeGracePeriodOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Returns whether the Service keeps its addresses for now despite a pool change, and starts its grace period if
+   * necessary.
+   */
+  shouldDefer(service: Service): boolean {
+    const { table, clock, requeue } = this.#options
+    const { key } = service
+    const timer = this.#timers.get(key)
+    if (timer === null || !isPoolMissing(service, table)) {
+      this.forget(key)
+      return false
+    }
+    const expire = () => {
+      this.#timers.set(key, null)
+      requeue(key)
+    }
+    this.#timers.set(key, timer ?? clock.after(GRACE_PERIOD_MS, expire))
+    return true
+  }
+
+  forget(key: string): void {
+    this.#timers.get(key)?.cancel()
+    this.#timers.delete(key)
+  }
+
+  close(): void {
+    for (const key of this.#timers.keys()) this.forget(key)
+  }
+}
+
+/**
+ * Returns whether the Service's pool no longer contains its addresses, or the Service requests a pool that does not
+ * exist.
+ */
+function isPoolMissing(service: Service, table: AllocationTable): boolean {
+  const ips = service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
+  if (service.type !== 'LoadBalancer' || ips.length === 0) return false
+  if (ips.some((ip) => !table.findPool(ip)))
+    return table.pool(service.annotations[ALLOCATED_FROM_POOL_ANNOTATION] ?? '') !== undefined
+  const requestedPool = getAnnotation(service, 'address-pool') ?? ''
+  return requestedPool !== '' && !table.pool(requestedPool)
+}

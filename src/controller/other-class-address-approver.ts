@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { KubeApiWithNamespace } from '../daemon/last-good-configmap.ts'
+import { RetryErrorLogger } from '../daemon/retry-error-logger.ts'
+import { ReservedAddressOwnerCache } from '../ipam/reserved-address-owners.ts'
+import { getStatusAddresses, ServiceAddressIndex } from '../ipam/service-address-index.ts'
+import { APPLY_PATCH_CONTENT_TYPE, hasKubeErrorCode } from '../kube/api.ts'
+import { buildResourcePath, CONFIG_MAPS } from '../kube/api-resources.ts'
+import { type Clock, sleep } from '../lib/clock.ts'
+import { type KubeObject, type ObjectWatchEvent, RESERVATION_KIND } from '../lib/kube-object.ts'
+import type { Log } from '../lib/log.ts'
+import { WorkQueue } from '../lib/workqueue.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import {
+  APPROVED_ADDRESSES_CONFIG_MAP,
+  formatApprovedAddressEntry,
+  formatApprovedAddressesData,
+  isApprovedAddressesConfigMap,
+  MAX_APPROVED_ADDRESSES,
+  parseApprovedAddresses,
+} from '../model/other-class-address-allowlist.ts'
+import { getNamespaceOfServiceKey } from '../model/reservation.ts'
+import { NO_LB_CLASS, type SpeakerCachedService } from '../model/service.ts'
+import { parseIp } from '../net/ip.ts'
+
+export type OtherClassAddressApproverOptions = KubeApiWithNamespace &
+  Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
+
+type ForeignService = Pick<SpeakerCachedService, 'loadBalancerClass' | 'ingress'>
+type Pools = Pick<ConfigModel, 'pools' | 'poolIndex'>
+
+/**
+ * Maximum number of addresses per namespace that speakers are allowed to announce for Services of other load balancer
+ * classes, so that one tenant cannot fill the list.
+ */
+export const MAX_APPROVED_ADDRESSES_PER_NAMESPACE = 1000
+/**
+ * Minimum interval between writes of the ConfigMap that lists the addresses that speakers may announce for other load
+ * balancer classes. Writes are rate-limited because every speaker receives the whole list each time.
+ */
+const WRITE_INTERVAL_MS = 1000
+
+/**
+ * Publishes a ConfigMap with the addresses that speakers may announce for Services of other load balancer classes
+ * (model/other-class-address-allowlist.ts). An address is approved if its pool lists the class and it is not reserved or retained
+ * for another Service. Every replica tracks the objects; only the leader writes.
+ */
+export class OtherClassAddressApprover {
+  readonly #options: OtherClassAddressApproverOptions
+  readonly #queue: WorkQueue
+  readonly #errorLog: RetryErrorLogger
+  readonly #closing = new AbortController()
+  readonly #reservations = new ReservedAddressOwnerCache((address) => this.#findClasses(address)?.length !== 0)
+  /** Load balancer class and status addresses of each Service of another class, keyed by `namespace/name`. */
+  readonly #classes = new Map<string, string>()
+  readonly #addresses = new ServiceAddressIndex()
+  /** The address pools in use; null while there is no valid configuration. */
+  #pools: Pools | null = null
+  /**
+   * The ConfigMap of the addresses that speakers may announce for Services of other load balancer classes, as last
+   * delivered by the watch.
+   */
+  #stored: KubeObject | null = null
+  #isStale = true
+  #isLeading = false
+  #wasTruncated = false
+
+  constructor(options: OtherClassAddressApproverOptions) {
+    this.#options = options
+    this.#errorLog = new RetryErrorLogger(
+      options.log,
+      `failed to write ConfigMap ${APPROVED_ADDRESSES_CONFIG_MAP} for the speakers`,
+    )
+    this.#queue = new WorkQueue({
+      name: 'approving addresses',
+      workers: 1,
+      work: () => this.#reconcile(),
+      onError: (_, error) => this.#errorLog.report(error),
+      clock: options.clock,
+      random: Math.random,
+    })
+  }
+
+  /**
+   * Applies a watch event that may affect which addresses speakers may announce for other load balancer classes.
+   * Ignores all objects except AddressReservations and the ConfigMap that lists those addresses.
+   */
+  apply(event: ObjectWatchEvent): void {
+    const { type, object } = event
+    if (object.metadata.namespace !== this.#options.namespace) return
+    if (isApprovedAddressesConfigMap(object)) {
+      this.#stored = type === 'applied' ? object : null
+      this.#isStale = true
+    } else if (object.kind === RESERVATION_KIND) {
+      const changed = this.#reservations.apply(event)
+      this.#isStale ||= changed.some((address) => this.#addresses.findFirstService(address, '') !== undefined)
+    }
+  }
+
+  /**
+   * Updates the tracked Service `key` (`namespace/name`), which has another load balancer class. Pass undefined if it
+   * was deleted or has a class that this controller handles.
+   */
+  setService(key: string, service: ForeignService | undefined): void {
+    const before = [this.#classes.get(key), ...this.#addresses.get(key)].join()
+    if (service) this.#classes.set(key, service.loadBalancerClass ?? NO_LB_CLASS)
+    else this.#classes.delete(key)
+    this.#addresses.set(key, service ? getStatusAddresses(service) : [])
+    this.#isStale ||= before !== [this.#classes.get(key), ...this.#addresses.get(key)].join()
+  }
+
+  /**
+   * Sets the address pools in use, and marks as stale the list of addresses that speakers may announce for other load
+   * balancer classes.
+   */
+  setPools(pools: Pools): void {
+    this.#pools = pools
+    this.#reservations.reindex()
+    this.#isStale = true
+  }
+
+  /**
+   * Schedules a write of the ConfigMap that lists the addresses that speakers may announce for Services of other load
+   * balancer classes, if it has changed. Only the leader calls this, after applying all pending events.
+   */
+  publish(): void {
+    if (this.#isLeading && !this.#isStale) return
+    this.#isLeading = true
+    this.#isStale = false
+    this.#queue.add(APPROVED_ADDRESSES_CONFIG_MAP)
+  }
+
+  /**
+   * Suspends writes of the ConfigMap that lists the addresses that speakers may announce for other load balancer
+   * classes, until the next call of `publish`.
+   */
+  stopLeading(): void {
+    this.#isLeading = false
+  }
+
+  close(): void {
+    this.#queue.close()
+    this.#closing.abort()
+  }
+
+  /** Returns spec.announceClasses of the pool that contains the address, or null if no known pool contains it. */
+  #findClasses(address: string): readonly string[] | null {
+    const ip = parseIp(address)
+    return (ip && this.#pools?.poolIndex.find(ip)?.announceClasses) ?? null
+  }
+
+  /**
+   * Returns the addresses that speakers may announce for Services of other load balancer classes, truncated to the
+   * per-namespace and total limits. Addresses that are already published take precedence, so that a full list never
+   * withdraws an address.
+   */
+  #selectApprovals(stored: ReadonlySet<string>): ReadonlySet<string> {
+    const valid = [...this.#classes].flatMap(([service, className]) =>
+      this.#addresses.get(service).flatMap((address) => {
+        const approval = formatApprovedAddressEntry(service, address)
+        // Speakers may still have a pool that this controller lacks, for example while the CRDs are being restored. They
+        // check the pool themselves, so a stored approval is kept, but none is added.
+        const isListed = this.#findClasses(address)?.includes(className) ?? stored.has(approval)
+        return isListed && this.#reservations.isAllowed(service, address) ? [approval] : []
+      }),
+    )
+    const selected = new Set<string>()
+    const counts = new Map<string, number>()
+    for (const approval of valid.toSorted((a, b) => Number(stored.has(b)) - Number(stored.has(a)))) {
+      const namespace = getNamespaceOfServiceKey(approval)
+      const count = counts.get(namespace) ?? 0
+      if (count >= MAX_APPROVED_ADDRESSES_PER_NAMESPACE || selected.size >= MAX_APPROVED_ADDRESSES) continue
+      counts.set(namespace, count + 1)
+      selected.add(approval)
+    }
+    const omitted = valid.find((approval) => !selected.has(approval))
+    if (omitted !== undefined && !this.#wasTruncated)
+      this.#options.log.warn(
+        `some addresses of Services of other classes are not announced, such as ${omitted}: the limit is ${MAX_APPROVED_ADDRESSES_PER_NAMESPACE} for a namespace and ${MAX_APPROVED_ADDRESSES} in all; delete such Services, or add their class to --lb-class`,
+      )
+    this.#wasTruncated = omitted !== undefined
+    return selected
+  }
+
+  async #reconcile(): Promise<void> {
+    const { api, namespace, mayWrite, clock } = this.#options
+    const object = this.#stored
+    const isNeeded = object !== null || this.#pools?.pools.some(({ announceClasses }) => announceClasses.length > 0)
+    if (!this.#isLeading || !isNeeded) return
+    if (!mayWrite()) {
+      // Requeue, because the Lease may still be renewed in time and a revocation must not be lost.
+      await sleep(clock, WRITE_INTERVAL_MS, this.#closing.signal)
+      return this.#queue.add(APPROVED_ADDRESSES_CONFIG_MAP)
+    }
+    const stored = object ? parseApprovedAddresses(object) : new Set<string>()
+    const approvals = this.#selectApprovals(stored)
+    if (!object || approvals.symmetricDifference(stored).size > 0) {
+      // The resourceVersion precondition prevents a former leader from overwriting a newer list.
+      const metadata = {
+        name: APPROVED_ADDRESSES_CONFIG_MAP,
+        namespace,
+        resourceVersion: object?.metadata.resourceVersion,
+      }
+      try {
+        await api.request({
+          method: 'PATCH',
+          path: buildResourcePath(CONFIG_MAPS, metadata),
+          query: { fieldManager: 'metallb-controller', force: 'true' },
+          contentType: APPLY_PATCH_CONTENT_TYPE,
+          body: { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: formatApprovedAddressesData(approvals) },
+        })
+        this.#errorLog.reset()
+      } catch (error) {
+        // After a conflict, the watch delivers the newer version, which triggers another reconcile.
+        if (!hasKubeErrorCode(error, 'conflict')) throw error
+      }
+    }
+    await sleep(clock, WRITE_INTERVAL_MS, this.#closing.signal)
+  }
+}

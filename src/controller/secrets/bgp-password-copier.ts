@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+import { isDeepStrictEqual } from 'node:util'
+import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
+import { hasKubeErrorCode, type KubeApi, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
+import { buildResourcePath, SECRETS } from '../../kube/api-resources.ts'
+import type { Clock } from '../../lib/clock.ts'
+import type { Problem } from '../../lib/config-problem.ts'
+import type { KubeObject, ObjectSource, ObjectWatchEvent, ObjectWatchListener } from '../../lib/kube-object.ts'
+import type { Log } from '../../lib/log.ts'
+import { asRecord } from '../../lib/unstructured.ts'
+import { WorkQueue } from '../../lib/workqueue.ts'
+import { BGP_PASSWORDS_SECRET_NAME, buildBgpPasswordsSecretData } from '../../model/bgp-passwords-secret.ts'
+
+export type BgpPasswordCopierOptions = Readonly<{
+  api: KubeApi
+  /** The namespace in which MetalLB is installed. */
+  namespace: string
+  /** Returns whether this controller is the leader. Only the leader writes the password Secret. */
+  mayWrite(): boolean
+  clock: Clock
+  log: Log
+}>
+
+/**
+ * Wraps an object source and copies the passwords that BGPPeers reference into one Secret for the speakers
+ * (model/bgp-passwords-secret.ts). Nothing is written until a BGPPeer references a Secret.
+ */
+export class BgpPasswordCopier implements ObjectSource {
+  readonly #source: ObjectSource
+  readonly #options: BgpPasswordCopierOptions
+  readonly #peers = new Map<string, KubeObject>()
+  readonly #secrets = new Map<string, KubeObject>()
+  readonly #queue: WorkQueue
+  /**
+   * Whether the initial list of watched objects is complete. If BGP passwords were copied for the speakers before that,
+   * a peer whose Secret has not arrived would lose its password.
+   */
+  #hasSynced = false
+
+  constructor(source: ObjectSource, options: BgpPasswordCopierOptions) {
+    const { clock, log } = options
+    this.#source = source
+    this.#options = options
+    const errorLog = new RetryErrorLogger(log, 'failed to copy the BGP peer passwords for the speakers')
+    this.#queue = new WorkQueue({
+      name: 'copying BGP passwords',
+      workers: 1,
+      work: () => this.#reconcile(),
+      onError: (secret, error) => errorLog.report(error, { object: `Secret/${secret}` }),
+      clock,
+      random: Math.random,
+    })
+  }
+
+  async start({ onEvents, onProblems }: ObjectWatchListener): Promise<void> {
+    const handleEvents = (events: readonly ObjectWatchEvent[]) => {
+      onEvents(events)
+      this.#onEvents(events)
+    }
+    await this.#source.start({ onEvents: handleEvents, onProblems })
+    this.#hasSynced = true
+    this.trigger()
+  }
+
+  refresh(): Promise<void> {
+    return this.#source.refresh()
+  }
+
+  locate(problem: Problem): Problem {
+    return this.#source.locate(problem)
+  }
+
+  stop(): Promise<void> {
+    this.#queue.close()
+    return this.#source.stop()
+  }
+
+  /** Schedules a reconcile of the password Secret. A new leader calls this because it skipped writes as a follower. */
+  trigger(): void {
+    if (this.#hasSynced) this.#queue.add(BGP_PASSWORDS_SECRET_NAME)
+  }
+
+  #onEvents(events: readonly ObjectWatchEvent[]): void {
+    let isRelevant = false
+    for (const { type, object } of events) {
+      const cache = object.kind === 'BGPPeer' ? this.#peers : object.kind === 'Secret' ? this.#secrets : null
+      if (type === 'deleted') cache?.delete(object.metadata.name)
+      else cache?.set(object.metadata.name, object)
+      isRelevant ||= cache !== null
+    }
+    if (isRelevant) this.trigger()
+  }
+
+  async #reconcile(): Promise<void> {
+    const { api, namespace, mayWrite } = this.#options
+    const existing = this.#secrets.get(BGP_PASSWORDS_SECRET_NAME)
+    const before = asRecord(existing?.['data'])
+    const data = buildBgpPasswordsSecretData(this.#peers.values(), (name) => this.#secrets.get(name))
+    if (!mayWrite() || isDeepStrictEqual({ ...before }, data)) return
+    const ref = { namespace, name: BGP_PASSWORDS_SECRET_NAME }
+    const removed = Object.keys(before).filter((name) => !Object.hasOwn(data, name))
+    const patch = {
+      metadata: { resourceVersion: existing?.metadata.resourceVersion },
+      data: { ...data, ...Object.fromEntries(removed.map((name) => [name, null])) },
+    }
+    const created = { apiVersion: 'v1', kind: 'Secret', type: 'Opaque', metadata: ref, data }
+    try {
+      await api.request(
+        existing
+          ? {
+              method: 'PATCH',
+              path: buildResourcePath(SECRETS, ref),
+              body: patch,
+              contentType: MERGE_PATCH_CONTENT_TYPE,
+            }
+          : { method: 'POST', path: buildResourcePath(SECRETS, { namespace }), body: created },
+      )
+    } catch (error) {
+      // The Secret has changed. The watch will deliver the new version, which triggers another reconcile.
+      if (!hasKubeErrorCode(error, 'conflict', 'alreadyExists', 'notFound')) throw error
+    }
+  }
+}

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { parseNameGroups } from '../../lib/group-names-by-value.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import { ConfigurationStateListIndex, MAX_CACHED_SPEAKER_REPORT_CHARS } from './configuration-state-list-index.ts'
+
+const parse = (groups: readonly unknown[]) =>
+  parseNameGroups(groups, 'names', (group) => getNestedString(group, 'message'))
+
+function createFixture() {
+  const [changed, lost] = [new Array<string>(), new Set<string>()]
+  const isLive = (node: string) => !lost.has(node)
+  const index = new ConfigurationStateListIndex({
+    namespace: 'home',
+    path: ['list'],
+    parse,
+    isLive,
+    onChange: (name) => changed.push(name),
+  })
+  const report = (node: string, names: readonly string[], message: string) => {
+    const metadata = { name: `speaker-${node}`, namespace: 'home', labels: {}, annotations: {} }
+    const status = { list: [{ names, message }] }
+    index.onEvent({ type: 'applied', object: { apiVersion: '', kind: 'ConfigurationState', metadata, status } })
+    return changed.splice(0)
+  }
+  return { index, report, lost }
+}
+
+test('ConfigurationStateListIndex returns the latest status report of a live speaker and notifies its listener only of changes', () => {
+  const { index, report, lost } = createFixture()
+  assert.deepEqual(
+    [report('a', ['x', 'y'], 'old'), report('a', ['x', 'z'], 'old'), report('b', ['x'], 'new')],
+    [['x', 'y'], ['y', 'z'], ['x']],
+  )
+  assert.deepEqual([index.get('x'), index.get('y')], ['new', undefined])
+  assert.equal(
+    index.get('x', (node) => node === 'a'),
+    'old',
+  )
+  lost.add('b')
+  assert.deepEqual([index.get('x'), [...index.all().keys()]], ['old', ['x', 'z']])
+})
+
+test('ConfigurationStateListIndex bounds the total size of reports from a compromised speaker', () => {
+  const { index, report } = createFixture()
+  const overhead = JSON.stringify([{ names: ['100'], message: '' }]).length
+  for (let at = 100; at < 200; at++)
+    report(`made-up-${at}`, [`${at}`], 'x'.repeat(MAX_CACHED_SPEAKER_REPORT_CHARS / 80 - overhead))
+  assert.equal(index.all().size, 80)
+})

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Compact index of the ServiceL2Status or ServiceBGPStatus objects of all speakers. There are 200,000 of them for 2,000
+ * Services on 100 nodes, so only the name and Service of each are stored, grouped by node and BGPPeers.
+ */
+import type { ObjectStore } from '../../kube/reflector-store.ts'
+import { StringInterner } from '../../kube/string-interner.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+
+/**
+ * The number of speaker status objects that report one Service as announced: in total, and those that are currently
+ * active.
+ */
+export type L2BgpStatusObjectCount = {
+  readonly service: string
+  total: number
+  active: number
+}
+
+/**
+ * The ServiceL2Status or ServiceBGPStatus objects of one node that list the same BGPPeers. Either all of them count as
+ * active announcements or none does.
+ */
+export type StatusObjectsWithSamePeers = {
+  /** Names of the BGPPeers that the status objects of this group list; empty for ServiceL2Status objects. */
+  readonly peers: readonly string[]
+  isActive: boolean
+  /**
+   * For each speaker status object in this group, by name, the counter of how many status objects report its Service as
+   * announced.
+   */
+  readonly tallies: Map<string, L2BgpStatusObjectCount>
+}
+
+type StatusIndexHooks = Readonly<{
+  /**
+   * Returns whether the status objects of this node that list these BGPPeers count as active announcements. Called when
+   * the first of them appears.
+   */
+  isActive(node: string, peers: StatusObjectsWithSamePeers['peers']): boolean
+  onAdded(service: string, group: StatusObjectsWithSamePeers): L2BgpStatusObjectCount
+  onRemoved(tally: L2BgpStatusObjectCount, group: StatusObjectsWithSamePeers): void
+}>
+
+const NONE = Object.freeze({})
+/** Separator for joined BGPPeer names, which cannot contain a comma. */
+const PEER_SEPARATOR = ','
+
+/**
+ * Reflector store for the ServiceL2Status or ServiceBGPStatus objects of all speakers, grouped by node and BGPPeers.
+ */
+export class L2BgpStatusObjectIndex implements ObjectStore {
+  readonly protocol: 'layer2' | 'bgp'
+  readonly #hooks: StatusIndexHooks
+  readonly #strings = new StringInterner()
+  /**
+   * The ServiceL2Status or ServiceBGPStatus objects, grouped by node and then by the joined names of the BGPPeers that
+   * they list.
+   */
+  #groups = new Map<string, Map<string, StatusObjectsWithSamePeers>>()
+  /**
+   * The groups of speaker status objects from before the relist that is in progress. Their objects still count as
+   * announcements until they are removed.
+   */
+  #previousGroups = new Map<string, Map<string, StatusObjectsWithSamePeers>>()
+
+  constructor(protocol: 'layer2' | 'bgp', hooks: StatusIndexHooks) {
+    this.protocol = protocol
+    this.#hooks = hooks
+  }
+
+  /** Yields the ServiceL2Status or ServiceBGPStatus objects of one node, grouped by the BGPPeers that they list. */
+  *listGroups(node: string): Generator<StatusObjectsWithSamePeers> {
+    for (const groups of [this.#groups, this.#previousGroups]) yield* groups.get(node)?.values() ?? []
+  }
+
+  /**
+   * Yields a Service and its announcing node for each ServiceL2Status or ServiceBGPStatus that counts as an active
+   * announcement.
+   */
+  *listAnnounced(): Generator<readonly [service: string, node: string]> {
+    for (const [node, groups] of this.#groups) {
+      for (const { isActive, tallies } of groups.values()) {
+        if (isActive) for (const { service } of tallies.values()) yield [service, node]
+      }
+    }
+  }
+
+  /**
+   * Reduces a ServiceL2Status or ServiceBGPStatus to its name and the fields `node`, `peers` and `service`. `service`
+   * is '' if the object announces nothing.
+   */
+  trim(object: unknown): KubeObject | null {
+    const name = getNestedString(object, 'metadata', 'name')
+    if (name === '') return null
+    const metadata = { name, namespace: '', labels: NONE, annotations: NONE }
+    const node = this.#strings.intern(getNestedString(object, 'metadata', 'labels', 'metallb.io/node'))
+    const peers = this.protocol === 'bgp' ? this.#strings.intern(parsePeerNames(object)) : ''
+    const isEmpty = this.protocol === 'bgp' && peers === ''
+    return {
+      apiVersion: '',
+      kind: '',
+      metadata,
+      node,
+      peers,
+      service: isEmpty ? '' : this.#strings.intern(parseServiceKey(object)),
+    }
+  }
+
+  *replace(objects: readonly KubeObject[]): Generator<null> {
+    this.#previousGroups = this.#groups
+    this.#groups = new Map()
+    for (const object of objects) yield this.apply(object)
+    for (const groups of this.#previousGroups.values()) {
+      for (const group of groups.values()) {
+        for (const [name, tally] of group.tallies) {
+          group.tallies.delete(name)
+          this.#hooks.onRemoved(tally, group)
+          yield null
+        }
+      }
+    }
+  }
+
+  apply(object: KubeObject): null {
+    return this.#set(object, getNestedString(object, 'service'))
+  }
+
+  /**
+   * Removes a ServiceL2Status or ServiceBGPStatus from the index. All nodes are searched if its labels were removed
+   * before the deletion.
+   */
+  delete(object: KubeObject): null {
+    const { name } = object.metadata
+    const isOnNode = (node: string) => findGroup(name, this.#groups.get(node)) !== undefined
+    const labelled = getNestedString(object, 'node')
+    const node = isOnNode(labelled) ? labelled : (this.#groups.keys().find(isOnNode) ?? labelled)
+    return this.#set({ ...object, node }, '')
+  }
+
+  /**
+   * Does nothing, because this store of speaker status objects does not compare resource versions: the last watch event
+   * wins.
+   */
+  resetVersions(): void {}
+
+  #set(object: KubeObject, service: string): null {
+    const { name } = object.metadata
+    const [node, peers] = [getNestedString(object, 'node'), getNestedString(object, 'peers')]
+    const nodeGroups = this.#groups.get(node) ?? new Map<string, StatusObjectsWithSamePeers>()
+    const before = findGroup(name, nodeGroups)
+    const tally = before?.tallies.get(name)
+    if (service === '' && !tally) return null
+    if (tally?.service === service && before === nodeGroups.get(peers)) return null
+    before?.tallies.delete(name)
+    if (service !== '') {
+      const group = nodeGroups.get(peers) ?? this.#createGroup(node, peers)
+      nodeGroups.set(peers, group)
+      group.tallies.set(name, this.#hooks.onAdded(service, group))
+    }
+    for (const [key, { tallies }] of nodeGroups) if (tallies.size === 0) nodeGroups.delete(key)
+    if (nodeGroups.size === 0) this.#groups.delete(node)
+    else this.#groups.set(node, nodeGroups)
+    if (tally && before) this.#hooks.onRemoved(tally, before)
+    return null
+  }
+
+  #createGroup(node: string, names: string): StatusObjectsWithSamePeers {
+    const peers = names === '' ? [] : names.split(PEER_SEPARATOR)
+    return { peers, isActive: this.#hooks.isActive(node, peers), tallies: new Map() }
+  }
+}
+
+/**
+ * Returns the group of a node's speaker status objects that contains the named one. A linear search suffices, because a
+ * node has only one group per distinct list of BGPPeers.
+ */
+function findGroup(
+  name: string,
+  groups: ReadonlyMap<string, StatusObjectsWithSamePeers> | undefined,
+): StatusObjectsWithSamePeers | undefined {
+  return groups?.values().find(({ tallies }) => tallies.has(name))
+}
+
+/** Returns the joined status.peers of a ServiceBGPStatus, or '' if it has no status or no peers. */
+function parsePeerNames(object: unknown): string {
+  return getNestedList(object, 'status', 'peers')
+    .filter((peer) => typeof peer === 'string')
+    .join(PEER_SEPARATOR)
+}
+
+function parseServiceKey(object: unknown): string {
+  const labels = getNestedField(object, 'metadata', 'labels')
+  const [name, namespace] = [
+    getNestedString(labels, 'metallb.io/service-name'),
+    getNestedString(labels, 'metallb.io/service-namespace'),
+  ]
+  return name === '' || namespace === '' ? '' : `${namespace}/${name}`
+}

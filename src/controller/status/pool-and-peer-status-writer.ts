@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
+import type { AllocationTable, PoolCounters } from '../../ipam/allocation-table.ts'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import { toLosslessJsonInt64 } from '../../lib/stringify-int64.ts'
+import type { ConfigObjectStatusCache } from '../config-object-status-cache.ts'
+import type { BgpSessionCount } from './bgp-session-index.ts'
+
+/**
+ * Minimum interval between status writes of one IPAddressPool or BGPPeer. The counters in the status are informational,
+ * and every write wakes all watchers.
+ */
+const MIN_WRITE_INTERVAL_MS = 1000
+
+/** The desired status fields of an IPAddressPool or BGPPeer. */
+export type DesiredPoolOrPeerStatus = Readonly<{
+  kind: string
+  name: string
+  fields: Readonly<Record<string, bigint | string>>
+}>
+
+export type PoolAndPeerStatusWriterOptions = Readonly<{
+  listDesired(): Iterable<DesiredPoolOrPeerStatus>
+  statuses: ConfigObjectStatusCache
+  writer: StatusWriteQueue
+  clock: Clock
+  namespace: string
+}>
+
+/**
+ * Writes the counters in the status of IPAddressPools and BGPPeers at most once per second, and skips unchanged
+ * statuses.
+ */
+export class PoolAndPeerStatusWriter {
+  readonly #options: PoolAndPeerStatusWriterOptions
+  #timer: Timer | null = null
+  #lastMs = Number.NEGATIVE_INFINITY
+  #isClosed = false
+
+  constructor(options: PoolAndPeerStatusWriterOptions) {
+    this.#options = options
+  }
+
+  /** Schedules a rate-limited status write after the counters of an IPAddressPool or BGPPeer may have changed. */
+  trigger(): void {
+    if (this.#timer || this.#isClosed) return
+    const { clock } = this.#options
+    const delayMs = Math.max(0, this.#lastMs + MIN_WRITE_INTERVAL_MS - clock.monotonicMs())
+    this.#timer = clock.after(delayMs, () => this.#write())
+  }
+
+  /** Immediately writes the pending status counters, such as pool usage, and stops the rate-limited status writer. */
+  close(): void {
+    this.#isClosed = true
+    if (!this.#timer) return
+    this.#timer.cancel()
+    this.#write()
+  }
+
+  /** Stops the status writer for IPAddressPools and BGPPeers without writing their pending counters. */
+  drop(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+
+  #write(): void {
+    const { listDesired, statuses, writer, clock, namespace } = this.#options
+    this.#timer = null
+    this.#lastMs = clock.monotonicMs()
+    for (const { kind, name, fields } of listDesired()) {
+      const current = statuses.get(kind, name)
+      const asRead = mapIntegers(fields, Number)
+      if (Object.entries(asRead).every(([field, value]) => current?.[field] === value)) continue
+      statuses.set(kind, name, asRead)
+      const status = mapIntegers(fields, toLosslessJsonInt64)
+      writer.enqueueStatus({ object: { kind, namespace, name }, status, annotations: {} }, ({ type }) => {
+        if (type === 'gone') statuses.unset(kind, name) // A recreated object of the same name has no status yet.
+      })
+    }
+  }
+}
+
+/**
+ * Returns the status fields of a pool or BGPPeer with each bigint passed through `convert`. With `Number` as the
+ * converter, the result matches what JSON.parse returns for a stored status. A change that is too small for double
+ * precision is still noticed through the pool's count of assigned addresses.
+ */
+function mapIntegers(
+  fields: DesiredPoolOrPeerStatus['fields'],
+  convert: (value: bigint) => unknown,
+): Readonly<Record<string, unknown>> {
+  const entries = Object.entries(fields)
+  return Object.fromEntries(entries.map(([key, value]) => [key, typeof value === 'bigint' ? convert(value) : value]))
+}
+
+/**
+ * Yields the status of each BGPPeer for the `Sessions` column of `kubectl get`, such as `2/3` if two of three sessions
+ * are up. A BGPPeer without session reports gets no status, because MetalLB's speakers never report; if it already has
+ * one, it is set to `0/0`.
+ */
+export function* buildPeerStatuses(
+  peers: Iterable<string>,
+  sessions: ReadonlyMap<string, BgpSessionCount>,
+  statuses: Pick<ConfigObjectStatusCache, 'get'>,
+): Generator<DesiredPoolOrPeerStatus> {
+  for (const name of peers) {
+    const count = sessions.get(name)
+    if (!count && statuses.get('BGPPeer', name)?.['sessions'] === undefined) continue
+    const { up, configured } = count ?? { up: 0, configured: 0 }
+    yield { kind: 'BGPPeer', name, fields: { sessions: `${up}/${configured}` } }
+  }
+}
+
+/** The IPAddressPool columns of `kubectl get` show address counts of this value or more as "many". */
+const MAX_EXACT_COUNT = 1_000_000_000n
+
+/**
+ * Builds the statuses of all IPAddressPools. The count of retained addresses is included only for pools that retain
+ * addresses or once did.
+ */
+export function buildPoolStatuses(
+  table: AllocationTable,
+  statuses: Pick<ConfigObjectStatusCache, 'get'>,
+): readonly DesiredPoolOrPeerStatus[] {
+  return table
+    .getCounters()
+    .map(buildPoolStatus)
+    .map((status) => {
+      const { kind, name, fields } = status
+      if (!table.pool(name)?.retainMs && statuses.get(kind, name)?.['retained'] === undefined) return status
+      return {
+        kind,
+        name,
+        fields: {
+          ...fields,
+          retained: String(table.getUsage(name, 'ipv4').retained + table.getUsage(name, 'ipv6').retained),
+        },
+      }
+    })
+}
+
+/**
+ * Builds the status of an IPAddressPool, with its counters both as numbers and as text for the columns of `kubectl
+ * get`.
+ */
+export function buildPoolStatus({ name, ...counters }: PoolCounters): DesiredPoolOrPeerStatus {
+  const { assignedIPv4, availableIPv4, assignedIPv6, availableIPv6 } = counters
+  const numbers = { assignedIPv4, availableIPv4, assignedIPv6, availableIPv6 }
+  return { kind: 'IPAddressPool', name, fields: { ...numbers, ...formatUsageColumns(numbers) } }
+}
+
+/**
+ * Formats the used and free counts of a pool: `3` and `253`, or `3 IPv4, 1 IPv6` and `253 IPv4, many IPv6` for a
+ * dual-stack pool.
+ */
+function formatUsageColumns(pool: Omit<PoolCounters, 'name'>): Readonly<{ inUse: string; free: string }> {
+  const families = [
+    { name: 'IPv4', inUse: pool.assignedIPv4, free: pool.availableIPv4 },
+    { name: 'IPv6', inUse: pool.assignedIPv6, free: pool.availableIPv6 },
+  ].filter(({ inUse, free }) => inUse + free > 0n)
+  const formatColumn = (count: 'inUse' | 'free') =>
+    families
+      .map(
+        (family) =>
+          `${family[count] < MAX_EXACT_COUNT ? family[count] : 'many'}${families.length === 1 ? '' : ` ${family.name}`}`,
+      )
+      .join(', ')
+  return { inUse: formatColumn('inUse'), free: formatColumn('free') }
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SimClock } from '../../../test/framework/fake/clock.ts'
+import { createLog } from '../../lib/log.ts'
+import { MAX_LOGGED_WARNINGS_PER_MINUTE, ServiceEventLogger } from './service-event-logger.ts'
+
+test('ServiceEventLogger logs the first warnings of each minute and one summary line for the rest', async () => {
+  const lines: string[] = []
+  const clock = new SimClock()
+  const log = new ServiceEventLogger(
+    createLog('info', (line) => lines.push(line)),
+    clock,
+  )
+  const logFailures = (count: number) => {
+    for (let i = 0; i < count; i++)
+      log.logEvent({ type: 'Warning', reason: 'AllocationFailed', message: 'full' }, `a/${i}`)
+  }
+  logFailures(10_000)
+  assert.equal(lines.length, MAX_LOGGED_WARNINGS_PER_MINUTE + 1)
+  assert.match(lines.at(-1) ?? '', /"level":"warn","msg":"more Services have warnings/)
+  await clock.advance(60_000)
+  logFailures(1)
+  assert.match(lines.at(-1) ?? '', /"level":"warn","msg":"full","event":"AllocationFailed","service":"a\/0"/)
+})

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import { isDeepStrictEqual } from 'node:util'
+import { type Finding, formatRemediation } from '../diagnostics/finding.ts'
+import { CONDITION_TYPE_PREFIX } from '../diagnostics/speaker-finding-codes.ts'
+import { buildSpeakerFindingsStatus } from '../diagnostics/speaker-findings.ts'
+import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
+import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
+
+/**
+ * The input for building the status of a ConfigurationState. `type` is the type of the main condition. `summary` lists
+ * the errors and is '' if there are none. `findings` are the node's findings, at most one per code. `currentStatus` is
+ * the status that the object has now.
+ */
+type ConfigStatusInput = Readonly<{
+  type: string
+  summary: string
+  findings?: readonly Finding[]
+  /** Additional fields for the status of the ConfigurationState. Null, undefined and empty lists are omitted. */
+  fields?: UnstructuredObject
+  currentStatus: UnstructuredObject | null
+  wallMs: number
+}>
+
+/**
+ * Builds the desired status of a ConfigurationState (metallb-crds), or returns null if it equals the current status.
+ * `lastTransitionTime` is the time of the transition, whereas MetalLB writes the time of its last check. Each problem
+ * found on the node has a condition for as long as it persists.
+ */
+export function buildConfigurationStateStatus({
+  type,
+  summary,
+  findings = [],
+  fields = {},
+  currentStatus,
+  wallMs,
+}: ConfigStatusInput): UnstructuredObject | null {
+  const isValid = summary === ''
+  const mainCondition = {
+    type,
+    status: isValid ? 'True' : 'False',
+    reason: isValid ? 'Reconciled' : 'ConfigurationError',
+    message: isValid ? '' : `configuration error: ${summary}`,
+  }
+  const currentConditions = getNestedList(currentStatus, 'conditions').map(asRecord)
+  const conditions = [mainCondition, ...findings.map(buildFindingCondition)].map((condition) => {
+    const existing = currentConditions.find((candidate) => candidate['type'] === condition.type)
+    const since = existing?.['status'] === condition.status ? existing['lastTransitionTime'] : undefined
+    const lastTransitionTime = typeof since === 'string' ? since : `${new Date(wallMs).toISOString().slice(0, 19)}Z`
+    return { ...condition, lastTransitionTime }
+  })
+  const nonEmptyFields = Object.fromEntries(
+    Object.entries({ ...fields, findings: buildSpeakerFindingsStatus(findings) }).filter(
+      ([, value]) => !isEmpty(value),
+    ),
+  )
+  const next = { result: isValid ? 'Valid' : 'Invalid', errorSummary: summary, conditions, ...nonEmptyFields }
+  return isDeepStrictEqual(next, { errorSummary: '', ...currentStatus }) ? null : next
+}
+
+function isEmpty(value: unknown): boolean {
+  return value === null || value === undefined || (Array.isArray(value) && value.length === 0)
+}
+
+function buildFindingCondition({
+  code,
+  ...finding
+}: Finding): Readonly<Record<'type' | 'status' | 'reason' | 'message', string>> {
+  return {
+    type: `${CONDITION_TYPE_PREFIX}${code}`,
+    status: 'True',
+    reason: convertCodeToApiReason(code),
+    message: formatRemediation(finding),
+  }
+}

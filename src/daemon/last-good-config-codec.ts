@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Serializes and parses the last valid configuration, for a daemon that starts while the current configuration has
+ * errors. The serialized form contains no passwords: a BGPPeer gets its password from the current objects, and stays
+ * unconfigured if they have none.
+ *
+ *   {"pools": [object…] | null, "layer2": [object…] | null, "partiallyValid": [snapshot…], "lastValid": snapshot | null}
+ *   snapshot: {"objects": [object…], "unparsable": [object…], "pools": [object…]}
+ *
+ * An object has apiVersion, kind, spec, and metadata with name, namespace, labels and the annotation
+ * metallb.io/replaces. If a part that an older version wrote is invalid for this version, it is treated as if it had
+ * never been valid.
+ */
+import { getObjectKey, type KubeObject } from '../lib/kube-object.ts'
+import {
+  asRecord,
+  getNestedList,
+  getNestedString,
+  isRecord,
+  toStringMap,
+  tryParseJson,
+  type UnstructuredObject,
+} from '../lib/unstructured.ts'
+import { validateAgainstCrdSchema } from '../manifests/validate-against-crd.ts'
+import { findInvalidObjects } from '../model/config-error-scope.ts'
+import { loadConfig } from '../model/load-config.ts'
+import type { LastGoodConfig } from '../model/merge-last-good.ts'
+import type { BgpConfigSnapshot } from '../model/merge-last-good-bgp.ts'
+import { pickConfigAnnotations } from '../model/replaces-annotation.ts'
+
+type Objects = readonly KubeObject[]
+
+/** The placeholder that replaces the password in the spec of a saved BGPPeer. */
+const REDACTED = ''
+
+/**
+ * Serializes the last valid configuration as JSON without passwords. Equal configurations produce the same text
+ * regardless of the order of their objects.
+ */
+export function serializeLastGoodConfig({ pools, layer2, bgp }: LastGoodConfig): string {
+  return JSON.stringify({
+    pools: pools && serializeMetallbObjects(pools),
+    layer2: layer2 && serializeMetallbObjects(layer2),
+    partiallyValid: bgp.partiallyValid.map(serializeSnapshot),
+    lastValid: bgp.lastValid && serializeSnapshot(bgp.lastValid),
+  })
+}
+
+function serializeSnapshot({ objects, unparsable, clusterObjects }: BgpConfigSnapshot): UnstructuredObject {
+  return {
+    objects: serializeMetallbObjects(objects),
+    unparsable: serializeMetallbObjects(unparsable),
+    pools: serializeMetallbObjects(clusterObjects),
+  }
+}
+
+function serializeMetallbObjects(objects: Objects): readonly UnstructuredObject[] {
+  const metallbObjects = objects.filter(({ apiVersion }) => apiVersion.startsWith('metallb.io/'))
+  return metallbObjects.toSorted((a, b) => (getObjectKey(a) < getObjectKey(b) ? -1 : 1)).map(trimAndRedact)
+}
+
+function trimAndRedact({ apiVersion, kind, metadata, spec }: KubeObject): UnstructuredObject {
+  const { name, namespace, labels } = metadata
+  const { password = '', ...otherFields } = asRecord(spec)
+  const redacted = password === '' ? otherFields : { ...otherFields, password: REDACTED }
+  const annotations = pickConfigAnnotations(metadata.annotations)
+  const annotated = Object.keys(annotations).length > 0 && { annotations }
+  return { apiVersion, kind, metadata: { name, namespace, labels, ...annotated }, spec: redacted }
+}
+
+/**
+ * Parses the saved last known good configuration that `serializeLastGoodConfig` wrote, and tolerates any other text.
+ * Nodes and passwords are taken from the current objects.
+ */
+export function parseLastGoodConfig(
+  text: string,
+  currentObjects: Objects,
+  options: { namespace: string },
+): LastGoodConfig {
+  const saved = asRecord(tryParseJson(text))
+  const parseSnapshot = (from: unknown): BgpConfigSnapshot[] => {
+    const [objects, pools] = [parseObjectList(from, 'objects'), parseObjectList(from, 'pools')]
+    if (!objects || !pools) return []
+    const secrets = currentObjects.filter(({ kind }) => kind === 'Secret')
+    return [
+      {
+        objects: [...secrets, ...objects.flatMap((object) => restorePassword(object, currentObjects))],
+        unparsable: getNestedList(from, 'unparsable').flatMap((value) => parseUnusableObject(value)),
+        clusterObjects: [...currentObjects.filter(({ kind }) => kind === 'Node' || kind === 'Namespace'), ...pools],
+      },
+    ]
+  }
+  const [lastValid = null] = parseSnapshot(saved['lastValid'])
+  return {
+    pools: parseObjectList(saved, 'pools'),
+    layer2: parseObjectList(saved, 'layer2'),
+    bgp: {
+      partiallyValid: getNestedList(saved, 'partiallyValid').flatMap(parseSnapshot),
+      lastValid: lastValid && dropInvalidObjects(lastValid, options),
+    },
+  }
+}
+
+/**
+ * Parses the list of objects under `key` in the saved last known good configuration. Returns null if the list is
+ * missing or any of its objects is invalid.
+ */
+function parseObjectList(from: unknown, key: string): Objects | null {
+  const values = asRecord(from)[key]
+  if (!Array.isArray(values)) return null
+  const objects = values.flatMap((value: unknown) => {
+    const result = validateSavedObject(value)
+    return result?.ok ? result.object : []
+  })
+  return objects.length === values.length ? objects : null
+}
+
+function parseUnusableObject(value: unknown): Objects {
+  const result = validateSavedObject(value)
+  return result ? [result.ok ? result.object : result.rest] : []
+}
+
+function validateSavedObject(value: unknown): ReturnType<typeof validateAgainstCrdSchema> | null {
+  const { metadata, spec } = asRecord(value)
+  const [apiVersion, kind] = [getNestedString(value, 'apiVersion'), getNestedString(value, 'kind')]
+  if (!apiVersion.startsWith('metallb.io/') || !isRecord(metadata)) return null
+  const [name, namespace] = [getNestedString(metadata, 'name'), getNestedString(metadata, 'namespace')]
+  return validateAgainstCrdSchema({
+    apiVersion,
+    kind,
+    metadata: {
+      name,
+      namespace,
+      labels: toStringMap(metadata['labels']),
+      annotations: pickConfigAnnotations(toStringMap(metadata['annotations'])),
+    },
+    spec,
+  })
+}
+
+/**
+ * Restores the redacted password of a saved BGPPeer from the current object with the same name. Drops the BGPPeer if
+ * there is no such password.
+ */
+function restorePassword(object: KubeObject, currentObjects: Objects): Objects {
+  const spec = asRecord(object.spec)
+  if (spec['password'] !== REDACTED) return [object]
+  const password = getNestedString(
+    currentObjects.find((candidate) => getObjectKey(candidate) === getObjectKey(object))?.spec,
+    'password',
+  )
+  return password === '' ? [] : [{ ...object, spec: { ...spec, password } }]
+}
+
+/**
+ * Removes the objects that have become invalid from the saved last known good BGP configuration, because their password
+ * is gone or they conflict on the current Nodes.
+ */
+function dropInvalidObjects(snapshot: BgpConfigSnapshot, options: { namespace: string }): BgpConfigSnapshot {
+  const { objects, clusterObjects } = snapshot
+  const invalidObjects = new Set(
+    findInvalidObjects(loadConfig([...clusterObjects, ...objects], options).problems, objects),
+  )
+  return { ...snapshot, objects: objects.filter((object) => !invalidObjects.has(object)) }
+}

@@ -1,0 +1,359 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildBgpAdvertisement,
+  buildL2Advertisement,
+  buildNodeObject,
+  buildPeerObject,
+  buildPoolObject,
+  NAMESPACE,
+} from '../../test/framework/builders/model/kube-objects.ts'
+import { buildExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { loadConfig } from '../model/load-config.ts'
+import { type ClusterSnapshot, DOCTOR_CHECKS } from './doctor-checks.ts'
+import { runDoctorChecks } from './run-doctor-checks.ts'
+import type { ClusterOverview, ServiceStatusRow } from './status-response.ts'
+
+const buildNode = (name: string, address: string, labels: Record<string, string> = {}) =>
+  buildNodeObject(name, labels, { addresses: [{ type: 'InternalIP', address }] })
+const N1 = buildNode('n1', '192.168.1.11', { rack: 'r1' })
+const N2 = buildNode('n2', '192.168.1.12', { rack: 'r2' })
+const HEALTHY = [N1, N2, buildPoolObject('lan', ['192.168.1.100-192.168.1.110']), buildL2Advertisement('lan')]
+const NOW_MS = Date.UTC(2026, 0, 1)
+const DAY_MS = 86_400_000
+
+const WEB: ServiceStatusRow = {
+  service: 'default/web',
+  state: 'Announced',
+  addresses: ['192.168.1.100'],
+  pool: 'lan',
+  code: null,
+  message: '',
+  since: null,
+  announcers: null,
+}
+const OVERVIEW_DEFAULTS = { at: '', version: '', isLeader: true, leader: null, configured: true, globalServices: [] }
+
+type SnapshotOverrides = Partial<ClusterSnapshot & Pick<ClusterOverview, 'services'>>
+
+function buildSnapshot(
+  objects: readonly KubeObject[],
+  { services = [WEB], ...fields }: SnapshotOverrides = {},
+): ClusterSnapshot {
+  const draft = loadConfig(objects, { namespace: NAMESPACE })
+  const taken = [...buildExcludedAddresses(draft.model).values()]
+  return {
+    nowMs: NOW_MS,
+    namespace: NAMESPACE,
+    overview: {
+      ...OVERVIEW_DEFAULTS,
+      staleConfig: [],
+      warnings: draft.problems,
+      nodes: [],
+      pools: [],
+      services,
+      sessions: [],
+      conflicts: [],
+    },
+    lintContext: { draft, objects, services: [], networks: [], taken, invalidKinds: new Set() },
+    addressConflicts: [],
+    unknownAnnotations: [],
+    backends: new Map(),
+    speakerCreationError: () => null,
+    states: [{ metadata: { name: 'speaker-n1' }, status: { conditions: [{ type: 'configReconcilerValid' }] } }],
+    kubeProxy: () => 'mode: ""\nipvs:\n  strictARP: false\n',
+    obsoleteKinds: () => [],
+    webhookError: () => null,
+    certificate: { endMs: NOW_MS + 100 * DAY_MS, secret: 'metallb-webhook-cert' },
+    ...fields,
+  }
+}
+
+const withServiceState = (state: ServiceStatusRow['state'], code: string, message: string): SnapshotOverrides => ({
+  services: [{ ...WEB, state, code, message }],
+})
+const withSpeakerFinding = (code: string, message: string, command = '') => ({
+  states: [
+    {
+      metadata: { name: 'speaker-n1' },
+      status: {
+        conditions: [{ type: `metallb.io/${code}`, status: 'True', reason: code, message }],
+        findings: [{ code, message, command }],
+      },
+    },
+  ],
+})
+const excluded = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }
+const buildNotInSelector = (value: string) => ({
+  matchExpressions: [{ key: 'rack', operator: 'NotIn', values: [value] }],
+})
+const LABEL = 'kubectl label namespace metallb-system pod-security.kubernetes.io/enforce=privileged'
+const IPVS = 'kind: KubeProxyConfiguration\nipvs:\n  scheduler: ""\n  strictARP: false\nmode: "ipvs"\n'
+
+/**
+ * Case name, cluster objects, snapshot overrides, and the expected findings as code, subject, and a pattern for the
+ * command or message.
+ */
+type Case = Readonly<{
+  name: string
+  objects: readonly KubeObject[]
+  fields: SnapshotOverrides
+  expected: readonly (readonly [string, string, RegExp])[]
+}>
+const CASES: readonly Case[] = [
+  { name: 'reports nothing for a healthy cluster', objects: HEALTHY, fields: {}, expected: [] },
+  {
+    name: 'reports that Pod Security forbids the speaker Pods',
+    objects: HEALTHY,
+    fields: {
+      speakerCreationError: () => ({
+        reason: 'speakersForbidden',
+        message: '',
+        remediation: { message: 'Pod Security forbids them', fix: LABEL },
+      }),
+    },
+    expected: [['speakersForbidden', '', new RegExp(`^${LABEL}$`)]],
+  },
+  {
+    name: 'reports that all Nodes are excluded from load balancers',
+    objects: [buildNode('n1', '192.168.1.11', excluded), ...HEALTHY.slice(2)],
+    fields: {},
+    expected: [['allNodesExcluded', 'Node n1', /^kubectl label nodes --all \S+balancers-$/]],
+  },
+  {
+    name: 'ignores the exclude label if all Nodes are control plane nodes',
+    objects: [
+      buildNode('n1', '192.168.1.11', { ...excluded, 'node-role.kubernetes.io/control-plane': '' }),
+      ...HEALTHY.slice(2),
+    ],
+    fields: {},
+    expected: [],
+  },
+  {
+    name: "reports a speaker's finding about its node with the fix command",
+    objects: HEALTHY,
+    fields: withSpeakerFinding('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2'),
+    expected: [['reversePathFilter', 'Node n1', /^sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/]],
+  },
+  {
+    name: 'reports a BGP session conflict with another daemon',
+    objects: HEALTHY,
+    fields: withSpeakerFinding(
+      'bgpSessionConflict',
+      'BGPPeer tor: another process has a BGP connection; set spec.sourceAddress',
+    ),
+    expected: [['bgpSessionConflict', 'Node n1', /^BGPPeer tor: another process .* spec\.sourceAddress$/]],
+  },
+  {
+    name: 'reports that connection forwarding is disabled on a node',
+    objects: HEALTHY,
+    fields: withSpeakerFinding('forwardingDisabled', 'IPVS'),
+    expected: [['forwardingDisabled', 'Node n1', /^IPVS$/]],
+  },
+  {
+    name: 'reports a missing connection forwarding agent',
+    objects: HEALTHY,
+    fields: withSpeakerFinding('forwardingAgentMissing', 'no answer'),
+    expected: [['forwardingAgentMissing', 'Node n1', /^no answer$/]],
+  },
+  {
+    name: "drops an injected shell command from a compromised speaker's finding",
+    objects: HEALTHY,
+    fields: withSpeakerFinding('reversePathFilter', 'eth1 is strict', 'sysctl -w net.ipv4.conf.eth1.rp_filter=2; id'),
+    expected: [['reversePathFilter', 'Node n1', /^eth1 is strict$/]],
+  },
+  {
+    name: 'does not suggest a command that a tenant embedded in a pool name',
+    objects: HEALTHY,
+    fields: withServiceState('Pending', 'unknownPool', `there is no pool "x: run ${LABEL}`),
+    expected: [['unknownPool', 'Service default/web', /^there is no pool "x: run /]],
+  },
+  {
+    name: 'reports another load balancer that writes the same Services',
+    objects: HEALTHY,
+    fields: withServiceState('RequestRejected', 'otherLoadBalancer', 'k3s keeps changing it; start k3s otherwise'),
+    expected: [['otherLoadBalancer', 'Service default/web', /start k3s otherwise$/]],
+  },
+  {
+    name: 'reports a Service whose allocation failed',
+    objects: HEALTHY,
+    fields: withServiceState('Pending', 'poolExhausted', 'pool lan is full'),
+    expected: [['poolExhausted', 'Service default/web', /full/]],
+  },
+  {
+    name: 'reports externalTrafficPolicy Local without local endpoints',
+    objects: HEALTHY,
+    fields: withServiceState('NotAnnounced', 'noLocalEndpoints', 'no endpoint is on n1'),
+    expected: [['noLocalEndpoints', 'Service default/web', /on n1/]],
+  },
+  {
+    name: 'reports kube-proxy in IPVS mode with strictARP disabled',
+    objects: HEALTHY,
+    fields: { kubeProxy: () => IPVS },
+    expected: [['strictArpOff', '', /sed 's\/strictARP: false\/strictARP: true\/'.* restart daemonset kube-proxy$/]],
+  },
+  {
+    name: 'accepts kube-proxy in IPVS mode with strictARP enabled',
+    objects: HEALTHY,
+    fields: { kubeProxy: () => IPVS.replace('false', 'true') },
+    expected: [],
+  },
+  {
+    name: 'reports kube-proxy in IPVS mode with strictARP unset',
+    objects: HEALTHY,
+    fields: { kubeProxy: () => 'mode: ipvs\n' },
+    expected: [['strictArpOff', '', /set ipvs\.strictARP to true/]],
+  },
+  {
+    name: 'ignores strictARP if kube-proxy is in nftables mode',
+    objects: HEALTHY,
+    fields: { kubeProxy: () => IPVS.replace('"ipvs"', 'nftables') },
+    expected: [],
+  },
+  {
+    name: 'reports an obsolete CRD from MetalLB 0.12',
+    objects: HEALTHY,
+    fields: {
+      obsoleteKinds: () => [
+        { message: 'AddressPools are not read; then', fix: 'kubectl delete crd addresspools.metallb.io' },
+      ],
+    },
+    expected: [['obsoleteKind', '', /^kubectl delete crd addresspools\.metallb\.io$/]],
+  },
+  {
+    name: 'reports that the API server cannot call the webhooks',
+    objects: HEALTHY,
+    fields: { webhookError: () => 'connection refused' },
+    expected: [['webhookUnreachable', '', /\(connection refused\); let it reach port 9443/]],
+  },
+  {
+    name: 'reports an expiring self-managed webhook certificate',
+    objects: HEALTHY,
+    fields: { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: 'metallb-webhook-cert' } },
+    expected: [['certificateExpires', '', /^kubectl -n metallb-system delete secret metallb-webhook-cert$/]],
+  },
+  {
+    name: 'reports an expiring externally managed webhook certificate',
+    objects: HEALTHY,
+    fields: { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: '' } },
+    expected: [['certificateExpires', '', /expires on 2026-01-06 .* renew the files in --cert-dir$/]],
+  },
+  {
+    name: 'reports a pool that contains Node addresses',
+    objects: [
+      N1,
+      N2,
+      buildPoolObject('lan', ['192.168.1.11/32', '192.168.1.12-192.168.1.20', '10.0.0.0/24']),
+      buildL2Advertisement('lan'),
+    ],
+    fields: {},
+    expected: [
+      [
+        'poolOverlapsNode',
+        'IPAddressPool lan',
+        /patch ipaddresspool lan .*{"addresses":\["192\.168\.1\.13-192\.168\.1\.20","10\.0\.0\.0\/24"\]}/,
+      ],
+      ['poolOverlapsNode', 'IPAddressPool lan', /^kubectl -n metallb-system patch/],
+    ],
+  },
+  {
+    name: 'reports a node selector that selects a Node that another selector excludes',
+    objects: [
+      ...HEALTHY.slice(0, 3),
+      buildL2Advertisement('lan', {
+        nodeSelectors: [buildNotInSelector('r1'), { matchLabels: { 'kubernetes.io/hostname': 'n1' } }],
+      }),
+    ],
+    fields: {},
+    expected: [
+      [
+        'ineffectiveExclusion',
+        'L2Advertisement lan',
+        /{"nodeSelectors":\[{"matchLabels":{[^}]*},"matchExpressions":\[{"key":"rack",[^\]]*\]}\]}\]}}'$/,
+      ],
+    ],
+  },
+  {
+    name: 'reports a BGPPeer without a BGPAdvertisement',
+    objects: [...HEALTHY, buildPeerObject('tor')],
+    fields: {},
+    expected: [['unusedPeer', 'BGPPeer tor', /name it in spec\.peers/]],
+  },
+  {
+    name: 'reports a BGPAdvertisement without a BGPPeer',
+    objects: [...HEALTHY, buildBgpAdvertisement('all')],
+    fields: {},
+    expected: [['reachesNoPeer', 'BGPAdvertisement all', /create one/]],
+  },
+]
+for (const { name, objects, fields, expected } of CASES) {
+  test(`when diagnosing a cluster, metallb doctor ${name}`, () => {
+    const { checks, findings: all } = runDoctorChecks(buildSnapshot(objects, fields))
+    assert.deepEqual(
+      all.map(({ code, concerns }) => [code, concerns?.join()]),
+      expected.map(([code, subject]) => [code, subject]),
+    )
+    for (const [index, { message, fix }] of all.entries()) assert.match(fix || message, expected[index]?.[2] ?? /^$/)
+    assert.deepEqual([...new Set(checks.map(({ unknown }) => unknown))], [''])
+  })
+}
+
+const throwForbidden = () => {
+  throw new OperationalError({ code: 'forbidden' }, 'kube-proxy is not to be read')
+}
+
+test('doctor marks only the affected check as unknown when the input of that check cannot be read', () => {
+  const { checks } = runDoctorChecks(buildSnapshot(HEALTHY, { kubeProxy: throwForbidden }))
+  assert.deepEqual(
+    checks.flatMap(({ unknown }) => (unknown === '' ? [] : unknown)),
+    ['kube-proxy is not to be read'],
+  )
+})
+
+test('runDoctorChecks merges 2,000 Services with the same cause into one finding with a generic message', () => {
+  const services = Array.from({ length: 2000 }, (_, index): ServiceStatusRow => {
+    const [key, ip] = [`default/s${index}`, `2001:db8::${index}`]
+    const message = `n1 should answer for ${ip} of ${key}: it does not`
+    return { ...WEB, service: key, addresses: [ip], state: 'NotAnnounced', code: 'noSpeakerOnEligibleNodes', message }
+  })
+  assert.deepEqual(
+    runDoctorChecks(buildSnapshot(HEALTHY, { services })).findings.map(({ message, concerns }) => [
+      message,
+      concerns?.length,
+    ]),
+    [['n1 should answer for its address of the Service: it does not', 2000]],
+  )
+})
+
+test('the list of metallb doctor checks keeps the checks of each group together', () => {
+  const groups = DOCTOR_CHECKS.map(({ group }) => group)
+  assert.equal(groups.filter((group, index) => group !== groups[index - 1]).length, new Set(groups).size)
+})
+
+test('doctor marks its proxy ARP and probe reply checks as not checked while a speaker sends no ARP/NDP probes', () => {
+  const { checks, findings } = runDoctorChecks(
+    buildSnapshot(HEALTHY, withSpeakerFinding('probesSkipped', 'probes are turned off')),
+  )
+  assert.deepEqual(findings, [])
+  assert.deepEqual(
+    checks.map(({ title }) => title).filter((title) => /proxy ARP|unexpected/.test(title)),
+    [
+      'no unexpected probe reply is known; not checked: 1 speaker sends no probes',
+      'no proxy ARP is known; not checked: 1 speaker sends no probes',
+    ],
+  )
+})
+
+test('doctor recommends a CRD update and marks the ARP/NDP probe check as unknown if the API server prunes status fields', () => {
+  const { checks, findings } = runDoctorChecks(buildSnapshot(HEALTHY, withSpeakerFinding('CRDOutdated', '')))
+  assert.deepEqual(
+    findings.map(({ code }) => code),
+    ['crdOutdated'],
+  )
+  assert.match(findings[0]?.message ?? '', /update the CRDs/)
+  assert.match(checks.find(({ title }) => /unexpected replies/.test(title))?.unknown ?? '', /CRD is outdated/)
+})

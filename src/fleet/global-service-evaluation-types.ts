@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the input and result types for evaluating one GlobalService in one cluster. */
+
+import type { FleetRoutePreference } from '../model/fleet-annotations.ts'
+import type { Ip } from '../net/ip.ts'
+import type { GlobalService } from './global-service.ts'
+import type { GlobalServiceProblem } from './global-service-problems.ts'
+import type { MemberClusterReport, MemberClusterStatus } from './global-service-status-codec.ts'
+import type { LocalServiceSummary, MemberProblem } from './member-problems.ts'
+import type { RankedMemberCluster, RouteRankDecision, RouteRankState } from './route-rank.ts'
+import type { TrafficTarget } from './traffic-targets.ts'
+
+/** The input for evaluating one GlobalService: its spec and the observed state of all member clusters. */
+export type GlobalServiceEvaluationInput = Readonly<{
+  service: GlobalService
+  self: string
+  /** All member clusters, in order of preference. */
+  members: readonly string[]
+  local: Readonly<{ member: LocalServiceSummary | null; endpoints: number; isDrained: boolean }>
+  /**
+   * The GlobalService statuses that the other member clusters report, by cluster name. Includes only clusters whose
+   * reports are currently trusted.
+   */
+  remoteStatuses: ReadonlyMap<string, MemberClusterStatus>
+  /** The last GlobalService statuses of member clusters that became unreachable and have not reported since. */
+  unconfirmed?: GlobalServiceEvaluationInput['remoteStatuses']
+  /** The problems of the remote member clusters, by cluster name. */
+  problems: ReadonlyMap<string, MemberProblem>
+  /** The health of each member cluster, as probed from the local cluster. */
+  observedHealth: MemberClusterReport['observedHealth']
+  /** The last known Service addresses of each member cluster, by cluster name. */
+  addresses: ReadonlyMap<string, readonly Ip[]>
+  isConnected: boolean
+  hasWitness: boolean
+  /**
+   * The state of the Leases that decide which cluster may serve. Set only for a single-active GlobalService of the
+   * local cluster.
+   */
+  leases?: LeaseQuorumState
+  /**
+   * Why BGP routers may keep the local cluster's routes for too long after a failure. Set only for a single-active
+   * GlobalService, together with `leases`.
+   */
+  withdrawal?: MemberProblem | null
+  previous: RouteRankState | null
+  /** The current time on a monotonic clock, in milliseconds. */
+  nowMs: number
+}>
+
+/** The result of evaluating one GlobalService: the local route, the traffic targets and the status to publish. */
+export type GlobalServiceEvaluation = Readonly<{
+  service: GlobalService
+  members: readonly string[]
+  /**
+   * The state to carry over to the next evaluation of the GlobalService; null if the local cluster is not one of its
+   * member clusters.
+   */
+  decision: RouteRankDecision | null
+  /**
+   * Whether the local Service gets the annotations that the fleet controller sets for its GlobalService. If the local
+   * cluster was removed from the member clusters, the Service keeps them as long as it has the address.
+   */
+  hasService: boolean
+  route: FleetRoutePreference
+  status: MemberClusterStatus
+  /** Whether the clients of the GlobalService reach a cluster that is known to be serving. */
+  isServed: boolean
+  /** The clusters that receive no traffic but could take over, in order of preference. */
+  standby: readonly string[]
+  /** Warnings about a GlobalService configuration that works now but may fail later. */
+  warnings: readonly GlobalServiceProblem[]
+  /** All member clusters as candidates for traffic, in order of preference. */
+  candidates: readonly RankedMemberCluster[]
+  /** The targets to which DNS records and load balancers send clients. */
+  targets: readonly TrafficTarget[]
+  /**
+   * Whether the local cluster is not serving and does not know which cluster is. `targets` is then a guess, and the DNS
+   * servers of the members are more reliable.
+   */
+  areTargetsGuessed: boolean
+  /** The state that each cluster, including the local one, reports for the GlobalService, by cluster name. */
+  reports: ReadonlyMap<string, MemberClusterReport>
+}>
+
+/**
+ * How the traffic of a GlobalService is steered: the local routes, the DNS and load balancer targets, and the clusters
+ * that clients reach.
+ */
+export type TrafficRouting = Pick<GlobalServiceEvaluation, 'route' | 'targets'> & Pick<MemberClusterStatus, 'serving'>
+
+/** The observed state of the Leases of a strict GlobalService. */
+export type LeaseQuorumState = Readonly<{
+  /**
+   * The cluster that holds the most Leases of the single-active GlobalService; null if no cluster is known to hold one.
+   */
+  leadingHolder: string | null
+  /**
+   * Until when the local cluster may serve the single-active GlobalService, in milliseconds since the Unix epoch; null
+   * if it may not serve.
+   */
+  validUntilWallMs: number | null
+  problem: MemberProblem | null
+}>

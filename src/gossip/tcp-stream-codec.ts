@@ -1,0 +1,269 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Encodes and decodes memberlist TCP streams, in which each side sends one message. All layers are optional and appear
+ * in this order, outermost first:
+ *
+ *   label      | 244 | length 1–255 | label | …           only from the side that connects
+ *   encrypted  | 10 | length, 4 | version | nonce … tag     the tag also covers type, length and label (crypto.ts)
+ *   compressed | 9 | map {Algo, Buf}                        even if the result is longer
+ *   message    ping, ack, error, push/pull, user           codec.ts
+ */
+import { decodeGossipMessage, decodePushPullHeader, decodeUserMessageHeader } from './codec.ts'
+import { decrypt, ENCRYPTION_OVERHEAD_BYTES, encrypt } from './crypto.ts'
+import { type GossipMessage, type MalformedGossip, MESSAGE_TYPE_CODES } from './messages.ts'
+import { MsgpackScanner, MsgpackWriter } from './msgpack.ts'
+import { encodeLabelHeader, type GossipWireConfig, unwrapCompressed, wrapCompressed } from './udp-packet-codec.ts'
+
+/** Maximum size of a gossip stream in bytes, both as received and after decompression, as in memberlist. */
+export const MAX_GOSSIP_STREAM_BYTES = 20 * 1024 * 1024
+/**
+ * Lower bound of the size limit for a memberlist TCP stream, in bytes. It fits the state of a thousand typical members,
+ * because a new member may not know the cluster size yet.
+ */
+const MIN_STREAM_LIMIT_BYTES = 256 * 1024
+/**
+ * Maximum size of one push/pull entry in bytes: the longest name and metadata, an IPv6 address, and all field names.
+ */
+const MAX_MEMBER_ENTRY_BYTES = 1024
+/**
+ * Safety factor on the size limit of a memberlist TCP message. It allows for as many unknown members as known ones, or
+ * for data that grows when compressed.
+ */
+const HEADROOM_FACTOR = 2
+
+const FRAME_HEADER_BYTES = 5
+const INITIAL_BUFFER_BYTES = 1024
+/** Types of memberlist TCP messages that consist of a single msgpack map after the type byte. */
+const PLAIN_CODES: ReadonlySet<number> = new Set([
+  MESSAGE_TYPE_CODES.ping,
+  MESSAGE_TYPE_CODES.ack,
+  MESSAGE_TYPE_CODES.error,
+])
+
+/**
+ * Frames an encoded memberlist message for a TCP stream, and adds the length header to a user message. `nonce` must be
+ * 12 bytes that were never used before, and is random by default. A response, sent on a connection that the peer
+ * opened, carries no label.
+ */
+export function encodeGossipStream(
+  message: Uint8Array,
+  envelope: GossipWireConfig,
+  options: Readonly<{ nonce?: Uint8Array; isResponse?: boolean }> = {},
+): Uint8Array {
+  let bytes = message[0] === MESSAGE_TYPE_CODES.user ? addUserHeader(message) : message
+  if (envelope.compress) bytes = wrapCompressed(bytes)
+  if (envelope.key && envelope.verifyOutgoing) {
+    const header = Buffer.alloc(FRAME_HEADER_BYTES)
+    header[0] = MESSAGE_TYPE_CODES.encrypt
+    header.writeUInt32BE(bytes.length + ENCRYPTION_OVERHEAD_BYTES, 1)
+    const additional = Buffer.concat([header, Buffer.from(envelope.label)])
+    bytes = Buffer.concat([header, encrypt(bytes, { key: envelope.key, additional }, options)])
+  }
+  return envelope.label === '' || options.isResponse ? bytes : Buffer.concat([encodeLabelHeader(envelope.label), bytes])
+}
+
+/**
+ * Returns the maximum size in bytes of a memberlist TCP stream for a cluster with the given number of members, which is
+ * enough for one full push/pull.
+ */
+export function computeMaxStreamBytes(members: number): number {
+  return Math.min(
+    MAX_GOSSIP_STREAM_BYTES,
+    Math.max(MIN_STREAM_LIMIT_BYTES, members * MAX_MEMBER_ENTRY_BYTES * HEADROOM_FACTOR),
+  )
+}
+
+function addUserHeader(message: Uint8Array): Uint8Array {
+  const packer = new MsgpackWriter()
+    .byte(MESSAGE_TYPE_CODES.user)
+    .map(1)
+    .text('UserMsgLen')
+    .signed(message.length - 1)
+  return packer.bytes(message.subarray(1)).finish()
+}
+
+/**
+ * Incrementally finds the end of an unencrypted memberlist TCP message while its bytes arrive, without rescanning
+ * earlier bytes.
+ */
+class MessageEndScanner {
+  readonly #limit: number
+  #scanner: MsgpackScanner
+  #stage: 'head' | 'nodes' = 'head'
+  /** Number of payload bytes of a memberlist user message that follow its last msgpack map. */
+  #restBytes = 0
+
+  constructor(limit: number) {
+    this.#limit = limit
+    this.#scanner = new MsgpackScanner(1, 1, limit)
+  }
+
+  /**
+   * Returns the offset at which a memberlist message in a TCP stream ends, or null if more bytes are needed. `bytes`
+   * must begin with the bytes passed to the previous call.
+   */
+  findEnd(bytes: Uint8Array): number | MalformedGossip | null {
+    const status = this.#scanner.advance(bytes)
+    if (status === 'more') return null
+    if (status !== 'done') return { malformed: status === 'bad' ? 'notMsgpack' : 'tooLarge' }
+    if (this.#stage === 'head') {
+      this.#stage = 'nodes'
+      const malformed = this.#readHeader(bytes)
+      return malformed ?? this.findEnd(bytes)
+    }
+    const end = this.#scanner.at + this.#restBytes
+    if (end > this.#limit) return { malformed: 'tooLarge' }
+    return end > bytes.length ? null : end
+  }
+
+  /**
+   * Reads the first msgpack map of a memberlist TCP message, which declares how many nodes and payload bytes follow.
+   */
+  #readHeader(bytes: Uint8Array): MalformedGossip | null {
+    let nodeCount = 0
+    if (bytes[0] === MESSAGE_TYPE_CODES.pushPull) {
+      const header = decodePushPullHeader(bytes)
+      if ('malformed' in header) return header
+      nodeCount = header.nodeCount
+      this.#restBytes = header.userStateBytes
+    } else if (bytes[0] === MESSAGE_TYPE_CODES.user) {
+      const header = decodeUserMessageHeader(bytes)
+      if ('malformed' in header) return header
+      this.#restBytes = header.userBytes
+    }
+    this.#scanner = new MsgpackScanner(this.#scanner.at, nodeCount, this.#limit)
+    return null
+  }
+}
+
+/**
+ * Reads the single message of a memberlist TCP stream from arbitrary chunks. Afterwards it ignores further bytes and
+ * frees its buffer. It holds at most `maxBytes` of received data and as much decompressed data. Memory grows with the
+ * bytes received, never with the lengths that a header declares.
+ */
+export class GossipStreamReader {
+  readonly #envelope: GossipWireConfig
+  readonly #maxBytes: number
+  /**
+   * The bytes received on the memberlist TCP stream. The label header is checked and removed as soon as it is complete.
+   */
+  #buffer = new Uint8Array(0)
+  #length = 0
+  #overflowed = false
+  #labelRead: boolean
+  #endScanner: MessageEndScanner | null = null
+  #done = false
+
+  /**
+   * Creates a reader for a memberlist TCP stream. Set `isResponse` if this member opened the connection, in which case
+   * no label is expected.
+   */
+  constructor(envelope: GossipWireConfig, options: Readonly<{ maxBytes?: number; isResponse?: boolean }> = {}) {
+    this.#envelope = envelope
+    this.#maxBytes = options.maxBytes ?? MAX_GOSSIP_STREAM_BYTES
+    this.#labelRead = options.isResponse ?? false
+  }
+
+  /**
+   * Consumes a chunk of a memberlist TCP stream and returns the message once it is complete. Returns null if more bytes
+   * are needed or the message was already returned.
+   */
+  push(bytes: Uint8Array): GossipMessage | MalformedGossip | null {
+    if (this.#done) return null
+    this.#append(bytes)
+    const result = this.#read() ?? (this.#overflowed ? { malformed: 'tooLarge' } : null)
+    if (result === null) return null
+    this.#done = true
+    this.#buffer = new Uint8Array(0)
+    this.#endScanner = null
+    return result
+  }
+
+  #append(bytes: Uint8Array): void {
+    const capacity = this.#maxBytes + encodeLabelHeader(this.#envelope.label).length + FRAME_HEADER_BYTES
+    const freeBytes = capacity - this.#length
+    this.#overflowed ||= bytes.length > freeBytes
+    const accepted = bytes.length > freeBytes ? bytes.subarray(0, freeBytes) : bytes
+    const needed = this.#length + accepted.length
+    if (needed > this.#buffer.length) {
+      const grown = new Uint8Array(Math.min(capacity, Math.max(needed, INITIAL_BUFFER_BYTES, this.#buffer.length * 2)))
+      grown.set(this.#buffer.subarray(0, this.#length))
+      this.#buffer = grown
+    }
+    this.#buffer.set(accepted, this.#length)
+    this.#length = needed
+  }
+
+  #read(): GossipMessage | MalformedGossip | null {
+    if (!this.#labelRead) {
+      const malformed = this.#readLabel()
+      if (malformed || !this.#labelRead) return malformed
+    }
+    const bytes = this.#buffer.subarray(0, this.#length)
+    const code = bytes[0]
+    if (code === undefined) return null
+    const { key, verifyIncoming } = this.#envelope
+    if (code === MESSAGE_TYPE_CODES.encrypt)
+      return key ? this.#readEncrypted(bytes, key) : { malformed: 'notDecrypted' }
+    if (key && verifyIncoming) return { malformed: 'notEncrypted' }
+    if (!isStreamMessageType(code) && code !== MESSAGE_TYPE_CODES.compress) return { malformed: 'unknownType' }
+    this.#endScanner ??= new MessageEndScanner(this.#maxBytes)
+    const end = this.#endScanner.findEnd(bytes)
+    if (end === null || typeof end === 'object') return end
+    return this.#decode(bytes.subarray(0, end))
+  }
+
+  /**
+   * Checks and removes the label header of a memberlist TCP stream. Reports a mismatch even before the whole label has
+   * arrived.
+   */
+  #readLabel(): MalformedGossip | null {
+    const expected = encodeLabelHeader(this.#envelope.label)
+    if (expected.length === 0) {
+      if (this.#buffer[0] === MESSAGE_TYPE_CODES.label && this.#length > 0) return { malformed: 'wrongLabel' }
+      this.#labelRead = true
+      return null
+    }
+    const available = Math.min(this.#length, expected.length)
+    const prefix = this.#buffer.subarray(0, available)
+    if (Buffer.compare(prefix, expected.subarray(0, available)) !== 0) return { malformed: 'wrongLabel' }
+    if (available < expected.length) return null
+    this.#labelRead = true
+    this.#buffer.copyWithin(0, available, this.#length)
+    this.#length -= available
+    return null
+  }
+
+  #readEncrypted(bytes: Uint8Array, key: Uint8Array): GossipMessage | MalformedGossip | null {
+    if (bytes.length < FRAME_HEADER_BYTES) return null
+    const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1)
+    if (length > this.#maxBytes) return { malformed: 'tooLarge' }
+    if (bytes.length < FRAME_HEADER_BYTES + length) return null
+    const header = bytes.subarray(0, FRAME_HEADER_BYTES)
+    const additional = Buffer.concat([header, Buffer.from(this.#envelope.label)])
+    const plain = decrypt(bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length), { key, additional })
+    return plain ? this.#decode(plain) : { malformed: 'notDecrypted' }
+  }
+
+  /** Decodes a complete message from a memberlist TCP stream, decompressing it if necessary. */
+  #decode(bytes: Uint8Array): GossipMessage | MalformedGossip {
+    if (bytes[0] !== MESSAGE_TYPE_CODES.compress) return decodeStreamMessage(bytes)
+    const inner = unwrapCompressed(bytes, this.#maxBytes)
+    return inner instanceof Uint8Array ? decodeStreamMessage(inner) : inner
+  }
+}
+
+function isStreamMessageType(code: number): boolean {
+  return code === MESSAGE_TYPE_CODES.pushPull || code === MESSAGE_TYPE_CODES.user || PLAIN_CODES.has(code)
+}
+
+function decodeStreamMessage(bytes: Uint8Array): GossipMessage | MalformedGossip {
+  const code = bytes[0]
+  if (code === undefined) return { malformed: 'truncated' }
+  if (!isStreamMessageType(code)) return { malformed: 'unknownType' }
+  if (code !== MESSAGE_TYPE_CODES.user) return decodeGossipMessage(bytes)
+  const header = decodeUserMessageHeader(bytes)
+  if ('malformed' in header) return header
+  if (header.userBytes > bytes.length - header.end) return { malformed: 'truncated' }
+  return { type: 'user', bytes: new Uint8Array(bytes.subarray(header.end, header.end + header.userBytes)) }
+}

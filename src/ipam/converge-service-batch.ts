@@ -1,0 +1,286 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Converges a batch of Services in one pass: all Services after a restart or a pool change, otherwise the changed ones.
+ *
+ * The order is: Services that may keep all their addresses, Services with a reservation or a previous address, other
+ * Services with addresses, Services without an address, and finally Services that want a second address. Ties go to the
+ * Service with more addresses, then to the older Service, then by key.
+ *
+ * If two Services cannot both keep an address, the one that changed last loses it, because it may have taken a port of
+ * the other while no controller was the leader. The result depends on nothing else, so `simulate` can predict it.
+ * Unlike in MetalLB, a Service that moves never gets the address of a Service that could have kept it.
+ */
+
+import { compareResourceVersions } from '../lib/kube-object.ts'
+import type { Service } from '../model/service.ts'
+import { formatIp, getOtherFamily, parseIp } from '../net/ip.ts'
+import { findAllocation } from './allocate.ts'
+import { parseAllocationRequest } from './allocation-request.ts'
+import type { AllocationRequest } from './allocation-request-types.ts'
+import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
+import {
+  type ConvergeResult,
+  commitAllocation,
+  convergeService,
+  needsSecondIpFamilyAddress,
+  prefersDualStack,
+} from './converge-service.ts'
+import { getPrimaryFamily } from './ip-family.ts'
+import { findPreviousAddresses, findReusableAddresses } from './previous-address.ts'
+import { findReservation } from './reservation-policy.ts'
+import { hasIngressIp, validateExistingAddresses } from './validate-existing-addresses.ts'
+
+type ConvergePass = Readonly<{
+  table: AllocationTable
+  /**
+   * Services that keep an address and want a second one, or that wait for their reservation to be assigned an address.
+   */
+  extending: Service[]
+  /**
+   * For each Service key, the address pools in which that Service freed capacity before its allocation result was
+   * computed.
+   */
+  freedPools: Map<string, readonly string[]>
+}>
+
+type ConvergeHooks = Readonly<{
+  /**
+   * Called when the Service with the given key is about to lose its IP addresses without getting new ones. The call
+   * precedes any allocation of those addresses to another Service.
+   */
+  onLosingAddresses?: (key: string) => void
+  /**
+   * Called once all addresses that Services keep are in the allocation table, before any Service gets a new address.
+   */
+  onExistingRecorded?: () => void
+}>
+
+/** Reconciles the IP addresses of a batch of Services, and yields each Service with its result in processing order. */
+export function* convergeServiceBatch(
+  table: AllocationTable,
+  services: Iterable<Service>,
+): Generator<[Service, ConvergeResult]> {
+  for (const step of convergeServiceBatchIncrementally(table, services)) if (step) yield step
+}
+
+/**
+ * Reconciles the IP addresses of a batch of Services in steps that each take as long as one Service. Yields a Service
+ * with its result, or null for a step without a result.
+ *
+ * The caller may pause between steps but must not reconcile other Services meanwhile, because addresses that Services
+ * will keep may not be in the allocation table yet.
+ */
+export function* convergeServiceBatchIncrementally(
+  table: AllocationTable,
+  services: Iterable<Service>,
+  { onLosingAddresses, onExistingRecorded }: ConvergeHooks = {},
+): Generator<ConvergeStep> {
+  const pass: ConvergePass = { table, extending: [], freedPools: new Map() }
+  const releasing = yield* keepExisting(pass, sortByLastChange(services))
+  // All of these Services give up their addresses. Releasing them first lets each Service take an address that another
+  // one frees.
+  for (const { key } of releasing) {
+    pass.freedPools.set(key, table.release(key))
+    yield null
+  }
+  // Start retention now. Starting it with the result would be too late for Services that are processed earlier in this
+  // pass.
+  for (const service of releasing) {
+    if (table.reservations.getRecord(service.key)?.state !== 'InUse') continue
+    if (isLosingAddresses(table, service)) onLosingAddresses?.(service.key)
+    yield null
+  }
+  // Two Services that share an address and change their sharing key together conflicted in the first attempt. Now both
+  // may keep it.
+  const others = yield* keepExisting(pass, releasing)
+  onExistingRecorded?.()
+  const unallocated = yield* restorePrevious(pass, sortByPrecedence(others))
+  for (const step of allocateNew(table, unallocated)) yield step && withFreedPools(pass, ...step)
+  for (const service of sortByPrecedence(pass.extending))
+    yield withFreedPools(pass, service, convergeService(table, service))
+}
+
+/**
+ * Returns whether the Service's status has been cleared, or the Service can neither keep its addresses nor get others.
+ */
+function isLosingAddresses(table: AllocationTable, service: Service): boolean {
+  if (!hasIngressIp(service)) return true
+  const request = parseAllocationRequest(service, table)
+  const { kept, isFinal } = validateExistingAddresses(table, request)
+  return !kept && (isFinal || !findAllocation(table, request).ok)
+}
+
+/**
+ * Yields the allocation results for Services that keep all their addresses and need no more. Returns the Services that
+ * cannot keep their addresses.
+ */
+function* keepExisting(pass: ConvergePass, services: readonly Service[]): Generator<ConvergeStep, Service[]> {
+  const { table, extending, freedPools } = pass
+  const others: Service[] = []
+  for (const service of services) {
+    if (!hasIngressIp(service)) {
+      others.push(service) // `serve` validates it later.
+      continue
+    }
+    const request = parseAllocationRequest(service, table)
+    const found = validateExistingAddresses(table, request)
+    const awaitsChoice = request.reservation?.addresses.length === 0
+    if (found.kept && !awaitsChoice && !needsSecondIpFamilyAddress(request, found.kept)) {
+      yield withFreedPools(pass, service, commitAllocation(table, request, found))
+      continue
+    }
+    if (found.kept) {
+      freedPools.set(service.key, [...(freedPools.get(service.key) ?? []), ...table.claim(service.key, found.kept)])
+      extending.push(service)
+    } else others.push(service)
+    yield null
+  }
+  return others
+}
+
+/**
+ * Assigns addresses to the Services that have an AddressReservation or can reuse their previous address. Returns the
+ * remaining Services.
+ */
+function* restorePrevious(pass: ConvergePass, services: readonly Service[]): Generator<ConvergeStep, Service[]> {
+  const { table, extending } = pass
+  const others: Service[] = []
+  const displaced: Service[] = []
+  for (const service of services) {
+    const hasHistory = table.reservations.getRecord(service.key) || findReservation(table, service)
+    const request = hasHistory && service.type === 'LoadBalancer' ? parseAllocationRequest(service, table) : null
+    const candidate = request && findReusableAddresses(table, request)
+    if (candidate && needsSecondIpFamilyAddress(request, candidate)) {
+      table.claim(service.key, candidate)
+      extending.push(service)
+      yield null
+    } else if (candidate || request?.reservation) yield withFreedPools(pass, service, convergeService(table, service))
+    else if (request && findPreviousAddresses(table, request)) displaced.push(service)
+    else others.push(service)
+  }
+  // An in-use hint blocks the previous addresses of these Services. They go first, so that the hint does not also cost
+  // them the pool's remaining capacity.
+  for (const service of displaced) yield withFreedPools(pass, service, convergeService(table, service))
+  return others
+}
+
+function withFreedPools(
+  { freedPools }: ConvergePass,
+  service: Service,
+  result: ConvergeResult,
+): [Service, ConvergeResult] {
+  const before = freedPools.get(service.key) ?? []
+  return [service, before.length === 0 ? result : { ...result, freed: [...new Set([...result.freed, ...before])] }]
+}
+
+/** Sorts Services by resourceVersion, so that a Service that had an address before another one changed comes first. */
+function sortByLastChange(services: Iterable<Service>): Service[] {
+  return sortByPrecedence(services).toSorted((a, b) => compareResourceVersions(a.version, b.version))
+}
+
+/**
+ * Sorts Services by their precedence in IP allocation: by number of addresses (descending), then by age, then by key.
+ */
+function sortByPrecedence(services: Iterable<Service>): Service[] {
+  const ranked = Array.from(services, (service) => ({ service, count: countAddresses(service) }))
+  ranked.sort(
+    (a, b) =>
+      b.count - a.count || a.service.createdMs - b.service.createdMs || (a.service.key < b.service.key ? -1 : 1),
+  )
+  return ranked.map(({ service }) => service)
+}
+
+function countAddresses({ ingress }: Service): number {
+  return ingress.filter(({ ip }) => ip !== '').length
+}
+
+/**
+ * Output of one step of reconciling the IP addresses of a batch of Services: a Service with its result, or null if the
+ * step produced no result.
+ */
+type ConvergeStep = [Service, ConvergeResult] | null
+
+/**
+ * Assigns addresses, in the given order, to Services that have none. None of `services` may have an entry in the
+ * allocation table.
+ *
+ * A PreferDualStack Service gets both families if a pool has them, but its result is yielded last: if another Service
+ * finds no first address in the meantime, every PreferDualStack Service releases its second address.
+ */
+function* allocateNew(table: AllocationTable, services: readonly Service[]): Generator<ConvergeStep> {
+  const provisional: [AllocationRequest, ConvergeResult][] = []
+  let isContended = false
+  for (const service of services) {
+    const request = parseAllocationRequest(service, table)
+    const result = commitAllocation(table, request, validateExistingAddresses(table, request))
+    const hasFailed = provisional.length > 0 && !result.allocation && result.waitsFor.length > 0
+    const isProvisional = hasFailed || (result.allocation !== null && prefersDualStack(request))
+    if (isProvisional) provisional.push([request, result])
+    if (hasFailed) isContended = true
+    yield isProvisional ? null : [service, result]
+  }
+  if (isContended) yield* rebalanceSecondAddresses(table, provisional)
+  else for (const [{ service }, result] of provisional) yield [service, result]
+}
+
+/**
+ * Assigns a first address to each of these Services, then second addresses to PreferDualStack Services while any are
+ * left.
+ */
+function* rebalanceSecondAddresses(
+  table: AllocationTable,
+  provisional: Iterable<[AllocationRequest, ConvergeResult]>,
+): Generator<ConvergeStep> {
+  for (const [request] of provisional) {
+    releaseSecondAddress(table, request)
+    yield null
+  }
+  const singleStack: [AllocationRequest, CandidateAllocation][] = []
+  for (const [request] of provisional) {
+    const { service } = request
+    const result = table.getAllocation(service.key)
+      ? null
+      : commitAllocation(table, request, validateExistingAddresses(table, request))
+    const first = releaseSecondAddress(table, request)
+    if (first) singleStack.push([request, first])
+    yield first || !result ? null : [service, result]
+  }
+  for (const [request, first] of singleStack) yield [request.service, completeDualStack(table, request, first)]
+}
+
+/**
+ * Reduces the allocation of a PreferDualStack Service to its most preferred address, and returns it. Returns null for
+ * other Services.
+ */
+function releaseSecondAddress(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
+  const { service, sharing } = request
+  const allocation = table.getAllocation(service.key)
+  if (!allocation || !prefersDualStack(request)) return null
+  const ips = allocation.ips.flatMap((ip) => parseIp(ip) ?? [])
+  const held = ips.find((ip) => service.ingress.some((before) => before.ip === formatIp(ip)))
+  const first = held ?? ips.find(({ family }) => family === getPrimaryFamily(service.ipFamilies)) ?? ips[0]
+  const candidate = { pool: allocation.pool, ips: first ? [first] : [], sharing }
+  table.claim(service.key, candidate)
+  return candidate
+}
+
+/**
+ * Returns the allocation result for a PreferDualStack Service that has its first address, adding a second address from
+ * the same pool if one is free.
+ */
+function completeDualStack(
+  table: AllocationTable,
+  request: AllocationRequest,
+  { pool, ips: [first], sharing }: CandidateAllocation,
+): ConvergeResult {
+  const second = first && table.findFirstUsable(pool, getOtherFamily(first.family), sharing)
+  const ips = [first, second].filter((ip) => !!ip).toSorted((a, b) => (a.family < b.family ? -1 : 1))
+  return {
+    ...commitAllocation(
+      table,
+      { ...request, chosen: { pool, ips, sharing } },
+      validateExistingAddresses(table, request),
+    ),
+    freed: [],
+  }
+}

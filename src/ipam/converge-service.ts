@@ -1,0 +1,280 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reconciles the addresses of one Service with its spec and the configuration, like MetalLB's convergeBalancer. The
+ * Service's status determines its current addresses, and the allocation table those of other Services. The rules apply
+ * in this order (validate-existing-addresses.ts implements rules 1 to 11; "clear" releases all addresses):
+ *
+ *    1 The type is not LoadBalancer: clear.
+ *    2 There are no pools: clear.
+ *    3 There is no cluster IP: clear.
+ *    4 Read the addresses from the status.
+ *    5 RequireDualStack with fewer than two cluster IPs: clear.
+ *    6 The status has no address: clear.
+ *    7 The IP families differ from those of the cluster IPs: clear.
+ *    8 The addresses are no longer allowed: clear.
+ *    9 Another pool is requested: clear.
+ *   10 The request is invalid: report it, and keep the addresses.
+ *   11 Other addresses are requested: clear.
+ *   12 PreferDualStack with one address: add one of the other family from the same pool.
+ *   13 No address is left: allocate, preferring the previous addresses.
+ *
+ * Unlike in MetalLB, rule 12 requires cluster IPs of both families and no requested addresses; otherwise the next
+ * reconcile would remove the second address again. If the cluster IPs have no valid family (rule 7), the Service keeps
+ * only addresses that rule 8 allows. Rule 10 also covers an address of a GlobalService or a reservation that the
+ * Service cannot get.
+ */
+
+import { joinClauses } from '../model/message-format.ts'
+import type { Service } from '../model/service.ts'
+import {
+  ALLOCATED_FROM_POOL_ANNOTATION_NAME,
+  ANNOTATION_PREFIX,
+  findUnknownAnnotations,
+  isDeprecatedAnnotation,
+} from '../model/service-annotations.ts'
+import { formatIp, getOtherFamily, type Ip } from '../net/ip.ts'
+import { findAllocation } from './allocate.ts'
+import { type AllocationError, createNotConfiguredError, formatIpList, IP_FAMILY_NAMES } from './allocation-error.ts'
+import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
+import type { AllocationRequest } from './allocation-request-types.ts'
+import type { Allocation, AllocationTable, CandidateAllocation } from './allocation-table.ts'
+import {
+  describeExcludedAddress,
+  type ExcludedAddress,
+  isServiceThePeerOrNameServer,
+} from './infrastructure-addresses.ts'
+import { buildRetainedAddressLostEvents } from './previous-address.ts'
+import { findServiceToEvict } from './reservation-policy.ts'
+import {
+  createAllocationFailedEvent,
+  createNormalEvent,
+  createWarningEvent,
+  type ExistingAddressValidationResult,
+  type ServiceEvent,
+  validateExistingAddresses,
+} from './validate-existing-addresses.ts'
+
+/**
+ * Service annotation that names the pool of the allocated addresses. The controller writes it together with the
+ * addresses.
+ */
+export const ALLOCATED_FROM_POOL_ANNOTATION = ANNOTATION_PREFIX + ALLOCATED_FROM_POOL_ANNOTATION_NAME
+
+/** Result of reconciling the addresses of one Service. */
+export type ConvergeResult = Readonly<{
+  /** The Service's allocation after reconciling, or null if it has no address. */
+  allocation: Allocation | null
+  /** Why the Service has no IP address or did not get the one it requested, or null if there is no allocation error. */
+  error: AllocationError | null
+  events: readonly ServiceEvent[]
+  /** Pools in which freed capacity could give this Service a missing address. */
+  waitsFor: readonly string[]
+  /** Address pools in which reconciling this Service freed capacity. */
+  freed: readonly string[]
+}>
+
+/**
+ * Returns the result for a Service that needs an address before the first valid configuration exists. `blockingError`
+ * is the error that prevents one. Returns null for a Service that has addresses or needs none; it stays unchanged until
+ * then.
+ */
+export function buildNotConfiguredResult(
+  { key, type, ingress }: Service,
+  blockingError: string,
+): ConvergeResult | null {
+  if (type !== 'LoadBalancer' || ingress.length > 0) return null
+  return { allocation: null, ...buildFailure(key, createNotConfiguredError(blockingError)), waitsFor: [], freed: [] }
+}
+
+/**
+ * Reconciles the addresses of one Service and records the result in the allocation table. Requires a valid
+ * configuration.
+ */
+export function convergeService(table: AllocationTable, service: Service): ConvergeResult {
+  const request = parseAllocationRequest(service, table)
+  return commitAllocation(table, request, validateExistingAddresses(table, request))
+}
+
+/**
+ * Applies the result of validating a Service's existing addresses, which was just computed on the same allocation
+ * table, and then allocates missing addresses (rules 12 and 13 of this file).
+ */
+export function commitAllocation(
+  table: AllocationTable,
+  request: AllocationRequest,
+  { kept, events, isFinal, error, waitsFor = [] }: ExistingAddressValidationResult,
+): ConvergeResult {
+  const { service } = request
+  const freed = kept ? claimAddresses(table, request, kept) : table.release(service.key)
+  const step = isFinal ? { events: [], error, waitsFor } : allocateMissing(table, request, kept)
+  const allocation = table.getAllocation(service.key)
+  return {
+    allocation,
+    error: step.error,
+    events: [...events, ...step.events, ...buildAnnotationWarnings(service, { allocation, error: step.error })],
+    waitsFor: step.waitsFor,
+    freed,
+  }
+}
+
+/**
+ * Records the chosen addresses as allocated to the Service. If an AddressReservation moves them from another Service,
+ * that Service loses them in the same step. Returns the pools in which capacity was freed.
+ */
+function claimAddresses(
+  table: AllocationTable,
+  request: AllocationRequest,
+  candidate: CandidateAllocation,
+): readonly string[] {
+  return [
+    ...table.release(findServiceToEvict(table, request, candidate.ips)),
+    ...table.claim(request.service.key, candidate),
+  ]
+}
+
+type AllocationStep = Pick<ConvergeResult, 'events' | 'error' | 'waitsFor'>
+
+function allocateMissing(
+  table: AllocationTable,
+  request: AllocationRequest,
+  kept: CandidateAllocation | null,
+): AllocationStep {
+  if (!kept) return allocateNew(table, request)
+  return needsSecondIpFamilyAddress(request, kept)
+    ? addSecondAddress(table, request, kept)
+    : { events: [], error: null, waitsFor: [] }
+}
+
+/**
+ * Returns whether a PreferDualStack Service that keeps these addresses should get an address of the other family (rule
+ * 12).
+ */
+export function needsSecondIpFamilyAddress(request: AllocationRequest, kept: CandidateAllocation): boolean {
+  return kept.ips.length === 1 && prefersDualStack(request)
+}
+
+/** Returns whether the Service wants an automatically chosen address of each IP family but accepts a single address. */
+export function prefersDualStack({ service, familySet, requested }: AllocationRequest): boolean {
+  const isAutomatic = requested.ok && requested.ips.length === 0
+  return isAutomatic && familySet === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
+}
+
+function addSecondAddress(
+  table: AllocationTable,
+  request: AllocationRequest,
+  kept: CandidateAllocation,
+): AllocationStep {
+  const { pool, ips, sharing } = kept
+  const { key } = request.service
+  const family = getOtherFamily(ips[0]?.family ?? 'ipv4')
+  const second = table.findFirstUsable(pool, family, sharing)
+  if (second) {
+    table.claim(key, { pool, ips: [...ips, second], sharing })
+    const event = createNormalEvent('IPAllocated', `Assigned additional IP "${formatIp(second)}"`)
+    return { events: [event, ...buildExcludedAddressWarnings(table, request, [second])], error: null, waitsFor: [] }
+  }
+  const { assigned, capacity } = table.getUsage(pool, family)
+  const reason =
+    capacity === 0n ? `it has no ${IP_FAMILY_NAMES[family]} addresses` : `${assigned} of ${capacity} in use`
+  const message = `Failed to assign an additional IP for ${key}: no available IPs in pool "${pool}": ${reason}`
+  return {
+    events: [createNormalEvent('AdditionalAssignFailed', message)],
+    error: null,
+    waitsFor: listSecondAddressPools(table, request, kept),
+  }
+}
+
+function allocateNew(table: AllocationTable, request: AllocationRequest): AllocationStep {
+  const { key } = request.service
+  const found = findAllocation(table, request)
+  if (!found.ok) {
+    return { ...buildFailure(key, found.error), waitsFor: found.waitsFor }
+  }
+  const lost = buildRetainedAddressLostEvents(table, request, found.candidate.ips)
+  claimAddresses(table, request, found.candidate)
+  const event = createNormalEvent('IPAllocated', `Assigned IP ${formatIpList(found.candidate.ips)}`)
+  const events = [event, ...lost, ...buildExcludedAddressWarnings(table, request, found.candidate.ips)]
+  return { events, error: null, waitsFor: listSecondAddressPools(table, request, found.candidate) }
+}
+
+/** Returns a warning if a node, gateway or other host uses one of the addresses that the Service was just assigned. */
+function buildExcludedAddressWarnings(
+  table: AllocationTable,
+  { service, requested }: AllocationRequest,
+  ips: readonly Ip[],
+): readonly ServiceEvent[] {
+  // Proxy ARP replies for any address, so a weak hint is no reason to request another address.
+  const isRelevant = (item: ExcludedAddress) =>
+    !isServiceThePeerOrNameServer(item, service) && (isAutomaticRequest(requested) || !item.isWeak)
+  const excluded = ips.flatMap((ip) => table.getExcluded(ip) ?? []).filter(isRelevant)
+  if (excluded.length === 0) return []
+  const remediation = isAutomaticRequest(requested)
+    ? 'no other address was free, so add addresses to the pool'
+    : 'request another address'
+  return [
+    createWarningEvent(
+      'addressUsedByInfrastructure',
+      `${joinClauses(excluded.map(describeExcludedAddress), '; ')}; ${remediation}`,
+    ),
+  ]
+}
+
+function buildFailure(key: string, error: AllocationError): Pick<ConvergeResult, 'events' | 'error'> {
+  return { events: [createAllocationFailedEvent(key, error)], error }
+}
+
+/**
+ * Returns the pool in which freed capacity could give a PreferDualStack Service the address of its second IP family, as
+ * a list of zero or one names.
+ */
+function listSecondAddressPools(
+  table: AllocationTable,
+  request: AllocationRequest,
+  candidate: CandidateAllocation,
+): readonly string[] {
+  if (!needsSecondIpFamilyAddress(request, candidate)) return []
+  const { capacity } = table.getUsage(candidate.pool, getOtherFamily(candidate.ips[0]?.family ?? 'ipv4'))
+  return capacity === 0n ? [] : [candidate.pool]
+}
+
+/**
+ * Returns warning Events about a Service's annotations. There is one for all unknown keys, which may be the cause of an
+ * allocation error, and one per deprecated key if this allocation result changes the Service.
+ */
+function buildAnnotationWarnings(
+  service: Service,
+  { allocation, error }: Pick<ConvergeResult, 'allocation' | 'error'>,
+): readonly ServiceEvent[] {
+  const isChanged = !isStatusUpToDate(service, allocation)
+  if (!isChanged && !error) return []
+  const keys = isChanged ? Object.keys(service.annotations).filter(isDeprecatedAnnotation).toSorted() : []
+  const deprecated = keys.map((key) =>
+    createWarningEvent('deprecatedAnnotation', `Service uses deprecated annotation ${key}`),
+  )
+  const unknown = findUnknownAnnotations(service).map(({ message }) => message)
+  return unknown.length === 0
+    ? deprecated
+    : [...deprecated, createWarningEvent('unknownAnnotation', joinClauses(unknown, ' '))]
+}
+
+/** Returns whether the Service's status and pool annotation already match the allocation. */
+export function isStatusUpToDate({ ingress, annotations }: Service, allocation: Allocation | null): boolean {
+  const ips = allocation?.ips ?? []
+  return (
+    annotations[ALLOCATED_FROM_POOL_ANNOTATION] === allocation?.pool &&
+    ingress.length === ips.length &&
+    ips.every((ip, i) => ip === ingress[i]?.ip)
+  )
+}
+
+/**
+ * Returns a copy of the Service with these status addresses and this pool annotation, as input for the next reconcile.
+ */
+export function copyServiceWithAddresses(
+  service: Service,
+  { ips, pool }: Readonly<{ ips: readonly string[]; pool: string | null }>,
+): Service {
+  const { [ALLOCATED_FROM_POOL_ANNOTATION]: _, ...others } = service.annotations
+  const annotations = pool === null ? others : { ...others, [ALLOCATED_FROM_POOL_ANNOTATION]: pool }
+  return { ...service, annotations, ingress: ips.map((ip) => ({ ip })) }
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defers an allocation until the first free addresses of its pool have been probed (duplicate address detection). */
+
+import type { Service } from '../model/service.ts'
+import { parseIp } from '../net/ip.ts'
+import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
+import type { Allocation, AllocationTable } from './allocation-table.ts'
+import { getStatusAddresses } from './service-address-index.ts'
+
+/**
+ * Returns whether the Service's new allocation must wait, because it contains an address chosen from a pool whose free
+ * addresses are being probed with ARP or NDP. A Service never waits for an address that it already has or requests,
+ * because no probe would change the result.
+ */
+export function mustAwaitDuplicateAddressProbes(
+  table: AllocationTable,
+  service: Service,
+  allocation: Allocation | null,
+): boolean {
+  if (table.probingPools.size === 0 || service.type !== 'LoadBalancer') return false
+  const { requested, reservation } = parseAllocationRequest(service, table)
+  const current = getStatusAddresses(service)
+  const isChosen = allocation
+    ? isAutomaticRequest(requested) &&
+      table.probingPools.has(allocation.pool) &&
+      allocation.ips.some((ip) => !current.includes(ip))
+    : reservation?.addresses.length === 0 && table.probingPools.has(reservation.pool)
+  // The status of a deferred Service still shows its old addresses, which must not belong to another Service in the
+  // meantime.
+  return isChosen && current.every((address) => allocation?.ips.includes(address) || !table.isAllocated(address))
+}
+
+/**
+ * Removes newly chosen IP addresses from a Service's allocation, and prevents the addresses in the Service's status
+ * from being allocated to other Services. Returns the pools in which addresses became free.
+ */
+export function undoAllocation(
+  table: AllocationTable,
+  service: Service,
+  allocation: Allocation | null,
+): readonly string[] {
+  const current = getStatusAddresses(service)
+  const ips = current.flatMap((address) => (allocation?.ips.includes(address) && parseIp(address)) || [])
+  const freed =
+    allocation && ips.length > 0
+      ? table.claim(service.key, {
+          pool: allocation.pool,
+          ips,
+          sharing: parseAllocationRequest(service, table).sharing,
+        })
+      : table.release(service.key)
+  const released = current.filter((address) => !allocation?.ips.includes(address))
+  return [...freed, ...table.setUnmanagedAddresses(service.key, released)]
+}

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Collects the addresses that belong to hosts other than Services, although a pool may contain them.
+ *
+ *   the address is                                a Service gets it                    a Service that has it
+ *   that of a Node or of the nodes' gateway       only on request                      keeps it, with an error
+ *   the first or last of a node network           only on request                      keeps it, with an error
+ *   that of the nodes' name server                only on request                      likewise, unless it has port 53
+ *   that of a BGPPeer                             only on request                      likewise, unless it has the peer's port
+ *   on a node interface, or replied to a probe    after all free addresses of the pool keeps it
+ *
+ * Only Nodes and BGPPeers are authenticated. Everything else comes from a single speaker, and any host on the link can
+ * forge a probe reply. Such data therefore never decides which pool a Service gets, and never causes a retained address
+ * to be reassigned (`hasOnlyUnauthenticatedEvidence`). A Service whose pool has only reported infrastructure addresses left stays
+ * pending, because allocating a gateway's address could take down the whole network.
+ */
+
+import type { Node } from '../model/node.ts'
+import type { HostUsingPoolAddress, InterfaceAddress, ReportedNetwork } from '../model/node-network.ts'
+import type { Peer } from '../model/peer.ts'
+import type { Service } from '../model/service.ts'
+import { ADDRESS_BITS, formatIp, type Ip, parseIp } from '../net/ip.ts'
+import { convertCidrToRange, parseCidr } from '../net/prefix.ts'
+import { getStatusAddresses } from './service-address-index.ts'
+
+/** An address that a node, gateway or other host uses. `description` completes the phrase "192.0.2.1 is". */
+export type ExcludedAddress = Readonly<{
+  ip: Ip
+  kind: 'node' | 'gateway' | 'nameServer' | 'bgpPeer' | 'network' | 'hint'
+  description: string
+  /**
+   * Port of the name server or BGP peer. A Service with this port may itself be that server, and then uses the address
+   * legitimately.
+   */
+  port?: number
+  /**
+   * True if the only sign that the address is in use comes from a host that replies for many addresses, as a router
+   * with proxy ARP does for unused addresses.
+   */
+  isWeak?: boolean
+  /**
+   * True if this non-Service address is known from a speaker's report, in `status.networks` of its ConfigurationState.
+   */
+  isReported?: boolean
+}>
+
+/** The parts of a `ConfigModel` that contain addresses of other hosts: Nodes and BGPPeers. */
+export type NodesAndBgpPeers = Readonly<{
+  nodes: ReadonlyMap<string, Pick<Node, 'name' | 'addresses'>>
+  peers: readonly Pick<Peer, 'name' | 'address' | 'port'>[]
+}>
+
+/**
+ * Unauthenticated observations of speakers: replies to their ARP/NDP probes, and the interface addresses of each node
+ * by node name.
+ */
+export type AddressInUseHints = Readonly<{
+  replies?: readonly HostUsingPoolAddress[]
+  interfaces?: Iterable<readonly [node: string, addresses: readonly InterfaceAddress[]]>
+}>
+
+/**
+ * A network to which nodes are attached. `isSubnet` is true if it is known to be a whole subnet although none of its
+ * hosts is listed.
+ */
+export type NodeNetwork = ReportedNetwork & Readonly<{ isSubnet?: boolean }>
+
+/** Addresses that hosts other than Services use, keyed by the canonical form of the address. */
+export type ExcludedAddresses = ReadonlyMap<string, ExcludedAddress>
+
+/** Problem code for a Service whose address belongs to a node, gateway or other infrastructure host. */
+export const INFRASTRUCTURE_ADDRESS_PROBLEM_CODE = 'addressUsedByInfrastructure'
+
+const DNS_PORT = 53
+/**
+ * Minimum number of free addresses for which one MAC address must reply to be treated as a possible proxy ARP router.
+ */
+const MIN_PROXY_ARP_REPLIES = 4
+
+/**
+ * Collects the addresses of Nodes, BGPPeers, node networks and in-use hints. If several sources have the same address,
+ * a Node or BGPPeer takes precedence, and then the earlier row of the table in the file header.
+ */
+export function buildExcludedAddresses(
+  configured: NodesAndBgpPeers | null,
+  networks: readonly NodeNetwork[] = [],
+  { replies = [], interfaces = [] }: AddressInUseHints = {},
+): ExcludedAddresses {
+  const excluded = new Map<string, ExcludedAddress>()
+  const add = (ip: Ip | null | undefined, user: Omit<ExcludedAddress, 'ip'>) => {
+    if (ip && !excluded.has(formatIp(ip))) excluded.set(formatIp(ip), { ip, ...user })
+  }
+  for (const { name, addresses } of configured?.nodes.values() ?? [])
+    for (const ip of addresses) add(ip, { kind: 'node', description: `the address of Node ${name}` })
+  for (const { name, address, port } of configured?.peers ?? [])
+    add(address, { kind: 'bgpPeer', description: `the address of BGPPeer ${name}`, port })
+  const report: typeof add = (ip, user) => add(ip, { ...user, isReported: true })
+  for (const { prefix, nodeAddresses = [], gateways = [], nameServers = [], isSubnet } of networks) {
+    for (const text of nodeAddresses) report(parseIp(text), { kind: 'node', description: 'the address of a node' })
+    for (const text of gateways) report(parseIp(text), { kind: 'gateway', description: 'a gateway of the nodes' })
+    // Any other prefix is only an on-link route, such as one for the pool itself, and all of its addresses are usable.
+    const [first, last] = isSubnet || nodeAddresses.length + gateways.length > 0 ? getNetworkAndBroadcast(prefix) : []
+    report(first, { kind: 'network', description: `the first address of the network ${prefix}` })
+    report(last, { kind: 'network', description: `the last address of the network ${prefix}` })
+    for (const text of nameServers)
+      report(parseIp(text), { kind: 'nameServer', description: 'a name server of the nodes', port: DNS_PORT })
+  }
+  for (const [node, addresses] of interfaces)
+    for (const item of addresses)
+      add(parseIp(item.address), { kind: 'hint', description: `in use on interface ${item.interface} of Node ${node}` })
+  for (const [mac, hostReplies] of Map.groupBy(replies, (reply) => reply.mac)) {
+    const isWeak = new Set(hostReplies.map(({ address }) => address)).size >= MIN_PROXY_ARP_REPLIES
+    for (const { address, node } of hostReplies) {
+      const host = node && configured?.nodes.has(node) ? `Node ${node} (${mac})` : `host ${mac}`
+      const description = isWeak
+        ? `one of many addresses for which ${host} answers, perhaps by proxy ARP`
+        : `in use by ${host}`
+      add(parseIp(address), { kind: 'hint', description, isWeak })
+    }
+  }
+  return excluded
+}
+
+/** Returns whether the only evidence that the address is in use is a speaker's report or a probe reply. */
+export function hasOnlyUnauthenticatedEvidence({ kind, isReported = false }: ExcludedAddress): boolean {
+  return kind === 'hint' || isReported
+}
+
+/**
+ * Returns the first and last address of a prefix. Returns nothing for a point-to-point link, which uses both of its
+ * addresses (RFC 3021, RFC 6164).
+ */
+function getNetworkAndBroadcast(prefix: string): readonly Ip[] {
+  const network = parseCidr(prefix)
+  if (!network || ADDRESS_BITS[network.family] - network.prefixBits < 2) return []
+  const { family, first, last } = convertCidrToRange(network)
+  return [first, last].map((bits) => ({ family, bits }))
+}
+
+/**
+ * Returns whether the Service is itself the BGP peer or the nodes' name server at this address, as a Pi-hole often is.
+ */
+export function isServiceThePeerOrNameServer(excluded: ExcludedAddress, { ports }: Pick<Service, 'ports'>): boolean {
+  return ports.some(({ port }) => port === excluded.port)
+}
+
+/**
+ * Returns the first address of the Service that belongs to an infrastructure host, such as a node or gateway, and
+ * should be given up. Mere hints that another host uses an address are ignored, because they are not proof.
+ */
+export function findAssignedInfrastructureAddress(
+  service: Service,
+  excluded: ExcludedAddresses,
+): ExcludedAddress | undefined {
+  return getStatusAddresses(service)
+    .map((address) => excluded.get(address))
+    .find((item) => item && item.kind !== 'hint' && !isServiceThePeerOrNameServer(item, service))
+}
+
+/**
+ * Returns the addresses of infrastructure hosts, such as nodes and gateways, that no pool should contain. Omits
+ * addresses for which there is only an unverified hint that they are in use, and addresses that a Service uses
+ * legitimately.
+ */
+export function listInfrastructureAddresses(
+  excluded: ExcludedAddresses,
+  services: Iterable<Service>,
+): readonly ExcludedAddress[] {
+  const served = new Set<ExcludedAddress>()
+  for (const service of services) {
+    for (const item of getStatusAddresses(service).map((address) => excluded.get(address)))
+      if (item && isServiceThePeerOrNameServer(item, service)) served.add(item)
+  }
+  return [...excluded.values()].filter((item) => item.kind !== 'hint' && !served.has(item))
+}
+
+/** Describes who uses an excluded address, for example `192.0.2.1 is a gateway of the nodes`. */
+export function describeExcludedAddress({ ip, description }: Pick<ExcludedAddress, 'ip' | 'description'>): string {
+  return `${formatIp(ip)} is ${description}`
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Diagnoses LoadBalancer Services of a foreign loadBalancerClass that appear to rely on this load balancer. */
+
+import type { ConfigModel } from '../model/config-model.ts'
+import { quoteUserString } from '../model/message-format.ts'
+import {
+  describeLoadBalancerClass,
+  NO_LB_CLASS,
+  type Service,
+  selectOtherClassAddressesToAnnounce,
+} from '../model/service.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, stripAnnotationPrefix } from '../model/service-annotations.ts'
+import { parseIp } from '../net/ip.ts'
+
+/**
+ * A problem of a Service with another loadBalancerClass. `annotation` is the MetalLB annotation that has no effect on
+ * it, or null if the problem is an address in its status.
+ */
+export type OtherClassServiceProblem = Readonly<{ annotation: string | null; message: string }>
+
+/**
+ * Returns why a Service with another loadBalancerClass might not be served by any load balancer, and how to fix that.
+ * Returns null if nothing suggests that the Service relies on this load balancer, or if a pool lists its class in
+ * announceClasses.
+ */
+export function checkOtherClassService(
+  service: Service,
+  { pools, poolIndex }: ConfigModel,
+): OtherClassServiceProblem | null {
+  const listed = selectOtherClassAddressesToAnnounce(service, poolIndex, () => false)?.ingress ?? []
+  const name = service.loadBalancerClass ?? NO_LB_CLASS
+  const notHandled = `this load balancer does not handle Services with ${describeLoadBalancerClass(service)}`
+  for (const { ip: address } of service.ingress) {
+    const ip = parseIp(address)
+    const pool = ip && poolIndex.find(ip)
+    if (!pool || listed.some((item) => item.ip === address)) continue
+    const unannounced = `no speaker announces ${address} of pool ${pool.name}`
+    const message = pool.announceClasses.includes(name)
+      ? `the addresses of a Service must be in one pool, so ${unannounced}; put both networks into one pool`
+      : `${notHandled}, so ${unannounced}; add ${quoteUserString(name)} to spec.announceClasses of the pool`
+    return { annotation: null, message }
+  }
+  const annotation = Object.keys(service.annotations).find(
+    (key) =>
+      (stripAnnotationPrefix(key) ?? ALLOCATED_FROM_POOL_ANNOTATION_NAME) !== ALLOCATED_FROM_POOL_ANNOTATION_NAME,
+  )
+  if (annotation === undefined || pools.some(({ announceClasses }) => announceClasses.includes(name))) return null
+  const remediation = `add ${quoteUserString(name)} to --lb-class, or to spec.announceClasses of the pool if another controller writes the address`
+  return {
+    annotation,
+    message: `${notHandled}, so annotation ${quoteUserString(annotation)} has no effect; ${remediation}`,
+  }
+}
+
+/**
+ * Returns whether a Service with another loadBalancerClass has no address and its class name suggests that the author
+ * meant MetalLB.
+ */
+export function isLoadBalancerClassLikelyWrong(
+  { ingress, loadBalancerClass: name }: Service,
+  { pools }: ConfigModel,
+): boolean {
+  if (ingress.length > 0 || name === null) return false
+  return /metal+-?lb/i.test(name) && !pools.some(({ announceClasses }) => announceClasses.includes(name))
+}
+
+/** Returns a message that explains why a Service with another loadBalancerClass has no address, and how to fix that. */
+export function explainOtherClassServicePending(service: Service): string {
+  const remediation =
+    service.loadBalancerClass === null
+      ? 'create it again with a class of --lb-class'
+      : 'create it again without spec.loadBalancerClass or with a handled class, or add its class to --lb-class'
+  return `this load balancer does not handle Services with ${describeLoadBalancerClass(service)}, and no other controller has assigned it an address; to get one here, ${remediation}`
+}

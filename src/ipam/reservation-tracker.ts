@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tracks AddressReservations: requeues the Services that a change affects, assigns addresses to reservations that only
+ * name a pool, and computes the status of each reservation. Moves need no code here, because reservation-policy.ts lets
+ * spec.service take over the addresses.
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import { formatList } from '../model/message-format.ts'
+import { RESERVATION_ANNOTATION, type Reservation, type ReservationMoveAndBindStatus } from '../model/reservation.ts'
+import type { Service } from '../model/service.ts'
+import { isInSameNamespace } from '../model/tenant-redaction.ts'
+import { formatIp } from '../net/ip.ts'
+import { allocateRequested } from './allocate-requested.ts'
+import { parseAllocationRequest } from './allocation-request.ts'
+import type { Allocation, AllocationTable } from './allocation-table.ts'
+import {
+  checkReservationUsable,
+  findPendingMoveSourceService,
+  findReservation,
+  getDisplacedService,
+  isReservationBoundToOwner,
+} from './reservation-policy.ts'
+import { getStatusAddresses, ServiceAddressIndex } from './service-address-index.ts'
+
+/** Status of an AddressReservation. `service` is the key of the Service that has the addresses, or '' if none does. */
+export type ReservationStatus = Readonly<{
+  addresses: readonly string[]
+  state: 'InUse' | 'Reserved' | 'Rejected'
+  service: string
+  message: string
+}>
+
+type ReservationHooks = Readonly<{
+  getService(key: string): Service | undefined
+  /** Marks the Service for reconciliation. */
+  requeue(key: string): void
+  onFreed(pools: readonly string[]): void
+  /** Called when an AddressReservation for the given IP address is created, changed or deleted. */
+  onOwnerChange(address: string): void
+}>
+
+/** Applies AddressReservation changes to the allocation table and computes the status of each reservation. */
+export class ReservationTracker {
+  /**
+   * Names of the AddressReservations whose status may have changed. The component that writes the statuses clears this
+   * set.
+   */
+  readonly changed = new Set<string>()
+  readonly #table: AllocationTable
+  readonly #hooks: ReservationHooks
+  /** For each Service that binds an AddressReservation by annotation, the name of that reservation. */
+  readonly #binders = new ServiceAddressIndex()
+  /**
+   * The spec.takeFrom of each AddressReservation that sets it, which names the Service from which the addresses are
+   * moved.
+   */
+  readonly #moveSources = new ServiceAddressIndex()
+  /** Names of the AddressReservations that only name a pool and have no address yet. */
+  readonly #unassigned = new Set<string>()
+
+  constructor(table: AllocationTable, hooks: ReservationHooks) {
+    this.#table = table
+    this.#hooks = hooks
+  }
+
+  /**
+   * Adds, updates or (with null) deletes a reservation. Addresses that were already chosen for it are preserved, even
+   * if they are not stored in its status yet.
+   */
+  set(name: string, updated: Reservation | null): void {
+    const { reservations } = this.#table
+    const before = reservations.getReservation(name) ?? null
+    const isChosen = updated?.addresses.length === 0 && updated.pool === before?.pool
+    const now = updated && before && isChosen ? { ...updated, addresses: before.addresses } : updated
+    this.changed.add(name)
+    if (isDeepStrictEqual(before, now)) return
+    this.#hooks.onFreed(reservations.setReservation(name, now))
+    this.#moveSources.set(name, now?.takeFrom ? [now.takeFrom] : [])
+    if (now?.addresses.length === 0 && !now.error) this.#unassigned.add(name)
+    else this.#unassigned.delete(name)
+    for (const item of [before, now].filter((version) => version !== null)) {
+      for (const address of item.addresses) this.#hooks.onOwnerChange(address)
+      const conflicting = [...item.addresses, item.service].flatMap((addressOrService) =>
+        reservations.findReservations(addressOrService),
+      )
+      for (const affected of [item, ...conflicting]) this.#wake(affected)
+    }
+  }
+
+  /** Marks the status of all reservations as changed after a pool change. */
+  onPoolsChanged(): void {
+    for (const { name } of this.#table.reservations.listReservations()) this.changed.add(name)
+  }
+
+  /** Records which AddressReservation a Service binds. Call it before the Service's addresses are reconciled. */
+  observeService({ key, annotations }: Service): void {
+    const name = annotations[RESERVATION_ANNOTATION]
+    this.#bind(key, name === undefined ? [] : [name])
+  }
+
+  /** Updates the AddressReservations after the deletion of a Service that had the given addresses. */
+  onServiceDeleted(key: string, addresses: readonly string[]): void {
+    this.#bind(key, [])
+    this.#markChanged([key, ...addresses])
+  }
+
+  /**
+   * Updates which AddressReservations a Service binds. A reservation that it no longer binds is marked as changed, so
+   * that the Service is removed from status.boundServices.
+   */
+  #bind(key: string, names: readonly string[]): void {
+    for (const name of this.#binders.get(key)) if (!names.includes(name)) this.changed.add(name)
+    this.#binders.set(key, names)
+  }
+
+  /**
+   * Updates the AddressReservations after a Service's addresses were reconciled, and requeues the affected Services.
+   * `service` still has its previous addresses.
+   */
+  onServiceConverged(service: Service, allocation: Allocation | null): void {
+    const previous = getStatusAddresses(service)
+    if (!this.#markChanged([service.key, ...previous, ...(allocation?.ips ?? [])])) return
+    const request = parseAllocationRequest(service, this.#table)
+    const { reservation } = request
+    if (reservation?.service !== service.key || !isReservationBoundToOwner(this.#table, reservation)) return
+    const from = this.#hooks.getService(getDisplacedService(request))
+    if (from && getStatusAddresses(from).some((address) => allocation?.ips.includes(address)))
+      this.#hooks.requeue(from.key)
+    if (!allocation || allocation.ips.join() === previous.join()) return
+    // Services that share the reserved addresses with the owner can get them now.
+    this.#hooks.onFreed([allocation.pool])
+    for (const key of this.#binders.listServices(reservation.name)) if (key !== service.key) this.#hooks.requeue(key)
+  }
+
+  /**
+   * Chooses addresses for the AddressReservations that have none. Call it once all addresses that Services keep are in
+   * the allocation table.
+   */
+  assignAddresses(): void {
+    for (const name of this.#unassigned) {
+      const reservation = this.#table.reservations.getReservation(name)
+      if (!reservation || !this.#table.pool(reservation.pool)) continue
+      if (this.#table.probingPools.has(reservation.pool)) continue
+      const held = this.#listBinderAddresses(reservation)
+      const addresses = (['ipv4', 'ipv6'] as const).flatMap((family) => {
+        const free = this.#table.findUnclaimed(reservation.pool, family)
+        return held.find((address) => address.includes(':') === (family === 'ipv6')) ?? (free ? formatIp(free) : [])
+      })
+      if (addresses.length > 0) this.set(name, { ...reservation, addresses })
+    }
+  }
+
+  /** Returns the desired status of a reservation, or null if the reservation does not exist. */
+  getStatus(name: string): ReservationStatus | null {
+    const reservation = this.#table.reservations.getReservation(name)
+    if (!reservation) return null
+    const { addresses } = reservation
+    const [first = ''] = addresses.flatMap((address) => [...this.#table.listHolders(address)]).toSorted()
+    const service = isReservationBoundToOwner(this.#table, reservation) ? reservation.service : first
+    const message =
+      checkReservationUsable(this.#table, reservation) ?? this.#checkOwnerHasAddresses(reservation, service) ?? ''
+    return { addresses, service, message, state: message !== '' ? 'Rejected' : service === '' ? 'Reserved' : 'InUse' }
+  }
+
+  /**
+   * Returns the history to record in an AddressReservation's status: which moves of its addresses are complete and
+   * which Services have bound it. `readStored` returns the addresses that the API server reports for a Service.
+   * Allocations that are not written yet are ignored, because the next leader would have to complete them.
+   */
+  buildHistory(name: string, readStored: (key: string) => readonly string[]): ReservationMoveAndBindStatus | null {
+    const reservation = this.#table.reservations.getReservation(name)
+    if (!reservation) return null
+    const { addresses, service, takeFrom } = reservation
+    const hasAddress = (key: string) => readStored(key).some((address) => addresses.includes(address))
+    const isBound = (key: string) => {
+      const item = this.#hooks.getService(key)
+      if (!item || findReservation(this.#table, item)?.name !== name) return false
+      return hasAddress(key) || (reservation.boundServices.includes(key) && readStored(key).length > 0)
+    }
+    const boundServices = [...new Set([service, ...this.#binders.listServices(name)])].filter(isBound).toSorted()
+    const isCompleted = findPendingMoveSourceService(reservation) !== '' && hasAddress(service) && !hasAddress(takeFrom)
+    const { movedFrom, movedTo } = isCompleted ? { movedFrom: takeFrom, movedTo: service } : reservation
+    return { movedFrom, movedTo, boundServices }
+  }
+
+  /**
+   * Marks a Service's reservations as changed when the API server reports a new status for it, because their history
+   * may have changed.
+   */
+  onServiceStored(key: string): void {
+    for (const name of [...this.#binders.get(key), ...this.#moveSources.listServices(key)]) this.changed.add(name)
+    this.#markChanged([key])
+  }
+
+  /**
+   * Returns why the Service in an AddressReservation's spec.service does not have the reserved addresses, or null if it
+   * has them. Also returns null while that Service does not exist and no other Service has the addresses.
+   */
+  #checkOwnerHasAddresses({ service: key, addresses, takeFrom }: Reservation, holder: string): string | null {
+    if (key === '' || key === holder) return null
+    const service = this.#hooks.getService(key)
+    const prefix = `${key} cannot have the address`
+    if (service?.type !== 'LoadBalancer')
+      return service || holder !== ''
+        ? `${prefix}: it is not a Service of type LoadBalancer that this controller handles; name one that is`
+        : null
+    const request = parseAllocationRequest(service, this.#table)
+    const found = request.requested.ok
+      ? allocateRequested(this.#table, request, request.requested.ips)
+      : request.requested
+    if (found.ok) return `${prefix}: see its events`
+    // Only administrators read this status, so it names the Services that the allocation error omits.
+    const hidden = addresses
+      .flatMap((address) => [
+        ...this.#table.listHolders(address),
+        ...this.#table.reservations.listRetainedRecords(address).map((record) => record.service),
+      ])
+      .filter((other) => other !== takeFrom && !isInSameNamespace(key, other))
+    const others =
+      hidden.length === 0 ? '' : ` (used by or retained for ${formatList([...new Set(hidden)].toSorted())})`
+    return `${prefix}${others}: ${found.error.message}`
+  }
+
+  /**
+   * Returns the addresses that a Service bound to the reservation already has in its pool, so that the reservation
+   * adopts them. The previous leader may have chosen them and crashed before storing them.
+   */
+  #listBinderAddresses({ name, pool, namespaces, service }: Reservation): readonly string[] {
+    const permitted = this.#binders
+      .listServices(name)
+      .filter((key) => namespaces.some((item) => key.startsWith(`${item}/`)))
+    const allocations = [service, ...permitted.toSorted()].flatMap((key) => this.#table.getAllocation(key) ?? [])
+    const { ips = [] } = allocations.find((allocation) => this.#table.poolNameMatches(pool, allocation.pool)) ?? {}
+    return ips.filter((address) => this.#table.reservations.findReservations(address).length === 0)
+  }
+
+  /**
+   * Marks the AddressReservations of the given addresses or Services as needing a status update. Returns whether there
+   * are any.
+   */
+  #markChanged(addressesAndServices: readonly string[]): boolean {
+    const affected = addressesAndServices.flatMap((addressOrService) =>
+      this.#table.reservations.findReservations(addressOrService),
+    )
+    for (const { name } of affected) this.changed.add(name)
+    return affected.length > 0
+  }
+
+  #wake({ name, addresses, service, takeFrom }: Reservation): void {
+    this.changed.add(name)
+    const holders = addresses.flatMap((address) => [...this.#table.listHolders(address)])
+    for (const key of [service, takeFrom, ...holders, ...this.#binders.listServices(name)])
+      if (this.#hooks.getService(key)) this.#hooks.requeue(key)
+  }
+}

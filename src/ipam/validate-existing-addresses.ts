@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides which of the addresses in its status a Service may keep (rules 1 to 11 in converge-service.ts). It only reads the
+ * allocation table, so that after a restart all Services can be validated before any address is allocated.
+ */
+
+import { FLEET_ADDRESS_ANNOTATION } from '../model/fleet-annotations.ts'
+import type { Service } from '../model/service.ts'
+import { formatIp, type Ip, isSameIp, parseIp } from '../net/ip.ts'
+import {
+  type AllocateResult,
+  allocateRequested,
+  checkAddressConflicts,
+  createAllocateFailure,
+  validateAgainstPools,
+} from './allocate-requested.ts'
+import {
+  type AllocationError,
+  createNoClusterIpsError,
+  createNotEnoughClusterIpsError,
+  createUnknownFamilyError,
+  formatIpList,
+} from './allocation-error.ts'
+import { isAutomaticRequest, parseAllocationRequest } from './allocation-request.ts'
+import type { AllocationRequest } from './allocation-request-types.ts'
+import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
+import { toFamilySet } from './ip-family.ts'
+import { hasAddressFromThisController, hasServiceLeftReservedAddresses } from './reservation-policy.ts'
+
+/** A Kubernetes Event to record on a Service. */
+export type ServiceEvent = Readonly<{ type: 'Normal' | 'Warning'; reason: string; message: string }>
+
+/** Result of validating the addresses in a Service's status. */
+export type ExistingAddressValidationResult = Readonly<{
+  /** Addresses that the Service keeps, or null if all its addresses are cleared. */
+  kept: CandidateAllocation | null
+  events: readonly ServiceEvent[]
+  /**
+   * True if the Service must not be allocated any address that it lacks. `error` then gives the reason, or is null if
+   * the Service needs no address.
+   */
+  isFinal: boolean
+  error: AllocationError | null
+  /**
+   * For a Service that keeps its addresses despite an allocation error, the IPAddressPools in which a freed address
+   * could resolve that error. Absent if there are none.
+   */
+  waitsFor?: readonly string[]
+}>
+
+/**
+ * Validates the addresses in a Service's status against its spec and the configuration (rules 1 to 11 in converge-service.ts).
+ * The result is valid until the allocation table changes.
+ */
+export function validateExistingAddresses(
+  table: AllocationTable,
+  request: AllocationRequest,
+): ExistingAddressValidationResult {
+  const { service, familySet, requested } = request
+  if (service.type !== 'LoadBalancer') return CLEARED // Rule 1.
+  if (table.pools.length === 0) return { ...CLEARED, isFinal: false } // Rule 2; allocate.ts reports the error.
+  if (service.clusterFamilies.length === 0 && !service.headless) {
+    const error = createNoClusterIpsError() // Rule 3.
+    return { ...CLEARED, error, events: [createAllocationFailedEvent(service.key, error)] }
+  }
+  const clusterIPs = service.headless ? 1 : service.clusterFamilies.length
+  if (service.ipFamilyPolicy === 'RequireDualStack' && clusterIPs < 2) {
+    const error = createNotEnoughClusterIpsError(clusterIPs) // Rule 5.
+    return { ...CLEARED, error, events: [createWarningEvent('not enough clusterips', error.message)] }
+  }
+  const { kept, events } = validateStatusAddresses(table, request)
+  if (familySet === null && hasIngressIp(service)) {
+    return { kept, events, isFinal: true, error: createUnknownFamilyError(service.headless) } // Rule 7, for invalid cluster IPs.
+  }
+  const failure = requested.ok
+    ? kept && (checkOutdated(table, request, kept) ?? checkDelegatedRequest(table, request, requested.ips))
+    : createAllocateFailure(requested.error)
+  if (failure) {
+    const { error, waitsFor } = failure
+    const message = `invalid requested loadbalancer IPs: ${error.message}` // Rule 10.
+    const text = error.code === 'objectTooLarge' ? error.message : message
+    const event = kept
+      ? createWarningEvent('LoadBalancerFailed', text)
+      : createAllocationFailedEvent(service.key, error)
+    return { kept, events: [...events, event], isFinal: true, error, waitsFor }
+  }
+  const stays = kept && requested.ok && satisfiesRequest(request, requested.ips, kept.ips) // Rule 11.
+  return { kept: stays ? kept : null, events, isFinal: false, error: null }
+}
+
+type AllocateFailure = AllocateResult & { ok: false }
+
+/**
+ * Returns why a Service cannot get the address that a GlobalService or an AddressReservation requests for it, or null
+ * if it can or there is no such request. Clients use the current address, so the Service moves only once the new one is
+ * available. If the Service itself requests an address, it releases the old one immediately, as in MetalLB.
+ */
+function checkDelegatedRequest(
+  table: AllocationTable,
+  request: AllocationRequest,
+  ips: readonly Ip[],
+): AllocateFailure | null {
+  if (request.service.annotations[FLEET_ADDRESS_ANNOTATION] === undefined && !request.reservation) return null
+  const found = allocateRequested(table, request, ips)
+  return found.ok ? null : found
+}
+
+/**
+ * Returns an error if applying an AddressReservation would move a Service back to an address that it gave up while this
+ * controller was not in charge, for example while MetalLB was running. The move is unwanted because clients use the
+ * current address. Returns null if the reservation is up to date, or if the Service itself requests the reserved
+ * address.
+ */
+function checkOutdated(
+  table: AllocationTable,
+  { service, reservation }: AllocationRequest,
+  kept: CandidateAllocation,
+): AllocateFailure | null {
+  if (!reservation) return null
+  const held = kept.ips.map(formatIp).filter((address) => hasAddressFromThisController(table, service, address))
+  if (
+    !hasServiceLeftReservedAddresses(reservation, service.key, held) ||
+    !isAutomaticRequest(parseAllocationRequest(service).requested)
+  )
+    return null
+  const reserved = reservation.addresses.join()
+  return createAllocateFailure({
+    code: 'invalidReservation',
+    message: `AddressReservation ${reservation.name} is out of date: the Service had ${reserved}, and another controller has since assigned it ${held.join()}; to go back, request ${reserved} with the annotation metallb.io/loadBalancerIPs, or else stop using the reservation`,
+  })
+}
+
+const CLEARED: ExistingAddressValidationResult = { kept: null, events: [], isFinal: true, error: null }
+
+/**
+ * Returns the addresses in a Service's status that it may keep, and the resulting Events. Applies rules 4 and 6 to 9 of
+ * the address validation rules in converge-service.ts.
+ */
+function validateStatusAddresses(
+  table: AllocationTable,
+  request: AllocationRequest,
+): Pick<ExistingAddressValidationResult, 'kept' | 'events'> {
+  const { service, pool } = request
+  // Use the families of the cluster IPs: the request may be narrowed to the family of a reservation that the Service
+  // does not get.
+  const familySet = request.familySet && toFamilySet(service.clusterFamilies)
+  if (!hasIngressIp(service)) return { kept: null, events: [] } // Rule 6.
+  const events: ServiceEvent[] = []
+  const ips = parseIngressIps(service) // Rule 4.
+  const currentFamilySet = ips && toFamilySet(ips.map(({ family }) => family))
+  if (!ips || !currentFamilySet) {
+    const texts = service.ingress.map(({ ip }) => ip).filter((ip) => ip !== '')
+    events.push(
+      createWarningEvent(
+        'nolbIPsIPFamily',
+        `${formatIpList(texts)} in the status is neither one address nor one of each family`,
+      ),
+    )
+  }
+  if (familySet === null)
+    events.push(createWarningEvent('noclusterIPsIPFamily', createUnknownFamilyError(service.headless).message))
+  if (!ips || !currentFamilySet) return { kept: null, events }
+  const allowsOneFamily = familySet === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
+  if (familySet !== null && familySet !== currentFamilySet && !allowsOneFamily) return { kept: null, events } // Rule 7.
+  const validated = validateAgainstPools(table, request, ips)
+  const found = validated.ok ? checkAddressConflicts(table, request, validated.candidate) : validated
+  if (!found.ok) {
+    const message = `current IP for ${service.key} not allowed by config, will attempt for new IP assignment: ${found.error.message}`
+    return { kept: null, events: [...events, createNormalEvent('ClearAssignment', message)] } // Rule 8.
+  }
+  const isInOtherPool = pool !== '' && !table.poolNameMatches(pool, found.candidate.pool) // Rule 9.
+  return { kept: isInOtherPool && familySet !== null ? null : found.candidate, events }
+}
+
+/**
+ * Returns whether the Service's status contains an IP address, even an invalid one. Hostname-only entries are ignored.
+ */
+export function hasIngressIp({ ingress }: Service): boolean {
+  return ingress.some(({ ip }) => ip !== '')
+}
+
+/** Parses the IP addresses in the Service's status. Returns null if any of them is invalid. */
+function parseIngressIps({ ingress }: Service): readonly Ip[] | null {
+  const ips = ingress.filter(({ ip }) => ip !== '').map(({ ip }) => parseIp(ip))
+  return ips.every((ip) => ip !== undefined) ? ips : null
+}
+
+/**
+ * Returns whether the Service's current addresses satisfy its request. A single-family reservation does not affect an
+ * address of the other family.
+ */
+function satisfiesRequest({ reservation }: AllocationRequest, requested: readonly Ip[], held: readonly Ip[]): boolean {
+  const allowsExtra = requested.length === 0 || reservation !== undefined
+  return (
+    (allowsExtra || requested.length === held.length) &&
+    requested.every((ip) => held.some((other) => isSameIp(ip, other)))
+  )
+}
+
+/** Returns the AllocationFailed event for a Service that gets no address. */
+export function createAllocationFailedEvent(key: string, { message }: AllocationError): ServiceEvent {
+  return createWarningEvent('AllocationFailed', `Failed to allocate IP for ${key}: ${message}`)
+}
+
+/** Returns a Service event of type Warning. */
+export function createWarningEvent(reason: string, message: string): ServiceEvent {
+  return { type: 'Warning', reason, message }
+}
+
+/** Returns a Service event of type Normal. */
+export function createNormalEvent(reason: string, message: string): ServiceEvent {
+  return { type: 'Normal', reason, message }
+}

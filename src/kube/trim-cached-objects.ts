@@ -1,0 +1,245 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Cache transform: reduces an API object to the fields that the controller and speaker read. The cache may hold ten
+ * thousand Services with their EndpointSlices, so everything else is dropped, mostly managedFields, kubectl's
+ * last-applied annotation and Pod addresses.
+ *
+ * For kinds that tenants can write, every cached field is bounded in size (`lib/cached-field-size-limits.ts`).
+ *
+ * Nothing is validated here. A field of the wrong type is kept so that the parser can report it by name.
+ */
+
+import { type KubeObject, type ObjectMeta, REPLACED_OBJECTS_ANNOTATION } from '../lib/kube-object.ts'
+import { asRecord, getNestedList, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import type { ApiResource } from './api-resources.ts'
+import { FieldSizeLimiter, measureJsonChars, measureMapEntryChars } from './field-size-limiter.ts'
+import { StringInterner } from './string-interner.ts'
+import { trimEndpointSlice, trimService } from './trim-service.ts'
+
+type SectionTrimmer = (object: UnstructuredObject, limiter: FieldSizeLimiter) => UnstructuredObject
+
+/** Annotation in which kubectl stores a copy of the whole object, doubling its size. */
+const LAST_APPLIED_ANNOTATION = 'kubectl.kubernetes.io/last-applied-configuration'
+const SERVICE_NAME_LABEL = 'kubernetes.io/service-name'
+const EMPTY_MAP: Readonly<Record<string, string>> = Object.freeze({})
+
+/**
+ * For each Kubernetes kind, the function that selects which top-level sections are cached in addition to metadata.
+ * Kinds outside metallb.io that are not listed are cached whole.
+ */
+const TRIMMER_BY_KIND: Readonly<Record<string, SectionTrimmer>> = {
+  Service: trimService,
+  EndpointSlice: trimEndpointSlice,
+  Node: ({ spec, status }) => ({ ...includeIfDefined('spec', trimNodeSpec(spec)), status: trimNodeStatus(status) }),
+  Namespace: () => ({}),
+  Secret: keepSections('type', 'data'),
+  ConfigMap: keepSections('data'),
+  Pod: ({ spec, status }) => ({ spec: pick(spec, ['nodeName']), status: pick(status, POD_STATUS) }),
+  IPAddressPool: keepSections('spec', 'status'),
+  BGPPeer: keepSections('spec', 'status'),
+  ServiceL2Status: keepSections('status'),
+  ServiceBGPStatus: keepSections('status'),
+  BGPSessionState: keepSections('status'),
+  ConfigurationState: keepSections('status'),
+  GlobalService: trimGlobalService,
+  AddressReservation: keepSections('spec', 'status'),
+}
+/** Cache transform for the metallb.io kinds whose status is never read. It keeps only their spec. */
+const SPEC_ONLY = keepSections('spec')
+
+/** Prefix of the Node annotations that are cached. CNI plugins write many others and change them often. */
+const METALLB_PREFIX = 'metallb.io/'
+/** Kinds whose annotations are cached. Nodes and BGPPeers keep a subset, and all other kinds keep none. */
+const KINDS_WITH_ANNOTATIONS: ReadonlySet<string> = new Set(['Service', 'Secret', 'GlobalService', 'IPAddressPool'])
+/**
+ * Matches annotations under metallb.io, its subdomains and the legacy metallb.universe.tf prefix. Only these affect
+ * decisions.
+ */
+const METALLB_ANNOTATION_PATTERN = /^(?:(?:[a-z]+\.)?metallb\.io|metallb\.universe\.tf)\//
+/**
+ * Kinds whose labels are limited because tenants can write them. Nodes are exempt: they often have hundreds of labels,
+ * and only administrators and kubelets write them.
+ */
+const KINDS_WITH_LIMITED_LABELS: ReadonlySet<string> = new Set([
+  'Service',
+  'Namespace',
+  'GlobalService',
+  'EndpointSlice',
+])
+/** Kinds whose uid is not cached. The uid is needed for Events, and none are recorded for these kinds. */
+const KINDS_WITHOUT_UID: ReadonlySet<string> = new Set(['EndpointSlice', 'Namespace'])
+
+const POD_STATUS = ['phase', 'podIP', 'podIPs', 'hostIP', 'conditions']
+/** Node condition types that are cached. All other types are never read, and they change with every heartbeat. */
+const NODE_CONDITIONS: ReadonlySet<unknown> = new Set(['Ready', 'NetworkUnavailable'])
+
+/** Reduces the raw API objects of one resource to the fields that are cached. Use one instance per watched resource. */
+export class ObjectTrimmer {
+  readonly #resource: ApiResource
+  readonly #apiVersion: string
+  readonly #trimSections: SectionTrimmer
+  readonly #interner = new StringInterner()
+
+  constructor(resource: ApiResource) {
+    const { group, version, kind } = resource
+    this.#resource = resource
+    this.#apiVersion = group === '' ? version : `${group}/${version}`
+    this.#trimSections = TRIMMER_BY_KIND[kind] ?? (group === 'metallb.io' ? SPEC_ONLY : keepAllSections)
+  }
+
+  /**
+   * Returns the cached form of a raw API object, or null if it has no name and therefore cannot come from an API
+   * server.
+   */
+  trim(object: unknown): KubeObject | null {
+    const limiter = new FieldSizeLimiter(this.#interner)
+    const metadata = this.#trimMetadata(asRecord(asRecord(object)['metadata']), limiter)
+    if (!isRecord(object) || !metadata) return null
+    const { kind } = this.#resource
+    const sections = this.#trimSections(object, limiter)
+    const { truncated } = limiter
+    const marked = truncated.length === 0 ? metadata : { ...metadata, truncated }
+    return { apiVersion: this.#apiVersion, kind, metadata: marked, ...sections }
+  }
+
+  /** Returns a placeholder for a deleted object of which only the namespace and name are known. */
+  createTombstone(namespace: string, name: string): KubeObject {
+    const { kind } = this.#resource
+    return {
+      apiVersion: this.#apiVersion,
+      kind,
+      metadata: { name, namespace, labels: EMPTY_MAP, annotations: EMPTY_MAP },
+    }
+  }
+
+  #trimMetadata(metadata: UnstructuredObject, limiter: FieldSizeLimiter): ObjectMeta | null {
+    const { name, namespace, resourceVersion, creationTimestamp, deletionTimestamp, uid } = metadata
+    if (typeof name !== 'string' || name === '') return null
+    const { kind } = this.#resource
+    const common = {
+      name,
+      namespace: typeof namespace === 'string' ? this.#interner.intern(namespace) : '',
+      labels: this.#trimLabels(metadata['labels'], limiter),
+      annotations: this.#trimAnnotations(metadata['annotations'], limiter),
+      resourceVersion: typeof resourceVersion === 'string' ? resourceVersion : '',
+      ...(typeof deletionTimestamp === 'string' && { deletionTimestamp }),
+    }
+    if (KINDS_WITHOUT_UID.has(kind) || typeof uid !== 'string' || typeof creationTimestamp !== 'string') return common
+    return { ...common, uid, creationTimestamp }
+  }
+
+  #trimAnnotations(annotations: unknown, limiter: FieldSizeLimiter): ObjectMeta['annotations'] {
+    const { kind } = this.#resource
+    if (!KINDS_WITH_ANNOTATIONS.has(kind) && kind !== 'BGPPeer' && kind !== 'Node') return EMPTY_MAP
+    const entries = listStringEntries(annotations)
+    if (kind === 'Node') return this.#internEntries(entries.filter(([key]) => key.startsWith(METALLB_PREFIX)))
+    const relevant = entries.filter(([key]) =>
+      kind === 'BGPPeer' ? key === REPLACED_OBJECTS_ANNOTATION : key !== LAST_APPLIED_ANNOTATION,
+    )
+    const chosen = limiter.selectWithinLimit('metadata.annotations', relevant, {
+      measure: measureMapEntryChars,
+      isPreferred: isMetallbAnnotation,
+    })
+    if (chosen !== relevant && chosen.filter(isMetallbAnnotation).length < relevant.filter(isMetallbAnnotation).length)
+      limiter.markTruncated('metadata.annotations')
+    return this.#internEntries(chosen)
+  }
+
+  #trimLabels(labels: unknown, limiter: FieldSizeLimiter): ObjectMeta['labels'] {
+    const { kind } = this.#resource
+    const entries = listStringEntries(kind === 'EndpointSlice' ? pick(labels, [SERVICE_NAME_LABEL]) : labels)
+    return this.#internEntries(
+      KINDS_WITH_LIMITED_LABELS.has(kind) ? limiter.keepAllOrNone('metadata.labels', entries) : entries,
+    )
+  }
+
+  #internEntries(entries: readonly StringEntry[]): Readonly<Record<string, string>> {
+    if (entries.length === 0) return EMPTY_MAP
+    // Object.fromEntries creates an own property for any key, including `__proto__`.
+    return Object.fromEntries(entries.map(([key, value]) => [key, this.#interner.intern(value)]))
+  }
+}
+
+type StringEntry = [key: string, value: string]
+
+/** Returns the entries of a label or annotation map whose values are strings, the only valid type. */
+function listStringEntries(map: unknown): readonly StringEntry[] {
+  return Object.entries(asRecord(map)).filter((entry): entry is StringEntry => typeof entry[1] === 'string')
+}
+
+function isMetallbAnnotation([key]: StringEntry): boolean {
+  return METALLB_ANNOTATION_PATTERN.test(key)
+}
+
+/**
+ * Reduces a GlobalService to the fields that are cached. A spec or status that exceeds its size limit is dropped
+ * entirely; the parser then rejects the spec, or the status is rewritten.
+ */
+function trimGlobalService({ spec, status }: UnstructuredObject, limiter: FieldSizeLimiter): UnstructuredObject {
+  const items = Math.max(getNestedList(spec, 'clusters').length, getNestedList(spec, 'hostnames').length)
+  return {
+    ...(limiter.fits('spec', { items, chars: measureJsonChars(spec) }) && includeIfDefined('spec', spec)),
+    ...(limiter.fits('status', { chars: measureJsonChars(status) }) && includeIfDefined('status', status)),
+  }
+}
+
+function keepAllSections(object: UnstructuredObject): UnstructuredObject {
+  const { apiVersion: _, kind: __, metadata: ___, ...sections } = object
+  return sections
+}
+
+/** Reduces a Node spec to podCIDRs, taint keys and unschedulable. Returns undefined if none of them is set. */
+function trimNodeSpec(spec: unknown): unknown {
+  if (!isRecord(spec)) return spec
+  const { podCIDRs, taints, unschedulable } = spec
+  if (podCIDRs === undefined && taints === undefined && unschedulable === undefined) return undefined
+  return {
+    ...includeIfDefined('podCIDRs', podCIDRs),
+    ...includeIfDefined(
+      'taints',
+      taints === undefined ? undefined : mapIfArray(taints, (taint) => pick(taint, ['key'])),
+    ),
+    ...includeIfDefined('unschedulable', unschedulable),
+  }
+}
+
+/** Reduces a Node condition to its type and status, plus the reason and message if the node is not ready. */
+function trimNodeCondition(condition: unknown): unknown {
+  const isUnready = isRecord(condition) && condition['type'] === 'Ready' && condition['status'] === 'False'
+  return pick(condition, isUnready ? ['type', 'status', 'reason', 'message'] : ['type', 'status'])
+}
+
+function trimNodeStatus(status: unknown): unknown {
+  if (!isRecord(status)) return status
+  const { addresses, conditions } = status
+  const relevant = Array.isArray(conditions)
+    ? conditions.filter((condition) => !isRecord(condition) || NODE_CONDITIONS.has(condition['type']))
+    : conditions
+  return {
+    ...includeIfDefined(
+      'addresses',
+      mapIfArray(addresses, (address) => pick(address, ['type', 'address'])),
+    ),
+    ...includeIfDefined('conditions', mapIfArray(relevant, trimNodeCondition)),
+  }
+}
+
+function keepSections(...keys: readonly string[]): SectionTrimmer {
+  return (object) => pickFields(object, keys)
+}
+
+function pick(value: unknown, keys: readonly string[]): unknown {
+  return isRecord(value) ? pickFields(value, keys) : value
+}
+
+function pickFields(fields: UnstructuredObject, keys: readonly string[]): UnstructuredObject {
+  return Object.fromEntries(keys.flatMap((key) => (fields[key] === undefined ? [] : [[key, fields[key]]])))
+}
+
+function mapIfArray(value: unknown, trim: (item: unknown) => unknown): unknown {
+  return Array.isArray(value) ? value.map(trim) : value
+}
+
+function includeIfDefined(key: string, value: unknown): UnstructuredObject {
+  return value === undefined ? {} : { [key]: value }
+}

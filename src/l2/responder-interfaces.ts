@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Manages the interfaces on which ARP or NDP requests are answered. Each is attached to the native responder thread and
+ * has its own schedule of gratuitous announcements.
+ */
+import { getErrorMessage } from '../lib/errors.ts'
+import type { Log } from '../lib/log.ts'
+import type { Link } from '../net/links.ts'
+import type { LinkSelection, NeighborFastPath, NeighborProtocol } from '../net/neighbor-fast-path.ts'
+import type { AddressClaim } from './claimed-address-table.ts'
+import { GratuitousAnnounceSchedule } from './gratuitous-announce-schedule.ts'
+import { NEIGHBOR_PROTOCOL_OPS } from './neighbor-protocols.ts'
+
+export type ResponderInterface = {
+  link: Link
+  /** Returns the frames of one round of gratuitous ARP or NDP announcements for an address on this interface. */
+  buildRound: (ip: string) => readonly Uint8Array[]
+  readonly schedule: GratuitousAnnounceSchedule
+}
+export type InterfaceRescanResult = Readonly<{
+  /**
+   * Interfaces that the ARP/NDP responder just attached to or that regained carrier. This node's layer 2 addresses must
+   * be announced on them.
+   */
+  fresh: readonly ResponderInterface[]
+  /** Whether the rescan changed which interface names map to the links that the ARP/NDP responder is attached to. */
+  moved: boolean
+  /** Whether the ARP/NDP responder could not attach to some interface, so that the interface scan should be retried. */
+  failed: boolean
+}>
+
+export class ResponderInterfaceSet {
+  readonly #fastPath: NeighborFastPath
+  readonly #log: Log
+  readonly #protocol: NeighborProtocol
+  readonly #interfaces = new Map<string, ResponderInterface>()
+  /**
+   * Names of the interfaces to which the ARP/NDP responder could not attach. Each failure is logged only once, not on
+   * every retry.
+   */
+  readonly #failing = new Set<string>()
+
+  constructor(protocol: NeighborProtocol, fastPath: NeighborFastPath, log: Log) {
+    this.#protocol = protocol
+    this.#fastPath = fastPath
+    this.#log = log
+  }
+
+  /**
+   * Attaches the ARP or NDP responder to exactly those network interfaces in `links` that support its protocol, and
+   * detaches it from all others.
+   */
+  rescan(links: ReadonlyMap<string, Link>): InterfaceRescanResult {
+    const fresh: ResponderInterface[] = []
+    let moved = false
+    let failed = false
+    const { supportsLink } = NEIGHBOR_PROTOCOL_OPS[this.#protocol]
+    for (const [name, { link }] of this.#interfaces) {
+      const current = links.get(name)
+      if (current && supportsLink(current) && current.index === link.index && current.mac === link.mac) continue
+      this.#fastPath.detach({ protocol: this.#protocol, index: link.index })
+      this.#interfaces.delete(name)
+      moved = true
+    }
+    for (const link of links.values()) {
+      if (!supportsLink(link)) continue
+      const known = this.#interfaces.get(link.name)
+      const iface = known ?? this.#attach(link)
+      if (!iface) {
+        failed = true
+      } else if (!known || (link.carrier && !iface.link.carrier)) {
+        fresh.push(iface)
+        moved ||= !known
+      }
+      if (iface && iface.link !== link) {
+        iface.link = link
+        iface.buildRound = NEIGHBOR_PROTOCOL_OPS[this.#protocol].createRoundBuilder(link)
+      }
+    }
+    return { fresh, moved, failed }
+  }
+
+  #attach(link: Link): ResponderInterface | undefined {
+    const { name, createRoundBuilder } = NEIGHBOR_PROTOCOL_OPS[this.#protocol]
+    const event = `create${name}Responder`
+    try {
+      this.#fastPath.attach(this.#protocol, link)
+    } catch (error) {
+      if (!this.#failing.has(link.name)) {
+        this.#log.error(getErrorMessage(error), { event, interface: link.name })
+      }
+      this.#failing.add(link.name)
+      return undefined
+    }
+    this.#failing.delete(link.name)
+    this.#log.debug?.(`created ${name} responder for interface`, { event, interface: link.name })
+    const iface = { link, buildRound: createRoundBuilder(link), schedule: new GratuitousAnnounceSchedule() }
+    this.#interfaces.set(link.name, iface)
+    return iface
+  }
+
+  /** Returns whether the ARP/NDP responder is attached to the network interface with this name. */
+  has(name: string): boolean {
+    return this.#interfaces.has(name)
+  }
+
+  /**
+   * Returns the indexes of the network interfaces on which a layer 2 address is to be announced, or 'all'. Interfaces
+   * to which the ARP/NDP responder is not attached are ignored.
+   */
+  resolveLinkIndexes({ interfaces }: AddressClaim): LinkSelection {
+    if (interfaces === 'all') return 'all'
+    return interfaces.flatMap((name) => this.#interfaces.get(name)?.link.index ?? [])
+  }
+
+  /**
+   * Yields the interfaces on which a layer 2 address is announced, among those to which the ARP/NDP responder is
+   * attached.
+   */
+  *listClaimedInterfaces({ interfaces }: AddressClaim): Generator<ResponderInterface> {
+    for (const [name, iface] of this.#interfaces) if (interfaces === 'all' || interfaces.includes(name)) yield iface
+  }
+
+  /** Sends one round of gratuitous ARP or NDP announcements for an address and returns the number of frames sent. */
+  sendRound({ link, buildRound }: ResponderInterface, ip: string): number {
+    const attachment = { protocol: this.#protocol, index: link.index }
+    let sent = 0
+    for (const frame of buildRound(ip)) if (this.#fastPath.send(attachment, frame) === 'sent') sent++
+    return sent
+  }
+
+  all(): Iterable<ResponderInterface> {
+    return this.#interfaces.values()
+  }
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CoalescingTaskRunner } from './coalescing-task-runner.ts'
+
+test('CoalescingTaskRunner coalesces triggers into one run, and runs again if triggered during a run', async () => {
+  let runs = 0
+  const loop = new CoalescingTaskRunner(function* () {
+    if (++runs === 1) loop.trigger()
+    yield
+  })
+  loop.trigger()
+  loop.trigger()
+  await loop.idle()
+  assert.equal(runs, 2)
+})
+
+test('CoalescingTaskRunner yields to the event loop during long work', async () => {
+  let iterations = 0
+  let steps = 0
+  const loop = new CoalescingTaskRunner(function* () {
+    const end = performance.now() + 10_000
+    for (;;) {
+      if (iterations >= 5 || performance.now() >= end) return
+      steps++
+      yield
+    }
+  })
+  const countIteration = () => {
+    iterations++
+    if (!done) setImmediate(countIteration)
+  }
+  let done = false
+  setImmediate(countIteration)
+  loop.trigger()
+  await loop.idle()
+  done = true
+  assert.ok(steps > iterations, `${steps} steps in ${iterations} event loop iterations`)
+  assert.ok(iterations >= 5, `${iterations} event loop iterations`)
+})
+
+test('CoalescingTaskRunner runs nothing after close', async () => {
+  let runs = 0
+  const loop = new CoalescingTaskRunner(function* () {
+    runs++
+    yield
+  })
+  loop.trigger()
+  loop.close()
+  await new Promise(setImmediate)
+  await new Promise(setImmediate)
+  assert.equal(runs, 0)
+})

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs work at most once per event loop iteration, however often it is triggered, and divides it into time slices.
+ *
+ * The work is a generator that yields wherever it may be interrupted. After a slice it continues in the next iteration,
+ * so that timers and sockets wait for at most one slice (the budget is 20 ms). A trigger that arrives while the work is
+ * running starts it again afterwards.
+ */
+import { computeTimeSliceDeadline } from './time-slice-deadline.ts'
+
+/** Runs a generator function in time slices whenever it is triggered, and coalesces repeated triggers. */
+export class CoalescingTaskRunner {
+  readonly #work: () => Generator<void>
+  #running: Generator<void> | null = null
+  #triggered = false
+  #scheduled = false
+  #closed = false
+  #idleWaiters: (() => void)[] = []
+
+  constructor(work: () => Generator<void>) {
+    this.#work = work
+  }
+
+  /** Schedules a run of the sync loop for the next event loop iteration. */
+  trigger(): void {
+    this.#triggered = true
+    this.#schedule()
+  }
+
+  /** Resolves when the sync loop has no run in progress or pending. */
+  idle(): Promise<void> {
+    if (!this.#scheduled) return Promise.resolve()
+    return new Promise((resolve) => this.#idleWaiters.push(resolve))
+  }
+
+  /** Whether the sync loop has no run in progress or pending. */
+  get isIdle(): boolean {
+    return !this.#scheduled
+  }
+
+  close(): void {
+    this.#closed = true
+  }
+
+  #schedule(): void {
+    if (this.#scheduled || this.#closed) return
+    this.#scheduled = true
+    setImmediate(() => this.#runSlice())
+  }
+
+  #runSlice(): void {
+    this.#scheduled = false
+    if (this.#closed) return
+    if (!this.#running) {
+      this.#triggered = false
+      this.#running = this.#work()
+    }
+    const end = computeTimeSliceDeadline()
+    while (performance.now() < end) {
+      if (this.#running.next().done === true) {
+        this.#running = null
+        break
+      }
+    }
+    if (this.#running || this.#triggered) this.#schedule()
+    else for (const resolve of this.#idleWaiters.splice(0)) resolve()
+  }
+}

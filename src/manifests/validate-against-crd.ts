@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Validates MetalLB objects from files against the CRD schemas, as the API server does on a write: prunes unknown
+ * fields, applies defaults, and checks types, ranges and required fields. The CRDs' CEL rules are enforced by the
+ * model, for objects from any source.
+ */
+
+import type { ObjectRef, Problem } from '../lib/config-problem.ts'
+import { findClosestMatch } from '../lib/did-you-mean.ts'
+import type { KubeObject, ObjectMeta } from '../lib/kube-object.ts'
+import { getNestedString, isRecord } from '../lib/unstructured.ts'
+import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
+import { findSchemaViolations, type SchemaViolation } from './find-schema-violations.ts'
+import { isMetallbCrdGroup } from './kinds.ts'
+import { OBJECT_META_SCHEMA } from './object-meta-schema.ts'
+import {
+  type FieldPath,
+  findSchemaAtPath,
+  pruneAndDefault,
+  type StructuralSchema,
+  type UnknownField,
+} from './prune-and-default.ts'
+import { toSchemaProblems, toUnknownFieldProblems } from './schema-problems.ts'
+
+/** Problem codes of CRD schema validation, documented in docs/errors.md. */
+export const SCHEMA_PROBLEM_CODES = ['schema', 'unknownField', 'unknownKind'] as const
+
+/** All kinds for which this project defines CRDs. */
+export const METALLB_KINDS: ReadonlySet<string> = new Set(Object.values(CRD_SCHEMAS).flatMap(Object.keys))
+
+/**
+ * Result of validating an object against its CRD schema. For a valid object, `problems` holds only warnings. For an
+ * invalid one, `rest` holds its identity and, if they are valid, its spec.nodeSelectors.
+ */
+export type SchemaValidationResult =
+  | Readonly<{ ok: true; object: KubeObject; problems: Problem[] }>
+  | Readonly<{ ok: false; rest: KubeObject; problems: Problem[] }>
+
+type GroupVersion = Readonly<{ group: string; version: string }>
+
+/**
+ * Validates a MetalLB object against its CRD schema and returns a copy with defaults applied and unknown fields pruned.
+ * Objects of other API groups are returned unchanged. Problems refer to `ref`. With `dropStatus`, the status is removed
+ * before validation, as the API server does on a write.
+ */
+export function validateAgainstCrdSchema(
+  object: KubeObject,
+  ref: ObjectRef = getUnvalidatedRef(object),
+  { dropStatus = false }: Readonly<{ dropStatus?: boolean }> = {},
+): SchemaValidationResult {
+  if (!isMetallbCrdGroup(object.apiVersion)) return { ok: true, object, problems: [] }
+  const [group = '', version = ''] = object.apiVersion.split('/', 2)
+  const kindProblem = checkKindAndVersion(object.kind, { group, version }, ref)
+  if (kindProblem) return { ok: false, rest: buildStubObject(object, ref), problems: [kindProblem] }
+
+  const versions = CRD_SCHEMAS[group]?.[object.kind] ?? {}
+  const schema = withMetadataSchema(versions[version])
+  const unknown: UnknownField[] = []
+  const pruned = pruneAndDefault(object, schema, { path: [], onUnknown: (field) => unknown.push(field) })
+  const copy = dropStatus && isRecord(pruned) ? withoutStatus(pruned) : pruned
+  const warnings = toUnknownFieldProblems(unknown, ref, (path) =>
+    findVersionWithField(versions, { group, version }, path),
+  )
+  const violations = [...findSchemaViolations(copy, schema)]
+  if (isValidated(copy, violations)) return { ok: true, object: withMetadata(copy), problems: warnings }
+  const rest = { ...buildStubObject(object, ref), ...extractNodeSelectors(copy, violations) }
+  return { ok: false, rest, problems: [...toSchemaProblems(violations, ref), ...warnings] }
+}
+
+function withoutStatus({ status: _dropped, ...rest }: Readonly<Record<string, unknown>>): unknown {
+  return rest
+}
+
+function buildStubObject({ apiVersion }: KubeObject, { kind, namespace, name }: ObjectRef): KubeObject {
+  return { apiVersion, kind, metadata: { name, namespace, labels: {}, annotations: {} } }
+}
+
+function extractNodeSelectors(copy: unknown, violations: readonly SchemaViolation[]): Readonly<{ spec?: unknown }> {
+  const spec = isRecord(copy) && isRecord(copy['spec']) ? copy['spec'] : {}
+  const hasInvalidSelectors = violations.some(({ path: [section = 'spec', field = 'nodeSelectors'] }) => {
+    return section === 'spec' && field === 'nodeSelectors'
+  })
+  return hasInvalidSelectors ? {} : { spec: { nodeSelectors: spec['nodeSelectors'] } }
+}
+
+/** An object that passed schema validation. Its metadata may be partial, because a manifest can omit labels. */
+type ValidatedObject = Omit<KubeObject, 'metadata'> &
+  Readonly<{ apiVersion: string; kind: string; metadata: Partial<ObjectMeta> & Readonly<{ name: string }> }>
+
+/** Narrows a value to the type that its schema describes if there are no violations. */
+function isValidated(_copy: unknown, violations: readonly SchemaViolation[]): _copy is ValidatedObject {
+  return violations.length === 0
+}
+
+function withMetadata({ metadata, ...sections }: ValidatedObject): KubeObject {
+  return { ...sections, metadata: { namespace: '', labels: {}, annotations: {}, ...metadata } }
+}
+
+function getUnvalidatedRef(object: unknown): ObjectRef {
+  const [namespace, name] = [
+    getNestedString(object, 'metadata', 'namespace'),
+    getNestedString(object, 'metadata', 'name'),
+  ]
+  return { kind: getNestedString(object, 'kind'), namespace, name }
+}
+
+function checkKindAndVersion(kind: string, { group, version }: GroupVersion, object: ObjectRef): Problem | undefined {
+  const createProblem = (field: string, message: string): Problem => {
+    return { severity: 'error', object, field, code: 'unknownKind', message, transient: false }
+  }
+  const groups = Object.entries(CRD_SCHEMAS).filter(([, kinds]) => Object.hasOwn(kinds, kind))
+  const versions = groups.flatMap(([groupName, kinds]) =>
+    Object.keys(kinds[kind] ?? {}).map((name) => `${groupName}/${name}`),
+  )
+  if (versions.includes(`${group}/${version}`)) return undefined
+  if (versions.length > 0) {
+    const supported = versions.join(' or ')
+    return createProblem('apiVersion', `${kind} has no version ${group}/${version}; use ${supported}`)
+  }
+  if (kind === 'AddressPool') return createProblem('kind', ADDRESS_POOL_MESSAGE)
+  const kinds = Object.keys(CRD_SCHEMAS[group] ?? {})
+  const suggestion = findClosestMatch(kind, kinds)
+  const hint = suggestion ? `did you mean ${suggestion}?` : `use one of ${kinds.join(', ')}`
+  return createProblem('kind', `${group} has no kind ${kind.slice(0, 64)}; ${hint}`)
+}
+
+const ADDRESS_POOL_MESSAGE =
+  'AddressPool was replaced by IPAddressPool; move its spec.addresses to an IPAddressPool, ' +
+  'and announce that with an L2Advertisement (protocol layer2) or a BGPAdvertisement (protocol bgp)'
+
+/** Adds the ObjectMeta schema to a CRD schema, because CRDs leave metadata validation to the API server. */
+function withMetadataSchema(crd: StructuralSchema = { type: 'object' }): StructuralSchema {
+  return {
+    ...crd,
+    properties: { ...crd.properties, metadata: OBJECT_META_SCHEMA },
+    required: [...(crd.required ?? []), 'metadata'],
+  }
+}
+
+function findVersionWithField(
+  versions: Readonly<Record<string, StructuralSchema>>,
+  { group, version }: GroupVersion,
+  path: FieldPath,
+): string | undefined {
+  const others = Object.entries(versions).filter(([name]) => name !== version)
+  const match = others.find(([, schema]) => findSchemaAtPath(schema, path) !== undefined)
+  return match && `${group}/${match[0]}`
+}

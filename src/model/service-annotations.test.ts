@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { findUnknownAnnotations } from './service-annotations.ts'
+
+const POOL = 'metallb.io/address-pool'
+const CASES: Readonly<{ annotation: string; label: string; expectedMessage: RegExp | null }>[] = [
+  { annotation: POOL, label: '', expectedMessage: null },
+  { annotation: 'metallb.universe.tf/address-pool', label: '', expectedMessage: null },
+  {
+    annotation: 'metalb.io/address-pool',
+    label: '',
+    expectedMessage: /^there is no annotation "metalb.io\/address-pool"; did you mean metallb.io\/address-pool\?$/,
+  },
+  {
+    annotation: 'metallb.org/loadbalancerIP',
+    label: '',
+    expectedMessage: /did you mean metallb.io\/loadBalancerIPs\?$/,
+  },
+  {
+    annotation: 'metallb.universe.io/allow-shared-ip',
+    label: '',
+    expectedMessage: /did you mean metallb.io\/allow-shared-ip\?$/,
+  },
+  { annotation: 'metallb.io/reservation', label: '', expectedMessage: /did you mean ipam.metallb.io\/reservation\?$/ },
+  { annotation: 'ipam.metallb.io/reservation', label: '', expectedMessage: null },
+  {
+    annotation: 'ipam.metallb.io/resevation',
+    label: '',
+    expectedMessage: /did you mean ipam.metallb.io\/reservation\?$/,
+  },
+  {
+    annotation: 'ipam.metalb.io/reservation',
+    label: '',
+    expectedMessage: /did you mean ipam.metallb.io\/reservation\?$/,
+  },
+  {
+    annotation: 'ipam.metallb.io/address-pool',
+    label: '',
+    expectedMessage: /did you mean metallb.io\/address-pool\?$/,
+  },
+  {
+    annotation: 'ipam.metallb.io/name',
+    label: '',
+    expectedMessage: /^there is no annotation "ipam.metallb.io\/name"; did you mean ipam.metallb.io\/reservation\?$/,
+  },
+  {
+    annotation: '',
+    label: 'ipam.metallb.io/reservation',
+    expectedMessage: /has no effect; did you mean the annotation ipam.metallb.io\/reservation\?$/,
+  },
+  { annotation: 'ipam.metallb.io/reservation', label: 'ipam.metallb.io/reservation', expectedMessage: null },
+  { annotation: 'metal3.io/address-pool', label: '', expectedMessage: null },
+  { annotation: 'mylab.example/owner', label: '', expectedMessage: null },
+  {
+    annotation: '',
+    label: POOL,
+    expectedMessage:
+      /^the label "metallb.io\/address-pool" has no effect; did you mean the annotation metallb.io\/address-pool\?$/,
+  },
+  {
+    annotation: '',
+    label: 'metalb.io/adress-pool',
+    expectedMessage: /did you mean the annotation metallb.io\/address-pool\?$/,
+  },
+  { annotation: POOL, label: POOL, expectedMessage: null },
+  { annotation: '', label: 'metallb.io/zone', expectedMessage: null },
+]
+for (const { annotation, label, expectedMessage } of CASES) {
+  test(`findUnknownAnnotations with annotation ${annotation || 'none'} and label ${label || 'none'} reports ${expectedMessage ? 'a mistake' : 'nothing'}`, () => {
+    const found = findUnknownAnnotations({ annotations: { [annotation]: 'a' }, labels: { [label]: 'a' } })
+    assert.match(found.map(({ message }) => message).join(), expectedMessage ?? /^$/)
+  })
+}
+
+const HOSTILE = {
+  'many keys': (at: number) => `mlb/loadBalanxxxxxxxx${at}`,
+  'long prefixes': (at: number) => `m${'lb'.repeat(120)}0/a${at}`,
+}
+
+/** Returns the CPU time in µs to check 3,000 labels with these keys, as the minimum of three runs. */
+function measureCpuUs(buildKey: (at: number) => string): number {
+  const labels = Object.fromEntries(Array.from({ length: 3000 }, (_, at) => [buildKey(at), '']))
+  const runs = [1, 2, 3].map(() => {
+    const start = process.cpuUsage()
+    findUnknownAnnotations({ annotations: {}, labels })
+    return process.cpuUsage(start).user
+  })
+  return Math.min(...runs)
+}
+
+for (const [name, buildKey] of Object.entries(HOSTILE)) {
+  test(`findUnknownAnnotations takes little extra CPU time for maliciously crafted labels with ${name}`, () => {
+    const [hostile, harmless] = [measureCpuUs(buildKey), measureCpuUs((at) => `x${buildKey(at)}`)]
+    assert.ok(hostile < 10 * harmless + 20_000, `${hostile} µs against ${harmless} µs`)
+  })
+}

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps the native responder thread's address table and BPF filters for one protocol (ARP or NDP) in sync with the
+ * addresses that this node announces.
+ */
+import { close } from 'node:fs'
+import { formatIp, parseIp } from '../net/ip.ts'
+import { decodeIpFromBytes, encodeIpToBytes, IPV6_UNSPECIFIED } from '../net/ip-bytes.ts'
+import type { Link } from '../net/links.ts'
+import { asByteView, parseMac } from '../net/mac-and-hex.ts'
+import type { LinkSelection, NeighborProtocol } from '../net/neighbor-fast-path.ts'
+import {
+  areBpfFilterPrefixSetsEqual,
+  type BpfInstruction,
+  buildArpFilter,
+  buildNdpFilter,
+  computeBpfFilterPrefixSet,
+  EMPTY_BPF_FILTER_PREFIX_SET,
+  encodeBpfProgram,
+  toArpFilterKey,
+  toNdpFilterKey,
+} from './bpf-filter.ts'
+import { createSystemError } from './errors.ts'
+import type { NativeAddon, NativeHandle } from './native-addon.ts'
+import { NativeResponderTable } from './native-responder-table.ts'
+
+const ENOMEM = -12
+const ENODEV = -19
+/**
+ * Maximum number of address values in the BPF socket filter for ARP or NDP. A longer list uses up the kernel's socket
+ * option memory and gains little.
+ */
+const MAX_FILTER_VALUES = 256
+/**
+ * Smaller sizes of the ARP/NDP BPF socket filter to try if the kernel has no memory for the full filter
+ * (net.core.optmem_max).
+ */
+const FALLBACK_FILTER_LIMITS = [64, 16, 1]
+const NO_FILTER = new Uint8Array(0)
+/**
+ * Number of reasons for which the native ARP/NDP responder drops a frame, including the unused code 0. Must match
+ * NEIGHBOR_DROPS in the native neighbor-table.h.
+ */
+export const NATIVE_DROP_REASON_COUNT = 11
+
+/**
+ * Parameters of ARP and of NDP for the native responder thread. `code` is the protocol's value in the native addon's
+ * protocol enum.
+ */
+const PROTOCOL_PARAMS = {
+  arp: { code: 0, keyBytes: 4, toFilterKey: toArpFilterKey, filter: buildArpFilter },
+  ndp: { code: 1, keyBytes: 16, toFilterKey: toNdpFilterKey, filter: buildNdpFilter },
+} as const
+
+export type NeighborProtocolCounters = Readonly<{
+  addresses: readonly Readonly<{ ip: string; requests: number; replies: number }>[]
+  /** Counts of the ARP or NDP frames that the native responder dropped, indexed by the code of the drop reason. */
+  drops: BigUint64Array
+}>
+
+/**
+ * Configures the native thread that answers ARP or NDP requests. `attach` throws an OperationalError with a code such
+ * as `noLink` or `linkDown`; the other methods throw with code `system`.
+ */
+export class NativeResponderTableSyncer {
+  readonly #native: NativeAddon
+  readonly #handle: NativeHandle
+  readonly #params: (typeof PROTOCOL_PARAMS)[NeighborProtocol]
+  readonly #links = new Map<number, Link>()
+  readonly table: NativeResponderTable
+  #cover = EMPTY_BPF_FILTER_PREFIX_SET
+  /** Whether announced addresses were added or removed since the BPF socket filters for ARP or NDP were built. */
+  #isFilterStale = false
+
+  constructor(native: NativeAddon, handle: NativeHandle, protocol: NeighborProtocol) {
+    this.#native = native
+    this.#handle = handle
+    this.#params = PROTOCOL_PARAMS[protocol]
+    this.table = new NativeResponderTable(this.#params.keyBytes, this.#params.toFilterKey)
+  }
+
+  attach(link: Link): void {
+    const mac = parseMac(link.mac ?? '') ?? new Uint8Array(6)
+    const { code } = this.#params
+    const result = this.#attachFilterWithFallback((filter) =>
+      this.#native.neighborAttach(this.#handle, code, link.index, mac, filter),
+    )
+    if (result < 0) throw createSystemError(result, `open a packet socket on interface ${link.name}`)
+    this.#links.set(link.index, link)
+  }
+
+  detach(index: number): void {
+    this.#links.delete(index)
+    const descriptor = this.#native.neighborDetach(this.#handle, this.#params.code, index)
+    // Close asynchronously, because the kernel waits 10 ms for the socket's readers and a thousand links may be removed
+    // at once.
+    if (descriptor >= 0) close(descriptor, () => {})
+  }
+
+  /**
+   * Sets the interfaces on which the native ARP/NDP responder answers for an address, or withdraws the address with
+   * null. Takes effect when `swap` is called.
+   */
+  set(key: Uint8Array, links: LinkSelection | null): void {
+    this.#isFilterStale = this.table.set(key, links) || this.#isFilterStale
+  }
+
+  swap(): void {
+    const { keys, firsts, counts, indexes, numbers } = this.table.getArrays()
+    // The filter accepts a new address before the table contains it. A request in between is treated as having arrived
+    // before the claim.
+    if (this.#isFilterStale) this.#updateFilters(numbers)
+    this.#isFilterStale = false
+    const arrays = [keys, asByteView(firsts), asByteView(counts), asByteView(indexes)] as const
+    const result = this.#native.neighborSwap(this.#handle, this.#params.code, ...arrays)
+    if (result < 0) throw createSystemError(result, `claim ${firsts.length} addresses`)
+  }
+
+  /** Sends an ARP or NDP frame on an interface. Returns 0 or a negative errno. */
+  send(index: number, frame: Uint8Array): number {
+    return this.#native.neighborSend(this.#handle, this.#params.code, index, frame)
+  }
+
+  read(): NeighborProtocolCounters {
+    const { keys, firsts } = this.table.getArrays()
+    const { code, keyBytes } = this.#params
+    const counts = new BigUint64Array(2 * firsts.length)
+    const drops = new BigUint64Array(NATIVE_DROP_REASON_COUNT)
+    this.#native.neighborRead(this.#handle, code, asByteView(counts), asByteView(drops))
+    const addresses = Array.from(firsts, (_, i) => ({
+      ip: formatIpFromWireBytes(keys.subarray(i * keyBytes, (i + 1) * keyBytes)),
+      requests: Number(counts[2 * i]),
+      replies: Number(counts[2 * i + 1]),
+    }))
+    return { addresses, drops }
+  }
+
+  /**
+   * Rebuilds the BPF socket filter for the announced ARP or NDP addresses and, if it changed, attaches it on every
+   * interface.
+   */
+  #updateFilters(numbers: Uint32Array): void {
+    const next = computeBpfFilterPrefixSet(numbers, MAX_FILTER_VALUES)
+    if (areBpfFilterPrefixSetsEqual(this.#cover, next)) return
+    this.#cover = next
+    const { code } = this.#params
+    for (const link of this.#links.values()) {
+      const result = this.#attachFilterWithFallback((filter) =>
+        this.#native.neighborFilter(this.#handle, code, link.index, filter),
+      )
+      // Ignore a deleted link, which the link monitor will report. Without a filter all frames pass, so nothing is
+      // missed.
+      if (result < 0 && result !== ENODEV)
+        throw createSystemError(result, `attach a socket filter on interface ${link.name}`)
+    }
+  }
+
+  /**
+   * Attaches the BPF filter to an ARP or NDP socket. Tries the exact filter first, then coarser ones while the kernel
+   * is out of memory, and finally no filter, which accepts all frames of the EtherType.
+   */
+  #attachFilterWithFallback(attempt: (filter: Uint8Array) => number): number {
+    const { numbers } = this.table.getArrays()
+    const tryProgram = (program: readonly BpfInstruction[]) => attempt(encodeBpfProgram(program))
+    let result = tryProgram(this.#params.filter(this.#cover))
+    for (const limit of FALLBACK_FILTER_LIMITS) {
+      if (result !== ENOMEM) break
+      result = tryProgram(this.#params.filter(computeBpfFilterPrefixSet(numbers, limit)))
+    }
+    return result === ENOMEM ? attempt(NO_FILTER) : result
+  }
+}
+
+/** Converts an IP address in canonical form to its 4 or 16 wire bytes. */
+export function parseIpToWireBytes(text: string): Uint8Array {
+  return encodeIpToBytes(parseIp(text) ?? IPV6_UNSPECIFIED)
+}
+
+/** Formats an IP address of 4 or 16 bytes in canonical form. */
+export function formatIpFromWireBytes(key: Uint8Array): string {
+  return formatIp(decodeIpFromBytes(key, key.length === 4 ? 'ipv4' : 'ipv6'))
+}

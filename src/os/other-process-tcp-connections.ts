@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Lists the TCP connections of other processes in this network namespace (sock_diag(7)). This needs no capability, and
+ * works from a PID namespace in which those processes are invisible. The kernel filters by address, so the connections
+ * of a busy node are not copied.
+ *
+ *   inet_diag_req_v2  u8 family · u8 protocol · u8 extensions · u8 – · u32 states · inet_diag_sockid
+ *   inet_diag_msg     u8 family · u8 state · u8 timer · u8 retransmits · inet_diag_sockid · u32 expires ·
+ *                     u32 receive queue · u32 send queue · u32 uid · u32 inode
+ *   inet_diag_sockid  be16 local port · be16 remote port · 16 local address · 16 remote address · u32 device · u64 cookie
+ */
+import { fstatSync, readdirSync } from 'node:fs'
+import { getSystemErrorName } from 'node:util'
+import { OperationalError } from '../lib/errors.ts'
+import type { OtherProcessTcpConnection } from '../net/bgp-sockets.ts'
+import { ADDRESS_BITS, formatIp, type Ip, type IpFamily } from '../net/ip.ts'
+import { decodeIpFromBytes, encodeIpToBytes, unmapIpv4 } from '../net/ip-bytes.ts'
+import type { SocketAddress } from '../net/socket-interfaces.ts'
+import type { OsError } from './errors.ts'
+import { loadNativeAddon } from './native-addon.ts'
+import {
+  ADDRESS_FAMILY_NUMBERS,
+  decodeNetlinkAttributes,
+  encodeNetlinkRequest,
+  splitNetlinkMessages,
+} from './netlink.ts'
+
+const NETLINK_SOCK_DIAG = 4
+const SOCK_DIAG_BY_FAMILY = 20
+const IPPROTO_TCP = 6
+const TCP_ESTABLISHED = 1
+const REQUEST_BYTES = 56
+const MESSAGE_BYTES = 72
+const INET_DIAG_REQ_BYTECODE = 1
+const INET_DIAG_TOS = 5
+const INET_DIAG_TCLASS = 6
+const INET_DIAG_BC_JMP = 1
+const INET_DIAG_BC_D_COND = 8
+const ANY_PORT = -1
+
+type SocketEntry = OtherProcessTcpConnection & Readonly<{ inode: number }>
+
+/**
+ * Returns the established TCP connections that other processes have with the given remote addresses. Throws an
+ * OperationalError with code `system`.
+ *
+ * Connections of a process that has exited are never included, because the kernel has started closing them.
+ */
+export function listOtherProcessTcpConnections(remotes: readonly Ip[]): readonly OtherProcessTcpConnection[] {
+  if (remotes.length === 0) return []
+  // An IPv6 socket may carry IPv4, so IPv6 sockets are always listed.
+  const families: IpFamily[] = remotes.some(({ family }) => family === 'ipv4') ? ['ipv4', 'ipv6'] : ['ipv6']
+  // A connection that no process has accepted yet has no inode, and carries no session.
+  const sockets = families.flatMap((family) => dumpSockets(family, remotes)).filter(({ inode }) => inode !== 0)
+  if (sockets.length === 0) return []
+  const inodes = listProcessSocketInodes()
+  const localSockets = sockets.filter(({ inode }) => inodes.has(inode))
+  // If the peer runs on this node, its end of this process's connection is also listed and must be excluded.
+  const isPeerOfLocalSocket = ({ local, remote }: SocketEntry) =>
+    localSockets.some((one) => isSameEndpoint(one.local, remote) && isSameEndpoint(one.remote, local))
+  return sockets.flatMap((socket) => {
+    const { inode, ...connection } = socket
+    return inodes.has(inode) || isPeerOfLocalSocket(socket) ? [] : connection
+  })
+}
+
+function dumpSockets(family: IpFamily, remotes: readonly Ip[]): readonly SocketEntry[] {
+  const header = Buffer.alloc(REQUEST_BYTES)
+  header.set([ADDRESS_FAMILY_NUMBERS[family], IPPROTO_TCP, (1 << (INET_DIAG_TOS - 1)) | (1 << (INET_DIAG_TCLASS - 1))])
+  header.writeUInt32LE(1 << TCP_ESTABLISHED, 4)
+  const filter = new Map([[INET_DIAG_REQ_BYTECODE, encodeFilter(remotes)]])
+  const request = encodeNetlinkRequest({ type: SOCK_DIAG_BY_FAMILY, isDump: true }, header, filter)
+  const reply = loadNativeAddon().netlinkRequest(NETLINK_SOCK_DIAG, request)
+  if (typeof reply === 'number') throw createListError(`sock_diag failed with ${getSystemErrorName(reply)}`)
+  return [...splitNetlinkMessages(reply)].flatMap(({ body }) =>
+    body.length < MESSAGE_BYTES ? [] : decodeSocket(body, family),
+  )
+}
+
+/**
+ * Encodes inet_diag bytecode that accepts sockets with one of the given remote addresses. Each operation is `u8 code ·
+ * u8 yes · u16 no`, where `yes` and `no` are the bytes to skip. A jump to the end accepts, and a jump 4 bytes past the
+ * end rejects.
+ */
+function encodeFilter(remotes: readonly Ip[]): Uint8Array {
+  return remotes.reduce((rest, ip) => {
+    const condition = Buffer.concat([new Uint8Array(12), encodeIpToBytes(ip)])
+    condition.set([INET_DIAG_BC_D_COND, condition.length])
+    condition.writeUInt16LE(condition.length + 4, 2)
+    condition.set([ADDRESS_FAMILY_NUMBERS[ip.family], ADDRESS_BITS[ip.family]], 4)
+    condition.writeInt32LE(ANY_PORT, 8)
+    if (rest.length === 0) return condition
+    const accept = Buffer.of(INET_DIAG_BC_JMP, 4, 0, 0)
+    accept.writeUInt16LE(rest.length + 4, 2)
+    return Buffer.concat([condition, accept, rest])
+  }, Buffer.alloc(0))
+}
+
+function decodeSocket(body: Uint8Array, family: IpFamily): SocketEntry {
+  const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
+  const readAddress = (at: number) => {
+    const ip = decodeIpFromBytes(body.subarray(at, at + ADDRESS_BITS[family] / 8), family)
+    return family === 'ipv6' ? unmapIpv4(ip) : ip
+  }
+  const remote = readAddress(24)
+  const attributes = decodeNetlinkAttributes(body.subarray(MESSAGE_BYTES))
+  const [trafficClass = 0] = attributes.get(remote.family === 'ipv4' ? INET_DIAG_TOS : INET_DIAG_TCLASS) ?? []
+  return {
+    local: { address: formatIp(readAddress(8)), port: view.getUint16(4) },
+    remote: { address: formatIp(remote), port: view.getUint16(6) },
+    deviceIndex: view.getUint32(40, true),
+    dscp: trafficClass >> 2,
+    inode: view.getUint32(68, true),
+  }
+}
+
+function listProcessSocketInodes(): ReadonlySet<number> {
+  let descriptors: readonly string[]
+  try {
+    descriptors = readdirSync('/proc/self/fd')
+  } catch (error) {
+    throw createListError(`/proc/self/fd cannot be read (${String(Reflect.get(Object(error), 'code'))})`)
+  }
+  return new Set(descriptors.flatMap((name) => readSocketInode(Number(name)) ?? []))
+}
+
+function readSocketInode(fd: number): number | null {
+  try {
+    const stats = fstatSync(fd)
+    return stats.isSocket() ? stats.ino : null
+  } catch {
+    return null // The descriptor of the directory listing itself is already closed.
+  }
+}
+
+function isSameEndpoint(a: SocketAddress, b: SocketAddress): boolean {
+  return a.address === b.address && a.port === b.port
+}
+
+function createListError(reason: string): OperationalError<OsError> {
+  return new OperationalError({ code: 'system' }, `cannot list the TCP connections of this node: ${reason}`)
+}

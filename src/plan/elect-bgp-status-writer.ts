@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Elects the node that reports a Service's BGP status, in clusters where not every announcing node does. Each speaker
+ * computes it independently by rendezvous hashing, so when that node leaves, only the Services that it reported get a
+ * new reporter.
+ */
+import { hash } from 'node:crypto'
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import type { SpeakerCachedService } from '../model/service.ts'
+import { findNodesThatMayPeerWith, planBgp } from './bgp.ts'
+import { sampleMatchingNodes } from './plan-node-dependencies.ts'
+import type { ClusterState, PlanContext } from './planner-input.ts'
+
+/**
+ * Reports whether a node that announces a Service over BGP is also its status reporter, which is the announcing node
+ * with the lowest SHA-256 of `<node>#<namespace>/<name>`.
+ */
+export function isBgpStatusReporter(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  context: PlanContext,
+): boolean {
+  const { clusterState, node, dependsOn } = context
+  const nonDraining = { ...clusterState, draining: false } // `draining` applies only to the local node.
+  const isBefore = createPrecedesPredicate(node, service.key)
+  const isPrecedingAnnouncer = (other: string) =>
+    isBefore(other) &&
+    getPeerCoverage(service, endpoints, { clusterState: nonDraining, node: other, dependsOn }) !== 'none'
+  const [preceding] = sampleMatchingNodes(
+    findCandidates(service, endpoints, clusterState),
+    { seed: service.key, count: 1 },
+    isPrecedingAnnouncer,
+  )
+  dependsOn?.(preceding ?? isBefore)
+  return preceding === undefined
+}
+
+function createPrecedesPredicate(node: string, key: string): (other: string) => boolean {
+  const hashNode = (name: string) => hash('sha256', `${name}#${key}`, 'hex')
+  const localDigest = hashNode(node)
+  return (other) => hashNode(other) < localDigest
+}
+
+/**
+ * Returns another node that definitely sends the Service's BGP routes to a router, or null if none is known. Nodes
+ * gossip only whether they have any BGP session, so a node qualifies only if it announces the Service to all of its
+ * peers.
+ */
+export function findOtherBgpAnnouncer(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  { clusterState, node }: PlanContext,
+): string | null {
+  const { speakers, noBgpSession, legacySpeakers, drained } = clusterState
+  if (!noBgpSession || noBgpSession.size === speakers.size) return null
+  const nonDraining = { ...clusterState, draining: false }
+  for (const other of findCandidates(service, endpoints, clusterState)) {
+    const isExcluded = other === node || [noBgpSession, legacySpeakers, drained].some((names) => names?.has(other))
+    if (!isExcluded && getPeerCoverage(service, endpoints, { clusterState: nonDraining, node: other }) === 'all')
+      return other
+  }
+  return null
+}
+
+/** Returns the live speakers that may announce the Service, without computing their plans. */
+function findCandidates(
+  { externalTrafficPolicy }: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  { speakers }: ClusterState,
+): ReadonlySet<string> {
+  if (externalTrafficPolicy === 'Cluster') return speakers
+  return new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? [])).intersection(speakers)
+}
+
+type PeerCoverage = 'none' | 'some' | 'all'
+
+/** Returns whether a node announces the Service to none, some or all of the peers with which it can have a session. */
+function getPeerCoverage(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  context: PlanContext,
+): PeerCoverage {
+  const { clusterState, node } = context
+  const plan = planBgp(service, endpoints, context)
+  if (!plan.announce) return 'none'
+  const names = new Set(plan.routes.map(({ peer }) => peer))
+  const peers = clusterState.model.peers.filter((peer) => findNodesThatMayPeerWith(peer, clusterState.model).has(node))
+  const announcedCount = peers.filter(({ name }) => names.has(name)).length
+  if (announcedCount === 0) return 'none'
+  return announcedCount === peers.length ? 'all' : 'some'
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements a shortcut for the Layer 2 election in large clusters. To decide that it does not announce, a speaker only
+ * needs to find one node that outranks it, not the owner. Among N nodes this takes about ln N hashes (7 for 1,000
+ * nodes), and only the owner runs the full election. Nothing is cached, so the first plan is as fast as later ones.
+ */
+
+import { createL2ElectionPenaltyFunction, type EligibilityInput, getIneligibleReason } from './eligibility.ts'
+import { createOutranksPredicate } from './l2-election.ts'
+import { MAX_SPEAKERS_FOR_FULL_ELECTION, sampleMatchingNodes } from './plan-node-dependencies.ts'
+
+/**
+ * Returns a node that definitely outranks `node` in the Layer 2 election for `ip`, or null if only the full election
+ * can decide.
+ */
+export function findHigherRankedNode(node: string, input: EligibilityInput & Readonly<{ ip: string }>): string | null {
+  const { clusterState, serving, ads, ip } = input
+  const { speakers, drained, legacySpeakers, failback } = clusterState
+  if ((serving ?? speakers).size <= MAX_SPEAKERS_FOR_FULL_ELECTION) return null
+  const withoutHealthCheck = { ...input, healthCheck: null }
+  const getPenalty = createL2ElectionPenaltyFunction(input)
+  const localPenalty = getIneligibleReason(node, withoutHealthCheck) === null ? getPenalty(node) : Infinity
+  const isBefore = createOutranksPredicate(node, { ads, ip })
+  const isDrained = drained?.has(node) ?? false
+  const localFailback = failback?.get(node)
+  const ranksHigher = (other: string) => {
+    const otherPenalty = getPenalty(other)
+    if (otherPenalty !== localPenalty) return otherPenalty < localPenalty
+    // Whether a drained node, or a node without drain support, announces depends on third nodes.
+    if (drained?.size && (drained.has(other) || legacySpeakers?.has(other))) return false
+    const { epoch = 0, holdDown = false } = failback?.get(other) ?? {}
+    if (localFailback?.holdDown && epoch < localFailback.epoch) return true
+    return isDrained || (!holdDown && isBefore(other))
+  }
+  const isEligibleAndHigher = (other: string) =>
+    other !== node && ranksHigher(other) && getIneligibleReason(other, withoutHealthCheck) === null
+  return sampleMatchingNodes(serving ?? speakers, { seed: ip, count: 1 }, isEligibleAndHigher)[0] ?? null
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements the Layer 2 leader election by rendezvous hashing. Every speaker computes it independently and gets the
+ * same result, because it depends only on the candidates, the advertisements' node preferences and the address.
+ * Upstream MetalLB speakers use the same order and join the same memberlist, so both implementations agree during a
+ * migration.
+ *
+ * Candidates are ordered by descending score, then by the bytes of SHA-256("<node>#<address>"). The election is
+ * stateless: losing a node other than the winner changes nothing, and a returning winner wins again.
+ *
+ * A drained winner hands over to the next node that is not drained and whose speaker supports draining. If there is
+ * none, it keeps the address. Speakers without drain support expect the winner to reply, so they neither take over nor
+ * interfere.
+ */
+import { hash } from 'node:crypto'
+import type { L2Advertisement } from '../model/advertisement.ts'
+import type { ClusterState } from './planner-input.ts'
+
+/**
+ * Input of the Layer 2 election: the candidate nodes, the advertisements, and the Service's first address in canonical
+ * form.
+ */
+export type ElectionInput = Pick<ClusterState, 'drained' | 'legacySpeakers'> &
+  Readonly<{ candidates: readonly string[]; ads: readonly L2Advertisement[]; ip: string }>
+
+/**
+ * Returns the node that wins the Layer 2 election, or null if there are no candidates. It equals the first entry of
+ * `rankL2Candidates`, but avoids sorting.
+ */
+export function electL2OwnerNode(input: ElectionInput): string | null {
+  const first = findTopCandidate(input)
+  if (first === null || !input.drained?.has(first)) return first
+  return (
+    findTopCandidate({ ...input, candidates: input.candidates.filter((node) => canTakeOver(node, input)) }) ?? first
+  )
+}
+
+/** Reports whether a node may take over from a drained node. */
+function canTakeOver(node: string, { drained, legacySpeakers }: ElectionInput): boolean {
+  return !drained?.has(node) && !legacySpeakers?.has(node)
+}
+
+function filterByBestScore(input: ElectionInput): string[] {
+  let best = -Infinity
+  let tied: string[] = []
+  for (const node of input.candidates) {
+    const score = getPreferenceScore(node, input)
+    if (score > best) [best, tied] = [score, [node]]
+    else if (score === best) tied.push(node)
+  }
+  return tied
+}
+
+function findTopCandidate(input: ElectionInput): string | null {
+  const { ip } = input
+  const [first, ...rest] = filterByBestScore(input)
+  if (first === undefined || rest.length === 0) return first ?? null
+  let winner = { node: first, digest: hashCandidate(first, ip) }
+  for (const node of rest) {
+    const digest = hashCandidate(node, ip)
+    if (digest < winner.digest) winner = { node, digest }
+  }
+  return winner.node
+}
+
+/**
+ * Returns all candidates of a Layer 2 election in order: the first announces, and the others are its successors on
+ * failover.
+ */
+export function rankL2Candidates(input: ElectionInput): string[] {
+  const entries = input.candidates.map((node) => {
+    return { node, score: getPreferenceScore(node, input), digest: hashCandidate(node, input.ip) }
+  })
+  entries.sort((a, b) => b.score - a.score || (a.digest < b.digest ? -1 : 1))
+  const order = entries.map(({ node }) => node)
+  const firstDrained = order.findIndex((node) => input.drained?.has(node))
+  const successors =
+    firstDrained === -1 ? [] : [...order.slice(0, firstDrained), ...order.filter((node) => canTakeOver(node, input))]
+  return [...new Set([...successors, ...order])]
+}
+
+/**
+ * Returns a predicate that reports whether another node outranks `node` in the Layer 2 election, by score and hash.
+ * Each call computes at most one hash.
+ */
+export function createOutranksPredicate(
+  node: string,
+  input: Pick<ElectionInput, 'ads' | 'ip'>,
+): (other: string) => boolean {
+  const [score, digest] = [getPreferenceScore(node, input), hashCandidate(node, input.ip)]
+  return (other) => {
+    const otherScore = getPreferenceScore(other, input)
+    return otherScore === score ? hashCandidate(other, input.ip) < digest : otherScore > score
+  }
+}
+
+function getPreferenceScore(node: string, { ads }: Pick<ElectionInput, 'ads'>): number {
+  let score = 0
+  for (const { scores } of ads) score += scores.get(node) ?? 0
+  return score
+}
+
+/**
+ * Returns the election hash of a node and an address in hexadecimal, which sorts like the bytes and which node:crypto
+ * produces four times faster than a Buffer.
+ */
+function hashCandidate(node: string, ip: string): string {
+  return hash('sha256', `${node}#${ip}`, 'hex')
+}

@@ -1,0 +1,317 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  buildBgpAdvertisement,
+  buildClusterState,
+  buildL2Advertisement,
+  buildLabelSelector,
+  buildNode,
+  buildPeer,
+  buildReadyEndpoint,
+  buildService,
+  type ClusterStateSpec,
+} from '../../test/framework/builders/plan/cluster-state-fixture.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import { FLEET_PERMIT_REQUIRED_ANNOTATION, FLEET_ROUTE_RANK_ANNOTATION } from '../model/fleet-annotations.ts'
+import type { Service } from '../model/service.ts'
+import { NodeSubnetIndex } from './node-subnet-index.ts'
+import {
+  checkAnyNodeAnnounces,
+  checkServiceHasAdvertisement,
+  checkSessionsEstablished,
+  getNotAnnouncedReport,
+  isNotAnnouncedReporter,
+} from './not-announced-reason.ts'
+import type { ClusterState } from './planner-input.ts'
+
+const NODES = [buildNode('a'), buildNode('b')]
+const ON_A: readonly Endpoint[] = [buildReadyEndpoint('a')]
+const NAMES = ['a', 'b']
+const SHARED = { annotations: { 'fleet.metallb.io/address': '10.0.0.1' } }
+
+const REASON_CASES: Readonly<{
+  name: string
+  spec: ClusterStateSpec
+  fields: Partial<Service>
+  endpoints: readonly Endpoint[]
+  expected: RegExp
+}>[] = [
+  {
+    name: 'reports an address that is in no pool',
+    spec: {},
+    fields: { ingress: [{ ip: '192.0.2.1' }] },
+    endpoints: ON_A,
+    expected: /^ipNotAllowed: no single IPAddressPool/,
+  },
+  {
+    name: 'reports a pool without an advertisement',
+    spec: { nodes: NODES },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/,
+  },
+  {
+    name: 'reports a cluster without Nodes',
+    spec: { l2: [buildL2Advertisement(NAMES)] },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^noMatchingAdvertisement: there are no Nodes/,
+  },
+  {
+    name: 'reports that the only advertisement selects other Services',
+    spec: { nodes: NODES, l2: [buildL2Advertisement(NAMES, { serviceSelectors: [buildLabelSelector('app', 'x')] })] },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/,
+  },
+  {
+    name: 'reports a Layer 2 Service without endpoints',
+    spec: { nodes: NODES, l2: [buildL2Advertisement(NAMES)] },
+    fields: {},
+    endpoints: [],
+    expected: /^noEndpoints: .* no endpoint that can serve/,
+  },
+  {
+    name: 'reports that all Layer 2 nodes have the exclude label',
+    spec: { nodes: [buildNode('a', { excluded: true })], l2: [buildL2Advertisement(['a'])] },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^nodeLabeledExcludeBalancers: no node may announce default\/web: a carries the label/,
+  },
+  {
+    name: 'returns null if a node announces on Layer 2',
+    spec: { nodes: NODES, l2: [buildL2Advertisement(['b'])] },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^$/,
+  },
+  {
+    name: 'returns null if nodes announce over BGP',
+    spec: { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^$/,
+  },
+  {
+    name: 'reports a BGP Service without a peer',
+    spec: { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)] },
+    fields: {},
+    endpoints: ON_A,
+    expected: /^noPeer: /,
+  },
+  {
+    name: 'reports a BGP Service without endpoints',
+    spec: { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] },
+    fields: {},
+    endpoints: [],
+    expected: /^noEndpoints: /,
+  },
+  {
+    name: 'reports a Service that other clusters serve',
+    spec: { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] },
+    fields: { annotations: { 'fleet.metallb.io/rank': 'withdrawn' } },
+    endpoints: [],
+    expected: /^clusterWithdrawn: /,
+  },
+  {
+    name: 'reports a multi-cluster address that is advertised only on Layer 2',
+    spec: { nodes: NODES, l2: [buildL2Advertisement(NAMES)] },
+    fields: SHARED,
+    endpoints: ON_A,
+    expected: /^sharedByClusters: /,
+  },
+  {
+    name: 'prefers the BGP reason for a multi-cluster address',
+    spec: { nodes: NODES, l2: [buildL2Advertisement(NAMES)], bgp: [buildBgpAdvertisement(NAMES)] },
+    fields: SHARED,
+    endpoints: ON_A,
+    expected: /^noPeer: /,
+  },
+  {
+    name: 'prefers a Layer 2 sharing conflict to the BGP reason',
+    spec: {
+      nodes: NODES,
+      l2: [buildL2Advertisement(NAMES, { serviceSelectors: [buildLabelSelector('app', 'x')] })],
+      bgp: [buildBgpAdvertisement(NAMES)],
+    },
+    fields: { labels: { app: 'x' }, annotations: { 'metallb.io/allow-shared-ip': '' } },
+    endpoints: ON_A,
+    expected: /^sharedIPWithServiceSelector: /,
+  },
+]
+for (const { name, spec, fields, endpoints, expected } of REASON_CASES) {
+  test(`when explaining why no node announces a Service, checkAnyNodeAnnounces ${name}`, () => {
+    const status = checkAnyNodeAnnounces(buildService(fields), endpoints, buildClusterState(spec))
+    assert.match(status ? `${status.reason}: ${status.message}` : '', expected)
+    const configStatus = checkServiceHasAdvertisement(buildService(fields), buildClusterState(spec))
+    if (configStatus) assert.deepEqual(configStatus, status)
+  })
+}
+
+const WITH_MEMBERLIST = { networks: new NodeSubnetIndex(new Map()) }
+const BGP = { nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers: [buildPeer('tor', NAMES)] }
+const ETH9 = { nodes: NODES, l2: [buildL2Advertisement(['a'], { name: 'lan', interfaces: ['eth9'] })] }
+const buildSingleActiveFields = (rank: string) => ({
+  annotations: { [FLEET_PERMIT_REQUIRED_ANNOTATION]: 'x', [FLEET_ROUTE_RANK_ANNOTATION]: rank },
+})
+const ONLY_A = { ...WITH_MEMBERLIST, speakers: new Set(['a']) }
+
+const REPORT_CASES: Readonly<{
+  name: string
+  spec: ClusterStateSpec
+  stateFields: Partial<ClusterState>
+  fields: Partial<Service>
+  expected: RegExp
+}>[] = [
+  { name: 'reports nothing if a node announces', spec: BGP, stateFields: WITH_MEMBERLIST, fields: {}, expected: /^$/ },
+  {
+    name: 'leaves a missing advertisement to the leading controller',
+    spec: { nodes: NODES },
+    stateFields: WITH_MEMBERLIST,
+    fields: {},
+    expected: /^$/,
+  },
+  {
+    name: 'reports a missing speaker on the only Layer 2 node',
+    spec: { nodes: NODES, l2: [buildL2Advertisement(['b'])] },
+    stateFields: ONLY_A,
+    fields: {},
+    expected: /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
+  },
+  {
+    name: 'reports a missing speaker on the only BGP node',
+    spec: { ...BGP, bgp: [buildBgpAdvertisement(['b'])] },
+    stateFields: ONLY_A,
+    fields: {},
+    expected: /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
+  },
+  {
+    name: 'reports that no node has the advertised interface',
+    spec: ETH9,
+    stateFields: { ...WITH_MEMBERLIST, interfaces: new Map([['a', new Set()]]) },
+    fields: {},
+    expected: /^announceFailed: .* eth9.*; a has eth0$/,
+  },
+  {
+    name: 'reports a missing interface without a memberlist',
+    spec: ETH9,
+    stateFields: {},
+    fields: {},
+    expected: /^announceFailed: .* eth9.*; a has eth0$/,
+  },
+  {
+    name: 'reports an unreachable owner without a memberlist',
+    spec: { nodes: [buildNode('a'), buildNode('b', { isUnreachable: true })], l2: [buildL2Advertisement(['b'])] },
+    stateFields: {},
+    fields: {},
+    expected: /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
+  },
+  {
+    name: 'reports a single-active Service on standby as withdrawn',
+    spec: BGP,
+    stateFields: WITH_MEMBERLIST,
+    fields: buildSingleActiveFields('withdrawn'),
+    expected: /^clusterWithdrawn: /,
+  },
+  {
+    name: 'reports that a standby cluster could not serve a single-active Service',
+    spec: { ...BGP, peers: [] },
+    stateFields: WITH_MEMBERLIST,
+    fields: buildSingleActiveFields('withdrawn'),
+    expected: /^noPeer: /,
+  },
+  {
+    name: 'reports a missing permit for a single-active Service that this cluster should serve',
+    spec: BGP,
+    stateFields: WITH_MEMBERLIST,
+    fields: buildSingleActiveFields('0'),
+    expected: /^noSpeakerOnEligibleNodes: the speakers have no permit/,
+  },
+  {
+    name: 'reports nothing for a single-active Service with a permit',
+    spec: BGP,
+    stateFields: { ...WITH_MEMBERLIST, permits: new Set(['default/web']) },
+    fields: buildSingleActiveFields('0'),
+    expected: /^$/,
+  },
+]
+for (const { name, spec, stateFields, fields, expected } of REPORT_CASES) {
+  test(`a speaker's report on why a Service is not announced (getNotAnnouncedReport) ${name}`, () => {
+    const reporter = {
+      clusterState: buildClusterState(spec, stateFields),
+      node: 'a',
+      interfaces: new Set(['eth0']),
+      arpInterfaces: ['eth0'],
+    }
+    const status = getNotAnnouncedReport(buildService(fields), ON_A, reporter)
+    assert.match(status ? `${status.reason}: ${status.message}` : '', expected)
+  })
+}
+
+test('one metallb-ts speaker reports why a Service is not announced, or every speaker does if there is no memberlist', () => {
+  const nodes = ['a', 'b', 'metallb']
+  const listReporters = (legacySpeakers: readonly string[], key: string) => {
+    const clusterState = buildClusterState({}, { speakers: new Set(nodes), legacySpeakers: new Set(legacySpeakers) })
+    return nodes.filter((name) => isNotAnnouncedReporter(key, { clusterState, node: name })).join()
+  }
+  const keys = Array.from({ length: 20 }, (_, at) => `default/web-${at}`)
+  assert.deepEqual(new Set(keys.map((key) => listReporters(['metallb'], key))), new Set(NAMES))
+  assert.equal(listReporters(nodes, 'default/web'), nodes.join())
+})
+
+test('a speaker on an unreachable node is never chosen to report why a Service is not announced, as the leader would ignore it', () => {
+  const clusterState = buildClusterState(
+    { nodes: [buildNode('a'), buildNode('b', { isUnreachable: true })] },
+    { speakers: new Set(NAMES) },
+  )
+  for (let at = 0; at < 20; at++) assert.ok(isNotAnnouncedReporter(`default/web-${at}`, { clusterState, node: 'a' }))
+})
+
+test('checkServiceHasAdvertisement returns null only if an advertisement of the pool selects a node', () => {
+  assert.equal(
+    checkServiceHasAdvertisement(buildService(), buildClusterState({ nodes: NODES }))?.reason,
+    'noMatchingAdvertisement',
+  )
+  assert.equal(
+    checkServiceHasAdvertisement(buildService(), buildClusterState({ nodes: NODES, l2: [buildL2Advertisement([])] }))
+      ?.reason,
+    'noMatchingAdvertisement',
+  )
+  assert.equal(
+    checkServiceHasAdvertisement(buildService({ ingress: [{ ip: '192.0.2.1' }] }), buildClusterState({}))?.reason,
+    'ipNotAllowed',
+  )
+  assert.equal(
+    checkServiceHasAdvertisement(
+      buildService(),
+      buildClusterState({ nodes: NODES, l2: [buildL2Advertisement(['a'])] }),
+    ),
+    null,
+  )
+  assert.equal(
+    checkServiceHasAdvertisement(
+      buildService(),
+      buildClusterState({ nodes: NODES, bgp: [buildBgpAdvertisement(['a'])] }),
+    ),
+    null,
+  )
+})
+
+test('checkSessionsEstablished names each BGPPeer with its cause and nodes if all sessions are down', () => {
+  const peers = [buildPeer('tor', NAMES), buildPeer('spine', ['b'])]
+  const spec = buildClusterState({ nodes: NODES, bgp: [buildBgpAdvertisement(NAMES)], peers })
+  const sessionsDown = [
+    { node: 'b', peer: 'tor', reason: 'refused' },
+    { node: 'a', peer: 'tor', reason: 'refused' },
+    { node: 'b', peer: 'spine', reason: '' },
+    { node: 'b', peer: 'unused', reason: 'x' },
+  ]
+  const found = checkSessionsEstablished(buildService(), ON_A, { ...spec, sessionsDown })
+  const message =
+    'no router is sent the routes of default/web: a and b have no session with BGPPeer tor: refused; ' +
+    'b has no session with BGPPeer spine'
+  assert.deepEqual(found, { reason: 'noSession', message })
+  const others = sessionsDown.filter(({ peer: name }) => name !== 'spine')
+  assert.equal(checkSessionsEstablished(buildService(), ON_A, { ...spec, sessionsDown: others }), null)
+})

@@ -1,0 +1,317 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Determines why no node announces a Service that has an address, as a single reason for the whole Service. */
+
+import { hash } from 'node:crypto'
+import type { BgpAdvertisement, L2Advertisement } from '../model/advertisement.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import type { Endpoint } from '../model/endpoint-slice.ts'
+import { needsAnnouncePermit, parseFleetRouteRankAnnotation } from '../model/fleet-annotations.ts'
+import { formatList, joinClauses } from '../model/message-format.ts'
+import { EXCLUDE_FROM_LB_LABEL } from '../model/node.ts'
+import type { Service, SpeakerCachedService } from '../model/service.ts'
+import { type BgpPlan, buildNoEndpointsResult, planBgp } from './bgp.ts'
+import { resolveAssignedAddresses } from './eligibility.ts'
+import { buildServedByOtherClusterResult, resolveFleetRoute } from './fleet-routes.ts'
+import { type L2Plan, planL2, planL2ForAllNodes } from './l2.ts'
+import { DEPENDS_ON_ALL_NODES, sampleMatchingNodes } from './plan-node-dependencies.ts'
+import type { ClusterState, PlanContext, PlanDependency } from './planner-input.ts'
+import type { SkippedPlan, SkipReason } from './skip-reason.ts'
+
+/**
+ * Reasons why a Service is not announced, in addition to those that a single node's plan can give. They apply when a
+ * node should announce but has no BGP session, when its speaker is missing or lacks the fleet controller's permission,
+ * or when speaker Pods are forbidden.
+ */
+export const NOT_ANNOUNCED_REASONS = ['noSession', 'noSpeakerOnEligibleNodes', 'speakersForbidden'] as const
+
+/**
+ * Reason why no node announces a Service. `message` is human-readable, and `nodes` lists the nodes that the exclude
+ * label excludes.
+ */
+export type NotAnnouncedStatus = Readonly<{
+  reason: SkipReason | (typeof NOT_ANNOUNCED_REASONS)[number]
+  message: string
+  nodes?: readonly string[]
+}>
+
+/**
+ * Reports whether the reason why a Service is not announced needs no action from the user, which is the case if other
+ * clusters serve the Service.
+ */
+export function isIntentionallyNotAnnounced(reason: string): boolean {
+  return reason === 'clusterWithdrawn'
+}
+
+/**
+ * Treats every permission to announce a single-active Service, which at most one cluster may announce at a time, as
+ * granted. A standby cluster must know whether it could announce the Service, or it would request the Service in vain.
+ */
+const AS_IF_PERMITTED = { permits: { has: () => true } }
+
+/** A node's BGP session with a BGPPeer that is down. `reason` is '' if the node does not know the cause. */
+export type DownBgpSession = Readonly<{ node: string; peer: string; reason: string }>
+
+/**
+ * Returns the reason why no node can announce a Service regardless of its endpoints, or null if the endpoints must be
+ * checked.
+ */
+export function checkServiceHasAdvertisement(
+  service: SpeakerCachedService,
+  { model }: ClusterState,
+): NotAnnouncedStatus | null {
+  const assigned = resolveAssignedAddresses(service, model)
+  if (!assigned.ok) return toNotAnnouncedStatus(assigned.skipped)
+  if (!resolveFleetRoute(service, assigned, AS_IF_PERMITTED).announces)
+    return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
+  const pool = assigned.pool.name
+  if (listPoolAdvertisements(pool, model).some(({ nodes }) => nodes.size > 0)) return null
+  return toNotAnnouncedStatus(buildUnadvertisedPlan(service, pool, [...model.nodes.keys()]))
+}
+
+/**
+ * Returns a `noSession` status if nodes would send the Service's routes but none of their BGP sessions is established,
+ * and null otherwise.
+ */
+export function checkSessionsEstablished(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  { sessionsDown, ...known }: ClusterState & Readonly<{ sessionsDown: readonly DownBgpSession[] }>,
+): NotAnnouncedStatus | null {
+  const clusterState = { ...known, ...AS_IF_PERMITTED }
+  if (planL2ForAllNodes(service, endpoints, clusterState).announcer) return null
+  const byNode = Map.groupBy(sessionsDown, ({ node }) => node)
+  const found = new Set<DownBgpSession>()
+  for (const node of clusterState.speakers) {
+    const plan = planBgp(service, endpoints, { clusterState, node })
+    for (const { peer } of plan.announce ? plan.routes : []) {
+      const session = byNode.get(node)?.find((item) => item.peer === peer)
+      if (!session) return null
+      found.add(session)
+    }
+  }
+  return found.size === 0 ? null : buildNoSessionStatus(service, [...found])
+}
+
+/** Returns the L2Advertisements and BGPAdvertisements of a pool. */
+function listPoolAdvertisements(
+  pool: string,
+  { l2ByPool, bgpByPool }: ConfigModel,
+): readonly (L2Advertisement | BgpAdvertisement)[] {
+  return [...(l2ByPool.get(pool) ?? []), ...(bgpByPool.get(pool) ?? [])]
+}
+
+/**
+ * The input from which a speaker determines why a Service is not announced. `interfaces` are the local interfaces that
+ * an advertisement may name, and `arpInterfaces` are those that answer ARP.
+ */
+export type NotAnnouncedReporterContext = PlanContext &
+  Readonly<{ interfaces: ReadonlySet<string>; arpInterfaces: readonly string[] }>
+
+/**
+ * Reports whether this speaker is the one that reports why no node announces a Service. Without a memberlist, no
+ * speaker knows whether another is alive, so all of them report.
+ */
+export function isNotAnnouncedReporter(key: string, { clusterState, node }: PlanContext): boolean {
+  const reporters = REPORTER_CACHE.get(clusterState) ?? listReporters(clusterState)
+  REPORTER_CACHE.set(clusterState, reporters)
+  return reporters.length === 0 || reporters[hash('sha256', key, 'buffer').readUInt32BE() % reporters.length] === node
+}
+
+const REPORTER_CACHE = new WeakMap<ClusterState, readonly string[]>()
+
+/**
+ * Returns the speakers that may report why a Service is not announced. The leading controller ignores speakers on
+ * unreachable nodes, unless all nodes appear unreachable.
+ */
+function listReporters({ speakers, legacySpeakers, model }: ClusterState): readonly string[] {
+  const nativeSpeakers = [...speakers].filter((name) => !legacySpeakers?.has(name)).toSorted()
+  const reachable = nativeSpeakers.filter((name) => model.nodes.get(name)?.isUnreachable === false)
+  return reachable.length > 0 ? reachable : nativeSpeakers
+}
+
+/**
+ * Returns the reason that a speaker reports for a Service that no node announces. Returns null if a node announces it,
+ * or if the leading controller can derive the reason from the configuration (`checkServiceHasAdvertisement`).
+ */
+export function getNotAnnouncedReport(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  reporter: NotAnnouncedReporterContext,
+): NotAnnouncedStatus | null {
+  const { clusterState, node, interfaces, arpInterfaces } = reporter
+  const { key } = service
+  if (checkServiceHasAdvertisement(service, clusterState)) return null
+  // Without a memberlist, the elected node may be unreachable or may not have the interfaces.
+  const owner = clusterState.networks ? null : planL2ForAllNodes(service, endpoints, clusterState).announcer?.node
+  const alone = owner && { speakers: new Set(clusterState.model.nodes.get(owner)?.isUnreachable ? [] : [owner]) }
+  const isOnlyLayer2 = alone && !findBgpAnnouncers(service, endpoints, clusterState).some(() => true)
+  const known = isOnlyLayer2 ? { ...clusterState, ...alone, interfaces: new Map([[node, interfaces]]) } : clusterState
+  const status = checkAnyNodeAnnounces(service, endpoints, known)
+  if (!status)
+    return needsAnnouncePermit(service) && !clusterState.permits?.has(key) ? buildNoPermitStatus(service) : null
+  if (status.reason === 'announceFailed')
+    return { ...status, message: `${status.message}; ${node} has ${formatList(arpInterfaces) || 'none'}` }
+  const all = { ...clusterState, ...AS_IF_PERMITTED, speakers: new Set(clusterState.model.nodes.keys()) }
+  if (all.speakers.size === known.speakers.size) return status
+  const wouldBeOwner = planL2ForAllNodes(service, endpoints, all).announcer?.node
+  const missing = wouldBeOwner === undefined ? [...findBgpAnnouncers(service, endpoints, all)] : [wouldBeOwner]
+  return missing.length > 0 ? buildNoSpeakerStatus(service, missing) : status
+}
+
+/**
+ * Number of nodes per advertisement that are sampled to find the nodes on which the report about an unannounced Service
+ * depends (`getNotAnnouncedDependencies`).
+ */
+const MAX_SAMPLED_NODES = 3
+
+/**
+ * Returns the nodes on which the report about an unannounced Service depends, combining the dependencies of
+ * `isNotAnnouncedReporter` and `getNotAnnouncedReport`. Nothing is reported as long as one node could announce the
+ * Service alone. Otherwise, any memberlist change may select a different speaker to report it.
+ */
+export function getNotAnnouncedDependencies(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  clusterState: ClusterState,
+): PlanDependency[] {
+  const assigned = resolveAssignedAddresses(service, clusterState.model)
+  if (!assigned.ok) return []
+  const nodeSets =
+    service.externalTrafficPolicy === 'Local'
+      ? [new Set(endpoints.flatMap(({ nodeName, canServe }) => (canServe ? (nodeName ?? []) : [])))]
+      : listPoolAdvertisements(assigned.pool.name, clusterState.model).map(({ nodes }) => nodes)
+  const search = { seed: assigned.ip, count: MAX_SAMPLED_NODES }
+  const sampled = nodeSets.flatMap((nodes) =>
+    sampleMatchingNodes(nodes, search, (node) => clusterState.speakers.has(node)),
+  )
+  const announcesAlone = (node: string) => {
+    const alone = { ...clusterState, draining: false, speakers: new Set([node]) }
+    return (
+      planL2ForAllNodes(service, endpoints, alone).announcer ??
+      planBgp(service, endpoints, { clusterState: alone, node }).announce
+    )
+  }
+  const found = needsAnnouncePermit(service) ? undefined : sampled.find(announcesAlone)
+  return found !== undefined
+    ? [found]
+    : checkServiceHasAdvertisement(service, clusterState)
+      ? []
+      : [DEPENDS_ON_ALL_NODES]
+}
+
+/** Returns the nodes whose plans announce the Service over BGP. */
+function findBgpAnnouncers(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  clusterState: ClusterState,
+): IteratorObject<string> {
+  return clusterState.speakers.values().filter((node) => planBgp(service, endpoints, { clusterState, node }).announce)
+}
+
+/**
+ * Returns the reason why no node's plan announces a Service, or null if one does. A Service that needs the fleet
+ * controller's permission (a single-active Service) is treated as if it had it.
+ */
+export function checkAnyNodeAnnounces(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  known: ClusterState,
+): NotAnnouncedStatus | null {
+  const clusterState = { ...known, ...AS_IF_PERMITTED, draining: false }
+  const assigned = resolveAssignedAddresses(service, clusterState.model)
+  if (!assigned.ok) return toNotAnnouncedStatus(assigned.skipped)
+  if (!resolveFleetRoute(service, assigned, clusterState).announces)
+    return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
+  if (!endpoints.some(({ canServe }) => canServe)) return toNotAnnouncedStatus(buildNoEndpointsResult(service.key))
+  const { announcer, preferredOwner: wouldBeOwner } = planL2ForAllNodes(service, endpoints, clusterState)
+  if (announcer || findBgpAnnouncers(service, endpoints, clusterState).some(() => true)) return null
+  const excluded = checkAllNodesExcluded(service, assigned.pool.name, clusterState)
+  if (excluded) return excluded
+  const nodes = [...clusterState.model.nodes.keys()].filter((node) => clusterState.speakers.has(node))
+  const isLayer2 = clusterState.model.l2ByPool.get(assigned.pool.name)?.some((ad) => ad.nodes.size > 0) ?? false
+  const layer2Nodes = wouldBeOwner === null ? (isLayer2 ? nodes : []) : [wouldBeOwner]
+  const layer2Plans = layer2Nodes.values().map((node) => planL2(service, endpoints, { clusterState, node }))
+  const layer2 = findRelevantSkip(layer2Plans, 'noMatchingAdvertisement')
+  const bgp = findRelevantSkip(
+    nodes.values().map((node) => planBgp(service, endpoints, { clusterState, node })),
+    'notOwner',
+  )
+  // Layer 2 never announces an address that several clusters share, so the BGP reason is the relevant one.
+  const first = layer2?.reason === 'sharedByClusters' ? (bgp ?? layer2) : (layer2 ?? bgp)
+  return toNotAnnouncedStatus(first ?? buildUnadvertisedPlan(service, assigned.pool.name, nodes))
+}
+
+/**
+ * Returns a not-announced status for a Service if all nodes that its pool's advertisements select have the label that
+ * excludes them from load balancers. Returns null if one of them may announce, or if no node is selected.
+ */
+function checkAllNodesExcluded(
+  { key }: SpeakerCachedService,
+  pool: string,
+  { model, ignoreExcludeLabel }: ClusterState,
+): NotAnnouncedStatus | null {
+  const selected = listPoolAdvertisements(pool, model).map(({ nodes }) => nodes)
+  const isExcluded = (node: string) => model.nodes.get(node)?.excluded === true
+  if (ignoreExcludeLabel || !selected.every((group) => group.values().every(isExcluded))) return null
+  const nodes = [...new Set(selected.flatMap((group) => [...group]))].toSorted()
+  if (nodes.length === 0) return null
+  const carry = nodes.length === 1 ? 'carries' : 'carry'
+  const message = `no node may announce ${key}: ${formatList(nodes)} ${carry} the label ${EXCLUDE_FROM_LB_LABEL}`
+  return { reason: 'nodeLabeledExcludeBalancers', message, nodes }
+}
+
+/**
+ * Builds the `noSession` status for a Service whose announcing nodes have none of the given BGP sessions established.
+ */
+export function buildNoSessionStatus(
+  { key }: Pick<Service, 'key'>,
+  sessions: readonly DownBgpSession[],
+): NotAnnouncedStatus {
+  const nodes = Map.groupBy(sessions, ({ peer, reason }) => `BGPPeer ${peer}${reason === '' ? '' : `: ${reason}`}`)
+  const clauses = [...nodes].map(([session, group]) => {
+    const names = group.map(({ node }) => node).toSorted()
+    return `${formatList(names)} ${names.length === 1 ? 'has' : 'have'} no session with ${session}`
+  })
+  return { reason: 'noSession', message: `no router is sent the routes of ${key}: ${joinClauses(clauses, '; ')}` }
+}
+
+/**
+ * Returns the first node's plan that gives a more specific reason for not announcing a Service than that no
+ * advertisement selects the node.
+ */
+function findRelevantSkip(plans: Iterable<L2Plan | BgpPlan>, uninvolved: SkipReason): SkippedPlan | null {
+  for (const plan of plans) if (!plan.announce && plan.reason !== uninvolved) return plan
+  return null
+}
+
+function toNotAnnouncedStatus({ reason, message }: SkippedPlan): NotAnnouncedStatus {
+  return { reason, message }
+}
+
+function buildUnadvertisedPlan({ key }: SpeakerCachedService, pool: string, nodes: readonly string[]): SkippedPlan {
+  const message =
+    nodes.length === 0
+      ? `there are no Nodes that could announce ${key}`
+      : `no L2Advertisement or BGPAdvertisement that selects a Node is for ${key} and its pool ${pool}`
+  return { announce: false, reason: 'noMatchingAdvertisement', message }
+}
+
+/** Builds the not-announced status of a Service that the given nodes would announce if they ran a speaker. */
+export function buildNoSpeakerStatus({ key }: Pick<Service, 'key'>, nodes: readonly string[]): NotAnnouncedStatus {
+  const message =
+    `no speaker runs on ${formatList(nodes.toSorted())}, where ${key} should be announced; ` +
+    'check the nodeSelector and the tolerations of the DaemonSet, and its Pods'
+  return { reason: 'noSpeakerOnEligibleNodes', message }
+}
+
+/**
+ * Builds the status for a single-active Service, which at most one cluster may announce at a time, when nodes could
+ * announce it but lack the fleet controller's permission. Its annotation determines whether other clusters serve it or
+ * this one should.
+ */
+function buildNoPermitStatus(service: SpeakerCachedService): NotAnnouncedStatus {
+  if (!parseFleetRouteRankAnnotation(service).announces)
+    return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
+  const message = `the speakers have no permit for the strict Service ${service.key}; check that the fleet controller runs, and that they reach it`
+  return { reason: 'noSpeakerOnEligibleNodes', message }
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the callbacks through which the speaker notifies other components of its announcement decisions. */
+import type { Problem } from '../lib/config-problem.ts'
+import type { BgpPlan } from '../plan/bgp.ts'
+import type { NodeHealthCheck } from '../plan/health-check.ts'
+import type { L2Plan } from '../plan/l2.ts'
+import type { DrainResult } from './status/drain-status.ts'
+
+/**
+ * This node's Layer 2 and BGP plans for one Service. Both are null if the Service was deleted or is not handled by this
+ * speaker.
+ */
+export type PlannedService = Readonly<{
+  key: string
+  uid: string
+  l2: L2Plan | null
+  bgp: BgpPlan | null
+  healthCheck: NodeHealthCheck | null
+}>
+
+/**
+ * Receives each announcement decision with its reason, after the ARP/NDP responder and the BGP sessions have applied
+ * it.
+ */
+export interface AnnounceDecisionObserver {
+  /** Called each time the speaker computes the announcement plan of a Service, even if the plan is unchanged. */
+  onPlanned(planned: PlannedService): void
+  /** Called when speakers join, leave or change their metadata. Only the affected Services are replanned. */
+  onMembersChanged(): void
+  /**
+   * Called when the configuration changes, with its problems. BGP problems that concern only other nodes are omitted.
+   */
+  onConfigProblems(problems: readonly Problem[]): void
+  /**
+   * Called when this node is drained and has handed over every Service that another node can announce. `result` is null
+   * when the drain ends.
+   */
+  onDrainChanged(result: DrainResult | null): void
+}

@@ -1,0 +1,293 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * An object source that lets the speaker restart during an API server outage. It checkpoints the objects that it
+ * delivers in the run directory. If the API server does not respond after a restart, it delivers the checkpointed
+ * objects until the first list from the API server replaces them.
+ */
+
+import { runInBackground } from '../../lib/background-task.ts'
+import { awaitWithTimeout, type Clock, type Timer } from '../../lib/clock.ts'
+import type { Problem } from '../../lib/config-problem.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import {
+  getObjectKey,
+  type KubeObject,
+  type ObjectSource,
+  type ObjectWatchEvent,
+  type ObjectWatchListener,
+} from '../../lib/kube-object.ts'
+import type { Log } from '../../lib/log.ts'
+import { asRecord } from '../../lib/unstructured.ts'
+import { trimServiceForSpeaker } from '../../model/service.ts'
+import type { CheckpointFile } from './checkpoint-file.ts'
+import { describeNamespacesOverQuota } from './checkpoint-quota.ts'
+
+/**
+ * Time for which a starting speaker waits for the API server before it falls back to its on-disk checkpoint of
+ * Kubernetes objects, which may be stale.
+ */
+const API_GRACE_PERIOD_MS = 1000
+/** Maximum time that `refresh` waits for the latest changes from the API server. */
+const REFRESH_TIMEOUT_MS = 5000
+/**
+ * Maximum time for which a refresh of the speaker's Kubernetes objects waits for an API server that was unavailable. It
+ * is just long enough to detect that the server is back.
+ */
+const UNAVAILABLE_REFRESH_TIMEOUT_MS = 500
+/**
+ * Delay for batching writes to the speaker's on-disk checkpoint. Only the latest change of each Kubernetes object is
+ * written.
+ */
+const WRITE_DELAY_MS = 1000
+/** Delay before retrying a failed write of the speaker's on-disk checkpoint, for example on a full disk. */
+const RETRY_DELAY_MS = 30_000
+/**
+ * Maximum number of object changes that wait to be written to the speaker's on-disk checkpoint. Each holds an object in
+ * memory, so above this limit the speaker abandons the checkpoint.
+ */
+const MAX_PENDING_CHANGES = 20_000
+
+export type CheckpointingObjectSourceOptions = Readonly<{
+  /** The file in which the speaker keeps a copy of its Kubernetes objects, or null if there is no directory for it. */
+  checkpointFile: CheckpointFile | null
+  /**
+   * Whether the speaker's checkpoint file may contain passwords and keys, which is the case on a memory-backed file
+   * system.
+   */
+  storesSecrets: boolean
+  /** Whether cached Services keep their ports, which only connection forwarding needs. */
+  keepsPorts?: boolean
+  clock: Clock
+  log: Log
+  /** Returns whether the API server is known to be unavailable. */
+  isApiUnavailable(): boolean
+  /**
+   * Called when the API server has delivered its first Kubernetes objects, and those from the speaker's on-disk
+   * checkpoint are no longer in use.
+   */
+  onSynced(): void
+  /**
+   * Called after each write of the speaker's on-disk checkpoint. It receives the error if the write failed, and
+   * otherwise null and the namespaces that exceed their quota.
+   */
+  onWrite?(error: string | null, omitted?: ReadonlySet<string>): void
+}>
+
+/**
+ * Wraps the speaker's source of Kubernetes objects with an on-disk copy (checkpoint). `start` resolves once the first
+ * objects are delivered, from the API server or from the checkpoint.
+ */
+export class CheckpointingObjectSource implements ObjectSource {
+  readonly #source: ObjectSource
+  readonly #options: CheckpointingObjectSourceOptions
+  /** The file in which the speaker keeps a copy of its Kubernetes objects, or null if checkpointing is disabled. */
+  #checkpointFile: CheckpointFile | null
+  /**
+   * The latest change of each Kubernetes object that has not yet been written to the speaker's on-disk checkpoint, by
+   * object key.
+   */
+  #pending = new Map<string, ObjectWatchEvent>()
+  #timer: Timer | undefined
+  /**
+   * Whether the last write of the speaker's on-disk checkpoint failed. The next write then waits for RETRY_DELAY_MS
+   * regardless of new changes.
+   */
+  #isFailing = false
+  #writing: Promise<void> = Promise.resolve()
+  #hasSynced = false
+  #isStopped = false
+  /**
+   * A deletion watch event for each Kubernetes object that was restored from the speaker's on-disk checkpoint. It is
+   * delivered if the API server no longer has that object.
+   */
+  #tombstones = new Map<string, ObjectWatchEvent>()
+
+  constructor(source: ObjectSource, options: CheckpointingObjectSourceOptions) {
+    this.#source = source
+    this.#options = options
+    this.#checkpointFile = options.checkpointFile
+  }
+
+  async start(listener: ObjectWatchListener): Promise<void> {
+    const started = this.#source.start({
+      onEvents: (events) =>
+        this.#onEvents(
+          events.map((event) => trimEvent(event, this.#options)),
+          listener,
+        ),
+      onProblems: (problems) => listener.onProblems(problems),
+    })
+    await awaitWithTimeout(this.#options.clock, API_GRACE_PERIOD_MS, started)
+    if (this.#hasSynced || this.#isStopped || !this.#restore(listener)) return started
+    runInBackground('waiting for the initial list from the API server', started)
+  }
+
+  /**
+   * Waits for the latest changes from the API server. The wait is short if it is unavailable, because this node
+   * announces nothing meanwhile.
+   */
+  async refresh(): Promise<void> {
+    if (!this.#hasSynced) return
+    const refreshed = this.#source.refresh()
+    const { clock, isApiUnavailable } = this.#options
+    if (isApiUnavailable()) await awaitWithTimeout(clock, UNAVAILABLE_REFRESH_TIMEOUT_MS, refreshed)
+    if (!isApiUnavailable()) await awaitWithTimeout(clock, REFRESH_TIMEOUT_MS, refreshed)
+  }
+
+  locate(problem: Problem): Problem {
+    return this.#source.locate(problem)
+  }
+
+  /**
+   * Stops the underlying source of Kubernetes objects and flushes the pending changes to the speaker's on-disk
+   * checkpoint.
+   */
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    await this.#source.stop()
+    this.#timer?.cancel()
+    await this.#writing
+    await this.#write()
+    this.#checkpointFile?.close()
+  }
+
+  #onEvents(events: readonly ObjectWatchEvent[], listener: ObjectWatchListener): void {
+    // Write deletions immediately: a speaker killed before storing one would announce the deleted Service again.
+    const isUrgent = this.#tombstones.size > 0 || events.some(isServiceDeletion)
+    if (this.#hasSynced) listener.onEvents(events)
+    else {
+      this.#hasSynced = true
+      listener.onEvents([...this.#takeTombstones(events), ...events])
+      this.#options.onSynced()
+    }
+    const { storesSecrets } = this.#options
+    for (const event of events) {
+      const { object } = event
+      const isStored = storesSecrets || !needsSecret(object)
+      this.#pending.set(getObjectKey(object), isStored ? event : { type: 'deleted', object })
+    }
+    if (isUrgent && !this.#isFailing) this.#writeAfter(0, { replacesTimer: true })
+    else this.#writeAfter(WRITE_DELAY_MS)
+  }
+
+  #writeAfter(delayMs: number, { replacesTimer = false } = {}): void {
+    if (this.#isStopped || (this.#timer && !replacesTimer)) return
+    this.#timer?.cancel()
+    this.#timer = this.#options.clock.after(delayMs, () => {
+      this.#timer = undefined
+      this.#writing = this.#writing.then(() => this.#write())
+      runInBackground('writing the checkpoint', this.#writing)
+    })
+  }
+
+  /**
+   * Returns deletion events for the objects that were restored from the speaker's on-disk checkpoint but are missing
+   * from the API server's first list.
+   */
+  #takeTombstones(fresh: readonly ObjectWatchEvent[]): readonly ObjectWatchEvent[] {
+    const tombstones = this.#tombstones
+    if (tombstones.size > 0) this.#options.log.info('the API server answers; its objects replace the last known state')
+    this.#tombstones = new Map()
+    for (const { object } of fresh) tombstones.delete(getObjectKey(object))
+    return [...tombstones.values()]
+  }
+
+  /**
+   * Delivers the Kubernetes objects from the speaker's on-disk checkpoint to the listener. Returns false and logs the
+   * reason if there are none.
+   */
+  #restore(listener: ObjectWatchListener): boolean {
+    const { log, clock, isApiUnavailable } = this.#options
+    const [cause, condition] = isApiUnavailable()
+      ? ['the API server does not answer', 'it does']
+      : ['the API server has not delivered its initial list yet', 'it has']
+    const { objects, writtenMs, emptyReason } = this.#read()
+    if (objects.length === 0) {
+      log.warn(`${cause} and ${emptyReason}: nothing is announced until ${condition}`)
+      return false
+    }
+    const ageSeconds = Math.max(0, Math.round((clock.wallMs() - writtenMs) / 1000))
+    log.warn(`${cause}: announcing from the last known state until ${condition}`, { details: { ageSeconds } })
+    this.#tombstones = new Map(
+      objects.map((object) => [getObjectKey(object), { type: 'deleted', object: toTombstone(object) }]),
+    )
+    listener.onEvents(objects.map((object) => ({ type: 'applied', object })))
+    return true
+  }
+
+  #read(): Readonly<{ objects: readonly KubeObject[]; writtenMs: number; emptyReason: string }> {
+    const emptyReason = 'there is no last known state'
+    try {
+      return { objects: [], writtenMs: 0, ...this.#checkpointFile?.read(), emptyReason }
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown
+      return { objects: [], writtenMs: 0, emptyReason: `the last known state is unusable (${thrown.message})` }
+    }
+  }
+
+  async #write(): Promise<void> {
+    const events = this.#pending
+    this.#pending = new Map()
+    if (events.size === 0 || !this.#checkpointFile) return
+    try {
+      const { omitted } = this.#checkpointFile
+      const omittedBefore = omitted.size
+      await this.#checkpointFile.write(events.values())
+      if (omitted.size > omittedBefore)
+        this.#options.log.warn(describeNamespacesOverQuota(omitted), { code: 'checkpointFailed' })
+      if (this.#isFailing) this.#options.log.info('the last known state is stored again')
+      this.#isFailing = false
+      this.#options.onWrite?.(null, omitted)
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown
+      this.#requeue(events, thrown.message)
+    }
+  }
+
+  /**
+   * Requeues the object changes of a failed write to the speaker's on-disk checkpoint, or abandons the checkpoint if
+   * too many changes are pending.
+   */
+  #requeue(events: ReadonlyMap<string, ObjectWatchEvent>, error: string): void {
+    const { log } = this.#options
+    const fields = { code: 'checkpointFailed', error }
+    this.#isFailing = true
+    this.#options.onWrite?.(error)
+    this.#pending = new Map([...events, ...this.#pending])
+    if (this.#pending.size > MAX_PENDING_CHANGES) {
+      this.#checkpointFile?.remove()
+      this.#checkpointFile = null
+      this.#pending.clear()
+      log.warn('the last known state cannot be stored any more: a restart will need the API server', fields)
+    } else {
+      log.warn('the last known state cannot be stored; the next attempt is in 30 seconds', fields)
+      this.#writeAfter(RETRY_DELAY_MS, { replacesTimer: true })
+    }
+  }
+}
+
+function isServiceDeletion({ type, object }: ObjectWatchEvent): boolean {
+  return type === 'deleted' && object.kind === 'Service'
+}
+
+/**
+ * Strips the Service fields that the speaker does not need, because every node holds every Service in memory and in the
+ * checkpoint.
+ */
+function trimEvent(
+  { type, object }: ObjectWatchEvent,
+  { keepsPorts }: CheckpointingObjectSourceOptions,
+): ObjectWatchEvent {
+  return { type, object: object.kind === 'Service' ? trimServiceForSpeaker(object, { keepsPorts }) : object }
+}
+
+/** Returns a copy of a Kubernetes object with only the fields needed for a deletion watch event. */
+function toTombstone({ apiVersion, kind, metadata: { name, namespace } }: KubeObject): KubeObject {
+  return { apiVersion, kind, metadata: { name, namespace, labels: {}, annotations: {} } }
+}
+
+/** Returns whether the object is a Secret, or a BGPPeer that cannot be configured without a password. */
+function needsSecret({ kind, spec }: KubeObject): boolean {
+  const { password, passwordSecret } = asRecord(spec)
+  return kind === 'Secret' || (kind === 'BGPPeer' && Boolean(password || asRecord(passwordSecret)['name']))
+}

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements the `who-has` query: an on-demand ARP/NDP probe of one address, subject to the same rate limit as all
+ * other probes.
+ */
+import type { OnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
+import { formatIp, type Ip } from '../../net/ip.ts'
+import type { MembershipView } from '../membership/member-view.ts'
+import type { SpeakerStateView } from '../read-only-state-view.ts'
+import type { ProbeReplySenderIdentifier } from './reply-sender-identifier.ts'
+
+type WhoHasDeps = Readonly<{
+  view: Pick<SpeakerStateView, 'node' | 'decisions'>
+  memberlist: Pick<MembershipView, 'speakers' | 'networks' | 'legacySpeakers' | 'l2Disabled'> | null
+  macResolver: Pick<ProbeReplySenderIdentifier, 'findLink' | 'canProbe' | 'whoHas'>
+  clock: Clock
+}>
+
+/** Timeout for the ARP/NDP probe of a `who-has` query. It is shorter than the CLI's request timeout. */
+const PROBE_TIMEOUT_MS = 4500
+
+/**
+ * Probes an IP address with ARP/NDP and returns the hosts that replied. If another node is better placed to probe,
+ * returns its name in the field `instead`. Returns null if the probe did not finish in time because of the rate limit.
+ */
+export async function probeAddressOnDemand(
+  address: Ip,
+  { view: { node, decisions }, memberlist, macResolver, clock }: WhoHasDeps,
+): Promise<OnDemandL2ProbeResult | Readonly<{ instead: string }> | null> {
+  const ip = formatIp(address)
+  const link = macResolver.findLink(ip)
+  const isOwner = Iterator.from(decisions('layer2')).some(([, { ips }]) => ips.includes(ip))
+  const isOnNetwork = memberlist?.networks.createContainsPredicate(address)
+  const canDelegate = (one: string) =>
+    one !== node && isOnNetwork?.(one) && !memberlist?.legacySpeakers.has(one) && !memberlist?.l2Disabled.has(one)
+  const instead = memberlist?.speakers.values().find(canDelegate)
+  // The owner of the address delegates the query, unless it is the only speaker on that network.
+  const canProbe = link !== null && macResolver.canProbe(ip, link)
+  if (instead !== undefined && (!link || isOwner)) return { instead }
+  if (!link) return { node, link: '', isOwner, nodes: [], externalHosts: [] }
+  if (!canProbe) return { node, link: link.name, isOwner, isSkipped: true, nodes: [], externalHosts: [] }
+  const responders = await awaitWithTimeout(clock, PROBE_TIMEOUT_MS, macResolver.whoHas(ip, link))
+  return responders ? { node, link: link.name, isOwner, ...responders } : null
+}

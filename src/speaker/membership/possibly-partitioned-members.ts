@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tracks members that were declared dead but may only be partitioned from this node. Gossip stops contacting dead
+ * members after a while and then forgets them. The BFD mesh keeps sessions to them, so that a partition heals as soon
+ * as packets pass again. Both sides select the same pairs: the members that would be mesh peers if all were alive.
+ */
+
+import type { MeshPeer } from '../../bfd/mesh-sessions.ts'
+import type { MemberView } from '../../gossip/memberlist.ts'
+import { setEvictingOldest } from '../../lib/bounded-map.ts'
+import type { SocketAddress } from '../../net/socket-interfaces.ts'
+import { selectBfdMeshPeers } from './bfd-mesh-peer-selection.ts'
+import { decodeSpeakerMetadata } from './node-meta.ts'
+
+/** A lost member's memberlist address, its BFD endpoint, and the time at which it was declared dead. */
+type LostMember = SocketAddress & Readonly<{ meshPeer: MeshPeer; sinceMs: number }>
+
+/**
+ * Maximum number of lost memberlist members to track: half of a 2,000-member cluster. Any further members must be
+ * forged.
+ */
+const MAX_LOST_MEMBERS = 1024
+
+/** Remembers dead members, so that BFD sessions to them can detect when a partition heals. */
+export class PossiblyPartitionedMemberTracker {
+  readonly #members = new Map<string, LostMember>()
+
+  /**
+   * Starts tracking a memberlist member as lost if it is dead, and forgets it in any other state. `meshPeer` is null if
+   * the member does not run BFD.
+   */
+  update({ name, address, port, state, sinceMs }: MemberView, meshPeer: MeshPeer | null): void {
+    if (state !== 'dead' || !meshPeer) this.#members.delete(name)
+    else
+      setEvictingOldest(this.#members, {
+        key: name,
+        value: { address, port, meshPeer, sinceMs },
+        maxSize: MAX_LOST_MEMBERS,
+      })
+  }
+
+  /** Returns the memberlist address of a lost member, or undefined if the member is not lost. */
+  get(name: string): SocketAddress | undefined {
+    return this.#members.get(name)
+  }
+
+  /**
+   * Returns the lost memberlist members with which the local speaker (`self`) should keep a BFD session, in addition to
+   * the live members. Of several members at one address, only the most recent is kept, because a crashed machine is
+   * often replaced under another name.
+   */
+  listMeshPeers(self: string, live: ReadonlyMap<string, Readonly<{ address: string }>>): MeshPeer[] {
+    if (this.#members.size === 0) return []
+    const usedAddresses = new Set(Array.from(live.values(), ({ address }) => address))
+    for (const [name, { address }] of [...this.#members].toSorted(([, a], [, b]) => b.sinceMs - a.sinceMs)) {
+      if (usedAddresses.has(address)) this.#members.delete(name)
+      usedAddresses.add(address)
+    }
+    const names = selectBfdMeshPeers(self, [...live.keys(), ...this.#members.keys()])
+    return names.flatMap((name) => this.#members.get(name)?.meshPeer ?? [])
+  }
+
+  /** Forgets the lost memberlist members whose IP address is no longer among the discovered addresses of speakers. */
+  retainAddresses(peers: readonly SocketAddress[]): void {
+    const known = new Set(peers.map(({ address }) => address))
+    for (const [name, { address }] of this.#members) if (!known.has(address)) this.#members.delete(name)
+  }
+}
+
+/** Returns a member's BFD endpoint and instance ID from its metadata, or null if it does not run BFD. */
+export function toBfdMeshPeer({ name, address, meta }: MemberView): MeshPeer | null {
+  const { bfdPort: port = 0, instanceId = '' } = decodeSpeakerMetadata(meta) ?? {}
+  return port > 0 ? { name, address, port, start: instanceId } : null
+}

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+import type { ObjectWatchEvent } from '../lib/kube-object.ts'
+import { formatApprovedAddressEntry, parseApprovedAddresses } from '../model/other-class-address-allowlist.ts'
+
+/**
+ * Caches the addresses that the controller has approved for Services of other load balancer classes
+ * (model/other-class-address-allowlist.ts).
+ */
+export class OtherClassAddressAllowlistCache {
+  #approvals: ReadonlySet<string> = new Set()
+
+  /**
+   * Applies a watch event for the ConfigMap in which the controller approves addresses for Services of other load
+   * balancer classes, and returns the addresses whose approvals changed. Deletions are ignored, because the controller
+   * recreates the ConfigMap and no address may be withdrawn in the meantime.
+   */
+  apply({ type, object }: ObjectWatchEvent): readonly string[] {
+    if (type === 'deleted') return []
+    const before = this.#approvals
+    this.#approvals = parseApprovedAddresses(object)
+    return Array.from(before.symmetricDifference(this.#approvals), (line) => line.slice(line.indexOf(' ') + 1))
+  }
+
+  /**
+   * Returns whether the controller has approved the use of an address (in canonical form) by a Service
+   * (`namespace/name`) of another load balancer class.
+   */
+  isAllowed(service: string, address: string): boolean {
+    return this.#approvals.has(formatApprovedAddressEntry(service, address))
+  }
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import type { ConfigStore } from '../daemon/config-store.ts'
+import { type NotAnnouncedEntry, toNotAnnouncedEntry } from '../diagnostics/not-announced-report.ts'
+import type { L2Responder } from '../l2/responder.ts'
+import type { PlanDependencyIndex } from '../plan/dependency-index.ts'
+import { findOtherBgpAnnouncer, isBgpStatusReporter } from '../plan/elect-bgp-status-writer.ts'
+import { runL2Election } from '../plan/l2.ts'
+import { assignProbeTargets, type L2ProbeTarget } from '../plan/l2-probe-node-assignment.ts'
+import {
+  getNotAnnouncedDependencies,
+  getNotAnnouncedReport,
+  isNotAnnouncedReporter,
+  type NotAnnouncedReporterContext,
+} from '../plan/not-announced-reason.ts'
+import type { ClusterState, PlanContext } from '../plan/planner-input.ts'
+import type { AnnounceDecision, AnnounceProtocol } from './announce-decision-log.ts'
+import type { AddressConflictStats } from './layer2/address-conflict-reporter.ts'
+import type { ServiceCache } from './service-cache.ts'
+
+type AddressLeader = Readonly<{ ip: string; service: string; leader: string | null }>
+
+/** A read-only view of a running speaker's state, used by the metrics, the admin API and the status reporters. */
+export type SpeakerStateView = Readonly<{
+  node: string
+  /** Returns the number of errors found in Kubernetes objects so far. */
+  getErrorCount(): number
+  configuration: Pick<ConfigStore, 'model' | 'problems' | 'listReportedProblems' | 'updates'>
+  /**
+   * Returns the latest decision per Service key: the announced addresses, or the reason for not announcing. For BGP it
+   * covers only the Services that a BGPAdvertisement selects.
+   */
+  decisions(protocol: AnnounceProtocol): Iterable<readonly [string, AnnounceDecision]>
+  /** Returns the nodes that are considered to have a live speaker. */
+  members(): ReadonlySet<string>
+  /**
+   * Returns the Layer 2 leader of each address as seen from this node, or null for an address without one. It runs one
+   * election per Service.
+   */
+  leaders(): Iterable<AddressLeader>
+  /**
+   * Returns whether this node, which announces the Service over BGP, is the one that writes its status when not all
+   * nodes do.
+   */
+  reportsBgp(service: string): boolean
+  /** Returns another node that is known to advertise the Service's routes to a BGP peer, or null if there is none. */
+  findOtherBgpSender(service: string): string | null
+  /**
+   * Returns the Service's addresses that this node verifies with ARP/NDP probes. Each call runs two Layer 2 elections.
+   */
+  listProbeTargets(service: string): readonly L2ProbeTarget[]
+  /**
+   * Returns the entry for the leading controller that explains why no node announces the Service. Returns null if the
+   * Service is announced or another speaker reports it.
+   */
+  findNotAnnouncedReason(
+    service: string,
+    links: Omit<NotAnnouncedReporterContext, keyof PlanContext>,
+  ): NotAnnouncedEntry | null
+  counters(): ReturnType<L2Responder['counters']>
+  conflicts: AddressConflictStats
+}>
+
+/**
+ * The speaker state that is used to answer queries about announcement plans. `cluster` is null until the speaker has
+ * planned for the first time.
+ */
+type SpeakerState = Readonly<{
+  cluster: ClusterState | null
+  dependencies: PlanDependencyIndex
+  serviceCache: ServiceCache
+}>
+
+/**
+ * Creates the methods of the speaker's read-only view (`SpeakerStateView`) that compute announcement plans on demand
+ * from the current speaker state.
+ */
+export function createPlanQueries(
+  getState: () => SpeakerState,
+): Pick<
+  SpeakerStateView,
+  'members' | 'leaders' | 'reportsBgp' | 'findOtherBgpSender' | 'listProbeTargets' | 'findNotAnnouncedReason'
+> {
+  return {
+    members: () => getState().cluster?.speakers ?? new Set(),
+    leaders: () => listLeaders(getState()),
+    reportsBgp: (key) => runQuery(key, isBgpStatusReporter, getState()) ?? false,
+    findOtherBgpSender: (key) => runQuery(key, findOtherBgpAnnouncer, getState()),
+    listProbeTargets: (key) => runQuery(key, assignProbeTargets, getState()) ?? [],
+    findNotAnnouncedReason: (key, links) => runQuery(key, createNotAnnouncedQuery(links), getState()),
+  }
+}
+
+function* listLeaders({ cluster, serviceCache }: SpeakerState): Generator<AddressLeader> {
+  for (const key of cluster ? serviceCache.keys() : []) {
+    const cached = serviceCache.get(key)
+    if (!cluster || !cached) continue
+    const { owner } = runL2Election(cached.service, cached.endpoints, cluster)
+    for (const { ip } of cached.service.ingress) yield { ip, service: key, leader: owner }
+  }
+}
+
+type PlanQuery<Result> = (...args: Parameters<typeof isBgpStatusReporter>) => Result
+
+/**
+ * Runs a query about the announcement plan of the Service with the given key, or returns null if the Service is
+ * unknown. The nodes on which the result depends are recorded, so that the Service is replanned when the result may
+ * change.
+ */
+function runQuery<Result>(
+  key: string,
+  query: PlanQuery<Result>,
+  { cluster, dependencies, serviceCache }: SpeakerState,
+): Result | null {
+  const cached = serviceCache.get(key)
+  return cached && cluster ? query(cached.service, cached.endpoints, dependencies.createContext(key, cluster)) : null
+}
+
+/** Creates the plan query that finds why no node announces a Service, given the interfaces of this node. */
+export function createNotAnnouncedQuery(
+  links: Omit<NotAnnouncedReporterContext, keyof PlanContext>,
+): PlanQuery<NotAnnouncedEntry | null> {
+  return (service, endpoints, context) => {
+    context.dependsOn?.(...getNotAnnouncedDependencies(service, endpoints, context.clusterState))
+    const reason = isNotAnnouncedReporter(service.key, context)
+      ? getNotAnnouncedReport(service, endpoints, { ...context, ...links })
+      : null
+    return reason && toNotAnnouncedEntry(reason, service)
+  }
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+import { omitsAllCapabilities } from '../../bgp/capability-fallback.ts'
+import { checkObjectExists, type KubeApi, KubeError, MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
+import { BGP_SESSION_STATES, buildResourcePath } from '../../kube/api-resources.ts'
+import type { ResourceVersionTracker } from '../../kube/resource-versions.ts'
+import type { OwnerReference } from '../../kube/status-writer.ts'
+import { buildObjectKey } from '../../lib/kube-object.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { Peer } from '../../model/peer.ts'
+import { type BgpSessionStatus, formatPeerLabel } from './bgp-session-state-content.ts'
+import type { SessionStateClient } from './bgp-session-state-reconciler.ts'
+import type { ClusterRateLimiter } from './cluster-rate-limiter.ts'
+import { STATUS_OBJECT_NODE_LABEL } from './service-status-diff.ts'
+
+const PEER_LABEL = 'metallb.io/peer'
+
+export type SessionStateClientOptions = Readonly<{
+  api: KubeApi
+  namespace: string
+  /** Records the resourceVersions of the speaker's writes, so that older watch events are ignored. */
+  versions: Pick<ResourceVersionTracker, 'recordWrite'>
+  /**
+   * Returns the speaker's Pod, if known. It is the owner of the BGPSessionState objects, so they are garbage-collected
+   * with it.
+   */
+  owner(): OwnerReference | null
+  /**
+   * The rate limiter for BGPSessionState writes. The caller has already waited for the first API request of a write,
+   * and each further request waits for another slot.
+   */
+  rateLimiter: Pick<ClusterRateLimiter, 'waitForSlot'>
+}>
+
+/** Creates the API client for this node's BGPSessionState objects. */
+export function createSessionStateClient(options: SessionStateClientOptions): SessionStateClient {
+  const { api, namespace, versions, owner, rateLimiter } = options
+  const { group, version, kind } = BGP_SESSION_STATES
+  const create = async (name: string, { node, peer, vrf }: BgpSessionStatus) => {
+    const pod = owner()
+    const labels = { [STATUS_OBJECT_NODE_LABEL]: node, [PEER_LABEL]: peer, 'metallb.io/vrf': vrf }
+    const metadata = { name, namespace, labels, ...(pod ? { ownerReferences: [pod] } : {}) }
+    const body = { apiVersion: `${group}/${version}`, kind, metadata }
+    await api.request({ method: 'POST', path: buildResourcePath(BGP_SESSION_STATES, { namespace }), body })
+  }
+  const patch = async (name: string, status: BgpSessionStatus) => {
+    const path = buildResourcePath(BGP_SESSION_STATES, { namespace, name, subresource: 'status' })
+    // A merge patch keeps omitted fields and removes fields that are null.
+    const body = { status: { omittedCapabilities: null, ...status } }
+    const response = await api.request({ method: 'PATCH', path, contentType: MERGE_PATCH_CONTENT_TYPE, body })
+    versions.recordWrite(
+      buildObjectKey(kind, namespace, name),
+      getNestedString(response, 'metadata', 'resourceVersion'),
+    )
+  }
+  return {
+    async write(name, state) {
+      if (await checkObjectExists(patch(name, state))) return
+      await rateLimiter.waitForSlot()
+      await create(name, state)
+      await rateLimiter.waitForSlot()
+      await patch(name, state)
+    },
+    async delete(name) {
+      await checkObjectExists(
+        api.request({ method: 'DELETE', path: buildResourcePath(BGP_SESSION_STATES, { namespace, name }) }),
+      )
+    },
+  }
+}
+
+/**
+ * Maximum number of BGPSessionState objects to list when looking for the kind of OPEN message that a router accepts.
+ * All speakers need the same OPEN for a given router, so a few objects are sufficient.
+ */
+const LIST_LIMIT = { limit: '20' }
+const LIST_TIMEOUT_MS = 5000
+
+/**
+ * Returns whether a BGPSessionState shows that the given router accepted a BGP OPEN without capabilities, from another
+ * node or from the previous process on this node. Returns false if the API request fails.
+ */
+export async function hasAcceptedOpenWithoutCapabilities(
+  peer: Peer,
+  { api, namespace }: Pick<SessionStateClientOptions, 'api' | 'namespace'>,
+): Promise<boolean> {
+  const query = { ...LIST_LIMIT, labelSelector: `${PEER_LABEL}=${formatPeerLabel(peer)}` }
+  try {
+    const page = await api.request({
+      method: 'GET',
+      path: buildResourcePath(BGP_SESSION_STATES, { namespace }),
+      query,
+      timeoutMs: LIST_TIMEOUT_MS,
+    })
+    return getNestedList(page, 'items').some((item) => {
+      return (
+        getNestedString(item, 'status', 'bgpPeer') === peer.name &&
+        omitsAllCapabilities(getNestedList(item, 'status', 'omittedCapabilities'))
+      )
+    })
+  } catch (thrown) {
+    if (thrown instanceof KubeError) return false
+    throw thrown
+  }
+}

@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Computes the content of the BGPSessionState objects, one per node and BGPPeer. Fields and values match frr-k8s's kind
+ * of the same name; `bgpPeer`, `message` and the timers are extensions. Performs no I/O; bgp-session-state-reconciler.ts
+ * writes the objects.
+ */
+import { createHash } from 'node:crypto'
+import type { BfdSessionStatus } from '../../bfd/session-manager.ts'
+import { toCapabilityIds } from '../../bgp/capability-fallback.ts'
+import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
+import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
+import { describeMissingCapabilities } from '../../bgp/session-status.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { Peer } from '../../model/peer.ts'
+import { formatIp, type Ip } from '../../net/ip.ts'
+import { type BgpPeerStats, selectRepresentativeSessions } from '../bgp/peer-stats.ts'
+
+/**
+ * Empty values for the timer fields of a BGPSessionState. Timers are durations such as `90s`, or '' if not applicable.
+ * The fleet controller checks them for strict GlobalServices.
+ */
+const NO_TIMERS = { holdTime: '', bfdDetectionTime: '', gracefulRestartTime: '' }
+const TIMERS = ['holdTime', 'bfdDetectionTime', 'gracefulRestartTime'] as const
+const FIELDS = ['node', 'peer', 'vrf', 'bgpStatus', 'bfdStatus', 'bgpPeer', 'message', ...TIMERS] as const
+
+/** The status of a BGPSessionState object. */
+export type BgpSessionStatus = Readonly<
+  Record<(typeof FIELDS)[number], string> & { omittedCapabilities?: readonly string[] }
+>
+
+const MAX_NAME_PREFIX_LENGTH = 240
+
+/** Builds the BGPSessionState status of each of this node's sessions, keyed by object name. */
+export function buildSessionStates({
+  node,
+  peers,
+  configured,
+  bfd,
+  conflicts,
+}: BgpPeerStats): ReadonlyMap<string, BgpSessionStatus> {
+  const bfdSessions = new Map([...bfd()].flatMap((session) => session.names.map((name) => [name, session])))
+  const states = new Map<string, BgpSessionStatus>()
+  for (const view of selectRepresentativeSessions(peers())) {
+    const peer = configured(view.name)
+    if (!peer) continue // The BGPPeer was deleted and its connection is closing.
+    const isUp = bfdSessions.get(view.name)?.state === 'Up'
+    const omittedCapabilities =
+      view.session.state === 'Established' ? toCapabilityIds(view.session.omittedCapabilities) : []
+    const state = {
+      node,
+      peer: formatPeerLabel(peer),
+      vrf: peer.vrf ?? '',
+      bgpStatus: getBgpStatus(view),
+      bfdStatus: peer.bfdProfile === null ? 'N/A' : isUp ? 'up' : 'down',
+      bgpPeer: getBgpPeerNameOfSession(view.name),
+      message: conflicts?.().get(view.name) ?? getStatusMessage(view),
+      ...readTimers(view, bfdSessions.get(view.name)),
+      ...(omittedCapabilities.length > 0 && { omittedCapabilities }),
+    }
+    states.set(buildObjectName(state), state)
+  }
+  return states
+}
+
+/** Parses the status of an existing BGPSessionState. Returns null if it has none. */
+export function parseBgpSessionStateStatus(status: unknown): BgpSessionStatus | null {
+  const texts = FIELDS.map((field) => [field, getNestedString(status, field)] as const)
+  const state = { node: '', peer: '', vrf: '', bgpStatus: '', bfdStatus: '', bgpPeer: '', message: '' }
+  if (texts.every(([, text]) => text === '')) return null
+  const omittedCapabilities = getNestedList(status, 'omittedCapabilities').filter((id) => typeof id === 'string')
+  return {
+    ...state,
+    ...NO_TIMERS,
+    ...Object.fromEntries(texts),
+    ...(omittedCapabilities.length > 0 && { omittedCapabilities }),
+  }
+}
+
+/**
+ * Returns the negotiated timers that determine how long the router keeps this node's routes after the speaker stops
+ * responding.
+ */
+function readTimers({ session }: BgpPeerStatus, bfd: BfdSessionStatus | undefined): typeof NO_TIMERS {
+  if (session.state !== 'Established' || session.holdMs === null) return NO_TIMERS
+  const [localCapability, remoteCapability] = [session.sent, session.received].map((open) =>
+    open?.capabilities.find((capability) => capability.type === 'gracefulRestart'),
+  )
+  // RFC 5880 §6.8.4: the router's detection time is the local multiplier times the agreed local transmit interval.
+  const detectionMs = bfd?.state === 'Up' ? Math.ceil(bfd.timers.detectMult * bfd.intervalMs) : 0
+  // RFC 4724 §4.2: a router with the capability retains the routes of the families listed in the local capability.
+  const restartSeconds =
+    remoteCapability && localCapability && localCapability.families.length > 0 ? localCapability.restartSeconds : 0
+  return {
+    holdTime: `${session.holdMs / 1000}s`,
+    bfdDetectionTime: detectionMs > 0 ? `${detectionMs}ms` : '',
+    gracefulRestartTime: restartSeconds > 0 ? `${restartSeconds}s` : '',
+  }
+}
+
+/**
+ * Returns the `bgpStatus` value. A session in retry backoff is reported as Active, so that a failing session does not
+ * change its status constantly.
+ */
+function getBgpStatus({ session, dialBlocker }: BgpPeerStatus): string {
+  if (session.state === 'Established') return 'Established'
+  return dialBlocker ? 'Idle' : 'Active'
+}
+
+function getStatusMessage({ session, dialBlocker }: BgpPeerStatus): string {
+  if (session.state === 'Established') return describeMissingCapabilities(session)
+  return dialBlocker?.message ?? session.lastError?.reason ?? ''
+}
+
+/** Formats a BGPPeer's address or interface for the label metallb.io/peer and the field `peer`. */
+export function formatPeerLabel({ address, interface: link }: Pick<Peer, 'address' | 'interface'>): string {
+  return address ? formatLabelAddress(address) : (link ?? '')
+}
+
+/**
+ * Formats an IP address as a label value. IPv6 is written in full with dashes, because a label value cannot contain
+ * colons or end with a separator.
+ */
+function formatLabelAddress(ip: Ip): string {
+  if (ip.family === 'ipv4') return formatIp(ip)
+  return (ip.bits.toString(16).padStart(32, '0').match(/.{4}/g) ?? []).join('-')
+}
+
+/**
+ * Builds a name for a BGPSessionState object that is unique for the node, the BGPPeer and the labels, so that the
+ * labels never need to change.
+ */
+function buildObjectName({ node, peer, vrf, bgpPeer }: BgpSessionStatus): string {
+  const hash = createHash('sha256').update([node, bgpPeer, peer, vrf].join('\n')).digest('hex')
+  const prefix = `${node}-${bgpPeer}`.slice(0, MAX_NAME_PREFIX_LENGTH).replace(/[^a-z0-9]+$/, '')
+  return `${prefix}-${hash.slice(0, 8)}`
+}
+
+/** The desired and the last written state of one BGPSessionState. Times are monotonic milliseconds. */
+export type SessionStateWriteInput = Readonly<{
+  desired: BgpSessionStatus | null
+  /** The status that was last written to the BGPSessionState; null if the object does not exist. */
+  written: BgpSessionStatus | null
+  /** The time since which the actual state of a BGP session differs from the one written to its BGPSessionState. */
+  sinceMs: number
+  /** The times of the recent writes of one BGPSessionState, oldest first. */
+  writtenMs: readonly number[]
+}>
+
+/** Debounce delay for reporting a BGP session as down, because most sessions come up immediately. */
+const DOWN_DEBOUNCE_MS = 3000
+/**
+ * Debounce delay for reporting a new failure reason of a BGP session that stays down, because two reasons may
+ * alternate.
+ */
+const REASON_DEBOUNCE_MS = 60_000
+const MINUTE_MS = 60_000
+/**
+ * Maximum number of BGPSessionState writes per minute for a flapping BGP session. Each write carries the latest state.
+ * A recovery is exempt from the limit, because Services would be treated as not announced in the meantime.
+ */
+export const MAX_SESSION_STATE_WRITES_PER_MINUTE = 4
+
+/**
+ * Returns the monotonic time at which a BGPSessionState must be written or deleted, or infinity if it is up to date.
+ */
+export function getNextSessionStateWriteMs({ desired, written, sinceMs, writtenMs }: SessionStateWriteInput): number {
+  if (isSameSessionState(desired, written)) return Number.POSITIVE_INFINITY
+  const isBack = desired?.bgpStatus === 'Established' && written !== null && written.bgpStatus !== 'Established'
+  if (isBack) return sinceMs
+  const limitMs = (writtenMs.at(-MAX_SESSION_STATE_WRITES_PER_MINUTE) ?? Number.NEGATIVE_INFINITY) + MINUTE_MS
+  return Math.max(sinceMs + getDebounceMs(desired, written), limitMs)
+}
+
+function getDebounceMs(desired: BgpSessionStatus | null, written: BgpSessionStatus | null): number {
+  if (desired === null || desired.bgpStatus === 'Established') return 0
+  const isOnlyReason =
+    written !== null && written.message !== '' && isSameSessionState({ ...desired, message: written.message }, written)
+  return isOnlyReason ? REASON_DEBOUNCE_MS : DOWN_DEBOUNCE_MS
+}
+
+export function isSameSessionState(a: BgpSessionStatus | null, b: BgpSessionStatus | null): boolean {
+  if (a === null || b === null) return a === b
+  return (
+    FIELDS.every((field) => a[field] === b[field]) && a.omittedCapabilities?.join() === b.omittedCapabilities?.join()
+  )
+}

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reconciles this node's BGPSessionState objects. Only changes are written, and the sessions never wait for the writes.
+ */
+import type { Clock, Timer } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
+import type { Log } from '../../lib/log.ts'
+import { WorkQueue } from '../../lib/workqueue.ts'
+import {
+  type BgpSessionStatus,
+  getNextSessionStateWriteMs,
+  isSameSessionState,
+  MAX_SESSION_STATE_WRITES_PER_MINUTE,
+  parseBgpSessionStateStatus,
+} from './bgp-session-state-content.ts'
+import type { ClusterRateLimiter } from './cluster-rate-limiter.ts'
+
+/** API client for BGPSessionState objects. All methods throw KubeError on failure. */
+export interface SessionStateClient {
+  /** Writes the status of a BGPSessionState, and creates the object if it does not exist. */
+  write(name: string, state: BgpSessionStatus): Promise<void>
+  delete(name: string): Promise<void>
+}
+
+export type SessionStateReconcilerOptions = Readonly<{
+  api: SessionStateClient
+  /** Returns the current states of this node's BGP sessions, keyed by the name of their BGPSessionState object. */
+  read(): ReadonlyMap<string, BgpSessionStatus>
+  rateLimiter: Pick<ClusterRateLimiter, 'waitForSlot'>
+  clock: Clock
+  log: Log
+}>
+
+type Entry = {
+  desired: BgpSessionStatus | null
+  written: BgpSessionStatus | null
+  sinceMs: number
+  writtenMs: number[]
+}
+
+/** Interval for rereading the BFD timers, which are renegotiated without a state change or event (RFC 5880 §6.8.3). */
+const BFD_RESYNC_MS = 5000
+
+/** Creates, updates and deletes this node's BGPSessionState objects, with debouncing and rate limiting. */
+export class SessionStateReconciler {
+  readonly #options: SessionStateReconcilerOptions
+  readonly #entries = new Map<string, Entry>()
+  readonly #queue: WorkQueue
+  #timer: Timer | undefined
+  #resyncTimer: Timer | undefined
+  #isStarted = false
+
+  constructor(options: SessionStateReconcilerOptions) {
+    const { clock, log } = options
+    this.#options = options
+    this.#queue = new WorkQueue({
+      name: 'BGPSessionState',
+      workers: 1,
+      work: (name) => this.#write(name),
+      onError: (name, { message }) =>
+        log.debug?.('a BGPSessionState cannot be written, will be retried', {
+          object: `BGPSessionState/${name}`,
+          error: message,
+        }),
+      clock,
+      random: Math.random,
+    })
+  }
+
+  /**
+   * Handles a watch event and returns whether it concerns a BGPSessionState. Rewrites the object if another client
+   * changed or deleted it.
+   */
+  onEvent({ type, object }: ObjectWatchEvent): boolean {
+    if (object.kind !== 'BGPSessionState') return false
+    const entry = this.#getOrAddEntry(object.metadata.name)
+    const observed = type === 'applied' ? parseBgpSessionStateStatus(object['status']) : null
+    // Ignore the creation event, which arrives after the status was written.
+    if (type === 'deleted' || observed || !entry.written) entry.written = observed
+    this.#enqueueDue()
+    return true
+  }
+
+  /**
+   * Starts reconciling this node's BGPSessionState objects. Must be called after the existing objects have been listed.
+   */
+  start(): void {
+    this.#isStarted = true
+    this.requestSync()
+  }
+
+  /**
+   * Rereads the states of the BGP sessions and schedules the necessary BGPSessionState writes. Must be called when a
+   * session may have changed.
+   */
+  requestSync(): void {
+    if (!this.#isStarted) return
+    const states = this.#options.read()
+    for (const name of states.keys()) this.#getOrAddEntry(name)
+    for (const [name, entry] of this.#entries) {
+      const wasInSync = isSameSessionState(entry.desired, entry.written)
+      entry.desired = states.get(name) ?? null
+      if (wasInSync) entry.sinceMs = this.#options.clock.monotonicMs()
+    }
+    this.#resyncTimer?.cancel()
+    if (states.values().some(({ bfdStatus }) => bfdStatus === 'up')) {
+      this.#resyncTimer = this.#options.clock.after(BFD_RESYNC_MS, () => this.requestSync())
+    }
+    this.#enqueueDue()
+  }
+
+  /** Stops all BGPSessionState writes. */
+  close(): void {
+    this.#isStarted = false
+    this.#timer?.cancel()
+    this.#resyncTimer?.cancel()
+    this.#queue.close()
+  }
+
+  #getOrAddEntry(name: string): Entry {
+    const existing = this.#entries.get(name)
+    if (existing) return existing
+    const entry = { desired: null, written: null, sinceMs: this.#options.clock.monotonicMs(), writtenMs: [] }
+    this.#entries.set(name, entry)
+    return entry
+  }
+
+  /** Enqueues the BGPSessionState writes that are due, and sets one timer for those that are not due yet. */
+  #enqueueDue(): void {
+    if (!this.#isStarted) return
+    const { clock } = this.#options
+    const nowMs = clock.monotonicMs()
+    let nextMs = Number.POSITIVE_INFINITY
+    for (const [name, entry] of this.#entries) {
+      const atMs = getNextSessionStateWriteMs(entry)
+      if (atMs <= nowMs) this.#queue.add(name)
+      else nextMs = Math.min(nextMs, atMs)
+      if (entry.desired === null && entry.written === null) this.#entries.delete(name)
+    }
+    this.#timer?.cancel()
+    this.#timer =
+      nextMs === Number.POSITIVE_INFINITY ? undefined : clock.after(nextMs - nowMs, () => this.#enqueueDue())
+  }
+
+  async #write(name: string): Promise<void> {
+    const { api, clock, log, rateLimiter } = this.#options
+    const entry = this.#entries.get(name)
+    if (!entry || getNextSessionStateWriteMs(entry) > clock.monotonicMs()) return
+    await rateLimiter.waitForSlot()
+    const { desired } = entry // Read after the wait, to write the latest state.
+    if (isSameSessionState(desired, entry.written)) return
+    let writes = 1
+    try {
+      await (desired ? api.write(name, desired) : api.delete(name))
+      entry.written = desired
+    } catch (thrown) {
+      const code = thrown instanceof OperationalError ? thrown.kind.code : null
+      if (!(thrown instanceof OperationalError) || (code !== 'invalid' && code !== 'notFound')) throw thrown
+      if (code === 'invalid')
+        log.warn('the API server refuses a BGPSessionState', {
+          object: `BGPSessionState/${name}`,
+          error: thrown.message,
+        })
+      // A name that is too long for a label stays invalid, but a missing CRD may be installed within the next minute.
+      entry.written = code === 'invalid' ? desired : null
+      if (code === 'notFound') writes = MAX_SESSION_STATE_WRITES_PER_MINUTE
+    }
+    const writeTimes = Array.from({ length: writes }, () => clock.monotonicMs())
+    entry.writtenMs = [...entry.writtenMs, ...writeTimes].slice(-MAX_SESSION_STATE_WRITES_PER_MINUTE)
+    this.#enqueueDue()
+  }
+}
