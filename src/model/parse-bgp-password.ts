@@ -32,7 +32,7 @@ export function parseBgpPassword(
   findSecret: (name: string) => KubeObject | undefined,
   reporter: ProblemReporter,
 ): string | null {
-  const { name = '', key = DEFAULT_PASSWORD_KEY: DEFAULT_PASSWORD_SECRET_KEY } = spec.passwordSecret ?? {}
+  const { name = '', key = DEFAULT_PASSWORD_SECRET_KEY } = spec.passwordSecret ?? {}
   if (name === '') return trimPassword(spec.password ?? '') || null
   if (spec.password) {
     const message = `password and passwordSecret ${truncateName(name)} are both set; remove password`
