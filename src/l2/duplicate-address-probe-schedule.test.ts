@@ -20,25 +20,25 @@ type Case = Readonly<{
 
 const CASES: readonly Case[] = [
   {
-    name: 'ProbeSchedule considers an address free after two unanswered probes',
+    name: 'DuplicateAddressProbeSchedule considers an address free after two unanswered probes',
     replies: [],
     freeMs: 100,
     expectedProbes: '0 all, 50 all',
   },
   {
-    name: 'ProbeSchedule considers an address in use if a host replies only to the second probe',
+    name: 'DuplicateAddressProbeSchedule considers an address in use if a host replies only to the second probe',
     replies: [[50, 60, HOLDER]],
     freeMs: 1100,
     expectedProbes: '0 all, 50 all, 100 01, 600 all',
   },
   {
-    name: 'ProbeSchedule probes the holder by unicast and frees the address after it stops replying',
+    name: 'DuplicateAddressProbeSchedule probes the holder by unicast and frees the address after it stops replying',
     replies: [[0, 700, HOLDER]],
     freeMs: 2050,
     expectedProbes: '0 all, 50 01, 550 01, 1050 01, 1550 all',
   },
   {
-    name: 'ProbeSchedule follows an address that another host takes over',
+    name: 'DuplicateAddressProbeSchedule follows an address that another host takes over',
     replies: [
       [0, 700, HOLDER],
       [1000, 2000, NEXT],

@@ -71,13 +71,19 @@ function readKey(secret: KubeObject, key: string): PasswordResult {
   const password = getNestedField(secret.stringData, key)
   if (password !== undefined) {
     if (typeof password === 'string') return { ok: true, password }
-    return { ok: false, error: `has something other than text under stringData key ${quoteUserString(key)}; write text` }
+    return {
+      ok: false,
+      error: `has something other than text under stringData key ${quoteUserString(key)}; write text`,
+    }
   }
   const value = getNestedField(secret.data, key)
   if (value === undefined) {
     const keys = Object.keys({ ...asRecord(secret.stringData), ...asRecord(secret.data) }).toSorted()
     const others = keys.length === 0 ? 'it is empty' : `it has ${formatList(keys)}`
-    return { ok: false, error: `has no key ${quoteUserString(key)}, ${others}; name the right one in passwordSecret.key` }
+    return {
+      ok: false,
+      error: `has no key ${quoteUserString(key)}, ${others}; name the right one in passwordSecret.key`,
+    }
   }
   // The API server accepts line breaks in base64, and a YAML block ends with one.
   const encoded = typeof value === 'string' ? value.replace(/[\r\n]/g, '') : '!'

@@ -15,73 +15,73 @@ const SIGNED = `0101 1312 ${'ab'.repeat(16)}`
 
 const HEADERS: readonly Readonly<{ name: string; text: string; expected: TcpSynSecurityInfo | null }>[] = [
   {
-    name: 'parseSyn parses an IPv4 SYN without TCP options',
+    name: 'parseSavedTcpSyn parses an IPv4 SYN without TCP options',
     text: `${IPV4} ${tcp('50')}`,
     expected: { ttl: 255, isSigned: false },
   },
   {
-    name: 'parseSyn parses an unsigned IPv4 SYN',
+    name: 'parseSavedTcpSyn parses an unsigned IPv4 SYN',
     text: `${IPV4} ${tcp('60')} ${MSS}`,
     expected: { ttl: 255, isSigned: false },
   },
   {
-    name: 'parseSyn detects the MD5 signature of an IPv4 SYN',
+    name: 'parseSavedTcpSyn detects the MD5 signature of an IPv4 SYN',
     text: `${IPV4} ${tcp('a0')} ${SIGNED}`,
     expected: { ttl: 255, isSigned: true },
   },
   {
-    name: 'parseSyn detects the MD5 signature of an IPv4 SYN with IP options',
+    name: 'parseSavedTcpSyn detects the MD5 signature of an IPv4 SYN with IP options',
     text: `${IPV4_LONG} ${tcp('b0')} ${MSS} ${SIGNED}`,
     expected: { ttl: 254, isSigned: true },
   },
   {
-    name: 'parseSyn detects the MD5 signature of an IPv6 SYN',
+    name: 'parseSavedTcpSyn detects the MD5 signature of an IPv6 SYN',
     text: `${IPV6} ${tcp('a0')} ${SIGNED}`,
     expected: { ttl: 1, isSigned: true },
   },
   {
-    name: 'parseSyn parses an unsigned IPv6 SYN',
+    name: 'parseSavedTcpSyn parses an unsigned IPv6 SYN',
     text: `${IPV6} ${tcp('60')} ${MSS}`,
     expected: { ttl: 1, isSigned: false },
   },
   {
-    name: 'parseSyn ignores an MD5 signature after the end-of-options marker',
+    name: 'parseSavedTcpSyn ignores an MD5 signature after the end-of-options marker',
     text: `${IPV4} ${tcp('b0')} 00000000 ${SIGNED}`,
     expected: { ttl: 255, isSigned: false },
   },
   {
-    name: 'parseSyn ignores an MD5 option of the wrong length',
+    name: 'parseSavedTcpSyn ignores an MD5 option of the wrong length',
     text: `${IPV4} ${tcp('60')} 13040000`,
     expected: { ttl: 255, isSigned: false },
   },
   {
-    name: 'parseSyn treats a SYN whose last option has no length byte as unsigned',
+    name: 'parseSavedTcpSyn treats a SYN whose last option has no length byte as unsigned',
     text: `${IPV4} ${tcp('60')} 01010102`,
     expected: { ttl: 255, isSigned: false },
   },
   {
-    name: 'parseSyn treats a SYN with an option of length 0 as unsigned',
+    name: 'parseSavedTcpSyn treats a SYN with an option of length 0 as unsigned',
     text: `${IPV4} ${tcp('60')} 02000000`,
     expected: { ttl: 255, isSigned: false },
   },
   { name: 'UDP', text: `${IPV4.replace('ff06', 'ff11')} ${tcp('50')}`, expected: null },
   {
-    name: 'parseSyn rejects IPv6 with an extension header',
+    name: 'parseSavedTcpSyn rejects IPv6 with an extension header',
     text: `${IPV6.replace(' 06 ', ' 00 ')} ${tcp('50')}`,
     expected: null,
   },
   {
-    name: 'parseSyn rejects an IPv4 header length below 20 bytes',
+    name: 'parseSavedTcpSyn rejects an IPv4 header length below 20 bytes',
     text: `${IPV4.replace('45c0', '44c0')} ${tcp('50')}`,
     expected: null,
   },
-  { name: 'parseSyn rejects a TCP header length below 20 bytes', text: `${IPV4} ${tcp('40')}`, expected: null },
+  { name: 'parseSavedTcpSyn rejects a TCP header length below 20 bytes', text: `${IPV4} ${tcp('40')}`, expected: null },
   {
-    name: 'parseSyn rejects a TCP header length beyond the end of the data',
+    name: 'parseSavedTcpSyn rejects a TCP header length beyond the end of the data',
     text: `${IPV4} ${tcp('60')}`,
     expected: null,
   },
-  { name: 'parseSyn rejects an unknown IP version', text: `70${IPV4.slice(2)} ${tcp('50')}`, expected: null },
+  { name: 'parseSavedTcpSyn rejects an unknown IP version', text: `70${IPV4.slice(2)} ${tcp('50')}`, expected: null },
   { name: 'nothing', text: '', expected: null },
 ]
 for (const { name, text, expected } of HEADERS) {

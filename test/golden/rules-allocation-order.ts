@@ -30,7 +30,7 @@ export const ORDER_RULES = [
     [
       'second-address-last',
       'a Service that waits for its first address is served before one that adds a second',
-      'if (found.kept && !awaitsChoice && !needsSecondAddress(request, found.kept)) {',
+      'if (found.kept && !awaitsChoice && !needsSecondIpFamilyAddress(request, found.kept)) {',
       'if (found.kept) {',
     ],
     [

@@ -63,14 +63,14 @@ export const ALLOCATION_RULES = [
     [
       'pool-by-name-pinned',
       "a requested pool's serviceAllocation must match the Service",
-      'if (mismatch !== null) return createAllocateFailure(createPoolNotForServiceError(pool.name, mismatch))',
+      'if (mismatch !== null) return createAllocateFailure(createPoolExcludesServiceError(pool.name, mismatch))',
       '',
     ],
     [
       'pool-by-name-manual',
       'a pool with autoAssign false can be requested by name',
-      'if (mismatch !== null) return createAllocateFailure(createPoolNotForServiceError(pool.name, mismatch))',
-      'if (mismatch !== null || !pool.autoAssign) return createAllocateFailure(createPoolNotForServiceError(pool.name, "is manual"))',
+      'if (mismatch !== null) return createAllocateFailure(createPoolExcludesServiceError(pool.name, mismatch))',
+      'if (mismatch !== null || !pool.autoAssign) return createAllocateFailure(createPoolExcludesServiceError(pool.name, "is manual"))',
     ],
     [
       'pool-by-name-full',
@@ -117,8 +117,8 @@ export const ALLOCATION_RULES = [
     [
       'pinned-searched-first',
       'a single-family pool with a matching serviceAllocation is preferred over an unrestricted dual-stack pool',
-      'const groups = listAutoAssignGroups(table.pools, request.service)',
-      'const groups = [listAutoAssignGroups(table.pools, request.service).flat()]',
+      'const groups = listAutoAssignPoolGroups(table.pools, request.service)',
+      'const groups = [listAutoAssignPoolGroups(table.pools, request.service).flat()]',
     ],
   ]),
   ...defineRules(AREA, 'src/ipam/allocation-failure-reason.ts', [

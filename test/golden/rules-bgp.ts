@@ -96,7 +96,7 @@ export const BGP_RULES = [
     [
       'peers-named',
       'a BGPAdvertisement that lists peers applies only to those',
-      'if (!targetsPeer(ad, peer)) continue',
+      'if (!doesAdvertisementTargetPeer(ad, peer)) continue',
       '',
     ],
     [

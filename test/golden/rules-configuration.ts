@@ -20,7 +20,7 @@ export const CONFIGURATION_RULES = [
     [
       'namespace-twice',
       'a pool must not list a namespace twice',
-      "reportDuplicates(names, `${path}.namespaces`, { reporter, what: 'this namespace' })",
+      "reportDuplicateListEntries(names, `${path}.namespaces`, { reporter, what: 'this namespace' })",
       '',
     ],
   ]),
@@ -67,7 +67,7 @@ export const CONFIGURATION_RULES = [
     [
       'name-twice',
       'an advertisement must not list a pool or a peer twice',
-      "reportDuplicates(names, field, { reporter, what: 'this name' })",
+      "reportDuplicateListEntries(names, field, { reporter, what: 'this name' })",
       '',
     ],
     [
@@ -81,19 +81,19 @@ export const CONFIGURATION_RULES = [
     [
       'selector-twice',
       'a selector must not be listed twice',
-      "reportDuplicates(all.map(getSelectorKey), field, { reporter, what: 'this selector' })",
+      "reportDuplicateListEntries(all.map(getSelectorKey), field, { reporter, what: 'this selector' })",
       '',
     ],
     [
       'expression-twice',
       'a selector must not contain the same expression twice',
-      "reportDuplicates(matchExpressions.map(getExpressionKey), field, { reporter, what: 'this expression' })",
+      "reportDuplicateListEntries(matchExpressions.map(getExpressionKey), field, { reporter, what: 'this expression' })",
       '',
     ],
     [
       'value-twice',
       'a selector expression must not contain the same value twice',
-      "reportDuplicates(values, `${field}[${index}].values`, { reporter, what: 'this value' })",
+      "reportDuplicateListEntries(values, `${field}[${index}].values`, { reporter, what: 'this value' })",
       '',
     ],
     [
@@ -125,7 +125,7 @@ export const CONFIGURATION_RULES = [
     [
       'community-twice',
       'a BGPAdvertisement must not list a community twice',
-      "reportDuplicates(texts, 'spec.communities', { reporter, what: 'this community' })",
+      "reportDuplicateListEntries(texts, 'spec.communities', { reporter, what: 'this community' })",
       '',
     ],
     [
@@ -137,7 +137,7 @@ export const CONFIGURATION_RULES = [
     [
       'community-value',
       'a community with out-of-range numbers is an error',
-      "else if (community === 'value')\n      reporter.error('invalidCommunity', field, `${quote(text)}: ${COMMUNITY_ERROR_HINTS.value}`)",
+      "else if (community === 'value')\n      reporter.error('invalidCommunity', field, `${quote(text)}: ${BGP_COMMUNITY_ERROR_HINTS.value}`)",
       "else if (community === 'value') continue",
     ],
     [
@@ -301,7 +301,7 @@ export const CONFIGURATION_RULES = [
     [
       'bgp-nodes',
       'a BGP configuration error affects only the nodes that the invalid object selects',
-      'invalidObjects.flatMap((object) => [...getAffectedNodes(object, nodes)])',
+      'invalidObjects.flatMap((object) => [...getNodesMatchingObjectSelectors(object, nodes)])',
       'invalidObjects.length > 0 ? nodes.keys() : []',
     ],
     [

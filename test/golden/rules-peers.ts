@@ -147,8 +147,8 @@ export const PEER_RULES = [
     [
       'secret-own-key',
       'passwordSecret.key overrides the default key "password"',
-      "const { name = '', key = DEFAULT_PASSWORD_KEY } = spec.passwordSecret ?? {}",
-      "const { name = '' } = spec.passwordSecret ?? {}\n  const key = DEFAULT_PASSWORD_KEY",
+      "const { name = '', key = DEFAULT_PASSWORD_SECRET_KEY } = spec.passwordSecret ?? {}",
+      "const { name = '' } = spec.passwordSecret ?? {}\n  const key = DEFAULT_PASSWORD_SECRET_KEY",
     ],
   ]),
   ...defineRules('peer', 'src/model/peer-conflicts.ts', [

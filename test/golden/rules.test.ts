@@ -72,8 +72,8 @@ test('applying a code mutation for the mutation tests requires its search text t
 describe('the sandbox that runs the golden tests against mutated source code', () => {
   const mutant = {
     file: 'src/ipam/pool-usage.ts',
-    find: 'export class PoolUsage {',
-    replace: 'export class PoolUsage {',
+    find: 'export class PoolAddressUsageTracker {',
+    replace: 'export class PoolAddressUsageTracker {',
   }
 
   test('the mutation test sandbox reports a code mutation that changes nothing as surviving', async () => {

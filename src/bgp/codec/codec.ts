@@ -53,7 +53,7 @@ export function decodeBgpMessage(bytes: Uint8Array, codecOptions: CodecOptions):
     case BGP_MESSAGE_TYPES.routeRefresh:
       return decodeRouteRefresh(bytes)
     default:
-      return { type: 'keepalive' } // `checkHeader` has rejected all other types.
+      return { type: 'keepalive' } // `validateBgpHeader` has rejected all other types.
   }
 }
 

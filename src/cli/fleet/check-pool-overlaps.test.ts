@@ -21,22 +21,22 @@ const SHARED = '{fleet.metallb.io/shared: "true"}'
  */
 const CASES: readonly Readonly<{ name: string; clusters: readonly string[]; expected: readonly string[] }>[] = [
   {
-    name: 'checkFleet accepts adjacent ranges in different clusters',
+    name: 'checkFleetPoolOverlaps accepts adjacent ranges in different clusters',
     clusters: [buildPoolYaml('lan', '10.0.0.0/25'), buildPoolYaml('lan', '10.0.0.128/25')],
     expected: [],
   },
   {
-    name: 'checkFleet reports an address that is in the pools of two clusters',
+    name: 'checkFleetPoolOverlaps reports an address that is in the pools of two clusters',
     clusters: [buildPoolYaml('lan', '10.0.0.1-10.0.0.9'), buildPoolYaml('lan', '10.0.0.9-10.0.0.20')],
     expected: ['1:6 poolOverlapsCluster: 10.0.0.9-10.0.0.20 10.0.0.1-10.0.0.9'],
   },
   {
-    name: 'checkFleet reports an overlap on the later cluster, regardless of which range starts first',
+    name: 'checkFleetPoolOverlaps reports an overlap on the later cluster, regardless of which range starts first',
     clusters: [buildPoolYaml('lan', '10.0.0.9-10.0.0.20'), buildPoolYaml('lan', '10.0.0.1-10.0.0.9')],
     expected: ['1:6 poolOverlapsCluster: 10.0.0.1-10.0.0.9 10.0.0.9-10.0.0.20'],
   },
   {
-    name: 'checkFleet reports the overlap for each pair of three clusters',
+    name: 'checkFleetPoolOverlaps reports the overlap for each pair of three clusters',
     clusters: [buildPoolYaml('a', '10.0.0.0/24'), buildPoolYaml('b', '10.0.0.0/24'), buildPoolYaml('c', '10.0.0.0/24')],
     expected: [
       '1:6 poolOverlapsCluster: 10.0.0.0/24 10.0.0.0/24',
@@ -44,7 +44,7 @@ const CASES: readonly Readonly<{ name: string; clusters: readonly string[]; expe
     ],
   },
   {
-    name: "checkFleet reports every small range inside another cluster's large range",
+    name: "checkFleetPoolOverlaps reports every small range inside another cluster's large range",
     clusters: [
       buildPoolYaml('wide', '10.0.0.0/16'),
       buildPoolYaml('b', '10.0.1.0/24, 10.0.2.0/24'),
@@ -57,27 +57,27 @@ const CASES: readonly Readonly<{ name: string; clusters: readonly string[]; expe
     ],
   },
   {
-    name: 'checkFleet accepts an overlap if both pools are marked as shared',
+    name: 'checkFleetPoolOverlaps accepts an overlap if both pools are marked as shared',
     clusters: [buildPoolYaml('any', '192.0.2.1/32', SHARED), buildPoolYaml('any', '192.0.2.1/32', SHARED)],
     expected: [],
   },
   {
-    name: 'checkFleet reports an overlap if only one pool is marked as shared',
+    name: 'checkFleetPoolOverlaps reports an overlap if only one pool is marked as shared',
     clusters: [buildPoolYaml('any', '192.0.2.1/32', SHARED), buildPoolYaml('any', '192.0.2.1/32')],
     expected: ['1:6 poolOverlapsCluster: 192.0.2.1/32 192.0.2.1/32'],
   },
   {
-    name: 'checkFleet does not compare IPv4 ranges with IPv6 ranges',
+    name: 'checkFleetPoolOverlaps does not compare IPv4 ranges with IPv6 ranges',
     clusters: [buildPoolYaml('lan', '::a00:0/120'), buildPoolYaml('lan', '10.0.0.0/24')],
     expected: [],
   },
   {
-    name: 'checkFleet reports a reversed range and invalid YAML',
+    name: 'checkFleetPoolOverlaps reports a reversed range and invalid YAML',
     clusters: [buildPoolYaml('lan', '10.0.0.9-10.0.0.1'), '- metallb.io: ['],
     expected: ['0:6 reversedRange: 10.0.0.9-10.0.0.1 10.0.0.1-10.0.0.9', '1:1 notYaml: '],
   },
   {
-    name: 'checkFleet warns about a cluster without pools',
+    name: 'checkFleetPoolOverlaps warns about a cluster without pools',
     clusters: [buildPoolYaml('lan', '10.0.0.0/24'), '# none yet\n'],
     expected: ['1:0 nothingFound: '],
   },

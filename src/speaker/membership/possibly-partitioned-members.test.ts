@@ -20,25 +20,35 @@ const updateMember = (lost: PossiblyPartitionedMemberTracker, view: MemberView, 
 
 const STATES: Readonly<{ name: string; states: MemberView['state'][]; port: number; expected: boolean }>[] = [
   {
-    name: 'LostMemberTracker keeps a BFD session to a dead member',
+    name: 'PossiblyPartitionedMemberTracker keeps a BFD session to a dead member',
     states: ['alive', 'dead'],
     port: 7947,
     expected: true,
   },
   {
-    name: 'LostMemberTracker forgets a dead member that is alive again',
+    name: 'PossiblyPartitionedMemberTracker forgets a dead member that is alive again',
     states: ['dead', 'alive'],
     port: 7947,
     expected: false,
   },
-  { name: 'LostMemberTracker does not track a suspected member', states: ['suspect'], port: 7947, expected: false },
   {
-    name: 'LostMemberTracker does not track a member that left gracefully',
+    name: 'PossiblyPartitionedMemberTracker does not track a suspected member',
+    states: ['suspect'],
+    port: 7947,
+    expected: false,
+  },
+  {
+    name: 'PossiblyPartitionedMemberTracker does not track a member that left gracefully',
     states: ['left'],
     port: 7947,
     expected: false,
   },
-  { name: 'LostMemberTracker does not track a dead member without BFD', states: ['dead'], port: 0, expected: false },
+  {
+    name: 'PossiblyPartitionedMemberTracker does not track a dead member without BFD',
+    states: ['dead'],
+    port: 0,
+    expected: false,
+  },
 ]
 for (const { name, states, port, expected } of STATES) {
   test(name, () => {
