@@ -55,5 +55,5 @@ function formatTestLink(id: string, testRef: GuideTestLocation): string {
   if (typeof testRef === 'object' && 'not' in testRef) return testRef.not
   const file = findGuideTestFile(id, testRef) ?? ''
   const [, name = file] = Object.entries(TEST_KIND_BY_PATH_PREFIX).find(([prefix]) => file.startsWith(prefix)) ?? []
-  return `[${name}](../..${file})`
+  return `[${name}](../../${file})`
 }

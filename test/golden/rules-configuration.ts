@@ -137,7 +137,7 @@ export const CONFIGURATION_RULES = [
     [
       'community-value',
       'a community with out-of-range numbers is an error',
-      "else if (community === 'value')\n      reporter.error('invalidCommunity', field, `${quote(text)}: ${BGP_COMMUNITY_ERROR_HINTS.value}`)",
+      "else if (community === 'value')\n      reporter.error('invalidCommunity', field, `${quoteUserString(text)}: ${BGP_COMMUNITY_ERROR_HINTS.value}`)",
       "else if (community === 'value') continue",
     ],
     [

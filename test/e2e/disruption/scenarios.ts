@@ -68,7 +68,7 @@ const REROUTE_LIMIT = { BGP: { guide: 'traffic moves to other routers', maxMs: 2
 
 const MAINTENANCE = '[Drain the node](../guides/maintenance.md)'
 /** Formats a Markdown link to the runbook of an alert. */
-const formatRunbookLink = (alert: string) => `[${alert}](../runbooks${alert}.md)`
+const formatRunbookLink = (alert: string) => `[${alert}](../runbooks/${alert}.md)`
 
 export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   { title: 'A speaker stops', help: MAINTENANCE, limits: FAILOVER, run: restartSpeaker },
