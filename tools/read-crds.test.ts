@@ -253,6 +253,7 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
     'status.message: string',
     'status.probeAt: []string',
     'status.rank: int 0..',
+    'status.standby: []string',
     'status.traffic: string',
   ],
   'IPAddressPool v1beta1': [
