@@ -58,7 +58,7 @@ async function startBird(host: NetnsHost, directory: string, config: string): Pr
   const path = (suffix: string): string => join(directory, `${host.name}.${suffix}`)
   writeFileSync(path('conf'), config)
   const command = ['env', 'TZ=UTC', 'bird', '-f', '-c', path('conf'), '-s', path('ctl'), '-P', path('pid')]
-  const program = new LoggedProcess({ name: host.name, command, getHost: host }, directory)
+  const program = new LoggedProcess({ name: host.name, command, host }, directory)
   await program.waitForLog('Started', TIMEOUT_MS)
   return await BirdControlClient.open(path('ctl'))
 }
@@ -110,7 +110,7 @@ export async function startGobgp(host: NetnsHost, directory: string): Promise<vo
   writeFileSync(config, JSON.stringify({ global, neighbors: [neighbor] }))
   writeFileSync(dump, encodeMrtDump())
   const flags = ['-f', config, '-t', 'json', '-l', 'error', '--pprof-disable', '--api-hosts', '127.0.0.1:50051']
-  const program = new LoggedProcess({ name: 'gobgpd', command: ['gobgpd', ...flags], getHost: host }, directory)
+  const program = new LoggedProcess({ name: 'gobgpd', command: ['gobgpd', ...flags], host }, directory)
   const isReady = async (): Promise<true | undefined> =>
     await host.run(['gobgp', 'global']).then(
       () => true,

@@ -63,7 +63,7 @@ export class BgpTestbed {
       resolve(response)
     }
     this.#speaker.on('message', onMessage)
-    this.#speaker.send({ id, order: command })
+    this.#speaker.send({ id, command })
     return await promise
   }
 

@@ -68,10 +68,10 @@ writeFileSync(
 )
 const flags = ['--manifests', manifests, '--node-name', speakerNode.name, '--run-dir', join(directory, 'run')]
 const command = [LAUNCHER, 'speaker', ...flags, '--ml-bindaddr', speakerNode.address]
-const speaker = new LoggedProcess({ name: 'speaker', getHost: speakerHost, command }, directory)
+const speaker = new LoggedProcess({ name: 'speaker', host: speakerHost, command }, directory)
 await speaker.waitForLog('"msg":"ready"')
 const script = [process.execPath, join(import.meta.dirname, 'gossip-members-worker.ts'), JSON.stringify(nodes)]
-const members = new LoggedProcess({ name: 'members', getHost: membersHost, command: script }, directory)
+const members = new LoggedProcess({ name: 'members', host: membersHost, command: script }, directory)
 await members.waitForLog('complete', 60_000)
 await sleep(WARM_UP_MS)
 const before = sampleUsage(speaker.pid)

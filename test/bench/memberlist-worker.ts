@@ -28,7 +28,7 @@ assert(first && second && third)
 async function startAgent(host: NetnsHost, name: string): Promise<LoggedProcess> {
   const joinFlags = host === first ? [] : [`-join=${SEED_ADDRESS}`]
   const command = ['serf', 'agent', '-profile=lan', `-node=${name}`, `-bind=${host.config.address}:7946`, ...joinFlags]
-  const program = new LoggedProcess({ name, getHost: host, command }, directory)
+  const program = new LoggedProcess({ name, host, command }, directory)
   await program.waitForLog(`EventMemberJoin: ${name}`, TIMEOUT_MS)
   return program
 }

@@ -105,7 +105,7 @@ async function startCluster(host: NetnsHost, nth: number, size: Readonly<{ nodes
     'l2-bfd-port': bfdPort,
   }).map(([flag, value]) => `--${flag}=${value}`)
   const speaker = new LoggedProcess(
-    { name: host.name, getHost: host, command: [LAUNCHER, 'speaker', ...flags] },
+    { name: host.name, host, command: [LAUNCHER, 'speaker', ...flags] },
     DIRECTORY,
   )
   await speaker.waitForLog('"msg":"ready"', 120_000)

@@ -90,7 +90,7 @@ test('the controller and speaker images contain the vtysh shim', () => {
   for (const image of [controller, speaker]) {
     const { status, stderr } = runInImage(image, 'vtysh', '-c', 'show running-config')
     assert.equal(status, 1)
-    assert.match(stderr, /^vtysh: there is no "show running-config" here; /)
+    assert.match(stderr, /^vtysh: unknown command "show running-config"; /)
   }
 })
 

@@ -131,10 +131,10 @@ export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
 
 /** Parses the `AddressConflict` events of Services and returns the conflicts that were reported recently. */
 export function parseAddressConflictEvents(
-  listEvents: readonly unknown[],
+  events: readonly unknown[],
   nowMs: number,
 ): readonly AddressConflictRow[] {
-  return listEvents.flatMap((event) => {
+  return events.flatMap((event) => {
     const [name, namespace] = [
       getNestedString(event, 'involvedObject', 'name'),
       getNestedString(event, 'involvedObject', 'namespace'),
@@ -160,8 +160,8 @@ const MAX_MOVES = 500
  * Parses the `nodeAssigned` events with which speakers report that they start announcing a Service. Returns the latest
  * first.
  */
-export function parseNodeAssignedEvents(listEvents: readonly unknown[]): readonly AnnouncerChangeRow[] {
-  const all = listEvents.flatMap((event) => {
+export function parseNodeAssignedEvents(events: readonly unknown[]): readonly AnnouncerChangeRow[] {
+  const all = events.flatMap((event) => {
     const match = /^announcing from node "([^"]+)" with protocol "(layer2|bgp)"/.exec(getNestedString(event, 'message'))
     const service = `${getNestedString(event, 'involvedObject', 'namespace')}/${getNestedString(event, 'involvedObject', 'name')}`
     const at = getNestedString(event, 'lastTimestamp')

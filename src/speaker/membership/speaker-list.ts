@@ -88,7 +88,7 @@ export class SpeakerList {
   readonly #others = new Map<string, MemberView>()
   readonly #index = new LiveMemberMetadataIndex()
   /** Caches the list of live peers and the membership view until the next change. */
-  #cache: { listLivePeers?: readonly MemberView[]; view?: MembershipView } = {}
+  #cache: { livePeers?: readonly MemberView[]; view?: MembershipView } = {}
   #state = INITIAL_JOIN_STATE
   #isNotifyScheduled = false
   #isHandingOver = false
@@ -323,8 +323,8 @@ export class SpeakerList {
 
   /** Returns the other live speakers in the memberlist, as of the most recent membership change. */
   listLivePeers(): readonly MemberView[] {
-    this.#cache.listLivePeers ??= [...this.#others.values()]
-    return this.#cache.listLivePeers
+    this.#cache.livePeers ??= [...this.#others.values()]
+    return this.#cache.livePeers
   }
 
   /**

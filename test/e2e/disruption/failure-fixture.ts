@@ -65,7 +65,7 @@ export class FailureFixture {
   constructor(server: ApiServer, hosts: readonly NetnsHost[], routers: readonly UplinkRouter[]) {
     this.server = server
     this.routers = routers
-    this.#hosts = new Map(hosts.map((getHost) => [getHost.name, getHost]))
+    this.#hosts = new Map(hosts.map((host) => [host.name, host]))
     this.client = this.getHost('client')
     this.prober = new ArpProber(this.getHost('onlooker'), [L2_SERVICE_IP], 10_000)
   }
@@ -95,9 +95,9 @@ export class FailureFixture {
   }
 
   getHost(name: string): NetnsHost {
-    const getHost = this.#hosts.get(name)
-    assert.ok(getHost, `there is no host ${name}`)
-    return getHost
+    const host = this.#hosts.get(name)
+    assert.ok(host, `there is no host ${name}`)
+    return host
   }
 
   /** Returns a node's speaker or controller process, whether or not it is still running. */
@@ -187,7 +187,7 @@ export class FailureFixture {
   /** Starts the backend Pod, and installs on each node the forwarding rules that kube-proxy would. */
   async #startPods(directory: string): Promise<void> {
     const command = [process.execPath, BACKENDS, JSON.stringify([POD])]
-    await new LoggedProcess({ name: 'pods', getHost: this.getHost(POD.node), command }, directory).waitForLog(
+    await new LoggedProcess({ name: 'pods', host: this.getHost(POD.node), command }, directory).waitForLog(
       'ready',
       READY_TIMEOUT_MS,
     )

@@ -34,7 +34,7 @@ export async function startResolver(
   ]
   writeFileSync(file, `${lines.join('\n')}\n`)
   const unbound = new LoggedProcess(
-    { name: 'resolver', getHost: host, command: ['unbound', '-d', '-v', '-c', file] },
+    { name: 'resolver', host, command: ['unbound', '-d', '-v', '-c', file] },
     directory,
   )
   await unbound.waitForLog('start of service')

@@ -215,7 +215,7 @@ export class FleetCluster {
         JSON.stringify([this.#buildBackend(node)]),
       ]
       return new LoggedProcess(
-        { name: `pods-${node.name}`, getHost: this.#getHost(node.name), command },
+        { name: `pods-${node.name}`, host: this.#getHost(node.name), command },
         this.#directory,
       )
     })

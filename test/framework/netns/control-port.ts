@@ -53,7 +53,7 @@ export function startHaproxy(
   const mode = upstream.startsWith('/') ? 'tcp' : 'http'
   const variables = ['env', `CONTROL_MODE=${mode}`, `POD_IP=${podIp}`, `CONTROLLED=${upstream}`]
   const command = [...variables, 'setpriv', '--pdeathsig', 'KILL', 'haproxy', '-db', '-f', file]
-  return new LoggedProcess({ name: 'haproxy', command, ...(host && { getHost: host }) }, directory)
+  return new LoggedProcess({ name: 'haproxy', command, ...(host && { host }) }, directory)
 }
 
 /** Creates the ready Pod object through which the fleet controller discovers a DNS or balancer server. */

@@ -81,7 +81,7 @@ export async function buildDemoFixture(
   const speakers = nodes.map((host) => startSpeaker(host, { directory, manifests, hasConnectionForwarding }))
   const backends = nodes.map(
     (host) =>
-      new LoggedProcess({ name: `pods-${host.name}`, getHost: host, command: buildPodsCommand(pods, host) }, directory),
+      new LoggedProcess({ name: `pods-${host.name}`, host, command: buildPodsCommand(pods, host) }, directory),
   )
   const daemons = [controller, ...speakers].map((child) => child.waitForLog('"msg":"ready"', READY_TIMEOUT_MS))
   await Promise.all([
@@ -137,7 +137,7 @@ function startSpeaker(
     ? ['--connection-mode=forward', `--forwarding-agent-socket=${getAgentSocketPath(host, directory)}`]
     : []
   const command = [...buildSpeakerCommand(manifests, host), ...forwardingFlags]
-  return new LoggedProcess({ name: `speaker-${host.name}`, getHost: host, command }, directory)
+  return new LoggedProcess({ name: `speaker-${host.name}`, host, command }, directory)
 }
 
 /** Starts the connection forwarding agent on a node, with CAP_NET_ADMIN as its only capability. */
@@ -148,7 +148,7 @@ function startForwardingAgent(host: NetnsHost, directory: string): LoggedProcess
     join(ROOT, 'build/native/connections'),
     `--socket=${getAgentSocketPath(host, directory)}`,
   ]
-  return new LoggedProcess({ name: `connections-${host.name}`, getHost: host, command }, directory)
+  return new LoggedProcess({ name: `connections-${host.name}`, host, command }, directory)
 }
 
 function getAgentSocketPath({ name }: NetnsHost, directory: string): string {

@@ -158,7 +158,7 @@ export class FailoverFixture {
 
   /** Starts another process on a node, such as a third-party memberlist member. It logs to NAME.log. */
   startProcess(node: string, name: string, command: readonly string[]): LoggedProcess {
-    const child = new LoggedProcess({ name, command, getHost: this.host(node) }, this.#directory)
+    const child = new LoggedProcess({ name, command, host: this.host(node) }, this.#directory)
     this.#started.push(child)
     return child
   }

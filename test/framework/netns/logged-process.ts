@@ -12,7 +12,7 @@ export type LoggedProcessOptions = Readonly<{
   name: string
   command: readonly string[]
   /** Host to run on. Defaults to the switch's network namespace. */
-  getHost?: NetnsHost
+  host?: NetnsHost
 }>
 
 /** Descriptions of the relevant process states from proc(5). */
@@ -26,12 +26,12 @@ export class LoggedProcess {
   readonly #child: ChildProcess
 
   /** Starts the process, with stdout and stderr written to `DIRECTORY/NAME.log`. */
-  constructor({ name, command, getHost }: LoggedProcessOptions, directory: string) {
+  constructor({ name, command, host }: LoggedProcessOptions, directory: string) {
     this.name = name
     this.#log = join(directory, `${name}.log`)
     const log = openSync(this.#log, 'w')
     const [executable = '', ...args] = command
-    this.#child = getHost ? getHost.spawn(command, log) : spawn(executable, args, { stdio: ['ignore', log, log] })
+    this.#child = host ? host.spawn(command, log) : spawn(executable, args, { stdio: ['ignore', log, log] })
   }
 
   /** Waits until the log contains `text`. Throws on timeout or if the process exits first. */

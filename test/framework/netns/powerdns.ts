@@ -37,7 +37,7 @@ export async function startNameServer(options: NameServerOptions): Promise<Logge
   const shipped = readFileSync(CHART_CONFIG_FILE, 'utf8').matchAll(/^[a-z].*$/gm)
   const flags = [...[...shipped].map(([line]) => line), ...overrides].map((setting) => `--${setting}`)
   const command = ['setpriv', '--pdeathsig', 'KILL', 'pdns_server', ...flags]
-  const server = new LoggedProcess({ name: 'pdns_server', command, ...(host && { getHost: host }) }, directory)
+  const server = new LoggedProcess({ name: 'pdns_server', command, ...(host && { host }) }, directory)
   await server.waitForLog(READY_LOG_LINE)
   return server
 }

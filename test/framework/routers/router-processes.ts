@@ -22,7 +22,7 @@ export class RouterProcessGroup {
   start(name: string, command: readonly string[]): LoggedProcess {
     if (this.#running.length === 0) this.#starts++
     const { host, directory } = this.#location
-    const daemon = new LoggedProcess({ name: this.#formatLogName(name), command, getHost: host }, directory)
+    const daemon = new LoggedProcess({ name: this.#formatLogName(name), command, host }, directory)
     this.#running.push(daemon)
     return daemon
   }

@@ -89,7 +89,7 @@ test("0.14: in a third-party guide's setup, nginx rejects the NGINX Plus health_
   await assert.rejects(node.run([...command, '-t']), /unknown directive "health_check"/)
   writeFileSync(file, replaceOrFail(written, /^ *health_check .*\n/m, ''))
   await node.run([...command, '-t'])
-  nginx = new LoggedProcess({ name: 'nginx', command: [...FAKETIME_X10, ...command], getHost: node }, directory)
+  nginx = new LoggedProcess({ name: 'nginx', command: [...FAKETIME_X10, ...command], host: node }, directory)
   assert.equal(await fetchRespondingCluster(ADDRESS), 'a')
   assert.deepEqual(await node.fetch('http://10.0.0.41:8080/health'), { ok: true, body: 'OK' })
 })

@@ -156,7 +156,7 @@ export class BgpFixture {
     const nodeFlags = ['--node-name', hostName, '--run-dir', join(this.#directory, `run-${hostName}`)]
     const command = [LAUNCHER, 'speaker', '--manifests', manifests, '--log-level', 'debug', ...nodeFlags, ...flags]
     const name = `speaker-${hostName}-${this.#speakerCount++}`
-    const child = new LoggedProcess({ name, command, getHost: this.host(hostName) }, this.#directory)
+    const child = new LoggedProcess({ name, command, host: this.host(hostName) }, this.#directory)
     this.#running.push(child)
     await child.waitForLog('"msg":"ready"', READY_TIMEOUT_MS)
     return child
@@ -164,7 +164,7 @@ export class BgpFixture {
 
   /** Starts an arbitrary command on a host. Its output goes to a log file named after `name`. */
   start(hostName: string, name: string, command: readonly string[]): LoggedProcess {
-    const child = new LoggedProcess({ name, command, getHost: this.host(hostName) }, this.#directory)
+    const child = new LoggedProcess({ name, command, host: this.host(hostName) }, this.#directory)
     this.#running.push(child)
     return child
   }

@@ -43,7 +43,7 @@ export class SerfAgent {
     this.host = host
     const name = `${host.name}-${process.hrtime.bigint()}`
     this.#log = join(directory, `${name}.log`)
-    this.program = new LoggedProcess({ name, command, getHost: host }, directory)
+    this.program = new LoggedProcess({ name, command, host }, directory)
   }
 
   /** Starts an agent that is named after the host and bound to its address. It has not joined any cluster yet. */

@@ -80,7 +80,7 @@ export class HealthCheckFixture {
     const name = `responder-${port}-${node.name}`
     const args = [String(port), String(count), ...(hang ? ['hang'] : [])]
     const command = [process.execPath, RESPONDER, node.config.address, ...args]
-    const responder = new LoggedProcess({ name, getHost: node, command }, this.cluster.directory)
+    const responder = new LoggedProcess({ name, host: node, command }, this.cluster.directory)
     this.#responders.set(name, responder)
     await responder.waitForLog('ready', READY_TIMEOUT_MS)
   }
@@ -107,7 +107,7 @@ export class HealthCheckFixture {
     const nodeFlags = ['--node-name', node.name, '--run-dir', join(directory, `run-${node.name}`)]
     const memberlistFlags = ['--ml-bindaddr', node.config.address]
     const command = [join(ROOT, 'bin/metallb'), 'speaker', '--manifests', manifests, ...nodeFlags, ...memberlistFlags]
-    await new LoggedProcess({ name: `again-${node.name}`, getHost: node, command }, directory).waitForLog(
+    await new LoggedProcess({ name: `again-${node.name}`, host: node, command }, directory).waitForLog(
       '"msg":"ready"',
       READY_TIMEOUT_MS,
     )
