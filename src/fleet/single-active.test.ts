@@ -160,7 +160,7 @@ test('the standby cluster of a single-active GlobalService announces nothing, an
   })
 })
 
-test('a returning preferred cluster does not acquire the single-active Leases while a cluster whose spec no longer has strict serves', () => {
+test('a returning preferred cluster does not acquire the single-active Leases while another cluster, which has turned spec.strict off, is serving', () => {
   const problems = new Map([['a', { code: 'specMismatch', message: '' } as const]])
   const input = { ...buildInput({ a: { traffic: 'a' }, failback: 'manual' }), members: ['b', 'a'], problems }
   assert.equal(decideLeaseIntent(evaluateGlobalService(input), input), 'renew')
