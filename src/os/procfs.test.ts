@@ -42,6 +42,10 @@ test('parseDefaultGateways returns the gateways of the IPv4 and IPv6 default rou
   assert.deepEqual(parseDefaultGateways('', ''), [])
 })
 
+test('parseDefaultGateways does not take 0.0.0.0/1 for a default route', () => {
+  assert.deepEqual(parseDefaultGateways(`${HEAD}tun0\t00000000\t0100080A\t0003\t0\t0\t0\t00000080\t0\t0\t0\n`, ''), [])
+})
+
 test('parseNameServers ignores comments and strips zone identifiers', () => {
   const text = '# nameserver 192.0.2.1\nsearch example\nnameserver 192.0.2.53 # ours\nnameserver\tfe80::1%eth0\n'
   assert.deepEqual(parseNameServers(text), ['192.0.2.53', 'fe80::1'])

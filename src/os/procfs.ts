@@ -54,6 +54,11 @@ export function readGatewaysAndNameServers(): Readonly<Record<'gateways' | 'name
   }
 }
 
+/** Returns the addresses of this node's IPv4 default gateways. */
+export function readIpv4DefaultGateways(): readonly string[] {
+  return parseDefaultGateways(readOrEmpty(ROUTES_PATH), '')
+}
+
 /**
  * Parses the default gateways from the contents of /proc/net/route and /proc/net/ipv6_route. Other routes are ignored,
  * because CNI plugins add one per node.
@@ -78,9 +83,7 @@ export function parseNameServers(resolver: string): readonly string[] {
  * Returns the IPv4 default gateway that has this MAC address in the kernel's neighbour table, or null if there is none.
  */
 export function findGatewayByMac(mac: string): string | null {
-  return (
-    parseDefaultGateways(readOrEmpty(ROUTES_PATH), '').find((gateway) => lookUpNeighborMac(gateway) === mac) ?? null
-  )
+  return readIpv4DefaultGateways().find((gateway) => lookUpNeighborMac(gateway) === mac) ?? null
 }
 
 /**

@@ -3,19 +3,18 @@
  * Resolves the next hop for an IPv4 address with ARP: the host that replies for the address on a local link, or else
  * the default gateway.
  */
-import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeArpProbe } from '../../l2/address-probe.ts'
 import { decodeArpFrame } from '../../l2/arp.ts'
 import { filterExcludedLinks } from '../../l2/interface-filter.ts'
 import { selectProbeSource } from '../../l2/probe-sender-address.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { formatIp } from '../../net/ip.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 import type { ArpNdpProbeSocket } from '../../net/neighbor-fast-path.ts'
 import { openArpNdpProbeSocket } from '../../os/packet-sockets.ts'
+import { readIpv4DefaultGateways } from '../../os/procfs.ts'
 
-const ROUTE_TABLE_PATH = '/proc/net/route'
 const ARP_TIMEOUT_MS = 1000
 const POLL_INTERVAL_MS = 20
 
@@ -71,7 +70,8 @@ export async function resolveNextHop(
       const source = selectProbeSource(link, formatIpv4(target), { nodeAddress, isServiceAddress: () => false })
       return source === null ? [] : { link, source }
     })
-  const targets = [ip, ...parseDefaultGateways(readFileSync(ROUTE_TABLE_PATH, 'utf8'))]
+  const gateways = readIpv4DefaultGateways().flatMap((gateway) => parseIp(gateway) ?? [])
+  const targets = [ip, ...gateways.map(({ bits }) => Number(bits))]
   if (targets.every((target) => listSenders(target).length === 0)) {
     const message = `${formatIpv4(ip)} is not checked: no interface has a permanent IPv4 address to send from; run the command on another node`
     throw new OperationalError({ code: 'noAddress' }, message)
@@ -91,18 +91,6 @@ export async function resolveNextHop(
     for (const { port } of ports) port.close()
   }
   throw new OperationalError({ code: 'unreachable' }, 'no ARP reply for the address or from a default gateway')
-}
-
-/**
- * Parses the contents of /proc/net/route, whose addresses are in host byte order, and returns the gateways of the
- * default routes.
- */
-export function parseDefaultGateways(table: string): readonly number[] {
-  const rows = table.split('\n').map((line) => line.split('\t'))
-  return rows.flatMap(([, destination, gateway = '']) => {
-    if (destination !== '00000000' || gateway === '00000000') return []
-    return [Buffer.from(gateway, 'hex').readUInt32LE()]
-  })
 }
 
 function encodeRequest(ip: number, { link, source }: Sender): Uint8Array {
