@@ -75,7 +75,20 @@ export type KubeErrorDetails = Readonly<{
  * Error thrown by every failed API request. The message contains the method, the path and the API server's error
  * message.
  */
-export class KubeError extends OperationalError<KubeErrorDetails> {}
+export class KubeError extends OperationalError<KubeErrorDetails> {
+  /** The message without the request's method and path. Different requests often fail for the same reason. */
+  readonly reason: string
+
+  constructor(kind: KubeErrorDetails, reason: string, request?: Pick<KubeRequest, 'method' | 'path'>, cause?: unknown) {
+    super(kind, request ? `${formatMethodAndPath(request)}: ${reason}` : reason, cause)
+    this.reason = reason
+  }
+}
+
+/** Formats an API request as "METHOD path" for use in error messages. */
+export function formatMethodAndPath({ method, path }: Pick<KubeRequest, 'method' | 'path'>): string {
+  return `${method} ${path}`
+}
 
 export interface KubeApi {
   /** Maximum size in bytes of one Kubernetes object in a list or watch response. Defaults to MAX_OBJECT_BYTES. */

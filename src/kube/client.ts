@@ -14,7 +14,7 @@ import { readStreamText } from '../lib/read-stream.ts'
 import { JSON_CONTENT_TYPE, type KubeApi, KubeError, type KubeRequest } from './api.ts'
 import type { KubeConfig } from './config.ts'
 import { ReloadingCredentials } from './credentials.ts'
-import { formatMethodAndPath, isCertificateError, parseErrorResponse, wrapConnectionError } from './errors.ts'
+import { isCertificateError, parseErrorResponse, wrapConnectionError } from './errors.ts'
 
 export type KubeClientOptions = Readonly<{
   /** User-Agent header in the form component/version, which identifies this client to cluster operators. */
@@ -208,10 +208,7 @@ class KubeClient implements KubeApi {
   }
 
   #createResponseError(request: KubeRequest, reason: string): KubeError {
-    return new KubeError(
-      { code: 'unavailable', status: 200, retryAfterMs: null },
-      `${formatMethodAndPath(request)}: ${reason}`,
-    )
+    return new KubeError({ code: 'unavailable', status: 200, retryAfterMs: null }, reason, request)
   }
 }
 
@@ -283,12 +280,7 @@ class RequestDeadline {
   readonly #onAbort = (): void => this.#stop(createAbortError(this.#request, 'the request was cancelled'))
 
   #timeOut(reason: string): void {
-    this.#stop(
-      new KubeError(
-        { code: 'timeout', status: 0, retryAfterMs: null },
-        `${formatMethodAndPath(this.#request)}: ${reason}`,
-      ),
-    )
+    this.#stop(new KubeError({ code: 'timeout', status: 0, retryAfterMs: null }, reason, this.#request))
   }
 
   #stop(error: KubeError): void {
@@ -305,5 +297,5 @@ async function checkStatus(request: KubeRequest, response: IncomingMessage): Pro
 }
 
 function createAbortError(request: KubeRequest, reason: string): KubeError {
-  return new KubeError({ code: 'aborted', status: 0, retryAfterMs: null }, `${formatMethodAndPath(request)}: ${reason}`)
+  return new KubeError({ code: 'aborted', status: 0, retryAfterMs: null }, reason, request)
 }

@@ -18,11 +18,6 @@ const CODE_BY_HTTP_STATUS: Readonly<Record<number, KubeErrorCode>> = {
   429: 'throttled',
 }
 
-/** Formats an API request as "METHOD path" for use in error messages. */
-export function formatMethodAndPath({ method, path }: KubeRequest): string {
-  return `${method} ${path}`
-}
-
 /**
  * Converts a non-2xx API response into a KubeError. `body` is a Kubernetes Status, or arbitrary text from an
  * intermediate proxy.
@@ -41,7 +36,7 @@ export function parseErrorResponse(
   const seconds = getNestedField(apiStatus, 'details', 'retryAfterSeconds')
   const retryAfterMs = parseRetryAfter(headers['retry-after']) ?? (typeof seconds === 'number' ? seconds * 1000 : 0)
   const kind = { code, status, retryAfterMs: retryAfterMs > 0 ? retryAfterMs : null }
-  return new KubeError(kind, `${formatMethodAndPath(request)}: ${message} (status ${status})`)
+  return new KubeError(kind, `${message} (status ${status})`, request)
 }
 
 /** Converts the Status object of a watch event of type ERROR into a KubeError. */
@@ -78,7 +73,7 @@ export function wrapConnectionError(request: KubeRequest, server: string, thrown
   if (thrown instanceof KubeError) return thrown
   const reason = MESSAGE_BY_ERRNO[getErrorCode(thrown)] ?? getErrorMessage(thrown)
   const kind = { code: 'unavailable', status: 0, retryAfterMs: null } as const
-  return new KubeError(kind, `${formatMethodAndPath(request)}: no response from ${server}: ${reason}`, thrown)
+  return new KubeError(kind, `no response from ${server}: ${reason}`, request, thrown)
 }
 
 /**

@@ -289,7 +289,7 @@ export class Reflector {
       if (isStable && !watch.sawBookmark && watch.position === position) this.#needsRollbackCheck = true
     }
     const kind = { code: 'unavailable', status: 200, retryAfterMs: null } as const
-    if (!isStable) throw new KubeError(kind, `GET ${this.#path}: the watch was closed immediately`)
+    if (!isStable) throw new KubeError(kind, 'the watch was closed immediately', { method: 'GET', path: this.#path })
   }
 
   /**

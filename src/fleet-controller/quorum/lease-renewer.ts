@@ -8,7 +8,6 @@
  * confirmed 7 s after the previous one was sent, which leaves 3 s of LEASE_RENEW_DEADLINE_MS.
  */
 import { randomUUID } from 'node:crypto'
-import { stripMethodAndPathFromKubeError } from '../../daemon/retry-error-logger.ts'
 import type { LeaseQuorumState } from '../../fleet/global-service-evaluation-types.ts'
 import { isValidClusterName } from '../../fleet/global-service-status-codec.ts'
 import { checkLeaseApiServerQuorum } from '../../fleet/single-active.ts'
@@ -169,9 +168,7 @@ export class SingleActiveLeaseRenewer {
     } catch (error) {
       if (!(error instanceof KubeError)) throw error
       // Another writer won the race, and the next round shows which.
-      return ['conflict', 'alreadyExists'].includes(error.kind.code)
-        ? null
-        : stripMethodAndPathFromKubeError(error.message)
+      return ['conflict', 'alreadyExists'].includes(error.kind.code) ? null : error.reason
     }
   }
 

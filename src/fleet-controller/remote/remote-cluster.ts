@@ -4,7 +4,6 @@
  * bounded memory.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { stripMethodAndPathFromKubeError } from '../../daemon/retry-error-logger.ts'
 import {
   CLUSTER_LIVENESS_TIMEOUT_MS,
   createClusterLiveness,
@@ -301,7 +300,7 @@ export class RemoteCluster {
       if (!(thrown instanceof KubeError)) throw thrown
       this.#lastReadError = {
         isDenied: DENIAL_CODES.has(thrown.kind.code),
-        reason: stripMethodAndPathFromKubeError(thrown.message),
+        reason: thrown.reason,
       }
       return false
     }
@@ -322,7 +321,7 @@ export class RemoteCluster {
       const { code } = thrown.kind
       if (code === 'notFound') return { ok: true, renewTime: '', wallMs: 0 }
       const isDenied = code === 'unauthorized' || code === 'forbidden'
-      return { ok: false, isDenied, reason: stripMethodAndPathFromKubeError(thrown.message) }
+      return { ok: false, isDenied, reason: thrown.reason }
     }
   }
 
