@@ -103,7 +103,7 @@ for (const { name, scenario, expected } of CASES) {
       if (letter === '.') await clock.advance(100)
       else if (letter === 'm') await clock.advance(60_000)
       else {
-        evaluation = letter === '+' ? buildEvaluation('up', '') : buildEvaluation('down', `reason ${letter}`)
+        evaluation = letter === '+' ? buildEvaluation('up', '') : buildEvaluation('down', `reason (code) ${letter}`)
         reconcile()
       }
     }

@@ -55,6 +55,7 @@ type StatusProblem = Problem | MemberProblem | GlobalServiceProblem
 
 type StatusContent = Readonly<{
   fields: UnstructuredObject
+  messageWithoutProbeErrors: string
   problems: readonly StatusProblem[]
   warnings: readonly StatusProblem[]
 }>
@@ -62,13 +63,15 @@ type StatusContent = Readonly<{
 /** The value last queued for writing to an object, and the object's resourceVersion at that time. */
 type QueuedWrite = Readonly<{ value: UnstructuredObject; version: string; atMs: number }>
 
+type QueuedStatus = QueuedWrite & Pick<StatusContent, 'messageWithoutProbeErrors'>
+
 const MIN_WRITE_INTERVAL_MS = 200
 const MIN_MESSAGE_WRITE_INTERVAL_MS = 30_000
 
 /** Rate-limited writer of GlobalService statuses and of the fleet annotations on their Services. */
 export class GlobalServiceStatusWriter {
   readonly #options: GlobalServiceStatusWriterOptions
-  readonly #statuses = new Map<string, QueuedWrite>()
+  readonly #statuses = new Map<string, QueuedStatus>()
   readonly #annotations = new Map<string, QueuedWrite>()
   /** Timers of the GlobalServices whose next write is delayed by the rate limit. */
   readonly #due = new Map<string, Readonly<{ atMs: number; timer: Timer }>>()
@@ -127,6 +130,7 @@ export class GlobalServiceStatusWriter {
     const leaderSince = (isConfirmed && this.#leaderSince) || getNestedString(object['status'], 'leaderSince') || null
     this.#writeStatus(key, object, {
       fields: { ...serializeGlobalServiceStatus(status), standby: standby.length > 0 ? standby : null, leaderSince },
+      messageWithoutProbeErrors: evaluation.messageWithoutProbeErrors,
       problems: allProblems,
       warnings,
     })
@@ -134,7 +138,7 @@ export class GlobalServiceStatusWriter {
 
   /** Writes the validation errors of a GlobalService that has never had a valid version to its Ready condition. */
   writeInvalid(key: string, object: KubeObject, problems: readonly Problem[]): void {
-    this.#writeStatus(key, object, { fields: {}, problems, warnings: [] })
+    this.#writeStatus(key, object, { fields: {}, messageWithoutProbeErrors: '', problems, warnings: [] })
   }
 
   /**
@@ -169,7 +173,8 @@ export class GlobalServiceStatusWriter {
    * Writes the status of a GlobalService if it has changed and the rate limit allows. The problems are ordered most
    * severe first.
    */
-  #writeStatus(key: string, object: KubeObject, { fields, problems, warnings }: StatusContent): void {
+  #writeStatus(key: string, object: KubeObject, content: StatusContent): void {
+    const { fields, messageWithoutProbeErrors, problems, warnings } = content
     const { isLeader, clock, writer } = this.#options
     if (!isLeader()) return
     const queued = this.#statuses.get(key)
@@ -187,14 +192,17 @@ export class GlobalServiceStatusWriter {
     const isComplete = Object.keys(fields).length > 0
     const isHeartbeatDue = isComplete && this.#heartbeat.isDue(key)
     if (!isHeartbeatDue && isDeepStrictEqual(omitNullFields(current), omitNullFields(status))) return
-    const isSignificant = isHeartbeatDue || !isDeepStrictEqual(omitFailureDetails(current), omitFailureDetails(status))
+    const isSignificant =
+      isHeartbeatDue ||
+      messageWithoutProbeErrors !== queued?.messageWithoutProbeErrors ||
+      !isDeepStrictEqual(omitMessages(current), omitMessages(status))
     const nowMs = clock.monotonicMs()
     const waitMs =
       (queued?.atMs ?? Number.NEGATIVE_INFINITY) +
       (isSignificant ? MIN_WRITE_INTERVAL_MS : MIN_MESSAGE_WRITE_INTERVAL_MS) -
       nowMs
     if (waitMs > 0) return this.#requeueAfter(key, waitMs)
-    this.#statuses.set(key, { value: status, version, atMs: nowMs })
+    this.#statuses.set(key, { value: status, version, atMs: nowMs, messageWithoutProbeErrors })
     if (isComplete) this.#heartbeat.recordWrite(key)
     const heartbeat = isComplete ? { lastHeartbeatTime: formatTimestamp(clock.wallMs()) } : {}
     writer.enqueueStatus({ object: toObjectRef(object), status: { ...status, ...heartbeat }, annotations: {} })
@@ -257,14 +265,7 @@ function omitNullFields(fields: UnstructuredObject): UnstructuredObject {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null))
 }
 
-/**
- * Returns a GlobalService status without failure details. These are the messages of member clusters and conditions, and
- * the parenthesized parts of the summary message.
- */
-function omitFailureDetails({ message, ...fields }: UnstructuredObject): UnstructuredObject {
-  return { ...omitMessages(fields), message: String(message).replace(/\(.*?\)/g, '') }
-}
-
+/** Returns a GlobalService status without null fields and without its own, its members' and its conditions' messages. */
 function omitMessages(fields: UnstructuredObject): UnstructuredObject {
   const kept = Object.entries(fields).filter(([key, value]) => key !== 'message' && value !== null)
   return Object.fromEntries(

@@ -90,11 +90,14 @@ export function evaluateGlobalService(input: GlobalServiceEvaluationInput): Glob
     reason: observedHealth.get(cluster)?.reason ?? '',
     code: problems.get(cluster)?.code ?? null,
   }))
-  const servingMessage = formatServingMessage(service, serving, summaries)
+  const formatMessage = (clusters: typeof summaries) => {
+    const servingMessage = formatServingMessage(service, serving, clusters)
+    return isMember ? servingMessage : `${servingMessage}; ${self} is not one of its clusters`
+  }
   const status = {
     report: { ...report, rank: isUnannounced ? null : getRouteRank(route) },
     serving,
-    message: isMember ? servingMessage : `${servingMessage}; ${self} is not one of its clusters`,
+    message: formatMessage(summaries),
     probeAt: isMember ? (local.member?.probeAt ?? []) : [],
     addresses,
     problems,
@@ -107,6 +110,7 @@ export function evaluateGlobalService(input: GlobalServiceEvaluationInput): Glob
     hasService: isMember || hasAddress,
     route,
     status,
+    messageWithoutProbeErrors: formatMessage(summaries.map((summary) => ({ ...summary, reason: '' }))),
     isServed: filterHealthyServingClusters(serving, summaries).length > 0,
     standby: listStandbyClusters(serving, summaries),
     warnings: listGlobalServiceWarnings(input),

@@ -63,6 +63,8 @@ export type GlobalServiceEvaluation = Readonly<{
   hasService: boolean
   route: FleetRoutePreference
   status: MemberClusterStatus
+  /** `status.message` as it would be without the errors of failed health probes, which may differ for each probe. */
+  messageWithoutProbeErrors: string
   /** Whether the clients of the GlobalService reach a cluster that is known to be serving. */
   isServed: boolean
   /** The clusters that receive no traffic but could take over, in order of preference. */

@@ -45,6 +45,7 @@ function buildEvaluation(self: string): GlobalServiceEvaluation {
     },
     members: ['a', 'b'],
     decision: null,
+    messageWithoutProbeErrors: '',
     isServed: true,
     standby: [],
     areTargetsGuessed: false,
