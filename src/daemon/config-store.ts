@@ -14,9 +14,9 @@ import type { ConfigModel } from '../model/config-model.ts'
 import { isConfigObject } from '../model/group-by-kind.ts'
 import type { LoadConfigOptions } from '../model/load-config.ts'
 import {
+  type ConfigWithLastGoodFallback,
   EMPTY_MERGED_CONFIG,
   type LastGoodConfig,
-  type MergedConfig,
   mergeWithLastGoodConfig,
 } from '../model/merge-last-good.ts'
 import { parseNode } from '../model/node.ts'
@@ -38,7 +38,7 @@ export class ConfigStore {
   readonly #objects = new Map<string, SchemaValidationResult>()
   readonly #loadOptions: LoadConfigOptions
   #needsReload = true
-  #merged: MergedConfig = EMPTY_MERGED_CONFIG
+  #merged: ConfigWithLastGoodFallback = EMPTY_MERGED_CONFIG
   #problems: readonly Problem[] = []
   /**
    * The cached configuration problems that `listReportedProblems` returns for the ConfigurationState. A daemon calls it
@@ -171,7 +171,7 @@ export class ConfigStore {
    * Returns the configuration that would be in use if the `changed` objects were created or updated. Does not modify
    * the store.
    */
-  previewMerge(changed: readonly KubeObject[]): MergedConfig {
+  previewMerge(changed: readonly KubeObject[]): ConfigWithLastGoodFallback {
     const keys = new Set(changed.map(getObjectKey))
     const unchanged = this.objects.filter((object) => !keys.has(getObjectKey(object)))
     const unparsable = [...this.#objects.values()].flatMap((result) => (result.ok ? [] : result.rest))

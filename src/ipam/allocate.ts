@@ -26,7 +26,7 @@ import {
 import type { AllocationRequest } from './allocation-request-types.ts'
 import type { AllocationTable, CandidateAllocation } from './allocation-table.ts'
 import { getPrimaryFamily, listFamilies } from './ip-family.ts'
-import { checkOversizedNamespace } from './oversized-objects.ts'
+import { checkNamespaceLabelsSize } from './oversized-objects.ts'
 import { checkServiceAllocation, listAutoAssignPoolGroups } from './pool-selection.ts'
 import { mayReuseAddressDespiteInUseHint, reusePreviousAddresses } from './previous-address.ts'
 
@@ -45,7 +45,7 @@ function searchPools(table: AllocationTable, request: AllocationRequest): Alloca
   const { service, requested, pool, familySet } = request
   if (table.pools.length === 0) return createAllocateFailure(createNoPoolsError())
   if (!requested.ok) return createAllocateFailure(requested.error)
-  const oversized = checkOversizedNamespace(table.pools, service)
+  const oversized = checkNamespaceLabelsSize(table.pools, service)
   if (oversized) return createAllocateFailure(oversized)
   if (familySet === null) return createAllocateFailure(createUnknownFamilyError(service.headless))
   if (requested.ips.length > 0) return allocateRequested(table, request, requested.ips)

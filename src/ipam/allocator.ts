@@ -12,7 +12,6 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ConfigModel } from '../model/config-model.ts'
 import type { Pool } from '../model/pool.ts'
 import type { Service } from '../model/service.ts'
-import { AddressConflictChecker, type ServiceUnderConflictCheck } from './address-conflicts.ts'
 import { AddressRetentionTracker } from './address-retention.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import { AllocationTable } from './allocation-table.ts'
@@ -29,6 +28,7 @@ import { PendingServiceQueue } from './pending-queue.ts'
 import { findReservation } from './reservation-policy.ts'
 import { ReservationTracker } from './reservation-tracker.ts'
 import { getStatusAddresses } from './service-address-index.ts'
+import { AddressConflictChecker, type ServiceUnderConflictCheck } from './unallocated-pool-address-use.ts'
 import { type ServiceEvent, validateExistingAddresses } from './validate-existing-addresses.ts'
 
 /** Cache entry of a Service. The caller owns the entry, and the allocator records its decisions in it. */
@@ -56,7 +56,7 @@ export type AllocationDecision<Entry extends AllocatorServiceEntry> = Readonly<{
   isFirst: boolean
 }>
 
-/** A new address conflict warning (see address-conflicts.ts) for the Service with this key. */
+/** A new address conflict warning (see unallocated-pool-address-use.ts) for the Service with this key. */
 export type AddressConflictWarning = Readonly<{ key: string; event: ServiceEvent }>
 
 /** Read-only view of the Service cache, keyed by `namespace/name`. */

@@ -26,7 +26,7 @@ export function checkOversizedService(service: Service): AllocationError | null 
  * Returns the objectTooLarge error if a pool selects Namespaces by label and the labels of the Service's Namespace
  * exceed their limit. Returns null otherwise.
  */
-export function checkOversizedNamespace(pools: readonly Pool[], { namespace }: Service): AllocationError | null {
+export function checkNamespaceLabelsSize(pools: readonly Pool[], { namespace }: Service): AllocationError | null {
   if (!pools.some(({ allocation }) => allocation?.unknownNamespaces?.has(namespace))) return null
   const message = `in Namespace ${namespace}, ${describeExceededFieldLimit('metadata.labels')}, so it is unknown which pools select it; remove labels from the Namespace`
   return { code: 'objectTooLarge', message }

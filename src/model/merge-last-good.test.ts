@@ -15,7 +15,7 @@ import {
 } from '../../test/framework/builders/model/kube-objects.ts'
 import { getObjectKey, type KubeObject } from '../lib/kube-object.ts'
 import { formatIp } from '../net/ip.ts'
-import { EMPTY_MERGED_CONFIG, type MergedConfig, mergeWithLastGoodConfig } from './merge-last-good.ts'
+import { type ConfigWithLastGoodFallback, EMPTY_MERGED_CONFIG, mergeWithLastGoodConfig } from './merge-last-good.ts'
 
 const onNodes = (...names: string[]) => ({ nodeSelectors: [buildHostnameSelector(...names)] })
 const withPeerAddress = (last: number) => ({ peerAddress: `10.0.0.${last}` })
@@ -36,7 +36,7 @@ type Step = readonly (KubeObject | string)[]
 const buildDeletion = (kind: string, name: string) => `${kind}/${NAMESPACE}/${name}`
 
 /** Applies the steps in order, and returns the final merged configuration. */
-function applySteps(...steps: readonly Step[]): MergedConfig {
+function applySteps(...steps: readonly Step[]): ConfigWithLastGoodFallback {
   const objects = new Map<string, KubeObject>()
   let merged = EMPTY_MERGED_CONFIG
   for (const step of steps) {
@@ -53,7 +53,7 @@ function applySteps(...steps: readonly Step[]): MergedConfig {
 /**
  * Returns one line per node with its peers and its BGPAdvertisements and their pools, such as `n1 one@10.0.0.1 all+a`.
  */
-function summarizeBgp({ model }: MergedConfig): string[] {
+function summarizeBgp({ model }: ConfigWithLastGoodFallback): string[] {
   return [...(model?.nodes.keys() ?? [])].map((name) => {
     const peers = (model?.peers ?? []).filter(({ nodes }) => nodes.has(name))
     const ads = [...(model?.bgpByPool ?? [])].flatMap(([of, all]) =>
@@ -63,10 +63,10 @@ function summarizeBgp({ model }: MergedConfig): string[] {
   })
 }
 
-const summarizePools = ({ model }: MergedConfig) => model?.pools.map(({ name }) => name).join() ?? 'none'
-const summarizeLayer2 = ({ model }: MergedConfig) =>
+const summarizePools = ({ model }: ConfigWithLastGoodFallback) => model?.pools.map(({ name }) => name).join() ?? 'none'
+const summarizeLayer2 = ({ model }: ConfigWithLastGoodFallback) =>
   [...(model?.l2ByPool ?? [])].flatMap(([of, all]) => all.map(({ name }) => `${name}+${of}`)).join()
-const summarizeStaleParts = ({ staleParts }: MergedConfig) =>
+const summarizeStaleParts = ({ staleParts }: ConfigWithLastGoodFallback) =>
   staleParts.map(
     ({ part, nodes, hasFallback }) => `${part} ${nodes?.join() ?? 'everywhere'}${hasFallback ? '' : ' (nothing)'}`,
   )

@@ -42,7 +42,7 @@ export type LastGoodConfig = Readonly<{
 }>
 
 /** Configuration in effect after merging the current objects with the last known good ones. */
-export type MergedConfig = Readonly<{
+export type ConfigWithLastGoodFallback = Readonly<{
   /**
    * The MetalLB configuration in effect, or null if the IPAddressPools have never been valid, because nothing can be
    * decided without them.
@@ -60,7 +60,7 @@ export type MergedConfig = Readonly<{
 }>
 
 /** The empty MetalLB configuration that is in effect before any object has been read. */
-export const EMPTY_MERGED_CONFIG: MergedConfig = {
+export const EMPTY_MERGED_CONFIG: ConfigWithLastGoodFallback = {
   model: null,
   problems: [],
   staleParts: CONFIG_FALLBACK_PARTS.map((part) => ({ part, nodes: null, hasFallback: false })),
@@ -81,7 +81,7 @@ export function mergeWithLastGoodConfig(
   { objects, unparsable }: CurrentConfigObjects,
   lastGood: LastGoodConfig,
   options: LoadConfigOptions,
-): MergedConfig {
+): ConfigWithLastGoodFallback {
   const { model: current, problems } = loadConfig(objects, options)
   const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
   // An object of an unknown kind may have been intended for any part.

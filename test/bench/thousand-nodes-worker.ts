@@ -104,10 +104,7 @@ async function startCluster(host: NetnsHost, nth: number, size: Readonly<{ nodes
     'ml-secret-key-path': home,
     'l2-bfd-port': bfdPort,
   }).map(([flag, value]) => `--${flag}=${value}`)
-  const speaker = new LoggedProcess(
-    { name: host.name, host, command: [LAUNCHER, 'speaker', ...flags] },
-    DIRECTORY,
-  )
+  const speaker = new LoggedProcess({ name: host.name, host, command: [LAUNCHER, 'speaker', ...flags] }, DIRECTORY)
   await speaker.waitForLog('"msg":"ready"', 120_000)
   await memberlist.start()
   await pollUntil(

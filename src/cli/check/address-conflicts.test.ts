@@ -9,7 +9,7 @@ import {
   buildL2Advertisement,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { ADDRESS_CONFLICT_CODES } from '../../ipam/address-conflicts.ts'
+import { ADDRESS_CONFLICT_CODES } from '../../ipam/unallocated-pool-address-use.ts'
 import { collectProblems } from './collect-problems.ts'
 
 type ServiceOptions = Readonly<{ requestedIp?: string; assignedIp?: string; spec?: object }>

@@ -5,12 +5,12 @@
  */
 
 import { buildLintWarning, type LintContext } from '../../diagnostics/lint/lint-context.ts'
-import { ADDRESS_CONFLICT_CODES, AddressConflictChecker } from '../../ipam/address-conflicts.ts'
 import { isAutomaticRequest, parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import { AllocationTable } from '../../ipam/allocation-table.ts'
 import { convergeService, copyServiceWithAddresses } from '../../ipam/converge-service.ts'
 import { checkOtherClassService } from '../../ipam/other-load-balancer-class.ts'
 import { getStatusAddresses } from '../../ipam/service-address-index.ts'
+import { ADDRESS_CONFLICT_CODES, AddressConflictChecker } from '../../ipam/unallocated-pool-address-use.ts'
 import { hasIngressIp } from '../../ipam/validate-existing-addresses.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { formatFieldPath } from '../../lib/config-problem.ts'

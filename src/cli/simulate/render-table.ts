@@ -2,7 +2,7 @@
 /** Renders the result of `simulate` as human-readable tables: changes first, then problems, Services and pools. */
 
 import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
-import { ADDRESS_CONFLICT_CODES } from '../../ipam/address-conflicts.ts'
+import { ADDRESS_CONFLICT_CODES } from '../../ipam/unallocated-pool-address-use.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { formatTableSection, sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet-annotations.ts'

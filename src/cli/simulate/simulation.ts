@@ -8,7 +8,11 @@ import { compareStrings } from '../../lib/compare.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import type { StaleConfigPart } from '../../model/config-error-scope.ts'
-import { EMPTY_MERGED_CONFIG, type MergedConfig, mergeWithLastGoodConfig } from '../../model/merge-last-good.ts'
+import {
+  type ConfigWithLastGoodFallback,
+  EMPTY_MERGED_CONFIG,
+  mergeWithLastGoodConfig,
+} from '../../model/merge-last-good.ts'
 import { formatDidYouMeanHint } from '../../model/message-format.ts'
 import { listDrainedNodes, shouldIgnoreExcludeFromLbLabel } from '../../model/node.ts'
 import { CEL_VALIDATED_CODES, EXCLUDE_FROM_LB_WARNING_CODES } from '../../model/problem-codes.ts'
@@ -77,7 +81,7 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
   const snapshots: StepSnapshot[] = []
   const nodes = new Set<string>()
   let cluster = EMPTY_CLUSTER
-  let activeConfig: MergedConfig = EMPTY_MERGED_CONFIG
+  let activeConfig: ConfigWithLastGoodFallback = EMPTY_MERGED_CONFIG
   let configErrors: readonly Problem[] = []
   let globalServices = parseGlobalServices([])
   for (const { objects, deletions } of steps) {
@@ -135,7 +139,7 @@ function applyDeletions(cluster: SimulatedCluster, deletions: readonly ObjectDel
 }
 
 type SnapshotInput = Readonly<{
-  model: MergedConfig['model']
+  model: ConfigWithLastGoodFallback['model']
   assignment: SimulatedServicesByKey
   settings: SimulationSettings
 }>

@@ -2,7 +2,6 @@
 /** Finds Services that use pool addresses which this controller did not allocate to them. */
 
 import type { Finding } from '../../diagnostics/finding.ts'
-import { AddressConflictChecker } from '../../ipam/address-conflicts.ts'
 import {
   checkOtherClassService,
   explainOtherClassServicePending,
@@ -10,6 +9,7 @@ import {
 } from '../../ipam/other-load-balancer-class.ts'
 import { isOtherClassAddressBlocked } from '../../ipam/reservation-policy.ts'
 import { getStatusAddresses } from '../../ipam/service-address-index.ts'
+import { AddressConflictChecker } from '../../ipam/unallocated-pool-address-use.ts'
 import { formatList } from '../../model/message-format.ts'
 import { type Service, selectOtherClassAddressesToAnnounce } from '../../model/service.ts'
 import type { ControllerView } from '../controller.ts'

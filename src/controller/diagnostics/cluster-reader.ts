@@ -130,10 +130,7 @@ export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
 }
 
 /** Parses the `AddressConflict` events of Services and returns the conflicts that were reported recently. */
-export function parseAddressConflictEvents(
-  events: readonly unknown[],
-  nowMs: number,
-): readonly AddressConflictRow[] {
+export function parseAddressConflictEvents(events: readonly unknown[], nowMs: number): readonly AddressConflictRow[] {
   return events.flatMap((event) => {
     const [name, namespace] = [
       getNestedString(event, 'involvedObject', 'name'),

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Explains whether speakers announce a LoadBalancer Service of another class, and what would make them do so. */
 
-import { explainIgnoredStatusAddress } from '../../ipam/address-conflicts.ts'
 import { checkOtherClassService, explainOtherClassServicePending } from '../../ipam/other-load-balancer-class.ts'
 import { isOtherClassAddressBlocked } from '../../ipam/reservation-policy.ts'
 import { getStatusAddresses } from '../../ipam/service-address-index.ts'
+import { explainIgnoredStatusAddress } from '../../ipam/unallocated-pool-address-use.ts'
 import { formatList } from '../../model/message-format.ts'
 import { describeLoadBalancerClass, type Service, selectOtherClassAddressesToAnnounce } from '../../model/service.ts'
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'

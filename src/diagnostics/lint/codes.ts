@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { ADDRESS_CONFLICT_CODES } from '../../ipam/address-conflicts.ts'
+import { ADDRESS_CONFLICT_CODES } from '../../ipam/unallocated-pool-address-use.ts'
 
 /** Warning codes that only `metallb check` produces. See docs/errors.md. */
 export const LINT_CODES = [

@@ -33,10 +33,7 @@ export async function startResolver(
     ...servers.map((server) => `  stub-addr: ${server}`),
   ]
   writeFileSync(file, `${lines.join('\n')}\n`)
-  const unbound = new LoggedProcess(
-    { name: 'resolver', host, command: ['unbound', '-d', '-v', '-c', file] },
-    directory,
-  )
+  const unbound = new LoggedProcess({ name: 'resolver', host, command: ['unbound', '-d', '-v', '-c', file] }, directory)
   await unbound.waitForLog('start of service')
   return unbound
 }

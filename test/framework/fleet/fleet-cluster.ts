@@ -214,10 +214,7 @@ export class FleetCluster {
         join(import.meta.dirname, '../netns/backend-pods.ts'),
         JSON.stringify([this.#buildBackend(node)]),
       ]
-      return new LoggedProcess(
-        { name: `pods-${node.name}`, host: this.#getHost(node.name), command },
-        this.#directory,
-      )
+      return new LoggedProcess({ name: `pods-${node.name}`, host: this.#getHost(node.name), command }, this.#directory)
     })
     await Promise.all(this.#pods.map(async (pod) => await pod.waitForLog('ready', READY_TIMEOUT_MS)))
   }

@@ -80,8 +80,7 @@ export async function buildDemoFixture(
   if (hasConnectionForwarding) for (const host of nodes) startForwardingAgent(host, directory)
   const speakers = nodes.map((host) => startSpeaker(host, { directory, manifests, hasConnectionForwarding }))
   const backends = nodes.map(
-    (host) =>
-      new LoggedProcess({ name: `pods-${host.name}`, host, command: buildPodsCommand(pods, host) }, directory),
+    (host) => new LoggedProcess({ name: `pods-${host.name}`, host, command: buildPodsCommand(pods, host) }, directory),
   )
   const daemons = [controller, ...speakers].map((child) => child.waitForLog('"msg":"ready"', READY_TIMEOUT_MS))
   await Promise.all([
