@@ -13,6 +13,13 @@ import { ObjectTrimmer } from './trim-cached-objects.ts'
 import { ResourceWatch } from './watch.ts'
 import { WatchEventBatcher } from './watch-event-batcher.ts'
 
+/** Never ends a time slice. Real slices end after 8 ms of wall time, which would split batches on a busy machine. */
+class EndlessTimeSlicer extends TimeSlicer {
+  override get isExhausted(): boolean {
+    return false
+  }
+}
+
 /**
  * Runs a watch over the given chunks, where a number is a pause in milliseconds. Returns the request, the final
  * position, and the resourceVersion and delivery time of each event. Events for objects named `later` may be batched.
@@ -39,7 +46,7 @@ async function runWatch(chunks: string | readonly (string | number)[], options =
     {
       ...options,
       api,
-      slicer: new TimeSlicer(),
+      slicer: new EndlessTimeSlicer(),
       batcher: new WatchEventBatcher(clock),
       canBatch: ({ object }) => getNestedString(object, 'metadata', 'name') === 'later',
       signal: new AbortController().signal,
