@@ -50,7 +50,7 @@ async function measureSpeaker(manifests: string): Promise<readonly Measurement[]
       name: 'speaker bundle: idle working set',
       value: median(rounds.map(({ workingSetMb }) => workingSetMb)),
       unit: 'MB',
-      threshold: 60,
+      threshold: 35,
     },
   ]
 }
