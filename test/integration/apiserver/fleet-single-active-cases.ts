@@ -28,6 +28,7 @@ import {
 } from '../../framework/fleet/fleet-traffic.ts'
 import { ROUTERS } from '../../framework/fleet/topology.ts'
 import { FleetTrafficMonitor } from '../../framework/fleet/traffic-paths.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
 import {
   a,
   applyToClusters,
@@ -165,7 +166,10 @@ test('with the Lease Secrets, only the first cluster announces a single-active G
   await waitForTrafficTarget(a)
   for (const cluster of [a, b]) await waitForGlobalServiceMessage(cluster, 'a serves; b is on standby', 'site')
   await waitForReadyReason(b, 'Ready')
-  assert.match(await c.kubectl(['get', 'leases', '-n', 'metallb-leases']), /^default\.site +a /m)
+  // Two Leases are a majority, so a serves before it holds the Lease in c, which was created last.
+  const holdsLeaseInC = async () =>
+    /^default\.site +a /m.test(await c.kubectl(['get', 'leases', '-n', 'metallb-leases'])) || undefined
+  await pollUntil(holdsLeaseInC, () => 'a does not hold the Lease default.site in cluster c', SWITCH_MS)
   assert.equal((await fixture.client.fetch(`http://${getSiteAddress(b.config)}/`)).ok, false)
   void watchRoutes()
 })

@@ -140,7 +140,7 @@ test('the runbooks find the causes of an exhausted pool, a pending Service and a
   const unannounced = { placeholders: { 'NAMESPACE/SERVICE': 'default/silent' } }
   await assertRunbookFindsCause(
     'MetalLBServiceNotAnnounced',
-    /NotAnnounced .* no L2Advertisement .* SUGGESTED FIX kubectl /,
+    /1 NotAnnounced, .* default\/silent: .* no L2Advertisement .* SUGGESTED FIX kubectl /,
     unannounced,
   )
 })
