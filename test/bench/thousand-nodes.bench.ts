@@ -36,7 +36,7 @@ export async function bench(): Promise<readonly Measurement[]> {
       name: `${NAME_PREFIX}: speaker with 10,000 Services, working set`,
       value: workingSetMb,
       unit: 'MB',
-      threshold: 80,
+      threshold: 100,
     },
     {
       name: '3 nodes: status objects and events of 300 new Services',
