@@ -153,6 +153,9 @@ test('30 random disruptions break many established connections if connection for
 })
 
 test('without connection forwarding, a rolling update refuses no connection', async (t) => {
+  // Earlier tests left kube-proxy in iptables mode, in which single connections can fail.
+  await Promise.all(fixture.nodes.map((node) => node.switchProxyMode('nftables')))
+  await waitForNftTable(/kube-proxy/, { isPresent: true })
   await assertRollingUpdates(t, fixture, { updates: 1, keepsConnections: false })
 })
 
