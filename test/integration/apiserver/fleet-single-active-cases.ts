@@ -70,6 +70,10 @@ async function setBfdProfile(cluster: FleetCluster, peer: string, bfdProfile: st
   await cluster.kubectl(['-n', NAMESPACE, 'patch', 'bgppeer', peer, '--type=merge', '-p', patch])
 }
 
+async function holdsLeaseInC(): Promise<true | undefined> {
+  return /^default\.site +a /m.test(await c.kubectl(['get', 'leases', '-n', 'metallb-leases'])) || undefined
+}
+
 /** Resolves when the API server of this cluster has completed a write. */
 async function completeWrite({ server }: FleetCluster): Promise<void> {
   const metadata = { name: 'progress', namespace: 'default' }
@@ -167,8 +171,6 @@ test('with the Lease Secrets, only the first cluster announces a single-active G
   for (const cluster of [a, b]) await waitForGlobalServiceMessage(cluster, 'a serves; b is on standby', 'site')
   await waitForReadyReason(b, 'Ready')
   // Two Leases are a majority, so a serves before it holds the Lease in c, which was created last.
-  const holdsLeaseInC = async () =>
-    /^default\.site +a /m.test(await c.kubectl(['get', 'leases', '-n', 'metallb-leases'])) || undefined
   await pollUntil(holdsLeaseInC, () => 'a does not hold the Lease default.site in cluster c', SWITCH_MS)
   assert.equal((await fixture.client.fetch(`http://${getSiteAddress(b.config)}/`)).ok, false)
   void watchRoutes()
