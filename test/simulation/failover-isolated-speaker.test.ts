@@ -81,3 +81,26 @@ test('a router that replies for a dead node by proxy ARP does not delay the fail
   cluster.crash(cluster.getNode(0))
   assert.ok(await cluster.waitForUniqueOwners(1000))
 })
+
+for (const nodes of [3, 40]) {
+  test(`two starting speakers that find only each other while both defer their addresses finish starting, among ${nodes} Nodes`, async () => {
+    const cluster = new SimSpeakerCluster({ nodes, services: 12 })
+    await cluster.start([{}])
+    const starting = [await cluster.addSpeaker(1), await cluster.addSpeaker(2)]
+    for (const node of starting) cluster.isolate(node)
+    const started = Promise.all(starting.map(({ speaker }) => speaker.start()))
+    let hasStarted = false
+    runInBackground(
+      'two starts',
+      started.then(() => void (hasStarted = true)),
+    )
+    await cluster.advance(2500)
+    assert.equal(cluster.countLogEvents('unreachablePeerReplies'), 2)
+    cluster.network.heal()
+    cluster.isolate(...starting)
+    await cluster.advance(15_000)
+    assert.ok(hasStarted, 'both speakers must become ready')
+    cluster.crash(cluster.getNode(0))
+    assert.deepEqual(cluster.findOwnershipViolations(), [])
+  })
+}
