@@ -174,7 +174,12 @@ await suite("metallb-ts members and serf agents join each other's memberlist", {
     const [second, serf] = await Promise.all([cluster.startMember({ config }), cluster.startSerf({ profile: 'lan' })])
     const local = await cluster.startMember({ known, config }, host)
     assert.equal(await local.join(serf.host), 1)
-    assert.equal((await serf.members()).length, 202)
+    // serf sends its own state before it merges the received one, so the join returns while it is still merging.
+    await pollUntil(
+      async () => (await serf.members()).length === 202 || undefined,
+      () => 'serf did not list all 202 members',
+      GOSSIP_TIMEOUT_MS,
+    )
     assert.equal(await second.join(serf.host), 1)
     assert.equal((await second.members()).length, 203)
     const fakeMember = await second.getMember('pretended-199')
