@@ -3,8 +3,8 @@
  * Split-brain guard. Peer speakers may be alive although this speaker reaches none of them. To avoid a split brain, in
  * which two nodes announce one address, an isolated speaker probes each address with ARP/NDP before announcing it (RFC
  * 5227). If another speaker's Node replies, the announcement is deferred, but for at most 10 s because replies can be
- * forged. The join loop (../membership/join-loop.ts) keeps looking for peers, and all Services are replanned when it
- * finds them.
+ * forged. The join loop (../membership/join-loop.ts) keeps looking for peers, and the deferred Services are replanned
+ * when it finds them.
  */
 import { AddressProbe, type AddressProbeOptions } from '../../l2/address-probe.ts'
 import type { AddressClaim } from '../../l2/claimed-address-table.ts'
@@ -107,6 +107,14 @@ export class SplitBrainGuard {
     this.#isIsolated = isIsolated
     this.close()
     if (isIsolated) this.#startProbing(unreachable)
+  }
+
+  /**
+   * Returns the Services that are still deferred although the probes have stopped. The caller must replan them, because
+   * nothing else would release them: a peer that is still starting ends the isolation without changing any plan.
+   */
+  listServicesToReplan(): readonly string[] {
+    return this.#session ? [] : [...this.#deferred.keys()]
   }
 
   /**

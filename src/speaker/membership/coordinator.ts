@@ -83,7 +83,7 @@ export class MembershipCoordinator implements SpeakerMembership {
   }
 
   takeAffectedServices(): readonly string[] {
-    return this.#options.health.checks.takeAffectedServices()
+    return [...this.#options.health.checks.takeAffectedServices(), ...this.claims.listServicesToReplan()]
   }
 
   async join(): Promise<void> {

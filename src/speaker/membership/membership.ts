@@ -18,7 +18,10 @@ export interface SpeakerMembership {
    * may be planned.
    */
   view(): MembershipView | null
-  /** Returns and clears the Services whose health check results have changed since the last call. */
+  /**
+   * Returns the Services that must be replanned whichever members have changed: those whose health check results have
+   * changed since the last call, and those that the split-brain guard no longer probes.
+   */
   takeAffectedServices(): readonly string[]
   /** Joins the memberlist. Resolves promptly even if no peer is found. */
   join(): Promise<void>
