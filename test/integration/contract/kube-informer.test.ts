@@ -293,6 +293,18 @@ const CASES: readonly Readonly<{ name: string; run: (fixture: InformerFixture) =
       assert(waitedMs > 300_000, `30 tries within ${waitedMs} ms`)
     },
   },
+  ...[429, 403].map((status) => ({
+    name: `informer resets the backoff of an outage when the API server returns and responds with ${status}`,
+    run: async (fixture: InformerFixture) => {
+      const responses = [...Array.from({ length: 8 }, () => 503), status, status]
+      fixture.server.injectError = () => {
+        const next = responses.shift()
+        return next === undefined ? null : { status: next }
+      }
+      await fixture.createSource().start(fixture.recorder)
+      assert.deepEqual(fixture.clock.delays.slice(-3), [15_000, 0, 250])
+    },
+  })),
   {
     name: 'informer honors Retry-After from the first failure',
     run: async (fixture) => {
