@@ -322,8 +322,9 @@ export class Reflector {
     }
     const isUnavailable = kind === null || kind.code === 'unavailable' || kind.code === 'timeout'
     const isDenied = kind !== null && DENIAL_HINTS[kind.code] !== undefined
-    // A denial shows that the server is reachable again, so the backoff from the outage is reset.
-    if (isDenied && this.#wasUnavailable) this.#failures = 0
+    // A denial or a 429 shows that the server is back, so the backoff from the outage is reset. A restarted API
+    // server responds with 403 until it has loaded the RBAC roles, and with 429 until its watch caches are filled.
+    if ((isDenied || kind?.code === 'throttled') && this.#wasUnavailable) this.#failures = 0
     this.#wasUnavailable = isUnavailable
     this.#failures++
     this.#failuresSinceUp++
