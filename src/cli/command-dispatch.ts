@@ -232,6 +232,11 @@ export async function runCli(args: readonly string[], daemons: CommandTable): Pr
     process.exit()
   })
   const [first, ...rest] = args
+  const isPlugin = process.env['METALLB_PROGRAM'] === 'kubectl-metallb'
+  const program = (await import('./commands/program.ts')).createProgram(isPlugin ? 'kubectl metallb' : 'metallb')
+  const found = program.commands.find((command) => command.name() === first)
+  const isPorted = first === 'fleet' ? found?.commands.some((command) => command.name() === rest[0]) : found
+  if (isPlugin || isPorted) return void (await program.parseAsync(args, { from: 'user' }))
   if (first === '--version' || first === '-V') writeTerminalSafeOutput(`${VERSION}\n`)
   else await dispatchCommand({ ...daemons, ...COMMANDS }, '', first === 'help' ? [...rest, '--help'] : args)
 }

@@ -28,6 +28,8 @@ export type KubeRequest = Readonly<{
   path: string
   query?: Readonly<Record<string, string>>
   body?: unknown
+  /** Additional HTTP headers. Only the CLI's client sends them. */
+  headers?: Readonly<Record<string, string>>
   /** Content type of the body of a Kubernetes API request. Defaults to JSON. */
   contentType?: string
   /** Timeout for receiving the complete response to a Kubernetes API request. Defaults to 10 s. */

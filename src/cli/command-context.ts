@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines what a CLI command receives from the process, so that tests can run it with fakes. */
+import type { Clock } from '../lib/clock.ts'
+import type { Cluster } from './cluster/cluster.ts'
+
+/** The terminal of a command. Every method escapes control characters, because text from a cluster is untrusted. */
+export type CommandIo = Readonly<{
+  /** Writes one line to stdout. Newlines in `line` become spaces, so that cluster text cannot forge another line. */
+  print(line: string): void
+  /** Writes text that is already laid out, such as a table or a YAML document, to stdout. */
+  write(text: string): void
+  /** Writes one line to stderr. */
+  warn(line: string): void
+  /**
+   * Shows on stderr what the command is waiting for: with a spinner on a terminal, and otherwise as one line whenever
+   * the text changes. Any other output stops the spinner.
+   */
+  showProgress(text: string): void
+  /** Asks a yes-or-no question. Resolves with null if stdin is not a terminal. */
+  confirm(question: string): Promise<boolean | null>
+}>
+
+export type CommandContext = Readonly<{
+  io: CommandIo
+  clock: Clock
+  /**
+   * Starts to handle SIGINT, SIGTERM and SIGHUP, and returns a signal that they abort. A command calls this before its
+   * first write, so that it can clean up or say what it has left. API requests are not cancelled by the signal.
+   */
+  trapInterrupts(): AbortSignal
+  /**
+   * Returns a client for a kubeconfig context, by default that of `--context`. Sends no request. Throws an
+   * OperationalError if the kubeconfig is unusable or lacks the context.
+   */
+  connect(contextName?: string): Promise<Cluster>
+  /**
+   * Formats a command line that the user can copy, with this program's name and the connection flags that the user gave,
+   * for example `kubectl metallb undrain node-1 --context prod`.
+   */
+  formatCommand(...args: readonly string[]): string
+}>

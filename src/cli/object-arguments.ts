@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Parses the arguments that name Kubernetes objects, in the forms that kubectl accepts. */
+import { createUsageError } from './exit-codes-and-output.ts'
+
+export type NamespacedName = Readonly<{ namespace: string; name: string }>
+
+export const SERVICE_KIND_NAMES = ['service', 'services', 'svc']
+export const NODE_KIND_NAMES = ['node', 'nodes', 'no']
+/** A DNS subdomain (RFC 1123), which Kubernetes requires of most object names. */
+const OBJECT_NAME = /^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$/
+
+/**
+ * Parses `NAME`, `NAMESPACE/NAME`, `KIND/NAME` or `KIND/NAMESPACE/NAME`. A first part that is one of `kindNames` counts
+ * as the kind, as in kubectl, so a Service in a namespace called `svc` is `svc/svc/NAME`. Throws a usage error.
+ */
+export function parseNamespacedName(
+  text: string,
+  defaultNamespace: string,
+  kindNames: readonly string[] = SERVICE_KIND_NAMES,
+): NamespacedName {
+  const parts = splitObjectArgument(text, kindNames)
+  const [name = '', namespace = defaultNamespace] = parts.toReversed()
+  if (parts.length <= 2 && OBJECT_NAME.test(name) && OBJECT_NAME.test(namespace)) return { namespace, name }
+  throw createUsageError(`invalid name ${JSON.stringify(text)}: expected NAME, NAMESPACE/NAME or ${kindNames[0]}/NAME`)
+}
+
+/** Parses `NAME` or `node/NAME`. Throws a usage error. */
+export function parseNodeName(text: string): string {
+  const name = splitObjectArgument(text, NODE_KIND_NAMES).join('/')
+  if (OBJECT_NAME.test(name)) return name
+  throw createUsageError(`invalid node name ${JSON.stringify(text)}: expected NAME or node/NAME`)
+}
+
+/** Joins kubectl's two-argument form `KIND NAME` into `KIND/NAME`, and leaves other arguments as they are. */
+export function joinKindAndName(args: readonly string[], kindNames: readonly string[]): readonly string[] {
+  const [first = '', ...names] = args
+  return names.length > 0 && kindNames.includes(first.toLowerCase()) ? names.map((name) => `${first}/${name}`) : args
+}
+
+function splitObjectArgument(text: string, kindNames: readonly string[]): readonly string[] {
+  const [first = '', ...rest] = text.split('/')
+  return rest.length > 0 && kindNames.includes(first.toLowerCase()) ? rest : [first, ...rest]
+}

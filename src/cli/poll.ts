@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Polls until a condition holds, for the commands that wait for the cluster. */
+import { type Clock, sleep } from '../lib/clock.ts'
+
+export type PollOptions = Readonly<{ clock: Clock; timeoutMs: number; intervalMs: number; signal?: AbortSignal }>
+export type PollResult<T> = Readonly<{ outcome: 'done'; value: T } | { outcome: 'timeout' | 'interrupted' }>
+
+/** Calls `check` at least once, and until it returns something other than undefined. Errors of `check` propagate. */
+export async function pollUntil<T>(
+  { clock, timeoutMs, intervalMs, signal }: PollOptions,
+  check: () => Promise<T | undefined>,
+): Promise<PollResult<T>> {
+  const deadlineMs = clock.monotonicMs() + timeoutMs
+  for (;;) {
+    const value = await check()
+    if (value !== undefined) return { outcome: 'done', value }
+    const remainingMs = deadlineMs - clock.monotonicMs()
+    if (remainingMs > 0) await sleep(clock, Math.min(intervalMs, remainingMs), signal)
+    if (signal?.aborted) return { outcome: 'interrupted' }
+    if (remainingMs <= 0) return { outcome: 'timeout' }
+  }
+}
