@@ -80,10 +80,13 @@ export type KubeErrorDetails = Readonly<{
 export class KubeError extends OperationalError<KubeErrorDetails> {
   /** The message without the request's method and path. Different requests often fail for the same reason. */
   readonly reason: string
+  /** The request that failed, if it is known. */
+  readonly request: Pick<KubeRequest, 'method' | 'path'> | undefined
 
   constructor(kind: KubeErrorDetails, reason: string, request?: Pick<KubeRequest, 'method' | 'path'>, cause?: unknown) {
     super(kind, request ? `${formatMethodAndPath(request)}: ${reason}` : reason, cause)
     this.reason = reason
+    this.request = request && { method: request.method, path: request.path }
   }
 }
 

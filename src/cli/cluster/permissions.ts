@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Derives from an API request the RBAC permission that it needs, and names a permission that the user lacks. */
+import { hasKubeErrorCode, type KubeError, type KubeRequest } from '../../kube/api.ts'
+
+/** The attributes by which RBAC authorizes a request. A field that does not apply is ''. */
+export type Permission = Readonly<{
+  verb: string
+  group: string
+  resource: string
+  subresource: string
+  namespace: string
+  name: string
+}>
+
+const RESOURCE_PATH =
+  /^\/(?:api|apis\/(?<group>[^/]+))\/[^/]+(?:\/namespaces\/(?<namespace>[^/]+))?\/(?<resource>[^/]+)(?:\/(?<name>[^/]+)(?:\/(?<subresource>[^/]+).*)?)?$/
+const VERB_BY_METHOD = { GET: 'get', POST: 'create', PUT: 'update', PATCH: 'patch', DELETE: 'delete' } as const
+
+/** Returns the permission that a request needs, or null if its path is not that of a resource. */
+export function getRequiredPermission({ method, path }: Pick<KubeRequest, 'method' | 'path'>): Permission | null {
+  const parts = RESOURCE_PATH.exec(path)?.groups
+  if (!parts) return null
+  const { group = '', namespace = '', resource = '', subresource = '' } = parts
+  const name = decodeURIComponent(parts['name'] ?? '')
+  const verb = method === 'GET' && name === '' ? 'list' : VERB_BY_METHOD[method]
+  return { verb, group, resource, subresource, namespace, name }
+}
+
+/** Formats a permission, for example `list ipaddresspools.metallb.io in namespace metallb-system`. */
+export function formatPermission({ verb, group, resource, subresource, namespace, name }: Permission): string {
+  const type = `${resource}${subresource && `/${subresource}`}${group && `.${group}`}`
+  return `${verb} ${type}${name && ` ${JSON.stringify(name)}`} ${namespace ? `in namespace ${namespace}` : 'at the cluster scope'}`
+}
+
+/** Reports whether a thrown value is the API server's refusal of a request (status 403). */
+export function isForbidden(thrown: unknown): thrown is KubeError {
+  return hasKubeErrorCode(thrown, 'forbidden')
+}
+
+/**
+ * Names the permission that a forbidden request lacked and the role that grants it, for example `missing permission to
+ * list nodes at the cluster scope (granted by the role metallb-viewer)`.
+ */
+export function describeMissingPermission(error: KubeError): string {
+  const permission = error.request && getRequiredPermission(error.request)
+  if (!permission) return `missing permission: ${error.message}`
+  return `missing permission to ${formatPermission(permission)}`
+}
+
+/** Awaits a request that is not essential. If it is forbidden, calls `onForbidden` with its description and returns null. */
+export async function ignoreForbidden<T>(
+  request: Promise<T>,
+  onForbidden: (missingPermission: string) => void = () => {},
+): Promise<T | null> {
+  try {
+    return await request
+  } catch (thrown) {
+    if (!isForbidden(thrown)) throw thrown
+    onForbidden(describeMissingPermission(thrown))
+    return null
+  }
+}
