@@ -14,10 +14,10 @@ import {
   buildPoolObject,
 } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
+import { type ClusterReader, NOOP_CLUSTER_READER } from '../cluster-state/diagnostics/cluster-reader.ts'
+import { explain } from '../cluster-state/diagnostics/explain.ts'
+import { buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { Controller } from '../controller/controller.ts'
-import { type ClusterReader, NOOP_CLUSTER_READER } from '../controller/diagnostics/cluster-reader.ts'
-import { explain } from '../controller/diagnostics/explain.ts'
-import { buildDoctorResponse, buildStatusResponse } from '../controller/diagnostics/status-and-doctor-responses.ts'
 import { type Finding, formatFindingSubject } from '../diagnostics/finding.ts'
 import type { BgpSessionStatusRow } from '../diagnostics/status-response.ts'
 import { systemClock } from '../lib/clock.ts'

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { buildCoreObject, buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
+import { NOOP_CLUSTER_READER } from '../cluster-state/diagnostics/cluster-reader.ts'
 import { registerK8sClientMetrics } from '../daemon/k8s-client-metrics.ts'
 import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
@@ -14,7 +15,6 @@ import { RecentLogBuffer } from '../server/recent-log-buffer.ts'
 import { prepareRunDirectory } from '../server/run-directory.ts'
 import { createControllerAdminEndpoints } from './admin-endpoints.ts'
 import { Controller } from './controller.ts'
-import { NOOP_CLUSTER_READER } from './diagnostics/cluster-reader.ts'
 
 const buildService = (name: string, type = 'LoadBalancer') =>
   buildCoreObject('Service', name, { spec: { type, ports: [{ port: 80 }] } }, { namespace: 'default' })

@@ -4,6 +4,14 @@
  * (diagnostics/).
  */
 
+import type { ClusterView } from '../cluster-state/cluster-view.ts'
+import { NOOP_CLUSTER_READER } from '../cluster-state/diagnostics/cluster-reader.ts'
+import { explain } from '../cluster-state/diagnostics/explain.ts'
+import {
+  buildDoctorResponse,
+  buildStatusResponse,
+  type StatusSources,
+} from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { parseOnDemandL2ProbeResult } from '../diagnostics/on-demand-l2-probe-result.ts'
 import type { ServiceStatusFields } from '../ipam/service-status.ts'
 import type { Clock } from '../lib/clock.ts'
@@ -12,15 +20,7 @@ import type { UnstructuredObject } from '../lib/unstructured.ts'
 import { VERSION } from '../lib/version.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
 import type { RecentLogBuffer } from '../server/recent-log-buffer.ts'
-import type { ControllerView } from './controller.ts'
-import { NOOP_CLUSTER_READER } from './diagnostics/cluster-reader.ts'
-import { explain } from './diagnostics/explain.ts'
 import { listPlannedRoutes } from './diagnostics/planned-routes.ts'
-import {
-  buildDoctorResponse,
-  buildStatusResponse,
-  type StatusSources,
-} from './diagnostics/status-and-doctor-responses.ts'
 
 export type AdminEndpointDeps = Omit<StatusSources, 'nowMs'> &
   Readonly<{ history: RecentLogBuffer; clock: Pick<Clock, 'wallMs'> }>
@@ -66,7 +66,7 @@ export function createControllerAdminEndpoints(sources: AdminEndpointDeps): Admi
   }
 }
 
-function* listServiceStates({ services }: ControllerView): Generator<UnstructuredObject> {
+function* listServiceStates({ services }: ClusterView): Generator<UnstructuredObject> {
   for (const { service, readable, current } of services.values()) {
     if (!readable) yield { service: service.key, readable, ips: current.ips }
     else if (service.type === 'LoadBalancer') yield { service: service.key, readable, ...toStatusJson(current) }
@@ -74,7 +74,7 @@ function* listServiceStates({ services }: ControllerView): Generator<Unstructure
 }
 
 /** Yields the current and the desired status of each Service that has a pending write. */
-function* listPendingWrites({ services }: ControllerView): Generator<UnstructuredObject> {
+function* listPendingWrites({ services }: ClusterView): Generator<UnstructuredObject> {
   for (const { service, current, pending } of services.values()) {
     if (pending) yield { service: service.key, from: toStatusJson(current), to: toStatusJson(pending) }
   }

@@ -9,6 +9,7 @@ import {
 } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
 import { buildImpactWarnings } from '../admission/impact-warnings.ts'
+import { buildImpactAnalysisInput } from '../cluster-state/service-cache.ts'
 import { AllocationTable } from '../ipam/allocation-table.ts'
 import { ALLOCATED_FROM_POOL_ANNOTATION } from '../ipam/converge-service.ts'
 import { ADDRESS_ASSIGNED_CONDITION, parseServiceStatus } from '../ipam/service-status.ts'
@@ -16,7 +17,6 @@ import { systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
 import { Controller } from './controller.ts'
-import { buildImpactAnalysisInput } from './service-cache.ts'
 
 const buildMetadata = (name: string, namespace: string, annotations: Record<string, string> = {}) => ({
   name,

@@ -6,6 +6,11 @@
  * cache the objects, and only the leader reconciles and writes (service-reconciler.ts).
  */
 
+import { type ClusterView, findLostNodes } from '../cluster-state/cluster-view.ts'
+import { ConfigObjectStatusCache } from '../cluster-state/config-object-status-cache.ts'
+import { ConfigurationStateListIndex } from '../cluster-state/configuration-state-list-index.ts'
+import { NodeNetworkIndex } from '../cluster-state/node-networks.ts'
+import { ServiceCache } from '../cluster-state/service-cache.ts'
 import { ConfigProblemLogger } from '../daemon/config-problem-logger.ts'
 import { ConfigStore } from '../daemon/config-store.ts'
 import { formatStaleConfigCause } from '../daemon/stale-config-messages.ts'
@@ -16,56 +21,28 @@ import {
   parseNotAnnouncedStatus,
 } from '../diagnostics/not-announced-report.ts'
 import { appendRemediation } from '../diagnostics/remediation-hints.ts'
-import type { ServiceAnnouncer } from '../diagnostics/status-response.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
-import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
 import { ReservationStore } from '../ipam/reservation-store.ts'
 import { CoalescingTaskRunner } from '../lib/coalescing-task-runner.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { OperationalError } from '../lib/errors.ts'
 import type { ObjectWatchEvent } from '../lib/kube-object.ts'
-import type { ConfigModel } from '../model/config-model.ts'
 import { needsAnnouncePermit } from '../model/fleet-annotations.ts'
-import type { Ip, IpFamily } from '../net/ip.ts'
 import { AllocationCounters } from './allocation-counters.ts'
-import { ConfigObjectStatusCache } from './config-object-status-cache.ts'
 import { NewPoolProbeWaiter } from './new-pool-probe-waiter.ts'
 import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
-import { ServiceCache } from './service-cache.ts'
 import { ServiceReconciler } from './service-reconciler.ts'
 import { AnnouncedConditionReconciler } from './status/announced-condition.ts'
-import { ConfigurationStateListIndex } from './status/configuration-state-list-index.ts'
-import { NodeNetworkIndex } from './status/node-networks.ts'
 import { attributeToConfigError, type NotAnnouncedReasonSources } from './status/not-announced-reason.ts'
 import { buildPeerStatuses, type DesiredPoolOrPeerStatus } from './status/pool-and-peer-status-writer.ts'
 
 /** Read-only view of a running controller, for metrics, diagnostics and webhooks. */
-export type ControllerView = Readonly<{
-  isLeader(): boolean
-  getPoolCounters(): readonly PoolCounters[]
-  /** Returns the free addresses of a pool in allocation order. Returns none on a follower. */
-  listFreeAddresses(pool: string, family: IpFamily): Iterable<Ip>
-  /** Returns the number of errors that invalid objects have caused so far. */
-  getErrorCount(): number
-  /**
-   * Returns the announcing nodes of each Service, or null while they are unknown, which is always the case on a
-   * follower.
-   */
-  listAnnouncers(): ReadonlyMap<string, readonly ServiceAnnouncer[]> | null
-  configuration: Pick<
-    ConfigStore,
-    'model' | 'problems' | 'listReportedProblems' | 'updates' | 'staleParts' | 'objects' | 'previewMerge' | 'namespace'
-  >
-  /** The pool statuses as stored in the API server. They are also available on a follower. */
-  statuses: Pick<ConfigObjectStatusCache, 'get'>
-  services: Pick<ServiceCache, 'values' | 'get' | 'foreign'>
-  reservationStore: Pick<ReservationStore, 'retentionRecords' | 'reservations' | 'copyTo'>
-  allocations: AllocationCounters
-  /** Returns the addresses in use by something other than a Service, such as a node or a gateway. */
-  getExcludedAddresses(): ExcludedAddresses
-  /** Returns the addresses that do not respond to the speakers' ARP or NDP probes. */
-  getUnresponsiveAddresses?(): ReadonlyMap<string, string>
-}>
+export type ControllerView = ClusterView &
+  Readonly<{
+    /** Returns the number of errors that invalid objects have caused so far. */
+    getErrorCount(): number
+    allocations: AllocationCounters
+  }>
 
 /**
  * Allocates addresses to LoadBalancer Services. Every replica caches the watched objects; only the leader reconciles
@@ -368,13 +345,4 @@ export class Controller {
       ...this.#configuration.listReportedProblems(null),
     ])
   }
-}
-
-/**
- * Returns the names of the unreachable nodes. Returns none if all nodes appear unreachable, which indicates a control
- * plane problem.
- */
-function findLostNodes({ nodes }: ConfigModel): ReadonlySet<string> {
-  const lost = [...nodes.values()].filter(({ isUnreachable }) => isUnreachable)
-  return new Set(lost.length === nodes.size ? [] : lost.map(({ name }) => name))
 }

@@ -4,6 +4,11 @@
  * holds the Lease reconciles; the other replicas keep their caches warm.
  */
 
+import { watchSpeakerStatusObjects } from '../cluster-state/announcement-index.ts'
+import { type ClusterReader, createClusterReader } from '../cluster-state/diagnostics/cluster-reader.ts'
+import { buildAnnouncementPlannerInput } from '../cluster-state/diagnostics/service-dry-run.ts'
+import { PodSecurityCheck } from '../cluster-state/pod-security-check.ts'
+import { SpeakerInventory } from '../cluster-state/speaker-inventory.ts'
 import { createDaemonKubeClient, type DaemonKubeClient, listWatchedConfigResources } from '../daemon/kube-client.ts'
 import { LeaderElectedReplica, type LeadershipCallbacks } from '../daemon/leader-elected-replica.ts'
 import type { Startable } from '../daemon/lifecycle.ts'
@@ -17,8 +22,8 @@ import { awaitWithTimeout, systemClock as clock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import type { Log } from '../lib/log.ts'
 import type { Controller } from './controller.ts'
-import { type ClusterReader, createClusterReader } from './diagnostics/cluster-reader.ts'
-import { buildAnnouncementPlannerInput } from './diagnostics/service-dry-run.ts'
+import { createBackendPodProber } from './diagnostics/backend-pod-prober.ts'
+import { createInstallationReader } from './diagnostics/installation-facts-reader.ts'
 import { fetchStatusFieldManager } from './guards/identify-competing-controller.ts'
 import { LastGoodConfigWriter } from './last-good-config-writer.ts'
 import { removeLegacyFrr } from './migration/frr-remover.ts'
@@ -27,10 +32,7 @@ import type { ControllerOptions, SpeakerStatusReader } from './options.ts'
 import { OtherClassAddressApprover } from './other-class-address-approver.ts'
 import { BgpPasswordCopier } from './secrets/bgp-password-copier.ts'
 import { ensureBootstrapSecrets } from './secrets/bootstrap.ts'
-import { watchSpeakerStatusObjects } from './status/announcement-index.ts'
 import { findNotAnnouncedReason } from './status/not-announced-reason.ts'
-import { PodSecurityCheck } from './status/pod-security-check.ts'
-import { SpeakerInventory } from './status/speaker-inventory.ts'
 
 const LEASE_NAME = 'metallb-controller'
 /**
@@ -114,8 +116,12 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
   const cluster = createClusterReader({
     ...deps,
     speakers,
-    podSecurityCheck,
-    hasWebhooks: flags['webhook-mode'] !== 'disabled',
+    installation: createInstallationReader({
+      ...deps,
+      podSecurityCheck,
+      hasWebhooks: flags['webhook-mode'] !== 'disabled',
+    }),
+    pods: createBackendPodProber(api, clock),
   })
   const leader = () => replica.leader
   return { api, namespace, source: passwords, sink, lastGoodWriter, approver, ...readers, leader, cluster, join }

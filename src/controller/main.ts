@@ -2,6 +2,9 @@
 /** Entry point of `metallb controller`. Constructs each component once, in dependency order. */
 
 import { buildImpactWarnings, type ConfigObjectChange } from '../admission/impact-warnings.ts'
+import { NOOP_CLUSTER_READER } from '../cluster-state/diagnostics/cluster-reader.ts'
+import { collectNonServiceAddresses } from '../cluster-state/diagnostics/non-service-addresses.ts'
+import { buildImpactAnalysisInput } from '../cluster-state/service-cache.ts'
 import { registerK8sClientMetrics } from '../daemon/k8s-client-metrics.ts'
 import {
   type DaemonContext,
@@ -19,11 +22,8 @@ import { getTlsSettings } from '../server/daemon-servers.ts'
 import { DEFAULT_UI_PORT, startUiServer } from '../server/ui-server.ts'
 import { createControllerAdminEndpoints } from './admin-endpoints.ts'
 import { Controller } from './controller.ts'
-import { NOOP_CLUSTER_READER } from './diagnostics/cluster-reader.ts'
-import { collectNonServiceAddresses } from './diagnostics/non-service-addresses.ts'
 import type { ControllerEnvironment } from './kube-setup.ts'
 import { registerAllocatorMetrics, registerServiceMetrics, registerWebhookMetrics } from './metrics.ts'
-import { buildImpactAnalysisInput } from './service-cache.ts'
 import type { RunningWebhookServer, WebhooksOptions } from './webhooks/server.ts'
 import { validateReservation } from './webhooks/validate-reservation.ts'
 

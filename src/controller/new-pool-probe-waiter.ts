@@ -4,12 +4,13 @@
  * together with its Services does not allocate the addresses of live hosts. The controller waits only if a live speaker
  * reports that it probes the pool's network.
  */
+
+import type { NewPoolProbeProgress } from '../cluster-state/node-networks.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { ConfigModel } from '../model/config-model.ts'
 import { formatPoolNameWithRangeHash } from '../model/node-network.ts'
 import { doesPoolOverlapNetwork, type Pool } from '../model/pool.ts'
 import { parseCidr } from '../net/prefix.ts'
-import type { NewPoolProbeProgress } from './status/node-networks.ts'
 
 /**
  * Maximum time for which allocation from a new pool waits for the speakers' ARP or NDP probes. It leaves time for the

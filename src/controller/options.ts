@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Options and dependencies of the controller, shared with the Service reconciler that runs while it is the leader. */
 
+import type { AnnouncementIndexHooks, SpeakerStatusWatch } from '../cluster-state/announcement-index.ts'
 import type { CrdPresenceChecker } from '../daemon/crd-presence.ts'
 import type { Clock } from '../lib/clock.ts'
 import type { ObjectSource, StatusAndEventSink } from '../lib/kube-object.ts'
@@ -11,7 +12,6 @@ import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import type { CompetingControllerOptions } from './guards/competing-controller.ts'
 import type { LastGoodConfigWriter } from './last-good-config-writer.ts'
 import type { OtherClassAddressApprover } from './other-class-address-approver.ts'
-import type { AnnouncementIndexHooks, SpeakerStatusWatch } from './status/announcement-index.ts'
 import type { NotAnnouncedReasonSources } from './status/not-announced-reason.ts'
 
 export type ControllerOptions = Readonly<{

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildMetallbObject, buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
+import type { AnnouncementIndexHooks } from '../cluster-state/announcement-index.ts'
+import type { BgpSessionCount } from '../cluster-state/bgp-session-index.ts'
 import { systemClock } from '../lib/clock.ts'
 import { createLog } from '../lib/log.ts'
 import { Controller } from './controller.ts'
-import type { AnnouncementIndexHooks } from './status/announcement-index.ts'
-import type { BgpSessionCount } from './status/bgp-session-index.ts'
 
 const clock = { ...systemClock, after: (_delayMs: number, fire: () => void) => systemClock.after(0, fire) }
 const buildPeer = (myASN = 64500) =>

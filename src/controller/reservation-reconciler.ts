@@ -7,6 +7,7 @@
  * keeps these writes from delaying Services.
  */
 import { isDeepStrictEqual } from 'node:util'
+import type { CachedService, ServiceCache } from '../cluster-state/service-cache.ts'
 import { StatusWriteQueue } from '../daemon/status-write-queue.ts'
 import type { Allocator } from '../ipam/allocator.ts'
 import type { ReservationChange, ReservationStore } from '../ipam/reservation-store.ts'
@@ -21,7 +22,6 @@ import {
   parseRetentionRecordName,
   type RetentionRecord,
 } from '../model/reservation.ts'
-import type { CachedService, ServiceCache } from './service-cache.ts'
 
 export type ReservationReconcilerOptions = Readonly<{
   reservationStore: ReservationStore

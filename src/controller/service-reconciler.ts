@@ -7,6 +7,13 @@
  * them. If a write fails with a conflict, the newer object is reconciled again.
  */
 
+import type { ConfigObjectStatusCache } from '../cluster-state/config-object-status-cache.ts'
+import type {
+  CachedService,
+  OtherClassService,
+  ServiceCache,
+  ServiceCacheChange,
+} from '../cluster-state/service-cache.ts'
 import { StatusWriteQueue } from '../daemon/status-write-queue.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import { type AddressConflictWarning, type AllocationDecision, Allocator } from '../ipam/allocator.ts'
@@ -28,13 +35,11 @@ import type { Service } from '../model/service.ts'
 import type { Ip, IpFamily } from '../net/ip.ts'
 import { isIntentionallyNotAnnounced } from '../plan/not-announced-reason.ts'
 import type { AllocationCounters } from './allocation-counters.ts'
-import type { ConfigObjectStatusCache } from './config-object-status-cache.ts'
 import { CompetingControllerGuard } from './guards/competing-controller.ts'
 import { MissingPoolGracePeriod } from './guards/missing-pool-grace-period.ts'
 import { PoolChangeGracePeriod } from './guards/pool-change-grace-period.ts'
 import type { ControllerOptions } from './options.ts'
 import { ReservationReconciler } from './reservation-reconciler.ts'
-import type { CachedService, OtherClassService, ServiceCache, ServiceCacheChange } from './service-cache.ts'
 import { ConfigErrorEventRecorder } from './status/config-error-events.ts'
 import { writeConfigurationState } from './status/configuration-state-writer.ts'
 import {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildL2Advertisement, buildPoolObject } from '../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../test/framework/fake/memory-api-server.ts'
+import type { AnnouncementIndexHooks } from '../cluster-state/announcement-index.ts'
 import { parseServiceStatus } from '../ipam/service-status.ts'
 import { type Clock, systemClock } from '../lib/clock.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
@@ -12,7 +13,6 @@ import { MetricRegistry } from '../lib/metric-registry.ts'
 import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 import { Controller } from './controller.ts'
 import { registerServiceMetrics } from './metrics.ts'
-import type { AnnouncementIndexHooks } from './status/announcement-index.ts'
 
 /** Creates a clock whose timers fire immediately and advance its time. */
 function createInstantClock(): Clock {

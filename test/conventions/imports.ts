@@ -11,7 +11,7 @@ const PROTOCOLS = ['l2', 'bgp', 'bfd', 'gossip', 'health', 'conn-forwarding']
 const IO_LAYERS = [...PROTOCOLS, 'kube', 'manifests', 'os']
 const LIBRARIES = [...POLICY, ...IO_LAYERS, ...BASE]
 /** Code that components share. Each directory may import those that follow it in this list. */
-const SHARED = ['admission', 'daemon', 'server', 'flags']
+const SHARED = ['cluster-state', 'admission', 'daemon', 'server', 'flags']
 /** Components never import each other. Only commands.ts imports them. */
 const COMPONENTS = ['controller', 'speaker', 'fleet-controller', 'cli', 'ui']
 

@@ -15,10 +15,10 @@ import {
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { NOOP_CLUSTER_READER } from '../../cluster-state/diagnostics/cluster-reader.ts'
+import { explain } from '../../cluster-state/diagnostics/explain.ts'
+import { buildStatusResponse } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { Controller } from '../../controller/controller.ts'
-import { NOOP_CLUSTER_READER } from '../../controller/diagnostics/cluster-reader.ts'
-import { explain } from '../../controller/diagnostics/explain.ts'
-import { buildStatusResponse } from '../../controller/diagnostics/status-and-doctor-responses.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'

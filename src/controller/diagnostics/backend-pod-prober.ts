@@ -4,6 +4,7 @@
  * uses the Pod addresses that kubelets report, never those of EndpointSlices, which a tenant may be able to write.
  */
 import { connect, isIP } from 'node:net'
+import type { BackendPodProber } from '../../cluster-state/diagnostics/cluster-reader.ts'
 import {
   type PodSummary,
   parsePodSummary,
@@ -55,12 +56,6 @@ const CACHE_TTL_MS = 15_000
 
 type ConnectResult = Exclude<TargetPortProbe['result'], 'undeclared'>
 type CacheEntry = Readonly<{ version: string | undefined; atMs: number; backends: ServiceBackends }>
-
-/**
- * Checks the Pods of Services that have a selector, and returns the results that arrive in time, keyed by
- * `namespace/name`.
- */
-export type BackendPodProber = (services: readonly KubeObject[]) => Promise<ReadonlyMap<string, ServiceBackends>>
 
 /**
  * Creates a caching reader for the Pods behind Services. It returns no results without the RBAC permission to list

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fetches from the API server the facts about the installation that the diagnostic checks need. */
+
+import type { PodSecurityCheck } from '../../cluster-state/pod-security-check.ts'
 import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/doctor-checks.ts'
 import { KUBE_PROXY_CONFIG_KEY, KUBE_PROXY_CONFIG_MAP } from '../../diagnostics/kube-proxy-strict-arp.ts'
 import { ignoreNotFound, type KubeApi } from '../../kube/api.ts'
@@ -8,7 +10,6 @@ import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { findLegacyConfigMap, findObsoleteCrds } from '../migration/legacy-resources.ts'
-import type { PodSecurityCheck } from '../status/pod-security-check.ts'
 import { checkWebhookReachability } from './webhook-probe.ts'
 
 export type InstallationReaderDeps = Readonly<{

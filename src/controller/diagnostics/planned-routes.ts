@@ -7,6 +7,7 @@
 
 import { formatCommunity } from '../../bgp/format.ts'
 import type { BgpRoute } from '../../bgp/route.ts'
+import type { ClusterView } from '../../cluster-state/cluster-view.ts'
 import type { UnstructuredObject } from '../../lib/unstructured.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import { listDrainedNodes, type Node, shouldIgnoreExcludeFromLbLabel } from '../../model/node.ts'
@@ -15,7 +16,6 @@ import type { Service } from '../../model/service.ts'
 import { formatIp } from '../../net/ip.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { type PeerRoute, planBgp } from '../../plan/bgp.ts'
-import type { ControllerView } from '../controller.ts'
 
 /**
  * Yields the planned BGP routes of each Service and node, or none without a valid configuration. Routes for the same
@@ -24,7 +24,7 @@ import type { ControllerView } from '../controller.ts'
 export function* listPlannedRoutes({
   configuration,
   services,
-}: Pick<ControllerView, 'configuration' | 'services'>): Generator<UnstructuredObject> {
+}: Pick<ClusterView, 'configuration' | 'services'>): Generator<UnstructuredObject> {
   const { model } = configuration
   if (!model || model.peers.length === 0) return
   for (const { service, readable } of services.values()) if (readable) yield* listServiceRoutes(service, model)

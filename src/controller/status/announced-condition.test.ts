@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import {
+  AnnouncementIndex,
+  type AnnouncementIndexHooks,
+  type SpeakerStatusWatch,
+} from '../../cluster-state/announcement-index.ts'
 import { MAX_CONDITION_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts'
 import type { ObjectStore } from '../../kube/reflector-store.ts'
 import type { Clock } from '../../lib/clock.ts'
@@ -13,7 +18,6 @@ import {
   NOT_ANNOUNCED_GRACE_MS,
   NOT_ANNOUNCED_REASON_REFRESH_MS,
 } from './announced-condition.ts'
-import { AnnouncementIndex, type AnnouncementIndexHooks, type SpeakerStatusWatch } from './announcement-index.ts'
 
 class TestClock implements Clock {
   #nowMs = 0

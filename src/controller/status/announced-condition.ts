@@ -6,6 +6,12 @@
  * the condition and causes no write.
  */
 
+import type {
+  AnnouncementIndexHooks,
+  DownBgpSessions,
+  SpeakerStatusWatch,
+} from '../../cluster-state/announcement-index.ts'
+import type { BgpSessionCount } from '../../cluster-state/bgp-session-index.ts'
 import { MAX_CONDITION_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts'
 import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
 import type { ServiceCondition } from '../../ipam/service-status.ts'
@@ -15,8 +21,6 @@ import type { Log } from '../../lib/log.ts'
 import { getTenantOfKey } from '../../lib/tenant-fair-share.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import type { NotAnnouncedStatus } from '../../plan/not-announced-reason.ts'
-import type { AnnouncementIndexHooks, DownBgpSessions, SpeakerStatusWatch } from './announcement-index.ts'
-import type { BgpSessionCount } from './bgp-session-index.ts'
 
 /**
  * Grace period before a Service is reported as not announced. It covers a failover and the startup of a new Service's

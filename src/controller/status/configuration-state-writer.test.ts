@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { ConfigObjectStatusCache } from '../../cluster-state/config-object-status-cache.ts'
 import { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import { systemClock } from '../../lib/clock.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { createLog } from '../../lib/log.ts'
-import { ConfigObjectStatusCache } from '../config-object-status-cache.ts'
 import { writeConfigurationState } from './configuration-state-writer.ts'
 
 const A = { kind: 'IPAddressPool', namespace: 'metallb-system', name: 'a' }

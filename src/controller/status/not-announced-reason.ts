@@ -4,13 +4,14 @@
  * missing report is never treated as a reason.
  */
 
+import type { DownBgpSessions } from '../../cluster-state/announcement-index.ts'
+import type { PodSecurityCheck } from '../../cluster-state/pod-security-check.ts'
+import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
+import type { RunningSpeakers, SpeakerInventory } from '../../cluster-state/speaker-inventory.ts'
 import type { ConfigStore } from '../../daemon/config-store.ts'
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { KubeApi } from '../../kube/api.ts'
-import { buildResourcePath, ENDPOINT_SLICES } from '../../kube/api-resources.ts'
-import { getNestedField, getNestedList } from '../../lib/unstructured.ts'
-import { type Endpoint, parseEndpointSlice } from '../../model/endpoint-slice.ts'
 import { needsAnnouncePermit } from '../../model/fleet-annotations.ts'
 import type { Service } from '../../model/service.ts'
 import {
@@ -20,11 +21,7 @@ import {
   type NotAnnouncedStatus,
 } from '../../plan/not-announced-reason.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
-import type { DownBgpSessions } from './announcement-index.ts'
-import type { PodSecurityCheck } from './pod-security-check.ts'
-import type { RunningSpeakers, SpeakerInventory } from './speaker-inventory.ts'
 
-const SERVICE_LABEL = 'kubernetes.io/service-name'
 /**
  * Maximum age of the cached list of speaker Pods when a speaker has already reported why a Service is not announced. A
  * Service may lack Pods for months, and must not cause frequent list requests.
@@ -121,29 +118,4 @@ export function attributeToConfigError(
   const error = formatStaleConfigCause(found.part, problems)
   const message = `no advertisement or BGPPeer in use is for ${key}, and a configuration error blocks changes to them: ${error}`
   return { ...diagnosis, message }
-}
-
-/** Fetches the endpoints of a Service by listing its EndpointSlices. Throws KubeError. */
-export async function fetchServiceEndpoints(
-  api: Pick<KubeApi, 'request'>,
-  service: Pick<Service, 'namespace' | 'name'>,
-): Promise<readonly Endpoint[]> {
-  const path = buildResourcePath(ENDPOINT_SLICES, { namespace: service.namespace })
-  const query = { labelSelector: `${SERVICE_LABEL}=${service.name}` }
-  const response = await api.request({ method: 'GET', path, query })
-  return getNestedList(response, 'items').flatMap((slice) => parseSliceEndpoints(slice, service))
-}
-
-/**
- * Parses the endpoints of an EndpointSlice. Its metadata is ignored, because the list request already selected it by
- * label.
- */
-function parseSliceEndpoints(
-  slice: unknown,
-  { name, namespace }: Pick<Service, 'namespace' | 'name'>,
-): readonly Endpoint[] {
-  const metadata = { name: '', namespace, labels: { [SERVICE_LABEL]: name }, annotations: {} }
-  const endpoints = getNestedField(slice, 'endpoints')
-  const object = { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, endpoints }
-  return parseEndpointSlice(object)?.endpoints ?? []
 }

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildPoolObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { ConfigObjectStatusCache } from '../../cluster-state/config-object-status-cache.ts'
 import { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
-import { ConfigObjectStatusCache } from '../config-object-status-cache.ts'
 import { buildPoolStatus, PoolAndPeerStatusWriter } from './pool-and-peer-status-writer.ts'
 
 const clock = { ...systemClock, after: (_delayMs: number, fire: () => void) => systemClock.after(0, fire) }

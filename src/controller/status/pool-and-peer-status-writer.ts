@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import type { BgpSessionCount } from '../../cluster-state/bgp-session-index.ts'
+import type { ConfigObjectStatusCache } from '../../cluster-state/config-object-status-cache.ts'
 import type { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import type { AllocationTable, PoolCounters } from '../../ipam/allocation-table.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { toLosslessJsonInt64 } from '../../lib/stringify-int64.ts'
-import type { ConfigObjectStatusCache } from '../config-object-status-cache.ts'
-import type { BgpSessionCount } from './bgp-session-index.ts'
 
 /**
  * Minimum interval between status writes of one IPAddressPool or BGPPeer. The counters in the status are informational,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes the status of Services, and tracks each pending write until the API server accepts or rejects it. */
 
+import type { CachedService, ServiceCache } from '../../cluster-state/service-cache.ts'
 import type { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import {
   applyStatusWrite,
@@ -10,7 +11,6 @@ import {
 } from '../../ipam/service-status.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject, StatusWrite, StatusWriteOutcome } from '../../lib/kube-object.ts'
-import type { CachedService, ServiceCache } from '../service-cache.ts'
 
 export type ServiceStatusWriterOptions = Readonly<{
   services: Pick<ServiceCache, 'get'>

@@ -2,6 +2,7 @@
 /** Reads from the API server, on demand, the data that diagnostics need and the controller does not cache. */
 
 import { formatAddressConflict, parseConflictEvent } from '../../diagnostics/address-conflict-event.ts'
+import type { ServiceBackends } from '../../diagnostics/backend-checks.ts'
 import type { InstallationState } from '../../diagnostics/doctor-checks.ts'
 import type {
   AddressConflictRow,
@@ -9,6 +10,7 @@ import type {
   BgpSessionStatusRow,
   GlobalServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
+import type { KubeApi } from '../../kube/api.ts'
 import {
   BGP_SESSION_STATES,
   buildResourcePath,
@@ -19,16 +21,20 @@ import {
 } from '../../kube/api-resources.ts'
 import { iterateListPages } from '../../kube/list.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
-import { awaitWithTimeout } from '../../lib/clock.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
 import type { Endpoint } from '../../model/endpoint-slice.ts'
 import type { Service } from '../../model/service.ts'
-import { fetchServiceEndpoints } from '../status/not-announced-reason.ts'
-import type { RunningSpeakers, SpeakerInventory } from '../status/speaker-inventory.ts'
-import { type BackendPodProber, createBackendPodProber } from './backend-pod-prober.ts'
-import { createInstallationReader, type InstallationReaderDeps } from './installation-facts-reader.ts'
+import { fetchServiceEndpoints } from '../service-endpoints.ts'
+import type { RunningSpeakers, SpeakerInventory } from '../speaker-inventory.ts'
+
+/**
+ * Checks the Pods of Services that have a selector, and returns the results that arrive in time, keyed by
+ * `namespace/name`.
+ */
+export type BackendPodProber = (services: readonly KubeObject[]) => Promise<ReadonlyMap<string, ServiceBackends>>
 
 /**
  * On-demand reads of cluster state for diagnostics. Each resolves with null if the API server does not respond in time.
@@ -85,8 +91,13 @@ const READ_TIMEOUT_MS = 2000
  */
 const CONFLICT_TTL_MS = 150_000
 
-type ClusterReaderDeps = InstallationReaderDeps &
-  Readonly<{ speakers: Pick<SpeakerInventory, 'listRunning' | 'listNotRunning'> }>
+type ClusterReaderDeps = Pick<ClusterReader, 'installation' | 'pods'> &
+  Readonly<{
+    api: KubeApi
+    namespace: string
+    clock: Clock
+    speakers: Pick<SpeakerInventory, 'listRunning' | 'listNotRunning'>
+  }>
 
 /** Creates the reader through which diagnostics query the given API server on demand. */
 export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
@@ -111,10 +122,10 @@ export function createClusterReader(deps: ClusterReaderDeps): ClusterReader {
       asked(listEvents('AddressConflict').then((found) => parseAddressConflictEvents(found, clock.wallMs()))),
     states: () => asked(listAll(buildResourcePath(CONFIGURATION_STATES, { namespace }))),
     notRunningSpeakers: () => asked(speakers.listNotRunning()),
-    installation: createInstallationReader(deps),
+    installation: deps.installation,
     moves: () => asked(listEvents('nodeAssigned').then(parseNodeAssignedEvents)),
     endpoints: (service) => asked(fetchServiceEndpoints(api, service)),
-    pods: createBackendPodProber(api, clock),
+    pods: deps.pods,
     serviceCidrs() {
       const trimmer = new ObjectTrimmer(SERVICE_CIDRS)
       return asked(

@@ -8,9 +8,9 @@ import {
   buildExcludedAddresses,
   type ExcludedAddresses,
   type NodesAndBgpPeers,
-} from '../../ipam/infrastructure-addresses.ts'
-import type { Clock, Timer } from '../../lib/clock.ts'
-import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
+} from '../ipam/infrastructure-addresses.ts'
+import type { Clock, Timer } from '../lib/clock.ts'
+import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import {
   type InterfaceAddress,
   type NodeNetworkInfo,
@@ -19,7 +19,7 @@ import {
   parseNewPoolProbeProgress,
   parseReportedNetworks,
   type ReportedNetwork,
-} from '../../model/node-network.ts'
+} from '../model/node-network.ts'
 
 /**
  * Time for which the controller remembers a node network after a speaker last reported it. No speaker reports it during

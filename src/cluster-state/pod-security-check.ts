@@ -5,16 +5,16 @@
  * easy to miss.
  */
 
-import { SPEAKER_POD_LABEL_SELECTORS } from '../../daemon/speaker-pods.ts'
-import { formatRemediation, type Remediation } from '../../diagnostics/finding.ts'
-import type { KubeApi } from '../../kube/api.ts'
-import { buildResourcePath, EVENTS, PODS } from '../../kube/api-resources.ts'
-import { type Clock, sleep } from '../../lib/clock.ts'
-import { OperationalError } from '../../lib/errors.ts'
-import type { EventWrite } from '../../lib/kube-object.ts'
-import type { Log } from '../../lib/log.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
-import type { NotAnnouncedStatus } from '../../plan/not-announced-reason.ts'
+import { SPEAKER_POD_LABEL_SELECTORS } from '../daemon/speaker-pods.ts'
+import { formatRemediation, type Remediation } from '../diagnostics/finding.ts'
+import type { KubeApi } from '../kube/api.ts'
+import { buildResourcePath, EVENTS, PODS } from '../kube/api-resources.ts'
+import { type Clock, sleep } from '../lib/clock.ts'
+import { OperationalError } from '../lib/errors.ts'
+import type { EventWrite } from '../lib/kube-object.ts'
+import type { Log } from '../lib/log.ts'
+import { getNestedList, getNestedString } from '../lib/unstructured.ts'
+import type { NotAnnouncedStatus } from '../plan/not-announced-reason.ts'
 
 /**
  * Time for which the reason why speaker Pods cannot be created is cached, because thousands of Services can become

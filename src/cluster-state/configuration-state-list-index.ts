@@ -5,8 +5,8 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
-import { getNestedList } from '../../lib/unstructured.ts'
+import type { ObjectWatchEvent } from '../lib/kube-object.ts'
+import { getNestedList } from '../lib/unstructured.ts'
 
 /**
  * Maximum total size of the lists that the controller caches from the speakers' ConfigurationStates, five times what

@@ -14,10 +14,10 @@ import { buildNotAnnouncedRemediation } from '../../diagnostics/remediation-hint
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedList } from '../../lib/unstructured.ts'
-import type { ControllerView } from '../controller.ts'
+import type { ClusterView } from '../cluster-view.ts'
 
 type RemediationSources = Readonly<{
-  services: ControllerView['services']
+  services: ClusterView['services']
   /** The ConfigurationState objects of the speakers, from which the cause of a Service's problem is read. */
   states: readonly unknown[]
   getCreationFailure: InstallationState['speakerCreationError']

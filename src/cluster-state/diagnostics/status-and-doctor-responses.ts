@@ -45,9 +45,9 @@ import type { Pool } from '../../model/pool.ts'
 import type { Service } from '../../model/service.ts'
 import { formatIp } from '../../net/ip.ts'
 import { isIntentionallyNotAnnounced } from '../../plan/not-announced-reason.ts'
-import type { ControllerView } from '../controller.ts'
+import type { ClusterView } from '../cluster-view.ts'
 import type { CachedService } from '../service-cache.ts'
-import type { RunningSpeakers } from '../status/speaker-inventory.ts'
+import type { RunningSpeakers } from '../speaker-inventory.ts'
 import { findAddressConflicts } from './address-conflicts.ts'
 import type { ClusterReader } from './cluster-reader.ts'
 import { checkNonServiceAddressConflict, collectNonServiceAddresses } from './non-service-addresses.ts'
@@ -57,7 +57,7 @@ import { getDrainOnCordonPolicy } from './service-dry-run.ts'
 import { createRemediationResolver } from './service-remediation.ts'
 
 export type StatusSources = Readonly<{
-  view: ControllerView
+  view: ClusterView
   cluster: ClusterReader
   /** Returns the identity of the current leader, or null if there is none. */
   leader(): string | null
@@ -198,10 +198,7 @@ function filterCurrentConflicts(
   return conflicts.filter(({ service, address }) => addressesByService.get(service)?.includes(address))
 }
 
-function listStaleConfigParts({
-  staleParts,
-  problems,
-}: ControllerView['configuration']): readonly StaleConfigSection[] {
+function listStaleConfigParts({ staleParts, problems }: ClusterView['configuration']): readonly StaleConfigSection[] {
   const errors = problems.filter(({ severity }) => severity === 'error')
   return staleParts.flatMap((one) => {
     const [warning] = buildStaleConfigWarnings([one])
@@ -216,7 +213,7 @@ type AnnouncersByService = ReadonlyMap<string, readonly ServiceAnnouncer[]> | nu
 
 /** Builds a row of the `metallb status` response for every node, starting with the nodes that cannot announce. */
 function buildNodeRows(
-  { configuration: { model } }: ControllerView,
+  { configuration: { model } }: ClusterView,
   {
     speakers,
     stalled,
@@ -258,7 +255,7 @@ function buildNodeRows(
  * Builds a pool's row of the `metallb status` response. The leader uses its allocation table; followers use the
  * counters in the pool's status.
  */
-function buildPoolRow({ name, blocks, autoAssign, avoidBuggyIps }: Pool, view: ControllerView): PoolStatusRow {
+function buildPoolRow({ name, blocks, autoAssign, avoidBuggyIps }: Pool, view: ClusterView): PoolStatusRow {
   const counted = view.getPoolCounters().find((pool) => pool.name === name)
   const stored = asRecord(view.statuses.get('IPAddressPool', name))
   const getCount = (field: keyof Omit<PoolCounters, 'name'>): number => Number(counted?.[field] ?? stored[field] ?? 0)
@@ -284,7 +281,7 @@ function toPoolUsage(used: number, free: number): PoolUtilization | null {
 }
 
 /** Builds a row of the `metallb status` response for every Service of type LoadBalancer. */
-function buildServiceRows(view: ControllerView, announcers: AnnouncersByService): readonly ServiceStatusRow[] {
+function buildServiceRows(view: ClusterView, announcers: AnnouncersByService): readonly ServiceStatusRow[] {
   return [...view.services.values()].flatMap((entry) => {
     return entry.service.type === 'LoadBalancer' ? buildCheckedServiceRow(entry, view, announcers) : []
   })
@@ -300,7 +297,7 @@ function compareBySeverity(a: ServiceStatusRow, b: ServiceStatusRow): number {
  */
 function buildCheckedServiceRow(
   entry: CachedService,
-  view: ControllerView,
+  view: ClusterView,
   announcers: AnnouncersByService,
 ): ServiceStatusRow {
   const row = buildServiceRow(entry, announcers)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseNameGroups } from '../../lib/group-names-by-value.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
+import { parseNameGroups } from '../lib/group-names-by-value.ts'
+import { getNestedString } from '../lib/unstructured.ts'
 import { ConfigurationStateListIndex, MAX_CACHED_SPEAKER_REPORT_CHARS } from './configuration-state-list-index.ts'
 
 const parse = (groups: readonly unknown[]) =>

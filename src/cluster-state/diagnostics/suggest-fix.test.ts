@@ -10,10 +10,10 @@ import {
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { Controller } from '../../controller/controller.ts'
 import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
-import { Controller } from '../controller.ts'
 import { ServiceDryRunner } from './service-dry-run.ts'
 import { suggestFix } from './suggest-fix.ts'
 

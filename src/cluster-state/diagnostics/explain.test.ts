@@ -10,11 +10,11 @@ import {
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { Controller, type ControllerView } from '../../controller/controller.ts'
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
 import { systemClock } from '../../lib/clock.ts'
 import { createLog } from '../../lib/log.ts'
-import { Controller, type ControllerView } from '../controller.ts'
-import type { SpeakerInterfaceProblems } from '../status/speaker-inventory.ts'
+import type { SpeakerInterfaceProblems } from '../speaker-inventory.ts'
 import { NOOP_CLUSTER_READER } from './cluster-reader.ts'
 import { explain } from './explain.ts'
 

@@ -16,7 +16,7 @@ import {
 } from '../../ipam/infrastructure-addresses.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
 import type { Service } from '../../model/service.ts'
-import type { ControllerView } from '../controller.ts'
+import type { ClusterView } from '../cluster-view.ts'
 import type { ClusterReader } from './cluster-reader.ts'
 
 /**
@@ -24,7 +24,7 @@ import type { ClusterReader } from './cluster-reader.ts'
  * does not list them in time.
  */
 export async function collectNonServiceAddresses(
-  view: ControllerView,
+  view: ClusterView,
   cluster: Pick<ClusterReader, 'serviceCidrs'>,
 ): Promise<InfrastructureAddresses> {
   const cidrs = (await cluster.serviceCidrs()) ?? []

@@ -3,10 +3,10 @@
  * Index of the BGP sessions between nodes and routers, built from the BGPSessionStates that speakers write. MetalLB's
  * speakers write none.
  */
-import type { ObjectStore } from '../../kube/reflector-store.ts'
-import type { KubeObject } from '../../lib/kube-object.ts'
-import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
-import type { DownBgpSession } from '../../plan/not-announced-reason.ts'
+import type { ObjectStore } from '../kube/reflector-store.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { getNestedField, getNestedString } from '../lib/unstructured.ts'
+import type { DownBgpSession } from '../plan/not-announced-reason.ts'
 
 const NONE = Object.freeze({})
 

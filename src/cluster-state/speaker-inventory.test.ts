@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SimClock } from '../../../test/framework/fake/clock.ts'
-import type { KubeApi } from '../../kube/api.ts'
+import { SimClock } from '../../test/framework/fake/clock.ts'
+import type { KubeApi } from '../kube/api.ts'
 import { SpeakerInventory } from './speaker-inventory.ts'
 
 const MANIFEST_LABELS = { app: 'metallb', component: 'speaker' }

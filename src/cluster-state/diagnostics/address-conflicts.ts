@@ -12,14 +12,14 @@ import { getStatusAddresses } from '../../ipam/service-address-index.ts'
 import { AddressConflictChecker } from '../../ipam/unallocated-pool-address-use.ts'
 import { formatList } from '../../model/message-format.ts'
 import { type Service, selectOtherClassAddressesToAnnounce } from '../../model/service.ts'
-import type { ControllerView } from '../controller.ts'
+import type { ClusterView } from '../cluster-view.ts'
 import { ServiceDryRunner } from './service-dry-run.ts'
 
 /**
  * Returns diagnostic findings for the address conflicts of Services, with the same content as their Warning events.
  * Also returns findings for Services of other load balancer classes that expect an announcement but get none.
  */
-export async function findAddressConflicts(view: ControllerView): Promise<readonly Finding[]> {
+export async function findAddressConflicts(view: ClusterView): Promise<readonly Finding[]> {
   const { model } = view.configuration
   const handled = Array.from(view.services.values(), ({ service }) => service)
   const foreign = Array.from(view.services.foreign.values(), ({ service }) => service)

@@ -7,7 +7,7 @@ import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import type { Service } from '../../model/service.ts'
 import { findUnknownAnnotations, getAnnotation } from '../../model/service-annotations.ts'
-import type { ControllerView } from '../controller.ts'
+import type { ClusterView } from '../cluster-view.ts'
 import type { CachedService } from '../service-cache.ts'
 
 /** Returns whether the Service has both an address and a Pod selector, so that clients can reach Pods through it. */
@@ -19,7 +19,7 @@ export function hasAddressAndPodSelector({ service, current }: CachedService): b
  * Returns the Services whose Pods the diagnostics can check, in priority order: the Service named by `focus`, then
  * unannounced Services, then the most recently changed.
  */
-export function prioritizeForPodCheck({ services }: ControllerView, focus: string | undefined): readonly KubeObject[] {
+export function prioritizeForPodCheck({ services }: ClusterView, focus: string | undefined): readonly KubeObject[] {
   const rank = ({ service, current }: CachedService) =>
     service.key === focus ? 2 : Number(current.announced?.status === 'False')
   return [...services.values()]
@@ -39,7 +39,7 @@ function getResourceVersion({ object }: CachedService): number {
 export function addBackendFindings(
   row: ServiceStatusRow,
   all: ReadonlyMap<string, ServiceBackends>,
-  view: ControllerView,
+  view: ClusterView,
 ): ServiceStatusRow {
   const backends = all.get(row.service)
   const remarks = listAccessRestrictions(view.services.get(row.service)?.object.spec, backends)
@@ -48,7 +48,7 @@ export function addBackendFindings(
 }
 
 /** Returns findings for Service annotations and labels that resemble MetalLB's but have no effect. */
-export function findAnnotationMistakes({ services }: ControllerView): readonly Finding[] {
+export function findAnnotationMistakes({ services }: ClusterView): readonly Finding[] {
   return [...services.values()].flatMap(({ service }) =>
     service.type === 'LoadBalancer' ? checkUnknownAnnotations(service) : checkServiceType(service),
   )

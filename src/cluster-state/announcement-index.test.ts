@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ObjectStore } from '../../kube/reflector-store.ts'
+import type { ObjectStore } from '../kube/reflector-store.ts'
 import { AnnouncementIndex } from './announcement-index.ts'
 
 const buildStatus = (name: string, service: string, sections: object = {}, node = 'node-1') => ({

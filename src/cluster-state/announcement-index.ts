@@ -5,17 +5,17 @@
  * active unless its node is unreachable or none of those BGPPeers has a session with the node. This is evaluated once
  * per group of objects (l2-bgp-status-object-index.ts), so a session that goes down updates each Service once.
  */
-import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
-import type { KubeApi } from '../../kube/api.ts'
-import { BGP_SESSION_STATES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
-import { Reflector } from '../../kube/reflector.ts'
-import type { ObjectStore } from '../../kube/reflector-store.ts'
-import { WatchEventBatcher } from '../../kube/watch-event-batcher.ts'
-import { runInBackground } from '../../lib/background-task.ts'
-import type { Clock } from '../../lib/clock.ts'
-import type { Log } from '../../lib/log.ts'
-import { TimeSlicer } from '../../lib/time-slicer.ts'
-import type { DownBgpSession } from '../../plan/not-announced-reason.ts'
+import type { ServiceAnnouncer } from '../diagnostics/status-response.ts'
+import type { KubeApi } from '../kube/api.ts'
+import { BGP_SESSION_STATES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../kube/api-resources.ts'
+import { Reflector } from '../kube/reflector.ts'
+import type { ObjectStore } from '../kube/reflector-store.ts'
+import { WatchEventBatcher } from '../kube/watch-event-batcher.ts'
+import { runInBackground } from '../lib/background-task.ts'
+import type { Clock } from '../lib/clock.ts'
+import type { Log } from '../lib/log.ts'
+import { TimeSlicer } from '../lib/time-slicer.ts'
+import type { DownBgpSession } from '../plan/not-announced-reason.ts'
 import { type BgpSessionCount, BgpSessionIndex } from './bgp-session-index.ts'
 import {
   type L2BgpStatusObjectCount,

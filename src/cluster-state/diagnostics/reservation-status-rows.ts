@@ -4,7 +4,7 @@ import type { ReservationStatusRow } from '../../diagnostics/status-response.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { formatRetentionExpiry, getRetentionRecordName } from '../../model/reservation.ts'
-import type { ControllerView } from '../controller.ts'
+import type { ClusterView } from '../cluster-view.ts'
 
 /**
  * Returns a row of the `metallb status` response for each AddressReservation, followed by the addresses retained for
@@ -13,7 +13,7 @@ import type { ControllerView } from '../controller.ts'
 export function buildReservationRows({
   reservations,
   retentionRecords,
-}: ControllerView['reservationStore']): readonly ReservationStatusRow[] {
+}: ClusterView['reservationStore']): readonly ReservationStatusRow[] {
   const reserved = Array.from(reservations, ([name, { reservation, status }]) => {
     const { addresses, service, namespaces } = reservation
     const owner = service || (namespaces.length === 0 ? 'no Service' : `namespace ${formatList(namespaces)}`)

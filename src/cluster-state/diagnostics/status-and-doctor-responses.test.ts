@@ -8,13 +8,13 @@ import {
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
+import { Controller } from '../../controller/controller.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildConflictAnnotations } from '../../diagnostics/address-conflict-event.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
-import { Controller } from '../controller.ts'
 import { type ClusterReader, NOOP_CLUSTER_READER, parseAddressConflictEvents } from './cluster-reader.ts'
 import { buildServiceRow, buildStatusResponse } from './status-and-doctor-responses.ts'
 

@@ -3,10 +3,10 @@
  * Compact index of the ServiceL2Status or ServiceBGPStatus objects of all speakers. There are 200,000 of them for 2,000
  * Services on 100 nodes, so only the name and Service of each are stored, grouped by node and BGPPeers.
  */
-import type { ObjectStore } from '../../kube/reflector-store.ts'
-import { StringInterner } from '../../kube/string-interner.ts'
-import type { KubeObject } from '../../lib/kube-object.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { ObjectStore } from '../kube/reflector-store.ts'
+import { StringInterner } from '../kube/string-interner.ts'
+import type { KubeObject } from '../lib/kube-object.ts'
+import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
 
 /**
  * The number of speaker status objects that report one Service as announced: in total, and those that are currently

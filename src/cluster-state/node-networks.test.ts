@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SimClock } from '../../../test/framework/fake/clock.ts'
+import { SimClock } from '../../test/framework/fake/clock.ts'
 import {
   MAX_CACHED_SPEAKER_NETWORK_REPORTS,
   MAX_TOTAL_INTERFACE_ADDRESSES,

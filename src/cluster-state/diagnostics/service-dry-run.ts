@@ -23,12 +23,12 @@ import { parseIp } from '../../net/ip.ts'
 import { planBgp } from '../../plan/bgp.ts'
 import { planL2ForAllNodes } from '../../plan/l2.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
-import type { ControllerView } from '../controller.ts'
-import type { RunningSpeakers } from '../status/speaker-inventory.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { RunningSpeakers } from '../speaker-inventory.ts'
 
 /** Input of a dry run: the Service to evaluate, the controller's caches, and data fetched from the API server. */
 export type DryRunInput = Readonly<{
-  view: Pick<ControllerView, 'configuration' | 'services' | 'getExcludedAddresses' | 'reservationStore'>
+  view: Pick<ClusterView, 'configuration' | 'services' | 'getExcludedAddresses' | 'reservationStore'>
   /** The Service that the dry run evaluates, as `namespace/name`. */
   key: string
   endpoints: readonly Endpoint[]

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { systemClock } from '../../lib/clock.ts'
-import { OperationalError } from '../../lib/errors.ts'
-import { createLog } from '../../lib/log.ts'
+import { systemClock } from '../lib/clock.ts'
+import { OperationalError } from '../lib/errors.ts'
+import { createLog } from '../lib/log.ts'
 import { findSpeakerCreationFailure, PodSecurityCheck } from './pod-security-check.ts'
 
 const buildEvent = (name: string, message: string) => ({ involvedObject: { name, uid: 'u' }, message })

@@ -10,7 +10,7 @@ import {
 import { applyObjectEdit, formatKubectlCommand } from '../../diagnostics/suggested-object-edit.ts'
 import { getObjectKey } from '../../lib/kube-object.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
-import type { ControllerView } from '../controller.ts'
+import type { ClusterView } from '../cluster-view.ts'
 import type { CachedService } from '../service-cache.ts'
 import type { DryRunResult, ServiceDryRunner } from './service-dry-run.ts'
 
@@ -27,7 +27,7 @@ type EvaluatedFix = Readonly<{ proposal: FixCandidate; outcome: DryRunResult }>
  * known change helps.
  */
 export async function suggestFix(
-  { services, configuration }: Pick<ControllerView, 'configuration' | 'services'>,
+  { services, configuration }: Pick<ClusterView, 'configuration' | 'services'>,
   key: string,
   dryRun: Pick<ServiceDryRunner, 'evaluate'>,
 ): Promise<ExplainResponse['remediation']> {
@@ -81,7 +81,7 @@ function keepsAddresses({ service }: DryRunResult, after: DryRunResult): boolean
 }
 
 type SearchState = Readonly<{
-  configuration: ControllerView['configuration']
+  configuration: ClusterView['configuration']
   entry: CachedService
   current: DryRunResult
   chosen: readonly FixCandidate[]

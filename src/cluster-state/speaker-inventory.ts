@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the nodes that run a speaker, and the network interface problems that each speaker reports. */
 
-import { isSpeakerPod, listUpstreamSpeakerNodes } from '../../daemon/speaker-pods.ts'
+import { isSpeakerPod, listUpstreamSpeakerNodes } from '../daemon/speaker-pods.ts'
 import {
   CONDITION_TYPE_PREFIX,
   GOSSIP_BLOCKED_CODES,
   type SpeakerFindingCode,
-} from '../../diagnostics/speaker-finding-codes.ts'
-import type { KubeApi } from '../../kube/api.ts'
-import { type ApiResource, buildResourcePath, CONFIGURATION_STATES, PODS } from '../../kube/api-resources.ts'
-import { listAllObjects } from '../../kube/list.ts'
-import type { Clock } from '../../lib/clock.ts'
-import { TimeSlicer } from '../../lib/time-slicer.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+} from '../diagnostics/speaker-finding-codes.ts'
+import type { KubeApi } from '../kube/api.ts'
+import { type ApiResource, buildResourcePath, CONFIGURATION_STATES, PODS } from '../kube/api-resources.ts'
+import { listAllObjects } from '../kube/list.ts'
+import type { Clock } from '../lib/clock.ts'
+import { TimeSlicer } from '../lib/time-slicer.ts'
+import { getNestedField, getNestedList, getNestedString } from '../lib/unstructured.ts'
 
 /** Time for which the speaker list is cached, because thousands of Services can become unannounced at once. */
 const CACHE_TTL_MS = 10_000

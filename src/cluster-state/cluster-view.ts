@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the view of the cached objects that the diagnostics read. */
+import type { ConfigStore } from '../daemon/config-store.ts'
+import type { ServiceAnnouncer } from '../diagnostics/status-response.ts'
+import type { PoolCounters } from '../ipam/allocation-table.ts'
+import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
+import type { ReservationStore } from '../ipam/reservation-store.ts'
+import type { ConfigModel } from '../model/config-model.ts'
+import type { Ip, IpFamily } from '../net/ip.ts'
+import type { ConfigObjectStatusCache } from './config-object-status-cache.ts'
+import type { ServiceCache } from './service-cache.ts'
+
+/** Read-only view of the cached objects of a cluster. */
+export type ClusterView = Readonly<{
+  isLeader(): boolean
+  getPoolCounters(): readonly PoolCounters[]
+  /** Returns the free addresses of a pool in allocation order. Returns none on a follower. */
+  listFreeAddresses(pool: string, family: IpFamily): Iterable<Ip>
+  /**
+   * Returns the announcing nodes of each Service, or null while they are unknown, which is always the case on a
+   * follower.
+   */
+  listAnnouncers(): ReadonlyMap<string, readonly ServiceAnnouncer[]> | null
+  configuration: Pick<
+    ConfigStore,
+    'model' | 'problems' | 'listReportedProblems' | 'updates' | 'staleParts' | 'objects' | 'previewMerge' | 'namespace'
+  >
+  /** The pool statuses as stored in the API server. They are also available on a follower. */
+  statuses: Pick<ConfigObjectStatusCache, 'get'>
+  services: Pick<ServiceCache, 'values' | 'get' | 'foreign'>
+  reservationStore: Pick<ReservationStore, 'retentionRecords' | 'reservations' | 'copyTo'>
+  /** Returns the addresses in use by something other than a Service, such as a node or a gateway. */
+  getExcludedAddresses(): ExcludedAddresses
+  /** Returns the addresses that do not respond to the speakers' ARP or NDP probes. */
+  getUnresponsiveAddresses?(): ReadonlyMap<string, string>
+}>
+
+/**
+ * Returns the names of the unreachable nodes. Returns none if all nodes appear unreachable, which indicates a control
+ * plane problem.
+ */
+export function findLostNodes({ nodes }: ConfigModel): ReadonlySet<string> {
+  const lost = [...nodes.values()].filter(({ isUnreachable }) => isUnreachable)
+  return new Set(lost.length === nodes.size ? [] : lost.map(({ name }) => name))
+}

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Fetches the endpoints of one Service on demand. */
+import type { KubeApi } from '../kube/api.ts'
+import { buildResourcePath, ENDPOINT_SLICES } from '../kube/api-resources.ts'
+import { getNestedField, getNestedList } from '../lib/unstructured.ts'
+import { type Endpoint, parseEndpointSlice } from '../model/endpoint-slice.ts'
+import type { Service } from '../model/service.ts'
+
+const SERVICE_LABEL = 'kubernetes.io/service-name'
+
+/** Fetches the endpoints of a Service by listing its EndpointSlices. Throws KubeError. */
+export async function fetchServiceEndpoints(
+  api: Pick<KubeApi, 'request'>,
+  service: Pick<Service, 'namespace' | 'name'>,
+): Promise<readonly Endpoint[]> {
+  const path = buildResourcePath(ENDPOINT_SLICES, { namespace: service.namespace })
+  const query = { labelSelector: `${SERVICE_LABEL}=${service.name}` }
+  const response = await api.request({ method: 'GET', path, query })
+  return getNestedList(response, 'items').flatMap((slice) => parseSliceEndpoints(slice, service))
+}
+
+/**
+ * Parses the endpoints of an EndpointSlice. Its metadata is ignored, because the list request already selected it by
+ * label.
+ */
+function parseSliceEndpoints(
+  slice: unknown,
+  { name, namespace }: Pick<Service, 'namespace' | 'name'>,
+): readonly Endpoint[] {
+  const metadata = { name: '', namespace, labels: { [SERVICE_LABEL]: name }, annotations: {} }
+  const endpoints = getNestedField(slice, 'endpoints')
+  const object = { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, endpoints }
+  return parseEndpointSlice(object)?.endpoints ?? []
+}
