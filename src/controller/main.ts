@@ -23,6 +23,7 @@ import { DEFAULT_UI_PORT, startUiServer } from '../server/ui-server.ts'
 import { createControllerAdminEndpoints } from './admin-endpoints.ts'
 import { Controller } from './controller.ts'
 import type { ControllerEnvironment } from './kube-setup.ts'
+import { createControllerLiveApi } from './live-api.ts'
 import { registerAllocatorMetrics, registerServiceMetrics, registerWebhookMetrics } from './metrics.ts'
 import type { RunningWebhookServer, WebhooksOptions } from './webhooks/server.ts'
 import { validateReservation } from './webhooks/validate-reservation.ts'
@@ -86,7 +87,8 @@ async function createController(
     certificate,
     clock,
   })
-  Object.assign(exposed, { adminHandlers: endpoints, api })
+  const liveApi = api && createControllerLiveApi({ ...environment, api, endpoints, isLeader: () => view.isLeader() })
+  Object.assign(exposed, { adminHandlers: endpoints, liveApi, api })
   const webhookChecks = {
     validateReservation: (object: KubeObject) => validateReservation(object, view),
     getImpactWarnings: (change: ConfigObjectChange) => buildImpactWarnings(change, buildImpactAnalysisInput(view)),

@@ -14,6 +14,7 @@ import { VERSION } from '../lib/version.ts'
 import type { AdminCommands } from '../server/admin-commands.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
 import { startDaemonServers } from '../server/daemon-servers.ts'
+import type { LiveApi } from '../server/live-handler.ts'
 import { registerProcessMetrics } from '../server/process-metrics.ts'
 import { ReadinessChecks } from '../server/readiness.ts'
 import { RecentLogBuffer } from '../server/recent-log-buffer.ts'
@@ -52,7 +53,12 @@ export type DaemonContext = Readonly<{
   /** False if the daemon reads a directory of manifests instead of an API server. */
   isInCluster: boolean
   /** The daemon components that its HTTP servers read from. Each is null until the daemon has created it. */
-  exposed: { adminHandlers: AdminApiHandlers | null; adminCommands: AdminCommands | null; api: KubeApi | null }
+  exposed: {
+    adminHandlers: AdminApiHandlers | null
+    adminCommands: AdminCommands | null
+    liveApi: LiveApi | null
+    api: KubeApi | null
+  }
   /** Returns one message for each TCP port of a speaker that another process is using. */
   portConflicts: () => readonly string[]
   /** Resolves on the first SIGTERM or SIGINT. */
@@ -89,13 +95,14 @@ export async function initializeDaemon(
   readiness.markNotReady('files', 'are being read')
   const isInCluster = (flags.manifests ?? '') === ''
   const base = { clock, log: flightRecorder.wrapLog(plainLog), metrics, readiness, directory }
-  const exposed: DaemonContext['exposed'] = { adminHandlers: null, adminCommands: null, api: null }
+  const exposed: DaemonContext['exposed'] = { adminHandlers: null, adminCommands: null, liveApi: null, api: null }
   const servers = await startDaemonServers({
     ...base,
     component,
     flags,
     adminHandlers: () => exposed.adminHandlers,
     adminCommands: () => exposed.adminCommands,
+    liveApi: () => exposed.liveApi,
     api: isInCluster ? () => exposed.api : null,
   })
   const close = async () => {

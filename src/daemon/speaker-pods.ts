@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Identifies speaker Pods by their labels. */
-import { getNestedString } from '../lib/unstructured.ts'
+import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 
 /**
  * Labels that name the component of a Pod. Pods of metallb-ts have both, Pods from MetalLB's manifests have the first,
@@ -15,6 +15,19 @@ export const SPEAKER_POD_LABEL_SELECTORS: readonly string[] = COMPONENT_LABELS.m
 /** Returns whether a Pod is a speaker of metallb-ts or of upstream MetalLB. */
 export function isSpeakerPod(pod: unknown): boolean {
   return COMPONENT_LABELS.some((label) => getNestedString(pod, 'metadata', 'labels', label) === SPEAKER)
+}
+
+/** The list selectors for the running speakers of metallb-ts. Pod labels can be trusted only in its own namespace. */
+export const RUNNING_SPEAKER_SELECTORS = {
+  labelSelector: `component=${SPEAKER}`,
+  fieldSelector: 'status.phase=Running',
+} as const
+
+/** Returns whether a DaemonSet owns the Pod, which is not true of a copy made by `kubectl debug`. */
+export function isDaemonSetPod(pod: unknown): boolean {
+  return getNestedList(pod, 'metadata', 'ownerReferences').some(
+    (owner) => getNestedString(owner, 'kind') === 'DaemonSet',
+  )
 }
 
 /**

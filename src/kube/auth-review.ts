@@ -19,13 +19,17 @@ const ACCESS_REVIEWS_PATH = '/apis/authorization.k8s.io/v1/subjectaccessreviews'
 
 /**
  * Authenticates a bearer token with a TokenReview. Returns the user, or null if the cluster does not accept the token.
- * Throws KubeError if the request fails.
+ * With `audience`, the token must be bound to that audience instead of the API server's. Throws KubeError if the request
+ * fails.
  */
-export async function reviewToken(api: KubeApi, token: string): Promise<UserInfo | null> {
-  const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenReview', spec: { token } }
+export async function reviewToken(api: KubeApi, token: string, audience?: string): Promise<UserInfo | null> {
+  const spec = { token, ...(audience !== undefined && { audiences: [audience] }) }
+  const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenReview', spec }
   const status = getReviewStatus(await api.request({ method: 'POST', path: TOKEN_REVIEWS_PATH, body }))
   const user = asRecord(status['user'])
   if (status['authenticated'] !== true || typeof user['username'] !== 'string') return null
+  // An authenticator that ignores audiences may accept the token, but then does not confirm the audience.
+  if (audience !== undefined && !filterStrings(status['audiences']).includes(audience)) return null
   const extra = Object.entries(asRecord(user['extra'])).map(([key, values]) => [key, filterStrings(values)] as const)
   return {
     username: user['username'],

@@ -4,7 +4,7 @@
  * enables it and DELETE disables it. The other makes a speaker probe its link for an IP address.
  */
 import { type Ip, parseIp } from '../net/ip.ts'
-import { buildTextResponse, type HttpResponse } from './http-response.ts'
+import { buildJsonResponse, buildTextResponse, type HttpResponse } from './http-response.ts'
 
 export type AdminCommands = Readonly<{
   /**
@@ -67,8 +67,7 @@ function decodePathSegment(text: string): string {
   }
 }
 
-function buildWhoHasResponse(result: object | null): HttpResponse {
-  return result
-    ? buildTextResponse(200, JSON.stringify(result))
-    : buildTextResponse(503, 'the probe is still queued; try again')
+/** Builds the response to a `who-has` request. `result` is null if the probe timed out. */
+export function buildWhoHasResponse(result: object | null): HttpResponse {
+  return result ? buildJsonResponse(result) : buildTextResponse(503, 'the probe is still queued; try again')
 }

@@ -11,8 +11,10 @@ import type { AdminCommands } from './admin-commands.ts'
 import { openAdminSocket } from './admin-socket-server.ts'
 import { DelegatedAuthorizer } from './delegated-auth.ts'
 import { startHealthServer } from './health.ts'
-import { createRequestListener } from './http-response.ts'
+import { createRequestListener, type RequestHandler } from './http-response.ts'
 import { createHttpServer, createHttpsServer, type ListenErrorDetails, type ListeningServer } from './http-server.ts'
+import { createLiveHandler, type LiveApi } from './live-handler.ts'
+import { LIVE_PATH_PREFIX } from './live-protocol.ts'
 import {
   createAuthorizedHandler,
   createLocalAdminHandler,
@@ -45,6 +47,8 @@ export type DaemonServersOptions = MetricsAndAdminSources &
     directory: RunDirectory
     /** Returns the admin commands that the local socket accepts, or null while the daemon cannot execute any. */
     adminCommands?: () => AdminCommands | null
+    /** Returns the daemon's part of the live API, which is served only over HTTPS, or null if it has none yet. */
+    liveApi?: () => LiveApi | null
     /**
      * Returns the API client for token reviews, or null until it has been created. The field itself is null outside a
      * cluster, where HTTPS is unavailable.
@@ -169,7 +173,10 @@ async function startSecureMetricsServer(
     if (client) authorizer = new DelegatedAuthorizer(client, clock)
     return authorizer
   }
-  const handler = createAuthorizedHandler(options, getAuthorizer, log)
+  const handleAdmin = createAuthorizedHandler(options, getAuthorizer, log)
+  const handleLive = createLiveHandler({ getLiveApi: () => options.liveApi?.() ?? null, getAuthorizer, clock, log })
+  const handler: RequestHandler = (request, path) =>
+    path.startsWith(LIVE_PATH_PREFIX) ? handleLive(request, path) : handleAdmin(request, path)
   const server = createHttpsServer(
     { ...settings, ALPNProtocols: ['http/1.1'] },
     createRequestListener('the secure metrics server', handler),

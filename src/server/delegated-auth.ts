@@ -63,14 +63,36 @@ export class DelegatedAuthorizer {
   async authorize(authorization: string | undefined, path: string, source: string): Promise<AccessDecision> {
     const token = /^Bearer +(\S+)$/i.exec(authorization ?? '')?.[1]
     if (token === undefined) return 'unauthorized'
-    const key = createHash('sha256').update(`${path}\n${token}`).digest('base64')
+    return await this.#decide(`${path}\n${token}`, source, () => this.#review(token, path))
+  }
+
+  /**
+   * Decides whether a token belongs to the expected user and is bound to the expected audience. Throws a KubeError if
+   * the API server does not respond.
+   */
+  async authenticate(
+    token: string,
+    { username, audience }: Readonly<{ username: string; audience: string }>,
+    source: string,
+  ): Promise<AccessDecision> {
+    if (token === '') return 'unauthorized'
+    return await this.#decide(`${username}\n${audience}\n${token}`, source, async () => {
+      const user = await reviewToken(this.#api, token, audience)
+      if (!user) return 'unauthorized'
+      return user.username === username ? 'allowed' : 'forbidden'
+    })
+  }
+
+  /** Returns the cached decision for `question`, or else calls `review` within the concurrency limit. */
+  async #decide(question: string, source: string, review: () => Promise<AccessDecision>): Promise<AccessDecision> {
+    const key = createHash('sha256').update(question).digest('base64')
     const cached = this.#cache.get(key)
     if (cached && this.#clock.monotonicMs() < cached.expiresAtMs) return cached.decision
     const inFlight = this.#inFlightReviews.get(source) ?? 0
     if (inFlight >= MAX_CONCURRENT_REVIEWS) return 'busy'
     this.#inFlightReviews.set(source, inFlight + 1)
     const expiresAtMs = this.#clock.monotonicMs() + CACHE_TTL_MS
-    const entry: CacheEntry = { decision: this.#review(token, path), expiresAtMs, isAllowed: false }
+    const entry: CacheEntry = { decision: review(), expiresAtMs, isAllowed: false }
     this.#addToCache(key, entry)
     try {
       const decision = await entry.decision

@@ -30,6 +30,11 @@ export function buildTextResponse(status: number, text: string): HttpResponse {
   return { status, type: 'text/plain; charset=utf-8', chunks: [`${text}\n`] }
 }
 
+/** Builds a response with status 200 and a small JSON body. */
+export function buildJsonResponse(body: object): HttpResponse {
+  return { status: 200, type: 'application/json', chunks: [`${JSON.stringify(body)}\n`] }
+}
+
 /**
  * Creates an HTTP request listener that passes GET and HEAD requests to `handleRead` and other methods to
  * `handleCommand`. Responds with status 405 if no command handles the request.

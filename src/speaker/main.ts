@@ -34,6 +34,7 @@ import { AddressConflictReporter } from './layer2/address-conflict-reporter.ts'
 import { readExcludedInterfaces } from './layer2/exclude-interfaces.ts'
 import { ProbeSenderAddressPolicy } from './layer2/probe-sender-policy.ts'
 import { createLayer2Responder } from './layer2/setup.ts'
+import { createSpeakerLiveApi, type SpeakerLiveApiOptions } from './live-api.ts'
 import { type MemberlistConfig, readMemberlistConfig } from './membership/config.ts'
 import { createNodeDiscovery } from './membership/discovery.ts'
 import { buildMembersResponse } from './membership/members-response.ts'
@@ -78,8 +79,8 @@ export async function main(flags: SpeakerFlags, warnings: readonly string[]): Pr
 /** Registers the readiness conditions, metrics and admin API endpoints of the speaker's components. */
 function registerObservability(
   components: SpeakerComponents,
-  { api }: SpeakerEnvironment,
-  { readiness, metrics, flightRecorder, exposed }: DaemonContext,
+  { api, namespace }: SpeakerEnvironment,
+  { readiness, metrics, flightRecorder, exposed, stopped }: DaemonContext,
 ): void {
   const { speaker, membership, bgpAnnouncer } = components
   readiness.setCheck('configuration', () => checkConfigReady(speaker))
@@ -93,7 +94,7 @@ function registerObservability(
     macResolver: components.macResolver,
     clock,
   })
-  const commands: AdminCommands = {
+  const commands: Required<AdminCommands> = {
     debugBgp: (neighbor, on) => bgpAnnouncer.adminCommands.debugBgp(neighbor, on),
     whoHas: (ip) => probeAddressOnDemand(ip, buildWhoHasInput()),
   }
@@ -109,7 +110,25 @@ function registerObservability(
     members: () => buildMembersResponse(view, membership),
     peers,
   })
-  Object.assign(exposed, { adminHandlers: endpoints, adminCommands: commands, api })
+  const probes = { whoHas: commands.whoHas, ...createTcpProbeSources(components, stopped) }
+  const liveApi = createSpeakerLiveApi({ node: view.node, namespace, endpoints, ...probes })
+  Object.assign(exposed, { adminHandlers: endpoints, adminCommands: commands, liveApi, api })
+}
+
+/** Connects the live API to the TCP probe, which is loaded on first use and ends when the speaker stops. */
+function createTcpProbeSources(
+  { speaker, links }: SpeakerComponents,
+  stopped: Promise<void>,
+): Pick<SpeakerLiveApiOptions, 'getService' | 'probeTcp'> {
+  const stopping = new AbortController()
+  void stopped.then(() => stopping.abort())
+  return {
+    getService: (key) => speaker.services.get(key)?.service,
+    async probeTcp(target) {
+      const { probeTcpEndpoint } = await import('../daemon/tcp-probe/tcp-probe.ts')
+      return await probeTcpEndpoint({ ...target, intervalMs: 10, links: links.list(), signal: stopping.signal })
+    },
+  }
 }
 
 /**

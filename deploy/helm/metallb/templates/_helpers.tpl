@@ -41,6 +41,12 @@ and lacks it after --reuse-values. Every template includes this first, because H
 {{- $.Values.plainManifests | ternary (last .) (printf "%s-%s" (include "metallb.fullname" $) (last .)) }}
 {{- end }}
 
+{{/* The name of a component's Service, which has at most 63 characters. Takes the context and the component. */}}
+{{- define "metallb.service" -}}
+{{- $short := include "metallb.fullname" (first .) | trunc 52 | trimSuffix "-" }}
+{{- (first .).Values.plainManifests | ternary (last .) (printf "%s-%s" $short (last .)) }}
+{{- end }}
+
 {{/* The name of a cluster-scoped object, such as metallb:controller. */}}
 {{- define "metallb.clusterObject" -}}
 {{- $ := first . }}

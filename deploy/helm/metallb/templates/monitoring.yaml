@@ -6,8 +6,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  {{- $short := include "metallb.fullname" $ | trunc 52 | trimSuffix "-" }}{{/* 63 characters with the component */}}
-  name: {{ $.Values.plainManifests | ternary $component (printf "%s-%s" $short $component) }}
+  name: {{ include "metallb.service" (list $ $component) }}
   namespace: {{ $.Release.Namespace }}
   labels:
     {{- include "metallb.componentLabels" (list $ $component) | nindent 4 }}

@@ -24,6 +24,9 @@ spec:
   egress:
     - ports:
         - {port: {{ .Values.networkpolicies.apiPort }}}
+        {{- with (include "metallb.metricsPorts" . | fromYaml).metricshttps }}
+        - {port: {{ . }}} # to relay requests of the CLI to the leader and to speakers
+        {{- end }}
 {{- if .Values.fleet.enabled }}
 ---
 apiVersion: networking.k8s.io/v1

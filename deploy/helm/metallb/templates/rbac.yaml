@@ -70,7 +70,7 @@ rules:
       - bfdprofiles.metallb.io
       - communities.metallb.io
     verbs: [get]
-  # To authorise clients that read metrics by HTTPS.
+  # To authorise clients that read metrics by HTTPS, and to authenticate the CLI.
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
     verbs: [create]
@@ -268,6 +268,16 @@ subjects:
   - {kind: ServiceAccount, name: {{ include "metallb.serviceAccount" (list $ .) }}, namespace: {{ $.Release.Namespace }}}
   {{- end }}
 {{- end }}
+---
+# The CLI proves to the daemons that its user is an operator with short-lived tokens of this account. Grant it nothing.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: metallb-cli
+  namespace: {{ .Release.Namespace }}
+  labels:
+    {{- include "metallb.labels" . | nindent 4 }}
+automountServiceAccountToken: false
 {{- range list "controller" "speaker" | concat (.Values.fleet.enabled | ternary (list "fleet") list) }}
 {{- $component := list $ . }}
 {{- $account := (get $.Values .).serviceAccount }}

@@ -26,7 +26,7 @@ type Sender = Readonly<{ link: Link; source: string }>
  */
 export class NextHopMacTracker {
   readonly link: Link
-  /** Permanent IPv4 address of the local interface, which `probe-address` uses as the source of all packets. */
+  /** Permanent IPv4 address of the local interface, which the probe uses as the source of all packets. */
   readonly source: string
   mac: string
   readonly #ip: number

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeHex, encodeHex } from '../../net/mac-and-hex.ts'
-import { computeLongestOutageMs, type TcpProbeAttempt } from './main.ts'
+import { computeLongestOutageMs, type TcpProbeAttempt } from './tcp-probe.ts'
 import { encodeTcpSegment, parseSynAckPort } from './tcp-syn.ts'
 
 const NODE = { mac: '02:00:00:00:00:0b', ip: 0xc0_a8_01_0b, port: 40_000 }

@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Calls the live API of the daemons through the API server's service proxy (docs/dev/decisions/0028-live-api.md). The
+ * daemons receive only short-lived tokens of a ServiceAccount without permissions, never the user's credentials.
+ */
+import { isDaemonSetPod, RUNNING_SPEAKER_SELECTORS } from '../../daemon/speaker-pods.ts'
+import { type OnDemandL2ProbeResult, parseOnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
+import { hasKubeErrorCode, KubeError, type KubeRequest } from '../../kube/api.ts'
+import { buildResourcePath, PODS, SERVICES } from '../../kube/api-resources.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { ClusterAdminEndpoint } from '../../server/admin-endpoints.ts'
+import {
+  buildSpeakerLivePath,
+  CONTROLLER_AUDIENCE,
+  getSpeakerAudience,
+  getSpeakerTimeoutMs,
+  LIVE_PATH_PREFIX,
+  LIVE_PORT_NAME,
+  LIVE_SERVICE_ACCOUNT,
+  RELAY_FAILED_STATUS,
+  SPEAKER_TOKEN_HEADER,
+  type SpeakerLiveEndpoint,
+  TOKEN_HEADER,
+} from '../../server/live-protocol.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { listObjects } from '../cluster/objects.ts'
+
+/**
+ * Why the live API is unavailable. The error's message is a complete explanation for the user.
+ *
+ * - `missingPermission`: the user is not an operator. `permission` is, for example, `create serviceaccounts/token`.
+ * - `noController`: no controller is reachable through the API server's proxy.
+ * - `relayFailed`: a controller responded, but the speaker or the leader to which it relayed the request did not.
+ * - `refused`: the controller rejected the request, for example because of its rate limit or its version.
+ */
+export type LiveErrorDetails = Readonly<
+  { code: 'missingPermission'; permission: string } | { code: 'noController' | 'relayFailed' | 'refused' }
+>
+
+export class LiveApiError extends OperationalError<LiveErrorDetails> {}
+
+type Params = Readonly<Record<string, string>>
+export type SpeakerRequest = Readonly<{
+  node: string
+  endpoint: SpeakerLiveEndpoint
+  params?: Params
+  signal?: AbortSignal
+}>
+
+/** The shortest lifetime that the TokenRequest API allows. */
+const TOKEN_LIFETIME_SECONDS = 600
+const CACHE_TTL_MS = (TOKEN_LIFETIME_SECONDS * 1000) / 2
+/** Added to the controller's timeout for a speaker, so that the controller's more precise error arrives first. */
+const RELAY_MARGIN_MS = 5000
+const MAX_WHO_HAS_REQUESTS = 3
+
+/** The tokens and the name of the controller's Service. Expiry uses wall time, which advances while a laptop sleeps. */
+const caches = new WeakMap<Cluster, Map<string, Readonly<{ value: string; expiresAtMs: number }>>>()
+
+/**
+ * Queries a cluster-wide endpoint of the leading controller and returns its JSON response, unvalidated. If there is no
+ * leader, any replica responds. Throws a LiveApiError, or a KubeError if the API server itself fails.
+ */
+export async function requestLiveApi(
+  cluster: Cluster,
+  endpoint: ClusterAdminEndpoint,
+  params: Params = {},
+): Promise<unknown> {
+  return await requestThroughProxy(cluster, { path: LIVE_PATH_PREFIX + endpoint, query: params })
+}
+
+/** Queries a node's speaker and returns its JSON response, which is untrusted. Throws like `requestLiveApi`. */
+export async function requestSpeaker(
+  cluster: Cluster,
+  { node, endpoint, params = {}, signal }: SpeakerRequest,
+): Promise<unknown> {
+  return await requestThroughProxy(cluster, {
+    path: buildSpeakerLivePath(node, endpoint),
+    query: params,
+    headers: { [SPEAKER_TOKEN_HEADER]: await getToken(cluster, getSpeakerAudience(node)) },
+    timeoutMs: getSpeakerTimeoutMs(endpoint) + RELAY_MARGIN_MS,
+    ...(signal && { signal }),
+  })
+}
+
+/** Returns the sorted names of the nodes on which a speaker is running. Throws KubeError. */
+export async function listSpeakerNodes(cluster: Cluster): Promise<readonly string[]> {
+  const namespace = await cluster.findMetallbNamespace()
+  const pods = await listObjects(cluster.api, PODS, { namespace, ...RUNNING_SPEAKER_SELECTORS })
+  return [...new Set(pods.filter(isDaemonSetPod).map((pod) => getNestedString(pod, 'spec', 'nodeName')))].toSorted()
+}
+
+/**
+ * Has a speaker send an ARP or NDP probe for an address, and returns the hosts that replied. Follows a speaker's
+ * referral to a better placed node, and tries another node if a speaker fails. Throws like `requestLiveApi`, with code
+ * `relayFailed` if no speaker has probed.
+ */
+export async function probeAddressOwners(cluster: Cluster, address: string): Promise<OnDemandL2ProbeResult> {
+  const untried = new Set(await listSpeakerNodes(cluster))
+  let [referral, failure] = ['', 'no speaker is running']
+  for (let count = 0; count < MAX_WHO_HAS_REQUESTS; count++) {
+    const node = untried.has(referral) ? referral : untried.values().next().value
+    if (node === undefined) break
+    untried.delete(node)
+    try {
+      const response = await requestSpeaker(cluster, { node, endpoint: 'who-has', params: { address } })
+      const result = parseOnDemandL2ProbeResult(JSON.stringify(response))
+      if (result?.node === node) return result
+      referral = getNestedString(response, 'instead')
+      failure = `the speaker on node ${node} ${referral === '' ? 'sent an invalid response' : 'referred to another node'}`
+    } catch (error) {
+      if (!(error instanceof LiveApiError && error.kind.code === 'relayFailed')) throw error
+      failure = error.message
+    }
+  }
+  throw new LiveApiError({ code: 'relayFailed' }, `no speaker has probed ${address}: ${failure}`)
+}
+
+async function requestThroughProxy(cluster: Cluster, request: Omit<KubeRequest, 'method'>): Promise<unknown> {
+  const namespace = await cluster.findMetallbNamespace()
+  const headers = { ...request.headers, [TOKEN_HEADER]: await getToken(cluster, CONTROLLER_AUDIENCE) }
+  const service = await getCached(cluster, 'service', () => findControllerService(cluster, namespace))
+  const name = `https:${service}:${LIVE_PORT_NAME}`
+  const path = `${buildResourcePath(SERVICES, { namespace })}/${name}/proxy${request.path}`
+  try {
+    return await cluster.api.request({ ...request, method: 'GET', path, headers })
+  } catch (error) {
+    if (!(error instanceof KubeError) || error.kind.code === 'aborted') throw error
+    const { code, status } = error.kind
+    if (code === 'forbidden') throw createPermissionError('get services/proxy', `${namespace}/${name}`)
+    if (status === RELAY_FAILED_STATUS) throw new LiveApiError({ code: 'relayFailed' }, error.reason, error)
+    // The ServiceAccount may have been recreated, which invalidates its tokens.
+    if (code === 'unauthorized') caches.delete(cluster)
+    if (status >= 400 && status < 500)
+      throw new LiveApiError({ code: 'refused' }, `the controller refused the request: ${error.reason}`, error)
+    const message = `no controller is reachable through the API server's proxy to Service ${namespace}/${service}`
+    throw new LiveApiError({ code: 'noController' }, `${message}: ${error.reason}`, error)
+  }
+}
+
+/** Returns the name of the controller's Service, which depends on the installation method and the Helm release. */
+async function findControllerService({ api }: Cluster, namespace: string): Promise<string> {
+  const services = await listObjects(api, SERVICES, { namespace, labelSelector: 'app=metallb,component=controller' })
+  const service = services.find((item) =>
+    getNestedList(item, 'spec', 'ports').some((port) => getNestedString(port, 'name') === LIVE_PORT_NAME),
+  )
+  if (service !== undefined) return getNestedString(service, 'metadata', 'name')
+  throw new LiveApiError(
+    { code: 'noController' },
+    `namespace ${namespace} has no controller Service with a port named ${LIVE_PORT_NAME}; check that the chart value prometheus.secondaryMetricsPort is not 0`,
+  )
+}
+
+function getToken(cluster: Cluster, audience: string): Promise<string> {
+  return getCached(cluster, audience, async () => {
+    const namespace = await cluster.findMetallbNamespace()
+    const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/serviceaccounts/${LIVE_SERVICE_ACCOUNT}/token`
+    const spec = { audiences: [audience], expirationSeconds: TOKEN_LIFETIME_SECONDS }
+    const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec }
+    const account = `${namespace}/${LIVE_SERVICE_ACCOUNT}`
+    try {
+      return getNestedString(await cluster.api.request({ method: 'POST', path, body }), 'status', 'token')
+    } catch (error) {
+      if (hasKubeErrorCode(error, 'forbidden')) throw createPermissionError('create serviceaccounts/token', account)
+      if (!hasKubeErrorCode(error, 'notFound')) throw error
+      const message = `ServiceAccount ${account} does not exist; upgrade the installation, or create the ServiceAccount`
+      throw new LiveApiError({ code: 'noController' }, message, error)
+    }
+  })
+}
+
+async function getCached(cluster: Cluster, key: string, load: () => Promise<string>): Promise<string> {
+  const cache = caches.get(cluster) ?? new Map<string, Readonly<{ value: string; expiresAtMs: number }>>()
+  caches.set(cluster, cache)
+  const cached = cache.get(key)
+  if (cached && Date.now() < cached.expiresAtMs) return cached.value
+  const expiresAtMs = Date.now() + CACHE_TTL_MS
+  const value = await load()
+  cache.set(key, { value, expiresAtMs })
+  return value
+}
+
+function createPermissionError(permission: string, object: string): LiveApiError {
+  const message = `missing permission to ${permission} for ${object}, which the operator role grants`
+  return new LiveApiError({ code: 'missingPermission', permission }, message)
+}
