@@ -15,6 +15,18 @@ metadata:
     pod-security.kubernetes.io/warn: privileged
 ---
 # Source: metallb/templates/rbac.yaml
+# The CLI proves to the daemons that its user is an operator with short-lived tokens of this account. Grant it nothing.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: metallb-cli
+  namespace: metallb-system
+  labels:
+    app: metallb
+    app.kubernetes.io/name: metallb
+automountServiceAccountToken: false
+---
+# Source: metallb/templates/rbac.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -2627,7 +2639,7 @@ rules:
       - bfdprofiles.metallb.io
       - communities.metallb.io
     verbs: [get]
-  # To authorise clients that read metrics by HTTPS.
+  # To authorise clients that read metrics by HTTPS, and to authenticate the CLI.
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
     verbs: [create]

@@ -594,13 +594,29 @@ rules:
       - bfdprofiles.metallb.io
       - communities.metallb.io
     verbs: [get]
-  # To authorise clients that read metrics by HTTPS.
+  # To authorise clients that read metrics by HTTPS, and to authenticate the CLI.
   - apiGroups: [authentication.k8s.io]
     resources: [tokenreviews]
     verbs: [create]
   - apiGroups: [authorization.k8s.io]
     resources: [subjectaccessreviews]
     verbs: [create]
+---
+# Source: metallb/templates/rbac.yaml
+# The CLI proves to the daemons that its user is an operator with short-lived tokens of this account. Grant it nothing.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: metallb-cli
+  namespace: metallb-system
+  labels:
+    app: metallb
+    app.kubernetes.io/name: metallb
+    app.kubernetes.io/instance: metallb
+    app.kubernetes.io/version: v0.1.0
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: metallb-0.1.0
+automountServiceAccountToken: false
 ---
 # Source: metallb/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
