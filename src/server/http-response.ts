@@ -30,7 +30,7 @@ export function buildTextResponse(status: number, text: string): HttpResponse {
   return { status, type: 'text/plain; charset=utf-8', chunks: [`${text}\n`] }
 }
 
-/** Builds a response with status 200 and a small JSON body. */
+/** Builds a response with status 200 and a JSON body that is not streamed. */
 export function buildJsonResponse(body: object): HttpResponse {
   return { status: 200, type: 'application/json', chunks: [`${JSON.stringify(body)}\n`] }
 }

@@ -180,7 +180,7 @@ async function refreshStatus(): Promise<void> {
 function formatFreshness({ at, isLeader, leader }: StatusResponse): string {
   if (snapshot) return `Snapshot taken ${new Date(at).toLocaleString('en-GB')}`
   const isFollower = !isLeader && leader !== null
-  return `live, ${formatTimeOfDay(at)}${isFollower ? ' · this controller is not the leader: run kubectl metallb ui again' : ''}`
+  return `live, ${formatTimeOfDay(at)}${isFollower ? ' · this controller is not the leader' : ''}`
 }
 
 /**

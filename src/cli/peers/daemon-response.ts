@@ -3,6 +3,7 @@
  * Reads the `peers` response of a local daemon. The daemon may run a different version, so missing fields are treated
  * as empty.
  */
+import { findClosestMatch } from '../../lib/did-you-mean.ts'
 import { getNestedField, getNestedList, getNestedString, isRecord } from '../../lib/unstructured.ts'
 import type { LocalDaemonAddress } from '../../server/admin-socket-client.ts'
 import { queryDaemon } from '../daemon-client.ts'
@@ -60,4 +61,13 @@ export function filterResponseByPeer(response: unknown, name: string): Readonly<
     getNestedList(response, list).filter((item) => getNestedString(item, 'peer') === name)
   const bfd = getNestedList(response, 'bfd').filter((session) => getNestedList(session, 'peers').includes(name))
   return { ...response, peers, bfd, routes: filterList('routes'), suppressedRoutes: filterList('suppressedRoutes') }
+}
+
+/** Formats the error for an unknown BGP peer name, with the closest match or else the names of all peers. */
+export function formatUnknownPeerError(response: unknown, name: string): string {
+  const names = getNestedList(response, 'peers').map((peer) => getNestedString(peer, 'name'))
+  const notFound = `BGP peer ${JSON.stringify(name)} not found on this node`
+  if (names.length === 0) return `${notFound}: no BGPPeer selects this node`
+  const suggestion = findClosestMatch(name, names)
+  return `${notFound}; ${suggestion === undefined ? `available peers: ${names.join(', ')}` : `did you mean ${suggestion}?`}`
 }

@@ -2,14 +2,12 @@
 /** Implements `metallb peers`, which shows the BGP sessions of the local speaker or of all nodes. */
 
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
-import { findClosestMatch } from '../../lib/did-you-mean.ts'
 import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
 import { formatTable } from '../../lib/text-table.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { DaemonQueryFlags } from '../client-flags.ts'
 import { queryController } from '../daemon-client.ts'
 import { createUsageError, EXIT_CODE, formatJsonOutput } from '../exit-codes-and-output.ts'
-import { filterResponseByPeer, queryPeers } from './daemon-response.ts'
+import { filterResponseByPeer, formatUnknownPeerError, queryPeers } from './daemon-response.ts'
 import { renderPeerDetails } from './render-peer.ts'
 import { renderPeersTable } from './render-table.ts'
 
@@ -52,13 +50,4 @@ async function renderClusterSessions(
     BFD: ({ bfd }) => bfd,
     MESSAGE: ({ message }) => message,
   })
-}
-
-/** Formats the error for an unknown BGP peer name, with the closest match or else the names of all peers. */
-export function formatUnknownPeerError(response: unknown, name: string): string {
-  const names = getNestedList(response, 'peers').map((peer) => getNestedString(peer, 'name'))
-  const notFound = `BGP peer ${JSON.stringify(name)} not found on this node`
-  if (names.length === 0) return `${notFound}: no BGPPeer selects this node`
-  const suggestion = findClosestMatch(name, names)
-  return `${notFound}; ${suggestion === undefined ? `available peers: ${names.join(', ')}` : `did you mean ${suggestion}?`}`
 }

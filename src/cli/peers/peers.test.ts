@@ -17,9 +17,8 @@ import { type AdminApiHandlers, streamJsonObject } from '../../server/admin-endp
 import { openAdminSocket } from '../../server/admin-socket-server.ts'
 import { createLocalAdminHandler } from '../../server/metrics-and-admin-handlers.ts'
 import { buildPeersResponse } from '../../speaker/bgp/peers-response.ts'
-import { filterResponseByPeer } from './daemon-response.ts'
+import { filterResponseByPeer, formatUnknownPeerError } from './daemon-response.ts'
 import { formatUptime, formatUptimeSince } from './format-duration.ts'
-import { formatUnknownPeerError } from './main.ts'
 import { renderPeerDetails } from './render-peer.ts'
 import { renderPeersTable } from './render-table.ts'
 

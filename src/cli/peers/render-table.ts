@@ -13,7 +13,7 @@ const BGP_PORT = '179'
  * Renders the table of BGP peers, followed by session warnings and the number of suppressed routes. `nowMs` is the
  * wall-clock time on the daemon's host.
  */
-export function renderPeersTable(response: unknown, nowMs: number): string {
+export function renderPeersTable(response: unknown, nowMs: number, detailsCommand = 'metallb peers NAME'): string {
   const peers = getNestedList(response, 'peers')
   const title = `BGP PEERS OF ${getNestedString(response, 'node') || 'THIS NODE'}`
   const rows = peers.map((peer) => buildPeerRow(peer, nowMs))
@@ -24,7 +24,7 @@ export function renderPeersTable(response: unknown, nowMs: number): string {
   const suppressedCount = getNestedList(response, 'suppressedRoutes').length
   if (suppressedCount === 0) return table
   const subject = suppressedCount === 1 ? '1 route is' : `${suppressedCount} routes are`
-  return `${table}${subject} suppressed; run "metallb peers NAME" for details.\n`
+  return `${table}${subject} suppressed; run "${detailsCommand}" for details.\n`
 }
 
 /**

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { IncomingHttpHeaders } from 'node:http'
 import { test } from 'node:test'
-import { checkRequestOrigin } from './ui-server.ts'
+import { checkRequestOrigin } from './ui-handler.ts'
 
 const CASES: Readonly<{ name: string; headers: IncomingHttpHeaders; expected: RegExp | null }>[] = [
   { name: 'localhost', headers: { host: 'localhost:7480' }, expected: null },

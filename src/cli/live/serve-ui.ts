@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Implements `ui`, which serves the web UI on 127.0.0.1 and fetches its data through the live API. The page is the CLI's
+ * own copy, so a compromised controller can supply data but no scripts.
+ */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
+import { asRecord } from '../../lib/unstructured.ts'
+import { buildJsonResponse, buildTextResponse, createRequestListener } from '../../server/http-response.ts'
+import { readUiHtml, UI_MISSING_MESSAGE } from '../../server/ui-asset.ts'
+import { createUiHandler, type ServeEndpointFn } from '../../server/ui-handler.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { describeError } from '../cluster/describe-error.ts'
+import type { CommandContext } from '../command-context.ts'
+import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
+import { LiveApiError, requestLiveApi } from './client.ts'
+import { openBrowser } from './open-browser.ts'
+
+/** `port` 0 selects a free port. */
+export type ServeUiOptions = Readonly<{ port: number; browser: boolean }>
+
+/** The timers of the response cache must not delay the exit after Ctrl-C. */
+const BACKGROUND_CLOCK = {
+  after(delayMs: number, fire: () => void) {
+    const timer = setTimeout(fire, delayMs).unref()
+    return { cancel: () => clearTimeout(timer) }
+  },
+}
+
+/** Serves the web UI until the user interrupts the command. */
+export async function runUiServer(context: CommandContext, { port, browser }: ServeUiOptions): Promise<number> {
+  if (readUiHtml() === null) throw createUsageError(UI_MISSING_MESSAGE)
+  const cluster = await context.connect()
+  await checkLiveApi(context, cluster)
+  const interrupted = context.trapInterrupts()
+  const handler = createUiHandler(createEndpointProxy(context, cluster, interrupted), BACKGROUND_CLOCK)
+  const server = createServer(createRequestListener('the web UI server', handler)).listen(port, '127.0.0.1')
+  await once(server, 'listening').catch((error: unknown) => {
+    throw createUsageError(`cannot listen on port ${port}: ${getErrorMessage(error)}; choose another with --port`)
+  })
+  const url = `http://127.0.0.1:${Number(asRecord(server.address())['port'])}/`
+  context.io.print(`Serving the web UI at ${url} (press Ctrl-C to stop)`)
+  if (browser) openBrowser(url)
+  if (!interrupted.aborted) await once(interrupted, 'abort')
+  server.close()
+  server.closeAllConnections()
+  return EXIT_CODE.ok
+}
+
+/** Fails with the cause before a browser opens a page that would stay empty. */
+async function checkLiveApi(context: CommandContext, cluster: Cluster): Promise<void> {
+  try {
+    await requestLiveApi(cluster, 'status', { only: 'version' })
+  } catch (error) {
+    if (!(error instanceof LiveApiError)) throw error
+    const command = context.formatCommand('ui', '-o', 'cluster.html')
+    throw new LiveApiError(error.kind, `${error.message}. A snapshot needs only read access: ${command}`, error)
+  }
+}
+
+/** Forwards the page's requests to the controller, and prints each new error once. */
+function createEndpointProxy({ io }: CommandContext, cluster: Cluster, interrupted: AbortSignal): ServeEndpointFn {
+  const lastErrors = new Map<string, string>()
+  return async (name, url) => {
+    try {
+      const params = Object.fromEntries(new URL(url, 'http://127.0.0.1').searchParams)
+      const response = asRecord(await requestLiveApi(cluster, name, params))
+      lastErrors.delete(name)
+      return buildJsonResponse(response)
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error
+      const message = describeError(error)
+      if (lastErrors.get(name) !== message && !interrupted.aborted) io.warn(`warning: ${message}`)
+      lastErrors.set(name, message)
+      return buildTextResponse(503, message)
+    }
+  }
+}

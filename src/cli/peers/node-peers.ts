@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `peers NODE [PEER]`, which shows the sessions, timers and routes of one node's speaker. */
+import { stringify } from 'yaml'
+import { parseSessionRow } from '../../cluster-state/diagnostics/cluster-reader.ts'
+import { BGP_SESSION_STATES } from '../../kube/api-resources.ts'
+import { formatTable } from '../../lib/text-table.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { listObjects } from '../cluster/objects.ts'
+import type { CommandContext } from '../command-context.ts'
+import { EXIT_CODE, formatJsonOutput } from '../exit-codes-and-output.ts'
+import { LiveApiError, requestSpeaker } from '../live/client.ts'
+import { parseNodeName } from '../object-arguments.ts'
+import { filterResponseByPeer, formatUnknownPeerError } from './daemon-response.ts'
+import { renderPeerDetails } from './render-peer.ts'
+import { renderPeersTable } from './render-table.ts'
+
+/** `output` is `json`, `yaml`, or any other format for text. */
+export type NodePeersOptions = Readonly<{ node: string; peer?: string | undefined; output: string }>
+
+/**
+ * Prints a node's BGP sessions as its speaker reports them, and returns 1 if the node has no such peer. If the speaker
+ * cannot be queried, prints the node's BGPSessionStates instead. The result is then 0 only if there are some, and the
+ * user merely lacks the operator role.
+ */
+export async function runNodePeers(context: CommandContext, options: NodePeersOptions): Promise<number> {
+  const { io, clock } = context
+  const [node, { peer, output }] = [parseNodeName(options.node), options]
+  const cluster = await context.connect()
+  const params =
+    peer === undefined && !isStructured(output) ? { only: 'node,peers,suppressedRoutes,conflictCheckFailure' } : {}
+  let response: unknown
+  try {
+    response = await requestSpeaker(cluster, { node, endpoint: 'peers', params })
+  } catch (error) {
+    if (!(error instanceof LiveApiError)) throw error
+    io.warn(`warning: routes and timers are not shown: ${error.message}`)
+    const hasSessions = await printSessionStates(context, cluster, { ...options, node })
+    return hasSessions && error.kind.code === 'missingPermission' ? EXIT_CODE.ok : EXIT_CODE.fatal
+  }
+  const selected = peer === undefined ? response : filterResponseByPeer(response, peer)
+  if (peer !== undefined && selected === null) {
+    io.warn(`error: ${formatUnknownPeerError(response, peer)}`)
+    return EXIT_CODE.problemsFound
+  }
+  if (isStructured(output)) io.write(formatStructured(selected, output))
+  else if (peer === undefined)
+    io.write(renderPeersTable(selected, clock.wallMs(), context.formatCommand('peers', node, 'PEER')))
+  else io.write(renderPeerDetails(selected, clock.wallMs()))
+  return EXIT_CODE.ok
+}
+
+/** Prints what the BGPSessionStates of a node tell, and returns whether there are any. */
+async function printSessionStates(
+  { io }: CommandContext,
+  cluster: Cluster,
+  { node, peer, output }: NodePeersOptions,
+): Promise<boolean> {
+  const objects = await listObjects(cluster.api, BGP_SESSION_STATES, {
+    namespace: await cluster.findMetallbNamespace(),
+  })
+  const sessions = objects
+    .flatMap(parseSessionRow)
+    .filter((row) => row.node === node && row.peer === (peer ?? row.peer))
+  if (isStructured(output)) io.write(formatStructured({ node, sessions }, output))
+  else if (sessions.length === 0)
+    io.print(`No BGPSessionState found for node ${node}${peer ? ` and peer ${peer}` : ''}.`)
+  else {
+    const table = formatTable(sessions, {
+      PEER: (row) => row.peer,
+      ADDRESS: ({ router, vrf }) => (vrf === '' ? router : `${router} in VRF ${vrf}`),
+      'LAST REPORTED STATE': ({ state }) => state,
+      BFD: ({ bfd }) => bfd,
+      MESSAGE: ({ message }) => message,
+    })
+    io.write(table)
+  }
+  return sessions.length > 0
+}
+
+function isStructured(output: string): boolean {
+  return output === 'json' || output === 'yaml'
+}
+
+function formatStructured(value: unknown, output: string): string {
+  return output === 'yaml' ? stringify(value) : formatJsonOutput(value)
+}
