@@ -11,7 +11,7 @@ const { Script } = require('node:vm')
 setFlagsFromString('--max-semi-space-size=0')
 const filename = join(__dirname, 'metallb.cjs')
 const cache = join(__dirname, 'metallb.cache')
-const text = readFileSync(filename, 'latin1').replace(/^#!/, '//')
+const text = readFileSync(filename, 'latin1')
 const source = `(function (exports, require, module, __filename, __dirname) {\n${text}\n})`
 // The compiled code contains the name, which therefore has no folder.
 const cachedData = existsSync(cache) ? readFileSync(cache) : undefined

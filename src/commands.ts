@@ -39,10 +39,12 @@ const DAEMONS: Readonly<Record<string, CliCommand>> = {
 
 /** Runs the daemon or CLI subcommand that `argv` names. `argv` has the format of `process.argv`. */
 export function dispatchCommand(argv: readonly string[]): void {
-  const [, , name = '', ...args] = argv
-  const daemon = Object.hasOwn(DAEMONS, name) ? DAEMONS[name] : undefined
+  const [, , name = '', ...args] = argv[2] === 'help' ? [...argv.toSpliced(2, 1), '--help'] : argv
+  // bin/metallb is also linked as the kubectl plugin, which offers no daemons.
+  const isPlugin = process.env['METALLB_PROGRAM']?.startsWith('kubectl') ?? false
+  const daemon = !isPlugin && Object.hasOwn(DAEMONS, name) ? DAEMONS[name] : undefined
   if (daemon) ignoreStdioWriteErrors()
-  runInBackground('metallb', daemon ? exitWhenDone(daemon.start(name, args)) : runCliCommand(argv.slice(2)))
+  runInBackground('metallb', daemon ? exitWhenDone(daemon.start(name, args)) : runCliCommand(argv))
 }
 
 /**
@@ -55,9 +57,10 @@ async function exitWhenDone(running: Promise<void>): Promise<void> {
   process.exit()
 }
 
-async function runCliCommand(args: readonly string[]): Promise<void> {
-  const { runCli } = await import('./cli/command-dispatch.ts')
-  await runCli(args, DAEMONS)
+/** Runs the CLI, which is a bundle of its own in a build (tools/bundle.ts). */
+async function runCliCommand(argv: readonly string[]): Promise<void> {
+  const { runCli } = await import('./cli/main.ts')
+  await runCli(argv, DAEMONS)
 }
 
 function listIgnoredEnvWarnings(): string[] {

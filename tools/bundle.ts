@@ -1,57 +1,96 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Implements `make build`: writes dist/ with the launcher, the bundle, its compiled code cache and the native addon,
- * which is all that an image needs apart from Node. The bundle is one CommonJS file, because importing node:http from
- * an ES module loads undici, which costs 13 MB per process.
+ * Implements `make build`: writes dist/, which is all that an image needs apart from Node. It contains the launcher, the
+ * daemons' bundle with its compiled code cache, and the native addon. dist/cli/ is the CLI, which also runs on its own
+ * on any platform. The bundles are CommonJS, because importing node:http from an ES module loads undici, which costs
+ * 13 MB per process.
  */
 import { execFile } from 'node:child_process'
-import { chmod, copyFile, mkdir, rm } from 'node:fs/promises'
+import { chmod, copyFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { build } from 'esbuild'
+import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
 import { getErrorMessage } from '../src/lib/errors.ts'
 import { buildWebUi } from './build-ui.ts'
+import { formatLicenseNotices, listBundledPackages } from './bundled-packages.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 /**
- * Oldest Node major version on which the standalone bundle runs; `check` and `simulate` need no other files. Images use
- * the pinned Node version. The version check uses old JavaScript syntax, so that older versions can print the error.
+ * Oldest Node major version on which the CLI runs. Images use the pinned Node version. The version check uses old
+ * JavaScript syntax, so that older versions can print the error.
  */
 const MIN_NODE_VERSION = 22
-const BANNER = `#!/usr/bin/env node
+/** The names under which the CLI is installed. Each needs a file, because npm's shims on Windows pass on its path. */
+const CLI_EXECUTABLES = ['metallb', 'kubectl-metallb', 'kubectl_complete-metallb']
+const CLI_LAUNCHER = `#!/usr/bin/env node
 if (parseInt(process.versions.node) < ${MIN_NODE_VERSION}) {
   console.error('metallb: needs Node ${MIN_NODE_VERSION} or newer; this is ' + process.version);
-  process.exit(1);
-}`
+  process.exit(2);
+}
+require('./main.cjs').runCli(process.argv);
+`
 
 /** Recreates dist/. Requires build/native/metallb.node (tools/build-native). Throws esbuild and file system errors. */
 export async function buildBundle(directory: string = join(ROOT, 'dist')): Promise<void> {
   await rm(directory, { recursive: true, force: true })
-  await mkdir(directory, { recursive: true })
-  await build({
-    entryPoints: [join(ROOT, 'src/main.ts')],
-    outfile: join(directory, 'metallb.cjs'),
-    bundle: true,
-    minify: true,
-    platform: 'node',
-    target: `node${MIN_NODE_VERSION}`,
-    banner: { js: BANNER },
-    format: 'cjs',
-    sourcemap: 'external',
-    legalComments: 'eof',
-    // All bundled modules resolve paths relative to the bundle, with the native addon next to it.
-    define: { 'import.meta.dirname': '__dirname', 'import.meta.filename': '__filename' },
-    logOverride: { 'empty-import-meta': 'error' },
-    logLevel: 'warning',
-  })
-  await chmod(join(directory, 'metallb.cjs'), 0o755)
+  const cli = join(directory, 'cli')
+  const [daemonMetafile, ...cliMetafiles] = await Promise.all([
+    bundle({
+      entryPoints: ['src/main.ts'],
+      outfile: join(directory, 'metallb.cjs'),
+      sourcemap: 'external',
+      plugins: [loadSeparately(/^\.\/cli\/main\.ts$/, './cli/main.cjs')],
+    }),
+    bundle({
+      entryPoints: ['src/cli/main.ts'],
+      outfile: join(cli, 'main.cjs'),
+      plugins: [loadSeparately(/^@kubernetes\/client-node$/, './kubernetes-client.cjs')],
+    }),
+    // Merely parsing this library takes longer than `--help` may, so only commands that need a cluster read it.
+    bundle({ entryPoints: ['@kubernetes/client-node'], outfile: join(cli, 'kubernetes-client.cjs') }),
+  ])
+  const page = await buildWebUi()
+  for (const name of CLI_EXECUTABLES) await writeFile(join(cli, `${name}.cjs`), CLI_LAUNCHER, { mode: 0o755 })
+  await copyFile(join(ROOT, 'docs/errors.md'), join(cli, 'errors.md')) // Read by `metallb explain`.
+  await copyFile(page, join(cli, 'page.html'))
+  await copyFile(join(ROOT, 'LICENSE'), join(cli, 'LICENSE'))
+  await writeFile(join(cli, 'third-party-licenses.txt'), formatLicenseNotices(listBundledPackages(cliMetafiles)))
+
+  const packages = listBundledPackages([daemonMetafile, ...cliMetafiles])
+  await writeFile(join(directory, 'third-party-licenses.txt'), formatLicenseNotices(packages))
+  await writeFile(join(directory, 'packages.json'), JSON.stringify(packages, ['name', 'version'])) // Read by sbom.ts.
   await copyFile(join(ROOT, 'build/native/metallb.node'), join(directory, 'metallb.node'))
   await copyFile(join(ROOT, 'bin/metallb'), join(directory, 'metallb'))
   await chmod(join(directory, 'metallb'), 0o755)
   await copyFile(join(ROOT, 'bin/start.cjs'), join(directory, 'start.cjs'))
-  await copyFile(join(ROOT, 'docs/errors.md'), join(directory, 'errors.md')) // Read by `metallb explain`.
-  await copyFile(await buildWebUi(), join(directory, 'page.html'))
+  await copyFile(page, join(directory, 'page.html'))
   await promisify(execFile)(join(ROOT, 'tools/compile-bundle'), [directory, process.execPath])
+}
+
+async function bundle(options: BuildOptions): Promise<Metafile> {
+  const { metafile } = await build({
+    absWorkingDir: ROOT,
+    bundle: true,
+    minify: true,
+    platform: 'node',
+    target: `node${MIN_NODE_VERSION}`,
+    format: 'cjs',
+    // bin/start.cjs runs the bundle as a vm.Script, in which import() is not available.
+    supported: { 'dynamic-import': false },
+    legalComments: 'eof',
+    // All bundled modules resolve paths relative to the bundle.
+    define: { 'import.meta.dirname': '__dirname', 'import.meta.filename': '__filename' },
+    logOverride: { 'empty-import-meta': 'error' },
+    logLevel: 'warning',
+    ...options,
+    metafile: true,
+  })
+  return metafile
+}
+
+/** Leaves the imports that match `filter` out of a bundle, and loads the bundle at `path` in their place. */
+function loadSeparately(filter: RegExp, path: string): Plugin {
+  return { name: 'load-separately', setup: (plugin) => plugin.onResolve({ filter }, () => ({ path, external: true })) }
 }
 
 if (import.meta.main) {

@@ -6,7 +6,7 @@
  */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import manifest from '../package.json' with { type: 'json' }
 import {
@@ -120,10 +120,7 @@ function main(registry: string): void {
     'metallb-native.yaml',
     read('deploy/manifests/metallb-native.yaml').replaceAll(`${LOCAL_REPOSITORY}/`, `${repository}/`),
   )
-  copyFileSync(join(ROOT, 'dist/metallb.cjs'), join(RELEASE, 'metallb'))
-  for (const name of ['kubectl-metallb', 'kubectl_complete-metallb']) {
-    copyFileSync(join(ROOT, 'bin', name), join(RELEASE, name))
-  }
+  write(`metallb-cli-${VERSION}.tar`, createReproducibleTar(join(ROOT, 'dist/cli')))
   const warnings = [
     ...writeNotes(),
     ...checkLibraryVersions(contents),

@@ -68,19 +68,21 @@ export function buildSbom({
 }
 
 function listProjectComponents({ hasNode }: ImageContents): Component[] {
-  const { name, version, dependencies } = manifest
+  const { name, version } = manifest
   const project = { type: 'application', name, version, purl: `pkg:generic/${name}@${version}` } as const
-  return hasNode
-    ? [
-        project,
-        ...Object.entries(dependencies).map((entry) => buildLibraryComponent('npm', entry)),
-        buildNodeComponent(),
-      ]
-    : [project]
+  return hasNode ? [project, ...listNpmComponents(), buildNodeComponent()] : [project]
+}
+
+/** Lists the packages that `make build` has bundled, including transitive dependencies. */
+function listNpmComponents(): Component[] {
+  const packages: readonly Readonly<{ name: string; version: string }>[] = JSON.parse(
+    readFileSync(join(import.meta.dirname, '../dist/packages.json'), 'utf8'),
+  )
+  return packages.map(({ name, version }) => buildLibraryComponent('npm', [name, version]))
 }
 
 function buildLibraryComponent(kind: 'npm' | 'generic', [name, version]: readonly [string, string]): Component {
-  return { type: 'library', name, version, purl: `pkg:${kind}/${name}@${version}` }
+  return { type: 'library', name, version, purl: `pkg:${kind}/${name.replace('@', '%40')}@${version}` }
 }
 
 /**

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Declares the functions of the native addon (src/os/native/addon-*.c) and loads its binary. */
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { OperationalError } from '../lib/errors.ts'
 import type { OsError } from './errors.ts'
 
@@ -152,12 +152,12 @@ export function loadNativeAddon(): NativeAddon {
 }
 
 /**
- * Returns the path of the addon: next to the bundle, which is CommonJS and has no import.meta, or the build output
- * directory in a checkout.
+ * Returns the path of the addon: next to the daemons' bundle, which is CommonJS and has no import.meta, or the build
+ * output directory in a checkout. The CLI's bundle is in the subdirectory cli/.
  */
 function getAddonPath(): string {
   return typeof __dirname === 'string'
-    ? join(__dirname, 'metallb.node')
+    ? join(__dirname, basename(__dirname) === 'cli' ? '..' : '.', 'metallb.node')
     : join(import.meta.dirname, '../../build/native/metallb.node')
 }
 

@@ -33,7 +33,7 @@ const FIRST_FILE = join(directory, 'first.yaml')
 const SECOND_FILE = join(directory, 'second.yaml')
 
 async function simulate(args: readonly string[]): Promise<{ text: string; status: number }> {
-  const { chunks, status } = await runSimulate(...parseSimulateArgs([...args, '-o', 'json']))
+  const { chunks, status } = await runSimulate(parseSimulateArgs([...args, '-o', 'json']))
   return { text: [...chunks].join(''), status }
 }
 

@@ -7,7 +7,7 @@ import { parseJsonLossless, parseSimulateArgs } from './run-simulate.ts'
 
 /** Returns the parsed JSON that `metallb simulate` prints for a golden case's arguments. */
 export async function runGoldenCase({ args }: Pick<GoldenCase, 'args'>): Promise<unknown> {
-  const { chunks } = await runSimulate(...parseSimulateArgs([...args, '-o', 'json']))
+  const { chunks } = await runSimulate(parseSimulateArgs([...args, '-o', 'json']))
   return parseJsonLossless([...chunks].join(''))
 }
 

@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-import { SIMULATE_FLAGS } from '../../src/cli/simulate/flags.ts'
+import assert from 'node:assert/strict'
+import { SimulateCommand } from '../../src/cli/commands/offline.ts'
+import { createProgram } from '../../src/cli/commands/program.ts'
+import type { SimulateCommandLine } from '../../src/cli/simulate/arguments.ts'
 import { runSimulate as answer } from '../../src/cli/simulate/main.ts'
-import { type FlagValues, parseFlags } from '../../src/flags/parse.ts'
 
 export type SimulateRunResult = Readonly<{ text: string; status: number }>
 
-type ParsedSimulateArgs = readonly [values: FlagValues<typeof SIMULATE_FLAGS>, args: readonly string[]]
-
-/**
- * Parses a command line of `metallb simulate` into flag values and arguments, ignoring this process's environment
- * variables.
- */
-export function parseSimulateArgs(args: readonly string[]): ParsedSimulateArgs {
-  return [parseFlags(SIMULATE_FLAGS, args, {}, 'PATH...').values, args]
+/** Parses the arguments of `metallb simulate` with the real command tree. Throws a CommanderError if they are invalid. */
+export function parseSimulateArgs(args: readonly string[]): SimulateCommandLine {
+  const program = createProgram('metallb')
+  const simulate = program.commands.find((command) => command instanceof SimulateCommand)
+  assert.ok(simulate)
+  simulate.action(() => {})
+  for (const command of [program, simulate]) command.configureOutput({ writeErr: () => {} })
+  program.parse(['simulate', ...args], { from: 'user' })
+  return simulate.getCommandLine()
 }
 
 /**
@@ -21,7 +24,7 @@ export function parseSimulateArgs(args: readonly string[]): ParsedSimulateArgs {
  */
 export async function runSimulate(line: string): Promise<SimulateRunResult> {
   const { chunks, status } = await answer(
-    ...parseSimulateArgs([...line.split(' ').filter((token) => token !== ''), '-o', 'json']),
+    parseSimulateArgs([...line.split(' ').filter((token) => token !== ''), '-o', 'json']),
   )
   return { text: [...chunks].join(''), status }
 }

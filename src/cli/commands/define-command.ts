@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Helpers for defining commands with `commander`. They load nothing that `--help` does not need. */
-import { Command, InvalidArgumentError, Option } from 'commander'
+import { Command, InvalidArgumentError, Option, type ParseOptionsResult } from 'commander'
 import { parseDuration } from '../../model/duration.ts'
 import type { CommandContext } from '../command-context.ts'
 
@@ -18,6 +18,10 @@ export type CommandHelp = Readonly<{
   examples: readonly Readonly<{ comment: string; args: string }>[]
   /** The object names that complete each positional argument. The last entry also applies to further arguments. */
   completes?: readonly CompletionKind[]
+  /** The kinds that the first argument may be, as in `explain KIND NAME`. The second is completed with names of that kind. */
+  kindArguments?: readonly string[]
+  /** The global flags that the help lists, if not all of them apply. */
+  globalFlags?: readonly string[]
 }>
 
 /** A command with the metadata from which help, completion and the command reference are generated. */
@@ -29,6 +33,41 @@ export class DocumentedCommand extends Command {
     this.documentation = documentation
     this.summary(documentation.summary).description(documentation.description)
   }
+
+  /**
+   * Parses flags like kubectl where commander differs: `-o=json` is accepted, and an optional value must be attached
+   * with an equals sign, so that `--dry-run node-1` does not take the node for its value.
+   */
+  override parseOptions(args: string[]): ParseOptionsResult {
+    const end = args.includes('--') ? args.indexOf('--') : args.length
+    const flags = args.slice(0, end).map((arg) => {
+      const option = this.options.find(({ long, short }) => arg === long || (short && arg.startsWith(`${short}=`)))
+      if (!option?.long) return arg
+      if (arg !== option.long) return `${option.long}${arg.slice(arg.indexOf('='))}`
+      return option.optional && typeof option.presetArg === 'string' ? `${arg}=${option.presetArg}` : arg
+    })
+    return super.parseOptions([...flags, ...args.slice(end)])
+  }
+}
+
+/** Returns the subcommand with the given name or alias. */
+export function findSubcommand(parent: Command, name: string): Command | undefined {
+  return parent.commands.find((command) => command.name() === name || command.aliases().includes(name))
+}
+
+/** Collects the values of a flag that may be repeated. */
+export function appendValue(value: string, previous: readonly string[] = []): string[] {
+  return [...previous, value]
+}
+
+/**
+ * Returns the installation's namespace for a command that only reads manifests, or undefined if none is given. Such a
+ * command names no object, so `--namespace` also selects it. Either flag takes precedence over METALLB_NAMESPACE.
+ */
+export function getOfflineNamespace(command: Command): string | undefined {
+  const { namespace, metallbNamespace } = command.optsWithGlobals<{ namespace?: string; metallbNamespace?: string }>()
+  const isFlag = command.getOptionValueSourceWithGlobals('metallbNamespace') === 'cli'
+  return (isFlag ? metallbNamespace : (namespace ?? metallbNamespace)) || undefined
 }
 
 /**

@@ -1,51 +1,108 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Assembles the CLI from its command definitions. Implementations are imported on demand, so that `--help` is fast. */
-import { Command, Option } from 'commander'
-import { createDurationOption, DocumentedCommand } from './define-command.ts'
+import { type Command, Option } from 'commander'
+import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
+import { appendValue, createDurationOption, DocumentedCommand } from './define-command.ts'
 import { defineDiagnosticCommands } from './diagnostics.ts'
 import { defineFleetMembershipCommands } from './fleet-membership.ts'
 import { defineFleetTrafficCommands } from './fleet-traffic.ts'
+import { CommandHelpFormatter, getCommandPath } from './help.ts'
 import { defineLiveCommands } from './live.ts'
 import { defineMoveCommands } from './move.ts'
 import { defineNodeCommands } from './node.ts'
+import { defineNodeLocalCommands } from './node-local.ts'
+import { defineOfflineCommands } from './offline.ts'
 import { defineRevertCommands } from './revert.ts'
+import { defineCompletionCommand, defineHelpCommand } from './settings.ts'
 
-/** Creates the command tree. `name` is `metallb` or `kubectl metallb`. */
-export function createProgram(name: string): Command {
-  const fleet = new DocumentedCommand('fleet', {
-    summary: 'Manage several clusters that serve the same GlobalServices',
-    description: 'Manage several clusters that serve the same GlobalServices.',
-    examples: [],
+export const PLUGIN_NAME = 'kubectl metallb'
+
+/** The daemons that the binary contains, by name. They have their own flag parser (src/flags/). */
+export type DaemonSummaries = Readonly<Record<string, Readonly<{ description: string }>>>
+
+/**
+ * Creates the command tree. `name` is `metallb` or `kubectl metallb`. Parsing throws a CommanderError after it has
+ * printed the help or a usage error, and never exits the process.
+ */
+export function createProgram(name: string, daemons: DaemonSummaries = {}): Command {
+  const program = defineRootCommand(name)
+  const add = (heading: string, commands: readonly Command[], hidden = false): void => {
+    for (const command of commands) program.addCommand(command.helpGroup(heading), { hidden })
+  }
+  const isPlugin = name === PLUGIN_NAME
+  add('Troubleshooting:', [...defineDiagnosticCommands(), ...defineLiveCommands()])
+  add('Operations:', [...defineNodeCommands(), ...defineMoveCommands(), ...defineRevertCommands()])
+  add('Multiple clusters:', [defineFleetCommand()])
+  add('Manifests:', [...defineOfflineCommands()])
+  add('On a node:', defineNodeLocalCommands(), isPlugin)
+  add('Daemons:', defineDaemonEntries(daemons))
+  add('Other commands:', [...(isPlugin ? [] : [defineCompletionCommand()]), defineHelpCommand()])
+  for (const command of listCommands(program)) configureCommand(command)
+  return program
+}
+
+/** Returns a command and all commands below it, in the order of the help. */
+export function listCommands(command: Command): Command[] {
+  return [command, ...command.commands.flatMap(listCommands)]
+}
+
+/** Returns whether the arguments ask for the CLI's version. It is not a global flag, so subcommands may use the name. */
+export function isVersionRequest([first]: readonly string[]): boolean {
+  return first === '--version' || first === '-V'
+}
+
+function defineRootCommand(name: string): Command {
+  const metallbNamespace = new Option('--metallb-namespace <name>', 'namespace of the installation, if not discovered')
+  return new DocumentedCommand(name, {
+    summary: 'Inspect and operate metallb-ts',
+    description:
+      'Inspect and operate metallb-ts, a load balancer for bare-metal Kubernetes. The flags below are global: they may ' +
+      'stand before or after the command.',
+    examples: [
+      { comment: 'Show what needs attention in a cluster', args: 'status --context prod' },
+      { comment: 'Print the version of this program', args: '--version' },
+    ],
   })
-  for (const command of [...defineFleetMembershipCommands(), ...defineFleetTrafficCommands()]) fleet.addCommand(command)
-  const program = new Command(name)
     .option('--kubeconfig <file>', 'path of the kubeconfig file')
     .option('--context <name>', 'kubeconfig context to use')
     .option('--as <user>', 'user to impersonate')
-    .option('--as-group <group>', 'group to impersonate; may be repeated', (group, all: string[] = []) => [
-      ...all,
-      group,
-    ])
+    .option('--as-group <group>', 'group to impersonate; may be repeated', appendValue)
     .addOption(createDurationOption('--request-timeout <duration>', 'timeout of each API request'))
     .option('-n, --namespace <name>', "namespace of the named object (default: the context's namespace)")
-    .addOption(
-      new Option('--metallb-namespace <name>', 'namespace of the installation (default: discovered)').env(
-        'METALLB_NAMESPACE',
-      ),
-    )
-  const commands = [
-    ...defineDiagnosticCommands(),
-    ...defineLiveCommands(),
-    ...defineNodeCommands(),
-    ...defineMoveCommands(),
-    ...defineRevertCommands(),
-    fleet,
-  ]
-  for (const command of commands) program.addCommand(command)
-  const setExitStatus = (command: Command): void => {
-    command.exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
-    for (const child of command.commands) setExitStatus(child)
-  }
-  setExitStatus(program)
-  return program
+    .addOption(metallbNamespace.env('METALLB_NAMESPACE'))
+}
+
+function defineFleetCommand(): Command {
+  const fleet = new DocumentedCommand('fleet', {
+    summary: 'Manage several clusters that serve the same GlobalServices',
+    description: 'Manage several clusters that serve the same GlobalServices.',
+    examples: [{ comment: 'Show which clusters serve each GlobalService', args: 'fleet status' }],
+  })
+  for (const command of [...defineFleetMembershipCommands(), ...defineFleetTrafficCommands()]) fleet.addCommand(command)
+  return fleet
+}
+
+/**
+ * Defines the daemons' entries in the help. src/commands.ts starts a daemon whose name is the first argument, so these
+ * run only if a flag precedes the name.
+ */
+function defineDaemonEntries(daemons: DaemonSummaries): Command[] {
+  return Object.entries(daemons).map(([name, { description }]) => {
+    const entry = new DocumentedCommand(name, { summary: description, description, examples: [], globalFlags: [] })
+    return entry
+      .allowUnknownOption()
+      .allowExcessArguments()
+      .action(() => entry.error(`error: ${name} must be the first argument, followed by its flags`))
+  })
+}
+
+/** Applies the settings that commander does not pass on to commands that were added with `addCommand`. */
+function configureCommand(command: Command): void {
+  command.createHelp = () => new CommandHelpFormatter()
+  command
+    .helpOption('-h, --help', 'show this help')
+    .helpCommand(false)
+    .showHelpAfterError(`Run "${getCommandPath(command).join(' ')} --help" for usage.`)
+    .configureOutput({ writeErr: (text) => void writeTerminalSafeOutput(text, process.stderr) })
+    .exitOverride()
 }

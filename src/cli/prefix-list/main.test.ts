@@ -31,8 +31,7 @@ const ERROR_CASES: readonly Readonly<{ name: string; objects: readonly object[];
   {
     name: 'an invalid pool',
     objects: [buildObject('IPAddressPool', { addresses: ['192.0.2.0/28', '192.0.2.300/32'] })],
-    expected:
-      /^metallb prefix-list: IPAddressPool lan spec.addresses\[1\]: .* \(run "metallb check" to list all problems\)\n$/,
+    expected: /^error: IPAddressPool lan spec.addresses\[1\]: .* \(run "metallb check" to list all problems\)\n$/,
   },
   {
     name: 'pools that no BGPAdvertisement selects',

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { CommanderError } from 'commander'
 import { parseSimulateArgs } from '../../../test/golden/run-simulate.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { parseSimulateArguments } from './arguments.ts'
@@ -19,6 +20,14 @@ const STEPS: readonly Readonly<{ name: string; line: string; expected: unknown }
     ],
   },
   {
+    name: 'does not take a path for the value of a boolean flag',
+    line: 'a --ignore-exclude-lb b -n lb c --then --prefer-ready-endpoints d',
+    expected: [
+      [['a', 'b', 'c'], []],
+      [['d'], []],
+    ],
+  },
+  {
     name: 'accepts global flags at any position',
     line: '-o table a --lb-class x --then b',
     expected: [
@@ -30,7 +39,7 @@ const STEPS: readonly Readonly<{ name: string; line: string; expected: unknown }
 
 for (const { name, line, expected } of STEPS) {
   test(`when parsing the command line of metallb simulate, parseSimulateArguments ${name}`, () => {
-    const { steps } = parseSimulateArguments(...parseSimulateArgs(splitArgs(line)))
+    const { steps } = parseSimulateArguments(parseSimulateArgs(splitArgs(line)))
     assert.deepEqual(
       steps.map(({ paths, deletions }) => [paths, deletions.map(({ key }) => key)]),
       expected,
@@ -40,14 +49,14 @@ for (const { name, line, expected } of STEPS) {
 
 test('parseSimulateArguments parses --ignore-exclude-lb as true, false or unset', () => {
   const lines = ['a', 'a --ignore-exclude-lb', 'a --ignore-exclude-lb=true', 'a --ignore-exclude-lb=false']
-  const parsed = lines.map((line) => parseSimulateArguments(...parseSimulateArgs(splitArgs(line))).ignoreExcludeLabel)
+  const parsed = lines.map((line) => parseSimulateArguments(parseSimulateArgs(splitArgs(line))).ignoreExcludeLabel)
   assert.deepEqual(parsed, [null, true, true, false])
 })
 
 test('parseSimulateArguments parses every option of metallb simulate', () => {
   const line = 'a -o table --speakers n1,n2 --interfaces n1=eth0,eth1 --interfaces n2= --namespace lb --lb-class x,y'
   const { steps: _, ...options } = parseSimulateArguments(
-    ...parseSimulateArgs([...splitArgs(line), '--networks=n1=10.0.0.7/8', '--ignore-exclude-lb']),
+    parseSimulateArgs([...splitArgs(line), '--networks=n1=10.0.0.7/8', '--ignore-exclude-lb']),
   )
   assert.deepEqual(options, {
     output: 'table',
@@ -65,18 +74,18 @@ test('parseSimulateArguments parses every option of metallb simulate', () => {
 })
 
 const ERROR_CASES: readonly Readonly<{ name: string; line: string; expected: RegExp }>[] = [
-  { name: 'an empty command line', line: '', expected: /^expected PATH\.\.\., got none$/ },
+  { name: 'an empty command line', line: '', expected: /missing required argument 'path'/ },
   {
     name: 'a missing path before --then',
     line: '--then a',
-    expected: /^you must specify a manifest file, a directory/,
+    expected: /missing required argument 'path'/,
   },
-  { name: 'an unknown flag', line: 'a --foo', expected: /^unknown flag --foo$/ },
-  { name: 'a flag without its value', line: 'a --namespace', expected: /^--namespace needs a value/ },
+  { name: 'an unknown flag', line: 'a --foo', expected: /unknown option '--foo'/ },
+  { name: 'a flag without its value', line: 'a --namespace', expected: /'-n, --namespace <name>' argument missing/ },
   {
     name: 'an unknown output format',
     line: 'a -o yaml',
-    expected: /^invalid value "yaml" for --output: expected one of json, table$/,
+    expected: /argument 'yaml' is invalid\. Allowed choices are json, table/,
   },
   { name: '--delete in the first step', line: 'a --delete Node/n', expected: /^--delete must follow a --then/ },
   { name: 'an empty --then step', line: 'a --then --then b', expected: /^--then must be followed by a file/ },
@@ -107,9 +116,9 @@ const ERROR_CASES: readonly Readonly<{ name: string; line: string; expected: Reg
 for (const { name, line, expected } of ERROR_CASES) {
   test(`the argument parser of metallb simulate rejects ${name}`, () => {
     assert.throws(
-      () => parseSimulateArguments(...parseSimulateArgs(splitArgs(line))),
+      () => parseSimulateArguments(parseSimulateArgs(splitArgs(line))),
       (thrown: unknown) => {
-        return thrown instanceof OperationalError && expected.test(thrown.message)
+        return (thrown instanceof OperationalError || thrown instanceof CommanderError) && expected.test(thrown.message)
       },
     )
   })

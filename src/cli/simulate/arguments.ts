@@ -2,12 +2,29 @@
 /** Parses the command-line arguments of `simulate` into a sequence of steps and global options. */
 
 import { splitCommaList } from '../../flags/flag-types.ts'
-import { type FlagValues, parseFlags } from '../../flags/parse.ts'
 import { buildObjectKey } from '../../lib/kube-object.ts'
 import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
 import { type Cidr, parseCidr } from '../../net/prefix.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
-import { SIMULATE_FLAGS } from './flags.ts'
+import { DEFAULT_METALLB_NAMESPACE } from '../load-manifests.ts'
+
+/** The flags of `simulate` that apply to all steps, as commander parses them. */
+export type SimulateFlags = Readonly<{
+  output?: 'json' | 'table'
+  speakers?: readonly string[]
+  interfaces?: readonly string[]
+  networks?: readonly string[]
+  lbClass?: readonly string[]
+  ignoreExcludeLb?: 'true' | 'false'
+  preferReadyEndpoints: 'true' | 'false'
+}>
+
+/** The command line of `simulate`, split into steps but not yet validated. */
+export type SimulateCommandLine = Readonly<{
+  steps: readonly Readonly<{ paths: readonly string[]; deletions: readonly string[] }>[]
+  flags: SimulateFlags
+  namespace: string | undefined
+}>
 
 export type StepArguments = Readonly<{ paths: readonly string[]; deletions: readonly ObjectDeletion[] }>
 
@@ -32,42 +49,26 @@ export type SimulateArguments = Readonly<{
   prefersReady: boolean
 }>
 
-/**
- * Parses the arguments of `simulate`. `values` are the flags parsed from all of `args`. Throws a usage error that
- * describes the invalid argument.
- */
-export function parseSimulateArguments(
-  values: FlagValues<typeof SIMULATE_FLAGS>,
-  args: readonly string[],
-): SimulateArguments {
-  const [first, ...later] = splitSteps(args)
-  if (!first || first.paths.length === 0)
-    throw createUsageError('you must specify a manifest file, a directory, or - for stdin')
-  if (first.deletions.length > 0) throw createUsageError('--delete must follow a --then')
+/** Validates the command line of `simulate`. Throws a usage error that describes the invalid argument. */
+export function parseSimulateArguments({ steps: texts, flags, namespace }: SimulateCommandLine): SimulateArguments {
+  const steps = texts.map(({ paths, deletions }) => ({ paths, deletions: deletions.map(parseDeletion) }))
+  const [first, ...later] = steps
+  if (first?.deletions.length) throw createUsageError('--delete must follow a --then')
   if (later.some(({ paths, deletions }) => paths.length + deletions.length === 0))
     throw createUsageError('--then must be followed by a file, a directory, - for stdin, or --delete')
-  const steps = [first, ...later]
   if (steps.flatMap(({ paths }) => paths).filter((path) => path === '-').length > 1)
     throw createUsageError('"-" (stdin) may be specified only once')
   return {
     steps,
-    output: values.output,
-    speakers: values.speakers,
-    interfaces: parsePerNodeFlag('--interfaces', values.interfaces, 'eth0,eth1'),
-    networks: parseNetworks(values.networks),
-    namespace: values.namespace,
-    classes: values['lb-class'],
-    ignoreExcludeLabel: values['ignore-exclude-lb'],
-    prefersReady: values['prefer-ready-endpoints'],
+    output: flags.output ?? (process.stdout.isTTY ? 'table' : 'json'),
+    speakers: flags.speakers ?? null,
+    interfaces: parsePerNodeFlag('--interfaces', flags.interfaces ?? [], 'eth0,eth1'),
+    networks: parseNetworks(flags.networks ?? []),
+    namespace: namespace ?? DEFAULT_METALLB_NAMESPACE,
+    classes: flags.lbClass ?? [],
+    ignoreExcludeLabel: flags.ignoreExcludeLb === undefined ? null : flags.ignoreExcludeLb === 'true',
+    prefersReady: flags.preferReadyEndpoints === 'true',
   }
-}
-
-/** Splits the arguments at each `--then` and parses each part as a separate command line. */
-function splitSteps(args: readonly string[]): readonly StepArguments[] {
-  const then = args.findIndex((arg) => /^--?then$/.test(arg))
-  const { positionals, values } = parseFlags(SIMULATE_FLAGS, then === -1 ? args : args.slice(0, then), {}, '[PATH]...')
-  const step = { paths: positionals, deletions: values.delete.map(parseDeletion) }
-  return then === -1 ? [step] : [step, ...splitSteps(args.slice(then + 1))]
 }
 
 const CLUSTER_SCOPED_KINDS: ReadonlySet<string> = new Set(['Node', 'Namespace'])

@@ -55,12 +55,12 @@ test("metallb simulate never allocates a Node's address or the network address o
 })
 
 const USAGE_ERRORS: readonly Readonly<{ name: string; args: readonly string[]; expected: RegExp }>[] = [
-  { name: 'a missing path', args: [], expected: /^metallb simulate: expected PATH\.\.\., got none\n/ },
-  { name: 'an unknown flag', args: ['steps.yaml', '--foo'], expected: /^metallb simulate: unknown flag --foo\n/ },
+  { name: 'a missing path', args: [], expected: /^error: missing required argument 'path'\n/ },
+  { name: 'an unknown flag', args: ['steps.yaml', '--foo'], expected: /^error: unknown option '--foo'\n/ },
   {
     name: 'a file that does not exist',
     args: ['nowhere.yaml'],
-    expected: /^metallb simulate: cannot read nowhere\.yaml: it does not exist\n$/,
+    expected: /^error: cannot read nowhere\.yaml: it does not exist\n$/,
   },
   {
     name: '--delete of an unknown object',
@@ -70,7 +70,7 @@ const USAGE_ERRORS: readonly Readonly<{ name: string; args: readonly string[]; e
   {
     name: 'an unknown node in --speakers',
     args: ['announcing.yaml', '--speakers', 'n9'],
-    expected: /^metallb simulate: --speakers n9: Node not found/,
+    expected: /^error: --speakers n9: Node not found/,
   },
   {
     name: 'an unknown node in --interfaces',
@@ -90,7 +90,15 @@ for (const { name, args, expected } of USAGE_ERRORS) {
 test('metallb simulate --help lists every flag', () => {
   const { status, stdout } = runSimulateCommand(['--help'])
   assert.equal(status, 0)
-  for (const option of ['--then', '--delete', '--output', '--speakers', '--interfaces', '--namespace', '--lb-class'])
+  for (const option of [
+    '--then',
+    '--delete',
+    '--output',
+    '--speakers',
+    '--interfaces',
+    '--metallb-namespace',
+    '--lb-class',
+  ])
     assert.ok(stdout.includes(option), option)
 })
 
@@ -101,7 +109,7 @@ test('metallb simulate rejects a directory with the manifests of several cluster
       mkdirSync(join(directory, cluster))
       copyFileSync(join(CONTRACT_DIR, 'allocation.yaml'), join(directory, cluster, 'a.yaml'))
     }
-    await assert.rejects(runSimulate(...parseSimulateArgs([directory])), (thrown) => {
+    await assert.rejects(runSimulate(parseSimulateArgs([directory])), (thrown) => {
       return (
         thrown instanceof OperationalError &&
         thrown.message.startsWith(`${directory}/home and ${directory}/lab have the same`)

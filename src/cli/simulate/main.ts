@@ -3,16 +3,13 @@
  * Implements `metallb simulate`, which shows the effect of manifests by running the controller and speaker logic
  * without a cluster.
  */
-import { once } from 'node:events'
-import type { FlagValues } from '../../flags/parse.ts'
-import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
+import { escapeForTerminal } from '../../lib/terminal-escape.ts'
 import { mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { formatList } from '../../model/message-format.ts'
 import { findOverlayDirectories } from '../check/detect-overlays.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { loadManifests } from '../load-manifests.ts'
-import { parseSimulateArguments } from './arguments.ts'
-import type { SIMULATE_FLAGS } from './flags.ts'
+import { parseSimulateArguments, type SimulateCommandLine } from './arguments.ts'
 import { renderSimulationJson } from './render-json.ts'
 import { renderSimulationTable } from './render-table.ts'
 import { type SimulationResult, type SimulationStep, simulate } from './simulation.ts'
@@ -23,10 +20,11 @@ import { type SimulationResult, type SimulationStep, simulate } from './simulati
  */
 const WRITE_CHUNK_CHARS = 256 * 1024
 
-export async function main(values: FlagValues<typeof SIMULATE_FLAGS>, args: readonly string[]): Promise<void> {
-  const { chunks, status } = await runSimulate(values, args)
+/** Runs `metallb simulate` and returns its exit status. */
+export async function main(commandLine: SimulateCommandLine): Promise<number> {
+  const { chunks, status } = await runSimulate(commandLine)
   await writeChunks(chunks)
-  process.exitCode = status
+  return status
 }
 
 /**
@@ -34,10 +32,9 @@ export async function main(values: FlagValues<typeof SIMULATE_FLAGS>, args: read
  * invalid arguments or unreadable files (exit code 2).
  */
 export async function runSimulate(
-  values: FlagValues<typeof SIMULATE_FLAGS>,
-  args: readonly string[],
+  commandLine: SimulateCommandLine,
 ): Promise<{ chunks: Iterable<string>; status: number }> {
-  const { steps: stepArguments, output, ...settings } = parseSimulateArguments(values, args)
+  const { steps: stepArguments, output, ...settings } = parseSimulateArguments(commandLine)
   const asTable = output === 'table'
   const steps: SimulationStep[] = []
   for (const { paths, deletions } of stepArguments) {
@@ -62,15 +59,16 @@ function hasErrors({ problems, snapshot }: SimulationResult): boolean {
   return snapshot.services.values().some(({ error }) => error !== null)
 }
 
+/** Writes the output with backpressure, and stops generating it when the reader has closed the pipe. */
 async function writeChunks(chunks: Iterable<string>): Promise<void> {
+  const write = (text: string) =>
+    new Promise<boolean>((resolve) => process.stdout.write(escapeForTerminal(text), (error) => resolve(!error)))
   let buffer = ''
-  const flush = async (): Promise<void> => {
-    if (!writeTerminalSafeOutput(buffer)) await once(process.stdout, 'drain')
-    buffer = ''
-  }
   for (const chunk of chunks) {
     buffer += chunk
-    if (buffer.length > WRITE_CHUNK_CHARS) await flush()
+    if (buffer.length <= WRITE_CHUNK_CHARS) continue
+    if (!(await write(buffer))) return
+    buffer = ''
   }
-  await flush()
+  await write(buffer)
 }

@@ -21,7 +21,7 @@ const tempDir = mkdtempSync(join(tmpdir(), 'metallb-table-'))
 after(() => rmSync(tempDir, { recursive: true }))
 
 async function simulateAsTable(...args: readonly string[]): Promise<string> {
-  const { chunks } = await runSimulate(...parseSimulateArgs([...args, '-o', 'table']))
+  const { chunks } = await runSimulate(parseSimulateArgs([...args, '-o', 'table']))
   return [...chunks].join('')
 }
 

@@ -4,11 +4,11 @@
  * container. It is not an interactive shell and supports only a few `show` commands and `debug`.
  */
 import { OperationalError } from '../../lib/errors.ts'
-import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { buildDebugBgpRequest } from '../../server/admin-commands.ts'
 import { sendLocalCommand } from '../../server/admin-socket-client.ts'
-import { formatJsonOutput } from '../exit-codes-and-output.ts'
+import type { CommandIo } from '../command-context.ts'
+import { EXIT_CODE, formatJsonOutput } from '../exit-codes-and-output.ts'
 import { getNeighborAddressOrInterface, queryPeers } from '../peers/daemon-response.ts'
 import { renderSessionDetails } from '../peers/render-peer.ts'
 import { parseVtyshCommand, SUPPORTED_VTYSH_COMMANDS, type VtyshCommand } from './parse-command.ts'
@@ -24,16 +24,17 @@ import {
 
 export type VtyshOptions = Readonly<{ command: readonly string[]; runDir: string }>
 
-/** Runs the vtysh commands in order. The first one that fails prints an error to stderr and sets exit code 1. */
-export async function main({ command, runDir }: VtyshOptions): Promise<void> {
+/** Runs the vtysh commands in order. The first one that fails prints an error to stderr and results in exit status 1. */
+export async function main(io: CommandIo, { command, runDir }: VtyshOptions): Promise<number> {
   try {
     if (command.length === 0)
       throw createCommandError(`interactive mode is not supported; use -c with ${listSupportedCommands()}`)
-    for (const text of command) writeTerminalSafeOutput(await runCommand(text, runDir))
+    for (const text of command) io.write(await runCommand(text, runDir))
+    return EXIT_CODE.ok
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown
-    writeTerminalSafeOutput(`vtysh: ${thrown.message}\n`, process.stderr)
-    process.exitCode = 1
+    io.warn(`vtysh: ${thrown.message}`)
+    return EXIT_CODE.problemsFound
   }
 }
 

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Formats `--help` from the command definitions. tools/emit-command-reference.ts uses the same descriptions. */
+import { type Command, Help, type Option } from 'commander'
+import { DocumentedCommand } from './define-command.ts'
+
+const HELP_WIDTH_COLUMNS = 80
+const HEADINGS: Readonly<Record<string, string>> = { 'Options:': 'Flags:', 'Global Options:': 'Global flags:' }
+
+export const DEFAULT_EXIT_STATUS =
+  '0 on success, 1 if a problem was found, 2 if the command could not tell, for example because of invalid arguments, ' +
+  'missing permissions or an unreachable cluster.'
+
+/** Returns the names from the program down to a command, such as `['kubectl metallb', 'fleet', 'status']`. */
+export function getCommandPath(command: Command): string[] {
+  return [...(command.parent ? getCommandPath(command.parent) : []), command.name()]
+}
+
+/** Lays out the help of a command like that of kubectl, in at most 80 columns. */
+export class CommandHelpFormatter extends Help {
+  override helpWidth = HELP_WIDTH_COLUMNS
+  override minWidthToWrap = 20
+  override showGlobalOptions = true
+
+  override commandUsage(command: Command): string {
+    const args = command.registeredArguments.map((argument) => {
+      const name = `${argument.name()}${argument.variadic ? '...' : ''}`
+      return argument.required ? `<${name}>` : `[${name}]`
+    })
+    const isGroup = command.commands.length > 0 && args.length === 0
+    return [...getCommandPath(command), ...(isGroup ? ['<command>'] : args), '[flags]'].join(' ')
+  }
+
+  override subcommandTerm(command: Command): string {
+    return command.name()
+  }
+
+  override optionTerm({ flags }: Option): string {
+    // An optional value must be attached with an equals sign (see DocumentedCommand).
+    return flags.replace(/ \[(?!.*\.\.\.)/, '[=')
+  }
+
+  override optionDescription(option: Option): string {
+    const { argChoices, defaultValue, defaultValueDescription, envVar } = option
+    const hasDefault = ['string', 'number'].includes(typeof defaultValue) && defaultValue !== ''
+    const defaultText = defaultValueDescription ?? (hasDefault ? String(defaultValue) : undefined)
+    const notes = [
+      ...(argChoices ? [`one of: ${argChoices.join(', ')}`] : []),
+      ...(option.mandatory ? ['required'] : []),
+      ...(defaultText === undefined ? [] : [`default: ${defaultText}`]),
+      ...(envVar === undefined ? [] : [`environment: ${envVar}`]),
+    ]
+    return notes.length === 0 ? option.description : `${option.description} (${notes.join('; ')})`
+  }
+
+  override visibleGlobalOptions(command: Command): Option[] {
+    const names = command instanceof DocumentedCommand ? command.documentation.globalFlags : undefined
+    return super.visibleGlobalOptions(command).filter(({ long = '' }) => names?.includes(long) ?? true)
+  }
+
+  override styleTitle(title: string): string {
+    return HEADINGS[title] ?? title
+  }
+
+  override formatHelp(command: Command, helper: Help): string {
+    const documentation = command instanceof DocumentedCommand ? command.documentation : undefined
+    const [program = ''] = getCommandPath(command)
+    const examples = (documentation?.examples ?? []).map(
+      ({ comment, args }) => `${this.#indent(comment, '  # ')}\n${wrapCommandLine(`${program} ${args}`)}\n`,
+    )
+    const path = getCommandPath(command).join(' ')
+    return [
+      super.formatHelp(command, helper),
+      ...(examples.length > 0 ? [`Examples:\n${examples.join('\n')}`] : []),
+      `Exit status:\n${this.#indent(documentation?.exitStatus ?? DEFAULT_EXIT_STATUS, '  ')}\n`,
+      ...(command.commands.length > 0 ? [`Use "${path} <command> --help" for more information.\n`] : []),
+    ].join('\n')
+  }
+
+  #indent(text: string, prefix: string): string {
+    return this.boxWrap(text, HELP_WIDTH_COLUMNS - prefix.length).replaceAll(/^(?=.)/gm, prefix)
+  }
+}
+
+/** Indents a command line and breaks it with backslashes between its arguments. Quoted arguments stay in one piece. */
+function wrapCommandLine(line: string): string {
+  const lines: string[] = []
+  let current = ' '
+  for (const word of line.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []) {
+    if (`${current} ${word} \\`.length > HELP_WIDTH_COLUMNS) {
+      lines.push(`${current} \\`)
+      current = '   '
+    }
+    current += ` ${word}`
+  }
+  return [...lines, current].join('\n')
+}

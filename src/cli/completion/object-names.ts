@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lists the names of cluster objects for shell completion. */
+import { KubeError } from '../../kube/api.ts'
+import {
+  type ApiResource,
+  BGP_PEERS,
+  buildResourcePath,
+  GLOBAL_SERVICES,
+  IP_ADDRESS_POOLS,
+  NAMESPACES,
+  NODES,
+  SERVICES,
+} from '../../kube/api-resources.ts'
+import { iterateListPages } from '../../kube/list.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { SERVICE_KIND_NAMES } from '../object-arguments.ts'
+import type { NameKind } from './plan-completion.ts'
+
+type ObjectKind = Exclude<NameKind, 'file' | 'context'>
+
+const RESOURCES: Readonly<Record<ObjectKind, ApiResource>> = {
+  service: SERVICES,
+  globalService: GLOBAL_SERVICES,
+  node: NODES,
+  namespace: NAMESPACES,
+  pool: IP_ADDRESS_POOLS,
+  peer: BGP_PEERS,
+}
+/** The shell is blocked while it waits for the candidates. */
+const REQUEST_TIMEOUT_MS = 3000
+
+/**
+ * Returns the arguments that name the objects of a kind. `prefix` is the text typed so far, and selects the form in
+ * which Services are named. Throws KubeError and OperationalError.
+ */
+export async function listObjectNames(cluster: Cluster, kind: ObjectKind, prefix: string): Promise<string[]> {
+  switch (kind) {
+    case 'service':
+    case 'globalService':
+      return await listNamespacedNames(cluster, kind, prefix)
+    case 'node':
+    case 'namespace':
+      return (await list(cluster, RESOURCES[kind])).map(getName)
+    case 'pool':
+    case 'peer':
+      return (await list(cluster, RESOURCES[kind], await cluster.findMetallbNamespace())).map(getName)
+  }
+}
+
+/** Returns `NAME` for the objects in the current namespace, and `NAMESPACE/NAME` for the others that the user may list. */
+async function listNamespacedNames(cluster: Cluster, kind: 'service' | 'globalService', prefix: string) {
+  const objects = await list(cluster, RESOURCES[kind]).catch(async (error: unknown) => {
+    if (!(error instanceof KubeError) || error.kind.code !== 'forbidden') throw error
+    return await list(cluster, RESOURCES[kind], cluster.objectNamespace)
+  })
+  const kindPrefix = SERVICE_KIND_NAMES.map((name) => `${name}/`).find((name) => prefix.startsWith(name)) ?? ''
+  return objects
+    .filter((object) => kind !== 'service' || getNestedString(object, 'spec', 'type') === 'LoadBalancer')
+    .map((object) => {
+      const namespace = getNestedString(object, 'metadata', 'namespace')
+      const name = getName(object)
+      const isShort = namespace === cluster.objectNamespace && name.startsWith(prefix.slice(kindPrefix.length))
+      return `${kindPrefix}${isShort ? name : `${namespace}/${name}`}`
+    })
+}
+
+async function list({ api }: Cluster, resource: ApiResource, namespace?: string): Promise<unknown[]> {
+  const path = buildResourcePath(resource, namespace === undefined ? {} : { namespace })
+  const request = { method: 'GET', path, query: { limit: '500' }, timeoutMs: REQUEST_TIMEOUT_MS } as const
+  const objects: unknown[] = []
+  for await (const page of iterateListPages(api, () => request)) objects.push(...page)
+  return objects
+}
+
+function getName(object: unknown): string {
+  return getNestedString(object, 'metadata', 'name')
+}

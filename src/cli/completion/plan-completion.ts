@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Decides from the command definitions what can follow the words of a command line. */
+import type { Command, Option } from 'commander'
+import { type CompletionKind, DocumentedCommand, findSubcommand } from '../commands/define-command.ts'
+
+export type Candidate = Readonly<{ value: string; description?: string }>
+export type NameKind = CompletionKind | 'namespace'
+
+export type CompletionPlan = Readonly<{
+  command: Command
+  /** The text to complete: the last word, or its part after `--flag=`. */
+  prefix: string
+  /** Candidates that the definitions contain. They are not yet filtered by `prefix`. */
+  candidates: readonly Candidate[]
+  /** Kind of the names that are candidates too. */
+  names?: NameKind | undefined
+}>
+
+/** The kinds that an argument such as the `svc` of `explain svc NAME` selects for the next argument. */
+const KIND_ARGUMENTS: ReadonlyMap<string, NameKind> = new Map([
+  ['service', 'service'],
+  ['svc', 'service'],
+  ['pool', 'pool'],
+  ['peer', 'peer'],
+  ['node', 'node'],
+])
+
+/** The kinds of flag values, by the flag's name or by the name of its placeholder. */
+const FLAG_VALUE_KINDS: ReadonlyMap<string, NameKind> = new Map([
+  ['context', 'context'],
+  ['contexts', 'context'],
+  ['namespace', 'namespace'],
+  ['metallb-namespace', 'namespace'],
+  ['node', 'node'],
+  ['file', 'file'],
+  ['path', 'file'],
+  ['directory', 'file'],
+])
+
+/** Plans the completion of the last of `words`, which is empty if the cursor follows a space. */
+export function planCompletion(program: Command, words: readonly string[]): CompletionPlan {
+  const prefix = words.at(-1) ?? ''
+  const { command, positionals, pendingOption } = scanWords(program, words.slice(0, -1))
+  if (pendingOption) return { command, prefix, ...planFlagValue(pendingOption) }
+  const [, flag, value = ''] = /^(-[^=]+)=(.*)$/.exec(prefix) ?? []
+  if (flag !== undefined) return { command, prefix: value, ...planFlagValue(findOption(command, flag)) }
+  if (!prefix.startsWith('-')) return { command, prefix, ...planArgument(command, positionals) }
+  const help = command.createHelp()
+  const options = [...help.visibleOptions(command), ...help.visibleGlobalOptions(command)]
+  return {
+    command,
+    prefix,
+    candidates: options.flatMap(({ long, description }) => (long ? { value: long, description } : [])),
+  }
+}
+
+function scanWords(program: Command, words: readonly string[]) {
+  let command = program
+  let pendingOption: Option | undefined
+  const positionals: string[] = []
+  for (const word of words) {
+    if (pendingOption) pendingOption = undefined
+    else if (/^-./.test(word)) {
+      const option = findOption(command, word)
+      pendingOption = option?.required ? option : undefined
+    } else if (command !== program || word !== 'help') {
+      const subcommand = positionals.length === 0 ? findSubcommand(command, word) : undefined
+      if (subcommand) command = subcommand
+      else positionals.push(word)
+    }
+  }
+  return { command, positionals, pendingOption }
+}
+
+function findOption(command: Command | null, flag: string): Option | undefined {
+  if (!command) return undefined
+  return command.options.find(({ long, short }) => flag === long || flag === short) ?? findOption(command.parent, flag)
+}
+
+function planFlagValue(option: Option | undefined): Pick<CompletionPlan, 'candidates' | 'names'> {
+  const [, placeholder = ''] = /<(\w+)/.exec(option?.flags ?? '') ?? []
+  return {
+    candidates: (option?.argChoices ?? []).map((value) => ({ value })),
+    names: FLAG_VALUE_KINDS.get(option?.name() ?? '') ?? FLAG_VALUE_KINDS.get(placeholder),
+  }
+}
+
+function planArgument(command: Command, positionals: readonly string[]): Pick<CompletionPlan, 'candidates' | 'names'> {
+  const { registeredArguments } = command
+  const last = registeredArguments.at(-1)
+  const argument = registeredArguments[positionals.length] ?? (last?.variadic ? last : undefined)
+  const { completes = [], kindArguments = [] } = command instanceof DocumentedCommand ? command.documentation : {}
+  const isFirst = positionals.length === 0
+  const subcommands = isFirst ? command.createHelp().visibleCommands(command) : []
+  const candidates = [
+    ...subcommands.map((subcommand) => ({ value: subcommand.name(), description: subcommand.summary() })),
+    ...(argument?.argChoices ?? (isFirst ? kindArguments : [])).map((value) => ({ value })),
+  ]
+  if (!argument || argument.argChoices) return { candidates }
+  if (kindArguments.length > 0)
+    return { candidates, names: positionals.length === 1 ? KIND_ARGUMENTS.get(positionals[0] ?? '') : undefined }
+  return { candidates, names: completes[positionals.length] ?? completes.at(-1) }
+}
