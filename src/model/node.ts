@@ -50,7 +50,8 @@ export type Node = Readonly<{
  */
 export const DRAIN_ANNOTATION = 'metallb.io/drain'
 
-const FAILBACK_ANNOTATION = 'metallb.io/failback'
+/** Node annotation that returns the Layer 2 addresses to a node that has rejoined. Each new value is a request. */
+export const FAILBACK_ANNOTATION = 'metallb.io/failback'
 
 /** Node label that prevents the node from announcing any address. */
 export const EXCLUDE_FROM_LB_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers'

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Drains and undrains a node through its annotation (docs/dev/decisions/0019-drain.md). Only the node's speaker takes
+ * part, so this works while no controller runs.
+ */
+import { NODES } from '../../kube/api-resources.ts'
+import { findCondition } from '../../lib/kube-object.ts'
+import { DRAIN_ANNOTATION } from '../../model/node.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { patchObject } from '../cluster/objects.ts'
+import type { CommandContext } from '../command-context.ts'
+import { pollUntil } from '../poll.ts'
+import { type Announcement, type DrainReport, evaluateHandovers, type Handover, parseDrainReport } from './handover.ts'
+import { listAnnouncements, readSpeakerState, requireSpeakerState } from './speaker-state.ts'
+
+export type DrainRequest = Readonly<{
+  node: string
+  /** Human-readable reason for the annotation, or ''. */
+  reason: string
+  /** How long to wait for the speaker's report. */
+  timeoutMs: number
+  /** Limits `handovers` to one Service (`namespace/name`). The whole node is drained in any case. */
+  service?: string
+  signal: AbortSignal
+}>
+
+/** A drain that the speaker has not confirmed. With `crdOutdated`, the API server drops the speaker's report. */
+export type UnconfirmedDrain = Readonly<{ outcome: 'timeout' | 'interrupted' | 'crdOutdated' }>
+export type DrainResult =
+  | Readonly<{ outcome: 'drained'; report: DrainReport; handovers: readonly Handover[] }>
+  | UnconfirmedDrain
+
+const POLL_INTERVAL_MS = 500
+/** The other nodes announce before the drained node reports, but their status writes are rate-limited. */
+const SUCCESSOR_POLL = { timeoutMs: 10_000, intervalMs: 2000 }
+
+/**
+ * Drains a node and waits until its speaker has handed over. The annotation stays, whatever the outcome. Throws an
+ * OperationalError with code `unknownNode` or `noSpeaker` before it writes, or a KubeError at any time.
+ */
+export async function drainNode(
+  context: CommandContext,
+  cluster: Cluster,
+  request: DrainRequest,
+): Promise<DrainResult> {
+  const before = await prepareDrain(cluster, request)
+  const id = await requestDrain(context, cluster, request)
+  return await waitForDrain(context, cluster, { ...request, id, before })
+}
+
+/** Removes the drain annotation, and does not wait for the speaker. Throws KubeError. */
+export async function undrainNode(cluster: Cluster, node: string, { isDryRun = false } = {}): Promise<void> {
+  await annotateNode(cluster, { node, annotation: DRAIN_ANNOTATION, value: null, isDryRun })
+}
+
+/** Checks that the node exists and has a speaker, and returns what it announces. Writes nothing. */
+export async function prepareDrain(
+  cluster: Cluster,
+  { node, service }: Pick<DrainRequest, 'node' | 'service'>,
+): Promise<readonly Announcement[]> {
+  await requireSpeakerState(cluster, node)
+  return await listAnnouncements(cluster, { node, service })
+}
+
+/**
+ * Sets the drain annotation and returns its value. The value contains the time, so that a report about an earlier drain
+ * is never taken for this one.
+ */
+export async function requestDrain(
+  { clock }: CommandContext,
+  cluster: Cluster,
+  { node, reason, isDryRun = false }: Readonly<{ node: string; reason: string; isDryRun?: boolean }>,
+): Promise<string> {
+  const value = `${reason === '' ? '' : `${reason}, `}${new Date(clock.wallMs()).toISOString()}`
+  await annotateNode(cluster, { node, annotation: DRAIN_ANNOTATION, value, isDryRun })
+  return value
+}
+
+/** Waits for the speaker's report about the drain `id`, and then briefly for the statuses of the other nodes. */
+export async function waitForDrain(
+  { io, clock }: CommandContext,
+  cluster: Cluster,
+  drain: DrainRequest & Readonly<{ id: string; before: readonly Announcement[] }>,
+): Promise<DrainResult> {
+  const { node, id, before, service, timeoutMs, signal } = drain
+  io.showProgress(`waiting for the speaker on ${node} to hand over its announcements`)
+  const reported = await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS, signal }, async () => {
+    const state = await readSpeakerState(cluster, node)
+    const report = parseDrainReport(state)
+    if (report) return report.id === id ? report : undefined
+    return findCondition(state, 'metallb.io/nodeDrained')['status'] === 'True' ? 'crdOutdated' : undefined
+  })
+  if (reported.outcome !== 'done') return reported
+  const report = reported.value
+  if (report === 'crdOutdated') return { outcome: report }
+  let handovers: readonly Handover[] = []
+  await pollUntil({ clock, signal, ...SUCCESSOR_POLL }, async () => {
+    const others = await listAnnouncements(cluster, { exceptNode: node, service })
+    handovers = evaluateHandovers({ report, before, others, service })
+    if (handovers.every(({ outcome }) => outcome !== 'unreported')) return true
+    io.showProgress('waiting for the other nodes to report their new announcements')
+    return undefined
+  })
+  return { outcome: 'drained', report, handovers }
+}
+
+/** Says why a drain is not confirmed, and what to check. */
+export function describeUnconfirmedDrain(node: string, { outcome }: UnconfirmedDrain): string {
+  if (outcome === 'interrupted') return `interrupted before the speaker on ${node} confirmed the drain`
+  if (outcome === 'timeout')
+    return `timed out before the speaker on ${node} confirmed the drain; check that it is running and is a metallb-ts speaker`
+  return `the speaker on ${node} cannot confirm the drain, because the ConfigurationState CRD lacks status.drain; update the CRDs`
+}
+
+/** Sets an annotation of a Node, or removes it if `value` is null. A dry run is validated by the API server. */
+export async function annotateNode(
+  { api }: Cluster,
+  change: Readonly<{ node: string; annotation: string; value: string | null; isDryRun: boolean }>,
+): Promise<void> {
+  const patch = { metadata: { annotations: { [change.annotation]: change.value } } }
+  await patchObject(api, NODES, { name: change.node, patch, query: change.isDryRun ? { dryRun: 'All' } : {} })
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `failback`, which ends the hold-down of nodes that have rejoined (`--l2-failback`). */
+import { CONFIGURATION_STATES } from '../../kube/api-resources.ts'
+import { findCondition } from '../../lib/kube-object.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import { formatList } from '../../model/message-format.ts'
+import { FAILBACK_ANNOTATION } from '../../model/node.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { listObjects } from '../cluster/objects.ts'
+import type { CommandContext } from '../command-context.ts'
+import type { DryRunMode } from '../commands/define-command.ts'
+import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
+import { joinKindAndName, NODE_KIND_NAMES, parseNodeName } from '../object-arguments.ts'
+import { pollUntil } from '../poll.ts'
+import { annotateNode } from './drain-node.ts'
+import { requireSpeakerState, SPEAKER_STATE_PREFIX } from './speaker-state.ts'
+
+/** The flags of `failback`. `timeout` is in milliseconds. */
+export type FailbackOptions = Readonly<{ all?: boolean; timeout: number; dryRun: DryRunMode }>
+
+const POLL_INTERVAL_MS = 500
+
+/** Requests the failback of the nodes that `args` names, or of all nodes, and returns the exit status. */
+export async function runFailback(
+  context: CommandContext,
+  args: readonly string[],
+  { all = false, timeout, dryRun }: FailbackOptions,
+): Promise<number> {
+  const { io, clock } = context
+  const named = [...new Set(joinKindAndName(args, NODE_KIND_NAMES).map(parseNodeName))]
+  if (all === named.length > 0) throw createUsageError('expected either the names of nodes or --all')
+  const cluster = await context.connect()
+  for (const node of named) await requireSpeakerState(cluster, node)
+  const isPendingByNode = await readFailbackStates(cluster)
+  const nodes = (all ? [...isPendingByNode.keys()] : named).filter((node) => isPendingByNode.get(node))
+  for (const node of named) if (!nodes.includes(node)) io.print(`node ${node} has no pending failback; nothing to do`)
+  if (all && nodes.length === 0) io.print('no speaker reports a pending failback; nothing to do')
+  if (nodes.length === 0) return EXIT_CODE.ok
+  const signal = context.trapInterrupts()
+  // A speaker acts on each new value of the annotation.
+  const change = { annotation: FAILBACK_ANNOTATION, value: new Date(clock.wallMs()).toISOString() }
+  if (dryRun !== 'client')
+    for (const node of nodes) await annotateNode(cluster, { ...change, node, isDryRun: dryRun === 'server' })
+  if (dryRun === 'none') return await waitForFailback(context, cluster, { nodes, timeoutMs: timeout, signal })
+  for (const node of nodes) io.print(`node ${node} would fail back (dry run)`)
+  return EXIT_CODE.ok
+}
+
+async function waitForFailback(
+  { io, clock, formatCommand }: CommandContext,
+  cluster: Cluster,
+  { nodes, ...wait }: Readonly<{ nodes: readonly string[]; timeoutMs: number; signal: AbortSignal }>,
+): Promise<number> {
+  const waiting = new Set(nodes)
+  const { outcome } = await pollUntil({ ...wait, clock, intervalMs: POLL_INTERVAL_MS }, async () => {
+    const isPendingByNode = await readFailbackStates(cluster)
+    for (const node of waiting) {
+      // A speaker whose ConfigurationState has disappeared has confirmed nothing.
+      if (isPendingByNode.get(node) !== false) continue
+      waiting.delete(node)
+      io.print(`node ${node} has failed back`)
+    }
+    if (waiting.size === 0) return true
+    io.showProgress(`waiting for ${formatList([...waiting])} to fail back`)
+    return undefined
+  })
+  if (outcome === 'done') return EXIT_CODE.ok
+  const cause = outcome === 'timeout' ? 'timed out' : 'interrupted'
+  io.warn(`error: ${cause} before ${formatList([...waiting])} confirmed the failback, which may still take place`)
+  io.warn(`Check the speakers with: ${formatCommand('status')}`)
+  io.warn(`To request it again, run: ${formatCommand('failback', ...waiting)}`)
+  return EXIT_CODE.fatal
+}
+
+/** Returns for each node that has a speaker whether its failback is pending. */
+async function readFailbackStates(cluster: Cluster): Promise<ReadonlyMap<string, boolean>> {
+  const namespace = await cluster.findMetallbNamespace()
+  const isPendingByNode = new Map<string, boolean>()
+  for (const state of await listObjects(cluster.api, CONFIGURATION_STATES, { namespace })) {
+    const name = getNestedString(state, 'metadata', 'name')
+    const isPending = findCondition(state, 'metallb.io/failbackPending')['status'] === 'True'
+    if (name.startsWith(SPEAKER_STATE_PREFIX)) isPendingByNode.set(name.slice(SPEAKER_STATE_PREFIX.length), isPending)
+  }
+  return isPendingByNode
+}

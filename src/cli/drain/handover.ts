@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Determines what became of a drained node's announcements, from its speaker's report and the other nodes' statuses. */
+import { getNestedField, getNestedList, getNestedString, isRecord } from '../../lib/unstructured.ts'
+import { formatList, truncateName } from '../../model/message-format.ts'
+import { formatPluralizedCount } from '../render-status-sections.ts'
+
+export const PROTOCOLS = ['layer2', 'bgp'] as const
+export type Protocol = (typeof PROTOCOLS)[number]
+
+/** One Service (`namespace/name`) and one protocol. A Service that uses both protocols has two announcements. */
+export type Announcement = Readonly<{ service: string; protocol: Protocol }>
+export type NodeAnnouncement = Announcement & Readonly<{ node: string }>
+
+/** The `status.drain` of a speaker's ConfigurationState. */
+export type DrainReport = Readonly<{
+  /** Value of the drain annotation that the report answers. */
+  id: string
+  /** Number of announcements that the node still makes. */
+  remaining: number
+  /** The first of these announcements. The speaker lists at most 100 for each protocol. */
+  listed: readonly Announcement[]
+  memberlistDisabled: boolean
+}>
+
+/**
+ * What became of one announcement. `unreported` means that the speaker does not list it as remaining, but no other
+ * node has written a status object for it yet.
+ */
+export type Handover = Announcement &
+  Readonly<
+    | { outcome: 'moved'; nodes: readonly string[] }
+    | { outcome: 'stays'; reason: 'noOtherNode' | 'memberlistDisabled' }
+    | { outcome: 'unreported' }
+  >
+
+export type HandoverInput = Readonly<{
+  report: DrainReport
+  /** The announcements of the node before the drain. */
+  before: readonly Announcement[]
+  /** The current announcements of the other nodes. */
+  others: readonly NodeAnnouncement[]
+  /** Limits the result to one Service. `before` then lists only that Service's announcements. */
+  service?: string | undefined
+}>
+
+const STAY_REASONS = {
+  noOtherNode: 'no other node can announce it',
+  memberlistDisabled: 'Layer 2 cannot be drained while memberlist is disabled',
+}
+
+/** Parses `status.drain` of a ConfigurationState. Returns null if it is absent or has no valid count. */
+export function parseDrainReport(state: unknown): DrainReport | null {
+  const drain = getNestedField(state, 'status', 'drain')
+  if (!isRecord(drain) || typeof drain['remaining'] !== 'number') return null
+  const listed = PROTOCOLS.flatMap((protocol) =>
+    getNestedList(drain, `${protocol}Services`).flatMap((service) =>
+      typeof service === 'string' ? { service: truncateName(service), protocol } : [],
+    ),
+  )
+  const memberlistDisabled = drain['memberlistDisabled'] === true
+  return { id: getNestedString(drain, 'id'), remaining: drain['remaining'], listed, memberlistDisabled }
+}
+
+/**
+ * Returns the outcome of each announcement, sorted by Service and protocol. Only the speaker's report says what stays,
+ * because the drained node's own status objects are deleted with a delay.
+ */
+export function evaluateHandovers({ report, before, others, service }: HandoverInput): Handover[] {
+  const listed = report.listed.filter((announcement) => service === undefined || announcement.service === service)
+  const staying = new Set(listed.map(formatAnnouncement))
+  const successors = Map.groupBy(others, formatAnnouncement)
+  const all = new Map([...before, ...listed].map((announcement) => [formatAnnouncement(announcement), announcement]))
+  const unexplained = [...all.keys()].filter((key) => !staying.has(key) && !successors.has(key))
+  // If the speaker's lists are truncated, its count can still show that all unexplained announcements stay.
+  if (service === undefined && unexplained.length === report.remaining - listed.length)
+    for (const key of unexplained) staying.add(key)
+  return [...all]
+    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    .map(([key, { service: name, protocol }]): Handover => {
+      const announcement = { service: name, protocol }
+      const reason = protocol === 'layer2' && report.memberlistDisabled ? 'memberlistDisabled' : 'noOtherNode'
+      if (staying.has(key)) return { ...announcement, outcome: 'stays', reason }
+      const nodes = [...new Set(successors.get(key)?.map(({ node }) => node))].toSorted()
+      return nodes.length > 0
+        ? { ...announcement, outcome: 'moved', nodes }
+        : { ...announcement, outcome: 'unreported' }
+    })
+}
+
+/** Formats an announcement as `default/web (layer2)`. */
+export function formatAnnouncement({ service, protocol }: Announcement): string {
+  return `${service} (${protocol})`
+}
+
+/** Formats the outcome of one announcement as a line of output. */
+export function formatHandover(handover: Handover): string {
+  const subject = formatAnnouncement(handover)
+  if (handover.outcome === 'moved') return `${subject}: moved, now announced by ${formatList(handover.nodes)}`
+  if (handover.outcome === 'stays') return `${subject}: stays, because ${STAY_REASONS[handover.reason]}`
+  return `${subject}: no other node has reported it yet`
+}
+
+/** Summarizes a drain in one line. It counts Services, whereas `report.remaining` counts announcements. */
+export function formatDrainSummary(node: string, report: DrainReport, handovers: readonly Handover[]): string {
+  if (report.remaining === 0) return `node ${node} is drained and announces nothing`
+  const staying = handovers.filter(({ outcome }) => outcome === 'stays')
+  const services = formatPluralizedCount(new Set(staying.map(({ service }) => service)).size, 'Service')
+  return `node ${node} is drained, but still announces ${staying.length < report.remaining ? 'at least ' : ''}${services}`
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `drain` and `undrain`. */
+import { escapeForTerminal } from '../../lib/terminal-escape.ts'
+import { getNestedField } from '../../lib/unstructured.ts'
+import { DRAIN_ANNOTATION } from '../../model/node.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { CommandContext } from '../command-context.ts'
+import type { DryRunMode } from '../commands/define-command.ts'
+import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
+import { joinKindAndName, NODE_KIND_NAMES, parseNodeName } from '../object-arguments.ts'
+import {
+  type DrainResult,
+  describeUnconfirmedDrain,
+  prepareDrain,
+  requestDrain,
+  undrainNode,
+  waitForDrain,
+} from './drain-node.ts'
+import { formatAnnouncement, formatDrainSummary, formatHandover } from './handover.ts'
+import { reportOpenConnections } from './open-connections.ts'
+import { requireNode } from './speaker-state.ts'
+
+/** The flags of `drain`. Durations are in milliseconds. */
+export type DrainOptions = Readonly<{
+  reason?: string
+  timeout: number
+  waitForConnections?: number
+  dryRun: DryRunMode
+}>
+
+/** Keeps the annotation well below the 1,024 characters of `status.drain.id`, which repeats it. */
+const MAX_REASON_LENGTH = 500
+
+/** Drains the node that `args` names, prints what became of each announcement, and returns the exit status. */
+export async function runDrain(
+  context: CommandContext,
+  args: readonly string[],
+  options: DrainOptions,
+): Promise<number> {
+  const { io, formatCommand } = context
+  const [node, reason] = [parseSingleNode(args), parseReason(options.reason)]
+  const cluster = await context.connect()
+  const before = await prepareDrain(cluster, { node })
+  if (options.dryRun !== 'none') {
+    if (options.dryRun === 'server') await requestDrain(context, cluster, { node, reason, isDryRun: true })
+    io.print(`node ${node} would be drained (dry run); it announces${before.length === 0 ? ' nothing' : ':'}`)
+    for (const announcement of before.map(formatAnnouncement).toSorted()) io.print(announcement)
+    return EXIT_CODE.ok
+  }
+  const request = { node, reason, timeoutMs: options.timeout, signal: context.trapInterrupts() }
+  const id = await requestDrain(context, cluster, request)
+  let status: number = EXIT_CODE.fatal
+  try {
+    const result = await waitForDrain(context, cluster, { ...request, id, before })
+    status = await reportDrain(context, cluster, { ...request, result, waitMs: options.waitForConnections })
+    return status
+  } finally {
+    if (status !== EXIT_CODE.ok) {
+      io.warn(`Node ${node} keeps the annotation ${DRAIN_ANNOTATION}. To wait again, repeat this command.`)
+      io.warn(`To undo the drain, run: ${formatCommand('undrain', node)}`)
+    }
+  }
+}
+
+/** Removes the drain annotation from the node that `args` names, and returns the exit status. */
+export async function runUndrain(
+  { io, connect }: CommandContext,
+  args: readonly string[],
+  { dryRun }: Readonly<{ dryRun: DryRunMode }>,
+): Promise<number> {
+  const node = parseSingleNode(args)
+  const cluster = await connect()
+  const object = await requireNode(cluster, node)
+  if (getNestedField(object, 'metadata', 'annotations', DRAIN_ANNOTATION) === undefined)
+    io.print(`node ${node} has no annotation ${DRAIN_ANNOTATION}; nothing to do`)
+  else {
+    if (dryRun !== 'client') await undrainNode(cluster, node, { isDryRun: dryRun === 'server' })
+    io.print(dryRun === 'none' ? `node ${node} undrained` : `node ${node} would be undrained (dry run)`)
+  }
+  if (getNestedField(object, 'spec', 'unschedulable') === true)
+    io.warn(
+      `warning: node ${node} is cordoned; a speaker with --drain-on-cordon keeps it drained until you uncordon it`,
+    )
+  return EXIT_CODE.ok
+}
+
+async function reportDrain(
+  context: CommandContext,
+  cluster: Cluster,
+  drain: Readonly<{ node: string; result: DrainResult; waitMs: number | undefined; signal: AbortSignal }>,
+): Promise<number> {
+  const { node, result } = drain
+  if (result.outcome !== 'drained') {
+    context.io.warn(`error: ${describeUnconfirmedDrain(node, result)}`)
+    return EXIT_CODE.fatal
+  }
+  for (const handover of result.handovers) context.io.print(formatHandover(handover))
+  context.io.print(formatDrainSummary(node, result.report, result.handovers))
+  const status = await reportOpenConnections(context, cluster, drain)
+  return Math.max(status, result.report.remaining === 0 ? EXIT_CODE.ok : EXIT_CODE.problemsFound)
+}
+
+function parseSingleNode(args: readonly string[]): string {
+  const [name, ...others] = joinKindAndName(args, NODE_KIND_NAMES)
+  if (name === undefined || others.length > 0) throw createUsageError('expected exactly one node, as NAME or node/NAME')
+  return parseNodeName(name)
+}
+
+function parseReason(reason: string | undefined): string {
+  if (reason === undefined) return ''
+  if (reason === '' || reason.includes('\n') || escapeForTerminal(reason) !== reason)
+    throw createUsageError('--reason must be one line of text without control characters')
+  if (reason.length > MAX_REASON_LENGTH)
+    throw createUsageError(`--reason must not be longer than ${MAX_REASON_LENGTH} characters`)
+  return reason
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reports the connections that still pass through a drained node, and waits for them to end. */
+import { getNestedField } from '../../lib/unstructured.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { CommandContext } from '../command-context.ts'
+import { EXIT_CODE } from '../exit-codes-and-output.ts'
+import { pollUntil } from '../poll.ts'
+import { formatPluralizedCount } from '../render-status-sections.ts'
+import { readSpeakerState } from './speaker-state.ts'
+
+/** `waitMs` is the value of `--wait-for-connections`, if it is given. */
+type ConnectionWait = Readonly<{ node: string; waitMs: number | undefined; signal: AbortSignal }>
+type ConnectionCount = number | 'unknown' | 'forwardingDisabled'
+
+const POLL_INTERVAL_MS = 1000
+/** A speaker that forwards connections writes its first count right after the handover. */
+const FIRST_COUNT_TIMEOUT_MS = 10_000
+
+/**
+ * Prints the number of open connections. Returns the exit status, which is 0 unless the user waits for the connections
+ * and they are not known to have ended. Throws KubeError.
+ */
+export async function reportOpenConnections(
+  context: CommandContext,
+  cluster: Cluster,
+  wait: ConnectionWait,
+): Promise<number> {
+  const { io, formatCommand } = context
+  const { node, waitMs, signal } = wait
+  const count = await waitForCount(context, cluster, wait)
+  if (count === 0) io.print(`no open connection passes through ${node}`)
+  else if (count === 'unknown')
+    io.print(`the number of open connections through ${node} is unknown; find out why with: ${formatCommand('doctor')}`)
+  else if (count !== 'forwardingDisabled')
+    io.print(`${formatCount(count)} through ${node} will break if the node goes down`)
+  if (count === 0) return EXIT_CODE.ok
+  if (waitMs === undefined) {
+    if (typeof count === 'number') io.print('To wait until they end, add --wait-for-connections DURATION')
+    return EXIT_CODE.ok
+  }
+  if (count === 'forwardingDisabled')
+    io.warn(`error: --wait-for-connections needs speaker.connectionMode=forward, which is not in effect on ${node}`)
+  else io.warn(`${signal.aborted ? 'interrupted' : 'timed out'} while waiting for the connections to end`)
+  return typeof count === 'number' && !signal.aborted ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
+}
+
+/** Waits for the first count, and then for up to `waitMs` until it is 0. Returns the last count. */
+async function waitForCount(
+  { io, clock }: CommandContext,
+  cluster: Cluster,
+  { node, waitMs = 0, signal }: ConnectionWait,
+): Promise<ConnectionCount> {
+  const deadlineMs = clock.monotonicMs() + waitMs
+  const timeoutMs = Math.max(waitMs, FIRST_COUNT_TIMEOUT_MS)
+  let count: ConnectionCount = 'unknown'
+  await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS, signal }, async () => {
+    count = parseCount(await readSpeakerState(cluster, node))
+    if (count === 0 || count === 'forwardingDisabled') return true
+    if (count !== 'unknown' && clock.monotonicMs() >= deadlineMs) return true
+    io.showProgress(
+      count === 'unknown'
+        ? `waiting for the speaker on ${node} to count its open connections`
+        : `waiting for ${formatCount(count)} through ${node} to end`,
+    )
+    return undefined
+  })
+  return count
+}
+
+function parseCount(state: unknown): ConnectionCount {
+  const open = getNestedField(state, 'status', 'openConnections')
+  if (typeof open === 'number') return open
+  const isForwarding = getNestedField(state, 'status', 'forwardedConnections') !== undefined
+  return isForwarding || state === null ? 'unknown' : 'forwardingDisabled'
+}
+
+function formatCount(count: number): string {
+  return formatPluralizedCount(count, 'open connection')
+}

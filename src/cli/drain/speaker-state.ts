@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads what the speakers report about their nodes. Only speakers can write these objects, whereas Events can be forged. */
+import { CONFIGURATION_STATES, NODES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { getObject, listObjects } from '../cluster/objects.ts'
+import { type NodeAnnouncement, PROTOCOLS } from './handover.ts'
+
+/** The name of a speaker's ConfigurationState is this prefix followed by the name of its node. */
+export const SPEAKER_STATE_PREFIX = 'speaker-'
+
+const STATUS_RESOURCES = { layer2: SERVICE_L2_STATUSES, bgp: SERVICE_BGP_STATUSES }
+const LABELS = {
+  node: 'metallb.io/node',
+  namespace: 'metallb.io/service-namespace',
+  name: 'metallb.io/service-name',
+}
+
+/** Selects announcements by node, and by Service (`namespace/name`). */
+type AnnouncementFilter = Readonly<{ node?: string; exceptNode?: string; service?: string | undefined }>
+
+/** Returns a Node. Throws an OperationalError with code `unknownNode`, or a KubeError. */
+export async function requireNode(cluster: Cluster, node: string): Promise<unknown> {
+  const object = await getObject(cluster.api, NODES, { name: node })
+  if (object !== null) return object
+  throw new OperationalError(
+    { code: 'unknownNode' },
+    `node ${node} does not exist; list the nodes with: kubectl get nodes`,
+  )
+}
+
+/** Returns the ConfigurationState of a node's speaker, or null if there is none. Throws KubeError. */
+export async function readSpeakerState(cluster: Cluster, node: string): Promise<unknown> {
+  const namespace = await cluster.findMetallbNamespace()
+  return await getObject(cluster.api, CONFIGURATION_STATES, { namespace, name: `${SPEAKER_STATE_PREFIX}${node}` })
+}
+
+/**
+ * Returns the ConfigurationState of a node's speaker. Throws an OperationalError with code `unknownNode` or
+ * `noSpeaker`, or a KubeError.
+ */
+export async function requireSpeakerState(cluster: Cluster, node: string): Promise<unknown> {
+  await requireNode(cluster, node)
+  const state = await readSpeakerState(cluster, node)
+  if (state !== null) return state
+  const namespace = await cluster.findMetallbNamespace()
+  throw new OperationalError(
+    { code: 'noSpeaker' },
+    `no speaker reports for node ${node}: ConfigurationState ${SPEAKER_STATE_PREFIX}${node} does not exist in namespace ${namespace}; ` +
+      `check its Pod with: kubectl get pods -n ${namespace} --field-selector spec.nodeName=${node}`,
+  )
+}
+
+/** Lists the announcements that ServiceL2Status and ServiceBGPStatus objects report. Throws KubeError. */
+export async function listAnnouncements(cluster: Cluster, filter: AnnouncementFilter): Promise<NodeAnnouncement[]> {
+  const namespace = await cluster.findMetallbNamespace()
+  const [serviceNamespace, serviceName] = filter.service?.split('/') ?? []
+  const labelSelector = [
+    filter.node === undefined ? LABELS.node : `${LABELS.node}=${filter.node}`,
+    ...(filter.exceptNode === undefined ? [] : [`${LABELS.node}!=${filter.exceptNode}`]),
+    ...(serviceName === undefined ? [] : [`${LABELS.namespace}=${serviceNamespace}`, `${LABELS.name}=${serviceName}`]),
+  ].join()
+  const lists = PROTOCOLS.map(async (protocol) => {
+    const objects = await listObjects(cluster.api, STATUS_RESOURCES[protocol], { namespace, labelSelector })
+    return objects.map((object) => {
+      const getLabel = (label: string) => getNestedString(object, 'metadata', 'labels', label)
+      return {
+        protocol,
+        service: `${getLabel(LABELS.namespace)}/${getLabel(LABELS.name)}`,
+        node: getLabel(LABELS.node),
+      }
+    })
+  })
+  return (await Promise.all(lists)).flat()
+}
