@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs a CLI command with the terminal, signals and kubeconfig of this process. */
-import { createInterface } from 'node:readline/promises'
 import type { Command } from 'commander'
 import { systemClock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
-import { writeTerminalSafeOutput } from '../lib/terminal-escape.ts'
+import { ignoreStdioWriteErrors } from '../lib/terminal-escape.ts'
 import type { Cluster, ConnectionOptions } from './cluster/cluster.ts'
 import { describeError } from './cluster/describe-error.ts'
-import type { CommandContext, CommandIo } from './command-context.ts'
+import type { CommandContext } from './command-context.ts'
 import { EXIT_CODE } from './exit-codes-and-output.ts'
+import { createTerminalIo, type TerminalIo } from './terminal-io.ts'
 
 /** Runs a command, sets the exit status, and closes the command's connections. */
 export async function runWithProcessContext(
@@ -18,11 +18,12 @@ export async function runWithProcessContext(
   const options = command.optsWithGlobals<ConnectionOptions>()
   const programName = (command.parent?.parent ?? command.parent ?? command).name()
   const clusters: Cluster[] = []
-  const io = createTerminalIo()
+  const io = createTerminalIo(process)
+  let interrupted: AbortSignal | undefined
   const context: CommandContext = {
     io,
     clock: systemClock,
-    trapInterrupts,
+    trapInterrupts: () => (interrupted ??= trapInterrupts(io)),
     async connect(contextName) {
       const { connect } = await import('./cluster/connect.ts')
       const cluster = connect(contextName === undefined ? options : { ...options, context: contextName })
@@ -39,6 +40,7 @@ export async function runWithProcessContext(
     io.warn(`error: ${describeError(error)}`)
     process.exitCode = EXIT_CODE.fatal
   } finally {
+    io.stopProgress()
     for (const { api } of clusters) api.close()
   }
 }
@@ -52,39 +54,32 @@ function formatConnectionFlags(options: ConnectionOptions, args: readonly string
   const flags = {
     '--kubeconfig': options.kubeconfig,
     '--context': options.context,
+    '--as': options.as,
     '--metallb-namespace': options.metallbNamespace,
   }
-  return Object.entries(flags).flatMap(([flag, value]) =>
+  const groups = (options.asGroup ?? []).map((group) => ['--as-group', group] as const)
+  return [...Object.entries(flags), ...groups].flatMap(([flag, value]) =>
     value === undefined || args.includes(flag) ? [] : [flag, value],
   )
 }
 
-function trapInterrupts(): AbortSignal {
+/**
+ * The first signal asks the command to clean up, which can hang on an unreachable API server. A second Ctrl-C therefore
+ * exits at once. Other signals do not, because a closing terminal can send several.
+ */
+function trapInterrupts(io: TerminalIo): AbortSignal {
   const interrupted = new AbortController()
+  io.releaseSignals()
+  // After SIGHUP the terminal is gone, and a failed write must not end the cleanup.
+  process.once('SIGHUP', () => {
+    for (const stream of [process.stdout, process.stderr]) stream.removeAllListeners('error')
+    ignoreStdioWriteErrors()
+  })
+  process.on('SIGINT', () => {
+    if (!interrupted.signal.aborted) return
+    io.warn('error: interrupted again before the cleanup had finished; run the command again to see what it has left')
+    process.exit(EXIT_CODE.fatal)
+  })
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => interrupted.abort())
   return interrupted.signal
-}
-
-function toLine(text: string): string {
-  return `${text.replaceAll('\n', ' ')}\n`
-}
-
-function createTerminalIo(): CommandIo {
-  let progress = ''
-  return {
-    print: (line) => void writeTerminalSafeOutput(toLine(line)),
-    write: (text) => void writeTerminalSafeOutput(text),
-    warn: (line) => void writeTerminalSafeOutput(toLine(line), process.stderr),
-    showProgress(text) {
-      if (text !== progress) writeTerminalSafeOutput(toLine(text), process.stderr)
-      progress = text
-    },
-    async confirm(question) {
-      if (!process.stdin.isTTY) return null
-      const prompt = createInterface({ input: process.stdin, output: process.stderr })
-      const answer = await prompt.question(`${question} [y/N] `).catch(() => '')
-      prompt.close()
-      return /^y(es)?$/i.test(answer.trim())
-    },
-  }
 }

@@ -2,56 +2,13 @@
 /** Implements `metallb check --cluster`, which validates manifests as a change to the objects in a live cluster. */
 
 import { buildImpactWarnings } from '../../admission/impact-warnings.ts'
-import { createAdmissionObjectReader, listFromApiServer } from '../../admission/validate.ts'
-import { createDaemonKubeClient } from '../../daemon/kube-client.ts'
 import { buildLintWarning } from '../../diagnostics/lint/lint-context.ts'
-import { hasKubeErrorCode } from '../../kube/api.ts'
-import {
-  ADDRESS_RESERVATIONS,
-  CONFIG_RESOURCES,
-  NAMESPACES,
-  NODES,
-  SECRETS,
-  SERVICE_CIDRS,
-  SERVICES,
-} from '../../kube/api-resources.ts'
+import { SERVICES } from '../../kube/api-resources.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject } from '../../lib/kube-object.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
-import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
 import { parseService } from '../../model/service.ts'
 import { type CollectProblemsOptions, collectProblems } from './collect-problems.ts'
-
-export type LiveObjects = Readonly<{ objects: readonly KubeObject[]; namespace: string }>
-
-/**
- * Lists the cluster objects that the validation rules need, using the kubeconfig if one is given and in-cluster
- * credentials otherwise. Throws an OperationalError if a request fails.
- */
-export async function listLiveObjects(
-  flags: Readonly<{ kubeconfig: string; namespace: string }>,
-): Promise<LiveObjects> {
-  const { api, namespace } = await createDaemonKubeClient('controller', flags)
-  const lists = [SERVICES, NODES, NAMESPACES, SERVICE_CIDRS, SECRETS, ADDRESS_RESERVATIONS, ...CONFIG_RESOURCES].map(
-    async (resource) => {
-      return await listFromApiServer(
-        createAdmissionObjectReader(api),
-        resource,
-        resource === SERVICES ? '' : namespace,
-      ).catch((thrown: unknown) => {
-        // ServiceCIDRs do not exist before Kubernetes 1.33, and AddressReservations do not exist with MetalLB's CRDs.
-        if ((resource === SERVICE_CIDRS || resource === ADDRESS_RESERVATIONS) && hasKubeErrorCode(thrown, 'notFound'))
-          return []
-        throw thrown
-      })
-    },
-  )
-  const objects = (await Promise.all(lists).finally(() => api.close())).flat().flatMap((object) => {
-    const structure = validateAgainstCrdSchema(object)
-    return structure.ok ? structure.object : []
-  })
-  return { objects, namespace }
-}
 
 /**
  * Returns the problems of the objects in the manifests, and the new problems that applying them would cause for live

@@ -47,6 +47,8 @@ export type CollectProblemsOptions = Readonly<{
   /** Value of --lb-class, which selects the Services to check. */
   classes: readonly string[]
   networks: readonly ClusterNetwork[]
+  /** Kinds whose live objects were not read, so that a reference to one must not be reported as dangling. */
+  unreadKinds?: readonly string[]
 }>
 
 /**
@@ -59,7 +61,7 @@ export function collectProblems(
   liveObjects: readonly KubeObject[] = [],
 ): readonly Problem[] {
   const objects = [...liveObjects, ...files.entries.flatMap(({ object }) => object ?? [])]
-  const unusable = findUnusableKinds(files)
+  const unusable = new Set([...findUnusableKinds(files), ...(options.unreadKinds ?? [])])
   const draft = loadConfig(objects, { namespace: options.namespace })
   const parsed = parseServices(objects)
   const globalServices = parseGlobalServices(objects)

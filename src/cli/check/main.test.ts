@@ -226,28 +226,28 @@ const COMMANDS: readonly Readonly<{
     args: [],
     input: '',
     status: 2,
-    expectedOutput: /^metallb check: expected PATH\.\.\., got none\n/,
+    expectedOutput: /^error: specify at least one file or directory, or - for stdin\n/,
   },
   {
     name: 'exits with 2 for a path that does not exist',
     args: ['no/such/path'],
     input: '',
     status: 2,
-    expectedOutput: /^metallb check: cannot read no\/such\/path: it does not exist\n$/,
+    expectedOutput: /^error: cannot read no\/such\/path: it does not exist\n$/,
   },
   {
     name: 'exits with 2 for an unknown output format',
     args: ['-o', 'xml', '-'],
     input: '',
     status: 2,
-    expectedOutput: /invalid value "xml" for --output: expected one of text, json, sarif, github/,
+    expectedOutput: /argument 'xml' is invalid\. Allowed choices are text, json, sarif, github/,
   },
   {
     name: 'exits with 2 for an unknown flag',
     args: ['--fast', '-'],
     input: '',
     status: 2,
-    expectedOutput: /unknown flag --fast/,
+    expectedOutput: /unknown option '--fast'/,
   },
   {
     name: 'exits with 2 for an invalid --pod-network',
@@ -261,7 +261,7 @@ const COMMANDS: readonly Readonly<{
     args: ['--help'],
     input: '',
     status: 0,
-    expectedOutput: /^Usage: metallb check/,
+    expectedOutput: /^Usage:\s+metallb check/m,
   },
 ]
 for (const { name, args, input, status, expectedOutput } of COMMANDS) {

@@ -6,7 +6,9 @@ import { createProblemWithoutObject, type Problem } from '../../lib/config-probl
 import { type ManifestObjects, mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { NON_KUBERNETES_DOCUMENTS_LABEL } from '../../manifests/unrelated-and-template-documents.ts'
 import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
+import { getPasswordSecretName } from '../../model/bgp-passwords-secret.ts'
 import { convertCidrToRange, parseCidr } from '../../net/prefix.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type CommandOutput, createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { DEFAULT_METALLB_NAMESPACE, loadManifests } from '../load-manifests.ts'
 import { collectProblems, compareByPosition } from './collect-problems.ts'
@@ -17,6 +19,7 @@ import {
   MISSING_OR_UNUSED_OBJECT_CODES,
 } from './detect-overlays.ts'
 import { REPORT_FORMATTERS } from './output-formats.ts'
+import type { LiveObjects } from './read-live-objects.ts'
 import { countBySeverity, type OutputFormat } from './report.ts'
 
 export type CheckOptions = Readonly<{
@@ -29,35 +32,51 @@ export type CheckOptions = Readonly<{
   /** Pod CIDRs from --pod-network. `serviceNetwork` holds the Service CIDRs in the same form. */
   podNetwork: readonly string[]
   serviceNetwork: readonly string[]
-  /** If `cluster` or `kubeconfig` is set, the manifests are validated together with the objects of a live cluster. */
-  cluster?: boolean
-  kubeconfig?: string
   stdinName?: string
 }>
 
+/** `notChecked` lists what the comparison with a cluster had to leave out. */
+type CheckOutput = CommandOutput & Readonly<{ notChecked: readonly string[] }>
+
+export type CheckCommandOptions = CheckOptions & Readonly<{ cluster?: boolean; metallbNamespace?: string }>
+
+/** Runs `check`, prints its report and returns the exit status. Throws an OperationalError. */
+export async function runCheckCommand(
+  { io, connect }: CommandContext,
+  paths: readonly string[],
+  options: CheckCommandOptions,
+): Promise<number> {
+  if (paths.length === 0) throw createUsageError('specify at least one file or directory, or - for stdin')
+  const live = options.cluster
+    ? await (await import('./read-live-objects.ts')).readLiveObjects(await connect())
+    : undefined
+  const namespace = options.metallbNamespace ?? options.namespace ?? ''
+  const { text, status, notChecked } = await runCheck(paths, { ...options, namespace }, live)
+  io.write(text)
+  for (const line of notChecked) io.warn(`not checked: ${line}`)
+  return status
+}
+
 /**
- * Runs `metallb check` on the given paths and returns the formatted report and the exit code. Throws an
- * OperationalError if an argument is invalid or a path cannot be read.
+ * Validates the manifests at the given paths, as a change to the `live` objects if there are any, and returns the
+ * formatted report and the exit code. Throws an OperationalError if an argument is invalid or a path cannot be read.
  */
-export async function runCheck(paths: readonly string[], options: CheckOptions): Promise<CommandOutput> {
-  const { lbClass: classes, cluster: isInPod = false, kubeconfig = '', stdinName = '-' } = options
+export async function runCheck(paths: readonly string[], options: CheckOptions, live?: LiveObjects): Promise<CheckOutput> {
+  const { lbClass: classes, stdinName = '-' } = options
   const networks = [
     ...parseClusterNetworks('Pod', options.podNetwork),
     ...parseClusterNetworks('Service', options.serviceNetwork),
   ]
-  const liveModule = isInPod || kubeconfig !== '' ? await import('./check-against-cluster.ts') : null
-  const live = await liveModule?.listLiveObjects({
-    kubeconfig,
-    namespace: options.namespace || (isInPod ? '' : DEFAULT_METALLB_NAMESPACE),
-  })
+  const liveModule = live && (await import('./check-against-cluster.ts'))
   const { files, namespace } = await loadManifests(paths, {
     namespace: live?.namespace ?? (options.namespace || null),
     stdinName,
   })
+  const unreadKinds = live ? ['Secret', ...live.unreadKinds.keys()] : []
   const clusters = live ? [files] : groupFilesByCluster(files)
   const found = clusters
     .flatMap((cluster) => {
-      const collectOptions = { namespace, classes, networks }
+      const collectOptions = { namespace, classes, networks, unreadKinds }
       if (liveModule && live)
         return liveModule.checkAgainstCluster(mergeManifestFiles(cluster), live.objects, collectOptions)
       const problems = collectProblems(mergeManifestFiles(cluster), collectOptions)
@@ -79,7 +98,19 @@ export async function runCheck(paths: readonly string[], options: CheckOptions):
     getSourceLine: getLine,
   })
   const { errors, warnings } = countBySeverity(problems)
-  return { text, status: errors > 0 || (options.strict && warnings > 0) ? EXIT_CODE.problemsFound : EXIT_CODE.ok }
+  const status = errors > 0 || (options.strict && warnings > 0) ? EXIT_CODE.problemsFound : EXIT_CODE.ok
+  return { text, status, notChecked: live ? listOmissions(all, live) : [] }
+}
+
+function listOmissions({ entries }: ManifestObjects, { unreadKinds }: LiveObjects): readonly string[] {
+  const givenSecrets = new Set(entries.filter(({ ref }) => ref.kind === 'Secret').map(({ ref }) => ref.name))
+  const secrets = new Set(entries.map(({ object }) => (object?.kind === 'BGPPeer' ? getPasswordSecretName(object) : '')))
+  return [
+    ...[...unreadKinds].map(([kind, missingPermission]) => `the cluster's ${kind} objects: ${missingPermission}`),
+    ...[...secrets]
+      .filter((name) => name !== '' && !givenSecrets.has(name))
+      .map((name) => `whether Secret ${name} holds a valid password, because this command reads no Secrets`),
+  ]
 }
 
 /**

@@ -8,7 +8,7 @@ export type ConnectionOptions = Readonly<{
   context?: string
   as?: string
   asGroup?: readonly string[]
-  /** Timeout of each API request in milliseconds. */
+  /** Timeout of each API request in milliseconds, or 0 for none. */
   requestTimeout?: number
   /** Namespace of the object that the command names. */
   namespace?: string
@@ -25,6 +25,8 @@ export type Cluster = Readonly<{
   readCertificateAuthority(): string
   /** Namespace of a named object: `-n`, else the context's namespace, else `default`. */
   objectNamespace: string
+  /** Returns how far the API server's clock is ahead of the local one. It is 0 before the first response. */
+  getClockOffsetMs(): number
   /**
    * Resolves with the namespace in which metallb-ts is installed. Throws an OperationalError with code `notInstalled` if
    * there is no installation, or a KubeError.

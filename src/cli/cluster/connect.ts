@@ -1,40 +1,115 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Connects to a cluster with the kubeconfig handling and authentication of `@kubernetes/client-node`. */
+/** Connects to a cluster with the TLS, proxy and authentication support of `@kubernetes/client-node`. */
 import { readFileSync } from 'node:fs'
-import { KubeConfig } from '@kubernetes/client-node'
+import type { RequestOptions } from 'node:https'
+// The package's index also loads its WebSocket clients, which adds a third to the load time.
+import { KubeConfig } from '@kubernetes/client-node/dist/config.js'
+import { systemClock } from '../../lib/clock.ts'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Cluster, ConnectionOptions } from './cluster.ts'
-import { findMetallbNamespace } from './installation.ts'
+import { findMetallbNamespace } from './discovery.ts'
+import { createExecCredentialSource } from './exec-credential.ts'
+import { createKubeconfigError, type ResolvedContext, resolveContext } from './kubeconfig.ts'
 import { KubeconfigApi } from './kubeconfig-api.ts'
+import { findProxyUrl } from './proxy-environment.ts'
 
 /** Creates a client without sending a request. Throws an OperationalError with code `badKubeconfig`. */
-export function connect(options: ConnectionOptions): Cluster {
-  const config = loadKubeconfig(options)
-  const cluster = config.getCurrentCluster()
-  if (!cluster) throw new OperationalError({ code: 'badKubeconfig' }, 'the current context has no cluster')
-  const api = new KubeconfigApi(config, options)
+export function connect(options: ConnectionOptions, env = process.env): Cluster {
+  const context = resolveContext(options, env)
+  const server = getNestedString(context.cluster, 'server').replace(/\/$/, '')
+  const url = URL.parse(server.includes('://') ? server : `https://${server}`)
+  if (!url || !/^https?:$/.test(url.protocol))
+    throw createKubeconfigError(`context ${JSON.stringify(context.name)} has no valid server URL`)
+  const config = createKubeConfig(context, url, env)
+  const api = new KubeconfigApi({
+    server: url,
+    requestTimeoutMs: options.requestTimeout,
+    getRequestOptions: () => buildRequestOptions(config, context, options),
+  })
   let namespace: Promise<string> | undefined
-  return {
+  const cluster: Cluster = {
     api,
-    contextName: config.getCurrentContext(),
-    server: cluster.server,
-    readCertificateAuthority: () => cluster.caData ?? (cluster.caFile ? readFileSync(cluster.caFile, 'base64') : ''),
-    objectNamespace: options.namespace ?? config.getContextObject(config.getCurrentContext())?.namespace ?? 'default',
-    findMetallbNamespace: () => (namespace ??= findMetallbNamespace(api, options.metallbNamespace)),
+    contextName: context.name,
+    server,
+    readCertificateAuthority: () => readCertificateAuthority(context),
+    objectNamespace: options.namespace || context.namespace || 'default',
+    getClockOffsetMs: () => api.clockOffsetMs,
+    findMetallbNamespace: () =>
+      (namespace ??= findMetallbNamespace(cluster, systemClock, options.metallbNamespace).catch((error: unknown) => {
+        namespace = undefined
+        throw error
+      })),
   }
+  return cluster
 }
 
-function loadKubeconfig({ kubeconfig, context }: ConnectionOptions): KubeConfig {
-  const config = new KubeConfig()
-  try {
-    if (kubeconfig === undefined) config.loadFromDefault()
-    else config.loadFromFile(kubeconfig)
-  } catch (error) {
-    throw new OperationalError({ code: 'badKubeconfig' }, `cannot read the kubeconfig: ${getErrorMessage(error)}`)
+function createKubeConfig(context: ResolvedContext, server: URL, env: NodeJS.ProcessEnv): KubeConfig {
+  const isPlainHttp = server.protocol === 'http:'
+  // Like kubectl, never send credentials without TLS. Such a server is usually `kubectl proxy`, which adds its own.
+  const { exec, tokenFile, ...user } = isPlainHttp ? { exec: undefined, tokenFile: undefined } : context.user
+  const cluster = {
+    ...context.cluster,
+    server: server.href,
+    'proxy-url': context.cluster['proxy-url'] || findProxyUrl(server, env),
+    ...(isPlainHttp && { 'insecure-skip-tls-verify': true }),
   }
-  if (context === undefined) return config
-  if (!config.getContextObject(context))
-    throw new OperationalError({ code: 'badKubeconfig' }, `the kubeconfig has no context ${JSON.stringify(context)}`)
-  config.setCurrentContext(context)
+  const provider = tokenFile ? { 'auth-provider': { name: 'tokenFile', config: { tokenFile } } } : {}
+  const name = 'selected'
+  const config = new KubeConfig()
+  config.loadFromString(
+    JSON.stringify({
+      clusters: [{ name, cluster }],
+      users: [{ name, user: { ...user, ...provider } }],
+      contexts: [{ name, context: { cluster: name, user: name } }],
+      'current-context': name,
+    }),
+  )
+  if (exec) addExecAuthenticator(config, context)
   return config
+}
+
+function addExecAuthenticator(config: KubeConfig, context: ResolvedContext): void {
+  const getCredential = createExecCredentialSource(context)
+  config.addAuthenticator({
+    isAuthProvider: (user) => !user.token,
+    async applyAuthentication(_user, options) {
+      const { token, cert, key } = await getCredential()
+      if (token !== '') Object.assign(options, { headers: { Authorization: `Bearer ${token}` } })
+      if (cert !== '') Object.assign(options, { cert, key })
+    },
+  })
+}
+
+async function buildRequestOptions(
+  config: KubeConfig,
+  { name, user }: ResolvedContext,
+  { as = getNestedString(user, 'as'), asGroup = getNestedList(user, 'as-groups').map(String) }: ConnectionOptions,
+): Promise<RequestOptions> {
+  const options: RequestOptions = {}
+  try {
+    await config.applyToHTTPSOptions(options)
+  } catch (error) {
+    if (error instanceof OperationalError) throw error
+    throw createKubeconfigError(`cannot use context ${JSON.stringify(name)}: ${getErrorMessage(error)}`)
+  }
+  // The library has no option for keep-alive, without which each request pays for a TLS handshake.
+  Object.assign(options.agent ?? {}, { keepAlive: true })
+  // A token file usually ends with a newline, which is not valid in a header.
+  const authorization = getNestedString(options.headers, 'Authorization').trim()
+  const headers = {
+    ...(authorization !== '' && { Authorization: authorization }),
+    ...(as !== '' && { 'Impersonate-User': as }),
+    ...(asGroup.length > 0 && { 'Impersonate-Group': [...asGroup] }),
+  }
+  return { ...options, headers }
+}
+
+function readCertificateAuthority({ name, cluster }: ResolvedContext): string {
+  const file = getNestedString(cluster, 'certificate-authority')
+  try {
+    return getNestedString(cluster, 'certificate-authority-data') || (file && readFileSync(file, 'base64'))
+  } catch (error) {
+    throw createKubeconfigError(`cannot read the CA of context ${JSON.stringify(name)}: ${getErrorMessage(error)}`)
+  }
 }

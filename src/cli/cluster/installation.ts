@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the installation in a cluster, and its leading controller. */
+/** Finds the leading controller of an installation, and describes the controller Pods if there is none. */
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
-import { ignoreNotFound, type KubeApi } from '../../kube/api.ts'
-import { buildResourcePath, LEASES } from '../../kube/api-resources.ts'
+import { LEASES, PODS } from '../../kube/api-resources.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { getNestedField, getNestedString } from '../../lib/unstructured.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Cluster } from './cluster.ts'
+import { getObject, listObjects } from './objects.ts'
+import { ignoreForbidden } from './permissions.ts'
 
 export const CONTROLLER_LEASE = 'metallb-controller'
 export const FLEET_CONTROLLER_LEASE = 'metallb-fleet'
@@ -14,26 +15,75 @@ export const FLEET_CONTROLLER_LEASE = 'metallb-fleet'
 /** The holder of a Lease. `isActive` is false if it has stopped renewing. */
 export type Leader = Readonly<{ identity: string; pod: string; renewedAtMs: number; isActive: boolean }>
 
-/** Returns the namespace in which metallb-ts is installed. `override` is the value of `--metallb-namespace`. */
-export function findMetallbNamespace(_api: KubeApi, override: string | undefined): Promise<string> {
-  return Promise.resolve(override ?? 'metallb-system')
+const MAX_DESCRIBED_PODS = 5
+const MAX_NAME_CHARS = 253
+
+/**
+ * Returns the time by the API server's clock, in milliseconds since the epoch. Compare timestamps from the cluster with
+ * this, because the local clock may be wrong.
+ */
+export function getClusterTimeMs(cluster: Cluster, clock: Clock): number {
+  return clock.wallMs() + cluster.getClockOffsetMs()
 }
 
 /** Reads the holder of a leader election Lease. Returns null if there is none. Throws KubeError. */
 export async function readLeader(cluster: Cluster, clock: Clock, name = CONTROLLER_LEASE): Promise<Leader | null> {
-  const path = buildResourcePath(LEASES, { namespace: await cluster.findMetallbNamespace(), name })
-  const spec = getNestedField(await ignoreNotFound(cluster.api.request({ method: 'GET', path })), 'spec')
+  return await readLeaderIn(cluster, clock, { namespace: await cluster.findMetallbNamespace(), name })
+}
+
+/** Reads the holder of a leader election Lease like `readLeader`, but in the given namespace. */
+export async function readLeaderIn(
+  cluster: Cluster,
+  clock: Clock,
+  { namespace, name = CONTROLLER_LEASE }: Readonly<{ namespace: string; name?: string }>,
+): Promise<Leader | null> {
+  const spec = getNestedField(await getObject(cluster.api, LEASES, { namespace, name }), 'spec')
   const identity = getNestedString(spec, 'holderIdentity')
   if (identity === '') return null
   const renewedAtMs = Date.parse(getNestedString(spec, 'renewTime'))
-  const isActive = clock.wallMs() - renewedAtMs < Number(getNestedField(spec, 'leaseDurationSeconds')) * 1000
-  return { identity, pod: getLeaderPodName(identity) ?? '', renewedAtMs, isActive }
+  const durationMs = Number(getNestedField(spec, 'leaseDurationSeconds')) * 1000
+  const isActive = getClusterTimeMs(cluster, clock) - renewedAtMs < durationMs
+  return { identity, pod: (getLeaderPodName(identity) ?? '').slice(0, MAX_NAME_CHARS), renewedAtMs, isActive }
 }
 
-/** Returns the leading controller. Throws an OperationalError with code `noLeader` if there is none, or a KubeError. */
-export async function requireLeader(cluster: Cluster, clock: Clock): Promise<Leader> {
-  const leader = await readLeader(cluster, clock)
+/**
+ * Returns the leading controller, or with `FLEET_CONTROLLER_LEASE` the leading fleet controller. Throws an
+ * OperationalError with code `noLeader` if there is none, or a KubeError.
+ */
+export async function requireLeader(cluster: Cluster, clock: Clock, name = CONTROLLER_LEASE): Promise<Leader> {
+  const leader = await readLeader(cluster, clock, name)
   if (leader?.isActive) return leader
+  throw new OperationalError({ code: 'noLeader' }, await describeMissingLeader(cluster, name))
+}
+
+/** Says in one line that no controller is the leader, and in which state its Pods are. Throws KubeError. */
+export async function describeMissingLeader(cluster: Cluster, lease = CONTROLLER_LEASE): Promise<string> {
+  const [component, title] = lease === CONTROLLER_LEASE ? ['controller', 'controller'] : ['fleet', 'fleet controller']
   const namespace = await cluster.findMetallbNamespace()
-  throw new OperationalError({ code: 'noLeader' }, `no controller is the leader in namespace ${namespace}`)
+  const labelSelector = `app=metallb,component=${component}`
+  const headline = `no ${title} is the leader in namespace ${namespace}`
+  let missingPermission = ''
+  const listing = listObjects(cluster.api, PODS, { namespace, labelSelector })
+  const pods = await ignoreForbidden(listing, (missing) => (missingPermission = missing))
+  if (pods === null) return `${headline}, and the state of its Pods is unknown: ${missingPermission}`
+  if (pods.length === 0)
+    return `${headline}: there are no ${title} Pods. See "kubectl describe deployments -n ${namespace} -l ${labelSelector}"`
+  const states = pods
+    .slice(0, MAX_DESCRIBED_PODS)
+    .map((pod) => `Pod ${getNestedString(pod, 'metadata', 'name')} is ${describePodState(pod)}`)
+  return `${headline}: ${states.join(', ')}. See "kubectl describe pods -n ${namespace} -l ${labelSelector}"`
+}
+
+/** Returns a Pod's phase with the reason why it is not ready, for example `Pending (ImagePullBackOff)`. */
+function describePodState(pod: unknown): string {
+  if (getNestedString(pod, 'metadata', 'deletionTimestamp') !== '') return 'Terminating'
+  const status = getNestedField(pod, 'status')
+  const containerReasons = getNestedList(status, 'containerStatuses').flatMap((container) =>
+    ['waiting', 'terminated'].map((state) => getNestedString(container, 'state', state, 'reason')),
+  )
+  const conditionReasons = getNestedList(status, 'conditions')
+    .filter((condition) => getNestedString(condition, 'status') === 'False')
+    .map((condition) => getNestedString(condition, 'reason'))
+  const reason = [getNestedString(status, 'reason'), ...containerReasons, ...conditionReasons].find(Boolean)
+  return `${getNestedString(status, 'phase') || 'Pending'}${reason ? ` (${reason})` : ''}`.slice(0, MAX_NAME_CHARS)
 }

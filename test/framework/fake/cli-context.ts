@@ -32,6 +32,7 @@ export class FakeCluster implements Cluster {
   certificateAuthority = ''
   objectNamespace = 'default'
   metallbNamespace = 'metallb-system'
+  clockOffsetMs = 0
   readonly #clock: SimClock
   readonly #stopRenewing = new Map<string, () => void>()
 
@@ -43,6 +44,10 @@ export class FakeCluster implements Cluster {
 
   readCertificateAuthority(): string {
     return this.certificateAuthority
+  }
+
+  getClockOffsetMs(): number {
+    return this.clockOffsetMs
   }
 
   findMetallbNamespace(): Promise<string> {

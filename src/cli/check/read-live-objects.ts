@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the objects of a cluster with which `check` compares manifests. It needs the viewer role and no Secrets. */
+import { ignoreNotFound } from '../../kube/api.ts'
+import {
+  ADDRESS_RESERVATIONS,
+  type ApiResource,
+  CONFIG_RESOURCES,
+  NAMESPACES,
+  NODES,
+  SERVICE_CIDRS,
+  SERVICES,
+} from '../../kube/api-resources.ts'
+import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { listObjects } from '../cluster/objects.ts'
+import { ignoreForbidden } from '../cluster/permissions.ts'
+
+export type LiveObjects = Readonly<{
+  objects: readonly KubeObject[]
+  /** Namespace of the installation. */
+  namespace: string
+  /** The kinds that the user may not list, each with the missing permission. */
+  unreadKinds: ReadonlyMap<string, string>
+}>
+
+/** Without these, a comparison with the cluster would mean little, so a failure to list them ends the command. */
+const REQUIRED_RESOURCES = [SERVICES, ...CONFIG_RESOURCES.filter(({ kind }) => kind !== 'BGPPeer')]
+const OPTIONAL_RESOURCES = [
+  NODES,
+  NAMESPACES,
+  SERVICE_CIDRS,
+  ADDRESS_RESERVATIONS,
+  ...CONFIG_RESOURCES.filter(({ kind }) => kind === 'BGPPeer'),
+]
+
+/** Lists the objects that the validation rules need. Throws an OperationalError. */
+export async function readLiveObjects(cluster: Cluster): Promise<LiveObjects> {
+  const namespace = await cluster.findMetallbNamespace()
+  const unreadKinds = new Map<string, string>()
+  const list = async (resource: ApiResource): Promise<readonly KubeObject[]> =>
+    toValidObjects(resource, await listObjects(cluster.api, resource, resource === SERVICES ? {} : { namespace }))
+  // ServiceCIDRs do not exist before Kubernetes 1.33, and AddressReservations do not exist with MetalLB's CRDs.
+  const listOptional = async (resource: ApiResource): Promise<readonly KubeObject[]> =>
+    (await ignoreForbidden(ignoreNotFound(list(resource)), (missing) => unreadKinds.set(resource.kind, missing))) ?? []
+  const lists = await Promise.all([...REQUIRED_RESOURCES.map(list), ...OPTIONAL_RESOURCES.map(listOptional)])
+  return { objects: lists.flat(), namespace, unreadKinds }
+}
+
+function toValidObjects(resource: ApiResource, items: readonly unknown[]): readonly KubeObject[] {
+  const trimmer = new ObjectTrimmer(resource)
+  return items.flatMap((item) => {
+    const object = trimmer.trim(item)
+    const structure = object && validateAgainstCrdSchema(object)
+    return structure?.ok ? structure.object : []
+  })
+}

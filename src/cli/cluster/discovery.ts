@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the namespace in which metallb-ts is installed. Candidates come only from cluster-scoped objects and from the
+ * default name. A search for labeled Pods or Leases would also find the look-alikes that any tenant can create.
+ */
+import { type KubeApi } from '../../kube/api.ts'
+import { CUSTOM_RESOURCE_DEFINITIONS, DEPLOYMENTS, defineResource, NAMESPACES } from '../../kube/api-resources.ts'
+import type { Clock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import type { Cluster } from './cluster.ts'
+import { readLeaderIn } from './installation.ts'
+import { getObject, listObjects } from './objects.ts'
+import { ignoreForbidden } from './permissions.ts'
+
+/** What a namespace contains. `unknown` means that the user may not look, and `upstream` stands for MetalLB itself. */
+type NamespaceState = 'installed' | 'unknown' | 'upstream' | 'terminating' | 'empty'
+
+export type NotInstalledErrorKind = { code: 'notInstalled'; namespace: string; state: NamespaceState }
+
+const DEFAULT_NAMESPACE = 'metallb-system'
+const SERVICE_ACCOUNTS = defineResource('v1', 'serviceaccounts', 'ServiceAccount')
+const CLUSTER_ROLE_BINDINGS = {
+  ...defineResource('rbac.authorization.k8s.io/v1', 'clusterrolebindings', 'ClusterRoleBinding'),
+  namespaced: false,
+}
+
+/**
+ * Returns the namespace of the installation. `override` is the value of `--metallb-namespace`. A namespace into which
+ * the user may not look is accepted, so that the command's own requests name the missing permission. Throws an
+ * OperationalError with code `notInstalled`, or a KubeError.
+ */
+export async function findMetallbNamespace(cluster: Cluster, clock: Clock, override?: string): Promise<string> {
+  const states = new Map<string, NamespaceState>()
+  for await (const namespace of override ? [override] : listCandidates(cluster.api)) {
+    if (namespace === '' || states.has(namespace)) continue
+    const state = await inspectNamespace(cluster, clock, namespace)
+    // If the user has seen that the likelier namespace is empty, a namespace that they cannot see proves nothing.
+    if (state === 'installed' || (state === 'unknown' && states.size === 0)) return namespace
+    states.set(namespace, state)
+  }
+  const found = [...states]
+  const [namespace = DEFAULT_NAMESPACE, state = 'empty'] =
+    found.find(([, one]) => one === 'upstream' || one === 'terminating') ?? found[0] ?? []
+  const message = `metallb-ts is not installed in context ${JSON.stringify(cluster.contextName)}: ${describeState(namespace, state)}`
+  throw new OperationalError<NotInstalledErrorKind>({ code: 'notInstalled', namespace, state }, message)
+}
+
+async function* listCandidates(api: KubeApi): AsyncGenerator<string> {
+  const crd = await ignoreForbidden(getObject(api, CUSTOM_RESOURCE_DEFINITIONS, { name: 'bgppeers.metallb.io' }))
+  yield getNestedString(crd, 'spec', 'conversion', 'webhook', 'clientConfig', 'service', 'namespace')
+  yield DEFAULT_NAMESPACE
+  // The CRD may be missing, or may have been installed separately with the default namespace.
+  const bindings = await ignoreForbidden(listObjects(api, CLUSTER_ROLE_BINDINGS, { labelSelector: 'app=metallb' }))
+  for (const binding of bindings ?? [])
+    if (getNestedString(binding, 'metadata', 'name').endsWith(':controller'))
+      yield getNestedString(getNestedList(binding, 'subjects')[0], 'namespace')
+}
+
+/** An expired Lease is no evidence of an installation, because `helm uninstall` leaves it behind. */
+async function inspectNamespace(cluster: Cluster, clock: Clock, namespace: string): Promise<NamespaceState> {
+  const { api } = cluster
+  const [object, deployments] = await Promise.all([
+    ignoreForbidden(getObject(api, NAMESPACES, { name: namespace })),
+    ignoreForbidden(listObjects(api, DEPLOYMENTS, { namespace })),
+  ])
+  if (getNestedString(object, 'status', 'phase') === 'Terminating') return 'terminating'
+  if (deployments === null) return 'unknown'
+  if (deployments.some(isOurs)) return 'installed'
+  if ((await ignoreForbidden(readLeaderIn(cluster, clock, { namespace })))?.isActive) return 'installed'
+  if (deployments.some(hasMetallbLabel)) return 'upstream'
+  // The controller's Deployment may be disabled or deleted while the rest is installed.
+  const accounts = await ignoreForbidden(listObjects(api, SERVICE_ACCOUNTS, { namespace }))
+  return accounts?.some(isOurs) ? 'installed' : 'empty'
+}
+
+/** Our objects have both labels. MetalLB's manifests set only the first, and its chart only the second. */
+function isOurs(object: unknown): boolean {
+  return getLabel(object, 'app') === 'metallb' && getLabel(object, 'app.kubernetes.io/name') !== undefined
+}
+
+function hasMetallbLabel(object: unknown): boolean {
+  return getLabel(object, 'app') === 'metallb' || getLabel(object, 'app.kubernetes.io/name') === 'metallb'
+}
+
+function getLabel(object: unknown, key: string): unknown {
+  return getNestedField(object, 'metadata', 'labels', key)
+}
+
+function describeState(namespace: string, state: NamespaceState): string {
+  if (state === 'upstream') return `namespace ${namespace} runs MetalLB itself, which this program does not manage`
+  if (state === 'terminating')
+    return `namespace ${namespace} is being deleted. When it is gone, install metallb-ts again and apply your pools`
+  return `namespace ${namespace} has no controller. Check --context, or name another namespace with --metallb-namespace`
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds and merges kubeconfig files by kubectl's rules. Those of `@kubernetes/client-node` differ: it rejects duplicate
+ * names and missing files, lets the last file set the context, and falls back to localhost:8080.
+ */
+import { existsSync, readFileSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { delimiter, dirname, join, resolve } from 'node:path'
+import { parse, YAMLError } from 'yaml'
+import { findClosestMatch } from '../../lib/did-you-mean.ts'
+import { getErrorCode, getErrorMessage, OperationalError } from '../../lib/errors.ts'
+import {
+  asRecord,
+  getNestedField,
+  getNestedList,
+  getNestedString,
+  type UnstructuredObject,
+} from '../../lib/unstructured.ts'
+import type { ConnectionOptions } from './cluster.ts'
+
+/** One context. `cluster` and `user` have the fields of the kubeconfig format, with absolute paths. */
+export type ResolvedContext = Readonly<{
+  name: string
+  namespace: string
+  cluster: UnstructuredObject
+  user: UnstructuredObject
+}>
+
+type KubeconfigFile = Readonly<{ path: string; content: unknown }>
+
+const SERVICE_ACCOUNT_DIR = '/var/run/secrets/kubernetes.io/serviceaccount'
+const PATH_FIELDS = ['certificate-authority', 'client-certificate', 'client-key', 'tokenFile']
+
+/** Creates the error for a kubeconfig that is missing or unusable. */
+export function createKubeconfigError(message: string): OperationalError<{ code: 'badKubeconfig' }> {
+  return new OperationalError({ code: 'badKubeconfig' }, message)
+}
+
+/**
+ * Resolves the selected context from `--kubeconfig`, else the files in KUBECONFIG, else ~/.kube/config, else the
+ * credentials of the Pod in which the CLI runs. Throws an OperationalError with code `badKubeconfig`.
+ */
+export function resolveContext(options: ConnectionOptions, env: NodeJS.ProcessEnv): ResolvedContext {
+  const paths = listKubeconfigPaths(options, env)
+  const files = paths.flatMap((path) => readKubeconfig(path, { isRequired: Boolean(options.kubeconfig) }))
+  const name = options.context || files.map(({ content }) => getNestedString(content, 'current-context')).find(Boolean)
+  if (name) return resolveNamedContext(files, name)
+  const inCluster = options.kubeconfig ? null : resolveInClusterContext(env)
+  if (inCluster) return inCluster
+  throw createKubeconfigError(
+    files.length === 0
+      ? `no kubeconfig found at ${paths.join(', ')}; set KUBECONFIG or pass --kubeconfig`
+      : 'the kubeconfig has no current context; pass --context, or run "kubectl config use-context NAME"',
+  )
+}
+
+function listKubeconfigPaths({ kubeconfig }: ConnectionOptions, env: NodeJS.ProcessEnv): readonly string[] {
+  if (kubeconfig) return [kubeconfig]
+  if (env['KUBECONFIG']) return env['KUBECONFIG'].split(delimiter).filter((path) => path !== '')
+  return [join(env['HOME'] || homedir(), '.kube', 'config')]
+}
+
+function readKubeconfig(path: string, { isRequired }: Readonly<{ isRequired: boolean }>): readonly KubeconfigFile[] {
+  try {
+    return [{ path, content: parse(readFileSync(path, 'utf8'), { merge: true, uniqueKeys: false, logLevel: 'error' }) }]
+  } catch (error) {
+    if (getErrorCode(error) === 'ENOENT' && !isRequired) return []
+    // The parser's message quotes the file, which contains credentials.
+    const reason =
+      error instanceof YAMLError ? `invalid YAML in line ${error.linePos?.[0].line ?? 1}` : getErrorMessage(error)
+    throw createKubeconfigError(`cannot read the kubeconfig ${path}: ${reason}`)
+  }
+}
+
+function resolveNamedContext(files: readonly KubeconfigFile[], name: string): ResolvedContext {
+  const context = findEntry(files, 'context', name)
+  if (!context) {
+    const entries = files.flatMap(({ content }) => getNestedList(content, 'contexts'))
+    const suggestion = findClosestMatch(
+      name,
+      entries.map((entry) => getNestedString(entry, 'name')),
+    )
+    const hint = suggestion === undefined ? 'see "kubectl config get-contexts"' : `did you mean ${suggestion}?`
+    throw createKubeconfigError(`the kubeconfig has no context ${JSON.stringify(name)}; ${hint}`)
+  }
+  const clusterName = getNestedString(context, 'cluster')
+  const cluster = findEntry(files, 'cluster', clusterName)
+  if (!cluster)
+    throw createKubeconfigError(
+      `context ${JSON.stringify(name)} refers to cluster ${JSON.stringify(clusterName)}, which is not in the kubeconfig`,
+    )
+  const user = findEntry(files, 'user', getNestedString(context, 'user')) ?? {}
+  return { name, namespace: getNestedString(context, 'namespace'), cluster, user }
+}
+
+/** Returns an entry from the first file that defines it. */
+function findEntry(files: readonly KubeconfigFile[], type: string, name: string): UnstructuredObject | undefined {
+  for (const { path, content } of files) {
+    const entry = getNestedList(content, `${type}s`).find((one) => getNestedString(one, 'name') === name)
+    if (entry) return resolvePaths(asRecord(getNestedField(entry, type)), dirname(path))
+  }
+  return undefined
+}
+
+/** Resolves paths against the directory of their kubeconfig. A plugin without a directory is searched for in PATH. */
+function resolvePaths(entry: UnstructuredObject, directory: string): UnstructuredObject {
+  const paths = PATH_FIELDS.filter((field) => getNestedString(entry, field) !== '').map(
+    (field) => [field, resolve(directory, getNestedString(entry, field))] as const,
+  )
+  const command = getNestedString(entry, 'exec', 'command')
+  return {
+    ...entry,
+    ...Object.fromEntries(paths),
+    ...(/[/\\]/.test(command) && { exec: { ...asRecord(entry['exec']), command: resolve(directory, command) } }),
+  }
+}
+
+function resolveInClusterContext(env: NodeJS.ProcessEnv): ResolvedContext | null {
+  const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = env
+  const [tokenFile, namespaceFile] = [`${SERVICE_ACCOUNT_DIR}/token`, `${SERVICE_ACCOUNT_DIR}/namespace`]
+  if (!host || !port || !existsSync(tokenFile)) return null
+  const server = `https://${host.includes(':') ? `[${host}]` : host}:${port}`
+  return {
+    name: 'in-cluster',
+    namespace: existsSync(namespaceFile) ? readFileSync(namespaceFile, 'utf8').trim() : '',
+    cluster: { server, 'certificate-authority': `${SERVICE_ACCOUNT_DIR}/ca.crt` },
+    user: { tokenFile },
+  }
+}

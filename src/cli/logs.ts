@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `logs`, which merges what all Pods of the installation logged about one Service or address. */
+import { hasKubeErrorCode, type KubeApi, KubeError } from '../kube/api.ts'
+import { buildResourcePath, PODS } from '../kube/api-resources.ts'
+import { getNestedField, getNestedList, getNestedString, isRecord, tryParseJson } from '../lib/unstructured.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
+import { listObjects } from './cluster/objects.ts'
+import type { CommandContext } from './command-context.ts'
+import { createUsageError, EXIT_CODE } from './exit-codes-and-output.ts'
+import { joinKindAndName, parseNamespacedName, SERVICE_KIND_NAMES } from './object-arguments.ts'
+
+/** `since` is in milliseconds. A negative `tail` selects all lines. */
+export type LogsOptions = Readonly<{ since?: number; tail?: number; previous?: boolean }>
+
+type Container = Readonly<{ namespace: string; pod: string; name: string }>
+type LogEntry = Readonly<{ time: string; text: string }>
+
+const MAX_CONCURRENT_LOGS = 16
+/** A Pod may be compromised, so these bound the memory that its log can take. */
+const MAX_LINE_CHARS = 64 * 1024
+const MAX_MESSAGE_CHARS = 2000
+const MAX_ENTRIES_PER_CONTAINER = 10_000
+
+/** Prints the matching log lines and returns the exit status. Throws an OperationalError. */
+export async function runLogs(context: CommandContext, args: readonly string[], options: LogsOptions): Promise<number> {
+  const { io } = context
+  const cluster = await context.connect()
+  const subject = parseSubject(args, cluster.objectNamespace)
+  const namespace = await cluster.findMetallbNamespace()
+  const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: 'app=metallb' })
+  const queue = pods.flatMap((pod) => listContainers(pod, options))
+  const containerCount = queue.length
+  const logs: (readonly LogEntry[])[] = []
+  const readQueue = async (): Promise<void> => {
+    for (let container = queue.shift(); container; container = queue.shift()) {
+      const source = `container ${container.name} of Pod ${container.pod}`
+      try {
+        const entries = await readMatchingEntries(cluster.api, container, { ...options, subject })
+        if (entries.length === MAX_ENTRIES_PER_CONTAINER)
+          io.warn(`warning: showing only the first ${entries.length} lines of ${source}; use --since or --tail`)
+        logs.push(entries)
+      } catch (error) {
+        if (!(error instanceof KubeError) || hasKubeErrorCode(error, 'forbidden', 'unauthorized')) throw error
+        io.warn(`warning: cannot read the log of ${source}: ${error.reason}`)
+      }
+    }
+  }
+  await Promise.all(Array.from({ length: MAX_CONCURRENT_LOGS }, readQueue))
+  const entries = logs.flat().toSorted((a, b) => Number(a.time > b.time) - Number(a.time < b.time))
+  for (const { time, text } of entries) io.print(`${time} ${text}`)
+  if (entries.length > 0) return EXIT_CODE.ok
+  io.warn(`No log lines about ${subject} found in ${logs.length} containers in namespace ${namespace}.`)
+  return logs.length === containerCount && containerCount > 0 ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
+}
+
+/** Returns the value by which log fields refer to the argument: an IP address in canonical form, or `namespace/name`. */
+function parseSubject(args: readonly string[], defaultNamespace: string): string {
+  const [text = '', ...others] = joinKindAndName(args, SERVICE_KIND_NAMES)
+  if (others.length > 0) throw createUsageError('specify one Service or IP address')
+  const ip = parseIp(text)
+  if (ip) return formatIp(ip)
+  const { namespace, name } = parseNamespacedName(text, defaultNamespace)
+  return `${namespace}/${name}`
+}
+
+function listContainers(pod: unknown, { previous }: LogsOptions): readonly Container[] {
+  const metadata = getNestedField(pod, 'metadata')
+  const containers = previous
+    ? getNestedList(pod, 'status', 'containerStatuses').filter((one) => getNestedField(one, 'restartCount') !== 0)
+    : getNestedList(pod, 'spec', 'containers')
+  return containers.map((container) => ({
+    namespace: getNestedString(metadata, 'namespace'),
+    pod: getNestedString(metadata, 'name'),
+    name: getNestedString(container, 'name'),
+  }))
+}
+
+async function readMatchingEntries(
+  api: KubeApi,
+  { namespace, pod, name }: Container,
+  { subject, since = 0, tail = -1, previous }: LogsOptions & Readonly<{ subject: string }>,
+): Promise<readonly LogEntry[]> {
+  const path = buildResourcePath(PODS, { namespace, name: pod, subresource: 'log' })
+  const query = {
+    container: name,
+    ...(since > 0 && { sinceSeconds: String(Math.ceil(since / 1000)) }),
+    ...(tail >= 0 && { tailLines: String(tail) }),
+    ...(previous && { previous: 'true' }),
+  }
+  const entries: LogEntry[] = []
+  for await (const line of splitLines(api.stream({ method: 'GET', path, query }))) {
+    const record = line.includes(subject) ? tryParseJson(line) : null
+    if (!isRecord(record) || !hasValue(record, subject)) continue
+    const getField = (key: string): string => getNestedString(record, key).slice(0, MAX_MESSAGE_CHARS)
+    const service = getField('service')
+    const text = `${pod} ${getField('level')}${service && ` ${service}`}: ${getField('msg')}`
+    // The time comes before the Pod's name, so it must not contain spaces, with which it could imitate another Pod.
+    const time = /^[\d:.TZ+-]{1,35}$/.test(getField('ts')) ? getField('ts') : '-'
+    if (entries.push({ time, text }) === MAX_ENTRIES_PER_CONTAINER) break
+  }
+  return entries
+}
+
+/** Reports whether a log field, or an item or entry of one, equals `subject`. */
+function hasValue(value: unknown, subject: string, depth = 3): boolean {
+  if (typeof value !== 'object' || value === null) return value === subject
+  return depth > 0 && Object.values(value).some((item) => hasValue(item, subject, depth - 1))
+}
+
+/** Yields the lines of a UTF-8 stream. A line that spans several chunks is truncated to `MAX_LINE_CHARS` per chunk. */
+async function* splitLines(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
+  const decoder = new TextDecoder()
+  let partial = ''
+  for await (const chunk of chunks) {
+    const lines = (partial + decoder.decode(chunk, { stream: true })).split('\n')
+    partial = (lines.pop() ?? '').slice(0, MAX_LINE_CHARS)
+    yield* lines
+  }
+  yield partial
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements CommandIo for the standard streams of a process. */
+import { createInterface } from 'node:readline'
+import yoctoSpinner, { type Spinner } from 'yocto-spinner'
+import { escapeForTerminal, writeTerminalSafeOutput } from '../lib/terminal-escape.ts'
+import type { CommandIo } from './command-context.ts'
+
+type Streams = Readonly<{
+  stdin: NodeJS.ReadableStream & Readonly<{ isTTY?: boolean }>
+  stdout: NodeJS.WritableStream
+  stderr: NodeJS.WriteStream
+  env: NodeJS.ProcessEnv
+}>
+
+export type TerminalIo = CommandIo &
+  Readonly<{
+    /** Removes the spinner and shows the cursor again. */
+    stopProgress(): void
+    /** Tells the terminal that the command handles signals itself, so that the spinner must not exit on them. */
+    releaseSignals(): void
+  }>
+
+/** Creates the terminal of a command. Progress is animated only on an interactive terminal without NO_COLOR. */
+export function createTerminalIo({ stdin, stdout, stderr, env }: Streams): TerminalIo {
+  const isAnimated = stderr.isTTY && !env['NO_COLOR'] && env['TERM'] !== 'dumb' && env['CI'] === undefined
+  let spinner: Spinner | undefined
+  let lastProgress = ''
+  let handleSignals = true
+  const stopProgress = (): void => {
+    spinner?.stop()
+    spinner = undefined
+  }
+  const write = (text: string, stream: NodeJS.WritableStream): void => {
+    stopProgress()
+    writeTerminalSafeOutput(text, stream)
+  }
+  return {
+    print: (line) => write(`${toOneLine(line)}\n`, stdout),
+    write: (text) => write(text, stdout),
+    warn: (line) => write(`${toOneLine(line)}\n`, stderr),
+    showProgress(text) {
+      const line = toOneLine(text)
+      if (spinner) spinner.text = line
+      else if (isAnimated) spinner = yoctoSpinner({ text: line, stream: stderr, handleSignals }).start()
+      else if (line !== lastProgress) write(`${line}\n`, stderr)
+      lastProgress = line
+    },
+    async confirm(question) {
+      stopProgress()
+      return stdin.isTTY ? /^y(es)?$/i.test(await ask(`${toOneLine(question)} [y/N] `, { stdin, stderr })) : null
+    },
+    stopProgress,
+    releaseSignals() {
+      stopProgress()
+      handleSignals = false
+    },
+  }
+}
+
+function toOneLine(text: string): string {
+  return escapeForTerminal(text.replaceAll('\n', ' '))
+}
+
+/** Reads one line. Ctrl-C and Ctrl-D result in an empty answer. */
+function ask(question: string, { stdin, stderr }: Pick<Streams, 'stdin' | 'stderr'>): Promise<string> {
+  const prompt = createInterface({ input: stdin, output: stderr })
+  return new Promise((resolve) => {
+    prompt.once('SIGINT', () => prompt.close()).once('close', () => resolve(''))
+    prompt.question(question, (answer) => {
+      resolve(answer.trim())
+      prompt.close()
+    })
+  })
+}
