@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `logs`, which merges what all Pods of the installation logged about one Service or address. */
-import { hasKubeErrorCode, type KubeApi, KubeError } from '../kube/api.ts'
+import { type KubeApi, KubeError } from '../kube/api.ts'
 import { buildResourcePath, PODS } from '../kube/api-resources.ts'
 import { getNestedField, getNestedList, getNestedString, isRecord, tryParseJson } from '../lib/unstructured.ts'
 import { formatIp, parseIp } from '../net/ip.ts'
@@ -40,7 +40,7 @@ export async function runLogs(context: CommandContext, args: readonly string[], 
           io.warn(`warning: showing only the first ${entries.length} lines of ${source}; use --since or --tail`)
         logs.push(entries)
       } catch (error) {
-        if (!(error instanceof KubeError) || hasKubeErrorCode(error, 'forbidden', 'unauthorized')) throw error
+        if (!(error instanceof KubeError) || ['forbidden', 'unauthorized'].includes(error.kind.code)) throw error
         io.warn(`warning: cannot read the log of ${source}: ${error.reason}`)
       }
     }

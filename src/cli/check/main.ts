@@ -38,7 +38,7 @@ export type CheckOptions = Readonly<{
 /** `notChecked` lists what the comparison with a cluster had to leave out. */
 type CheckOutput = CommandOutput & Readonly<{ notChecked: readonly string[] }>
 
-export type CheckCommandOptions = CheckOptions & Readonly<{ cluster?: boolean; metallbNamespace?: string }>
+export type CheckCommandOptions = CheckOptions & Readonly<{ cluster?: boolean }>
 
 /** Runs `check`, prints its report and returns the exit status. Throws an OperationalError. */
 export async function runCheckCommand(
@@ -50,8 +50,7 @@ export async function runCheckCommand(
   const live = options.cluster
     ? await (await import('./read-live-objects.ts')).readLiveObjects(await connect())
     : undefined
-  const namespace = options.metallbNamespace ?? options.namespace ?? ''
-  const { text, status, notChecked } = await runCheck(paths, { ...options, namespace }, live)
+  const { text, status, notChecked } = await runCheck(paths, options, live)
   io.write(text)
   for (const line of notChecked) io.warn(`not checked: ${line}`)
   return status
@@ -61,7 +60,11 @@ export async function runCheckCommand(
  * Validates the manifests at the given paths, as a change to the `live` objects if there are any, and returns the
  * formatted report and the exit code. Throws an OperationalError if an argument is invalid or a path cannot be read.
  */
-export async function runCheck(paths: readonly string[], options: CheckOptions, live?: LiveObjects): Promise<CheckOutput> {
+export async function runCheck(
+  paths: readonly string[],
+  options: CheckOptions,
+  live?: LiveObjects,
+): Promise<CheckOutput> {
   const { lbClass: classes, stdinName = '-' } = options
   const networks = [
     ...parseClusterNetworks('Pod', options.podNetwork),
@@ -104,7 +107,9 @@ export async function runCheck(paths: readonly string[], options: CheckOptions, 
 
 function listOmissions({ entries }: ManifestObjects, { unreadKinds }: LiveObjects): readonly string[] {
   const givenSecrets = new Set(entries.filter(({ ref }) => ref.kind === 'Secret').map(({ ref }) => ref.name))
-  const secrets = new Set(entries.map(({ object }) => (object?.kind === 'BGPPeer' ? getPasswordSecretName(object) : '')))
+  const secrets = new Set(
+    entries.map(({ object }) => (object?.kind === 'BGPPeer' ? getPasswordSecretName(object) : '')),
+  )
   return [
     ...[...unreadKinds].map(([kind, missingPermission]) => `the cluster's ${kind} objects: ${missingPermission}`),
     ...[...secrets]

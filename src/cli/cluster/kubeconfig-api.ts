@@ -52,7 +52,10 @@ export class KubeconfigApi implements KubeApi {
     const { server, requestTimeoutMs, getRequestOptions } = this.#options
     // A credential plugin may wait for the user to log in, so it runs before the timeout starts.
     const options = await getRequestOptions()
-    const timeoutMs = Math.min((requestTimeoutMs ?? request.timeoutMs ?? DEFAULT_TIMEOUT_MS) || Infinity, MAX_TIMEOUT_MS)
+    const timeoutMs = Math.min(
+      (requestTimeoutMs ?? request.timeoutMs ?? DEFAULT_TIMEOUT_MS) || Infinity,
+      MAX_TIMEOUT_MS,
+    )
     const timedOut = new AbortController()
     const timer = setTimeout(() => timedOut.abort(), timeoutMs)
     const signal = AbortSignal.any([timedOut.signal, this.#closed.signal, ...(request.signal ? [request.signal] : [])])

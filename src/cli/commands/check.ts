@@ -1,9 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines `check`, which validates manifests on their own or against a cluster. */
 import { Option } from 'commander'
+import { splitCommaList } from '../../flags/flag-types.ts'
 import type { CheckCommandOptions } from '../check/main.ts'
 import { OUTPUT_FORMATS } from '../check/report.ts'
-import { createOutputOption, DocumentedCommand, runCommand } from './define-command.ts'
+import {
+  appendValue,
+  createOutputOption,
+  DocumentedCommand,
+  getOfflineNamespace,
+  runCommand,
+} from './define-command.ts'
 
 /** Defines `check`. The kubectl plugin compares with the cluster by default, and `metallb` works offline by default. */
 export function defineCheckCommand({ isPlugin }: Readonly<{ isPlugin: boolean }>): DocumentedCommand {
@@ -11,7 +18,9 @@ export function defineCheckCommand({ isPlugin }: Readonly<{ isPlugin: boolean }>
     summary: 'Validate manifests before you apply them',
     description: `Validate manifests from files, directories or stdin (-), and report all problems with their positions.
 
-"kubectl metallb check" validates the manifests as a change to the objects in the cluster, unless you pass --no-cluster. "metallb check" needs no cluster, unless you pass --cluster. The comparison changes nothing and reads no Secrets. It lists on stderr what it could not check.`,
+"kubectl metallb check" validates the manifests as a change to the objects in the cluster, unless you pass --no-cluster. "metallb check" needs no cluster, unless you pass --cluster. The comparison changes nothing and reads no Secrets. It lists on stderr what it could not check.
+
+Without a cluster, --metallb-namespace or --namespace is the namespace in which the metallb.io objects take effect. By default, it is detected from the manifests.`,
     exitStatus:
       '0 if there are no errors, 1 if there are errors (or warnings, with --strict), 2 if the files or the cluster could not be read.',
     examples: [
@@ -21,10 +30,7 @@ export function defineCheckCommand({ isPlugin }: Readonly<{ isPlugin: boolean }>
     completes: ['file'],
   })
     .argument('[path...]', 'manifest file, directory, or - for stdin')
-    .option('-f, --filename <path>', 'same as a path argument; may be repeated', (path, all: string[] = []) => [
-      ...all,
-      path,
-    ])
+    .option('-f, --filename <path>', 'same as a path argument; may be repeated', appendValue)
     .option('--cluster', 'compare with the objects in the cluster (the default of kubectl metallb)')
     .option('--no-cluster', 'do not connect to a cluster (the default of metallb)')
     .option('--strict', 'also exit with status 1 if there are warnings', false)
@@ -38,13 +44,12 @@ export function defineCheckCommand({ isPlugin }: Readonly<{ isPlugin: boolean }>
         const options = command.optsWithGlobals<CheckCommandOptions & { filename?: string[] }>()
         const { runCheckCommand } = await import('../check/main.ts')
         const { filename = [], cluster = isPlugin } = options
-        return await runCheckCommand(context, [...filename, ...paths], { ...options, cluster })
+        const namespace = getOfflineNamespace(command) ?? ''
+        return await runCheckCommand(context, [...filename, ...paths], { ...options, cluster, namespace })
       }),
     )
 }
 
 function createListOption(flags: string, description: string): Option {
-  return new Option(flags, `comma-separated ${description}`)
-    .argParser((text) => text.split(',').flatMap((item) => item.trim() || []))
-    .default([], 'none')
+  return new Option(flags, `comma-separated ${description}`).argParser(splitCommaList).default([], 'none')
 }

@@ -2,11 +2,13 @@
 /** Assembles the CLI from its command definitions. Implementations are imported on demand, so that `--help` is fast. */
 import { type Command, Option } from 'commander'
 import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
+import { defineCheckCommand } from './check.ts'
 import { appendValue, createDurationOption, DocumentedCommand } from './define-command.ts'
 import { defineDiagnosticCommands } from './diagnostics.ts'
 import { defineFleetMembershipCommands } from './fleet-membership.ts'
 import { defineFleetTrafficCommands } from './fleet-traffic.ts'
 import { CommandHelpFormatter, getCommandPath } from './help.ts'
+import { defineLogsCommand } from './installation.ts'
 import { defineLiveCommands } from './live.ts'
 import { defineMoveCommands } from './move.ts'
 import { defineNodeCommands } from './node.ts'
@@ -30,10 +32,10 @@ export function createProgram(name: string, daemons: DaemonSummaries = {}): Comm
     for (const command of commands) program.addCommand(command.helpGroup(heading), { hidden })
   }
   const isPlugin = name === PLUGIN_NAME
-  add('Troubleshooting:', [...defineDiagnosticCommands(), ...defineLiveCommands()])
+  add('Troubleshooting:', [...defineDiagnosticCommands(), ...defineLiveCommands(), defineLogsCommand()])
   add('Operations:', [...defineNodeCommands(), ...defineMoveCommands(), ...defineRevertCommands()])
   add('Multiple clusters:', [defineFleetCommand()])
-  add('Manifests:', [...defineOfflineCommands()])
+  add('Manifests:', [defineCheckCommand({ isPlugin }), ...defineOfflineCommands()])
   add('On a node:', defineNodeLocalCommands(), isPlugin)
   add('Daemons:', defineDaemonEntries(daemons))
   add('Other commands:', [...(isPlugin ? [] : [defineCompletionCommand()]), defineHelpCommand()])
