@@ -3,7 +3,7 @@
  * Defines the flags and environment variables of the daemons: those of MetalLB 0.13 to 0.16, with the same meanings,
  * and those that metallb-ts adds.
  */
-import { LOG_LEVELS } from '../lib/log.ts'
+import { LOG_LEVELS } from '../lib/log-levels.ts'
 import {
   defineBooleanFlag,
   defineDomainListFlag,

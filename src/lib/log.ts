@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
+/**
+ * Structured logging with pino, as JSON lines on stdout. It uses MetalLB's keys (ts, level, msg, …) so that existing
+ * log pipelines keep working.
+ */
+import { type LoggerOptions, pino } from 'pino'
 import type { LogFields } from './log-fields.ts'
+import type { LogLevel } from './log-levels.ts'
 import { writeTerminalSafeOutput } from './terminal-escape.ts'
 
-/**
- * Structured logging as JSON lines on stdout. It uses MetalLB's keys (ts, level, msg, …) so that existing log pipelines
- * keep working.
- */
-const LEVELS = ['debug', 'info', 'warn', 'error'] as const
-export type LogSeverity = (typeof LEVELS)[number]
+export type LogSeverity = 'debug' | 'info' | 'warn' | 'error'
 export type LogFunction = (msg: string, fields?: LogFields) => void
 
 /**
@@ -20,25 +21,38 @@ export type LogFunction = (msg: string, fields?: LogFields) => void
  */
 export type Log = Readonly<Record<Exclude<LogSeverity, 'debug'>, LogFunction> & { debug: LogFunction | undefined }>
 
-/** Values of --log-level, as in MetalLB. `all` is equivalent to `debug`, and `none` disables logging. */
-export const LOG_LEVELS = ['all', 'debug', 'info', 'warn', 'error', 'none'] as const
-export type LogLevel = (typeof LOG_LEVELS)[number]
+const PINO_LEVELS = {
+  all: 'debug',
+  debug: 'debug',
+  info: 'info',
+  warn: 'warn',
+  error: 'error',
+  none: 'silent',
+} as const
+
+/**
+ * Makes pino write `ts`, `level` and `msg` in this order and nothing else before the fields, because operators match
+ * lines with patterns such as `"level":"error","msg":`. Left to itself, pino puts the level first and the message last,
+ * so both are passed as ordinary fields.
+ */
+const LINE_FORMAT = {
+  base: null,
+  formatters: { level: () => ({}) },
+  timestamp: () => `"ts":"${new Date().toISOString()}"`,
+} as const satisfies LoggerOptions
 
 /** Creates a logger that drops lines below `level`. `write` receives complete lines and defaults to stdout. */
 export function createLog(level: LogLevel, write: (line: string) => void = writeToStdout): Log {
-  const lowest = level === 'all' ? 0 : level === 'none' ? LEVELS.length : LEVELS.indexOf(level)
-  const isEnabled = (severity: LogSeverity) => LEVELS.indexOf(severity) >= lowest
+  const logger = pino({ ...LINE_FORMAT, level: PINO_LEVELS[level] }, { write })
   const createLogFunction =
     (severity: LogSeverity): LogFunction =>
-    (msg, fields = {}) =>
-      write(`${JSON.stringify({ ts: new Date().toISOString(), level: severity, msg, ...fields })}\n`)
-  const createIfEnabled = (severity: LogSeverity): LogFunction =>
-    isEnabled(severity) ? createLogFunction(severity) : () => {}
+    (msg, fields) =>
+      logger[severity]({ level: severity, msg, ...fields })
   return {
-    debug: isEnabled('debug') ? createLogFunction('debug') : undefined,
-    info: createIfEnabled('info'),
-    warn: createIfEnabled('warn'),
-    error: createIfEnabled('error'),
+    debug: logger.isLevelEnabled('debug') ? createLogFunction('debug') : undefined,
+    info: createLogFunction('info'),
+    warn: createLogFunction('warn'),
+    error: createLogFunction('error'),
   }
 }
 
@@ -46,7 +60,8 @@ let buffered = ''
 
 /**
  * Buffers lines that are logged synchronously and writes them with one system call, because a new advertisement can
- * produce thousands.
+ * produce thousands. pino's own destination is not used: it does not escape terminal control characters, blocks the
+ * event loop while a pipe is full, and keeps every line in memory while the disk is full.
  */
 function writeToStdout(line: string): void {
   if (buffered === '') {
