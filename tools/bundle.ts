@@ -34,13 +34,15 @@ require('./main.cjs').runCli(process.argv);
 export async function buildBundle(directory: string = join(ROOT, 'dist')): Promise<void> {
   await rm(directory, { recursive: true, force: true })
   const cli = join(directory, 'cli')
-  const [daemonMetafile, ...cliMetafiles] = await Promise.all([
+  const [daemonMetafile, issuerMetafile, ...cliMetafiles] = await Promise.all([
     bundle({
       entryPoints: ['src/main.ts'],
       outfile: join(directory, 'metallb.cjs'),
       sourcemap: 'external',
       plugins: [loadSeparately(/^\.\/cli\/main\.ts$/, './cli/main.cjs')],
     }),
+    // The X.509 library runs in a child process, and is separate because a daemon holds its bundle's text in memory.
+    bundle({ entryPoints: ['src/lib/issue-certificate-main.ts'], outdir: directory, outExtension: { '.js': '.cjs' } }),
     bundle({
       entryPoints: ['src/cli/main.ts'],
       outfile: join(cli, 'main.cjs'),
@@ -56,7 +58,7 @@ export async function buildBundle(directory: string = join(ROOT, 'dist')): Promi
   await copyFile(join(ROOT, 'LICENSE'), join(cli, 'LICENSE'))
   await writeFile(join(cli, 'third-party-licenses.txt'), formatLicenseNotices(listBundledPackages(cliMetafiles)))
 
-  const packages = listBundledPackages([daemonMetafile, ...cliMetafiles])
+  const packages = listBundledPackages([daemonMetafile, issuerMetafile, ...cliMetafiles])
   await writeFile(join(directory, 'third-party-licenses.txt'), formatLicenseNotices(packages))
   await writeFile(join(directory, 'packages.json'), JSON.stringify(packages, ['name', 'version'])) // Read by sbom.ts.
   await copyFile(join(ROOT, 'build/native/metallb.node'), join(directory, 'metallb.node'))

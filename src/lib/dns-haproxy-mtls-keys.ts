@@ -5,7 +5,7 @@
  * port.
  */
 import { randomBytes } from 'node:crypto'
-import { createSelfSignedCertificate } from './x509.ts'
+import { issueCertificate } from './issue-certificate.ts'
 
 /** DNS name in the server certificate of the PowerDNS and HAProxy control ports. */
 export const DNS_HAPROXY_TLS_SERVER_NAME = 'metallb-control-port'
@@ -21,16 +21,15 @@ const API_KEY_BYTES = 20
  * `.pem` file holds a certificate and its key.
  */
 export async function generateMtlsKeys(): Promise<Readonly<Record<string, string>>> {
-  const [server, fleet] = await Promise.all([
-    createSelfSignedCertificate(
-      { commonName: DNS_HAPROXY_TLS_SERVER_NAME, dnsNames: [DNS_HAPROXY_TLS_SERVER_NAME] },
-      UNLIMITED_VALIDITY,
-    ),
-    createSelfSignedCertificate(
-      { commonName: 'metallb-fleet', dnsNames: ['metallb-fleet'], isClient: true },
-      UNLIMITED_VALIDITY,
-    ),
-  ])
+  // One after the other, because each child process counts towards the container's memory limit.
+  const server = await issueCertificate(
+    { commonName: DNS_HAPROXY_TLS_SERVER_NAME, dnsNames: [DNS_HAPROXY_TLS_SERVER_NAME] },
+    UNLIMITED_VALIDITY,
+  )
+  const fleet = await issueCertificate(
+    { commonName: 'metallb-fleet', dnsNames: ['metallb-fleet'], isClient: true },
+    UNLIMITED_VALIDITY,
+  )
   return {
     'server.crt': server.cert,
     'server.pem': server.cert + server.key,

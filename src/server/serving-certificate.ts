@@ -22,13 +22,14 @@ const HOUR_MS = 3600 * 1000
 /**
  * Creates a self-signed certificate for /metrics, used if none is configured. As with MetalLB, Prometheus is configured
  * not to verify it. It is valid for ten years, longer than any process runs, and is backdated by an hour to tolerate
- * clock skew.
+ * clock skew. Throws an OperationalError with code `certificateNotIssued`.
  */
 export async function createSelfSignedCertificate(clock: Clock): Promise<TlsKeyPair> {
-  const { createSelfSignedCertificate: makeCertificate } = await import('../lib/x509.ts')
+  // Imported lazily, because most daemons serve metrics over plain HTTP and never need node:child_process.
+  const { issueCertificate } = await import('../lib/issue-certificate.ts')
   const nowMs = clock.wallMs()
   const validity = { notBeforeMs: nowMs - HOUR_MS, notAfterMs: nowMs + 10 * YEAR_MS }
-  return await makeCertificate({ commonName: hostname(), dnsNames: [hostname(), 'localhost'] }, validity)
+  return await issueCertificate({ commonName: hostname(), dnsNames: [hostname(), 'localhost'] }, validity)
 }
 
 /**

@@ -21,7 +21,7 @@ before(() => {
 
 test('dist/ contains the launcher, the bundle with its code cache and source map, the native addon, the web UI and the error docs', () => {
   const bundle = ['metallb', 'metallb.cache', 'metallb.cjs', 'metallb.cjs.map', 'metallb.node']
-  assert.deepEqual(readdirSync(DIST).toSorted(), ['errors.md', ...bundle, 'page.html', 'start.cjs'])
+  assert.deepEqual(readdirSync(DIST).toSorted(), ['errors.md', 'issue-certificate-main.cjs', ...bundle, 'page.html', 'start.cjs'])
 })
 
 test('the bundle prints the version from package.json', () => {

@@ -13,6 +13,7 @@ import type { OwnerReference } from '../../kube/status-writer.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { systemClock as clock, sleep } from '../../lib/clock.ts'
 import { generateMtlsKeys } from '../../lib/dns-haproxy-mtls-keys.ts'
+import { OperationalError } from '../../lib/errors.ts'
 import type { Log } from '../../lib/log.ts'
 import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 
@@ -60,19 +61,20 @@ async function ensureSecretWithRetry(secret: BootstrapSecret, deps: SecretDeps, 
     try {
       return await ensureSecret(secret, deps)
     } catch (error) {
-      if (!(error instanceof KubeError)) throw error
+      if (!(error instanceof OperationalError)) throw error
       deps.log.warn(`failed to create ${secret.description}, will be retried`, {
         object: `Secret/${deps.namespace}/${secret.name}`,
         error: error.message,
       })
-      await sleep(clock, computeRetryDelayMs(failures + 1, error.kind.retryAfterMs, Math.random()), signal)
+      const retryAfterMs = error instanceof KubeError ? error.kind.retryAfterMs : null
+      await sleep(clock, computeRetryDelayMs(failures + 1, retryAfterMs, Math.random()), signal)
     }
   }
 }
 
 /**
  * Creates the Secret unless it exists. If the owning Deployment cannot be read, the Secret is created without an owner,
- * because Pods are waiting for it. Throws KubeError.
+ * because Pods are waiting for it. Throws KubeError, or an OperationalError if a certificate cannot be issued.
  */
 async function ensureSecret(
   { name, description, deployment, generate }: BootstrapSecret,

@@ -22,6 +22,7 @@ import { createInformerSet, type KubeInformerSet } from '../../kube/informer-set
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
+import { issueCertificate } from '../../lib/issue-certificate.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import {
@@ -279,10 +280,8 @@ export async function renewCertificate(
   stored: StoredCertificate,
   { nowMs, host }: { nowMs: number; host: string },
 ): Promise<StoredCertificate> {
-  // Imported lazily, because a certificate is created only about once in ten years.
-  const { createSelfSignedCertificate } = await import('../../lib/x509.ts')
   const validity = { notBeforeMs: nowMs - CERT_BACKDATE_MS, notAfterMs: nowMs + CERT_VALIDITY_MS }
-  const { cert, key } = await createSelfSignedCertificate(
+  const { cert, key } = await issueCertificate(
     { commonName: 'cert', dnsNames: [host, `${host}.cluster.local`] },
     validity,
   )
