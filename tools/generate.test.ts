@@ -10,9 +10,10 @@ import { CRD_SOURCE_DIRECTORY } from './read-crds.ts'
 const ROOT = join(import.meta.dirname, '..')
 const TYPES = 'src/model/resources.generated.ts'
 const SCHEMAS = 'src/manifests/crd-schemas.generated.ts'
+const VALIDATORS = 'src/manifests/crd-validators.generated.ts'
 const REFERENCE_DOC = 'docs/configuration.md'
 const PATTERN = 'deploy/helm/metallb/files/forbidden-addresses.generated.txt'
-const GENERATED = [TYPES, SCHEMAS, REFERENCE_DOC, 'docs/dev/guides-tested.md', PATTERN]
+const GENERATED = [TYPES, SCHEMAS, VALIDATORS, REFERENCE_DOC, 'docs/dev/guides-tested.md', PATTERN]
 
 function generate(root: string, ...options: string[]): { status: number | null; output: string } {
   const argv = [join(ROOT, 'tools/generate.ts'), '--root', root, ...options]
@@ -39,14 +40,14 @@ test('the checked-in generated files are up to date with the CRDs', () => {
 
 const CHANGES: Readonly<{ name: string; from: string; to: string; stale: string[] }>[] = [
   { name: 'nothing', from: 'maximum: 254', to: 'maximum: 254', stale: [] },
-  { name: 'a range', from: 'maximum: 254', to: 'maximum: 253', stale: [SCHEMAS] },
+  { name: 'a range', from: 'maximum: 254', to: 'maximum: 253', stale: [SCHEMAS, VALIDATORS] },
   {
     name: 'a description',
     from: 'Whether the peer is asked.',
     to: 'Whether we ask the peer.',
     stale: [TYPES, REFERENCE_DOC],
   },
-  { name: 'a field', from: 'ttlSecurityHops:', to: 'gtsmHops:', stale: [TYPES, SCHEMAS, REFERENCE_DOC] },
+  { name: 'a field', from: 'ttlSecurityHops:', to: 'gtsmHops:', stale: [TYPES, SCHEMAS, VALIDATORS, REFERENCE_DOC] },
   { name: 'a printer column', from: 'name: Multi Hops', to: 'name: Hops', stale: [] },
 ]
 for (const { name, from, to, stale } of CHANGES) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Generates TypeScript types and schema data from the chart's CRDs, the configuration reference and the list of tested
+ * Generates TypeScript types, schema data and validators from the chart's CRDs, the configuration reference and the list of tested
  * guides for the docs, and the forbidden address pattern for the chart.
  *
  * `node tools/generate.ts` writes the files. With `--check` it writes nothing, lists the files that are out of date,
@@ -12,6 +12,7 @@ import { parseArgs } from 'node:util'
 import { emitConfigurationReference } from './emit-configuration-reference.ts'
 import { emitCrdSchemas } from './emit-crd-schemas.ts'
 import { emitCrdTypes } from './emit-crd-types.ts'
+import { emitCrdValidators } from './emit-crd-validators.ts'
 import { emitForbiddenAddressPattern } from './emit-forbidden-address-pattern.ts'
 import { emitTestedGuidesDoc } from './emit-tested-guides.ts'
 import { readCrds } from './read-crds.ts'
@@ -26,6 +27,7 @@ function generate(root: string): ReadonlyMap<string, string> {
   return new Map([
     ['src/model/resources.generated.ts', emitCrdTypes(crds, BANNER)],
     ['src/manifests/crd-schemas.generated.ts', emitCrdSchemas(crds, BANNER)],
+    ['src/manifests/crd-validators.generated.ts', emitCrdValidators(crds, BANNER)],
     [
       'docs/configuration.md',
       emitConfigurationReference(crds, readFileSync(join(root, 'docs/configuration.yaml'), 'utf8')),

@@ -53,7 +53,7 @@ function assertSupportedKeywords(schema: StructuralSchema, where: string): void 
   for (const keyword of Object.keys(schema)) {
     if (SUPPORTED_KEYWORDS.has(keyword) || keyword.startsWith('x-kubernetes-')) continue
     throw new Error(
-      `${where}: offline validation does not know "${keyword}": add support for it to src/manifests/find-schema-violations.ts`,
+      `${where}: offline validation does not know "${keyword}": add support for it to tools/emit-crd-validators.ts and src/manifests/schema-messages.ts`,
     )
   }
   if (typeof schema.default === 'object') throw new Error(`${where}: offline validation supports only scalar defaults`)

@@ -43,3 +43,12 @@ export const OBJECT_META_SCHEMA: StructuralSchema = {
     managedFields: { type: 'array' },
   },
 }
+
+/** Adds the ObjectMeta schema to a CRD schema, because CRDs leave metadata validation to the API server. */
+export function withMetadataSchema(crd: StructuralSchema = { type: 'object' }): StructuralSchema {
+  return {
+    ...crd,
+    properties: { ...crd.properties, metadata: OBJECT_META_SCHEMA },
+    required: [...(crd.required ?? []), 'metadata'],
+  }
+}

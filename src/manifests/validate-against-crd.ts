@@ -10,9 +10,10 @@ import { findClosestMatch } from '../lib/did-you-mean.ts'
 import type { KubeObject, ObjectMeta } from '../lib/kube-object.ts'
 import { getNestedString, isRecord } from '../lib/unstructured.ts'
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
-import { findSchemaViolations, type SchemaViolation } from './find-schema-violations.ts'
+import { CRD_VALIDATORS } from './crd-validators.generated.ts'
+import { type CompiledValidator, findSchemaViolations, type SchemaViolation } from './find-schema-violations.ts'
 import { isMetallbCrdGroup } from './kinds.ts'
-import { OBJECT_META_SCHEMA } from './object-meta-schema.ts'
+import { withMetadataSchema } from './object-meta-schema.ts'
 import {
   type FieldPath,
   findSchemaAtPath,
@@ -61,10 +62,16 @@ export function validateAgainstCrdSchema(
   const warnings = toUnknownFieldProblems(unknown, ref, (path) =>
     findVersionWithField(versions, { group, version }, path),
   )
-  const violations = [...findSchemaViolations(copy, schema)]
+  const violations = findSchemaViolations(copy, schema, getValidator(`${group}/${version}/${object.kind}`))
   if (isValidated(copy, violations)) return { ok: true, object: withMetadata(copy), problems: warnings }
   const rest = { ...buildStubObject(object, ref), ...extractNodeSelectors(copy, violations) }
   return { ok: false, rest, problems: [...toSchemaProblems(violations, ref), ...warnings] }
+}
+
+function getValidator(id: string): CompiledValidator {
+  const validate = CRD_VALIDATORS[id]
+  if (!validate) throw new Error(`${id} has a schema but no validator: run \`make generate\``)
+  return validate
 }
 
 function withoutStatus({ status: _dropped, ...rest }: Readonly<Record<string, unknown>>): unknown {
@@ -127,15 +134,6 @@ function checkKindAndVersion(kind: string, { group, version }: GroupVersion, obj
 const ADDRESS_POOL_MESSAGE =
   'AddressPool was replaced by IPAddressPool; move its spec.addresses to an IPAddressPool, ' +
   'and announce that with an L2Advertisement (protocol layer2) or a BGPAdvertisement (protocol bgp)'
-
-/** Adds the ObjectMeta schema to a CRD schema, because CRDs leave metadata validation to the API server. */
-function withMetadataSchema(crd: StructuralSchema = { type: 'object' }): StructuralSchema {
-  return {
-    ...crd,
-    properties: { ...crd.properties, metadata: OBJECT_META_SCHEMA },
-    required: [...(crd.required ?? []), 'metadata'],
-  }
-}
 
 function findVersionWithField(
   versions: Readonly<Record<string, StructuralSchema>>,

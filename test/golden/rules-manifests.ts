@@ -22,6 +22,11 @@ export const MANIFEST_RULES = [
     ['object-twice-last', 'the later of two duplicate objects is used', 'occurrences.findLast(', 'occurrences.find('],
   ]),
   ...defineRules('schema', 'src/manifests/find-schema-violations.ts', [
-    ['bfd-interval', 'receiveInterval of a BFDProfile must be at least 10 ms', 'value >= minimum && ', ''],
+    [
+      'bfd-interval',
+      'receiveInterval of a BFDProfile must be at least 10 ms',
+      'if (validate(value)) return []',
+      "if (validate(value) || validate.errors?.[0]?.keyword === 'minimum') return []",
+    ],
   ]),
 ]
