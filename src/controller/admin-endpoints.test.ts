@@ -125,8 +125,9 @@ const name = (end: string) => `metallb_k8s_client_${end}`
 
 test("the controller's Kubernetes client metrics report updates, errors and a stale configuration", async () => {
   const { api, controller, metrics } = await createFixture(buildPoolObject('a', ['192.0.2.10/32']))
-  const read = () => Object.fromEntries((metrics.render().match(/^m.*/gm) ?? []).map((line) => line.split(' ')))
-  assert.deepEqual(read(), {
+  const read = async () =>
+    Object.fromEntries(((await metrics.render()).match(/^m.*/gm) ?? []).map((line) => line.split(' ')))
+  assert.deepEqual(await read(), {
     [name('config_loaded_bool')]: '1',
     [name('config_stale_bool')]: '0',
     [name('update_errors_total')]: '0',
@@ -134,13 +135,13 @@ test("the controller's Kubernetes client metrics report updates, errors and a st
   })
   api.apply(buildPoolObject('b', ['192.0.2.10/32']))
   await controller.idle()
-  const stale = read()
+  const stale = await read()
   assert.equal(stale[name('config_loaded_bool')], '1')
   assert.equal(stale[name('config_stale_bool')], '1')
   assert.ok(Number(stale[name('update_errors_total')]) > 0)
   assert.ok(Number(stale[name('updates_total')]) > 1)
   api.apply(buildPoolObject('b', ['192.0.2.11/32']))
   await controller.idle()
-  assert.equal(read()[name('config_stale_bool')], '0')
+  assert.equal((await read())[name('config_stale_bool')], '0')
   await controller.stop()
 })

@@ -35,21 +35,21 @@ function createFixture(...pools: readonly ReturnType<typeof buildPool>[]) {
     return applyAllocationToService(input, result)
   }
   /** Returns the non-zero rendered series of the named metric. */
-  const readSeries = (name: string) =>
-    (metrics.render().match(new RegExp(`^${name}\\{.*`, 'gm')) ?? []).filter((line) => !line.endsWith(' 0'))
+  const readSeries = async (name: string) =>
+    ((await metrics.render()).match(new RegExp(`^${name}\\{.*`, 'gm')) ?? []).filter((line) => !line.endsWith(' 0'))
   return { now, ledger: table, allocations, metrics, reconcile, readSeries }
 }
 
 const FAILURES = 'metallb_allocator_allocation_failures_total'
 const ALLOCATED = 'metallb_allocator_addresses_allocated_total'
 
-test("allocator metrics export pool size and usage under MetalLB's names and their aliases", () => {
+test("allocator metrics export pool size and usage under MetalLB's names and their aliases", async () => {
   const { reconcile, metrics } = createFixture(
     buildPool('a', '192.0.2.0/30 2001:db8::/126'),
     buildPool('b', '198.51.100.1/32'),
   )
   reconcile(buildService('default/web', PREFER_DUAL_STACK))
-  const lines = metrics.render().match(/^metallb_(allocator|ip)_[a-z46_]*addresses[a-z_]*\{pool="a"\} .*/gm)
+  const lines = (await metrics.render()).match(/^metallb_(allocator|ip)_[a-z46_]*addresses[a-z_]*\{pool="a"\} .*/gm)
   assert.deepEqual(lines, [
     'metallb_allocator_addresses_allocated_total{pool="a"} 2',
     'metallb_allocator_addresses_in_use{pool="a"} 2',
@@ -64,46 +64,46 @@ test("allocator metrics export pool size and usage under MetalLB's names and the
   ])
 })
 
-test('allocator metrics cap the size of a huge IPv6 pool at the int64 maximum', () => {
+test('allocator metrics cap the size of a huge IPv6 pool at the int64 maximum', async () => {
   const { readSeries } = createFixture(buildPool('a', '2001:db8::/32'))
-  assert.deepEqual(readSeries('metallb_allocator_ipv6_addresses_total'), [
+  assert.deepEqual(await readSeries('metallb_allocator_ipv6_addresses_total'), [
     'metallb_allocator_ipv6_addresses_total{pool="a"} 9223372036854776000',
   ])
 })
 
-test('webhook metrics export the certificate expiry time in seconds, and no series without a certificate', () => {
+test('webhook metrics export the certificate expiry time in seconds, and no series without a certificate', async () => {
   const webhooks = { expiresAtMs: (): number | null => null }
   const metrics = new MetricRegistry()
   registerWebhookMetrics(metrics, webhooks)
-  assert.doesNotMatch(metrics.render(), /^metallb_/m)
+  assert.doesNotMatch(await metrics.render(), /^metallb_/m)
   webhooks.expiresAtMs = () => 1_800_000_000_000
-  assert.match(metrics.render(), /^metallb_webhook_certificate_expiration_timestamp_seconds 1800000000$/m)
+  assert.match(await metrics.render(), /^metallb_webhook_certificate_expiration_timestamp_seconds 1800000000$/m)
 })
 
-test('allocator metrics drop the series of a deleted pool', () => {
+test('allocator metrics drop the series of a deleted pool', async () => {
   const { ledger: table, metrics } = createFixture(buildPool('a', '192.0.2.0/30'), buildPool('b', '198.51.100.1/32'))
   table.setPools([buildPool('b', '198.51.100.1/32')])
-  assert.doesNotMatch(metrics.render(), /pool="a"/)
+  assert.doesNotMatch(await metrics.render(), /pool="a"/)
   table.setPools([])
-  assert.doesNotMatch(metrics.render(), /pool=/, 'no series without pools, as on a follower')
+  assert.doesNotMatch(await metrics.render(), /pool=/, 'no series without pools, as on a follower')
 })
 
-test('allocation failure counters start at 0 for every pool and reason, including the empty pool label', () => {
+test('allocation failure counters start at 0 for every pool and reason, including the empty pool label', async () => {
   const { metrics } = createFixture(buildPool('a', '192.0.2.0/30'))
-  const zeros = metrics.render().match(new RegExp(`^${FAILURES}\\{.*\\} 0$`, 'gm'))
+  const zeros = (await metrics.render()).match(new RegExp(`^${FAILURES}\\{.*\\} 0$`, 'gm'))
   assert.equal(zeros?.length, 2 * ALLOCATION_ERROR_CODES.length)
 })
 
-test('allocated address counter includes new allocations but not existing or adopted addresses', () => {
+test('allocated address counter includes new allocations but not existing or adopted addresses', async () => {
   const { reconcile, readSeries } = createFixture(buildPool('a', '192.0.2.0/30'))
   const assigned = reconcile(buildService('default/web'))
-  assert.deepEqual(readSeries(ALLOCATED), [`${ALLOCATED}{pool="a"} 1`])
+  assert.deepEqual(await readSeries(ALLOCATED), [`${ALLOCATED}{pool="a"} 1`])
   reconcile(assigned)
   reconcile(buildService('default/old', { ingress: [{ ip: '192.0.2.3' }] }))
-  assert.deepEqual(readSeries(ALLOCATED), [`${ALLOCATED}{pool="a"} 1`])
+  assert.deepEqual(await readSeries(ALLOCATED), [`${ALLOCATED}{pool="a"} 1`])
 })
 
-test('the allocation failure metric increments when a Service gets no address, and again every minute while the failure persists', () => {
+test('the allocation failure metric increments when a Service gets no address, and again every minute while the failure persists', async () => {
   const { now, reconcile, readSeries, allocations } = createFixture(
     buildPool('a', '192.0.2.0/32'),
     buildPool('b', '198.51.100.1/32'),
@@ -113,25 +113,29 @@ test('the allocation failure metric increments when a Service gets no address, a
   const second = buildService('default/second', named)
   const expectedSeries = (count: number) => [`${FAILURES}{pool="a",reason="poolExhausted"} ${count}`]
   reconcile(second)
-  assert.deepEqual(readSeries(FAILURES), expectedSeries(1))
+  assert.deepEqual(await readSeries(FAILURES), expectedSeries(1))
   now.ms += 59_999
   reconcile(second)
-  assert.deepEqual(readSeries(FAILURES), expectedSeries(1), 'a repeated failure is not counted as a new one')
+  assert.deepEqual(await readSeries(FAILURES), expectedSeries(1), 'a repeated failure is not counted as a new one')
   now.ms += 1
-  assert.deepEqual(readSeries(FAILURES), expectedSeries(2))
+  assert.deepEqual(await readSeries(FAILURES), expectedSeries(2))
   now.ms += 600_000
-  assert.deepEqual(readSeries(FAILURES), expectedSeries(12))
+  assert.deepEqual(await readSeries(FAILURES), expectedSeries(12))
   allocations.onServiceRemoved('default/second')
   now.ms += 600_000
-  assert.deepEqual(readSeries(FAILURES), expectedSeries(12), 'the counter keeps its value after the Service is deleted')
+  assert.deepEqual(
+    await readSeries(FAILURES),
+    expectedSeries(12),
+    'the counter keeps its value after the Service is deleted',
+  )
 })
 
-test('the allocation failure metric stops counting once the Service gets an address, the reason changes or leadership ends', () => {
+test('the allocation failure metric stops counting once the Service gets an address, the reason changes or leadership ends', async () => {
   const { now, reconcile, readSeries, allocations, ledger: table } = createFixture(buildPool('a', '192.0.2.0/32'))
   reconcile(buildService('default/first'))
   const second = buildService('default/second')
   reconcile(second)
-  const [exhausted] = readSeries(FAILURES)
+  const [exhausted] = await readSeries(FAILURES)
   assert.match(
     exhausted ?? '',
     /pool="",reason="poolExhausted"\} 1$/,
@@ -140,7 +144,7 @@ test('the allocation failure metric stops counting once the Service gets an addr
   now.ms += 60_000
   reconcile(buildService('default/second', withMetallbAnnotations({ 'address-pool': 'nowhere' })))
   now.ms += 60_000
-  assert.deepEqual(readSeries(FAILURES), [
+  assert.deepEqual(await readSeries(FAILURES), [
     `${FAILURES}{pool="",reason="unknownPool"} 2`,
     `${FAILURES}{pool="",reason="poolExhausted"} 2`,
   ])
@@ -148,11 +152,11 @@ test('the allocation failure metric stops counting once the Service gets an addr
   reconcile(second)
   now.ms += 600_000
   assert.deepEqual(
-    readSeries(FAILURES).map((line) => line.slice(-1)),
+    (await readSeries(FAILURES)).map((line) => line.slice(-1)),
     ['2', '2'],
   )
   reconcile(buildService('default/third'))
   allocations.onTermEnd()
   now.ms += 600_000
-  assert.match(readSeries(FAILURES).join(), /poolExhausted"\} 3$/)
+  assert.match((await readSeries(FAILURES)).join(), /poolExhausted"\} 3$/)
 })

@@ -79,7 +79,7 @@ async function startLeader(api: MemoryApiServer, clock = createInstantClock()) {
   }
   const metrics = new MetricRegistry()
   registerServiceMetrics(metrics, controller.view)
-  const readSeries = () => metrics.render().match(/^metallb_service(s_unannounced|_unhealthy).* [^0]$/gm)
+  const readSeries = async () => (await metrics.render()).match(/^metallb_service(s_unannounced|_unhealthy).* [^0]$/gm)
   return { controller, lines, announce, readSeries, speakerState }
 }
 
@@ -88,9 +88,10 @@ const getAnnouncedCondition = (api: MemoryApiServer) => {
   return object ? parseServiceStatus(object).announced : null
 }
 
-async function until(predicate: () => boolean): Promise<void> {
-  for (let attempt = 0; attempt < 500 && !predicate(); attempt++) await new Promise((resolve) => setTimeout(resolve, 2))
-  assert.ok(predicate())
+async function until(predicate: () => boolean | Promise<boolean>): Promise<void> {
+  for (let attempt = 0; attempt < 500 && !(await predicate()); attempt++)
+    await new Promise((resolve) => setTimeout(resolve, 2))
+  assert.ok(await predicate())
 }
 
 test('Controller records one notAnnounced event per transition, and the next leader does not repeat it', async () => {
@@ -105,14 +106,14 @@ test('Controller records one notAnnounced event per transition, and the next lea
     [['Warning', `${REASON.message} (noEndpoints)`]],
   )
   assert.equal(lines.filter((line) => line.includes('"event":"notAnnounced","service":"default/web"')).length, 1)
-  assert.deepEqual(readSeries(), [
+  assert.deepEqual(await readSeries(), [
     'metallb_service_unhealthy{service="default/web",condition="Announced",reason="noEndpoints"} 1',
     'metallb_services_unannounced{reason="noEndpoints"} 1',
   ])
 
   announce(true)
   await until(() => getAnnouncedCondition(api)?.status === 'True')
-  assert.equal(readSeries(), null)
+  assert.equal(await readSeries(), null)
   announce(false)
   await until(() => getAnnouncedCondition(api)?.status === 'False')
   await controller.idle()
@@ -140,7 +141,7 @@ test('Controller does not report a Service that other clusters serve as unhealth
     events.map(({ type }) => type),
     ['Normal'],
   )
-  assert.equal(readSeries(), null)
+  assert.equal(await readSeries(), null)
   await controller.stop()
 })
 
@@ -178,7 +179,9 @@ test("Controller copies a speaker's reason for not announcing to the Service, bu
       l2Probe: { failures: [{ code: 'addressUnresponsive', message: 'nobody answers', addresses: ['192.0.2.0'] }] },
     }),
   )
-  await until(() => readSeries()?.includes('metallb_services_unannounced{reason="addressUnresponsive"} 1') === true)
+  await until(
+    async () => (await readSeries())?.includes('metallb_services_unannounced{reason="addressUnresponsive"} 1') === true,
+  )
   assert.equal(
     getAnnouncedCondition(api),
     null,

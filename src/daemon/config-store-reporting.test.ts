@@ -52,7 +52,7 @@ const REPORTER_CASES: readonly Readonly<{ name: string; invalid: KubeObject; exp
   { name: 'a pool', invalid: buildPoolObject('b', ['x']), expected: 'controller n1 n2' },
 ]
 for (const { name, invalid, expected } of REPORTER_CASES) {
-  test(`ConfigStore reports to the affected components only: error in ${name}`, () => {
+  test(`ConfigStore reports to the affected components only: error in ${name}`, async () => {
     const configuration = new ConfigStore(NAMESPACE)
     for (const object of [buildNodeObject('n1'), buildNodeObject('n2'), a, invalid])
       configuration.apply({ type: 'applied', object })
@@ -61,15 +61,12 @@ for (const { name, invalid, expected } of REPORTER_CASES) {
       (nodeName) => formatConfigErrorSummary(configuration.listReportedProblems(nodeName)) !== '',
     )
     assert.equal(reporters.map((nodeName) => nodeName ?? 'controller').join(' '), expected)
-    const isStale = (overrides: object) => {
+    const isStale = async (overrides: object) => {
       const metrics = new MetricRegistry()
       registerK8sClientMetrics(metrics, { getErrorCount: () => 0, configuration, ...overrides })
-      return /config_stale_bool 1$/m.test(metrics.render())
+      return /config_stale_bool 1$/m.test(await metrics.render())
     }
-    assert.deepEqual(
-      ['n1', 'n2'].filter((nodeName) => isStale({ node: nodeName })),
-      reporters.filter(Boolean),
-    )
-    assert.ok(isStale({}), 'the controller sets the stale-config metric for every error')
+    for (const node of ['n1', 'n2']) assert.equal(await isStale({ node }), reporters.includes(node), node)
+    assert.ok(await isStale({}), 'the controller sets the stale-config metric for every error')
   })
 }

@@ -89,7 +89,7 @@ export async function initializeDaemon(
   if (!directory.usable) plainLog.info(`the flight recorder is kept in memory only: ${directory.reason}`)
   const flightRecorder = new RecentLogBuffer({ component, directory, clock })
   const metrics = new MetricRegistry()
-  registerProcessMetrics(metrics, component, clock)
+  registerProcessMetrics(metrics, component)
   clock.after(WARM_UP_MS[component], enableLowMemoryMode)
   const readiness = new ReadinessChecks()
   readiness.markNotReady('files', 'are being read')

@@ -38,7 +38,7 @@ const CASES: readonly Readonly<{ isLeader: boolean; expected: readonly string[] 
   { isLeader: false, expected: ['dnsUnreachable'] },
 ]
 for (const { isLeader, expected } of CASES) {
-  test(`metallb_fleet_problems on a replica that ${isLeader ? 'leads' : 'does not lead'} includes ${expected.join(' and ')}`, () => {
+  test(`metallb_fleet_problems on a replica that ${isLeader ? 'leads' : 'does not lead'} includes ${expected.join(' and ')}`, async () => {
     const metrics = new MetricRegistry()
     registerFleetMetrics(metrics, {
       isLeader: () => isLeader,
@@ -47,7 +47,9 @@ for (const { isLeader, expected } of CASES) {
       pools: { problems: [] },
       publishers: [{ getProblem: () => ({ code: 'dnsUnreachable', message: 'the DNS server is down' }) }],
     })
-    const found = [...metrics.render().matchAll(/^metallb_fleet_problems{code="(\w+)"} 1$/gm)].map(([, code]) => code)
+    const found = [...(await metrics.render()).matchAll(/^metallb_fleet_problems{code="(\w+)"} 1$/gm)].map(
+      ([, code]) => code,
+    )
     assert.deepEqual(found, expected)
   })
 }

@@ -21,7 +21,10 @@ const TIMEOUT_MS = 120_000
  * Generates an RSA key and a self-signed certificate for a TLS server or client. The key is passed only through the
  * child's stdout. Throws an OperationalError with code `certificateNotIssued` if the child cannot start or fails.
  */
-export async function issueCertificate(subject: CertificateSubject, validity: CertificateValidity): Promise<PemKeyPair> {
+export async function issueCertificate(
+  subject: CertificateSubject,
+  validity: CertificateValidity,
+): Promise<PemKeyPair> {
   const request: CertificateRequest = { subject, validity }
   const args = ['--max-semi-space-size=1', ENTRY_POINT, JSON.stringify(request)]
   try {

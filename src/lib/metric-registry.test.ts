@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MetricRegistry } from './metric-registry.ts'
+import { MetricRegistry, SERIES_PER_BATCH } from './metric-registry.ts'
 
 const CASES: Readonly<{ name: string; arrange: (metrics: MetricRegistry) => void; expected: string }>[] = [
   { name: 'MetricRegistry renders nothing when it is empty', arrange: () => {}, expected: '' },
@@ -9,6 +9,19 @@ const CASES: Readonly<{ name: string; arrange: (metrics: MetricRegistry) => void
     name: 'MetricRegistry renders HELP and TYPE for a metric without series',
     arrange: (metrics) => metrics.gauge('a', 'What a is.', ['pool']),
     expected: '# HELP a What a is.\n# TYPE a gauge\n',
+  },
+  {
+    name: 'MetricRegistry renders no series for a metric without labels whose value is unknown',
+    arrange: (metrics) => {
+      metrics.gauge('a', 'A.').setCollector(() => [])
+      metrics.counter('b_total', 'B.').setCollector(() => [])
+    },
+    expected: '# HELP a A.\n# TYPE a gauge\n# HELP b_total B.\n# TYPE b_total counter\n',
+  },
+  {
+    name: 'MetricRegistry omits a label whose value is null',
+    arrange: (metrics) => metrics.gauge('a', 'A.', ['peer', 'vrf']).setCollector(() => [[{ peer: 'x', vrf: null }, 0]]),
+    expected: '# HELP a A.\n# TYPE a gauge\na{peer="x"} 0\n',
   },
   {
     name: 'MetricRegistry renders counters with and without labels',
@@ -52,33 +65,48 @@ const CASES: Readonly<{ name: string; arrange: (metrics: MetricRegistry) => void
     },
     expected:
       '# HELP a A.\n# TYPE a gauge\na{k="0"} -0.5\na{k="1"} 1e+21\na{k="2"} 9223372036854776000\n' +
-      'a{k="3"} +Inf\na{k="4"} -Inf\na{k="5"} NaN\n',
+      'a{k="3"} +Inf\na{k="4"} -Inf\na{k="5"} Nan\n', // Prometheus parses NaN in any case.
   },
 ]
 for (const { name, arrange, expected } of CASES) {
-  test(name, () => {
+  test(name, async () => {
     const metrics = new MetricRegistry()
     arrange(metrics)
-    assert.equal(metrics.render(), expected)
+    assert.equal(await metrics.render(), expected)
   })
 }
 
-test('MetricRegistry collects values at every render and drops series that no longer exist', () => {
+test('MetricRegistry collects values at every render and drops series that no longer exist', async () => {
   const metrics = new MetricRegistry()
   const announced = metrics.gauge('announced', 'A.', ['ip'])
   let now = ['192.0.2.1', '192.0.2.2']
   metrics.gauge('counted', 'C.').setCollector(() => [[{}, now.length]])
   announced.setCollector(() => now.map((ip) => [{ ip }, 1]))
-  const series = () => metrics.render().match(/^[^#\n].*/gm)
-  assert.deepEqual(series(), ['announced{ip="192.0.2.1"} 1', 'announced{ip="192.0.2.2"} 1', 'counted 2'])
+  const series = async () => (await metrics.render()).match(/^[^#\n].*/gm)
+  assert.deepEqual(await series(), ['announced{ip="192.0.2.1"} 1', 'announced{ip="192.0.2.2"} 1', 'counted 2'])
   now = ['192.0.2.3']
-  assert.deepEqual(series(), ['announced{ip="192.0.2.3"} 1', 'counted 1'])
+  assert.deepEqual(await series(), ['announced{ip="192.0.2.3"} 1', 'counted 1'])
 })
 
 test('MetricRegistry rejects duplicate and invalid metric or label names', () => {
   const metrics = new MetricRegistry()
   metrics.counter('a_total', 'A.')
   assert.throws(() => metrics.gauge('a_total', 'A.'), { name: 'AssertionError' })
-  assert.throws(() => metrics.gauge('a-b', 'A.'), { name: 'AssertionError' })
-  assert.throws(() => metrics.gauge('a', 'A.', ['9']), { name: 'AssertionError' })
+  assert.throws(() => metrics.gauge('a-b', 'A.'), /Invalid metric name/)
+  assert.throws(() => metrics.gauge('a', 'A.', ['9']), /label name/i)
 })
+
+for (const { count } of [{ count: SERIES_PER_BATCH }, { count: 3 * SERIES_PER_BATCH + 1 }]) {
+  test(`MetricRegistry collects ${count} series one batch at a time, and renders their header once`, async () => {
+    const metrics = new MetricRegistry()
+    let collected = 0
+    metrics.gauge('a', 'A.', ['k']).setCollector(function* () {
+      for (collected = 1; collected <= count; collected++) yield [{ k: `${collected}` }, 1]
+    })
+    const batches = metrics.renderInBatches()
+    const first = batches.next().value
+    assert.equal(collected, SERIES_PER_BATCH)
+    const series = Array.from({ length: count }, (_, index) => `a{k="${index + 1}"} 1\n`)
+    assert.equal((await Promise.all([first, ...batches])).join(''), `# HELP a A.\n# TYPE a gauge\n${series.join('')}`)
+  })
+}

@@ -1,97 +1,151 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Prometheus metric registry for the text exposition format 0.0.4. It is hand-written because the usual client library
- * would cost each daemon 20 MB.
+ * Collects the Prometheus metrics of a process, and formats them with the Prometheus client library.
  *
  * The registry stores no values; collector functions read them from their owners at every scrape. A Service change
- * therefore costs nothing here, and 10,000 series use no memory between scrapes.
+ * therefore costs nothing here, and 10,000 series use no memory between scrapes. The library formats a whole registry
+ * at once, which would stall the event loop, so each scrape passes the series to it in batches.
  */
 import { AssertionError } from 'node:assert'
-import {
-  escapePrometheusCharacter,
-  formatHistogramLines,
-  formatMetricValue,
-  type HistogramData,
-  MetricFamily,
-  type MetricLine,
-} from './metric-types.ts'
+import { Counter, Gauge, type Histogram, Registry } from 'prom-client'
+import type { HistogramData, MetricDescriptor, MetricFamily, MetricSample } from './metric-types.ts'
 
 /** Content type of the Prometheus text exposition format. */
-export const METRICS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
+export const METRICS_CONTENT_TYPE: string = Registry.PROMETHEUS_CONTENT_TYPE
 
-/** Name, type, help text and label names of a Prometheus metric. */
-export type MetricDescriptor = Readonly<{
-  name: string
-  type: 'counter' | 'gauge' | 'histogram'
-  help: string
-  labelNames: readonly string[]
-}>
-type MetricOptions<L extends string> = Readonly<{ name: string; help: string; labelNames: readonly L[] }>
-type RegisteredMetric = MetricDescriptor & Readonly<{ lines(): Iterable<MetricLine> }>
+/** Number of series that are formatted in one event loop iteration, which is a few milliseconds of work. */
+export const SERIES_PER_BATCH = 500
+
+/** A part of one metric in the text format, and the number of series in it. */
+type Batch = Readonly<{ text: Promise<string>; seriesCount: number }>
+type RegisteredMetric = MetricDescriptor & Readonly<{ formatBatches(): Iterable<Batch> }>
 
 /** Registry of the Prometheus metrics of one process. */
 export class MetricRegistry {
+  /** Holds the metrics that the library collects itself, such as `process_cpu_seconds_total`. */
+  readonly standard = new Registry()
   readonly #registered = new Map<string, RegisteredMetric>()
 
-  /** Registers a Prometheus counter. Throws AssertionError if the name is invalid or already registered. */
+  /** Registers a Prometheus counter. Throws if a name is invalid or the metric is already registered. */
   counter<L extends string = never>(name: string, help: string, labelNames: readonly L[] = []): MetricFamily<L> {
-    return this.#createFamily('counter', { name, help, labelNames })
+    return this.#createFamily({ type: 'counter', name, help, labelNames })
   }
 
-  /** Registers a Prometheus gauge. Throws AssertionError if the name is invalid or already registered. */
+  /** Registers a Prometheus gauge. Throws if a name is invalid or the metric is already registered. */
   gauge<L extends string = never>(name: string, help: string, labelNames: readonly L[] = []): MetricFamily<L> {
-    return this.#createFamily('gauge', { name, help, labelNames })
+    return this.#createFamily({ type: 'gauge', name, help, labelNames })
   }
 
   /**
-   * Registers a histogram whose data `read` supplies at every scrape. Throws AssertionError if the name is invalid or
-   * already registered.
+   * Registers a histogram whose data `read` supplies at every scrape. Throws if the name is invalid or already
+   * registered.
    */
   histogram(name: string, help: string, read: () => HistogramData): void {
-    this.#register({ name, type: 'histogram', help, labelNames: [], lines: () => formatHistogramLines(read()) })
+    const descriptor = { name, type: 'histogram', help, labelNames: [] } as const
+    const formatBatches = () => [{ text: formatHistogram(descriptor, read()), seriesCount: 1 }]
+    this.#register({ ...descriptor, formatBatches })
   }
 
   /**
-   * Returns all metrics in the Prometheus text format, sorted by name. The series of a metric keep their collection
-   * order.
+   * Returns all metrics in the Prometheus text format: ours sorted by name, and then the standard ones. The series of a
+   * metric keep their collection order.
    */
-  render(): string {
-    return [...this.lines()].join('')
+  async render(): Promise<string> {
+    return await joinTexts([...this.renderInBatches()])
   }
 
-  /** Yields the Prometheus text output incrementally, so that callers can send a large response in time slices. */
-  *lines(): Generator<string> {
-    for (const registered of [...this.#registered.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
-      yield* formatMetricLines(registered)
+  /**
+   * Yields the text of `render` in parts of fewer than twice SERIES_PER_BATCH series. Each part is collected only when
+   * it is requested, so that callers can yield to the event loop in between.
+   */
+  *renderInBatches(): Generator<Promise<string>> {
+    const pending: Promise<string>[] = []
+    let pendingSeries = 0
+    for (const metric of [...this.#registered.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+      for (const { text, seriesCount } of metric.formatBatches()) {
+        pending.push(text)
+        pendingSeries += seriesCount
+        if (pendingSeries < SERIES_PER_BATCH) continue
+        yield joinTexts(pending.splice(0))
+        pendingSeries = 0
+      }
     }
+    if (this.standard.getMetricsAsArray().length > 0) pending.push(this.standard.metrics())
+    yield joinTexts(pending)
   }
 
-  /** Returns the descriptors of all registered metrics, for the metrics reference documentation. */
+  /** Returns the descriptors of all metrics except the standard ones, for the metrics reference documentation. */
   listDescriptors(): readonly MetricDescriptor[] {
     return [...this.#registered.values()]
   }
 
-  #createFamily<L extends string>(type: 'counter' | 'gauge', options: MetricOptions<L>): MetricFamily<L> {
-    const series = new MetricFamily<L>(options.labelNames)
-    this.#register({ ...options, type, lines: () => series.lines() })
-    return series
+  #createFamily<L extends string>(descriptor: MetricDescriptor): MetricFamily<L> {
+    let collector: (() => Iterable<MetricSample>) | undefined
+    this.#register({ ...descriptor, formatBatches: () => formatInBatches(descriptor, collector?.() ?? []) })
+    return {
+      setCollector: (collect) => {
+        collector = collect
+      },
+    }
   }
 
-  #register(registered: RegisteredMetric): void {
-    const { name, labelNames } = registered
-    const namePattern = /^[a-zA-Z_][a-zA-Z0-9_]*$/
-    if (![name, ...labelNames].every((identifier) => namePattern.test(identifier)) || this.#registered.has(name)) {
-      throw new AssertionError({ message: `metric ${name} {${labelNames.join()}}: bad name, or registered twice` })
-    }
-    this.#registered.set(name, registered)
+  #register(metric: RegisteredMetric): void {
+    if (this.#registered.has(metric.name)) throw new AssertionError({ message: `${metric.name} is registered twice` })
+    createEmptyMetric(metric) // The library checks the names here, and not only at the first scrape.
+    this.#registered.set(metric.name, metric)
   }
 }
 
-/**
- * Yields the text format lines of one metric. HELP and TYPE are emitted even without series, to show that the metric
- * exists.
- */
-function* formatMetricLines({ name, type, help, lines }: RegisteredMetric): Generator<string> {
-  yield `# HELP ${name} ${help.replace(/[\\\n]/g, escapePrometheusCharacter)}\n# TYPE ${name} ${type}\n`
-  for (const [labels, value] of lines()) yield `${name}${labels} ${formatMetricValue(value)}\n`
+async function joinTexts(texts: readonly Promise<string>[]): Promise<string> {
+  return (await Promise.all(texts)).join('')
+}
+
+/** Yields at least one batch, because HELP and TYPE show that a metric exists even while it has no series. */
+function* formatInBatches(descriptor: MetricDescriptor, samples: Iterable<MetricSample>): Generator<Batch> {
+  let batch: MetricSample[] = []
+  let isFirst = true
+  for (const sample of samples) {
+    if (batch.push(sample) < SERIES_PER_BATCH) continue
+    yield formatBatch(descriptor, batch, isFirst)
+    batch = []
+    isFirst = false
+  }
+  if (isFirst || batch.length > 0) yield formatBatch(descriptor, batch, isFirst)
+}
+
+function formatBatch(descriptor: MetricDescriptor, samples: readonly MetricSample[], isFirst: boolean): Batch {
+  const metric = createEmptyMetric(descriptor)
+  for (const [labels, value] of samples) {
+    const present: Record<string, string> = {}
+    for (const name of descriptor.labelNames) if (typeof labels[name] === 'string') present[name] = labels[name]
+    metric.inc(present, value)
+  }
+  // The text format allows HELP and TYPE only once per metric.
+  const text = formatMetric(metric).then((all) => (isFirst ? all : all.replace(/^# HELP .*\n# TYPE .*\n/, '')))
+  return { text, seriesCount: samples.length }
+}
+
+function createEmptyMetric({ type, name, help, labelNames }: MetricDescriptor): Counter | Gauge {
+  const metric = new (type === 'counter' ? Counter : Gauge)({ name, help, labelNames, registers: [] })
+  metric.remove({}) // The library starts a metric without labels at 0, but an unknown value must have no series.
+  return metric
+}
+
+/** The library's Histogram accepts only single observations, so buckets that are already counted need a custom metric. */
+async function formatHistogram({ name, help }: MetricDescriptor, { bounds, counts, sum }: HistogramData) {
+  let total = 0
+  const buckets = counts.map((count, index) => {
+    total += count
+    return { metricName: `${name}_bucket`, labels: { le: bounds[index] ?? '+Inf' }, value: total }
+  })
+  const values = [...buckets, { metricName: `${name}_sum`, value: sum }, { metricName: `${name}_count`, value: total }]
+  const get = async () => ({ name, help, type: 'histogram', values })
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- a registry uses only the name and `get`
+  return await formatMetric({ name, get } as unknown as Histogram)
+}
+
+async function formatMetric(metric: Counter | Gauge | Histogram): Promise<string> {
+  const registry = new Registry()
+  registry.registerMetric(metric)
+  return await registry.metrics()
 }

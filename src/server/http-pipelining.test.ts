@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { createConnection } from 'node:net'
 import { after, test } from 'node:test'
-import { systemClock } from '../lib/clock.ts'
 import { MetricRegistry } from '../lib/metric-registry.ts'
 import { createRequestListener } from './http-response.ts'
 import { createHttpServer, listen } from './http-server.ts'
@@ -10,7 +9,7 @@ import { createPublicMetricsHandler } from './metrics-and-admin-handlers.ts'
 import { registerProcessMetrics } from './process-metrics.ts'
 
 const metrics = new MetricRegistry()
-registerProcessMetrics(metrics, 'controller', systemClock)
+registerProcessMetrics(metrics, 'controller')
 metrics
   .gauge('addresses', 'Of many pools.', ['pool'])
   .setCollector(() => Array.from({ length: 2000 }, (_, pool) => [{ pool: `pool-${pool}` }, pool]))

@@ -8,7 +8,8 @@ import { FairScheduler, type ScheduleTaskFn } from '../lib/fair-scheduler.ts'
 export type HttpResponse = Readonly<{
   status: number
   type: string
-  chunks: Iterable<string>
+  /** The body. A promise stands for a large part, after which the event loop runs before the next one is requested. */
+  chunks: Iterable<string | Promise<string>>
   /** Response headers other than Content-Type. */
   headers?: Readonly<Record<string, string>>
 }>
@@ -87,27 +88,34 @@ async function handle(
   response.end()
 }
 
-async function sendChunks(response: ServerResponse, chunks: Iterable<string>, schedule: ScheduleTaskFn): Promise<void> {
+async function sendChunks(
+  response: ServerResponse,
+  chunks: HttpResponse['chunks'],
+  schedule: ScheduleTaskFn,
+): Promise<void> {
   const rest = chunks[Symbol.iterator]()
-  let slice: string
+  let slice: Slice
   do {
     slice = await schedule(() => joinNextSlice(rest))
-    if (!response.write(slice)) await waitForDrain(response)
-  } while (slice.length >= SLICE_CHARACTERS && !response.destroyed)
+    if (!response.write(slice.text) && !response.destroyed) await waitForDrain(response)
+  } while (!slice.isLast && !response.destroyed)
 }
 
+type Slice = Readonly<{ text: string; isLast: boolean }>
+
 /**
- * Joins the next chunks of a streamed HTTP response into one string of at least SLICE_CHARACTERS characters. The last
- * string may be shorter.
+ * Joins the next chunks of a streamed HTTP response until they have SLICE_CHARACTERS characters, or up to and including
+ * the next promise.
  */
-function joinNextSlice(chunks: Iterator<string>): string {
-  let slice = ''
-  while (slice.length < SLICE_CHARACTERS) {
+async function joinNextSlice(chunks: Iterator<string | Promise<string>>): Promise<Slice> {
+  let text = ''
+  while (text.length < SLICE_CHARACTERS) {
     const { done, value } = chunks.next()
-    if (done === true) break
-    slice += value
+    if (done === true) return { text, isLast: true }
+    if (typeof value !== 'string') return { text: text + (await value), isLast: false }
+    text += value
   }
-  return slice
+  return { text, isLast: false }
 }
 
 /** Resolves when the response buffer has drained or the client has disconnected. */

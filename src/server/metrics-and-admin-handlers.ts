@@ -78,7 +78,7 @@ export function createAuthorizedHandler(
 }
 
 function buildMetricsResponse(metrics: MetricRegistry): HttpResponse {
-  return { status: 200, type: METRICS_CONTENT_TYPE, chunks: metrics.lines() }
+  return { status: 200, type: METRICS_CONTENT_TYPE, chunks: metrics.renderInBatches() }
 }
 
 function buildNotFoundResponse(path: string): HttpResponse {

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Exports the standard Prometheus process metrics and the event loop metrics. */
-import { readdirSync } from 'node:fs'
-import type { Clock } from '../lib/clock.ts'
+import { collectDefaultMetrics } from 'prom-client'
 import type { MetricRegistry } from '../lib/metric-registry.ts'
-import type { MetricSample } from '../lib/metric-types.ts'
 import { VERSION } from '../lib/version.ts'
 import { monitorEventLoop } from '../os/event-loop-lag.ts'
 
@@ -14,39 +12,29 @@ import { monitorEventLoop } from '../os/event-loop-lag.ts'
 const ITERATION_BUCKETS_MS = [1, 5, 10, 20, 50, 100, 200, 500, 1000]
 
 /**
+ * The library's event loop metrics are sampled by timers, which would wake an idle daemon 100 times a second. They
+ * cannot be turned off, so their timers get the longest delay and the metrics are removed. The gauges named
+ * `nodejs_active_…_total` are removed because promtool rejects that suffix; each is the sum of a gauge that stays.
+ */
+const OMITTED_STANDARD_METRICS = /^nodejs_(eventloop_|active_\w+_total$)/
+const MAX_TIMER_DELAY_MS = 2 ** 31 - 1
+
+/**
  * Registers the process metrics and starts measuring event loop iterations. Throws an OperationalError with code
  * `noAddon` if the native addon is missing.
  */
-export function registerProcessMetrics(metrics: MetricRegistry, component: string, clock: Clock): void {
-  const startSeconds = clock.wallMs() / 1000 - process.uptime()
+export function registerProcessMetrics(metrics: MetricRegistry, component: string): void {
   metrics
     .gauge('metallb_build_info', 'Always 1; the labels identify the component and its version.', ['program', 'version'])
     .setCollector(() => [[{ program: component, version: VERSION }, 1]])
-  metrics
-    .gauge('process_start_time_seconds', 'Start time of the process since the Unix epoch, in seconds.')
-    .setCollector(() => [[{}, startSeconds]])
-  metrics
-    .counter('process_cpu_seconds_total', 'CPU time of the process in user and kernel mode, in seconds.')
-    .setCollector(() => {
-      const { user, system } = process.cpuUsage()
-      return [[{}, (user + system) / 1e6]]
-    })
-  metrics
-    .gauge('process_resident_memory_bytes', 'Resident memory size in bytes.')
-    .setCollector(() => [[{}, process.memoryUsage.rss()]])
-  metrics.gauge('process_open_fds', 'Open file descriptors.').setCollector(countOpenDescriptors)
+  registerStandardMetrics(metrics)
   registerLoopMetrics(metrics)
 }
 
-/**
- * Returns the number of open file descriptors as a sample, or no sample if /proc cannot be read, for example because no
- * descriptor is left.
- */
-function countOpenDescriptors(): readonly MetricSample<never>[] {
-  try {
-    return [[{}, readdirSync('/proc/self/fd').length - 1]] // Excludes the descriptor that reads the directory.
-  } catch {
-    return []
+function registerStandardMetrics({ standard }: MetricRegistry): void {
+  collectDefaultMetrics({ register: standard, eventLoopMonitoringPrecision: MAX_TIMER_DELAY_MS })
+  for (const { name } of standard.getMetricsAsArray()) {
+    if (OMITTED_STANDARD_METRICS.test(name)) standard.removeSingleMetric(name)
   }
 }
 

@@ -89,7 +89,7 @@ test("the speaker's admin API and metrics show announced Services and skip reaso
     peers: NO_PEERS,
   })
   const getPlannedServices = () => JSON.parse([...streamJsonObject(endpoints.plan())].join('')).services
-  const getAnnouncedSeries = () => metrics.render().match(/^metallb_speaker_announced.*/gm)
+  const getAnnouncedSeries = async () => (await metrics.render()).match(/^metallb_speaker_announced.*/gm)
   assert.deepEqual(getPlannedServices(), [], 'the plan must be empty before the initial sync')
   await speaker.start()
   const web = { service: 'default/web', protocol: 'layer2', announce: true, ips: ['10.20.30.1'] }
@@ -99,8 +99,8 @@ test("the speaker's admin API and metrics show announced Services and skip reaso
     { service: 'default/api', protocol: 'layer2', announce: false, ...skipReason },
   ])
   const labels = 'service="default/web",protocol="layer2",node="iris2",ip="10.20.30.1"'
-  assert.deepEqual(getAnnouncedSeries(), [`metallb_speaker_announced{${labels}} 1`])
-  assert.match(metrics.render(), /^metallb_k8s_client_updates_total 8$/m)
+  assert.deepEqual(await getAnnouncedSeries(), [`metallb_speaker_announced{${labels}} 1`])
+  assert.match(await metrics.render(), /^metallb_k8s_client_updates_total 8$/m)
   assert.match(
     [...streamJsonObject(endpoints.history())].join(''),
     /"event":"serviceAnnounced","service":"default\/web"/,
@@ -108,7 +108,7 @@ test("the speaker's admin API and metrics show announced Services and skip reaso
   api.delete('Service', 'default', 'web')
   await new Promise(setImmediate)
   await new Promise(setImmediate)
-  assert.equal(getAnnouncedSeries(), null)
+  assert.equal(await getAnnouncedSeries(), null)
   assert.deepEqual(
     getPlannedServices().map(({ service: name }: { service: string }) => name),
     ['default/api'],

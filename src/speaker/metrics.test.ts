@@ -55,10 +55,10 @@ const VIEW: SpeakerStateView = {
   }),
 }
 
-test('registerSpeakerMetrics exports the announced addresses and the ARP/NDP counters', () => {
+test('registerSpeakerMetrics exports the announced addresses and the ARP/NDP counters', async () => {
   const metrics = new MetricRegistry()
   registerSpeakerMetrics(metrics, VIEW)
-  assert.deepEqual(metrics.render().match(/^metallb_(speaker|layer2_[crgs]).*/gm), [
+  assert.deepEqual((await metrics.render()).match(/^metallb_(speaker|layer2_[crgs]).*/gm), [
     'metallb_layer2_conflicts_total{ip="192.0.2.1"} 4',
     'metallb_layer2_gratuitous_sent{ip="192.0.2.1"} 10',
     'metallb_layer2_requests_received{ip="192.0.2.1"} 7',
@@ -69,21 +69,21 @@ test('registerSpeakerMetrics exports the announced addresses and the ARP/NDP cou
     'metallb_speaker_announced{service="default/web",protocol="bgp",node="iris1",ip="192.0.2.1"} 1',
     'metallb_speaker_info{node="iris1"} 1',
   ])
-  assert.match(metrics.render(), /^metallb_layer2_dropped_total\{protocol="arp",reason="suspended"\} 2$/m)
-  assert.match(metrics.render(), /^metallb_layer2_dropped_total\{protocol="ndp",reason="hopLimit"\} 3$/m)
+  assert.match(await metrics.render(), /^metallb_layer2_dropped_total\{protocol="arp",reason="suspended"\} 2$/m)
+  assert.match(await metrics.render(), /^metallb_layer2_dropped_total\{protocol="ndp",reason="hopLimit"\} 3$/m)
 })
 
-test('the memberlist metrics count live and missing speakers, and report a BFD-only member as missing', () => {
+test('the memberlist metrics count live and missing speakers, and report a BFD-only member as missing', async () => {
   const member = { address: '192.0.2.1', port: 7946, meta: new Uint8Array(), incarnation: 1, sinceMs: 0 }
   const states = { iris1: 'alive', iris2: 'suspect', iris3: 'dead', iris4: 'left' } as const
   const members = Object.entries(states).map(([name, state]) => ({ ...member, name, state }))
   const metrics = new MetricRegistry()
   registerMemberlistMetrics(metrics, 'iris1', { members: () => members, listMissing: () => ['192.0.2.3'] })
-  assert.match(metrics.render(), /^metallb_speaker_memberlist_members\{node="iris1"\} 2$/m)
-  assert.match(metrics.render(), /^metallb_speaker_memberlist_missing_members\{node="iris1"\} 1$/m)
+  assert.match(await metrics.render(), /^metallb_speaker_memberlist_members\{node="iris1"\} 2$/m)
+  assert.match(await metrics.render(), /^metallb_speaker_memberlist_missing_members\{node="iris1"\} 1$/m)
   Object.assign(members[1] ?? {}, { reachableVia: { way: 'bfd' } })
-  assert.match(metrics.render(), /^metallb_speaker_memberlist_members\{node="iris1"\} 1$/m)
-  assert.match(metrics.render(), /^metallb_speaker_memberlist_missing_members\{node="iris1"\} 2$/m)
+  assert.match(await metrics.render(), /^metallb_speaker_memberlist_members\{node="iris1"\} 1$/m)
+  assert.match(await metrics.render(), /^metallb_speaker_memberlist_missing_members\{node="iris1"\} 2$/m)
 })
 
 const NO_PEERS: BgpPeerStats = {
@@ -162,46 +162,34 @@ test("the speaker's admin API returns the version, addresses and conflicts for t
   })
 })
 
-test('the metrics of ARP/NDP probes export the address counts by result and one series per failed address', () => {
+test('the metrics of ARP/NDP probes export the address counts by result and one series per failed address', async () => {
   const metrics = new MetricRegistry()
   const failures = new Map([['192.0.2.1', { code: 'addressUnresponsive', message: '' } as const]])
   const progress = { ok: 3, failed: 1, pending: 2, unverified: 0 }
   registerL2ProbeMetrics(metrics, { report: () => ({ progress, failures, checked: new Map(), proxyArpMessage: '' }) })
-  assert.deepEqual(
-    metrics
-      .render()
-      .match(/^metallb_layer2.*/gm)
-      ?.toSorted(),
-    [
-      'metallb_layer2_probe_failed{ip="192.0.2.1",code="addressUnresponsive"} 1',
-      'metallb_layer2_probed_addresses{result="failed"} 1',
-      'metallb_layer2_probed_addresses{result="ok"} 3',
-      'metallb_layer2_probed_addresses{result="pending"} 2',
-      'metallb_layer2_probed_addresses{result="unverified"} 0',
-    ],
-  )
+  assert.deepEqual((await metrics.render()).match(/^metallb_layer2.*/gm)?.toSorted(), [
+    'metallb_layer2_probe_failed{ip="192.0.2.1",code="addressUnresponsive"} 1',
+    'metallb_layer2_probed_addresses{result="failed"} 1',
+    'metallb_layer2_probed_addresses{result="ok"} 3',
+    'metallb_layer2_probed_addresses{result="pending"} 2',
+    'metallb_layer2_probed_addresses{result="unverified"} 0',
+  ])
 })
 
-test('the connection forwarding metrics export the forwarded connections, packets by result and agent status', () => {
+test('the connection forwarding metrics export the forwarded connections, packets by result and agent status', async () => {
   const metrics = new MetricRegistry()
   const counters = { found: 12, passed: 90, limited: 5, blocked: 1 }
   let error: string | null = null
   registerForwardingMetrics(metrics, {
     read: () => ({ isForwardingEnabled: true, disabledReason: null, limitation: null, agentError: error, counters }),
   })
-  assert.deepEqual(
-    metrics
-      .render()
-      .match(/^metallb_forward.*/gm)
-      ?.toSorted(),
-    [
-      'metallb_forwarded_connections_total 12',
-      'metallb_forwarding_agent_up 1',
-      'metallb_forwarding_packets_total{result="blocked"} 1',
-      'metallb_forwarding_packets_total{result="limited"} 5',
-      'metallb_forwarding_packets_total{result="passed"} 90',
-    ],
-  )
+  assert.deepEqual((await metrics.render()).match(/^metallb_forward.*/gm)?.toSorted(), [
+    'metallb_forwarded_connections_total 12',
+    'metallb_forwarding_agent_up 1',
+    'metallb_forwarding_packets_total{result="blocked"} 1',
+    'metallb_forwarding_packets_total{result="limited"} 5',
+    'metallb_forwarding_packets_total{result="passed"} 90',
+  ])
   error = 'it does not answer'
-  assert.match(metrics.render(), /^metallb_forwarding_agent_up 0$/m)
+  assert.match(await metrics.render(), /^metallb_forwarding_agent_up 0$/m)
 })

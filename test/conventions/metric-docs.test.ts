@@ -42,7 +42,7 @@ const failIfCalled = () => assert.fail('unexpected call: this test does not scra
 /** Returns the name, type and labels of each metric that a daemon registers. Throws if a name is registered twice. */
 function listRegisteredMetrics(daemon: DaemonName): string[] {
   const metrics = new MetricRegistry()
-  registerProcessMetrics(metrics, daemon, systemClock)
+  registerProcessMetrics(metrics, daemon)
   if (daemon === 'fleet') {
     const stats = {
       fleet: { evaluations: new Map() },
@@ -94,7 +94,11 @@ function listRegisteredMetrics(daemon: DaemonName): string[] {
 }
 
 function describeMetrics(metrics: MetricRegistry): string[] {
-  return metrics.listDescriptors().map(({ name, type, labelNames }) => `${name} ${type} {${labelNames.join(', ')}}`)
+  // The library's metrics have the fields of a descriptor, but its types declare only some of them.
+  const standard = metrics.standard.getMetricsAsArray().map((metric) => ({ labelNames: [], ...metric }))
+  return [...metrics.listDescriptors(), ...standard].map(
+    ({ name, type, labelNames }) => `${name} ${type} {${labelNames.join(', ')}}`,
+  )
 }
 
 for (const daemon of ['controller', 'speaker', 'fleet'] as const) {
@@ -134,7 +138,7 @@ test('every metric name in the sources is listed in docs/metrics.md', () => {
     ...readRepoFile(path).matchAll(/'((?:metallb|process|nodejs)_[a-z0-9_]+)'/g),
   ])
   const listed = new Set(rows.map(({ name }) => name))
-  assert.ok(named.length >= listed.size)
+  assert.ok(named.length >= rows.filter(({ name }) => name.startsWith('metallb_')).length)
   assert.deepEqual(
     named.flatMap(([, name = '']) => (listed.has(name) ? [] : [name])),
     [],

@@ -75,8 +75,8 @@ test("the BGP looking glass shows a peer's state, routes, metrics and messages f
     fields.map((field) => getNestedField(route, field)),
     ['tor', '192.0.2.1/32', [NODE], '64500', 7, ['no-export']],
   )
-  assert.match(metrics.render(), /^metallb_bgp_session_up\{peer="10\.0\.0\.1:179"\} 1$/m)
-  assert.match(metrics.render(), /^metallb_bgp_announced_prefixes_total\{peer="10\.0\.0\.1:179"\} 1$/m)
+  assert.match(await metrics.render(), /^metallb_bgp_session_up\{peer="10\.0\.0\.1:179"\} 1$/m)
+  assert.match(await metrics.render(), /^metallb_bgp_announced_prefixes_total\{peer="10\.0\.0\.1:179"\} 1$/m)
   const log = lines.join('')
   assert.match(log, /"BGP message sent","bgpPeer":"tor","details":{"type":"open"/)
   assert.match(log, /"BGP message received","bgpPeer":"tor","details":{"type":"open"/)
@@ -84,7 +84,7 @@ test("the BGP looking glass shows a peer's state, routes, metrics and messages f
 
   speaker.configure([])
   assert.deepEqual([getNestedField(getResponse(), 'peers'), getNestedField(getResponse(), 'routes')], [[], []])
-  assert.doesNotMatch(metrics.render(), /10\.0\.0\.1/)
+  assert.doesNotMatch(await metrics.render(), /10\.0\.0\.1/)
 })
 
 test('the looking glass shows why a BGP session closed and reports it as down in the metrics', async () => {
@@ -103,7 +103,7 @@ test('the looking glass shows why a BGP session closed and reports it as down in
     lines.join(''),
     /"type":"notification","reason":"Cease: administrative shutdown \(\\"moved to rack 4\\"\)"/,
   )
-  assert.match(metrics.render(), /^metallb_bgp_session_up\{peer="10\.0\.0\.1:179"\} 0$/m)
-  assert.match(metrics.render(), /^metallb_bgp_session_down_events\{peer="10\.0\.0\.1:179"\} 1$/m)
+  assert.match(await metrics.render(), /^metallb_bgp_session_up\{peer="10\.0\.0\.1:179"\} 0$/m)
+  assert.match(await metrics.render(), /^metallb_bgp_session_down_events\{peer="10\.0\.0\.1:179"\} 1$/m)
   speaker.configure([])
 })

@@ -94,7 +94,7 @@ test('a speaker dials a BGPPeer, and starts exporting its metrics, only when the
   const node = await new PeeringNode(sim, { links: [LINK_WITHOUT_ADDRESSES] }).start()
   await sim.advance(10_000)
   assert.deepEqual([node.getPeerState(), node.sockets.dials], ['sourceAddressMissing', []])
-  assert.doesNotMatch(node.metrics.render(), /^metallb_bgp_\w+\{/m)
+  assert.doesNotMatch(await node.metrics.render(), /^metallb_bgp_\w+\{/m)
   assert.deepEqual(
     node.speaker.view.configuration.problems,
     [],
@@ -108,7 +108,7 @@ test('a speaker dials a BGPPeer, and starts exporting its metrics, only when the
   assert.equal(node.sessionEvents.at(-1), `down tor: this node no longer has the address ${NODE_IPV4}`)
   await sim.advance(60_000)
   assert.equal(node.sockets.dials.length, 1, 'the peer must not be dialled again')
-  assert.match(node.metrics.render(), /^metallb_bgp_session_up\{peer="10\.0\.0\.1:179"\} 0$/m)
+  assert.match(await node.metrics.render(), /^metallb_bgp_session_up\{peer="10\.0\.0\.1:179"\} 0$/m)
   await node.stop()
 })
 
@@ -182,7 +182,7 @@ test('an unnumbered BGPPeer waits for a router advertisement, keeps the session 
   await sim.waitUntil(() => tor.log.length > 1, 1000, 'the first router has closed its session')
   await sim.advance(1000)
   assert.deepEqual(node.sessionEvents, ['up tor'], 'the BGPPeer must have a session throughout')
-  assert.match(node.metrics.render(), /^metallb_bgp_session_up\{peer="eth0:179"\} 1$/m)
+  assert.match(await node.metrics.render(), /^metallb_bgp_session_up\{peer="eth0:179"\} 1$/m)
   await node.stop()
 })
 

@@ -21,8 +21,8 @@ import { buildResourcePath, CUSTOM_RESOURCE_DEFINITIONS, SECRETS } from '../../k
 import { createInformerSet, type KubeInformerSet } from '../../kube/informer-set.ts'
 import { ResourceVersionTracker } from '../../kube/resource-versions.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
-import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { issueCertificate } from '../../lib/issue-certificate.ts'
+import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import {

@@ -11,13 +11,10 @@ import { MetricRegistry } from '../../lib/metric-registry.ts'
 import { registerPeerMetrics } from './metrics.ts'
 import type { BgpPeerStats } from './peer-stats.ts'
 
-function scrape(peerStats: Partial<BgpPeerStats> = {}): string[] {
+async function scrape(peerStats: Partial<BgpPeerStats> = {}): Promise<string[]> {
   const metrics = new MetricRegistry()
   registerPeerMetrics(metrics, { ...SAMPLE_PEER_STATS, ...peerStats })
-  return metrics
-    .render()
-    .split('\n')
-    .filter((line) => line !== '' && !line.startsWith('#'))
+  return (await metrics.render()).split('\n').filter((line) => line !== '' && !line.startsWith('#'))
 }
 
 const findNoPeer = () => undefined
@@ -25,9 +22,9 @@ const findNoPeer = () => undefined
 /** The first peer of the fixture. Fails the tests if the fixture has none. */
 const tor: BgpPeerStatus = SAMPLE_PEERS[0] ?? assert.fail()
 
-test('BGP metrics label an IPv4 peer, an IPv6 peer in a VRF and an unnumbered peer', () => {
+test('BGP metrics label an IPv4 peer, an IPv6 peer in a VRF and an unnumbered peer', async () => {
   assert.deepEqual(
-    scrape().filter((line) => line.includes('bgp_session_up{')),
+    (await scrape()).filter((line) => line.includes('bgp_session_up{')),
     [
       'metallb_bgp_session_up{peer="10.0.0.1:179"} 1',
       'metallb_bgp_session_up{peer="fd00::2:1790",vrf="red"} 0',
@@ -36,8 +33,8 @@ test('BGP metrics label an IPv4 peer, an IPv6 peer in a VRF and an unnumbered pe
   )
 })
 
-test('BGP metrics export every counter and gauge of a session', () => {
-  const lines = scrape().filter((line) => line.includes('bgp_') && line.includes('10.0.0.1'))
+test('BGP metrics export every counter and gauge of a session', async () => {
+  const lines = (await scrape()).filter((line) => line.includes('bgp_') && line.includes('10.0.0.1'))
   assert.deepEqual(
     lines.map((line) => line.replace('metallb_bgp_', '').replace('{peer="10.0.0.1:179"}', '')),
     [
@@ -66,15 +63,15 @@ test('BGP metrics export every counter and gauge of a session', () => {
   )
 })
 
-test('BGP metrics report no announced prefixes while a session is down', () => {
+test('BGP metrics report no announced prefixes while a session is down', async () => {
   const down: BgpPeerStatus = { ...tor, session: { ...tor.session, state: 'OpenSent' } }
-  const lines = scrape({ peers: () => [down] })
+  const lines = await scrape({ peers: () => [down] })
   assert.ok(lines.includes('metallb_bgp_announced_prefixes_total{peer="10.0.0.1:179"} 0'))
 })
 
-test('BFD metrics label a peer by its address without a port', () => {
+test('BFD metrics label a peer by its address without a port', async () => {
   assert.deepEqual(
-    scrape().filter((line) => line.startsWith('metallb_bfd')),
+    (await scrape()).filter((line) => line.startsWith('metallb_bfd')),
     [
       'metallb_bfd_control_packet_input{peer="10.0.0.1"} 100',
       'metallb_bfd_control_packet_output{peer="10.0.0.1"} 101',
@@ -87,14 +84,14 @@ test('BFD metrics label a peer by its address without a port', () => {
   )
 })
 
-test('BFD metrics label an unnumbered peer by its interface and report a Down session as 0', () => {
+test('BFD metrics label an unnumbered peer by its interface and report a Down session as 0', async () => {
   const session = { ...SAMPLE_BFD_SESSION, names: ['uplink'], address: 'fe80::1', link: 'eth1', state: 'Down' as const }
-  assert.ok(scrape({ bfd: () => [session] }).includes('metallb_bfd_session_up{peer="eth1"} 0'))
+  assert.ok((await scrape({ bfd: () => [session] })).includes('metallb_bfd_session_up{peer="eth1"} 0'))
 })
 
-test('BGP and BFD metrics merge sessions with equal labels: counters are summed, and session_up requires both', () => {
+test('BGP and BFD metrics merge sessions with equal labels: counters are summed, and session_up requires both', async () => {
   const twin: BgpPeerStatus = { ...tor, name: 'twin', session: { ...tor.session, state: 'Idle' } }
-  const lines = scrape({
+  const lines = await scrape({
     peers: () => [tor, twin],
     bfd: () => [SAMPLE_BFD_SESSION, { ...SAMPLE_BFD_SESSION, state: 'Down' }],
   })
@@ -110,9 +107,10 @@ test('BGP and BFD metrics merge sessions with equal labels: counters are summed,
   }
 })
 
-const scrapeBgp = (view: BgpPeerStatus) => scrape({ peers: () => [view] }).filter((line) => line.includes('bgp_'))
+const scrapeBgp = async (view: BgpPeerStatus) =>
+  (await scrape({ peers: () => [view] })).filter((line) => line.includes('bgp_'))
 
-test('BGP metrics omit a peer whose sourceAddress the node never had, but include it if the address was lost', () => {
+test('BGP metrics omit a peer whose sourceAddress the node never had, but include it if the address was lost', async () => {
   const dialBlocker = { reason: 'sourceAddressMissing', message: '' } as const
   const session = { ...tor.session, state: 'Idle' as const }
   const neverUp: BgpPeerStatus = {
@@ -120,24 +118,26 @@ test('BGP metrics omit a peer whose sourceAddress the node never had, but includ
     dialBlocker,
     session: { ...session, counters: { ...session.counters, ups: 0 } },
   }
-  assert.deepEqual(scrapeBgp(neverUp), [])
-  assert.ok(scrapeBgp({ ...tor, dialBlocker, session }).includes('metallb_bgp_session_up{peer="10.0.0.1:179"} 0'))
+  assert.deepEqual(await scrapeBgp(neverUp), [])
+  assert.ok(
+    (await scrapeBgp({ ...tor, dialBlocker, session })).includes('metallb_bgp_session_up{peer="10.0.0.1:179"} 0'),
+  )
   const waitingForBfd: BgpPeerStatus = { ...neverUp, dialBlocker: { reason: 'waitsForBfd', message: '' } }
-  assert.ok(scrapeBgp(waitingForBfd).includes('metallb_bgp_session_up{peer="10.0.0.1:179"} 0'))
+  assert.ok((await scrapeBgp(waitingForBfd)).includes('metallb_bgp_session_up{peer="10.0.0.1:179"} 0'))
 })
 
-test('BGP metrics drop the series of a removed peer', () => {
+test('BGP metrics drop the series of a removed peer', async () => {
   let peers = SAMPLE_PEERS
   const metrics = new MetricRegistry()
   registerPeerMetrics(metrics, { ...SAMPLE_PEER_STATS, peers: () => peers, bfd: () => [] })
-  assert.match(metrics.render(), /10\.0\.0\.1/)
+  assert.match(await metrics.render(), /10\.0\.0\.1/)
   peers = SAMPLE_PEERS.slice(1)
-  assert.doesNotMatch(metrics.render(), /10\.0\.0\.1/)
+  assert.doesNotMatch(await metrics.render(), /10\.0\.0\.1/)
 })
 
-test('BGP metrics label the session of a deleted BGPPeer by its dialed address, or else by its name', () => {
+test('BGP metrics label the session of a deleted BGPPeer by its dialed address, or else by its name', async () => {
   assert.deepEqual(
-    scrape({ configured: findNoPeer }).filter((line) => line.includes('bgp_session_up{')),
+    (await scrape({ configured: findNoPeer })).filter((line) => line.includes('bgp_session_up{')),
     [
       'metallb_bgp_session_up{peer="10.0.0.1:179"} 1',
       'metallb_bgp_session_up{peer="fd00::2:1790"} 0',

@@ -264,11 +264,11 @@ test("a failing write of the speaker's checkpoint is reported as a metric and a 
   })
   await started
   await waitForWrites()
-  assert.match(metrics.render(), /^metallb_speaker_checkpoint_failing 1$/m)
+  assert.match(await metrics.render(), /^metallb_speaker_checkpoint_failing 1$/m)
   rmSync(path)
   mkdirSync(path)
   await stop()
-  assert.match(metrics.render(), /^metallb_speaker_checkpoint_failing 0$/m)
+  assert.match(await metrics.render(), /^metallb_speaker_checkpoint_failing 0$/m)
   assert.deepEqual(reported, ['', 'checkpointFailed', ''])
 })
 

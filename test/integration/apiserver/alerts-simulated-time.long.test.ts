@@ -47,7 +47,7 @@ class SimulatedController {
   constructor(addresses: string, step: keyof typeof STEPS_MS) {
     this.#step = step
     this.setPool(addresses)
-    registerProcessMetrics(this.#metrics, 'controller', this.#clock)
+    registerProcessMetrics(this.#metrics, 'controller')
     registerK8sClientMetrics(this.#metrics, { getErrorCount: () => 0, configuration: this.#configuration })
     registerAllocatorMetrics(this.#metrics, {
       getPoolCounters: () => this.#allocationTable.getCounters(),
@@ -80,7 +80,7 @@ class SimulatedController {
   async advance(steps: number): Promise<number> {
     for (let step = 0; step < steps; step++) {
       await this.#clock.advance(STEPS_MS[this.#step])
-      const lines = this.#metrics.render().matchAll(/^(metallb\S*) (\S+)$/gm)
+      const lines = (await this.#metrics.render()).matchAll(/^(metallb\S*) (\S+)$/gm)
       this.#scrapes.push(new Map([...lines].map(([, series = '', value = '']) => [series, value])))
     }
     return this.#scrapes.length - 1

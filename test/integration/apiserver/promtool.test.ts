@@ -22,9 +22,9 @@ const SERVICE = 'default/we\\"b\n'
 const DROPS = { operation: 1, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 0 }
 
 /** Renders every metric of the controller and the speaker, with at least one series each. */
-function renderAllMetrics(): string {
+async function renderAllMetrics(): Promise<string> {
   const metrics = new MetricRegistry()
-  registerProcessMetrics(metrics, 'both', systemClock)
+  registerProcessMetrics(metrics, 'both')
   registerK8sClientMetrics(metrics, { getErrorCount: () => 1, configuration })
   const counters = { assignedIPv4: 1n, availableIPv4: 2n, assignedIPv6: 0n, availableIPv6: MAX_INT64 }
   registerAllocatorMetrics(metrics, {
@@ -50,7 +50,7 @@ function renderAllMetrics(): string {
       drops: { arp: DROPS, ndp: { ...DROPS, hopLimit: 1, checksum: 0, option: 0, source: 0 } },
     }),
   })
-  return metrics.render()
+  return await metrics.render()
 }
 
 /**
@@ -71,8 +71,11 @@ const INHERITED_LINT_WARNINGS = [
   'metallb_layer2_responses_sent counter metrics should have "_total" suffix',
 ]
 
-test('promtool parses all metrics and warns only about inherited metric names', () => {
-  const { error, stderr } = spawnSync('promtool', ['check', 'metrics'], { input: renderAllMetrics(), encoding: 'utf8' })
+test('promtool parses all metrics and warns only about inherited metric names', async () => {
+  const { error, stderr } = spawnSync('promtool', ['check', 'metrics'], {
+    input: await renderAllMetrics(),
+    encoding: 'utf8',
+  })
   assert.ifError(error)
   assert.deepEqual(stderr.trim().split('\n').toSorted(), INHERITED_LINT_WARNINGS)
 })
