@@ -18,7 +18,7 @@ import type { KubeApi } from '../kube/api.ts'
 import { systemClock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import { createLog } from '../lib/log.ts'
-import { MetricRegistry } from '../lib/metric-registry.ts'
+import { MetricRegistry, SERIES_PER_BATCH } from '../lib/metric-registry.ts'
 import { isRootOrSameUser } from './admin-socket-server.ts'
 import { type DaemonServers, type DaemonServersOptions, startDaemonServers } from './daemon-servers.ts'
 import { ReadinessChecks } from './readiness.ts'
@@ -471,4 +471,14 @@ for (const { name, flags, message } of STARTUP_ERROR_CASES) {
 
 test('startDaemonServers fails if HTTPS is enabled without an API server for token reviews', async () => {
   await assert.rejects(startServers({ api: null, flags: { port: 9120 } }), /--metrics-secure=false/)
+})
+
+test('the metrics server sends every series of a metric that takes several batches', async (t) => {
+  const metrics = new MetricRegistry()
+  const ids = Array.from({ length: 4 * SERIES_PER_BATCH + 1 }, (_, index) => `${index}`)
+  metrics.gauge('a', 'A.', ['id']).setCollector(() => ids.map((id) => [{ id }, 1]))
+  const port = await findFreePort()
+  t.after((await startServers({ metrics, flags: { port } })).close)
+  const { body } = await get('/metrics', { port })
+  assert.equal(body, `# HELP a A.\n# TYPE a gauge\n${ids.map((id) => `a{id="${id}"} 1\n`).join('')}`)
 })

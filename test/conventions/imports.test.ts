@@ -223,8 +223,8 @@ const CASES: Readonly<{ name: string; path: string; source: string; expected: Re
   {
     name: 'an import of a development dependency from src/',
     path: 'src/manifests/a.ts',
-    source: "import { b } from 'ajv/dist/2020.js'",
-    expected: /imports ajv, which/,
+    source: "import { b } from 'fast-check/lib/a.js'",
+    expected: /imports fast-check, which/,
   },
   {
     name: 'an import of a Node.js module without the node: prefix',

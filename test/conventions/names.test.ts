@@ -7,7 +7,9 @@ import { findViolations, isTypeScript, listRepoFiles } from './repo-files.ts'
 const isCode = (path: string) => /^(?:src|demo|tools|test)\/.*\.(?:ts|c|h)$/.test(path)
 /** Excludes the naming check and its test, which contain the forbidden patterns as data. */
 const isChecked = (path: string) => !path.startsWith('test/conventions/names.')
-const isSource = (path: string) => isTypeScript(path) && isChecked(path)
+/** ajv generates JavaScript, so the validators and the template in their generator turn type checking off. */
+const AJV_OUTPUT = new Set(['src/manifests/crd-validators.generated.ts', 'tools/emit-crd-validators.ts'])
+const isSource = (path: string) => isTypeScript(path) && isChecked(path) && !AJV_OUTPUT.has(path)
 const isText = (path: string) => !/(?:package-lock\.json|LICENSE|\.png)$/.test(path) && isChecked(path)
 
 test('all source files and directories have descriptive kebab-case names', () => {

@@ -2,6 +2,7 @@
 /** Tests the output of `make build`, run the way the container image runs it. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
+import { X509Certificate } from 'node:crypto'
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -21,7 +22,13 @@ before(() => {
 
 test('dist/ contains the launcher, the bundle with its code cache and source map, the native addon, the web UI and the error docs', () => {
   const bundle = ['metallb', 'metallb.cache', 'metallb.cjs', 'metallb.cjs.map', 'metallb.node']
-  assert.deepEqual(readdirSync(DIST).toSorted(), ['errors.md', 'issue-certificate-main.cjs', ...bundle, 'page.html', 'start.cjs'])
+  assert.deepEqual(readdirSync(DIST).toSorted(), [
+    'errors.md',
+    'issue-certificate-main.cjs',
+    ...bundle,
+    'page.html',
+    'start.cjs',
+  ])
 })
 
 test('the bundle prints the version from package.json', () => {
@@ -119,4 +126,13 @@ test("the test's probe of loaded modules detects undici in a process that calls 
   t.after(async () => await daemon.stop())
   await daemon.ready
   assert.notDeepEqual((await listLoadedModules(daemon, file)).filter(isUndici), [])
+})
+
+test("the X.509 library is not in the daemons' bundle, and its own bundle issues a certificate", () => {
+  const issuer = join(DIST, 'issue-certificate-main.cjs')
+  const hasLibrary = (file: string) => readFileSync(file, 'utf8').includes('tsyringe')
+  assert.deepEqual([hasLibrary(join(DIST, 'metallb.cjs')), hasLibrary(issuer)], [false, true])
+  const request = { subject: { commonName: 'a', dnsNames: ['a'] }, validity: { notBeforeMs: 0, notAfterMs: 1000 } }
+  const { cert } = JSON.parse(execFileSync(process.execPath, [issuer, JSON.stringify(request)], { encoding: 'utf8' }))
+  assert.equal(new X509Certificate(cert).subjectAltName, 'DNS:a')
 })
