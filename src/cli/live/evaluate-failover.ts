@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Decides from the probes and the drain whether a failover test has passed, has failed, or has shown nothing. */
+import type { TcpProbeResult } from '../../diagnostics/tcp-probe-result.ts'
+import type { DrainReport, Handover } from '../drain/handover.ts'
+
+/**
+ * The outcome of one client's probe. `node` is null for the command of `--client`. `latestStartMs` is the time, on the
+ * CLI's monotonic clock, by which the probe must have started, judging by when its result arrived.
+ */
+export type ProbeOutcome = Readonly<
+  { node: string | null } & ({ result: TcpProbeResult; latestStartMs: number } | { error: string })
+>
+
+export type FailoverObservations = Readonly<{
+  /** What became of the tested Service's announcements on the drained node. */
+  handovers: readonly Handover[]
+  report: Pick<DrainReport, 'remaining' | 'listed'>
+  drainStartMs: number
+  outcomes: readonly ProbeOutcome[]
+}>
+
+export type FailoverMeasurement = Readonly<
+  { ok: true; node: string | null; result: TcpProbeResult } | { ok: false; reason: string }
+>
+
+/** Returns the worst result among the clients that observed the failover from outside, or why there is none. */
+export function evaluateFailover({ handovers, report, drainStartMs, outcomes }: FailoverObservations): FailoverMeasurement {
+  if (handovers.every(({ outcome }) => outcome === 'stays'))
+    return { ok: false, reason: 'the Service stayed on the drained node, so there was no failover' }
+  if (handovers.some(({ outcome }) => outcome === 'unreported')) {
+    if (report.remaining > report.listed.length)
+      return { ok: false, reason: 'no other node has reported the Service, so it may have stayed on the drained node' }
+    if (outcomes.some(({ node }) => node !== null))
+      return { ok: false, reason: 'no other node has reported the Service, so a client may have taken it over; use --client' }
+  }
+  const successors = new Set(handovers.flatMap((handover) => (handover.outcome === 'moved' ? handover.nodes : [])))
+  const clients = outcomes.filter(({ node }) => node === null || !successors.has(node))
+  if (clients.length === 0)
+    return { ok: false, reason: 'the Service moved to the only node that could be the client; use --client' }
+  const measured = clients.filter((outcome) => 'result' in outcome)
+  if (measured.length === 0) return { ok: false, reason: describeProbeErrors(clients) }
+  const [worst] = measured
+    .filter(({ latestStartMs }) => latestStartMs <= drainStartMs)
+    .toSorted((a, b) => b.result.longestOutageMs - a.result.longestOutageMs)
+  if (!worst) return { ok: false, reason: 'the probe may have started after the drain and missed the failover' }
+  return { ok: true, node: worst.node, result: worst.result }
+}
+
+/** Lists why the clients could not measure anything. */
+export function describeProbeErrors(outcomes: readonly ProbeOutcome[]): string {
+  const errors = outcomes.map((outcome) => ('error' in outcome ? outcome.error : 'the probe ended too early'))
+  return `no client could measure: ${[...new Set(errors)].join('; ')}`
+}
