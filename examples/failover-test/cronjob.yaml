@@ -1,6 +1,5 @@
 # Every Monday at 4:00, the address of a Service moves to another node and back. The Job fails if clients could not connect
-# for more than a second. Create the script first:
-#   kubectl -n metallb-system create configmap kubectl-metallb --from-file=bin/kubectl-metallb
+# for more than a second.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -18,11 +17,6 @@ spec:
           restartPolicy: Never
           containers:
             - name: failover-test
-              # Any image with kubectl and a shell.
-              image: registry.example.org/kubectl:1.34
-              command: [sh, /script/kubectl-metallb, failover-test, service, default/nginx-service, --limit, "1000"]
-              volumeMounts:
-                - {name: script, mountPath: /script}
-          volumes:
-            - name: script
-              configMap: {name: kubectl-metallb}
+              # The image of your controllers, which contains the CLI.
+              image: localhost/metallb-ts/controller:v0.1.0
+              command: [metallb, failover-test, default/nginx-service, --limit=1s, --metallb-namespace=metallb-system]

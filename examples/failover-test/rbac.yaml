@@ -1,4 +1,4 @@
-# What the Job may do: drain nodes, see who announces, and run the client in a speaker's Pod.
+# What the Job may do: drain nodes, see who announces, and have a speaker probe the Service through the live API.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -27,8 +27,13 @@ metadata:
   name: failover-test
   namespace: metallb-system
 rules:
-  - {apiGroups: [""], resources: [pods], verbs: [get, list]}
-  - {apiGroups: [""], resources: [pods/exec], verbs: [get, create]}
+  - {apiGroups: [""], resources: [pods, services], verbs: [list]}
+  - {apiGroups: [""], resources: [serviceaccounts/token], resourceNames: [metallb-cli], verbs: [create]}
+  - apiGroups: [""]
+    resources: [services/proxy]
+    # The controller's Service without Helm, and with a Helm release named metallb.
+    resourceNames: ["https:controller:metricshttps", "https:metallb-controller:metricshttps"]
+    verbs: [get]
   - {apiGroups: [metallb.io], resources: [configurationstates], verbs: [get]}
   - {apiGroups: [metallb.io], resources: [servicel2statuses, servicebgpstatuses], verbs: [list]}
 ---

@@ -3,7 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { ProbeOptions } from '../probe-address/main.ts'
 import type { VtyshOptions } from '../vtysh/main.ts'
-import { appendValue, DocumentedCommand, runCommand } from './define-command.ts'
+import { appendValue, createOutputOption, DocumentedCommand, runCommand } from './define-command.ts'
 
 const MAX_PROBE_SETTING = 3600
 
@@ -55,6 +55,7 @@ function defineProbeAddressCommand(): DocumentedCommand {
     .argument('<address:port>', 'IPv4 address and TCP port')
     .option('--for <seconds>', 'duration of the probe', parseProbeSetting, 10)
     .option('--every <milliseconds>', 'interval between connection attempts', parseProbeSetting, 10)
+    .addOption(createOutputOption(['text', 'json']))
     .action((endpoint: string, options: ProbeOptions, command: Command) =>
       runCommand(command, async () => {
         await (await import('../probe-address/main.ts')).main(endpoint, options)

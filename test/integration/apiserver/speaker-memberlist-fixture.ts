@@ -44,7 +44,7 @@ const HOST_PLANS = {
   'node-2': buildHostPlan('node-2', 12),
   client: buildHostPlan('client', 200),
 }
-const API_SERVER_ADDRESS = '192.168.1.1'
+export const API_SERVER_ADDRESS = '192.168.1.1'
 
 export class MemberlistFixture {
   readonly server: ApiServer
@@ -194,6 +194,7 @@ function buildSpeakerPod(node: string): Manifest {
   const labels = { app: 'metallb', component: 'speaker' }
   const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'DaemonSet', name: 'speaker', uid: 'speaker' }]
   const metadata = { name: `speaker-of-${node}`, namespace: 'metallb-system', labels, ownerReferences }
-  const spec = { nodeName: node, containers: [{ name: 'speaker', image: 'none' }] }
+  const ports = [{ name: 'metricshttps', containerPort: 9120 }]
+  const spec = { nodeName: node, containers: [{ name: 'speaker', image: 'none', ports }] }
   return { apiVersion: 'v1', kind: 'Pod', metadata, spec }
 }
