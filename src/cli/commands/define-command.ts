@@ -100,7 +100,8 @@ export function createDryRunOption(description: string): Option {
 
 export type DryRunMode = 'none' | 'client' | 'server'
 
-function parseDurationArgument(text: string): number {
+/** Parses a duration such as `30s`, or a number of seconds, into milliseconds. Throws InvalidArgumentError. */
+export function parseDurationArgument(text: string): number {
   const durationMs = parseDuration(/^\d+$/.test(text) ? `${text}s` : text)
   if (durationMs !== undefined && durationMs >= 0) return durationMs
   throw new InvalidArgumentError('Expected a duration such as 500ms, 30s or 2m.')

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `peers NODE [PEER]`, which shows the sessions, timers and routes of one node's speaker. */
-import { stringify } from 'yaml'
 import { parseSessionRow } from '../../cluster-state/diagnostics/cluster-reader.ts'
 import { BGP_SESSION_STATES } from '../../kube/api-resources.ts'
 import { formatTable } from '../../lib/text-table.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { listObjects } from '../cluster/objects.ts'
 import type { CommandContext } from '../command-context.ts'
-import { EXIT_CODE, formatJsonOutput } from '../exit-codes-and-output.ts'
+import { EXIT_CODE } from '../exit-codes-and-output.ts'
 import { LiveApiError, requestSpeaker } from '../live/client.ts'
 import { parseNodeName } from '../object-arguments.ts'
+import { formatStructuredOutput, isStructuredFormat } from '../structured-output.ts'
 import { filterResponseByPeer, formatUnknownPeerError } from './daemon-response.ts'
 import { renderPeerDetails } from './render-peer.ts'
 import { renderPeersTable } from './render-table.ts'
 
-/** `output` is `json`, `yaml`, or any other format for text. */
+/** `output` is the value of `-o`. */
 export type NodePeersOptions = Readonly<{ node: string; peer?: string | undefined; output: string }>
 
 /**
@@ -27,7 +27,7 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
   const [node, { peer, output }] = [parseNodeName(options.node), options]
   const cluster = await context.connect()
   const params =
-    peer === undefined && !isStructured(output) ? { only: 'node,peers,suppressedRoutes,conflictCheckFailure' } : {}
+    peer === undefined && !isStructuredFormat(output) ? { only: 'node,peers,suppressedRoutes,conflictCheckFailure' } : {}
   let response: unknown
   try {
     response = await requestSpeaker(cluster, { node, endpoint: 'peers', params })
@@ -42,7 +42,8 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
     io.warn(`error: ${formatUnknownPeerError(response, peer)}`)
     return EXIT_CODE.problemsFound
   }
-  if (isStructured(output)) io.write(formatStructured(selected, output))
+  const structured = await formatStructuredOutput(selected, output)
+  if (structured !== null) io.write(structured)
   else if (peer === undefined)
     io.write(renderPeersTable(selected, clock.wallMs(), context.formatCommand('peers', node, 'PEER')))
   else io.write(renderPeerDetails(selected, clock.wallMs()))
@@ -61,7 +62,8 @@ async function printSessionStates(
   const sessions = objects
     .flatMap(parseSessionRow)
     .filter((row) => row.node === node && row.peer === (peer ?? row.peer))
-  if (isStructured(output)) io.write(formatStructured({ node, sessions }, output))
+  const structured = await formatStructuredOutput({ node, sessions }, output)
+  if (structured !== null) io.write(structured)
   else if (sessions.length === 0)
     io.print(`No BGPSessionState found for node ${node}${peer ? ` and peer ${peer}` : ''}.`)
   else {
@@ -75,12 +77,4 @@ async function printSessionStates(
     io.write(table)
   }
   return sessions.length > 0
-}
-
-function isStructured(output: string): boolean {
-  return output === 'json' || output === 'yaml'
-}
-
-function formatStructured(value: unknown, output: string): string {
-  return output === 'yaml' ? stringify(value) : formatJsonOutput(value)
 }

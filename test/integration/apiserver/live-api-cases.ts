@@ -1,0 +1,342 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests the live API with a real API server, two controllers and three speakers. The controller's Service leads to the
+ * follower, so every request is relayed. live-api.test.ts runs this file in network namespaces, because the API server
+ * does not proxy to loopback addresses.
+ */
+import assert from 'node:assert/strict'
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import type { IncomingHttpHeaders } from 'node:http'
+import { createServer, request, type Server } from 'node:https'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { text } from 'node:stream/consumers'
+import { after, before, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { connect } from '../../../src/cli/cluster/connect.ts'
+import { probeAddressOwners, requestLiveApi, requestSpeaker } from '../../../src/cli/live/client.ts'
+import { systemClock } from '../../../src/lib/clock.ts'
+import { getNestedField, getNestedString } from '../../../src/lib/unstructured.ts'
+import { createSelfSignedCertificate } from '../../../src/server/serving-certificate.ts'
+import { buildWebUi } from '../../../tools/build-ui.ts'
+import type { Manifest } from '../../framework/apiserver/api-client.ts'
+import { applyManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
+import { writeKubeconfig } from '../../framework/apiserver/credentials.ts'
+import { LAUNCHER, MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
+import { createNode } from '../../framework/apiserver/object-builders.ts'
+import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
+import { runIp } from '../../framework/netns/network-namespace.ts'
+import { NAMESPACE_FLAGS, startController } from './controller-fixture.ts'
+import { API_SERVER_ADDRESS, MemberlistFixture, NODE_NAMES } from './speaker-memberlist-fixture.ts'
+
+const namespace = 'metallb-system'
+const EXAMPLE = join(import.meta.dirname, '../../../examples/failover-test')
+const PORTS = { leader: 9121, follower: 9122, recorder: 9120 }
+const CONTROLLER_AUDIENCE = 'metallb.io/controller'
+const MAX_GAP_MS = 300
+const USERS = ['operator', 'viewer', 'tenant'] as const
+type User = (typeof USERS)[number]
+
+let fixture: MemberlistFixture
+let address: string
+/** Poses as a compromised controller or speaker. */
+let recorder: Server
+let recorded: IncomingHttpHeaders[] = []
+let recorderBody = '{}'
+const daemons: MetallbProcess[] = []
+const children: ChildProcess[] = []
+const userTokens = new Map<User, string>()
+
+before(async () => {
+  await buildWebUi()
+  fixture = await MemberlistFixture.create()
+  const { client } = fixture.server
+  address = await fixture.createServiceOwnedBy('web', 'node-1')
+  await applyManifests(client, readInstallManifests().filter(({ kind }) => kind === 'Service'))
+  await applyManifests(client, EXAMPLE)
+  for (const user of USERS) await createUser(user)
+  await Promise.all(NODE_NAMES.map((node) => fixture.startSpeaker(node, ['--secure-port=9120'])))
+  await (await startReplica('leader')).waitForLog('leading')
+  await startReplica('follower')
+  await routeServiceTo('follower')
+  recorder = createServer(await createSelfSignedCertificate(systemClock), ({ headers }, response) => {
+    recorded.push(headers)
+    response.end(recorderBody)
+  }).listen(PORTS.recorder)
+  await createControllerPod('recorder')
+  await fixture.waitForL2Status('web', 'node-1')
+})
+after(async () => {
+  for (const child of children) child.kill()
+  recorder?.close()
+  await Promise.all(daemons.map((daemon) => daemon.kill()))
+  await fixture.close()
+})
+
+/** Creates a ServiceAccount in namespace default with the chart's role, or with `edit` for the tenant, and a kubeconfig. */
+async function createUser(name: User): Promise<void> {
+  const { client, url, caFile } = fixture.server
+  await client.create({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name, namespace: 'default' } })
+  const bind = async (kind: string, role: Readonly<{ kind: string; name: string }>, inNamespace?: string) => {
+    await client.create({
+      apiVersion: 'rbac.authorization.k8s.io/v1',
+      kind,
+      metadata: { name: `${name}-${role.name}`, ...(inNamespace && { namespace: inNamespace }) },
+      roleRef: { apiGroup: 'rbac.authorization.k8s.io', ...role },
+      subjects: [{ kind: 'ServiceAccount', name, namespace: 'default' }],
+    })
+  }
+  // Without a controller manager, nothing is aggregated into `edit`.
+  if (name === 'tenant') await bind('RoleBinding', { kind: 'ClusterRole', name: 'system:aggregate-to-edit' }, 'default')
+  const roles = readInstallManifests('rbac').filter(({ kind, metadata }) => kind.endsWith('Role') && metadata.name.endsWith(name))
+  for (const { kind, metadata } of roles) await bind(`${kind}Binding`, { kind, name: metadata.name }, metadata.namespace)
+  const token = await createToken(`default/${name}`)
+  userTokens.set(name, token)
+  writeKubeconfig(getKubeconfig(name), { url, caFile, user: { name, groups: [], token } })
+}
+
+function getKubeconfig(user: User): string {
+  return join(fixture.server.directory, `live-${user}.kubeconfig`)
+}
+
+function connectAs(user: User) {
+  return connect({ kubeconfig: getKubeconfig(user), metallbNamespace: namespace })
+}
+
+/** Returns a token of the ServiceAccount NAMESPACE/NAME, by default for the API server. */
+async function createToken(account: string, audience?: string): Promise<string> {
+  const path = `/api/v1/namespaces/${account.replace('/', '/serviceaccounts/')}/token`
+  const { api } = connect({ kubeconfig: fixture.server.kubeconfig })
+  const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec: { audiences: audience ? [audience] : [] } }
+  return getNestedString(await api.request({ method: 'POST', path, body }), 'status', 'token')
+}
+
+async function createControllerPod(name: keyof typeof PORTS): Promise<void> {
+  const containers = [{ name: 'controller', image: 'none', ports: [{ name: 'metricshttps', containerPort: PORTS[name] }] }]
+  const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name, namespace }, spec: { containers } }
+  await fixture.server.client.create(pod)
+  await fixture.server.client.patchStatus(pod, { phase: 'Running', podIP: API_SERVER_ADDRESS, podIPs: [{ ip: API_SERVER_ADDRESS }] })
+}
+
+async function startReplica(name: 'leader' | 'follower'): Promise<MetallbProcess> {
+  await createControllerPod(name)
+  const flags = [...NAMESPACE_FLAGS, `--secure-port=${PORTS[name]}`]
+  const replica = startController(fixture.server.createKubeconfig('controller'), flags, { env: { METALLB_POD_NAME: name } })
+  daemons.push(replica)
+  await replica.waitForLog('listening')
+  return replica
+}
+
+/** Writes the endpoints of the controller's Service. The proxy reads Endpoints or EndpointSlices, depending on its version. */
+async function routeServiceTo(name: keyof typeof PORTS | null): Promise<void> {
+  const targetRef = { kind: 'Pod', namespace, name }
+  const ports = [{ name: 'metricshttps', port: PORTS[name ?? 'leader'] }]
+  const metadata = { name: 'controller', namespace, labels: { 'kubernetes.io/service-name': 'controller' } }
+  const endpoints = name ? [{ addresses: [API_SERVER_ADDRESS], targetRef, conditions: { ready: true } }] : []
+  const subsets = name ? [{ addresses: [{ ip: API_SERVER_ADDRESS, targetRef }], ports }] : []
+  await applyManifests(fixture.server.client, [
+    { apiVersion: 'v1', kind: 'Endpoints', metadata, subsets },
+    { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, addressType: 'IPv4', endpoints, ports },
+  ])
+}
+
+/** Repeats a check until it passes, because the API server's caches and the daemons follow a change with a delay. */
+async function retry(check: () => Promise<unknown>): Promise<void> {
+  for (const deadlineMs = performance.now() + 30_000; ; await sleep(250)) {
+    try {
+      return void (await check())
+    } catch (error) {
+      if (performance.now() > deadlineMs) throw error
+    }
+  }
+}
+
+type Target = Readonly<{ host: string; port: number; path: string }>
+const FOLLOWER: Target = { host: API_SERVER_ADDRESS, port: PORTS.follower, path: '/live/v1/status' }
+const SPEAKER_1: Target = { host: '192.168.1.11', port: 9120, path: '/live/v1/nodes/node-1/peers' }
+const API_SERVER: Target = { host: API_SERVER_ADDRESS, port: 6443, path: '/api' }
+
+/** Sends a request with a token directly, as any Pod can, and returns the HTTP status. */
+function getStatus(target: Target, token: string): Promise<number | undefined> {
+  const headers = token === '' ? {} : { 'x-metallb-token': token, authorization: `Bearer ${token}` }
+  return new Promise((resolve, reject) => {
+    request({ ...target, headers, rejectUnauthorized: false, agent: false }, (response) => resolve(response.resume().statusCode))
+      .on('error', reject)
+      .end()
+  })
+}
+
+function spawnCli(args: readonly string[]) {
+  const child = spawn(LAUNCHER, [...args, '--metallb-namespace', namespace], { stdio: ['ignore', 'pipe', 'pipe'] })
+  children.push(child)
+  return child
+}
+
+async function runCli(...args: readonly string[]): Promise<{ status: number | null; out: string; err: string }> {
+  const child = spawnCli(args)
+  const [out, err] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
+  return { status: child.exitCode, out, err }
+}
+
+test("requestLiveApi gives an operator the leader's response, although a follower receives the request", async () => {
+  await retry(async () => {
+    assert.deepEqual(await requestLiveApi(connectAs('operator'), 'status', { only: 'isLeader' }), { isLeader: true })
+  })
+})
+
+test("requestSpeaker reaches a node's speaker, and names a node that has none", async () => {
+  const cluster = connectAs('operator')
+  assert.equal(getNestedField(await requestSpeaker(cluster, { node: 'node-2', endpoint: 'peers' }), 'node'), 'node-2')
+  await assert.rejects(requestSpeaker(cluster, { node: 'node-9', endpoint: 'peers' }), {
+    kind: { code: 'relayFailed' },
+    message: /the speaker on node node-9 has no running Pod/,
+  })
+})
+
+test('a speaker refuses a TCP probe of a port that the Service does not have', async () => {
+  const params = { service: 'default/web', address, port: '22', seconds: '1' }
+  const probing = requestSpeaker(connectAs('operator'), { node: 'node-2', endpoint: 'tcp-probe', params })
+  await assert.rejects(probing, /status 400: the target must be/)
+})
+
+test('probeAddressOwners returns the result of an ARP probe by a speaker', async () => {
+  const { link, externalHosts } = await probeAddressOwners(connectAs('operator'), '192.168.1.200')
+  assert.deepEqual([link !== '', externalHosts], [true, ['02:00:00:00:00:c8']])
+})
+
+for (const user of ['viewer', 'tenant'] as const) {
+  test(`the API server gives a ${user} neither a token nor the proxy`, async () => {
+    const cluster = connectAs(user)
+    const kind = { code: 'missingPermission', permission: 'create serviceaccounts/token' }
+    await assert.rejects(requestLiveApi(cluster, 'status'), { kind })
+    const path = `/api/v1/namespaces/${namespace}/services/https:controller:metricshttps/proxy/live/v1/status`
+    await assert.rejects(cluster.api.request({ method: 'GET', path }), /forbidden.*status 403/)
+  })
+}
+
+test("the API server gives an operator neither a daemon's token nor the proxy to other ports", async () => {
+  const { api } = connectAs('operator')
+  const root = `/api/v1/namespaces/${namespace}`
+  const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec: {} }
+  await assert.rejects(api.request({ method: 'POST', path: `${root}/serviceaccounts/controller/token`, body }), /status 403/)
+  await assert.rejects(api.request({ method: 'GET', path: `${root}/services/https:speaker:metricshttps/proxy/` }), /status 403/)
+})
+
+const CLI_ACCOUNT = `${namespace}/metallb-cli`
+const TOKEN_CASES: Readonly<{ name: string; target: Target; getToken(): Promise<string> | string; expected: number }>[] = [
+  { name: 'a controller accepts its token', target: FOLLOWER, getToken: () => createToken(CLI_ACCOUNT, CONTROLLER_AUDIENCE), expected: 200 },
+  { name: 'a controller refuses a request without a token', target: FOLLOWER, getToken: () => '', expected: 401 },
+  { name: "a controller refuses a viewer's own token", target: FOLLOWER, getToken: () => userTokens.get('viewer') ?? '', expected: 401 },
+  { name: "a controller refuses an administrator's own token", target: FOLLOWER, getToken: () => fixture.server.adminToken, expected: 401 },
+  { name: "a controller refuses a token of a tenant's ServiceAccount with its audience", target: FOLLOWER, getToken: () => createToken('default/tenant', CONTROLLER_AUDIENCE), expected: 401 },
+  { name: "a controller refuses a token with the API server's audience", target: FOLLOWER, getToken: () => createToken(CLI_ACCOUNT), expected: 401 },
+  { name: 'a speaker accepts its token', target: SPEAKER_1, getToken: () => createToken(CLI_ACCOUNT, 'metallb.io/speaker/node-1'), expected: 200 },
+  { name: 'a speaker refuses a request without a token', target: SPEAKER_1, getToken: () => '', expected: 401 },
+  { name: "a speaker refuses the controller's token", target: SPEAKER_1, getToken: () => createToken(CLI_ACCOUNT, CONTROLLER_AUDIENCE), expected: 401 },
+]
+for (const { name, target, getToken, expected } of TOKEN_CASES) {
+  test(`in the live API, ${name}`, async () => assert.equal(await getStatus(target, await getToken()), expected))
+}
+
+test("a compromised controller receives neither the user's credentials nor a token that the API server accepts", async (t) => {
+  t.after(() => routeServiceTo('follower'))
+  await routeServiceTo('recorder')
+  await retry(async () => assert.deepEqual(await requestLiveApi(connectAs('operator'), 'status', { only: 'isLeader' }), {}))
+  const [headers = {}] = recorded
+  const credentials = userTokens.get('operator') ?? ''
+  assert.equal(await getStatus(API_SERVER, credentials), 200)
+  assert.equal(headers.authorization, undefined)
+  assert.ok(!JSON.stringify(headers).includes(credentials))
+  const token = String(headers['x-metallb-token'])
+  assert.deepEqual([await getStatus(FOLLOWER, token), await getStatus(API_SERVER, token)], [200, 401])
+})
+
+test('a compromised speaker receives only a token that nothing else accepts, and its response is bounded', async (t) => {
+  const pod = await fixture.addPod('node-4', API_SERVER_ADDRESS)
+  t.after(() => fixture.server.client.patchStatus(pod, { phase: 'Failed' }))
+  const query = () => requestSpeaker(connectAs('operator'), { node: 'node-4', endpoint: 'peers' })
+  await retry(async () => {
+    recorded = []
+    await query()
+    assert.equal(recorded[0]?.['x-metallb-relayed'], 'true')
+  })
+  const [headers = {}] = recorded
+  assert.deepEqual(Object.keys(headers).toSorted(), ['connection', 'host', 'x-metallb-relayed', 'x-metallb-token'])
+  const token = String(headers['x-metallb-token'])
+  for (const target of [FOLLOWER, SPEAKER_1, API_SERVER]) assert.equal(await getStatus(target, token), 401, target.path)
+  recorderBody = JSON.stringify({ padding: 'x'.repeat(8 * 2 ** 20) })
+  await assert.rejects(query(), /sent more than 8 MiB/)
+})
+
+test('ui serves the page and live data on 127.0.0.1, rejects cross-site requests, and exits with 0 on Ctrl-C', async () => {
+  const child = spawnCli(['ui', '--no-browser', '--kubeconfig', getKubeconfig('operator')])
+  const { value: line = await text(child.stderr) } = await createInterface(child.stdout)[Symbol.asyncIterator]().next()
+  const [url] = /http:\/\/127\.0\.0\.1:\d+\//.exec(line) ?? assert.fail(line)
+  assert.match(await (await fetch(url)).text(), /<title>MetalLB/)
+  assert.match(await (await fetch(`${url}api/v1/explain?kind=service&name=default/web`)).text(), new RegExp(address))
+  assert.equal((await fetch(`${url}api/v1/status`, { headers: { origin: 'http://other.example' } })).status, 403)
+  assert.equal((await fetch(`${url}api/v1/state`)).status, 404)
+  child.kill('SIGINT')
+  assert.deepEqual(await once(child, 'exit'), [0, null])
+})
+
+test('ui names the permission that a viewer lacks, and ui -o exports a snapshot for the viewer', async () => {
+  const flags = ['--kubeconfig', getKubeconfig('viewer')]
+  const refused = await runCli('ui', ...flags)
+  assert.match(refused.err, /missing permission to create serviceaccounts\/token .* ui -o cluster\.html/)
+  assert.equal(refused.status, 2)
+  const exported = await runCli('ui', '-o', '-', ...flags)
+  assert.equal(exported.status, 0, exported.err)
+  const [, json = ''] = /id="data">(.*?)<\/script>/.exec(exported.out) ?? []
+  assert.deepEqual(JSON.parse(json).status.services[0].addresses, [address])
+})
+
+/** Starts a TCP server for the address on a node, as a substitute for Pods behind kube-proxy. */
+async function startBackend(node: string): Promise<void> {
+  const within = ['netns', 'exec', node]
+  runIp(...within, 'sysctl', '-qw', 'net.ipv4.conf.all.arp_ignore=1')
+  runIp(...within, 'ip', 'address', 'add', `${address}/32`, 'dev', 'lo')
+  const server = `require('net').createServer((socket) => socket.on('error', () => {})).listen(80, '${address}', () => console.log('ready'))`
+  const child = spawn('ip', [...within, process.execPath, '-e', server], { stdio: ['ignore', 'pipe', 'inherit'] })
+  children.push(child)
+  await once(child.stdout, 'data')
+}
+
+/** Starts a speaker on the client's host. Its Node is excluded from load balancers, so it never takes an address over. */
+async function startThirdSpeaker(): Promise<void> {
+  const labels = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }
+  await createNode(fixture.server.client, 'node-3', { address: '10.9.9.3', labels })
+  await fixture.addPod('node-3', '192.168.1.200')
+  const flags = ['--kubeconfig', fixture.server.createKubeconfig('speaker'), '--run-dir', createScratchDirectory('run-3')]
+  const speaker = new MetallbProcess(['speaker', '--node-name=node-3', '--secure-port=9120', ...NAMESPACE_FLAGS, ...flags], {
+    wrapperCommand: ['ip', 'netns', 'exec', 'client'],
+  })
+  daemons.push(speaker)
+  await speaker.waitForLog('ready')
+}
+
+/** Creates a tenant's Pod that looks like a speaker. Its node sorts first, and must not be chosen as the client. */
+async function addImpostor(): Promise<void> {
+  const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'DaemonSet', name: 'speaker', uid: 'speaker' }]
+  const metadata = { name: 'impostor', namespace: 'default', labels: { app: 'metallb', component: 'speaker' }, ownerReferences }
+  const pod: Manifest = { apiVersion: 'v1', kind: 'Pod', metadata, spec: { nodeName: 'node-0', containers: [{ name: 'speaker', image: 'none' }] } }
+  await fixture.server.client.create(pod)
+  await fixture.server.client.patchStatus(pod, { phase: 'Running' })
+}
+
+test("failover-test, with the permissions of the example's Job, probes from a third node while the address moves away and back", async () => {
+  await Promise.all([...NODE_NAMES.map(startBackend), startThirdSpeaker(), addImpostor()])
+  const user = ['--kubeconfig', fixture.server.kubeconfig, '--as', `system:serviceaccount:${namespace}:failover-test`]
+  const { status, out, err } = await runCli('failover-test', 'service', 'default/web', '--limit', String(MAX_GAP_MS), ...user)
+  assert.match(out, /^node node-3: \d{3,} connections, \d+ failed, longest gap \d+ ms\npassed: .* 300 ms$/m, out + err)
+  assert.equal(status, 0, err)
+  await fixture.waitForL2Status('web', 'node-1')
+  const { metadata } = await fixture.server.client.get('/api/v1/nodes/node-1')
+  assert.equal(metadata.annotations?.['metallb.io/drain'], undefined)
+})
+
+test('requestLiveApi says that no controller is reachable if the Service has no endpoints', async () => {
+  await routeServiceTo(null)
+  await retry(() => assert.rejects(requestLiveApi(connectAs('operator'), 'status'), { kind: { code: 'noController' } }))
+})
