@@ -24,7 +24,13 @@ function createSender(overrides: Partial<SpeakerLiveApiOptions> = {}, clock = ne
   const liveApi = createSpeakerLiveApi({
     node: 'n1',
     namespace: 'metallb-system',
-    endpoints: { state: returnEmpty, plan: returnEmpty, peers: returnEmpty, members: returnEmpty, history: returnEmpty },
+    endpoints: {
+      state: returnEmpty,
+      plan: returnEmpty,
+      peers: returnEmpty,
+      members: returnEmpty,
+      history: returnEmpty,
+    },
     whoHas: () => Promise.resolve({}),
     getService: (key) => (key === TARGET.service ? SERVICE : undefined),
     probeTcp: () => Promise.resolve(RESULT),

@@ -26,9 +26,18 @@ function defineUiCommand(): DocumentedCommand {
     ],
   })
     .option('-o, --output <file>', 'write a snapshot to this HTML file, or to stdout for -')
-    .addOption(new Option('--port <port>', 'local port; 0 selects a free one').argParser(parsePort).default(0).conflicts('output'))
+    .addOption(
+      new Option('--port <port>', 'local port; 0 selects a free one')
+        .argParser(parsePort)
+        .default(0)
+        .conflicts('output'),
+    )
     .option('--no-browser', 'only print the URL')
-    .addOption(createRunDirOption())
+    .addOption(
+      new Option('--run-dir <directory>', "with -o, query the local controller's admin socket in this directory").env(
+        'METALLB_RUN_DIR',
+      ),
+    )
     .action((options: ServeUiOptions & Partial<ExportUiOptions>, command: Command) =>
       runCommand(command, async (context) => {
         const { output } = options
@@ -52,16 +61,24 @@ function defineFailoverTestCommand(): DocumentedCommand {
     exitStatus: '0 if the outage is within the limit, 1 if it is longer, 2 if nothing could be measured.',
     examples: [
       { comment: 'Test a Service in namespace shop', args: 'failover-test svc/web -n shop --limit 500ms' },
-      { comment: 'Probe from a machine outside the cluster', args: 'failover-test shop/web --client "ssh root@client metallb"' },
+      {
+        comment: 'Probe from a machine outside the cluster',
+        args: 'failover-test shop/web --client "ssh root@client metallb"',
+      },
     ],
     completes: ['service'],
   })
     .argument('<service...>', 'the Service, as NAME, svc/NAME, service NAME or NAMESPACE/NAME')
     .addOption(limit)
-    .option('--client <command>', 'command that runs metallb on another machine; it is split at spaces, without a shell')
+    .option(
+      '--client <command>',
+      'command that runs metallb on another machine; it is split at spaces, without a shell',
+    )
     .addOption(createDryRunOption('only print which node would be drained, and which clients would probe'))
     .action((args: string[], options: FailoverTestOptions, command: Command) =>
-      runCommand(command, async (context) => (await import('../live/failover-test.ts')).runFailoverTest(context, args, options)),
+      runCommand(command, async (context) =>
+        (await import('../live/failover-test.ts')).runFailoverTest(context, args, options),
+      ),
     )
 }
 

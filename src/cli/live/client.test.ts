@@ -45,12 +45,37 @@ test('requestLiveApi reuses its token, and renews it before it expires', async (
 })
 
 const buildReply = (node: string) => ({ node, link: 'eth0', isOwner: false, nodes: ['n1'], externalHosts: [] })
-const WHO_HAS_CASES: Readonly<{ name: string; responses: Record<string, object>; asked: string[]; expected: string | null }>[] = [
-  { name: 'follows a referral', responses: { n1: { instead: 'n3' }, n3: buildReply('n3') }, asked: ['n1', 'n3'], expected: 'n3' },
+const WHO_HAS_CASES: Readonly<{
+  name: string
+  responses: Record<string, object>
+  asked: string[]
+  expected: string | null
+}>[] = [
+  {
+    name: 'follows a referral',
+    responses: { n1: { instead: 'n3' }, n3: buildReply('n3') },
+    asked: ['n1', 'n3'],
+    expected: 'n3',
+  },
   { name: 'skips an unreachable speaker', responses: { n2: buildReply('n2') }, asked: ['n1', 'n2'], expected: 'n2' },
-  { name: 'ignores a referral to a node without a speaker', responses: { n1: { instead: '../x' }, n2: buildReply('n2') }, asked: ['n1', 'n2'], expected: 'n2' },
-  { name: 'ignores a result in the name of another node', responses: { n1: buildReply('n4'), n2: buildReply('n2') }, asked: ['n1', 'n2'], expected: 'n2' },
-  { name: 'gives up after three speakers', responses: { n4: buildReply('n4') }, asked: ['n1', 'n2', 'n3'], expected: null },
+  {
+    name: 'ignores a referral to a node without a speaker',
+    responses: { n1: { instead: '../x' }, n2: buildReply('n2') },
+    asked: ['n1', 'n2'],
+    expected: 'n2',
+  },
+  {
+    name: 'ignores a result in the name of another node',
+    responses: { n1: buildReply('n4'), n2: buildReply('n2') },
+    asked: ['n1', 'n2'],
+    expected: 'n2',
+  },
+  {
+    name: 'gives up after three speakers',
+    responses: { n4: buildReply('n4') },
+    asked: ['n1', 'n2', 'n3'],
+    expected: null,
+  },
 ]
 for (const { name, responses, asked, expected } of WHO_HAS_CASES) {
   test(`probeAddressOwners ${name}`, async () => {
@@ -62,15 +87,45 @@ for (const { name, responses, asked, expected } of WHO_HAS_CASES) {
     const probing = probeAddressOwners(cluster, '192.0.2.1')
     if (expected === null) await assert.rejects(probing, LiveApiError)
     else assert.deepEqual(await probing, buildReply(expected))
-    assert.deepEqual(tokens, asked.map((node) => `token for metallb.io/speaker/${node}`))
+    assert.deepEqual(
+      tokens,
+      asked.map((node) => `token for metallb.io/speaker/${node}`),
+    )
   })
 }
 
 const SESSIONS = { node: 'n1', peers: [{ name: 'tor-a', address: '10.0.0.1', state: 'Established' }] }
-const PEERS_CASES: Readonly<{ name: string; peer?: string; respond(): unknown; status: number; stdout: RegExp; stderr: RegExp }>[] = [
-  { name: "prints the speaker's sessions", respond: () => SESSIONS, status: 0, stdout: /^BGP PEERS OF n1\n.*tor-a/s, stderr: /^$/ },
-  { name: 'prints the details of one peer', peer: 'tor-a', respond: () => SESSIONS, status: 0, stdout: /^BGP PEER tor-a\n/, stderr: /^$/ },
-  { name: 'exits with 1 for an unknown peer', peer: 'tor-b', respond: () => SESSIONS, status: 1, stdout: /^$/, stderr: /did you mean tor-a/ },
+const PEERS_CASES: Readonly<{
+  name: string
+  peer?: string
+  respond(): unknown
+  status: number
+  stdout: RegExp
+  stderr: RegExp
+}>[] = [
+  {
+    name: "prints the speaker's sessions",
+    respond: () => SESSIONS,
+    status: 0,
+    stdout: /^BGP PEERS OF n1\n.*tor-a/s,
+    stderr: /^$/,
+  },
+  {
+    name: 'prints the details of one peer',
+    peer: 'tor-a',
+    respond: () => SESSIONS,
+    status: 0,
+    stdout: /^BGP PEER tor-a\n/,
+    stderr: /^$/,
+  },
+  {
+    name: 'exits with 1 for an unknown peer',
+    peer: 'tor-b',
+    respond: () => SESSIONS,
+    status: 1,
+    stdout: /^$/,
+    stderr: /did you mean tor-a/,
+  },
   {
     name: "prints the node's BGPSessionStates and names the permission that a viewer lacks",
     respond: () => throwStatus('forbidden', 403),
@@ -91,7 +146,10 @@ for (const { name, peer, respond, status, stdout, stderr } of PEERS_CASES) {
     const context = createContext(respond)
     for (const node of ['n1', 'n2']) {
       const state = { node, bgpPeer: 'tor-a', peer: '10.0.0.1', bgpStatus: 'Active' }
-      context.cluster.api.put(BGP_SESSION_STATES, { metadata: { namespace: 'metallb-system', name: node }, status: state })
+      context.cluster.api.put(BGP_SESSION_STATES, {
+        metadata: { namespace: 'metallb-system', name: node },
+        status: state,
+      })
     }
     assert.equal(await context.run(() => runNodePeers(context, { node: 'node/n1', peer, output: 'table' })), status)
     assert.match(context.stdout, stdout)

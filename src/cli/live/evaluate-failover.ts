@@ -24,14 +24,22 @@ export type FailoverMeasurement = Readonly<
 >
 
 /** Returns the worst result among the clients that observed the failover from outside, or why there is none. */
-export function evaluateFailover({ handovers, report, drainStartMs, outcomes }: FailoverObservations): FailoverMeasurement {
+export function evaluateFailover({
+  handovers,
+  report,
+  drainStartMs,
+  outcomes,
+}: FailoverObservations): FailoverMeasurement {
   if (handovers.every(({ outcome }) => outcome === 'stays'))
     return { ok: false, reason: 'the Service stayed on the drained node, so there was no failover' }
   if (handovers.some(({ outcome }) => outcome === 'unreported')) {
     if (report.remaining > report.listed.length)
       return { ok: false, reason: 'no other node has reported the Service, so it may have stayed on the drained node' }
     if (outcomes.some(({ node }) => node !== null))
-      return { ok: false, reason: 'no other node has reported the Service, so a client may have taken it over; use --client' }
+      return {
+        ok: false,
+        reason: 'no other node has reported the Service, so a client may have taken it over; use --client',
+      }
   }
   const successors = new Set(handovers.flatMap((handover) => (handover.outcome === 'moved' ? handover.nodes : [])))
   const clients = outcomes.filter(({ node }) => node === null || !successors.has(node))

@@ -22,17 +22,54 @@ const buildOutcome = (node: string | null, outageMs = 40) => ({ node, result: bu
 const UNREPORTED = [{ ...ANNOUNCEMENT, outcome: 'unreported' }] as const
 
 /** By default, the Service has moved to n2. `expected` is the outage in milliseconds, or matches why there is none. */
-const EVALUATION_CASES: Readonly<{ name: string; input: Partial<FailoverObservations>; expected: number | RegExp }>[] = [
-  { name: 'ignores a client whose node took over', input: { outcomes: [buildOutcome('n2', 900), buildOutcome('n3')] }, expected: 40 },
-  { name: 'takes the worse of two clients', input: { outcomes: [buildOutcome('n3'), buildOutcome('n4', 70)] }, expected: 70 },
-  { name: "is inconclusive if the only client's node took over", input: { outcomes: [buildOutcome('n2')] }, expected: /moved to the only node that could be the client; use --client/ },
-  { name: 'is inconclusive if the client produced no result', input: { outcomes: [{ node: 'n3', error: 'no such program' }] }, expected: /no client could measure: no such program/ },
-  { name: 'is inconclusive if the probe may have started after the drain', input: { outcomes: [{ ...buildOutcome(null), latestStartMs: 5001 }] }, expected: /missed the failover/ },
-  { name: 'is inconclusive if the Service stayed', input: { handovers: [{ ...ANNOUNCEMENT, outcome: 'stays', reason: 'noOtherNode' }] }, expected: /stayed on the drained node/ },
-  { name: "is inconclusive if the new owner is unknown and may be a client's node", input: { handovers: UNREPORTED }, expected: /a client may have taken it over/ },
-  { name: 'accepts an unknown new owner with an external client', input: { handovers: UNREPORTED, outcomes: [buildOutcome(null)] }, expected: 40 },
-  { name: "is inconclusive if the Service may be missing from the speaker's truncated list", input: { handovers: UNREPORTED, outcomes: [buildOutcome(null)], report: { remaining: 1, listed: [] } }, expected: /may have stayed/ },
-]
+const EVALUATION_CASES: Readonly<{ name: string; input: Partial<FailoverObservations>; expected: number | RegExp }>[] =
+  [
+    {
+      name: 'ignores a client whose node took over',
+      input: { outcomes: [buildOutcome('n2', 900), buildOutcome('n3')] },
+      expected: 40,
+    },
+    {
+      name: 'takes the worse of two clients',
+      input: { outcomes: [buildOutcome('n3'), buildOutcome('n4', 70)] },
+      expected: 70,
+    },
+    {
+      name: "is inconclusive if the only client's node took over",
+      input: { outcomes: [buildOutcome('n2')] },
+      expected: /moved to the only node that could be the client; use --client/,
+    },
+    {
+      name: 'is inconclusive if the client produced no result',
+      input: { outcomes: [{ node: 'n3', error: 'no such program' }] },
+      expected: /no client could measure: no such program/,
+    },
+    {
+      name: 'is inconclusive if the probe may have started after the drain',
+      input: { outcomes: [{ ...buildOutcome(null), latestStartMs: 5001 }] },
+      expected: /missed the failover/,
+    },
+    {
+      name: 'is inconclusive if the Service stayed',
+      input: { handovers: [{ ...ANNOUNCEMENT, outcome: 'stays', reason: 'noOtherNode' }] },
+      expected: /stayed on the drained node/,
+    },
+    {
+      name: "is inconclusive if the new owner is unknown and may be a client's node",
+      input: { handovers: UNREPORTED },
+      expected: /a client may have taken it over/,
+    },
+    {
+      name: 'accepts an unknown new owner with an external client',
+      input: { handovers: UNREPORTED, outcomes: [buildOutcome(null)] },
+      expected: 40,
+    },
+    {
+      name: "is inconclusive if the Service may be missing from the speaker's truncated list",
+      input: { handovers: UNREPORTED, outcomes: [buildOutcome(null)], report: { remaining: 1, listed: [] } },
+      expected: /may have stayed/,
+    },
+  ]
 for (const { name, input, expected } of EVALUATION_CASES) {
   test(`evaluateFailover ${name}`, () => {
     const measurement = evaluateFailover({
@@ -74,7 +111,11 @@ class Scenario {
       this.wasDrained = true
       if (this.isSpeakerStuck) return
       this.announceFrom('n2')
-      this.api.patch(CONFIGURATION_STATES, { namespace, name: 'speaker-n1' }, { status: { drain: { id: this.drainId, remaining: 0 } } })
+      this.api.patch(
+        CONFIGURATION_STATES,
+        { namespace, name: 'speaker-n1' },
+        { status: { drain: { id: this.drainId, remaining: 0 } } },
+      )
     })
   }
 
@@ -84,11 +125,19 @@ class Scenario {
 
   putService(ip: string, protocol = 'TCP'): void {
     const status = { loadBalancer: { ingress: [{ ip }] } }
-    this.api.put(SERVICES, { metadata: { namespace: 'default', name: 'web' }, spec: { ports: [{ protocol, port: 80 }] }, status })
+    this.api.put(SERVICES, {
+      metadata: { namespace: 'default', name: 'web' },
+      spec: { ports: [{ protocol, port: 80 }] },
+      status,
+    })
   }
 
   announceFrom(node: string): void {
-    const labels = { 'metallb.io/node': node, 'metallb.io/service-namespace': 'default', 'metallb.io/service-name': 'web' }
+    const labels = {
+      'metallb.io/node': node,
+      'metallb.io/service-namespace': 'default',
+      'metallb.io/service-name': 'web',
+    }
     this.api.put(SERVICE_L2_STATUSES, { metadata: { namespace, name: 'l2', labels } })
   }
 
@@ -110,11 +159,34 @@ type CommandCase = Readonly<{
 }>
 
 const COMMAND_CASES: readonly CommandCase[] = [
-  { name: 'passes within the limit', status: 0, output: /announced by n2\nnode n1 undrained\nnode n3: 900 connections, 3 failed, longest gap 40 ms\npassed/, drains: true },
+  {
+    name: 'passes within the limit',
+    status: 0,
+    output: /announced by n2\nnode n1 undrained\nnode n3: 900 connections, 3 failed, longest gap 40 ms\npassed/,
+    drains: true,
+  },
   { name: 'accepts KIND NAMESPACE/NAME', args: ['service', 'default/web'], status: 0, output: /passed/, drains: true },
-  { name: 'fails if the longest gap exceeds the limit', prepare: (s) => (s.result = buildResult(1001)), status: 1, output: /exceeds the limit of 1000 ms/, drains: true },
-  { name: 'does not trust a malformed result', prepare: (s) => (s.result = buildResult(-1)), status: 2, output: /not the result of a probe/, drains: true },
-  { name: 'undrains if the speaker never confirms', prepare: (s) => (s.isSpeakerStuck = true), status: 2, output: /timed out/, drains: true },
+  {
+    name: 'fails if the longest gap exceeds the limit',
+    prepare: (s) => (s.result = buildResult(1001)),
+    status: 1,
+    output: /exceeds the limit of 1000 ms/,
+    drains: true,
+  },
+  {
+    name: 'does not trust a malformed result',
+    prepare: (s) => (s.result = buildResult(-1)),
+    status: 2,
+    output: /not the result of a probe/,
+    drains: true,
+  },
+  {
+    name: 'undrains if the speaker never confirms',
+    prepare: (s) => (s.isSpeakerStuck = true),
+    status: 2,
+    output: /timed out/,
+    drains: true,
+  },
   {
     name: 'undrains when interrupted during the drain',
     prepare(s) {
@@ -125,17 +197,86 @@ const COMMAND_CASES: readonly CommandCase[] = [
     output: /undrained\nerror: interrupted/,
     drains: true,
   },
-  { name: 'gives no verdict when interrupted after the drain', prepare: (s) => s.context.clock.after(20_000, () => s.context.interrupt()), status: 2, output: /interrupted before the probe ended/, drains: true },
-  { name: 'undrains if a request fails during the drain', prepare: (s) => s.api.fail(({ verb }) => verb === 'get' && s.wasDrained, 'unavailable'), status: 2, output: /node n1 undrained/, drains: true },
-  { name: 'retries the undrain', prepare: (s) => s.failUndrain(2), status: 0, output: /node n1 undrained/, drains: true },
-  { name: 'says how to undrain if it cannot', prepare: (s) => s.failUndrain(100), status: 2, output: /may still be drained.*kubectl metallb undrain n1/, drains: true, staysDrained: true },
-  { name: 'does not drain without a working probe', prepare: (s) => (s.isProbeRefused = true), status: 2, output: /missing permission to get services\/proxy.*no node was drained/, drains: false },
-  { name: 'does not drain in a dry run', options: { dryRun: 'server' }, status: 0, output: /^node n1 would be drained while 192\.0\.2\.1:80 is probed from node n2 and node n3/, drains: false },
-  { name: 'leaves an existing drain alone', prepare: (s) => s.api.patch(NODES, { name: 'n1' }, { metadata: { annotations: { [DRAIN_ANNOTATION]: 'kernel' } } }), status: 2, output: /already drained/, drains: false, staysDrained: true },
-  { name: 'rejects a Service without a TCP port', prepare: (s) => s.putService('192.0.2.1', 'UDP'), status: 2, output: /no TCP port/, drains: false },
-  { name: 'rejects a Service name that looks like a flag', args: ['service', 'd/-A'], status: 2, output: /invalid name/, drains: false },
-  { name: 'rejects a node name from a status that contains a path', prepare: (s) => s.announceFrom('../x'), status: 2, output: /invalid node name/, drains: false },
-  { name: 'rejects a Service address that contains a shell command', options: { client: 'ssh client' }, prepare: (s) => s.putService('192.0.2.1;id'), status: 2, output: /no IPv4 load balancer address/, drains: false },
+  {
+    name: 'gives no verdict when interrupted after the drain',
+    prepare: (s) => s.context.clock.after(20_000, () => s.context.interrupt()),
+    status: 2,
+    output: /interrupted before the probe ended/,
+    drains: true,
+  },
+  {
+    name: 'undrains if a request fails during the drain',
+    prepare: (s) => s.api.fail(({ verb }) => verb === 'get' && s.wasDrained, 'unavailable'),
+    status: 2,
+    output: /node n1 undrained/,
+    drains: true,
+  },
+  {
+    name: 'retries the undrain',
+    prepare: (s) => s.failUndrain(2),
+    status: 0,
+    output: /node n1 undrained/,
+    drains: true,
+  },
+  {
+    name: 'says how to undrain if it cannot',
+    prepare: (s) => s.failUndrain(100),
+    status: 2,
+    output: /may still be drained.*kubectl metallb undrain n1/,
+    drains: true,
+    staysDrained: true,
+  },
+  {
+    name: 'does not drain without a working probe',
+    prepare: (s) => (s.isProbeRefused = true),
+    status: 2,
+    output: /missing permission to get services\/proxy.*no node was drained/,
+    drains: false,
+  },
+  {
+    name: 'does not drain in a dry run',
+    options: { dryRun: 'server' },
+    status: 0,
+    output: /^node n1 would be drained while 192\.0\.2\.1:80 is probed from node n2 and node n3/,
+    drains: false,
+  },
+  {
+    name: 'leaves an existing drain alone',
+    prepare: (s) => s.api.patch(NODES, { name: 'n1' }, { metadata: { annotations: { [DRAIN_ANNOTATION]: 'kernel' } } }),
+    status: 2,
+    output: /already drained/,
+    drains: false,
+    staysDrained: true,
+  },
+  {
+    name: 'rejects a Service without a TCP port',
+    prepare: (s) => s.putService('192.0.2.1', 'UDP'),
+    status: 2,
+    output: /no TCP port/,
+    drains: false,
+  },
+  {
+    name: 'rejects a Service name that looks like a flag',
+    args: ['service', 'd/-A'],
+    status: 2,
+    output: /invalid name/,
+    drains: false,
+  },
+  {
+    name: 'rejects a node name from a status that contains a path',
+    prepare: (s) => s.announceFrom('../x'),
+    status: 2,
+    output: /invalid node name/,
+    drains: false,
+  },
+  {
+    name: 'rejects a Service address that contains a shell command',
+    options: { client: 'ssh client' },
+    prepare: (s) => s.putService('192.0.2.1;id'),
+    status: 2,
+    output: /no IPv4 load balancer address/,
+    drains: false,
+  },
 ]
 for (const { name, args = ['web'], options, prepare, status, output, drains, staysDrained = false } of COMMAND_CASES) {
   test(`failover-test ${name}`, async () => {

@@ -13,13 +13,24 @@ import { describeError } from '../cluster/describe-error.ts'
 import { getObject } from '../cluster/objects.ts'
 import type { CommandContext } from '../command-context.ts'
 import type { DryRunMode } from '../commands/define-command.ts'
-import { type DrainResult, describeUnconfirmedDrain, drainNode, requestDrain, undrainNode } from '../drain/drain-node.ts'
+import {
+  type DrainResult,
+  describeUnconfirmedDrain,
+  drainNode,
+  requestDrain,
+  undrainNode,
+} from '../drain/drain-node.ts'
 import { formatHandover } from '../drain/handover.ts'
 import { listAnnouncements, requireNode } from '../drain/speaker-state.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { joinKindAndName, parseNamespacedName, parseNodeName, SERVICE_KIND_NAMES } from '../object-arguments.ts'
 import { pollUntil } from '../poll.ts'
-import { describeProbeErrors, evaluateFailover, type FailoverObservations, type ProbeOutcome } from './evaluate-failover.ts'
+import {
+  describeProbeErrors,
+  evaluateFailover,
+  type FailoverObservations,
+  type ProbeOutcome,
+} from './evaluate-failover.ts'
 import { createCommandClient, type ProbeClient, type ProbeTarget, selectSpeakerClients } from './failover-clients.ts'
 
 /** `limit` is the longest acceptable outage in milliseconds. */
@@ -38,13 +49,18 @@ const SETTLE_POLL = { intervalMs: 4000, timeoutMs: 60_000 }
 const UNDRAIN_POLL = { intervalMs: 1000, timeoutMs: 10_000 }
 
 /** Tests the failover of the Service that `args` names. Returns 1 if the outage exceeds the limit. */
-export async function runFailoverTest(context: CommandContext, args: readonly string[], options: FailoverTestOptions): Promise<number> {
+export async function runFailoverTest(
+  context: CommandContext,
+  args: readonly string[],
+  options: FailoverTestOptions,
+): Promise<number> {
   const { io } = context
   const cluster = await context.connect()
   const plan = await planTest(context, cluster, { args, command: options.client })
   const { node, target } = plan
   if (options.dryRun !== 'none') {
-    if (options.dryRun === 'server') await requestDrain(context, cluster, { node, reason: DRAIN_REASON, isDryRun: true })
+    if (options.dryRun === 'server')
+      await requestDrain(context, cluster, { node, reason: DRAIN_REASON, isDryRun: true })
     const clients = plan.clients.map((client) => formatClient(client.node)).join(' and ')
     io.print(`node ${node} would be drained while ${target.address}:${target.port} is probed from ${clients} (dry run)`)
     return EXIT_CODE.ok
@@ -54,7 +70,9 @@ export async function runFailoverTest(context: CommandContext, args: readonly st
   const { result } = measurement
   io.print(`${formatClient(measurement.node)}: ${formatTcpProbeResult(result)}`)
   const hasPassed = result.longestOutageMs <= options.limit
-  io.print(`${hasPassed ? 'passed: the longest gap is within' : 'failed: the longest gap exceeds'} the limit of ${options.limit} ms`)
+  io.print(
+    `${hasPassed ? 'passed: the longest gap is within' : 'failed: the longest gap exceeds'} the limit of ${options.limit} ms`,
+  )
   return hasPassed ? EXIT_CODE.ok : EXIT_CODE.problemsFound
 }
 
@@ -70,10 +88,15 @@ async function planTest(
   if (announcers[0] === undefined) throw createInconclusiveError(`no node announces Service ${target.service}`)
   const node = parseNodeName(announcers[0])
   if (getNestedString(await requireNode(cluster, node), 'metadata', 'annotations', DRAIN_ANNOTATION) !== '')
-    throw createInconclusiveError(`node ${node} is already drained; undrain it first: ${context.formatCommand('undrain', node)}`)
-  const clients = command === undefined ? await selectSpeakerClients(cluster, announcers) : [createCommandClient(command)]
+    throw createInconclusiveError(
+      `node ${node} is already drained; undrain it first: ${context.formatCommand('undrain', node)}`,
+    )
+  const clients =
+    command === undefined ? await selectSpeakerClients(cluster, announcers) : [createCommandClient(command)]
   if (clients.length > 0) return { target, node, clients, signal }
-  throw createInconclusiveError(`every node with a speaker announces ${target.service}, so none can be the client; use --client`)
+  throw createInconclusiveError(
+    `every node with a speaker announces ${target.service}, so none can be the client; use --client`,
+  )
 }
 
 async function readProbeTarget(cluster: Cluster, args: readonly string[]): Promise<ProbeTarget> {
@@ -115,7 +138,11 @@ async function waitForStableAnnouncers(
 }
 
 /** Starts the probes, drains and undrains the node, and waits for the probes' results. */
-async function observeFailover(context: CommandContext, cluster: Cluster, plan: TestPlan): Promise<FailoverObservations> {
+async function observeFailover(
+  context: CommandContext,
+  cluster: Cluster,
+  plan: TestPlan,
+): Promise<FailoverObservations> {
   const { io, clock } = context
   const { target, node, signal } = plan
   const finished = new AbortController()
@@ -153,7 +180,11 @@ async function runProbe(
 }
 
 /** Drains the node, and undrains it however the drain ends. */
-async function drainTemporarily(context: CommandContext, cluster: Cluster, { node, target, signal }: TestPlan): Promise<DrainResult> {
+async function drainTemporarily(
+  context: CommandContext,
+  cluster: Cluster,
+  { node, target, signal }: TestPlan,
+): Promise<DrainResult> {
   try {
     const request = { node, reason: DRAIN_REASON, timeoutMs: DRAIN_TIMEOUT_MS, service: target.service, signal }
     const drain = await drainNode(context, cluster, request)
@@ -165,7 +196,11 @@ async function drainTemporarily(context: CommandContext, cluster: Cluster, { nod
 }
 
 /** Ignores interrupts, because a node that stays drained is worse than a short delay. */
-async function undrainWithRetries({ io, clock, formatCommand }: CommandContext, cluster: Cluster, node: string): Promise<void> {
+async function undrainWithRetries(
+  { io, clock, formatCommand }: CommandContext,
+  cluster: Cluster,
+  node: string,
+): Promise<void> {
   const deadlineMs = clock.monotonicMs() + UNDRAIN_POLL.timeoutMs
   for (;;) {
     try {

@@ -27,7 +27,9 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
   const [node, { peer, output }] = [parseNodeName(options.node), options]
   const cluster = await context.connect()
   const params =
-    peer === undefined && !isStructuredFormat(output) ? { only: 'node,peers,suppressedRoutes,conflictCheckFailure' } : {}
+    peer === undefined && !isStructuredFormat(output)
+      ? { only: 'node,peers,suppressedRoutes,conflictCheckFailure' }
+      : {}
   let response: unknown
   try {
     response = await requestSpeaker(cluster, { node, endpoint: 'peers', params })

@@ -53,7 +53,10 @@ before(async () => {
   fixture = await MemberlistFixture.create()
   const { client } = fixture.server
   address = await fixture.createServiceOwnedBy('web', 'node-1')
-  await applyManifests(client, readInstallManifests().filter(({ kind }) => kind === 'Service'))
+  await applyManifests(
+    client,
+    readInstallManifests().filter(({ kind }) => kind === 'Service'),
+  )
   await applyManifests(client, EXAMPLE)
   for (const user of USERS) await createUser(user)
   await Promise.all(NODE_NAMES.map((node) => fixture.startSpeaker(node, ['--secure-port=9120'])))
@@ -89,8 +92,11 @@ async function createUser(name: User): Promise<void> {
   }
   // Without a controller manager, nothing is aggregated into `edit`.
   if (name === 'tenant') await bind('RoleBinding', { kind: 'ClusterRole', name: 'system:aggregate-to-edit' }, 'default')
-  const roles = readInstallManifests('rbac').filter(({ kind, metadata }) => kind.endsWith('Role') && metadata.name.endsWith(name))
-  for (const { kind, metadata } of roles) await bind(`${kind}Binding`, { kind, name: metadata.name }, metadata.namespace)
+  const roles = readInstallManifests('rbac').filter(
+    ({ kind, metadata }) => kind.endsWith('Role') && metadata.name.endsWith(name),
+  )
+  for (const { kind, metadata } of roles)
+    await bind(`${kind}Binding`, { kind, name: metadata.name }, metadata.namespace)
   const token = await createToken(`default/${name}`)
   userTokens.set(name, token)
   writeKubeconfig(getKubeconfig(name), { url, caFile, user: { name, groups: [], token } })
@@ -108,21 +114,33 @@ function connectAs(user: User) {
 async function createToken(account: string, audience?: string): Promise<string> {
   const path = `/api/v1/namespaces/${account.replace('/', '/serviceaccounts/')}/token`
   const { api } = connect({ kubeconfig: fixture.server.kubeconfig })
-  const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec: { audiences: audience ? [audience] : [] } }
+  const body = {
+    apiVersion: 'authentication.k8s.io/v1',
+    kind: 'TokenRequest',
+    spec: { audiences: audience ? [audience] : [] },
+  }
   return getNestedString(await api.request({ method: 'POST', path, body }), 'status', 'token')
 }
 
 async function createControllerPod(name: keyof typeof PORTS): Promise<void> {
-  const containers = [{ name: 'controller', image: 'none', ports: [{ name: 'metricshttps', containerPort: PORTS[name] }] }]
+  const containers = [
+    { name: 'controller', image: 'none', ports: [{ name: 'metricshttps', containerPort: PORTS[name] }] },
+  ]
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name, namespace }, spec: { containers } }
   await fixture.server.client.create(pod)
-  await fixture.server.client.patchStatus(pod, { phase: 'Running', podIP: API_SERVER_ADDRESS, podIPs: [{ ip: API_SERVER_ADDRESS }] })
+  await fixture.server.client.patchStatus(pod, {
+    phase: 'Running',
+    podIP: API_SERVER_ADDRESS,
+    podIPs: [{ ip: API_SERVER_ADDRESS }],
+  })
 }
 
 async function startReplica(name: 'leader' | 'follower'): Promise<MetallbProcess> {
   await createControllerPod(name)
   const flags = [...NAMESPACE_FLAGS, `--secure-port=${PORTS[name]}`]
-  const replica = startController(fixture.server.createKubeconfig('controller'), flags, { env: { METALLB_POD_NAME: name } })
+  const replica = startController(fixture.server.createKubeconfig('controller'), flags, {
+    env: { METALLB_POD_NAME: name },
+  })
   daemons.push(replica)
   await replica.waitForLog('listening')
   return replica
@@ -161,7 +179,9 @@ const API_SERVER: Target = { host: API_SERVER_ADDRESS, port: 6443, path: '/api' 
 function getStatus(target: Target, token: string): Promise<number | undefined> {
   const headers = token === '' ? {} : { 'x-metallb-token': token, authorization: `Bearer ${token}` }
   return new Promise((resolve, reject) => {
-    request({ ...target, headers, rejectUnauthorized: false, agent: false }, (response) => resolve(response.resume().statusCode))
+    request({ ...target, headers, rejectUnauthorized: false, agent: false }, (response) =>
+      resolve(response.resume().statusCode),
+    )
       .on('error', reject)
       .end()
   })
@@ -219,21 +239,67 @@ test("the API server gives an operator neither a daemon's token nor the proxy to
   const { api } = connectAs('operator')
   const root = `/api/v1/namespaces/${namespace}`
   const body = { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec: {} }
-  await assert.rejects(api.request({ method: 'POST', path: `${root}/serviceaccounts/controller/token`, body }), /status 403/)
-  await assert.rejects(api.request({ method: 'GET', path: `${root}/services/https:speaker:metricshttps/proxy/` }), /status 403/)
+  await assert.rejects(
+    api.request({ method: 'POST', path: `${root}/serviceaccounts/controller/token`, body }),
+    /status 403/,
+  )
+  await assert.rejects(
+    api.request({ method: 'GET', path: `${root}/services/https:speaker:metricshttps/proxy/` }),
+    /status 403/,
+  )
 })
 
 const CLI_ACCOUNT = `${namespace}/metallb-cli`
-const TOKEN_CASES: Readonly<{ name: string; target: Target; getToken(): Promise<string> | string; expected: number }>[] = [
-  { name: 'a controller accepts its token', target: FOLLOWER, getToken: () => createToken(CLI_ACCOUNT, CONTROLLER_AUDIENCE), expected: 200 },
+const TOKEN_CASES: Readonly<{
+  name: string
+  target: Target
+  getToken(): Promise<string> | string
+  expected: number
+}>[] = [
+  {
+    name: 'a controller accepts its token',
+    target: FOLLOWER,
+    getToken: () => createToken(CLI_ACCOUNT, CONTROLLER_AUDIENCE),
+    expected: 200,
+  },
   { name: 'a controller refuses a request without a token', target: FOLLOWER, getToken: () => '', expected: 401 },
-  { name: "a controller refuses a viewer's own token", target: FOLLOWER, getToken: () => userTokens.get('viewer') ?? '', expected: 401 },
-  { name: "a controller refuses an administrator's own token", target: FOLLOWER, getToken: () => fixture.server.adminToken, expected: 401 },
-  { name: "a controller refuses a token of a tenant's ServiceAccount with its audience", target: FOLLOWER, getToken: () => createToken('default/tenant', CONTROLLER_AUDIENCE), expected: 401 },
-  { name: "a controller refuses a token with the API server's audience", target: FOLLOWER, getToken: () => createToken(CLI_ACCOUNT), expected: 401 },
-  { name: 'a speaker accepts its token', target: SPEAKER_1, getToken: () => createToken(CLI_ACCOUNT, 'metallb.io/speaker/node-1'), expected: 200 },
+  {
+    name: "a controller refuses a viewer's own token",
+    target: FOLLOWER,
+    getToken: () => userTokens.get('viewer') ?? '',
+    expected: 401,
+  },
+  {
+    name: "a controller refuses an administrator's own token",
+    target: FOLLOWER,
+    getToken: () => fixture.server.adminToken,
+    expected: 401,
+  },
+  {
+    name: "a controller refuses a token of a tenant's ServiceAccount with its audience",
+    target: FOLLOWER,
+    getToken: () => createToken('default/tenant', CONTROLLER_AUDIENCE),
+    expected: 401,
+  },
+  {
+    name: "a controller refuses a token with the API server's audience",
+    target: FOLLOWER,
+    getToken: () => createToken(CLI_ACCOUNT),
+    expected: 401,
+  },
+  {
+    name: 'a speaker accepts its token',
+    target: SPEAKER_1,
+    getToken: () => createToken(CLI_ACCOUNT, 'metallb.io/speaker/node-1'),
+    expected: 200,
+  },
   { name: 'a speaker refuses a request without a token', target: SPEAKER_1, getToken: () => '', expected: 401 },
-  { name: "a speaker refuses the controller's token", target: SPEAKER_1, getToken: () => createToken(CLI_ACCOUNT, CONTROLLER_AUDIENCE), expected: 401 },
+  {
+    name: "a speaker refuses the controller's token",
+    target: SPEAKER_1,
+    getToken: () => createToken(CLI_ACCOUNT, CONTROLLER_AUDIENCE),
+    expected: 401,
+  },
 ]
 for (const { name, target, getToken, expected } of TOKEN_CASES) {
   test(`in the live API, ${name}`, async () => assert.equal(await getStatus(target, await getToken()), expected))
@@ -242,7 +308,9 @@ for (const { name, target, getToken, expected } of TOKEN_CASES) {
 test("a compromised controller receives neither the user's credentials nor a token that the API server accepts", async (t) => {
   t.after(() => routeServiceTo('follower'))
   await routeServiceTo('recorder')
-  await retry(async () => assert.deepEqual(await requestLiveApi(connectAs('operator'), 'status', { only: 'isLeader' }), {}))
+  await retry(async () =>
+    assert.deepEqual(await requestLiveApi(connectAs('operator'), 'status', { only: 'isLeader' }), {}),
+  )
   const [headers = {}] = recorded
   const credentials = userTokens.get('operator') ?? ''
   assert.equal(await getStatus(API_SERVER, credentials), 200)
@@ -308,10 +376,18 @@ async function startThirdSpeaker(): Promise<void> {
   const labels = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }
   await createNode(fixture.server.client, 'node-3', { address: '10.9.9.3', labels })
   await fixture.addPod('node-3', '192.168.1.200')
-  const flags = ['--kubeconfig', fixture.server.createKubeconfig('speaker'), '--run-dir', createScratchDirectory('run-3')]
-  const speaker = new MetallbProcess(['speaker', '--node-name=node-3', '--secure-port=9120', ...NAMESPACE_FLAGS, ...flags], {
-    wrapperCommand: ['ip', 'netns', 'exec', 'client'],
-  })
+  const flags = [
+    '--kubeconfig',
+    fixture.server.createKubeconfig('speaker'),
+    '--run-dir',
+    createScratchDirectory('run-3'),
+  ]
+  const speaker = new MetallbProcess(
+    ['speaker', '--node-name=node-3', '--secure-port=9120', ...NAMESPACE_FLAGS, ...flags],
+    {
+      wrapperCommand: ['ip', 'netns', 'exec', 'client'],
+    },
+  )
   daemons.push(speaker)
   await speaker.waitForLog('ready')
 }
@@ -319,8 +395,18 @@ async function startThirdSpeaker(): Promise<void> {
 /** Creates a tenant's Pod that looks like a speaker. Its node sorts first, and must not be chosen as the client. */
 async function addImpostor(): Promise<void> {
   const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'DaemonSet', name: 'speaker', uid: 'speaker' }]
-  const metadata = { name: 'impostor', namespace: 'default', labels: { app: 'metallb', component: 'speaker' }, ownerReferences }
-  const pod: Manifest = { apiVersion: 'v1', kind: 'Pod', metadata, spec: { nodeName: 'node-0', containers: [{ name: 'speaker', image: 'none' }] } }
+  const metadata = {
+    name: 'impostor',
+    namespace: 'default',
+    labels: { app: 'metallb', component: 'speaker' },
+    ownerReferences,
+  }
+  const pod: Manifest = {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata,
+    spec: { nodeName: 'node-0', containers: [{ name: 'speaker', image: 'none' }] },
+  }
   await fixture.server.client.create(pod)
   await fixture.server.client.patchStatus(pod, { phase: 'Running' })
 }
@@ -328,7 +414,14 @@ async function addImpostor(): Promise<void> {
 test("failover-test, with the permissions of the example's Job, probes from a third node while the address moves away and back", async () => {
   await Promise.all([...NODE_NAMES.map(startBackend), startThirdSpeaker(), addImpostor()])
   const user = ['--kubeconfig', fixture.server.kubeconfig, '--as', `system:serviceaccount:${namespace}:failover-test`]
-  const { status, out, err } = await runCli('failover-test', 'service', 'default/web', '--limit', String(MAX_GAP_MS), ...user)
+  const { status, out, err } = await runCli(
+    'failover-test',
+    'service',
+    'default/web',
+    '--limit',
+    String(MAX_GAP_MS),
+    ...user,
+  )
   assert.match(out, /^node node-3: \d{3,} connections, \d+ failed, longest gap \d+ ms\npassed: .* 300 ms$/m, out + err)
   assert.equal(status, 0, err)
   await fixture.waitForL2Status('web', 'node-1')

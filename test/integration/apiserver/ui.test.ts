@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests the web UI in a real browser with data from a running controller. Screenshots are saved in build/test/page/;
- * review them after every change to the UI.
+ * review them after every change to the UI. live-api-cases.ts tests how `kubectl metallb ui` serves the same page.
  */
 import assert from 'node:assert/strict'
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { createRequire } from 'node:module'
@@ -23,7 +23,6 @@ import { configureUiCluster, createAnnouncedServices, writeSpeakerConditions, XS
 const PORT = 17_480
 const UI_URL = `http://127.0.0.1:${PORT}/`
 const SCREENSHOT_DIRECTORY = join(import.meta.dirname, '../../../build/test/page')
-const PLUGIN_PATH = join(import.meta.dirname, '../../../bin/kubectl-metallb')
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 const VIEWPORTS = [
   { name: 'phone', width: 360, height: 780, colorScheme: 'light' },
@@ -200,16 +199,13 @@ test('the UI server rejects DNS rebinding and cross-site requests', async () => 
   assert.equal((await sendRequest('/api/v1/state', {}))[0], 404)
 })
 
-test("the plugin's UI command forwards a port to the leader Pod and prints the URL", () => {
-  const home = dirname(server.kubeconfig) // kubectl keeps its cache there.
-  const kubectl = join(home, 'kubectl')
-  // There is no kubelet that could forward a port.
-  const forwards = `[ "$1" != port-forward ] || { echo "$@" >&2; echo "Forwarding from 127.0.0.1:${PORT} -> 7480"; exit; }`
-  writeFileSync(kubectl, `#!/bin/sh\n${forwards}\nexec ${server.kubectl} "$@"\n`, { mode: 0o755 })
-  const env = { HOME: home, PATH: `${home}:${process.env['PATH']}`, KUBECONFIG: server.kubeconfig }
-  const { stdout, stderr } = spawnSync(PLUGIN_PATH, ['ui'], { env, encoding: 'utf8' })
-  assert.match(stderr, /^port-forward --namespace metallb-system pod\/[\w.-]+ :7480\n$/)
-  assert.equal(stdout, `${UI_URL} shows the cluster until you press ctrl-C\n`)
+test('a snapshot that the CLI builds from the API objects shows the cause of an unhealthy Service', async () => {
+  const path = join(dirname(server.kubeconfig), 'cluster.html')
+  execFileSync(LAUNCHER, ['ui', '-o', path, '--kubeconfig', server.kubeconfig, '--metallb-namespace=metallb-system'])
+  const page = await openPage(`${pathToFileURL(path).href}#service/default/late`)
+  await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
+  assert.match(await page.locator('#answer').innerText(), /has no address.*edge/)
+  await page.close()
 })
 
 test('the UI exports to a standalone HTML file that renders 2,000 Services within a second', async () => {
