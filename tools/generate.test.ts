@@ -13,7 +13,7 @@ const SCHEMAS = 'src/manifests/crd-schemas.generated.ts'
 const VALIDATORS = 'src/manifests/crd-validators.generated.ts'
 const REFERENCE_DOC = 'docs/configuration.md'
 const PATTERN = 'deploy/helm/metallb/files/forbidden-addresses.generated.txt'
-const GENERATED = [TYPES, SCHEMAS, VALIDATORS, REFERENCE_DOC, 'docs/dev/guides-tested.md', PATTERN]
+const GENERATED = [TYPES, SCHEMAS, VALIDATORS, REFERENCE_DOC, 'docs/commands.md', 'docs/dev/guides-tested.md', PATTERN]
 
 function generate(root: string, ...options: string[]): { status: number | null; output: string } {
   const argv = [join(ROOT, 'tools/generate.ts'), '--root', root, ...options]

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Generates TypeScript types, schema data and validators from the chart's CRDs, the configuration reference and the list of tested
- * guides for the docs, and the forbidden address pattern for the chart.
+ * Generates TypeScript types, schema data and validators from the chart's CRDs, the configuration and command references and the
+ * list of tested guides for the docs, and the forbidden address pattern for the chart.
  *
  * `node tools/generate.ts` writes the files. With `--check` it writes nothing, lists the files that are out of date,
  * and exits with 1 if there are any.
@@ -9,6 +9,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { emitCommandReference } from './emit-command-reference.ts'
 import { emitConfigurationReference } from './emit-configuration-reference.ts'
 import { emitCrdSchemas } from './emit-crd-schemas.ts'
 import { emitCrdTypes } from './emit-crd-types.ts'
@@ -32,6 +33,7 @@ function generate(root: string): ReadonlyMap<string, string> {
       'docs/configuration.md',
       emitConfigurationReference(crds, readFileSync(join(root, 'docs/configuration.yaml'), 'utf8')),
     ],
+    ['docs/commands.md', emitCommandReference()],
     ['docs/dev/guides-tested.md', emitTestedGuidesDoc()],
     ['deploy/helm/metallb/files/forbidden-addresses.generated.txt', `${emitForbiddenAddressPattern()}\n`],
   ])

@@ -4,7 +4,7 @@
  * positions. Any content, even malformed or malicious, yields either a Problem or an object. See manifests/ for the
  * size limits.
  */
-import { dirname, join, normalize } from 'node:path'
+import { basename, dirname, join, normalize } from 'node:path'
 import { getNestedList, isRecord } from '../lib/unstructured.ts'
 import { isKindReadByMetallb } from '../manifests/kinds.ts'
 import {
@@ -71,7 +71,7 @@ const KUSTOMIZE_PATCH_FIELDS = ['patches', 'patchesStrategicMerge', 'patchesJson
 
 /** Returns the paths that a `kustomization.yaml` lists as patches. Patches look like objects but are only fragments. */
 function findKustomizePatches({ file, bytes }: NamedFileContent): readonly string[] {
-  if (!/(?:^|\/)kustomization\.ya?ml$/.test(file)) return []
+  if (!/^kustomization\.ya?ml$/.test(basename(file))) return []
   const { value } = parseYamlDocument(String(bytes))
   const patches = KUSTOMIZE_PATCH_FIELDS.flatMap((name) => getNestedList(value, name))
   const names = patches.map((patch) => (isRecord(patch) ? patch['path'] : patch))

@@ -66,7 +66,8 @@ export function* walkManifestFiles(
   ancestorIds = '',
   seen = { paths: 0 },
 ): Generator<string> {
-  const { dev, ino } = statSync(dir)
+  // File IDs on Windows have 64 bits, so as numbers two directories could compare equal.
+  const { dev, ino } = statSync(dir, { bigint: true })
   const id = `/${dev}.${ino}/`
   if (ancestorIds.includes(id)) return
   visitor.enter?.(dir)

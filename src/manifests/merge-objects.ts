@@ -122,7 +122,7 @@ function createDuplicateProblem(
 function collapseUnrendered(problems: readonly Problem[]): readonly Problem[] {
   const groups = Map.groupBy(problems, ({ code, file = '', object }) => {
     if (code !== 'unrendered') return ''
-    return object.kind === '' ? file.replace(/(^|\/)templates\/.*/, '$1templates') : `values ${object.kind}`
+    return object.kind === '' ? file.replace(/(^|[/\\])templates[/\\].*/, '$1templates') : `values ${object.kind}`
   })
   const others = groups.get('') ?? []
   groups.delete('')

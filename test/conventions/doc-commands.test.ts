@@ -4,7 +4,9 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { type CommandCatalog, checkCommandLine, extractCommands } from './doc-commands.ts'
+import { DocumentedCommand } from '../../src/cli/commands/define-command.ts'
+import { createProgram, listCommands } from '../../src/cli/commands/program.ts'
+import { type CommandCatalog, checkCommandLine, checkMentionedCommands, extractCommands } from './doc-commands.ts'
 import { listRepoFiles, ROOT, readRepoFile } from './repo-files.ts'
 
 const docPaths = listRepoFiles().filter((path) => path.endsWith('.md'))
@@ -24,14 +26,31 @@ function getHelp(subcommand: string): string {
   return text
 }
 
+const targets = new Set([...readRepoFile('Makefile').matchAll(/^([a-z-]+):.*##/gm)].map((match) => match[1] ?? ''))
+const repository: CommandCatalog = { targets, exists, getDaemonHelp: getHelp }
+
 test('every command in the documentation exists, including its flags and file arguments', () => {
-  const targets = new Set([...readRepoFile('Makefile').matchAll(/^([a-z-]+):.*##/gm)].map((match) => match[1] ?? ''))
   const problems = docPaths.flatMap((page) =>
     extractCommands(readRepoFile(page)).flatMap((line) =>
-      checkCommandLine(line, { targets, exists, help: getHelp }).map((problem) => `${page}: ${problem}`),
+      checkCommandLine(line, repository).map((problem) => `${page}: ${problem}`),
     ),
   )
   assert.deepEqual(problems, [])
+})
+
+test('every metallb command that the documentation, the chart, the alerts and the examples mention exists', () => {
+  const paths = listRepoFiles().filter((path) => /\.md$|^(?:deploy.helm|examples).*\.(?:yaml|txt|json|tpl)$/.test(path))
+  const problems = paths.flatMap((path) =>
+    checkMentionedCommands(readRepoFile(path), repository).map((problem) => `${path}: ${problem}`),
+  )
+  assert.deepEqual(problems, [])
+})
+
+test("the examples of the CLI's help are valid command lines", () => {
+  const examples = listCommands(createProgram('metallb')).flatMap((command) =>
+    command instanceof DocumentedCommand ? command.documentation.examples : [],
+  )
+  assert.deepEqual(examples.flatMap(({ args }) => checkCommandLine(`metallb ${args}`, repository)), [])
 })
 
 test('README.md shows make demo and make test', () => {
@@ -44,33 +63,30 @@ test('metallb and its subcommands support --help, and --version prints the packa
   for (const subcommand of ['', 'controller', 'speaker', 'check']) assert.match(getHelp(subcommand), /^Usage: metallb/)
   const { version }: { version: string } = JSON.parse(readRepoFile('package.json'))
   assert.deepEqual(runMetallb('--version').stdout, `${version}\n`)
-  assert.ok(
-    readRepoFile('bin/kubectl-metallb').includes(`\nVERSION=${version}\n`),
-    'bin/kubectl-metallb must have the version of package.json',
-  )
 })
 
 const CATALOG: CommandCatalog = {
   targets: new Set(['demo', 'test']),
   exists: (path) => path === 'examples/basics' || path === 'demo/demo.ts',
-  help: (subcommand) => (subcommand === 'fly' ? '' : 'Usage: metallb\n  --help\n  --manifests <dir>'),
+  getDaemonHelp: () => 'Usage: metallb\n  --manifests <dir>',
 }
 const CASES: Readonly<{ name: string; line: string; expected: RegExp | null }>[] = [
   { name: 'an existing make target', line: 'make demo', expected: null },
   { name: 'a make target with a variable', line: 'make demo DEMO=--keep', expected: null },
   { name: 'an unknown make target', line: 'make coffee', expected: /no target coffee/ },
   { name: 'a metallb subcommand', line: 'bin/metallb controller --manifests DIR', expected: null },
-  { name: 'an unknown metallb subcommand', line: 'bin/metallb fly', expected: /no subcommand fly/ },
+  { name: 'an unknown metallb subcommand', line: 'bin/metallb fly', expected: /unknown command 'fly'/ },
   {
     name: 'an unknown subcommand flag',
     line: 'bin/metallb controller --manifest DIR --fast',
     expected: /no flag --fast/,
   },
-  {
-    name: 'a top-level flag that the help text does not list',
-    line: 'metallb --version',
-    expected: /no flag --version/,
-  },
+  { name: 'an unknown top-level flag', line: 'metallb --verbose', expected: /unknown option '--verbose'/ },
+  { name: 'a missing argument of the plugin', line: 'kubectl metallb simulate > out', expected: /missing required/ },
+  { name: 'an invalid flag value', line: 'kubectl metallb simulate a -o xml', expected: /'xml' is invalid/ },
+  { name: 'a daemon as a command of the plugin', line: 'kubectl metallb speaker', expected: /unknown command/ },
+  { name: 'an unknown command in a Pod', line: 'kubectl exec pod -- /metallb fly', expected: /unknown command 'fly'/ },
+  { name: 'quotes and redirections', line: 'metallb vtysh -c "show bgp | x" 2>&1 > out', expected: null },
   { name: 'an environment variable before the command', line: 'CI=true make test', expected: null },
   { name: 'an existing file argument', line: 'cat examples/basics', expected: null },
   { name: 'a missing file argument', line: 'cat examples/bassics', expected: /no examples\/bassics/ },
@@ -96,4 +112,12 @@ for (const { name, line, expected } of CASES) {
 test('extractCommands returns the lines of sh code blocks and the prompt lines of console code blocks in Markdown', () => {
   const page = '```sh\n# a remark\nmake \\\n  demo\n```\n```console\n$ make test\noutput\n```\n```yaml\nmake: no\n```\n'
   assert.deepEqual(extractCommands(page), ['make demo', 'make test'])
+})
+
+test('checkMentionedCommands reports unknown flags in code spans and alerts, but not missing arguments', () => {
+  const text = 'Use `metallb simulate` or `kubectl metallb simulate\n--fast`.\n  Run: kubectl metallb fly {{ $labels.pool }}\n'
+  assert.deepEqual(checkMentionedCommands(text, CATALOG), [
+    "'kubectl metallb simulate --fast': error: unknown option '--fast'",
+    "'kubectl metallb fly value': error: unknown command 'fly'",
+  ])
 })

@@ -4,24 +4,28 @@
  * exist.
  */
 
-/**
- * The make targets, files and help texts against which documented commands are checked. `help` returns an empty string
- * for an unknown subcommand.
- */
+import { parseCommandLine } from '../framework/cli-command-line.ts'
+
+/** The make targets, files and help texts of the daemons against which documented commands are checked. */
 export type CommandCatalog = Readonly<{
   targets: ReadonlySet<string>
   exists(path: string): boolean
-  help(command: string): string
+  getDaemonHelp(daemon: string): string
 }>
 
 const FENCE = /^[ \t]*```(\w*)[^\n]*\n([\s\S]*?)^[ \t]*```/gm
 const SHELLS = new Set(['sh', 'bash', 'shell'])
 /** Matches the header and the end of a shell `for` loop. The loop body is checked as separate commands. */
 const LOOP = /^(?:for \w+ in .*|do|done)$/
-const METALLB = new Set(['bin/metallb', './bin/metallb', 'dist/metallb', './dist/metallb', 'metallb'])
+const METALLB = /^(?:(?:\.\/)?(?:bin|dist))?\/?metallb$/
+const DAEMONS = new Set(['controller', 'speaker', 'fleet-controller'])
+/** Matches a shell word, which may contain quotes and command substitutions, or an operator that ends a command. */
+const SHELL_TOKEN = /(?:"[^"]*"|'[^']*'|[$<]\([^)]*\)|>&|[^\s|;&])+|[|;&]+/g
+/** Matches a command that is mentioned in a code span, or that an alert or the chart's notes tell the reader to run. */
+const MENTION = /(?<=`)(?:kubectl |bin\/)?metallb [^`]+(?=`)|(?<=Run: |^ *)kubectl metallb .+/gm
 /** System commands that the documentation may use. Their arguments are not checked. */
 const SYSTEM_COMMANDS = new Set(
-  'apt-get base64 cat cd cosign cp ctr curl cut echo git grep gunzip helm ip jq kill kubectl ls mkdir nft node npm nsenter ping skopeo sleep sort ssh sysctl tail tcpdump tee watch'.split(
+  'apt-get base64 cat cd cosign cp ctr curl cut echo git grep gunzip helm ip jq kill kubectl ln ls mkdir nft node npm nsenter ping skopeo sleep sort ssh sysctl tail tcpdump tee watch'.split(
     ' ',
   ),
 )
@@ -44,18 +48,39 @@ export function extractCommands(markdown: string): string[] {
 
 /** Returns a message for each problem in a shell command line. Every command of a pipeline or list is checked. */
 export function checkCommandLine(line: string, catalog: CommandCatalog): string[] {
-  return line
-    .replace(/\s+#\s.*$/, '')
-    .split(/\s*(?:&&|\|\||[|;&])\s*/)
-    .filter((part) => part !== '')
-    .flatMap((part) => checkSimpleCommand(part, catalog))
+  return splitCommands(line)
+    .flatMap((words) => checkSimpleCommand(words, catalog))
     .map((problem) => `'${line}': ${problem}`)
 }
 
-function checkSimpleCommand(part: string, catalog: CommandCatalog): string[] {
-  const tokens = part.split(/\s+/).filter((word) => !/^[A-Z_]+=/.test(word))
+/**
+ * Returns a message for each `metallb` command outside of code blocks that has an unknown subcommand or flag, or an
+ * invalid value. Prose may leave out required arguments.
+ */
+export function checkMentionedCommands(text: string, catalog: CommandCatalog): string[] {
+  const prose = text.replaceAll(FENCE, '').replaceAll(/\{\{.*?\}\}/g, 'value')
+  return (prose.match(MENTION) ?? [])
+    .flatMap((mention) => checkCommandLine(mention.replaceAll(/\s+/g, ' '), catalog))
+    .filter((problem) => !/: error: (?:missing required|required option|option .* argument missing)/.test(problem))
+}
+
+/** Splits a shell command line into the words of its commands, without comments, redirections and outer quotes. */
+function splitCommands(line: string): string[][] {
+  const commands: string[][] = [[]]
+  let isRedirectTarget = false
+  for (const token of line.match(SHELL_TOKEN) ?? []) {
+    if (token === '#') break
+    if (/^[|;&]+$/.test(token)) commands.push([])
+    else if (!isRedirectTarget && !/^\d?>|^<(?:<|$)/.test(token)) commands.at(-1)?.push(token.replace(/^(["'])(.*)\1$/, '$2'))
+    isRedirectTarget = /^(?:\d?>+|<)$/.test(token)
+  }
+  return commands
+}
+
+function checkSimpleCommand(words: readonly string[], catalog: CommandCatalog): string[] {
+  const tokens = words.filter((word) => !/^[A-Z_]+=/.test(word))
   if (tokens[0] === 'sudo') tokens.shift()
-  if (LOOP.test(part)) return []
+  if (LOOP.test(words.join(' '))) return []
   const [command = '', ...args] = tokens
   const files = args.filter((arg) => REPO_FILE.test(arg) && !catalog.exists(arg))
   return [...files.map((file) => `there is no ${file} in the repository`), ...checkExecutable(command, args, catalog)]
@@ -66,7 +91,10 @@ function checkExecutable(command: string, args: readonly string[], catalog: Comm
     const missing = args.filter((arg) => !arg.startsWith('-') && !catalog.targets.has(arg))
     return missing.map((target) => `the Makefile has no target ${target}`)
   }
-  if (METALLB.has(command)) return checkMetallbFlags(args, catalog)
+  if (METALLB.test(command)) return DAEMONS.has(args[0] ?? '') ? checkDaemonFlags(args, catalog) : checkCli('metallb', args)
+  if (command === 'kubectl' && args[0] === 'metallb') return checkCli('kubectl metallb', args.slice(1))
+  const [inPod = '', ...inPodArgs] = command === 'kubectl' && args.includes('--') ? args.slice(args.indexOf('--') + 1) : []
+  if (METALLB.test(inPod)) return checkExecutable(inPod, inPodArgs, catalog)
   const isRepoFile = REPO_FILE.test(command)
   if (isRepoFile ? catalog.exists(command) : SYSTEM_COMMANDS.has(command) || command === '') return []
   return [
@@ -76,11 +104,14 @@ function checkExecutable(command: string, args: readonly string[], catalog: Comm
   ]
 }
 
-function checkMetallbFlags(args: readonly string[], catalog: CommandCatalog): string[] {
-  const [first = ''] = args
-  const name = first.startsWith('-') ? '' : first
-  const help = catalog.help(name)
-  if (help === '') return [`metallb has no subcommand ${name}`]
+function checkCli(program: string, args: readonly string[]): string[] {
+  const { isValid, stderr } = parseCommandLine(program, args)
+  if (isValid) return []
+  return [stderr.startsWith('Usage:') ? 'error: missing required subcommand' : (stderr.split('\n')[0] ?? '')]
+}
+
+function checkDaemonFlags([name = '', ...args]: readonly string[], catalog: CommandCatalog): string[] {
+  const help = `${catalog.getDaemonHelp(name)} --help`
   const flags = args.flatMap((arg) => /^--[a-z-]+/.exec(arg) ?? [])
   return flags.filter((flag) => !help.includes(flag)).map((flag) => `metallb ${name} has no flag ${flag}`)
 }

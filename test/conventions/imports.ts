@@ -40,6 +40,12 @@ const PACKAGE_JSON = 'package.json'
 /** Runtime dependencies. Development dependencies are not included in the container image. */
 const DEPENDENCIES: ReadonlySet<string> = new Set(Object.keys(manifest.dependencies))
 
+/** Libraries that only the CLI may import, because every daemon would pay for them in memory (decision 0027). */
+const CLI_LIBRARIES: ReadonlySet<string> = new Set(['commander', '@kubernetes/client-node', 'yocto-spinner', 'string-width'])
+
+/** The command reference is generated from the CLI's definitions. */
+const COMMAND_REFERENCE_GENERATOR = 'tools/emit-command-reference.ts'
+
 const STATEMENT = /^[ \t]*(?:import|export)\s+(type\s+)?(?:[\w*{}\s,$]+?\s*from\s*)?['"]([^'"\n]+)['"]/gm
 const DYNAMIC = /\bimport\(\s*(?:(['"])([^'"\n]+)\1)?/g
 const NATIVE = /\bprocess\.dlopen\b|\bcreateRequire\b|\brequire\(/
@@ -73,10 +79,11 @@ function checkImport(path: string, { specifier, typeOnly }: Import): string | un
   const from = getTopLevelDir(path)
   if (specifier === '')
     return 'an import must name its module in quotes, because tools cannot resolve a computed import'
-  if (!specifier.startsWith('.')) return from === undefined ? undefined : checkPackageImport(specifier)
+  if (!specifier.startsWith('.')) return from === undefined ? undefined : checkPackageImport(specifier, from)
   const target = posix.join(posix.dirname(path), specifier)
   const to = getTopLevelDir(target)
   if (from === undefined) {
+    if (path === COMMAND_REFERENCE_GENERATOR && target.startsWith('src/cli/commands/')) return undefined
     return [...COMPONENTS, ...SHARED].includes(to ?? '')
       ? `imports ${target}, but components must be started as processes, not imported`
       : undefined
@@ -92,9 +99,10 @@ function checkImport(path: string, { specifier, typeOnly }: Import): string | un
   return `imports ${target}, but src/${from} may import from: ${allowedList}`
 }
 
-function checkPackageImport(specifier: string): string | undefined {
+function checkPackageImport(specifier: string, from: string): string | undefined {
   if (specifier.startsWith('node:')) return undefined
   const name = specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/')
+  if (CLI_LIBRARIES.has(name) && from !== 'cli') return `imports ${name}, which only src/cli may import`
   return DEPENDENCIES.has(name) ? undefined : `imports ${name}, which is not listed under dependencies in package.json`
 }
 

@@ -112,7 +112,7 @@ test('the image contains no shell and no file that the group or other users can 
     'var',
   ])
   assert.deepEqual(readdirSync(join(root, 'usr/lib/metallb')).toSorted(), [
-    'errors.md',
+    'cli',
     'issue-certificate-main.cjs',
     'launcher',
     'metallb.cache',
@@ -151,10 +151,12 @@ test("the -debug image adds network tools that work with a speaker's capabilitie
 
 test('the image contains the license of every component', () => {
   const licences = join(controller.folder, 'root/usr/share/doc/metallb')
-  const expected = ['metallb-ts', 'node', 'libc6', 'libgcc-s1', 'libstdc++6', ...Object.keys(dependencies)]
+  const expected = ['metallb-ts', 'node', 'libc6', 'libgcc-s1', 'libstdc++6', 'npm-packages']
   assert.deepEqual(readdirSync(licences).toSorted(), expected.toSorted())
   for (const name of expected)
     assert.match(readFileSync(join(licences, name), 'utf8'), /licen[cs]e|permission to use/i, name)
+  const notices = readFileSync(join(licences, 'npm-packages'), 'utf8')
+  for (const name of Object.keys(dependencies)) assert.ok(notices.includes(`=== ${name} `), name)
 })
 
 test('the image build is reproducible byte for byte', () => {

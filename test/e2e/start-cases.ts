@@ -39,7 +39,7 @@ test('the commands of docs/start.md result in a reachable Service address', asyn
   await copyImages(loop)
   // The nodes already have the images, and the test must not modify this machine's /usr/local/bin.
   const lines = extractCommands(section.replace(loop, '')).filter((line) => !line.startsWith('make '))
-  const commands = lines.map((line) => line.replace(/^sudo (cp .*) \/usr\/local\/bin\/$/, `$1 ${bin}`))
+  const commands = lines.map((line) => line.replace(/^sudo (ln .*) \/usr\/local\/bin\/$/, `$1 ${bin}`))
   assert.match(commands.at(-1) ?? '', /^curl /)
   for (const line of commands) {
     process.stdout.write(`$ ${line}\n${line.startsWith('curl ') ? await runOnClient(line) : await runInShell(line)}`)

@@ -20,7 +20,7 @@ before(() => {
   execFileSync('make', ['build'], { cwd: ROOT, stdio: 'pipe' })
 })
 
-test('dist/ contains the launcher, the bundle with its code cache and source map, the native addon, the web UI and the error docs', () => {
+test('dist/ contains the launcher, the bundle with its code cache and source map, the native addon, the web UI, the licences and the CLI', () => {
   const bundle = ['metallb', 'metallb.cache', 'metallb.cjs', 'metallb.cjs.map', 'metallb.node']
   assert.deepEqual(readdirSync(DIST).toSorted(), [
     'errors.md',
@@ -68,6 +68,23 @@ test('the launcher runs the bundle from any directory without a checkout', () =>
   assert.deepEqual({ status, stderr, version: /^\d+\.\d+\.\d+/.test(stdout) }, { status: 0, stderr: '', version: true })
 })
 
+test('a daemon starts without the files of the CLI', async (t) => {
+  const copy = join(scratch, 'without-cli')
+  cpSync(DIST, copy, { recursive: true, filter: (path) => path !== join(DIST, 'cli') })
+  cpSync(join(ROOT, 'examples/basics'), join(copy, 'manifests'), { recursive: true })
+  const command = [join(copy, 'metallb'), 'controller', '--manifests', join(copy, 'manifests')]
+  const daemon = new DaemonProcess(command, { METALLB_NODE: process.execPath })
+  t.after(async () => await daemon.stop())
+  await daemon.ready
+  assert.equal(await daemon.stop(), 0, daemon.output)
+})
+
+test("the CLI finds the native addon next to the daemons' bundle", () => {
+  const [command = '', ...args] = [...UNSHARE_NETNS_ARGS, LAUNCHER_PATH, 'probe-address', '192.0.2.1:80']
+  // The addon lists the interfaces, of which the new network namespace has none that is usable.
+  assert.match(spawnSync(command, args, { encoding: 'utf8' }).stderr, /^error: ADDONMSG/)
+})
+
 test('the launcher prints a remediation if Node is missing', () => {
   const env = { ...process.env, METALLB_NODE: '/no/such/node' }
   const { status, stderr } = spawnSync(LAUNCHER_PATH, ['--version'], { env, encoding: 'utf8' })
@@ -84,8 +101,9 @@ test('the bundle is pure ASCII, so that V8 stores it with one byte per character
   assert.doesNotMatch(readFileSync(join(DIST, 'metallb.cjs'), 'utf8'), /[^\0-\x7f]/)
 })
 
-test('the bundle contains no path of the checkout', () => {
-  assert.ok(!readFileSync(join(DIST, 'metallb.cjs'), 'utf8').includes(ROOT))
+test('the bundles contain no path of the checkout', () => {
+  for (const file of ['metallb.cjs', 'cli/main.cjs', 'cli/kubernetes-client.cjs'])
+    assert.ok(!readFileSync(join(DIST, file), 'utf8').includes(ROOT), file)
 })
 
 /** Returns the names of the modules that a running daemon has loaded. */

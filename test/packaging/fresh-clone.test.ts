@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Verifies that the offline commands run in a fresh clone, and as a single file on any machine with Node. */
+/** Verifies that the offline commands run in a fresh clone. */
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { after, before, test } from 'node:test'
+import manifest from '../../package.json' with { type: 'json' }
 
 const ROOT = join(import.meta.dirname, '../..')
 const EXAMPLE = join(ROOT, 'examples/basics')
@@ -39,25 +40,6 @@ test('check and simulate run in a fresh clone without building anything', () => 
   assert.equal(JSON.parse(run(launcher, 'simulate', EXAMPLE).stdout).configured, true)
   assert.ok(!readdirSync(clone).includes('build'))
   const packages = readdirSync(join(clone, 'node_modules')).filter((name) => !name.startsWith('.'))
-  assert.deepEqual(packages, [`node-linux-${process.arch}`, 're2js', 'yaml'])
-})
-
-test('the bundle runs check and simulate as a standalone file', () => {
-  execFileSync('make', ['build'], { cwd: ROOT, stdio: 'pipe' })
-  const executable = join(scratch, 'metallb')
-  cpSync(join(ROOT, 'dist/metallb.cjs'), executable)
-  assert.match(run(process.execPath, executable, 'check', EXAMPLE).stdout, /^no problems in \d+ objects\n$/)
-  assert.equal(JSON.parse(run(process.execPath, executable, 'simulate', EXAMPLE).stdout).configured, true)
-})
-
-test('the bundle exits with an error on a Node version before 22', () => {
-  const oldNodeArgs = [
-    '--eval',
-    'Object.defineProperty(process.versions, "node", { value: "20.1.0" }); require(process.argv[1])',
-  ]
-  const { status, stderr } = spawnSync(process.execPath, [...oldNodeArgs, join(ROOT, 'dist/metallb.cjs')], {
-    encoding: 'utf8',
-  })
-  assert.equal(status, 1)
-  assert.match(stderr, /^metallb: needs Node 22 or newer; this is v\d/)
+  assert.ok(packages.includes(`node-linux-${process.arch}`))
+  assert.deepEqual(packages.filter((name) => name in manifest.devDependencies), [])
 })

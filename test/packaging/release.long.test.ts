@@ -129,7 +129,10 @@ for (const architecture of ARCHITECTURES) {
       const sbom: Sbom = JSON.parse(read(`${name}-v${version}-${architecture}.cdx.json`))
       assert.equal(sbom.bomFormat, 'CycloneDX')
       assert.equal(sbom.metadata.component.version, image.digest)
-      const licences = readdirSync(join(root, 'usr/share/doc/metallb'))
+      const directory = join(root, 'usr/share/doc/metallb')
+      const licences = readdirSync(directory).flatMap((file) =>
+        file === 'npm-packages' ? (readFileSync(join(directory, file), 'utf8').match(/(?<=^=== )\S+/gm) ?? []) : file,
+      )
       assert.deepEqual(sbom.components.map((component) => component.name).toSorted(), licences.toSorted())
       const libc = readFileSync(join(root, 'var/lib/dpkg/status.d/libc6'), 'utf8')
       const [, libcVersion = ''] = /^Version: (.+)$/m.exec(libc) ?? []

@@ -4,7 +4,7 @@
  * overlays, or examples. Repositories do not declare this, so it is inferred from conflicts: two directories define the
  * same object or overlapping pools.
  */
-import { dirname, normalize } from 'node:path'
+import { dirname, normalize, sep } from 'node:path'
 import type { WarningCode } from '../../diagnostics/lint/lint-context.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectRefKey } from '../../lib/kube-object.ts'
@@ -27,10 +27,10 @@ export function findOverlayDirectories(files: Files): ReadonlySet<string> {
     const kind = occurrences[0]?.entry.ref.kind ?? ''
     const directories = [...new Set(occurrences.map(({ file }) => getDirectory(file)))]
     if (directories.length < 2 || (kind !== 'Service' && !METALLB_KINDS.has(kind))) return []
-    const paths = directories.map((directory) => directory.split('/'))
+    const paths = directories.map((directory) => directory.split(sep))
     return paths.map((path) => {
       const firstDifference = path.findIndex((name, depth) => paths.some((other) => other[depth] !== name))
-      return path.slice(0, firstDifference < 0 ? path.length : firstDifference + 1).join('/')
+      return path.slice(0, firstDifference < 0 ? path.length : firstDifference + 1).join(sep)
     })
   })
   return new Set(overlays)

@@ -3,7 +3,7 @@
  * Runs the commands of a runbook as an administrator would, with kubectl and the plugin, against Pods that are local
  * processes.
  */
-import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { symlinkSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { extractCommands } from '../../conventions/doc-commands.ts'
 import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
@@ -61,7 +61,7 @@ export async function runRunbookCommands(
   writeFileSync(join(directory, 'kubectl'), buildKubectlWrapper(cluster.server.kubectl, directory, controller), {
     mode: 0o755,
   })
-  if (!isWithoutPlugin) copyFileSync(join(ROOT, 'bin/kubectl-metallb'), join(directory, 'kubectl-metallb'))
+  if (!isWithoutPlugin) symlinkSync(join(ROOT, 'bin/kubectl-metallb'), join(directory, 'kubectl-metallb'))
   const script = `export KUBE_EDITOR=true PATH=$0${delimiter}$PATH\n${commands.join('\n')}`
   const { stdout, stderr } = await cluster.run(['sh', '-c', script, directory])
   const unmatched = join(directory, 'unmatched')
