@@ -46,11 +46,13 @@ export async function buildBundle(directory: string = join(ROOT, 'dist')): Promi
     bundle({
       entryPoints: ['src/cli/main.ts'],
       outfile: join(cli, 'main.cjs'),
-      plugins: [loadSeparately(/^@kubernetes\/client-node$/, './kubernetes-client.cjs')],
+      plugins: [loadSeparately(/^@kubernetes\/client-node\/dist\/config\.js$/, './kubernetes-client.cjs')],
     }),
     // Merely parsing this library takes longer than `--help` may, so only commands that need a cluster read it.
-    bundle({ entryPoints: ['@kubernetes/client-node'], outfile: join(cli, 'kubernetes-client.cjs') }),
+    bundle({ entryPoints: ['@kubernetes/client-node/dist/config.js'], outfile: join(cli, 'kubernetes-client.cjs') }),
   ])
+  if (listBundledPackages(cliMetafiles.slice(0, 1)).some(({ name }) => name === '@kubernetes/client-node'))
+    throw new Error('src/cli may import only dist/config.js of @kubernetes/client-node, which is bundled separately')
   const page = await buildWebUi()
   for (const name of CLI_EXECUTABLES) await writeFile(join(cli, `${name}.cjs`), CLI_LAUNCHER, { mode: 0o755 })
   await copyFile(join(ROOT, 'docs/errors.md'), join(cli, 'errors.md')) // Read by `metallb explain`.

@@ -66,7 +66,8 @@ function renderOption(option: Option): string[] {
 }
 
 function renderTable(header: readonly string[], rows: readonly (readonly string[])[]): string {
-  const renderRow = (cells: readonly string[]) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |\n`
+  const renderRow = (cells: readonly string[]) =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |\n`
   return `${renderRow(header)}|---|---|\n${rows.map(renderRow).join('')}`
 }
 

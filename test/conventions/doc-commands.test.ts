@@ -50,7 +50,10 @@ test("the examples of the CLI's help are valid command lines", () => {
   const examples = listCommands(createProgram('metallb')).flatMap((command) =>
     command instanceof DocumentedCommand ? command.documentation.examples : [],
   )
-  assert.deepEqual(examples.flatMap(({ args }) => checkCommandLine(`metallb ${args}`, repository)), [])
+  assert.deepEqual(
+    examples.flatMap(({ args }) => checkCommandLine(`metallb ${args}`, repository)),
+    [],
+  )
 })
 
 test('README.md shows make demo and make test', () => {
@@ -115,7 +118,8 @@ test('extractCommands returns the lines of sh code blocks and the prompt lines o
 })
 
 test('checkMentionedCommands reports unknown flags in code spans and alerts, but not missing arguments', () => {
-  const text = 'Use `metallb simulate` or `kubectl metallb simulate\n--fast`.\n  Run: kubectl metallb fly {{ $labels.pool }}\n'
+  const text =
+    'Use `metallb simulate` or `kubectl metallb simulate\n--fast`.\n  Run: kubectl metallb fly {{ $labels.pool }}\n'
   assert.deepEqual(checkMentionedCommands(text, CATALOG), [
     "'kubectl metallb simulate --fast': error: unknown option '--fast'",
     "'kubectl metallb fly value': error: unknown command 'fly'",

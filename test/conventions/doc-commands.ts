@@ -71,7 +71,8 @@ function splitCommands(line: string): string[][] {
   for (const token of line.match(SHELL_TOKEN) ?? []) {
     if (token === '#') break
     if (/^[|;&]+$/.test(token)) commands.push([])
-    else if (!isRedirectTarget && !/^\d?>|^<(?:<|$)/.test(token)) commands.at(-1)?.push(token.replace(/^(["'])(.*)\1$/, '$2'))
+    else if (!isRedirectTarget && !/^\d?>|^<(?:<|$)/.test(token))
+      commands.at(-1)?.push(token.replace(/^(["'])(.*)\1$/, '$2'))
     isRedirectTarget = /^(?:\d?>+|<)$/.test(token)
   }
   return commands
@@ -91,9 +92,11 @@ function checkExecutable(command: string, args: readonly string[], catalog: Comm
     const missing = args.filter((arg) => !arg.startsWith('-') && !catalog.targets.has(arg))
     return missing.map((target) => `the Makefile has no target ${target}`)
   }
-  if (METALLB.test(command)) return DAEMONS.has(args[0] ?? '') ? checkDaemonFlags(args, catalog) : checkCli('metallb', args)
+  if (METALLB.test(command))
+    return DAEMONS.has(args[0] ?? '') ? checkDaemonFlags(args, catalog) : checkCli('metallb', args)
   if (command === 'kubectl' && args[0] === 'metallb') return checkCli('kubectl metallb', args.slice(1))
-  const [inPod = '', ...inPodArgs] = command === 'kubectl' && args.includes('--') ? args.slice(args.indexOf('--') + 1) : []
+  const [inPod = '', ...inPodArgs] =
+    command === 'kubectl' && args.includes('--') ? args.slice(args.indexOf('--') + 1) : []
   if (METALLB.test(inPod)) return checkExecutable(inPod, inPodArgs, catalog)
   const isRepoFile = REPO_FILE.test(command)
   if (isRepoFile ? catalog.exists(command) : SYSTEM_COMMANDS.has(command) || command === '') return []

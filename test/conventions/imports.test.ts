@@ -20,7 +20,12 @@ const CASES: Readonly<{ name: string; path: string; source: string; expected: Re
     source: "const { KubeConfig } = await import('@kubernetes/client-node/dist/config.js')",
     expected: /which only src\/cli may import$/,
   },
-  { name: 'an import of commander from cli', path: 'src/cli/a.ts', source: "import { Command } from 'commander'", expected: null },
+  {
+    name: 'an import of commander from cli',
+    path: 'src/cli/a.ts',
+    source: "import { Command } from 'commander'",
+    expected: null,
+  },
   { name: 'an import within lib', path: 'src/lib/a.ts', source: "import { b } from './b.ts'", expected: null },
   {
     name: 'an import of model from lib',

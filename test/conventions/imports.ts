@@ -41,7 +41,12 @@ const PACKAGE_JSON = 'package.json'
 const DEPENDENCIES: ReadonlySet<string> = new Set(Object.keys(manifest.dependencies))
 
 /** Libraries that only the CLI may import, because every daemon would pay for them in memory (decision 0027). */
-const CLI_LIBRARIES: ReadonlySet<string> = new Set(['commander', '@kubernetes/client-node', 'yocto-spinner', 'string-width'])
+const CLI_LIBRARIES: ReadonlySet<string> = new Set([
+  'commander',
+  '@kubernetes/client-node',
+  'yocto-spinner',
+  'string-width',
+])
 
 /** The command reference is generated from the CLI's definitions. */
 const COMMAND_REFERENCE_GENERATOR = 'tools/emit-command-reference.ts'

@@ -23,11 +23,13 @@ before(() => {
 test('dist/ contains the launcher, the bundle with its code cache and source map, the native addon, the web UI, the licences and the CLI', () => {
   const bundle = ['metallb', 'metallb.cache', 'metallb.cjs', 'metallb.cjs.map', 'metallb.node']
   assert.deepEqual(readdirSync(DIST).toSorted(), [
-    'errors.md',
+    'cli',
     'issue-certificate-main.cjs',
     ...bundle,
+    'packages.json',
     'page.html',
     'start.cjs',
+    'third-party-licenses.txt',
   ])
 })
 
@@ -82,7 +84,10 @@ test('a daemon starts without the files of the CLI', async (t) => {
 test("the CLI finds the native addon next to the daemons' bundle", () => {
   const [command = '', ...args] = [...UNSHARE_NETNS_ARGS, LAUNCHER_PATH, 'probe-address', '192.0.2.1:80']
   // The addon lists the interfaces, of which the new network namespace has none that is usable.
-  assert.match(spawnSync(command, args, { encoding: 'utf8' }).stderr, /^error: ADDONMSG/)
+  assert.match(
+    spawnSync(command, args, { encoding: 'utf8' }).stderr,
+    /^error: .* no interface has a permanent IPv4 address/,
+  )
 })
 
 test('the launcher prints a remediation if Node is missing', () => {

@@ -41,5 +41,8 @@ test('check and simulate run in a fresh clone without building anything', () => 
   assert.ok(!readdirSync(clone).includes('build'))
   const packages = readdirSync(join(clone, 'node_modules')).filter((name) => !name.startsWith('.'))
   assert.ok(packages.includes(`node-linux-${process.arch}`))
-  assert.deepEqual(packages.filter((name) => name in manifest.devDependencies), [])
+  assert.deepEqual(
+    packages.filter((name) => name in manifest.devDependencies),
+    [],
+  )
 })

@@ -54,6 +54,13 @@ export function resolveContext(options: ConnectionOptions, env: NodeJS.ProcessEn
   )
 }
 
+/** Returns the names of all contexts, for shell completion. Throws an OperationalError with code `badKubeconfig`. */
+export function listContextNames(options: ConnectionOptions, env: NodeJS.ProcessEnv): string[] {
+  const files = listKubeconfigPaths(options, env).flatMap((path) => readKubeconfig(path, { isRequired: false }))
+  const contexts = files.flatMap(({ content }) => getNestedList(content, 'contexts'))
+  return [...new Set(contexts.map((context) => getNestedString(context, 'name')))]
+}
+
 function listKubeconfigPaths({ kubeconfig }: ConnectionOptions, env: NodeJS.ProcessEnv): readonly string[] {
   if (kubeconfig) return [kubeconfig]
   if (env['KUBECONFIG']) return env['KUBECONFIG'].split(delimiter).filter((path) => path !== '')

@@ -25,7 +25,8 @@ export async function printCompletions(program: Command, words: readonly string[
     if (!(error instanceof CommanderError)) throw error
   }
   await runCommand(plan.command, async (context) => {
-    const listContexts = async () => (await import('./context-names.ts')).listContextNames(program.opts())
+    const listContexts = async () =>
+      (await import('../cluster/kubeconfig.ts')).listContextNames(program.opts(), process.env)
     context.io.write(await formatCompletions(plan, { connect: () => context.connect(), listContexts }))
     return EXIT_CODE.ok
   })

@@ -50,7 +50,12 @@ export async function bench(): Promise<readonly Measurement[]> {
     return [
       { name: 'kubectl metallb --help', value: median(helps.map(({ ms }) => ms)), unit: 'ms', threshold: 150 },
       { name, value: median(statuses.map(({ ms }) => ms)), unit: 'ms', threshold: 2000 },
-      { name: `${name}, peak RSS`, value: Math.max(...statuses.map(({ peakMb }) => peakMb)), unit: 'MB', threshold: 300 },
+      {
+        name: `${name}, peak RSS`,
+        value: Math.max(...statuses.map(({ peakMb }) => peakMb)),
+        unit: 'MB',
+        threshold: 300,
+      },
     ]
   } finally {
     assignments.stop()
@@ -62,10 +67,12 @@ export async function bench(): Promise<readonly Measurement[]> {
 async function waitForAllAnnounced({ server }: BenchClusterFixture): Promise<void> {
   const countAnnounced = async () => {
     await sleep(2000) // Each list takes CPU time from the daemons.
-    const { body } = await server.client.request('GET', '/api/v1/services')
-    return getNestedList(body, 'items')
+    return getNestedList(await server.client.get('/api/v1/services'), 'items')
       .flatMap((service) => getNestedList(service, 'status', 'conditions'))
-      .filter((item) => getNestedString(item, 'type') === 'metallb.io/Announced' && getNestedString(item, 'status') === 'True').length
+      .filter(
+        (item) =>
+          getNestedString(item, 'type') === 'metallb.io/Announced' && getNestedString(item, 'status') === 'True',
+      ).length
   }
   const check = async () => (await countAnnounced()) >= SERVICE_COUNT || undefined
   await pollUntil(check, () => 'not all Services are announced', ANNOUNCE_TIMEOUT_MS)
@@ -82,7 +89,12 @@ function createPluginRunner({ server, launcher }: BenchClusterFixture): (command
       const child = execFile(process.execPath, [...args, command], options, (_error, stdout, stderr) => {
         const ms = performance.now() - startMs
         process.stderr.write(stderr)
-        resolve({ status: child.exitCode, stdout, ms, peakMb: (Number(readFileSync(`${probe}.kb`, 'utf8')) * 1024) / 1e6 })
+        resolve({
+          status: child.exitCode,
+          stdout,
+          ms,
+          peakMb: (Number(readFileSync(`${probe}.kb`, 'utf8')) * 1024) / 1e6,
+        })
       })
     })
 }

@@ -3,7 +3,7 @@
  * Runs the commands of a runbook as an administrator would, with kubectl and the plugin, against Pods that are local
  * processes.
  */
-import { symlinkSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { extractCommands } from '../../conventions/doc-commands.ts'
 import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
