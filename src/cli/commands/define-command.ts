@@ -46,8 +46,16 @@ export class DocumentedCommand extends Command {
       if (arg !== option.long) return `${option.long}${arg.slice(arg.indexOf('='))}`
       return option.optional && typeof option.presetArg === 'string' ? `${arg}=${option.presetArg}` : arg
     })
-    return super.parseOptions([...flags, ...args.slice(end)])
+    const { operands, unknown } = super.parseOptions([...flags, ...args.slice(end)])
+    // commander would answer `nonsense --help` with the general help and exit status 0, so report the command first.
+    return { operands, unknown: !this.parent && namesUnknownCommand(this, operands) ? [] : unknown }
   }
+}
+
+function namesUnknownCommand(parent: Command, [name, ...rest]: readonly string[]): boolean {
+  if (name === undefined || parent.commands.length === 0 || parent.registeredArguments.length > 0) return false
+  const command = findSubcommand(parent, name)
+  return command === undefined || namesUnknownCommand(command, rest)
 }
 
 /** Returns the subcommand with the given name or alias. */

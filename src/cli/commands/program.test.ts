@@ -16,9 +16,10 @@ const USAGE_ERRORS = [
   { line: 'status --contex a', expected: /Did you mean --context\?/ },
   { line: 'vtysh -d bgpd', expected: /^error: unknown option '-d'/ },
   { line: 'status all', expected: /^error: too many arguments for 'status'/ },
-  { line: 'status -oxml', expected: /argument 'xml' is invalid\. Allowed choices are / },
+  { line: 'status -oxml', expected: /argument 'xml' is invalid\. Expected one of: / },
   { line: 'status --request-timeout soon', expected: /Expected a duration/ },
   { line: 'probe-address 192.0.2.1:80 --for 0', expected: /Expected an integer from 1 to 3600/ },
+  { line: 'fleet nothing --help', expected: /^error: unknown command 'nothing'/ },
   { line: 'help fleet nothing', expected: /^error: unknown command 'nothing'/ },
 ]
 for (const { line, expected } of USAGE_ERRORS) {
