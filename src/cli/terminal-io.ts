@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements CommandIo for the standard streams of a process. */
 import { createInterface } from 'node:readline'
+import type { Writable } from 'node:stream'
 import yoctoSpinner, { type Spinner } from 'yocto-spinner'
 import { escapeForTerminal, writeTerminalSafeOutput } from '../lib/terminal-escape.ts'
 import type { CommandIo } from './command-context.ts'
@@ -8,7 +9,7 @@ import type { CommandIo } from './command-context.ts'
 type Streams = Readonly<{
   stdin: NodeJS.ReadableStream & Readonly<{ isTTY?: boolean }>
   stdout: NodeJS.WritableStream
-  stderr: NodeJS.WriteStream
+  stderr: Writable & Readonly<{ isTTY?: boolean }>
   env: NodeJS.ProcessEnv
 }>
 

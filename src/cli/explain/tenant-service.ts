@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Explains a Service to a user who may read only its namespace. It reads the Service, its EndpointSlices and its Events,
+ * whose messages the daemons have already redacted (model/tenant-redaction.ts), and nothing outside the namespace.
+ */
+import type { ExplainFact, ExplainResponse } from '../../diagnostics/explain-response.ts'
+import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
+import { type ApiResource, ENDPOINT_SLICES, EVENTS, SERVICES } from '../../kube/api-resources.ts'
+import type { Clock } from '../../lib/clock.ts'
+import { parseConditionReason } from '../../lib/event-condition-reason.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { parseIp } from '../../net/ip.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { getClusterTimeMs } from '../cluster/installation.ts'
+import { getObject, listObjects } from '../cluster/objects.ts'
+import { ignoreForbidden } from '../cluster/permissions.ts'
+import type { NamespacedName } from '../object-arguments.ts'
+
+/** What a tenant can read about a Service. A list is null if the user may not read it. */
+export type TenantView = Readonly<{
+  service: unknown
+  endpointSlices: readonly unknown[] | null
+  events: readonly unknown[] | null
+  missingPermissions: readonly string[]
+}>
+
+type Verdict = Pick<ExplainResponse, 'summary' | 'isUnhealthy' | 'code' | 'since'>
+type Condition = Readonly<{ isTrue: boolean; code: string; message: string; since: string | null }>
+type EndpointCount = Readonly<{ ready: number; total: number }>
+
+/** Other users of the namespace can write Events, and other controllers conditions. */
+const MAX_TEXT_CHARS = 1000
+const MAX_EVENTS = 10
+const MAX_ADDRESSES = 4
+const LIMITED_VIEW =
+  'whether a controller is running, which nodes announce the address, and the state of the pools: these need the role metallb-viewer'
+
+/** Reads and explains a Service with the permissions of the `view` role in its namespace. Throws KubeError. */
+export async function explainServiceAsTenant(
+  cluster: Cluster,
+  { namespace, name }: NamespacedName,
+  clock: Clock,
+): Promise<ExplainResponse> {
+  const missingPermissions: string[] = []
+  const list = (resource: ApiResource, selectors: Readonly<{ labelSelector?: string; fieldSelector?: string }>) =>
+    ignoreForbidden(listObjects(cluster.api, resource, { namespace, ...selectors }), (missing) =>
+      missingPermissions.push(missing),
+    )
+  const [service, endpointSlices, events] = await Promise.all([
+    getObject(cluster.api, SERVICES, { namespace, name }),
+    list(ENDPOINT_SLICES, { labelSelector: `kubernetes.io/service-name=${name}` }),
+    list(EVENTS, { fieldSelector: `involvedObject.kind=Service,involvedObject.name=${name}` }),
+  ])
+  const view = { service, endpointSlices, events, missingPermissions: missingPermissions.toSorted() }
+  return buildTenantExplanation(`${namespace}/${name}`, view, getClusterTimeMs(cluster, clock))
+}
+
+/** Builds the explanation of the Service `name` (`namespace/name`). `view.service` is null if it does not exist. */
+export function buildTenantExplanation(name: string, view: TenantView, nowMs: number): ExplainResponse {
+  const at = new Date(nowMs).toISOString()
+  const base = { at, version: '', kind: 'service', name, findings: [], remediation: null } as const
+  if (view.service === null) {
+    const summary = `Service ${name} does not exist`
+    return { ...base, found: false, summary, isUnhealthy: false, code: null, since: null, steps: [], history: [] }
+  }
+  const endpoints = view.endpointSlices && countEndpoints(view.endpointSlices)
+  const steps = [
+    { title: 'Address', facts: [describeAddress(view.service)] },
+    { title: 'Announcement', facts: describeAnnouncement(view.service) },
+    { title: 'Endpoints', facts: endpoints ? [describeEndpoints(endpoints)] : [] },
+    { title: 'Not checked', facts: [LIMITED_VIEW, ...view.missingPermissions].map((text) => createFact(null, text)) },
+  ].filter(({ facts }) => facts.length > 0)
+  return { ...base, found: true, ...evaluateService(view.service, endpoints), steps, history: listHistory(view) }
+}
+
+function evaluateService(service: unknown, endpoints: EndpointCount | null): Verdict {
+  const addresses = listAddresses(service).join(', ')
+  const assigned = readCondition(service, ADDRESS_ASSIGNED_CONDITION)
+  const announced = readCondition(service, ANNOUNCED_CONDITION)
+  const type = getText(service, 'spec', 'type')
+  if (type !== 'LoadBalancer') return createProblem(`has type ${type}, but only a LoadBalancer Service gets an address`)
+  if (addresses === '') {
+    if (assigned?.isTrue === false) return createProblem(`has no address: ${assigned.message}`, assigned)
+    const className = getText(service, 'spec', 'loadBalancerClass')
+    const cause = className === '' ? 'is running' : `handles its loadBalancerClass ${className}`
+    return createProblem(`has no address, and no reason is reported; ask an administrator whether a controller ${cause}`)
+  }
+  if (announced?.isTrue === false)
+    return createProblem(`has ${addresses}, but is not announced: ${announced.message}`, announced)
+  if (assigned && assigned.code !== 'Assigned') return createProblem(`keeps ${addresses}, but ${assigned.message}`, assigned)
+  if (endpoints?.ready === 0) return createProblem(`has ${addresses}, but no ready endpoint`)
+  return { summary: `has ${addresses}, and no problem is reported`, isUnhealthy: false, code: null, since: null }
+}
+
+function createProblem(summary: string, condition?: Condition): Verdict {
+  return { summary, isUnhealthy: true, code: condition?.code ?? null, since: condition?.since ?? null }
+}
+
+function describeAddress(service: unknown): ExplainFact {
+  const addresses = listAddresses(service).join(', ')
+  if (addresses === '') return createFact(false, 'none is assigned')
+  const assigned = readCondition(service, ADDRESS_ASSIGNED_CONDITION)
+  return createFact(true, assigned?.code === 'Assigned' ? `${addresses} ${assigned.message}` : addresses)
+}
+
+/** The condition is set only after a failure and stays as it is without a controller, so it never proves success. */
+function describeAnnouncement(service: unknown): readonly ExplainFact[] {
+  if (listAddresses(service).length === 0) return []
+  const isFailing = readCondition(service, ANNOUNCED_CONDITION)?.isTrue === false
+  return [isFailing ? createFact(false, 'no node announces the address') : createFact(null, 'no failure is reported')]
+}
+
+function describeEndpoints({ ready, total }: EndpointCount): ExplainFact {
+  if (total === 0) return createFact(false, "there are none; check that the Service's selector matches running Pods")
+  return createFact(ready > 0, `${ready} of ${total} ready`)
+}
+
+/** A dual-stack Pod is in one slice of each family, and counts once. An unset `ready` means ready. */
+function countEndpoints(slices: readonly unknown[]): EndpointCount {
+  const endpoints = slices.flatMap((slice) => getNestedList(slice, 'endpoints'))
+  const count = (some: readonly unknown[]): number =>
+    new Set(some.map((one) => getNestedString(one, 'targetRef', 'name') || getNestedList(one, 'addresses')[0])).size
+  const ready = endpoints.filter((one) => getNestedField(one, 'conditions', 'ready') !== false)
+  return { ready: count(ready), total: count(endpoints) }
+}
+
+/** Returns the latest Events, oldest first, without those of a deleted Service of the same name. */
+function listHistory({ service, events }: TenantView): ExplainResponse['history'] {
+  const uids = ['', getNestedString(service, 'metadata', 'uid')]
+  return (events ?? [])
+    .filter((event) => uids.includes(getNestedString(event, 'involvedObject', 'uid')))
+    .flatMap((event) => {
+      const at = getTime(event, 'lastTimestamp') ?? getTime(event, 'eventTime')
+      return at === null ? [] : { at, message: `${getText(event, 'reason')}: ${getText(event, 'message')}` }
+    })
+    .toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at))
+    .slice(-MAX_EVENTS)
+}
+
+function listAddresses(service: unknown): readonly string[] {
+  const ingress = getNestedList(service, 'status', 'loadBalancer', 'ingress').slice(0, MAX_ADDRESSES)
+  return ingress.map((entry) => getNestedString(entry, 'ip')).filter((ip) => parseIp(ip))
+}
+
+function readCondition(service: unknown, type: string): Condition | null {
+  const found = getNestedList(service, 'status', 'conditions').find((one) => getNestedString(one, 'type') === type)
+  if (found === undefined) return null
+  return {
+    isTrue: getNestedString(found, 'status') === 'True',
+    code: parseConditionReason(getText(found, 'reason')),
+    message: getText(found, 'message'),
+    since: getTime(found, 'lastTransitionTime'),
+  }
+}
+
+function createFact(ok: boolean | null, text: string): ExplainFact {
+  return { ok, subject: '', text }
+}
+
+function getText(value: unknown, ...path: readonly string[]): string {
+  return getNestedString(value, ...path).slice(0, MAX_TEXT_CHARS)
+}
+
+function getTime(value: unknown, field: string): string | null {
+  const timeMs = Date.parse(getNestedString(value, field))
+  return Number.isNaN(timeMs) ? null : new Date(timeMs).toISOString()
+}
