@@ -23,6 +23,9 @@ type Role = Readonly<{ kind: string; metadata: Readonly<{ name: string }>; rules
  */
 const SUBJECT_BY_ROLE: Readonly<Record<string, string>> = { 'pod-lister': 'both', 'metallb-fleet-reader': 'reader' }
 
+/** The roles for users, which docs/guides/cli.md describes and src/cli/cluster/roles.test.ts checks. */
+const USER_ROLES: ReadonlySet<string> = new Set(['metallb-viewer', 'metallb-operator', 'metallb-aggregate-to-view'])
+
 /** Formats a policy rule as a row of the RBAC table, without the hand-written column that gives the reason. */
 function formatRbacRow({ kind, metadata }: Role, { apiGroups, resources, verbs, resourceNames }: PolicyRule): string {
   const subject = SUBJECT_BY_ROLE[metadata.name] ?? metadata.name.replace('metallb-system:', '')
@@ -36,7 +39,9 @@ function formatRbacRow({ kind, metadata }: Role, { apiGroups, resources, verbs, 
 test('the RBAC table in docs/components.md matches the permissions that the manifests grant', () => {
   const manifests = ['metallb-native.yaml', 'fleet/fleet.yaml'].map((file) => readRepoFile(`deploy/manifests/${file}`))
   const documents = manifests.flatMap((text) => parseAllDocuments(text)).map((one): Role => one.toJS())
-  const roles = documents.filter(({ kind }) => kind === 'Role' || kind === 'ClusterRole')
+  const roles = documents.filter(
+    ({ kind, metadata }) => (kind === 'Role' || kind === 'ClusterRole') && !USER_ROLES.has(metadata.name),
+  )
   const granted = roles.flatMap((role) => role.rules.map((rule) => formatRbacRow(role, rule)))
   const listed = [
     ...readRepoFile('docs/components.md').matchAll(/^(\| \w+ \| (?:cluster|own namespace) \| .+? \| .+? \|) \S/gm),

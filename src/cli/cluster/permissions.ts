@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives from an API request the RBAC permission that it needs, and names a permission that the user lacks. */
 import { hasKubeErrorCode, type KubeError, type KubeRequest } from '../../kube/api.ts'
+import { describeGrantingRole, formatResource } from './roles.ts'
 
 /** The attributes by which RBAC authorizes a request. A field that does not apply is ''. */
 export type Permission = Readonly<{
@@ -27,9 +28,10 @@ export function getRequiredPermission({ method, path }: Pick<KubeRequest, 'metho
 }
 
 /** Formats a permission, for example `list ipaddresspools.metallb.io in namespace metallb-system`. */
-export function formatPermission({ verb, group, resource, subresource, namespace, name }: Permission): string {
-  const type = `${resource}${subresource && `/${subresource}`}${group && `.${group}`}`
-  return `${verb} ${type}${name && ` ${JSON.stringify(name)}`} ${namespace ? `in namespace ${namespace}` : 'at the cluster scope'}`
+export function formatPermission(permission: Permission): string {
+  const { verb, namespace, name } = permission
+  const scope = namespace ? `in namespace ${namespace}` : 'at the cluster scope'
+  return `${verb} ${formatResource(permission)}${name && ` ${JSON.stringify(name)}`} ${scope}`
 }
 
 /** Reports whether a thrown value is the API server's refusal of a request (status 403). */
@@ -39,12 +41,12 @@ export function isForbidden(thrown: unknown): thrown is KubeError {
 
 /**
  * Names the permission that a forbidden request lacked and the role that grants it, for example `missing permission to
- * list nodes at the cluster scope (granted by the role metallb-viewer)`.
+ * list nodes at the cluster scope (granted by the ClusterRole metallb-viewer)`.
  */
 export function describeMissingPermission(error: KubeError): string {
   const permission = error.request && getRequiredPermission(error.request)
   if (!permission) return `missing permission: ${error.message}`
-  return `missing permission to ${formatPermission(permission)}`
+  return `missing permission to ${formatPermission(permission)} (${describeGrantingRole(permission)})`
 }
 
 /** Awaits a request that is not essential. If it is forbidden, calls `onForbidden` with its description and returns null. */

@@ -83,11 +83,14 @@ function evaluateService(service: unknown, endpoints: EndpointCount | null): Ver
     if (assigned?.isTrue === false) return createProblem(`has no address: ${assigned.message}`, assigned)
     const className = getText(service, 'spec', 'loadBalancerClass')
     const cause = className === '' ? 'is running' : `handles its loadBalancerClass ${className}`
-    return createProblem(`has no address, and no reason is reported; ask an administrator whether a controller ${cause}`)
+    return createProblem(
+      `has no address, and no reason is reported; ask an administrator whether a controller ${cause}`,
+    )
   }
   if (announced?.isTrue === false)
     return createProblem(`has ${addresses}, but is not announced: ${announced.message}`, announced)
-  if (assigned && assigned.code !== 'Assigned') return createProblem(`keeps ${addresses}, but ${assigned.message}`, assigned)
+  if (assigned && assigned.code !== 'Assigned')
+    return createProblem(`keeps ${addresses}, but ${assigned.message}`, assigned)
   if (endpoints?.ready === 0) return createProblem(`has ${addresses}, but no ready endpoint`)
   return { summary: `has ${addresses}, and no problem is reported`, isUnhealthy: false, code: null, since: null }
 }

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Knows which of the chart's roles grants a permission. A test compares this table with templates/user-rbac.yaml. */
+import type { Permission } from './permissions.ts'
+
+export type RoleRule = Readonly<{
+  /** The least privileged role with this rule. The operator also has all rules of the viewer. */
+  role: 'metallb-viewer' | 'metallb-operator'
+  /** A `Role` applies only in the namespace of the installation. */
+  kind: 'ClusterRole' | 'Role'
+  verbs: readonly string[]
+  /** Each is `resource[/subresource][.group]`, followed by `=name` if the rule is limited to one object. */
+  resources: readonly string[]
+}>
+
+const VIEWER = 'metallb-viewer'
+const OPERATOR = 'metallb-operator'
+const RESERVATIONS = 'addressreservations.ipam.metallb.io'
+const GLOBAL_SERVICES = 'globalservices.fleet.metallb.io'
+
+export const ROLE_RULES: readonly RoleRule[] = [
+  {
+    role: VIEWER,
+    kind: 'ClusterRole',
+    verbs: ['get', 'list'],
+    resources: [
+      'services',
+      'nodes',
+      'namespaces',
+      'events',
+      'endpointslices.discovery.k8s.io',
+      'servicecidrs.networking.k8s.io',
+      GLOBAL_SERVICES,
+    ],
+  },
+  {
+    role: VIEWER,
+    kind: 'ClusterRole',
+    verbs: ['get'],
+    resources: ['customresourcedefinitions.apiextensions.k8s.io=bgppeers.metallb.io'],
+  },
+  {
+    role: VIEWER,
+    kind: 'Role',
+    verbs: ['get', 'list'],
+    resources: [
+      'ipaddresspools.metallb.io',
+      'l2advertisements.metallb.io',
+      'bgpadvertisements.metallb.io',
+      'bfdprofiles.metallb.io',
+      'communities.metallb.io',
+      'configurationstates.metallb.io',
+      'servicel2statuses.metallb.io',
+      'servicebgpstatuses.metallb.io',
+      'bgpsessionstates.metallb.io',
+      RESERVATIONS,
+      'pods',
+      'serviceaccounts',
+      'deployments.apps',
+      'daemonsets.apps',
+    ],
+  },
+  {
+    role: VIEWER,
+    kind: 'Role',
+    verbs: ['get'],
+    resources: [
+      'pods/log',
+      'leases.coordination.k8s.io=metallb-controller',
+      'leases.coordination.k8s.io=metallb-fleet',
+      'configmaps=metallb-fleet-report',
+    ],
+  },
+  { role: OPERATOR, kind: 'ClusterRole', verbs: ['patch'], resources: ['nodes', GLOBAL_SERVICES] },
+  { role: OPERATOR, kind: 'Role', verbs: ['create', 'patch', 'delete'], resources: [RESERVATIONS] },
+  { role: OPERATOR, kind: 'Role', verbs: ['get'], resources: ['services/proxy'] },
+  { role: OPERATOR, kind: 'Role', verbs: ['create'], resources: ['serviceaccounts/token=metallb-cli'] },
+]
+
+/** Formats a permission's resource as kubectl does, for example `pods/log` or `leases.coordination.k8s.io`. */
+export function formatResource({ group, resource, subresource }: Permission): string {
+  return `${resource}${subresource && `/${subresource}`}${group && `.${group}`}`
+}
+
+/** Says which role grants a permission, for example `granted by the ClusterRole metallb-viewer`. */
+export function describeGrantingRole(permission: Permission): string {
+  const type = formatResource(permission)
+  const rule = ROLE_RULES.find(
+    ({ kind, verbs, resources }) =>
+      (kind === 'ClusterRole' || permission.namespace !== '') &&
+      verbs.includes(permission.verb) &&
+      (resources.includes(type) || resources.includes(`${type}=${permission.name}`)),
+  )
+  if (!rule) return 'no role of metallb-ts grants it'
+  return `granted by the ${rule.kind} ${rule.role}${rule.kind === 'Role' ? " in the installation's namespace" : ''}`
+}
