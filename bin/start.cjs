@@ -1,19 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-// Starts the bundle beside it with the code that V8 compiled when the bundle was made (tools/compile-bundle). V8 refuses
-// the code of another version of itself, and compiles the bundle as always.
+// Starts the bundle beside it with the code that V8 compiled when the bundle was made (tools/compile-bundle), and does
+// the same for the CLI's bundle if the command needs it. V8 refuses the code of another version of itself, and then
+// compiles the bundle as always.
 'use strict'
 const { existsSync, readFileSync } = require('node:fs')
-const { join } = require('node:path')
+const { createRequire } = require('node:module')
+const { dirname, join } = require('node:path')
 const { setFlagsFromString } = require('node:v8')
 const { Script } = require('node:vm')
 
+const CLI_BUNDLE = './cli/main.cjs'
+
+/** Runs a CommonJS bundle and returns its exports. Both paths are relative to this directory. */
+function loadBundle(path, cacheName) {
+  const filename = join(__dirname, path)
+  const cache = join(__dirname, cacheName)
+  const source = `(function (exports, require, module, __filename, __dirname) {\n${readFileSync(filename, 'latin1')}\n})`
+  const cachedData = existsSync(cache) ? readFileSync(cache) : undefined
+  // The compiled code contains the name, which is therefore not an absolute path.
+  const script = new Script(source, { filename: path, lineOffset: -1, cachedData })
+  const requireFromBundle = createRequire(filename)
+  const load = (name) => (name === CLI_BUNDLE ? loadBundle(CLI_BUNDLE, 'cli.cache') : requireFromBundle(name))
+  const bundle = { exports: {} }
+  script.runInThisContext()(bundle.exports, load, bundle, filename, dirname(filename))
+  return bundle.exports
+}
+
 // V8 also refuses the code if its flags were others. The heap has its size already, so this flag has done its work.
 setFlagsFromString('--max-semi-space-size=0')
-const filename = join(__dirname, 'metallb.cjs')
-const cache = join(__dirname, 'metallb.cache')
-const text = readFileSync(filename, 'latin1')
-const source = `(function (exports, require, module, __filename, __dirname) {\n${text}\n})`
-// The compiled code contains the name, which therefore has no folder.
-const cachedData = existsSync(cache) ? readFileSync(cache) : undefined
-const script = new Script(source, { filename: 'metallb.cjs', lineOffset: -1, cachedData })
-script.runInThisContext()(exports, require, module, filename, __dirname)
+loadBundle('metallb.cjs', 'metallb.cache')

@@ -113,6 +113,7 @@ test('the image contains no shell and no file that the group or other users can 
   ])
   assert.deepEqual(readdirSync(join(root, 'usr/lib/metallb')).toSorted(), [
     'cli',
+    'cli.cache',
     'issue-certificate-main.cjs',
     'launcher',
     'metallb.cache',

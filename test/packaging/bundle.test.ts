@@ -24,6 +24,7 @@ test('dist/ contains the launcher, the bundle with its code cache and source map
   const bundle = ['metallb', 'metallb.cache', 'metallb.cjs', 'metallb.cjs.map', 'metallb.node']
   assert.deepEqual(readdirSync(DIST).toSorted(), [
     'cli',
+    'cli.cache',
     'issue-certificate-main.cjs',
     ...bundle,
     'packages.json',
@@ -38,7 +39,11 @@ test('the bundle prints the version from package.json', () => {
   assert.equal(execFileSync(LAUNCHER_PATH, ['--version'], { encoding: 'utf8' }), `${version}\n`)
 })
 
-for (const command of ['check', 'speaker']) {
+const CACHED_BUNDLES = [
+  { command: 'check', count: 2 },
+  { command: 'speaker', count: 1 },
+]
+for (const { command, count } of CACHED_BUNDLES) {
   test(`V8 accepts the code cache for ${command} with the launcher's flags`, () => {
     const probe = join(scratch, 'refused.cjs')
     writeFileSync(
@@ -52,7 +57,11 @@ for (const command of ['check', 'speaker']) {
       }`,
     )
     const env = { ...process.env, NODE_OPTIONS: `--require=${probe}` }
-    assert.match(execFileSync(LAUNCHER_PATH, [command, '--help'], { env, encoding: 'utf8' }), /^refused false$/m)
+    const output = execFileSync(LAUNCHER_PATH, [command, '--help'], { env, encoding: 'utf8' })
+    assert.deepEqual(
+      output.match(/^refused .*/gm),
+      Array.from({ length: count }, () => 'refused false'),
+    )
   })
 }
 
@@ -102,8 +111,9 @@ test('bin/metallb runs the sources instead of a possibly stale dist/', () => {
   assert.match(trace.stderr, /src\/main\.ts --version/)
 })
 
-test('the bundle is pure ASCII, so that V8 stores it with one byte per character', () => {
-  assert.doesNotMatch(readFileSync(join(DIST, 'metallb.cjs'), 'utf8'), /[^\0-\x7f]/)
+test('the bundles that start.cjs reads as Latin-1 are pure ASCII, which V8 stores with one byte per character', () => {
+  for (const file of ['metallb.cjs', 'cli/main.cjs'])
+    assert.deepEqual(readFileSync(join(DIST, file), 'utf8').match(/.{0,20}[^\0-\x7f]/g), null, file)
 })
 
 test('the bundles contain no path of the checkout', () => {
