@@ -57,6 +57,7 @@ spec:
   namespaces: [edge]
   service: edge/gateway
   takeFrom: edge/ingress
+  moveId: first-attempt
 ---
 # A pool for Services that name it. The first annotation says that other clusters announce its addresses, too. The second
 # one lets it overlap an old pool until that is deleted; a BGPPeer can have it, too:

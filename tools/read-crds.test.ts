@@ -21,6 +21,7 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
   'AddressReservation v1alpha1': [
     'spec: object',
     'spec.addresses: []string',
+    'spec.moveId: string',
     'spec.namespaces: []string',
     'spec.pool: string',
     'spec.service: string',
@@ -33,7 +34,9 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
     'status.message: string',
     'status.movedFrom: string',
     'status.movedTo: string',
+    'status.observedMoveId: string',
     'status.ports: []string',
+    'status.reason: string',
     'status.service: string',
     'status.sharingKey: string',
     'status.since: string',

@@ -173,6 +173,16 @@ test('Controller repeats a completed address move between Services after the adm
   assert.notEqual(cluster.readAddress('shop/old'), FIRST)
 })
 
+test('Controller runs an address move with a new spec.moveId although the status records an earlier one as completed', async (context) => {
+  const cluster = await startCluster(context)
+  await moveAndUndo(cluster, FIRST)
+  await cluster.start()
+  await cluster.reserve('moved', { ...MOVE, moveId: 'again' }, cluster.readStatus('moved'))
+  assert.equal(cluster.readAddress('shop/new'), FIRST)
+  const { observedMoveId, movedTo } = cluster.readStatus('moved')
+  assert.deepEqual([observedMoveId, movedTo], ['again', 'shop/new'])
+})
+
 for (const unwritten of ['old', 'new']) {
   test(`Controller does not mark an address move as completed before the status of the ${unwritten} Service is written`, async (context) => {
     const cluster = await startCluster(context)

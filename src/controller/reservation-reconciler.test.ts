@@ -161,7 +161,7 @@ test("ReservationReconciler records in a reservation's status which Service uses
   )
   assert.deepEqual(await run(api.createClient()), { a: '192.0.2.2', web: '192.0.2.1' })
   const { since, ...status } = getStatus(api, 'AddressReservation/metallb-system/door')
-  const history = { movedFrom: '', movedTo: '', boundServices: ['shop/web'] }
+  const history = { movedFrom: '', movedTo: '', observedMoveId: '', reason: '', boundServices: ['shop/web'] }
   assert.deepEqual(status, { addresses: ['192.0.2.1'], service: 'shop/web', state: 'InUse', message: '', ...history })
   assert.ok(Date.parse(String(since)) <= clock.wallMs())
   await run(api.createClient(), () => api.delete('IPAddressPool', namespace, 'p'))

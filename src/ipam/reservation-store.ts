@@ -100,7 +100,8 @@ export class ReservationStore {
       if (record) this.retentionRecords.set(record.service, record)
       else this.retentionRecords.delete(parseRetentionRecordName(name))
     } else if (stored) {
-      const reservation = { ...stored.reservation, ...parseReservationMoveAndBindStatus(status) }
+      const history = parseReservationMoveAndBindStatus(status, stored.reservation.moveId)
+      const reservation = { ...stored.reservation, ...history }
       this.reservations.set(name, { ...stored, reservation, status })
     }
   }

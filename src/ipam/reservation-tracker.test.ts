@@ -148,7 +148,9 @@ test('a second Service that binds an AddressReservation keeps its old address un
     addresses: ['192.0.2.1'],
     service: 'shop/b',
     state: 'InUse',
+    reason: '',
     message: '',
+    observedMoveId: '',
   })
 })
 
@@ -252,6 +254,26 @@ for (const { name, services, error } of MOVE_CASES) {
     const remaining = services.filter(({ key }) => key !== 'shop/old').map(({ key }) => key)
     assert.deepEqual([...cluster.table.listHolders('192.0.2.1')].toSorted(), remaining.toSorted())
     assert.ok(!cluster.services.get('shop/old')?.ingress.some(({ ip }) => ip === '192.0.2.1'))
+  })
+}
+
+const REASON_CASES = [
+  { reason: '', reservation: move, target: buildTarget() },
+  { reason: 'Unusable', reservation: { ...move, pool: 'gone' }, target: buildTarget() },
+  { reason: 'ServiceNotHandled', reservation: move, target: buildTarget({ type: 'ClusterIP' }) },
+  {
+    reason: 'AllocationFailed',
+    reservation: move,
+    target: buildTarget(withMetallbAnnotations({ loadBalancerIPs: '192.0.2.5' })),
+  },
+]
+
+for (const { reason, reservation, target } of REASON_CASES) {
+  test(`the status of an address move has the reason "${reason}" and names the request that it describes`, () => {
+    const cluster = new AllocatorFixture(POOLS, [buildSource(), target])
+    cluster.reserve({ ...reservation, moveId: 'request-1' })
+    const status = cluster.getReservationStatus('door')
+    assert.deepEqual([status?.reason, status?.observedMoveId], [reason, 'request-1'])
   })
 }
 

@@ -7,7 +7,12 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { formatList } from '../model/message-format.ts'
-import { RESERVATION_ANNOTATION, type Reservation, type ReservationMoveAndBindStatus } from '../model/reservation.ts'
+import {
+  RESERVATION_ANNOTATION,
+  type Reservation,
+  type ReservationMoveAndBindStatus,
+  type ReservationRejectionReason,
+} from '../model/reservation.ts'
 import type { Service } from '../model/service.ts'
 import { isInSameNamespace } from '../model/tenant-redaction.ts'
 import { formatIp } from '../net/ip.ts'
@@ -28,8 +33,12 @@ export type ReservationStatus = Readonly<{
   addresses: readonly string[]
   state: 'InUse' | 'Reserved' | 'Rejected'
   service: string
+  reason: ReservationRejectionReason | ''
   message: string
+  observedMoveId: string
 }>
+
+type Rejection = Readonly<{ reason: ReservationRejectionReason; message: string }>
 
 type ReservationHooks = Readonly<{
   getService(key: string): Service | undefined
@@ -155,12 +164,14 @@ export class ReservationTracker {
   getStatus(name: string): ReservationStatus | null {
     const reservation = this.#table.reservations.getReservation(name)
     if (!reservation) return null
-    const { addresses } = reservation
+    const { addresses, moveId: observedMoveId } = reservation
     const [first = ''] = addresses.flatMap((address) => [...this.#table.listHolders(address)]).toSorted()
     const service = isReservationBoundToOwner(this.#table, reservation) ? reservation.service : first
-    const message =
-      checkReservationUsable(this.#table, reservation) ?? this.#checkOwnerHasAddresses(reservation, service) ?? ''
-    return { addresses, service, message, state: message !== '' ? 'Rejected' : service === '' ? 'Reserved' : 'InUse' }
+    const message = checkReservationUsable(this.#table, reservation)
+    const rejection: Rejection | null =
+      message === null ? this.#checkOwnerHasAddresses(reservation, service) : { reason: 'Unusable', message }
+    const state = rejection ? 'Rejected' : service === '' ? 'Reserved' : 'InUse'
+    return { addresses, service, state, reason: '', message: '', ...rejection, observedMoveId }
   }
 
   /**
@@ -197,19 +208,19 @@ export class ReservationTracker {
    * Returns why the Service in an AddressReservation's spec.service does not have the reserved addresses, or null if it
    * has them. Also returns null while that Service does not exist and no other Service has the addresses.
    */
-  #checkOwnerHasAddresses({ service: key, addresses, takeFrom }: Reservation, holder: string): string | null {
+  #checkOwnerHasAddresses({ service: key, addresses, takeFrom }: Reservation, holder: string): Rejection | null {
     if (key === '' || key === holder) return null
     const service = this.#hooks.getService(key)
     const prefix = `${key} cannot have the address`
-    if (service?.type !== 'LoadBalancer')
-      return service || holder !== ''
-        ? `${prefix}: it is not a Service of type LoadBalancer that this controller handles; name one that is`
-        : null
+    if (service?.type !== 'LoadBalancer') {
+      const message = `${prefix}: it is not a Service of type LoadBalancer that this controller handles; name one that is`
+      return service || holder !== '' ? { reason: 'ServiceNotHandled', message } : null
+    }
     const request = parseAllocationRequest(service, this.#table)
     const found = request.requested.ok
       ? allocateRequested(this.#table, request, request.requested.ips)
       : request.requested
-    if (found.ok) return `${prefix}: see its events`
+    if (found.ok) return { reason: 'NotAllocated', message: `${prefix}: see its events` }
     // Only administrators read this status, so it names the Services that the allocation error omits.
     const hidden = addresses
       .flatMap((address) => [
@@ -219,7 +230,7 @@ export class ReservationTracker {
       .filter((other) => other !== takeFrom && !isInSameNamespace(key, other))
     const others =
       hidden.length === 0 ? '' : ` (used by or retained for ${formatList([...new Set(hidden)].toSorted())})`
-    return `${prefix}${others}: ${found.error.message}`
+    return { reason: 'AllocationFailed', message: `${prefix}${others}: ${found.error.message}` }
   }
 
   /**

@@ -32,6 +32,9 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             "type": "string"
            }
           },
+          "moveId": {
+           "type": "string"
+          },
           "namespaces": {
            "type": "array",
            "items": {
@@ -80,11 +83,17 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
           "movedTo": {
            "type": "string"
           },
+          "observedMoveId": {
+           "type": "string"
+          },
           "ports": {
            "type": "array",
            "items": {
             "type": "string"
            }
+          },
+          "reason": {
+           "type": "string"
           },
           "service": {
            "type": "string"

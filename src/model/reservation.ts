@@ -37,6 +37,8 @@ export type Reservation = Readonly<{
    * unset.
    */
   takeFrom: string
+  /** spec.moveId of an AddressReservation, which distinguishes requests to move the addresses, or '' if unset. */
+  moveId: string
   /**
    * status.movedFrom and status.movedTo of an AddressReservation: the two Services between which its addresses were
    * last moved. A completed move is never repeated.
@@ -112,8 +114,10 @@ export function parseReservation(object: KubeObject): Reservation {
   const addresses = pickOnePerFamily(given.length > 0 ? given : getStrings(status, 'addresses'))
   // The history no longer applies once the administrator has replaced an address.
   const isHistoryCurrent = getStrings(status, 'addresses').every((address) => addresses.includes(address))
+  const moveId = getNestedString(spec, 'moveId')
   return {
-    ...parseReservationMoveAndBindStatus(isHistoryCurrent ? status : {}),
+    ...parseReservationMoveAndBindStatus(isHistoryCurrent ? status : {}, moveId),
+    moveId,
     name: metadata.name,
     createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
     pool: getNestedString(spec, 'pool'),
@@ -131,9 +135,24 @@ export function parseReservation(object: KubeObject): Reservation {
  */
 export type ReservationMoveAndBindStatus = Pick<Reservation, 'movedFrom' | 'movedTo' | 'boundServices'>
 
-/** Parses the history fields of an AddressReservation's status. Missing fields are returned as empty. */
-export function parseReservationMoveAndBindStatus(status: unknown): ReservationMoveAndBindStatus {
-  const [movedFrom, movedTo] = [getNestedString(status, 'movedFrom'), getNestedString(status, 'movedTo')]
+/** The values of status.reason of an AddressReservation. The CRD documents them. */
+export type ReservationRejectionReason = 'Unusable' | 'ServiceNotHandled' | 'AllocationFailed' | 'NotAllocated'
+
+/**
+ * Returns whether an AddressReservation's status describes the request with this spec.moveId. metadata.generation cannot
+ * tell, because this kind has no status subresource, so that status writes increment it too.
+ */
+export function isStatusOfMove(status: unknown, moveId: string): boolean {
+  return getNestedString(status, 'observedMoveId') === moveId
+}
+
+/**
+ * Parses the history fields of an AddressReservation's status. Missing fields are returned as empty, and so is a move
+ * that was completed for another spec.moveId.
+ */
+export function parseReservationMoveAndBindStatus(status: unknown, moveId: string): ReservationMoveAndBindStatus {
+  const move = isStatusOfMove(status, moveId) ? status : {}
+  const [movedFrom, movedTo] = [getNestedString(move, 'movedFrom'), getNestedString(move, 'movedTo')]
   return { movedFrom, movedTo, boundServices: getStrings(status, 'boundServices') }
 }
 

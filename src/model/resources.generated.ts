@@ -11,6 +11,8 @@ export type LabelSelector = Readonly<{
 export type AddressReservationSpec = Readonly<{
   /** One address, or one of each family. Default: the next free ones of the pool. */
   addresses?: readonly string[]
+  /** Identifies one request to move the address. A new value runs a completed move again. Default: none. */
+  moveId?: string
   /** The namespaces whose Services may use the address. Default: none. */
   namespaces?: readonly string[]
   /** Name of an IPAddressPool. Default: the pool that has the addresses. */
@@ -37,8 +39,12 @@ export type AddressReservationStatus = Readonly<{
   movedFrom?: string
   /** The spec.service of the last completed move. */
   movedTo?: string
+  /** The spec.moveId that this status describes. If the two differ, the status is about an earlier request. */
+  observedMoveId?: string
   /** The ports of a Service that shared the address. */
   ports?: readonly string[]
+  /** Why the state is Rejected. One of Unusable (no Service can get the address), ServiceNotHandled (spec.service is not a LoadBalancer Service of this controller), AllocationFailed (it cannot use the address) and NotAllocated (it could use the address, but does not have it). */
+  reason?: string
   /** The Service that has or had the address, as NAMESPACE/NAME. */
   service?: string
   /** The key under which the Service shared the address. */

@@ -82,7 +82,7 @@ export function buildService(key: string, fields: Partial<Service> = {}): Servic
 
 /** Builds a parsed AddressReservation for these space-separated addresses. */
 export function buildReservation(name: string, addresses: string, fields: Partial<Reservation> = {}): Reservation {
-  const defaults = { createdMs: 0, pool: '', namespaces: [], service: '', takeFrom: '', error: null }
+  const defaults = { createdMs: 0, pool: '', namespaces: [], service: '', takeFrom: '', moveId: '', error: null }
   const history = { movedFrom: '', movedTo: '', boundServices: [] }
   return { name, addresses: addresses === '' ? [] : addresses.split(' '), ...defaults, ...history, ...fields }
 }

@@ -52,6 +52,9 @@ spec:
                   type: array
                   items:
                     type: string
+                moveId:
+                  description: 'Identifies one request to move the address. A new value runs a completed move again. Default: none.'
+                  type: string
                 namespaces:
                   description: 'The namespaces whose Services may use the address. Default: none.'
                   type: array
@@ -97,11 +100,19 @@ spec:
                 movedTo:
                   description: The spec.service of the last completed move.
                   type: string
+                observedMoveId:
+                  description: The spec.moveId that this status describes. If the two differ, the status is about an earlier request.
+                  type: string
                 ports:
                   description: The ports of a Service that shared the address.
                   type: array
                   items:
                     type: string
+                reason:
+                  description: Why the state is Rejected. One of Unusable (no Service can get the address), ServiceNotHandled
+                    (spec.service is not a LoadBalancer Service of this controller), AllocationFailed (it cannot use the address) and
+                    NotAllocated (it could use the address, but does not have it).
+                  type: string
                 service:
                   description: The Service that has or had the address, as NAMESPACE/NAME.
                   type: string
