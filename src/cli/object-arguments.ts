@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Parses the arguments that name Kubernetes objects, in the forms that kubectl accepts. */
+import { SERVICE_KIND_NAMES } from '../model/message-format.ts'
 import { createUsageError } from './exit-codes-and-output.ts'
 
 export type NamespacedName = Readonly<{ namespace: string; name: string }>
 
-export const SERVICE_KIND_NAMES = ['service', 'services', 'svc']
+export { SERVICE_KIND_NAMES }
 export const NODE_KIND_NAMES = ['node', 'nodes', 'no']
 /** A DNS subdomain (RFC 1123), which Kubernetes requires of most object names. */
 const OBJECT_NAME = /^[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?$/

@@ -10,7 +10,7 @@
  * (`AllocationTable.externallyWritten`).
  */
 
-import { quoteUserString } from '../model/message-format.ts'
+import { formatServiceArgument, quoteUserString } from '../model/message-format.ts'
 import {
   formatRetentionExpiry,
   getNamespaceOfServiceKey,
@@ -263,7 +263,7 @@ export function isReservationBoundToOwner(table: AllocationTable, { service, add
  */
 export function formatMoveCommandHint(from: string, { key }: Pick<Service, 'key'>): string {
   return isInSameNamespace(key, from)
-    ? `an administrator can move it with: kubectl metallb move ${from} ${key}`
+    ? `an administrator can move it with: kubectl metallb move ${formatServiceArgument(from)} ${formatServiceArgument(key)}`
     : `an administrator can move it, and can find its owner with: kubectl metallb explain service ${key}`
 }
 

@@ -22,6 +22,17 @@ export function truncateName(text: string): string {
   return text.length > MAX_NAME_LENGTH ? quoteUserString(text) : text
 }
 
+/** The spellings of the kind Service that the CLI accepts before a name, as kubectl does. */
+export const SERVICE_KIND_NAMES = ['service', 'services', 'svc']
+
+/**
+ * Formats a Service key (`namespace/name`) as an argument of a suggested command. The kind is added if the CLI would
+ * otherwise take the namespace for it.
+ */
+export function formatServiceArgument(key: string): string {
+  return SERVICE_KIND_NAMES.some((kind) => key.startsWith(`${kind}/`)) ? `svc/${key}` : key
+}
+
 /** Returns the `name` of each object, in order. */
 export function getNames(items: Iterable<Readonly<{ name: string }>>): readonly string[] {
   return Array.from(items, ({ name }) => name)

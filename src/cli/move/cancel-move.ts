@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Withdraws a requested move, for `move --cancel` and after a rejection. This needs no controller. */
+import { formatServiceArgument } from '../../model/message-format.ts'
+import type { CommandContext } from '../command-context.ts'
+import type { DryRunMode } from '../commands/define-command.ts'
+import { EXIT_CODE } from '../exit-codes-and-output.ts'
+import { type MoveClient, retryOnConflict } from './move-client.ts'
+import type { Move } from './move-request.ts'
+import { findMoveStage, listHeldAddresses, type MoveStage } from './plan-move.ts'
+
+/**
+ * `cancelled` means that the reservation is as it was before the request. `overtaken` means the same, but the controller
+ * had already given the address to the target. In the other cases nothing was written.
+ */
+export type CancelOutcome = 'cancelled' | 'overtaken' | Exclude<MoveStage['stage'], 'requested'>
+
+/** Cancels the move unless the controller has begun to write the Services. Throws KubeError. */
+export async function cancelMove(client: MoveClient, dryRun: DryRunMode = 'none'): Promise<CancelOutcome> {
+  return await retryOnConflict(async () => {
+    const current = findMoveStage(await client.readState())
+    if (current.stage !== 'requested') return current.stage
+    if (dryRun !== 'client') await client.undoRequest(current.reservation, { isDryRun: dryRun === 'server' })
+    // The precondition does not cover the Services, which the controller writes before the reservation's status.
+    const target = await client.readService(client.move.to)
+    return listHeldAddresses(target, current.reservation.addresses).length > 0 ? 'overtaken' : 'cancelled'
+  })
+}
+
+/** Implements `move --cancel`, and returns the exit status. */
+export async function runCancel(context: CommandContext, client: MoveClient, dryRun: DryRunMode): Promise<number> {
+  const { from, to } = client.move
+  const outcome = await cancelMove(client, dryRun)
+  if (outcome === 'none') context.io.print(`no move from ${from} to ${to} is pending; nothing to do`)
+  else if (outcome === 'cancelled')
+    context.io.print(
+      `the move from ${from} to ${to} ${dryRun === 'none' ? 'is cancelled' : 'would be cancelled (dry run)'}`,
+    )
+  else {
+    reportTooLate(context, client.move, outcome)
+    return EXIT_CODE.problemsFound
+  }
+  return EXIT_CODE.ok
+}
+
+/** Says that a move can no longer be cancelled, and how to get the address back. */
+export function reportTooLate(
+  context: CommandContext,
+  { from, to }: Move,
+  outcome: 'started' | 'completed' | 'overtaken',
+): void {
+  const { io } = context
+  const progress = outcome === 'started' ? 'begun to move' : 'already moved'
+  io.warn(`error: the move cannot be cancelled, because the controller has ${progress} the address to ${to}`)
+  if (outcome === 'started') io.warn(`To finish the move, run: ${formatMoveCommand(context, { from, to })}`)
+  io.warn(`To move the address back, run: ${formatMoveCommand(context, { from: to, to: from })}`)
+}
+
+/** Formats a `move` command that the user can copy. */
+export function formatMoveCommand(context: CommandContext, { from, to }: Move, ...flags: readonly string[]): string {
+  return context.formatCommand('move', formatServiceArgument(from), formatServiceArgument(to), ...flags)
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks whether the target of a move can serve the clients of the source. Whether it may have the address is not
+ * checked here, because the controller decides that.
+ */
+import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { formatList, quoteUserString } from '../../model/message-format.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX } from '../../model/service-annotations.ts'
+import type { Move } from './move-request.ts'
+import { listServiceAddresses } from './plan-move.ts'
+
+export type TargetCheckInput = Move &
+  Readonly<{
+    /** The source Service, or null if it has been deleted. */
+    source: unknown
+    target: unknown
+    /** The EndpointSlices of the target. */
+    slices: readonly unknown[]
+    /** The addresses that the reservation will have. */
+    addresses: readonly string[]
+  }>
+
+/** `problems` prevent the move unless it is forced, and `warnings` do not. */
+export type TargetCheckResult = Readonly<{ problems: readonly string[]; warnings: readonly string[] }>
+
+/** `id` is the number and the protocol, such as `80/TCP`. The name links a Service's port to its EndpointSlices. */
+type Port = Readonly<{ id: string; name: string }>
+
+/** Returns the reasons why clients would fail after the move, and what else changes for them. */
+export function checkTarget(input: TargetCheckInput): TargetCheckResult {
+  const { from, to, source, target } = input
+  const sourcePorts = new Set(listPorts(source).map(({ id }) => id))
+  const targetPorts = listPorts(target)
+  const missing = [...sourcePorts.difference(new Set(targetPorts.map(({ id }) => id)))]
+  const usedPorts = targetPorts.filter(({ id }) => sourcePorts.has(id))
+  const problems = [
+    ...checkClass(input),
+    ...(missing.length > 0 ? [`${to} lacks ${formatPorts(missing)} of ${from}`] : []),
+    ...listUsedFamilies(input).flatMap((family) => checkEndpoints(input, family, usedPorts)),
+  ]
+  return { problems, warnings: listWarnings(input) }
+}
+
+/** Returns the families that clients use: those of the source's addresses, or else of those that are kept for it. */
+function listUsedFamilies({ source, addresses }: TargetCheckInput): readonly string[] {
+  const inUse = listServiceAddresses(source)
+  return [
+    ...new Set((inUse.length > 0 ? inUse : addresses).map((address) => (address.includes(':') ? 'IPv6' : 'IPv4'))),
+  ]
+}
+
+/** The controller's --lb-class is unknown here, so a class counts as handled if the objects suggest that it is. */
+function checkClass({ to, source, target }: TargetCheckInput): readonly string[] {
+  const name = getNestedString(target, 'spec', 'loadBalancerClass')
+  const poolAnnotation = `${ANNOTATION_PREFIX}${ALLOCATED_FROM_POOL_ANNOTATION_NAME}`
+  const isHandled =
+    getNestedString(target, 'metadata', 'annotations', poolAnnotation) !== '' ||
+    name === getNestedString(source, 'spec', 'loadBalancerClass') ||
+    name.startsWith(ANNOTATION_PREFIX)
+  if (isHandled) return []
+  const described = name === '' ? 'no loadBalancerClass' : `the loadBalancerClass ${quoteUserString(name)}`
+  return [`${to} has ${described} and no address from a pool, so it may belong to another load balancer`]
+}
+
+function checkEndpoints(
+  { to, target, slices }: TargetCheckInput,
+  family: string,
+  ports: readonly Port[],
+): readonly string[] {
+  const families = getNestedList(target, 'spec', 'ipFamilies')
+  if (families.length > 0 && !families.includes(family)) return [`${to} lacks ${family} in spec.ipFamilies`]
+  const isLocal = getTrafficPolicy(target) === 'Local'
+  const serving = slices.filter(
+    (slice) =>
+      getNestedString(slice, 'addressType') === family &&
+      getNestedList(slice, 'endpoints').some(
+        (endpoint) => isReady(endpoint) && (!isLocal || getNestedString(endpoint, 'nodeName') !== ''),
+      ),
+  )
+  const problem = `${to} has no ready ${family} endpoint`
+  if (serving.length === 0) {
+    const where = isLocal ? ' on a node, which externalTrafficPolicy Local requires' : ''
+    const hasSelector = getNestedField(target, 'spec', 'selector') !== undefined
+    return [`${problem}${where}; ${hasSelector ? 'check its Pods' : 'it has no selector, so check its EndpointSlices'}`]
+  }
+  // An EndpointSlice omits a port whose named targetPort the Pods do not have.
+  const served = new Set(
+    serving.flatMap((slice) => getNestedList(slice, 'ports').map((port) => getNestedString(port, 'name'))),
+  )
+  const unserved = ports.filter(({ name }) => !served.has(name)).map(({ id }) => id)
+  return unserved.length === 0 ? [] : [`${problem} for ${formatPorts(unserved)}; check the targetPort`]
+}
+
+/** An absent `ready` means ready. A terminating endpoint can be ready, with publishNotReadyAddresses, but not for long. */
+function isReady(endpoint: unknown): boolean {
+  const conditions = getNestedField(endpoint, 'conditions')
+  return getNestedField(conditions, 'ready') !== false && getNestedField(conditions, 'terminating') !== true
+}
+
+function listWarnings({ from, to, source, target }: TargetCheckInput): readonly string[] {
+  if (source === null) return [`${from} does not exist, so its ports cannot be compared with those of ${to}`]
+  const policy = getTrafficPolicy(target)
+  if (policy === getTrafficPolicy(source)) return []
+  const effect =
+    policy === 'Local'
+      ? 'only nodes with its Pods will announce the address'
+      : "its Pods will not see the clients' addresses"
+  return [`unlike ${from}, ${to} has externalTrafficPolicy ${policy}: ${effect}`]
+}
+
+function getTrafficPolicy(service: unknown): 'Local' | 'Cluster' {
+  return getNestedString(service, 'spec', 'externalTrafficPolicy') === 'Local' ? 'Local' : 'Cluster'
+}
+
+function listPorts(service: unknown): readonly Port[] {
+  return getNestedList(service, 'spec', 'ports').map((port) => ({
+    id: `${Number(getNestedField(port, 'port'))}/${getNestedString(port, 'protocol') || 'TCP'}`,
+    name: getNestedString(port, 'name'),
+  }))
+}
+
+function formatPorts(ids: readonly string[]): string {
+  return `${ids.length === 1 ? 'port' : 'ports'} ${formatList(ids)}`
+}

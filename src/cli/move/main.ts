@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `move`. One write to an AddressReservation requests the move, and the leading controller carries it out. */
+import { randomUUID } from 'node:crypto'
+import { stringify } from 'yaml'
+import { hasKubeErrorCode } from '../../kube/api.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { asRecord, getNestedField, getNestedString } from '../../lib/unstructured.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { requireLeader } from '../cluster/installation.ts'
+import type { CommandContext } from '../command-context.ts'
+import type { DryRunMode } from '../commands/define-command.ts'
+import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
+import { parseNamespacedName } from '../object-arguments.ts'
+import { pollUntil } from '../poll.ts'
+import { cancelMove, formatMoveCommand, reportTooLate, runCancel } from './cancel-move.ts'
+import { checkTarget } from './check-target.ts'
+import { MoveClient, retryOnConflict } from './move-client.ts'
+import { buildRequestObject, evaluateProgress, getReservationName, type MoveRequest } from './move-request.ts'
+import { listHeldAddresses, type MovePlan, type MoveState, planMove } from './plan-move.ts'
+
+/** The flags of `move`. `timeout` is in milliseconds. */
+export type MoveOptions = Readonly<{ force?: boolean; cancel?: boolean; timeout: number; dryRun: DryRunMode }>
+
+/** One run of the command. `moveId` identifies its request, so that an answer to an earlier one is not mistaken for its own. */
+type MoveRun = Readonly<{
+  context: CommandContext
+  cluster: Cluster
+  client: MoveClient
+  options: MoveOptions
+  moveId: string
+}>
+
+const POLL_INTERVAL_MS = 300
+
+/** Moves the address of one Service to another, or cancels that, and returns the exit status. */
+export async function runMove(
+  context: CommandContext,
+  names: Readonly<{ source: string; target: string }>,
+  options: MoveOptions,
+): Promise<number> {
+  const cluster = await context.connect()
+  const toKey = (text: string): string => {
+    const { namespace, name } = parseNamespacedName(text, cluster.objectNamespace)
+    return `${namespace}/${name}`
+  }
+  const move = { from: toKey(names.source), to: toKey(names.target) }
+  if (move.from === move.to)
+    throw createUsageError(`the source and the target are both ${move.from}; name two Services`)
+  const client = new MoveClient(cluster.api, await cluster.findMetallbNamespace(), move)
+  if (options.cancel) return await runCancel(context, client, options.dryRun)
+  const run = { context, cluster, client, options, moveId: randomUUID() }
+  const submitted = await retryOnConflict(() => submitMove(run))
+  if (typeof submitted === 'number') return submitted
+  try {
+    return await waitForMove(run, submitted.request, submitted.signal)
+  } catch (thrown) {
+    reportPending(run, submitted.request, 'may request')
+    throw thrown
+  }
+}
+
+/** Plans, checks and writes the request. Returns the exit status if there is nothing to wait for. */
+async function submitMove(run: MoveRun): Promise<number | Readonly<{ request: MoveRequest; signal: AbortSignal }>> {
+  const { context, cluster, client, options, moveId } = run
+  const state = await client.readState()
+  if (state.target === null)
+    throw new OperationalError({ code: 'unknownService' }, `Service ${state.to} does not exist`)
+  const plan = planMove(state)
+  if (plan.type !== 'write') return reportNothingToWrite(run, plan, state)
+  const { request, stage } = plan
+  // Once the source may have lost the address, refusing would only prolong the outage.
+  if (stage !== 'started' && !(await approveTarget(run, state, request))) {
+    if (stage === 'requested') reportPending(run, request)
+    return EXIT_CODE.problemsFound
+  }
+  if (options.dryRun !== 'none') return await printDryRun(run, request)
+  await requireLeader(cluster, context.clock).catch((thrown: unknown) => {
+    if (stage !== 'none') reportPending(run, request)
+    throw thrown
+  })
+  const signal = context.trapInterrupts()
+  await client.writeRequest(request, { moveId, isDryRun: false }).catch((thrown: unknown) => {
+    // The API server may have stored the request although its response was lost.
+    if (hasKubeErrorCode(thrown, 'timeout', 'unavailable')) reportPending(run, request, 'may request')
+    throw thrown
+  })
+  return { request, signal }
+}
+
+function reportNothingToWrite(
+  { context, options }: MoveRun,
+  plan: Exclude<MovePlan, { type: 'write' }>,
+  state: MoveState,
+): number {
+  const { from, to, source, target } = state
+  if (plan.type === 'noAddress') {
+    const problem = source === null ? 'does not exist, and no address is' : 'has no address, and none is'
+    throw new OperationalError({ code: 'noAddress' }, `Service ${from} ${problem} retained or reserved for it`)
+  }
+  const { name, addresses, takeFrom, service } = plan.reservation
+  if (plan.type === 'completed') {
+    const moved = listHeldAddresses(target, addresses).join(' and ')
+    const line = `${moved} already moved from ${from} to ${to} (AddressReservation ${name}); nothing to do`
+    // The output of a dry run is read as YAML.
+    context.io.print(options.dryRun === 'none' ? line : `# ${line}`)
+    return EXIT_CODE.ok
+  }
+  context.io.warn(`error: AddressReservation ${name} already requests a move from ${takeFrom} to ${service}`)
+  context.io.warn(
+    `To cancel that move, run: ${formatMoveCommand(context, { from: takeFrom, to: service }, '--cancel')}`,
+  )
+  return EXIT_CODE.problemsFound
+}
+
+/** Prints what is wrong with the target, and returns whether the move may go ahead. */
+async function approveTarget(
+  { context: { io }, client, options }: MoveRun,
+  state: MoveState,
+  { addresses }: MoveRequest,
+): Promise<boolean> {
+  if (getNestedString(state.target, 'spec', 'type') !== 'LoadBalancer') {
+    io.warn(`error: ${state.to} cannot have an address, because it is not a Service of type LoadBalancer`)
+    return false
+  }
+  const { problems, warnings } = checkTarget({ ...state, addresses, slices: await client.listTargetSlices() })
+  for (const warning of warnings) io.warn(`warning: ${warning}`)
+  for (const problem of problems) io.warn(`${options.force ? 'warning' : 'error'}: ${problem}`)
+  if (problems.length === 0 || options.force) return true
+  io.warn(`Nothing was changed, because clients of ${addresses.join(' and ')} would fail. To move anyway, add --force.`)
+  return false
+}
+
+async function printDryRun({ context, client, options, moveId }: MoveRun, request: MoveRequest): Promise<number> {
+  const object =
+    options.dryRun === 'server'
+      ? await client.writeRequest(request, { moveId, isDryRun: true })
+      : buildRequestObject(request, { namespace: client.namespace, moveId })
+  const { managedFields: _, ...metadata } = asRecord(getNestedField(object, 'metadata'))
+  // Kubernetes reads YAML 1.1, in which more strings need quotes than in YAML 1.2.
+  context.io.write(stringify({ ...asRecord(object), metadata }, { version: '1.1', lineWidth: 0 }))
+  return EXIT_CODE.ok
+}
+
+async function waitForMove(run: MoveRun, request: MoveRequest, signal: AbortSignal): Promise<number> {
+  const { context, client, options, moveId } = run
+  const { io, clock } = context
+  const name = getReservationName(request)
+  let lastMessage = ''
+  io.showProgress(`waiting for the controller to move the address to ${request.to}`)
+  const result = await pollUntil(
+    { clock, signal, timeoutMs: options.timeout, intervalMs: POLL_INTERVAL_MS },
+    async () => {
+      const progress = evaluateProgress(await client.readReservation(name), { ...request, moveId })
+      if (progress.state !== 'pending') return progress
+      lastMessage = progress.message
+      return undefined
+    },
+  )
+  if (result.outcome !== 'done') {
+    const cause = result.outcome === 'timeout' ? 'timed out' : 'interrupted'
+    io.warn(`error: ${cause} before the controller confirmed the move${lastMessage && `; it reports: ${lastMessage}`}`)
+    reportPending(run, request)
+    return EXIT_CODE.fatal
+  }
+  if (result.value.state === 'rejected') return await withdrawRejectedMove(run, result.value.message)
+  if (result.value.state === 'completed') return await reportCompleted(run, request)
+  io.warn(`error: someone else has changed or deleted AddressReservation ${name}, so the result of the move is unknown`)
+  io.warn(
+    `To see which Service has the address, run: ${context.formatCommand('explain', 'address', request.addresses[0] ?? '')}`,
+  )
+  return EXIT_CODE.fatal
+}
+
+async function reportCompleted({ context, client }: MoveRun, request: MoveRequest): Promise<number> {
+  const { from, to, addresses } = request
+  // A single-stack target gets only one address of a dual-stack reservation.
+  const held = listHeldAddresses(await client.readService(to), addresses)
+  const moved = (held.length > 0 ? held : addresses).join(' and ')
+  context.io.print(`${moved} moved from ${from} to ${to} (AddressReservation ${getReservationName(request)})`)
+  context.io.print(`To move it back, run: ${formatMoveCommand(context, { from: to, to: from })}`)
+  return EXIT_CODE.ok
+}
+
+/** Undoes a rejected request, which would otherwise take effect as soon as its obstacle disappears. */
+async function withdrawRejectedMove({ context, client }: MoveRun, message: string): Promise<number> {
+  context.io.warn(`error: the controller rejected the move: ${message}`)
+  const outcome = await cancelMove(client)
+  if (outcome === 'cancelled' || outcome === 'none') {
+    context.io.warn('The request is withdrawn, and nothing has moved.')
+    return EXIT_CODE.problemsFound
+  }
+  reportTooLate(context, client.move, outcome)
+  return EXIT_CODE.fatal
+}
+
+function reportPending({ context, options }: MoveRun, request: MoveRequest, verb = 'still requests'): void {
+  const { io } = context
+  io.warn(
+    `AddressReservation ${getReservationName(request)} ${verb} the move, so a controller can carry it out at any time.`,
+  )
+  io.warn(`To finish it, run: ${formatMoveCommand(context, request, ...(options.force ? ['--force'] : []))}`)
+  io.warn(`To cancel it, run: ${formatMoveCommand(context, request, '--cancel')}`)
+}

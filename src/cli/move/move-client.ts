@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Sends the API requests of `move`. Every write to an existing reservation has a resourceVersion precondition. */
+import { hasKubeErrorCode, type KubeApi } from '../../kube/api.ts'
+import { ADDRESS_RESERVATIONS, buildResourcePath, ENDPOINT_SLICES, SERVICES } from '../../kube/api-resources.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import { getObject, listObjects, patchObject } from '../cluster/objects.ts'
+import {
+  buildRequestObject,
+  buildRequestPatch,
+  type Move,
+  type MoveRequest,
+  parseStoredReservation,
+  readUndoRecord,
+  type StoredReservation,
+  UNDO_ANNOTATION,
+} from './move-request.ts'
+import type { MoveState } from './plan-move.ts'
+
+/** The controller's status writes change the resourceVersion too, so a conflict is no reason to give up at once. */
+const MAX_ATTEMPTS = 5
+
+/** Reads and writes the objects of one move. Every method throws KubeError. */
+export class MoveClient {
+  readonly move: Move
+  /** Namespace of the installation, which contains the reservations. */
+  readonly namespace: string
+  readonly #api: KubeApi
+
+  constructor(api: KubeApi, namespace: string, move: Move) {
+    this.#api = api
+    this.namespace = namespace
+    this.move = move
+  }
+
+  /** Reads the reservations before the Services, so that the Services are at least as recent as a status about them. */
+  async readState(): Promise<MoveState> {
+    const objects = await listObjects(this.#api, ADDRESS_RESERVATIONS, { namespace: this.namespace })
+    const [source, target] = await Promise.all([this.readService(this.move.from), this.readService(this.move.to)])
+    const reservations = objects.flatMap((object) => parseStoredReservation(object) ?? [])
+    return { ...this.move, source, target, reservations }
+  }
+
+  /** Returns a Service (`namespace/name`), or null if it does not exist. */
+  async readService(key: string): Promise<unknown> {
+    const [namespace = '', name = ''] = key.split('/')
+    return await getObject(this.#api, SERVICES, { namespace, name })
+  }
+
+  async listTargetSlices(): Promise<unknown[]> {
+    const [namespace = '', name = ''] = this.move.to.split('/')
+    const labelSelector = `kubernetes.io/service-name=${name}`
+    return await listObjects(this.#api, ENDPOINT_SLICES, { namespace, labelSelector })
+  }
+
+  async readReservation(name: string): Promise<StoredReservation | null> {
+    return parseStoredReservation(await getObject(this.#api, ADDRESS_RESERVATIONS, { namespace: this.namespace, name }))
+  }
+
+  /** Creates or patches the reservation, and returns it as the API server has stored it. */
+  async writeRequest(
+    request: MoveRequest,
+    { moveId, isDryRun }: Readonly<{ moveId: string; isDryRun: boolean }>,
+  ): Promise<unknown> {
+    const { namespace } = this
+    // An outdated CRD would otherwise drop spec.moveId silently, and the move would run without ever being confirmed.
+    const query = { fieldValidation: 'Strict', ...(isDryRun && { dryRun: 'All' }) }
+    if (request.existing) {
+      const patch = buildRequestPatch(request, moveId)
+      return await patchObject(this.#api, ADDRESS_RESERVATIONS, {
+        namespace,
+        name: request.existing.name,
+        patch,
+        query,
+      })
+    }
+    const path = buildResourcePath(ADDRESS_RESERVATIONS, { namespace })
+    return await this.#api.request({
+      method: 'POST',
+      path,
+      query,
+      body: buildRequestObject(request, { namespace, moveId }),
+    })
+  }
+
+  /** Restores the reservation to its state before the request, or deletes it if it was created for the request. */
+  async undoRequest(reservation: StoredReservation, { isDryRun }: Readonly<{ isDryRun: boolean }>): Promise<void> {
+    const name = { namespace: this.namespace, name: reservation.name }
+    const resourceVersion = getNestedString(reservation.object, 'metadata', 'resourceVersion')
+    const { previous } = readUndoRecord(reservation)
+    const query: Record<string, string> = isDryRun ? { dryRun: 'All' } : {}
+    if (previous) {
+      const patch = { ...previous, metadata: { resourceVersion, annotations: { [UNDO_ANNOTATION]: null } } }
+      await patchObject(this.#api, ADDRESS_RESERVATIONS, { ...name, patch, query })
+      return
+    }
+    // The API server ignores the query parameters of a DELETE request that has a body.
+    const body = { preconditions: { resourceVersion }, ...(isDryRun && { dryRun: ['All'] }) }
+    await this.#api.request({ method: 'DELETE', path: buildResourcePath(ADDRESS_RESERVATIONS, name), query, body })
+  }
+}
+
+/** Repeats a read, decide and write sequence while its write fails because the object has changed since the read. */
+export async function retryOnConflict<T>(attempt: () => Promise<T>): Promise<T> {
+  for (let count = 1; ; count++) {
+    try {
+      return await attempt()
+    } catch (thrown) {
+      if (count === MAX_ATTEMPTS || !hasKubeErrorCode(thrown, 'conflict')) throw thrown
+    }
+  }
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads and builds the AddressReservation that requests a move (docs/dev/decisions/0025-address-reservations.md). An
+ * annotation records how to undo the request, so that another run of the command can cancel it.
+ */
+import { findPendingMoveSourceService } from '../../ipam/reservation-policy.ts'
+import { ADDRESS_RESERVATIONS } from '../../kube/api-resources.ts'
+import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
+import {
+  asRecord,
+  getNestedField,
+  getNestedString,
+  tryParseJson,
+  type UnstructuredObject,
+} from '../../lib/unstructured.ts'
+import {
+  getNamespaceOfServiceKey,
+  isStatusOfMove,
+  parseReservation,
+  type Reservation,
+  type ReservationRejectionReason,
+} from '../../model/reservation.ts'
+
+/** The source and the target of a move, as `namespace/name`. */
+export type Move = Readonly<{ from: string; to: string }>
+
+/** An AddressReservation or a retention record, together with the API object from which it was parsed. */
+export type StoredReservation = Reservation & Readonly<{ object: unknown }>
+
+/** What a reservation was like before a move was requested. */
+export type UndoRecord = Move &
+  Readonly<{
+    /** False if the address was only retained or reserved for the source. */
+    sourceHadAddress: boolean
+    /** A merge patch that restores the reservation, or null if it was created for this move. */
+    previous: UnstructuredObject | null
+  }>
+
+/** A request to write. `existing` is the reservation to patch, or null if one must be created. */
+export type MoveRequest = Move &
+  Readonly<{ addresses: readonly string[]; existing: StoredReservation | null; undo: UndoRecord }>
+
+/** The controller's answer to a request. `superseded` means that someone has changed or deleted the reservation. */
+export type MoveProgress = Readonly<
+  { state: 'completed' | 'superseded' } | { state: 'rejected' | 'pending'; message: string }
+>
+
+export const UNDO_ANNOTATION = 'ipam.metallb.io/undo-move'
+
+/** The fields that a request or the controller's answer to it changes. */
+const RESTORED_FIELDS = {
+  spec: ['addresses', 'service', 'takeFrom', 'moveId'],
+  status: ['addresses', 'state', 'reason', 'message', 'observedMoveId', 'movedFrom', 'movedTo', 'boundServices'],
+}
+/** `NotAllocated` is missing, because the controller also reports it just before it reconciles the target. */
+const FINAL_REASONS: readonly string[] = [
+  'Unusable',
+  'ServiceNotHandled',
+  'AllocationFailed',
+] satisfies ReservationRejectionReason[]
+
+/** Parses an AddressReservation from the API server. Returns null if there is none. */
+export function parseStoredReservation(object: unknown): StoredReservation | null {
+  const trimmed = new ObjectTrimmer(ADDRESS_RESERVATIONS).trim(object)
+  return trimmed && { ...parseReservation(trimmed), object }
+}
+
+/** Returns whether a reservation requests a move that the controller has not recorded as completed. */
+export function hasPendingMove(reservation: Reservation): boolean {
+  return findPendingMoveSourceService(reservation) !== ''
+}
+
+/** Returns the merge patch that restores the fields of a reservation that a move changes. */
+export function snapshotReservation(object: unknown): UnstructuredObject {
+  const pick = (section: keyof typeof RESTORED_FIELDS) =>
+    Object.fromEntries(RESTORED_FIELDS[section].map((field) => [field, getNestedField(object, section, field) ?? null]))
+  return { spec: pick('spec'), status: pick('status') }
+}
+
+/**
+ * Returns how to undo the move that a reservation requests. If it was written by hand, its earlier state is unknown, and
+ * undoing it reserves the address for the source.
+ */
+export function readUndoRecord({ object, takeFrom: from, service: to }: StoredReservation): UndoRecord {
+  const record = tryParseJson(getNestedString(object, 'metadata', 'annotations', UNDO_ANNOTATION))
+  if (getNestedString(record, 'from') !== from || getNestedString(record, 'to') !== to) {
+    const spec = { addresses: getNestedField(object, 'spec', 'addresses'), service: from }
+    return { from, to, sourceHadAddress: true, previous: snapshotReservation({ spec }) }
+  }
+  const previous = getNestedField(record, 'previous')
+  const sourceHadAddress = getNestedField(record, 'sourceHadAddress') !== false
+  return { from, to, sourceHadAddress, previous: previous === null ? null : snapshotReservation(previous) }
+}
+
+/** Returns the name of the reservation that carries a request. */
+export function getReservationName({ existing, addresses: [first = ''] }: MoveRequest): string {
+  return existing?.name ?? `ip-${first.replaceAll(/[.:]/g, '-')}-moved`
+}
+
+/** Builds the merge patch that adds a request to an existing reservation, provided that it has not changed. */
+export function buildRequestPatch({ from, to, addresses, existing, undo }: MoveRequest, moveId: string) {
+  const resourceVersion = getNestedString(existing?.object, 'metadata', 'resourceVersion')
+  return {
+    metadata: { ...(existing && { resourceVersion }), annotations: { [UNDO_ANNOTATION]: JSON.stringify(undo) } },
+    spec: { addresses, service: to, takeFrom: from, moveId },
+  }
+}
+
+/** Builds the complete AddressReservation as it is after the request has been written. */
+export function buildRequestObject(
+  request: MoveRequest,
+  { namespace, moveId }: Readonly<{ namespace: string; moveId: string }>,
+): UnstructuredObject {
+  const { group, version, kind } = ADDRESS_RESERVATIONS
+  const namespaces = [...new Set([request.from, request.to].map(getNamespaceOfServiceKey))]
+  const base = asRecord(
+    request.existing?.object ?? { metadata: { name: getReservationName(request), namespace }, spec: { namespaces } },
+  )
+  const patch = buildRequestPatch(request, moveId)
+  const annotations = { ...asRecord(getNestedField(base, 'metadata', 'annotations')), ...patch.metadata.annotations }
+  return {
+    apiVersion: `${group}/${version}`,
+    kind,
+    ...base,
+    metadata: { ...asRecord(base['metadata']), annotations },
+    spec: { ...asRecord(base['spec']), ...patch.spec },
+  }
+}
+
+/** Evaluates the controller's answer to the request `moveId`. A status about another request counts as no answer. */
+export function evaluateProgress(
+  reservation: StoredReservation | null,
+  { from, to, moveId }: Move & Readonly<{ moveId: string }>,
+): MoveProgress {
+  if (reservation?.moveId !== moveId || reservation.takeFrom !== from || reservation.service !== to)
+    return { state: 'superseded' }
+  if (!hasPendingMove(reservation)) return { state: 'completed' }
+  const status = getNestedField(reservation.object, 'status')
+  if (!isStatusOfMove(status, moveId)) return { state: 'pending', message: '' }
+  const state = FINAL_REASONS.includes(getNestedString(status, 'reason')) ? 'rejected' : 'pending'
+  return { state, message: getNestedString(status, 'message') }
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Decides what `move` has to write, given the two Services and the AddressReservations. */
+import { isAddressRetentionRecord, RESERVATION_KIND } from '../../lib/kube-object.ts'
+import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
+import {
+  hasPendingMove,
+  type Move,
+  type MoveRequest,
+  readUndoRecord,
+  type StoredReservation,
+  snapshotReservation,
+} from './move-request.ts'
+
+/** The objects that a move concerns. `source` and `target` are null if the Service does not exist. */
+export type MoveState = Move &
+  Readonly<{ source: unknown; target: unknown; reservations: readonly StoredReservation[] }>
+
+/**
+ * How far a requested move has come. The controller writes the two Services one after the other, and `started` is the
+ * time in between. `none` means that the move is not requested, or that it was completed and reverted later.
+ */
+export type MoveStage = Readonly<
+  { stage: 'none' } | { stage: 'requested' | 'started' | 'completed'; reservation: StoredReservation }
+>
+
+export type MovePlan = Readonly<
+  | { type: 'write'; request: MoveRequest; stage: 'none' | 'requested' | 'started' }
+  | { type: 'completed' | 'otherMovePending'; reservation: StoredReservation }
+  | { type: 'noAddress' }
+>
+
+/** Returns the valid addresses in a Service's status, in canonical form. */
+export function listServiceAddresses(service: unknown): readonly string[] {
+  const ingress = getNestedList(service, 'status', 'loadBalancer', 'ingress')
+  return ingress.flatMap((entry) => parseIp(getNestedString(entry, 'ip')) ?? []).map(formatIp)
+}
+
+/** Returns those addresses of a reservation that a Service has. */
+export function listHeldAddresses(service: unknown, reserved: readonly string[]): readonly string[] {
+  return listServiceAddresses(service).filter((address) => reserved.includes(address))
+}
+
+/** Determines how far the move has come. It relies on the Services, because the reservation's status is written last. */
+export function findMoveStage({ from, to, source, target, reservations }: MoveState): MoveStage {
+  const reservation = reservations.find(({ takeFrom, service }) => takeFrom === from && service === to)
+  if (!reservation) return { stage: 'none' }
+  const hasAddress = (service: unknown) => listHeldAddresses(service, reservation.addresses).length > 0
+  if (hasAddress(target) && !hasAddress(source)) return { stage: 'completed', reservation }
+  if (!hasPendingMove(reservation)) return { stage: 'none' }
+  const hasSourceLostAddress = source !== null && !hasAddress(source) && readUndoRecord(reservation).sourceHadAddress
+  return { stage: hasAddress(target) || hasSourceLostAddress ? 'started' : 'requested', reservation }
+}
+
+/**
+ * Plans a move. One that is already requested is resumed with its original addresses, because the source may have
+ * received another address in the meantime.
+ */
+export function planMove(state: MoveState): MovePlan {
+  const current = findMoveStage(state)
+  if (current.stage === 'none') return planNewMove(state)
+  const { stage, reservation: existing } = current
+  if (stage === 'completed') return { type: 'completed', reservation: existing }
+  const { from, to } = state
+  const request = { from, to, existing, addresses: existing.addresses, undo: readUndoRecord(existing) }
+  return { type: 'write', stage, request }
+}
+
+function planNewMove({ from, to, source, reservations }: MoveState): MovePlan {
+  const inUse = listServiceAddresses(source)
+  const held = inUse.length > 0 ? inUse : (reservations.find((one) => getHolder(one) === from)?.addresses ?? [])
+  if (held.length === 0) return { type: 'noAddress' }
+  const existing =
+    reservations.find(
+      ({ name, addresses }) =>
+        !isAddressRetentionRecord({ kind: RESERVATION_KIND, name }) && addresses.some((one) => held.includes(one)),
+    ) ?? null
+  // If the source is the target of the reservation's move, that move has given it the address and is over.
+  if (existing && hasPendingMove(existing) && !(existing.service === from && inUse.length > 0))
+    return { type: 'otherMovePending', reservation: existing }
+  // Both IP families move, even if only the Service or only its reservation has both.
+  const addresses = held.length > 1 || !existing ? held : existing.addresses
+  const previous = existing && snapshotReservation(existing.object)
+  const undo = { from, to, sourceHadAddress: inUse.length > 0, previous }
+  return { type: 'write', stage: 'none', request: { from, to, addresses, existing, undo } }
+}
+
+/** Returns the Service that has a reservation's addresses, or else the one for which they are retained or reserved. */
+function getHolder({ object, service }: StoredReservation): string {
+  return getNestedString(object, 'status', 'service') || service
+}
