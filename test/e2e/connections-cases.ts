@@ -88,16 +88,16 @@ const METALLB_TABLE = /metallb/
 // This test runs before the random events, in which a dead node misses the end of connections and keeps their conntrack
 // entries.
 test('drain reports the connections that still pass through the node, and waits for them', async (t) => {
-  t.after(() => waitForPluginOutput(/announces again/, 'undrain', 'node-1'))
+  t.after(() => waitForPluginOutput(/^node node-1 (undrained|has no annotation)/m, 'undrain', 'node-1'))
   await fixture.sendCommand({ type: 'hold', ips: fixture.ips.routed, each: 50 })
-  await waitForPluginOutput(/still pass through node-1, .*: [1-9]\d*$/m, 'drain', 'node-1')
+  await waitForPluginOutput(/^[1-9]\d* open connections? through node-1 will break/m, 'drain', 'node-1')
   await fixture.sendCommand({ type: 'hold', ips: [], each: 0 })
   await waitForPluginOutput(
     /^no open connection passes through node-1$/m,
     'drain',
     'node-1',
     '--wait-for-connections',
-    '20',
+    '20s',
   )
 })
 

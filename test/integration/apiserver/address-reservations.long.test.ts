@@ -3,9 +3,11 @@
  * Tests retained, reserved and moved addresses against a real API server, using Helm, kubectl and the kubectl plugin.
  */
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { after, afterEach, before, test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -23,7 +25,12 @@ import { type ApiServer, startApiServer } from '../../framework/apiserver/api-se
 import { applyCrds, applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import type { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
-import { buildMetallbObject, buildNamespace, buildService } from '../../framework/apiserver/object-builders.ts'
+import {
+  buildEndpointSlice,
+  buildMetallbObject,
+  buildNamespace,
+  buildService,
+} from '../../framework/apiserver/object-builders.ts'
 import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import {
@@ -85,6 +92,12 @@ function runShell(command: string): Promise<string> {
 async function createAndAwaitAddress(name: string, fields: object = {}, annotations = {}): Promise<string> {
   await server.client.create(buildService(name, fields, { annotations }))
   return await waitForAddress(server, name)
+}
+
+/** Creates a Service with a ready IPv4 endpoint, which `move` requires of its target, and returns its address. */
+async function createReadyService(name: string, fields: object = {}, annotations = {}): Promise<string> {
+  await applyManifests(server.client, [buildEndpointSlice(name, ['node-1'])])
+  return await createAndAwaitAddress(name, fields, annotations)
 }
 
 function waitForRetentionState(name: string, state: string): Promise<unknown> {
@@ -152,7 +165,7 @@ for (const unwritten of ['old', 'new']) {
     const proxy = await RequestDelayingProxy.start(server)
     context.after(() => proxy.close())
     await runLeader(proxy.kubeconfig)
-    const [address, other] = [await createAndAwaitAddress('old'), await createAndAwaitAddress('new')]
+    const [address, other] = [await createAndAwaitAddress('old'), await createReadyService('new')]
     const held = proxy.hold((request) => request === `PATCH ${SERVICES_PATH}/${unwritten}/status`)
     const moving = runShell('kubectl metallb move default/old default/new')
     await held
@@ -194,30 +207,33 @@ test('kubectl metallb move changes nothing when denied, and moves a reserved add
   const door = await createAndAwaitAddress('bound', {}, { 'ipam.metallb.io/reservation': 'door' })
   const [plain] = [
     await createAndAwaitAddress('plain'),
-    await createAndAwaitAddress('fixed', { loadBalancerIP: '10.7.7.7' }),
+    await createReadyService('fixed', { loadBalancerIP: '10.7.7.7' }),
   ]
   const held = await listAssignedAddresses(server)
   for (const from of ['bound', 'plain'])
     assert.match(
       await runShell(`kubectl metallb move default/${from} default/fixed`),
-      /^1 nothing has moved: default\/fixed cannot .* remove that request\n$/,
+      /^1 [^]*rejected the move: default\/fixed cannot .* remove that request\n.* nothing has moved\.\n$/,
     )
-  assert.match(await runShell('kubectl metallb move default/plain default/nobody'), /^2 .*"nobody" not found/)
+  assert.match(
+    await runShell('kubectl metallb move default/plain default/nobody'),
+    /^2 .*Service default\/nobody does not exist/,
+  )
   assert.match(
     await runShell('kubectl metallb move default/nobody default/plain'),
-    /^2 .*has no address, and none is kept for it/,
+    /^2 .*does not exist, and no address is retained or reserved for it/,
   )
-  assert.match(await runShell('kubectl metallb move plain fixed'), /^2 .*Write: NAMESPACE\/NAME/)
+  assert.match(await runShell('kubectl metallb move plain a/b/c'), /^2 .*expected NAME, NAMESPACE\/NAME/)
   assert.deepEqual(await listAssignedAddresses(server), held)
-  assert.doesNotMatch(await runShell('kubectl get -A addressreservations -o yaml'), /-moved|(takeFrom|movedTo): \w/)
-
-  await createAndAwaitAddress('next')
-  assert.match(
-    await runShell('kubectl metallb move default/bound default/next'),
-    /^0 .* AddressReservation door holds it there/,
+  assert.doesNotMatch(
+    await runShell('kubectl get -A addressreservations -o yaml'),
+    /-moved|undo-move|(takeFrom|moveId|movedTo): \w/,
   )
+
+  await createReadyService('next')
+  assert.match(await runShell('kubectl metallb move bound svc/next'), /^0 .* moved from .* \(AddressReservation door\)/)
   assert.equal(await waitForAddress(server, 'next'), door)
-  await createAndAwaitAddress('successor')
+  await createReadyService('successor')
   await server.client.delete(buildService('plain'))
   await waitForRetentionState('plain', 'Retained')
   assert.match(await runShell('kubectl metallb move default/plain default/successor'), /^0 /)
@@ -226,7 +242,7 @@ test('kubectl metallb move changes nothing when denied, and moves a reserved add
 
 test('a completed address move that another controller has reverted is not repeated until the user requests it again', async () => {
   await runLeader()
-  const [address, other] = [await createAndAwaitAddress('old'), await createAndAwaitAddress('new')]
+  const [address, other] = [await createAndAwaitAddress('old'), await createReadyService('new')]
   const move = 'kubectl metallb move default/old default/new'
   assert.match(await runShell(move), /^0 /)
   const target = { path: RESERVATIONS, name: `ip-${address.replaceAll('.', '-')}-moved` }
@@ -259,7 +275,14 @@ test('kubectl metallb move moves both IP families although the reservation has o
   await runLeader()
   const [dual, both] = [{ ipFamilyPolicy: 'PreferDualStack' }, { 'metallb.io/address-pool': 'both' }]
   await createAndAwaitAddress('old', dual, both)
-  await createAndAwaitAddress('new', dual, both)
+  await createReadyService('new', dual, both)
+  const slice = buildEndpointSlice('new', [])
+  await server.client.create({
+    ...slice,
+    metadata: { ...slice.metadata, name: 'new-ipv6' },
+    addressType: 'IPv6',
+    endpoints: [{ addresses: ['fd00::10'] }],
+  })
   await createAndAwaitAddress('single', {}, both)
   await server.client.create(buildReservation('door', { addresses: ['10.8.0.1'] }))
   const door = { path: RESERVATIONS, name: 'door' }
@@ -269,18 +292,101 @@ test('kubectl metallb move moves both IP families although the reservation has o
     (one) => getNestedField(one, 'status', 'state') === 'InUse',
     'door is in use',
   )
-  assert.match(await runShell('kubectl metallb move default/old default/single'), /^1 nothing has moved: .* add IPv6/)
+  assert.match(await runShell('kubectl metallb move old single'), /^1 [^]*lacks IPv6 in spec.ipFamilies/)
+  assert.match(await runShell('kubectl metallb move old single --force'), /^1 [^]*rejected the move: .* add IPv6/)
   await waitForObject(
     server.client,
     door,
     (one) => String(getNestedField(one, 'status', 'addresses')) === '10.8.0.1',
     'reservation door is unchanged',
   )
-  assert.match(await runShell('kubectl metallb move default/old default/new'), /^0 10.8.0.1 fd08::1 moved/)
+  assert.match(await runShell('kubectl metallb move default/old default/new'), /^0 10.8.0.1 and fd08::1 moved/)
   assert.equal(
     await runShell('kubectl get service new -o jsonpath={.status.loadBalancer.ingress[*].ip}'),
     '0 10.8.0.1 fd08::1',
   )
+})
+
+/** Returns the reservations that are not retention records. */
+async function listReservations(): Promise<readonly unknown[]> {
+  const items = getNestedField(await server.client.get(RESERVATIONS), 'items')
+  assert.ok(Array.isArray(items))
+  return items.filter((item) => getNestedField(item, 'spec') !== undefined)
+}
+
+test('kubectl metallb move needs --force for a target that cannot serve the clients, and a leader in any case', async () => {
+  await runLeader()
+  const address = await createAndAwaitAddress('old')
+  await createAndAwaitAddress('dark')
+  await createReadyService('udp', { ports: [{ name: 'http', protocol: 'UDP', port: 80 }] })
+  await createReadyService('new')
+  assert.match(await runShell('kubectl metallb move old dark'), /^1 error: default\/dark has no ready IPv4 endpoint/)
+  assert.match(await runShell('kubectl metallb move old udp'), /^1 error: default\/udp lacks port 80\/TCP/)
+  assert.match(await runShell('kubectl metallb move old new --dry-run=server'), /^0 apiVersion: [^]* uid: /)
+  await killLeader()
+  assert.match(await runShell('kubectl metallb move old new --force'), /^2 error: .*leader/)
+  assert.deepEqual(await listReservations(), [])
+  await runLeader()
+  assert.match(await runShell('kubectl metallb move old dark --force'), /^0 [^]*warning: .* no ready IPv4 endpoint/)
+  assert.equal(await waitForAddress(server, 'dark'), address)
+})
+
+/** Replaces the leader with a Lease that stays valid, like that of a controller that has just died. */
+async function replaceLeaderWithLease(): Promise<void> {
+  await killLeader()
+  const renewTime = new Date().toISOString().replace('Z', '000Z')
+  await server.client.create({
+    apiVersion: 'coordination.k8s.io/v1',
+    kind: 'Lease',
+    metadata: { name: 'metallb-controller', namespace: 'metallb-system' },
+    spec: { holderIdentity: 'dead_0', leaseDurationSeconds: 600, renewTime },
+  })
+}
+
+/** Starts `move old new` and waits until it has written its request. `result` has the format of `runShell`. */
+async function startMove(address: string): Promise<Readonly<{ interrupt(): void; result: Promise<string> }>> {
+  const earlierId = getNestedField((await listReservations())[0], 'spec', 'moveId')
+  const env = { ...process.env, KUBECONFIG: server.kubeconfig }
+  const child = spawn(join(BIN, 'kubectl-metallb'), ['move', 'old', 'new'], { env, stdio: ['ignore', 'pipe', 'pipe'] })
+  const result = Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')]).then(
+    ([stdout, stderr]) => `${child.exitCode} ${stdout}${stderr}`,
+  )
+  await waitForObject(
+    server.client,
+    { path: RESERVATIONS, name: `ip-${address.replaceAll('.', '-')}-moved` },
+    (one) => ![undefined, earlierId].includes(getNestedField(one, 'spec', 'moveId')),
+    'the move is requested',
+  )
+  return { interrupt: () => void child.kill('SIGINT'), result }
+}
+
+test('an interrupted kubectl metallb move prints commands that cancel it and that finish it', async () => {
+  await runLeader()
+  const [address] = [await createAndAwaitAddress('old'), await createReadyService('new')]
+  await replaceLeaderWithLease()
+  const interruptMove = async () => {
+    const { interrupt, result } = await startMove(address)
+    interrupt()
+    const output = await result
+    const [, finish, cancel] = /^2 [^]*To finish it, run: (.*)\nTo cancel it, run: (.*)\n$/.exec(output) ?? []
+    assert.ok(finish && cancel, output)
+    return { finish, cancel }
+  }
+  const { finish, cancel } = await interruptMove()
+  assert.match(await runShell(`${cancel} --dry-run=server`), /^0 .* would be cancelled/)
+  assert.match(await runShell(cancel), /^0 .* is cancelled/)
+  assert.deepEqual(await listReservations(), [])
+
+  await interruptMove()
+  const resumed = await startMove(address)
+  await server.client.send('DELETE', LEASE)
+  await runLeader()
+  assert.match(await resumed.result, new RegExp(`^0 ${address} moved from default/old to default/new`))
+  const moved = await listAssignedAddresses(server)
+  assert.equal(moved.get('new'), address)
+  assert.match(await runShell(finish), new RegExp(`^0 ${address} already moved`))
+  assert.match(await runShell(cancel), /^1 .*cannot be cancelled/)
+  assert.deepEqual(await listAssignedAddresses(server), moved)
 })
 
 test('without the AddressReservation CRD, the leader retains addresses in memory and logs that once', async () => {

@@ -29,6 +29,7 @@ const EXAMPLE = join(import.meta.dirname, '../../../examples/failover-test')
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
 const JOB_SERVICE_ACCOUNT = 'system:serviceaccount:metallb-system:failover-test'
 const MANUAL_FAILBACK_FLAGS = ['--l2-failback=manual']
+const WEB_MOVED = 'default/web (layer2): moved, now announced by node-2\n'
 let fixture: MemberlistFixture
 let prober: ArpProber
 let drainedAtMs = 0
@@ -93,16 +94,17 @@ async function runPlugin(...args: readonly string[]): Promise<{ status: number |
 
 test('drain hands the address to the other node before the drained node stops announcing, and prints what moved where', async () => {
   drainedAtMs = monotonicMs()
-  const { status, out, err } = await runPlugin('drain', 'node-1', '--reason', 'new kernel')
-  assert.match(out, /\nnode node-1 is drained \(new kernel, [\d:TZ-]+\) and announces nothing\n/, err)
-  assert.match(out, /\nmoved {2}default\/web \(layer2\): announced by node-2\n$/)
+  const { status, out, err } = await runPlugin('drain', 'node/node-1', '--reason', 'new kernel', '--timeout', '30s')
+  assert.equal(out, `${WEB_MOVED}node node-1 is drained and announces nothing\n`, err)
+  const { metadata } = await fixture.server.client.get('/api/v1/nodes/node-1')
+  assert.match(metadata.annotations?.['metallb.io/drain'] ?? '', /^new kernel, [\d:.TZ-]+$/)
   assert.equal(status, 0)
   await prober.waitForSoleOwner(fixture.getMac('node-2'))
 })
 
 test('undrain moves the address back to the node without an outage', async () => {
   const { status, out } = await runPlugin('undrain', 'node-1')
-  assert.deepEqual([status, out], [0, 'node-1 announces again\n'])
+  assert.deepEqual([status, out], [0, 'node node-1 undrained\n'])
   await prober.waitForSoleOwner(fixture.getMac('node-1'))
   const [address = ''] = prober.ips
   const gapMs = prober.record.measureMaxReplyGapMs(address, { fromMs: drainedAtMs, toMs: monotonicMs() - 100 })
@@ -123,8 +125,8 @@ test('with manual failback, a restarted node takes its address back only after t
   )
   await prober.waitForSoleOwner(fixture.getMac('node-2'))
   const { status, out, err } = await runPlugin('failback', 'node-1')
-  assert.deepEqual([status, out], [0, 'node-1 has failed back and announces its own addresses\n'], err)
-  assert.equal((await runPlugin('failback', '--all')).out, 'nothing to do: no speaker says that it waits\n')
+  assert.deepEqual([status, out], [0, 'node node-1 has failed back\n'], err)
+  assert.equal((await runPlugin('failback', '--all')).out, 'no speaker reports a pending failback; nothing to do\n')
   await prober.waitForSoleOwner(fixture.getMac('node-1'))
   await fixture.waitForL2Status('web', 'node-1')
 })
@@ -182,20 +184,23 @@ test('drain keeps announcing an address that no other node can announce, and exi
   await fixture.waitForL2Status('local', 'node-1')
   await forgeEvents('node-1')
   const { status, out } = await runPlugin('drain', 'node-1')
-  assert.match(
-    out,
-    /is drained .*, but still announces Services that no other node can take over: default\/local\n/,
-    local,
-  )
-  assert.match(out, /\nmoved {2}default\/web \(layer2\): announced by node-2\n/)
-  assert.match(out, /\nstays {2}default\/local \(layer2\): no other node can announce it\n/)
+  const stays = 'default/local (layer2): stays, because no other node can announce it\n'
+  assert.equal(out, `${stays}${WEB_MOVED}node node-1 is drained, but still announces 1 Service\n`, local)
   assert.equal(status, 1)
 })
 
-test('the kubectl plugin rejects an unknown node, a missing argument and an unknown command', async () => {
-  const { status, err } = await runPlugin('drain', 'node-9')
-  assert.equal(status, 2)
-  assert.match(err, /no speaker of a node node-9 reports to namespace metallb-system\. See kubectl get nodes/)
-  assert.match((await runPlugin('drain')).err, /which node\?/)
-  assert.match((await runPlugin('dwain', 'node-1')).err, /there is no command dwain/)
-})
+const ERROR_CASES = [
+  { name: 'an unknown node', args: ['drain', 'node-9'], expected: /node node-9 does not exist/ },
+  { name: 'a node without a speaker', args: ['drain', 'bare'], expected: /no speaker reports for node bare/ },
+  { name: 'a missing permission', args: ['drain', 'node-2', '--as', 'nobody'], expected: /forbidden/i },
+  { name: 'a missing argument', args: ['drain'], expected: /missing required argument 'node'/ },
+  { name: 'an unknown command', args: ['dwain', 'node-1'], expected: /unknown command 'dwain'/ },
+]
+for (const { name, args, expected } of ERROR_CASES) {
+  test(`the kubectl plugin names ${name} as the cause of its failure`, async () => {
+    await applyManifests(fixture.server.client, [{ apiVersion: 'v1', kind: 'Node', metadata: { name: 'bare' } }])
+    const { status, err } = await runPlugin(...args)
+    assert.match(err, expected)
+    assert.equal(status, 2)
+  })
+}
