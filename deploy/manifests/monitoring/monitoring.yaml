@@ -160,7 +160,7 @@ spec:
         - alert: MetalLBSpeakerNotInMemberlist
           annotations:
             description: 'Two nodes may announce the same address (split brain), which breaks
-              client connections. Run: kubectl metallb doctor -n metallb-system'
+              client connections. Run: kubectl metallb doctor --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBSpeakerNotInMemberlist.md
             summary: A running speaker is missing from the memberlist
           expr: |
@@ -174,7 +174,7 @@ spec:
         - alert: MetalLBStaleConfig
           annotations:
             description: 'Clients are not affected. Changes of this object have no effect
-              until it is corrected. Run: kubectl metallb status -n metallb-system'
+              until it is corrected. Run: kubectl metallb status --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBStaleConfig.md
             summary: A configuration object is invalid, and its last valid version is in use
           expr: count by (cluster, namespace) (metallb_k8s_client_config_stale_bool == 1)
@@ -184,7 +184,7 @@ spec:
         - alert: MetalLBConfigNotLoaded
           annotations:
             description: 'These speakers announce nothing, and Services get no address. Run:
-              kubectl metallb status -n metallb-system'
+              kubectl metallb status --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBConfigNotLoaded.md
             summary: 'Controllers and speakers without a valid configuration: {{ $value }}'
           expr: count by (cluster, namespace) (metallb_k8s_client_config_loaded_bool == 0)
@@ -194,7 +194,7 @@ spec:
         - alert: MetalLBAddressPoolExhausted
           annotations:
             description: 'The next Service that needs an address of this pool gets none. Run:
-              kubectl metallb explain pool {{ $labels.pool }} -n metallb-system'
+              kubectl metallb explain pool {{ $labels.pool }} --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBAddressPoolExhausted.md
             summary: All addresses of pool {{ $labels.pool }} are in use
           expr: |
@@ -208,7 +208,7 @@ spec:
         - alert: MetalLBAddressPoolUsage75Percent
           annotations:
             description: 'Clients are not affected until the pool is full. Run: kubectl metallb
-              explain pool {{ $labels.pool }} -n metallb-system'
+              explain pool {{ $labels.pool }} --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBAddressPoolExhausted.md
             summary: More than 75 % of the addresses of pool {{ $labels.pool }} are
               in use
@@ -222,7 +222,7 @@ spec:
         - alert: MetalLBAddressPoolUsage85Percent
           annotations:
             description: 'Clients are not affected until the pool is full. Run: kubectl metallb
-              explain pool {{ $labels.pool }} -n metallb-system'
+              explain pool {{ $labels.pool }} --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBAddressPoolExhausted.md
             summary: More than 85 % of the addresses of pool {{ $labels.pool }} are
               in use
@@ -236,7 +236,7 @@ spec:
         - alert: MetalLBAddressPoolUsage95Percent
           annotations:
             description: 'Clients are not affected until the pool is full. Run: kubectl metallb
-              explain pool {{ $labels.pool }} -n metallb-system'
+              explain pool {{ $labels.pool }} --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBAddressPoolExhausted.md
             summary: More than 95 % of the addresses of pool {{ $labels.pool }} are
               in use
@@ -250,7 +250,7 @@ spec:
         - alert: MetalLBAddressPoolFullSoon
           annotations:
             description: 'Clients are not affected until the pool is full. Run: kubectl metallb
-              explain pool {{ $labels.pool }} -n metallb-system'
+              explain pool {{ $labels.pool }} --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBAddressPoolExhausted.md
             summary: Pool {{ $labels.pool }} will be full within a week, at the growth rate
               of the last six days
@@ -268,7 +268,7 @@ spec:
         - alert: MetalLBAllocationFailure
           annotations:
             description: 'These Services are unreachable from outside the cluster. Run: kubectl
-              metallb status -n metallb-system'
+              metallb status --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBAllocationFailure.md
             summary: 'Services wait for an address{{ with $labels.pool }} of pool {{ . }}{{
               end }}: {{ $labels.reason }}'
@@ -278,7 +278,7 @@ spec:
             severity: warning
         - alert: MetalLBServiceNotAnnounced
           annotations:
-            description: 'These addresses are unreachable. Run: kubectl metallb status -n
+            description: 'These addresses are unreachable. Run: kubectl metallb status --metallb-namespace
               metallb-system'
             runbook_url: docs/runbooks/MetalLBServiceNotAnnounced.md
             summary: 'Services that no node announces: {{ $value }} ({{ $labels.reason }})'
@@ -289,7 +289,7 @@ spec:
         - alert: MetalLBAddressConflict
           annotations:
             description: 'Some clients reach that machine instead of the Service. Run: kubectl
-              metallb status -n metallb-system'
+              metallb status --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBAddressConflict.md
             summary: Another machine uses the address {{ $labels.ip }} of a Service
           expr: increase(metallb_layer2_conflicts_total[15m]) > 0
@@ -299,7 +299,7 @@ spec:
           annotations:
             description: 'This router sends nothing to the node. If it has no session with
               another node either, clients behind it reach no Service. Run: kubectl metallb
-              status -n metallb-system'
+              status --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBBGPSessionDown.md
             summary: '{{ or $labels.pod $labels.instance }} has no BGP session with {{ $labels.peer
               }}'
@@ -334,7 +334,7 @@ spec:
           annotations:
             description: 'Clients are not affected. When it has expired, the API server no
               longer checks objects of metallb.io before it stores them. Run: kubectl metallb
-              doctor -n metallb-system'
+              doctor --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBCertificateExpiring.md
             summary: The certificate of the webhooks expires in {{ humanizeDuration $value
               }}
@@ -344,7 +344,7 @@ spec:
             severity: warning
         - alert: MetalLBGlobalServiceNotServed
           annotations:
-            description: 'Its address is unreachable. Run: kubectl metallb fleet status -n
+            description: 'Its address is unreachable. Run: kubectl metallb fleet status --metallb-namespace
               metallb-system'
             runbook_url: docs/runbooks/MetalLBGlobalServiceNotServed.md
             summary: No cluster serves {{ $labels.namespace }}/{{ $labels.name }}
@@ -355,7 +355,7 @@ spec:
         - alert: MetalLBGlobalServiceMemberDown
           annotations:
             description: 'Clients are not affected while another cluster serves. Run: kubectl
-              metallb fleet status -n metallb-system'
+              metallb fleet status --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBGlobalServiceNotServed.md
             summary: 'GlobalServices that cluster {{ $labels.cluster }} cannot serve: {{ $value
               }}'
@@ -372,7 +372,7 @@ spec:
           annotations:
             description: 'If the cluster is lost, others serve in its place. If only its fleet
               controller or the link to it is down, clients are not affected. Run: kubectl
-              metallb fleet status -n metallb-system'
+              metallb fleet status --metallb-namespace metallb-system'
             runbook_url: docs/runbooks/MetalLBFleetClusterDown.md
             summary: Another cluster cannot read cluster {{ $labels.cluster }}
           expr: min by (cluster) (metallb_fleet_cluster_up) == 0

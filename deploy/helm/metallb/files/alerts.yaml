@@ -68,7 +68,7 @@
   summary: A running speaker is missing from the memberlist
   description: >-
     Two nodes may announce the same address (split brain), which breaks client connections.
-    Run: kubectl metallb doctor -n $NAMESPACE
+    Run: kubectl metallb doctor --metallb-namespace $NAMESPACE
 
 - alert: MetalLBStaleConfig
   value: staleConfig
@@ -77,7 +77,7 @@
   summary: A configuration object is invalid, and its last valid version is in use
   description: >-
     Clients are not affected. Changes of this object have no effect until it is corrected.
-    Run: kubectl metallb status -n $NAMESPACE
+    Run: kubectl metallb status --metallb-namespace $NAMESPACE
 
 - alert: MetalLBConfigNotLoaded
   value: configNotLoaded
@@ -86,7 +86,7 @@
   summary: "Controllers and speakers without a valid configuration: {{ $value }}"
   description: >-
     These speakers announce nothing, and Services get no address.
-    Run: kubectl metallb status -n $NAMESPACE
+    Run: kubectl metallb status --metallb-namespace $NAMESPACE
 
 # The IPv6 addresses of a pool count only if it has no IPv4 addresses, since they hardly ever run out. A pool with a single
 # address is intentionally full.
@@ -101,7 +101,7 @@
   summary: All addresses of pool {{ $labels.pool }} are in use
   description: >-
     The next Service that needs an address of this pool gets none.
-    Run: kubectl metallb explain pool {{ $labels.pool }} -n $NAMESPACE
+    Run: kubectl metallb explain pool {{ $labels.pool }} --metallb-namespace $NAMESPACE
 
 - alert: MetalLBAddressPoolUsage$PERCENTPercent
   value: addressPoolUsage
@@ -114,7 +114,7 @@
   summary: More than $PERCENT % of the addresses of pool {{ $labels.pool }} are in use
   description: >-
     Clients are not affected until the pool is full.
-    Run: kubectl metallb explain pool {{ $labels.pool }} -n $NAMESPACE
+    Run: kubectl metallb explain pool {{ $labels.pool }} --metallb-namespace $NAMESPACE
 
 # The pool must have grown in the last three days and in the three days before. So a new pool, and a single rollout of
 # many Services, do not count.
@@ -133,7 +133,7 @@
   summary: Pool {{ $labels.pool }} will be full within a week, at the growth rate of the last six days
   description: >-
     Clients are not affected until the pool is full.
-    Run: kubectl metallb explain pool {{ $labels.pool }} -n $NAMESPACE
+    Run: kubectl metallb explain pool {{ $labels.pool }} --metallb-namespace $NAMESPACE
 
 - alert: MetalLBAllocationFailure
   value: allocationFailure
@@ -142,7 +142,7 @@
   summary: "Services wait for an address{{ with $labels.pool }} of pool {{ . }}{{ end }}: {{ $labels.reason }}"
   description: >-
     These Services are unreachable from outside the cluster.
-    Run: kubectl metallb status -n $NAMESPACE
+    Run: kubectl metallb status --metallb-namespace $NAMESPACE
 
 # A Service without a ready endpoint is intentionally not announced.
 - alert: MetalLBServiceNotAnnounced
@@ -153,7 +153,7 @@
   summary: "Services that no node announces: {{ $value }} ({{ $labels.reason }})"
   description: >-
     These addresses are unreachable.
-    Run: kubectl metallb status -n $NAMESPACE
+    Run: kubectl metallb status --metallb-namespace $NAMESPACE
 
 - alert: MetalLBAddressConflict
   value: addressConflict
@@ -161,7 +161,7 @@
   summary: Another machine uses the address {{ $labels.ip }} of a Service
   description: >-
     Some clients reach that machine instead of the Service.
-    Run: kubectl metallb status -n $NAMESPACE
+    Run: kubectl metallb status --metallb-namespace $NAMESPACE
 
 - alert: MetalLBBGPSessionDown
   value: bgpSessionDown
@@ -170,7 +170,7 @@
   summary: "{{ or $labels.pod $labels.instance }} has no BGP session with {{ $labels.peer }}"
   description: >-
     This router sends nothing to the node. If it has no session with another node either, clients behind it reach no Service.
-    Run: kubectl metallb status -n $NAMESPACE
+    Run: kubectl metallb status --metallb-namespace $NAMESPACE
 
 - alert: MetalLBBGPSessionFlapping
   value: bgpSessionFlapping
@@ -197,7 +197,7 @@
   summary: The certificate of the webhooks expires in {{ humanizeDuration $value }}
   description: >-
     Clients are not affected. When it has expired, the API server no longer checks objects of metallb.io before it stores them.
-    Run: kubectl metallb doctor -n $NAMESPACE
+    Run: kubectl metallb doctor --metallb-namespace $NAMESPACE
 
 # In the metrics of the fleet controller, the label `cluster` is the one that they are about.
 - alert: MetalLBGlobalServiceNotServed
@@ -208,7 +208,7 @@
   summary: No cluster serves {{ $labels.namespace }}/{{ $labels.name }}
   description: >-
     Its address is unreachable.
-    Run: kubectl metallb fleet status -n $NAMESPACE
+    Run: kubectl metallb fleet status --metallb-namespace $NAMESPACE
 
 # An unreachable cluster has its own alert.
 - alert: MetalLBGlobalServiceMemberDown
@@ -225,7 +225,7 @@
   summary: "GlobalServices that cluster {{ $labels.cluster }} cannot serve: {{ $value }}"
   description: >-
     Clients are not affected while another cluster serves.
-    Run: kubectl metallb fleet status -n $NAMESPACE
+    Run: kubectl metallb fleet status --metallb-namespace $NAMESPACE
 
 - alert: MetalLBFleetClusterDown
   value: fleetClusterDown
@@ -235,7 +235,7 @@
   summary: Another cluster cannot read cluster {{ $labels.cluster }}
   description: >-
     If the cluster is lost, others serve in its place. If only its fleet controller or the link to it is down, clients are not affected.
-    Run: kubectl metallb fleet status -n $NAMESPACE
+    Run: kubectl metallb fleet status --metallb-namespace $NAMESPACE
 
 - alert: MetalLBFleetPoolsOverlap
   value: fleetPoolsOverlap
