@@ -5,11 +5,11 @@
  */
 
 import { CONTROLLER_FLAGS, FLEET_FLAGS, IGNORED_ENV_VARIABLES, SPEAKER_FLAGS } from './flags/daemon-flags.ts'
-import { type CliCommand, defineCommand } from './flags/define-subcommand.ts'
+import { type DaemonCommand, defineCommand } from './flags/define-subcommand.ts'
 import { runInBackground } from './lib/background-task.ts'
 import { ignoreStdioWriteErrors } from './lib/terminal-escape.ts'
 
-const DAEMONS: Readonly<Record<string, CliCommand>> = {
+const DAEMONS: Readonly<Record<string, DaemonCommand>> = {
   controller: defineCommand({
     description: 'Allocates IP addresses to Services of type LoadBalancer. Replicas elect a leader.',
     flags: CONTROLLER_FLAGS,

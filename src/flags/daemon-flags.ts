@@ -26,8 +26,7 @@ import {
 } from './flag-types.ts'
 import type { FlagValues } from './parse.ts'
 
-/** The `--lb-class` flag, which the `check` and `simulate` commands also accept. */
-export const LB_CLASS_FLAG = defineStringListFlag({
+const LB_CLASS_FLAG = defineStringListFlag({
   help: 'comma-separated loadBalancerClasses to handle; "none" matches Services without a class; default: no class, and all classes under metallb.io/',
   defaultValue: [],
 })

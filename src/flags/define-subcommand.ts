@@ -1,30 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements what all subcommands of `metallb` share: `--help` and the handling of invalid arguments. */
+/** Implements what the subcommands that start a daemon share: `--help` and the handling of invalid arguments. */
 import { OperationalError } from '../lib/errors.ts'
 import { writeTerminalSafeOutput } from '../lib/terminal-escape.ts'
 import type { Flag } from './flag-types.ts'
 import { type FlagSet, type ParsedArguments, parseFlags } from './parse.ts'
 
-export type CliCommand = Readonly<{
+export type DaemonCommand = Readonly<{
   /** A one-line description of the command for `--help`. */
   description: string
-  /** Usage text for the command's positional arguments, such as `KIND NAME`. */
-  argsUsage: string
   /** Runs the command. `name` is the command name as the user typed it, and `args` are the arguments after it. */
   start(name: string, args: readonly string[]): Promise<void>
 }>
 
 type CommandSpec<F extends FlagSet> = Readonly<{
   description: string
-  /** Usage text for the command's positional arguments; see `parseFlags`. Absent for a daemon. */
-  argsUsage?: string
   flags: F
-  /** Text that is appended to `--help`, such as examples. */
-  helpFooter?: string
-  run(parsed: ParsedArguments<F>, args: readonly string[]): Promise<void>
+  run(parsed: ParsedArguments<F>): Promise<void>
 }>
 
-/** Exit status for invalid arguments, as in shells and Go programs. CLI commands also use it for unusable files. */
+/** Exit status for invalid arguments, as in shells and Go programs. */
 const EXIT_USAGE = 2
 /** Exit status of a daemon that cannot run. */
 const EXIT_FAILURE = 1
@@ -34,53 +28,47 @@ const HELP_FLAGS: ReadonlySet<string> = new Set(['--help', '-help', '-h', '--h']
  * Defines a subcommand that parses its arguments and runs. If it throws an OperationalError, the message is printed to
  * stderr and the exit status is set.
  */
-export function defineCommand<F extends FlagSet>(spec: CommandSpec<F>): CliCommand {
-  const { description, argsUsage = '', flags, run } = spec
+export function defineCommand<F extends FlagSet>(spec: CommandSpec<F>): DaemonCommand {
+  const { description, flags, run } = spec
   const start = async (name: string, args: readonly string[]): Promise<void> => {
     if (args.some(isHelpFlag)) {
       writeTerminalSafeOutput(formatHelp(name, spec))
       return
     }
     try {
-      await run(parseFlags(flags, args, process.env, spec.argsUsage), args)
+      await run(parseFlags(flags, args, process.env))
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
       const isFlagError = error.kind.code === 'badFlag'
       const hint = isFlagError ? `(run metallb ${name} --help for usage)\n` : ''
       writeTerminalSafeOutput(`metallb ${name}: ${error.message}\n${hint}`, process.stderr)
-      process.exitCode = isFlagError || spec.argsUsage !== undefined ? EXIT_USAGE : EXIT_FAILURE
+      process.exitCode = isFlagError ? EXIT_USAGE : EXIT_FAILURE
     }
   }
-  return { description, argsUsage, start }
+  return { description, start }
 }
 
 /** Returns whether the argument is `--help`, `-h` or another spelling of them. */
-export function isHelpFlag(arg: string): boolean {
+function isHelpFlag(arg: string): boolean {
   return HELP_FLAGS.has(arg)
 }
 
 /** Formats the --help output of a subcommand. */
-export function formatHelp(
-  name: string,
-  { description, argsUsage = '', flags, helpFooter = '' }: Omit<CommandSpec<FlagSet>, 'run'>,
-): string {
+export function formatHelp(name: string, { description, flags }: Omit<CommandSpec<FlagSet>, 'run'>): string {
   const rows = Object.entries(flags).map(
     ([flag, definition]) => [formatFlagSyntax(flag, definition), describeFlag(definition)] as const,
   )
-  return (
-    `Usage: metallb ${name} [flags] ${argsUsage}`.trimEnd() +
-    `\n\n${description}\n\n${formatHelpColumns(rows)}${helpFooter}`
-  )
+  return `Usage: metallb ${name} [flags]\n\n${description}\n\n${formatHelpColumns(rows)}`
 }
 
 /** Formats rows of help text as two aligned, indented columns. */
-export function formatHelpColumns(rows: readonly (readonly [left: string, right: string])[]): string {
+function formatHelpColumns(rows: readonly (readonly [left: string, right: string])[]): string {
   const width = Math.max(...rows.map(([left]) => left.length)) + 2
   return rows.map(([left, right]) => `  ${left.padEnd(width)}${right}\n`).join('')
 }
 
-function formatFlagSyntax(name: string, { shorthand, isBoolean }: Flag<unknown>): string {
-  return `${shorthand === undefined ? '' : `-${shorthand}, `}--${name}${isBoolean ? '' : ' VALUE'}`
+function formatFlagSyntax(name: string, { isBoolean }: Flag<unknown>): string {
+  return `--${name}${isBoolean ? '' : ' VALUE'}`
 }
 
 function describeFlag({ help, defaultValue, env, noEffectReason, defaultText }: Flag<unknown>): string {

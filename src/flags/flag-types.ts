@@ -15,11 +15,8 @@ export type Flag<T> = Readonly<{
   env?: string
   /** The one-letter form of the flag in CLI commands, such as `-o` for `--output`. */
   shorthand?: string
-  /**
-   * Parses the flag's text. Returns undefined if it is invalid. `previous` is the value from an earlier occurrence of
-   * the same flag.
-   */
-  parse(text: string, previous?: T): T | undefined
+  /** Parses the flag's text. Returns undefined if it is invalid. */
+  parse(text: string): T | undefined
   /** A description of what `parse` accepts, used in error messages: `a port from 0 to 65535`. */
   expected: string
   /** Whether the value may be omitted: `--webhook-http2` means `--webhook-http2=true`. */
@@ -39,17 +36,6 @@ type FlagOptions<T> = Readonly<{
 /** Defines a flag that accepts any string. */
 export function defineStringFlag(options: FlagOptions<string>): Flag<string> {
   return { ...options, parse: (value) => value, expected: 'a string', isBoolean: false }
-}
-
-/** Defines a string flag that may be repeated and collects all of its values. */
-export function defineRepeatedStringFlag(
-  options: Omit<FlagOptions<readonly string[]>, 'defaultValue'>,
-): Flag<readonly string[]> {
-  return {
-    ...defineStringFlag({ ...options, defaultValue: '' }),
-    defaultValue: [],
-    parse: (value, previous = []) => [...previous, value],
-  }
 }
 
 /** Defines a flag that accepts an integer from `min` to `max`, inclusive. */

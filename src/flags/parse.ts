@@ -5,8 +5,7 @@
  * variable only causes a warning and the default is used, because the variable may be set for a whole cluster.
  *
  * A daemon accepts only flags. An unknown flag may come from a newer MetalLB, so it only causes a warning unless it
- * resembles a known flag. A CLI command also accepts positional arguments and one-letter flags (`-o json`), but rejects
- * unknown flags.
+ * resembles a known flag.
  */
 
 import { findClosestMatch } from '../lib/did-you-mean.ts'
@@ -20,59 +19,35 @@ type Environment = Readonly<Record<string, string | undefined>>
 
 export type ParsedArguments<F extends FlagSet> = Readonly<{
   values: FlagValues<F>
-  /** The positional command-line arguments, in order. */
-  positionals: readonly string[]
   warnings: readonly string[]
 }>
 
 /**
- * Parses flags from `argv` (without the command name) and `env`, modifying neither. `argsUsage` describes the
- * positional arguments of a CLI command, such as `KIND [NAME]` or `PATH...`, and is null for a daemon. Throws an
- * OperationalError with code `badFlag` for invalid arguments.
+ * Parses flags from `argv` (without the command name) and `env`, modifying neither. Throws an OperationalError
+ * with code `badFlag` for invalid arguments.
  */
-export function parseFlags<F extends FlagSet>(
-  flags: F,
-  argv: readonly string[],
-  env: Environment,
-  argsUsage?: string | null,
-): ParsedArguments<F>
+export function parseFlags<F extends FlagSet>(flags: F, argv: readonly string[], env: Environment): ParsedArguments<F>
 /**
  * Parses command-line flags. This is the untyped implementation signature: each value has the type of its flag's
  * `parse` and `defaultValue`, which is known only at the call site.
  */
-export function parseFlags(
-  flags: FlagSet,
-  argv: readonly string[],
-  env: Environment,
-  argsUsage: string | null = null,
-): ParsedArguments<FlagSet> {
-  const isCommand = argsUsage !== null
-  const positionals: string[] = []
+export function parseFlags(flags: FlagSet, argv: readonly string[], env: Environment): ParsedArguments<FlagSet> {
   const unknown = new Set<string>()
   const given = new Map<string, unknown>()
   const rest = [...argv]
   for (let arg = rest.shift(); arg !== undefined; arg = rest.shift()) {
-    if (isCommand && (arg === '--' || !arg.startsWith('-') || arg === '-')) {
-      // All arguments after `--` are positional.
-      positionals.push(...(arg === '--' ? rest.splice(0) : [arg]))
-      continue
-    }
-    const [name, text] = splitFlagArgument(arg, flags)
+    const [name, text] = splitFlagArgument(arg)
     const flag = Object.hasOwn(flags, name) ? flags[name] : undefined
     if (flag) {
-      given.set(
-        name,
-        parseFlagValue(flag, { name, text: text ?? (flag.isBoolean ? 'true' : rest.shift()) }, given.get(name)),
-      )
+      given.set(name, parseFlagValue(flag, { name, text: text ?? (flag.isBoolean ? 'true' : rest.shift()) }))
       continue
     }
-    checkUnknownFlag(arg, name, { flags, isCommand })
+    checkUnknownFlag(arg, name, flags)
     unknown.add(name)
     // An unknown flag may or may not take a value. A daemon has no positional arguments, so a following non-flag
     // argument must be its value.
     if (text === undefined && rest[0]?.startsWith('-') === false) rest.shift()
   }
-  if (isCommand) checkPositionalCount(positionals, argsUsage)
   const warnings = [
     ...[...unknown].map((name) => `ignoring unknown flag --${name}`),
     ...[...given.keys()].flatMap((name) => buildNoEffectWarning(`--${name}`, flags[name])),
@@ -80,23 +55,20 @@ export function parseFlags(
   const values = Object.entries(flags).map(([name, flag]): [string, unknown] => {
     return [name, given.has(name) ? given.get(name) : readFromEnvironment(flag, env, warnings)]
   })
-  return { values: Object.fromEntries(values), positionals, warnings }
+  return { values: Object.fromEntries(values), warnings }
 }
 
 /** Splits an argument into the flag name and its value, if the value is in the same argument. */
-function splitFlagArgument(arg: string, flags: FlagSet): readonly [name: string, text?: string] {
-  const [, shorthand, attachedValue] = /^-([a-z])=?([\s\S]*)$/.exec(arg) ?? []
-  const match = Object.keys(flags).find((name) => shorthand !== undefined && flags[name]?.shorthand === shorthand)
-  if (match !== undefined) return attachedValue ? [match, attachedValue] : [match]
+function splitFlagArgument(arg: string): readonly [name: string, text?: string] {
   const [, name = '', text] = /^--?([^-=][^=]*)(?:=([\s\S]*))?$/.exec(arg) ?? []
   return text === undefined ? [name] : [name, text]
 }
 
 type FlagOccurrence = Readonly<{ name: string; text: string | undefined }>
 
-function parseFlagValue(flag: Flag<unknown>, { name, text }: FlagOccurrence, previous: unknown): unknown {
+function parseFlagValue(flag: Flag<unknown>, { name, text }: FlagOccurrence): unknown {
   if (text === undefined) throw createFlagError(`--${name} needs a value: ${flag.expected}`)
-  const value = flag.parse(text, previous)
+  const value = flag.parse(text)
   if (value === undefined) throw createFlagError(formatInvalidValue(`--${name}`, text, flag))
   return value
 }
@@ -105,23 +77,10 @@ function parseFlagValue(flag: Flag<unknown>, { name, text }: FlagOccurrence, pre
  * Throws for an unknown flag unless it is safe to ignore. Ignoring a typo such as `--lb-clas` would take over the
  * Services of other load balancers.
  */
-function checkUnknownFlag(
-  arg: string,
-  name: string,
-  { flags, isCommand }: Readonly<{ flags: FlagSet; isCommand: boolean }>,
-): void {
+function checkUnknownFlag(arg: string, name: string, flags: FlagSet): void {
   if (name === '') throw createFlagError(`unexpected argument ${JSON.stringify(arg)}; this command accepts only flags`)
   const match = findClosestMatch(name, Object.keys(flags))
   if (match !== undefined) throw createFlagError(`unknown flag --${name}; did you mean --${match}?`)
-  if (isCommand) throw createFlagError(`unknown flag ${arg}`)
-}
-
-function checkPositionalCount(positionals: readonly string[], argsUsage: string): void {
-  const names = argsUsage.split(' ').filter((name) => name !== '')
-  const min = names.filter((name) => !name.startsWith('[')).length
-  const max = argsUsage.endsWith('...') ? Infinity : names.length
-  if (positionals.length < min || positionals.length > max)
-    throw createFlagError(`expected ${argsUsage || 'no argument'}, got ${positionals.join(' ') || 'none'}`)
 }
 
 function createFlagError(message: string): OperationalError<{ code: 'badFlag' }> {
