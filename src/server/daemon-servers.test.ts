@@ -12,6 +12,7 @@ import { createConnection, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { connect } from 'node:tls'
 import { SimClock } from '../../test/framework/fake/clock.ts'
 import type { KubeApi } from '../kube/api.ts'
@@ -481,4 +482,29 @@ test('the metrics server sends every series of a metric that takes several batch
   t.after((await startServers({ metrics, flags: { port } })).close)
   const { body } = await get('/metrics', { port })
   assert.equal(body, `# HELP a A.\n# TYPE a gauge\n${ids.map((id) => `a{id="${id}"} 1\n`).join('')}`)
+})
+
+test('the HTTPS server survives a client that resets its connection before the certificate is issued', async (t) => {
+  const port = await findFreePort()
+  t.after((await startServers({ flags: { 'secure-port': port } })).close)
+  const impatient = createConnection({ host: '127.0.0.1', port })
+  await once(impatient, 'connect')
+  const waiting = get('/metrics', { secure: true, port, token: 'reader' })
+  await setImmediate() // Lets the server accept the connection.
+  impatient.resetAndDestroy()
+  assert.equal((await waiting).status, 200)
+})
+
+test('a daemon starts although its certificate cannot be issued, logs the failure and retries', async (t) => {
+  const execPath = t.mock.property(process, 'execPath', '/bin/false')
+  const [port, clock] = [await findFreePort(), new SimClock()]
+  const { close, lines } = await startServers({ clock, flags: { 'secure-port': port } })
+  t.after(close)
+  const scrape = async () => (await get('/metrics', { secure: true, port, token: 'reader' })).status
+  await assert.rejects(scrape())
+  assert.match(lines.join(''), /"level":"warn","msg":"metrics are not served over HTTPS .*Command failed/)
+  execPath.mock.restore()
+  await clock.advance(60_000)
+  const deadline = AbortSignal.timeout(60_000)
+  while ((await scrape().catch(() => null)) !== 200) await sleep(50, undefined, { signal: deadline })
 })

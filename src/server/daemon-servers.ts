@@ -24,7 +24,7 @@ import {
 import type { ReadinessChecks } from './readiness.ts'
 import { type BindPortFn, bindPortOnce, RetryingPortBinder } from './retrying-port-binder.ts'
 import type { RunDirectory } from './run-directory.ts'
-import { createSelfSignedCertificate, type TlsKeyPair, watchCertificateDirectory } from './serving-certificate.ts'
+import { issueCertificateInBackground, type TlsKeyPair, watchCertificateDirectory } from './serving-certificate.ts'
 import { parseTlsFlags, type TlsSettings } from './tls-settings.ts'
 
 type ServerFlags = Pick<
@@ -177,20 +177,23 @@ async function startSecureMetricsServer(
   const handleLive = createLiveHandler({ getLiveApi: () => options.liveApi?.() ?? null, getAuthorizer, clock, log })
   const handler: RequestHandler = (request, path) =>
     path.startsWith(LIVE_PATH_PREFIX) ? handleLive(request, path) : handleAdmin(request, path)
+  const firstAttempt = Promise.withResolvers<void>()
   const server = createHttpsServer(
     { ...settings, ALPNProtocols: ['http/1.1'] },
     createRequestListener('the secure metrics server', handler),
+    directory === '' ? firstAttempt.promise : undefined,
   )
   const onChange = (certificate: TlsKeyPair) => server.setSecureContext({ ...settings, ...certificate })
-  if (directory === '') onChange(await createSelfSignedCertificate(clock))
   const listener = await bind(server, { port, flag })
   const onState = (notReadyReason: string | null) => readiness.setCheck('certificate', () => notReadyReason)
-  const certificateWatch =
-    directory === '' ? null : watchCertificateDirectory({ directory, clock, log, onChange, onState })
+  const certificateSource =
+    directory === ''
+      ? issueCertificateInBackground({ clock, log, onChange, onAttempt: firstAttempt.resolve })
+      : watchCertificateDirectory({ directory, clock, log, onChange, onState })
   return {
     port: listener.port,
     close: async () => {
-      certificateWatch?.close()
+      certificateSource.close()
       await listener.close()
     },
   }

@@ -2,7 +2,8 @@
 /** Creates, starts and closes HTTP servers with timeouts and connection limits. */
 import { createServer, type RequestListener, type Server } from 'node:http'
 import { createServer as createSecureServer, type Server as SecureServer, type ServerOptions } from 'node:https'
-import type { ListenOptions } from 'node:net'
+import type { ListenOptions, Socket } from 'node:net'
+import { runInBackground } from '../lib/background-task.ts'
 import { getErrorCode, getErrorMessage, OperationalError } from '../lib/errors.ts'
 import { HttpConnectionLimiter } from '../lib/http-connection-limiter.ts'
 import { limitAcceptRate } from '../os/accept-rate-limit.ts'
@@ -32,11 +33,31 @@ export function createHttpServer(listener: RequestListener): Server {
 
 /**
  * Creates an HTTPS server with timeouts, a connection limit and an accept rate limit. `options` holds the certificate,
- * the key and the TLS settings.
+ * the key and the TLS settings. Handshakes wait for `certificateSet`, for a caller that sets the certificate later.
  */
-export function createHttpsServer(options: ServerOptions, listener: RequestListener): SecureServer {
+export function createHttpsServer(
+  options: ServerOptions,
+  listener: RequestListener,
+  certificateSet?: Promise<void>,
+): SecureServer {
   const server = createSecureServer({ ...TIMEOUT_OPTIONS, ...options, handshakeTimeout: HEADERS_TIMEOUT_MS }, listener)
+  if (certificateSet) delayHandshakes(server, certificateSet)
   return applyConnectionLimits(server)
+}
+
+/**
+ * Accepts connections but starts their TLS handshakes only after `until`. It must be called on a new server, whose only
+ * `connection` listeners are Node's own, so that the connection limits also apply to waiting clients.
+ */
+function delayHandshakes(server: SecureServer, until: Promise<void>): void {
+  const listeners = server.listeners('connection')
+  const startHandshake = async (socket: Socket) => {
+    socket.on('error', () => {}) // A client may reset the connection while it waits.
+    await until
+    if (!socket.destroyed) for (const listener of listeners) listener.call(server, socket)
+  }
+  server.removeAllListeners('connection')
+  server.on('connection', (socket: Socket) => runInBackground('starting a TLS handshake', startHandshake(socket)))
 }
 
 function applyConnectionLimits<S extends Server | SecureServer>(server: S): S {

@@ -7,8 +7,10 @@ import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
+import { runInBackground } from '../lib/background-task.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import { getErrorMessage, OperationalError } from '../lib/errors.ts'
+import { issueCertificate } from '../lib/issue-certificate.ts'
 import type { Log } from '../lib/log.ts'
 import type { ListenErrorDetails } from './http-server.ts'
 
@@ -16,6 +18,7 @@ import type { ListenErrorDetails } from './http-server.ts'
 export type TlsKeyPair = Readonly<{ cert: string; key: string }>
 
 const POLL_INTERVAL_MS = 1000
+const ISSUE_RETRY_INTERVAL_MS = 60_000
 const YEAR_MS = 365 * 24 * 3600 * 1000
 const HOUR_MS = 3600 * 1000
 
@@ -25,11 +28,45 @@ const HOUR_MS = 3600 * 1000
  * clock skew. Throws an OperationalError with code `certificateNotIssued`.
  */
 export async function createSelfSignedCertificate(clock: Clock): Promise<TlsKeyPair> {
-  // Imported lazily, because most daemons serve metrics over plain HTTP and never need node:child_process.
-  const { issueCertificate } = await import('../lib/issue-certificate.ts')
   const nowMs = clock.wallMs()
   const validity = { notBeforeMs: nowMs - HOUR_MS, notAfterMs: nowMs + 10 * YEAR_MS }
   return await issueCertificate({ commonName: hostname(), dnsNames: [hostname(), 'localhost'] }, validity)
+}
+
+type BackgroundIssueOptions = Pick<CertificateWatchOptions, 'clock' | 'log' | 'onChange'> &
+  Readonly<{
+    /** Called after each attempt to issue the certificate, whether or not it succeeded. */
+    onAttempt(): void
+  }>
+
+/**
+ * Issues the self-signed certificate while the daemon starts, because a speaker must announce without waiting for its
+ * metrics. A failure is logged and retried.
+ */
+export function issueCertificateInBackground({ clock, log, onChange, onAttempt }: BackgroundIssueOptions): {
+  close(): void
+} {
+  let timer: Timer | undefined
+  let isClosed = false
+  const attempt = async () => {
+    try {
+      onChange(await createSelfSignedCertificate(clock))
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error
+      log.warn('metrics are not served over HTTPS until a certificate is issued, will be retried', {
+        error: error.message,
+      })
+      if (!isClosed) timer = clock.after(ISSUE_RETRY_INTERVAL_MS, start)
+    }
+    onAttempt()
+  }
+  const start = () => runInBackground('issuing the metrics certificate', attempt())
+  start()
+  const close = () => {
+    isClosed = true
+    timer?.cancel()
+  }
+  return { close }
 }
 
 /**
