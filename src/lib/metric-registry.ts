@@ -7,7 +7,7 @@
  * at once, which would stall the event loop, so each scrape passes the series to it in batches.
  */
 import { AssertionError } from 'node:assert'
-import { Counter, Gauge, type Histogram, Registry } from 'prom-client'
+import { Counter, Gauge, type Metric, Registry } from 'prom-client'
 import type { HistogramData, MetricDescriptor, MetricFamily, MetricSample } from './metric-types.ts'
 
 /** Content type of the Prometheus text exposition format. */
@@ -125,7 +125,7 @@ function formatBatch(descriptor: MetricDescriptor, samples: readonly MetricSampl
   return { text, seriesCount: samples.length }
 }
 
-function createEmptyMetric({ type, name, help, labelNames }: MetricDescriptor): Counter | Gauge {
+function createEmptyMetric({ type, name, help, labelNames }: MetricDescriptor): Counter<string> | Gauge<string> {
   const metric = new (type === 'counter' ? Counter : Gauge)({ name, help, labelNames, registers: [] })
   metric.remove({}) // The library starts a metric without labels at 0, but an unknown value must have no series.
   return metric
@@ -141,10 +141,10 @@ async function formatHistogram({ name, help }: MetricDescriptor, { bounds, count
   const values = [...buckets, { metricName: `${name}_sum`, value: sum }, { metricName: `${name}_count`, value: total }]
   const get = async () => ({ name, help, type: 'histogram', values })
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- a registry uses only the name and `get`
-  return await formatMetric({ name, get } as unknown as Histogram)
+  return await formatMetric({ name, get } as unknown as Metric<string>)
 }
 
-async function formatMetric(metric: Counter | Gauge | Histogram): Promise<string> {
+async function formatMetric(metric: Metric<string>): Promise<string> {
   const registry = new Registry()
   registry.registerMetric(metric)
   return await registry.metrics()

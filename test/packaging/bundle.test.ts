@@ -161,10 +161,11 @@ test("the test's probe of loaded modules detects undici in a process that calls 
   assert.notDeepEqual((await listLoadedModules(daemon, file)).filter(isUndici), [])
 })
 
+const hasX509Library = (file: string) => readFileSync(file, 'utf8').includes('tsyringe')
+
 test("the X.509 library is not in the daemons' bundle, and its own bundle issues a certificate", () => {
   const issuer = join(DIST, 'issue-certificate-main.cjs')
-  const hasLibrary = (file: string) => readFileSync(file, 'utf8').includes('tsyringe')
-  assert.deepEqual([hasLibrary(join(DIST, 'metallb.cjs')), hasLibrary(issuer)], [false, true])
+  assert.deepEqual([hasX509Library(join(DIST, 'metallb.cjs')), hasX509Library(issuer)], [false, true])
   const request = { subject: { commonName: 'a', dnsNames: ['a'] }, validity: { notBeforeMs: 0, notAfterMs: 1000 } }
   const { cert } = JSON.parse(execFileSync(process.execPath, [issuer, JSON.stringify(request)], { encoding: 'utf8' }))
   assert.equal(new X509Certificate(cert).subjectAltName, 'DNS:a')
