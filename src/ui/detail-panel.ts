@@ -62,6 +62,29 @@ function renderStep({ title, facts }: ExplainStep): readonly DomChild[] {
   return [createElement('h3', {}, title), createElement('ul', { class: 'facts' }, ...items)]
 }
 
+/** Returns the data whose change redraws the cluster overview. */
+export function pickClusterPanelData({
+  findings,
+  unchecked,
+  staleConfig,
+  l2Probe: probeSummary,
+  connectionForwarding,
+  leader,
+  configured,
+  services,
+}: StatusResponse): unknown {
+  return {
+    remarks: formatServiceNotes(services),
+    findings,
+    unchecked,
+    staleConfig,
+    heard: probeSummary,
+    connectionForwarding,
+    leader,
+    configured,
+  }
+}
+
 /**
  * Renders the cluster overview in the detail panel: the findings, with each cause listed once, and any configuration
  * that is not applied.

@@ -6,11 +6,10 @@ import type { ExplainResponse } from '../diagnostics/explain-response.ts'
 import {
   type AnnouncerChangeRow,
   type AnnouncerChangesResponse,
-  formatServiceNotes,
   isServiceUnhealthy,
   type StatusResponse,
 } from '../diagnostics/status-response.ts'
-import { renderClusterPanel, renderExplanationPanel, renderRangePanel } from './detail-panel.ts'
+import { pickClusterPanelData, renderClusterPanel, renderExplanationPanel, renderRangePanel } from './detail-panel.ts'
 import {
   createElement,
   createMutedParagraph,
@@ -103,28 +102,6 @@ function drawDetailPanel(currentStatus: StatusResponse, { kind, name }: UiSelect
         ? findServicesInRange(name, currentStatus.services)
         : { ...currentExplanation, at: '' }
   redrawIfChanged(requireElementById('answer-text'), [kind, name, data], content)
-}
-
-function pickClusterPanelData({
-  findings,
-  unchecked,
-  staleConfig,
-  l2Probe: probeSummary,
-  connectionForwarding,
-  leader,
-  configured,
-  services,
-}: StatusResponse): unknown {
-  return {
-    remarks: formatServiceNotes(services),
-    findings,
-    unchecked,
-    staleConfig,
-    heard: probeSummary,
-    connectionForwarding,
-    leader,
-    configured,
-  }
 }
 
 function getSnapshotFallbackText(message: string | undefined): string {

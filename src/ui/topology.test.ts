@@ -122,3 +122,12 @@ test("the UI's topology map keeps the lost node and the selected Service's path 
     ['Layer 2-n900*', 'n900-10.0.3.132*'],
   )
 })
+
+test("the UI's topology map labels the vertex that stands for the omitted addresses", () => {
+  const services = Array.from({ length: 20 }, (_, index) => ({
+    ...buildServiceRow(`a/s${index}`, `10.0.0.${index}`, [{ node: 'n1', protocol: 'layer2' }]),
+    pool: `pool-${index}`,
+  }))
+  const rest = buildTopology({ ...STATUS, services }, { kind: '', name: '' }).addresses.at(-1)
+  assert.deepEqual([rest?.title, rest?.subtitle], ['5 more', 'addresses'])
+})

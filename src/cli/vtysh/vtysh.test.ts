@@ -219,7 +219,7 @@ test('vtysh "show bfd peers" prints BFD sessions and counters as text and JSON',
     `Peer      Local      Interface  Status  Up/Down   Transmit  Detection  Diagnostic  Remote  For
 10.0.0.1  10.0.0.11             up      01:02:03  50 ms     150 ms     ok          ok      tor-a
 
-1 sessions
+1 session
 `,
   )
   assert.match(renderCommand('show bfd peers', {}), /^no BFD sessions: /)
