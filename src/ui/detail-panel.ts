@@ -62,34 +62,11 @@ function renderStep({ title, facts }: ExplainStep): readonly DomChild[] {
   return [createElement('h3', {}, title), createElement('ul', { class: 'facts' }, ...items)]
 }
 
-/** Returns the data whose change redraws the cluster overview. */
-export function pickClusterPanelData({
-  findings,
-  unchecked,
-  staleConfig,
-  l2Probe: probeSummary,
-  connectionForwarding,
-  leader,
-  configured,
-  services,
-}: StatusResponse): unknown {
-  return {
-    remarks: formatServiceNotes(services),
-    findings,
-    unchecked,
-    staleConfig,
-    heard: probeSummary,
-    connectionForwarding,
-    leader,
-    configured,
-  }
-}
-
 /**
- * Renders the cluster overview in the detail panel: the findings, with each cause listed once, and any configuration
- * that is not applied.
+ * Selects what the cluster overview shows. The overview is rendered from this alone and redrawn when it changes, so it
+ * cannot show a field that is not compared.
  */
-export function renderClusterPanel(status: StatusResponse): readonly DomChild[] {
+export function pickClusterPanelData(status: StatusResponse) {
   const {
     findings,
     unchecked,
@@ -101,6 +78,37 @@ export function renderClusterPanel(status: StatusResponse): readonly DomChild[] 
     leader,
     version,
   } = status
+  const notes = formatServiceNotes(status.services)
+  return {
+    findings,
+    unchecked,
+    staleConfig,
+    l2Probe,
+    connectionForwarding,
+    globalServices,
+    configured,
+    leader,
+    version,
+    notes,
+  }
+}
+
+/**
+ * Renders the cluster overview in the detail panel: the findings, with each cause listed once, and any configuration
+ * that is not applied.
+ */
+export function renderClusterPanel(data: ReturnType<typeof pickClusterPanelData>): readonly DomChild[] {
+  const {
+    findings,
+    unchecked,
+    staleConfig,
+    l2Probe,
+    connectionForwarding,
+    globalServices,
+    configured,
+    leader,
+    version,
+  } = data
   const globalServiceFacts = (globalServices ?? []).map(({ service, traffic, message }): ExplainFact => {
     const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
     return { ok: null, subject: service, text: [servedBy, message].filter(Boolean).join(': ') }
@@ -113,7 +121,7 @@ export function renderClusterPanel(status: StatusResponse): readonly DomChild[] 
     ...(findings.length === 0
       ? [createElement('p', { class: 'verdict' }, 'No problems found.')]
       : renderFindings(findings)),
-    ...formatServiceNotes(status.services).map((remark) => createMutedParagraph(`${remark}.`)),
+    ...data.notes.map((remark) => createMutedParagraph(`${remark}.`)),
     ...unchecked.map((reason) => createMutedParagraph(`Not checked: ${reason}.`)),
     ...(l2Probe
       ? renderStep({ title: 'Layer 2', facts: [{ ok: null, subject: '', text: formatL2ProbeSummary(l2Probe) }] })

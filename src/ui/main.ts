@@ -87,7 +87,7 @@ function drawDetailPanel(currentStatus: StatusResponse, { kind, name }: UiSelect
   requireElementById('answer-title').textContent =
     kind === '' ? 'Cluster' : `${kind === 'service' ? 'Service' : kind} ${name}`
   const content = (): readonly DomChild[] => {
-    if (kind === '') return renderClusterPanel(currentStatus)
+    if (kind === '') return renderClusterPanel(pickClusterPanelData(currentStatus))
     if (kind === 'range') return renderRangePanel(findServicesInRange(name, currentStatus.services))
     if (currentExplanation?.kind === kind && currentExplanation.name === name)
       return renderExplanationPanel(currentExplanation)

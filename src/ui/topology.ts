@@ -73,13 +73,13 @@ export function buildTopology(status: StatusResponse, selection: UiSelection): T
   })
   const routers = buildColumn(
     [...buildLayer2Entries(layer2Edges), ...buildRouterEntries(status, selection).toSorted(compareByKey)],
-    'router',
+    'routers',
   )
   const nodes = buildColumn(
     status.nodes.map((row) => buildNodeEntry(row, paths.has(row.name))).toSorted(compareByKey),
-    'node',
+    'nodes',
   )
-  const addresses = buildColumn(sortByAnnouncer(serviceVertices.entries, announcerEdges, nodes), 'address')
+  const addresses = buildColumn(sortByAnnouncer(serviceVertices.entries, announcerEdges, nodes), 'addresses')
   return {
     routers: routers.vertices,
     nodes: nodes.vertices,
@@ -221,7 +221,7 @@ type Column = Readonly<{ vertices: readonly TopologyVertex[]; getIndex(key: stri
  * Lays out one column of the web UI's topology diagram with a limited number of vertices, preferring pinned entries.
  * The remaining entries are collapsed into one vertex.
  */
-function buildColumn(entries: readonly VertexEntry[], noun: string): Column {
+function buildColumn(entries: readonly VertexEntry[], pluralNoun: string): Column {
   const isLong = entries.length > MAX_COLUMN_VERTICES
   const visible = new Set(
     entries
@@ -233,7 +233,7 @@ function buildColumn(entries: readonly VertexEntry[], noun: string): Column {
   const omitted = entries.length - shown.length
   const rest: TopologyVertex = {
     title: `${omitted.toLocaleString('en')} more`,
-    subtitle: `${noun}s`,
+    subtitle: pluralNoun,
     tone: 'quiet',
     href: null,
   }

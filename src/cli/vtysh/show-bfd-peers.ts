@@ -5,6 +5,7 @@ import { formatTable } from '../../lib/text-table.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { getNumberOrZero, getScalarText, joinListField } from '../peers/daemon-response.ts'
 import { formatUptimeSince } from '../peers/format-duration.ts'
+import { formatPluralizedCount } from '../render-status-sections.ts'
 
 /** Renders `show bfd peers` as a human-readable table. */
 export function renderBfdPeers(response: unknown, nowMs: number): string {
@@ -23,7 +24,7 @@ export function renderBfdPeers(response: unknown, nowMs: number): string {
     Remote: (session) => formatDiagnostic(getNestedString(session, 'remoteDiag')),
     For: (session) => joinListField(session, 'peers'),
   })
-  return `${table}\n${sessions.length} sessions\n`
+  return `${table}\n${formatPluralizedCount(sessions.length, 'session')}\n`
 }
 
 /**
