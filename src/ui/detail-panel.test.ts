@@ -25,7 +25,7 @@ const STATUS: StatusResponse = {
 const CASES: readonly Readonly<{ name: string; change: Partial<StatusResponse>; isRedrawn: boolean }>[] = [
   {
     name: 'a GlobalService',
-    change: { globalServices: [{ service: 'a/web', traffic: 'b', message: '' }] },
+    change: { globalServices: [{ service: 'a/web', address: '192.0.2.1', traffic: 'b', message: '' }] },
     isRedrawn: true,
   },
   { name: 'the version', change: { version: '1.0.1' }, isRedrawn: true },
