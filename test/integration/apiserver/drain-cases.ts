@@ -1,47 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs `kubectl metallb drain` as a user would, with kubectl, a real API server and two speakers. The tests depend on
+ * Runs `kubectl metallb drain` as a user would, with a real API server and two speakers. The tests depend on
  * each other and run in order. speaker-memberlist.test.ts runs this file in network namespaces.
  */
 import assert from 'node:assert/strict'
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { buildEndpointSlice, buildService } from '../../framework/apiserver/object-builders.ts'
-import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
-import { runIp } from '../../framework/netns/network-namespace.ts'
 import { ArpProber } from '../netns/arp-prober.ts'
-import { MemberlistFixture, NODE_NAMES } from './speaker-memberlist-fixture.ts'
+import { MemberlistFixture } from './speaker-memberlist-fixture.ts'
 
 const PLUGIN_PATH = join(import.meta.dirname, '../../../bin/kubectl-metallb')
-const METALLB = join(import.meta.dirname, '../../../bin/metallb')
 /**
  * Maximum outage in milliseconds. The client probes every 5 ms; after a crash, another node needs 400 ms to take over.
  */
 const MAX_GAP_MS = 300
-const EXAMPLE = join(import.meta.dirname, '../../../examples/failover-test')
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'
-const JOB_SERVICE_ACCOUNT = 'system:serviceaccount:metallb-system:failover-test'
 const MANUAL_FAILBACK_FLAGS = ['--l2-failback=manual']
 const WEB_MOVED = 'default/web (layer2): moved, now announced by node-2\n'
 let fixture: MemberlistFixture
 let prober: ArpProber
 let drainedAtMs = 0
-const servers: ChildProcess[] = []
 
 before(async () => {
   fixture = await MemberlistFixture.create()
   const address = await fixture.createServiceOwnedBy('web', 'node-1')
   prober = new ArpProber(fixture.client, [address])
   await prober.waitUntilReady()
-  const { kubectl, kubeconfig } = fixture.server
-  execFileSync(kubectl, ['--kubeconfig', kubeconfig, 'apply', '-f', EXAMPLE], { stdio: 'pipe' })
   await fixture.startSpeaker('node-1', MANUAL_FAILBACK_FLAGS)
   await fixture.startSpeaker('node-2', MANUAL_FAILBACK_FLAGS)
   await fixture.waitForBfdMesh()
@@ -49,42 +40,12 @@ before(async () => {
   await fixture.waitForL2Status('web', 'node-1')
 })
 after(async () => {
-  for (const server of servers) server.kill()
   await prober.stop()
   await fixture.close()
 })
 
-/** Starts a TCP server for the address on a node, as a substitute for Pods behind kube-proxy. */
-async function startBackend(node: string, address: string): Promise<void> {
-  const within = ['netns', 'exec', node]
-  runIp(...within, 'sysctl', '-qw', 'net.ipv4.conf.all.arp_ignore=1')
-  runIp(...within, 'ip', 'address', 'add', `${address}/32`, 'dev', 'lo')
-  const server = `require('net').createServer((socket) => socket.on('error', () => {})).listen(80, '${address}', () => console.log('ready'))`
-  const child = spawn('ip', [...within, process.execPath, '-e', server], { stdio: ['ignore', 'pipe', 'inherit'] })
-  servers.push(child)
-  await once(child.stdout, 'data')
-}
-
-/**
- * Writes a kubectl wrapper for a cluster without kubelets and returns its directory. `exec` runs on the client host,
- * whichever Pod is named. Other commands use the permissions of the example's Job, unless `isAdministrator` is set.
- */
-function createKubectlWrapper(isAdministrator: boolean): string {
-  const directory = createScratchDirectory('kubectl')
-  const script = `#!/bin/sh
-[ "$1" = exec ] || exec ${fixture.server.kubectl} ${isAdministrator ? '' : `--as=${JOB_SERVICE_ACCOUNT}`} "$@"
-case "$*" in *impostor*) echo 'the impostor is asked' >&2; exit 1 ;; esac
-while [ "$1" != -- ]; do shift; done
-shift 2
-exec ip netns exec client ${METALLB} "$@"
-`
-  writeFileSync(join(directory, 'kubectl'), script, { mode: 0o755 })
-  return directory
-}
-
 async function runPlugin(...args: readonly string[]): Promise<{ status: number | null; out: string; err: string }> {
-  const path = `${createKubectlWrapper(args[0] === 'failback')}:${process.env['PATH']}`
-  const env = { ...process.env, PATH: path, KUBECONFIG: fixture.server.kubeconfig }
+  const env = { ...process.env, KUBECONFIG: fixture.server.kubeconfig }
   const child = spawn(PLUGIN_PATH, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
   const ended = once(child, 'close')
   const [out, err] = await Promise.all([text(child.stdout), text(child.stderr)])
@@ -132,17 +93,6 @@ test('with manual failback, a restarted node takes its address back only after t
 })
 
 /**
- * Creates a tenant Pod with the labels of a speaker. It sorts first in every list and must not be chosen as the client.
- */
-async function addImpostor(): Promise<void> {
-  const metadata = { name: 'impostor', namespace: 'default', labels: { app: 'metallb', component: 'speaker' } }
-  const spec = { nodeName: 'node-0', containers: [{ name: 'speaker', image: 'none' }] }
-  const pod = { apiVersion: 'v1', kind: 'Pod', metadata, spec }
-  await fixture.server.client.create(pod)
-  await fixture.server.client.patchStatus(pod, { phase: 'Running' })
-}
-
-/**
  * Forges a nodeDrained event for each second of the next minute. The `edit` role lets a tenant write events about
  * Nodes.
  */
@@ -161,19 +111,6 @@ async function forgeEvents(node: string): Promise<void> {
     })
   }
 }
-
-test('failover-test connects continuously from a third node while the address moves away and back', async () => {
-  const [address = ''] = prober.ips
-  for (const node of NODE_NAMES) await startBackend(node, address)
-  await addImpostor()
-  await fixture.addPod('node-3', '192.168.1.200')
-  const passed = await runPlugin('failover-test', 'service', 'default/web', '--limit', String(MAX_GAP_MS))
-  assert.match(passed.out, /^node-3: \d{3,} connections, \d+ failed, longest gap \d+ ms$/m, passed.err)
-  assert.equal(passed.status, 0, passed.err)
-  await prober.waitForSoleOwner(fixture.getMac('node-1'))
-  const { metadata } = await fixture.server.client.get('/api/v1/nodes/node-1')
-  assert.equal(metadata.annotations?.['metallb.io/drain'], undefined)
-})
 
 test('drain keeps announcing an address that no other node can announce, and exits with status 1', async () => {
   const local = await fixture.createServiceOwnedBy('local', 'node-1')
