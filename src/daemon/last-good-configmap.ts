@@ -14,7 +14,8 @@ export type KubeApiWithNamespace = Readonly<{ api: Pick<KubeApi, 'request'>; nam
 
 export type UnreadableConfigErrorDetails = Readonly<{ code: 'unreadableConfiguration' }>
 
-const CONFIG_MAP_NAME = 'metallb-last-valid'
+/** Name of the ConfigMap in which the leading controller stores the last valid configuration. */
+export const LAST_GOOD_CONFIG_MAP = 'metallb-last-valid'
 const DATA_KEY = 'configuration.json.gz'
 /**
  * Maximum size in bytes of the last known good configuration after decompression. A user who can write its ConfigMap
@@ -31,7 +32,7 @@ export async function readLastGoodConfigMap(
   { api, namespace }: KubeApiWithNamespace,
   timeoutMs?: number,
 ): Promise<string | null> {
-  const path = buildResourcePath(CONFIG_MAPS, { namespace, name: CONFIG_MAP_NAME })
+  const path = buildResourcePath(CONFIG_MAPS, { namespace, name: LAST_GOOD_CONFIG_MAP })
   const configMap = await ignoreNotFound(
     api.request({ method: 'GET', path, ...(timeoutMs === undefined ? {} : { timeoutMs }) }),
   )
@@ -40,7 +41,7 @@ export async function readLastGoodConfigMap(
     const bytes = Buffer.from(getNestedString(configMap, 'binaryData', DATA_KEY), 'base64')
     return (await promisify(gunzip)(bytes, { maxOutputLength: MAX_DECOMPRESSED_BYTES })).toString()
   } catch (error) {
-    const message = `the ConfigMap ${CONFIG_MAP_NAME} cannot be read: ${getErrorMessage(error)}`
+    const message = `the ConfigMap ${LAST_GOOD_CONFIG_MAP} cannot be read: ${getErrorMessage(error)}`
     throw new OperationalError<UnreadableConfigErrorDetails>({ code: 'unreadableConfiguration' }, message, error)
   }
 }
@@ -53,9 +54,9 @@ export async function writeLastGoodConfigMap({ api, namespace }: KubeApiWithName
   const binaryData = { [DATA_KEY]: (await promisify(gzip)(text)).toString('base64') }
   await api.request({
     method: 'PATCH',
-    path: buildResourcePath(CONFIG_MAPS, { namespace, name: CONFIG_MAP_NAME }),
+    path: buildResourcePath(CONFIG_MAPS, { namespace, name: LAST_GOOD_CONFIG_MAP }),
     query: { fieldManager: 'metallb-controller', force: 'true' },
     contentType: APPLY_PATCH_CONTENT_TYPE,
-    body: { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: CONFIG_MAP_NAME, namespace }, binaryData },
+    body: { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: LAST_GOOD_CONFIG_MAP, namespace }, binaryData },
   })
 }

@@ -173,6 +173,19 @@ for (const [at, old] of VERSIONS.entries()) {
 
   const next = VERSIONS[at + 1]
   if (next === undefined) continue
+  test(`reverting to MetalLB ${next} is refused while pools overlap`, async () => {
+    const metadata = { name: 'office', namespace: 'metallb-system', annotations: { 'metallb.io/replaces': 'near' } }
+    const spec = { addresses: ['192.168.1.248-192.168.1.250'] }
+    await applyObjects(fixture, [{ apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata, spec }])
+    try {
+      const history = await runHelm(fixture, HELM, 'history', 'metallb')
+      await assert.rejects(revertToMetallb(fixture, HELM, next), /MetalLB would not announce your addresses/)
+      assert.equal(await runHelm(fixture, HELM, 'history', 'metallb'), history)
+    } finally {
+      await runKubectl(fixture, '-n', 'metallb-system', 'delete', 'ipaddresspool', 'office')
+    }
+  })
+
   test(`reverting to MetalLB ${next} loses no requests`, async (context) => {
     let output = ''
     const minNextHops = await runUnderTraffic(context, `back to ${next}`, async () => {
@@ -181,7 +194,9 @@ for (const [at, old] of VERSIONS.entries()) {
       await waitForNextHops(fixture, 3)
     })
     assert.ok(minNextHops >= 2, 'at most one node at a time may be without routes')
-    assert.equal(output.match(/^node-\d: its FRR has sent routes to 2 of 2 routers$/gm)?.length, 3, output)
+    assert.equal(output.match(/^node-\d: .*FRR has sent routes to 2 of 2 BGP peers$/gm)?.length, 3, output)
+    assert.match(output, /^node-\d: .*it announces 1 Service on Layer 2/m)
+    assert.match(output, /kubectl delete crd addressreservations\.ipam\.metallb\.io/)
     assert.partialDeepStrictEqual(await readPreservedState(), initialState)
   })
 }

@@ -229,7 +229,7 @@ export async function runHelm(admin: AdminEnvironment, helmPath: string, ...args
  */
 export async function revertToMetallb(admin: AdminEnvironment, helmPath: string, version: string): Promise<string> {
   const guide = readFileSync(join(ROOT, 'docs/guides/switch-from-metallb.md'), 'utf8')
-  const [command] = /^kubectl metallb revert-to-metallb .* -f .*$/m.exec(guide) ?? []
+  const [command] = /^kubectl metallb revert-to-metallb .* -f \S+$/m.exec(guide) ?? []
   assert(command, 'the guide has no command to revert to MetalLB')
   const values = join(admin.directory, 'old-values.yaml')
   writeFileSync(values, 'null\n')

@@ -14,19 +14,30 @@ import { createKubeconfigError, type ResolvedContext, resolveContext } from './k
 import { KubeconfigApi } from './kubeconfig-api.ts'
 import { findProxyUrl } from './proxy-environment.ts'
 
-/** Creates a client without sending a request. Throws an OperationalError with code `badKubeconfig`. */
-export function connect(options: ConnectionOptions, env = process.env): Cluster {
+/** The API server of the selected context, and how to authenticate a request to it. */
+export type ServerAccess = Readonly<{
+  context: ResolvedContext
+  /** URL of the API server as in the kubeconfig, without a trailing slash. */
+  server: string
+  url: URL
+  getRequestOptions: () => Promise<RequestOptions>
+}>
+
+/** Reads the kubeconfig without sending a request. Throws an OperationalError with code `badKubeconfig`. */
+export function resolveServerAccess(options: ConnectionOptions, env = process.env): ServerAccess {
   const context = resolveContext(options, env)
   const server = getNestedString(context.cluster, 'server').replace(/\/$/, '')
   const url = URL.parse(server.includes('://') ? server : `https://${server}`)
   if (!url || !/^https?:$/.test(url.protocol))
     throw createKubeconfigError(`context ${JSON.stringify(context.name)} has no valid server URL`)
   const config = createKubeConfig(context, url, env)
-  const api = new KubeconfigApi({
-    server: url,
-    requestTimeoutMs: options.requestTimeout,
-    getRequestOptions: () => buildRequestOptions(config, context, options),
-  })
+  return { context, server, url, getRequestOptions: () => buildRequestOptions(config, context, options) }
+}
+
+/** Creates a client without sending a request. Throws an OperationalError with code `badKubeconfig`. */
+export function connect(options: ConnectionOptions, env = process.env): Cluster {
+  const { context, server, url, getRequestOptions } = resolveServerAccess(options, env)
+  const api = new KubeconfigApi({ server: url, requestTimeoutMs: options.requestTimeout, getRequestOptions })
   let namespace: Promise<string> | undefined
   const cluster: Cluster = {
     api,

@@ -2,9 +2,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type FakeCluster, FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
-import { CUSTOM_RESOURCE_DEFINITIONS, DEPLOYMENTS, defineResource, NAMESPACES, PODS } from '../../kube/api-resources.ts'
+import {
+  CUSTOM_RESOURCE_DEFINITIONS,
+  DAEMON_SETS,
+  DEPLOYMENTS,
+  defineResource,
+  NAMESPACES,
+  PODS,
+} from '../../kube/api-resources.ts'
 import { findMetallbNamespace } from './discovery.ts'
 import { readLeader, requireLeader } from './installation.ts'
+import { REVERT_ANNOTATION } from './revert-state.ts'
 
 const OUR_LABELS = { app: 'metallb', 'app.kubernetes.io/name': 'metallb' }
 const BINDINGS = defineResource('rbac.authorization.k8s.io/v1', 'clusterrolebindings', 'ClusterRoleBinding')
@@ -114,3 +122,18 @@ test('requireLeader describes the controller Pods if there is no leader', async 
   cluster.api.fail({ resource: 'pods' }, 'forbidden')
   await assert.rejects(requireLeader(cluster, clock), /state of its Pods is unknown: missing permission to list pods/)
 })
+
+for (const { strategy, isInProgress } of [
+  { strategy: 'OnDelete', isInProgress: true },
+  { strategy: 'RollingUpdate', isInProgress: false },
+]) {
+  test(`the errors for a missing installation and leader ${isInProgress ? 'name a revert in progress' : 'ignore the annotation of an earlier revert'}`, async () => {
+    const { cluster, clock } = new FakeCommandContext()
+    putDeployment(cluster, 'metallb-system', { 'app.kubernetes.io/name': 'metallb' })
+    const metadata = { namespace: 'metallb-system', name: 'speaker', annotations: { [REVERT_ANNOTATION]: '{}' } }
+    cluster.api.put(DAEMON_SETS, { metadata, spec: { updateStrategy: { type: strategy } } })
+    const inProgress = /a revert to MetalLB is in progress/
+    await assert.rejects(findMetallbNamespace(cluster, clock), isInProgress ? inProgress : /runs MetalLB itself/)
+    await assert.rejects(requireLeader(cluster, clock), isInProgress ? inProgress : /no controller is the leader/)
+  })
+}

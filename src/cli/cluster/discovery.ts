@@ -12,6 +12,7 @@ import type { Cluster } from './cluster.ts'
 import { readLeaderIn } from './installation.ts'
 import { getObject, listObjects } from './objects.ts'
 import { ignoreForbidden } from './permissions.ts'
+import { describeRevertInProgress } from './revert-state.ts'
 
 /** What a namespace contains. `unknown` means that the user may not look, and `upstream` stands for MetalLB itself. */
 type NamespaceState = 'installed' | 'unknown' | 'upstream' | 'terminating' | 'empty'
@@ -42,7 +43,9 @@ export async function findMetallbNamespace(cluster: Cluster, clock: Clock, overr
   const found = [...states]
   const [namespace = DEFAULT_NAMESPACE, state = 'empty'] =
     found.find(([, one]) => one === 'upstream' || one === 'terminating') ?? found[0] ?? []
-  const message = `metallb-ts is not installed in context ${JSON.stringify(cluster.contextName)}: ${describeState(namespace, state)}`
+  const message =
+    (state === 'upstream' ? await describeRevertInProgress(cluster.api, namespace) : null) ??
+    `metallb-ts is not installed in context ${JSON.stringify(cluster.contextName)}: ${describeState(namespace, state)}`
   throw new OperationalError<NotInstalledErrorKind>({ code: 'notInstalled', namespace, state }, message)
 }
 

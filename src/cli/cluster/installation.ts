@@ -8,6 +8,7 @@ import { getNestedField, getNestedList, getNestedString } from '../../lib/unstru
 import type { Cluster } from './cluster.ts'
 import { getObject, listObjects } from './objects.ts'
 import { ignoreForbidden } from './permissions.ts'
+import { describeRevertInProgress } from './revert-state.ts'
 
 export const CONTROLLER_LEASE = 'metallb-controller'
 export const FLEET_CONTROLLER_LEASE = 'metallb-fleet'
@@ -60,6 +61,8 @@ export async function requireLeader(cluster: Cluster, clock: Clock, name = CONTR
 export async function describeMissingLeader(cluster: Cluster, lease = CONTROLLER_LEASE): Promise<string> {
   const [component, title] = lease === CONTROLLER_LEASE ? ['controller', 'controller'] : ['fleet', 'fleet controller']
   const namespace = await cluster.findMetallbNamespace()
+  const revert = await describeRevertInProgress(cluster.api, namespace)
+  if (revert !== null) return revert
   const labelSelector = `app=metallb,component=${component}`
   const headline = `no ${title} is the leader in namespace ${namespace}`
   let missingPermission = ''

@@ -1,7 +1,91 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines commands. */
-import type { DocumentedCommand } from './define-command.ts'
+/** Defines `revert-to-metallb`. */
+import type { ConnectionOptions } from '../cluster/cluster.ts'
+import {
+  type CommandHelp,
+  createDryRunOption,
+  createDurationOption,
+  DocumentedCommand,
+  type DryRunMode,
+  runCommand,
+} from './define-command.ts'
+
+type RevertFlags = Readonly<{
+  values?: readonly string[]
+  chartVersion?: string
+  checkManifests?: string
+  metallbVersion?: string
+  timeout: number
+  skipNode?: readonly string[]
+  dryRun: DryRunMode
+  yes?: boolean
+}>
+
+const HELP: CommandHelp = {
+  summary: 'Replace metallb-ts with MetalLB, one node at a time',
+  description: [
+    "Upgrade a Helm release to MetalLB's chart, and replace the speakers one node at a time.",
+    'Before it changes anything, the command refuses a configuration that this MetalLB version would reject in the BGP ' +
+      'mode that the values select. It lists the features in use that will stop working, and asks for confirmation.',
+    "Before each further node, it verifies that MetalLB's speaker on the last one announces again. If it stops, run it " +
+      'again to resume. At the end, it names what metallb-ts has left behind.',
+    "Without a release, it only replaces the speakers, after you have applied MetalLB's manifests with the update " +
+      'strategy OnDelete. It needs the permissions of a cluster administrator, and Helm 3.13 or later in PATH.',
+  ].join('\n\n'),
+  exitStatus:
+    '0 if the revert is finished and verified, or a dry run found no reason to refuse. 1 if MetalLB rejects the ' +
+    'configuration, or the losses were not confirmed. 2 if the revert stopped, or finished with unverified nodes.',
+  examples: [
+    {
+      comment: 'Show what speaks against the revert, and the plan',
+      args: 'revert-to-metallb metallb metallb/metallb --chart-version 0.16.1 -f old-values.yaml --dry-run',
+    },
+    {
+      comment: 'Revert without a question, and pass a flag on to Helm',
+      args: 'revert-to-metallb metallb metallb/metallb --chart-version 0.16.1 -f old-values.yaml --yes -- --timeout 10m',
+    },
+    { comment: 'Check a cluster without Helm', args: 'revert-to-metallb --check-manifests metallb-native.yaml' },
+  ],
+}
+
+const collect = (value: string, values: readonly string[] = []): string[] => [...values, value]
 
 export function defineRevertCommands(): DocumentedCommand[] {
-  return []
+  const command = new DocumentedCommand('revert-to-metallb', HELP)
+    .argument('[release]', 'name of the Helm release')
+    .argument('[chart]', "MetalLB's chart, as for helm upgrade")
+    .argument('[helm-flags...]', 'further flags of helm upgrade, after --')
+    .option('-f, --values <file>', "values for MetalLB's chart; may be repeated", collect)
+    .option('--chart-version <version>', "version of MetalLB's chart")
+    .option('--check-manifests <file>', "only check the cluster against MetalLB's manifests in this file")
+    .option('--metallb-version <version>', "MetalLB's version (default: from the image tag or the chart)")
+    .addOption(createDurationOption('--timeout <duration>', 'how long to wait for each node', '5m'))
+    .option('--skip-node <node>', 'replace the speaker of this node without verifying it; may be repeated', collect)
+    .addOption(createDryRunOption('only print the checks and the plan'))
+    .option('-y, --yes', 'accept that the listed features stop working')
+    .action(() => runRevertCommand(command))
+  return [command]
+}
+
+function runRevertCommand(command: DocumentedCommand): Promise<void> {
+  const { values = [], chartVersion, checkManifests, metallbVersion, ...flags } = command.opts<RevertFlags>()
+  const [release = '', chart = '', ...furtherFlags] = command.args
+  const helmFlags = [
+    ...values.map((file) => `--values=${file}`),
+    ...(chartVersion === undefined ? [] : [`--version=${chartVersion}`]),
+    ...furtherFlags,
+  ]
+  const usesHelm = command.args.length > 0 || helmFlags.length > 0
+  return runCommand(command, async (context) =>
+    (await import('../revert/main.ts')).runRevert(context, {
+      connection: command.optsWithGlobals<ConnectionOptions>(),
+      upgrade: usesHelm ? { release, chart, flags: helmFlags } : null,
+      checkManifests,
+      metallbVersion,
+      timeoutMs: flags.timeout,
+      skippedNodes: flags.skipNode ?? [],
+      isDryRun: flags.dryRun !== 'none',
+      isConfirmed: flags.yes ?? false,
+    }),
+  )
 }

@@ -77,3 +77,56 @@ and FRR has no router to connect to without it (GET). Takes the method, what to 
       while (![200, 201, 409].includes(await status())) await setTimeout(500)
       {{ index . 1 }}
 {{- end }}
+
+{{/*
+A container that writes the status objects of MetalLB's speaker, as far as this version has them. They are owned by its Pod.
+It takes the Layer 2 Services from the metrics of the speaker next to it, which reads files and writes no objects.
+*/}}
+{{- define "statusWriter" -}}
+- name: status-writer
+  image: localhost/metallb-ts/speaker:{{ .Values.tag }}
+  env:
+    - name: NODE
+      valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+    - name: POD
+      valueFrom: {fieldRef: {fieldPath: metadata.name}}
+    - name: POD_UID
+      valueFrom: {fieldRef: {fieldPath: metadata.uid}}
+    - {name: NODE_EXTRA_CA_CERTS, value: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt}
+  command:
+    - /usr/lib/metallb/node
+    - --input-type=module
+    - --eval
+    - |
+      import { readFileSync } from 'node:fs'
+      import { setTimeout } from 'node:timers/promises'
+      process.on('SIGTERM', () => process.exit())
+      const { NODE: node, POD, POD_UID, KUBERNETES_SERVICE_HOST: host } = process.env
+      const authorization = `Bearer ${readFileSync('/var/run/secrets/kubernetes.io/serviceaccount/token')}`
+      const headers = { authorization, 'content-type': 'application/apply-patch+yaml' }
+      const ownerReferences = [{ apiVersion: 'v1', kind: 'Pod', name: POD, uid: POD_UID }]
+      const send = async (path, options) => {
+        const url = `https://${host}/apis/metallb.io/v1beta1/namespaces/metallb-system/${path}`
+        await (await fetch(url, { headers, ...options })).text()
+      }
+      const apply = async (plural, kind, name, status) => {
+        const body = JSON.stringify({ apiVersion: 'metallb.io/v1beta1', kind, metadata: { name, ownerReferences }, status })
+        for (const subresource of ['', '/status'])
+          await send(`${plural}/${name}${subresource}?fieldManager=speaker&force=true`, { method: 'PATCH', body })
+      }
+      const report = async () => {
+        const metrics = await (await fetch('http://127.0.0.1:7472/metrics')).text()
+        const service = { node, serviceNamespace: 'default' }
+        if (/^metallb_speaker_announced[{].*protocol="layer2"/m.test(metrics))
+          await apply('servicel2statuses', 'ServiceL2Status', `l2-${node}`, { ...service, serviceName: 'web' })
+        else await send(`servicel2statuses/l2-${node}`, { method: 'DELETE' })
+        {{- if semverCompare ">=0.15.0" .Values.version }}
+        const advertised = { ...service, serviceName: 'far', peers: ['router-1', 'router-2'] }
+        await apply('servicebgpstatuses', 'ServiceBGPStatus', `bgp-${node}`, advertised)
+        {{- end }}
+        {{- if semverCompare ">=0.15.3" .Values.version }}
+        await apply('configurationstates', 'ConfigurationState', `speaker-${node}`, { result: 'Valid' })
+        {{- end }}
+      }
+      for (;;) await report().catch(console.error).then(() => setTimeout(2000))
+{{- end }}

@@ -32,6 +32,7 @@ metadata:
   name: metallb-speaker
   labels: {{ include "labels" "metallb" | nindent 4 }}
     app.kubernetes.io/component: speaker
+    app.kubernetes.io/version: v{{ .Values.version }}
 spec:
   selector:
     matchLabels: {{ include "selector" (list "metallb" "speaker") | nindent 6 }}
@@ -51,7 +52,7 @@ spec:
         # A plain memberlist member, without BFD between speakers. It reads manifest files, which contain no BGPPeer.
         - name: speaker
           image: localhost/metallb-ts/speaker:{{ .Values.tag }}
-          args: [--manifests=/objects, --health-probe-port=17472, --l2-bfd-interval=0]
+          args: [--manifests=/objects, --health-probe-port=17472, --l2-bfd-interval=0, --port=7472]
           resources: {requests: {cpu: 100m}} # without a request, the kernel serves it last on a busy machine
           env:
             - name: METALLB_NODE_NAME
@@ -59,6 +60,7 @@ spec:
             - name: METALLB_ML_BIND_ADDR
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - {name: METALLB_ML_SECRET_KEY_PATH, value: /etc/ml_secret_key}
+            - {name: METALLB_BGP_TYPE, value: {{ $hasFrrK8s | ternary "frr-k8s" "frr" }}}
             {{- if semverCompare "<0.14.0" .Values.version }}
             # MetalLB's speakers leave the ring when they are told to end. This one is killed before, as on a busy node.
             - {name: NODE_OPTIONS, value: "--import=data:text/javascript,process.on('SIGTERM',()=>process.reallyExit(1))"}
@@ -68,6 +70,9 @@ spec:
           volumeMounts:
             - {name: memberlist, mountPath: /etc/ml_secret_key}
             - {name: objects, mountPath: /objects}
+        {{- if semverCompare ">=0.14.6" .Values.version }}
+        {{- include "statusWriter" . | nindent 8 }}
+        {{- end }}
         {{- if not $hasFrrK8s }}
         {{- include "frr" . | nindent 8 }}
         {{- end }}
