@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { MemoryKubeApi } from '../../../test/framework/fake/memory-kube-api.ts'
+import { CUSTOM_RESOURCE_DEFINITIONS } from '../../kube/api-resources.ts'
+import { findObsoleteCrds } from './legacy-resources.ts'
+
+test("findObsoleteCrds reports the AddressPool CRD, but not frr-k8s's, which every switch from MetalLB 0.16 leaves", async () => {
+  const api = new MemoryKubeApi()
+  for (const name of ['addresspools.metallb.io', 'bgpsessionstates.frrk8s.metallb.io'])
+    api.put(CUSTOM_RESOURCE_DEFINITIONS, { metadata: { name } })
+  const fixes = (await findObsoleteCrds(api)).map(({ fix }) => fix)
+  assert.deepEqual(fixes, ['kubectl delete crd addresspools.metallb.io'])
+})
