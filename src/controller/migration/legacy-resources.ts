@@ -6,15 +6,14 @@ import { buildResourcePath, CONFIG_MAPS, CUSTOM_RESOURCE_DEFINITIONS } from '../
 import type { Log } from '../../lib/log.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 
-/** Name of each obsolete CRD, and the warning to show while it exists. */
+/**
+ * Name of each obsolete CRD, and the warning to show while it exists. The CRDs of frr-k8s are not obsolete: it may still
+ * run, for itself or until the controller has removed it from the last node.
+ */
 const OBSOLETE_CRDS: readonly (readonly [name: string, message: string])[] = [
   [
     'addresspools.metallb.io',
     'the AddressPool CRD is still installed, but AddressPools are not read: move the spec.addresses of each to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement; then',
-  ],
-  [
-    'bgpsessionstates.frrk8s.metallb.io',
-    'the BGPSessionStates of frr-k8s are no longer written, and kubectl may show them instead of those of metallb.io; if nothing else in this cluster needs frr-k8s',
   ],
 ]
 

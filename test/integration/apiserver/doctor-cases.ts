@@ -161,7 +161,6 @@ function buildObsoleteCrd(group: string, plural: string, kind: string): Manifest
 
 test('doctor detects and fixes obsolete CRDs from earlier installations', async () => {
   await client.create(buildObsoleteCrd('metallb.io', 'addresspools', 'AddressPool'))
-  await client.create(buildObsoleteCrd('frrk8s.metallb.io', 'bgpsessionstates', 'BGPSessionState'))
   const metadata = { name: 'config', namespace: 'metallb-system' }
   await client.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { config: 'address-pools: []' } })
   await assertSuggestedFixWorks('obsoleteKind')
