@@ -83,7 +83,8 @@ export class HelmRelease {
   readonly #runHelm: HelmRunner
   readonly #args: readonly string[]
 
-  private constructor(name: string, runHelm: HelmRunner, args: readonly string[]) {
+  /** `args` is the complete command line of the upgrade, which `open` builds. */
+  constructor(name: string, runHelm: HelmRunner, args: readonly string[]) {
     this.name = name
     this.#runHelm = runHelm
     this.#args = args

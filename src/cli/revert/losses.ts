@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the features in use that stop working under MetalLB, although MetalLB accepts the configuration. */
-import { isAddressRetentionRecord, type KubeObject } from '../../lib/kube-object.ts'
+import { isAddressRetentionRecord, type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
 import type { ConfigModel } from '../../model/config-model.ts'
@@ -114,15 +114,16 @@ function lacksLegacyAnnotation({ annotations }: Service): boolean {
 
 function findResourceLosses(objects: readonly KubeObject[]): readonly Loss[] {
   const reservations = objects.filter(({ kind }) => kind === 'AddressReservation')
-  const isRecord = ({ kind, metadata }: KubeObject) => isAddressRetentionRecord({ kind, name: metadata.name })
   const retained = reservations.filter(
-    (item) => isRecord(item) && getNestedString(item, 'status', 'state') === 'Retained',
+    (item) => isAddressRetentionRecord(toObjectRef(item)) && getNestedString(item, 'status', 'state') === 'Retained',
   )
   const globalServices = objects.filter(({ kind }) => kind === 'GlobalService')
   return [
     {
       kind: 'AddressReservation',
-      names: reservations.filter((item) => !isRecord(item)).map(({ metadata }) => metadata.name),
+      names: reservations
+        .filter((item) => !isAddressRetentionRecord(toObjectRef(item)))
+        .map(({ metadata }) => metadata.name),
       effect: 'ignored, so any Service can get the reserved address once it is free, and an unfinished move stops',
     },
     {

@@ -116,11 +116,13 @@ function* checkFrrPeers({ config, target }: RuleInput): Generator<string> {
   }
 }
 
+function getNeighbor({ address, interface: device }: Peer): string | null {
+  return address ? formatIp(address) : device
+}
+
 function describeFrrConflict(earlier: Peer, later: Peer): readonly string[] {
-  const getRouterId = ({ routerId }: Peer) => routerId?.bits
-  const getNeighbor = ({ address, interface: device }: Peer) => (address ? formatIp(address) : device)
   const other = `BGPPeer ${earlier.name}`
-  if (getRouterId(earlier) !== getRouterId(later)) return [`spec.routerID: differs from that of ${other}`]
+  if (earlier.routerId?.bits !== later.routerId?.bits) return [`spec.routerID: differs from that of ${other}`]
   if (earlier.vrf !== later.vrf) return []
   if (earlier.myAsn !== later.myAsn) return [`spec.myASN: differs from that of ${other} in the same VRF`]
   const field = later.address ? 'peerAddress' : 'interface'

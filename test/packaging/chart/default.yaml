@@ -573,10 +573,10 @@ rules:
     resources: [customresourcedefinitions]
     resourceNames: [bgppeers.metallb.io]
     verbs: [list, watch, patch]
-  # To warn about kinds that are no longer read or written: those of MetalLB 0.12 and of frr-k8s.
+  # To warn about the AddressPools of MetalLB 0.12, which are no longer read.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
-    resourceNames: [addresspools.metallb.io, bgpsessionstates.frrk8s.metallb.io]
+    resourceNames: [addresspools.metallb.io]
     verbs: [get]
   # For metallb doctor: whether kube-proxy makes every node reply to ARP for every address (strictARP).
   - apiGroups: [""]
