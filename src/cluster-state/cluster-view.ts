@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the view of the cached objects that the diagnostics read. */
 import type { ConfigStore } from '../daemon/config-store.ts'
-import type { ServiceAnnouncer } from '../diagnostics/status-response.ts'
+import type { ServiceAnnouncer, UnreadableInputs } from '../diagnostics/status-response.ts'
 import type { PoolCounters } from '../ipam/allocation-table.ts'
 import type { ExcludedAddresses } from '../ipam/infrastructure-addresses.ts'
 import type { ReservationStore } from '../ipam/reservation-store.ts'
@@ -33,6 +33,8 @@ export type ClusterView = Readonly<{
   getExcludedAddresses(): ExcludedAddresses
   /** Returns the addresses that do not respond to the speakers' ARP or NDP probes. */
   getUnresponsiveAddresses?(): ReadonlyMap<string, string>
+  /** The inputs that are missing from this view. A controller has read all of them before it starts. */
+  unreadable?: UnreadableInputs
 }>
 
 /**

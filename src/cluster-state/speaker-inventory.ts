@@ -91,39 +91,18 @@ export class SpeakerInventory {
   }
 
   async #fetch(): Promise<Inventory> {
-    const notRunning = new Map<string, string>()
-    const [pods, states] = await Promise.all([
-      this.#collect(PODS, (pod) => {
-        const [node, state] = [isSpeakerPod(pod) ? getNestedString(pod, 'spec', 'nodeName') : '', getPodState(pod)]
-        if (state !== RUNNING) notRunning.set(node, state)
-        return [state === RUNNING ? node : '', parseSpeakerFlags(pod)]
-      }),
-      this.#collect(CONFIGURATION_STATES, (state) => [
-        getNestedString(state, 'metadata', 'name'),
-        parseLinkFindings(state),
-      ]),
+    const builder = new SpeakerInventoryBuilder()
+    await Promise.all([
+      this.#forEachObject(PODS, (pod) => builder.addPod(pod)),
+      this.#forEachObject(CONFIGURATION_STATES, (state) => builder.addConfigurationState(state)),
     ])
-    const running: RunningSpeakers = new Map(
-      [...pods].map(([node, pod]) => {
-        const links = states.get(`${SPEAKER}-${node}`)
-        return [node, links ? { ...pod, links } : pod]
-      }),
-    )
-    for (const node of ['', ...running.keys()]) notRunning.delete(node)
     this.#hasResult = true
-    return { running, notRunning }
+    return builder.build()
   }
 
-  /**
-   * Lists a resource in MetalLB's namespace and returns the key-value pairs that `read` extracts, without retaining the
-   * objects.
-   */
-  async #collect<T>(
-    resource: ApiResource,
-    read: (object: unknown) => readonly [name: string, found: T],
-  ): Promise<ReadonlyMap<string, T>> {
+  /** Lists a resource in MetalLB's namespace without retaining the objects. */
+  async #forEachObject(resource: ApiResource, read: (object: unknown) => void): Promise<void> {
     const { api, namespace } = this.#options
-    const found = new Map<string, T>()
     await listAllObjects({
       api,
       slicer: this.#slicer,
@@ -131,12 +110,39 @@ export class SpeakerInventory {
       path: buildResourcePath(resource, { namespace }),
       query: {},
       transform(object) {
-        found.set(...read(object))
+        read(object)
         return null
       },
     })
-    found.delete('')
-    return found
+  }
+}
+
+/** Derives the running and the stalled speakers from the Pods and ConfigurationStates of MetalLB's namespace. */
+export class SpeakerInventoryBuilder {
+  readonly #running = new Map<string, ReturnType<typeof parseSpeakerFlags>>()
+  readonly #notRunning = new Map<string, string>()
+  readonly #links = new Map<string, SpeakerInterfaceProblems | null>()
+
+  addPod(pod: unknown): void {
+    const node = isSpeakerPod(pod) ? getNestedString(pod, 'spec', 'nodeName') : ''
+    if (node === '') return
+    const state = getPodState(pod, SPEAKER)
+    if (state === RUNNING) this.#running.set(node, parseSpeakerFlags(pod))
+    else this.#notRunning.set(node, state)
+  }
+
+  addConfigurationState(state: unknown): void {
+    this.#links.set(getNestedString(state, 'metadata', 'name'), parseLinkFindings(state))
+  }
+
+  build(): Inventory {
+    const running: RunningSpeakers = new Map(
+      [...this.#running].map(([node, flags]) => {
+        const links = this.#links.get(`${SPEAKER}-${node}`)
+        return [node, links ? { ...flags, links } : flags]
+      }),
+    )
+    return { running, notRunning: new Map([...this.#notRunning].filter(([node]) => !running.has(node))) }
   }
 }
 
@@ -150,12 +156,12 @@ function parseLinkFindings(state: unknown): SpeakerInterfaceProblems | null {
 }
 
 /**
- * Returns the state of a speaker Pod as one word, as kubectl shows it. The word is validated, because a compromised
+ * Returns the state of a Pod as one word, as kubectl shows it. The word is validated, because a compromised
  * node can write any text there.
  */
-function getPodState(pod: unknown): string {
+export function getPodState(pod: unknown, containerName: string): string {
   const container = getNestedList(pod, 'status', 'containerStatuses').find(
-    (one) => getNestedString(one, 'name') === SPEAKER,
+    (one) => getNestedString(one, 'name') === containerName,
   )
   const isDown = container !== undefined && getNestedField(container, 'state', 'running') === undefined
   const phase = getNestedString(pod, 'status', 'phase')

@@ -21,16 +21,17 @@ import { VERSION } from '../lib/version.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
 import type { RecentLogBuffer } from '../server/recent-log-buffer.ts'
 import { listPlannedRoutes } from './diagnostics/planned-routes.ts'
+import { buildControllerReport, type ReportSources, runReportLookups } from './diagnostics/report-builder.ts'
 
 export type AdminEndpointDeps = Omit<StatusSources, 'nowMs'> &
-  Readonly<{ history: RecentLogBuffer; clock: Pick<Clock, 'wallMs'> }>
+  Readonly<{ history: RecentLogBuffer; clock: Pick<Clock, 'wallMs'>; report?: ReportSources }>
 
 /**
  * Creates the controller's admin API handlers, which cover every endpoint that a speaker has. `peers` returns the
  * planned routes, and `members` is always empty.
  */
 export function createControllerAdminEndpoints(sources: AdminEndpointDeps): AdminApiHandlers {
-  const { view, history, leader, cluster, clock } = sources
+  const { view, history, leader, cluster, clock, report } = sources
   const { configuration } = view
   return {
     state: () => ({
@@ -60,10 +61,25 @@ export function createControllerAdminEndpoints(sources: AdminEndpointDeps): Admi
       // There may be thousands of Services, so they are streamed one by one.
       return { ...status, services: status.services.values() }
     },
+    ...(report && { report: (query: URLSearchParams) => buildFreshReport(report, history, query) }),
     ...(cluster !== NOOP_CLUSTER_READER && {
       doctor: () => buildDoctorResponse({ ...sources, nowMs: clock.wallMs() }),
     }),
   }
+}
+
+/**
+ * Builds a current report for an operator's CLI. The parameter `service` selects a Service whose Pods are checked first
+ * and whose recent log entries are added as `history`. `refresh=true` repeats lookups that are still cached.
+ */
+async function buildFreshReport(
+  sources: ReportSources,
+  history: RecentLogBuffer,
+  query: URLSearchParams,
+): Promise<UnstructuredObject> {
+  const focus = query.get('service') ?? ''
+  const lookups = await runReportLookups(sources, { refresh: query.get('refresh') === 'true', focus })
+  return { ...buildControllerReport(sources, lookups), history: focus === '' ? [] : history.findEntries(focus) }
 }
 
 function* listServiceStates({ services }: ClusterView): Generator<UnstructuredObject> {

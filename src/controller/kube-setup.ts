@@ -24,6 +24,7 @@ import type { Log } from '../lib/log.ts'
 import type { Controller } from './controller.ts'
 import { createBackendPodProber } from './diagnostics/backend-pod-prober.ts'
 import { createInstallationReader } from './diagnostics/installation-facts-reader.ts'
+import type { ReportPublisherOptions } from './diagnostics/report-publisher.ts'
 import { fetchStatusFieldManager } from './guards/identify-competing-controller.ts'
 import { LastGoodConfigWriter } from './last-good-config-writer.ts'
 import { removeLegacyFrr } from './migration/frr-remover.ts'
@@ -41,6 +42,9 @@ const LEASE_NAME = 'metallb-controller'
  */
 const SHUTDOWN_FLUSH_TIMEOUT_MS = 300
 
+/** A task that runs until `signal` aborts at the end of the leadership term. */
+export type LeaderTask = (signal: AbortSignal) => Promise<void>
+
 /** The controller's dependencies that differ between running in a cluster and running on a manifest directory. */
 export type ControllerEnvironment = Pick<
   ControllerOptions,
@@ -52,8 +56,13 @@ export type ControllerEnvironment = Pick<
     /** Returns the identity of the current leader, or null if it is unknown or there is no leader election. */
     leader(): string | null
     cluster: ClusterReader
-    /** Runs the controller under leader election. The API client stays open after the returned replica stops. */
-    join?: (controller: Controller) => Startable
+    /** What the report for the CLI needs beyond the controller's view. Absent with a manifest directory. */
+    reporting?: Pick<ReportPublisherOptions, 'api' | 'mayWrite' | 'listRedactedPeersAndSecrets'>
+    /**
+     * Runs the controller under leader election, and `runWhileLeading` during each term. The API client stays open after
+     * the returned replica stops.
+     */
+    join?: (controller: Controller, runWhileLeading: LeaderTask) => Startable
   }>
 
 /**
@@ -74,12 +83,12 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
   const speakers = new SpeakerInventory(deps)
   const podSecurityCheck = new PodSecurityCheck(deps)
 
-  const join = (controller: Controller): Startable => {
+  const join = (controller: Controller, runWhileLeading: LeaderTask): Startable => {
     const start = async () => {
       ensureBootstrapSecrets(flags, deps, signal)
       if (flags['webhook-mode'] !== 'onlywebhook') {
         await replica.joinElection(
-          createLeaderCallbacks(controller, { ...deps, replica, passwords, frrDaemonSet: flags['retire-frr'] }),
+          createLeaderCallbacks(controller, { ...deps, replica, passwords, runWhileLeading, frrDaemonSet: flags['retire-frr'] }),
         )
       }
       if (signal.aborted) return
@@ -124,13 +133,15 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
     pods: createBackendPodProber(api, clock),
   })
   const leader = () => replica.leader
-  return { api, namespace, source: passwords, sink, lastGoodWriter, approver, ...readers, leader, cluster, join }
+  const reporting = { api, mayWrite, listRedactedPeersAndSecrets: () => passwords.listRedactedObjects() }
+  return { api, namespace, reporting, source: passwords, sink, lastGoodWriter, approver, ...readers, leader, cluster, join }
 }
 
 type LeaderDeps = DaemonKubeClient &
   Readonly<{
     replica: LeaderElectedReplica
     passwords: BgpPasswordCopier
+    runWhileLeading: LeaderTask
     /** Name of MetalLB's FRR DaemonSet to remove, or '' if there is none. */
     frrDaemonSet: string
     log: Log
@@ -139,7 +150,7 @@ type LeaderDeps = DaemonKubeClient &
 /** Returns the leader election callbacks that let the controller reconcile while this replica holds the Lease. */
 function createLeaderCallbacks(
   controller: Controller,
-  { replica, passwords, frrDaemonSet, ...deps }: LeaderDeps,
+  { replica, passwords, runWhileLeading, frrDaemonSet, ...deps }: LeaderDeps,
 ): LeadershipCallbacks {
   let term = new AbortController()
   const lead = async () => {
@@ -147,10 +158,12 @@ function createLeaderCallbacks(
     if (!controller.isLeader) return
     deps.log.info('leading', { leader: getLeaderPodName(replica.leader) })
     passwords.trigger()
-    if (frrDaemonSet === '') return
+    term.abort()
     term = new AbortController()
-    const hasPeers = () => (controller.view.configuration.model?.peers.length ?? 0) > 0
     const signal = AbortSignal.any([term.signal, replica.signal])
+    runInBackground('publishing the report', runWhileLeading(signal))
+    if (frrDaemonSet === '') return
+    const hasPeers = () => (controller.view.configuration.model?.peers.length ?? 0) > 0
     runInBackground(
       "removing MetalLB's FRR from the nodes",
       removeLegacyFrr({ ...deps, clock, name: frrDaemonSet, hasPeers }, signal),

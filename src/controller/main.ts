@@ -22,7 +22,8 @@ import { getTlsSettings } from '../server/daemon-servers.ts'
 import { DEFAULT_UI_PORT, startUiServer } from '../server/ui-server.ts'
 import { createControllerAdminEndpoints } from './admin-endpoints.ts'
 import { Controller } from './controller.ts'
-import type { ControllerEnvironment } from './kube-setup.ts'
+import { publishReports } from './diagnostics/report-publisher.ts'
+import type { ControllerEnvironment, LeaderTask } from './kube-setup.ts'
 import { createControllerLiveApi } from './live-api.ts'
 import { registerAllocatorMetrics, registerServiceMetrics, registerWebhookMetrics } from './metrics.ts'
 import type { RunningWebhookServer, WebhooksOptions } from './webhooks/server.ts'
@@ -43,8 +44,8 @@ export async function main(flags: ControllerFlags, warnings: readonly string[]):
   const ui = port === 0 ? null : await startUiServer({ adminHandlers: () => exposed.adminHandlers, port, clock, log })
   const environment = await waitForUsableFiles(() => createEnvironment(flags, log), daemon)
   if (environment) {
-    const { controller, webhooks } = await createController(environment, flags, daemon)
-    const replica = environment.join?.(controller) ?? controller
+    const { controller, webhooks, publish } = await createController(environment, flags, daemon)
+    const replica = environment.join?.(controller, publish) ?? controller
     await runUntilStopped(daemon, {
       start: async () => {
         await replica.start()
@@ -65,9 +66,9 @@ async function createController(
   environment: ControllerEnvironment,
   flags: ControllerFlags,
   daemon: DaemonContext,
-): Promise<Readonly<{ controller: Controller; webhooks: RunningWebhookServer | null }>> {
+): Promise<Readonly<{ controller: Controller; webhooks: RunningWebhookServer | null; publish: LeaderTask }>> {
   const { log, metrics, flightRecorder, exposed } = daemon
-  const { api, leader, cluster } = environment
+  const { api, namespace, leader, cluster, reporting } = environment
   const common = { log, clock, classes: flags['lb-class'] }
   const controller = new Controller({ ...environment, ...common, fillDefaults: api === null, standby: api !== null })
   const { view } = controller
@@ -79,14 +80,9 @@ async function createController(
     const endMs = webhooks?.expiresAtMs() ?? null
     return endMs === null ? null : { endMs, secret: flags['disable-cert-rotation'] ? '' : flags['webhook-secret'] }
   }
-  const endpoints = createControllerAdminEndpoints({
-    view,
-    history: flightRecorder,
-    leader,
-    cluster,
-    certificate,
-    clock,
-  })
+  const sources = { ...common, view, leader, cluster, certificate, namespace }
+  const report = reporting && { ...sources, ...reporting }
+  const endpoints = createControllerAdminEndpoints({ ...sources, history: flightRecorder, ...(report && { report }) })
   const liveApi = api && createControllerLiveApi({ ...environment, api, endpoints, isLeader: () => view.isLeader() })
   Object.assign(exposed, { adminHandlers: endpoints, liveApi, api })
   const webhookChecks = {
@@ -96,7 +92,7 @@ async function createController(
   }
   webhooks = await createWebhooks(flags, environment, { ...daemon, ...webhookChecks })
   if (webhooks) registerWebhookMetrics(metrics, webhooks)
-  return { controller, webhooks }
+  return { controller, webhooks, publish: async (signal) => await (report && publishReports(report, signal)) }
 }
 
 async function createEnvironment(flags: ControllerFlags, log: Log): Promise<ControllerEnvironment> {

@@ -80,6 +80,11 @@ export function parsePodSummary(pod: unknown): PodSummary {
   }
 }
 
+/** Returns the unready Pod that best explains why a Service has no endpoints. */
+export function findPodToDiagnose(pods: readonly PodSummary[]): PodSummary | undefined {
+  return pods.find(({ schedulingError, waitingReason }) => schedulingError + waitingReason !== '') ?? pods[0]
+}
+
 /**
  * Explains why a Service has no ready Pod, and how to fix that. The message is '' if a Pod is ready or the Pod list is
  * incomplete.
@@ -89,7 +94,7 @@ export function diagnoseUnreadyPods(
   nodes: Iterable<Node>,
 ): Remediation {
   if (!isComplete || pods.some(({ isReady }) => isReady)) return { message: '', fix: '' }
-  const pod = pods.find(({ schedulingError, waitingReason }) => schedulingError + waitingReason !== '') ?? pods[0]
+  const pod = findPodToDiagnose(pods)
   if (!pod) {
     const labels = formatList(Object.entries(selector).map(([key, value]) => `${key}=${value}`))
     return { message: `no Pod has the labels ${labels}: start one, or correct spec.selector`, fix: '' }

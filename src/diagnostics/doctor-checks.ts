@@ -18,7 +18,7 @@ import { CONDITION_TYPE_PREFIX, GOSSIP_BLOCKED_CODES, type SpeakerFindingCode } 
 import { hasOutdatedCrd, MAX_OBJECT_NAMES_PER_FINDING, parseSpeakerFinding } from './speaker-findings.ts'
 import { findNodesWithDeadSpeaker, getSpeakerNodeName } from './speaker-liveness.ts'
 import { buildServiceFinding, checkBgpSession, checkNodeStatus } from './status-findings.ts'
-import type { ClusterOverview, ServiceStatusRow } from './status-response.ts'
+import type { ClusterOverview, DiagnosticInput, ServiceStatusRow } from './status-response.ts'
 
 /**
  * Accessor for a value that was fetched for a cluster snapshot. It throws the request's OperationalError if the fetch
@@ -76,6 +76,8 @@ export type DoctorCheck = Readonly<{
    * unavailable.
    */
   find(snapshot: ClusterSnapshot): readonly Finding[]
+  /** The check cannot pass while one of these inputs is unreadable, although it may still find problems. */
+  inputs?: readonly DiagnosticInput[]
 }>
 
 const DAY_MS = 86_400_000
@@ -101,32 +103,33 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   createSpeakerCheck('speakers', 'all speakers have their BFD sessions to other speakers', 'speakerBfdDown'),
   {
     group: 'cluster',
-    title: 'only the node that owns an address answers ARP requests for it',
+    title: 'only the node that owns an address answers ARP requests for it', inputs: ['ControllerReport'],
     find({ kubeProxy }) {
       const problem = checkStrictArp(kubeProxy())
       return problem ? [{ ...problem, code: 'strictArpOff', severity: 'error' }] : []
     },
   },
-  { group: 'cluster', title: 'the API server reaches the webhooks', find: findUnreachableWebhook },
-  { group: 'cluster', title: 'the webhook certificate is not about to expire', find: findExpiringCertificate },
+  { group: 'cluster', title: 'the API server reaches the webhooks', inputs: ['ControllerReport'], find: findUnreachableWebhook },
+  { group: 'cluster', title: 'the webhook certificate is not about to expire', inputs: ['ControllerReport'], find: findExpiringCertificate },
   {
     group: 'cluster',
-    title: 'no obsolete resource kind of an earlier installation remains',
+    title: 'no obsolete resource kind of an earlier installation remains', inputs: ['ControllerReport'],
     find: ({ obsoleteKinds }) =>
       obsoleteKinds().map((remediation) => ({ ...remediation, code: 'obsoleteKind', severity: 'warning' })),
   },
   { group: 'cluster', title: 'no speaker reports an outdated CRD', find: findOutdatedCrd },
   {
     group: 'nodes',
-    title: 'all nodes are alive, and a speaker runs on each',
-    find({ overview: { nodes }, lintContext: { draft } }) {
+    title: 'all nodes are alive, and a speaker runs on each', inputs: ['Node', 'Pod'],
+    find({ overview, lintContext: { draft } }) {
+      const { nodes } = overview
       const ads = [...draft.l2, ...draft.bgp].map(({ advertisement }) => advertisement)
       // A node that no advertisement selects does not need a speaker Pod.
       const expectedNodes = nodes.filter(
         ({ name, speaker, pod }) => speaker !== false || pod !== undefined || ads.some((ad) => ad.nodes.has(name)),
       )
       const found = expectedNodes.flatMap((node) => checkNodeStatus(node) ?? [])
-      return found.length > 0 || nodes.every(({ speaker }) => speaker !== null) ? found : throwReadError('Pods')
+      return found.length > 0 || nodes.every(({ speaker }) => speaker !== null) ? found : throwReadError(overview, 'Pod')
     },
   },
   createSpeakerCheck('nodes', 'the reverse-path filter does not drop client traffic', 'reversePathFilter'),
@@ -150,25 +153,25 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   ),
   {
     group: 'nodes',
-    title: 'no node is missing the connection forwarding agent',
+    title: 'no node is missing the connection forwarding agent', inputs: ['Node'],
     find: (snapshot) => [
       ...createSpeakerCheck('nodes', '', 'forwardingAgentMissing').find(snapshot),
       ...findSpeakersWithoutForwarding(snapshot.overview.connectionForwarding),
     ],
   },
-  { group: 'bgp sessions', title: 'all BGP sessions are established', find: findSessionsDown },
+  { group: 'bgp sessions', title: 'all BGP sessions are established', inputs: ['BGPPeer', 'Node'], find: findSessionsDown },
   {
     group: 'configuration',
-    title: 'the objects of metallb.io are valid',
+    title: 'the objects of metallb.io are valid', inputs: ['BGPPeer', 'Secret', 'Node'],
     find: ({ overview: { staleConfig, warnings }, lintContext }) =>
       configProblemsToFindings([...staleConfig.flatMap(({ errors }) => errors), ...warnings], lintContext),
   },
-  createLintCheck('pools contain no addresses that are in use elsewhere, and are advertised', lintPools),
+  createLintCheck('pools contain no addresses that are in use elsewhere, and are advertised', lintPools, ['Node', 'ServiceCIDR', 'ConfigurationState']),
   createSpeakerCheck('configuration', 'pools for Layer 2 are in a network of the nodes', 'poolOutsideNetworks'),
   createSpeakerCheck('configuration', 'pools for BGP are in no network of the nodes', 'poolInsideNetwork'),
-  { group: 'configuration', title: 'all AddressReservations can be used', find: findInvalidReservations },
-  createLintCheck('advertisements have pools and peers', lintAdvertisements),
-  createLintCheck('selectors match the Nodes that they are meant for', lintNodeSelectors),
+  { group: 'configuration', title: 'all AddressReservations can be used', inputs: ['AddressReservation'], find: findInvalidReservations },
+  createLintCheck('advertisements have pools and peers', lintAdvertisements, ['BGPPeer', 'Node']),
+  createLintCheck('selectors match the Nodes that they are meant for', lintNodeSelectors, ['Node', 'BGPPeer']),
   createServiceCheck(
     'no other load balancer writes the same Services',
     ({ code }) => code === OTHER_LOAD_BALANCER_REASON,
@@ -181,16 +184,16 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     title: 'no annotation of a Service is misspelt',
     find: ({ unknownAnnotations }) => unknownAnnotations,
   },
-  createServiceCheck('no Service has the address of a node or a gateway', ({ state }) => state === 'AddressInUse'),
+  createServiceCheck('no Service has the address of a node or a gateway', ({ state }) => state === 'AddressInUse', ['Node', 'ConfigurationState']),
   {
     group: 'services',
-    title: 'Services use addresses of the pools only as permitted',
+    title: 'Services use addresses of the pools only as permitted', inputs: ['AddressReservation'],
     find: ({ addressConflicts }) => addressConflicts,
   },
-  createServiceCheck(formatAnnouncedTitle, ({ state }) => state === 'NotAnnounced'),
+  createServiceCheck(formatAnnouncedTitle, ({ state }) => state === 'NotAnnounced', ['ServiceL2Status', 'ServiceBGPStatus']),
   {
     group: 'services',
-    title: 'no Pod that was probed refuses the targetPort of its Service',
+    title: 'no Pod that was probed refuses the targetPort of its Service', inputs: ['ControllerReport'],
     find: ({ backends: behind }) =>
       [...behind].flatMap(([service, backends]) => findClosedTargetPorts(service, backends)),
   },
@@ -200,7 +203,7 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
         'no speaker gets unexpected replies to its ARP/NDP probes',
         'no unexpected probe reply is known',
       ),
-      ({ state }) => state === 'Conflict',
+      ({ state }) => state === 'Conflict', ['Node', 'ConfigurationState'],
     ),
   ),
   { group: 'services', title: 'no other machine claims an address', find: findConflicts },
@@ -212,8 +215,8 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   ),
 ]
 
-function throwReadError(what: string): never {
-  throw new OperationalError({ code: 'unread' }, `the ${what} of the cluster could not be read`)
+function throwReadError({ unreadable }: ClusterOverview, kind: DiagnosticInput): never {
+  throw new OperationalError({ code: 'unread' }, unreadable?.[kind] ?? `the ${kind}s of the cluster could not be read`)
 }
 
 /**
@@ -227,7 +230,7 @@ function createSpeakerCheck(
 ): DoctorCheck {
   const find = ({ states, overview }: ClusterSnapshot): readonly Finding[] => {
     const dead = findNodesWithDeadSpeaker(overview.nodes)
-    return (states ?? throwReadError('ConfigurationStates')).flatMap((state) => {
+    return (states ?? throwReadError(overview, 'ConfigurationState')).flatMap((state) => {
       const node = getSpeakerNodeName(state)
       return (dead.has(node) ? [] : codes).flatMap((code) => {
         const finding = parseSpeakerFinding(state, code)
@@ -246,7 +249,7 @@ function createSpeakerCheck(
 function findOutdatedCrd({ states, overview }: ClusterSnapshot): readonly Finding[] {
   const dead = findNodesWithDeadSpeaker(overview.nodes)
   if (
-    !(states ?? throwReadError('ConfigurationStates')).some(
+    !(states ?? throwReadError(overview, 'ConfigurationState')).some(
       (state) => hasOutdatedCrd(state) && !dead.has(getSpeakerNodeName(state)),
     )
   )
@@ -297,18 +300,20 @@ function qualifyIfUnprobed(title: string, weakerTitle: string): DoctorCheck['tit
   }
 }
 
-function createServiceCheck(title: DoctorCheck['title'], predicate: (row: ServiceStatusRow) => boolean): DoctorCheck {
+function createServiceCheck(title: DoctorCheck['title'], predicate: (row: ServiceStatusRow) => boolean, inputs: readonly DiagnosticInput[] = []): DoctorCheck {
   return {
     group: 'services',
     title,
+    inputs,
     find: ({ overview }) => overview.services.filter(predicate).map(buildServiceFinding),
   }
 }
 
-function createLintCheck(title: string, rule: LintRule): DoctorCheck {
+function createLintCheck(title: string, rule: LintRule, inputs: readonly DiagnosticInput[]): DoctorCheck {
   return {
     group: 'configuration',
     title,
+    inputs,
     find: ({ lintContext }) => configProblemsToFindings(rule(lintContext), lintContext),
   }
 }
@@ -322,7 +327,7 @@ function findInvalidReservations({ overview: { reservations = [] } }: ClusterSna
 
 function findSessionsDown({ overview, lintContext }: ClusterSnapshot): readonly Finding[] {
   const sessions =
-    overview.sessions ?? (lintContext.draft.model.peers.length === 0 ? [] : throwReadError('BGPSessionStates'))
+    overview.sessions ?? (lintContext.draft.model.peers.length === 0 ? [] : throwReadError(overview, 'BGPSessionState'))
   const nodeFindings = new Map(overview.nodes.map((node) => [node.name, checkNodeStatus(node)]))
   return sessions.flatMap((row) => checkBgpSession(row, nodeFindings.get(row.node) ?? null) ?? [])
 }
@@ -331,12 +336,13 @@ function findSessionsDown({ overview, lintContext }: ClusterSnapshot): readonly 
  * Returns findings about address conflicts, from the speakers' ARP/NDP probes and from Events. Events are skipped for
  * Services that already have a finding from a probe, because they repeat it.
  */
-function findConflicts({ overview: { conflicts, services } }: ClusterSnapshot): readonly Finding[] {
+function findConflicts({ overview }: ClusterSnapshot): readonly Finding[] {
+  const { conflicts, services } = overview
   const code = 'addressConflict'
   const fromProbes = new Map(
     services.flatMap((row) => (row.code === code ? [[row.service, buildServiceFinding(row)]] : [])),
   )
-  const fromEvents = (conflicts ?? throwReadError('events')).filter(({ service }) => !fromProbes.has(service))
+  const fromEvents = (conflicts ?? throwReadError(overview, 'Event')).filter(({ service }) => !fromProbes.has(service))
   return [
     ...fromProbes.values(),
     ...fromEvents.map(

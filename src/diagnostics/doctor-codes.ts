@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finding codes that only `metallb doctor` checks of a live cluster produce. See docs/errors.md. */
 export const DOCTOR_FINDING_CODES = [
+  'noLeader',
   'strictArpOff',
   'webhookUnreachable',
   'certificateExpires',

@@ -33,6 +33,12 @@ export function checkStrictArp(text: string): Remediation | null {
   return { message, fix: '' }
 }
 
+/** Reduces a KubeProxyConfiguration (YAML) to the settings that `checkStrictArp` reads. */
+export function extractStrictArpSettings(text: string): string {
+  const strictArp = text.includes('strictARP: false') ? 'false' : `"${readYamlScalar('strictARP', text).slice(0, 20)}"`
+  return `mode: ${readYamlScalar('mode', text).slice(0, 20)}\nstrictARP: ${strictArp}\n`.replace('mode: \n', '')
+}
+
 /**
  * Returns the scalar value of a uniquely named YAML field. It uses a regular expression because the daemon has no YAML
  * parser.

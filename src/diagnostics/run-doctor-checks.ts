@@ -3,6 +3,7 @@
 import { OperationalError } from '../lib/errors.ts'
 import { type ClusterSnapshot, DOCTOR_CHECKS, type DoctorCheck } from './doctor-checks.ts'
 import { type Finding, getAffectedObjectNames } from './finding.ts'
+import { findUnreadableReason } from './status-response.ts'
 
 /**
  * Result of one doctor check. `findings` holds indexes into the response's list of findings. `unknown` is the reason
@@ -80,10 +81,11 @@ export function runDoctorChecks(
   }
 }
 
-function runCheck({ group, title: titleSource, find }: DoctorCheck, snapshot: ClusterSnapshot) {
+function runCheck({ group, title: titleSource, find, inputs = [] }: DoctorCheck, snapshot: ClusterSnapshot) {
   const title = typeof titleSource === 'string' ? titleSource : titleSource(snapshot)
   try {
-    return { group, title, unknown: '', found: find(snapshot).map((item): Finding => ({ ...item, group })) }
+    const found = find(snapshot).map((item): Finding => ({ ...item, group }))
+    return { group, title, unknown: found.length > 0 ? '' : (findUnreadableReason(snapshot.overview, ...inputs) ?? ''), found }
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown
     return { group, title, unknown: thrown.message, found: [] }

@@ -66,7 +66,40 @@ export type ClusterOverview = Readonly<{
   connectionForwarding?: ConnectionForwardingSummary
   /** Services that span several clusters; empty if no Service in this cluster does. */
   globalServices: readonly GlobalServiceStatusRow[] | null
+  /** The inputs that the CLI could not read. Lists that depend on them are incomplete. Absent if there are none. */
+  unreadable?: UnreadableInputs
 }>
+
+/** An input of the diagnostics that may be unavailable to the CLI: a Kubernetes kind, or a controller's ConfigMap. */
+export type DiagnosticInput =
+  | 'Node'
+  | 'Namespace'
+  | 'Pod'
+  | 'Event'
+  | 'Lease'
+  | 'Secret'
+  | 'ServiceCIDR'
+  | 'EndpointSlice'
+  | 'BGPPeer'
+  | 'BGPSessionState'
+  | 'ConfigurationState'
+  | 'ServiceL2Status'
+  | 'ServiceBGPStatus'
+  | 'AddressReservation'
+  | 'GlobalService'
+  | 'ControllerReport'
+  | 'LastGoodConfig'
+
+/** Why each unreadable input could not be read, such as the missing permission. */
+export type UnreadableInputs = Readonly<Partial<Record<DiagnosticInput, string>>>
+
+/** Returns why the first unreadable one of `inputs` could not be read, or undefined if all were read. */
+export function findUnreadableReason(
+  { unreadable }: Pick<ClusterOverview, 'unreadable'>,
+  ...inputs: readonly DiagnosticInput[]
+): string | undefined {
+  return inputs.map((input) => unreadable?.[input]).find((reason) => reason !== undefined)
+}
 
 /**
  * Number of Layer 2 addresses for each result of the speakers' ARP/NDP probes. The counts may be up to five minutes

@@ -31,6 +31,17 @@ export function getPasswordSecretName(peer: KubeObject): string {
   return getNestedString(peer['spec'], 'passwordSecret', 'name')
 }
 
+/** Returns the keys that BGPPeers reference in each Secret, by the Secret's name. */
+export function listPasswordSecretKeys(peers: Iterable<KubeObject>): ReadonlyMap<string, ReadonlySet<string>> {
+  const keys = new Map<string, Set<string>>()
+  for (const peer of peers) {
+    const name = getPasswordSecretName(peer)
+    const key = getNestedString(peer['spec'], 'passwordSecret', 'key') || DEFAULT_PASSWORD_SECRET_KEY
+    if (name !== '') keys.set(name, (keys.get(name) ?? new Set()).add(key))
+  }
+  return keys
+}
+
 /**
  * Builds the `data` of the Secret into which the controller copies the BGP passwords for the speakers. Each Secret that
  * a BGPPeer references is stored under its name as JSON with its type and keys, or as null if it does not exist. A
@@ -40,13 +51,7 @@ export function buildBgpPasswordsSecretData(
   peers: Iterable<KubeObject>,
   findSecret: (name: string) => KubeObject | undefined,
 ): Readonly<Record<string, string>> {
-  const keys = new Map<string, Set<string>>()
-  for (const peer of peers) {
-    const name = getPasswordSecretName(peer)
-    const key = getNestedString(peer['spec'], 'passwordSecret', 'key') || DEFAULT_PASSWORD_SECRET_KEY
-    if (name !== '') keys.set(name, (keys.get(name) ?? new Set()).add(key))
-  }
-  const entries = [...keys].map(([name, referencedKeys]) => {
+  const entries = [...listPasswordSecretKeys(peers)].map(([name, referencedKeys]) => {
     // Never copy the copy itself, because it would grow with each write.
     const secret = name === BGP_PASSWORDS_SECRET_NAME ? undefined : findSecret(name)
     return [name, encode(secret ? extractPasswords(secret, referencedKeys) : null)]

@@ -9,7 +9,7 @@ export type DaemonAdminEndpoint = (typeof DAEMON_ADMIN_ENDPOINTS)[number]
  * The admin API endpoints that describe the whole cluster, which only controllers serve, and `fleet`, which describes
  * several clusters and is served only by fleet controllers. Their handlers may have to query the API server.
  */
-export const CLUSTER_ADMIN_ENDPOINTS = ['status', 'explain', 'doctor', 'moves', 'fleet'] as const
+export const CLUSTER_ADMIN_ENDPOINTS = ['status', 'explain', 'doctor', 'moves', 'report', 'fleet'] as const
 export type ClusterAdminEndpoint = (typeof CLUSTER_ADMIN_ENDPOINTS)[number]
 
 type ResponseBody = Readonly<Record<string, unknown>>

@@ -183,7 +183,7 @@ export function parseNodeAssignedEvents(events: readonly unknown[]): readonly An
  * Parses a BGPSessionState into a row. Its `bgpPeer` field is the BGPPeer name, and its `peer` field identifies the
  * router.
  */
-export function parseSessionRow(object: unknown): readonly BgpSessionStatusRow[] {
+export export function parseSessionRow(object: unknown): readonly BgpSessionStatusRow[] {
   const status = getNestedField(object, 'status')
   const [node, peer, state] = [
     getNestedString(status, 'node'),
@@ -199,7 +199,8 @@ export function parseSessionRow(object: unknown): readonly BgpSessionStatusRow[]
   return [{ node, peer, router: getNestedString(status, 'peer'), vrf, state, bfd, message }]
 }
 
-function parseGlobalServiceRow(object: unknown): GlobalServiceStatusRow {
+/** Parses a GlobalService into a row of the status response. */
+export function parseGlobalServiceRow(object: unknown): GlobalServiceStatusRow {
   return {
     service: `${getNestedString(object, 'metadata', 'namespace')}/${getNestedString(object, 'metadata', 'name')}`,
     address: getNestedString(object, 'spec', 'address'),

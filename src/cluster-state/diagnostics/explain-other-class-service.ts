@@ -54,6 +54,7 @@ export async function explainOtherClassService(
     row,
     speakers,
     sessions: status.sessions ?? [],
+    unreadable: view.unreadable ?? {},
   }
   const nodes = [...new Set(row.announcers?.map(({ node }) => node))]
   const announcement = nodes.length === 0 ? 'may be announced' : `is announced by ${formatList(nodes)}`

@@ -11,9 +11,11 @@ import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
 import { stripFixCommand } from '../../diagnostics/status-findings.ts'
 import {
   type BgpSessionStatusRow,
+  findUnreadableReason,
   type GlobalServiceStatusRow,
   PROBE_RESULT_LABELS,
   type ServiceStatusRow,
+  type UnreadableInputs,
 } from '../../diagnostics/status-response.ts'
 import { findAllocation } from '../../ipam/allocate.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
@@ -79,8 +81,9 @@ export async function explainService(
   const dryRun = new ServiceDryRunner(input)
   const mayChange =
     model !== null && (isServed || row.state === 'Pending') && !['Standby', 'AddressInUse'].includes(row.state)
-  const table = model && (await dryRun.buildAllocationTable(model))
-  const remediation = mayChange ? await suggestFix(view, service.key, dryRun) : null
+  const canAllocate = findUnreadableReason(view, 'Namespace', 'AddressReservation', 'LastGoodConfig') === undefined
+  const table = model && canAllocate ? await dryRun.buildAllocationTable(model) : null
+  const remediation = mayChange && canAllocate && findUnreadableReason(view, 'Node', 'BGPPeer') === undefined ? await suggestFix(view, service.key, dryRun) : null
   const backends = backendsByService.get(service.key)
   const hasOtherEndpoints = isServed && backends?.pods.length === 0
   const networkSteps = buildClusterNetworkSteps(remediation?.addresses ?? row.addresses, networks)
@@ -110,6 +113,7 @@ export async function explainService(
             row,
             speakers,
             sessions: status.sessions ?? [],
+            unreadable: view.unreadable ?? {},
           })
         : []),
       ...(hasOtherEndpoints || !backends
@@ -310,6 +314,7 @@ type NodeStepContext = Readonly<{
   row: Pick<ServiceStatusRow, 'pool' | 'announcers'>
   speakers: RunningSpeakers | null
   sessions: readonly BgpSessionStatusRow[]
+  unreadable: UnreadableInputs
 }>
 
 /**
@@ -350,6 +355,8 @@ function formatSpeakerFindings(node: string, speakers: RunningSpeakers | null): 
 /** Builds the Layer 2 and BGP steps of `metallb explain`, which state what each node does for the Service. */
 export function buildPerNodeExplanationSteps(service: Service, context: NodeStepContext): readonly ExplainStep[] {
   const { endpoints, clusterState, row, speakers, sessions } = context
+  const reason = findUnreadableReason(context, 'Node', 'BGPPeer', 'EndpointSlice')
+  if (reason !== undefined) return [{ title: 'Nodes', facts: [buildFact(null, `unknown: ${reason}`)] }]
   const { model } = clusterState
   const nodes = [...model.nodes.keys()].toSorted().slice(0, MAX_EXPLAINED_NODES)
   const isReported = (protocol: 'layer2' | 'bgp', node: string) => {

@@ -21,6 +21,7 @@ import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
 import {
   type AddressConflictRow,
   type ClusterOverview,
+  findUnreadableReason,
   formatServiceNotes,
   type NodeStatusRow,
   type PoolStatusRow,
@@ -112,7 +113,7 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     services: baseOverview.services.map(addRemediation).map((row) => addBackendFindings(row, backends, view)),
   }
   const { objects, problems, namespace } = view.configuration
-  const unusable = new Set(problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind))
+  const unusable = new Set([...problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind), ...Object.keys(view.unreadable ?? {})])
   const subject = {
     draft: loadConfig(objects, { namespace }),
     objects,
@@ -157,13 +158,16 @@ async function buildOverview(
     model: configuration.model,
     speakers,
   })
-  const services = buildServiceRows(view, announcers).map(createProbeResultMerger(reports)).toSorted(compareBySeverity)
-  const l2Probe = summarizeL2Probes(reports, services)
+  // Without the Nodes, the reports of live speakers cannot be told from those that dead speakers have left behind.
+  const hasReports = findUnreadableReason(view, 'Node', 'ConfigurationState') === undefined
+  const rows = buildServiceRows(view, announcers)
+  const services = (hasReports ? rows.map(createProbeResultMerger(reports)) : rows).toSorted(compareBySeverity)
+  const l2Probe = hasReports && summarizeL2Probes(reports, services)
   const staleParts = listStaleConfigParts(configuration)
   const reservationRows = buildReservationRows(view.reservationStore)
   const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
   const nodes = buildNodeRows(view, { speakers, stalled, announcers })
-  const connectionForwarding = states && summarizeConnectionForwarding(states, nodes)
+  const connectionForwarding = hasReports && states && summarizeConnectionForwarding(states, nodes)
   return {
     at: new Date(nowMs).toISOString(),
     version: VERSION,
@@ -172,7 +176,7 @@ async function buildOverview(
     configured: configuration.model !== null,
     staleConfig: staleParts,
     warnings: configuration.problems.filter(
-      (problem) => problem.code !== STALE_CONFIG_CODE && !blockingErrors.has(problem),
+      (problem) => problem.code !== STALE_CONFIG_CODE && !blockingErrors.has(problem) && !(problem.code === 'unknownPeer' && view.unreadable?.BGPPeer !== undefined),
     ),
     nodes,
     pools: (configuration.model?.pools ?? []).map((pool) => buildPoolRow(pool, view)),
@@ -183,6 +187,7 @@ async function buildOverview(
     ...(reservationRows.length > 0 && { reservations: reservationRows }),
     ...(connectionForwarding && { connectionForwarding }),
     globalServices: globalServices?.toSorted((a, b) => compareStrings(a.service, b.service)) ?? null,
+    ...(view.unreadable && { unreadable: view.unreadable }),
   }
 }
 

@@ -47,10 +47,12 @@ export async function checkWebhookReachability({ api, namespace }: WebhookProbeD
 }
 
 function parseFailureReason(error: KubeError): string | null {
-  const { message, kind } = error
+  const { kind } = error
+  // The path of a webhook's URL is a credential of the API server, and the result is published in the report.
+  const message = error.reason.replaceAll(/(https:\/\/[^\s"/]+)\/[^\s"]*/g, '$1')
   if (message.includes(DENIED)) return null
   if (kind.code === 'timeout') return `no response within ${PROBE_TIMEOUT_MS / 1000} s`
   const at = message.indexOf(REASON_PREFIX)
-  if (at < 0) throw error
+  if (at < 0) throw new KubeError(kind, `the dry run failed: ${message}`)
   return message.slice(at + REASON_PREFIX.length)
 }

@@ -10,6 +10,7 @@ import type { Log } from '../../lib/log.ts'
 import { asRecord } from '../../lib/unstructured.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import { BGP_PASSWORDS_SECRET_NAME, buildBgpPasswordsSecretData } from '../../model/bgp-passwords-secret.ts'
+import { redactBgpPasswords } from '../../model/redact-bgp-passwords.ts'
 
 export type BgpPasswordCopierOptions = Readonly<{
   api: KubeApi
@@ -78,6 +79,11 @@ export class BgpPasswordCopier implements ObjectSource {
   /** Schedules a reconcile of the password Secret. A new leader calls this because it skipped writes as a follower. */
   trigger(): void {
     if (this.#hasSynced) this.#queue.add(BGP_PASSWORDS_SECRET_NAME)
+  }
+
+  /** Returns the cached BGPPeers and the Secrets that they reference, with placeholders instead of passwords. */
+  listRedactedObjects(): readonly KubeObject[] {
+    return redactBgpPasswords([...this.#peers.values()], (name) => this.#secrets.get(name))
   }
 
   #onEvents(events: readonly ObjectWatchEvent[]): void {

@@ -199,7 +199,7 @@ rules:
     verbs: [patch]
   - apiGroups: [""]
     resources: [configmaps]
-    resourceNames: [metallb-last-valid, metallb-approved-addresses]
+    resourceNames: [metallb-last-valid, metallb-approved-addresses, metallb-controller-report]
     verbs: [create, patch]
   # Passwords of BGP peers. The controller reports a Secret that is missing or has the wrong type.
   - apiGroups: [""]

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Builds the controller's report for the CLI (cluster-state/controller-report.ts). */
+import {
+  type ControllerReport,
+  hashBackendSpec,
+  type ReportedLookup,
+} from '../../cluster-state/controller-report.ts'
+import { prioritizeForPodCheck } from '../../cluster-state/diagnostics/service-backend-checks.ts'
+import type { StatusSources } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import { findPodToDiagnose, type PodSummary, type ServiceBackends } from '../../diagnostics/backend-checks.ts'
+import type { FetchedValueOrThrow } from '../../diagnostics/doctor-checks.ts'
+import { extractStrictArpSettings } from '../../diagnostics/kube-proxy-strict-arp.ts'
+import type { Clock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import { VERSION } from '../../lib/version.ts'
+
+export type ReportSources = Pick<StatusSources, 'view' | 'cluster' | 'leader' | 'certificate'> &
+  Readonly<{
+    clock: Pick<Clock, 'wallMs'>
+    classes: readonly string[]
+    /** Returns the BGPPeers and the Secrets that they reference, without passwords. */
+    listRedactedPeersAndSecrets(): readonly KubeObject[]
+  }>
+
+/** The part of the report that costs API requests and probes. */
+export type ReportLookups = Pick<ControllerReport, 'at' | 'kubeProxy' | 'obsoleteKinds' | 'webhookError' | 'backends'>
+
+/** Together these limits keep the report below the 1 MiB that a ConfigMap may hold. */
+const MAX_OBJECTS_BYTES = 600_000
+const MAX_BACKEND_ENTRY_BYTES = 10_000
+
+const ANONYMOUS_POD = { name: '', address: '', waitingReason: '', schedulingError: '', nodeSelector: {}, ports: [] }
+
+/**
+ * Runs the lookups and Pod probes of the report. `focus` is a Service (`namespace/name`) whose Pods are checked first.
+ * Without `refresh`, lookups of the last 10 s are reused.
+ */
+export async function runReportLookups(
+  { view, cluster, clock }: ReportSources,
+  { refresh, focus = '' }: Readonly<{ refresh: boolean; focus?: string }>,
+): Promise<ReportLookups> {
+  const services = prioritizeForPodCheck(view, focus)
+  const [installation, probed] = await Promise.all([cluster.installation(refresh), cluster.pods(services)])
+  const backends = services.flatMap((object) => {
+    const service = `${object.metadata.namespace}/${object.metadata.name}`
+    const found = probed.get(service)
+    const entry = found && { service, specHash: hashBackendSpec(object), backends: reduceBackends(found) }
+    return entry && measureJsonBytes(entry) <= MAX_BACKEND_ENTRY_BYTES ? entry : []
+  })
+  return {
+    at: new Date(clock.wallMs()).toISOString(),
+    kubeProxy: toLookup(() => extractStrictArpSettings(installation?.kubeProxy() ?? '')),
+    obsoleteKinds: toLookup(() => installation?.obsoleteKinds() ?? []),
+    webhookError: toLookup(() => installation?.webhookError() ?? null),
+    backends,
+  }
+}
+
+/** Combines the results of the lookups with the controller's current settings and cached objects. */
+export function buildControllerReport(sources: ReportSources, lookups: ReportLookups): ControllerReport {
+  const extras = sources.view.configuration.objects.filter(({ kind }) => kind === 'ConfigMap').map(redactBgpExtras)
+  const objects = [...sources.listRedactedPeersAndSecrets(), ...extras]
+  return {
+    version: VERSION,
+    leader: sources.leader() ?? '',
+    loadBalancerClasses: sources.classes,
+    certificate: sources.certificate?.() ?? null,
+    ...lookups,
+    redactedObjects: measureJsonBytes(objects) <= MAX_OBJECTS_BYTES ? objects : null,
+  }
+}
+
+/** FRR configuration can contain passwords, and only its presence is validated. */
+function redactBgpExtras({ apiVersion, kind, metadata: { name, namespace }, data }: KubeObject): KubeObject {
+  const extras = getNestedString(data, 'extras') && 'redacted'
+  return { apiVersion, kind, metadata: { name, namespace, labels: {}, annotations: {} }, data: { extras } }
+}
+
+/** Keeps the details of only the one Pod that a diagnosis names. The others are merely counted. */
+function reduceBackends(backends: ServiceBackends): ServiceBackends {
+  const named = backends.pods.some(({ isReady }) => isReady) ? undefined : findPodToDiagnose(backends.pods)
+  const others = backends.pods.filter((pod) => pod !== named)
+  const pods: PodSummary[] = others.map(({ isReady }) => ({ ...ANONYMOUS_POD, isReady }))
+  return { ...backends, pods: named ? [{ ...named, address: '', ports: [] }, ...pods] : pods }
+}
+
+function toLookup<T>(read: FetchedValueOrThrow<T>): ReportedLookup<T> {
+  try {
+    return { value: read() }
+  } catch (error) {
+    if (error instanceof OperationalError) return { error: error.message }
+    throw error
+  }
+}
+
+function measureJsonBytes(value: unknown): number {
+  return Buffer.byteLength(JSON.stringify(value))
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Publishes the leading controller's report in a ConfigMap, when it changes and at a slow heartbeat. */
+import {
+  CONTROLLER_REPORT_CONFIG_MAP,
+  CONTROLLER_REPORT_KEY,
+  REPORT_INTERVAL_MS,
+} from '../../cluster-state/controller-report.ts'
+import { RetryErrorLogger } from '../../daemon/retry-error-logger.ts'
+import { APPLY_PATCH_CONTENT_TYPE, type KubeApi, KubeError } from '../../kube/api.ts'
+import { buildResourcePath, CONFIG_MAPS } from '../../kube/api-resources.ts'
+import { type Clock, sleep } from '../../lib/clock.ts'
+import type { Log } from '../../lib/log.ts'
+import { buildControllerReport, type ReportLookups, type ReportSources, runReportLookups } from './report-builder.ts'
+
+export type ReportPublisherOptions = ReportSources &
+  Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string; mayWrite(): boolean; clock: Clock; log: Log }>
+
+/** Interval at which the caches are compared with the report. It costs no request, and limits the write rate. */
+const CHANGE_CHECK_INTERVAL_MS = 2000
+/**
+ * First delay after a failed lookup or write. It doubles up to the heartbeat interval. A new leader often finds its
+ * webhooks unreachable only because its Pod is not ready yet, and that result must not stand for five minutes.
+ */
+const MIN_RETRY_DELAY_MS = 10_000
+
+/** Publishes the report until `signal` aborts. Call it when this controller becomes the leader. */
+export async function publishReports(options: ReportPublisherOptions, signal: AbortSignal): Promise<void> {
+  const { clock } = options
+  const writer = new ReportWriter(options)
+  let retryDelayMs = MIN_RETRY_DELAY_MS
+  while (!signal.aborted) {
+    const lookups = await runReportLookups(options, { refresh: true })
+    const startMs = clock.monotonicMs()
+    let hasFailed = hasFailedLookup(lookups)
+    let isWritable = true
+    while (!signal.aborted && clock.monotonicMs() - startMs < (hasFailed ? retryDelayMs : REPORT_INTERVAL_MS)) {
+      isWritable &&= await writer.writeIfChanged(lookups)
+      hasFailed ||= !isWritable
+      await sleep(clock, CHANGE_CHECK_INTERVAL_MS, signal)
+    }
+    retryDelayMs = hasFailed ? Math.min(2 * retryDelayMs, REPORT_INTERVAL_MS) : MIN_RETRY_DELAY_MS
+  }
+}
+
+function hasFailedLookup({ kubeProxy, obsoleteKinds, webhookError }: ReportLookups): boolean {
+  return 'error' in kubeProxy || 'error' in obsoleteKinds || 'error' in webhookError || webhookError.value !== null
+}
+
+/** Writes the report to its ConfigMap, and skips a write that would change nothing. */
+class ReportWriter {
+  readonly #options: ReportPublisherOptions
+  readonly #errorLog: RetryErrorLogger
+  #writtenInputs: readonly unknown[] = []
+  #writtenText = ''
+
+  constructor(options: ReportPublisherOptions) {
+    this.#options = options
+    this.#errorLog = new RetryErrorLogger(options.log, 'failed to publish the report for the CLI')
+  }
+
+  /** Returns false if the API server did not accept the write. */
+  async writeIfChanged(lookups: ReportLookups): Promise<boolean> {
+    const { view, certificate, mayWrite } = this.#options
+    // Each reload of the configuration creates a new list of problems, so its identity reveals any changed object.
+    const inputs = [lookups, view.configuration.problems, certificate?.()?.endMs]
+    if (!mayWrite() || inputs.every((input, index) => input === this.#writtenInputs[index])) return true
+    const text = JSON.stringify(buildControllerReport(this.#options, lookups))
+    try {
+      if (text !== this.#writtenText) await this.#write(text)
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error
+      if (mayWrite()) this.#errorLog.report(error)
+      return false
+    }
+    this.#errorLog.reset()
+    this.#writtenInputs = inputs
+    this.#writtenText = text
+    return true
+  }
+
+  async #write(text: string): Promise<void> {
+    const metadata = { namespace: this.#options.namespace, name: CONTROLLER_REPORT_CONFIG_MAP }
+    await this.#options.api.request({
+      method: 'PATCH',
+      path: buildResourcePath(CONFIG_MAPS, metadata),
+      query: { fieldManager: 'metallb-controller', force: 'true' },
+      contentType: APPLY_PATCH_CONTENT_TYPE,
+      body: { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { [CONTROLLER_REPORT_KEY]: text } },
+    })
+  }
+}
