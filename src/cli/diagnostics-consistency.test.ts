@@ -25,7 +25,7 @@ import type { KubeObject } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
 import { buildNoSessionStatus } from '../plan/not-announced-reason.ts'
 import { renderDoctorReport } from './doctor.ts'
-import { loadErrorCodeDocs } from './explain/main.ts'
+import { loadErrorCodeDocs } from './explain/error-code-docs.ts'
 import { renderExplanation } from './explain/render.ts'
 import { renderClusterStatus } from './status/render.ts'
 

@@ -1,27 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements `metallb doctor`, which has the local controller check the installation for known problems. */
+/** Implements `doctor`, which checks the installation for known problems. */
 
 import { type Finding, getAffectedObjectNames } from '../diagnostics/finding.ts'
 import type { DoctorCheckResult, DoctorResponse } from '../diagnostics/run-doctor-checks.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
-import type { TerminalFlags } from './client-flags.ts'
+import type { CommandContext } from './command-context.ts'
+import { type DiagnosticOptions, printDiagnostics } from './print-diagnostics.ts'
+import { buildClusterDoctorResponse, describeReportAge, readCluster } from './status/read-cluster.ts'
 import { queryController } from './daemon-client.ts'
-import { type CommandOutput, EXIT_CODE, formatJsonOutput } from './exit-codes-and-output.ts'
+import { type CommandOutput, EXIT_CODE } from './exit-codes-and-output.ts'
 import { renderTerminalFindings, toTerminalFinding } from './render-findings.ts'
 import { formatPluralizedCount } from './render-status-sections.ts'
-import { detectTerminalLayout, printStyledOutput, type TerminalLayout, wrapText } from './terminal.ts'
+import { type TerminalLayout, wrapText } from './terminal.ts'
 
 const INDENT_COLUMNS = 6
-const EXPLAIN_HINT = 'Run "metallb explain service NAMESPACE/NAME" for a suggested fix.'
 
-/**
- * Runs `metallb doctor`. Exits with 0 if there are no problems, 1 if there are any, and 2 if none were found but a
- * check could not run.
- */
-export async function main({ output, 'run-dir': runDir, ...flags }: TerminalFlags): Promise<void> {
-  const response = await queryController<DoctorResponse>(runDir, 'doctor')
-  const report = renderDoctorReport(response, detectTerminalLayout(flags))
-  printStyledOutput(output === 'json' ? { ...report, text: formatJsonOutput(response) } : report)
+/** Runs `doctor`. Returns 0 if there are no problems, 1 if there are any, and 2 if none were found but a check could not run. */
+export async function runDoctor(context: CommandContext, { output, runDir }: DiagnosticOptions): Promise<number> {
+  const { io } = context
+  const { response, warnings } =
+    runDir === undefined
+      ? await checkCluster(context)
+      : { response: await queryController<DoctorResponse>(runDir, 'doctor'), warnings: [] }
+  const explainCommand = context.formatCommand('explain', 'service', 'NAMESPACE/NAME')
+  const { text, status } = renderDoctorReport(response, io.getLayout(), explainCommand)
+  await printDiagnostics(io, { response, text, warnings }, output)
+  return status
+}
+
+async function checkCluster({ connect, clock }: CommandContext) {
+  const reading = await readCluster(await connect(), clock, { fresh: { refresh: true } })
+  const { remarks = [], ...response } = await buildClusterDoctorResponse(reading)
+  const age = describeReportAge(reading)
+  return { response: { ...response, remarks: age === null ? remarks : [...remarks, age] }, warnings: reading.warnings }
 }
 
 /**
@@ -31,6 +42,7 @@ export async function main({ output, 'run-dir': runDir, ...flags }: TerminalFlag
 export function renderDoctorReport(
   { findings, checks, remarks = [] }: DoctorResponse,
   layout: TerminalLayout,
+  explainCommand = 'metallb explain service NAMESPACE/NAME',
 ): CommandOutput {
   const shown = new Set<Finding>()
   const texts = [...Map.groupBy(checks, ({ group }) => group)].map(([group, groupChecks]) => {
@@ -39,7 +51,7 @@ export function renderDoctorReport(
   })
   const unknown = checks.filter((check) => check.unknown !== '').length
   const status = findings.length > 0 ? EXIT_CODE.problemsFound : unknown > 0 ? EXIT_CODE.fatal : EXIT_CODE.ok
-  const hint = findings.some((one) => getAffectedObjectNames(one, 'Service').length > 0) ? `${EXPLAIN_HINT}\n` : ''
+  const hint = findings.some((one) => getAffectedObjectNames(one, 'Service').length > 0) ? `Run "${explainCommand}" for a suggested fix.\n` : ''
   const notes = remarks.flatMap((remark) =>
     wrapText(sanitizeForTerminal(`Note: ${remark}`), { width: layout.width, indent: 0 }),
   )

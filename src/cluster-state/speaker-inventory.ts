@@ -126,7 +126,7 @@ export class SpeakerInventoryBuilder {
   addPod(pod: unknown): void {
     const node = isSpeakerPod(pod) ? getNestedString(pod, 'spec', 'nodeName') : ''
     if (node === '') return
-    const state = getPodState(pod, SPEAKER)
+    const state = getPodState(pod)
     if (state === RUNNING) this.#running.set(node, parseSpeakerFlags(pod))
     else this.#notRunning.set(node, state)
   }
@@ -156,12 +156,12 @@ function parseLinkFindings(state: unknown): SpeakerInterfaceProblems | null {
 }
 
 /**
- * Returns the state of a Pod as one word, as kubectl shows it. The word is validated, because a compromised
+ * Returns the state of a speaker Pod as one word, as kubectl shows it. The word is validated, because a compromised
  * node can write any text there.
  */
-export function getPodState(pod: unknown, containerName: string): string {
+function getPodState(pod: unknown): string {
   const container = getNestedList(pod, 'status', 'containerStatuses').find(
-    (one) => getNestedString(one, 'name') === containerName,
+    (one) => getNestedString(one, 'name') === SPEAKER,
   )
   const isDown = container !== undefined && getNestedField(container, 'state', 'running') === undefined
   const phase = getNestedString(pod, 'status', 'phase')

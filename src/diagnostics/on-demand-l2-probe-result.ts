@@ -26,6 +26,7 @@ export type OnDemandL2ProbeResult = Readonly<{
   externalHosts: readonly string[]
 }>
 
+export const ON_DEMAND_PROBE_STEP_TITLE = 'On the network, just now'
 const NAME_PATTERN = /^[\w.:@-]{1,253}$/
 const MAX_RESPONDERS = 8
 
@@ -60,7 +61,7 @@ export function explainOnDemandL2ProbeResult(
   users: readonly Pick<ServiceStatusRow, 'announcers'>[],
 ): ExplainStep {
   const { node, link, isOwner, nodes, externalHosts } = result
-  const title = 'On the network, just now'
+  const title = ON_DEMAND_PROBE_STEP_TITLE
   if (link === '')
     return { title, facts: [buildFact(null, '', 'no speaker is in the network of the address, so no probe was sent')] }
   if (result.isSkipped) {

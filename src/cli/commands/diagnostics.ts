@@ -1,7 +1,154 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines commands. */
-import type { DocumentedCommand } from './define-command.ts'
+/** Defines `status`, `get`, `explain`, `doctor` and `peers`, which only read. */
+import { type Command, Option } from 'commander'
+import type { ExplainOptions } from '../explain/main.ts'
+import type { GetOptions } from '../get/main.ts'
+import type { PeersOptions } from '../peers/main.ts'
+import type { DiagnosticOptions } from '../print-diagnostics.ts'
+import type { StatusOptions } from '../status/main.ts'
+import { DocumentedCommand, runCommand } from './define-command.ts'
+import { createLocalDaemonOption, findLocalRunDirectory } from './local-daemon.ts'
+import { createStructuredOutputOption } from './output-option.ts'
+
+const EXIT_STATUS =
+  '0 if no problem was found, 1 if there is one or no controller is the leader, 2 if something could not be checked.'
+const DATA_SOURCES =
+  'The result is computed from API objects and the report that the leading controller publishes, so the viewer role is ' +
+  'enough and no controller needs to run. With the operator role, the controller is asked for a fresh report.'
 
 export function defineDiagnosticCommands(): DocumentedCommand[] {
-  return []
+  return [defineStatusCommand(), defineGetCommand(), defineExplainCommand(), defineDoctorCommand(), definePeersCommand()]
+}
+
+function defineStatusCommand(): DocumentedCommand {
+  return new DocumentedCommand('status', {
+    summary: 'Show an overview of the cluster, with problems first',
+    description:
+      'Show the Services, pools, nodes and BGP sessions of the whole cluster, with problems and their fixes first. ' +
+      `-o wide adds a table of all Services.\n\n${DATA_SOURCES}`,
+    exitStatus: EXIT_STATUS,
+    examples: [
+      { comment: 'Show what needs attention', args: 'status' },
+      { comment: 'Print the code of each problem', args: "status -o jsonpath='{.findings[*].code}'" },
+    ],
+  })
+    .addOption(createStructuredOutputOption('wide'))
+    .option('-w, --watch', 'refresh the output every two seconds, or less often in a large cluster')
+    .addOption(createIgnoredAllNamespacesOption())
+    .addOption(createLocalDaemonOption())
+    .action((options: StatusOptions, command: Command) =>
+      runCommand(command, async (context) => {
+        // A watch must end when its reader does, as with `| head`.
+        const closed = new AbortController()
+        process.stdout.once('error', () => closed.abort())
+        const runDir = findLocalRunDirectory(command, 'controller')
+        const { runStatus } = await import('../status/main.ts')
+        return await runStatus(context, { ...options, runDir, signal: closed.signal })
+      }),
+    )
+}
+
+function defineGetCommand(): DocumentedCommand {
+  return new DocumentedCommand('get', {
+    summary: 'List Services, pools, nodes or BGP peers in a table',
+    description:
+      'List LoadBalancer Services with their address, pool, announcing nodes, protocol and state; pools with their ' +
+      'usage; nodes with their speaker; or BGPPeers with the number of established sessions.\n\nA user with access to ' +
+      'only one namespace can list its Services, without the announcing nodes.',
+    exitStatus: '0 on success, 1 if the named object does not exist or no controller is the leader, 2 on any error.',
+    examples: [
+      { comment: 'List the LoadBalancer Services of all namespaces', args: 'get services -A' },
+      { comment: 'Print the nodes that announce a Service', args: "get svc/web -o jsonpath='{.announcers[*].node}'" },
+      { comment: 'List the pools with their next free addresses', args: 'get pools -o wide' },
+    ],
+    kindArguments: ['services', 'pools', 'nodes', 'peers'],
+  })
+    .argument('<kind>', "services, pools, nodes or peers; kubectl's short names and KIND/NAME are accepted")
+    .argument('[name]', 'name of one object')
+    .addOption(createStructuredOutputOption('wide', 'name'))
+    .option('-A, --all-namespaces', 'list the Services of all namespaces')
+    .option('--no-headers', 'omit the header line of the table')
+    .action((...[, , options, command]: [string, string | undefined, GetOptions, Command]) =>
+      runCommand(command, async (context) => (await import('../get/main.ts')).runGet(context, command.args, options)),
+    )
+}
+
+function defineExplainCommand(): DocumentedCommand {
+  return new DocumentedCommand('explain', {
+    summary: 'Explain the state of an object, and suggest a fix',
+    description:
+      'Explain why a Service, address, pool, BGP peer or node is in its state, and suggest the smallest change that ' +
+      `fixes it. \`explain code\` describes an error code, and needs no cluster.\n\n${DATA_SOURCES} An operator also ` +
+      "gets the controller's recent decisions about a Service, and an ARP or NDP probe of an address.\n\nA user with " +
+      'access to only one namespace gets what the conditions, endpoints and events of their Service tell.',
+    exitStatus: `${EXIT_STATUS} It is also 2 if the object does not exist.`,
+    examples: [
+      { comment: 'Find out why a Service has no address', args: 'explain svc/web -n shop' },
+      { comment: 'Find out who uses an address', args: 'explain address 192.0.2.10' },
+      { comment: 'Look up an error code', args: 'explain code poolOverlap' },
+    ],
+    kindArguments: ['service', 'address', 'pool', 'peer', 'node', 'code'],
+  })
+    .argument('<kind>', "service, address, pool, peer, node or code; kubectl's short names and KIND/NAME are accepted")
+    .argument('[name]', 'name of the object; a Service may also be named NAMESPACE/NAME')
+    .addOption(createStructuredOutputOption('wide'))
+    .addOption(createLocalDaemonOption())
+    .option('--who-has-result <json>', 'output of who-has, to include when a local controller explains an address')
+    .action((...[, , , command]: [string, string | undefined, unknown, Command]) =>
+      runCommand(command, async (context) => {
+        const runDir = findLocalRunDirectory(command, 'controller')
+        const { runExplain } = await import('../explain/main.ts')
+        return await runExplain(context, command.args, { ...command.optsWithGlobals<ExplainOptions>(), runDir })
+      }),
+    )
+}
+
+function defineDoctorCommand(): DocumentedCommand {
+  return new DocumentedCommand('doctor', {
+    summary: 'Check the installation for known problems',
+    description: `Run all checks for known problems, and print the command that fixes each problem.\n\n${DATA_SOURCES}`,
+    exitStatus: EXIT_STATUS,
+    examples: [{ comment: 'Check the installation', args: 'doctor' }],
+  })
+    .addOption(createStructuredOutputOption('wide'))
+    .addOption(createIgnoredAllNamespacesOption())
+    .addOption(createLocalDaemonOption())
+    .action((options: DiagnosticOptions, command: Command) =>
+      runCommand(command, async (context) => {
+        const runDir = findLocalRunDirectory(command, 'controller')
+        return await (await import('../doctor.ts')).runDoctor(context, { ...options, runDir })
+      }),
+    )
+}
+
+function definePeersCommand(): DocumentedCommand {
+  return new DocumentedCommand('peers', {
+    summary: 'Show the BGP sessions of all nodes, or the details of one node',
+    description:
+      'List the BGP sessions of all nodes. With a node, ask its speaker for its sessions, and with a peer also for the ' +
+      'timers and routes; this needs the operator role.\n\nIn a speaker container, or with --run-dir, the local speaker ' +
+      'is queried, and the only argument is the name of a peer.',
+    exitStatus: '0 on success, 1 if the peer does not exist or no controller is the leader, 2 on any error.',
+    examples: [
+      { comment: 'List all sessions', args: 'peers' },
+      { comment: 'Show the routes that a node sends to a peer', args: 'peers node-1 tor' },
+    ],
+    completes: ['node', 'peer'],
+  })
+    .argument('[node]', 'name of a node')
+    .argument('[peer]', 'name of a BGPPeer')
+    .addOption(createStructuredOutputOption('wide'))
+    .addOption(createIgnoredAllNamespacesOption())
+    .addOption(createLocalDaemonOption())
+    .option('--cluster', 'list the sessions of all nodes from the local controller instead of the local speaker')
+    .action((...[, , options, command]: [string | undefined, string | undefined, PeersOptions, Command]) =>
+      runCommand(command, async (context) => {
+        const runDir = findLocalRunDirectory(command, options.cluster ? 'controller' : 'speaker')
+        return await (await import('../peers/main.ts')).runPeers(context, command.args, { ...options, runDir })
+      }),
+    )
+}
+
+function createIgnoredAllNamespacesOption(): Option {
+  return new Option('-A, --all-namespaces', 'has no effect, because this command always covers all namespaces')
 }

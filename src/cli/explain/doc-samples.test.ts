@@ -24,7 +24,7 @@ import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { VERSION } from '../../lib/version.ts'
 import { renderClusterStatus } from '../status/render.ts'
-import { loadErrorCodeDocs } from './main.ts'
+import { loadErrorCodeDocs } from './error-code-docs.ts'
 import { renderExplanation } from './render.ts'
 
 const GUIDE = readFileSync(join(import.meta.dirname, '../../../docs/dev/samples.md'), 'utf8')
@@ -75,7 +75,7 @@ const OBJECTS = [
   ),
 ]
 
-/** Returns the output of a `kubectl metallb` command, which the plugin passes through unchanged. */
+/** Returns the output of a `kubectl metallb` command. */
 async function runCommand(command: string): Promise<string> {
   const api = new MemoryApiServer()
   api.apply(...OBJECTS)

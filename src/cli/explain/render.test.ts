@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
-import { loadErrorCodeDocs, parseErrorCodeDocs } from './main.ts'
+import { loadErrorCodeDocs, parseErrorCodeDocs } from './error-code-docs.ts'
 import { renderExplanation } from './render.ts'
 
 const POOL_FULL_RESPONSE: ExplainResponse = {

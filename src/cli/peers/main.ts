@@ -1,48 +1,56 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements `metallb peers`, which shows the BGP sessions of the local speaker or of all nodes. */
+/** Implements `peers`, which shows the BGP sessions of all nodes, of one node, or of the local speaker. */
 
-import type { StatusResponse } from '../../diagnostics/status-response.ts'
-import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
+import type { BgpSessionStatusRow, StatusResponse } from '../../diagnostics/status-response.ts'
+import { OperationalError } from '../../lib/errors.ts'
 import { formatTable } from '../../lib/text-table.ts'
-import type { DaemonQueryFlags } from '../client-flags.ts'
+import type { CommandContext, CommandIo } from '../command-context.ts'
 import { queryController } from '../daemon-client.ts'
-import { createUsageError, EXIT_CODE, formatJsonOutput } from '../exit-codes-and-output.ts'
+import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
+import type { DiagnosticOptions } from '../print-diagnostics.ts'
+import { buildClusterStatus, readCluster } from '../status/read-cluster.ts'
+import { formatStructuredOutput, isStructuredFormat } from '../structured-output.ts'
 import { filterResponseByPeer, formatUnknownPeerError, queryPeers } from './daemon-response.ts'
+import { runNodePeers } from './node-peers.ts'
 import { renderPeerDetails } from './render-peer.ts'
 import { renderPeersTable } from './render-table.ts'
 
-/** Runs `metallb peers` for the named BGP peer, or for all peers if `name` is undefined. */
-export async function main(
-  name: string | undefined,
-  flags: DaemonQueryFlags & Readonly<{ cluster: boolean }>,
-): Promise<void> {
-  if (flags.cluster) return void writeTerminalSafeOutput(await renderClusterSessions(name, flags))
-  const { output, 'run-dir': runDirectory } = flags
-  const isTable = name === undefined && output === 'table'
-  const daemon = { component: 'speaker', runDirectory }
-  const response = await queryPeers(daemon, isTable ? ['node', 'peers', 'suppressedRoutes'] : [])
-  const selected = name === undefined ? response : filterResponseByPeer(response, name)
-  if (selected === null) {
-    writeTerminalSafeOutput(`metallb peers: ${formatUnknownPeerError(response, name ?? '')}\n`, process.stderr)
-    process.exitCode = EXIT_CODE.problemsFound
-    return
+/** `cluster` selects the local controller instead of the local speaker. */
+export type PeersOptions = DiagnosticOptions & Readonly<{ cluster?: boolean }>
+
+/** Runs `peers`. `args` are `[NODE [PEER]]`, or `[PEER]` if a local daemon is queried. */
+export async function runPeers(context: CommandContext, args: readonly string[], options: PeersOptions): Promise<number> {
+  const { output, runDir } = options
+  const [first, second] = args
+  if (runDir === undefined) {
+    if (first === undefined) return await showClusterSessions(context, output)
+    return await runNodePeers(context, { node: first, peer: second, output })
   }
-  const nowMs = Date.now()
-  const renderText = () => (name === undefined ? renderPeersTable(selected, nowMs) : renderPeerDetails(selected, nowMs))
-  writeTerminalSafeOutput(output === 'json' ? formatJsonOutput(selected) : renderText())
+  if (second !== undefined) throw createUsageError('a local daemon is queried, so the only argument is a peer name')
+  if (!options.cluster) return await showLocalPeers(context, first, { output, runDir })
+  const { sessions } = await queryController<StatusResponse>(runDir, 'status', { only: 'version,sessions' })
+  if (!sessions) throw createUsageError('the controller cannot read the sessions from an API server')
+  const selected = sessions.filter(({ peer }) => peer === (first ?? peer))
+  await printSessions(context.io, selected, output)
+  return EXIT_CODE.ok
 }
 
-/** Queries the controller for the BGP sessions of all nodes and renders them as a table or JSON. */
-async function renderClusterSessions(
-  name: string | undefined,
-  { output, 'run-dir': runDirectory }: DaemonQueryFlags,
-): Promise<string> {
-  const status = await queryController<StatusResponse>(runDirectory, 'status', { only: 'version,sessions' })
-  if (!status.sessions) throw createUsageError('the controller cannot read the sessions from an API server')
-  const sessions = status.sessions.filter(({ peer }) => peer === (name ?? peer))
-  if (output === 'json') return formatJsonOutput({ sessions })
-  if (sessions.length === 0) return 'No BGP sessions found. Create a BGPPeer, or check its nodeSelectors.\n'
-  return formatTable(sessions, {
+async function showClusterSessions({ io, clock, connect }: CommandContext, output: string): Promise<number> {
+  const reading = await readCluster(await connect(), clock)
+  const { sessions, unreadable = {} } = await buildClusterStatus(reading)
+  if (!sessions) throw new OperationalError({ code: 'unread' }, unreadable.BGPSessionState ?? '')
+  for (const warning of reading.warnings) io.warn(`warning: ${warning}`)
+  const reason = unreadable.Node ?? unreadable.Pod
+  if (reason !== undefined) io.warn(`warning: sessions of speakers that are down may be shown as established: ${reason}`)
+  await printSessions(io, sessions, output)
+  return reading.controller.missingLeader === null ? EXIT_CODE.ok : EXIT_CODE.problemsFound
+}
+
+async function printSessions(io: CommandIo, sessions: readonly BgpSessionStatusRow[], output: string): Promise<void> {
+  const structured = await formatStructuredOutput({ sessions }, output)
+  if (structured !== null) return io.write(structured)
+  if (sessions.length === 0) return io.print('No BGP sessions found. Create a BGPPeer, or check its nodeSelectors.')
+  const table = formatTable(sessions, {
     NODE: ({ node }) => node,
     PEER: ({ peer }) => peer,
     ADDRESS: ({ router, vrf }) => (vrf === '' ? router : `${router} in VRF ${vrf}`),
@@ -50,4 +58,23 @@ async function renderClusterSessions(
     BFD: ({ bfd }) => bfd,
     MESSAGE: ({ message }) => message,
   })
+  io.write(table)
+}
+
+async function showLocalPeers(
+  { io, clock }: CommandContext,
+  name: string | undefined,
+  { output, runDir }: Readonly<{ output: string; runDir: string }>,
+): Promise<number> {
+  const isTable = name === undefined && !isStructuredFormat(output)
+  const daemon = { component: 'speaker', runDirectory: runDir }
+  const response = await queryPeers(daemon, isTable ? ['node', 'peers', 'suppressedRoutes'] : [])
+  const selected = name === undefined ? response : filterResponseByPeer(response, name)
+  if (selected === null) {
+    io.warn(`error: ${formatUnknownPeerError(response, name ?? '')}`)
+    return EXIT_CODE.problemsFound
+  }
+  const render = name === undefined ? renderPeersTable : renderPeerDetails
+  io.write((await formatStructuredOutput(selected, output)) ?? render(selected, clock.wallMs()))
+  return EXIT_CODE.ok
 }

@@ -1,24 +1,80 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements `metallb status`, which shows an overview of the cluster as reported by the local controller. */
-import { setTimeout as sleep } from 'node:timers/promises'
+/** Implements `status`, which shows an overview of the cluster. */
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
-import type { TerminalFlags } from '../client-flags.ts'
+import { sleep } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { describeError } from '../cluster/describe-error.ts'
+import type { CommandContext } from '../command-context.ts'
 import { queryController } from '../daemon-client.ts'
-import { clearScreen, detectTerminalLayout, printStyledOutput } from '../terminal.ts'
+import { EXIT_CODE } from '../exit-codes-and-output.ts'
+import { renderServiceTable } from '../get/tables.ts'
+import { type DiagnosticOptions, printDiagnostics } from '../print-diagnostics.ts'
+import { isStructuredFormat } from '../structured-output.ts'
+import { buildClusterStatus, readCluster } from './read-cluster.ts'
 import { renderClusterStatus } from './render.ts'
 
-const WATCH_INTERVAL_MS = 2000
+/** With `watch`, the output is refreshed until `signal` aborts. */
+export type StatusOptions = DiagnosticOptions & Readonly<{ watch?: boolean; signal?: AbortSignal }>
 
-/** Runs `metallb status`. With `watch`, refreshes the output until the process is interrupted. */
-export async function main(flags: TerminalFlags & { watch: boolean }): Promise<void> {
-  const { output, watch, 'run-dir': runDir } = flags
+type StatusResult = Readonly<{ response: StatusResponse; warnings: readonly string[] }>
+
+const MIN_WATCH_INTERVAL_MS = 2000
+/** Every refresh lists all objects again, so the pause grows with the time that this takes in a large cluster. */
+const WATCH_PAUSE_PER_READ_TIME = 3
+const NOT_LEADER_WARNING = 'this controller is not the leader and does not know which nodes announce'
+
+/** Runs `status`. Returns 1 if there is a finding, else 2 if the CLI could not run a check, else 0. */
+export async function runStatus(context: CommandContext, options: StatusOptions): Promise<number> {
+  const { io, clock } = context
+  const read = await createStatusReader(context, options)
+  let startMs = clock.monotonicMs()
+  let status = await printStatus(context, await read(), options)
+  if (!options.watch) return status
   for (;;) {
-    const response = await queryController<StatusResponse>(runDir, 'status')
-    const rendered = renderClusterStatus(response, detectTerminalLayout(flags))
-    const text = output === 'json' ? `${JSON.stringify(response, null, watch ? 0 : 2)}\n` : rendered.text
-    if (watch && output === 'table') clearScreen()
-    printStyledOutput({ ...rendered, text })
-    if (!watch) return
-    await sleep(WATCH_INTERVAL_MS)
+    const pauseMs = Math.max(MIN_WATCH_INTERVAL_MS, WATCH_PAUSE_PER_READ_TIME * (clock.monotonicMs() - startMs))
+    await sleep(clock, pauseMs, options.signal)
+    if (options.signal?.aborted) return status
+    startMs = clock.monotonicMs()
+    try {
+      status = await printStatus(context, await read(), options)
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error
+      io.warn(`error: ${describeError(error)}`)
+      status = EXIT_CODE.fatal
+    }
   }
+}
+
+async function createStatusReader(
+  { connect, clock }: CommandContext,
+  { runDir }: StatusOptions,
+): Promise<() => Promise<StatusResult>> {
+  if (runDir !== undefined) {
+    return async () => {
+      const response = await queryController<StatusResponse>(runDir, 'status')
+      return { response, warnings: response.isLeader ? [] : [NOT_LEADER_WARNING] }
+    }
+  }
+  const cluster = await connect()
+  return async () => {
+    const reading = await readCluster(cluster, clock, { fresh: {} })
+    return { response: await buildClusterStatus(reading), warnings: reading.warnings }
+  }
+}
+
+async function printStatus(
+  { io }: CommandContext,
+  { response, warnings }: StatusResult,
+  { output, watch, runDir }: StatusOptions,
+): Promise<number> {
+  const { text, status } = renderClusterStatus(response, io.getLayout())
+  const hasTable = output === 'wide' && response.services.length > 0
+  const table = hasTable ? `\n${renderServiceTable(response.services, { isWide: true, hasNamespace: true })}` : ''
+  if (watch && !isStructuredFormat(output)) io.clearScreen()
+  if (watch && output === 'yaml') io.write('---\n')
+  if (watch && output === 'json') {
+    for (const warning of warnings) io.warn(`warning: ${warning}`)
+    io.write(`${JSON.stringify(response)}\n`)
+  } else await printDiagnostics(io, { response, text: text + table, warnings }, output)
+  return status === EXIT_CODE.ok && runDir === undefined && response.unchecked.length > 0 ? EXIT_CODE.fatal : status
 }

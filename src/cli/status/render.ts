@@ -13,13 +13,13 @@ import {
   SERVICE_STATES,
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
+import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { type CommandOutput } from '../exit-codes-and-output.ts'
 import { formatApproximateAge } from '../peers/format-duration.ts'
 import { type TerminalFinding, toTerminalFinding } from '../render-findings.ts'
 import { formatPluralizedCount, renderSections, type StatusSection } from '../render-status-sections.ts'
 import { type TerminalLayout, wrapText } from '../terminal.ts'
 
-const NOT_LEADER_NOTICE = '\nThis controller is not the leader and does not know which nodes announce.'
 const BAR_WIDTH_COLUMNS = 20
 /**
  * Maximum number of GlobalServices, and of reserved or retained addresses, that `metallb status` lists individually.
@@ -62,7 +62,7 @@ export function renderClusterStatus(response: StatusResponse, layout: TerminalLa
     return { title, summary, items, rest: rest.flatMap(fitLine) }
   })
   return renderSections(
-    wrapText(formatHeadline(response), { width, indent: 0 }).join('\n') + (response.isLeader ? '' : NOT_LEADER_NOTICE),
+    wrapText(sanitizeForTerminal(formatHeadline(response)), { width, indent: 0 }).join('\n'),
     sections,
     layout,
   )
@@ -138,7 +138,8 @@ function summarizeBgpSessions({ sessions: rows }: StatusResponse): SectionSummar
   return { title: 'BGP SESSIONS', summary: `${up.length} of ${rows.length} established` }
 }
 
-function summarizeNodes({ nodes: rows }: StatusResponse): SectionSummary {
+function summarizeNodes({ nodes: rows, configured, unreadable }: StatusResponse): SectionSummary {
+  if (unreadable?.Node ?? (!configured && unreadable?.LastGoodConfig)) return { title: 'NODES', summary: 'unknown' }
   const rest = rows.flatMap((row) =>
     listNodeOptOutReasons(row).length > 0 ? `${row.name} ${listNodeOptOutReasons(row).join(', ')}` : [],
   )
@@ -149,7 +150,8 @@ function summarizeSkippedChecks({ unchecked: rest }: StatusResponse): SectionSum
   return rest.length === 0 ? null : { title: 'NOT CHECKED', summary: '', rest }
 }
 
-function summarizePools({ pools: rows }: StatusResponse): SectionSummary {
+function summarizePools({ pools: rows, configured, unreadable }: StatusResponse): SectionSummary {
+  if (!configured && unreadable?.LastGoodConfig) return { title: 'POOLS', summary: 'unknown' }
   const width = Math.max(0, ...rows.map(({ name }) => name.length))
   const rest = rows.flatMap((row) => renderPoolLines(row, width))
   return { title: 'POOLS', summary: rows.length === 0 ? 'none: create an IPAddressPool' : '', rest }

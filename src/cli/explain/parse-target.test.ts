@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseExplainTarget } from './main.ts'
+import { parseExplainTarget } from './parse-target.ts'
 
 const CASES: Readonly<{ input: string; namespace: string; expected: string | RegExp }>[] = [
   { input: 'service shop/web', namespace: '', expected: 'service shop/web' },

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Decides whether a command queries a daemon on this host instead of the API server. */
+import { existsSync, readFileSync } from 'node:fs'
+import { type Command, Option } from 'commander'
+import type { ConnectionOptions } from '../cluster/cluster.ts'
+
+const DEFAULT_RUN_DIRECTORY = '/run/metallb'
+/** Lists the Unix sockets of the network namespace, including abstract ones. Only Linux has it. */
+const UNIX_SOCKET_TABLE = '/proc/net/unix'
+
+/** Creates `--run-dir` for a command that reads from the API server by default. */
+export function createLocalDaemonOption(): Option {
+  const description = 'query the local daemon whose admin socket is in this directory, instead of the API server'
+  return new Option('--run-dir <directory>', description).env('METALLB_RUN_DIR')
+}
+
+/**
+ * Returns the run directory of the local daemon to query, or undefined to use the API server. `--run-dir` always selects
+ * the daemon. Unless a flag selects a cluster, so does METALLB_RUN_DIR, and so does the mere presence of the daemon's
+ * socket if the program is called as `metallb`, which is the case inside the image.
+ */
+export function findLocalRunDirectory(command: Command, component: string): string | undefined {
+  const { runDir, kubeconfig, context, as } = command.optsWithGlobals<ConnectionOptions & { runDir?: string }>()
+  if (command.getOptionValueSource('runDir') === 'cli') return runDir
+  if ((kubeconfig ?? context ?? as) !== undefined) return undefined
+  if (runDir) return runDir
+  let root = command
+  while (root.parent) root = root.parent
+  return root.name() === 'metallb' && hasDefaultSocket(component) ? DEFAULT_RUN_DIRECTORY : undefined
+}
+
+/** A daemon falls back to an abstract socket if its run directory is not writable, as with MetalLB's manifests. */
+function hasDefaultSocket(component: string): boolean {
+  if (existsSync(`${DEFAULT_RUN_DIRECTORY}/${component}.sock`)) return true
+  if (process.env['KUBECONFIG'] || !existsSync(UNIX_SOCKET_TABLE)) return false
+  return new RegExp(` @metallb-${component}@*$`, 'm').test(readFileSync(UNIX_SOCKET_TABLE, 'utf8'))
+}

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the descriptions of error codes from docs/errors.md. */
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+
+const MODULE_DIR = import.meta.dirname
+const ERROR_REFERENCE_PATHS = [join(MODULE_DIR, 'errors.md'), join(MODULE_DIR, '../../../docs/errors.md')]
+
+/**
+ * Loads docs/errors.md, which is shipped next to the bundle, as a map from error code to Markdown paragraphs without
+ * links. Returns an empty map if the file is missing, as when only the bundle was copied.
+ */
+export function loadErrorCodeDocs(): ReadonlyMap<string, readonly string[]> {
+  const path = ERROR_REFERENCE_PATHS.find((candidate) => existsSync(candidate))
+  return path === undefined ? new Map() : parseErrorCodeDocs(readFileSync(path, 'utf8'))
+}
+
+/**
+ * Parses the Markdown of docs/errors.md into paragraphs by error code. A section ends at the next heading or subject
+ * line (such as `*IPAddressPool*`).
+ */
+export function parseErrorCodeDocs(markdown: string): ReadonlyMap<string, readonly string[]> {
+  const sections = new Map<string, readonly string[]>()
+  for (const section of markdown.split(/^(?=#)/m)) {
+    const code = /^## `(\w+)`\n/.exec(section)?.[1]
+    if (code === undefined) continue
+    const paragraphs = section.split(/\n{2,}/).map((text) => text.trim().replaceAll(/\[([^\]]+)\]\([^)]+\)/g, '$1'))
+    sections.set(
+      code,
+      paragraphs.slice(1).filter((text) => text !== '' && !/^\*[^*]+\*$/.test(text)),
+    )
+  }
+  return sections
+}

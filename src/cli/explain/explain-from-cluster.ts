@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Computes the response of `explain` from API objects, with the same code as the controller. */
+import { explain } from '../../cluster-state/diagnostics/explain.ts'
+import type { ExplainResponse, ExplainStep } from '../../diagnostics/explain-response.ts'
+import { ON_DEMAND_PROBE_STEP_TITLE, type OnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
+import { type DiagnosticInput, findUnreadableReason } from '../../diagnostics/status-response.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { parseIp } from '../../net/ip.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { describeError } from '../cluster/describe-error.ts'
+import { isForbidden } from '../cluster/permissions.ts'
+import { EXIT_CODE } from '../exit-codes-and-output.ts'
+import { probeAddressOwners } from '../live/client.ts'
+import { parseNamespacedName } from '../object-arguments.ts'
+import { type ClusterReading, describeReportAge, readCluster } from '../status/read-cluster.ts'
+import type { ExplainTarget } from './parse-target.ts'
+import { explainServiceAsTenant } from './tenant-service.ts'
+
+/** `statusIfHealthy` is the exit status if the object itself has no problem. */
+export type ExplainResult = Readonly<{
+  response: ExplainResponse
+  warnings: readonly string[]
+  statusIfHealthy: number
+}>
+
+/** The inputs without which it is not even known whether an object of a kind exists. */
+const REQUIRED_INPUTS: Readonly<Partial<Record<ExplainTarget['kind'], readonly DiagnosticInput[]>>> = {
+  node: ['Node'],
+  peer: ['BGPPeer', 'Node'],
+}
+const PROBE_TIMEOUT_MS = 8000
+
+/**
+ * Explains an object. A user who may not read the whole cluster gets a Service explained from its own namespace. Throws
+ * a KubeError, or an OperationalError if an input that the kind requires is unreadable.
+ */
+export async function explainFromCluster(cluster: Cluster, clock: Clock, target: ExplainTarget): Promise<ExplainResult> {
+  if (target.kind === 'service') return await explainService(cluster, clock, target.name)
+  const [reading, probe] = await Promise.all([
+    readCluster(cluster, clock, { fresh: {} }),
+    target.kind === 'address' && parseIp(target.name) ? probeAddress(cluster, clock, target.name) : null,
+  ])
+  const reason = findUnreadableReason(reading.sources.view, ...(REQUIRED_INPUTS[target.kind] ?? []))
+  if (reason !== undefined) throw new OperationalError({ code: 'unread' }, reason)
+  if (typeof probe !== 'string') return await buildResult(reading, target, probe)
+  return appendStep(await buildResult(reading, target, null), ON_DEMAND_PROBE_STEP_TITLE, `not probed: ${probe}`)
+}
+
+async function explainService(cluster: Cluster, clock: Clock, text: string): Promise<ExplainResult> {
+  const service = parseNamespacedName(`service/${text}`, cluster.objectNamespace)
+  const name = `${service.namespace}/${service.name}`
+  let reading: ClusterReading
+  try {
+    reading = await readCluster(cluster, clock, { service, fresh: { service: name } })
+  } catch (error) {
+    if (!isForbidden(error)) throw error
+    const response = await explainServiceAsTenant(cluster, service, clock)
+    return { response, warnings: [], statusIfHealthy: EXIT_CODE.ok }
+  }
+  const result = await buildResult(reading, { kind: 'service', name }, null)
+  const age = reading.controller.report?.backends.some((entry) => entry.service === name) && describeReportAge(reading)
+  return age ? appendStep(result, 'Note', age) : result
+}
+
+async function buildResult(
+  { sources, controller, warnings }: ClusterReading,
+  target: ExplainTarget,
+  probeReplies: OnDemandL2ProbeResult | null,
+): Promise<ExplainResult> {
+  const history = { findEntries: () => controller.history }
+  const response = await explain({ ...sources, history, probeReplies }, { ...target, nowMs: sources.nowMs })
+  const reasons = [...new Set(Object.values(sources.view.unreadable ?? {}))].toSorted()
+  const step: ExplainStep = { title: 'Not checked', facts: reasons.map((text) => ({ ok: null, subject: '', text })) }
+  const statusWithLeader = reasons.length === 0 ? EXIT_CODE.ok : EXIT_CODE.fatal
+  return {
+    response: reasons.length === 0 ? response : { ...response, steps: [...response.steps, step] },
+    warnings,
+    statusIfHealthy: controller.missingLeader === null ? statusWithLeader : EXIT_CODE.problemsFound,
+  }
+}
+
+function appendStep(result: ExplainResult, title: string, text: string): ExplainResult {
+  const steps = [...result.response.steps, { title, facts: [{ ok: null, subject: '', text }] }]
+  return { ...result, response: { ...result.response, steps } }
+}
+
+/** Returns the hosts that reply for an address, or why no speaker could be asked, such as a missing permission. */
+async function probeAddress(cluster: Cluster, clock: Clock, address: string): Promise<OnDemandL2ProbeResult | string> {
+  const probing = probeAddressOwners(cluster, address).catch((error: unknown) => {
+    if (error instanceof OperationalError) return describeError(error)
+    throw error
+  })
+  const result = await awaitWithTimeout(clock, PROBE_TIMEOUT_MS, probing)
+  return result ?? `no speaker responded within ${PROBE_TIMEOUT_MS / 1000} s`
+}

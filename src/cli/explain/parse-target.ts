@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Parses the kind and name that `explain` and `get` take, in the forms that kubectl accepts. */
+import { EXPLAINED_KINDS } from '../../diagnostics/explain-response.ts'
+import { findClosestMatch } from '../../lib/did-you-mean.ts'
+import { quoteUserString } from '../../model/message-format.ts'
+import { parseIp } from '../../net/ip.ts'
+import { createUsageError } from '../exit-codes-and-output.ts'
+
+const KINDS = [...EXPLAINED_KINDS, 'code'] as const
+
+export type ExplainTarget = Readonly<{ kind: (typeof KINDS)[number]; name: string }>
+
+/** Maps kubectl resource names and short names to the kinds that the commands accept. */
+const KIND_ALIASES: ReadonlyMap<string, string> = new Map([
+  ['svc', 'service'],
+  ['ip', 'address'],
+  ['ipaddresspool', 'pool'],
+  ['bgppeer', 'peer'],
+  ['no', 'node'],
+])
+
+/** Parses `KIND`, `KIND NAME` or `KIND/NAME`. The name is '' if there is none. Throws a usage error for another kind. */
+export function parseKindAndName<Kind extends string>(
+  args: readonly string[],
+  kinds: readonly Kind[],
+): Readonly<{ kind: Kind; name: string }> {
+  const [typedKind = '', ...parts] = args.join('/').split('/')
+  const word = typedKind.toLowerCase().replace(/\.metallb\.io$/, '')
+  const forms = [word, word.replace(/s$/, ''), word.replace(/es$/, '')].map((form) => KIND_ALIASES.get(form) ?? form)
+  const kind = kinds.find((one) => forms.includes(one))
+  if (kind !== undefined) return { kind, name: parts.join('/') }
+  const suggestion = findClosestMatch(typedKind, kinds)
+  const hint = suggestion === undefined ? `expected one of: ${kinds.join(', ')}` : `did you mean ${suggestion}?`
+  throw createUsageError(`unknown kind ${quoteUserString(typedKind)}; ${hint}`)
+}
+
+/**
+ * Parses the arguments of `explain`. A Service name without a namespace is qualified with `namespace`, unless that is
+ * ''. Throws a usage error for an unknown kind or a missing name.
+ */
+export function parseExplainTarget(args: readonly string[], namespace: string): ExplainTarget {
+  const [first = ''] = args
+  if (args.length === 1 && parseIp(first)) return { kind: 'address', name: first }
+  const { kind, name } = parseKindAndName(args, KINDS)
+  if (name === '') throw createUsageError(`missing ${kind} name; usage: explain ${kind} NAME`)
+  return { kind, name: kind === 'service' && !name.includes('/') && namespace !== '' ? `${namespace}/${name}` : name }
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements `get`, which lists Services, pools, nodes or BGP peers as a plain table. */
+import { buildServiceRow } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import { parseServiceStatus } from '../../ipam/service-status.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
+import {
+  type DiagnosticInput,
+  findUnreadableReason,
+  type ServiceStatusRow,
+} from '../../diagnostics/status-response.ts'
+import { SERVICES } from '../../kube/api-resources.ts'
+import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
+import type { Clock } from '../../lib/clock.ts'
+import { compareStrings } from '../../lib/compare.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { quoteUserString } from '../../model/message-format.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { listObjects } from '../cluster/objects.ts'
+import { describeMissingPermission, isForbidden } from '../cluster/permissions.ts'
+import type { CommandContext } from '../command-context.ts'
+import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
+import { parseKindAndName } from '../explain/parse-target.ts'
+import { parseNamespacedName } from '../object-arguments.ts'
+import { buildClusterStatus, type ClusterReading, readCluster } from '../status/read-cluster.ts'
+import { formatStructuredOutput } from '../structured-output.ts'
+import {
+  buildPeerRow,
+  renderNodeTable,
+  renderPeerTable,
+  renderPoolTable,
+  renderServiceTable,
+  type TableOptions,
+} from './tables.ts'
+
+export type GetOptions = Readonly<{ output: string; allNamespaces?: boolean; headers?: boolean }>
+
+const KINDS = ['service', 'pool', 'node', 'peer'] as const
+type Kind = (typeof KINDS)[number]
+
+/** `name` is '' for all objects. `namespace` selects Services, and is '' for all namespaces. */
+type Query = Readonly<{ kind: Kind; namespace: string; name: string }>
+/** The selected rows, with the name of each, and a function that renders them. */
+type Listing = Readonly<{ items: readonly unknown[]; names: readonly string[]; render(options: TableOptions): string }>
+type Result = Readonly<{ listing: Listing; warnings: readonly string[]; status: number }>
+
+/** The resource names that `-o name` prints, as kubectl does. */
+const RESOURCE_NAMES = { service: 'service', pool: 'ipaddresspool.metallb.io', node: 'node', peer: 'bgppeer.metallb.io' }
+/** The inputs without which there are no rows, and those without which some cells are unknown or less precise. */
+const INPUTS: Readonly<Record<Kind, Readonly<Record<'rows' | 'cells', readonly DiagnosticInput[]>>>> = {
+  service: { rows: [], cells: ['ServiceL2Status', 'ServiceBGPStatus', 'Node', 'ConfigurationState'] },
+  pool: { rows: ['LastGoodConfig'], cells: ['AddressReservation', 'Node'] },
+  node: { rows: ['Node'], cells: ['Pod', 'ServiceL2Status', 'ServiceBGPStatus'] },
+  peer: { rows: ['BGPPeer', 'LastGoodConfig'], cells: ['Node', 'BGPSessionState'] },
+}
+
+/** Runs `get`. Returns 1 if the named object does not exist or no controller is the leader, and otherwise 0. */
+export async function runGet(context: CommandContext, args: readonly string[], options: GetOptions): Promise<number> {
+  const { io, clock } = context
+  const { output, allNamespaces = false } = options
+  const target = parseKindAndName(args, KINDS)
+  const cluster = await context.connect()
+  const query = resolveQuery(target, allNamespaces ? '' : cluster.objectNamespace)
+  const { listing, warnings, status } = await readListing(cluster, clock, query)
+  for (const warning of warnings) io.warn(`warning: ${warning}`)
+  const scope = query.kind === 'service' && query.namespace !== '' ? ` in namespace ${query.namespace}` : ''
+  const noun = query.kind === 'service' ? 'LoadBalancer Service' : query.kind
+  if (query.name !== '' && listing.items.length === 0) {
+    io.warn(`error: ${noun} ${quoteUserString(query.name)} not found${scope}`)
+    return EXIT_CODE.problemsFound
+  }
+  const structured = await formatStructuredOutput(query.name ? listing.items[0] : { items: listing.items }, output)
+  if (structured !== null) io.write(structured)
+  else if (listing.items.length === 0) io.warn(`No ${noun}s found${scope}.`)
+  else if (output === 'name') for (const name of listing.names) io.print(`${RESOURCE_NAMES[query.kind]}/${name}`)
+  else {
+    const table = listing.render({ isWide: output === 'wide', hasNamespace: allNamespaces })
+    io.write(options.headers === false ? table.slice(table.indexOf('\n') + 1) : table)
+  }
+  return status
+}
+
+function resolveQuery({ kind, name }: Readonly<{ kind: Kind; name: string }>, namespace: string): Query {
+  if (kind !== 'service' || name === '') return { kind, namespace, name }
+  if (namespace === '') throw createUsageError('a Service cannot be retrieved by name across all namespaces')
+  return { kind, ...parseNamespacedName(`service/${name}`, namespace) }
+}
+
+async function readListing(cluster: Cluster, clock: Clock, query: Query): Promise<Result> {
+  let reading: ClusterReading
+  try {
+    reading = await readCluster(cluster, clock)
+  } catch (error) {
+    if (!isForbidden(error) || query.kind !== 'service') throw error
+    const listing = listServices(await readTenantServiceRows(cluster, query.namespace), query)
+    const warning = `the announcing nodes and the controller's state are unknown: ${describeMissingPermission(error)}`
+    return { listing, warnings: [warning], status: EXIT_CODE.ok }
+  }
+  const { view } = reading.sources
+  const { rows, cells } = INPUTS[query.kind]
+  const reason = findUnreadableReason(view, ...rows)
+  if (reason !== undefined) throw new OperationalError({ code: 'unread' }, reason)
+  const unreadable = cells.flatMap((input) => view.unreadable?.[input] ?? [])
+  return {
+    listing: await buildListing(reading, query),
+    warnings: [...new Set([...reading.warnings, ...unreadable])],
+    status: reading.controller.missingLeader === null ? EXIT_CODE.ok : EXIT_CODE.problemsFound,
+  }
+}
+
+async function buildListing(reading: ClusterReading, query: Query): Promise<Listing> {
+  const { services, pools, nodes, sessions, configured } = await buildClusterStatus(reading)
+  const { configuration, unreadable } = reading.sources.view
+  if (query.kind === 'service') return listServices(services, query)
+  if (!configured)
+    throw new OperationalError({ code: 'unread' }, 'no configuration is in use, because an IPAddressPool is invalid')
+  if (query.kind === 'pool') return listNamed(pools, query, renderPoolTable)
+  if (query.kind === 'node') return listNamed(nodes, query, renderNodeTable)
+  const known = { sessions, hasNodes: unreadable?.Node === undefined }
+  return listNamed(configuration.model?.peers.map((peer) => buildPeerRow(peer, known)) ?? [], query, renderPeerTable)
+}
+
+function listNamed<Row extends Readonly<{ name: string }>>(
+  rows: readonly Row[],
+  query: Query,
+  render: (rows: readonly Row[], options: TableOptions) => string,
+): Listing {
+  const items = rows
+    .filter(({ name }) => query.name === '' || name === query.name)
+    .toSorted((a, b) => compareStrings(a.name, b.name))
+  return { items, names: items.map(({ name }) => name), render: (options) => render(items, options) }
+}
+
+function listServices(rows: readonly ServiceStatusRow[], { namespace, name }: Query): Listing {
+  const isSelected = ({ service }: ServiceStatusRow) =>
+    name === '' ? namespace === '' || service.startsWith(`${namespace}/`) : service === `${namespace}/${name}`
+  const items = rows.filter(isSelected).toSorted((a, b) => compareStrings(a.service, b.service))
+  const names = items.map(({ service }) => service.slice(service.indexOf('/') + 1))
+  return { items, names, render: (options) => renderServiceTable(items, options) }
+}
+
+/**
+ * Builds rows from nothing but the Services of a namespace. The controller's classes are unknown, so a Service with a
+ * class is listed only if the controller has left a condition or a pool annotation on it.
+ */
+async function readTenantServiceRows({ api }: Cluster, namespace: string): Promise<readonly ServiceStatusRow[]> {
+  const trimmer = new ObjectTrimmer(SERVICES)
+  const objects = await listObjects(api, SERVICES, namespace === '' ? {} : { namespace })
+  return objects.flatMap((raw) => {
+    const object = trimmer.trim(raw)
+    if (!object || getNestedString(object, 'spec', 'type') !== 'LoadBalancer') return []
+    const current = parseServiceStatus(object)
+    const hasClass = getNestedString(object, 'spec', 'loadBalancerClass') !== ''
+    if (hasClass && current.condition === null && current.pool === null) return []
+    const key = `${object.metadata.namespace}/${object.metadata.name}`
+    return buildServiceRow({ service: { key }, current, object }, null)
+  })
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Renders the tables of `get`. As in kubectl, no cell is empty, so that `awk` and `cut` see the same columns. */
+import { canNodeAnnounce, stripFixCommand } from '../../diagnostics/status-findings.ts'
+import type {
+  BgpSessionStatusRow,
+  NodeStatusRow,
+  PoolStatusRow,
+  ServiceStatusRow,
+} from '../../diagnostics/status-response.ts'
+import { formatTable } from '../../lib/text-table.ts'
+import type { Peer } from '../../model/peer.ts'
+import { formatIp } from '../../net/ip.ts'
+
+export type TableOptions = Readonly<{ isWide: boolean; hasNamespace?: boolean }>
+
+/** A BGPPeer in use. `nodes` is the number of nodes that it selects, and null stands for an unknown number. */
+export type PeerRow = Readonly<{
+  name: string
+  address: string
+  myASN: number
+  peerASN: Peer['remoteAs']
+  nodes: number | null
+  established: number | null
+  vrf: string | null
+  bfdProfile: string | null
+}>
+
+const NONE = '<none>'
+const UNKNOWN = '<unknown>'
+/** With BGP, hundreds of nodes may announce a Service. `-o wide` lists them all. */
+const MAX_LISTED_NODES = 3
+
+export function renderServiceTable(rows: readonly ServiceStatusRow[], { isWide, hasNamespace }: TableOptions): string {
+  const listAnnouncers = ({ announcers }: ServiceStatusRow, field: 'node' | 'protocol') =>
+    announcers && [...new Set(announcers.map((announcer) => announcer[field]))].toSorted()
+  return formatTable(rows, {
+    ...(hasNamespace && { NAMESPACE: ({ service }: ServiceStatusRow) => service.slice(0, service.indexOf('/')) }),
+    NAME: ({ service }) => service.slice(service.indexOf('/') + 1),
+    ADDRESS: ({ addresses }) => formatCell(addresses),
+    POOL: ({ pool }) => pool ?? NONE,
+    NODES: (row) => formatCell(listAnnouncers(row, 'node'), isWide ? Number.POSITIVE_INFINITY : MAX_LISTED_NODES),
+    PROTOCOL: (row) => formatCell(listAnnouncers(row, 'protocol')),
+    STATE: ({ state }) => state,
+    ...(isWide && {
+      REASON: ({ code }: ServiceStatusRow) => code ?? NONE,
+      MESSAGE: (row: ServiceStatusRow) => stripFixCommand(row).message || NONE,
+    }),
+  })
+}
+
+export function renderPoolTable(rows: readonly PoolStatusRow[], { isWide }: TableOptions): string {
+  const formatUsage = (usage: PoolStatusRow['ipv4']) => (usage ? `${usage.used}/${usage.total ?? 'many'}` : NONE)
+  return formatTable(rows, {
+    NAME: ({ name }) => name,
+    ADDRESSES: ({ addresses }) => formatCell(addresses.map((range) => range.replaceAll(' ', ''))),
+    'IPV4-USED': ({ ipv4 }) => formatUsage(ipv4),
+    'IPV6-USED': ({ ipv6 }) => formatUsage(ipv6),
+    'AUTO-ASSIGN': ({ autoAssign }) => String(autoAssign),
+    ...(isWide && { 'NEXT-FREE': ({ next = [] }: PoolStatusRow) => formatCell(next) }),
+  })
+}
+
+export function renderNodeTable(rows: readonly NodeStatusRow[], { isWide }: TableOptions): string {
+  return formatTable(rows, {
+    NAME: ({ name }) => name,
+    STATE: formatNodeState,
+    SPEAKER: ({ speaker, pod }) => pod ?? (speaker === null ? UNKNOWN : speaker ? 'Running' : NONE),
+    LAYER2: ({ announces }) => String(announces?.layer2 ?? UNKNOWN),
+    BGP: ({ announces }) => String(announces?.bgp ?? UNKNOWN),
+    ...(isWide && {
+      ADDRESSES: ({ addresses }: NodeStatusRow) => formatCell(addresses),
+      'DRAIN-REASON': ({ drained }: NodeStatusRow) => drained || NONE,
+    }),
+  })
+}
+
+function formatNodeState(row: NodeStatusRow): string {
+  if (canNodeAnnounce(row)) return 'Ready'
+  const states = {
+    NotReady: !row.ready,
+    NoSpeaker: row.speaker === false,
+    NetworkUnavailable: row.networkUnavailable,
+    Excluded: row.excluded,
+    Leaving: row.leaving !== null,
+    Drained: row.drained !== null,
+  }
+  return formatCell(Object.entries(states).flatMap(([state, applies]) => (applies ? state : [])))
+}
+
+/** Builds a peer's row. `sessions` is null if the BGPSessionStates are unknown. */
+export function buildPeerRow(
+  peer: Peer,
+  { sessions, hasNodes }: Readonly<{ sessions: readonly BgpSessionStatusRow[] | null; hasNodes: boolean }>,
+): PeerRow {
+  const { name, vrf, bfdProfile } = peer
+  return {
+    name,
+    address: peer.address ? formatIp(peer.address) : (peer.interface ?? ''),
+    myASN: peer.myAsn,
+    peerASN: peer.remoteAs,
+    nodes: hasNodes ? peer.nodes.size : null,
+    established: sessions?.filter((row) => row.peer === name && row.state === 'Established').length ?? null,
+    vrf,
+    bfdProfile,
+  }
+}
+
+export function renderPeerTable(rows: readonly PeerRow[], { isWide }: TableOptions): string {
+  return formatTable(rows, {
+    NAME: ({ name }) => name,
+    ADDRESS: ({ address }) => address,
+    'MY-ASN': ({ myASN }) => String(myASN),
+    'PEER-ASN': ({ peerASN }) => String(peerASN),
+    NODES: ({ nodes }) => String(nodes ?? UNKNOWN),
+    ESTABLISHED: ({ established }) => String(established ?? UNKNOWN),
+    ...(isWide && { VRF: ({ vrf }: PeerRow) => vrf ?? NONE, 'BFD-PROFILE': (row: PeerRow) => row.bfdProfile ?? NONE }),
+  })
+}
+
+function formatCell(values: readonly string[] | null, limit = Number.POSITIVE_INFINITY): string {
+  if (values === null) return UNKNOWN
+  const omitted = values.length - limit
+  return [...values.slice(0, limit), ...(omitted > 0 ? [`+${omitted}`] : [])].join(',') || NONE
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Prints the result of `status`, `doctor` or `explain` in the requested format. */
+import { sanitizeForTerminal } from '../lib/text-table.ts'
+import type { CommandIo } from './command-context.ts'
+import { formatStructuredOutput } from './structured-output.ts'
+import { wrapText } from './terminal.ts'
+
+/** The options of the commands that can also query a daemon on this host. */
+export type DiagnosticOptions = Readonly<{
+  output: string
+  /** The directory of the local daemon's admin socket, or undefined to read from the API server. */
+  runDir?: string | undefined
+}>
+
+export type DiagnosticOutput = Readonly<{
+  /** The result for the structured formats. */
+  response: unknown
+  /** The result for people, styled with `io.getLayout()`. */
+  text: string
+  warnings: readonly string[]
+}>
+
+/** Prints a result. Warnings precede the text on stdout, but go to stderr if the format is structured. */
+export async function printDiagnostics(
+  io: CommandIo,
+  { response, text, warnings }: DiagnosticOutput,
+  format: string,
+): Promise<void> {
+  const structured = await formatStructuredOutput(response, format)
+  if (structured !== null) {
+    for (const warning of warnings) io.warn(`warning: ${warning}`)
+    return io.write(structured)
+  }
+  const { width, paint } = io.getLayout()
+  const lines = warnings.flatMap((warning) => wrapText(sanitizeForTerminal(`Warning: ${warning}`), { width, indent: 0 }))
+  io.writeStyled(lines.length === 0 ? text : `${lines.map((line) => paint('bad', line)).join('\n')}\n\n${text}`)
+}

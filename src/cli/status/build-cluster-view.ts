@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Fills the controller's caches from listed objects, to obtain the view that a leading controller has. */
+import { type ClusterView, findLostNodes } from '../../cluster-state/cluster-view.ts'
+import { ConfigObjectStatusCache } from '../../cluster-state/config-object-status-cache.ts'
+import type { ControllerReport } from '../../cluster-state/controller-report.ts'
+import { ServiceDryRunner } from '../../cluster-state/diagnostics/service-dry-run.ts'
+import { NodeNetworkIndex } from '../../cluster-state/node-networks.ts'
+import { ServiceCache } from '../../cluster-state/service-cache.ts'
+import { ConfigStore } from '../../daemon/config-store.ts'
+import { ReservationStore } from '../../ipam/reservation-store.ts'
+import { CONFIGURATION_STATES } from '../../kube/api-resources.ts'
+import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
+import type { Clock } from '../../lib/clock.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { listPasswordSecretKeys } from '../../model/bgp-passwords-secret.ts'
+import { buildPlaceholderSecret } from '../../model/redact-bgp-passwords.ts'
+import type { ClusterObjects, ReadFailures } from './list-cluster-objects.ts'
+
+export type ViewInputs = Readonly<{
+  namespace: string
+  clock: Clock
+  objects: ClusterObjects
+  report: ControllerReport | null
+  hasLeader: boolean
+  failures: ReadFailures
+  /** Reads the serialized last known good configuration. It is called only if the current one has an error. */
+  readLastGood(): Promise<string | null>
+}>
+
+/** Builds the view. The addresses of Services are those in their status, because nothing is allocated here. */
+export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView> {
+  const { namespace, clock, objects, report } = inputs
+  const configuration = new ConfigStore(namespace)
+  const services = new ServiceCache({ classes: report?.loadBalancerClasses ?? [], fillDefaults: false })
+  const statuses = new ConfigObjectStatusCache(namespace)
+  const reservationStore = new ReservationStore(namespace)
+  const networks = new NodeNetworkIndex({ namespace, clock, onChange: () => {} })
+  const trimmer = new ObjectTrimmer(CONFIGURATION_STATES)
+  const states = objects.configurationStates?.flatMap((state) => trimmer.trim(state) ?? []) ?? []
+  for (const object of [...objects.cached, ...states, ...selectBgpObjects(inputs)]) {
+    const event = { type: 'applied', object } as const
+    configuration.apply(event)
+    for (const cache of [services, statuses, reservationStore, networks]) cache.onEvent(event)
+  }
+  configuration.reload()
+  const lastGood = configuration.staleParts.length > 0 ? await inputs.readLastGood() : null
+  if (lastGood !== null) configuration.restoreLastGood(lastGood)
+  const model = lastGood === null ? configuration.model : configuration.reload()
+  if (model) objects.announcements?.setLostNodes(findLostNodes(model))
+  const announcers = objects.announcements?.all() ?? null
+  const getExcludedAddresses = () => networks.getExcludedAddresses(model)
+  const view = { configuration, services, statuses, reservationStore, getExcludedAddresses }
+  const dryRun = new ServiceDryRunner({ view, key: '', endpoints: [], speakers: null })
+  const table = model && (await dryRun.buildAllocationTable(model))
+  const counters = table?.getCounters() ?? []
+  return {
+    ...view,
+    isLeader: () => inputs.hasLeader,
+    getPoolCounters: () => counters,
+    listFreeAddresses: (pool, family) => (table?.pool(pool) ? table.listFree(pool, family) : []),
+    listAnnouncers: () => announcers,
+  }
+}
+
+/**
+ * Returns the BGPPeers, from the report if the user may not list them, and stand-ins for the objects that the CLI never
+ * reads: their Secrets and the ConfigMap bgpextras. A Secret that the report does not cover is assumed to be valid, and
+ * is recorded as unreadable.
+ */
+function selectBgpObjects({ namespace, objects, report, failures: { reasons } }: ViewInputs): readonly KubeObject[] {
+  const reportedPeers = report?.redactedObjects?.filter(({ kind }) => kind === 'BGPPeer') ?? []
+  const current = reasons.ControllerReport === undefined ? (report?.redactedObjects ?? null) : null
+  if (current) delete reasons.BGPPeer
+  const peers = objects.peers ?? reportedPeers
+  const reportedKeys = listPasswordSecretKeys(current ? reportedPeers : [])
+  const unknownSecrets = [...listPasswordSecretKeys(peers)]
+    .filter(([name, keys]) => !keys.isSubsetOf(reportedKeys.get(name) ?? new Set()))
+    .map(([name, keys]) => buildPlaceholderSecret({ namespace, name }, keys))
+  if (unknownSecrets.length > 0)
+    reasons.Secret = reasons.ControllerReport ?? "the controller's report does not cover the Secrets of all BGPPeers"
+  return [...peers, ...(current?.filter(({ kind }) => kind !== 'BGPPeer') ?? []), ...unknownSecrets]
+}

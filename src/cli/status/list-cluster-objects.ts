@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lists the API objects that the diagnostics need, in parallel and once each, and records what could not be read. */
+import { AnnouncementIndex } from '../../cluster-state/announcement-index.ts'
+import type { DiagnosticInput } from '../../diagnostics/status-response.ts'
+import { hasKubeErrorCode } from '../../kube/api.ts'
+import {
+  ADDRESS_RESERVATIONS,
+  type ApiResource,
+  BGP_PEERS,
+  BGP_SESSION_STATES,
+  buildResourcePath,
+  CONFIG_RESOURCES,
+  CONFIGURATION_STATES,
+  EVENTS,
+  NAMESPACES,
+  NODES,
+  PODS,
+  SERVICE_BGP_STATUSES,
+  SERVICE_CIDRS,
+  SERVICE_L2_STATUSES,
+  SERVICES,
+} from '../../kube/api-resources.ts'
+import { listAllObjects } from '../../kube/list.ts'
+import type { ObjectStore } from '../../kube/reflector-store.ts'
+import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import { TimeSlicer } from '../../lib/time-slicer.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { describeError } from '../cluster/describe-error.ts'
+
+/** Collects why inputs of the diagnostics could not be read. */
+export class ReadFailures {
+  readonly reasons: Partial<Record<DiagnosticInput, string>> = {}
+  /** A message for each CRD that is not installed. */
+  readonly missingCrds: string[] = []
+
+  /** Awaits the read of an input. If it fails with an OperationalError, records the reason and returns null. */
+  async tolerate<T>(input: DiagnosticInput, reading: Promise<T>): Promise<T | null> {
+    try {
+      return await reading
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error
+      const isAbsent = hasKubeErrorCode(error, 'notFound')
+      // Kubernetes has ServiceCIDRs only since 1.33.
+      if (isAbsent && input === 'ServiceCIDR') return null
+      if (isAbsent) this.missingCrds.push(describeError(error))
+      // The controller runs without the CRD of AddressReservations, and then none exist.
+      if (!isAbsent || input !== 'AddressReservation') this.reasons[input] = describeError(error)
+      return null
+    }
+  }
+}
+
+/** The listed objects. A field is null if its list failed. */
+export type ClusterObjects = Readonly<{
+  /** The trimmed Services, Nodes, Namespaces, AddressReservations and configuration objects other than BGPPeers. */
+  cached: readonly KubeObject[]
+  peers: readonly KubeObject[] | null
+  serviceCidrs: readonly KubeObject[] | null
+  announcements: AnnouncementIndex | null
+  pods: readonly unknown[] | null
+  configurationStates: readonly unknown[] | null
+  sessionStates: readonly unknown[] | null
+  conflictEvents: readonly unknown[] | null
+}>
+
+type ListScope = Readonly<{ namespace?: string; fieldSelector?: string }>
+
+/**
+ * Lists the objects of the installation in `namespace`. Throws the error of the list of Services or of a kind of
+ * configuration object other than BGPPeers, because nothing can be diagnosed without those.
+ */
+export async function listClusterObjects(
+  cluster: Cluster,
+  namespace: string,
+  failures: ReadFailures,
+): Promise<ClusterObjects> {
+  const lister = new Lister(cluster)
+  const own = { namespace }
+  const index = new AnnouncementIndex({ onChange: () => {}, onSessionsChanged: () => {} })
+  const configResources = CONFIG_RESOURCES.filter((resource) => resource !== BGP_PEERS)
+  const required = Promise.allSettled([
+    lister.listTrimmed(SERVICES),
+    ...configResources.map((resource) => lister.listTrimmed(resource, own)),
+  ])
+  const [peers, serviceCidrs, pods, configurationStates, sessionStates, conflictEvents, layer2, bgp, ...optional] =
+    await Promise.all([
+      failures.tolerate('BGPPeer', lister.listTrimmed(BGP_PEERS, own)),
+      failures.tolerate('ServiceCIDR', lister.listTrimmed(SERVICE_CIDRS)),
+      failures.tolerate('Pod', lister.listRaw(PODS, own)),
+      failures.tolerate('ConfigurationState', lister.listRaw(CONFIGURATION_STATES, own)),
+      failures.tolerate('BGPSessionState', lister.listRaw(BGP_SESSION_STATES, own)),
+      failures.tolerate('Event', lister.listRaw(EVENTS, { fieldSelector: 'reason=AddressConflict' })),
+      failures.tolerate('ServiceL2Status', lister.fill(index.createStatusStore('layer2'), SERVICE_L2_STATUSES, own)),
+      failures.tolerate('ServiceBGPStatus', lister.fill(index.createStatusStore('bgp'), SERVICE_BGP_STATUSES, own)),
+      failures.tolerate('Node', lister.listTrimmed(NODES)),
+      failures.tolerate('Namespace', lister.listTrimmed(NAMESPACES)),
+      failures.tolerate('AddressReservation', lister.listTrimmed(ADDRESS_RESERVATIONS, own)),
+    ])
+  const lists = (await required).map((result) => {
+    if (result.status === 'rejected') throw result.reason
+    return result.value
+  })
+  for (const state of sessionStates ?? []) addToStore(index.sessions, state)
+  const cached = [...lists, ...optional].flatMap((objects) => objects ?? [])
+  const announcements = layer2 && bgp && index
+  return { cached, peers, serviceCidrs, announcements, pods, configurationStates, sessionStates, conflictEvents }
+}
+
+function addToStore(store: ObjectStore, object: unknown): void {
+  const trimmed = store.trim(object)
+  if (trimmed) store.apply(trimmed)
+}
+
+/** Lists resources as streams, so that only what is kept of each object stays in memory. */
+class Lister {
+  readonly #cluster: Cluster
+  readonly #slicer = new TimeSlicer()
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  listTrimmed(resource: ApiResource, scope: ListScope = {}): Promise<readonly KubeObject[]> {
+    const trimmer = new ObjectTrimmer(resource)
+    return this.#list(resource, scope, (object) => trimmer.trim(object))
+  }
+
+  async listRaw(resource: ApiResource, scope: ListScope): Promise<readonly unknown[]> {
+    const objects: unknown[] = []
+    await this.#list(resource, scope, (object) => {
+      objects.push(object)
+      return null
+    })
+    return objects
+  }
+
+  async fill(store: ObjectStore, resource: ApiResource, scope: ListScope): Promise<ObjectStore> {
+    await this.#list(resource, scope, (object) => {
+      addToStore(store, object)
+      return null
+    })
+    return store
+  }
+
+  async #list(
+    resource: ApiResource,
+    { namespace, ...query }: ListScope,
+    transform: (object: unknown) => KubeObject | null,
+  ): Promise<readonly KubeObject[]> {
+    const path = buildResourcePath(resource, namespace === undefined ? {} : { namespace })
+    const { signal } = new AbortController() // Closing the API client aborts the request.
+    const { api } = this.#cluster
+    return (await listAllObjects({ api, slicer: this.#slicer, signal, path, query, transform })).objects
+  }
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Implements the diagnostics' ClusterReader with objects that are already listed, and with the controller's report. */
+import type { ClusterView } from '../../cluster-state/cluster-view.ts'
+import { type ControllerReport, hashBackendSpec, type ReportedLookup } from '../../cluster-state/controller-report.ts'
+import {
+  type ClusterReader,
+  parseAddressConflictEvents,
+  parseGlobalServiceRow,
+  parseSessionRow,
+} from '../../cluster-state/diagnostics/cluster-reader.ts'
+import { findSpeakerCreationFailure } from '../../cluster-state/pod-security-check.ts'
+import { SpeakerInventoryBuilder } from '../../cluster-state/speaker-inventory.ts'
+import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
+import type { FetchedValueOrThrow, InstallationState } from '../../diagnostics/doctor-checks.ts'
+import { EVENTS, GLOBAL_SERVICES } from '../../kube/api-resources.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
+import type { Endpoint } from '../../model/endpoint-slice.ts'
+import { isFleetManaged } from '../../model/fleet-annotations.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { listObjects } from '../cluster/objects.ts'
+import type { ClusterObjects, ReadFailures } from './list-cluster-objects.ts'
+
+export type ReaderInputs = Readonly<{
+  view: ClusterView
+  objects: ClusterObjects
+  /** The controller's report, or null if it is missing or stale. */
+  report: ControllerReport | null
+  /** The endpoints of the Service that is being explained, if any. */
+  endpoints: readonly Endpoint[] | null
+  failures: ReadFailures
+  nowMs: number
+}>
+
+/** Creates the reader, after listing the objects that only some clusters need. The reader sends no further requests. */
+export async function createListedClusterReader(cluster: Cluster, inputs: ReaderInputs): Promise<ClusterReader> {
+  const { view, objects, report, failures, nowMs } = inputs
+  const isShared = Iterator.from(view.services.values()).some(({ service }) => isFleetManaged(service))
+  const [installation, globalServices] = await Promise.all([
+    readInstallation(cluster, inputs),
+    isShared ? failures.tolerate('GlobalService', listObjects(cluster.api, GLOBAL_SERVICES)) : [],
+  ])
+  const builder = new SpeakerInventoryBuilder()
+  for (const pod of objects.pods ?? []) builder.addPod(pod)
+  for (const state of objects.configurationStates ?? []) builder.addConfigurationState(state)
+  const speakers = objects.pods && builder.build()
+  const globalRows = globalServices?.map(parseGlobalServiceRow) ?? null
+  return {
+    speakers: () => Promise.resolve(speakers?.running ?? null),
+    notRunningSpeakers: () => Promise.resolve(speakers?.notRunning ?? null),
+    sessions: () => Promise.resolve(objects.sessionStates?.flatMap(parseSessionRow) ?? null),
+    conflicts: () => Promise.resolve(objects.conflictEvents && parseAddressConflictEvents(objects.conflictEvents, nowMs)),
+    states: () => Promise.resolve(objects.configurationStates),
+    installation: () => Promise.resolve(installation),
+    moves: () => Promise.resolve(null),
+    endpoints: () => Promise.resolve(inputs.endpoints),
+    pods: (services) => Promise.resolve(selectReportedBackends(report, services)),
+    serviceCidrs: () => Promise.resolve(objects.serviceCidrs),
+    globalServices: (one) =>
+      Promise.resolve(globalRows?.filter(({ service }) => !one || service === `${one.namespace}/${one.name}`) ?? null),
+  }
+}
+
+async function readInstallation(cluster: Cluster, inputs: ReaderInputs): Promise<InstallationState> {
+  const { view, objects, report, failures } = inputs
+  const { namespace } = view.configuration
+  const filter = { namespace, fieldSelector: 'reason=FailedCreate,involvedObject.kind=DaemonSet' }
+  const events = objects.pods?.some(isSpeakerPod)
+    ? []
+    : objects.pods && (await failures.tolerate('Event', listObjects(cluster.api, EVENTS, filter)))
+  const creationError = events && { value: findSpeakerCreationFailure(events, namespace) }
+  const unreported = { error: failures.reasons.ControllerReport ?? '' }
+  return {
+    speakerCreationError: toAccessor(creationError ?? { error: failures.reasons.Pod ?? failures.reasons.Event ?? '' }),
+    kubeProxy: toAccessor(report?.kubeProxy ?? unreported),
+    obsoleteKinds: toAccessor(report?.obsoleteKinds ?? unreported),
+    webhookError: toAccessor(report?.webhookError ?? unreported),
+  }
+}
+
+function toAccessor<T>(lookup: ReportedLookup<T>): FetchedValueOrThrow<T> {
+  return () => {
+    if ('error' in lookup) throw new OperationalError({ code: 'unread' }, lookup.error)
+    return lookup.value
+  }
+}
+
+/** Omits the result for a Service whose selector or ports have changed since the controller checked its Pods. */
+function selectReportedBackends(report: ControllerReport | null, services: readonly KubeObject[]) {
+  const byKey = new Map(services.map((object) => [`${object.metadata.namespace}/${object.metadata.name}`, object]))
+  return new Map(
+    report?.backends.flatMap(({ service, specHash, backends }) => {
+      const object = byKey.get(service)
+      return object && hashBackendSpec(object) === specHash ? [[service, backends] as const] : []
+    }),
+  )
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Computes the responses of `status` and `doctor` from API objects, with the same code as the controller. */
+import {
+  buildDoctorResponse,
+  buildStatusResponse,
+  type StatusSources,
+} from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
+import { readLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
+import type { Finding } from '../../diagnostics/finding.ts'
+import type { DoctorResponse } from '../../diagnostics/run-doctor-checks.ts'
+import type { StatusResponse } from '../../diagnostics/status-response.ts'
+import type { Clock } from '../../lib/clock.ts'
+import { VERSION } from '../../lib/version.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { getClusterTimeMs } from '../cluster/installation.ts'
+import type { NamespacedName } from '../object-arguments.ts'
+import { formatApproximateAge } from '../peers/format-duration.ts'
+import { buildClusterView } from './build-cluster-view.ts'
+import { listClusterObjects, ReadFailures } from './list-cluster-objects.ts'
+import { createListedClusterReader } from './listed-cluster-reader.ts'
+import { type ControllerState, type FreshReportRequest, readControllerState } from './read-controller-state.ts'
+
+/** A cluster as the CLI has read it. */
+export type ClusterReading = Readonly<{
+  sources: StatusSources
+  controller: ControllerState
+  /** What the user must know before reading any result, such as that no controller is the leader. */
+  warnings: readonly string[]
+}>
+
+/** `fresh` asks the leader for a fresh report. `service` is a Service whose endpoints are read as well. */
+export type ReadOptions = Readonly<{ fresh?: FreshReportRequest; service?: NamespacedName }>
+
+/** The finding that the CLI adds to those of the shared checks, which a controller cannot make about itself. */
+export const NO_LEADER_FINDING: Finding = {
+  code: 'noLeader',
+  severity: 'error',
+  message: 'without a leading controller, new Services get no address and conditions are not updated',
+  fix: '',
+  concerns: [],
+  group: 'cluster',
+}
+
+/**
+ * Returns the status of a cluster, using only GET requests. What could not be read is named in `unreadable`. Throws a
+ * KubeError if Services or the configuration cannot be listed, or an OperationalError if nothing is installed.
+ */
+export async function readClusterStatus(cluster: Cluster, clock: Clock): Promise<StatusResponse> {
+  return await buildClusterStatus(await readCluster(cluster, clock))
+}
+
+/** Reads everything that the diagnostics need. Throws like `readClusterStatus`. */
+export async function readCluster(cluster: Cluster, clock: Clock, options: ReadOptions = {}): Promise<ClusterReading> {
+  const { api } = cluster
+  const namespace = await cluster.findMetallbNamespace()
+  const failures = new ReadFailures()
+  const [objects, controller, endpoints = null] = await Promise.all([
+    listClusterObjects(cluster, namespace, failures),
+    readControllerState(cluster, { clock, failures, fresh: options.fresh }),
+    options.service && failures.tolerate('EndpointSlice', fetchServiceEndpoints(api, options.service)),
+  ])
+  const { leader, report } = controller
+  const readLastGood = () => failures.tolerate('LastGoodConfig', readLastGoodConfigMap({ api, namespace }))
+  const common = { objects, failures, nowMs: getClusterTimeMs(cluster, clock) }
+  const view = await buildClusterView({ ...common, namespace, clock, report, hasLeader: leader !== null, readLastGood })
+  const current = failures.reasons.ControllerReport === undefined ? report : null
+  const reader = await createListedClusterReader(cluster, { ...common, view, report: current, endpoints })
+  const sources = {
+    view: { ...view, ...(Object.keys(failures.reasons).length > 0 && { unreadable: failures.reasons }) },
+    cluster: reader,
+    leader: () => leader?.identity ?? null,
+    certificate: () => current?.certificate ?? null,
+    nowMs: common.nowMs,
+  }
+  return { sources, controller, warnings: listWarnings(controller, failures) }
+}
+
+function listWarnings({ missingLeader, report }: ControllerState, failures: ReadFailures): readonly string[] {
+  const { ControllerReport: reportProblem, LastGoodConfig: lastGoodProblem } = failures.reasons
+  const hasSkew = report !== null && report.version !== VERSION
+  return [
+    missingLeader,
+    reportProblem && (report ? reportProblem : `${reportProblem}; assuming that it runs without --lb-class`),
+    hasSkew && `version skew: this CLI is ${VERSION}, but the controller is ${report.version}, so results may differ`,
+    ...failures.missingCrds.toSorted(),
+    lastGoodProblem && `the last valid configuration, which may be in use, is unknown: ${lastGoodProblem}`,
+  ].filter((warning) => typeof warning === 'string')
+}
+
+/** Builds the `status` response. Its `version` is that of the controller, if known. */
+export async function buildClusterStatus({ sources, controller }: ClusterReading): Promise<StatusResponse> {
+  const status = await buildStatusResponse(sources)
+  const { Lease, GlobalService, LastGoodConfig } = sources.view.unreadable ?? {}
+  const unchecked = [Lease, ...status.unchecked, GlobalService, LastGoodConfig].flatMap((reason) => reason ?? [])
+  return {
+    ...status,
+    version: controller.report?.version ?? status.version,
+    findings: controller.missingLeader === null ? status.findings : [NO_LEADER_FINDING, ...status.findings],
+    unchecked: [...new Set(unchecked)],
+  }
+}
+
+/** Builds the `doctor` response, which starts with a check for the leader unless there is known to be one. */
+export async function buildClusterDoctorResponse({ sources, controller }: ClusterReading): Promise<DoctorResponse> {
+  const response = await buildDoctorResponse(sources)
+  if (controller.leader) return response
+  const added = controller.missingLeader === null ? [] : [NO_LEADER_FINDING]
+  const check = {
+    group: 'cluster',
+    title: 'a controller is the leader',
+    unknown: sources.view.unreadable?.Lease ?? '',
+    findings: added.map(() => response.findings.length),
+  }
+  return { ...response, findings: [...response.findings, ...added], checks: [check, ...response.checks] }
+}
+
+/** Says how old the results are that come from a published report. Returns null if none were used. */
+export function describeReportAge({ sources, controller: { report, isFresh } }: ClusterReading): string | null {
+  if (!report || isFresh || sources.view.unreadable?.ControllerReport !== undefined) return null
+  return `the controller checked webhooks, kube-proxy and Pods ${formatApproximateAge(report.at, sources.nowMs)} ago`
+}

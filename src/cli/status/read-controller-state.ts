@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads whether a controller is the leader, and its report: a fresh one for operators, else the published one. */
+import {
+  CONTROLLER_REPORT_CONFIG_MAP,
+  CONTROLLER_REPORT_KEY,
+  type ControllerReport,
+  MAX_REPORT_AGE_MS,
+  parseControllerReport,
+} from '../../cluster-state/controller-report.ts'
+import { CONFIG_MAPS } from '../../kube/api-resources.ts'
+import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { getNestedList, getNestedString, tryParseJson } from '../../lib/unstructured.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { describeMissingLeader, getClusterTimeMs, type Leader, readLeader } from '../cluster/installation.ts'
+import { getObject } from '../cluster/objects.ts'
+import { requestLiveApi } from '../live/client.ts'
+import { formatApproximateAge } from '../peers/format-duration.ts'
+import type { ReadFailures } from './list-cluster-objects.ts'
+
+/** Asks for a fresh report. `service` (`namespace/name`) has its Pods checked first. `refresh` bypasses all caches. */
+export type FreshReportRequest = Readonly<{ service?: string; refresh?: boolean }>
+
+export type ControllerState = Readonly<{
+  /** The active leader, or null if there is none or the Lease is unreadable. */
+  leader: Leader | null
+  /** Says that no controller is the leader, with the state of the Pods. It is null if one is, or if that is unknown. */
+  missingLeader: string | null
+  /** The report, even if it is stale. In that case the input `ControllerReport` is recorded as unreadable. */
+  report: ControllerReport | null
+  /** Whether the leader built the report for this command. */
+  isFresh: boolean
+  /** The leader's recent log entries about the requested Service. Only a fresh report has any. */
+  history: readonly unknown[]
+}>
+
+/** The controller takes up to 1.5 s for its Pod probes, and up to 3.5 s for lookups that are not cached. */
+const FRESH_REPORT_TIMEOUT_MS = 2000
+const REFRESHED_REPORT_TIMEOUT_MS = 4000
+
+/** Reads the Lease and the report. It sends only GET requests unless `fresh` is given. */
+export async function readControllerState(
+  cluster: Cluster,
+  { clock, failures, fresh }: Readonly<{ clock: Clock; failures: ReadFailures; fresh?: FreshReportRequest | undefined }>,
+): Promise<ControllerState> {
+  const name = { namespace: await cluster.findMetallbNamespace(), name: CONTROLLER_REPORT_CONFIG_MAP }
+  const [holder, configMap] = await Promise.all([
+    failures.tolerate('Lease', readLeader(cluster, clock)),
+    failures.tolerate('ControllerReport', getObject(cluster.api, CONFIG_MAPS, name)),
+  ])
+  const leader = holder?.isActive ? holder : null
+  const response = leader && fresh && (await requestFreshReport(cluster, clock, fresh))
+  const freshReport = parseControllerReport(response)
+  if (freshReport) {
+    delete failures.reasons.ControllerReport
+    const history = getNestedList(response, 'history')
+    return { leader, missingLeader: null, report: freshReport, isFresh: true, history }
+  }
+  const report = parseControllerReport(tryParseJson(getNestedString(configMap, 'data', CONTROLLER_REPORT_KEY)))
+  const isLeaseKnown = failures.reasons.Lease === undefined
+  const problem = checkReport(report, { nowMs: getClusterTimeMs(cluster, clock), ...(isLeaseKnown && { leader }) })
+  if (problem !== null) failures.reasons.ControllerReport ??= problem
+  const missingLeader = isLeaseKnown && !leader ? await describeMissingLeader(cluster) : null
+  return { leader, missingLeader, report, isFresh: false, history: [] }
+}
+
+/** Returns why a published report cannot be relied on, or null if it can. `leader` is absent if it is unknown. */
+function checkReport(
+  report: ControllerReport | null,
+  { nowMs, leader }: Readonly<{ nowMs: number; leader?: Leader | null }>,
+): string | null {
+  if (!report) return `the controller has not published its report (ConfigMap ${CONTROLLER_REPORT_CONFIG_MAP})`
+  const stale = `the controller's report is stale: it is ${formatApproximateAge(report.at, nowMs)} old`
+  if (leader !== undefined && leader?.identity !== report.leader) return `${stale}, and from a former leader`
+  return Math.abs(nowMs - Date.parse(report.at)) > MAX_REPORT_AGE_MS ? stale : null
+}
+
+/** Returns null if the user is no operator or the controller does not respond in time. */
+async function requestFreshReport(
+  cluster: Cluster,
+  clock: Clock,
+  { service = '', refresh = false }: FreshReportRequest,
+): Promise<unknown> {
+  const response = requestLiveApi(cluster, 'report', { service, refresh: String(refresh) }).catch((error: unknown) => {
+    if (error instanceof OperationalError) return null
+    throw error
+  })
+  return await awaitWithTimeout(clock, refresh ? REFRESHED_REPORT_TIMEOUT_MS : FRESH_REPORT_TIMEOUT_MS, response)
+}
