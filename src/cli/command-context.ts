@@ -2,6 +2,7 @@
 /** Defines what a CLI command receives from the process, so that tests can run it with fakes. */
 import type { Clock } from '../lib/clock.ts'
 import type { Cluster } from './cluster/cluster.ts'
+import type { TerminalLayout } from './terminal.ts'
 
 /** The terminal of a command. Every method escapes control characters, because text from a cluster is untrusted. */
 export type CommandIo = Readonly<{
@@ -9,6 +10,12 @@ export type CommandIo = Readonly<{
   print(line: string): void
   /** Writes text that is already laid out, such as a table or a YAML document, to stdout. */
   write(text: string): void
+  /** Returns the width and the text styles of stdout. */
+  getLayout(): TerminalLayout
+  /** Writes text to stdout like `write`, but keeps the styles of `getLayout().paint`. */
+  writeStyled(text: string): void
+  /** Clears the screen if stdout is a terminal. */
+  clearScreen(): void
   /** Writes one line to stderr. */
   warn(line: string): void
   /**

@@ -5,12 +5,12 @@ import { type Finding, getAffectedObjectNames } from '../diagnostics/finding.ts'
 import type { DoctorCheckResult, DoctorResponse } from '../diagnostics/run-doctor-checks.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import type { CommandContext } from './command-context.ts'
-import { type DiagnosticOptions, printDiagnostics } from './print-diagnostics.ts'
-import { buildClusterDoctorResponse, describeReportAge, readCluster } from './status/read-cluster.ts'
 import { queryController } from './daemon-client.ts'
 import { type CommandOutput, EXIT_CODE } from './exit-codes-and-output.ts'
+import { type DiagnosticOptions, printDiagnostics } from './print-diagnostics.ts'
 import { renderTerminalFindings, toTerminalFinding } from './render-findings.ts'
 import { formatPluralizedCount } from './render-status-sections.ts'
+import { buildClusterDoctorResponse, describeReportAge, readCluster } from './status/read-cluster.ts'
 import { type TerminalLayout, wrapText } from './terminal.ts'
 
 const INDENT_COLUMNS = 6
@@ -51,7 +51,9 @@ export function renderDoctorReport(
   })
   const unknown = checks.filter((check) => check.unknown !== '').length
   const status = findings.length > 0 ? EXIT_CODE.problemsFound : unknown > 0 ? EXIT_CODE.fatal : EXIT_CODE.ok
-  const hint = findings.some((one) => getAffectedObjectNames(one, 'Service').length > 0) ? `Run "${explainCommand}" for a suggested fix.\n` : ''
+  const hint = findings.some((one) => getAffectedObjectNames(one, 'Service').length > 0)
+    ? `Run "${explainCommand}" for a suggested fix.\n`
+    : ''
   const notes = remarks.flatMap((remark) =>
     wrapText(sanitizeForTerminal(`Note: ${remark}`), { width: layout.width, indent: 0 }),
   )

@@ -32,6 +32,8 @@ export async function printDiagnostics(
     return io.write(structured)
   }
   const { width, paint } = io.getLayout()
-  const lines = warnings.flatMap((warning) => wrapText(sanitizeForTerminal(`Warning: ${warning}`), { width, indent: 0 }))
+  const lines = warnings.flatMap((warning) =>
+    wrapText(sanitizeForTerminal(`Warning: ${warning}`), { width, indent: 0 }),
+  )
   io.writeStyled(lines.length === 0 ? text : `${lines.map((line) => paint('bad', line)).join('\n')}\n\n${text}`)
 }

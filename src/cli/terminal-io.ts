@@ -5,10 +5,11 @@ import type { Writable } from 'node:stream'
 import yoctoSpinner, { type Spinner } from 'yocto-spinner'
 import { escapeForTerminal, writeTerminalSafeOutput } from '../lib/terminal-escape.ts'
 import type { CommandIo } from './command-context.ts'
+import { CLEAR_SCREEN, createTerminalLayout, escapeStyledText } from './terminal.ts'
 
 type Streams = Readonly<{
   stdin: NodeJS.ReadableStream & Readonly<{ isTTY?: boolean }>
-  stdout: NodeJS.WritableStream
+  stdout: NodeJS.WritableStream & Readonly<{ isTTY?: boolean; columns?: number }>
   stderr: Writable & Readonly<{ isTTY?: boolean }>
   env: NodeJS.ProcessEnv
 }>
@@ -24,6 +25,7 @@ export type TerminalIo = CommandIo &
 /** Creates the terminal of a command. Progress is animated only on an interactive terminal without NO_COLOR. */
 export function createTerminalIo({ stdin, stdout, stderr, env }: Streams): TerminalIo {
   const isAnimated = stderr.isTTY && !env['NO_COLOR'] && env['TERM'] !== 'dumb' && env['CI'] === undefined
+  const hasColor = stdout.isTTY === true && !env['NO_COLOR'] && env['TERM'] !== 'dumb'
   let spinner: Spinner | undefined
   let lastProgress = ''
   let handleSignals = true
@@ -38,6 +40,12 @@ export function createTerminalIo({ stdin, stdout, stderr, env }: Streams): Termi
   return {
     print: (line) => write(`${toOneLine(line)}\n`, stdout),
     write: (text) => write(text, stdout),
+    getLayout: () => createTerminalLayout({ columns: stdout.columns, hasColor }),
+    writeStyled(text) {
+      stopProgress()
+      stdout.write(hasColor ? escapeStyledText(text) : escapeForTerminal(text))
+    },
+    clearScreen: () => void (stdout.isTTY && stdout.write(CLEAR_SCREEN)),
     warn: (line) => write(`${toOneLine(line)}\n`, stderr),
     showProgress(text) {
       const line = toOneLine(text)

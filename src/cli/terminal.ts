@@ -30,10 +30,19 @@ export function detectTerminalLayout({ columns }: Readonly<{ columns: number }>)
   }
 }
 
-/** Clears the screen and the scrollback buffer if stdout is a terminal. */
-export function clearScreen(): void {
-  if (process.stdout.isTTY) process.stdout.write('\u001b[H\u001b[2J\u001b[3J')
+/** Returns the layout of a stream. `columns` is undefined if the stream is not a terminal. */
+export function createTerminalLayout({
+  columns,
+  hasColor,
+}: Readonly<{ columns?: number | undefined; hasColor: boolean }>): TerminalLayout {
+  return {
+    width: columns || DEFAULT_WIDTH_COLUMNS,
+    paint: (style, text) => (hasColor ? styleText(TEXT_STYLES[style], text, { validateStream: false }) : text),
+  }
 }
+
+/** Clears the screen and the scrollback buffer. */
+export const CLEAR_SCREEN = '\u001b[H\u001b[2J\u001b[3J'
 
 /** Matches the ANSI escape sequences that `paint` emits. */
 // oxlint-disable-next-line no-control-regex
@@ -44,9 +53,16 @@ const STYLE_ESCAPE = /(\u001b\[(?:1|22|3[129])m)/
  * characters are escaped.
  */
 export function printStyledOutput({ text, status }: CommandOutput): void {
-  const parts = text.split(STYLE_ESCAPE).map((part, at) => (at % 2 === 0 ? escapeForTerminal(part) : part))
-  process.stdout.write(parts.join(''))
+  process.stdout.write(escapeStyledText(text))
   process.exitCode = status
+}
+
+/** Escapes all control characters except the sequences that `paint` emits. */
+export function escapeStyledText(text: string): string {
+  return text
+    .split(STYLE_ESCAPE)
+    .map((part, at) => (at % 2 === 0 ? escapeForTerminal(part) : part))
+    .join('')
 }
 
 /** Word-wraps text to `width` columns and indents each line. A word longer than a line is not split. */

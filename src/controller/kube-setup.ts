@@ -88,7 +88,13 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
       ensureBootstrapSecrets(flags, deps, signal)
       if (flags['webhook-mode'] !== 'onlywebhook') {
         await replica.joinElection(
-          createLeaderCallbacks(controller, { ...deps, replica, passwords, runWhileLeading, frrDaemonSet: flags['retire-frr'] }),
+          createLeaderCallbacks(controller, {
+            ...deps,
+            replica,
+            passwords,
+            runWhileLeading,
+            frrDaemonSet: flags['retire-frr'],
+          }),
         )
       }
       if (signal.aborted) return
@@ -134,7 +140,19 @@ export async function createClusterEnvironment(flags: ControllerFlags, log: Log)
   })
   const leader = () => replica.leader
   const reporting = { api, mayWrite, listRedactedPeersAndSecrets: () => passwords.listRedactedObjects() }
-  return { api, namespace, reporting, source: passwords, sink, lastGoodWriter, approver, ...readers, leader, cluster, join }
+  return {
+    api,
+    namespace,
+    reporting,
+    source: passwords,
+    sink,
+    lastGoodWriter,
+    approver,
+    ...readers,
+    leader,
+    cluster,
+    join,
+  }
 }
 
 type LeaderDeps = DaemonKubeClient &

@@ -103,24 +103,37 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   createSpeakerCheck('speakers', 'all speakers have their BFD sessions to other speakers', 'speakerBfdDown'),
   {
     group: 'cluster',
-    title: 'only the node that owns an address answers ARP requests for it', inputs: ['ControllerReport'],
+    title: 'only the node that owns an address answers ARP requests for it',
+    inputs: ['ControllerReport'],
     find({ kubeProxy }) {
       const problem = checkStrictArp(kubeProxy())
       return problem ? [{ ...problem, code: 'strictArpOff', severity: 'error' }] : []
     },
   },
-  { group: 'cluster', title: 'the API server reaches the webhooks', inputs: ['ControllerReport'], find: findUnreachableWebhook },
-  { group: 'cluster', title: 'the webhook certificate is not about to expire', inputs: ['ControllerReport'], find: findExpiringCertificate },
   {
     group: 'cluster',
-    title: 'no obsolete resource kind of an earlier installation remains', inputs: ['ControllerReport'],
+    title: 'the API server reaches the webhooks',
+    inputs: ['ControllerReport'],
+    find: findUnreachableWebhook,
+  },
+  {
+    group: 'cluster',
+    title: 'the webhook certificate is not about to expire',
+    inputs: ['ControllerReport'],
+    find: findExpiringCertificate,
+  },
+  {
+    group: 'cluster',
+    title: 'no obsolete resource kind of an earlier installation remains',
+    inputs: ['ControllerReport'],
     find: ({ obsoleteKinds }) =>
       obsoleteKinds().map((remediation) => ({ ...remediation, code: 'obsoleteKind', severity: 'warning' })),
   },
   { group: 'cluster', title: 'no speaker reports an outdated CRD', find: findOutdatedCrd },
   {
     group: 'nodes',
-    title: 'all nodes are alive, and a speaker runs on each', inputs: ['Node', 'Pod'],
+    title: 'all nodes are alive, and a speaker runs on each',
+    inputs: ['Node', 'Pod'],
     find({ overview, lintContext: { draft } }) {
       const { nodes } = overview
       const ads = [...draft.l2, ...draft.bgp].map(({ advertisement }) => advertisement)
@@ -129,7 +142,9 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
         ({ name, speaker, pod }) => speaker !== false || pod !== undefined || ads.some((ad) => ad.nodes.has(name)),
       )
       const found = expectedNodes.flatMap((node) => checkNodeStatus(node) ?? [])
-      return found.length > 0 || nodes.every(({ speaker }) => speaker !== null) ? found : throwReadError(overview, 'Pod')
+      return found.length > 0 || nodes.every(({ speaker }) => speaker !== null)
+        ? found
+        : throwReadError(overview, 'Pod')
     },
   },
   createSpeakerCheck('nodes', 'the reverse-path filter does not drop client traffic', 'reversePathFilter'),
@@ -153,23 +168,39 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
   ),
   {
     group: 'nodes',
-    title: 'no node is missing the connection forwarding agent', inputs: ['Node'],
+    title: 'no node is missing the connection forwarding agent',
+    inputs: ['Node'],
     find: (snapshot) => [
       ...createSpeakerCheck('nodes', '', 'forwardingAgentMissing').find(snapshot),
       ...findSpeakersWithoutForwarding(snapshot.overview.connectionForwarding),
     ],
   },
-  { group: 'bgp sessions', title: 'all BGP sessions are established', inputs: ['BGPPeer', 'Node'], find: findSessionsDown },
+  {
+    group: 'bgp sessions',
+    title: 'all BGP sessions are established',
+    inputs: ['BGPPeer', 'Node'],
+    find: findSessionsDown,
+  },
   {
     group: 'configuration',
-    title: 'the objects of metallb.io are valid', inputs: ['BGPPeer', 'Secret', 'Node'],
+    title: 'the objects of metallb.io are valid',
+    inputs: ['BGPPeer', 'Secret', 'Node'],
     find: ({ overview: { staleConfig, warnings }, lintContext }) =>
       configProblemsToFindings([...staleConfig.flatMap(({ errors }) => errors), ...warnings], lintContext),
   },
-  createLintCheck('pools contain no addresses that are in use elsewhere, and are advertised', lintPools, ['Node', 'ServiceCIDR', 'ConfigurationState']),
+  createLintCheck('pools contain no addresses that are in use elsewhere, and are advertised', lintPools, [
+    'Node',
+    'ServiceCIDR',
+    'ConfigurationState',
+  ]),
   createSpeakerCheck('configuration', 'pools for Layer 2 are in a network of the nodes', 'poolOutsideNetworks'),
   createSpeakerCheck('configuration', 'pools for BGP are in no network of the nodes', 'poolInsideNetwork'),
-  { group: 'configuration', title: 'all AddressReservations can be used', inputs: ['AddressReservation'], find: findInvalidReservations },
+  {
+    group: 'configuration',
+    title: 'all AddressReservations can be used',
+    inputs: ['AddressReservation'],
+    find: findInvalidReservations,
+  },
   createLintCheck('advertisements have pools and peers', lintAdvertisements, ['BGPPeer', 'Node']),
   createLintCheck('selectors match the Nodes that they are meant for', lintNodeSelectors, ['Node', 'BGPPeer']),
   createServiceCheck(
@@ -184,16 +215,24 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
     title: 'no annotation of a Service is misspelt',
     find: ({ unknownAnnotations }) => unknownAnnotations,
   },
-  createServiceCheck('no Service has the address of a node or a gateway', ({ state }) => state === 'AddressInUse', ['Node', 'ConfigurationState']),
+  createServiceCheck('no Service has the address of a node or a gateway', ({ state }) => state === 'AddressInUse', [
+    'Node',
+    'ConfigurationState',
+  ]),
   {
     group: 'services',
-    title: 'Services use addresses of the pools only as permitted', inputs: ['AddressReservation'],
+    title: 'Services use addresses of the pools only as permitted',
+    inputs: ['AddressReservation'],
     find: ({ addressConflicts }) => addressConflicts,
   },
-  createServiceCheck(formatAnnouncedTitle, ({ state }) => state === 'NotAnnounced', ['ServiceL2Status', 'ServiceBGPStatus']),
+  createServiceCheck(formatAnnouncedTitle, ({ state }) => state === 'NotAnnounced', [
+    'ServiceL2Status',
+    'ServiceBGPStatus',
+  ]),
   {
     group: 'services',
-    title: 'no Pod that was probed refuses the targetPort of its Service', inputs: ['ControllerReport'],
+    title: 'no Pod that was probed refuses the targetPort of its Service',
+    inputs: ['ControllerReport'],
     find: ({ backends: behind }) =>
       [...behind].flatMap(([service, backends]) => findClosedTargetPorts(service, backends)),
   },
@@ -203,7 +242,8 @@ export const DOCTOR_CHECKS: readonly DoctorCheck[] = [
         'no speaker gets unexpected replies to its ARP/NDP probes',
         'no unexpected probe reply is known',
       ),
-      ({ state }) => state === 'Conflict', ['Node', 'ConfigurationState'],
+      ({ state }) => state === 'Conflict',
+      ['Node', 'ConfigurationState'],
     ),
   ),
   { group: 'services', title: 'no other machine claims an address', find: findConflicts },
@@ -300,7 +340,11 @@ function qualifyIfUnprobed(title: string, weakerTitle: string): DoctorCheck['tit
   }
 }
 
-function createServiceCheck(title: DoctorCheck['title'], predicate: (row: ServiceStatusRow) => boolean, inputs: readonly DiagnosticInput[] = []): DoctorCheck {
+function createServiceCheck(
+  title: DoctorCheck['title'],
+  predicate: (row: ServiceStatusRow) => boolean,
+  inputs: readonly DiagnosticInput[] = [],
+): DoctorCheck {
   return {
     group: 'services',
     title,

@@ -35,8 +35,9 @@ export function checkStrictArp(text: string): Remediation | null {
 
 /** Reduces a KubeProxyConfiguration (YAML) to the settings that `checkStrictArp` reads. */
 export function extractStrictArpSettings(text: string): string {
-  const strictArp = text.includes('strictARP: false') ? 'false' : `"${readYamlScalar('strictARP', text).slice(0, 20)}"`
-  return `mode: ${readYamlScalar('mode', text).slice(0, 20)}\nstrictARP: ${strictArp}\n`.replace('mode: \n', '')
+  const quote = (field: string) => JSON.stringify(readYamlScalar(field, text).slice(0, 20))
+  // The suggested command applies only to kubeadm's exact spelling.
+  return `mode: ${quote('mode')}\nstrictARP: ${text.includes('strictARP: false') ? 'false' : quote('strictARP')}\n`
 }
 
 /**

@@ -85,7 +85,12 @@ function runCheck({ group, title: titleSource, find, inputs = [] }: DoctorCheck,
   const title = typeof titleSource === 'string' ? titleSource : titleSource(snapshot)
   try {
     const found = find(snapshot).map((item): Finding => ({ ...item, group }))
-    return { group, title, unknown: found.length > 0 ? '' : (findUnreadableReason(snapshot.overview, ...inputs) ?? ''), found }
+    return {
+      group,
+      title,
+      unknown: found.length > 0 ? '' : (findUnreadableReason(snapshot.overview, ...inputs) ?? ''),
+      found,
+    }
   } catch (thrown) {
     if (!(thrown instanceof OperationalError)) throw thrown
     return { group, title, unknown: thrown.message, found: [] }

@@ -46,7 +46,11 @@ function redactSecret({ metadata, type, data }: KubeObject, keys: ReadonlySet<st
     if (!keys.has(key)) return isComplete ? [] : [[key, '']]
     return [[key, btoa(redactPassword(Buffer.from(getNestedString(values, key), 'base64').toString()))]]
   })
-  return { ...buildPlaceholderSecret(metadata, []), ...(type !== undefined && { type }), data: Object.fromEntries(entries) }
+  return {
+    ...buildPlaceholderSecret(metadata, []),
+    ...(type !== undefined && { type }),
+    data: Object.fromEntries(entries),
+  }
 }
 
 /** Preserves only what validation depends on: whether a password is empty, blank or too long. */

@@ -17,7 +17,13 @@ const DATA_SOURCES =
   'enough and no controller needs to run. With the operator role, the controller is asked for a fresh report.'
 
 export function defineDiagnosticCommands(): DocumentedCommand[] {
-  return [defineStatusCommand(), defineGetCommand(), defineExplainCommand(), defineDoctorCommand(), definePeersCommand()]
+  return [
+    defineStatusCommand(),
+    defineGetCommand(),
+    defineExplainCommand(),
+    defineDoctorCommand(),
+    definePeersCommand(),
+  ]
 }
 
 function defineStatusCommand(): DocumentedCommand {

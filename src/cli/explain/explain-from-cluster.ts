@@ -35,7 +35,11 @@ const PROBE_TIMEOUT_MS = 8000
  * Explains an object. A user who may not read the whole cluster gets a Service explained from its own namespace. Throws
  * a KubeError, or an OperationalError if an input that the kind requires is unreadable.
  */
-export async function explainFromCluster(cluster: Cluster, clock: Clock, target: ExplainTarget): Promise<ExplainResult> {
+export async function explainFromCluster(
+  cluster: Cluster,
+  clock: Clock,
+  target: ExplainTarget,
+): Promise<ExplainResult> {
   if (target.kind === 'service') return await explainService(cluster, clock, target.name)
   const [reading, probe] = await Promise.all([
     readCluster(cluster, clock, { fresh: {} }),

@@ -1,18 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `get`, which lists Services, pools, nodes or BGP peers as a plain table. */
 import { buildServiceRow } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
+import { type DiagnosticInput, findUnreadableReason, type ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { parseServiceStatus } from '../../ipam/service-status.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
-import {
-  type DiagnosticInput,
-  findUnreadableReason,
-  type ServiceStatusRow,
-} from '../../diagnostics/status-response.ts'
 import { SERVICES } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { listObjects } from '../cluster/objects.ts'
@@ -44,7 +40,12 @@ type Listing = Readonly<{ items: readonly unknown[]; names: readonly string[]; r
 type Result = Readonly<{ listing: Listing; warnings: readonly string[]; status: number }>
 
 /** The resource names that `-o name` prints, as kubectl does. */
-const RESOURCE_NAMES = { service: 'service', pool: 'ipaddresspool.metallb.io', node: 'node', peer: 'bgppeer.metallb.io' }
+const RESOURCE_NAMES = {
+  service: 'service',
+  pool: 'ipaddresspool.metallb.io',
+  node: 'node',
+  peer: 'bgppeer.metallb.io',
+}
 /** The inputs without which there are no rows, and those without which some cells are unknown or less precise. */
 const INPUTS: Readonly<Record<Kind, Readonly<Record<'rows' | 'cells', readonly DiagnosticInput[]>>>> = {
   service: { rows: [], cells: ['ServiceL2Status', 'ServiceBGPStatus', 'Node', 'ConfigurationState'] },

@@ -19,7 +19,11 @@ import { renderPeersTable } from './render-table.ts'
 export type PeersOptions = DiagnosticOptions & Readonly<{ cluster?: boolean }>
 
 /** Runs `peers`. `args` are `[NODE [PEER]]`, or `[PEER]` if a local daemon is queried. */
-export async function runPeers(context: CommandContext, args: readonly string[], options: PeersOptions): Promise<number> {
+export async function runPeers(
+  context: CommandContext,
+  args: readonly string[],
+  options: PeersOptions,
+): Promise<number> {
   const { output, runDir } = options
   const [first, second] = args
   if (runDir === undefined) {
@@ -41,7 +45,8 @@ async function showClusterSessions({ io, clock, connect }: CommandContext, outpu
   if (!sessions) throw new OperationalError({ code: 'unread' }, unreadable.BGPSessionState ?? '')
   for (const warning of reading.warnings) io.warn(`warning: ${warning}`)
   const reason = unreadable.Node ?? unreadable.Pod
-  if (reason !== undefined) io.warn(`warning: sessions of speakers that are down may be shown as established: ${reason}`)
+  if (reason !== undefined)
+    io.warn(`warning: sessions of speakers that are down may be shown as established: ${reason}`)
   await printSessions(io, sessions, output)
   return reading.controller.missingLeader === null ? EXIT_CODE.ok : EXIT_CODE.problemsFound
 }

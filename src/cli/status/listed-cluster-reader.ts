@@ -49,7 +49,8 @@ export async function createListedClusterReader(cluster: Cluster, inputs: Reader
     speakers: () => Promise.resolve(speakers?.running ?? null),
     notRunningSpeakers: () => Promise.resolve(speakers?.notRunning ?? null),
     sessions: () => Promise.resolve(objects.sessionStates?.flatMap(parseSessionRow) ?? null),
-    conflicts: () => Promise.resolve(objects.conflictEvents && parseAddressConflictEvents(objects.conflictEvents, nowMs)),
+    conflicts: () =>
+      Promise.resolve(objects.conflictEvents && parseAddressConflictEvents(objects.conflictEvents, nowMs)),
     states: () => Promise.resolve(objects.configurationStates),
     installation: () => Promise.resolve(installation),
     moves: () => Promise.resolve(null),

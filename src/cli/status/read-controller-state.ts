@@ -41,7 +41,11 @@ const REFRESHED_REPORT_TIMEOUT_MS = 4000
 /** Reads the Lease and the report. It sends only GET requests unless `fresh` is given. */
 export async function readControllerState(
   cluster: Cluster,
-  { clock, failures, fresh }: Readonly<{ clock: Clock; failures: ReadFailures; fresh?: FreshReportRequest | undefined }>,
+  {
+    clock,
+    failures,
+    fresh,
+  }: Readonly<{ clock: Clock; failures: ReadFailures; fresh?: FreshReportRequest | undefined }>,
 ): Promise<ControllerState> {
   const name = { namespace: await cluster.findMetallbNamespace(), name: CONTROLLER_REPORT_CONFIG_MAP }
   const [holder, configMap] = await Promise.all([

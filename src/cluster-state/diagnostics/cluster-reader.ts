@@ -183,7 +183,7 @@ export function parseNodeAssignedEvents(events: readonly unknown[]): readonly An
  * Parses a BGPSessionState into a row. Its `bgpPeer` field is the BGPPeer name, and its `peer` field identifies the
  * router.
  */
-export export function parseSessionRow(object: unknown): readonly BgpSessionStatusRow[] {
+export function parseSessionRow(object: unknown): readonly BgpSessionStatusRow[] {
   const status = getNestedField(object, 'status')
   const [node, peer, state] = [
     getNestedString(status, 'node'),

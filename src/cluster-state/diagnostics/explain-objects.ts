@@ -82,7 +82,8 @@ export function explainPool(pool: Pool, { view, status }: ExplainContext): Expla
     ...(ipv6 ? [formatPoolUtilization(ipv6, 'IPv6')] : []),
   ]
   const announced = ads.map(({ kind, name, nodes }): ExplainFact => {
-    if (view.unreadable?.Node !== undefined) return { ok: null, subject: `${kind} ${name}`, text: 'the nodes that it selects are unknown' }
+    if (view.unreadable?.Node !== undefined)
+      return { ok: null, subject: `${kind} ${name}`, text: 'the nodes that it selects are unknown' }
     return {
       ok: nodes.size > 0,
       subject: `${kind} ${name}`,

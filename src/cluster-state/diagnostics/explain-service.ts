@@ -83,7 +83,10 @@ export async function explainService(
     model !== null && (isServed || row.state === 'Pending') && !['Standby', 'AddressInUse'].includes(row.state)
   const canAllocate = findUnreadableReason(view, 'Namespace', 'AddressReservation', 'LastGoodConfig') === undefined
   const table = model && canAllocate ? await dryRun.buildAllocationTable(model) : null
-  const remediation = mayChange && canAllocate && findUnreadableReason(view, 'Node', 'BGPPeer') === undefined ? await suggestFix(view, service.key, dryRun) : null
+  const remediation =
+    mayChange && canAllocate && findUnreadableReason(view, 'Node', 'BGPPeer') === undefined
+      ? await suggestFix(view, service.key, dryRun)
+      : null
   const backends = backendsByService.get(service.key)
   const hasOtherEndpoints = isServed && backends?.pods.length === 0
   const networkSteps = buildClusterNetworkSteps(remediation?.addresses ?? row.addresses, networks)

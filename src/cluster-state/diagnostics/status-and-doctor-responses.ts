@@ -113,7 +113,10 @@ async function collectFindings(sources: StatusSources, refresh: boolean) {
     services: baseOverview.services.map(addRemediation).map((row) => addBackendFindings(row, backends, view)),
   }
   const { objects, problems, namespace } = view.configuration
-  const unusable = new Set([...problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind), ...Object.keys(view.unreadable ?? {})])
+  const unusable = new Set([
+    ...problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind),
+    ...Object.keys(view.unreadable ?? {}),
+  ])
   const subject = {
     draft: loadConfig(objects, { namespace }),
     objects,
@@ -176,7 +179,10 @@ async function buildOverview(
     configured: configuration.model !== null,
     staleConfig: staleParts,
     warnings: configuration.problems.filter(
-      (problem) => problem.code !== STALE_CONFIG_CODE && !blockingErrors.has(problem) && !(problem.code === 'unknownPeer' && view.unreadable?.BGPPeer !== undefined),
+      (problem) =>
+        problem.code !== STALE_CONFIG_CODE &&
+        !blockingErrors.has(problem) &&
+        !(problem.code === 'unknownPeer' && view.unreadable?.BGPPeer !== undefined),
     ),
     nodes,
     pools: (configuration.model?.pools ?? []).map((pool) => buildPoolRow(pool, view)),

@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the controller's report for the CLI (cluster-state/controller-report.ts). */
-import {
-  type ControllerReport,
-  hashBackendSpec,
-  type ReportedLookup,
-} from '../../cluster-state/controller-report.ts'
+import { type ControllerReport, hashBackendSpec, type ReportedLookup } from '../../cluster-state/controller-report.ts'
 import { prioritizeForPodCheck } from '../../cluster-state/diagnostics/service-backend-checks.ts'
 import type { StatusSources } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { findPodToDiagnose, type PodSummary, type ServiceBackends } from '../../diagnostics/backend-checks.ts'

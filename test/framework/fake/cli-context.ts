@@ -15,6 +15,7 @@ import { CONTROLLER_LEASE } from '../../../src/cli/cluster/installation.ts'
 import type { CommandContext, CommandIo } from '../../../src/cli/command-context.ts'
 import { EXIT_CODE } from '../../../src/cli/exit-codes-and-output.ts'
 import { quoteForShell } from '../../../src/cli/process-context.ts'
+import { createTerminalLayout } from '../../../src/cli/terminal.ts'
 import { LEASES } from '../../../src/kube/api-resources.ts'
 import { OperationalError } from '../../../src/lib/errors.ts'
 import { escapeForTerminal } from '../../../src/lib/terminal-escape.ts'
@@ -95,6 +96,9 @@ export class FakeCommandContext implements CommandContext {
   readonly io: CommandIo = {
     print: (line) => void (this.stdout += toLine(line)),
     write: (text) => void (this.stdout += escapeForTerminal(text)),
+    getLayout: () => createTerminalLayout({ hasColor: false }),
+    writeStyled: (text) => this.io.write(text),
+    clearScreen: () => {},
     warn: (line) => void (this.stderr += toLine(line)),
     showProgress: (text) => void (this.progress.at(-1) === text || this.progress.push(text)),
     confirm: (question) => {

@@ -99,7 +99,7 @@ rules:
     verbs: [get, list]
   - apiGroups: [""]
     resources: [configmaps]
-    resourceNames: [metallb-fleet-report]
+    resourceNames: [metallb-controller-report, metallb-fleet-report, metallb-last-valid]
     verbs: [get]
   {{- if eq $role "operator" }}
   # For move.

@@ -1,0 +1,384 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests `status`, `doctor`, `explain` and `peers` against an in-memory API server. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildPoolObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
+import type { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
+import {
+  buildLoadBalancer,
+  buildReport,
+  createDiagnosedCluster,
+  PEER_WITH_SECRET,
+  publishReport,
+} from '../../../test/framework/fake/diagnosed-cluster.ts'
+import { CONTROLLER_REPORT_CONFIG_MAP, hashBackendSpec } from '../../cluster-state/controller-report.ts'
+import { serializeLastGoodConfig } from '../../daemon/last-good-config-codec.ts'
+import { writeLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
+import { CONFIG_MAPS, IP_ADDRESS_POOLS, PODS, SERVICES } from '../../kube/api-resources.ts'
+import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
+import { runDoctor } from '../doctor.ts'
+import { runExplain } from '../explain/main.ts'
+import { runPeers } from '../peers/main.ts'
+import { runStatus } from './main.ts'
+import { readClusterStatus } from './read-cluster.ts'
+
+type Context = FakeCommandContext
+
+const TABLE = { output: 'table' }
+const REPORT = { namespace: NAMESPACE, name: CONTROLLER_REPORT_CONFIG_MAP }
+const TERMINAL_INJECTION = '\u001b]0;OWNED\u0007\u001b[31m\u009b2J\r\u202e\nFORGED'
+
+function runCommand(context: Context, line: string, options = TABLE): Promise<number> {
+  const [name, ...args] = line.split(' ')
+  return context.run(() => {
+    if (name === 'status') return runStatus(context, options)
+    return name === 'doctor'
+      ? runDoctor(context, options)
+      : (name === 'peers' ? runPeers : runExplain)(context, args, options)
+  })
+}
+
+function forbid({ cluster }: Context, ...resources: readonly string[]): void {
+  for (const resource of resources) cluster.api.fail({ resource }, 'forbidden')
+}
+
+function crashController({ cluster }: Context): void {
+  cluster.stopLeader()
+  cluster.api.put(PODS, {
+    metadata: { namespace: NAMESPACE, name: 'controller-1', labels: { app: 'metallb', component: 'controller' } },
+    status: { phase: 'Running', containerStatuses: [{ state: { waiting: { reason: 'CrashLoopBackOff' } } }] },
+  })
+}
+
+function reportClosedPort(context: Context, serviceSpec: object): void {
+  const probed = new ObjectTrimmer(SERVICES).trim(buildLoadBalancer('default/web', '192.0.2.10', serviceSpec))
+  assert(probed)
+  const ports = [{ target: 80, result: 'refused', openPort: 8080 } as const]
+  const backends = { selector: {}, pods: [], isComplete: false, ports }
+  publishReport(context, { backends: [{ service: 'default/web', specHash: hashBackendSpec(probed), backends }] })
+}
+
+/** Lets the user create tokens, and answers requests to the controller's live API with `respond`. */
+function serveLiveApi({ cluster: { api } }: Context, respond: (path: string) => unknown): void {
+  api.put(SERVICES, {
+    metadata: { namespace: NAMESPACE, name: 'controller', labels: { app: 'metallb', component: 'controller' } },
+    spec: { type: 'ClusterIP', ports: [{ name: 'metricshttps', port: 9120 }] },
+  })
+  api.intercept({ subresource: 'token' }, () => ({ status: { token: 'token' } }))
+  api.intercept({ subresource: 'proxy' }, ({ path }) => respond(path))
+}
+
+const NO_LEADER =
+  /^warning: no controller is the leader in namespace metallb-system: Pod controller-1 is Running \(CrashLoopBackOff\)/i
+
+/** `expected` and `unexpected` apply to stderr followed by stdout, with all whitespace collapsed. */
+const CASES: readonly Readonly<{
+  name: string
+  command: string
+  arrange?(context: Context): unknown
+  status: number
+  expected: RegExp
+  unexpected?: RegExp
+}>[] = [
+  {
+    name: 'summarizes a healthy cluster',
+    command: 'status',
+    status: 0,
+    expected: /^metallb-ts \S+, leader metallb-controller-0, .* 1 Announced .* 1 of 1 established .* 1 of 10 IPv4/,
+  },
+  {
+    name: 'says how old the published report is',
+    command: 'doctor',
+    status: 0,
+    expected: /No problems found\. Note: .* 0 s ago/,
+  },
+  {
+    name: "uses the context's namespace",
+    command: 'explain svc web',
+    status: 0,
+    expected: /^service default\/web: .* announced by node-1/,
+  },
+  { name: 'lists the sessions', command: 'peers', status: 0, expected: /node-1 tor 10\.0\.0\.254 Established/ },
+  ...['status', 'doctor', 'explain svc web', 'peers'].map((command) => ({
+    name: 'first says that no controller is the leader',
+    command,
+    arrange: crashController,
+    status: 1,
+    expected: NO_LEADER,
+  })),
+  {
+    name: 'does not take the checks of a former leader as passed',
+    command: 'doctor',
+    arrange: (context) => context.cluster.setLeader({ pod: 'successor' }),
+    status: 2,
+    expected: /\? the API server reaches the webhooks unknown: .* from a former leader/,
+  },
+  ...['status', 'doctor', 'explain pool lan'].map((command) => ({
+    name: 'shows the age of a stale report, and ignores its findings',
+    command,
+    arrange: (context: Context) => {
+      publishReport(context, { webhookError: { value: 'refused' } })
+      context.clock.stepWallClock(3_600_000)
+    },
+    status: 2,
+    expected: /^Warning: the controller's report is stale: it is 60 min old/,
+    unexpected: /webhookUnreachable/,
+  })),
+  {
+    name: 'does not call a BGPPeer invalid whose Secret is unknown without a report',
+    command: 'doctor',
+    arrange: ({ cluster }) => cluster.api.delete(CONFIG_MAPS, REPORT),
+    status: 2,
+    expected: /\? the objects of metallb\.io are valid unknown: the controller has not published its report/,
+    unexpected: /unknownSecret/,
+  },
+  {
+    name: 'treats a malformed report as missing',
+    command: 'status',
+    arrange: ({ cluster }) => cluster.api.patch(CONFIG_MAPS, REPORT, { data: { 'report.json': '{"version":7' } }),
+    status: 2,
+    expected: /has not published its report/,
+  },
+  {
+    name: 'shows a missing Secret from the report to a user who may not list BGPPeers',
+    command: 'status',
+    arrange: (context) => {
+      forbid(context, 'bgppeers')
+      publishReport(context, { redactedObjects: [PEER_WITH_SECRET] })
+    },
+    status: 1,
+    expected: /there is no Secret tor .*\(unknownSecret\)/,
+  },
+  {
+    name: 'takes the BGPPeers from the report if the user may not list them',
+    command: 'explain peer tor',
+    arrange: (context) => forbid(context, 'bgppeers'),
+    status: 0,
+    expected: /1 of 1 sessions are established/,
+  },
+  {
+    name: 'does not conclude that there is no BGPPeer if neither source has them',
+    command: 'status',
+    arrange: (context) => {
+      forbid(context, 'bgppeers')
+      publishReport(context, { redactedObjects: null })
+    },
+    status: 2,
+    expected: /NOT CHECKED .*list bgppeers\.metallb\.io/,
+    unexpected: /reachesNoPeer/,
+  },
+  {
+    name: "applies the controller's load balancer classes",
+    command: 'status',
+    arrange: (context) => {
+      context.cluster.api.put(SERVICES, buildLoadBalancer('shop/cart', '', { loadBalancerClass: 'example.com/lb' }))
+      publishReport(context, { loadBalancerClasses: ['example.com/lb'] })
+    },
+    status: 1,
+    expected: /SERVICES 1 Pending shop\/cart/,
+  },
+  {
+    name: 'names version skew',
+    command: 'status',
+    arrange: (context) => publishReport(context, { version: '0.0.1' }),
+    status: 0,
+    expected: /^Warning: version skew: this CLI is \S+, but the controller is 0\.0\.1.* metallb-ts 0\.0\.1,/,
+  },
+  {
+    name: 'tells what it can without the Nodes',
+    command: 'status',
+    arrange: (context) => forbid(context, 'nodes', 'servicecidrs'),
+    status: 2,
+    expected: /1 Announced .* NODES unknown .* NOT CHECKED .*list nodes at the cluster scope/,
+  },
+  {
+    name: 'does not plan announcements without the Nodes',
+    command: 'explain svc web',
+    arrange: (context) => forbid(context, 'nodes'),
+    status: 2,
+    expected: /announced by node-1.* NODES unknown: .*list nodes/,
+    unexpected: /✗|SUGGESTED FIX/,
+  },
+  {
+    name: 'does not deny that a node exists without the Nodes',
+    command: 'explain node node-1',
+    arrange: (context) => forbid(context, 'nodes'),
+    status: 2,
+    expected: /^error: forbidden: missing permission to list nodes/,
+  },
+  {
+    name: 'does not claim that there is no leader if the Lease is forbidden',
+    command: 'doctor',
+    arrange: (context) => forbid(context, 'leases'),
+    status: 2,
+    expected: /\? a controller is the leader unknown: .*get leases/,
+    unexpected: /noLeader/,
+  },
+  {
+    name: 'does not print an empty table for a forbidden list',
+    command: 'peers',
+    arrange: (context) => forbid(context, 'bgpsessionstates'),
+    status: 2,
+    expected: /^error: forbidden: missing permission to list bgpsessionstates/,
+  },
+  {
+    name: 'names a missing CRD of the configuration',
+    command: 'status',
+    arrange: ({ cluster }) => cluster.api.fail({ resource: 'ipaddresspools' }, 'notFound'),
+    status: 2,
+    expected: /^error: the CRD ipaddresspools\.metallb\.io is not installed/,
+  },
+  {
+    name: 'names a missing optional CRD',
+    command: 'status',
+    arrange: ({ cluster }) => cluster.api.fail({ resource: 'addressreservations' }, 'notFound'),
+    status: 0,
+    expected: /^Warning: the CRD addressreservations\.ipam\.metallb\.io is not installed/,
+  },
+  {
+    name: 'shows the last valid pools while a pool is invalid',
+    command: 'status',
+    arrange: async ({ cluster: { api } }) => {
+      api.put(CONFIG_MAPS, { metadata: { namespace: NAMESPACE, name: 'metallb-last-valid' } })
+      const pools = [buildPoolObject('lan', ['192.0.2.10-192.0.2.19'])]
+      const text = serializeLastGoodConfig({ pools, layer2: [], bgp: { partiallyValid: [], lastValid: null } })
+      await writeLastGoodConfigMap({ api, namespace: NAMESPACE }, text)
+      api.put(IP_ADDRESS_POOLS, buildPoolObject('lan', ['nonsense']))
+    },
+    status: 1,
+    expected: /the last valid pools stay in use.* 1 of 10 IPv4/,
+  },
+  {
+    name: 'shows a closed port from the report, and names the program in its hint',
+    command: 'doctor',
+    arrange: (context) => reportClosedPort(context, {}),
+    status: 1,
+    expected: /targetPortClosed.* Run "kubectl metallb explain service NAMESPACE\/NAME"/,
+  },
+  {
+    name: 'ignores a probe of ports that the Service no longer has',
+    command: 'doctor',
+    arrange: (context) => reportClosedPort(context, { ports: [{ port: 81, protocol: 'TCP' }] }),
+    status: 0,
+    expected: /No problems found/,
+  },
+  {
+    name: "prefers the leader's fresh report",
+    command: 'doctor',
+    arrange: (context) => serveLiveApi(context, () => buildReport(context, { webhookError: { value: 'refused' } })),
+    status: 1,
+    expected: /webhookUnreachable/,
+    unexpected: /s ago/,
+  },
+  {
+    name: 'falls back to the published report if the proxy hangs',
+    command: 'doctor',
+    arrange: (context) => serveLiveApi(context, () => new Promise(() => {})),
+    status: 0,
+    expected: /^SPEAKERS .* 4 s ago/,
+  },
+  {
+    name: "shows the leader's recent decisions to an operator",
+    command: 'explain svc web',
+    arrange: (context) =>
+      serveLiveApi(context, () => ({
+        ...buildReport(context),
+        history: [{ service: 'default/web', msg: 'assigned' }],
+      })),
+    status: 0,
+    expected: /HISTORY assigned/,
+  },
+  {
+    name: "includes a speaker's probe for an operator",
+    command: 'explain address 192.0.2.12',
+    arrange: (context) => {
+      const owner = { kind: 'DaemonSet', controller: true }
+      const metadata = { labels: { app: 'metallb' }, ownerReferences: [owner] }
+      context.cluster.api.patch(PODS, { namespace: NAMESPACE, name: 'speaker-1' }, { metadata })
+      const probe = { node: 'node-1', link: 'eth0', externalHosts: ['02:00:00:00:00:07'] }
+      serveLiveApi(context, (path) => (path.endsWith('who-has') ? probe : buildReport(context)))
+    },
+    status: 0,
+    expected: /02:00:00:00:00:07: answers, and is no Node/,
+  },
+  {
+    name: 'names the permission that the probe needs',
+    command: 'explain address 192.0.2.10',
+    arrange: (context) => {
+      const metadata = { labels: { app: 'metallb' }, ownerReferences: [{ kind: 'DaemonSet', controller: true }] }
+      context.cluster.api.patch(PODS, { namespace: NAMESPACE, name: 'speaker-1' }, { metadata })
+      forbid(context, 'serviceaccounts')
+    },
+    status: 0,
+    expected: /default\/web has it.* not probed: missing permission to create serviceaccounts\/token/,
+  },
+  {
+    name: "falls back to the tenant's view",
+    command: 'explain svc web',
+    arrange: ({ cluster }) => cluster.api.fail(({ namespace }) => namespace !== 'default', 'forbidden'),
+    status: 0,
+    expected: /^service default\/web: .*192\.0\.2\.10/,
+    unexpected: /node-1/,
+  },
+]
+
+for (const { name, command, arrange, status, expected, unexpected } of CASES) {
+  test(`${command} ${name}`, async () => {
+    const context = createDiagnosedCluster()
+    await arrange?.(context)
+    const actual = await runCommand(context, command)
+    const output = (context.stderr + context.stdout).replaceAll(/\s+/g, ' ')
+    assert.match(output, expected)
+    if (unexpected) assert.doesNotMatch(output, unexpected)
+    assert.equal(actual, status, output)
+  })
+}
+
+test('readClusterStatus sends each request once, writes nothing and reads no Secret', async () => {
+  const { cluster, clock } = createDiagnosedCluster()
+  assert.equal((await readClusterStatus(cluster, clock)).services[0]?.state, 'Announced')
+  const paths = cluster.api.requests.map(({ path }) => path)
+  assert.deepEqual(paths, [...new Set(paths)])
+  assert.deepEqual([cluster.api.writes, paths.filter((path) => path.includes('secrets'))], [[], []])
+})
+
+test('status -o json keeps warnings out of stdout', async () => {
+  const context = createDiagnosedCluster()
+  crashController(context)
+  assert.equal(await runCommand(context, 'status', { output: 'json' }), 1)
+  assert.equal(JSON.parse(context.stdout).findings[0].code, 'noLeader')
+  assert.match(context.stderr, NO_LEADER)
+})
+
+test('status --watch prints one line of JSON per refresh, and outlasts an outage of the API server', async () => {
+  const context = createDiagnosedCluster()
+  const stop = new AbortController()
+  context.clock.after(1000, () => context.cluster.api.fail({ resource: 'ipaddresspools' }, 'unavailable', { times: 1 }))
+  context.clock.after(5000, () => stop.abort())
+  assert.equal(await context.run(() => runStatus(context, { output: 'json', watch: true, signal: stop.signal })), 0)
+  assert.match(context.stdout, /^(?:\{.*\}\n){2}$/)
+  assert.match(context.stderr, /^error: .*\n$/)
+})
+
+test('explain code needs no cluster', async () => {
+  const context = createDiagnosedCluster()
+  assert.equal(await runCommand(context, 'explain code noLeader'), 0)
+  assert.match(context.stdout, /^ABOUT noLeader\n/)
+  assert.deepEqual(context.cluster.api.requests, [])
+})
+
+for (const command of ['status', 'doctor']) {
+  test(`${command} lets neither the report nor the Lease inject terminal sequences or lines`, async () => {
+    const context = createDiagnosedCluster()
+    context.cluster.setLeader({ pod: TERMINAL_INJECTION })
+    publishReport(context, {
+      leader: `${TERMINAL_INJECTION}_0`,
+      version: TERMINAL_INJECTION,
+      webhookError: { value: TERMINAL_INJECTION },
+      kubeProxy: { error: TERMINAL_INJECTION },
+    })
+    assert.equal(await runCommand(context, command), 1)
+    assert.match(context.stdout, /OWNED/)
+    assert.doesNotMatch(context.stdout, /[^\n\P{Cc}]|\p{Cf}|^FORGED/mu)
+  })
+}
