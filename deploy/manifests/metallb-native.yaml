@@ -2918,7 +2918,7 @@ rules:
     verbs: [patch]
   - apiGroups: [""]
     resources: [configmaps]
-    resourceNames: [metallb-last-valid, metallb-approved-addresses]
+    resourceNames: [metallb-last-valid, metallb-approved-addresses, metallb-controller-report]
     verbs: [create, patch]
   # Passwords of BGP peers. The controller reports a Secret that is missing or has the wrong type.
   - apiGroups: [""]
@@ -3017,7 +3017,7 @@ rules:
     verbs: [get, list]
   - apiGroups: [""]
     resources: [configmaps]
-    resourceNames: [metallb-fleet-report]
+    resourceNames: [metallb-controller-report, metallb-fleet-report, metallb-last-valid]
     verbs: [get]
 ---
 # Source: metallb/templates/user-rbac.yaml
@@ -3061,7 +3061,7 @@ rules:
     verbs: [get, list]
   - apiGroups: [""]
     resources: [configmaps]
-    resourceNames: [metallb-fleet-report]
+    resourceNames: [metallb-controller-report, metallb-fleet-report, metallb-last-valid]
     verbs: [get]
   # For move.
   - apiGroups: [ipam.metallb.io]

@@ -740,7 +740,7 @@ rules:
     verbs: [patch]
   - apiGroups: [""]
     resources: [configmaps]
-    resourceNames: [metallb-last-valid, metallb-approved-addresses]
+    resourceNames: [metallb-last-valid, metallb-approved-addresses, metallb-controller-report]
     verbs: [create, patch]
   # Passwords of BGP peers. The controller reports a Secret that is missing or has the wrong type.
   - apiGroups: [""]
@@ -1273,7 +1273,7 @@ rules:
     verbs: [get, list]
   - apiGroups: [""]
     resources: [configmaps]
-    resourceNames: [metallb-fleet-report]
+    resourceNames: [metallb-controller-report, metallb-fleet-report, metallb-last-valid]
     verbs: [get]
   # For move.
   - apiGroups: [ipam.metallb.io]
@@ -1334,7 +1334,7 @@ rules:
     verbs: [get, list]
   - apiGroups: [""]
     resources: [configmaps]
-    resourceNames: [metallb-fleet-report]
+    resourceNames: [metallb-controller-report, metallb-fleet-report, metallb-last-valid]
     verbs: [get]
 ---
 # Source: metallb/templates/user-rbac.yaml
