@@ -2,16 +2,16 @@
 /** Implements the fleet controller's admin API endpoints under /api/v1/. */
 
 import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation-types.ts'
-import { buildDelegationRecords, type FleetDnsConfig, formatCoreDnsForwardBlock } from '../fleet/name-servers.ts'
+import { type FleetReportContent, formatPoolRanges, summarizePools } from '../fleet/fleet-report.ts'
+import { listMemberStates } from '../fleet/member-states.ts'
+import { findStaleStatus } from '../fleet/status-staleness.ts'
+import { type FleetDnsConfig, summarizeDnsZones } from '../fleet/name-servers.ts'
 import type {
-  DnsZoneSummary,
   FleetClusterSummary,
   FleetMemberSummary,
   FleetStatusResponse,
   GlobalServiceSummary,
 } from '../fleet/status-response.ts'
-import type { KubeObject } from '../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../lib/unstructured.ts'
 import { VERSION } from '../lib/version.ts'
 import { formatIp } from '../net/ip.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
@@ -21,7 +21,6 @@ import type { WitnessProbe } from './probing/witness-probe.ts'
 import type { GlobalServiceReconciler } from './reconciler.ts'
 import type { ClusterConnectivityTracker } from './remote/connectivity.ts'
 import type { RemoteClusterManager } from './remote/remote-cluster-manager.ts'
-import { computeStatusStaleAfterMs } from './status-heartbeat.ts'
 
 export type FleetAdminSources = Readonly<{
   self: string
@@ -57,63 +56,43 @@ export function createFleetAdminEndpoints(sources: FleetAdminSources): AdminApiH
   }
 }
 
-function buildFleetStatusResponse({
-  self,
-  startedMs,
-  witness,
-  witnessAddress,
-  local,
-  remotes,
-  states,
-  fleet,
-  dns,
-}: FleetAdminSources): FleetStatusResponse {
-  const localCluster = {
-    name: self,
-    isReachable: true,
-    sinceMs: startedMs,
-    problem: '',
-    pools: [...local.pools.values()].map(formatPoolRanges),
-  }
-  const remoteClusters = [...states.all].map(([name, { isReachable, sinceMs, problem }]): FleetClusterSummary => {
-    return { name, isReachable, sinceMs, problem, pools: (remotes.get(name)?.pools ?? []).map(formatPoolRanges) }
-  })
-  const clusters = [localCluster, ...remoteClusters].toSorted((a, b) => (a.name < b.name ? -1 : 1))
-  const services = [...fleet.evaluations]
+/** Returns the content of the report that the leader publishes. Its cost does not depend on the GlobalServices. */
+export function buildFleetReport(sources: FleetAdminSources): FleetReportContent {
+  return { ...buildFleetOverview(sources, summarizePools), leader: sources.leader(), dns: sources.dns }
+}
+
+function buildFleetStatusResponse(sources: FleetAdminSources): FleetStatusResponse {
+  const { globalServices } = sources.local
+  // The fleet controller keeps working without its API server, but the stored statuses are then not refreshed.
+  const services = [...sources.fleet.evaluations]
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
-    .map(([key, evaluation]) => ({ ...buildServiceStatus(evaluation), ...findStaleStatus(local, key) }))
+    .map(([key, evaluation]) => ({
+      ...buildServiceStatus(evaluation),
+      ...findStaleStatus(globalServices.get(key)?.['status'], globalServices.size, Date.now()),
+    }))
+  const overview = buildFleetOverview(sources, (pools) => Array.from(pools, formatPoolRanges))
+  return { ...overview, services, dns: summarizeDnsZones(sources.dns, sources.self) }
+}
+
+function buildFleetOverview(
+  { self, startedMs, witness, witnessAddress, local, remotes, states }: FleetAdminSources,
+  formatPools: typeof summarizePools,
+): Pick<FleetStatusResponse, 'cluster' | 'witness' | 'clusters'> {
+  const localPools = formatPools(local.pools.values(), local.pools.size)
+  const localCluster = { name: self, isReachable: true, sinceMs: startedMs, problem: '', pools: localPools }
+  const remoteClusters = [...states.all].map(([name, { isReachable, sinceMs, problem }]): FleetClusterSummary => {
+    const pools = remotes.get(name)?.pools ?? []
+    return { name, isReachable, sinceMs, problem, pools: formatPools(pools, pools.length) }
+  })
   return {
     cluster: self,
     witness: witness && { address: witnessAddress, isReachable: witness.isReachable },
-    clusters,
-    services,
-    dns: dns ? dns.zones.map((zone) => buildZoneStatus(dns, zone, self)) : [],
+    clusters: [localCluster, ...remoteClusters].toSorted((a, b) => (a.name < b.name ? -1 : 1)),
   }
 }
 
-/**
- * Returns when a GlobalService's stored status was last written, if its periodic refresh is overdue. The fleet
- * controller keeps working without its API server, but the status that `kubectl get` shows is then not refreshed.
- */
-function findStaleStatus(
-  { globalServices }: LocalClusterCache,
-  key: string,
-): Pick<GlobalServiceSummary, 'staleSinceMs'> {
-  const writtenMs = Date.parse(getNestedString(globalServices.get(key)?.['status'], 'lastHeartbeatTime'))
-  return Date.now() - writtenMs > computeStatusStaleAfterMs(globalServices.size) ? { staleSinceMs: writtenMs } : {}
-}
-
-function buildZoneStatus(dns: FleetDnsConfig, zone: string, self: string): DnsZoneSummary {
-  return { zone, delegation: buildDelegationRecords(zone, dns), forward: formatCoreDnsForwardBlock(zone, dns, self) }
-}
-
-function buildServiceStatus({
-  service,
-  candidates,
-  status,
-  reports,
-  warnings,
-}: GlobalServiceEvaluation): GlobalServiceSummary {
+function buildServiceStatus(evaluation: GlobalServiceEvaluation): GlobalServiceSummary {
+  const { service, status, warnings } = evaluation
   const { namespace, name, address, hostnames, policy, isStrict } = service
   const { serving, message, problems, report, addresses } = status
   return {
@@ -126,25 +105,17 @@ function buildServiceStatus({
     serving,
     message,
     warnings: warnings.map((warning) => warning.message),
-    members: candidates.map(({ name: cluster, impairment }): FleetMemberSummary => {
+    members: [...listMemberStates(evaluation)].map(([cluster, state]): FleetMemberSummary => {
       const observed = report.observedHealth.get(cluster)
-      const memberReport = reports.get(cluster)
       return {
         cluster,
         health: observed?.health ?? 'unknown',
         sinceMs: observed?.sinceMs ?? 0,
-        impairment,
-        announces: memberReport !== undefined && memberReport.rank !== null,
+        ...state,
         addresses: address ? [] : (addresses.get(cluster) ?? []).map(formatIp),
-        endpoints: memberReport?.endpoints ?? null,
         code: problems.get(cluster)?.code,
         problem: problems.get(cluster)?.message ?? observed?.reason ?? '',
       }
     }),
   }
-}
-
-/** Formats the name and ranges of an IPAddressPool, such as `lan: 192.168.1.0/24`. */
-function formatPoolRanges({ metadata, spec }: KubeObject): string {
-  return `${metadata.name}: ${getNestedList(spec, 'addresses').join(', ')}`
 }

@@ -31,7 +31,9 @@ import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import { asRecord } from '../lib/unstructured.ts'
 import { formatIp, type Ip } from '../net/ip.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
-import { createFleetAdminEndpoints } from './admin-endpoints.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../fleet/kubeconfig-secret.ts'
+import { publishFleetReports } from './report-publisher.ts'
+import { buildFleetReport, createFleetAdminEndpoints } from './admin-endpoints.ts'
 import { LocalClusterCache } from './local-cluster-cache.ts'
 import { registerFleetMetrics } from './metrics.ts'
 import { PoolOverlapChecker } from './pool-overlap-check.ts'
@@ -49,7 +51,7 @@ import { SingleActiveCoordinator } from './quorum/single-active-coordinator.ts'
 import { GlobalServiceReconciler } from './reconciler.ts'
 import { ClusterConnectivityTracker } from './remote/connectivity.ts'
 import { FLEET_LEADER_ELECTION_LEASE_NAME } from './remote/remote-cluster.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL, RemoteClusterManager } from './remote/remote-cluster-manager.ts'
+import { RemoteClusterManager } from './remote/remote-cluster-manager.ts'
 import { GlobalServiceStatusWriter } from './status-writer.ts'
 
 /**
@@ -137,6 +139,8 @@ export function createFleetReplica(
     })
     if (!replica.signal.aborted) await replica.source.start({ onEvents, onProblems: () => {} })
     fleet.start()
+    const buildReport = () => (isLeader() && remotes.hasSynced ? buildFleetReport(sources) : null)
+    runInBackground('publishing the report', publishFleetReports({ ...baseDeps, buildReport }, replica.signal))
   }
   const stop = async () => {
     replica.beginShutdown()

@@ -3,22 +3,8 @@
  * Schedules the refresh of `status.lastHeartbeatTime` for GlobalServices whose status does not change, so that readers
  * can distinguish a current status from one that a dead or frozen fleet controller left behind.
  */
+import { HEARTBEAT_PERIOD_MS, MIN_HEARTBEAT_GAP_MS } from '../fleet/status-staleness.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
-
-const PERIOD_MS = 30_000
-/**
- * Minimum time between two heartbeat writes of GlobalService statuses, across all GlobalServices. With more than 30
- * GlobalServices, the heartbeat period grows instead of the API load.
- */
-const MIN_GAP_MS = 1000
-
-/**
- * Returns the age in ms at which a GlobalService status is considered stale: three heartbeat periods, which depend on
- * the number of GlobalServices.
- */
-export function computeStatusStaleAfterMs(globalServices: number): number {
-  return 3 * Math.max(PERIOD_MS, globalServices * MIN_GAP_MS)
-}
 
 /** Rate-limited scheduler of heartbeat writes for unchanged GlobalService statuses. */
 export class StatusHeartbeat {
@@ -67,13 +53,13 @@ export class StatusHeartbeat {
   #schedule(key: string): void {
     this.#writtenMs.delete(key)
     this.#writtenMs.set(key, this.#clock.monotonicMs())
-    this.#timer ??= this.#clock.after(MIN_GAP_MS, () => this.#tick())
+    this.#timer ??= this.#clock.after(MIN_HEARTBEAT_GAP_MS, () => this.#tick())
   }
 
   #tick(): void {
     const [oldest] = this.#writtenMs
-    this.#timer = oldest ? this.#clock.after(MIN_GAP_MS, () => this.#tick()) : null
-    if (!oldest || this.#clock.monotonicMs() - oldest[1] < PERIOD_MS) return
+    this.#timer = oldest ? this.#clock.after(MIN_HEARTBEAT_GAP_MS, () => this.#tick()) : null
+    if (!oldest || this.#clock.monotonicMs() - oldest[1] < HEARTBEAT_PERIOD_MS) return
     const [key] = oldest
     this.#schedule(key)
     this.#due.add(key)

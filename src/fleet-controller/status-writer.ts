@@ -8,6 +8,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation-types.ts'
 import type { GlobalServiceProblem } from '../fleet/global-service-problems.ts'
+import { listMemberStates } from '../fleet/member-states.ts'
 import { serializeGlobalServiceStatus } from '../fleet/global-service-status-codec.ts'
 import { findWorstClusterProblem, type MemberProblem } from '../fleet/member-problems.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
@@ -129,7 +130,7 @@ export class GlobalServiceStatusWriter {
     const allProblems = [...problems, ...publishProblems, ...(worst ? [worst[1]] : []), ...notServing]
     const leaderSince = (isConfirmed && this.#leaderSince) || getNestedString(object['status'], 'leaderSince') || null
     this.#writeStatus(key, object, {
-      fields: { ...serializeGlobalServiceStatus(status), standby: standby.length > 0 ? standby : null, leaderSince },
+      fields: { ...serializeGlobalServiceStatus(status, listMemberStates(evaluation)), standby: standby.length > 0 ? standby : null, leaderSince },
       messageWithoutProbeErrors: evaluation.messageWithoutProbeErrors,
       problems: allProblems,
       warnings,

@@ -4,6 +4,7 @@
  * points to them.
  */
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
+import type { DnsZoneSummary } from './status-response.ts'
 
 /** The authoritative DNS server of one cluster. */
 export type NameServer = Readonly<{ cluster: string; ips: readonly Ip[] }>
@@ -68,6 +69,16 @@ export function buildDelegationRecords(zone: string, { nameServers }: FleetDnsCo
     ),
   )
   return [...names, ...glue]
+}
+
+/** Returns the delegation records and the CoreDNS server block of each zone, for the cluster `self`. */
+export function summarizeDnsZones(dns: FleetDnsConfig | null, self: string): readonly DnsZoneSummary[] {
+  if (!dns) return []
+  return dns.zones.map((zone) => ({
+    zone,
+    delegation: buildDelegationRecords(zone, dns),
+    forward: formatCoreDnsForwardBlock(zone, dns, self),
+  }))
 }
 
 function formatZoneFileLine(name: string, type: string, value: string): string {

@@ -37,7 +37,7 @@ export const MULTI_CLUSTER_POOL_ANNOTATION = `${PREFIX}shared`
  * GlobalService annotation. If `true`, this cluster hands its traffic to other clusters as long as one of them can
  * serve it.
  */
-const DRAIN_ANNOTATION = `${PREFIX}drain`
+export const DRAIN_ANNOTATION = `${PREFIX}drain`
 /**
  * Annotation on a GlobalService that is itself a load balancer in front of other GlobalServices. It lists those to
  * which it sends clients, such as `default/shop,default/wiki`.
@@ -47,7 +47,12 @@ export const BACKEND_GLOBAL_SERVICES_ANNOTATION = `${PREFIX}leads-to`
  * GlobalService annotation that switches all traffic to the cluster that it names, by draining all other clusters.
  * Ending a maintenance drain does not end this switchover.
  */
-const SWITCHED_TO_ANNOTATION = `${PREFIX}switched-to`
+export const SWITCHED_TO_ANNOTATION = `${PREFIX}switched-to`
+/**
+ * GlobalService annotation that orders the steps of `fleet switch`: an integer, where lower numbers move first, or
+ * `never`.
+ */
+export const SWITCH_ORDER_ANNOTATION = `${PREFIX}switch-order`
 
 const WITHDRAWN = 'withdrawn'
 /**

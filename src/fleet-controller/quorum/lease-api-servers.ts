@@ -12,13 +12,8 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../remote/remote-cluster-manager.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../fleet/kubeconfig-secret.ts'
 
-/**
- * Label on a cluster's kubeconfig Secret that marks it as being only for access to the Leases of single-active
- * GlobalServices.
- */
-const LEASES_LABEL = 'fleet.metallb.io/leases'
 /**
  * Maximum size in bytes of a response from an API server that stores the Leases of single-active GlobalServices. A
  * Lease has a few hundred bytes.
@@ -35,7 +30,7 @@ type Connection = { name: string; kubeconfig: string; api: KubeApi | string }
 
 /** Returns whether a kubeconfig Secret is for accessing Leases, and not for reading a remote cluster. */
 export function isLeaseKubeconfigSecret({ metadata }: KubeObject): boolean {
-  return metadata.labels[LEASES_LABEL] === 'true'
+  return metadata.labels[KUBECONFIG_SECRET_LEASES_LABEL] === 'true'
 }
 
 /** The set of API servers that store the Leases of strict GlobalServices, with one client for each. */

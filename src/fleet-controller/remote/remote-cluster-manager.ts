@@ -13,11 +13,8 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { RemoteCluster, type RemoteClusterOptions } from './remote-cluster.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL, NAME_SERVER_ANNOTATION } from '../../fleet/kubeconfig-secret.ts'
 
-/** Label on a kubeconfig Secret whose value is the name of the cluster that it connects to. */
-export const KUBECONFIG_SECRET_CLUSTER_LABEL = 'fleet.metallb.io/cluster'
-/** Annotation on a kubeconfig Secret with the addresses of that cluster's DNS server. */
-const NAME_SERVER_ANNOTATION = 'fleet.metallb.io/name-server'
 const KUBECONFIG_KEY = 'kubeconfig'
 /** Namespace of a kubeconfig context that does not specify one. */
 const DEFAULT_NAMESPACE = 'default'

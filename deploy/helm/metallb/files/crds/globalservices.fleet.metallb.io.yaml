@@ -260,12 +260,19 @@ spec:
                         type: array
                         items:
                           type: string
+                      announces:
+                        description: Whether the cluster reports that it announces the Service. Absent if the cluster cannot be read.
+                        type: boolean
                       cluster:
                         description: Name of the cluster.
                         type: string
                       code:
                         description: A code of docs/errors.md, if something is wrong.
                         type: string
+                      endpoints:
+                        description: Number of endpoints that the cluster reports. Absent if the cluster cannot be read.
+                        type: integer
+                        minimum: 0
                       health:
                         description: Up, Down or Unknown.
                         type: string
@@ -279,6 +286,15 @@ spec:
                       since:
                         description: When the health last changed.
                         type: string
+                      state:
+                        description: Whether the cluster can receive traffic, according to the reports and health checks of all clusters.
+                        type: string
+                        enum:
+                          - Available
+                          - Drained
+                          - Unknown
+                          - Failing
+                          - NoEndpoints
                 message:
                   description: Which clusters serve, and why the others do not.
                   type: string

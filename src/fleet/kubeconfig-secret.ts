@@ -1,0 +1,9 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the metadata of the kubeconfig Secrets, which the CLI writes and the fleet controller reads. */
+
+/** Label on a kubeconfig Secret whose value is the name of the cluster that it connects to. */
+export const KUBECONFIG_SECRET_CLUSTER_LABEL = 'fleet.metallb.io/cluster'
+/** Label that marks a kubeconfig Secret as that of an API server for the Leases of strict GlobalServices. */
+export const KUBECONFIG_SECRET_LEASES_LABEL = 'fleet.metallb.io/leases'
+/** Annotation on a kubeconfig Secret with the addresses of that cluster's DNS server. */
+export const NAME_SERVER_ANNOTATION = 'fleet.metallb.io/name-server'
