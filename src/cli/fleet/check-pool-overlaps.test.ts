@@ -4,8 +4,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { OperationalError } from '../../lib/errors.ts'
-import { checkFleetPoolOverlaps } from './check-pool-overlaps.ts'
+import { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
+import { checkFleetPoolOverlaps, runFleetCheck } from './check-pool-overlaps.ts'
 
 const ROOT = mkdtempSync(join(tmpdir(), 'metallb-fleet-'))
 after(() => rmSync(ROOT, { recursive: true }))
@@ -91,7 +91,7 @@ for (const [at, { name, clusters, expected }] of CASES.entries()) {
       writeFileSync(join(directory, 'pools.yaml'), text)
       return directory
     })
-    const { text, status } = await checkFleetPoolOverlaps(paths, { output: 'json', contexts: [] })
+    const { text, status } = await checkFleetPoolOverlaps(paths, [], { output: 'json' })
     const { problems }: { problems: Record<string, string>[] } = JSON.parse(text)
     const found = problems.map(({ file = '', line = 0, code = '', message = '' }) => {
       const cluster = paths.findIndex((path) => file.startsWith(path) || message.endsWith(path))
@@ -104,7 +104,7 @@ for (const [at, { name, clusters, expected }] of CASES.entries()) {
 }
 
 test('metallb fleet check requires at least two clusters', async () => {
-  await assert.rejects(checkFleetPoolOverlaps([ROOT], { output: 'text', contexts: [] }), (thrown) => {
-    return thrown instanceof OperationalError && thrown.message.startsWith('at least two clusters are required')
-  })
+  const context = new FakeCommandContext()
+  assert.equal(await context.run(() => runFleetCheck(context, [ROOT], { output: 'text' })), 2)
+  assert.match(context.stderr, /^error: at least two clusters are required/)
 })

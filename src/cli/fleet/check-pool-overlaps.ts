@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `metallb fleet check`, which detects overlapping address pools across clusters. */
-import { execFile } from 'node:child_process'
-import { promisify } from 'node:util'
 import type { LintCode } from '../../diagnostics/lint/codes.ts'
 import { findCrossClusterPoolProblems } from '../../fleet/pool-overlaps.ts'
 import { createProblemWithoutObject, type Problem } from '../../lib/config-problem.ts'
-import { OperationalError } from '../../lib/errors.ts'
-import { MAX_MANIFEST_BYTES } from '../../manifests/find-files.ts'
+import { IP_ADDRESS_POOLS } from '../../kube/api-resources.ts'
+import { listObjects } from '../cluster/objects.ts'
+import type { CommandContext } from '../command-context.ts'
+import { describeExpectedError } from './fleet-members.ts'
 import { type ManifestObjects, mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { compareByPosition } from '../check/collect-problems.ts'
 import { REPORT_FORMATTERS } from '../check/output-formats.ts'
@@ -16,24 +16,16 @@ import { loadManifests, parseManifestContents } from '../load-manifests.ts'
 
 const POOL_KIND = 'IPAddressPool'
 
-export type ClusterUnreadableErrorKind = { code: 'clusterUnreadable' }
-
-const KUBECTL_ARGS = ['get', 'ipaddresspools.metallb.io', '--all-namespaces', '-o', 'json', '--request-timeout=10s']
-/** Timeout for kubectl to authenticate and respond. A cluster that takes longer is reported as unreadable. */
-const KUBECTL_TIMEOUT_MS = 30_000
-
-const execFileAsync = promisify(execFile)
-
-export type PoolOverlapCheckOptions = Readonly<{
+export type FleetCheckOptions = Readonly<{
   output: OutputFormat
-  /**
-   * Names of the kubeconfig contexts that `metallb fleet check` reads. Each context, like each manifest path,
-   * represents one cluster.
-   */
-  contexts: readonly string[]
-  /** Namespace of the pools that `metallb fleet check` compares. If undefined, it is detected for each cluster. */
-  namespace?: string
+  /** Names of kubeconfig contexts. Each context, like each manifest path, represents one cluster. */
+  contexts?: readonly string[]
+  /** Namespace of the pools to compare. If undefined, it is detected for each cluster. */
+  namespace?: string | undefined
 }>
+
+/** The IPAddressPools of a running cluster as a JSON manifest. `file` names the cluster in the report. */
+type LivePools = Readonly<{ file: string; bytes: Buffer }>
 
 /**
  * The objects of one cluster. If `isLive` is true, they were read from an API server and have no source line that a
@@ -42,19 +34,47 @@ export type PoolOverlapCheckOptions = Readonly<{
 type Cluster = Readonly<{ name: string; objects: ManifestObjects; isLive: boolean }>
 
 /**
- * Runs `metallb fleet check` and returns the formatted report and the exit code. Throws an OperationalError if any
- * cluster cannot be read, because a partial comparison cannot rule out overlaps.
+ * Runs `fleet check`. If clusters cannot be read, names them all and returns 2 without a report, because a partial
+ * comparison cannot rule out overlaps.
  */
-export async function checkFleetPoolOverlaps(
+export async function runFleetCheck(
+  context: CommandContext,
   paths: readonly string[],
-  { output, contexts, namespace = '' }: PoolOverlapCheckOptions,
-): Promise<CommandOutput> {
+  options: FleetCheckOptions,
+): Promise<number> {
+  const { contexts = [] } = options
   if (paths.length + contexts.length < 2) {
     throw createUsageError(
       'at least two clusters are required; specify a file or directory for each, or --contexts with names from your kubeconfig',
     )
   }
-  const scope = { namespace: namespace === '' ? null : namespace }
+  const live: LivePools[] = []
+  for (const name of contexts) {
+    try {
+      live.push(await readLivePools(context, name))
+    } catch (error) {
+      context.io.warn(`error: cannot read the pools of context ${name}: ${describeExpectedError(error)}`)
+    }
+  }
+  if (live.length < contexts.length) return EXIT_CODE.fatal
+  const { text, status } = await checkFleetPoolOverlaps(paths, live, options)
+  context.io.write(text)
+  return status
+}
+
+async function readLivePools(context: CommandContext, contextName: string): Promise<LivePools> {
+  const items = await listObjects((await context.connect(contextName)).api, IP_ADDRESS_POOLS)
+  const list = { apiVersion: 'v1', kind: 'List', items }
+  return { file: `context ${contextName}`, bytes: Buffer.from(JSON.stringify(list)) }
+}
+
+/** Compares the pools in manifests and in running clusters, and returns the formatted report and the exit code. */
+export async function checkFleetPoolOverlaps(
+  paths: readonly string[],
+  live: readonly LivePools[],
+  { output, namespace }: Omit<FleetCheckOptions, 'contexts'>,
+): Promise<CommandOutput> {
+  const scope = { namespace: namespace ?? null }
   const clusters: Cluster[] = []
   for (const path of paths) {
     clusters.push({
@@ -63,13 +83,9 @@ export async function checkFleetPoolOverlaps(
       isLive: false,
     })
   }
-  for (const [index, bytes] of (await fetchPoolsOfKubeContexts(contexts)).entries()) {
-    const name = `context ${contexts[index]}`
-    clusters.push({
-      name,
-      objects: mergeManifestFiles(parseManifestContents([{ file: name, bytes }], scope).files),
-      isLive: true,
-    })
+  for (const pools of live) {
+    const objects = mergeManifestFiles(parseManifestContents([pools], scope).files)
+    clusters.push({ name: pools.file, objects, isLive: true })
   }
   const problems = collectFleetProblems(clusters)
   const objects = clusters.flatMap(({ objects: { entries } }) =>
@@ -119,38 +135,4 @@ function createNoPoolsWarning(name: string): Problem {
     'nothingFound' satisfies LintCode,
     `no ${POOL_KIND} was found in ${name}`,
   )
-}
-
-/**
- * Fetches the IPAddressPools of each kubeconfig context as JSON. Runs the user's kubectl, which supports every
- * authentication method. Throws an OperationalError with code `clusterUnreadable` that lists all contexts that failed.
- */
-export async function fetchPoolsOfKubeContexts(contexts: readonly string[]): Promise<readonly Buffer[]> {
-  const results = await Promise.allSettled(contexts.map(runKubectl))
-  const failures = results.flatMap((result, index) => {
-    return result.status === 'rejected'
-      ? `cannot read the pools of context ${contexts[index]}: ${describeKubectlError(result)}`
-      : []
-  })
-  if (failures.length > 0)
-    throw new OperationalError<ClusterUnreadableErrorKind>({ code: 'clusterUnreadable' }, failures.join('\n'))
-  return results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
-}
-
-async function runKubectl(context: string): Promise<Buffer> {
-  const options = { encoding: 'buffer', maxBuffer: MAX_MANIFEST_BYTES, timeout: KUBECTL_TIMEOUT_MS } as const
-  const result = execFileAsync('kubectl', ['--context', context, ...KUBECTL_ARGS], options)
-  // Otherwise kubectl prompts for a username and password if the kubeconfig has no credentials.
-  result.child.stdin?.end()
-  return (await result).stdout
-}
-
-/**
- * Returns the reason for a failed kubectl run: the last line of its stderr, or a message that kubectl is not installed.
- */
-function describeKubectlError({ reason }: PromiseRejectedResult): string {
-  if (!(reason instanceof Error)) return String(reason)
-  if ('code' in reason && reason.code === 'ENOENT') return 'kubectl not found in PATH'
-  const stderrText = 'stderr' in reason ? String(reason.stderr).trim() : ''
-  return stderrText.split('\n').at(-1) || reason.message
 }

@@ -4,21 +4,28 @@
  * zones that the fleet's DNS servers serve.
  */
 
-import type { FlagValues } from '../../flags/parse.ts'
+import { summarizeDnsZones } from '../../fleet/name-servers.ts'
 import type { DnsZoneSummary, FleetStatusResponse } from '../../fleet/status-response.ts'
-import type { RUN_DIR_FLAG } from '../client-flags.ts'
-import { queryDaemon } from '../daemon-client.ts'
-import { type CommandOutput, EXIT_CODE, printOutput } from '../exit-codes-and-output.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import type { CommandContext } from '../command-context.ts'
+import { EXIT_CODE } from '../exit-codes-and-output.ts'
+import { formatStructuredOutput } from '../structured-output.ts'
+import { queryLocalFleetController, readFleetReport } from './read-report.ts'
+import type { FleetQueryOptions } from './status.ts'
 
-/** Runs `metallb fleet dns`, printing the DNS configuration to stdout and setting the exit code. */
-export async function main({ 'run-dir': runDirectory }: FlagValues<typeof RUN_DIR_FLAG>): Promise<void> {
-  printOutput(renderDnsConfig(await queryDaemon({ component: 'fleet', runDirectory }, 'fleet')))
+/** Prints the DNS configuration of each zone. Returns 1 if the cluster has no DNS server. */
+export async function runFleetDns(context: CommandContext, { output, runDir }: FleetQueryOptions): Promise<number> {
+  const { cluster, dns } = runDir === undefined ? await readZones(context) : await queryLocalFleetController(runDir)
+  context.io.write((await formatStructuredOutput({ cluster, dns }, output)) ?? dns.map(renderZone).join('\n'))
+  if (dns.length > 0) return EXIT_CODE.ok
+  context.io.warn(`cluster ${cluster} has no DNS server; enable fleet.dns in the Helm chart values`)
+  return EXIT_CODE.problemsFound
 }
 
-function renderDnsConfig({ cluster, dns }: FleetStatusResponse): CommandOutput {
-  if (dns.length > 0) return { text: dns.map(renderZone).join('\n'), status: EXIT_CODE.ok }
-  const text = `cluster ${cluster} has no DNS server; enable fleet.dns in the Helm chart values\n`
-  return { text, status: EXIT_CODE.problemsFound }
+async function readZones(context: CommandContext): Promise<Pick<FleetStatusResponse, 'cluster' | 'dns'>> {
+  const { report, problem } = await readFleetReport(await context.connect(), context.clock)
+  if (!report) throw new OperationalError({ code: 'noFleetReport' }, problem)
+  return { cluster: report.cluster, dns: summarizeDnsZones(report.dns, report.cluster) }
 }
 
 function renderZone({ zone, delegation, forward }: DnsZoneSummary): string {

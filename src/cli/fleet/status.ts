@@ -1,18 +1,75 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Implements `metallb fleet status`, which shows the GlobalServices of all clusters as reported by the local fleet
- * controller.
- */
+/** Implements `fleet status`, which shows the GlobalServices of all clusters as one cluster sees them. */
+import { summarizeDnsZones } from '../../fleet/name-servers.ts'
 import type { FleetStatusResponse } from '../../fleet/status-response.ts'
-import type { TerminalFlags } from '../client-flags.ts'
-import { queryDaemon } from '../daemon-client.ts'
-import { formatJsonOutput } from '../exit-codes-and-output.ts'
+import { GLOBAL_SERVICES } from '../../kube/api-resources.ts'
+import { formatTable } from '../../lib/text-table.ts'
+import { getClusterTimeMs } from '../cluster/installation.ts'
+import { listObjects } from '../cluster/objects.ts'
+import type { CommandContext } from '../command-context.ts'
+import { EXIT_CODE } from '../exit-codes-and-output.ts'
+import { formatStructuredOutput } from '../structured-output.ts'
 import { detectTerminalLayout, printStyledOutput } from '../terminal.ts'
+import { queryLocalFleetController, readFleetReport } from './read-report.ts'
 import { renderFleetStatus } from './render-status.ts'
+import { listStoredStatuses, type StoredStatus, summarizeGlobalServices } from './stored-statuses.ts'
 
-/** Runs `metallb fleet status`, printing the fleet's state to stdout and setting the exit code. */
-export async function main({ output, 'run-dir': runDirectory, ...flags }: TerminalFlags): Promise<void> {
-  const response = await queryDaemon<FleetStatusResponse>({ component: 'fleet', runDirectory }, 'fleet')
-  const rendered = renderFleetStatus(response, Date.now(), detectTerminalLayout(flags))
-  printStyledOutput(output === 'json' ? { ...rendered, text: formatJsonOutput(response) } : rendered)
+export type FleetQueryOptions = Readonly<{
+  output: string
+  /** Directory of the local fleet controller's admin socket. If it is undefined, the API server is queried. */
+  runDir?: string | undefined
+}>
+
+/** Prints the state of the fleet. Without a current report, prints the stored statuses and returns 2. */
+export async function runFleetStatus(context: CommandContext, { output, runDir }: FleetQueryOptions): Promise<number> {
+  if (runDir !== undefined) {
+    const response = await queryLocalFleetController(runDir)
+    return await printStatus(context, response, { output, nowMs: context.clock.wallMs() })
+  }
+  const cluster = await context.connect()
+  const { report, problem } = await readFleetReport(cluster, context.clock)
+  if (!report) context.io.warn(`error: ${problem}`)
+  const objects = await listObjects(cluster.api, GLOBAL_SERVICES)
+  const nowMs = getClusterTimeMs(cluster, context.clock)
+  if (!report) return await printStoredStatuses(context, listStoredStatuses(objects, nowMs), { output, problem })
+  const response = {
+    cluster: report.cluster,
+    witness: report.witness,
+    clusters: report.clusters,
+    services: summarizeGlobalServices(objects, nowMs),
+    dns: summarizeDnsZones(report.dns, report.cluster),
+  }
+  return await printStatus(context, response, { output, nowMs })
+}
+
+async function printStatus(
+  { io }: CommandContext,
+  response: FleetStatusResponse,
+  { output, nowMs }: Readonly<{ output: string; nowMs: number }>,
+): Promise<number> {
+  const { text, status } = renderFleetStatus(response, nowMs, detectTerminalLayout({ columns: 0 }))
+  io.write((await formatStructuredOutput(response, output)) ?? text)
+  return status
+}
+
+async function printStoredStatuses(
+  { io }: CommandContext,
+  storedStatuses: readonly StoredStatus[],
+  { output, problem }: Readonly<{ output: string; problem: string }>,
+): Promise<number> {
+  const structured = await formatStructuredOutput({ problem, storedStatuses }, output)
+  if (structured !== null) io.write(structured)
+  else if (storedStatuses.length > 0) {
+    io.print('These stored statuses may no longer be true:')
+    io.write(
+      formatTable(storedStatuses, {
+        NAMESPACE: ({ namespace }) => namespace,
+        NAME: ({ name }) => name,
+        TRAFFIC: ({ traffic }) => traffic || '<none>',
+        UPDATED: ({ updated }) => updated || '<unknown>',
+        MESSAGE: ({ message }) => message,
+      }),
+    )
+  }
+  return EXIT_CODE.fatal
 }

@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads and annotates the GlobalServices of one cluster. Any cluster may be compromised, so all values are validated. */
+import { isValidClusterName, parseGlobalServiceStatus } from '../../fleet/global-service-status-codec.ts'
+import type { KubeApi } from '../../kube/api.ts'
+import { GLOBAL_SERVICES } from '../../kube/api-resources.ts'
+import { OperationalError } from '../../lib/errors.ts'
+import { getNestedField, getNestedList, getNestedString, toStringMap } from '../../lib/unstructured.ts'
+import { parseDuration } from '../../model/duration.ts'
+import { formatList, quoteUserString } from '../../model/message-format.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { getObject, listObjects, patchObject } from '../cluster/objects.ts'
+import type { DryRunMode } from '../commands/define-command.ts'
+import type { NamespacedName } from '../object-arguments.ts'
+
+/** One cluster's copy of a GlobalService. */
+export type GlobalServiceCopy = NamespacedName &
+  Readonly<{
+    /** `namespace/name`. */
+    key: string
+    annotations: Readonly<Record<string, string>>
+    policy: string
+    /** The address that all clusters share, or '' if there is none. */
+    address: string
+    hostnames: readonly string[]
+    ttlMs: number
+    isStrict: boolean
+    /** Whether traffic stays on another cluster after the preferred one has recovered. */
+    hasDelayedFailback: boolean
+    /** Null until the fleet controller has written a status. */
+    status: CopyStatus | null
+  }>
+
+export type CopyStatus = Readonly<{
+  cluster: string
+  endpoints: number
+  isDrained: boolean
+  serving: readonly string[]
+  standby: readonly string[]
+  message: string
+  /** The member clusters in order of preference. `code` is '' without a problem, and may be unknown to this version. */
+  members: readonly Readonly<{ cluster: string; health: 'up' | 'down' | 'unknown'; code: string }>[]
+}>
+
+export const GLOBAL_SERVICE_KIND_NAMES = ['globalservice', 'globalservices']
+const DEFAULT_TTL_MS = 10_000
+const MAX_LIST_ITEMS = 100
+const MAX_NAME_LENGTH = 253
+const OBJECT_NAME = /^[a-z\d](?:[-a-z\d.]{0,251}[a-z\d])?$/
+
+/** Creates the error for a value that no healthy cluster would return. It does not quote the value. */
+export function createInvalidValueError(what: string, expected: string): OperationalError<{ code: 'invalidValue' }> {
+  const message = `${what} is invalid: expected ${expected}. It may have been forged, so inspect it before you continue`
+  return new OperationalError({ code: 'invalidValue' }, message)
+}
+
+/** Creates the error for a command that refuses to start. */
+export function createRefusalError(message: string): OperationalError<{ code: 'refused' }> {
+  return new OperationalError({ code: 'refused' }, message)
+}
+
+/** Returns the namespace and name of an API object. Throws an OperationalError unless both are safe in a command. */
+export function readObjectName(object: unknown, kind: string): NamespacedName {
+  const [namespace, name] = [
+    getNestedString(object, 'metadata', 'namespace'),
+    getNestedString(object, 'metadata', 'name'),
+  ]
+  if (OBJECT_NAME.test(namespace) && OBJECT_NAME.test(name)) return { namespace, name }
+  throw createInvalidValueError(`the name of ${kind} ${quoteUserString(`${namespace}/${name}`)}`, 'a DNS subdomain')
+}
+
+/** Parses a GlobalService and applies the defaults. Throws an OperationalError if its name is invalid. */
+export function parseGlobalServiceCopy(object: unknown): GlobalServiceCopy {
+  const { namespace, name } = readObjectName(object, GLOBAL_SERVICES.kind)
+  const spec = getNestedField(object, 'spec')
+  const address = parseIp(getNestedString(spec, 'address'))
+  const failback = getNestedString(spec, 'failback')
+  return {
+    namespace,
+    name,
+    key: `${namespace}/${name}`,
+    annotations: toStringMap(getNestedField(object, 'metadata', 'annotations')),
+    policy: getNestedString(spec, 'policy').slice(0, MAX_NAME_LENGTH) || 'all',
+    address: address ? formatIp(address) : '',
+    hostnames: readNames(getNestedList(spec, 'hostnames')).map((hostname) => hostname.toLowerCase()),
+    ttlMs: Math.max(0, parseDuration(getNestedString(spec, 'ttl')) ?? DEFAULT_TTL_MS),
+    isStrict: getNestedField(spec, 'strict') === true,
+    hasDelayedFailback: failback === 'manual' || (parseDuration(failback) ?? 0) > 0,
+    status: parseCopyStatus(getNestedField(object, 'status')),
+  }
+}
+
+function parseCopyStatus(status: unknown): CopyStatus | null {
+  const parsed = parseGlobalServiceStatus(status)
+  if (!parsed) return null
+  const { cluster, endpoints, isDrained, observedHealth } = parsed.report
+  // The codec drops unknown problem codes, but a problem that a newer version reports must still block a switch.
+  const codes = new Map(
+    getNestedList(status, 'members').map((one) => [getNestedString(one, 'cluster'), getNestedString(one, 'code')]),
+  )
+  const members = [...observedHealth].map(([name, { health }]) => {
+    return { cluster: name, health, code: (codes.get(name) ?? '').slice(0, MAX_NAME_LENGTH) }
+  })
+  const standby = readNames(getNestedList(status, 'standby')).filter(isValidClusterName)
+  return { cluster, endpoints, isDrained, serving: parsed.serving, standby, message: parsed.message, members }
+}
+
+function readNames(list: readonly unknown[]): readonly string[] {
+  return list.slice(0, MAX_LIST_ITEMS).flatMap((one) => (typeof one === 'string' ? one.slice(0, MAX_NAME_LENGTH) : []))
+}
+
+export async function listGlobalServices(api: KubeApi): Promise<readonly GlobalServiceCopy[]> {
+  return (await listObjects(api, GLOBAL_SERVICES)).map(parseGlobalServiceCopy)
+}
+
+/** Returns a GlobalService, or null if it does not exist. It has the requested name, whatever the response claims. */
+export async function getGlobalService(
+  api: KubeApi,
+  { namespace, name }: NamespacedName,
+): Promise<GlobalServiceCopy | null> {
+  const object = await getObject(api, GLOBAL_SERVICES, { namespace, name })
+  return object === null ? null : { ...parseGlobalServiceCopy(object), namespace, name, key: `${namespace}/${name}` }
+}
+
+/** Returns the query parameters of a write. Flux would remove the fields of a field manager named after kubectl. */
+export function buildWriteQuery(dryRun: DryRunMode): Readonly<Record<string, string>> {
+  return { fieldManager: 'metallb-fleet', ...(dryRun === 'server' && { dryRun: 'All' }) }
+}
+
+/** Sets an annotation, or removes it if `value` is ''. Sends nothing in a client-side dry run. Throws KubeError. */
+export async function annotateGlobalService(
+  api: KubeApi,
+  { namespace, name }: NamespacedName,
+  { annotation, value, dryRun }: Readonly<{ annotation: string; value: string; dryRun: DryRunMode }>,
+): Promise<void> {
+  if (dryRun === 'client') return
+  const patch = { metadata: { annotations: { [annotation]: value === '' ? null : value } } }
+  await patchObject(api, GLOBAL_SERVICES, { namespace, name, patch, query: buildWriteQuery(dryRun) })
+}
+
+/** Returns the cluster name in the statuses of a cluster's GlobalServices. Throws unless there is exactly one. */
+export function findReportedClusterName({ contextName }: Cluster, copies: readonly GlobalServiceCopy[]): string {
+  const names = [...new Set(copies.flatMap(({ status }) => status?.cluster ?? []))]
+  if (names.length === 1 && names[0] !== undefined) return names[0]
+  throw createRefusalError(
+    names.length === 0
+      ? `no GlobalService in context ${contextName} has a status; check that one exists and that the fleet controller is running`
+      : `the GlobalServices in context ${contextName} report different cluster names (${formatList(names)}); check the fleet controller`,
+  )
+}
+
+/** Throws unless the context leads to the cluster that the user named. Acting on another one could stop all traffic. */
+export function assertClusterName({ contextName }: Cluster, actual: string, expected: string): void {
+  if (actual === expected) return
+  throw createRefusalError(
+    `context ${contextName} belongs to cluster ${actual}, not ${expected}; select the context of ${expected} with --context`,
+  )
+}
+
+/** Formats one line of a plan or result, such as `moved    default/shop: b serves`. */
+export function formatOutcomeLine(outcome: string, key: string, detail: string): string {
+  return `${outcome.padEnd('unserved'.length)} ${key}: ${detail}`
+}
+
+/** Returns what kubectl appends to the lines of a dry run. */
+export function formatDryRunSuffix(dryRun: DryRunMode): string {
+  return { none: '', client: ' (dry run)', server: ' (server dry run)' }[dryRun]
+}
