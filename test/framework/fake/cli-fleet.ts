@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Builds GlobalServices and reports for the tests of the CLI's `fleet` commands. */
+import { FLEET_CONTROLLER_LEASE } from '../../../src/cli/cluster/installation.ts'
+import { FLEET_REPORT_CONFIG_MAP, type FleetReportContent, serializeFleetReport } from '../../../src/fleet/fleet-report.ts'
+import type { FleetClusterSummary } from '../../../src/fleet/status-response.ts'
+import { CONFIG_MAPS } from '../../../src/kube/api-resources.ts'
+import type { FakeCluster } from './cli-context.ts'
+import { DRAIN_ANNOTATION, SWITCH_ORDER_ANNOTATION, SWITCHED_TO_ANNOTATION } from '../../../src/model/fleet-annotations.ts'
+
+/** Set-title and clear-screen sequences, a carriage return, a backspace and a right-to-left override. */
+export const TERMINAL_INJECTION = '\u001b]0;OWNED\u0007\u001b[2J\u009b2J\r\b\u202e\u001b[8m'
+export const CONTROL_CHARACTER = /[^\n\t\P{Cc}]|\p{Cf}/u
+
+/** Deviations from a healthy failover GlobalService `d/shop` of the clusters a, b and c, which a serves. */
+export type GlobalServiceChanges = Readonly<{
+  name?: string
+  order?: string
+  switchedTo?: string
+  drain?: string
+  spec?: object
+  status?: object
+}>
+
+/** Builds `status.members`. `changes` is keyed by cluster. */
+export function buildMembers(clusters: readonly string[], changes: Readonly<Record<string, object>> = {}): object[] {
+  return clusters.map((cluster) => ({ cluster, health: 'Up', ...changes[cluster] }))
+}
+
+/** Builds the copy of a GlobalService that `cluster` stores. */
+export function buildGlobalService(cluster: string, changes: GlobalServiceChanges = {}): object {
+  const { name = 'shop', order, switchedTo, drain, spec, status } = changes
+  const annotations = {
+    [SWITCH_ORDER_ANNOTATION]: order,
+    [SWITCHED_TO_ANNOTATION]: switchedTo,
+    [DRAIN_ANNOTATION]: drain,
+  }
+  const members = buildMembers(['a', 'b', 'c'])
+  return {
+    metadata: { namespace: 'd', name, annotations },
+    spec: { policy: 'failover', ...spec },
+    status: { cluster, endpoints: 2, traffic: 'a', standby: ['b'], message: 'a serves', members, ...status },
+  }
+}
+
+/** Lets a fleet controller lead in a cluster, with a report that it wrote at `updatedAtMs`. */
+export function putFleetReport(cluster: FakeCluster, updatedAtMs: number, content: Partial<FleetReportContent>): void {
+  cluster.setLeader({ pod: 'fleet-0', lease: FLEET_CONTROLLER_LEASE })
+  const defaults = { leader: 'fleet-0_0', cluster: cluster.contextName, witness: null, clusters: [], dns: null }
+  cluster.api.put(CONFIG_MAPS, {
+    metadata: { namespace: cluster.metallbNamespace, name: FLEET_REPORT_CONFIG_MAP },
+    data: { report: serializeFleetReport({ ...defaults, ...content }), updatedAt: new Date(updatedAtMs).toISOString() },
+  })
+}
+
+export function buildReachableCluster(name: string): FleetClusterSummary {
+  return { name, isReachable: true, sinceMs: 0, problem: '', pools: [] }
+}
