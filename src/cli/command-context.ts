@@ -33,8 +33,9 @@ export type CommandContext = Readonly<{
   /**
    * Starts to handle SIGINT, SIGTERM and SIGHUP, and returns a signal that they abort. A command calls this before its
    * first write, so that it can clean up or say what it has left. API requests are not cancelled by the signal.
+   * A second Ctrl-C exits at once, unless `ignoreRepeats` is set because running the command again would not clean up.
    */
-  trapInterrupts(): AbortSignal
+  trapInterrupts(options?: Readonly<{ ignoreRepeats?: boolean }>): AbortSignal
   /**
    * Returns a client for a kubeconfig context, by default that of `--context`. Sends no request. Throws an
    * OperationalError if the kubeconfig is unusable or lacks the context.

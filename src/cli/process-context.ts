@@ -23,7 +23,7 @@ export async function runWithProcessContext(
   const context: CommandContext = {
     io,
     clock: systemClock,
-    trapInterrupts: () => (interrupted ??= trapInterrupts(io)),
+    trapInterrupts: ({ ignoreRepeats = false } = {}) => (interrupted ??= trapInterrupts(io, ignoreRepeats)),
     async connect(contextName) {
       const { connect } = await import('./cluster/connect.ts')
       const cluster = connect(contextName === undefined ? options : { ...options, context: contextName })
@@ -67,7 +67,7 @@ function formatConnectionFlags(options: ConnectionOptions, args: readonly string
  * The first signal asks the command to clean up, which can hang on an unreachable API server. A second Ctrl-C therefore
  * exits at once. Other signals do not, because a closing terminal can send several.
  */
-function trapInterrupts(io: TerminalIo): AbortSignal {
+function trapInterrupts(io: TerminalIo, ignoreRepeats: boolean): AbortSignal {
   const interrupted = new AbortController()
   io.releaseSignals()
   // After SIGHUP the terminal is gone, and a failed write must not end the cleanup.
@@ -77,6 +77,7 @@ function trapInterrupts(io: TerminalIo): AbortSignal {
   })
   process.on('SIGINT', () => {
     if (!interrupted.signal.aborted) return
+    if (ignoreRepeats) return io.warn('still cleaning up; please wait')
     io.warn('error: interrupted again before the cleanup had finished; run the command again to see what it has left')
     process.exit(EXIT_CODE.fatal)
   })

@@ -32,6 +32,7 @@ export const SERVICE_CIDRS = {
 }
 export const LEASES = defineResource('coordination.k8s.io/v1', 'leases', 'Lease')
 export const DEPLOYMENTS = defineResource('apps/v1', 'deployments', 'Deployment')
+export const STATEFUL_SETS = defineResource('apps/v1', 'statefulsets', 'StatefulSet')
 export const DAEMON_SETS = defineResource('apps/v1', 'daemonsets', 'DaemonSet')
 export const CUSTOM_RESOURCE_DEFINITIONS = {
   ...defineResource('apiextensions.k8s.io/v1', 'customresourcedefinitions', 'CustomResourceDefinition'),

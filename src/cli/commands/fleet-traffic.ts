@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import type { FleetDrainOptions } from '../fleet/drain.ts'
 import type { FleetFailoverTestOptions } from '../fleet/failover.ts'
-import type { FleetQueryOptions } from '../fleet/status.ts'
+import type { DiagnosticOptions } from '../print-diagnostics.ts'
 import type { FleetSwitchOptions } from '../fleet/switch.ts'
 import {
   type CommandHelp,
@@ -13,6 +13,7 @@ import {
   runCommand,
 } from './define-command.ts'
 import { appendClusterNames, appendNames, parseClusterName } from './fleet-arguments.ts'
+import { createLocalDaemonOption, findLocalRunDirectory } from './local-daemon.ts'
 import { createStructuredOutputOption } from './output-option.ts'
 
 export function defineFleetTrafficCommands(): DocumentedCommand[] {
@@ -40,10 +41,10 @@ function defineStatusCommand(): DocumentedCommand {
     ],
   })
     .addOption(createStructuredOutputOption())
-    .addOption(createRunDirOption())
-    .action((_options: FleetQueryOptions, command: Command) =>
+    .addOption(createLocalDaemonOption())
+    .action(({ output }: DiagnosticOptions, command: Command) =>
       runCommand(command, async (context) =>
-        (await import('../fleet/status.ts')).runFleetStatus(context, await getQueryOptions(command)),
+        (await import('../fleet/status.ts')).runFleetStatus(context, { output, runDir: findLocalRunDirectory(command, 'fleet') }),
       ),
     )
 }
@@ -58,10 +59,10 @@ function defineDnsCommand(): DocumentedCommand {
     examples: [{ comment: 'Print the records for the parent zone', args: 'fleet dns --context a' }],
   })
     .addOption(createStructuredOutputOption())
-    .addOption(createRunDirOption())
-    .action((_options: FleetQueryOptions, command: Command) =>
+    .addOption(createLocalDaemonOption())
+    .action(({ output }: DiagnosticOptions, command: Command) =>
       runCommand(command, async (context) =>
-        (await import('../fleet/print-dns-delegation.ts')).runFleetDns(context, await getQueryOptions(command)),
+        (await import('../fleet/print-dns-delegation.ts')).runFleetDns(context, { output, runDir: findLocalRunDirectory(command, 'fleet') }),
       ),
     )
 }

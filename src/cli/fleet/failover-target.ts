@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the workloads and the URL for `fleet failover-test`, and checks that the test makes sense. */
 import type { KubeApi } from '../../kube/api.ts'
-import { type ApiResource, DEPLOYMENTS, defineResource, SERVICES } from '../../kube/api-resources.ts'
+import { type ApiResource, DEPLOYMENTS, SERVICES, STATEFUL_SETS } from '../../kube/api-resources.ts'
 import { getNestedField, getNestedList, toStringMap } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import { getObject, listObjects } from '../cluster/objects.ts'
@@ -26,7 +26,6 @@ export type FailoverTarget = Readonly<{
   url: URL
 }>
 
-export const STATEFUL_SETS = defineResource('apps/v1', 'statefulsets', 'StatefulSet')
 const HOSTNAME_PATTERN = /^[a-z\d][a-z\d.-]*$/
 
 /** Reads everything that the test needs. Throws an OperationalError if it must not start. */

@@ -4,10 +4,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
 import { buildGlobalService, type GlobalServiceChanges } from '../../../test/framework/fake/cli-fleet.ts'
-import { DEPLOYMENTS, GLOBAL_SERVICES, SERVICES } from '../../kube/api-resources.ts'
+import { DEPLOYMENTS, GLOBAL_SERVICES, SERVICES, STATEFUL_SETS } from '../../kube/api-resources.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { type FleetFailoverTestOptions, runFleetFailoverTest } from './failover.ts'
-import { STATEFUL_SETS } from './failover-target.ts'
 
 type Setup = Readonly<{ service?: GlobalServiceChanges; deployment?: string; argument?: string }>
 

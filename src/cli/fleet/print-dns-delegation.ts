@@ -11,10 +11,10 @@ import type { CommandContext } from '../command-context.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
 import { formatStructuredOutput } from '../structured-output.ts'
 import { queryLocalFleetController, readFleetReport } from './read-report.ts'
-import type { FleetQueryOptions } from './status.ts'
+import type { DiagnosticOptions } from '../print-diagnostics.ts'
 
 /** Prints the DNS configuration of each zone. Returns 1 if the cluster has no DNS server. */
-export async function runFleetDns(context: CommandContext, { output, runDir }: FleetQueryOptions): Promise<number> {
+export async function runFleetDns(context: CommandContext, { output, runDir }: DiagnosticOptions): Promise<number> {
   const { cluster, dns } = runDir === undefined ? await readZones(context) : await queryLocalFleetController(runDir)
   context.io.write((await formatStructuredOutput({ cluster, dns }, output)) ?? dns.map(renderZone).join('\n'))
   if (dns.length > 0) return EXIT_CODE.ok

@@ -8,20 +8,14 @@ import { getClusterTimeMs } from '../cluster/installation.ts'
 import { listObjects } from '../cluster/objects.ts'
 import type { CommandContext } from '../command-context.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
+import { type DiagnosticOptions, printDiagnostics } from '../print-diagnostics.ts'
 import { formatStructuredOutput } from '../structured-output.ts'
-import { detectTerminalLayout, printStyledOutput } from '../terminal.ts'
 import { queryLocalFleetController, readFleetReport } from './read-report.ts'
 import { renderFleetStatus } from './render-status.ts'
 import { listStoredStatuses, type StoredStatus, summarizeGlobalServices } from './stored-statuses.ts'
 
-export type FleetQueryOptions = Readonly<{
-  output: string
-  /** Directory of the local fleet controller's admin socket. If it is undefined, the API server is queried. */
-  runDir?: string | undefined
-}>
-
 /** Prints the state of the fleet. Without a current report, prints the stored statuses and returns 2. */
-export async function runFleetStatus(context: CommandContext, { output, runDir }: FleetQueryOptions): Promise<number> {
+export async function runFleetStatus(context: CommandContext, { output, runDir }: DiagnosticOptions): Promise<number> {
   if (runDir !== undefined) {
     const response = await queryLocalFleetController(runDir)
     return await printStatus(context, response, { output, nowMs: context.clock.wallMs() })
@@ -47,8 +41,8 @@ async function printStatus(
   response: FleetStatusResponse,
   { output, nowMs }: Readonly<{ output: string; nowMs: number }>,
 ): Promise<number> {
-  const { text, status } = renderFleetStatus(response, nowMs, detectTerminalLayout({ columns: 0 }))
-  io.write((await formatStructuredOutput(response, output)) ?? text)
+  const { text, status } = renderFleetStatus(response, nowMs, io.getLayout())
+  await printDiagnostics(io, { response, text, warnings: [] }, output)
   return status
 }
 

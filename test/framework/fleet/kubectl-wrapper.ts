@@ -16,7 +16,7 @@ const BIN = join(import.meta.dirname, '../../../bin')
 
 /**
  * Writes a kubectl wrapper script into the directory and returns its path. Contexts are named after the clusters, and
- * the first is current. Without kubelets, `kubectl exec` is emulated by running `metallb` locally against the fleet
+ * the first is current. Without kubelets, the runbooks' `kubectl exec` is emulated by running `metallb` locally against the fleet
  * controller's socket.
  */
 export function writeKubectlWrapper(directory: string, clusters: readonly KubectlContextCluster[]): string {

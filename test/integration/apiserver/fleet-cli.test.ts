@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests `metallb fleet check`, `kubectl metallb fleet secret` and `fleet join` with two running clusters and an
- * unreachable one.
+ * Tests `metallb fleet check`, `kubectl metallb fleet secret`, `fleet join` and `fleet failover-test` with two running
+ * clusters and an unreachable one.
  */
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { createInterface } from 'node:readline'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { after, before, test } from 'node:test'
@@ -12,7 +15,9 @@ import type { ApiClient } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, readManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { createServiceAccountUser } from '../../framework/apiserver/credentials.ts'
-import { buildNamespace, buildPool } from '../../framework/apiserver/object-builders.ts'
+import { getNestedField } from '../../framework/apiserver/nested-field.ts'
+import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
+import { buildNamespace, buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
@@ -104,7 +109,7 @@ test('fleet check compares the manifests of a planned cluster with a live cluste
 test('fleet check lists every unreachable cluster and prints no partial result', () => {
   const { status, stdout, stderr } = runFleetCheck('--contexts', 'cluster-a,gone,unknown')
   assert.equal(stdout, '')
-  assert.match(stderr, /cannot read the pools of context gone: .+\ncannot read the pools of context unknown: .+\n$/)
+  assert.match(stderr, /^error: cannot read the pools of context gone: .+\nerror: cannot read the pools of context unknown: .+\n$/)
   assert.equal(status, 2)
 })
 
@@ -112,18 +117,19 @@ test("fleet secret creates credentials that can read only the cluster's GlobalSe
   const [a] = servers
   assert.ok(a)
   const secretCommand = `kubectl metallb fleet secret a --context cluster-a --server ${a.url}`
-  assert.match(runShell(secretCommand).stderr, /metallb-system has no fleet controller with a name/)
+  assert.match(runShell(secretCommand).stderr, /metallb-ts is not installed in context "cluster-a"/)
   await applyManifests(a.client, readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml')))
+  assert.match(runShell(secretCommand).stderr, /metallb-system has no fleet controller with a cluster name/)
   runShell('kubectl --context cluster-a -n metallb-system set env deployment/fleet METALLB_CLUSTER=a')
-  assert.match(runShell(secretCommand).stderr, /Kubernetes has not yet put a token into the Secret/)
+  assert.match(runShell(secretCommand).stderr, /Kubernetes has not put a token into the Secret/)
   setToken(READER.token) // Do what the token controller of Kubernetes would do.
   assert.match(
     runShell(secretCommand.replace('secret a', 'secret b')).stderr,
-    /talks to cluster a, and not to b\. Name the context/,
+    /context cluster-a belongs to cluster a, not b; select the context/,
   )
   assert.match(
     runShell(secretCommand.replace(/ --server.*/, '')).stderr,
-    /only this machine reaches\. Name the address/,
+    /other clusters cannot reach .* pass --server https:/,
   )
 
   const { stdout, stderr } = runShell(`${secretCommand} | kubectl --context cluster-b apply -f -`)
@@ -162,14 +168,14 @@ test('fleet join shares no credentials with a cluster that has a duplicate or in
   runShell(`${inB} set env deployment/fleet METALLB_CLUSTER=a`)
   assert.match(
     runShell(joinCommand).stderr,
-    /contexts cluster-b and cluster-a both lead to a cluster with the name a\./,
+    /contexts cluster-b and cluster-a both belong to a cluster named a;/,
   )
   runShell(`${inB} set env deployment/fleet METALLB_CLUSTER=../b`)
-  assert.match(runShell(joinCommand).stderr, /the name of the cluster in context cluster-b is refused/)
+  assert.match(runShell(joinCommand).stderr, /cannot use context cluster-b, .*METALLB_CLUSTER .* is invalid/)
   runShell(
     `${inB} set env deployment/fleet METALLB_CLUSTER=b; ${inB} label secret metallb-fleet-reader fleet.metallb.io/cluster=gone`,
   )
-  assert.match(runShell(joinCommand).stderr, /cluster b also reads cluster gone\. Add the context of gone to --with/)
+  assert.match(runShell(joinCommand).stderr, /cluster b also reads cluster "gone"; add its context to --with/)
   assert.equal(runShell('kubectl --context cluster-a get secrets -A -o name').stdout, secrets)
 })
 
@@ -201,9 +207,44 @@ test('fleet secret rejects a malicious token from a compromised cluster, so noth
     setToken(token)
     const { status, stdout, stderr } = runShell(secretCommand)
     assert.deepEqual([status, stdout], [2, ''], token)
-    assert.match(stderr, /^kubectl metallb: the token in the Secret metallb-fleet-reader is refused: .*\n$/)
+    assert.match(stderr, /^error: the token in the Secret metallb-fleet-reader is invalid: .*\n$/)
   }
   setToken(YAML_INJECTION_TOKEN)
   runShell(`${secretCommand} | kubectl --context cluster-b apply -f -`)
   assert.match(runShell('kubectl --context cluster-b get clusterrolebinding stolen').stderr, /"stolen" not found/)
+})
+
+test('fleet failover-test scales a Deployment through the API server, and restores it after two Ctrl-C with a closed stdout', async (t) => {
+  const [a] = servers
+  assert.ok(a)
+  const web = createServer((_, response) => response.end())
+  t.after(() => web.close())
+  await once(web.listen(0, '127.0.0.1'), 'listening')
+  const [metadata, labels] = [{ name: 'shop', namespace: 'default' }, { app: 'shop' }]
+  const template = { metadata: { labels }, spec: { containers: [{ name: 'shop', image: 'none' }] } }
+  const global = { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec: {} }
+  await applyManifests(a.client, [
+    global,
+    buildService('shop'),
+    { apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec: { replicas: 2, selector: { matchLabels: labels }, template } },
+  ])
+  await a.client.patchStatus(global, { cluster: 'a', traffic: 'a', standby: ['b'], endpoints: 2 })
+  const url = `http://127.0.0.1:${String(getNestedField(web.address(), 'port'))}/`
+  const args = ['fleet', 'failover-test', 'shop', '--context', 'cluster-a', '--url', url]
+  const child = spawn(METALLB, args, { env: buildEnv(), stdio: ['ignore', 'pipe', 'pipe'] })
+  t.after(() => child.kill('SIGKILL'))
+  const ended = once(child, 'exit')
+  const target = { path: '/apis/apps/v1/namespaces/default/deployments', name: 'shop' }
+  const waitForReplicas = (count: number) =>
+    waitForObject(a.client, target, (object) => getNestedField(object, 'spec', 'replicas') === count, `${count} replicas`)
+  await waitForReplicas(0)
+  // The frozen API server keeps the command from finishing until it has handled a second signal.
+  a.pause()
+  child.stdout.destroy()
+  const interrupting = setInterval(() => child.kill('SIGINT'), 50)
+  for await (const line of createInterface(child.stderr)) if (line.startsWith('still cleaning up')) break
+  clearInterval(interrupting)
+  a.resume()
+  assert.deepEqual(await ended, [2, null])
+  await waitForReplicas(2)
 })

@@ -4,10 +4,11 @@
  * recorded along the way and evaluated against the alert rules at the end. The tests run in order.
  */
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import { parse } from 'yaml'
 import { renderChart } from '../../../tools/render-chart.ts'
 import { extractCommands } from '../../conventions/doc-commands.ts'
@@ -95,7 +96,7 @@ test('the commands of the multi-cluster guide join two clusters that serve one a
     await fixture.run(command.replace('--context a', '--context b').replace('=a', '=b'))
   }
   const [joinCommand = ''] = fixture.findGuideCommands('fleet join b')
-  assert.match((await fixture.run(joinCommand)).err, /only this machine reaches\. .* --server a=https:/)
+  assert.match((await fixture.run(joinCommand)).err, /other clusters cannot reach .* --server a=https:/)
   const wrongServer = await fixture.run(
     `${joinCommand} ${formatServerFlags()} --server a=https://127.0.0.1:1 --timeout 3`,
   )
@@ -107,10 +108,10 @@ test('the commands of the multi-cluster guide join two clusters that serve one a
   assert.equal(wrongServer.status, 1)
   assert.match(
     (await fixture.run(`${joinCommand} ${formatServerFlags()}`)).err,
-    /cluster b reads a cluster a already, but not at /,
+    /cluster b already reads a cluster named a, but not at /,
   )
   const { status, out, err } = await fixture.run(`${joinCommand} ${formatServerFlags()} --force`)
-  assert.match(out, /b has joined\. These clusters read each other: a b\n$/, err)
+  assert.match(out, /b has joined\. These clusters read each other: a, b\n$/, err)
   assert.equal(status, 0)
   for (const command of fixture.findGuideCommands('apply -f global.yaml'))
     assert.equal((await fixture.run(command)).err, '')
@@ -119,13 +120,32 @@ test('the commands of the multi-cluster guide join two clusters that serve one a
   await assertHealthy()
 })
 
+test('fleet status shows the same from the API objects as from the admin socket, also to a viewer', async () => {
+  const roles = parseYamlDocuments(renderChart('{}', '--show-only', 'templates/user-rbac.yaml'))
+  writeFileSync(join(fixture.b.runDirectory, 'roles.json'), JSON.stringify({ apiVersion: 'v1', kind: 'List', items: roles }))
+  await fixture.run(`kubectl apply -f ${fixture.b.runDirectory}/roles.json`)
+  await fixture.run('kubectl create clusterrolebinding viewer --clusterrole metallb-viewer --user viewer')
+  await fixture.run(`kubectl -n ${NAMESPACE} create rolebinding viewer --role metallb-viewer --user viewer`)
+  await waitForOutput('kubectl metallb fleet status --as viewer', /SERVICES 1 healthy .* a .*global: .* b .*global: /)
+  const readStatus = async (flags: string): Promise<unknown> => {
+    const { out } = await fixture.run(`kubectl metallb fleet status -o json ${flags}`)
+    // The stored times have a resolution of one second.
+    return JSON.parse(out, (key, value) => (key === 'sinceMs' ? undefined : value))
+  }
+  const readBoth = () => Promise.all([readStatus('--as viewer'), readStatus(`--run-dir ${fixture.b.runDirectory}`)])
+  let [stored, live] = await readBoth()
+  for (const end = performance.now() + TIMEOUT_MS; !isDeepStrictEqual(stored, live) && performance.now() < end; )
+    [stored, live] = await readBoth()
+  assert.deepEqual(stored, live)
+})
+
 test('fleet drain moves the traffic to the other cluster, and undrain moves it back', async () => {
   const [drain = '', undrain = ''] = fixture.findGuideCommands('drain a')
   const { err } = await fixture.run(drain.replace('drain a', 'drain b'))
-  assert.equal(err, 'kubectl metallb: kubectl talks to cluster a, and not to b. Name the context of b with --context\n')
+  assert.equal(err, 'error: context a belongs to cluster a, not b; select the context of b with --context\n')
   const { status, out } = await fixture.run(drain)
-  assert.deepEqual([out, status], ['moved  default/shop: b serves; a is drained\n', 0])
-  assert.equal((await fixture.run(undrain)).out, 'a may serve again\n')
+  assert.deepEqual([out, status], ['moved    default/shop: b serves; a is drained\n', 0])
+  assert.equal((await fixture.run(undrain)).out, 'Cluster a is no longer drained\n')
 })
 
 const SWITCH = 'kubectl metallb fleet switch'
@@ -142,13 +162,18 @@ async function kubectlInBothClusters(command: string): Promise<readonly string[]
   )
 }
 
+async function assertDocumentedSwitch(command: string): Promise<void> {
+  const expected = { status: 0, out: fixture.getDocumentedOutput(command), err: 'Moving default/shop\n' }
+  assert.deepEqual(await fixture.run(`${command} --yes`), expected)
+}
+
 test('fleet switch previews, moves and reverts as the guide shows, and survives a GitOps apply and a drain', async () => {
   await assertHealthy()
   const [to = '', back = ''] = fixture.findGuideCommands('fleet switch')
   const unconfirmed = await fixture.run(to)
   assert.deepEqual([unconfirmed.status, await kubectlInBothClusters(GET_SWITCH_ANNOTATION)], [2, ['', '']])
   const generations = await kubectlInBothClusters(`get globalservice shop -o 'jsonpath={.metadata.generation}'`)
-  assert.deepEqual(await fixture.run(`${to} --yes`), { status: 0, out: fixture.getDocumentedOutput(to), err: '' })
+  await assertDocumentedSwitch(to)
   assert.deepEqual(
     await kubectlInBothClusters(`get globalservice shop -o 'jsonpath={.metadata.generation}'`),
     generations,
@@ -160,17 +185,17 @@ test('fleet switch previews, moves and reverts as the guide shows, and survives 
   await kubectlInBothClusters('apply -f global.yaml')
   await kubectlInBothClusters('apply --server-side --force-conflicts --field-manager=git -f global.yaml')
   assert.equal((await fixture.run('kubectl metallb fleet drain a --context a')).status, 0)
-  assert.match((await fixture.run('kubectl metallb fleet undrain a --context a')).out, /except what was switched/)
-  assert.equal((await fixture.run(to)).out, 'stays  default/shop: b serves already\nThere is nothing to move\n')
-  assert.deepEqual(await fixture.run(`${back} --yes`), { status: 0, out: fixture.getDocumentedOutput(back), err: '' })
+  assert.match((await fixture.run('kubectl metallb fleet undrain a --context a')).out, /remain switched to another cluster/)
+  assert.equal((await fixture.run(to)).out, 'skip     default/shop: b already serves it\nThere is nothing to move\n')
+  await assertDocumentedSwitch(back)
   assert.deepEqual(await kubectlInBothClusters(GET_SWITCH_ANNOTATION), ['', ''])
 })
 
 test('fleet switch --back moves the traffic back with failback: manual', async () => {
   await kubectlInBothClusters(buildFailbackPatch('"manual"'))
   await assertHealthy()
-  assert.match((await fixture.run(`${SWITCH} --to b default/shop --yes`)).out, /^moved {2}default\/shop: b serves/m)
-  assert.match((await fixture.run(`${SWITCH} --back --yes`)).out, /^moved {2}default\/shop: a serves; b is on standby/m)
+  assert.match((await fixture.run(`${SWITCH} --to b default/shop --yes`)).out, /^moved +default\/shop: b serves/m)
+  assert.match((await fixture.run(`${SWITCH} --back --yes`)).out, /^moved +default\/shop: a serves; b is on standby/m)
   await kubectlInBothClusters(buildFailbackPatch('null'))
 })
 
@@ -187,9 +212,9 @@ test('fleet switch restores the GlobalService after a timeout or Ctrl-C', async 
   const afterwards = await kubectlInBothClusters(GET_SWITCH_ANNOTATION)
   const late = await fixture.run(`${SWITCH} --to b --yes --timeout 1`)
   process.kill(pid, 'SIGCONT')
-  assert.match(interrupted.out, /^undone default\/shop: its annotations are as before\nStopped\./m)
-  assert.deepEqual([interrupted.status, afterwards], [130, ['', '']])
-  assert.match(late.out, /^cannot default\/shop: after 1 s, cluster a says: a serves.*\nundone default\/shop/m)
+  assert.match(interrupted.out, /^restored default\/shop: its annotations are as before\nStopped\./m)
+  assert.deepEqual([interrupted.status, afterwards], [2, ['', '']])
+  assert.match(late.out, /^failed +default\/shop: timed out after 1 s waiting for cluster a: a serves.*\nrestored default\/shop/m)
   assert.deepEqual([late.status, await kubectlInBothClusters(GET_SWITCH_ANNOTATION)], [1, ['', '']])
 })
 
@@ -207,11 +232,11 @@ test('the runbook, fleet drain and fleet switch each report clusters without end
   await followRunbook('MetalLBGlobalServiceNotServed', /1 unavailable .* a has no endpoints.* b has no endpoints/)
   await fixture.a.setEndpoints(true)
   await waitForOutput('kubectl --context a get globalservices', /a serves; b has no endpoints/)
-  const { status, out } = await fixture.run('kubectl metallb fleet drain a --context a')
-  assert.deepEqual([out, status], ['stays  default/shop: a serves; b has no endpoints\n', 1])
+  const { status, out } = await fixture.run('kubectl metallb fleet drain a --context a --timeout 5s')
+  assert.deepEqual([out, status], ['remains  default/shop: a serves; b has no endpoints\n', 1])
   await fixture.run('kubectl metallb fleet undrain a --context a')
   const rejected = await fixture.run(`${SWITCH} --to b --yes`)
-  assert.match(rejected.out, /^cannot default\/shop: b has no endpoints\nNothing was changed/)
+  assert.match(rejected.out, /^blocked +default\/shop: b has no endpoints\nNothing was changed/)
   assert.deepEqual([rejected.status, await kubectlInBothClusters(GET_SWITCH_ANNOTATION)], [1, ['', '']])
   await fixture.b.setEndpoints(true)
   await assertHealthy()
@@ -282,7 +307,7 @@ test('the fleet controller and the remote reader account have exactly the RBAC p
   await b.server.client.delete(advertisement)
   const isRbacExact = () => findRbacMismatches(b, 'fleet').length === 0
   const [leaveCommand = ''] = fixture.findGuideCommands('fleet leave')
-  assert.match((await fixture.run(leaveCommand)).err, /would serve these GlobalServices alone, .*: default\/shop\n$/)
+  assert.match((await fixture.run(leaveCommand)).err, /delete them there first: default\/shop\n$/)
   await fixture.run('kubectl --context b delete globalservices shop')
   for (const end = performance.now() + 10_000; !isRbacExact() && performance.now() < end; ) await sleep(500)
   assert.deepEqual([...findRbacMismatches(b, 'fleet'), ...findRbacMismatches(b, FLEET_READER_ACCOUNT)], [])

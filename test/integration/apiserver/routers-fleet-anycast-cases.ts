@@ -240,7 +240,7 @@ async function followReplicas(cluster: FleetCluster, replicas: readonly number[]
 const [, DOCUMENTED_OUTPUT = ''] = /^\$ kubectl metallb fleet failover-test .*\n([^]*?)```/m.exec(GUIDE) ?? []
 
 function stripMeasurements(text: string): string {
-  const named = text.replaceAll('demo-app', 'shop').replace('--context a ', '')
+  const named = text.replaceAll('demo-app', 'shop').replace(/--context \S+ /, '')
   return named.replaceAll(/\d+ requests, .*|after \d+ s/g, '')
 }
 
