@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the fleet controller's admin API endpoints under /api/v1/. */
 
-import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation-types.ts'
 import { type FleetReportContent, formatPoolRanges, summarizePools } from '../fleet/fleet-report.ts'
+import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation-types.ts'
 import { listMemberStates } from '../fleet/member-states.ts'
-import { findStaleStatus } from '../fleet/status-staleness.ts'
 import { type FleetDnsConfig, summarizeDnsZones } from '../fleet/name-servers.ts'
 import type {
   FleetClusterSummary,
@@ -12,6 +11,7 @@ import type {
   FleetStatusResponse,
   GlobalServiceSummary,
 } from '../fleet/status-response.ts'
+import { findStaleStatus } from '../fleet/status-staleness.ts'
 import { VERSION } from '../lib/version.ts'
 import { formatIp } from '../net/ip.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'

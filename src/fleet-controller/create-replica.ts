@@ -11,6 +11,7 @@ import { buildPermitIssuerWatch } from '../daemon/permit-issuer-configmap.ts'
 import { getLeaderPodName } from '../daemon/self-pod.ts'
 import { StatusWriteQueue } from '../daemon/status-write-queue.ts'
 import type { FleetFlags } from '../flags/daemon-flags.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../fleet/kubeconfig-secret.ts'
 import {
   BGP_ADVERTISEMENTS,
   BGP_SESSION_STATES,
@@ -31,8 +32,6 @@ import type { ObjectWatchEvent } from '../lib/kube-object.ts'
 import { asRecord } from '../lib/unstructured.ts'
 import { formatIp, type Ip } from '../net/ip.ts'
 import type { AdminApiHandlers } from '../server/admin-endpoints.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL } from '../fleet/kubeconfig-secret.ts'
-import { publishFleetReports } from './report-publisher.ts'
 import { buildFleetReport, createFleetAdminEndpoints } from './admin-endpoints.ts'
 import { LocalClusterCache } from './local-cluster-cache.ts'
 import { registerFleetMetrics } from './metrics.ts'
@@ -52,6 +51,7 @@ import { GlobalServiceReconciler } from './reconciler.ts'
 import { ClusterConnectivityTracker } from './remote/connectivity.ts'
 import { FLEET_LEADER_ELECTION_LEASE_NAME } from './remote/remote-cluster.ts'
 import { RemoteClusterManager } from './remote/remote-cluster-manager.ts'
+import { publishFleetReports } from './report-publisher.ts'
 import { GlobalServiceStatusWriter } from './status-writer.ts'
 
 /**
@@ -101,6 +101,7 @@ export function createFleetReplica(
     startedMs: clock.wallMs(),
     isLeader,
     leader: () => replica.leader,
+    history: flightRecorder,
     witnessAddress: flags.witness ? formatIp(flags.witness.address) : '',
   }
   registerFleetMetrics(metrics, sources)
@@ -150,7 +151,7 @@ export function createFleetReplica(
     writer.close()
     await replica.resign()
   }
-  return { documents: createFleetAdminEndpoints({ ...sources, history: flightRecorder }), start, stop }
+  return { documents: createFleetAdminEndpoints(sources), start, stop }
 }
 
 type ComponentDeps = Omit<ReplicaDeps, 'metrics' | 'flightRecorder'> &

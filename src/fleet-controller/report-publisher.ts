@@ -32,19 +32,21 @@ export type FleetReportPublisherOptions = KubeApiWithNamespace &
 export async function publishFleetReports(options: FleetReportPublisherOptions, signal: AbortSignal): Promise<void> {
   const { clock, log } = options
   const errorLog = new RetryErrorLogger(log, `the ConfigMap ${FLEET_REPORT_CONFIG_MAP} could not be written`)
-  let written: Readonly<{ report: string; atMs: number }> | null = null
+  let written: string | null = null
+  let writtenAtMs = 0
   for (;;) {
     await sleep(clock, POLL_INTERVAL_MS, signal)
     if (signal.aborted) return
     const content = options.buildReport()
     const report = content && serializeFleetReport(content)
-    if (written?.report === report && clock.monotonicMs() - written.atMs < FLEET_REPORT_HEARTBEAT_MS) continue
+    if (written === report && clock.monotonicMs() - writtenAtMs < FLEET_REPORT_HEARTBEAT_MS) continue
     // The stored report is unknown from here on: another leader may replace it, and a failed write may have taken effect.
     written = null
     if (report === null) continue
     try {
       await writeReport(options, report, signal)
-      written = { report, atMs: clock.monotonicMs() }
+      written = report
+      writtenAtMs = clock.monotonicMs()
       errorLog.reset()
     } catch (error) {
       if (!(error instanceof KubeError)) throw error

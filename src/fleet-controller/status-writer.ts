@@ -8,9 +8,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation-types.ts'
 import type { GlobalServiceProblem } from '../fleet/global-service-problems.ts'
-import { listMemberStates } from '../fleet/member-states.ts'
 import { serializeGlobalServiceStatus } from '../fleet/global-service-status-codec.ts'
 import { findWorstClusterProblem, type MemberProblem } from '../fleet/member-problems.ts'
+import { listMemberStates } from '../fleet/member-states.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { formatProblem } from '../lib/config-problem.ts'
@@ -130,7 +130,11 @@ export class GlobalServiceStatusWriter {
     const allProblems = [...problems, ...publishProblems, ...(worst ? [worst[1]] : []), ...notServing]
     const leaderSince = (isConfirmed && this.#leaderSince) || getNestedString(object['status'], 'leaderSince') || null
     this.#writeStatus(key, object, {
-      fields: { ...serializeGlobalServiceStatus(status, listMemberStates(evaluation)), standby: standby.length > 0 ? standby : null, leaderSince },
+      fields: {
+        ...serializeGlobalServiceStatus(status, listMemberStates(evaluation)),
+        standby: standby.length > 0 ? standby : null,
+        leaderSince,
+      },
       messageWithoutProbeErrors: evaluation.messageWithoutProbeErrors,
       problems: allProblems,
       warnings,

@@ -40,7 +40,14 @@ test('parseFleetReport drops values that could inject lines into a zone file, an
 
 test('summarizePools counts the pools that do not fit into the report', () => {
   const metadata = { name: 'lan', namespace: '', labels: {}, annotations: {} }
-  const pools = Array.from({ length: 40 }, () => ({ apiVersion: '', kind: '', metadata, spec: { addresses: ['::/64'] } }))
-  const report = parse(serializeFleetReport({ ...REPORT, clusters: [{ ...CLUSTER, pools: summarizePools(pools, 40) }] }))
+  const pools = Array.from({ length: 40 }, () => ({
+    apiVersion: '',
+    kind: '',
+    metadata,
+    spec: { addresses: ['::/64'] },
+  }))
+  const report = parse(
+    serializeFleetReport({ ...REPORT, clusters: [{ ...CLUSTER, pools: summarizePools(pools, 40) }] }),
+  )
   assert.deepEqual(report?.clusters[0]?.pools.slice(14), ['lan: ::/64', 'and 25 more'])
 })

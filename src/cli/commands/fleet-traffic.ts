@@ -3,8 +3,8 @@
 import type { Command } from 'commander'
 import type { FleetDrainOptions } from '../fleet/drain.ts'
 import type { FleetFailoverTestOptions } from '../fleet/failover.ts'
-import type { DiagnosticOptions } from '../print-diagnostics.ts'
 import type { FleetSwitchOptions } from '../fleet/switch.ts'
+import type { DiagnosticOptions } from '../print-diagnostics.ts'
 import {
   type CommandHelp,
   createDryRunOption,
@@ -44,7 +44,10 @@ function defineStatusCommand(): DocumentedCommand {
     .addOption(createLocalDaemonOption())
     .action(({ output }: DiagnosticOptions, command: Command) =>
       runCommand(command, async (context) =>
-        (await import('../fleet/status.ts')).runFleetStatus(context, { output, runDir: findLocalRunDirectory(command, 'fleet') }),
+        (await import('../fleet/status.ts')).runFleetStatus(context, {
+          output,
+          runDir: findLocalRunDirectory(command, 'fleet'),
+        }),
       ),
     )
 }
@@ -62,7 +65,10 @@ function defineDnsCommand(): DocumentedCommand {
     .addOption(createLocalDaemonOption())
     .action(({ output }: DiagnosticOptions, command: Command) =>
       runCommand(command, async (context) =>
-        (await import('../fleet/print-dns-delegation.ts')).runFleetDns(context, { output, runDir: findLocalRunDirectory(command, 'fleet') }),
+        (await import('../fleet/print-dns-delegation.ts')).runFleetDns(context, {
+          output,
+          runDir: findLocalRunDirectory(command, 'fleet'),
+        }),
       ),
     )
 }
@@ -81,7 +87,10 @@ function defineDrainCommand(): DocumentedCommand {
   })
     .argument('<cluster>', 'name of the cluster that the context belongs to', parseClusterName)
     .addOption(
-      createDurationOption('--timeout <duration>', 'how long to wait (default: 10s, or 30s with strict GlobalServices)'),
+      createDurationOption(
+        '--timeout <duration>',
+        'how long to wait (default: 10s, or 30s with strict GlobalServices)',
+      ),
     )
     .addOption(createDryRunOption('only list what the cluster serves'))
     .action((name: string, options: FleetDrainOptions, command: Command) =>
@@ -114,7 +123,8 @@ const SWITCH_HELP: CommandHelp = {
     'the target cannot serve one of them. After an error, a timeout or Ctrl-C, the GlobalService in progress is ' +
     'restored, and those that have moved stay.\n\n' +
     'The command connects to all clusters, through the contexts that are named after them or those of --contexts.',
-  exitStatus: '0 if everything has moved, 1 if a GlobalService is blocked or timed out or you declined, and 2 otherwise.',
+  exitStatus:
+    '0 if everything has moved, 1 if a GlobalService is blocked or timed out or you declined, and 2 otherwise.',
   examples: [
     { comment: 'Preview a switch to cluster b', args: 'fleet switch --to b --dry-run' },
     { comment: 'Move one GlobalService while cluster c is lost', args: 'fleet switch --to b default/shop --without c' },
@@ -152,7 +162,10 @@ function defineFailoverTestCommand(): DocumentedCommand {
       '0 if another cluster took over and no gap exceeded --within, 1 if not, and 2 if the test did not run to its end.',
     examples: [
       { comment: 'Test the loss of cluster a', args: 'fleet failover-test shop --context a' },
-      { comment: 'Request another URL', args: 'fleet failover-test default/shop --url https://shop.example.com/health' },
+      {
+        comment: 'Request another URL',
+        args: 'fleet failover-test default/shop --url https://shop.example.com/health',
+      },
     ],
     completes: ['globalService'],
   })

@@ -2,17 +2,17 @@
 /** Implements `metallb fleet check`, which detects overlapping address pools across clusters. */
 import type { LintCode } from '../../diagnostics/lint/codes.ts'
 import { findCrossClusterPoolProblems } from '../../fleet/pool-overlaps.ts'
-import { createProblemWithoutObject, type Problem } from '../../lib/config-problem.ts'
 import { IP_ADDRESS_POOLS } from '../../kube/api-resources.ts'
-import { listObjects } from '../cluster/objects.ts'
-import type { CommandContext } from '../command-context.ts'
-import { describeExpectedError } from './fleet-members.ts'
+import { createProblemWithoutObject, type Problem } from '../../lib/config-problem.ts'
 import { type ManifestObjects, mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { compareByPosition } from '../check/collect-problems.ts'
 import { REPORT_FORMATTERS } from '../check/output-formats.ts'
 import { countBySeverity, type OutputFormat } from '../check/report.ts'
+import { listObjects } from '../cluster/objects.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type CommandOutput, createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { loadManifests, parseManifestContents } from '../load-manifests.ts'
+import { describeExpectedError } from './fleet-members.ts'
 
 const POOL_KIND = 'IPAddressPool'
 

@@ -73,7 +73,10 @@ for (const [command, run] of Object.entries({ drain: runFleetDrain, undrain: run
   for (const { name, cluster, dryRun, status, expected } of WITHOUT_WRITES) {
     test(`fleet ${command} writes nothing for ${name}`, async () => {
       const context = createContext({}, [{ drain: 'true' }, { name: 'wiki' }])
-      assert.deepEqual([await context.run(() => run(context, cluster, { dryRun })), context.cluster.api.writes], [status, []])
+      assert.deepEqual(
+        [await context.run(() => run(context, cluster, { dryRun })), context.cluster.api.writes],
+        [status, []],
+      )
       assert.match(context.stdout + context.stderr, expected)
     })
   }

@@ -42,7 +42,8 @@ export async function runFleetDrain(
   const advice = `To continue, run ${context.formatCommand('fleet', 'drain', name)}. To undo it, run ${context.formatCommand('fleet', 'undrain', name)}`
   await withErrorContext(
     annotateAll(drained, { value: 'true', dryRun }, signal),
-    (cause) => `${cause}. ${dryRun === 'none' ? `Cluster ${name} may be partly drained. ${advice}` : 'Nothing was changed'}`,
+    (cause) =>
+      `${cause}. ${dryRun === 'none' ? `Cluster ${name} may be partly drained. ${advice}` : 'Nothing was changed'}`,
   )
   if (dryRun !== 'none') return printDrainPreview(context, drained, dryRun)
 

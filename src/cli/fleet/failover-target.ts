@@ -39,7 +39,9 @@ export async function readFailoverTarget(
   const { key, status } = service
   if (!status) throw createRefusalError(`GlobalService ${key} has no status; check the fleet controller`)
   if (!status.serving.includes(status.cluster))
-    throw createRefusalError(`cluster ${status.cluster} does not serve ${key}, so it cannot fail over: ${status.message}`)
+    throw createRefusalError(
+      `cluster ${status.cluster} does not serve ${key}, so it cannot fail over: ${status.message}`,
+    )
   if (status.serving.length === 1 && status.standby.length === 0 && !options.force)
     throw createRefusalError(`no other cluster can take over: ${status.message}. To test it anyway, add --force`)
   const spec = getNestedField(await getObject(api, SERVICES, name), 'spec')

@@ -109,7 +109,8 @@ const RESULTS = [
     gapMs: 2600,
     failsOver: true,
     status: 1,
-    expected: /\nwithout a +\d+ requests, \d+ failed, longest gap 2\.\d s\n.*\nfailed: requests failed for more than 2 s\n$/,
+    expected:
+      /\nwithout a +\d+ requests, \d+ failed, longest gap 2\.\d s\n.*\nfailed: requests failed for more than 2 s\n$/,
   },
   {
     name: 'fails if no cluster takes over',

@@ -112,7 +112,8 @@ async function measureFailover(run: FailoverRun, sampler: RequestSampler): Promi
   const afterwards = await sampler.summarize(restoredMs, clock.monotonicMs())
   const during = await sampler.summarize(scaledDownMs, restoredMs)
   const phases = { before, [`without ${status.cluster}`]: during, afterwards }
-  for (const [label, summary] of Object.entries(phases)) io.print(`${label.padEnd(11)} ${formatRequestSummary(summary)}`)
+  for (const [label, summary] of Object.entries(phases))
+    io.print(`${label.padEnd(11)} ${formatRequestSummary(summary)}`)
   const failures = [
     ...(outage.value ? [] : ['no other cluster took over']),
     ...(hasRecovered ? [] : [`cluster ${status.cluster} did not recover`]),

@@ -7,8 +7,8 @@ import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { listObjects } from '../cluster/objects.ts'
-import { createInvalidValueError, createRefusalError, readObjectName } from './global-services.ts'
 import type { FleetMember } from './fleet-members.ts'
+import { createInvalidValueError, createRefusalError, readObjectName } from './global-services.ts'
 
 export type FleetInstallation = FleetMember &
   Readonly<{

@@ -78,7 +78,8 @@ async function readToken({ api }: Cluster, account: Account, messageIfMissing: s
   const secret = await getObject(api, SECRETS, account)
   if (secret === null) throw createRefusalError(messageIfMissing)
   const token = Buffer.from(getNestedString(secret, 'data', 'token'), 'base64').toString()
-  if (token === '') throw createRefusalError(`Kubernetes has not put a token into the Secret ${account.name} yet; try again`)
+  if (token === '')
+    throw createRefusalError(`Kubernetes has not put a token into the Secret ${account.name} yet; try again`)
   if (TOKEN_PATTERN.test(token)) return token
   throw createInvalidValueError(`the token in the Secret ${account.name}`, 'only letters, digits, ".", "_" and "-"')
 }

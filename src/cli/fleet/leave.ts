@@ -13,17 +13,16 @@ import {
   readMemberWithCredentials,
 } from './fleet-installation.ts'
 import { assertDistinctNames, connectMembers, formatMemberNames, withErrorContext } from './fleet-members.ts'
-import {
-  assertClusterName,
-  createRefusalError,
-  formatDryRunSuffix,
-  listGlobalServices,
-} from './global-services.ts'
+import { assertClusterName, createRefusalError, formatDryRunSuffix, listGlobalServices } from './global-services.ts'
 
 export type FleetLeaveOptions = Readonly<{ with: readonly string[]; force?: boolean; dryRun: DryRunMode }>
 
 /** Removes the cluster `name` from the fleet. With `--force` it is not contacted, because it may be lost or compromised. */
-export async function runFleetLeave(context: CommandContext, name: string, options: FleetLeaveOptions): Promise<number> {
+export async function runFleetLeave(
+  context: CommandContext,
+  name: string,
+  options: FleetLeaveOptions,
+): Promise<number> {
   const { io } = context
   const { dryRun, force = false } = options
   const others = await connectMembers(context, options.with, readMemberWithCredentials)

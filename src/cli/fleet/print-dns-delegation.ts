@@ -9,9 +9,9 @@ import type { DnsZoneSummary, FleetStatusResponse } from '../../fleet/status-res
 import { OperationalError } from '../../lib/errors.ts'
 import type { CommandContext } from '../command-context.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
+import type { DiagnosticOptions } from '../print-diagnostics.ts'
 import { formatStructuredOutput } from '../structured-output.ts'
 import { queryLocalFleetController, readFleetReport } from './read-report.ts'
-import type { DiagnosticOptions } from '../print-diagnostics.ts'
 
 /** Prints the DNS configuration of each zone. Returns 1 if the cluster has no DNS server. */
 export async function runFleetDns(context: CommandContext, { output, runDir }: DiagnosticOptions): Promise<number> {

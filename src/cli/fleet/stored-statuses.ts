@@ -10,7 +10,13 @@ import { formatApproximateAge } from '../peers/format-duration.ts'
 import { parseGlobalServiceCopy } from './global-services.ts'
 
 /** What a GlobalService's status said when it was last written. `updated` is its age, or '' if it has none. */
-export type StoredStatus = Readonly<{ namespace: string; name: string; traffic: string; updated: string; message: string }>
+export type StoredStatus = Readonly<{
+  namespace: string
+  name: string
+  traffic: string
+  updated: string
+  message: string
+}>
 
 const MAX_CONDITION_LENGTH = 2000
 

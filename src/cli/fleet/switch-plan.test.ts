@@ -179,7 +179,12 @@ for (const { name, service, request, expected } of CASES) {
 }
 
 test('planSwitch sorts by switch-order numerically, and then by name', () => {
-  const services = [{ name: 'app', order: '10' }, { name: 'db', order: '-1' }, { order: '9' }, { name: 'cart', order: '9' }]
+  const services = [
+    { name: 'app', order: '10' },
+    { name: 'db', order: '-1' },
+    { order: '9' },
+    { name: 'cart', order: '9' },
+  ]
   assert.deepEqual(
     plan(services).map(({ key }) => key),
     ['d/db', 'd/cart', 'd/shop', 'd/app'],

@@ -32,7 +32,8 @@ function createFleet(services: readonly GlobalServiceChanges[] = [{}]) {
       if (state.frozen === cluster) return
       getApi(cluster).patch(GLOBAL_SERVICES, { namespace, name }, { status: { drained: to !== '' } })
       const status = { traffic: to || 'a', message: `${to || 'a'} serves` }
-      for (const each of cluster === 'a' ? ALL : []) getApi(each).patch(GLOBAL_SERVICES, { namespace, name }, { status })
+      for (const each of cluster === 'a' ? ALL : [])
+        getApi(each).patch(GLOBAL_SERVICES, { namespace, name }, { status })
     })
   }
   const run = (options: Partial<FleetSwitchOptions>, ...names: readonly string[]) =>

@@ -4,6 +4,7 @@
  * their kubeconfigs.
  */
 import { isValidClusterName } from '../../fleet/global-service-status-codec.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../fleet/kubeconfig-secret.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import { createKubeClient } from '../../kube/client.ts'
 import { parseKubeconfig } from '../../kube/kubeconfig.ts'
@@ -12,7 +13,6 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL, KUBECONFIG_SECRET_LEASES_LABEL } from '../../fleet/kubeconfig-secret.ts'
 
 /**
  * Maximum size in bytes of a response from an API server that stores the Leases of single-active GlobalServices. A

@@ -6,6 +6,7 @@
  */
 
 import { isValidClusterName } from '../../fleet/global-service-status-codec.ts'
+import { KUBECONFIG_SECRET_CLUSTER_LABEL, NAME_SERVER_ANNOTATION } from '../../fleet/kubeconfig-secret.ts'
 import type { MemberProblem } from '../../fleet/member-problems.ts'
 import { parseKubeconfig } from '../../kube/kubeconfig.ts'
 import { runInBackground } from '../../lib/background-task.ts'
@@ -13,7 +14,6 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import { RemoteCluster, type RemoteClusterOptions } from './remote-cluster.ts'
-import { KUBECONFIG_SECRET_CLUSTER_LABEL, NAME_SERVER_ANNOTATION } from '../../fleet/kubeconfig-secret.ts'
 
 const KUBECONFIG_KEY = 'kubeconfig'
 /** Namespace of a kubeconfig context that does not specify one. */

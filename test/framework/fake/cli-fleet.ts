@@ -1,11 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds GlobalServices and reports for the tests of the CLI's `fleet` commands. */
 import { FLEET_CONTROLLER_LEASE } from '../../../src/cli/cluster/installation.ts'
-import { FLEET_REPORT_CONFIG_MAP, type FleetReportContent, serializeFleetReport } from '../../../src/fleet/fleet-report.ts'
+import {
+  FLEET_REPORT_CONFIG_MAP,
+  type FleetReportContent,
+  serializeFleetReport,
+} from '../../../src/fleet/fleet-report.ts'
 import type { FleetClusterSummary } from '../../../src/fleet/status-response.ts'
 import { CONFIG_MAPS } from '../../../src/kube/api-resources.ts'
+import {
+  DRAIN_ANNOTATION,
+  SWITCH_ORDER_ANNOTATION,
+  SWITCHED_TO_ANNOTATION,
+} from '../../../src/model/fleet-annotations.ts'
 import type { FakeCluster } from './cli-context.ts'
-import { DRAIN_ANNOTATION, SWITCH_ORDER_ANNOTATION, SWITCHED_TO_ANNOTATION } from '../../../src/model/fleet-annotations.ts'
 
 /** Set-title and clear-screen sequences, a carriage return, a backspace and a right-to-left override. */
 export const TERMINAL_INJECTION = '\u001b]0;OWNED\u0007\u001b[2J\u009b2J\r\b\u202e\u001b[8m'

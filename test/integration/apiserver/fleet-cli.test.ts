@@ -6,19 +6,19 @@
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { createServer } from 'node:http'
-import { createInterface } from 'node:readline'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { delimiter, dirname, join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { after, before, test } from 'node:test'
 import type { ApiClient } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, readManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { createServiceAccountUser } from '../../framework/apiserver/credentials.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
-import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
 import { buildNamespace, buildPool, buildService } from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
+import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const METALLB = join(ROOT, 'bin/metallb')
@@ -109,7 +109,10 @@ test('fleet check compares the manifests of a planned cluster with a live cluste
 test('fleet check lists every unreachable cluster and prints no partial result', () => {
   const { status, stdout, stderr } = runFleetCheck('--contexts', 'cluster-a,gone,unknown')
   assert.equal(stdout, '')
-  assert.match(stderr, /^error: cannot read the pools of context gone: .+\nerror: cannot read the pools of context unknown: .+\n$/)
+  assert.match(
+    stderr,
+    /^error: cannot read the pools of context gone: .+\nerror: cannot read the pools of context unknown: .+\n$/,
+  )
   assert.equal(status, 2)
 })
 
@@ -166,10 +169,7 @@ test('fleet join shares no credentials with a cluster that has a duplicate or in
   const joinCommand = 'kubectl metallb fleet join a --context cluster-a --with cluster-b'
   const secrets = runShell('kubectl --context cluster-a get secrets -A -o name').stdout
   runShell(`${inB} set env deployment/fleet METALLB_CLUSTER=a`)
-  assert.match(
-    runShell(joinCommand).stderr,
-    /contexts cluster-b and cluster-a both belong to a cluster named a;/,
-  )
+  assert.match(runShell(joinCommand).stderr, /contexts cluster-b and cluster-a both belong to a cluster named a;/)
   runShell(`${inB} set env deployment/fleet METALLB_CLUSTER=../b`)
   assert.match(runShell(joinCommand).stderr, /cannot use context cluster-b, .*METALLB_CLUSTER .* is invalid/)
   runShell(
@@ -226,7 +226,12 @@ test('fleet failover-test scales a Deployment through the API server, and restor
   await applyManifests(a.client, [
     global,
     buildService('shop'),
-    { apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec: { replicas: 2, selector: { matchLabels: labels }, template } },
+    {
+      apiVersion: 'apps/v1',
+      kind: 'Deployment',
+      metadata,
+      spec: { replicas: 2, selector: { matchLabels: labels }, template },
+    },
   ])
   await a.client.patchStatus(global, { cluster: 'a', traffic: 'a', standby: ['b'], endpoints: 2 })
   const url = `http://127.0.0.1:${String(getNestedField(web.address(), 'port'))}/`
@@ -236,7 +241,12 @@ test('fleet failover-test scales a Deployment through the API server, and restor
   const ended = once(child, 'exit')
   const target = { path: '/apis/apps/v1/namespaces/default/deployments', name: 'shop' }
   const waitForReplicas = (count: number) =>
-    waitForObject(a.client, target, (object) => getNestedField(object, 'spec', 'replicas') === count, `${count} replicas`)
+    waitForObject(
+      a.client,
+      target,
+      (object) => getNestedField(object, 'spec', 'replicas') === count,
+      `${count} replicas`,
+    )
   await waitForReplicas(0)
   // The frozen API server keeps the command from finishing until it has handled a second signal.
   a.pause()

@@ -122,7 +122,10 @@ test('the commands of the multi-cluster guide join two clusters that serve one a
 
 test('fleet status shows the same from the API objects as from the admin socket, also to a viewer', async () => {
   const roles = parseYamlDocuments(renderChart('{}', '--show-only', 'templates/user-rbac.yaml'))
-  writeFileSync(join(fixture.b.runDirectory, 'roles.json'), JSON.stringify({ apiVersion: 'v1', kind: 'List', items: roles }))
+  writeFileSync(
+    join(fixture.b.runDirectory, 'roles.json'),
+    JSON.stringify({ apiVersion: 'v1', kind: 'List', items: roles }),
+  )
   await fixture.run(`kubectl apply -f ${fixture.b.runDirectory}/roles.json`)
   await fixture.run('kubectl create clusterrolebinding viewer --clusterrole metallb-viewer --user viewer')
   await fixture.run(`kubectl -n ${NAMESPACE} create rolebinding viewer --role metallb-viewer --user viewer`)
@@ -185,7 +188,10 @@ test('fleet switch previews, moves and reverts as the guide shows, and survives 
   await kubectlInBothClusters('apply -f global.yaml')
   await kubectlInBothClusters('apply --server-side --force-conflicts --field-manager=git -f global.yaml')
   assert.equal((await fixture.run('kubectl metallb fleet drain a --context a')).status, 0)
-  assert.match((await fixture.run('kubectl metallb fleet undrain a --context a')).out, /remain switched to another cluster/)
+  assert.match(
+    (await fixture.run('kubectl metallb fleet undrain a --context a')).out,
+    /remain switched to another cluster/,
+  )
   assert.equal((await fixture.run(to)).out, 'skip     default/shop: b already serves it\nThere is nothing to move\n')
   await assertDocumentedSwitch(back)
   assert.deepEqual(await kubectlInBothClusters(GET_SWITCH_ANNOTATION), ['', ''])
@@ -214,7 +220,10 @@ test('fleet switch restores the GlobalService after a timeout or Ctrl-C', async 
   process.kill(pid, 'SIGCONT')
   assert.match(interrupted.out, /^restored default\/shop: its annotations are as before\nStopped\./m)
   assert.deepEqual([interrupted.status, afterwards], [2, ['', '']])
-  assert.match(late.out, /^failed +default\/shop: timed out after 1 s waiting for cluster a: a serves.*\nrestored default\/shop/m)
+  assert.match(
+    late.out,
+    /^failed +default\/shop: timed out after 1 s waiting for cluster a: a serves.*\nrestored default\/shop/m,
+  )
   assert.deepEqual([late.status, await kubectlInBothClusters(GET_SWITCH_ANNOTATION)], [1, ['', '']])
 })
 
