@@ -1869,12 +1869,21 @@ spec:
                       items:
                         type: string
                       type: array
+                    announces:
+                      description: Whether the cluster reports that it announces the
+                        Service. Absent if the cluster cannot be read.
+                      type: boolean
                     cluster:
                       description: Name of the cluster.
                       type: string
                     code:
                       description: A code of docs/errors.md, if something is wrong.
                       type: string
+                    endpoints:
+                      description: Number of endpoints that the cluster reports. Absent
+                        if the cluster cannot be read.
+                      minimum: 0
+                      type: integer
                     health:
                       description: Up, Down or Unknown.
                       enum:
@@ -1887,6 +1896,16 @@ spec:
                       type: string
                     since:
                       description: When the health last changed.
+                      type: string
+                    state:
+                      description: Whether the cluster can receive traffic, according
+                        to the reports and health checks of all clusters.
+                      enum:
+                      - Available
+                      - Drained
+                      - Unknown
+                      - Failing
+                      - NoEndpoints
                       type: string
                   type: object
                 type: array

@@ -1441,11 +1441,18 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
                "type": "string"
               }
              },
+             "announces": {
+              "type": "boolean"
+             },
              "cluster": {
               "type": "string"
              },
              "code": {
               "type": "string"
+             },
+             "endpoints": {
+              "type": "integer",
+              "minimum": 0
              },
              "health": {
               "type": "string",
@@ -1460,6 +1467,16 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
              },
              "since": {
               "type": "string"
+             },
+             "state": {
+              "type": "string",
+              "enum": [
+               "Available",
+               "Drained",
+               "Unknown",
+               "Failing",
+               "NoEndpoints"
+              ]
              }
             }
            }

@@ -470,16 +470,22 @@ export type GlobalServiceStatus = Readonly<{
   members?: readonly Readonly<{
     /** Addresses of its Service. */
     addresses?: readonly string[]
+    /** Whether the cluster reports that it announces the Service. Absent if the cluster cannot be read. */
+    announces?: boolean
     /** Name of the cluster. */
     cluster?: string
     /** A code of docs/errors.md, if something is wrong. */
     code?: string
+    /** Number of endpoints that the cluster reports. Absent if the cluster cannot be read. */
+    endpoints?: number
     /** Up, Down or Unknown. */
     health?: 'Up' | 'Down' | 'Unknown'
     /** What is wrong. */
     message?: string
     /** When the health last changed. */
     since?: string
+    /** Whether the cluster can receive traffic, according to the reports and health checks of all clusters. */
+    state?: 'Available' | 'Drained' | 'Unknown' | 'Failing' | 'NoEndpoints'
   }>[]
   /** Which clusters serve, and why the others do not. */
   message?: string

@@ -154,6 +154,11 @@ rules:
     resources: [configmaps]
     resourceNames: [metallb-permit-issuer]
     verbs: [list, watch, create, patch]
+  # To publish which clusters it can read, for `kubectl metallb fleet status`.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [metallb-fleet-report]
+    verbs: [create, patch]
   # To report pools that overlap with those of other clusters.
   - apiGroups: [metallb.io]
     resources: [configurationstates]
