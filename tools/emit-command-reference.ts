@@ -66,9 +66,11 @@ function renderOption(option: Option): string[] {
 }
 
 function renderTable(header: readonly string[], rows: readonly (readonly string[])[]): string {
-  const renderRow = (cells: readonly string[]) =>
-    `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |\n`
   return `${renderRow(header)}|---|---|\n${rows.map(renderRow).join('')}`
+}
+
+function renderRow(cells: readonly string[]): string {
+  return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |\n`
 }
 
 function wrap(text: string): string {

@@ -13,8 +13,6 @@ export type Flag<T> = Readonly<{
   defaultText?: string
   /** The environment variable that is read if the flag is not given. */
   env?: string
-  /** The one-letter form of the flag in CLI commands, such as `-o` for `--output`. */
-  shorthand?: string
   /** Parses the flag's text. Returns undefined if it is invalid. */
   parse(text: string): T | undefined
   /** A description of what `parse` accepts, used in error messages: `a port from 0 to 65535`. */
@@ -29,7 +27,6 @@ type FlagOptions<T> = Readonly<{
   help: string
   defaultValue: T
   env?: string
-  shorthand?: string
   noEffectReason?: string
 }>
 

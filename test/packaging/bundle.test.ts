@@ -91,7 +91,7 @@ test('a daemon starts without the files of the CLI', async (t) => {
 })
 
 test("the CLI finds the native addon next to the daemons' bundle", () => {
-  const [command = '', ...args] = [...UNSHARE_NETNS_ARGS, LAUNCHER_PATH, 'probe-address', '192.0.2.1:80']
+  const [command, ...args] = [...UNSHARE_NETNS_ARGS, LAUNCHER_PATH, 'probe-address', '192.0.2.1:80']
   // The addon lists the interfaces, of which the new network namespace has none that is usable.
   assert.match(
     spawnSync(command, args, { encoding: 'utf8' }).stderr,

@@ -5,6 +5,7 @@
  */
 import { type Command, CommanderError } from 'commander'
 import { OperationalError } from '../../lib/errors.ts'
+import type { ConnectionOptions } from '../cluster/cluster.ts'
 import type { CommandContext } from '../command-context.ts'
 import { runCommand } from '../commands/define-command.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
@@ -25,11 +26,14 @@ export async function printCompletions(program: Command, words: readonly string[
     if (!(error instanceof CommanderError)) throw error
   }
   await runCommand(plan.command, async (context) => {
-    const listContexts = async () =>
-      (await import('../cluster/kubeconfig.ts')).listContextNames(program.opts(), process.env)
-    context.io.write(await formatCompletions(plan, { connect: () => context.connect(), listContexts }))
+    const sources = { connect: () => context.connect(), listContexts: () => listContexts(program.opts()) }
+    context.io.write(await formatCompletions(plan, sources))
     return EXIT_CODE.ok
   })
+}
+
+async function listContexts(options: ConnectionOptions): Promise<string[]> {
+  return (await import('../cluster/kubeconfig.ts')).listContextNames(options, process.env)
 }
 
 type NameSources = Pick<CommandContext, 'connect'> & Readonly<{ listContexts(): Promise<readonly string[]> }>

@@ -61,8 +61,6 @@ function hasErrors({ problems, snapshot }: SimulationResult): boolean {
 
 /** Writes the output with backpressure, and stops generating it when the reader has closed the pipe. */
 async function writeChunks(chunks: Iterable<string>): Promise<void> {
-  const write = (text: string) =>
-    new Promise<boolean>((resolve) => process.stdout.write(escapeForTerminal(text), (error) => resolve(!error)))
   let buffer = ''
   for (const chunk of chunks) {
     buffer += chunk
@@ -71,4 +69,9 @@ async function writeChunks(chunks: Iterable<string>): Promise<void> {
     buffer = ''
   }
   await write(buffer)
+}
+
+/** Resolves with whether the text was written to stdout. */
+function write(text: string): Promise<boolean> {
+  return new Promise((resolve) => process.stdout.write(escapeForTerminal(text), (error) => resolve(!error)))
 }
