@@ -22,6 +22,11 @@ const ROOT = join(import.meta.dirname, '..')
 const MIN_NODE_VERSION = 22
 /** The names under which the CLI is installed. Each needs a file, because npm's shims on Windows pass on its path. */
 const CLI_EXECUTABLES = ['metallb', 'kubectl-metallb', 'kubectl_complete-metallb']
+/** Merely parsing these modules would slow down `--help`, so each is a file that only the commands that need it read. */
+const CLIENT_LIBRARY_BUNDLES = {
+  '@kubernetes/client-node/dist/config.js': 'kubernetes-client.cjs',
+  '@kubernetes/client-node/dist/exec.js': 'kubernetes-exec.cjs',
+}
 const CLI_LAUNCHER = `#!/usr/bin/env node
 if (parseInt(process.versions.node) < ${MIN_NODE_VERSION}) {
   console.error('metallb: needs Node ${MIN_NODE_VERSION} or newer; this is ' + process.version);
@@ -39,20 +44,23 @@ export async function buildBundle(directory: string = join(ROOT, 'dist')): Promi
       entryPoints: ['src/main.ts'],
       outfile: join(directory, 'metallb.cjs'),
       sourcemap: 'external',
-      plugins: [loadSeparately(/^\.\/cli\/main\.ts$/, './cli/main.cjs')],
+      plugins: [loadSeparately('./cli/main.ts', './cli/main.cjs')],
     }),
     // The X.509 library runs in a child process, and is separate because a daemon holds its bundle's text in memory.
     bundle({ entryPoints: ['src/lib/issue-certificate-main.ts'], outdir: directory, outExtension: { '.js': '.cjs' } }),
     bundle({
       entryPoints: ['src/cli/main.ts'],
       outfile: join(cli, 'main.cjs'),
-      plugins: [loadSeparately(/^@kubernetes\/client-node\/dist\/config\.js$/, './kubernetes-client.cjs')],
+      plugins: Object.entries(CLIENT_LIBRARY_BUNDLES).map(([specifier, file]) =>
+        loadSeparately(specifier, `./${file}`),
+      ),
     }),
-    // Merely parsing this library takes longer than `--help` may, so only commands that need a cluster read it.
-    bundle({ entryPoints: ['@kubernetes/client-node/dist/config.js'], outfile: join(cli, 'kubernetes-client.cjs') }),
+    ...Object.entries(CLIENT_LIBRARY_BUNDLES).map(([specifier, file]) =>
+      bundle({ entryPoints: [specifier], outfile: join(cli, file) }),
+    ),
   ])
   if (listBundledPackages(cliMetafiles.slice(0, 1)).some(({ name }) => name === '@kubernetes/client-node'))
-    throw new Error('src/cli may import only dist/config.js of @kubernetes/client-node, which is bundled separately')
+    throw new Error('src/cli imports a module of @kubernetes/client-node that CLIENT_LIBRARY_BUNDLES does not list')
   const page = await buildWebUi()
   for (const name of CLI_EXECUTABLES) await writeFile(join(cli, `${name}.cjs`), CLI_LAUNCHER, { mode: 0o755 })
   await copyFile(join(ROOT, 'docs/errors.md'), join(cli, 'errors.md')) // Read by `metallb explain`.
@@ -92,8 +100,9 @@ async function bundle(options: BuildOptions): Promise<Metafile> {
   return metafile
 }
 
-/** Leaves the imports that match `filter` out of a bundle, and loads the bundle at `path` in their place. */
-function loadSeparately(filter: RegExp, path: string): Plugin {
+/** Leaves the module `specifier` out of a bundle, and loads the bundle at `path` in its place. */
+function loadSeparately(specifier: string, path: string): Plugin {
+  const filter = new RegExp(`^${specifier.replaceAll('.', '\\.')}$`)
   return { name: 'load-separately', setup: (plugin) => plugin.onResolve({ filter }, () => ({ path, external: true })) }
 }
 

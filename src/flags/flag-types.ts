@@ -216,11 +216,6 @@ export function defineStringListFlag(options: FlagOptions<readonly string[]>): F
   return { ...options, parse: splitCommaList, expected: 'a comma-separated list', isBoolean: false }
 }
 
-/** Defines a flag that accepts a comma-separated list of strings. Its value is null if it is not given. */
-export function defineOptionalStringListFlag(options: Readonly<{ help: string }>): Flag<readonly string[] | null> {
-  return { ...defineStringListFlag({ ...options, defaultValue: [] }), defaultValue: null, parse: splitCommaList }
-}
-
 /**
  * Defines a flag that accepts comma-separated domain names and normalizes them to lower case without a trailing dot.
  */

@@ -46,6 +46,7 @@ const CASES = [
   { name: 'nodes, except a name with shell syntax', line: 'drain --dry-run ', expected: 'node-1 node-2 :4' },
   { name: 'the kinds of explain', line: 'explain po', expected: 'pool :4' },
   { name: 'the names of the kind before them', line: 'explain pool ', expected: 'lan :4' },
+  { name: 'the names of a kind in the plural', line: 'get pools ', expected: 'lan :4' },
   { name: 'LoadBalancer Services', line: 'explain svc ', expected: 'web shop/cart :4' },
   { name: 'a Service with the current namespace', line: 'move web def', expected: 'default/web :4' },
   { name: 'a Service after svc/', line: 'move svc/w', expected: 'svc/web :4' },

@@ -16,7 +16,7 @@ export type CompletionPlan = Readonly<{
   names?: NameKind | undefined
 }>
 
-/** The kinds that an argument such as the `svc` of `explain svc NAME` selects for the next argument. */
+/** The kinds that an argument such as the `svc` of `explain svc NAME` selects for the next argument. Plurals count too. */
 const KIND_ARGUMENTS: ReadonlyMap<string, NameKind> = new Map([
   ['service', 'service'],
   ['svc', 'service'],
@@ -102,6 +102,9 @@ function planArgument(command: Command, positionals: readonly string[]): Pick<Co
   ]
   if (!argument || argument.argChoices) return { candidates }
   if (kindArguments.length > 0)
-    return { candidates, names: positionals.length === 1 ? KIND_ARGUMENTS.get(positionals[0] ?? '') : undefined }
+    return {
+      candidates,
+      names: positionals.length === 1 ? KIND_ARGUMENTS.get(positionals[0]?.replace(/s$/, '') ?? '') : undefined,
+    }
   return { candidates, names: completes[positionals.length] ?? completes.at(-1) }
 }
