@@ -149,7 +149,7 @@ test('revert-to-metallb finishes once the node announces, and its commands remov
   const { metadata, spec } = getJson('daemonset', 'metallb-speaker')
   assert.equal(spec.updateStrategy.type, 'RollingUpdate')
   assert.equal(metadata.annotations['metallb.io/revert-to-metallb'], undefined)
-  const env = { PATH: `${dirname(server.kubectl)}:${process.env['PATH']}` }
+  const env = { HOME: directory, PATH: `${dirname(server.kubectl)}:${process.env['PATH']}` }
   for (const command of stdout.match(/^ +kubectl .*/gm) ?? []) execFileSync('sh', ['-c', command], { env })
   assert.doesNotMatch(kubectl('get', 'crds,secrets', '-o', 'name'), /addressreservations|globalservices|bgp-passwords/)
   const types = kubectl('get', 'services', 'web', 'db', '-o', 'jsonpath={.items[*].status.conditions[*].type}')
