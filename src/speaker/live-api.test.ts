@@ -4,6 +4,8 @@ import { IncomingMessage } from 'node:http'
 import { Socket } from 'node:net'
 import { test } from 'node:test'
 import { SimClock } from '../../test/framework/fake/clock.ts'
+import { MemoryKubeApi } from '../../test/framework/fake/memory-kube-api.ts'
+import { SERVICES } from '../kube/api-resources.ts'
 import { createLog } from '../lib/log.ts'
 import { createLiveHandler } from '../server/live-handler.ts'
 import { createSpeakerLiveApi, type SpeakerLiveApiOptions } from './live-api.ts'
@@ -21,7 +23,14 @@ const returnEmpty = () => ({})
 
 /** Returns a function that sends a request to a speaker's live API, which accepts the token `valid`. */
 function createSender(overrides: Partial<SpeakerLiveApiOptions> = {}, clock = new SimClock()) {
+  const api = new MemoryKubeApi()
+  api.put(SERVICES, {
+    metadata: { namespace: 'default', name: 'ssh' },
+    spec: { ports: [{ protocol: 'TCP', port: 22 }] },
+  })
+  api.put(SERVICES, { metadata: { namespace: 'default', name: 'web' }, spec: { ports: SERVICE.ports } })
   const liveApi = createSpeakerLiveApi({
+    api,
     node: 'n1',
     namespace: 'metallb-system',
     endpoints: {
@@ -32,7 +41,7 @@ function createSender(overrides: Partial<SpeakerLiveApiOptions> = {}, clock = ne
       history: returnEmpty,
     },
     whoHas: () => Promise.resolve({}),
-    getService: (key) => (key === TARGET.service ? SERVICE : undefined),
+    getIngress: (key) => (key === TARGET.service ? SERVICE.ingress : []),
     probeTcp: () => Promise.resolve(RESULT),
     ...overrides,
   })

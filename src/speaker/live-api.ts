@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the speaker's part of the live API: its BGP sessions, and on-demand ARP/NDP and TCP probes. */
 import type { TcpProbeResult } from '../diagnostics/tcp-probe-result.ts'
+import type { KubeApi } from '../kube/api.ts'
+import { buildResourcePath, SERVICES } from '../kube/api-resources.ts'
 import { OperationalError } from '../lib/errors.ts'
+import { getNestedField, getNestedList } from '../lib/unstructured.ts'
 import { type Ip, isSameIp, parseIp } from '../net/ip.ts'
 import { buildWhoHasResponse } from '../server/admin-commands.ts'
 import { type AdminApiHandlers, serveAdminEndpoint } from '../server/admin-endpoints.ts'
@@ -9,18 +12,14 @@ import { buildJsonResponse, buildTextResponse, type HttpResponse } from '../serv
 import type { LiveApi } from '../server/live-handler.ts'
 import { getSpeakerAudience, MAX_TCP_PROBE_SECONDS, parseSpeakerLivePath } from '../server/live-protocol.ts'
 
-type ProbedService = Readonly<{
-  ingress: readonly Readonly<{ ip: string }>[]
-  ports: readonly Readonly<{ protocol: string; port: number }>[]
-}>
-
 export type SpeakerLiveApiOptions = Readonly<{
+  api: KubeApi
   node: string
   namespace: string
   endpoints: AdminApiHandlers
   whoHas(ip: Ip): Promise<object | null>
-  /** Returns the LoadBalancer Service with the key NAMESPACE/NAME, if this speaker handles it. */
-  getService(key: string): ProbedService | undefined
+  /** Returns the addresses that speakers may announce for the LoadBalancer Service with the key NAMESPACE/NAME. */
+  getIngress: (key: string) => readonly Readonly<{ ip: string }>[]
   /** Throws an OperationalError if the probe cannot measure anything. */
   probeTcp(target: Readonly<{ ip: Ip; port: number; durationMs: number }>): Promise<TcpProbeResult>
 }>
@@ -54,8 +53,8 @@ function createTcpProbeHandler(
     const [port, seconds] = [Number(params.get('port')), Number(params.get('seconds'))]
     if (!(seconds >= 1 && seconds <= MAX_TCP_PROBE_SECONDS))
       return buildTextResponse(400, `the parameter seconds must be between 1 and ${MAX_TCP_PROBE_SECONDS}`)
-    const service = options.getService(params.get('service') ?? '')
-    if (ip.family !== 'ipv4' || !service || !isTcpEndpoint(service, ip, port))
+    const key = params.get('service') ?? ''
+    if (ip.family !== 'ipv4' || !(await isServiceEndpoint(options, { key, ip, port })))
       return buildTextResponse(
         400,
         'the target must be an IPv4 address and a TCP port of the named LoadBalancer Service',
@@ -73,9 +72,22 @@ function createTcpProbeHandler(
   }
 }
 
-function isTcpEndpoint({ ingress, ports }: ProbedService, ip: Ip, port: number): boolean {
-  return (
-    ingress.flatMap((item) => parseIp(item.ip) ?? []).some((address) => isSameIp(address, ip)) &&
-    ports.some((item) => item.protocol === 'TCP' && item.port === port)
+/** Returns whether the address and the port belong to the Service with the given key. Throws KubeError. */
+async function isServiceEndpoint(
+  { api, getIngress }: SpeakerLiveApiOptions,
+  { key, ip, port }: Readonly<{ key: string; ip: Ip; port: number }>,
+): Promise<boolean> {
+  if (
+    !getIngress(key)
+      .flatMap((item) => parseIp(item.ip) ?? [])
+      .some((address) => isSameIp(address, ip))
+  )
+    return false
+  // Speakers do not cache the ports of Services, and may list Services but not get them.
+  const [namespace = '', name = ''] = key.split('/')
+  const query = { fieldSelector: `metadata.name=${name}` }
+  const list = await api.request({ method: 'GET', path: buildResourcePath(SERVICES, { namespace }), query })
+  return getNestedList(getNestedList(list, 'items')[0], 'spec', 'ports').some(
+    (item) => getNestedField(item, 'protocol') === 'TCP' && getNestedField(item, 'port') === port,
   )
 }

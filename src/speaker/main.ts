@@ -111,7 +111,7 @@ function registerObservability(
     peers,
   })
   const probes = { whoHas: commands.whoHas, ...createTcpProbeSources(components, stopped) }
-  const liveApi = createSpeakerLiveApi({ node: view.node, namespace, endpoints, ...probes })
+  const liveApi = api && createSpeakerLiveApi({ api, node: view.node, namespace, endpoints, ...probes })
   Object.assign(exposed, { adminHandlers: endpoints, adminCommands: commands, liveApi, api })
 }
 
@@ -119,11 +119,11 @@ function registerObservability(
 function createTcpProbeSources(
   { speaker, links }: SpeakerComponents,
   stopped: Promise<void>,
-): Pick<SpeakerLiveApiOptions, 'getService' | 'probeTcp'> {
+): Pick<SpeakerLiveApiOptions, 'getIngress' | 'probeTcp'> {
   const stopping = new AbortController()
   void stopped.then(() => stopping.abort())
   return {
-    getService: (key) => speaker.services.get(key)?.service,
+    getIngress: (key) => speaker.services.get(key)?.service.ingress ?? [],
     async probeTcp(target) {
       const { probeTcpEndpoint } = await import('../daemon/tcp-probe/tcp-probe.ts')
       return await probeTcpEndpoint({ ...target, intervalMs: 10, links: links.list(), signal: stopping.signal })

@@ -58,6 +58,11 @@ before(async () => {
     readInstallManifests().filter(({ kind }) => kind === 'Service'),
   )
   await applyManifests(client, EXAMPLE)
+  // The admission policy of the operator role restricts the TokenRequests.
+  await applyManifests(
+    client,
+    readInstallManifests().filter(({ metadata }) => metadata.name === 'metallb-operator'),
+  )
   for (const user of USERS) await createUser(user)
   await Promise.all(NODE_NAMES.map((node) => fixture.startSpeaker(node, ['--secure-port=9120'])))
   await (await startReplica('leader')).waitForLog('leading')
