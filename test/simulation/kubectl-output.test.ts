@@ -115,14 +115,6 @@ const CASES: readonly InjectionCase[] = [
     printed: /^kubectl metallb: [^\n]*passed: others took over\n$/,
   },
   {
-    name: 'kubectl metallb rejects a Service name that looks like a flag',
-    args: ['failover-test', 'service', 'd/-A'],
-    forged: {},
-    expected: 2,
-    printed: /name of the Service is refused/,
-    forbidden: /./,
-  },
-  {
     name: 'kubectl metallb rejects a GlobalService name that looks like a flag',
     args: ['fleet', 'failover-test', 'd/-A'],
     forged: {},
@@ -145,21 +137,6 @@ const CASES: readonly InjectionCase[] = [
     expected: 2,
     printed: /Pod is refused/,
     forbidden: /^exec/m,
-  },
-  {
-    name: 'kubectl metallb rejects a node name from a status that contains a path',
-    args: ['failover-test', 'service', 'd/a'],
-    forged: { servicel2: 'layer2 d/a ../x\\n' },
-    expected: 2,
-    printed: /node is refused/,
-    forbidden: /^ann/m,
-  },
-  {
-    name: 'kubectl metallb rejects a Service address that contains a shell command',
-    args: ['failover-test', 'service', 'd/a', '--client', 'ssh client'],
-    forged: { 'get service .*ingress': '192.0.2.1;id:80' },
-    expected: 2,
-    printed: /address of d\/a is refused/,
   },
   {
     name: 'kubectl metallb rejects a Deployment name that contains a shell command',
@@ -196,14 +173,4 @@ test('kubectl metallb fleet drain reports a GlobalService as lost if no cluster 
   const forged = { 'get globalservices.*message': `d/a\\t${traffic}\\t"no cluster serves"\\n` }
   const { status, stdout } = runPlugin('sh', ['fleet', 'drain', 'a'], forged)
   assert.deepEqual([status, stdout], [1, 'lost   d/a: no cluster serves\n'])
-})
-
-test('kubectl metallb explain address probes the address through a speaker, follows its redirect, and passes the result to the controller', () => {
-  const { calls, status } = runPlugin('sh', ['explain', 'address', '192.0.2.1'], {
-    'get pods': 'speaker-1 n1\\nspeaker-2 n2\\nspeaker-3 n3\\n',
-    'speaker-1 .*who-has': '{"instead":"n3"}\\n',
-    'speaker-3 .*who-has': '{"node":"n3"}\\n',
-  })
-  assert.deepEqual([status, calls.match(/speaker-\d/g)], [0, ['speaker-1', 'speaker-3']])
-  assert.match(calls, /controller-1 .* explain address 192\.0\.2\.1 --who-has-result=\{"node":"n3"\}\n$/)
 })

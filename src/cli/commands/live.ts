@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines `ui` and `failover-test`, which need running daemons. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import type { ExportUiOptions } from '../export-ui-snapshot.ts'
+import { createUsageError } from '../exit-codes-and-output.ts'
 import type { FailoverTestOptions } from '../live/failover-test.ts'
 import type { ServeUiOptions } from '../live/serve-ui.ts'
 import { createDryRunOption, DocumentedCommand, parseDurationArgument, runCommand } from './define-command.ts'
+import { createLocalDaemonOption, findLocalRunDirectory } from './local-daemon.ts'
 
 const MAX_PORT = 65_535
 
@@ -33,16 +34,15 @@ function defineUiCommand(): DocumentedCommand {
         .conflicts('output'),
     )
     .option('--no-browser', 'only print the URL')
-    .addOption(
-      new Option('--run-dir <directory>', "with -o, query the local controller's admin socket in this directory").env(
-        'METALLB_RUN_DIR',
-      ),
-    )
-    .action((options: ServeUiOptions & Partial<ExportUiOptions>, command: Command) =>
+    .addOption(createLocalDaemonOption())
+    .action((options: ServeUiOptions & Readonly<{ output?: string }>, command: Command) =>
       runCommand(command, async (context) => {
         const { output } = options
+        if (output === undefined && command.getOptionValueSource('runDir') === 'cli')
+          throw createUsageError('--run-dir needs -o; a local controller serves the live UI itself with --ui-port')
         if (output === undefined) return await (await import('../live/serve-ui.ts')).runUiServer(context, options)
-        return await (await import('../export-ui-snapshot.ts')).runUiExport(context, { ...options, output })
+        const runDir = findLocalRunDirectory(command, 'controller')
+        return await (await import('../export-ui-snapshot.ts')).runUiExport(context, { output, runDir })
       }),
     )
 }
