@@ -87,7 +87,7 @@ async function bundle(options: BuildOptions): Promise<Metafile> {
     platform: 'node',
     target: `node${MIN_NODE_VERSION}`,
     format: 'cjs',
-    // bin/start.cjs runs the bundle as a vm.Script, in which import() is not available.
+    // bin/start.cjs runs the bundle as a vm.Script, in which dynamic imports are not available.
     supported: { 'dynamic-import': false },
     legalComments: 'eof',
     // All bundled modules resolve paths relative to the bundle.

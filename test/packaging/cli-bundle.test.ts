@@ -18,6 +18,8 @@ const ROOT = join(import.meta.dirname, '../..')
 const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'metallb-cli-')))
 /** The user's machine. The space tests that no path is split or URL-encoded. */
 const home = join(scratch, 'My Files')
+/** `metallb` also looks for a daemon on the same host. */
+const READABLE_PATHS = [home, '/run/metallb/*', '/proc/net/unix']
 let node = ''
 after(() => rmSync(scratch, { recursive: true }))
 before(async () => {
@@ -30,7 +32,13 @@ before(async () => {
 type Result = Readonly<{ status: number | null; stdout: string; stderr: string }>
 
 function run(script: string, args: readonly string[], nodeFlags: readonly string[] = []): Promise<Result> {
-  const argv = ['--permission', `--allow-fs-read=${home}`, ...nodeFlags, join(home, script), ...args]
+  const argv = [
+    '--permission',
+    ...READABLE_PATHS.map((path) => `--allow-fs-read=${path}`),
+    ...nodeFlags,
+    join(home, script),
+    ...args,
+  ]
   return new Promise((resolve) => {
     const child = execFile(node, argv, { cwd: home, env: {} }, (_error, stdout, stderr) =>
       resolve({ status: child.exitCode, stdout, stderr }),

@@ -27,7 +27,8 @@ export class CommandHelpFormatter extends Help {
       return argument.required ? `<${name}>` : `[${name}]`
     })
     const isGroup = command.commands.length > 0 && args.length === 0
-    return [...getCommandPath(command), ...(isGroup ? ['<command>'] : args), '[flags]'].join(' ')
+    const usage = [...getCommandPath(command), ...(isGroup ? ['<command>'] : args), '[flags]'].join(' ')
+    return this.boxWrap(usage, HELP_WIDTH_COLUMNS - 'Usage: '.length).replaceAll('\n', '\n       ')
   }
 
   override subcommandTerm(command: Command): string {
