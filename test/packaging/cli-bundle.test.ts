@@ -65,7 +65,7 @@ const OFFLINE_CASES = [
   { name: 'kubectl_complete-metallb', args: ['sim'], expected: /^simulate\t.*\n:4\n$/ },
   { name: 'metallb', args: ['check', 'basics'], expected: /^no problems in \d+ objects\n$/ },
   { name: 'metallb', args: ['simulate', 'basics'], expected: /"configured": ?true/ },
-  { name: 'metallb', args: ['explain', 'code', 'poolOverlap'], expected: /overlap/ },
+  { name: 'metallb', args: ['explain', 'code', 'poolOverlap'], expected: /An address is in two pools/ },
 ]
 for (const { name, args, expected } of OFFLINE_CASES) {
   test(`the CLI bundle runs "${name} ${args.join(' ')}" without the Kubernetes client library`, async () => {
