@@ -28,4 +28,6 @@ function loadBundle(path, cacheName) {
 
 // V8 also refuses the code if its flags were others. The heap has its size already, so this flag has done its work.
 setFlagsFromString('--max-semi-space-size=0')
-loadBundle('metallb.cjs', 'metallb.cache')
+// CI jobs run these two commands often, and their start time is bounded, so they skip the daemons' bundle.
+if (['check', 'simulate'].includes(process.argv[2])) void loadBundle(CLI_BUNDLE, 'cli.cache').runCli(process.argv)
+else loadBundle('metallb.cjs', 'metallb.cache')

@@ -40,7 +40,8 @@ test('the bundle prints the version from package.json', () => {
 })
 
 const CACHED_BUNDLES = [
-  { command: 'check', count: 2 },
+  { command: 'status', count: 2 },
+  { command: 'check', count: 1 },
   { command: 'speaker', count: 1 },
 ]
 for (const { command, count } of CACHED_BUNDLES) {
