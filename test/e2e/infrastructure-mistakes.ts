@@ -229,7 +229,7 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
         await admin.waitForOutput('kubectl metallb explain svc web', /announced by node-\d(?! and)/)
         assert.match(
           await admin.mustRun('kubectl metallb logs default/web'),
-          /a log is missing: .* announcing from node/,
+          /(?=.*cannot read the log of container speaker)(?=.* announcing from node)/s,
         )
       },
     },

@@ -67,6 +67,7 @@ export const ROLE_RULES: readonly RoleRule[] = [
       'pods/log',
       'leases.coordination.k8s.io=metallb-controller',
       'leases.coordination.k8s.io=metallb-fleet',
+      'configmaps=metallb-controller-report',
       'configmaps=metallb-fleet-report',
     ],
   },

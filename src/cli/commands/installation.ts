@@ -2,7 +2,8 @@
 /** Defines `logs` and `version`, which read the Pods and the version of the installation. */
 import { InvalidArgumentError } from 'commander'
 import type { LogsOptions } from '../logs.ts'
-import { createDurationOption, DocumentedCommand, runCommand } from './define-command.ts'
+import type { VersionOptions } from '../version.ts'
+import { createDurationOption, createOutputOption, DocumentedCommand, runCommand } from './define-command.ts'
 
 export function defineLogsCommand(): DocumentedCommand {
   return new DocumentedCommand('logs', {
@@ -22,6 +23,24 @@ export function defineLogsCommand(): DocumentedCommand {
     .option('-p, --previous', 'read the logs of the previous instance of each container that has restarted')
     .action((args: string[], options: LogsOptions, command: DocumentedCommand) =>
       runCommand(command, async (context) => await (await import('../logs.ts')).runLogs(context, args, options)),
+    )
+}
+
+export function defineVersionCommand(): DocumentedCommand {
+  return new DocumentedCommand('version', {
+    summary: 'Print the versions of this program and of the controller',
+    description:
+      'Print the versions of this program and of the leading controller, and warn if their major or minor versions differ.',
+    exitStatus: "0 if all versions were printed, 2 if the controller's version could not be read.",
+    examples: [
+      { comment: 'Print both versions', args: 'version' },
+      { comment: 'Print the version of this program, without a cluster', args: 'version --client' },
+    ],
+  })
+    .option('--client', 'only print the version of this program')
+    .addOption(createOutputOption(['text', 'json', 'yaml']))
+    .action((options: VersionOptions, command: DocumentedCommand) =>
+      runCommand(command, async (context) => await (await import('../version.ts')).runVersion(context, options)),
     )
 }
 

@@ -9,7 +9,7 @@ import { defineFleetMembershipCommands } from './fleet-membership.ts'
 import { defineFleetTrafficCommands } from './fleet-traffic.ts'
 import { CommandHelpFormatter, getCommandPath } from './help.ts'
 import { defineCompletionCommand, defineHelpCommand } from './help-and-completion.ts'
-import { defineLogsCommand } from './installation.ts'
+import { defineLogsCommand, defineVersionCommand } from './installation.ts'
 import { defineLiveCommands } from './live.ts'
 import { defineMoveCommands } from './move.ts'
 import { defineNodeCommands } from './node.ts'
@@ -38,7 +38,7 @@ export function createProgram(name: string, daemons: DaemonSummaries = {}): Comm
   add('Manifests:', [defineCheckCommand({ isPlugin }), ...defineOfflineCommands()])
   add('On a node:', defineNodeLocalCommands(), isPlugin)
   add('Daemons:', defineDaemonEntries(daemons))
-  add('Other commands:', [...(isPlugin ? [] : [defineCompletionCommand()]), defineHelpCommand()])
+  add('Other commands:', [...(isPlugin ? [] : [defineCompletionCommand()]), defineVersionCommand(), defineHelpCommand()])
   for (const command of listCommands(program)) configureCommand(command)
   return program
 }

@@ -7,6 +7,9 @@ import assert from 'node:assert/strict'
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { test } from 'node:test'
+import { runLogs } from '../../../src/cli/logs.ts'
+import { PODS as POD_RESOURCE } from '../../../src/kube/api-resources.ts'
+import { FakeCommandContext } from '../../framework/fake/cli-context.ts'
 import { BASICS_EXAMPLE_DIR, buildDemoFixture } from '../../framework/netns/demo-fixture.ts'
 import { applyManifestFile, deleteManifestFile } from '../../framework/netns/manifest-directory.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
@@ -36,14 +39,26 @@ writeFileSync(join(tools, 'kubectl'), buildFakeKubectl())
 chmodSync(join(tools, 'kubectl'), 0o755)
 
 /**
- * Returns a shell script that stands in for kubectl. It prints the Pods' logs one after another, or runs the kubectl
- * plugin.
+ * Returns a shell script that stands in for kubectl. It prints the Pods' logs one after another.
  */
 function buildFakeKubectl(): string {
   const logs = Object.entries(PODS).map(([log, pod]) => {
     return `  sed 's#^#[pod/${pod}/${log.split('-')[0]}] #' ${join(fixture.directory, log)}.log`
   })
-  return `#!/bin/sh\nif [ "$1" = logs ]; then\n${logs.join('\n')}\nelse shift; exec ${ROOT}/bin/kubectl-metallb "$@"; fi\n`
+  return `#!/bin/sh\n${logs.join('\n')}\n`
+}
+
+/** Runs a documented `kubectl metallb logs` against a fake API server that serves the fixture's log files. */
+async function runLogsCommand(command: string): Promise<readonly string[]> {
+  const context = new FakeCommandContext()
+  for (const [log, name] of Object.entries(PODS)) {
+    const metadata = { namespace: 'metallb-system', name, labels: { app: 'metallb' } }
+    context.cluster.api.put(POD_RESOURCE, { metadata, spec: { containers: [{ name: log.split('-')[0] }] } })
+    const readLog = () => readFileSync(join(fixture.directory, `${log}.log`), 'utf8')
+    context.cluster.api.intercept({ name, subresource: 'log' }, readLog)
+  }
+  await runLogs(context, command.split(' ').slice(3), {})
+  return context.stdout.trimEnd().replaceAll(TIME, 'TIME').split('\n')
 }
 
 /** Runs a documented command and returns its output lines with timestamps masked. */
@@ -72,7 +87,7 @@ function drain(node: string): void {
 test("`kubectl metallb logs` shows an address's allocation, announcement, move and withdrawal as documented", async () => {
   const { command, output } = readDocumentedBlock('kubectl metallb logs')
   const waitForOutput = async (pattern: RegExp) => {
-    const matches = async () => (pattern.test((await runDocumentedCommand(command)).join('\n')) ? true : undefined)
+    const matches = async () => (pattern.test((await runLogsCommand(command)).join('\n')) ? true : undefined)
     await pollUntil(matches, () => `${command} should print ${pattern}`, 20_000)
   }
   for (const file of ['pool.yaml', 'deployment.yaml', 'service.yaml'])
@@ -83,7 +98,7 @@ test("`kubectl metallb logs` shows an address's allocation, announcement, move a
   deleteManifestFile('service.yaml', fixture.manifests)
   await waitForOutput(/ Released IP /)
   await waitForOutput(/ withdrawn from node "node-2"/)
-  assert.deepEqual(groupByPod(await runDocumentedCommand(command)), groupByPod(output))
+  assert.deepEqual(groupByPod(await runLogsCommand(command)), groupByPod(output))
 })
 
 /**

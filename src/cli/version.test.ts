@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { FakeCommandContext } from '../../test/framework/fake/cli-context.ts'
+import { CONTROLLER_REPORT_CONFIG_MAP, CONTROLLER_REPORT_KEY } from '../cluster-state/controller-report.ts'
+import { CONFIG_MAPS } from '../kube/api-resources.ts'
+import { VERSION } from '../lib/version.ts'
+import { runVersion } from './version.ts'
+
+const CLIENT = `Client Version: ${VERSION}\n`
+const OTHER_PATCH = VERSION.replace(/^(\d+\.\d+).*/, '$1.99')
+
+const CASES = [
+  { name: 'accepts another patch version', version: OTHER_PATCH, status: 0, stderr: /^$/ },
+  { name: 'warns about another major version', version: '99.0.0', status: 0, stderr: /^warning: version skew: / },
+  { name: "ignores an earlier leader's report", pod: 'new', status: 2, stderr: /controller new has not published/ },
+]
+for (const { name, version = VERSION, pod = 'old', status, stderr } of CASES) {
+  test(`version ${name}`, async () => {
+    const context = new FakeCommandContext()
+    context.cluster.setLeader({ pod })
+    context.cluster.api.put(CONFIG_MAPS, {
+      metadata: { namespace: 'metallb-system', name: CONTROLLER_REPORT_CONFIG_MAP },
+      data: { [CONTROLLER_REPORT_KEY]: JSON.stringify({ version, leader: 'old_0', at: '2026-01-01T00:00:00Z' }) },
+    })
+    assert.equal(await context.run(() => runVersion(context, { output: 'text' })), status)
+    assert.equal(context.stdout, status === 0 ? `${CLIENT}Controller Version: ${version}\n` : CLIENT)
+    assert.match(context.stderr, stderr)
+  })
+}
+
+test('version --client sends no request', async () => {
+  const context = new FakeCommandContext()
+  assert.equal(await context.run(() => runVersion(context, { client: true, output: 'json' })), 0)
+  assert.deepEqual([JSON.parse(context.stdout), context.cluster.api.requests], [{ clientVersion: VERSION }, []])
+})
