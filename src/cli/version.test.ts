@@ -8,12 +8,11 @@ import { VERSION } from '../lib/version.ts'
 import { runVersion } from './version.ts'
 
 const CLIENT = `Client Version: ${VERSION}\n`
-const OTHER_PATCH = VERSION.replace(/^(\d+\.\d+).*/, '$1.99')
 
 const CASES = [
-  { name: 'accepts another patch version', version: OTHER_PATCH, status: 0, stderr: /^$/ },
-  { name: 'warns about another major version', version: '99.0.0', status: 0, stderr: /^warning: version skew: / },
-  { name: "ignores an earlier leader's report", pod: 'new', status: 2, stderr: /controller new has not published/ },
+  { name: 'prints both versions', status: 0, stderr: /^$/ },
+  { name: 'warns about another version', version: '99.0.0', status: 0, stderr: /^warning: version skew: / },
+  { name: "ignores an earlier leader's report", pod: 'new', status: 2, stderr: /is unknown: .* from a former leader/ },
 ]
 for (const { name, version = VERSION, pod = 'old', status, stderr } of CASES) {
   test(`version ${name}`, async () => {

@@ -4,10 +4,10 @@ import type { Clock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import { VERSION } from '../lib/version.ts'
 import type { Cluster } from './cluster/cluster.ts'
-import { describeVersionSkew, readControllerReport } from './cluster/controller-report.ts'
-import { requireLeader } from './cluster/installation.ts'
 import type { CommandContext } from './command-context.ts'
 import { EXIT_CODE } from './exit-codes-and-output.ts'
+import { ReadFailures } from './status/list-cluster-objects.ts'
+import { describeVersionSkew, readControllerState } from './status/read-controller-state.ts'
 import { formatStructuredOutput } from './structured-output.ts'
 
 export type VersionOptions = Readonly<{ client?: boolean; output: string }>
@@ -28,13 +28,11 @@ export async function runVersion(context: CommandContext, { client, output }: Ve
   return EXIT_CODE.ok
 }
 
-/** A report of an earlier leader does not count, because an upgrade or a rollback may have replaced that controller. */
+/** A stale report does not count, because an upgrade or a rollback may have replaced the controller that wrote it. */
 async function readControllerVersion(cluster: Cluster, clock: Clock): Promise<string> {
-  const leader = await requireLeader(cluster, clock)
-  const report = await readControllerReport(cluster)
-  if (report?.leader === leader.identity) return report.version
-  throw new OperationalError(
-    { code: 'noReport' },
-    `the leading controller ${leader.pod} has not published its version. It may have just started, or be older than this program`,
-  )
+  const failures = new ReadFailures()
+  const { missingLeader, report } = await readControllerState(cluster, { clock, failures })
+  const problem = missingLeader ?? failures.reasons.Lease ?? failures.reasons.ControllerReport
+  if (report && problem === undefined) return report.version
+  throw new OperationalError({ code: 'unread' }, `the controller's version is unknown: ${problem}`)
 }

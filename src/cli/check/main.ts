@@ -42,13 +42,13 @@ export type CheckCommandOptions = CheckOptions & Readonly<{ cluster?: boolean }>
 
 /** Runs `check`, prints its report and returns the exit status. Throws an OperationalError. */
 export async function runCheckCommand(
-  { io, connect }: CommandContext,
+  { io, connect, clock }: CommandContext,
   paths: readonly string[],
   options: CheckCommandOptions,
 ): Promise<number> {
   if (paths.length === 0) throw createUsageError('specify at least one file or directory, or - for stdin')
   const live = options.cluster
-    ? await (await import('./read-live-objects.ts')).readLiveObjects(await connect())
+    ? await (await import('./read-live-objects.ts')).readLiveObjects(await connect(), clock)
     : undefined
   const { text, status, notChecked } = await runCheck(paths, options, live)
   io.write(text)

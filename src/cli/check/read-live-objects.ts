@@ -4,6 +4,7 @@ import { ignoreNotFound } from '../../kube/api.ts'
 import {
   ADDRESS_RESERVATIONS,
   type ApiResource,
+  BGP_PEERS,
   CONFIG_RESOURCES,
   NAMESPACES,
   NODES,
@@ -11,11 +12,14 @@ import {
   SERVICES,
 } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
+import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { listObjects } from '../cluster/objects.ts'
 import { ignoreForbidden } from '../cluster/permissions.ts'
+import { ReadFailures } from '../status/list-cluster-objects.ts'
+import { readControllerState } from '../status/read-controller-state.ts'
 
 export type LiveObjects = Readonly<{
   objects: readonly KubeObject[]
@@ -26,17 +30,17 @@ export type LiveObjects = Readonly<{
 }>
 
 /** Without these, a comparison with the cluster would mean little, so a failure to list them ends the command. */
-const REQUIRED_RESOURCES = [SERVICES, ...CONFIG_RESOURCES.filter(({ kind }) => kind !== 'BGPPeer')]
+const REQUIRED_RESOURCES = [SERVICES, ...CONFIG_RESOURCES.filter((resource) => resource !== BGP_PEERS)]
 const OPTIONAL_RESOURCES = [
   NODES,
   NAMESPACES,
   SERVICE_CIDRS,
   ADDRESS_RESERVATIONS,
-  ...CONFIG_RESOURCES.filter(({ kind }) => kind === 'BGPPeer'),
+  BGP_PEERS,
 ]
 
 /** Lists the objects that the validation rules need. Throws an OperationalError. */
-export async function readLiveObjects(cluster: Cluster): Promise<LiveObjects> {
+export async function readLiveObjects(cluster: Cluster, clock: Clock): Promise<LiveObjects> {
   const namespace = await cluster.findMetallbNamespace()
   const unreadKinds = new Map<string, string>()
   const list = async (resource: ApiResource): Promise<readonly KubeObject[]> =>
@@ -45,7 +49,17 @@ export async function readLiveObjects(cluster: Cluster): Promise<LiveObjects> {
   const listOptional = async (resource: ApiResource): Promise<readonly KubeObject[]> =>
     (await ignoreForbidden(ignoreNotFound(list(resource)), (missing) => unreadKinds.set(resource.kind, missing))) ?? []
   const lists = await Promise.all([...REQUIRED_RESOURCES.map(list), ...OPTIONAL_RESOURCES.map(listOptional)])
-  return { objects: lists.flat(), namespace, unreadKinds }
+  const reportedPeers = unreadKinds.has(BGP_PEERS.kind) ? await readReportedPeers(cluster, clock) : null
+  if (reportedPeers) unreadKinds.delete(BGP_PEERS.kind)
+  return { objects: [...lists.flat(), ...(reportedPeers ?? [])], namespace, unreadKinds }
+}
+
+/** Returns the password-free copies of the BGPPeers in the controller's report, or null if there is no current one. */
+async function readReportedPeers(cluster: Cluster, clock: Clock): Promise<readonly KubeObject[] | null> {
+  const failures = new ReadFailures()
+  const { report } = await readControllerState(cluster, { clock, failures })
+  if (!report?.redactedObjects || failures.reasons.ControllerReport !== undefined) return null
+  return toValidObjects(BGP_PEERS, report.redactedObjects.filter(({ kind }) => kind === BGP_PEERS.kind))
 }
 
 function toValidObjects(resource: ApiResource, items: readonly unknown[]): readonly KubeObject[] {

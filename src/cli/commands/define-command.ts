@@ -83,8 +83,19 @@ export function getOfflineNamespace(command: Command): string | undefined {
  * with its cause, and results in exit status 2.
  */
 export async function runCommand(command: Command, run: (context: CommandContext) => Promise<number>): Promise<void> {
-  const { runWithProcessContext } = await import('../process-context.ts')
-  await runWithProcessContext(command, run)
+  let program = command
+  while (program.parent) program = program.parent
+  const runner = commandRunners.get(program) ?? (await import('../process-context.ts')).runWithProcessContext
+  await runner(command, run)
+}
+
+export type CommandRunner = typeof runCommand
+
+const commandRunners = new WeakMap<Command, CommandRunner>()
+
+/** Makes the commands of a program run with another context than that of the process. Tests use this. */
+export function setCommandRunner(program: Command, runner: CommandRunner): void {
+  commandRunners.set(program, runner)
 }
 
 /** Creates an option whose value is a duration such as `30s` or `1m30s`, or a number of seconds. It yields milliseconds. */

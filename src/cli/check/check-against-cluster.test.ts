@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { buildMetallbObject, buildPool } from '../../../test/framework/apiserver/object-builders.ts'
+import { runCommandLine } from '../../../test/framework/fake/cli-command-line.ts'
+import { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
+import { IP_ADDRESS_POOLS } from '../../kube/api-resources.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'check-cluster-'))
+after(() => rmSync(directory, { recursive: true }))
+
+async function check(context: FakeCommandContext, object: object, ...flags: readonly string[]): Promise<number> {
+  const file = join(directory, 'change.json')
+  writeFileSync(file, JSON.stringify(object))
+  return await runCommandLine(context, ['check', '-f', file, ...flags])
+}
+
+test('kubectl metallb check compares with the cluster, unless --no-cluster is given', async () => {
+  const context = new FakeCommandContext()
+  context.cluster.api.put(IP_ADDRESS_POOLS, buildPool('live', '192.0.2.0/24'))
+  const pool = buildPool('new', '192.0.2.0/28')
+  assert.deepEqual([await check(context, pool, '--no-cluster'), context.cluster.api.requests], [0, []])
+  assert.equal(await check(context, pool), 1)
+  assert.match(context.stdout, /\[poolOverlap\]/)
+})
+
+test('check reads no Secret, and says so instead of reporting that the Secret is missing', async () => {
+  const context = new FakeCommandContext()
+  const spec = { myASN: 64_512, peerASN: 64_513, peerAddress: '192.0.2.1', passwordSecret: { name: 'tor' } }
+  assert.equal(await check(context, buildMetallbObject('BGPPeer', 'tor', spec, 'v1beta2')), 0)
+  assert.doesNotMatch(context.stdout, /unknownSecret/)
+  assert.match(context.stderr, /^not checked: whether Secret tor holds a valid password/)
+  assert(!context.cluster.api.requests.some(({ resource }) => resource === 'secrets'))
+})
+
+test('check does not report a BGPPeer as missing if it can read neither BGPPeers nor their copies', async () => {
+  const context = new FakeCommandContext()
+  const advertisement = buildMetallbObject('BGPAdvertisement', 'a', { peers: ['tor'] })
+  await check(context, advertisement)
+  assert.match(context.stdout, /unknownPeer/)
+  context.cluster.api.fail({ resource: 'bgppeers' }, 'forbidden')
+  await check(context, advertisement)
+  assert.doesNotMatch(context.stdout, /unknownPeer/)
+  assert.match(context.stderr, /^not checked: the cluster's BGPPeer objects: missing permission to list bgppeers/)
+})
