@@ -31,13 +31,7 @@ export type LiveObjects = Readonly<{
 
 /** Without these, a comparison with the cluster would mean little, so a failure to list them ends the command. */
 const REQUIRED_RESOURCES = [SERVICES, ...CONFIG_RESOURCES.filter((resource) => resource !== BGP_PEERS)]
-const OPTIONAL_RESOURCES = [
-  NODES,
-  NAMESPACES,
-  SERVICE_CIDRS,
-  ADDRESS_RESERVATIONS,
-  BGP_PEERS,
-]
+const OPTIONAL_RESOURCES = [NODES, NAMESPACES, SERVICE_CIDRS, ADDRESS_RESERVATIONS, BGP_PEERS]
 
 /** Lists the objects that the validation rules need. Throws an OperationalError. */
 export async function readLiveObjects(cluster: Cluster, clock: Clock): Promise<LiveObjects> {
@@ -59,7 +53,10 @@ async function readReportedPeers(cluster: Cluster, clock: Clock): Promise<readon
   const failures = new ReadFailures()
   const { report } = await readControllerState(cluster, { clock, failures })
   if (!report?.redactedObjects || failures.reasons.ControllerReport !== undefined) return null
-  return toValidObjects(BGP_PEERS, report.redactedObjects.filter(({ kind }) => kind === BGP_PEERS.kind))
+  return toValidObjects(
+    BGP_PEERS,
+    report.redactedObjects.filter(({ kind }) => kind === BGP_PEERS.kind),
+  )
 }
 
 function toValidObjects(resource: ApiResource, items: readonly unknown[]): readonly KubeObject[] {

@@ -69,6 +69,7 @@ export const ROLE_RULES: readonly RoleRule[] = [
       'leases.coordination.k8s.io=metallb-fleet',
       'configmaps=metallb-controller-report',
       'configmaps=metallb-fleet-report',
+      'configmaps=metallb-last-valid',
     ],
   },
   { role: OPERATOR, kind: 'ClusterRole', verbs: ['patch'], resources: ['nodes', GLOBAL_SERVICES] },

@@ -29,8 +29,7 @@ export function defineLogsCommand(): DocumentedCommand {
 export function defineVersionCommand(): DocumentedCommand {
   return new DocumentedCommand('version', {
     summary: 'Print the versions of this program and of the controller',
-    description:
-      'Print the versions of this program and of the leading controller, and warn if they differ.',
+    description: 'Print the versions of this program and of the leading controller, and warn if they differ.',
     exitStatus: "0 if all versions were printed, 2 if the controller's version could not be read.",
     examples: [
       { comment: 'Print both versions', args: 'version' },

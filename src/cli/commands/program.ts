@@ -38,7 +38,11 @@ export function createProgram(name: string, daemons: DaemonSummaries = {}): Comm
   add('Manifests:', [defineCheckCommand({ isPlugin }), ...defineOfflineCommands()])
   add('On a node:', defineNodeLocalCommands(), isPlugin)
   add('Daemons:', defineDaemonEntries(daemons))
-  add('Other commands:', [...(isPlugin ? [] : [defineCompletionCommand()]), defineVersionCommand(), defineHelpCommand()])
+  add('Other commands:', [
+    ...(isPlugin ? [] : [defineCompletionCommand()]),
+    defineVersionCommand(),
+    defineHelpCommand(),
+  ])
   for (const command of listCommands(program)) configureCommand(command)
   return program
 }

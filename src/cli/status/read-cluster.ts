@@ -11,7 +11,6 @@ import type { Finding } from '../../diagnostics/finding.ts'
 import type { DoctorResponse } from '../../diagnostics/run-doctor-checks.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import type { Clock } from '../../lib/clock.ts'
-import { VERSION } from '../../lib/version.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { getClusterTimeMs } from '../cluster/installation.ts'
 import type { NamespacedName } from '../object-arguments.ts'
@@ -19,7 +18,12 @@ import { formatApproximateAge } from '../peers/format-duration.ts'
 import { buildClusterView } from './build-cluster-view.ts'
 import { listClusterObjects, ReadFailures } from './list-cluster-objects.ts'
 import { createListedClusterReader } from './listed-cluster-reader.ts'
-import { type ControllerState, type FreshReportRequest, readControllerState } from './read-controller-state.ts'
+import {
+  type ControllerState,
+  describeVersionSkew,
+  type FreshReportRequest,
+  readControllerState,
+} from './read-controller-state.ts'
 
 /** A cluster as the CLI has read it. */
 export type ClusterReading = Readonly<{
@@ -78,11 +82,10 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
 
 function listWarnings({ missingLeader, report }: ControllerState, failures: ReadFailures): readonly string[] {
   const { ControllerReport: reportProblem, LastGoodConfig: lastGoodProblem } = failures.reasons
-  const hasSkew = report !== null && report.version !== VERSION
   return [
     missingLeader,
     reportProblem && (report ? reportProblem : `${reportProblem}; assuming that it runs without --lb-class`),
-    hasSkew && `version skew: this CLI is ${VERSION}, but the controller is ${report.version}, so results may differ`,
+    report && describeVersionSkew(report.version),
     ...failures.missingCrds.toSorted(),
     lastGoodProblem && `the last valid configuration, which may be in use, is unknown: ${lastGoodProblem}`,
   ].filter((warning) => typeof warning === 'string')

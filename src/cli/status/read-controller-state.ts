@@ -11,6 +11,7 @@ import { CONFIG_MAPS } from '../../kube/api-resources.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { getNestedList, getNestedString, tryParseJson } from '../../lib/unstructured.ts'
+import { VERSION } from '../../lib/version.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeMissingLeader, getClusterTimeMs, type Leader, readLeader } from '../cluster/installation.ts'
 import { getObject } from '../cluster/objects.ts'
@@ -66,6 +67,12 @@ export async function readControllerState(
   if (problem !== null) failures.reasons.ControllerReport ??= problem
   const missingLeader = isLeaseKnown && !leader ? await describeMissingLeader(cluster) : null
   return { leader, missingLeader, report, isFresh: false, history: [] }
+}
+
+/** Returns a warning if the controller's version is not that of the CLI, and otherwise null. */
+export function describeVersionSkew(controllerVersion: string): string | null {
+  if (controllerVersion === VERSION) return null
+  return `version skew: this CLI is ${VERSION}, but the controller is ${controllerVersion}, so results may differ`
 }
 
 /** Returns why a published report cannot be relied on, or null if it can. `leader` is absent if it is unknown. */

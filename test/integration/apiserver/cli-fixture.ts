@@ -162,8 +162,17 @@ function buildConfiguration(): readonly Manifest[] {
     buildPool('lan', '192.0.2.1-192.0.2.9'),
     buildMetallbObject('L2Advertisement', 'lan', {}),
     buildMetallbObject('BGPPeer', 'tor', peer, 'v1beta2'),
-    { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', metadata: { namespace: NAMESPACE, name: 'speaker-node-1' } },
-    { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata: { namespace: 'default', name: 'shop' }, spec: shared },
+    {
+      apiVersion: 'metallb.io/v1beta1',
+      kind: 'ConfigurationState',
+      metadata: { namespace: NAMESPACE, name: 'speaker-node-1' },
+    },
+    {
+      apiVersion: 'fleet.metallb.io/v1alpha1',
+      kind: 'GlobalService',
+      metadata: { namespace: 'default', name: 'shop' },
+      spec: shared,
+    },
   ]
 }
 
