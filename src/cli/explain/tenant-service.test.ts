@@ -12,23 +12,23 @@ const READY = { addresses: ['10.244.0.1'], targetRef: { name: 'web-1' } }
 const HEALTHY_STATUS = { loadBalancer: LOAD_BALANCER, conditions: [ASSIGNED] }
 
 const CASES = [
-  { name: 'a healthy Service', summary: 'has 192.0.2.1, and no problem is reported', isUnhealthy: false },
+  { name: 'a healthy Service', summary: 'it has 192.0.2.1, and no problem is reported', isUnhealthy: false },
   {
     name: 'a ClusterIP Service',
     spec: { type: 'ClusterIP' },
     status: {},
-    summary: 'has type ClusterIP, but only a LoadBalancer Service gets an address',
+    summary: 'it has type ClusterIP, but only a LoadBalancer Service gets an address',
   },
   {
     name: 'a failed allocation',
     status: { conditions: [{ ...ASSIGNED, status: 'False', reason: 'PoolExhausted', message: 'pool lan is full' }] },
-    summary: 'has no address: pool lan is full',
+    summary: 'it has no address: pool lan is full',
     code: 'poolExhausted',
   },
   {
     name: 'a Service that no controller has seen',
     status: {},
-    summary: 'has no address, and no reason is reported; ask an administrator whether a controller is running',
+    summary: 'it has no address, and no reason is reported; ask an administrator whether a controller is running',
   },
   {
     name: 'a Service that is not announced',
@@ -36,19 +36,19 @@ const CASES = [
       loadBalancer: LOAD_BALANCER,
       conditions: [{ type: 'metallb.io/Announced', status: 'False', reason: 'noEndpoints', message: 'no endpoints' }],
     },
-    summary: 'has 192.0.2.1, but is not announced: no endpoints',
+    summary: 'it has 192.0.2.1, but is not announced: no endpoints',
     code: 'noEndpoints',
   },
   {
     name: 'a Service that keeps its address despite an invalid request',
     status: { loadBalancer: LOAD_BALANCER, conditions: [{ ...ASSIGNED, reason: 'UnknownPool', message: 'no pool x' }] },
-    summary: 'keeps 192.0.2.1, but no pool x',
+    summary: 'it keeps 192.0.2.1, but no pool x',
     code: 'unknownPool',
   },
   {
     name: 'a Service without a ready endpoint',
     endpoints: [{ ...READY, conditions: { ready: false } }],
-    summary: 'has 192.0.2.1, but no ready endpoint',
+    summary: 'it has 192.0.2.1, but no ready endpoint',
   },
 ]
 for (const { name, spec = { type: 'LoadBalancer' }, status = HEALTHY_STATUS, endpoints = [READY], ...rest } of CASES) {

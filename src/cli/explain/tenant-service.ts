@@ -78,21 +78,22 @@ function evaluateService(service: unknown, endpoints: EndpointCount | null): Ver
   const assigned = readCondition(service, ADDRESS_ASSIGNED_CONDITION)
   const announced = readCondition(service, ANNOUNCED_CONDITION)
   const type = getText(service, 'spec', 'type')
-  if (type !== 'LoadBalancer') return createProblem(`has type ${type}, but only a LoadBalancer Service gets an address`)
+  if (type !== 'LoadBalancer')
+    return createProblem(`it has type ${type}, but only a LoadBalancer Service gets an address`)
   if (addresses === '') {
-    if (assigned?.isTrue === false) return createProblem(`has no address: ${assigned.message}`, assigned)
+    if (assigned?.isTrue === false) return createProblem(`it has no address: ${assigned.message}`, assigned)
     const className = getText(service, 'spec', 'loadBalancerClass')
     const cause = className === '' ? 'is running' : `handles its loadBalancerClass ${className}`
     return createProblem(
-      `has no address, and no reason is reported; ask an administrator whether a controller ${cause}`,
+      `it has no address, and no reason is reported; ask an administrator whether a controller ${cause}`,
     )
   }
   if (announced?.isTrue === false)
-    return createProblem(`has ${addresses}, but is not announced: ${announced.message}`, announced)
+    return createProblem(`it has ${addresses}, but is not announced: ${announced.message}`, announced)
   if (assigned && assigned.code !== 'Assigned')
-    return createProblem(`keeps ${addresses}, but ${assigned.message}`, assigned)
-  if (endpoints?.ready === 0) return createProblem(`has ${addresses}, but no ready endpoint`)
-  return { summary: `has ${addresses}, and no problem is reported`, isUnhealthy: false, code: null, since: null }
+    return createProblem(`it keeps ${addresses}, but ${assigned.message}`, assigned)
+  if (endpoints?.ready === 0) return createProblem(`it has ${addresses}, but no ready endpoint`)
+  return { summary: `it has ${addresses}, and no problem is reported`, isUnhealthy: false, code: null, since: null }
 }
 
 function createProblem(summary: string, condition?: Condition): Verdict {

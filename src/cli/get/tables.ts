@@ -7,9 +7,9 @@ import type {
   PoolStatusRow,
   ServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
-import { formatTable } from '../../lib/text-table.ts'
 import type { Peer } from '../../model/peer.ts'
 import { formatIp } from '../../net/ip.ts'
+import { formatTable } from '../table.ts'
 
 export type TableOptions = Readonly<{ isWide: boolean; hasNamespace?: boolean }>
 

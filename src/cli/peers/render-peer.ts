@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders the detailed view of one BGP peer for `metallb peers NAME`. */
 
-import { formatTableSection, sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
+import { sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { formatTableSection } from '../table.ts'
 import {
   getNeighborAddressOrInterface,
   getNumberOrZero,

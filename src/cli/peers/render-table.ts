@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Renders the table of a node's BGP peers for `metallb peers`. */
 
-import { formatTableSection, sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
+import { sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
+import { formatTableSection } from '../table.ts'
 import { getNeighborAddressOrInterface, getPeerAsn, getScalarText, isEstablished } from './daemon-response.ts'
 import { formatUptimeSince } from './format-duration.ts'
 

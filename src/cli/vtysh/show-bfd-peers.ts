@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements the vtysh command `show bfd peers`, which lists the BFD sessions with BGP peers. */
 
-import { formatTable } from '../../lib/text-table.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { getNumberOrZero, getScalarText, joinListField } from '../peers/daemon-response.ts'
 import { formatUptimeSince } from '../peers/format-duration.ts'
 import { formatPluralizedCount } from '../render-status-sections.ts'
+import { formatTable } from '../table.ts'
 
 /** Renders `show bfd peers` as a human-readable table. */
 export function renderBfdPeers(response: unknown, nowMs: number): string {

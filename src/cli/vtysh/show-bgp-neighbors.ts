@@ -4,7 +4,6 @@
  * FRR's field names.
  */
 
-import { formatTable } from '../../lib/text-table.ts'
 import { asRecord, getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import {
   getNeighborAddressOrInterface,
@@ -15,6 +14,7 @@ import {
 } from '../peers/daemon-response.ts'
 import { formatUptime, formatUptimeSince } from '../peers/format-duration.ts'
 import { formatSessionError } from '../peers/render-table.ts'
+import { formatTable } from '../table.ts'
 import { ADDRESS_FAMILIES, type AddressFamilyName, groupRoutesByPeer } from './show-bgp-routes.ts'
 
 const BGP_VERSION = 4

@@ -4,7 +4,6 @@
  * planned routes of all nodes.
  */
 
-import { formatTable } from '../../lib/text-table.ts'
 import { getNestedField, getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import {
   getNeighborAddressOrInterface,
@@ -13,6 +12,7 @@ import {
   joinListField,
 } from '../peers/daemon-response.ts'
 import { formatPluralizedCount } from '../render-status-sections.ts'
+import { formatTable } from '../table.ts'
 
 export const ADDRESS_FAMILIES = ['ipv4', 'ipv6'] as const
 export type AddressFamilyName = (typeof ADDRESS_FAMILIES)[number]

@@ -5,10 +5,13 @@
  */
 import { OperationalError } from '../../lib/errors.ts'
 import { writeTerminalSafeOutput } from '../../lib/terminal-escape.ts'
-import { formatTableSection, type TableRow } from '../../lib/text-table.ts'
+import { createTableFormatter, type TableRow } from '../../lib/text-table.ts'
 import { getNestedField, getNestedList, getNestedString, isRecord, tryParseJson } from '../../lib/unstructured.ts'
 import { compareIp, parseIp } from '../../net/ip.ts'
 import { queryLocalDaemon } from '../../server/admin-socket-client.ts'
+
+/** Node names and addresses are ASCII, so the speaker needs no library for display widths. */
+const { formatTableSection } = createTableFormatter((text) => text.length)
 
 /** Response of the speaker's `members` admin API endpoint. */
 export type MembersResponse = Readonly<{

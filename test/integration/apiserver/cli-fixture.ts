@@ -65,6 +65,12 @@ export class CliFixture {
     await applyManifests(client, [...manifests, buildNamespace(OTHER_NAMESPACE), ...buildBindings()])
     await this.#createNodeAndPod()
     await applyManifests(client, buildConfiguration())
+    const node = {
+      apiVersion: 'v1',
+      kind: 'Node',
+      metadata: { name: 'node-2', annotations: { 'metallb.io/drain': 'x' } },
+    }
+    await client.create(node)
     this.controller = await startLeader(this.server.createKubeconfig('controller'))
     const request = (ip: string) => ({ annotations: { 'metallb.io/loadBalancerIPs': ip } })
     const foreign = buildService('web', {}, { namespace: OTHER_NAMESPACE, ...request('192.0.2.9') })

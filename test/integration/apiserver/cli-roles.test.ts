@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs every command against a real API server as tenant, viewer, operator and cluster administrator, first with a
+ * controller and then without. No speaker and no fleet controller runs, so the commands that need one get only as far
+ * as saying so; live-api-cases.ts and the tests of drain and of the fleet cover the rest. The tests run in order.
+ */
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { buildWebUi } from '../../../tools/build-ui.ts'
+import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
+import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
+import { listPluginCommands } from '../../framework/fake/cli-command-line.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
+import { registerConventionTests } from './cli-conventions-suite.ts'
+import { BGP_PASSWORD, CliFixture, OTHER_NAMESPACE, USERS, type User } from './cli-fixture.ts'
+
+type Outcome = Readonly<{ status: number; output: RegExp }>
+type CommandCase = Outcome &
+  Readonly<{
+    line: string
+    /** The least privileged user who gets the outcome. The others must be told which permission they lack. */
+    needs: User
+    /** The outcome if it differs without a controller. */
+    withoutController?: Outcome
+  }>
+
+const MANIFEST = join(createScratchDirectory('cli-roles'), 'advertisement.json')
+const NO_LEADER = /no controller is the leader in namespace metallb-system: Pod controller-1 is Pending/
+const WARNS = { withoutController: { status: 1, output: NO_LEADER } }
+const REFUSES = { withoutController: { status: 2, output: NO_LEADER } }
+const NO_FLEET = { status: 2, output: /fleet/ }
+const OFFLINE_COMMANDS = new Set(['simulate', 'prefix-list', 'help'])
+
+const COMMANDS: readonly CommandCase[] = [
+  { line: 'status', needs: 'viewer', status: 1, output: /default\/pending.*3 of 9 IPv4/, ...WARNS },
+  { line: 'doctor', needs: 'viewer', status: 1, output: /speakerMissing/, ...WARNS },
+  { line: 'get services -A', needs: 'viewer', status: 0, output: /other-team web 192\.0\.2\.9 lan/, ...WARNS },
+  { line: 'get peers', needs: 'viewer', status: 0, output: /tor 198\.51\.100\.1 64512/, ...WARNS },
+  { line: 'peers', needs: 'viewer', status: 0, output: /No BGP sessions found/ },
+  { line: 'explain svc/pending', needs: 'tenant', status: 1, output: /no address: 192\.0\.2\.9 belongs to a Service/ },
+  { line: 'explain pool lan', needs: 'viewer', status: 0, output: /pool lan/, ...WARNS },
+  {
+    line: `check ${MANIFEST}`,
+    needs: 'viewer',
+    status: 0,
+    output: /did you mean tor\b.*unknownPeer/,
+    withoutController: { status: 0, output: /unknownPeer|not checked: the cluster's BGPPeer objects/ },
+  },
+  { line: 'logs web', needs: 'viewer', status: 0, output: /controller-1 info default\/web: Assigned IP/ },
+  { line: 'version', needs: 'viewer', status: 0, output: /Controller Version: \d/, ...REFUSES },
+  { line: 'ui -o -', needs: 'operator', status: 2, output: /no controller is reachable|controller refused/ },
+  { line: 'failover-test web --dry-run', needs: 'viewer', status: 2, output: /announce/ },
+  { line: 'drain node-1 --dry-run=server', needs: 'operator', status: 0, output: /would be drained/ },
+  { line: 'undrain node-2 --dry-run=server', needs: 'operator', status: 0, output: /node-2 .*dry run/ },
+  { line: 'failback node-1 --dry-run=server', needs: 'operator', status: 0, output: /node-1/ },
+  { line: 'move web next --dry-run=server', needs: 'operator', status: 0, output: /AddressReservation/, ...REFUSES },
+  { line: 'revert-to-metallb --dry-run', needs: 'viewer', status: 2, output: /replaces its Pods by itself/ },
+  { line: 'fleet status', needs: 'viewer', ...NO_FLEET },
+  { line: 'fleet dns', needs: 'viewer', ...NO_FLEET },
+  { line: `fleet check --contexts lab ${MANIFEST}`, needs: 'viewer', status: 0, output: /no / },
+  { line: 'fleet drain a --dry-run=server', needs: 'operator', status: 0, output: /dry run/ },
+  { line: 'fleet undrain a --dry-run=server', needs: 'operator', status: 0, output: /dry run/ },
+  { line: 'fleet switch --to a --contexts lab --dry-run', needs: 'viewer', status: 2, output: /shop/ },
+  { line: 'fleet failover-test shop --dry-run', needs: 'tenant', status: 2, output: /shop/ },
+  { line: 'fleet secret a', needs: 'viewer', ...NO_FLEET },
+  { line: 'fleet join a --with lab --dry-run', needs: 'viewer', ...NO_FLEET },
+  { line: 'fleet leave b --with lab --force --dry-run', needs: 'viewer', ...NO_FLEET },
+]
+
+let fixture: CliFixture
+before(async () => {
+  writeFileSync(MANIFEST, JSON.stringify(buildMetallbObject('BGPAdvertisement', 'a', { peers: ['torr'] })))
+  fixture = await CliFixture.start()
+  await Promise.all([fixture.install(), buildWebUi()])
+})
+after(() => fixture.stop())
+
+async function assertOutcome(user: User, { line, needs }: CommandCase, expected: Outcome): Promise<void> {
+  const result = await fixture.run(user, line)
+  const output = result.output.replaceAll(/\s+/g, ' ')
+  const message = `as ${user}, exit status ${result.status}: ${output}`
+  assert(!output.includes(BGP_PASSWORD) && (user !== 'tenant' || !output.includes(OTHER_NAMESPACE)), message)
+  if (USERS.indexOf(user) >= USERS.indexOf(needs)) {
+    assert(result.status === expected.status && expected.output.test(output), message)
+    assert.doesNotMatch(output, /forbidden: missing permission/, message)
+  } else {
+    const isMissingLeader = user !== 'tenant' && expected.output === NO_LEADER && NO_LEADER.test(output)
+    assert(result.status === 2 && (isMissingLeader || /missing permission to \w+ \w+/.test(output)), message)
+  }
+}
+
+test('the table of commands covers every command that reads a cluster', () => {
+  const isCovered = (name: string) => COMMANDS.some(({ line }) => `${line} `.startsWith(`${name} `))
+  assert.deepEqual(
+    listPluginCommands().filter((name) => !OFFLINE_COMMANDS.has(name) && !isCovered(name)),
+    [],
+  )
+})
+
+for (const command of COMMANDS) {
+  test(`${command.line.replace(MANIFEST, 'FILE')} needs the permissions of the ${command.needs}`, async () => {
+    for (const user of USERS.toReversed()) await assertOutcome(user, command, command)
+  })
+}
+
+const OWN = '/api/v1/namespaces/metallb-system'
+const NODE = '/api/v1/nodes/node-1?dryRun=All'
+const GLOBAL_SERVICE = '/apis/fleet.metallb.io/v1alpha1/namespaces/default/globalservices/shop?dryRun=All'
+const annotate = (key: string) => ({ metadata: { annotations: { [key]: 'true' } } })
+const requestToken = (account: string, audiences: readonly string[], expirationSeconds = 600) => ({
+  method: 'POST' as const,
+  path: `${OWN}/serviceaccounts/${account}/token`,
+  body: { spec: { audiences, expirationSeconds } },
+})
+
+const OPERATOR_REQUESTS: readonly Readonly<{
+  name: string
+  method?: 'POST' | 'PATCH'
+  path: string
+  body?: unknown
+  isAllowed?: boolean
+}>[] = [
+  { name: 'list Secrets', path: `${OWN}/secrets` },
+  { name: 'list BGPPeers', path: '/apis/metallb.io/v1beta2/namespaces/metallb-system/bgppeers' },
+  { name: 'list webhooks', path: '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations' },
+  { name: 'exec', path: `${OWN}/pods/controller-1/exec` },
+  { name: 'port-forward', path: `${OWN}/pods/controller-1/portforward` },
+  { name: "list a tenant's Pods", path: '/api/v1/namespaces/default/pods' },
+  { name: 'proxy to the webhooks', path: `${OWN}/services/https:metallb-webhook-service:443/proxy/` },
+  { name: "get the controller's token", ...requestToken('controller', ['metallb.io/controller']) },
+  { name: 'get a token for the API server', ...requestToken('metallb-cli', []) },
+  { name: 'get a long-lived token', ...requestToken('metallb-cli', ['metallb.io/controller'], 86_400) },
+  { name: 'get a token for a speaker', ...requestToken('metallb-cli', ['metallb.io/speaker/a']), isAllowed: true },
+  { name: 'label a Node', method: 'PATCH', path: NODE, body: { metadata: { labels: { a: 'b' } } } },
+  { name: 'set any annotation of a Node', method: 'PATCH', path: NODE, body: annotate('example.com/a') },
+  { name: 'drain a Node', method: 'PATCH', path: NODE, body: annotate('metallb.io/drain'), isAllowed: true },
+  { name: 'edit a GlobalService', method: 'PATCH', path: GLOBAL_SERVICE, body: { spec: { address: '203.0.113.11' } } },
+  {
+    name: 'switch a GlobalService',
+    method: 'PATCH',
+    path: GLOBAL_SERVICE,
+    body: annotate('fleet.metallb.io/switched-to'),
+    isAllowed: true,
+  },
+]
+for (const { name, method = 'GET', isAllowed = false, ...request } of OPERATOR_REQUESTS) {
+  test(`the operator ${isAllowed ? 'may' : 'may not'} ${name}, and the viewer may not`, async () => {
+    const statuses = [await fixture.send('operator', method, request), await fixture.send('viewer', method, request)]
+    assert.deepEqual(statuses, [isAllowed ? 200 : 403, 403])
+  })
+}
+
+test("the operator's admission policy does not restrict an administrator", async () => {
+  assert.equal(await fixture.send('admin', 'PATCH', { path: NODE, body: { metadata: { labels: { a: 'b' } } } }), 200)
+})
+
+registerConventionTests(() => fixture)
+
+test('version notices that the controller has stopped', async () => {
+  await fixture.controller?.stop()
+  const hasNoLeader = async () => NO_LEADER.test((await fixture.run('admin', 'version')).output) || undefined
+  await pollUntil(hasNoLeader, () => 'the Lease should be released', 30_000)
+})
+
+for (const command of COMMANDS) {
+  test(`${command.line.replace(MANIFEST, 'FILE')} gives each user the right result without a controller`, async () => {
+    for (const user of USERS.toReversed()) await assertOutcome(user, command, command.withoutController ?? command)
+  })
+}
+
+test('status exits with 2 after helm uninstall, although the Lease and the CRDs remain', async () => {
+  const { client } = fixture.server
+  for (const path of ['/apis/apps/v1/namespaces/metallb-system/deployments', `${OWN}/serviceaccounts`])
+    await client.request('DELETE', path)
+  const { status, output } = await fixture.run('admin', 'status')
+  assert.match(
+    output,
+    /^error: metallb-ts is not installed in context "lab": namespace metallb-system has no controller/,
+  )
+  assert.equal(status, 2)
+})
