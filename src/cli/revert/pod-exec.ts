@@ -18,9 +18,10 @@ export type PodExec = (request: PodExecRequest) => Promise<PodExecResult>
 
 /** Returns a PodExec with the user's credentials. It never rejects, because the container may still be starting. */
 export function createPodExec(options: ConnectionOptions): PodExec {
-  const access = resolveServerAccess(options)
+  let access: ReturnType<typeof resolveServerAccess> | undefined
   const timeoutMs = options.requestTimeout || DEFAULT_TIMEOUT_MS
   return async (request) => {
+    access ??= resolveServerAccess(options)
     const finished = new AbortController()
     const work = execute(access, request, finished.signal).catch((thrown: unknown): PodExecResult => {
       // The WebSocket library rejects with an ErrorEvent, which is no Error but has a message.
