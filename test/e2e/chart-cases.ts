@@ -113,7 +113,7 @@ async function runPlugin(...args: readonly string[]): Promise<string> {
   return await run([...env, PLUGIN, ...args])
 }
 
-test('kubectl metallb status and explain query the leading controller', async () => {
+test('kubectl metallb status and explain describe the installation', async () => {
   const status = await runPlugin('status')
   process.stdout.write(status)
   assert.match(status, /, leader metallb-controller-\S+, /)

@@ -232,21 +232,21 @@ const FAILURES: readonly Readonly<{
     args: ['tor-c'],
     documents: HANDLERS,
     expected: 1,
-    expectedError: /^metallb peers: BGP peer "tor-c" not found on this node; did you/,
+    expectedError: /^error: BGP peer "tor-c" not found on this node; did you/,
   },
   {
     name: 'a speaker that is still starting',
     args: [],
     documents: null,
     expected: 2,
-    expectedError: /^metallb peers: the speaker responded: the daemon is still starting/,
+    expectedError: /^error: the speaker responded: the daemon is still starting/,
   },
   {
     name: 'an unknown output format',
     args: ['-o', 'xml'],
     documents: HANDLERS,
     expected: 2,
-    expectedError: /expected one of table, json/,
+    expectedError: /Expected one of: table, wide, json/,
   },
 ]
 for (const { name, args, documents, expected, expectedError } of FAILURES) {

@@ -5,7 +5,7 @@ import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { getNestedList, getNestedString } from '../../../src/lib/unstructured.ts'
+import { getNestedList } from '../../../src/lib/unstructured.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { type Measurement, median } from '../measurement.ts'
@@ -67,12 +67,8 @@ export async function bench(): Promise<readonly Measurement[]> {
 async function waitForAllAnnounced({ server }: BenchClusterFixture): Promise<void> {
   const countAnnounced = async () => {
     await sleep(2000) // Each list takes CPU time from the daemons.
-    return getNestedList(await server.client.get('/api/v1/services'), 'items')
-      .flatMap((service) => getNestedList(service, 'status', 'conditions'))
-      .filter(
-        (item) =>
-          getNestedString(item, 'type') === 'metallb.io/Announced' && getNestedString(item, 'status') === 'True',
-      ).length
+    // A Service that has always been announced has no Announced condition, so count the speaker's status objects.
+    return getNestedList(await server.client.get('/apis/metallb.io/v1beta1/servicel2statuses'), 'items').length
   }
   const check = async () => (await countAnnounced()) >= SERVICE_COUNT || undefined
   await pollUntil(check, () => 'not all Services are announced', ANNOUNCE_TIMEOUT_MS)

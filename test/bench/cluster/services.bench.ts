@@ -102,7 +102,8 @@ const PER_SERVICE = new Set(['services', 'events'])
 
 /**
  * Counts the controller's API requests while idle, and its writes after irrelevant changes. Lease renewals are
- * excluded.
+ * excluded. The report for the CLI costs up to 37 requests every five minutes (docs/dev/decisions/0029-controller-report.md).
+ * This measurement ends before the second report is due, so it checks that nothing else has caused one.
  */
 async function measureIdle({ server }: BenchClusterFixture): Promise<Measurement[]> {
   const before = filterControllerRequests(server.readAuditEvents()).length
@@ -122,6 +123,14 @@ async function measureIdle({ server }: BenchClusterFixture): Promise<Measurement
       value: requestCount,
       unit: '',
       threshold: 0,
+    },
+    {
+      name: 'controller: writes of its report from its start until rest; it repeats every 5 minutes',
+      value: filterControllerWrites(server.readAuditEvents()).filter(
+        ({ objectRef }) => objectRef?.name === 'metallb-controller-report',
+      ).length,
+      unit: '',
+      threshold: 1,
     },
     {
       name: `controller: API writes for ${RELABELLED_COUNT} Services that only get a label`,

@@ -116,17 +116,20 @@ export function assertValidAllocations(addresses: ReadonlyMap<string, string>, l
 }
 
 /**
- * Returns the controller's API writes from audit event `since` on, as `verb resource name`. Lease renewals are
- * excluded.
+ * Returns the controller's API writes from audit event `since` on, as `verb resource name`. The periodic ones are
+ * excluded: Lease renewals, the report for the CLI, and its webhook probe, which is a dry run.
  */
 export function listControllerWrites(server: ApiServer, since: number): string[] {
   return server
     .readAuditEvents()
     .slice(since)
-    .filter(
-      (event) => isControllerRequest(event) && !READ_VERBS.has(event.verb) && event.objectRef?.resource !== 'leases',
-    )
+    .filter((event) => isControllerRequest(event) && !READ_VERBS.has(event.verb) && !isPeriodicWrite(event))
     .map(({ verb, objectRef }) => `${verb} ${objectRef?.resource} ${objectRef?.name ?? ''}`.trim())
+}
+
+function isPeriodicWrite({ objectRef, requestURI }: AuditEvent): boolean {
+  const isWebhookProbe = objectRef?.resource === 'communities' && requestURI.includes('dryRun=All')
+  return objectRef?.resource === 'leases' || objectRef?.name === 'metallb-controller-report' || isWebhookProbe
 }
 
 function isControllerRequest({ userAgent, stage }: AuditEvent): boolean {

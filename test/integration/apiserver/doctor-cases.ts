@@ -64,7 +64,7 @@ async function startController(args: readonly string[] = []): Promise<Controller
 
 type CommandResult = Readonly<{ status: number; text: string }>
 
-/** Runs `metallb doctor` against a controller's run directory, as `kubectl metallb doctor` does. */
+/** Runs `metallb doctor` against a controller's run directory, as inside its container. */
 async function runDoctor(output: 'table' | 'json', { runDirectory }: ControllerPod = pod): Promise<CommandResult> {
   const { promise, resolve } = Promise.withResolvers<CommandResult>()
   execFile(LAUNCHER, ['doctor', '-o', output, '--run-dir', runDirectory], (error, stdout, stderr) => {

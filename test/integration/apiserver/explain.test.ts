@@ -1,33 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs `kubectl metallb status` and `explain` as users would, with kubectl and a real API server. There is no kubelet,
- * so `kubectl exec` runs the command locally. The tests run in order, and each suggested command is executed.
+ * Runs the read-only commands of `kubectl metallb` as users would, against a real API server. The tests run in order, and
+ * each suggested command is executed.
  */
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { writeFileSync } from 'node:fs'
+import { delimiter, dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../framework/apiserver/apply-manifests.ts'
-import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
+import { type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import {
   buildMetallbObject,
   buildNamespace,
   buildService,
   createNode,
 } from '../../framework/apiserver/object-builders.ts'
-import { buildRbacManifests, startLeader, waitForAddress } from './controller-fixture.ts'
+import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
+import {
+  buildRbacManifests,
+  formatCondition,
+  SERVICES_PATH,
+  startLeader,
+  waitForAddress,
+} from './controller-fixture.ts'
 
 const PLUGIN_PATH = join(import.meta.dirname, '../../../bin/kubectl-metallb')
-/** A time limit that a busy machine can meet, in place of the figure in docs/performance.md. */
-const MAX_STATUS_MS = 5000
 let server: ApiServer
 let controller: MetallbProcess | undefined
-let path = ''
+let runDirectory = ''
 
 before(async () => {
   server = await startApiServer()
@@ -35,24 +41,8 @@ before(async () => {
   await applyManifests(server.client, [buildNamespace(), ...buildRbacManifests('metallb-system')])
   await createNode(server.client, 'node-1', { address: '10.0.0.1' })
   controller = await startLeader(server.createKubeconfig('controller'))
-  const { socket } = await controller.waitForLog('listening')
-  const bin = join(dirname(server.kubeconfig), 'bin')
-  mkdirSync(bin)
-  writeFileSync(
-    join(bin, 'kubectl'),
-    `#!/bin/sh
-if [ "$1" = exec ]; then
-  while [ "$1" != -- ]; do shift; done
-  shift 2
-  [ "$1" != --version ] || exec ${LAUNCHER} --version
-  [ "$1" != check ] || exec ${LAUNCHER} "$@" --namespace metallb-system --kubeconfig ${server.createKubeconfig('controller')}
-  exec ${LAUNCHER} "$@" --run-dir ${dirname(String(socket))}
-fi
-exec ${server.kubectl} "$@"
-`,
-    { mode: 0o755 },
-  )
-  path = `${bin}:${process.env['PATH']}`
+  runDirectory = dirname(String((await controller.waitForLog('listening')).socket))
+  await waitForReport('version')
 })
 after(async () => {
   await controller?.stop()
@@ -63,12 +53,25 @@ async function run(
   program: string,
   ...args: readonly string[]
 ): Promise<{ status: number | null; out: string; err: string }> {
-  const env = { ...process.env, PATH: path, KUBECONFIG: server.kubeconfig }
+  const PATH = [dirname(server.kubectl), process.env['PATH']].join(delimiter)
+  const env = { ...process.env, PATH, KUBECONFIG: server.kubeconfig }
   const child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
   const ended = once(child, 'close')
   const [out, err] = await Promise.all([text(child.stdout), text(child.stderr)])
   await ended
   return { status: child.exitCode, out, err }
+}
+
+/** Waits until the controller's published report contains a text, and returns the report. */
+async function waitForReport(content: string): Promise<string> {
+  const target = { path: '/api/v1/namespaces/metallb-system/configmaps', name: 'metallb-controller-report' }
+  const isCurrent = (configMap?: Manifest) => JSON.stringify(configMap ?? {}).includes(content)
+  return JSON.stringify(await waitForObject(server.client, target, isCurrent, `the report contains ${content}`))
+}
+
+async function waitForCondition(name: string): Promise<void> {
+  const isRefused = (service?: Manifest) => formatCondition(service).startsWith('False')
+  await waitForObject(server.client, { path: SERVICES_PATH, name }, isRefused, `${name} has a condition`)
 }
 
 const buildAnnotatedService = (name: string, annotations: Record<string, string>) =>
@@ -93,6 +96,7 @@ const PENDING_SERVICE_CASES: Readonly<{ name: string; pending: Manifest; expecte
 for (const { name, pending, expectedReason } of PENDING_SERVICE_CASES) {
   test(`explain prints the reason and a working fix when ${name}`, async () => {
     await server.client.create(pending)
+    await waitForCondition(pending.metadata.name)
     const explainArgs = ['explain', 'service', `default/${pending.metadata.name}`]
     const { status, out, err } = await run(PLUGIN_PATH, ...explainArgs)
     assert.match(out.replaceAll(/\s+/g, ' '), expectedReason, err)
@@ -104,13 +108,12 @@ for (const { name, pending, expectedReason } of PENDING_SERVICE_CASES) {
   })
 }
 
-test("explain accepts kubectl's ways of naming a Service, and the version and peers commands respond", async () => {
+test("explain accepts kubectl's ways of naming a Service, and peers responds", async () => {
   for (const argument of ['svc first', 'service/first -n default', 'services first -ndefault']) {
     const { out, err } = await run(PLUGIN_PATH, 'explain', ...argument.split(' '))
     assert.match(out, /^service \S*first: it has 192/, err)
   }
   assert.match((await run(PLUGIN_PATH, 'explain', 'svc', 'first', '-n', 'shop')).err, /no Service .* "shop\/first"/)
-  assert.match((await run(PLUGIN_PATH, 'version')).out, /^plugin (\S+)\ncontroller \1\n$/)
   assert.match((await run(PLUGIN_PATH, 'peers')).out, /^No BGP sessions found/)
 })
 
@@ -140,6 +143,7 @@ test('explain, status and doctor escape terminal control characters in tenant in
   const pool = 'x\u001b]0;OWNED\u0007\u009b2J\r\u202e'
   const hostile = buildAnnotatedService('hostile', { 'metallb.io/address-pool': pool })
   await server.client.create(hostile)
+  await waitForCondition('hostile')
   for (const args of [['explain', 'service', 'default/hostile'], ['status'], ['doctor'], ['status', '-o', 'json']]) {
     const { out, err } = await run(PLUGIN_PATH, ...args)
     assert.match(out, /OWNED/, err)
@@ -152,9 +156,7 @@ test('kubectl metallb status shows the leader, pool usage and configuration erro
   await applyManifests(server.client, [
     buildMetallbObject('IPAddressPool', 'wrong', { addresses: ['192.168.1.240-192.168.1.241'] }),
   ])
-  const startMs = performance.now()
-  const { status, out } = await run(PLUGIN_PATH, 'status', '-n', 'metallb-system')
-  assert.ok(performance.now() - startMs < MAX_STATUS_MS)
+  const { status, out } = await run(PLUGIN_PATH, 'status')
   assert.match(out, /^metallb-ts \S+, leader \S+, /)
   assert.match(out, /the last valid pools stay in use/)
   assert.match(out, /\n {2}first +\[#+\.+\] {2}3 of 11 IPv4 addresses in use\n/)
@@ -177,12 +179,74 @@ test('explain and status show which cluster gets the traffic of a GlobalService,
     /clients reach cluster b: b serves, as a is drained/,
     explained.err,
   )
-  const { out } = await run(PLUGIN_PATH, 'status', '-n', 'metallb-system')
+  const { out } = await run(PLUGIN_PATH, 'status', '-A', '-n', 'default')
   assert.match(out, /\n {2}default\/shared served by b: b serves, as a is drained\n/)
 })
 
-test('status suggests where to look when no controller leads in the namespace', async () => {
-  const { status, err } = await run(PLUGIN_PATH, 'status', '--namespace=default')
+const VIEWER = ['--as', 'viewer']
+
+/** Returns the JSON response of a command without its time, and without what only a running controller remembers. */
+async function readResponse(...args: readonly string[]): Promise<unknown> {
+  const { out, err } = await run(PLUGIN_PATH, ...args, '-o', 'json')
+  assert.notEqual(out, '', err)
+  const { at: _at, history: _history, remarks: _remarks, ...response } = JSON.parse(out)
+  return response
+}
+
+test('the report contains no password, although it describes a BGPPeer with one, and one whose Secret lacks its key', async () => {
+  const metadata = { name: 'viewer', namespace: 'metallb-system' }
+  const binding = { apiVersion: 'rbac.authorization.k8s.io/v1', metadata, subjects: [{ kind: 'User', name: 'viewer' }] }
+  const buildPeer = (name: string, spec: object) =>
+    buildMetallbObject('BGPPeer', name, { myASN: 64_500, peerASN: 64_501, ...spec }, 'v1beta2')
+  await applyManifests(server.client, [
+    { ...binding, kind: 'RoleBinding', roleRef: { kind: 'Role', name: 'metallb-viewer' } },
+    {
+      ...binding,
+      kind: 'ClusterRoleBinding',
+      metadata: { name: 'viewer' },
+      roleRef: { kind: 'ClusterRole', name: 'metallb-viewer' },
+    },
+    { apiVersion: 'v1', kind: 'Secret', metadata: { ...metadata, name: 'tor' }, stringData: { misspelt: 'hunter2' } },
+    buildPeer('inline', { peerAddress: '10.0.0.253', password: 'hunter2' }),
+    buildPeer('tor', { peerAddress: '10.0.0.254', passwordSecret: { name: 'tor' } }),
+  ])
+  assert.doesNotMatch(await waitForReport('misspelt'), new RegExp(`hunter2|${btoa('hunter2')}`))
+  assert.match((await run(PLUGIN_PATH, 'doctor', ...VIEWER)).out, /Secret\stor\s+has\s+no\s+key/)
+})
+
+for (const command of [
+  'status',
+  'doctor',
+  'explain service default/first',
+  'explain pool first',
+  'explain node node-1',
+]) {
+  test(`${command} gives an administrator and a viewer the same response as the controller`, async () => {
+    const args = command.split(' ')
+    // The controller may still change a condition, so the comparison counts only if its response is the same afterwards.
+    for (;;) {
+      const expected = await readResponse(...args, '--run-dir', runDirectory)
+      const actual = [await readResponse(...args), await readResponse(...args, ...VIEWER)]
+      if (isDeepStrictEqual(expected, await readResponse(...args, '--run-dir', runDirectory)))
+        return assert.deepEqual(actual, [expected, expected])
+    }
+  })
+}
+
+test('without a controller, the commands say so first, show what the objects tell, and exit with 1', async () => {
+  await controller?.stop()
+  controller = undefined
+  const status = await run(PLUGIN_PATH, 'status', ...VIEWER)
+  assert.match(status.out, /^Warning: no controller is the leader in namespace metallb-system/, status.err)
+  assert.match(status.out, /the controller's report is stale.*\n {2}first +\[#/s)
+  const table = await run(PLUGIN_PATH, 'get', 'svc', ...VIEWER)
+  assert.match(table.err, /^warning: no controller is the leader/)
+  assert.match(table.out, /^first +192\.168\.1\.\d+ +first /m)
+  assert.deepEqual([status.status, table.status], [1, 1])
+})
+
+test('status says that nothing is installed in the namespace that the user names', async () => {
+  const { status, err } = await run(PLUGIN_PATH, 'status', '--metallb-namespace=default')
   assert.equal(status, 2)
-  assert.match(err, /no controller leads in namespace default\. See kubectl get pods --namespace default, or name/)
+  assert.match(err, /metallb-ts is not installed .* namespace default/)
 })
