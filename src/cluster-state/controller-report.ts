@@ -106,16 +106,17 @@ function parseCertificate(certificate: unknown): ControllerReport['certificate']
   return { endMs, secret: SECRET_NAME.test(secret) ? secret : '' }
 }
 
+const parsePod = (pod: unknown): PodSummary => ({
+  name: readText(pod, 'name'),
+  address: '',
+  isReady: getNestedField(pod, 'isReady') === true,
+  waitingReason: readText(pod, 'waitingReason'),
+  schedulingError: readText(pod, 'schedulingError'),
+  nodeSelector: toStringMap(getNestedField(pod, 'nodeSelector')),
+  ports: [],
+})
+
 function parseBackends(backends: unknown): ServiceBackends {
-  const parsePod = (pod: unknown): PodSummary => ({
-    name: readText(pod, 'name'),
-    address: '',
-    isReady: getNestedField(pod, 'isReady') === true,
-    waitingReason: readText(pod, 'waitingReason'),
-    schedulingError: readText(pod, 'schedulingError'),
-    nodeSelector: toStringMap(getNestedField(pod, 'nodeSelector')),
-    ports: [],
-  })
   return {
     selector: toStringMap(getNestedField(backends, 'selector')),
     pods: readList(backends, 'pods').map(parsePod),

@@ -26,8 +26,10 @@ export function parseKindAndName<Kind extends string>(
 ): Readonly<{ kind: Kind; name: string }> {
   const [typedKind = '', ...parts] = args.join('/').split('/')
   const word = typedKind.toLowerCase().replace(/\.metallb\.io$/, '')
-  const forms = [word, word.replace(/s$/, ''), word.replace(/es$/, '')].map((form) => KIND_ALIASES.get(form) ?? form)
-  const kind = kinds.find((one) => forms.includes(one))
+  const forms = new Set(
+    [word, word.replace(/s$/, ''), word.replace(/es$/, '')].map((form) => KIND_ALIASES.get(form) ?? form),
+  )
+  const kind = kinds.find((one) => forms.has(one))
   if (kind !== undefined) return { kind, name: parts.join('/') }
   const suggestion = findClosestMatch(typedKind, kinds)
   const hint = suggestion === undefined ? `expected one of: ${kinds.join(', ')}` : `did you mean ${suggestion}?`

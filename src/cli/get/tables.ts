@@ -30,9 +30,11 @@ const UNKNOWN = '<unknown>'
 /** With BGP, hundreds of nodes may announce a Service. `-o wide` lists them all. */
 const MAX_LISTED_NODES = 3
 
+const listAnnouncers = ({ announcers }: ServiceStatusRow, field: 'node' | 'protocol') =>
+  announcers && [...new Set(announcers.map((announcer) => announcer[field]))].toSorted()
+
+/** Renders the table of Services, which `status -o wide` also prints. */
 export function renderServiceTable(rows: readonly ServiceStatusRow[], { isWide, hasNamespace }: TableOptions): string {
-  const listAnnouncers = ({ announcers }: ServiceStatusRow, field: 'node' | 'protocol') =>
-    announcers && [...new Set(announcers.map((announcer) => announcer[field]))].toSorted()
   return formatTable(rows, {
     ...(hasNamespace && { NAMESPACE: ({ service }: ServiceStatusRow) => service.slice(0, service.indexOf('/')) }),
     NAME: ({ service }) => service.slice(service.indexOf('/') + 1),
@@ -48,8 +50,9 @@ export function renderServiceTable(rows: readonly ServiceStatusRow[], { isWide, 
   })
 }
 
+const formatUsage = (usage: PoolStatusRow['ipv4']) => (usage ? `${usage.used}/${usage.total ?? 'many'}` : NONE)
+
 export function renderPoolTable(rows: readonly PoolStatusRow[], { isWide }: TableOptions): string {
-  const formatUsage = (usage: PoolStatusRow['ipv4']) => (usage ? `${usage.used}/${usage.total ?? 'many'}` : NONE)
   return formatTable(rows, {
     NAME: ({ name }) => name,
     ADDRESSES: ({ addresses }) => formatCell(addresses.map((range) => range.replaceAll(' ', ''))),

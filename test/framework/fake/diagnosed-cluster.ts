@@ -32,6 +32,8 @@ import { FakeCommandContext } from './cli-context.ts'
 
 export const PEER_WITH_SECRET = buildPeerObject('tor', { peerAddress: '10.0.0.254', passwordSecret: { name: 'tor' } })
 
+const inNamespace = (name: string, labels = {}) => ({ metadata: { namespace: NAMESPACE, name, labels } })
+
 /** Builds a LoadBalancer Service with an address from the pool `lan`, or a pending one if `ip` is ''. */
 export function buildLoadBalancer(key: string, ip: string, spec: object = {}): object {
   const [namespace, name] = key.split('/')
@@ -48,7 +50,6 @@ export function buildLoadBalancer(key: string, ip: string, spec: object = {}): o
 export function createDiagnosedCluster(): FakeCommandContext {
   const context = new FakeCommandContext()
   const { api } = context.cluster
-  const inNamespace = (name: string, labels = {}) => ({ metadata: { namespace: NAMESPACE, name, labels } })
   context.cluster.setLeader()
   api.put(NODES, buildNodeObject('node-1'))
   api.put(IP_ADDRESS_POOLS, buildPoolObject('lan', ['192.0.2.10-192.0.2.19']))

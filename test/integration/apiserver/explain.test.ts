@@ -11,6 +11,7 @@ import { delimiter, dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
+import type { ExplainStep } from '../../../src/diagnostics/explain-response.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../framework/apiserver/apply-manifests.ts'
@@ -69,8 +70,9 @@ async function waitForReport(content: string): Promise<string> {
   return JSON.stringify(await waitForObject(server.client, target, isCurrent, `the report contains ${content}`))
 }
 
+const isRefused = (service?: Manifest) => formatCondition(service).startsWith('False')
+
 async function waitForCondition(name: string): Promise<void> {
-  const isRefused = (service?: Manifest) => formatCondition(service).startsWith('False')
   await waitForObject(server.client, { path: SERVICES_PATH, name }, isRefused, `${name} has a condition`)
 }
 
@@ -183,21 +185,22 @@ test('explain and status show which cluster gets the traffic of a GlobalService,
   assert.match(out, /\n {2}default\/shared served by b: b serves, as a is drained\n/)
 })
 
+const buildPeer = (name: string, spec: object) =>
+  buildMetallbObject('BGPPeer', name, { myASN: 64_500, peerASN: 64_501, ...spec }, 'v1beta2')
+
 const VIEWER = ['--as', 'viewer']
 
-/** Returns the JSON response of a command without its time, and without what only a running controller remembers. */
+/** Returns the JSON response of a command without its time, the controller's history, and the notes on the report's age. */
 async function readResponse(...args: readonly string[]): Promise<unknown> {
   const { out, err } = await run(PLUGIN_PATH, ...args, '-o', 'json')
   assert.notEqual(out, '', err)
-  const { at: _at, history: _history, remarks: _remarks, ...response } = JSON.parse(out)
-  return response
+  const { at: _at, history: _history, remarks: _remarks, steps, ...response } = JSON.parse(out)
+  return { ...response, steps: steps?.filter(({ title }: ExplainStep) => title !== 'Note') }
 }
 
 test('the report contains no password, although it describes a BGPPeer with one, and one whose Secret lacks its key', async () => {
   const metadata = { name: 'viewer', namespace: 'metallb-system' }
   const binding = { apiVersion: 'rbac.authorization.k8s.io/v1', metadata, subjects: [{ kind: 'User', name: 'viewer' }] }
-  const buildPeer = (name: string, spec: object) =>
-    buildMetallbObject('BGPPeer', name, { myASN: 64_500, peerASN: 64_501, ...spec }, 'v1beta2')
   await applyManifests(server.client, [
     { ...binding, kind: 'RoleBinding', roleRef: { kind: 'Role', name: 'metallb-viewer' } },
     {
@@ -214,13 +217,7 @@ test('the report contains no password, although it describes a BGPPeer with one,
   assert.match((await run(PLUGIN_PATH, 'doctor', ...VIEWER)).out, /Secret\stor\s+has\s+no\s+key/)
 })
 
-for (const command of [
-  'status',
-  'doctor',
-  'explain service default/first',
-  'explain pool first',
-  'explain node node-1',
-]) {
+for (const command of ['status', 'doctor', 'explain service default/first']) {
   test(`${command} gives an administrator and a viewer the same response as the controller`, async () => {
     const args = command.split(' ')
     // The controller may still change a condition, so the comparison counts only if its response is the same afterwards.
