@@ -2,7 +2,6 @@
 /** Formats the CLI's terminal output: line width, colors and word wrapping. */
 import { styleText } from 'node:util'
 import { escapeForTerminal } from '../lib/terminal-escape.ts'
-import type { CommandOutput } from './exit-codes-and-output.ts'
 
 export type TerminalLayout = Readonly<{
   /** Line width of the terminal output in characters. */
@@ -17,18 +16,6 @@ export type TerminalLayout = Readonly<{
 const TEXT_STYLES = { title: 'bold', bad: 'red', good: 'green' } as const
 /** Line width used when stdout is not a terminal and no width is given. */
 const DEFAULT_WIDTH_COLUMNS = 80
-
-/**
- * Returns the line width and text styling for stdout. Color is enabled if stdout is a terminal and NO_COLOR is not set.
- * `columns` is the width of a remote terminal, as with `kubectl exec`, or 0 if there is none.
- */
-export function detectTerminalLayout({ columns }: Readonly<{ columns: number }>): TerminalLayout {
-  const styleOptions = columns > 0 ? { validateStream: false } : { stream: process.stdout }
-  return {
-    width: columns || process.stdout.columns || DEFAULT_WIDTH_COLUMNS,
-    paint: (style, text) => styleText(TEXT_STYLES[style], text, styleOptions),
-  }
-}
 
 /** Returns the layout of a stream. `columns` is undefined if the stream is not a terminal. */
 export function createTerminalLayout({
@@ -47,15 +34,6 @@ export const CLEAR_SCREEN = '\u001b[H\u001b[2J\u001b[3J'
 /** Matches the ANSI escape sequences that `paint` emits. */
 // oxlint-disable-next-line no-control-regex
 const STYLE_ESCAPE = /(\u001b\[(?:1|22|3[129])m)/
-
-/**
- * Writes a command's output to stdout and sets the exit code. Color sequences are preserved, and other control
- * characters are escaped.
- */
-export function printStyledOutput({ text, status }: CommandOutput): void {
-  process.stdout.write(escapeStyledText(text))
-  process.exitCode = status
-}
 
 /** Escapes all control characters except the sequences that `paint` emits. */
 export function escapeStyledText(text: string): string {

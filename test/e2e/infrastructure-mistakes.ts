@@ -194,7 +194,7 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
       name: 'status and doctor report that no controller is running',
       inject: (admin) => admin.mustRun(`${KUBECTL_METALLB_SYSTEM} scale deployment controller --replicas 0`),
       diagnoseCommand: `${STATUS_COMMAND}; kubectl metallb doctor`,
-      expectedOutput: /(no controller leads in namespace metallb-system\. See kubectl get pods.*){2}/,
+      expectedOutput: /(Warning: no controller is the leader in namespace metallb-system: .*\(noLeader\).*){2}/,
       async fix(admin) {
         await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} scale deployment controller --replicas 3`)
         await waitForReadyPods(admin.cluster, 'deployments', 'controller', 3)
@@ -239,7 +239,7 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
       name: 'status and doctor report that the namespace is deleted',
       inject: (admin) => admin.mustRun('kubectl delete namespace metallb-system --wait=false'),
       diagnoseCommand: `${STATUS_COMMAND}; kubectl metallb doctor`,
-      expectedOutput: /(namespace metallb-system is deleted.*Install .*){2}/,
+      expectedOutput: /(namespace metallb-system is being deleted.*install metallb-ts again.*){2}/,
     },
   ],
 }
