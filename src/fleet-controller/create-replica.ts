@@ -105,6 +105,7 @@ export function createFleetReplica(
     witnessAddress: flags.witness ? formatIp(flags.witness.address) : '',
   }
   registerFleetMetrics(metrics, sources)
+  const buildReport = () => (isLeader() && remotes.hasSynced ? buildFleetReport(sources) : null)
 
   const onEvents = (events: readonly ObjectWatchEvent[]) => {
     pods.applyEvents(events)
@@ -140,7 +141,6 @@ export function createFleetReplica(
     })
     if (!replica.signal.aborted) await replica.source.start({ onEvents, onProblems: () => {} })
     fleet.start()
-    const buildReport = () => (isLeader() && remotes.hasSynced ? buildFleetReport(sources) : null)
     runInBackground('publishing the report', publishFleetReports({ ...baseDeps, buildReport }, replica.signal))
   }
   const stop = async () => {

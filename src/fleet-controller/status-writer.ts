@@ -10,7 +10,7 @@ import type { GlobalServiceEvaluation } from '../fleet/global-service-evaluation
 import type { GlobalServiceProblem } from '../fleet/global-service-problems.ts'
 import { serializeGlobalServiceStatus } from '../fleet/global-service-status-codec.ts'
 import { findWorstClusterProblem, type MemberProblem } from '../fleet/member-problems.ts'
-import { listMemberStates } from '../fleet/member-states.ts'
+import { serializeMemberStates } from '../fleet/member-states.ts'
 import type { Clock, Timer } from '../lib/clock.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import { formatProblem } from '../lib/config-problem.ts'
@@ -131,7 +131,7 @@ export class GlobalServiceStatusWriter {
     const leaderSince = (isConfirmed && this.#leaderSince) || getNestedString(object['status'], 'leaderSince') || null
     this.#writeStatus(key, object, {
       fields: {
-        ...serializeGlobalServiceStatus(status, listMemberStates(evaluation)),
+        ...serializeGlobalServiceStatus(status, serializeMemberStates(evaluation)),
         standby: standby.length > 0 ? standby : null,
         leaderSince,
       },

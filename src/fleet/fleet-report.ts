@@ -43,7 +43,7 @@ export function formatPoolRanges({ metadata, spec }: KubeObject): string {
 /** Formats as many of a cluster's `count` pools as the report holds, followed by the number of the others. */
 export function summarizePools(pools: Iterable<KubeObject>, count: number): readonly string[] {
   const listed = count > MAX_POOLS ? MAX_POOLS - 1 : count
-  const lines = [...Iterator.from(pools).take(listed).map(formatPoolRanges)]
+  const lines = Iterator.from(pools).take(listed).map(formatPoolRanges).toArray()
   return listed < count ? [...lines, `and ${count - listed} more`] : lines
 }
 

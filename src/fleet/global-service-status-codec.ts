@@ -8,7 +8,6 @@ import { getNestedField, getNestedList, getNestedString, type UnstructuredObject
 import { formatIp, type Ip, parseIp } from '../net/ip.ts'
 import type { HealthProbeHistory } from './member-health.ts'
 import { type MemberProblem, parseMemberProblemCode } from './member-problems.ts'
-import { type MemberState, serializeMemberState } from './member-states.ts'
 
 export type MemberClusterReport = Readonly<{
   cluster: string
@@ -65,21 +64,21 @@ const HEALTH_VALUES = { up: 'Up', down: 'Down', unknown: 'Unknown' } as const
 
 /**
  * Returns the `status` fields of a GlobalService as they are written to the API server. A null value removes the field.
+ * `memberFields` has additional fields for the entries of `members`, keyed by cluster.
  */
 export function serializeGlobalServiceStatus(
   { report, serving, message, probeAt, addresses, problems }: MemberClusterStatus,
-  memberStates?: ReadonlyMap<string, MemberState>,
+  memberFields?: ReadonlyMap<string, UnstructuredObject>,
 ): UnstructuredObject {
   const members = [...report.observedHealth].map(([cluster, { health, sinceMs, reason }]) => {
     const problem = problems.get(cluster)
-    const state = memberStates?.get(cluster)
     const memberMessage = problem?.message ?? (health === 'down' ? reason : '')
     return {
       cluster,
       health: HEALTH_VALUES[health],
       since: `${new Date(sinceMs).toISOString().slice(0, 19)}Z`,
       addresses: (addresses.get(cluster) ?? []).map(formatIp),
-      ...(state && serializeMemberState(state)),
+      ...memberFields?.get(cluster),
       ...(problem && { code: problem.code }),
       ...(memberMessage !== '' && { message: memberMessage }),
     }

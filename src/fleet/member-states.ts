@@ -8,7 +8,7 @@ import type { GlobalServiceEvaluation } from './global-service-evaluation-types.
 import { MEMBER_IMPAIRMENTS, type MemberImpairment } from './member-impairment.ts'
 import type { FleetMemberSummary } from './status-response.ts'
 
-export type MemberState = Pick<FleetMemberSummary, 'impairment' | 'announces' | 'endpoints'>
+type MemberState = Pick<FleetMemberSummary, 'impairment' | 'announces' | 'endpoints'>
 
 const STATE_VALUES = {
   available: 'Available',
@@ -29,9 +29,14 @@ export function listMemberStates({ candidates, reports }: GlobalServiceEvaluatio
   )
 }
 
-/** Returns the fields `state`, `announces` and `endpoints` of an entry in `status.members`. */
-export function serializeMemberState({ impairment, announces, endpoints }: MemberState): UnstructuredObject {
-  return { state: formatState(impairment), ...(endpoints !== null && { announces, endpoints }) }
+/** Returns the fields `state`, `announces` and `endpoints` of each entry in `status.members`, keyed by cluster. */
+export function serializeMemberStates(evaluation: GlobalServiceEvaluation): ReadonlyMap<string, UnstructuredObject> {
+  return new Map(
+    [...listMemberStates(evaluation)].map(([cluster, { impairment, announces, endpoints }]) => [
+      cluster,
+      { state: formatState(impairment), ...(endpoints !== null && { announces, endpoints }) },
+    ]),
+  )
 }
 
 /** Parses an entry of `status.members`. A missing or unrecognized `state` counts as unknown. */

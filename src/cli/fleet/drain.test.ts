@@ -14,6 +14,8 @@ import { runFleetDrain, runFleetUndrain } from './drain.ts'
 import { evaluateDrain, getDrainExitStatus } from './drain-report.ts'
 import { parseGlobalServiceCopy } from './global-services.ts'
 
+const buildCopies = (status: object) => [parseGlobalServiceCopy(buildGlobalService('a', { status }))]
+
 const OUTCOMES = [
   { name: 'another cluster has taken over', before: 'a', after: 'b', drained: true, expected: ['moved'], status: 0 },
   { name: 'the cluster still serves', before: 'a', after: 'a,b', drained: true, expected: ['remains'], status: 1 },
@@ -24,8 +26,7 @@ const OUTCOMES = [
 ]
 for (const { name, before, after, drained, expected, status } of OUTCOMES) {
   test(`evaluateDrain reports ${expected[0] ?? 'nothing'} if ${name}`, () => {
-    const build = (changes: object) => [parseGlobalServiceCopy(buildGlobalService('a', { status: changes }))]
-    const outcomes = evaluateDrain('a', build({ traffic: before }), build({ traffic: after, drained }))
+    const outcomes = evaluateDrain('a', buildCopies({ traffic: before }), buildCopies({ traffic: after, drained }))
     assert.deepEqual([outcomes.map(({ outcome }) => outcome), getDrainExitStatus(outcomes)], [expected, status])
   })
 }
