@@ -328,7 +328,8 @@ test("a compromised controller receives neither the user's credentials nor a tok
 test('a compromised speaker receives only a token that nothing else accepts, and its response is bounded', async (t) => {
   const pod = await fixture.addPod('node-4', API_SERVER_ADDRESS)
   t.after(() => fixture.server.client.patchStatus(pod, { phase: 'Failed' }))
-  const query = () => requestSpeaker(connectAs('operator'), { node: 'node-4', endpoint: 'peers' })
+  const cluster = connectAs('operator')
+  const query = () => requestSpeaker(cluster, { node: 'node-4', endpoint: 'peers' })
   await retry(async () => {
     recorded = []
     await query()
