@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { listPluginCommands, runCommandLine } from '../../test/framework/fake/cli-command-line.ts'
+import { listUncoveredCommands, runCommandLine } from '../../test/framework/fake/cli-command-line.ts'
 import { FakeCommandContext } from '../../test/framework/fake/cli-context.ts'
 import { CONTROLLER_REPORT_CONFIG_MAP, CONTROLLER_REPORT_KEY } from '../cluster-state/controller-report.ts'
 import { KubeError } from '../kube/api.ts'
@@ -56,8 +56,6 @@ const COMMAND_LINES = [
   'check pools.yaml',
   'version',
 ]
-/** `ui` needs the built page, so cli-roles.test.ts runs it. The others read no cluster. */
-const EXEMPT_COMMANDS = new Set(['ui', 'simulate', 'prefix-list', 'help'])
 
 /** Returns the output of the last command, after checking that it is harmless. */
 function readHarmlessOutput({ stdout, stderr }: FakeCommandContext): string {
@@ -68,11 +66,8 @@ function readHarmlessOutput({ stdout, stderr }: FakeCommandContext): string {
 }
 
 test('the tests of untrusted text cover every command that reads a cluster', () => {
-  const isCovered = (name: string) => COMMAND_LINES.some((line) => `${line} `.startsWith(`${name} `))
-  assert.deepEqual(
-    listPluginCommands().filter((name) => !EXEMPT_COMMANDS.has(name) && !isCovered(name)),
-    [],
-  )
+  // `ui` needs the built page, so cli-roles.test.ts runs it.
+  assert.deepEqual(listUncoveredCommands(COMMAND_LINES), ['ui', 'simulate', 'prefix-list', 'help'])
 })
 
 for (const line of COMMAND_LINES) {

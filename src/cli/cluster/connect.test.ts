@@ -115,8 +115,10 @@ test('the client tunnels through HTTPS_PROXY', async (t) => {
 })
 
 test("--request-timeout=0 disables a request's own timeout", async (t) => {
-  const respond = (response: ServerResponse) => void setTimeout(() => response.end('{}'), 20)
-  const { api } = await setUp(t, { respond, options: { requestTimeout: 0 } })
+  const { api } = await setUp(t, {
+    respond: (response) => void setTimeout(() => response.end('{}'), 20),
+    options: { requestTimeout: 0 },
+  })
   assert.deepEqual(await api.request({ ...GET, timeoutMs: 1 }), {})
 })
 

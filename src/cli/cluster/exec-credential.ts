@@ -5,6 +5,7 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { isatty } from 'node:tty'
 import { getErrorCode, getErrorMessage, OperationalError } from '../../lib/errors.ts'
 import { readStreamText } from '../../lib/read-stream.ts'
 import { getNestedField, getNestedList, getNestedString, tryParseJson } from '../../lib/unstructured.ts'
@@ -57,7 +58,7 @@ async function spawnPlugin({
   cluster,
   user: { exec },
 }: ResolvedContext): Promise<Readonly<{ output: string; exitCode: number | null }>> {
-  const interactive = Boolean(process.stdin.isTTY) && getNestedString(exec, 'interactiveMode') !== 'Never'
+  const interactive = isatty(0) && getNestedString(exec, 'interactiveMode') !== 'Never'
   const extension = getNestedList(cluster, 'extensions').find(
     (one) => getNestedString(one, 'name') === 'client.authentication.k8s.io/exec',
   )

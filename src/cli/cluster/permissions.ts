@@ -1,17 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives from an API request the RBAC permission that it needs, and names a permission that the user lacks. */
 import { hasKubeErrorCode, type KubeError, type KubeRequest } from '../../kube/api.ts'
-import { describeGrantingRole, formatResource } from './roles.ts'
-
-/** The attributes by which RBAC authorizes a request. A field that does not apply is ''. */
-export type Permission = Readonly<{
-  verb: string
-  group: string
-  resource: string
-  subresource: string
-  namespace: string
-  name: string
-}>
+import { describeGrantingRole, formatResource, type Permission } from './roles.ts'
 
 const RESOURCE_PATH =
   /^\/(?:api|apis\/(?<group>[^/]+))\/[^/]+(?:\/namespaces\/(?<namespace>[^/]+))?\/(?<resource>[^/]+)(?:\/(?<name>[^/]+)(?:\/(?<subresource>[^/]+).*)?)?$/

@@ -1,6 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Knows which of the chart's roles grants a permission. A test compares this table with templates/user-rbac.yaml. */
-import type { Permission } from './permissions.ts'
+
+/** The attributes by which RBAC authorizes a request. A field that does not apply is ''. */
+export type Permission = Readonly<{
+  verb: string
+  group: string
+  resource: string
+  subresource: string
+  namespace: string
+  name: string
+}>
 
 export type RoleRule = Readonly<{
   /** The least privileged role with this rule. The operator also has all rules of the viewer. */

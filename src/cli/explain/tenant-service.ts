@@ -122,17 +122,21 @@ function describeEndpoints({ ready, total }: EndpointCount): ExplainFact {
 /** A dual-stack Pod is in one slice of each family, and counts once. An unset `ready` means ready. */
 function countEndpoints(slices: readonly unknown[]): EndpointCount {
   const endpoints = slices.flatMap((slice) => getNestedList(slice, 'endpoints'))
-  const count = (some: readonly unknown[]): number =>
-    new Set(some.map((one) => getNestedString(one, 'targetRef', 'name') || getNestedList(one, 'addresses')[0])).size
   const ready = endpoints.filter((one) => getNestedField(one, 'conditions', 'ready') !== false)
-  return { ready: count(ready), total: count(endpoints) }
+  return { ready: countPods(ready), total: countPods(endpoints) }
+}
+
+function countPods(endpoints: readonly unknown[]): number {
+  return new Set(
+    endpoints.map((one) => getNestedString(one, 'targetRef', 'name') || getNestedList(one, 'addresses')[0]),
+  ).size
 }
 
 /** Returns the latest Events, oldest first, without those of a deleted Service of the same name. */
 function listHistory({ service, events }: TenantView): ExplainResponse['history'] {
-  const uids = ['', getNestedString(service, 'metadata', 'uid')]
+  const uids = new Set(['', getNestedString(service, 'metadata', 'uid')])
   return (events ?? [])
-    .filter((event) => uids.includes(getNestedString(event, 'involvedObject', 'uid')))
+    .filter((event) => uids.has(getNestedString(event, 'involvedObject', 'uid')))
     .flatMap((event) => {
       const at = getTime(event, 'lastTimestamp') ?? getTime(event, 'eventTime')
       return at === null ? [] : { at, message: `${getText(event, 'reason')}: ${getText(event, 'message')}` }

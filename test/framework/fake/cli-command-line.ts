@@ -16,6 +16,11 @@ export function listPluginCommands(): string[] {
   })
 }
 
+/** Returns the plugin's commands that none of the command lines runs. */
+export function listUncoveredCommands(lines: readonly string[]): string[] {
+  return listPluginCommands().filter((name) => !lines.some((line) => `${line} `.startsWith(`${name} `)))
+}
+
 /**
  * Parses a command line, runs its command and returns the exit status. The output is recorded in `context`. By default
  * the command runs against the fake clusters and the fake clock of `context`.

@@ -4,7 +4,8 @@
  * schemas and no defaults, and it treats the status subresource like its object.
  */
 import assert from 'node:assert/strict'
-import { getRequiredPermission, type Permission } from '../../../src/cli/cluster/permissions.ts'
+import { getRequiredPermission } from '../../../src/cli/cluster/permissions.ts'
+import type { Permission } from '../../../src/cli/cluster/roles.ts'
 import {
   JSON_PATCH_CONTENT_TYPE,
   type KubeApi,

@@ -72,13 +72,13 @@ export class CliFixture {
     }
     await client.create(node)
     this.controller = await startLeader(this.server.createKubeconfig('controller'))
-    const request = (ip: string) => ({ annotations: { 'metallb.io/loadBalancerIPs': ip } })
-    const foreign = buildService('web', {}, { namespace: OTHER_NAMESPACE, ...request('192.0.2.9') })
+    const request = { annotations: { 'metallb.io/loadBalancerIPs': '192.0.2.9' } }
+    const foreign = buildService('web', {}, { namespace: OTHER_NAMESPACE, ...request })
     await applyManifests(client, [foreign, buildService('web'), buildEndpointSlice('web', ['node-1'])])
     await waitForAddress(this.server, 'web')
     await applyManifests(client, [buildService('next'), buildEndpointSlice('next', ['node-1'])])
     await waitForAddress(this.server, 'next')
-    await client.apply(buildService('pending', {}, request('192.0.2.9')))
+    await client.apply(buildService('pending', {}, request))
     const pending = { path: '/api/v1/namespaces/default/services', name: 'pending' }
     await waitForObject(client, pending, (one) => JSON.stringify(one).includes('AddressAssigned'), 'it has a condition')
     const report = { path: `/api/v1/namespaces/${NAMESPACE}/configmaps`, name: 'metallb-controller-report' }
@@ -182,14 +182,15 @@ function buildConfiguration(): readonly Manifest[] {
   ]
 }
 
+const bind = (user: User, role: Readonly<{ kind: string; name: string }>, namespace?: string): Manifest => ({
+  apiVersion: `${RBAC_GROUP}/v1`,
+  kind: namespace === undefined ? 'ClusterRoleBinding' : 'RoleBinding',
+  metadata: { name: `${user}-${role.name}`, ...(namespace && { namespace }) },
+  roleRef: { apiGroup: RBAC_GROUP, ...role },
+  subjects: [{ kind: 'ServiceAccount', name: user, namespace: 'default' }],
+})
+
 function buildBindings(): readonly Manifest[] {
-  const bind = (user: User, role: Readonly<{ kind: string; name: string }>, namespace?: string): Manifest => ({
-    apiVersion: `${RBAC_GROUP}/v1`,
-    kind: namespace === undefined ? 'ClusterRoleBinding' : 'RoleBinding',
-    metadata: { name: `${user}-${role.name}`, ...(namespace && { namespace }) },
-    roleRef: { apiGroup: RBAC_GROUP, ...role },
-    subjects: [{ kind: 'ServiceAccount', name: user, namespace: 'default' }],
-  })
   return [
     ...(['viewer', 'operator'] as const).flatMap((user) => [
       bind(user, { kind: 'ClusterRole', name: `metallb-${user}` }),

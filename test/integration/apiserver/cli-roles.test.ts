@@ -11,7 +11,7 @@ import { after, before, test } from 'node:test'
 import { buildWebUi } from '../../../tools/build-ui.ts'
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
-import { listPluginCommands } from '../../framework/fake/cli-command-line.ts'
+import { listUncoveredCommands } from '../../framework/fake/cli-command-line.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { registerConventionTests } from './cli-conventions-suite.ts'
 import { BGP_PASSWORD, CliFixture, OTHER_NAMESPACE, USERS, type User } from './cli-fixture.ts'
@@ -31,7 +31,6 @@ const NO_LEADER = /no controller is the leader in namespace metallb-system: Pod 
 const WARNS = { withoutController: { status: 1, output: NO_LEADER } }
 const REFUSES = { withoutController: { status: 2, output: NO_LEADER } }
 const NO_FLEET = { status: 2, output: /fleet/ }
-const OFFLINE_COMMANDS = new Set(['simulate', 'prefix-list', 'help'])
 
 const COMMANDS: readonly CommandCase[] = [
   { line: 'status', needs: 'viewer', status: 1, output: /default\/pending.*3 of 9 IPv4/, ...WARNS },
@@ -92,11 +91,7 @@ async function assertOutcome(user: User, { line, needs }: CommandCase, expected:
 }
 
 test('the table of commands covers every command that reads a cluster', () => {
-  const isCovered = (name: string) => COMMANDS.some(({ line }) => `${line} `.startsWith(`${name} `))
-  assert.deepEqual(
-    listPluginCommands().filter((name) => !OFFLINE_COMMANDS.has(name) && !isCovered(name)),
-    [],
-  )
+  assert.deepEqual(listUncoveredCommands(COMMANDS.map(({ line }) => line)), ['simulate', 'prefix-list', 'help'])
 })
 
 for (const command of COMMANDS) {
