@@ -2774,6 +2774,10 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [get, list]
+  # For fleet check, which finds the pools in any namespace.
+  - apiGroups: [metallb.io]
+    resources: [ipaddresspools]
+    verbs: [get, list]
   - apiGroups: [fleet.metallb.io]
     resources: [globalservices]
     verbs: [get, list, watch]
@@ -2800,6 +2804,10 @@ rules:
     verbs: [get, list]
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
+    verbs: [get, list]
+  # For fleet check, which finds the pools in any namespace.
+  - apiGroups: [metallb.io]
+    resources: [ipaddresspools]
     verbs: [get, list]
   - apiGroups: [fleet.metallb.io]
     resources: [globalservices]

@@ -65,6 +65,7 @@ export class CliFixture {
     await applyManifests(client, [...manifests, buildNamespace(OTHER_NAMESPACE), ...buildBindings()])
     await this.#createNodeAndPod()
     await applyManifests(client, buildConfiguration())
+    await this.#writeStatuses()
     const node = {
       apiVersion: 'v1',
       kind: 'Node',
@@ -138,6 +139,22 @@ export class CliFixture {
     await this.server.stop()
   }
 
+  /** Writes what a speaker and a fleet controller would, so that the changing commands have something to change. */
+  async #writeStatuses(): Promise<void> {
+    const lastTransitionTime = '2026-01-01T00:00:00Z'
+    const pending = {
+      type: 'metallb.io/failbackPending',
+      status: 'True',
+      reason: 'Pending',
+      message: '',
+      lastTransitionTime,
+    }
+    for (const object of buildConfiguration()) {
+      if (object.kind === 'ConfigurationState') await this.server.client.patchStatus(object, { conditions: [pending] })
+      if (object.kind === 'GlobalService') await this.server.client.patchStatus(object, { cluster: 'a' })
+    }
+  }
+
   /** The API server starts to enforce a new admission policy after about a second. */
   async #waitForPolicy(): Promise<void> {
     const request = { path: '/api/v1/nodes/node-1?dryRun=All', body: { spec: { unschedulable: true } } }
@@ -163,6 +180,7 @@ export class CliFixture {
 
 function buildConfiguration(): readonly Manifest[] {
   const peer = { myASN: 64_512, peerASN: 64_513, peerAddress: '198.51.100.1', password: BGP_PASSWORD }
+  const drained = { 'fleet.metallb.io/drain': 'true' }
   const shared = { address: '203.0.113.10', healthCheck: { tcp: { port: 80 } } }
   return [
     buildPool('lan', '192.0.2.1-192.0.2.9'),
@@ -178,6 +196,12 @@ function buildConfiguration(): readonly Manifest[] {
       kind: 'GlobalService',
       metadata: { namespace: 'default', name: 'shop' },
       spec: shared,
+    },
+    {
+      apiVersion: 'fleet.metallb.io/v1alpha1',
+      kind: 'GlobalService',
+      metadata: { namespace: 'default', name: 'drained', annotations: drained },
+      spec: { ...shared, address: '203.0.113.12' },
     },
   ]
 }

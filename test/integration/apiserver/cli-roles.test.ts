@@ -16,7 +16,7 @@ import { pollUntil } from '../../framework/netns/poll.ts'
 import { registerConventionTests } from './cli-conventions-suite.ts'
 import { BGP_PASSWORD, CliFixture, OTHER_NAMESPACE, USERS, type User } from './cli-fixture.ts'
 
-type Outcome = Readonly<{ status: number; output: RegExp }>
+type Outcome = Readonly<{ status: number; output: RegExp; needs?: User }>
 type CommandCase = Outcome &
   Readonly<{
     line: string
@@ -36,10 +36,16 @@ const COMMANDS: readonly CommandCase[] = [
   { line: 'status', needs: 'viewer', status: 1, output: /default\/pending.*3 of 9 IPv4/, ...WARNS },
   { line: 'doctor', needs: 'viewer', status: 1, output: /speakerMissing/, ...WARNS },
   { line: 'get services -A', needs: 'viewer', status: 0, output: /other-team web 192\.0\.2\.9 lan/, ...WARNS },
-  { line: 'get peers', needs: 'viewer', status: 0, output: /tor 198\.51\.100\.1 64512/, ...WARNS },
-  { line: 'peers', needs: 'viewer', status: 0, output: /No BGP sessions found/ },
+  {
+    line: 'get peers',
+    needs: 'viewer',
+    status: 0,
+    output: /tor 198\.51\.100\.1 64512/,
+    withoutController: { ...WARNS.withoutController, needs: 'admin' },
+  },
+  { line: 'peers', needs: 'viewer', status: 0, output: /No BGP sessions found/, ...WARNS },
   { line: 'explain svc/pending', needs: 'tenant', status: 1, output: /no address: 192\.0\.2\.9 belongs to a Service/ },
-  { line: 'explain pool lan', needs: 'viewer', status: 0, output: /pool lan/, ...WARNS },
+  { line: 'explain pool lan', needs: 'viewer', status: 1, output: /pool lan: 3 of 9/, ...WARNS },
   {
     line: `check ${MANIFEST}`,
     needs: 'viewer',
@@ -49,19 +55,19 @@ const COMMANDS: readonly CommandCase[] = [
   },
   { line: 'logs web', needs: 'viewer', status: 0, output: /controller-1 info default\/web: Assigned IP/ },
   { line: 'version', needs: 'viewer', status: 0, output: /Controller Version: \d/, ...REFUSES },
-  { line: 'ui -o -', needs: 'operator', status: 2, output: /no controller is reachable|controller refused/ },
+  { line: 'ui -o -', needs: 'viewer', status: 0, output: /^<!doctype html>.*default\/pending/ },
   { line: 'failover-test web --dry-run', needs: 'viewer', status: 2, output: /announce/ },
   { line: 'drain node-1 --dry-run=server', needs: 'operator', status: 0, output: /would be drained/ },
   { line: 'undrain node-2 --dry-run=server', needs: 'operator', status: 0, output: /node-2 .*dry run/ },
-  { line: 'failback node-1 --dry-run=server', needs: 'operator', status: 0, output: /node-1/ },
-  { line: 'move web next --dry-run=server', needs: 'operator', status: 0, output: /AddressReservation/, ...REFUSES },
+  { line: 'failback node-1 --dry-run=server', needs: 'operator', status: 0, output: /node-1 would fail back/ },
+  { line: 'move web next --dry-run=server', needs: 'operator', status: 0, output: /kind: AddressReservation/ },
   { line: 'revert-to-metallb --dry-run', needs: 'viewer', status: 2, output: /replaces its Pods by itself/ },
   { line: 'fleet status', needs: 'viewer', ...NO_FLEET },
   { line: 'fleet dns', needs: 'viewer', ...NO_FLEET },
   { line: `fleet check --contexts lab ${MANIFEST}`, needs: 'viewer', status: 0, output: /no / },
   { line: 'fleet drain a --dry-run=server', needs: 'operator', status: 0, output: /dry run/ },
   { line: 'fleet undrain a --dry-run=server', needs: 'operator', status: 0, output: /dry run/ },
-  { line: 'fleet switch --to a --contexts lab --dry-run', needs: 'viewer', status: 2, output: /shop/ },
+  { line: 'fleet switch --back --contexts lab --dry-run', needs: 'viewer', status: 0, output: /switch/i },
   { line: 'fleet failover-test shop --dry-run', needs: 'tenant', status: 2, output: /shop/ },
   { line: 'fleet secret a', needs: 'viewer', ...NO_FLEET },
   { line: 'fleet join a --with lab --dry-run', needs: 'viewer', ...NO_FLEET },
@@ -81,12 +87,12 @@ async function assertOutcome(user: User, { line, needs }: CommandCase, expected:
   const output = result.output.replaceAll(/\s+/g, ' ')
   const message = `as ${user}, exit status ${result.status}: ${output}`
   assert(!output.includes(BGP_PASSWORD) && (user !== 'tenant' || !output.includes(OTHER_NAMESPACE)), message)
-  if (USERS.indexOf(user) >= USERS.indexOf(needs)) {
+  if (USERS.indexOf(user) >= USERS.indexOf(expected.needs ?? needs)) {
     assert(result.status === expected.status && expected.output.test(output), message)
-    assert.doesNotMatch(output, /forbidden: missing permission/, message)
+    // Without a controller there is no current copy of the BGPPeers, and a command says that it could not read them.
+    assert.doesNotMatch(output, /forbidden: missing permission to (?!list bgppeers)/, message)
   } else {
-    const isMissingLeader = user !== 'tenant' && expected.output === NO_LEADER && NO_LEADER.test(output)
-    assert(result.status === 2 && (isMissingLeader || /missing permission to \w+ \w+/.test(output)), message)
+    assert(result.status === 2 && /missing permission to \w+ \w+/.test(output), message)
   }
 }
 
@@ -164,6 +170,13 @@ for (const command of COMMANDS) {
     for (const user of USERS.toReversed()) await assertOutcome(user, command, command.withoutController ?? command)
   })
 }
+
+test('move writes nothing without a controller', async () => {
+  const { status, output } = await fixture.run('operator', 'move web next')
+  assert.match(output, NO_LEADER)
+  const { items } = await fixture.server.client.list('/apis/ipam.metallb.io/v1alpha1/addressreservations')
+  assert.deepEqual([status, items], [2, []])
+})
 
 test('status exits with 2 after helm uninstall, although the Lease and the CRDs remain', async () => {
   const { client } = fixture.server

@@ -1418,6 +1418,10 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [get, list]
+  # For fleet check, which finds the pools in any namespace.
+  - apiGroups: [metallb.io]
+    resources: [ipaddresspools]
+    verbs: [get, list]
   - apiGroups: [fleet.metallb.io]
     resources: [globalservices]
     verbs: [get, list, watch]
@@ -1460,6 +1464,10 @@ rules:
     verbs: [get, list]
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
+    verbs: [get, list]
+  # For fleet check, which finds the pools in any namespace.
+  - apiGroups: [metallb.io]
+    resources: [ipaddresspools]
     verbs: [get, list]
   - apiGroups: [fleet.metallb.io]
     resources: [globalservices]

@@ -62,6 +62,10 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [servicecidrs]
     verbs: [get, list]
+  # For fleet check, which finds the pools in any namespace.
+  - apiGroups: [metallb.io]
+    resources: [ipaddresspools]
+    verbs: [get, list]
   {{- include "metallb.clusterStateRules" $ | nindent 2 }}
   {{- if and (eq $role "operator") $hasPolicy }}
   # To set annotations. Whoever can change a Node's labels can attract Pods to it, so these rules exist only together
