@@ -89,7 +89,7 @@ function defineDrainCommand(): DocumentedCommand {
     .addOption(
       createDurationOption(
         '--timeout <duration>',
-        'how long to wait (default: 10s, or 30s with strict GlobalServices)',
+        'how long to wait (default: 10s, or 40s with strict GlobalServices)',
       ),
     )
     .addOption(createDryRunOption('only list what the cluster serves'))

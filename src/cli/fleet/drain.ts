@@ -26,7 +26,7 @@ type DrainedCluster = Readonly<{ name: string; cluster: Cluster; copies: readonl
 
 const DEFAULT_TIMEOUT_MS = 10_000
 /** Another cluster can serve a strict GlobalService only after its Leases have expired. */
-const DEFAULT_STRICT_TIMEOUT_MS = 30_000
+const DEFAULT_STRICT_TIMEOUT_MS = 40_000
 const POLL_INTERVAL_MS = 500
 
 /** Drains the cluster `name`, waits until other clusters serve, and prints what became of each GlobalService. */
