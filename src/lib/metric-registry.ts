@@ -7,7 +7,7 @@
  * at once, which would stall the event loop, so each scrape passes the series to it in batches.
  */
 import { AssertionError } from 'node:assert'
-import { Counter, Gauge, type Metric, Registry } from 'prom-client'
+import { Counter, Gauge, type Metric, Registry } from '@prometheus-io/client'
 import type { HistogramData, MetricDescriptor, MetricFamily, MetricSample } from './metric-types.ts'
 
 /** Content type of the Prometheus text exposition format. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Exports the standard Prometheus process metrics and the event loop metrics. */
-import { collectDefaultMetrics } from 'prom-client'
+import { collectDefaultMetrics } from '@prometheus-io/client'
 import type { MetricRegistry } from '../lib/metric-registry.ts'
 import { VERSION } from '../lib/version.ts'
 import { monitorEventLoop } from '../os/event-loop-lag.ts'
@@ -32,7 +32,11 @@ export function registerProcessMetrics(metrics: MetricRegistry, component: strin
 }
 
 function registerStandardMetrics({ standard }: MetricRegistry): void {
-  collectDefaultMetrics({ register: standard, eventLoopMonitoringPrecision: MAX_TIMER_DELAY_MS })
+  collectDefaultMetrics({
+    register: standard,
+    eventLoopMonitoringPrecision: MAX_TIMER_DELAY_MS,
+    eventLoopUtilizationTimeout: MAX_TIMER_DELAY_MS,
+  })
   for (const { name } of standard.getMetricsAsArray()) {
     if (OMITTED_STANDARD_METRICS.test(name)) standard.removeSingleMetric(name)
   }
