@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Computes the response of `explain` from API objects, with the same code as the controller. */
 import { explain } from '../../cluster-state/diagnostics/explain.ts'
+import { PODS_STEP_TITLE } from '../../cluster-state/diagnostics/explain-service.ts'
+import { hasAddressAndPodSelector } from '../../cluster-state/diagnostics/service-backend-checks.ts'
 import type { ExplainResponse, ExplainStep } from '../../diagnostics/explain-response.ts'
 import { ON_DEMAND_PROBE_STEP_TITLE, type OnDemandL2ProbeResult } from '../../diagnostics/on-demand-l2-probe-result.ts'
 import { type DiagnosticInput, findUnreadableReason } from '../../diagnostics/status-response.ts'
@@ -63,8 +65,16 @@ async function explainService(cluster: Cluster, clock: Clock, text: string): Pro
     return { response, warnings: [], statusIfHealthy: EXIT_CODE.ok }
   }
   const result = await buildResult(reading, { kind: 'service', name }, null)
-  const age = reading.controller.report?.backends.some((entry) => entry.service === name) && describeReportAge(reading)
-  return age ? appendStep(result, 'Note', age) : result
+  const note = describePodCheck(reading, result.response)
+  return note === null ? result : appendStep(result, 'Note', note)
+}
+
+/** Says how old the check of a Service's Pods is, or that the published report has none. */
+function describePodCheck(reading: ClusterReading, { name, steps }: ExplainResponse): string | null {
+  const [entry, age] = [reading.sources.view.services.get(name), describeReportAge(reading)]
+  if (age === null || !entry || !hasAddressAndPodSelector(entry)) return null
+  if (steps.some(({ title }) => title === PODS_STEP_TITLE)) return age
+  return "its Pods are not checked: the controller's periodic report does not cover them, and a fresh one needs the operator role and the live API"
 }
 
 async function buildResult(

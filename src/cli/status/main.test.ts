@@ -98,6 +98,33 @@ const CASES: readonly Readonly<{
     status: 0,
     expected: /^service default\/web: .* announced by node-1/,
   },
+  {
+    name: 'says that the report does not cover its Pods',
+    command: 'explain svc web',
+    status: 0,
+    expected: /NOTE its Pods are not checked/,
+  },
+  {
+    name: 'shows the check of its Pods from the report, with its age',
+    command: 'explain svc web',
+    arrange: (context) => {
+      const probed = new ObjectTrimmer(SERVICES).trim(buildLoadBalancer('default/web', '192.0.2.10'))
+      assert(probed)
+      const pod = {
+        name: '',
+        address: '',
+        isReady: true,
+        waitingReason: '',
+        schedulingError: '',
+        nodeSelector: {},
+        ports: [],
+      }
+      const backends = { selector: {}, pods: [pod], isComplete: true, ports: [] }
+      publishReport(context, { backends: [{ service: 'default/web', specHash: hashBackendSpec(probed), backends }] })
+    },
+    status: 0,
+    expected: /PODS ✓ 1 of 1 is ready NOTE the controller checked .* 0 s ago/,
+  },
   { name: 'lists the sessions', command: 'peers', status: 0, expected: /node-1 tor 10\.0\.0\.254 Established/ },
   ...['status', 'doctor', 'explain svc web', 'peers'].map((command) => ({
     name: 'first says that no controller is the leader',

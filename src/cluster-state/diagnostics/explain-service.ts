@@ -52,6 +52,7 @@ import { buildAnnouncementPlannerInput, ServiceDryRunner } from './service-dry-r
 import { buildServiceRow } from './status-and-doctor-responses.ts'
 import { suggestFix } from './suggest-fix.ts'
 
+export const PODS_STEP_TITLE = 'Pods'
 /** Maximum number of nodes whose planned announcements `metallb explain` computes; a cluster may have thousands. */
 const MAX_EXPLAINED_NODES = 50
 /** Maximum number of recent log entries that `metallb explain` shows for a Service. */
@@ -121,7 +122,7 @@ export async function explainService(
         : []),
       ...(hasOtherEndpoints || !backends
         ? []
-        : [{ title: 'Pods', facts: explainBackendPods(backends, model?.nodes.values() ?? []) }]),
+        : [{ title: PODS_STEP_TITLE, facts: explainBackendPods(backends, model?.nodes.values() ?? []) }]),
       ...(row.state === 'Announced' && forwardingFacts.length > 0
         ? [{ title: 'Open connections', facts: forwardingFacts }]
         : []),

@@ -190,12 +190,15 @@ const buildPeer = (name: string, spec: object) =>
 
 const VIEWER = ['--as', 'viewer']
 
-/** Returns the JSON response of a command without its time, the controller's history, and the notes on the report's age. */
+/**
+ * Returns the JSON response of a command without its time, and without the controller's history and Pod checks.
+ * This cluster has no live API, and the published report is from before the Services were created.
+ */
 async function readResponse(...args: readonly string[]): Promise<unknown> {
   const { out, err } = await run(PLUGIN_PATH, ...args, '-o', 'json')
   assert.notEqual(out, '', err)
   const { at: _at, history: _history, remarks: _remarks, steps, ...response } = JSON.parse(out)
-  return { ...response, steps: steps?.filter(({ title }: ExplainStep) => title !== 'Note') }
+  return { ...response, steps: steps?.filter(({ title }: ExplainStep) => title !== 'Note' && title !== 'Pods') }
 }
 
 test('the report contains no password, although it describes a BGPPeer with one, and one whose Secret lacks its key', async () => {
