@@ -55,3 +55,8 @@ export function wrapText(text: string, { width, indent }: Readonly<{ width: numb
   }
   return [...lines, line].map((one) => ' '.repeat(indent) + one)
 }
+
+/** Writes text to stdout with control characters escaped. Resolves once it is flushed, with false if that failed. */
+export function writeAndFlush(text: string): Promise<boolean> {
+  return new Promise((resolve) => process.stdout.write(escapeForTerminal(text), (error) => resolve(!error)))
+}

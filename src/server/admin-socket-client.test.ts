@@ -49,7 +49,8 @@ for (const { name, directory } of SOCKET_LOCATIONS) {
   })
 }
 
-const fetchPlan = async (url: string) => [...(await serveAdminEndpoint(LAZY_HANDLERS, 'plan', url)).chunks].join('')
+const fetchPlan = async (url: string) =>
+  [...(await serveAdminEndpoint(LAZY_HANDLERS, 'plan', url)).chunks].map(String).join('')
 
 test('the local admin endpoint does not generate a list that the "only" query parameter excludes', async () => {
   assert.deepEqual(JSON.parse(await fetchPlan('/api/v1/plan?only=short')), { short: 1 })
@@ -70,7 +71,7 @@ for (const { url, expected } of FIELD_FILTER_CASES) {
   test(`the local admin endpoint returns only the fields that the URL ${url} selects`, async () => {
     const handlers = { ...HANDLERS, peers: () => Object.fromEntries(ALL_FIELDS.map((field) => [field, 1])) }
     const { chunks } = await serveAdminEndpoint(handlers, 'peers', url)
-    assert.deepEqual(Object.keys(JSON.parse([...chunks].join(''))), expected)
+    assert.deepEqual(Object.keys(JSON.parse([...chunks].map(String).join(''))), expected)
   })
 }
 

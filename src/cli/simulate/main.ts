@@ -3,12 +3,12 @@
  * Implements `metallb simulate`, which shows the effect of manifests by running the controller and speaker logic
  * without a cluster.
  */
-import { escapeForTerminal } from '../../lib/terminal-escape.ts'
 import { mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { formatList } from '../../model/message-format.ts'
 import { findOverlayDirectories } from '../check/detect-overlays.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { loadManifests } from '../load-manifests.ts'
+import { writeAndFlush } from '../terminal.ts'
 import { parseSimulateArguments, type SimulateCommandLine } from './arguments.ts'
 import { renderSimulationJson } from './render-json.ts'
 import { renderSimulationTable } from './render-table.ts'
@@ -65,13 +65,8 @@ async function writeChunks(chunks: Iterable<string>): Promise<void> {
   for (const chunk of chunks) {
     buffer += chunk
     if (buffer.length <= WRITE_CHUNK_CHARS) continue
-    if (!(await write(buffer))) return
+    if (!(await writeAndFlush(buffer))) return
     buffer = ''
   }
-  await write(buffer)
-}
-
-/** Resolves with whether the text was written to stdout. */
-function write(text: string): Promise<boolean> {
-  return new Promise((resolve) => process.stdout.write(escapeForTerminal(text), (error) => resolve(!error)))
+  await writeAndFlush(buffer)
 }
