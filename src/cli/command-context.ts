@@ -33,7 +33,7 @@ export type CommandContext = Readonly<{
   /**
    * Starts to handle SIGINT, SIGTERM and SIGHUP, and returns a signal that they abort. A command calls this before its
    * first write, so that it can clean up or say what it has left. API requests are not cancelled by the signal.
-   * A second Ctrl-C exits at once, unless `ignoreRepeats` is set because running the command again would not clean up.
+   * A second Ctrl-C exits at once, or only after 30 s if `ignoreRepeats` is set because a rerun would not clean up.
    */
   trapInterrupts(options?: Readonly<{ ignoreRepeats?: boolean }>): AbortSignal
   /**

@@ -10,6 +10,8 @@ import type { CommandContext } from './command-context.ts'
 import { EXIT_CODE } from './exit-codes-and-output.ts'
 import { createTerminalIo, type TerminalIo } from './terminal-io.ts'
 
+const CLEANUP_GRACE_MS = 30_000
+
 /** Runs a command, sets the exit status, and closes the command's connections. */
 export async function runWithProcessContext(
   command: Command,
@@ -65,10 +67,12 @@ function formatConnectionFlags(options: ConnectionOptions, args: readonly string
 
 /**
  * The first signal asks the command to clean up, which can hang on an unreachable API server. A second Ctrl-C therefore
- * exits at once. Other signals do not, because a closing terminal can send several.
+ * exits, with `ignoreRepeats` only after a grace period. Other signals do not, because a closing terminal can send several.
  */
 function trapInterrupts(io: TerminalIo, ignoreRepeats: boolean): AbortSignal {
   const interrupted = new AbortController()
+  let interruptedAtMs = 0
+  interrupted.signal.addEventListener('abort', () => (interruptedAtMs = performance.now()))
   io.releaseSignals()
   // After SIGHUP the terminal is gone, and a failed write must not end the cleanup.
   process.once('SIGHUP', () => {
@@ -77,7 +81,11 @@ function trapInterrupts(io: TerminalIo, ignoreRepeats: boolean): AbortSignal {
   })
   process.on('SIGINT', () => {
     if (!interrupted.signal.aborted) return
-    if (ignoreRepeats) return io.warn('still cleaning up; please wait')
+    const remainingMs = ignoreRepeats ? interruptedAtMs + CLEANUP_GRACE_MS - performance.now() : 0
+    if (remainingMs > 0)
+      return io.warn(
+        `still cleaning up; please wait, or press Ctrl-C again in ${Math.ceil(remainingMs / 1000)} s to exit`,
+      )
     io.warn('error: interrupted again before the cleanup had finished; run the command again to see what it has left')
     process.exit(EXIT_CODE.fatal)
   })
