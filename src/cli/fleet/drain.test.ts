@@ -92,3 +92,11 @@ test('fleet undrain removes only the drain annotation, and points out a switch',
   )
   assert.match(context.stdout, /remain switched to another cluster\. .* fleet switch --back\n$/)
 })
+
+test('fleet drain does not report success when run again while its drain leaves a GlobalService unserved', async () => {
+  const context = createContext({ drained: true, traffic: '', message: 'no cluster serves' })
+  for (const attempt of ['first', 'second']) {
+    assert.equal(await context.run(() => runFleetDrain(context, 'a', { dryRun: 'none' })), 1, attempt)
+    assert.equal(context.stdout, 'unserved d/shop: no cluster serves\n')
+  }
+})

@@ -181,3 +181,17 @@ for (const dryRun of ['client', 'server'] as const) {
     assert.match(context.stdout, /^Would scale deployment\/shop, statefulset\/cache in cluster a to 0 /)
   })
 }
+
+test('fleet failover-test fails if the status names another cluster, but that one never responds', async () => {
+  const { context, state, run } = createFixture()
+  const sendRequest = () => Promise.resolve(state.scaled.at(-1) === 'cache=0' ? 0 : 200)
+  assert.deepEqual([await run({ sendRequest }), state.scaled], [1, DOWN_AND_UP])
+  assert.match(context.stdout, /\nfailed: requests failed for more than 10 s\n$/)
+})
+
+test('fleet failover-test keeps the workloads down until requests succeed without them', async () => {
+  const { context, state, run } = createFixture()
+  state.gapMs = 8000
+  assert.equal(await run(), 0)
+  assert.match(context.stdout, /\nafterwards +\d+ requests, none failed\n/)
+})

@@ -200,3 +200,10 @@ test('fleet secret quotes a cluster name that YAML 1.1 would read as a boolean, 
     annotations: { 'fleet.metallb.io/name-server': '192.0.2.53,2001:db8::53' },
   })
 })
+
+test('fleet leave --force does not claim that a cluster has left if no cluster knows its name', async () => {
+  const { context, written } = createFleet()
+  const status = await context.run(() => runFleetLeave(context, 'typo', { with: ['a'], force: true, dryRun: 'none' }))
+  assert.deepEqual([status, written], [0, []])
+  assert.equal(context.stdout, 'Nothing was changed, because none of these clusters reads a cluster named typo: a\n')
+})

@@ -145,7 +145,7 @@ test('fleet switch moves only the named GlobalServices, in the given order', asy
   context.getCluster('c').objectNamespace = 'd'
   assert.equal(await run({ to: 'c' }, 'd/app', 'shop'), 0)
   assert.deepEqual(state.written, ['app', 'shop'].flatMap(listExpectedWrites))
-  assert.match(context.stdout, /To switch back, run: kubectl metallb fleet switch --back d\/app d\/shop\n$/)
+  assert.match(context.stdout, /To switch back, run: kubectl metallb fleet switch --back d\/app d\/shop --context c\n$/)
 })
 
 test('fleet switch --back returns the traffic to the first cluster and leaves no annotation', async () => {

@@ -304,3 +304,26 @@ test('the client of --client runs probe-address and parses its JSON, or reports 
   assert.deepEqual(await probe('metallb'), buildResult(7))
   await assert.rejects(probe('other'), /failed: unknown arguments$/)
 })
+
+for (const { name, atMs, output } of [
+  { name: 'while the probes start', atMs: 6000, output: /node n1 is already drained/ },
+  { name: "during the test's own drain", atMs: 12_000, output: /someone else has drained node n1/ },
+]) {
+  test(`failover-test keeps a drain that someone requests ${name}`, async () => {
+    const scenario = new Scenario()
+    const { context, api } = scenario
+    scenario.isSpeakerStuck = true
+    const metadata = { annotations: { [DRAIN_ANNOTATION]: 'kernel' } }
+    context.clock.after(atMs, () => api.patch(NODES, { name: 'n1' }, { metadata }))
+    const status = await context.run(() => runFailoverTest(context, ['web'], { limit: 1000, dryRun: 'none' }))
+    assert.deepEqual([status, scenario.drainId], [2, 'kernel'])
+    assert.match(context.stderr, output)
+  })
+}
+
+test('failover-test does not let a second Ctrl-C cut off the undrain, which a rerun would not make up for', async (t) => {
+  const { context } = new Scenario()
+  const trap = t.mock.method(context, 'trapInterrupts')
+  await context.run(() => runFailoverTest(context, ['web'], { limit: 1000, dryRun: 'none' }))
+  assert.deepEqual(trap.mock.calls[0]?.arguments, [{ ignoreRepeats: true }])
+})

@@ -5,7 +5,15 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { createScratchDirectory } from '../../../test/framework/apiserver/scratch-directory.ts'
 import { FakeRevertCluster, SPEAKERS } from '../../../test/framework/fake/revert-cluster.ts'
-import { DAEMON_SETS, DEPLOYMENTS, IP_ADDRESS_POOLS, LEASES, PODS, SERVICES } from '../../kube/api-resources.ts'
+import {
+  BGP_SESSION_STATES,
+  DAEMON_SETS,
+  DEPLOYMENTS,
+  IP_ADDRESS_POOLS,
+  LEASES,
+  PODS,
+  SERVICES,
+} from '../../kube/api-resources.ts'
 import { getNestedField } from '../../lib/unstructured.ts'
 import { REVERT_ANNOTATION } from '../cluster/revert-state.ts'
 
@@ -212,3 +220,25 @@ for (const annotation of [
     assert.deepEqual(cluster.log, [])
   })
 }
+
+test('runRevert refuses a chart that would replace all speakers by itself, before Helm changes anything', async () => {
+  const cluster = new FakeRevertCluster({ honorsStrategy: false })
+  assert.deepEqual([await cluster.run(), cluster.log, cluster.api.writes], [2, [], []])
+  assert.match(cluster.context.stderr, /ignores speaker\.updateStrategy\.type/)
+})
+
+test('runRevert still reports a node as unverified after it has resumed', async () => {
+  const cluster = new FakeRevertCluster({ helmFailsAt: 3 })
+  assert.equal(await cluster.run({ skippedNodes: ['n1'] }), 2)
+  cluster.behavior.helmFailsAt = null
+  assert.equal(await cluster.run(), 2)
+  assert.match(cluster.context.stderr, /^warning: the announcements of n1 are not verified/)
+})
+
+test("runRevert waits for routes if the previous speaker reports no sessions, as MetalLB's own does", async () => {
+  const cluster = new FakeRevertCluster()
+  for (const peer of ['a', 'b', 'unused', 'down'])
+    cluster.api.delete(BGP_SESSION_STATES, { namespace, name: `n1-${peer}` })
+  assert.equal(await cluster.run(), 0)
+  assert.match(cluster.context.stdout, /^n1: .*FRR has sent routes/m)
+})

@@ -36,6 +36,8 @@ type Behavior = {
   announcesLayer2: boolean
   /** FRR's summary of the second peer. */
   secondPeer: object
+  /** Whether the chart applies the value speaker.updateStrategy.type. */
+  honorsStrategy: boolean
   /** Helm fails when `log` has this length. */
   helmFailsAt: number | null
 }
@@ -49,7 +51,7 @@ export class FakeRevertCluster {
 
   constructor(behavior: Partial<Behavior> = {}) {
     const defaults = { version: '0.16.1', bgpMode: 'frr', configuration: 'Valid', announcesLayer2: true } as const
-    this.behavior = { ...defaults, secondPeer: HEALTHY_PEER, helmFailsAt: null, ...behavior }
+    this.behavior = { ...defaults, secondPeer: HEALTHY_PEER, honorsStrategy: true, helmFailsAt: null, ...behavior }
     const spec = {
       selector: { matchLabels: { component: 'speaker' } },
       template: { spec: { containers: [{ name: 'speaker', image: 'localhost/metallb-ts/speaker:v0.1.0' }] } },
@@ -95,7 +97,7 @@ export class FakeRevertCluster {
   /** Applies MetalLB's DaemonSet and starts its controller, as Helm or `kubectl apply` would. */
   applyMetallb(strategy: string): void {
     const metadata = { annotations: { 'deprecated.daemonset.template.generation': '2' } }
-    const spec = { ...this.#buildSpeakers().spec, updateStrategy: { type: strategy } }
+    const { spec } = this.#buildSpeakers(strategy)
     this.api.patch(DAEMON_SETS, SPEAKERS, { metadata, spec })
     const labels = { component: 'controller' }
     this.api.put(DEPLOYMENTS, {
@@ -131,20 +133,26 @@ export class FakeRevertCluster {
     this.api.put(SERVICE_BGP_STATUSES, { metadata, status: { ...status, peers: ['a', 'b', 'down'] } })
   }
 
-  #buildSpeakers() {
+  #buildSpeakers(strategy: string) {
     const { version, bgpMode } = this.behavior
     const env = [{ name: 'METALLB_BGP_TYPE', value: bgpMode }]
     const speaker = { name: 'speaker', image: `quay.io/metallb/speaker:v${version}`, env }
     const containers = bgpMode === 'frr' ? [speaker, { name: 'frr' }] : [speaker]
-    return { kind: 'DaemonSet', metadata: SPEAKERS, spec: { template: { spec: { containers } } } }
+    return {
+      kind: 'DaemonSet',
+      metadata: SPEAKERS,
+      spec: { template: { spec: { containers } }, updateStrategy: { type: strategy } },
+    }
   }
 
   #runHelm(args: readonly string[]): string {
     if (args[0] === 'get') return '{"applyMethod": "csa"}'
-    if (args.includes('--dry-run=server')) return JSON.stringify({ manifest: stringify(this.#buildSpeakers()) })
+    const isOnDelete = this.behavior.honorsStrategy && args.some((arg) => arg.endsWith('=OnDelete'))
+    const strategy = isOnDelete ? 'OnDelete' : 'RollingUpdate'
+    if (args.includes('--dry-run=server')) return JSON.stringify({ manifest: stringify(this.#buildSpeakers(strategy)) })
     if (this.behavior.helmFailsAt === this.log.length) throw new OperationalError({ code: 'helmFailed' }, 'Helm failed')
     this.log.push(args.join(' '))
-    this.applyMetallb(args.some((arg) => arg.endsWith('=OnDelete')) ? 'OnDelete' : 'RollingUpdate')
+    this.applyMetallb(strategy)
     return ''
   }
 
