@@ -83,20 +83,26 @@ async function planTest(
   { args, command }: Readonly<{ args: readonly string[]; command: string | undefined }>,
 ): Promise<TestPlan> {
   const target = await readProbeTarget(cluster, args)
-  const signal = context.trapInterrupts()
+  const signal = context.trapInterrupts({ ignoreRepeats: true })
   const announcers = await waitForStableAnnouncers(context, cluster, { service: target.service, signal })
   if (announcers[0] === undefined) throw createInconclusiveError(`no node announces Service ${target.service}`)
   const node = parseNodeName(announcers[0])
-  if (getNestedString(await requireNode(cluster, node), 'metadata', 'annotations', DRAIN_ANNOTATION) !== '')
-    throw createInconclusiveError(
-      `node ${node} is already drained; undrain it first: ${context.formatCommand('undrain', node)}`,
-    )
+  await requireUndrained(context, cluster, node)
   const clients =
     command === undefined ? await selectSpeakerClients(cluster, announcers) : [createCommandClient(command)]
   if (clients.length > 0) return { target, node, clients, signal }
   throw createInconclusiveError(
     `every node with a speaker announces ${target.service}, so none can be the client; use --client`,
   )
+}
+
+async function readDrainAnnotation(cluster: Cluster, node: string): Promise<string> {
+  return getNestedString(await requireNode(cluster, node), 'metadata', 'annotations', DRAIN_ANNOTATION)
+}
+
+async function requireUndrained({ formatCommand }: CommandContext, cluster: Cluster, node: string): Promise<void> {
+  if ((await readDrainAnnotation(cluster, node)) === '') return
+  throw createInconclusiveError(`node ${node} is already drained; undrain it first: ${formatCommand('undrain', node)}`)
 }
 
 async function readProbeTarget(cluster: Cluster, args: readonly string[]): Promise<ProbeTarget> {
@@ -179,19 +185,23 @@ async function runProbe(
   }
 }
 
-/** Drains the node, and undrains it however the drain ends. */
+/** Drains the node, and undrains it however the drain ends. A drain that someone else requests meanwhile stays. */
 async function drainTemporarily(
   context: CommandContext,
   cluster: Cluster,
   { node, target, signal }: TestPlan,
 ): Promise<DrainResult> {
+  await requireUndrained(context, cluster, node)
   try {
     const request = { node, reason: DRAIN_REASON, timeoutMs: DRAIN_TIMEOUT_MS, service: target.service, signal }
     const drain = await drainNode(context, cluster, request)
     if (drain.outcome === 'drained') for (const handover of drain.handovers) context.io.print(formatHandover(handover))
     return drain
   } finally {
-    await undrainWithRetries(context, cluster, node)
+    // If the annotation cannot be read, it is most likely still that of this test.
+    const current = await readDrainAnnotation(cluster, node).catch(() => '')
+    if (current === '' || current.startsWith(`${DRAIN_REASON}, `)) await undrainWithRetries(context, cluster, node)
+    else context.io.warn(`warning: someone else has drained node ${node} during the test, so it stays drained`)
   }
 }
 
