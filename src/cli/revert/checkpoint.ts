@@ -9,6 +9,7 @@ import { isRevertInProgress, REVERT_ANNOTATION } from '../cluster/revert-state.t
 
 /** Maximum number of Layer 2 Services that are verified per node. All annotations of an object share 256 KiB. */
 export const MAX_RECORDED_SERVICES = 500
+const MAX_RECORDED_NODES = 500
 const NODE_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/
 const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/
 
@@ -21,23 +22,24 @@ export type NodeBaseline = Readonly<{
   layer2Services: readonly string[]
 }>
 
-/** `pending` is the node whose new speaker is not verified yet. */
-export type Checkpoint = Readonly<{ pending: NodeBaseline | null }>
+/** `pending` is the node whose new speaker is not verified yet. `unverifiedNodes` were passed without verification. */
+export type Checkpoint = Readonly<{ pending: NodeBaseline | null; unverifiedNodes: readonly string[] }>
 
 /** Returns the checkpoint of a revert in progress, or null. Throws an OperationalError with code `badCheckpoint`. */
 export function readCheckpoint(daemonSet: unknown): Checkpoint | null {
   if (!isRevertInProgress(daemonSet)) return null
-  const pending = getNestedField(
-    tryParseJson(getNestedString(daemonSet, 'metadata', 'annotations', REVERT_ANNOTATION)),
-    'pending',
+  const stored = tryParseJson(getNestedString(daemonSet, 'metadata', 'annotations', REVERT_ANNOTATION))
+  const pending = getNestedField(stored, 'pending')
+  const unverifiedNodes = getNestedList(stored, 'unverifiedNodes').flatMap((name) =>
+    typeof name === 'string' && NODE_NAME.test(name) ? name : [],
   )
-  if (pending === null) return { pending }
+  if (pending === null) return { pending, unverifiedNodes }
   const [node, bgpPeers] = [getNestedString(pending, 'node'), getNestedField(pending, 'bgpPeers')]
   const keys = getNestedList(pending, 'layer2Services').slice(0, MAX_RECORDED_SERVICES)
   const layer2Services = keys.filter(isServiceKey)
   const isValid = NODE_NAME.test(node) && layer2Services.length === keys.length
   if (isValid && typeof bgpPeers === 'number' && Number.isInteger(bgpPeers) && bgpPeers >= 0)
-    return { pending: { node, bgpPeers, layer2Services } }
+    return { pending: { node, bgpPeers, layer2Services }, unverifiedNodes }
   const name = getNestedString(daemonSet, 'metadata', 'name')
   const message = `the annotation ${REVERT_ANNOTATION} of DaemonSet ${name} is malformed; remove it and run the command again`
   throw new OperationalError({ code: 'badCheckpoint' }, message)
@@ -54,6 +56,7 @@ export async function writeCheckpoint(
   daemonSet: ObjectName,
   checkpoint: Checkpoint | null,
 ): Promise<void> {
-  const annotations = { [REVERT_ANNOTATION]: checkpoint && JSON.stringify(checkpoint) }
+  const unverifiedNodes = checkpoint?.unverifiedNodes.slice(0, MAX_RECORDED_NODES)
+  const annotations = { [REVERT_ANNOTATION]: checkpoint && JSON.stringify({ ...checkpoint, unverifiedNodes }) }
   await patchObject(api, DAEMON_SETS, { ...daemonSet, patch: { metadata: { annotations } } })
 }

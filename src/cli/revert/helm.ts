@@ -6,11 +6,13 @@ import { getErrorCode, OperationalError } from '../../lib/errors.ts'
 import { getNestedString, tryParseJson } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { ConnectionOptions } from '../cluster/cluster.ts'
+import { hasOnDeleteStrategy } from '../cluster/revert-state.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import { findContainer } from './target.ts'
 
 const MAX_OUTPUT_BYTES = 64 * 2 ** 20
 const MAX_ERROR_LENGTH = 4000
+const ON_DELETE_FLAG = '--set=speaker.updateStrategy.type=OnDelete'
 const RELEASE_NAME = /^[a-z0-9][a-z0-9.-]{0,52}$/
 
 /** Flags of `helm upgrade` that must not be passed on, and why. */
@@ -103,17 +105,22 @@ export class HelmRelease {
     return new HelmRelease(release, runHelm, ['upgrade', release, chart, scope, ...flags, ...force, '--reset-values'])
   }
 
-  /** Returns the speaker DaemonSet that the upgrade would apply, without changing anything. */
+  /** Returns the speaker DaemonSet that `upgradeExceptSpeakers` would apply, without changing anything. */
   async renderSpeakers(): Promise<unknown> {
-    const output = await this.#runHelm([...this.#args, '--dry-run=server', '--output=json'])
+    const output = await this.#runHelm([...this.#args, ON_DELETE_FLAG, '--dry-run=server', '--output=json'])
     // Some Helm versions report the download of an OCI chart on stdout, before the JSON document.
     const release = tryParseJson(output.slice(Math.max(0, output.search(/^\{/m))))
-    return findSpeakerManifest(getNestedString(release, 'manifest'), 'the chart with these values')
+    const daemonSet = findSpeakerManifest(getNestedString(release, 'manifest'), 'the chart with these values')
+    if (hasOnDeleteStrategy(daemonSet)) return daemonSet
+    throw createUsageError(
+      'the chart ignores speaker.updateStrategy.type, so Helm would replace all speakers without verification. Upgrade ' +
+        "the release yourself with the speakers' update strategy OnDelete, and then run this command without a release",
+    )
   }
 
   /** Installs MetalLB, but leaves the running speakers in place. */
   async upgradeExceptSpeakers(): Promise<void> {
-    await this.#runHelm([...this.#args, '--set=speaker.updateStrategy.type=OnDelete'])
+    await this.#runHelm([...this.#args, ON_DELETE_FLAG])
   }
 
   /** Applies exactly the user's values, which restores the update strategy of the speakers. */

@@ -172,9 +172,9 @@ async function execute(revert: Revert): Promise<number> {
   const { context, options, installation, release, target, execInPod } = revert
   const { api, namespace } = installation
   const name = getNestedString(revert.daemonSet, 'metadata', 'name')
-  const pending = revert.checkpoint?.pending ?? null
+  const checkpoint = revert.checkpoint ?? { pending: null, unverifiedNodes: [] }
   const signal = context.trapInterrupts()
-  await writeCheckpoint(api, { namespace, name }, { pending })
+  await writeCheckpoint(api, { namespace, name }, checkpoint)
   let replacer: SpeakerReplacer | undefined
   try {
     if (release) context.io.showProgress(`Upgrading the Helm release ${release.name}, except for the speakers`)
@@ -192,7 +192,7 @@ async function execute(revert: Revert): Promise<number> {
       skippedNodes,
       signal,
     })
-    await replacer.run(pending)
+    await replacer.run(checkpoint)
     stopIfInterrupted(signal)
     if (release) context.io.showProgress(`Upgrading the Helm release ${release.name} with only your values`)
     await release?.upgrade()

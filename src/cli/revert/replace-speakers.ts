@@ -7,7 +7,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
 import type { CommandContext } from '../command-context.ts'
 import { pollUntil } from '../poll.ts'
-import { type NodeBaseline, writeCheckpoint } from './checkpoint.ts'
+import { type Checkpoint, type NodeBaseline, writeCheckpoint } from './checkpoint.ts'
 import type { PodExec } from './pod-exec.ts'
 import {
   type Installation,
@@ -62,7 +62,7 @@ export class SpeakerReplacer {
   /** The node whose speaker may have been deleted, and is not verified yet. */
   pendingNode: string | null = null
   /** The nodes for which something could not be verified. */
-  readonly unverifiedNodes: string[] = []
+  unverifiedNodes: readonly string[] = []
   readonly #options: SpeakerReplacerOptions
 
   constructor(options: SpeakerReplacerOptions) {
@@ -70,7 +70,8 @@ export class SpeakerReplacer {
   }
 
   /** Replaces all outdated speakers, starting with the node of an earlier run. Throws RevertStopped or KubeError. */
-  async run(pending: NodeBaseline | null): Promise<void> {
+  async run({ pending, unverifiedNodes }: Checkpoint): Promise<void> {
+    this.unverifiedNodes = unverifiedNodes
     this.pendingNode = pending?.node ?? null
     if (!pending && (await this.listOutdatedNodes()).length === 0) return
     await this.#waitForPrerequisites()
@@ -119,7 +120,7 @@ export class SpeakerReplacer {
     const name = getNestedString(daemonSet, 'metadata', 'name')
     stopIfInterrupted(signal)
     // The status objects disappear with the Pod, so a rerun needs the recorded baseline.
-    await writeCheckpoint(api, { namespace, name }, { pending: baseline })
+    await writeCheckpoint(api, { namespace, name }, { pending: baseline, unverifiedNodes: this.unverifiedNodes })
     this.pendingNode = node
     for (const pod of await listDaemonPods(api, daemonSet)) {
       if (pod.node !== node || pod.isUpdated || pod.isTerminating) continue
@@ -129,10 +130,10 @@ export class SpeakerReplacer {
     const { verified, unverified } = skippedNodes.includes(node)
       ? { verified: [], unverified: ['anything, because of --skip-node'] }
       : await this.#verify(baseline)
-    if (unverified.length > 0) this.unverifiedNodes.push(node)
+    if (unverified.length > 0) this.unverifiedNodes = [...new Set([...this.unverifiedNodes, node])]
     const findings = [...verified, ...unverified.map((text) => `could not verify ${text}`)]
     context.io.print(`${node}: ${findings.join('; ')}`)
-    await writeCheckpoint(api, { namespace, name }, { pending: null })
+    await writeCheckpoint(api, { namespace, name }, { pending: null, unverifiedNodes: this.unverifiedNodes })
     this.pendingNode = null
   }
 

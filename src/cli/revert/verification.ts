@@ -78,7 +78,9 @@ export function buildBaseline(node: string, observation: Observation, sessions: 
   const elsewhere = new Set(layer2Statuses.filter((item) => !isOnNode(item, node)).map(getServiceKey))
   const own = new Set(layer2Statuses.filter((item) => isOnNode(item, node)).map(getServiceKey)).difference(elsewhere)
   const layer2Services = [...own].filter(isServiceKey).toSorted()
-  return { node, bgpPeers: withRoutes.length, layer2Services }
+  // MetalLB's own speaker, which a rerun with other values replaces again, does not report which sessions are up.
+  const hasSessions = sessions.some((item) => isOnNode(item, node))
+  return { node, bgpPeers: hasSessions ? withRoutes.length : Math.min(1, advertisedTo.size), layer2Services }
 }
 
 /** Restricts a baseline to the Layer 2 Services that MetalLB is expected to announce, and to the recordable number. */
