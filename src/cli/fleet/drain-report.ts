@@ -17,7 +17,7 @@ export type DrainOutcome = Readonly<{
 
 /**
  * Compares the GlobalServices of `cluster` before and after they were annotated. Omits those that the cluster served
- * at neither time.
+ * at neither time, unless an earlier run of the drain has left them unserved.
  */
 export function evaluateDrain(
   cluster: string,
@@ -27,10 +27,11 @@ export function evaluateDrain(
   const servedBefore = new Map(before.map(({ key, status }) => [key, status?.serving.includes(cluster) ?? false]))
   return after.flatMap(({ key, status }): DrainOutcome[] => {
     if (!status) return []
-    const { serving, message, isDrained } = status
+    const { serving, message, isDrained, endpoints } = status
     if (servedBefore.has(key) && !isDrained)
       return [{ key, outcome: 'unknown', message: `the fleet controller of ${cluster} has not confirmed the drain` }]
     if (serving.includes(cluster)) return [{ key, outcome: 'remains', message }]
+    if (serving.length === 0 && isDrained && endpoints > 0) return [{ key, outcome: 'unserved', message }]
     return servedBefore.get(key) ? [{ key, outcome: serving.length > 0 ? 'moved' : 'unserved', message }] : []
   })
 }

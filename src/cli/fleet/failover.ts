@@ -96,7 +96,7 @@ async function measureFailover(run: FailoverRun, sampler: RequestSampler): Promi
   io.print(`Scaling the workloads in cluster ${status.cluster} to 0. If they are not restored, run:`)
   for (const workload of run.workloads) io.print(`  ${formatRestoreCommand(run, workload)}`)
   const scaledDownMs = clock.monotonicMs()
-  const [outage] = await Promise.allSettled([causeOutage(run)])
+  const [outage] = await Promise.allSettled([causeOutage(run, sampler)])
   const restoredMs = clock.monotonicMs()
   const isRestored = await restoreReplicas(run)
   if (outage.status === 'rejected') throw outage.reason
@@ -139,8 +139,9 @@ async function measureBaseline(run: FailoverRun, sampler: RequestSampler): Promi
 }
 
 /** Scales the workloads to 0, and returns whether other clusters have taken over. */
-async function causeOutage(run: FailoverRun): Promise<boolean> {
+async function causeOutage(run: FailoverRun, sampler: RequestSampler): Promise<boolean> {
   const { context, status, signal } = run
+  const startMs = context.clock.monotonicMs()
   for (const workload of run.workloads) if (!signal.aborted) await scale(run, workload, 0)
   const hasFailedOver = await waitForStatus(run, {
     what: 'another cluster to take over',
@@ -148,7 +149,28 @@ async function causeOutage(run: FailoverRun): Promise<boolean> {
     isReached: ({ serving }) => serving.length > 0 && !serving.includes(status.cluster),
   })
   await sleep(context.clock, OBSERVATION_MS + run.ttlMs, signal)
-  return hasFailedOver
+  return hasFailedOver && (await waitForEndOfGap(run, sampler, startMs))
+}
+
+/**
+ * Waits until requests succeed or the gap is too long, because restoring the workloads would end the gap and so hide
+ * that the other clusters do not respond. Returns false if neither happens.
+ */
+async function waitForEndOfGap(
+  { context: { clock }, maxGapMs, signal }: FailoverRun,
+  sampler: RequestSampler,
+  startMs: number,
+): Promise<boolean> {
+  const poll = { clock, signal, timeoutMs: maxGapMs + OBSERVATION_MS, intervalMs: POLL_INTERVAL_MS }
+  const { outcome } = await pollUntil(poll, async () => {
+    const nowMs = clock.monotonicMs()
+    const [latest, all] = await Promise.all([
+      sampler.summarize(nowMs - POLL_INTERVAL_MS, nowMs),
+      sampler.summarize(startMs, nowMs),
+    ])
+    return (latest.total > 0 && latest.failed === 0) || all.longestGapMs > maxGapMs ? true : undefined
+  })
+  return outcome === 'done'
 }
 
 /** Polls the status of the GlobalService, and prints its message at the end. Failed reads are retried. */

@@ -34,6 +34,12 @@ export async function runFleetLeave(
       .filter(({ cluster }) => cluster === name || leaving.includes(member))
       .map((secret) => ({ member, secretName: secret.name })),
   )
+  if (deletions.length === 0) {
+    io.print(
+      `Nothing was changed, because none of these clusters reads a cluster named ${name}: ${formatMemberNames(others)}`,
+    )
+    return EXIT_CODE.ok
+  }
 
   const signal = context.trapInterrupts()
   const advice = 'Run the command again to finish'

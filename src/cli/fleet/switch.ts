@@ -70,7 +70,9 @@ export async function runFleetSwitch(
     return EXIT_CODE.ok
   }
   const exitStatus = await moveAll(session, moves, request)
-  const contexts = options.contexts ? ['--contexts', options.contexts.join(',')] : []
+  // Without --to, the command would start from the current context, which may belong to another fleet.
+  const start = options.context === undefined && request.to !== null ? ['--context', request.to] : []
+  const contexts = options.contexts ? ['--contexts', options.contexts.join(',')] : start
   const back = context.formatCommand('fleet', 'switch', '--back', ...request.keys, ...contexts)
   if (exitStatus !== EXIT_CODE.ok)
     io.print('Stopped. GlobalServices that have moved stay where they are. Run the command again to move the rest')
