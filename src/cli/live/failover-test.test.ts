@@ -327,3 +327,14 @@ test('failover-test does not let a second Ctrl-C cut off the undrain, which a re
   await context.run(() => runFailoverTest(context, ['web'], { limit: 1000, dryRun: 'none' }))
   assert.deepEqual(trap.mock.calls[0]?.arguments, [{ ignoreRepeats: true }])
 })
+
+for (const { value, status } of [
+  { value: '', status: 2 },
+  { value: 'false', status: 0 },
+]) {
+  test(`failover-test reads the drain annotation "${value}" as the speaker does`, async () => {
+    const { context, api } = new Scenario()
+    api.patch(NODES, { name: 'n1' }, { metadata: { annotations: { [DRAIN_ANNOTATION]: value } } })
+    assert.equal(await context.run(() => runFailoverTest(context, ['web'], { limit: 1000, dryRun: 'client' })), status)
+  })
+}
