@@ -96,12 +96,14 @@ async function planTest(
   )
 }
 
-async function readDrainAnnotation(cluster: Cluster, node: string): Promise<string> {
-  return getNestedString(await requireNode(cluster, node), 'metadata', 'annotations', DRAIN_ANNOTATION)
+/** Returns the value of a node's drain annotation, or null if it requests no drain. An empty value requests one. */
+async function readDrainAnnotation(cluster: Cluster, node: string): Promise<string | null> {
+  const value = getNestedField(await requireNode(cluster, node), 'metadata', 'annotations', DRAIN_ANNOTATION)
+  return typeof value === 'string' && value !== 'false' ? value : null
 }
 
 async function requireUndrained({ formatCommand }: CommandContext, cluster: Cluster, node: string): Promise<void> {
-  if ((await readDrainAnnotation(cluster, node)) === '') return
+  if ((await readDrainAnnotation(cluster, node)) === null) return
   throw createInconclusiveError(`node ${node} is already drained; undrain it first: ${formatCommand('undrain', node)}`)
 }
 
@@ -199,8 +201,8 @@ async function drainTemporarily(
     return drain
   } finally {
     // If the annotation cannot be read, it is most likely still that of this test.
-    const current = await readDrainAnnotation(cluster, node).catch(() => '')
-    if (current === '' || current.startsWith(`${DRAIN_REASON}, `)) await undrainWithRetries(context, cluster, node)
+    const current = await readDrainAnnotation(cluster, node).catch(() => null)
+    if (current === null || current.startsWith(`${DRAIN_REASON}, `)) await undrainWithRetries(context, cluster, node)
     else context.io.warn(`warning: someone else has drained node ${node} during the test, so it stays drained`)
   }
 }
