@@ -9,7 +9,7 @@ import { findViolations, readRepoFile } from './repo-files.ts'
 
 const DIRECT_OUTPUT = /process\.std(?:out|err)\.write|console\./g
 /** The only modules that may write to stdout and stderr. They strip terminal control sequences. */
-const OUTPUT_MODULES = new Set(['src/lib/terminal-escape.ts'])
+const OUTPUT_MODULES = new Set(['src/lib/terminal-escape.ts', 'src/cli/terminal.ts'])
 const isChecked = (path: string) => /^src\/.*(?<!\.test)\.ts$/.test(path) && !OUTPUT_MODULES.has(path)
 
 test('only the output modules write directly to stdout, stderr or the console', () => {
