@@ -206,7 +206,8 @@ function buildConfiguration(): readonly Manifest[] {
   ]
 }
 
-const bind = (user: User, role: Readonly<{ kind: string; name: string }>, namespace?: string): Manifest => ({
+/** Builds a RoleBinding in `namespace`, or without it a ClusterRoleBinding. */
+export const bind = (user: User, role: Readonly<{ kind: string; name: string }>, namespace?: string): Manifest => ({
   apiVersion: `${RBAC_GROUP}/v1`,
   kind: namespace === undefined ? 'ClusterRoleBinding' : 'RoleBinding',
   metadata: { name: `${user}-${role.name}`, ...(namespace && { namespace }) },

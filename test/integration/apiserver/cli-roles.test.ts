@@ -14,7 +14,7 @@ import { createScratchDirectory } from '../../framework/apiserver/scratch-direct
 import { listUncoveredCommands } from '../../framework/fake/cli-command-line.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { registerConventionTests } from './cli-conventions-suite.ts'
-import { BGP_PASSWORD, CliFixture, OTHER_NAMESPACE, USERS, type User } from './cli-fixture.ts'
+import { BGP_PASSWORD, bind, CliFixture, OTHER_NAMESPACE, USERS, type User } from './cli-fixture.ts'
 
 type Outcome = Readonly<{ status: number; output: RegExp; needs?: User }>
 type CommandCase = Outcome &
@@ -182,6 +182,28 @@ test('move writes nothing without a controller', async () => {
   const { items } = await fixture.server.client.list('/apis/ipam.metallb.io/v1alpha1/addressreservations')
   assert.deepEqual([status, items], [2, []])
 })
+
+for (const { kind, namespace, allowed, denied } of [
+  {
+    kind: 'Role',
+    namespace: 'metallb-system',
+    allowed: requestToken('metallb-cli', ['metallb.io/controller']),
+    denied: requestToken('metallb-cli', [], 86_400),
+  },
+  {
+    kind: 'ClusterRole',
+    namespace: 'default',
+    allowed: { method: 'PATCH', path: GLOBAL_SERVICE, body: annotate('fleet.metallb.io/switched-to') },
+    denied: { method: 'PATCH', path: GLOBAL_SERVICE, body: { spec: { address: '203.0.113.11' } } },
+  },
+] as const) {
+  test(`the admission policy restricts a user who has the operator's ${kind} only through a RoleBinding`, async () => {
+    await fixture.server.client.create(bind('tenant', { kind, name: 'metallb-operator' }, namespace))
+    const isBound = async () => (await fixture.send('tenant', allowed.method, allowed)) === 200 || undefined
+    await pollUntil(isBound, () => 'the RoleBinding should take effect', 30_000)
+    assert.equal(await fixture.send('tenant', denied.method, denied), 403)
+  })
+}
 
 test('status exits with 2 after helm uninstall, although the Lease and the CRDs remain', async () => {
   const { client } = fixture.server
