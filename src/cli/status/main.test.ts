@@ -14,7 +14,7 @@ import {
 import { CONTROLLER_REPORT_CONFIG_MAP, hashBackendSpec } from '../../cluster-state/controller-report.ts'
 import { serializeLastGoodConfig } from '../../daemon/last-good-config-codec.ts'
 import { writeLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
-import { CONFIG_MAPS, IP_ADDRESS_POOLS, PODS, SERVICES } from '../../kube/api-resources.ts'
+import { CONFIG_MAPS, ENDPOINT_SLICES, IP_ADDRESS_POOLS, PODS, SERVICES } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { runDoctor } from '../doctor.ts'
 import { runExplain } from '../explain/main.ts'
@@ -55,6 +55,15 @@ function reportClosedPort(context: Context, serviceSpec: object): void {
   assert(probed)
   const ports = [{ target: 80, result: 'refused', openPort: 8080 } as const]
   const backends = { selector: {}, pods: [], isComplete: false, ports }
+  publishReport(context, { backends: [{ service: 'default/web', specHash: hashBackendSpec(probed), backends }] })
+}
+
+/** Publishes a report in which default/web has one Pod. */
+function reportPod(context: Context, { isReady }: Readonly<{ isReady: boolean }>): void {
+  const probed = new ObjectTrimmer(SERVICES).trim(buildLoadBalancer('default/web', '192.0.2.10'))
+  assert(probed)
+  const pod = { name: 'web-0', address: '', waitingReason: '', schedulingError: '', nodeSelector: {}, ports: [] }
+  const backends = { selector: {}, pods: [{ ...pod, isReady }], isComplete: true, ports: [] }
   publishReport(context, { backends: [{ service: 'default/web', specHash: hashBackendSpec(probed), backends }] })
 }
 
@@ -254,6 +263,57 @@ const CASES: readonly Readonly<{
     arrange: ({ cluster }) => cluster.api.fail({ resource: 'ipaddresspools' }, 'notFound'),
     status: 2,
     expected: /^error: the CRD ipaddresspools\.metallb\.io is not installed/,
+  },
+  ...['status', 'doctor'].map((command) => ({
+    name: 'does not succeed without the CRD of BGPPeers, although the report has them',
+    command,
+    arrange: ({ cluster }: Context) => cluster.api.fail({ resource: 'bgppeers' }, 'notFound'),
+    status: 2,
+    expected: /^Warning: the CRD bgppeers\.metallb\.io is not installed/,
+  })),
+  {
+    name: 'says that the leader is unknown if the Lease is forbidden',
+    command: 'peers',
+    arrange: (context) => forbid(context, 'leases'),
+    status: 0,
+    expected: /^warning: whether a controller is the leader is unknown: .*get leases/,
+  },
+  {
+    name: 'says how old a finding from the published report is',
+    command: 'status',
+    arrange: (context) => {
+      publishReport(context, { webhookError: { value: 'refused' } })
+      context.clock.stepWallClock(240_000)
+      context.cluster.setLeader()
+    },
+    status: 1,
+    expected: /^Warning: the controller checked .* 4 min ago.*webhookUnreachable/,
+  },
+  {
+    name: 'shows the reported Pods while the endpoints agree with them',
+    command: 'explain svc web',
+    arrange: (context) => reportPod(context, { isReady: true }),
+    status: 0,
+    expected: /1 of 1 is ready.* 0 s ago/,
+  },
+  {
+    name: 'does not blame a Pod that has become ready since the report',
+    command: 'explain svc web',
+    arrange: (context) => reportPod(context, { isReady: false }),
+    status: 0,
+    expected: /announced by node-1/,
+    unexpected: /web-0|s ago/,
+  },
+  {
+    name: 'does not call a Pod ready that has gone since the report',
+    command: 'explain svc web',
+    arrange: (context) => {
+      reportPod(context, { isReady: true })
+      context.cluster.api.delete(ENDPOINT_SLICES, { namespace: 'default', name: 'web' })
+    },
+    status: 0,
+    expected: /endpoint/,
+    unexpected: /1 of 1 is ready/,
   },
   {
     name: 'names a missing optional CRD',
