@@ -3103,6 +3103,10 @@ rules:
     resources: [serviceaccounts/token]
     resourceNames: [metallb-cli]
     verbs: [create]
+  # This resource does not exist. The admission policy recognizes the holders of this role by it.
+  - apiGroups: [metallb.io]
+    resources: [operators]
+    verbs: [use]
 ---
 # Source: metallb/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -3764,11 +3768,13 @@ spec:
         resourceNames: [metallb-cli]
         scope: '*'
   # The role does not grant update, so a user who has it, such as an administrator or a kubelet, has it from elsewhere.
+  # The second check names the request's namespace, so that it also finds a role that is bound only there.
   matchConditions:
     - name: operators
       expression: >-
         !authorizer.requestResource.check('update').allowed() &&
-        authorizer.group('metallb.io').resource('operators').check('use').allowed()
+        authorizer.group('metallb.io').resource('operators')
+        .namespace(has(request.namespace) ? request.namespace : '').check('use').allowed()
   variables:
     - {name: both, expression: '[dyn(object), dyn(oldObject)]'}
     # Parts of the object: the new value, the old value, and the fields that may change.

@@ -183,7 +183,13 @@ test('move writes nothing without a controller', async () => {
   assert.deepEqual([status, items], [2, []])
 })
 
-for (const { kind, namespace, allowed, denied } of [
+type WriteRequest = Readonly<{ method: 'POST' | 'PATCH'; path: string; body: unknown }>
+const ROLE_BINDINGS: readonly Readonly<{
+  kind: string
+  namespace: string
+  allowed: WriteRequest
+  denied: WriteRequest
+}>[] = [
   {
     kind: 'Role',
     namespace: 'metallb-system',
@@ -196,7 +202,8 @@ for (const { kind, namespace, allowed, denied } of [
     allowed: { method: 'PATCH', path: GLOBAL_SERVICE, body: annotate('fleet.metallb.io/switched-to') },
     denied: { method: 'PATCH', path: GLOBAL_SERVICE, body: { spec: { address: '203.0.113.11' } } },
   },
-] as const) {
+]
+for (const { kind, namespace, allowed, denied } of ROLE_BINDINGS) {
   test(`the admission policy restricts a user who has the operator's ${kind} only through a RoleBinding`, async () => {
     await fixture.server.client.create(bind('tenant', { kind, name: 'metallb-operator' }, namespace))
     const isBound = async () => (await fixture.send('tenant', allowed.method, allowed)) === 200 || undefined

@@ -1199,11 +1199,13 @@ spec:
         resourceNames: [metallb-cli]
         scope: '*'
   # The role does not grant update, so a user who has it, such as an administrator or a kubelet, has it from elsewhere.
+  # The second check names the request's namespace, so that it also finds a role that is bound only there.
   matchConditions:
     - name: operators
       expression: >-
         !authorizer.requestResource.check('update').allowed() &&
-        authorizer.group('metallb.io').resource('operators').check('use').allowed()
+        authorizer.group('metallb.io').resource('operators')
+        .namespace(has(request.namespace) ? request.namespace : '').check('use').allowed()
   variables:
     - {name: both, expression: '[dyn(object), dyn(oldObject)]'}
     # Parts of the object: the new value, the old value, and the fields that may change.
@@ -1288,6 +1290,10 @@ rules:
     resources: [serviceaccounts/token]
     resourceNames: [metallb-cli]
     verbs: [create]
+  # This resource does not exist. The admission policy recognizes the holders of this role by it.
+  - apiGroups: [metallb.io]
+    resources: [operators]
+    verbs: [use]
 ---
 # Source: metallb/templates/user-rbac.yaml
 # Pods and their logs can contain credentials, so they are readable only in this namespace.

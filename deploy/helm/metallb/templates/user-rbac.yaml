@@ -31,6 +31,12 @@
   resourceNames: [bgppeers.metallb.io]
   verbs: [get]
 {{- end }}
+{{- define "metallb.operatorMarkerRule" -}}
+# This resource does not exist. The admission policy recognizes the holders of this role by it.
+- apiGroups: [metallb.io]
+  resources: [operators]
+  verbs: [use]
+{{- end }}
 {{- if .Values.rbac.create }}
 {{- $hasPolicy := semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version }}
 # Roles for the users of kubectl metallb (docs/guides/cli.md). The chart binds them to nobody.
@@ -76,10 +82,7 @@ rules:
   - apiGroups: [fleet.metallb.io]
     resources: [globalservices]
     verbs: [patch]
-  # This resource does not exist. The admission policy recognizes the holders of this role by it.
-  - apiGroups: [metallb.io]
-    resources: [operators]
-    verbs: [use]
+  {{- include "metallb.operatorMarkerRule" $ | nindent 2 }}
   {{- end }}
 ---
 # Pods and their logs can contain credentials, so they are readable only in this namespace.
@@ -119,6 +122,7 @@ rules:
     resources: [serviceaccounts/token]
     resourceNames: [metallb-cli]
     verbs: [create]
+  {{- include "metallb.operatorMarkerRule" $ | nindent 2 }}
   {{- end }}
 {{- end }}
 {{- if $hasPolicy }}
@@ -149,11 +153,13 @@ spec:
         resourceNames: [metallb-cli]
         scope: '*'
   # The role does not grant update, so a user who has it, such as an administrator or a kubelet, has it from elsewhere.
+  # The second check names the request's namespace, so that it also finds a role that is bound only there.
   matchConditions:
     - name: operators
       expression: >-
         !authorizer.requestResource.check('update').allowed() &&
-        authorizer.group('metallb.io').resource('operators').check('use').allowed()
+        authorizer.group('metallb.io').resource('operators')
+        .namespace(has(request.namespace) ? request.namespace : '').check('use').allowed()
   variables:
     - {name: both, expression: '[dyn(object), dyn(oldObject)]'}
     # Parts of the object: the new value, the old value, and the fields that may change.
