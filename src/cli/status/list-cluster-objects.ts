@@ -32,8 +32,8 @@ import { describeError } from '../cluster/describe-error.ts'
 /** Collects why inputs of the diagnostics could not be read. */
 export class ReadFailures {
   readonly reasons: Partial<Record<DiagnosticInput, string>> = {}
-  /** A message for each CRD that is not installed. */
-  readonly missingCrds: string[] = []
+  /** A message for each input whose CRD is not installed. */
+  readonly missingCrds = new Map<DiagnosticInput, string>()
 
   /** Awaits the read of an input. If it fails with an OperationalError, records the reason and returns null. */
   async tolerate<T>(input: DiagnosticInput, reading: Promise<T>): Promise<T | null> {
@@ -44,7 +44,7 @@ export class ReadFailures {
       const isAbsent = hasKubeErrorCode(error, 'notFound')
       // Kubernetes has ServiceCIDRs only since 1.33.
       if (isAbsent && input === 'ServiceCIDR') return null
-      if (isAbsent) this.missingCrds.push(describeError(error))
+      if (isAbsent) this.missingCrds.set(input, describeError(error))
       // The controller runs without the CRD of AddressReservations, and then none exist.
       if (!isAbsent || input !== 'AddressReservation') this.reasons[input] = describeError(error)
       return null

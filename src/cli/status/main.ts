@@ -10,7 +10,7 @@ import { EXIT_CODE } from '../exit-codes-and-output.ts'
 import { renderServiceTable } from '../get/tables.ts'
 import { type DiagnosticOptions, printDiagnostics } from '../print-diagnostics.ts'
 import { isStructuredFormat } from '../structured-output.ts'
-import { buildClusterStatus, readCluster } from './read-cluster.ts'
+import { buildClusterStatus, describeReportAge, readCluster } from './read-cluster.ts'
 import { renderClusterStatus } from './render.ts'
 
 /** With `watch`, the output is refreshed until `signal` aborts. */
@@ -22,6 +22,15 @@ const MIN_WATCH_INTERVAL_MS = 2000
 /** Every refresh lists all objects again, so the pause grows with the time that this takes in a large cluster. */
 const WATCH_PAUSE_PER_READ_TIME = 3
 const NOT_LEADER_WARNING = 'this controller is not the leader and does not know which nodes announce'
+/** The findings whose text may come from the published report, and can thus outlast their fix by minutes. */
+const REPORTED_CODES: ReadonlySet<string> = new Set([
+  'webhookUnreachable',
+  'strictArpOff',
+  'obsoleteKind',
+  'targetPortClosed',
+  'noEndpoints',
+  'noLocalEndpoints',
+])
 
 /** Runs `status`. Returns 1 if there is a finding, else 2 if the CLI could not run a check, else 0. */
 export async function runStatus(context: CommandContext, options: StatusOptions): Promise<number> {
@@ -58,7 +67,9 @@ async function createStatusReader(
   const cluster = await connect()
   return async () => {
     const reading = await readCluster(cluster, clock, { fresh: {} })
-    return { response: await buildClusterStatus(reading), warnings: reading.warnings }
+    const response = await buildClusterStatus(reading)
+    const age = response.findings.some(({ code }) => REPORTED_CODES.has(code)) ? describeReportAge(reading) : null
+    return { response, warnings: age === null ? reading.warnings : [...reading.warnings, age] }
   }
 }
 

@@ -11,6 +11,7 @@ import type { Finding } from '../../diagnostics/finding.ts'
 import type { DoctorResponse } from '../../diagnostics/run-doctor-checks.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import type { Clock } from '../../lib/clock.ts'
+import type { Endpoint } from '../../model/endpoint-slice.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { getClusterTimeMs } from '../cluster/installation.ts'
 import type { NamespacedName } from '../object-arguments.ts'
@@ -59,11 +60,12 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   const { api } = cluster
   const namespace = await cluster.findMetallbNamespace()
   const failures = new ReadFailures()
-  const [objects, controller, endpoints = null] = await Promise.all([
+  const [objects, reported, endpoints = null] = await Promise.all([
     listClusterObjects(cluster, namespace, failures),
     readControllerState(cluster, { clock, failures, fresh: options.fresh }),
     options.service && failures.tolerate('EndpointSlice', fetchServiceEndpoints(api, options.service)),
   ])
+  const controller = options.service && endpoints ? dropOutdatedPods(reported, options.service, endpoints) : reported
   const { leader, report } = controller
   const readLastGood = () => failures.tolerate('LastGoodConfig', readLastGoodConfigMap({ api, namespace }))
   const common = { objects, failures, nowMs: getClusterTimeMs(cluster, clock) }
@@ -80,13 +82,30 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   return { sources, controller, warnings: listWarnings(controller, failures) }
 }
 
+/** Removes a Service's Pods from a published report if its endpoints show that their readiness has changed since. */
+function dropOutdatedPods(
+  controller: ControllerState,
+  { namespace, name }: NamespacedName,
+  endpoints: readonly Endpoint[],
+): ControllerState {
+  const { report, isFresh } = controller
+  if (!report || isFresh) return controller
+  const isServed = endpoints.some(({ canServe }) => canServe)
+  const backends = report.backends.filter(
+    ({ service, backends: { pods } }) =>
+      service !== `${namespace}/${name}` || pods.some(({ isReady }) => isReady) === isServed,
+  )
+  return { ...controller, report: { ...report, backends } }
+}
+
 function listWarnings({ missingLeader, report }: ControllerState, failures: ReadFailures): readonly string[] {
-  const { ControllerReport: reportProblem, LastGoodConfig: lastGoodProblem } = failures.reasons
+  const { Lease: leaseProblem, ControllerReport: reportProblem, LastGoodConfig: lastGoodProblem } = failures.reasons
   return [
     missingLeader,
+    leaseProblem && `whether a controller is the leader is unknown: ${leaseProblem}`,
     reportProblem && (report ? reportProblem : `${reportProblem}; assuming that it runs without --lb-class`),
     report && describeVersionSkew(report.version),
-    ...failures.missingCrds.toSorted(),
+    ...[...failures.missingCrds.values()].toSorted(),
     lastGoodProblem && `the last valid configuration, which may be in use, is unknown: ${lastGoodProblem}`,
   ].filter((warning) => typeof warning === 'string')
 }
