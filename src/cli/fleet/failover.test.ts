@@ -130,6 +130,12 @@ for (const { name, gapMs, failsOver, status, expected } of RESULTS) {
   })
 }
 
+test('fleet failover-test prints a restore command with the same kubeconfig and impersonated user', async () => {
+  const { context, run } = createFixture()
+  await run({ kubeconfig: 'k', as: 'ann', asGroup: ['x y'] })
+  assert.match(context.stdout, /\n {2}kubectl --kubeconfig k --context a --as ann --as-group 'x y' scale /)
+})
+
 const URLS = [
   { spec: { address: '2001:db8::1', hostnames: ['shop.example.com'] }, expected: 'http://[2001:db8::1]/' },
   { spec: { hostnames: ['shop.example.com'] }, expected: 'http://shop.example.com/' },

@@ -74,6 +74,20 @@ const WITHOUT_CHANGES: readonly Readonly<{
     expected: /^move .*\n$/,
   },
   {
+    name: 'if another cluster of --contexts is unreachable than that of --without',
+    options: { to: 'b', contexts: ALL, without: ['c'] },
+    unreachable: 'a',
+    status: 2,
+    expected: /^error: cannot use context a, so nothing was changed/,
+  },
+  {
+    name: 'if an unusable context turns out to belong to a cluster that --without does not name',
+    options: { to: 'b', contexts: ['a', 'b'], without: ['c'] },
+    unreachable: 'a',
+    status: 1,
+    expected: /^blocked +d\/shop: cannot read it in cluster a[^]*warning: cannot use context a: /,
+  },
+  {
     name: 'if the target is unreachable',
     options: { to: 'b' },
     unreachable: 'b',
@@ -147,6 +161,19 @@ test('fleet switch moves only the named GlobalServices, in the given order', asy
   assert.deepEqual(state.written, ['app', 'shop'].flatMap(listExpectedWrites))
   assert.match(context.stdout, /To switch back, run: kubectl metallb fleet switch --back d\/app d\/shop --context c\n$/)
 })
+
+for (const { name, contexts, isReachable } of [
+  { name: 'is unreachable', contexts: ALL, isReachable: false },
+  { name: 'has an unusable context of another name', contexts: ['a', 'b', 'admin@c'], isReachable: false },
+  { name: 'is reachable', contexts: ALL, isReachable: true },
+]) {
+  test(`fleet switch --contexts skips a cluster of --without that ${name}`, async () => {
+    const { getApi, state, run } = createFleet()
+    if (!isReachable) getApi('c').fail({}, 'unavailable')
+    assert.deepEqual([await run({ to: 'b', contexts, without: ['c'] }), state.written], [0, ['shop b=', 'shop a=b']])
+    assert.deepEqual(getApi('c').requests, [])
+  })
+}
 
 test('fleet switch --back returns the traffic to the first cluster and leaves no annotation', async () => {
   const { context, run, listAnnotations } = createFleet()

@@ -10,6 +10,12 @@ for (const { change, expected } of [
   { change: { flags: [] }, expected: /the values for MetalLB are missing/ },
   { change: { chart: '' }, expected: /name MetalLB's chart/ },
   { change: { release: '--post-renderer=sh' }, expected: /is not the name of a Helm release/ },
+  ...['--values=-', '-f -', '-f-', '-f=-', '--values old,-', '-f /dev/stdin', '-f /dev/fd/63', '--set-file a=-'].map(
+    (line) => ({
+      change: { flags: ['--values=old', ...line.split(' ')] },
+      expected: /cannot come from stdin or a pipe/,
+    }),
+  ),
   ...['--wait', '--atomic', '--rollback-on-failure', '--dry-run=server', '--kube-context=b', '-n', '-o'].map(
     (flag) => ({
       change: { flags: ['-f', 'old', flag] },
@@ -21,6 +27,10 @@ for (const { change, expected } of [
     assert.throws(() => validateHelmUpgrade({ ...UPGRADE, ...change }), expected)
   })
 }
+
+test('validateHelmUpgrade accepts a dash that does not name a file', () => {
+  validateHelmUpgrade({ ...UPGRADE, flags: ['-f', 'old-', '--set', 'a=-', '--description', '-'] })
+})
 
 for (const args of [['--timeout'], ['--timeout', 'soon']]) {
   test(`revert-to-metallb rejects the arguments ${args.join(' ')}`, () => {

@@ -6,10 +6,12 @@ import { test } from 'node:test'
 import { createScratchDirectory } from '../../../test/framework/apiserver/scratch-directory.ts'
 import { FakeRevertCluster, SPEAKERS } from '../../../test/framework/fake/revert-cluster.ts'
 import {
+  BGP_PEERS,
   BGP_SESSION_STATES,
   DAEMON_SETS,
   DEPLOYMENTS,
   IP_ADDRESS_POOLS,
+  L2_ADVERTISEMENTS,
   LEASES,
   PODS,
   SERVICES,
@@ -122,6 +124,23 @@ test('runRevert says what an old MetalLB in native mode does not let it verify, 
   assert.match(cluster.context.stdout, /^n1: .*could not verify Layer 2 .*; could not verify BGP sessions/m)
   assert.deepEqual(cluster.log, WHOLE_REVERT)
 })
+
+const PEER = { resource: BGP_PEERS, spec: { myASN: 64500, peerASN: 64501, peerAddress: '192.0.2.254' } }
+const LAYER2 = { resource: L2_ADVERTISEMENTS, spec: {} }
+for (const { name, behavior, resource, spec, asks } of [
+  { name: 'BGP sessions in native mode', behavior: { bgpMode: 'native' }, ...PEER, asks: true },
+  { name: 'Layer 2 before MetalLB 0.14.6', behavior: { version: '0.14.5' }, ...LAYER2, asks: true },
+  { name: 'only the configuration', behavior: { version: '0.14.9' }, ...LAYER2, asks: false },
+]) {
+  test(`runRevert ${asks ? 'needs' : 'needs no'} confirmation if it cannot verify ${name}`, async () => {
+    const cluster = new FakeRevertCluster(behavior)
+    cluster.api.put(resource, { metadata: { namespace, name: 'a' }, spec })
+    assert.deepEqual([await cluster.run(), cluster.log], asks ? [1, []] : [0, WHOLE_REVERT])
+    assert.match(cluster.context.stdout, /These cannot be verified/)
+    assert.doesNotMatch(cluster.context.stdout, /These stop working|would reject/)
+    if (asks) assert.deepEqual([await cluster.run({ isConfirmed: true }), cluster.log], [2, WHOLE_REVERT])
+  })
+}
 
 test("runRevert deletes no speaker before MetalLB's controller has taken over", async () => {
   const cluster = new FakeRevertCluster()
