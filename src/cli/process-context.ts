@@ -52,7 +52,8 @@ export function quoteForShell(arg: string): string {
   return /^[\w./:@,=-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", "'\\''")}'`
 }
 
-function formatConnectionFlags(options: ConnectionOptions, args: readonly string[]): string[] {
+/** Returns the unquoted flags that select the same cluster, user and installation, except those that `args` has. */
+export function formatConnectionFlags(options: ConnectionOptions, args: readonly string[]): string[] {
   const flags = {
     '--kubeconfig': options.kubeconfig,
     '--context': options.context,

@@ -26,7 +26,8 @@ const HELP: CommandHelp = {
   description: [
     "Upgrade a Helm release to MetalLB's chart, and replace the speakers one node at a time.",
     'Before it changes anything, the command refuses a configuration that this MetalLB version would reject in the BGP ' +
-      'mode that the values select. It lists the features in use that will stop working, and asks for confirmation.',
+      'mode that the values select. It lists the features in use that will stop working and the announcements that ' +
+      'it cannot verify, and asks for confirmation if there are any.',
     "Before each further node, it verifies that MetalLB's speaker on the last one announces again. If it stops, run it " +
       'again to resume. At the end, it names what metallb-ts has left behind.',
     "Without a release, it only replaces the speakers, after you have applied MetalLB's manifests with the update " +
@@ -34,7 +35,7 @@ const HELP: CommandHelp = {
   ].join('\n\n'),
   exitStatus:
     '0 if the revert is finished and verified, or a dry run found no reason to refuse. 1 if MetalLB rejects the ' +
-    'configuration, or the losses were not confirmed. 2 if the revert stopped, or finished with unverified nodes.',
+    'configuration, or you did not confirm. 2 if the revert stopped, or finished with unverified nodes.',
   examples: [
     {
       comment: 'Show what speaks against the revert, and the plan',
@@ -55,14 +56,14 @@ export function defineRevertCommands(): DocumentedCommand[] {
     .argument('[release]', 'name of the Helm release')
     .argument('[chart]', "MetalLB's chart, as for helm upgrade")
     .argument('[helm-flags...]', 'further flags of helm upgrade, after --')
-    .option('-f, --values <file>', "values for MetalLB's chart; may be repeated", collect)
+    .option('-f, --values <file>', "values for MetalLB's chart, not from stdin; may be repeated", collect)
     .option('--chart-version <version>', "version of MetalLB's chart")
     .option('--check-manifests <file>', "only check the cluster against MetalLB's manifests in this file")
     .option('--metallb-version <version>', "MetalLB's version (default: from the image tag or the chart)")
     .addOption(createDurationOption('--timeout <duration>', 'how long to wait for each node', '5m'))
     .option('--skip-node <node>', 'replace the speaker of this node without verifying it; may be repeated', collect)
     .addOption(createDryRunOption('only print the checks and the plan'))
-    .option('-y, --yes', 'accept that the listed features stop working')
+    .option('-y, --yes', 'accept what stops working or cannot be verified')
     .action(() => runRevertCommand(command))
   return [command]
 }

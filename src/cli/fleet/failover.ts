@@ -6,13 +6,13 @@
 import { MERGE_PATCH_CONTENT_TYPE } from '../../kube/api.ts'
 import { buildResourcePath } from '../../kube/api-resources.ts'
 import { sleep } from '../../lib/clock.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import type { Cluster, ConnectionOptions } from '../cluster/cluster.ts'
 import type { CommandContext } from '../command-context.ts'
 import type { DryRunMode } from '../commands/define-command.ts'
 import { EXIT_CODE } from '../exit-codes-and-output.ts'
 import { parseNamespacedName } from '../object-arguments.ts'
 import { pollUntil } from '../poll.ts'
-import { quoteForShell } from '../process-context.ts'
+import { formatConnectionFlags, quoteForShell } from '../process-context.ts'
 import { type FailoverTarget, readFailoverTarget, type Workload } from './failover-target.ts'
 import { describeExpectedError } from './fleet-members.ts'
 import {
@@ -26,17 +26,17 @@ import {
 import { formatRequestSummary, type RequestSummary } from './request-gaps.ts'
 import { RequestSampler, type SendRequest, sendHttpRequest } from './request-sampler.ts'
 
-export type FleetFailoverTestOptions = Readonly<{
-  url?: string
-  /** Longest acceptable gap in milliseconds. */
-  within?: number
-  force?: boolean
-  dryRun: DryRunMode
-  /** The value of `--kubeconfig`, for the commands that the user may have to run. */
-  kubeconfig?: string
-  /** Replaces the HTTP client in tests. */
-  sendRequest?: SendRequest
-}>
+/** Includes the connection flags, for the commands that the user may have to run. */
+export type FleetFailoverTestOptions = ConnectionOptions &
+  Readonly<{
+    url?: string
+    /** Longest acceptable gap in milliseconds. */
+    within?: number
+    force?: boolean
+    dryRun: DryRunMode
+    /** Replaces the HTTP client in tests. */
+    sendRequest?: SendRequest
+  }>
 
 type FailoverRun = FailoverTarget &
   Readonly<{
@@ -235,8 +235,10 @@ function formatWorkload({ resource, name }: Workload): string {
   return `${resource.kind.toLowerCase()}/${name}`
 }
 
-function formatRestoreCommand({ cluster, options: { kubeconfig } }: FailoverRun, workload: Workload): string {
-  const flags = [...(kubeconfig === undefined ? [] : ['--kubeconfig', kubeconfig]), '--context', cluster.contextName]
+function formatRestoreCommand({ cluster, options }: FailoverRun, workload: Workload): string {
+  // kubectl does not know --metallb-namespace.
+  const { metallbNamespace: _, ...connection } = options
+  const flags = formatConnectionFlags({ ...connection, context: cluster.contextName }, [])
   const args = ['scale', '--namespace', workload.namespace, formatWorkload(workload), `--replicas=${workload.replicas}`]
   return ['kubectl', ...flags, ...args].map(quoteForShell).join(' ')
 }

@@ -7,7 +7,7 @@ import type { DryRunMode } from '../commands/define-command.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { parseNamespacedName } from '../object-arguments.ts'
 import {
-  connectMembers,
+  assertDistinctNames,
   describeExpectedError,
   type FleetMember,
   formatMemberNames,
@@ -88,7 +88,7 @@ async function prepare(
   const { to = null, back = false, without = [], contexts } = options
   if ((to !== null) === back) throw createUsageError('specify either --to CLUSTER or --back')
   if (to !== null && without.includes(to)) throw createUsageError(`--without excludes the target cluster ${to}`)
-  const members = contexts ? await connectMembers(context, contexts, listMember) : await discover(context, options)
+  const members = contexts ? await connectNamed(context, contexts, without) : await discover(context, options)
   if (to !== null && !members.some(({ name }) => name === to)) {
     const found = formatMemberNames(members)
     throw createRefusalError(`found no context for cluster ${to}, only for ${found}; name all with --contexts`)
@@ -104,6 +104,35 @@ async function prepare(
 async function listMember(cluster: Cluster): Promise<ListedMember> {
   const copies = await listGlobalServices(cluster.api)
   return { name: findReportedClusterName(cluster, copies), cluster, copies }
+}
+
+/**
+ * Connects to the clusters of `--contexts`, except those of `--without`. A lost cluster cannot tell its name, and its
+ * context may have another one, so one unusable context is tolerated for each excluded cluster that was not identified.
+ * The plan still blocks every GlobalService that has a member which is neither read nor excluded.
+ */
+async function connectNamed(
+  context: CommandContext,
+  contextNames: readonly string[],
+  without: readonly string[],
+): Promise<readonly ListedMember[]> {
+  const members: ListedMember[] = []
+  const failures: Readonly<{ name: string; cause: string }>[] = []
+  for (const name of contextNames.filter((each) => !without.includes(each))) {
+    try {
+      members.push(await listMember(await context.connect(name)))
+    } catch (error) {
+      failures.push({ name, cause: describeExpectedError(error) })
+    }
+  }
+  assertDistinctNames(members)
+  const unidentified = new Set(without).difference(new Set([...contextNames, ...members.map(({ name }) => name)]))
+  for (const [index, { name, cause }] of failures.entries()) {
+    if (index >= unidentified.size)
+      throw createRefusalError(`cannot use context ${name}, so nothing was changed: ${cause}`)
+    context.io.warn(`warning: cannot use context ${name}: ${cause}`)
+  }
+  return members.filter(({ name }) => !without.includes(name))
 }
 
 /** Connects to the cluster of `--context` or `--to`, and to those of its members that have a context of their name. */

@@ -23,6 +23,11 @@ const RESERVED_FLAGS = [
   { pattern: /^(?:--output|-o)/, reason: "this command reads Helm's output" },
 ]
 
+/** Matches `-f`, `--values` or `--set-file`, optionally with its value attached. */
+const FILE_FLAG = /^(?:-f|--values|--set-file)=?(?<value>.*)$/s
+/** Matches a list of files, or of `key=file` pairs, in which one is stdin or a shell's process substitution. */
+const STREAM = /(?:^|[,=])\s*(?:-|\/dev\/stdin|\/dev\/fd\/\d+)\s*(?:,|$)/
+
 /** Runs Helm and resolves with its stdout. Throws an OperationalError with code `helmFailed`. */
 export type HelmRunner = (args: readonly string[]) => Promise<string>
 
@@ -36,7 +41,12 @@ export function validateHelmUpgrade({ release, chart, flags }: HelmUpgrade): voi
   if (chart === '' || chart.startsWith('-')) throw createUsageError("name MetalLB's chart after the release")
   if (!flags.some((flag) => /^(?:-f|--values)/.test(flag)))
     throw createUsageError('the values for MetalLB are missing; name the file that you saved before the switch with -f')
-  for (const flag of flags) {
+  for (const [index, flag] of flags.entries()) {
+    const files = FILE_FLAG.exec(flag)?.groups?.['value']
+    if (files !== undefined && STREAM.test(files || (flags[index + 1] ?? '')))
+      throw createUsageError(
+        'the values cannot come from stdin or a pipe, because Helm runs several times; save them in a file',
+      )
     const reserved = RESERVED_FLAGS.find(({ pattern }) => pattern.test(flag))
     if (reserved) throw createUsageError(`leave out Helm's flag ${quoteUserString(flag)}: ${reserved.reason}`)
   }

@@ -75,7 +75,7 @@ export async function runRevert(
     return EXIT_CODE.problemsFound
   }
   if (options.isDryRun || options.checkManifests !== undefined) return EXIT_CODE.ok
-  // Whoever started the revert has already accepted the losses.
+  // Whoever started the revert has already accepted the losses and what cannot be verified.
   if (needsConfirmation && !options.isConfirmed && revert.checkpoint === null) {
     const answer = await context.io.confirm('Revert to MetalLB anyway?')
     if (answer !== true) {
@@ -160,12 +160,16 @@ async function runPreflight(revert: Revert): Promise<Readonly<{ isRefused: boole
     `${checkpoint ? 'Resuming the revert' : 'Checked the revert'} to MetalLB ${target.version} in ${target.bgpMode} BGP mode.`,
     ...formatSection('MetalLB would reject the configuration or announce nothing:', refusals),
     ...formatSection('These stop working:', losses),
-    ...formatSection('These cannot be verified:', gaps),
+    ...formatSection(
+      'These cannot be verified:',
+      gaps.map(({ text }) => text),
+    ),
     ...formatSection('Plan:', refusals.length > 0 ? [] : listPlanSteps(release?.name ?? null, [...nodes])),
     '',
   ]
   for (const line of lines) context.io.print(line)
-  return { isRefused: refusals.length > 0, needsConfirmation: losses.length > 0 }
+  const needsConfirmation = losses.length > 0 || gaps.some(({ hidesOutage }) => hidesOutage)
+  return { isRefused: refusals.length > 0, needsConfirmation }
 }
 
 async function execute(revert: Revert): Promise<number> {

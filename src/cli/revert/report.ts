@@ -12,23 +12,32 @@ export function formatSection(heading: string, items: readonly string[]): readon
   return items.length === 0 ? [] : ['', heading, ...items.map((item) => `  - ${item}`)]
 }
 
+export type VerificationGap = Readonly<{
+  text: string
+  /** Whether addresses could go off the network without the command noticing. */
+  hidesOutage: boolean
+}>
+
 /** Lists what the target does not report although the configuration uses it. `kinds` are those of the live objects. */
-export function listVerificationGaps(target: RevertTarget, kinds: ReadonlySet<string>): readonly string[] {
+export function listVerificationGaps(target: RevertTarget, kinds: ReadonlySet<string>): readonly VerificationGap[] {
   const gaps = [
     {
       applies: kinds.has('L2Advertisement') && !reportsLayer2(target),
       text: 'Layer 2 announcements: this version writes no ServiceL2Statuses',
+      hidesOutage: true,
     },
     {
       applies: kinds.has('BGPPeer') && target.bgpMode === 'native',
       text: 'BGP sessions: native BGP mode does not report them, so watch your routers',
+      hidesOutage: true,
     },
     {
       applies: !isAtLeast(target, '0.15.3'),
       text: 'Whether MetalLB accepts the configuration: this version writes no ConfigurationStates',
+      hidesOutage: false,
     },
   ]
-  return gaps.filter(({ applies }) => applies).map(({ text }) => text)
+  return gaps.filter(({ applies }) => applies)
 }
 
 /** Lists the steps of a revert. `release` is null without Helm. */
