@@ -217,3 +217,9 @@ for (const { used, total, bar } of USAGE_BAR_CASES) {
     assert.ok(renderClusterStatus({ ...HEALTHY_STATUS, pools: [pool] }, plain).text.includes(bar))
   })
 }
+
+test('renderClusterStatus does not wrap the headline between date and time', () => {
+  const response = { ...HEALTHY_STATUS, leader: 'metallb-controller-77c658c4b8-7pbpz' }
+  const output = JSON.stringify(renderClusterStatus(response, { width: 80, paint: (_, text) => text }))
+  assert.match(output, /7pbpz,\\n2026-12-21 12:00:00 UTC/)
+})

@@ -337,6 +337,19 @@ test('explain lists the reservation annotation among the requests of a Service',
   assert.match(String(listFacts(await runExplain('service', 'c', { objects }))[0]), /requests \S+reservation: door/)
 })
 
+test('explain names the AddressReservation that holds the address of a Service, and no other', async () => {
+  const reservations = [
+    { name: 'door', spec: { addresses: ['192.0.2.1'], service: 'shop/a' } },
+    { name: 'spare', spec: { addresses: ['198.51.100.1'] } },
+  ].map(({ name, spec }) => {
+    const metadata = { name, namespace: 'metallb-system', labels: {}, annotations: {} }
+    return { apiVersion: 'ipam.metallb.io/v1alpha1', kind: 'AddressReservation', metadata, spec }
+  })
+  const { steps } = await runExplain('service', 'a', { objects: [...OBJECTS, ...reservations] })
+  const facts = steps.find(({ title }) => title === 'Reservations')?.facts ?? []
+  assert.match(facts.map(({ text }) => text).join('\n'), /^reserved for shop\/a by AddressReservation door[^\n]*$/)
+})
+
 const OUTSIDE: Readonly<{ kind: string; name: string; pools: string; announcer: string; isIncluded: boolean }>[] = [
   { kind: 'service', name: 'a', pools: 'lan', announcer: 'node-1', isIncluded: true },
   { kind: 'service', name: 'a', pools: 'far and lan', announcer: 'node-1', isIncluded: true },
