@@ -61,16 +61,15 @@ export function renderClusterStatus(response: StatusResponse, layout: TerminalLa
     const items = (groups.get(title) ?? []).map((finding) => toItemWithState(finding, response))
     return { title, summary, items, rest: rest.flatMap(fitLine) }
   })
-  return renderSections(
-    wrapText(sanitizeForTerminal(formatHeadline(response)), { width, indent: 0 }).join('\n'),
-    sections,
-    layout,
-  )
+  return renderSections(formatHeadline(response, width), sections, layout)
 }
 
-function formatHeadline({ version, leader, at }: StatusResponse): string {
+function formatHeadline({ version, leader, at }: StatusResponse, width: number): string {
   const leaderText = leader === null ? '' : `, leader ${leader}`
-  return `metallb-ts ${version}${leaderText}, ${at.slice(0, 19).replace('T', ' ')} UTC`
+  const source = sanitizeForTerminal(`metallb-ts ${version}${leaderText},`)
+  const time = sanitizeForTerminal(`${at.slice(0, 19).replace('T', ' ')} UTC`)
+  const line = `${source} ${time}`
+  return line.length <= width ? line : [...wrapText(source, { width, indent: 0 }), time].join('\n')
 }
 
 /**

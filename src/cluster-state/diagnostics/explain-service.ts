@@ -14,6 +14,7 @@ import {
   findUnreadableReason,
   type GlobalServiceStatusRow,
   PROBE_RESULT_LABELS,
+  type ReservationStatusRow,
   type ServiceStatusRow,
   type UnreadableInputs,
 } from '../../diagnostics/status-response.ts'
@@ -109,6 +110,7 @@ export async function explainService(
       ...networkSteps,
       ...(isFleetManaged(service) ? [buildClustersStep(service, model, shared?.[0])] : []),
       ...(table ? listClaimSteps(service, table) : []),
+      ...listReservationSteps(row.addresses, status.reservations ?? []),
       ...(model && table ? [buildPoolStep(service, model, table)] : []),
       ...(model && service.ingress.length > 0
         ? buildPerNodeExplanationSteps(service, {
@@ -273,6 +275,19 @@ function listClaimSteps(service: Service, table: AllocationTable): readonly Expl
     ].map((text) => buildFact(null, text, address))
   })
   return facts.length === 0 ? [] : [{ title: 'Requested addresses', facts }]
+}
+
+/** Returns the step of `metallb explain` that names the AddressReservations of a Service's current addresses. */
+function listReservationSteps(
+  addresses: readonly string[],
+  rows: readonly ReservationStatusRow[],
+): readonly ExplainStep[] {
+  const facts = addresses.flatMap((address) =>
+    rows
+      .filter((row) => row.addresses.includes(address))
+      .map(({ description }) => buildFact(null, description, address)),
+  )
+  return facts.length === 0 ? [] : [{ title: 'Reservations', facts }]
 }
 
 /**

@@ -159,7 +159,7 @@ test('kubectl metallb status shows the leader, pool usage and configuration erro
     buildMetallbObject('IPAddressPool', 'wrong', { addresses: ['192.168.1.240-192.168.1.241'] }),
   ])
   const { status, out } = await run(PLUGIN_PATH, 'status')
-  assert.match(out, /^metallb-ts \S+, leader \S+, /)
+  assert.match(out, /^metallb-ts \S+, leader \S+,\s/)
   assert.match(out, /the last valid pools stay in use/)
   assert.match(out, /\n {2}first +\[#+\.+\] {2}3 of 11 IPv4 addresses in use\n/)
   assert.equal(status, 1)
