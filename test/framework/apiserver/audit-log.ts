@@ -20,6 +20,7 @@ export type AuditEvent = Readonly<{
     resourceVersion?: string
   }>
   responseStatus?: Readonly<{ code?: number; reason?: string; message?: string }>
+  annotations?: Readonly<Record<string, string>>
   requestReceivedTimestamp: string
   stageTimestamp: string
 }>
@@ -44,4 +45,9 @@ export function writeAuditPolicy(file: string): void {
 export function readAuditLog(file: string): AuditEvent[] {
   const lines = (readFileIfExists(file) ?? '').split('\n').slice(0, -1)
   return lines.map((line): AuditEvent => JSON.parse(line))
+}
+
+/** Returns whether authorization denied the request. Status 403 alone does not tell, since webhooks use it as well. */
+export function isDeniedByRbac({ annotations }: AuditEvent): boolean {
+  return annotations?.['authorization.k8s.io/decision'] === 'forbid'
 }

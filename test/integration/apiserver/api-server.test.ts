@@ -9,6 +9,7 @@ import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, forEachConcurrently } from '../../framework/apiserver/apply-manifests.ts'
+import { isDeniedByRbac } from '../../framework/apiserver/audit-log.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import {
   buildEndpointSlice,
@@ -57,7 +58,7 @@ test("kubectl works with the harness's kubeconfig and has the same version as th
 test('the API server denies a service account without a role and records the user in the audit log', async () => {
   const { status } = await server.createClient(CONTROLLER).send('GET', '/api/v1/services')
   assert.equal(status, 403)
-  const denials = server.readAuditEvents().filter(({ responseStatus }) => responseStatus?.code === 403)
+  const denials = server.readAuditEvents().filter(isDeniedByRbac)
   assert.deepEqual(
     denials.map(({ verb, user, objectRef }) => [verb, user.username, objectRef?.resource]),
     [['list', CONTROLLER, 'services']],

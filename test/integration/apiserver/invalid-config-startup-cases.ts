@@ -9,6 +9,7 @@ import { after, before, test } from 'node:test'
 import type { ApiClient, Manifest } from '../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
+import { isDeniedByRbac } from '../../framework/apiserver/audit-log.ts'
 import type { LogLine, MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import {
@@ -207,8 +208,8 @@ test('without a last valid configuration, a new Service reports why it is pendin
 })
 
 test('the API server denied no request of the controller or speaker during starts with invalid configuration', async () => {
-  const denied = server.readAuditEvents().filter(({ responseStatus, user }) => {
-    return responseStatus?.code === 403 && user.username.startsWith('system:serviceaccount:metallb-system:')
+  const denied = server.readAuditEvents().filter((event) => {
+    return isDeniedByRbac(event) && event.user.username.startsWith('system:serviceaccount:metallb-system:')
   })
   assert.deepEqual(
     denied.map(({ user, verb, requestURI }) => `${user.username} ${verb} ${requestURI}`),

@@ -11,6 +11,7 @@ import { NO_CAPABILITIES_FALLBACK_DELAY_MS } from '../../../src/bgp/capability-f
 import type { ApiClient, Manifest } from '../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyManifests, removeCrds } from '../../framework/apiserver/apply-manifests.ts'
+import { isDeniedByRbac } from '../../framework/apiserver/audit-log.ts'
 import type { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import {
@@ -398,8 +399,8 @@ test('the speaker falls back to an OPEN without capabilities early when another 
 })
 
 test('the API server denied no request of the controller or speaker during the BGP status tests', () => {
-  const denied = server.readAuditEvents().filter(({ responseStatus, user }) => {
-    return responseStatus?.code === 403 && user.username.startsWith('system:serviceaccount:metallb-system:')
+  const denied = server.readAuditEvents().filter((event) => {
+    return isDeniedByRbac(event) && event.user.username.startsWith('system:serviceaccount:metallb-system:')
   })
   assert.deepEqual(
     denied.map(({ user, verb, requestURI }) => `${user.username} ${verb} ${requestURI}`),
