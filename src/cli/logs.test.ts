@@ -59,6 +59,13 @@ test('logs names a log that it cannot read, and does not conclude from it that n
   assert.equal(await run(context, ['other']), 2)
 })
 
+test('logs counts a single container in the singular', async () => {
+  const context = createContext()
+  context.cluster.api.delete(PODS, { namespace: 'metallb-system', name: 'speaker' })
+  await run(context, ['other'])
+  assert.match(context.stderr, /found in 1 container in namespace/)
+})
+
 test('logs names the missing permission', async () => {
   const context = new FakeCommandContext()
   context.cluster.api.fail({}, 'forbidden')

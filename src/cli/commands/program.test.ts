@@ -17,6 +17,7 @@ const USAGE_ERRORS = [
   { line: 'vtysh -d bgpd', expected: /^error: unknown option '-d'/ },
   { line: 'status all', expected: /^error: too many arguments for 'status'/ },
   { line: 'status -oxml', expected: /argument 'xml' is invalid\. Expected one of: / },
+  { line: 'ui -o json', expected: /argument 'json' is invalid\. Expected the name of an HTML file/ },
   { line: 'status --request-timeout soon', expected: /Expected a duration/ },
   { line: 'probe-address 192.0.2.1:80 --for 0', expected: /Expected an integer from 1 to 3600/ },
   { line: 'fleet nothing --help', expected: /^error: unknown command 'nothing'/ },
