@@ -8,6 +8,7 @@ import { listObjects } from './cluster/objects.ts'
 import type { CommandContext } from './command-context.ts'
 import { createUsageError, EXIT_CODE } from './exit-codes-and-output.ts'
 import { joinKindAndName, parseNamespacedName, SERVICE_KIND_NAMES } from './object-arguments.ts'
+import { formatPluralizedCount } from './render-status-sections.ts'
 
 /** `since` is in milliseconds. A negative `tail` selects all lines. */
 export type LogsOptions = Readonly<{ since?: number; tail?: number; previous?: boolean }>
@@ -49,7 +50,8 @@ export async function runLogs(context: CommandContext, args: readonly string[], 
   const entries = logs.flat().toSorted((a, b) => Number(a.time > b.time) - Number(a.time < b.time))
   for (const { time, text } of entries) io.print(`${time} ${text}`)
   if (entries.length > 0) return EXIT_CODE.ok
-  io.warn(`No log lines about ${subject} found in ${logs.length} containers in namespace ${namespace}.`)
+  const containers = formatPluralizedCount(logs.length, 'container')
+  io.warn(`No log lines about ${subject} found in ${containers} in namespace ${namespace}.`)
   return logs.length === containerCount && containerCount > 0 ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
 }
 

@@ -29,7 +29,8 @@ export function defineCompletionCommand(): DocumentedCommand {
     summary: 'Print a shell completion script for metallb',
     description:
       'Print a script that completes the commands, flags and object names of metallb. To load it in bash or zsh, add ' +
-      '`source <(metallb completion bash)` or `source <(metallb completion zsh)` to your profile.',
+      '`source <(metallb completion bash)` or `source <(metallb completion zsh)` to your profile.\n\nThe plugin ' +
+      'does not have this command: kubectl completes it through kubectl_complete-metallb, if that is in your PATH.',
     exitStatus: '0 on success, 2 for an unknown shell.',
     examples: [{ comment: 'Print the script for bash', args: 'completion bash' }],
     globalFlags: [],

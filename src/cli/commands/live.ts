@@ -26,7 +26,7 @@ function defineUiCommand(): DocumentedCommand {
       { comment: 'Export a snapshot', args: 'ui -o cluster.html' },
     ],
   })
-    .option('-o, --output <file>', 'write a snapshot to this HTML file, or to stdout for -')
+    .option('-o, --output <file>', 'write a snapshot to this HTML file, or to stdout for -', parseSnapshotPath)
     .addOption(
       new Option('--port <port>', 'local port; 0 selects a free one')
         .argParser(parsePort)
@@ -80,6 +80,12 @@ function defineFailoverTestCommand(): DocumentedCommand {
         (await import('../live/failover-test.ts')).runFailoverTest(context, args, options),
       ),
     )
+}
+
+/** Rejects what `-o` means for the other commands, which would silently create a file such as `json`. */
+function parseSnapshotPath(text: string): string {
+  if (!/^(?:table|wide|name|json|yaml|jsonpath=.*)$/.test(text)) return text
+  throw new InvalidArgumentError('Expected the name of an HTML file, such as cluster.html, or - for stdout.')
 }
 
 function parsePort(text: string): number {

@@ -32,7 +32,10 @@ export function parseKindAndName<Kind extends string>(
   const kind = kinds.find((one) => forms.has(one))
   if (kind !== undefined) return { kind, name: parts.join('/') }
   const suggestion = findClosestMatch(typedKind, kinds)
-  const hint = suggestion === undefined ? `expected one of: ${kinds.join(', ')}` : `did you mean ${suggestion}?`
+  const hint =
+    suggestion === undefined
+      ? `expected one of: ${kinds.join(', ')}, as in ${kinds[0]}/NAME`
+      : `did you mean ${suggestion}?`
   throw createUsageError(`unknown kind ${quoteUserString(typedKind)}; ${hint}`)
 }
 

@@ -35,7 +35,7 @@ export async function runPeers(
   const { sessions } = await queryController<StatusResponse>(runDir, 'status', { only: 'version,sessions' })
   if (!sessions) throw createUsageError('the controller cannot read the sessions from an API server')
   const selected = sessions.filter(({ peer }) => peer === (first ?? peer))
-  await printSessions(context.io, selected, output)
+  await printSessions(context.io, selected, { output })
   return EXIT_CODE.ok
 }
 
@@ -47,13 +47,20 @@ async function showClusterSessions({ io, clock, connect }: CommandContext, outpu
   const reason = unreadable.Node ?? unreadable.Pod
   if (reason !== undefined)
     io.warn(`warning: sessions of speakers that are down may be shown as established: ${reason}`)
-  await printSessions(io, sessions, output)
+  const hasPeers = (reading.sources.view.configuration.model?.peers.length ?? 0) > 0
+  await printSessions(io, sessions, { output, hasPeers })
   return reading.controller.missingLeader === null ? EXIT_CODE.ok : EXIT_CODE.problemsFound
 }
 
-async function printSessions(io: CommandIo, sessions: readonly BgpSessionStatusRow[], output: string): Promise<void> {
+async function printSessions(
+  io: CommandIo,
+  sessions: readonly BgpSessionStatusRow[],
+  { output, hasPeers = false }: Readonly<{ output: string; hasPeers?: boolean }>,
+): Promise<void> {
   const structured = await formatStructuredOutput({ sessions }, output)
   if (structured !== null) return io.write(structured)
+  if (sessions.length === 0 && hasPeers)
+    return io.print('No BGP sessions found, although a BGPPeer exists. Check the speakers and its nodeSelectors.')
   if (sessions.length === 0) return io.print('No BGP sessions found. Create a BGPPeer, or check its nodeSelectors.')
   const table = formatTable(sessions, {
     NODE: ({ node }) => node,

@@ -67,12 +67,14 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
  * reads: their Secrets and the ConfigMap bgpextras. A Secret that the report does not cover is assumed to be valid, and
  * is recorded as unreadable.
  */
-function selectBgpObjects({ namespace, objects, report, failures }: ViewInputs): readonly KubeObject[] {
+function selectBgpObjects({ namespace, objects, report, hasLeader, failures }: ViewInputs): readonly KubeObject[] {
   const { reasons, missingCrds } = failures
   const reportedPeers = report?.redactedObjects?.filter(({ kind }) => kind === 'BGPPeer') ?? []
   const current = reasons.ControllerReport === undefined ? (report?.redactedObjects ?? null) : null
   // The controller keeps the last BGPPeers while their CRD is missing, so its report does not make up for that.
   if (current && !missingCrds.has('BGPPeer')) delete reasons.BGPPeer
+  if (!hasLeader && !current && !missingCrds.has('BGPPeer') && reasons.BGPPeer !== undefined)
+    reasons.BGPPeer += ', and no controller publishes a current copy'
   const peers = objects.peers ?? reportedPeers
   const reportedKeys = listPasswordSecretKeys(current ? reportedPeers : [])
   const unknownSecrets = [...listPasswordSecretKeys(peers)]

@@ -31,9 +31,10 @@ test('peers suggests creating a BGPPeer only if there is none', async () => {
   const context = createDiagnosedCluster()
   context.cluster.api.delete(BGP_SESSION_STATES, { namespace: NAMESPACE, name: 'node-1-tor' })
   await context.run(() => runPeers(context, [], TABLE))
+  assert.match(context.stdout, /^No BGP sessions found, although a BGPPeer exists\./)
   context.cluster.api.delete(BGP_PEERS, { namespace: NAMESPACE, name: 'tor' })
   await context.run(() => runPeers(context, [], TABLE))
-  assert.match(context.stdout, /^No BGP sessions found, although a BGPPeer exists\..*\n.* Create a BGPPeer\b.*\n$/)
+  assert.match(context.stdout, /^No BGP sessions found\. Create a BGPPeer\b/)
 })
 
 test('doctor tells a user who may not list BGPPeers that the copy in the report is not current', async () => {

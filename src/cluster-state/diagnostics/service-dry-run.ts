@@ -111,12 +111,18 @@ export class ServiceDryRunner {
   }
 }
 
+/**
+ * Records the addresses in a Service's status. Two statuses can show an address that their Services cannot share, for
+ * example during a move or after an edit of the sharing key. The address then counts for the Service recorded first.
+ */
 function recordAllocation(table: AllocationTable, service: Service): void {
   const ips = service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
   const [first] = ips
   const pool = first && table.findPool(first)
-  if (pool && ips.every((ip) => table.findPool(ip) === pool))
-    table.claim(service.key, { pool: pool.name, ips, sharing: getSharingParams(service) })
+  if (!pool || ips.some((ip) => table.findPool(ip) !== pool)) return
+  const candidate = { pool: pool.name, sharing: getSharingParams(service) }
+  const usable = ips.filter((ip) => table.findConflict(service.key, { ...candidate, ips: [ip] }) === null)
+  if (usable.length > 0) table.claim(service.key, { ...candidate, ips: usable })
 }
 
 function applyServiceEdits(
