@@ -66,6 +66,31 @@ test('a partitioned node reclaims its node name and addresses from a cloned mach
   assert.deepEqual([cluster.listOwnedAddresses(original), cluster.findOwnershipViolations()], [ips, []])
 })
 
+function putL2Advertisement({ api }: SimSpeakerCluster, spec: object): void {
+  const metadata = { name: 'a', namespace: 'metallb-system', labels: {}, annotations: {} }
+  api.put({ apiVersion: 'metallb.io/v1beta1', kind: 'L2Advertisement', metadata, spec })
+}
+
+test('a clone that finishes starting during a name conflict stays out, and takes over when the original dies', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3 })
+  const original = cluster.getOwner(cluster.ips[0] ?? '')
+  const ips = cluster.listOwnedAddresses(original)
+  // The running speakers keep their last valid configuration, whereas the clone joins but cannot finish starting.
+  putL2Advertisement(cluster, { nodeSelectors: [{ matchExpressions: [{ key: 'a', operator: 'Invalid' }] }] })
+  const clone = await cluster.addSpeaker(CLONE_INDEX, { name: original.name })
+  cluster.isolate(clone)
+  runInBackground('a start', clone.speaker.start())
+  await cluster.advance(5000)
+  cluster.network.heal()
+  assert.ok(await cluster.runUntil(() => clone.log.some(({ event }) => event === 'nameInUse'), 30_000))
+  putL2Advertisement(cluster, {})
+  await cluster.advance(20_000)
+  assert.deepEqual([cluster.listOwnedAddresses(clone), cluster.findOwnershipViolations()], [[], []])
+  cluster.crash(original)
+  await cluster.advance(20_000)
+  assert.deepEqual([cluster.listOwnedAddresses(clone), cluster.findOwnershipViolations()], [ips, []])
+})
+
 for (let seed = 1; seed <= 10; seed++) {
   test(`every address has one stable owner when a node and its clone start together with the cluster (seed ${seed})`, async () => {
     const cluster = new SimSpeakerCluster({ nodes: 3, seed })
