@@ -343,10 +343,11 @@ test('a compromised speaker receives only a token that nothing else accepts, and
   await assert.rejects(query(), /sent more than 8 MiB/)
 })
 
-test('ui serves the page and live data on 127.0.0.1, rejects cross-site requests, and exits with 0 on Ctrl-C', async () => {
+test('ui serves the page and live data only at the printed URL, rejects cross-site requests, and exits with 0 on Ctrl-C', async () => {
   const child = spawnCli(['ui', '--no-browser', '--kubeconfig', getKubeconfig('operator')])
   const { value: line = await text(child.stderr) } = await createInterface(child.stdout)[Symbol.asyncIterator]().next()
-  const [url] = /http:\/\/127\.0\.0\.1:\d+\//.exec(line) ?? assert.fail(line)
+  const [url] = /http:\/\/127\.0\.0\.1:\d+\/\S*/.exec(line) ?? assert.fail(line)
+  for (const path of ['/', '/api/v1/status']) assert.equal((await fetch(new URL(path, url))).status, 403, path)
   assert.match(await (await fetch(url)).text(), /<title>MetalLB/)
   assert.match(await (await fetch(`${url}api/v1/explain?kind=service&name=default/web`)).text(), new RegExp(address))
   assert.equal((await fetch(`${url}api/v1/status`, { headers: { origin: 'http://other.example' } })).status, 403)
