@@ -210,7 +210,7 @@ export class SpeakerList {
     const mustWait = () =>
       (predecessor && !decodeSpeakerMetadata(predecessor)?.bfdPort) ||
       this.listLivePeers().some(({ meta }) => !decodeSpeakerMetadata(meta))
-    if (this.#gossip.isHidden && !this.#state.isLeaving && (this.#metadata.announces || !mustWait())) {
+    if (this.#gossip.isHidden && !this.#state.isLeaving && (this.#isAnnouncing || !mustWait())) {
       this.#gossip.broadcastAlive()
       // This join round finds the speakers that were also only observing during the previous one.
       this.#aliveBroadcast = Promise.all([this.#gossip.resync(), this.#joinLoop.run()])
@@ -224,13 +224,12 @@ export class SpeakerList {
    */
   async #withdrawOnNameConflict(): Promise<void> {
     if (this.#dispatch({ type: 'conflictDetected' }) !== 'withdraw') return
-    const { announces } = this.#metadata
-    this.updateMetadata({ announces: false })
+    this.#publishMetadata()
     this.#notifyChange()
     await this.#reopenAfterBackoff()
     await this.#joinWithRetry()
     this.#notifyChange()
-    this.updateMetadata({ announces })
+    this.#publishMetadata()
   }
 
   /** Closes the gossip session and opens a new one after the backoff that follows a memberlist node name conflict. */
@@ -254,7 +253,12 @@ export class SpeakerList {
 
   #getSelf(): NodeNameHolder {
     const self = this.members().find(({ name }) => name === this.#options.node)
-    return { address: self?.address ?? '', incarnation: self?.incarnation ?? 0, announces: this.#metadata.announces }
+    return { address: self?.address ?? '', incarnation: self?.incarnation ?? 0, announces: this.#isAnnouncing }
+  }
+
+  /** Whether this speaker has finished starting and is not withdrawn because of a node name conflict. */
+  get #isAnnouncing(): boolean {
+    return this.#metadata.announces && !hasNameConflict(this.#state)
   }
 
   /**
@@ -269,11 +273,16 @@ export class SpeakerList {
   /** Merges the given fields into this node's memberlist metadata, and gossips the result if it has changed. */
   updateMetadata(fields: Partial<SpeakerMetadata>): void {
     this.#metadata = { ...this.#metadata, ...fields }
-    const bytes = encodeSpeakerMetadata(this.#metadata)
+    this.#publishMetadata()
+  }
+
+  #publishMetadata(): void {
+    const metadata = { ...this.#metadata, announces: this.#isAnnouncing }
+    const bytes = encodeSpeakerMetadata(metadata)
     if (Buffer.compare(bytes, this.#published) === 0) return
     this.#published = bytes
     this.#gossip.setMeta(bytes)
-    this.#detector.onLocalMetadata(this.#metadata)
+    this.#detector.onLocalMetadata(metadata)
     this.#notifyChange()
   }
 
