@@ -126,7 +126,8 @@ function formatSummary({ services, nodes, sessions, conflicts, staleConfig, find
 
 /** Fetches an endpoint of the controller's API. Returns null if the request fails or times out. */
 async function fetchApi<T>(endpoint: string): Promise<T | null> {
-  const response = await fetch(`/api/v1/${endpoint}`, { signal: AbortSignal.timeout(10_000) }).catch(() => null)
+  // The URL is relative, because the CLI serves the page below a secret path.
+  const response = await fetch(`api/v1/${endpoint}`, { signal: AbortSignal.timeout(10_000) }).catch(() => null)
   return response?.ok ? await response.json().catch(() => null) : null
 }
 

@@ -3,11 +3,17 @@
  * Implements `ui`, which serves the web UI on 127.0.0.1 and fetches its data through the live API. The page is the CLI's
  * own copy, so a compromised controller can supply data but no scripts.
  */
+import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { getErrorMessage, OperationalError } from '../../lib/errors.ts'
 import { asRecord } from '../../lib/unstructured.ts'
-import { buildJsonResponse, buildTextResponse, createRequestListener } from '../../server/http-response.ts'
+import {
+  buildJsonResponse,
+  buildTextResponse,
+  createRequestListener,
+  type RequestHandler,
+} from '../../server/http-response.ts'
 import { readUiHtml, UI_MISSING_MESSAGE } from '../../server/ui-asset.ts'
 import { createUiHandler, type ServeEndpointFn } from '../../server/ui-handler.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -34,18 +40,47 @@ export async function runUiServer(context: CommandContext, { port, browser }: Se
   const cluster = await context.connect()
   await checkLiveApi(context, cluster)
   const interrupted = context.trapInterrupts()
-  const handler = createUiHandler(createEndpointProxy(context, cluster, interrupted), BACKGROUND_CLOCK)
+  const uiHandler = createUiHandler(createEndpointProxy(context, cluster, interrupted), BACKGROUND_CLOCK)
+  const { handler, secretPath, launchPath } = protectWithSecretPath(uiHandler)
   const server = createServer(createRequestListener('the web UI server', handler)).listen(port, '127.0.0.1')
   await once(server, 'listening').catch((error: unknown) => {
     throw createUsageError(`cannot listen on port ${port}: ${getErrorMessage(error)}; choose another with --port`)
   })
-  const url = `http://127.0.0.1:${Number(asRecord(server.address())['port'])}/`
-  context.io.print(`Serving the web UI at ${url} (press Ctrl-C to stop)`)
-  if (browser) openBrowser(url)
+  const origin = `http://127.0.0.1:${Number(asRecord(server.address())['port'])}`
+  context.io.print(`Serving the web UI at ${origin}${secretPath} (press Ctrl-C to stop)`)
+  if (browser) openBrowser(`${origin}${launchPath}`)
   if (!interrupted.aborted) await once(interrupted, 'abort')
   server.close()
   server.closeAllConnections()
   return EXIT_CODE.ok
+}
+
+/**
+ * Serves `inner` only below the random `secretPath`, because every user of this machine can connect to 127.0.0.1. They
+ * can also read a browser's command line, so a browser is started with `launchPath`, which redirects there only once.
+ */
+export function protectWithSecretPath(
+  inner: RequestHandler,
+): Readonly<{ handler: RequestHandler; secretPath: string; launchPath: string }> {
+  const [secretPath, launchPath] = [generateRandomPath(), generateRandomPath()]
+  let isLaunched = false
+  const handler: RequestHandler = (request, path) => {
+    if (startsWithSecret(path, secretPath)) return inner(request, path.slice(secretPath.length - 1))
+    if (isLaunched || path.length !== launchPath.length || !startsWithSecret(path, launchPath))
+      return buildTextResponse(403, 'forbidden: open the complete URL that the ui command has printed')
+    isLaunched = true
+    return { ...buildTextResponse(303, 'see other'), headers: { Location: secretPath } }
+  }
+  return { handler, secretPath, launchPath }
+}
+
+function generateRandomPath(): string {
+  return `/${randomBytes(16).toString('hex')}/`
+}
+
+function startsWithSecret(path: string, secret: string): boolean {
+  const [actual, expected] = [Buffer.from(path.slice(0, secret.length)), Buffer.from(secret)]
+  return actual.length === expected.length && timingSafeEqual(actual, expected)
 }
 
 /** Fails with the cause before a browser opens a page that would stay empty. */

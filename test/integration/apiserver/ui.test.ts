@@ -5,14 +5,20 @@
  */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { request } from 'node:http'
+import { createServer, request } from 'node:http'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
+import { protectWithSecretPath } from '../../../src/cli/live/serve-ui.ts'
+import { systemClock } from '../../../src/lib/clock.ts'
+import { asRecord } from '../../../src/lib/unstructured.ts'
+import { buildJsonResponse, createRequestListener } from '../../../src/server/http-response.ts'
+import { createUiHandler } from '../../../src/server/ui-handler.ts'
 import { buildWebUi } from '../../../tools/build-ui.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { LAUNCHER, type MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
@@ -197,6 +203,19 @@ test('the UI server rejects DNS rebinding and cross-site requests', async () => 
   assert.equal((await sendRequest('/api/v1/status', { host: `rebound.example:${PORT}` }))[0], 403)
   assert.equal((await sendRequest('/', { 'sec-fetch-site': 'cross-site' }))[0], 403)
   assert.equal((await sendRequest('/api/v1/state', {}))[0], 404)
+})
+
+const fetchFromController = async (name: string) =>
+  buildJsonResponse(asRecord(await (await fetch(`${UI_URL}api/v1/${name}`)).json()))
+
+test("the UI loads its data below the CLI's secret path, to which the launch URL redirects", async (t) => {
+  const { handler, launchPath } = protectWithSecretPath(createUiHandler(fetchFromController, systemClock))
+  const proxy = createServer(createRequestListener('a test server', handler)).listen(0, '127.0.0.1')
+  t.after(() => proxy.close().closeAllConnections())
+  await once(proxy, 'listening')
+  const page = await openPage(`http://127.0.0.1:${Number(asRecord(proxy.address())['port'])}${launchPath}`)
+  await page.locator('#service-list a', { hasText: 'default/web' }).waitFor()
+  await page.close()
 })
 
 test('a snapshot that the CLI builds from the API objects shows the cause of an unhealthy Service', async () => {
