@@ -42,12 +42,14 @@ import {
   startLeader,
   waitForAddress,
 } from './controller-fixture.ts'
+import { createOperatorKubeconfig } from './operator-user.ts'
 import { RequestDelayingProxy } from './request-delaying-proxy.ts'
 
 const RESERVATIONS = '/apis/ipam.metallb.io/v1alpha1/namespaces/metallb-system/addressreservations'
 const LEASE = '/apis/coordination.k8s.io/v1/namespaces/metallb-system/leases/metallb-controller'
 const BIN = join(import.meta.dirname, '../../../bin')
 let server: ApiServer
+let operatorKubeconfig: string
 const running: MetallbProcess[] = []
 
 before(async () => {
@@ -55,6 +57,7 @@ before(async () => {
   await applyCrds(server.client)
   const pool = buildMetallbObject('IPAddressPool', 'a', { addresses: ['10.7.0.1-10.7.7.254'], retainFor: '24h' })
   await applyManifests(server.client, [buildNamespace(), ...buildRbacManifests('metallb-system'), pool])
+  operatorKubeconfig = await createOperatorKubeconfig(server)
 })
 afterEach(async () => {
   await killLeader()
@@ -75,12 +78,16 @@ async function killLeader(): Promise<void> {
   await server.client.send('DELETE', LEASE)
 }
 
-/** Runs a shell command. Returns its exit status, a space, and its stdout and stderr. */
+/**
+ * Runs a shell command: the plugin as the operator, and anything else as the administrator. Returns its exit status, a
+ * space, and its stdout and stderr.
+ */
 function runShell(command: string): Promise<string> {
   const PATH = [BIN, dirname(server.kubectl), process.env['PATH']].join(delimiter)
+  const KUBECONFIG = /\bmetallb move /.test(command) ? operatorKubeconfig : server.kubeconfig
   const options = {
     cwd: server.directory,
-    env: { ...process.env, PATH, KUBECONFIG: server.kubeconfig, KUBECACHEDIR: server.directory },
+    env: { ...process.env, PATH, KUBECONFIG, KUBECACHEDIR: server.directory },
   }
   return new Promise((resolve) => {
     execFile('sh', ['-ec', command], options, (error, stdout, stderr) =>
@@ -346,7 +353,7 @@ async function replaceLeaderWithLease(): Promise<void> {
 /** Starts `move old new` and waits until it has written its request. `result` has the format of `runShell`. */
 async function startMove(address: string): Promise<Readonly<{ interrupt(): void; result: Promise<string> }>> {
   const earlierId = getNestedField((await listReservations())[0], 'spec', 'moveId')
-  const env = { ...process.env, KUBECONFIG: server.kubeconfig }
+  const env = { ...process.env, KUBECONFIG: operatorKubeconfig }
   const child = spawn(join(BIN, 'kubectl-metallb'), ['move', 'old', 'new'], { env, stdio: ['ignore', 'pipe', 'pipe'] })
   const result = Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')]).then(
     ([stdout, stderr]) => `${child.exitCode} ${stdout}${stderr}`,

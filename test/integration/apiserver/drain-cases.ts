@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs `kubectl metallb drain` as a user would, with a real API server and two speakers. The tests depend on
+ * Runs `kubectl metallb drain` with the operator role, against a real API server and two speakers. The tests depend on
  * each other and run in order. speaker-memberlist.test.ts runs this file in network namespaces.
  */
 import assert from 'node:assert/strict'
@@ -14,6 +14,7 @@ import { buildEndpointSlice, buildService } from '../../framework/apiserver/obje
 import { waitForObject } from '../../framework/apiserver/wait-for-objects.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { ArpProber } from '../netns/arp-prober.ts'
+import { createOperatorKubeconfig } from './operator-user.ts'
 import { MemberlistFixture } from './speaker-memberlist-fixture.ts'
 
 const PLUGIN_PATH = join(import.meta.dirname, '../../../bin/kubectl-metallb')
@@ -25,11 +26,13 @@ const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configuration
 const MANUAL_FAILBACK_FLAGS = ['--l2-failback=manual']
 const WEB_MOVED = 'default/web (layer2): moved, now announced by node-2\n'
 let fixture: MemberlistFixture
+let operatorKubeconfig: string
 let prober: ArpProber
 let drainedAtMs = 0
 
 before(async () => {
   fixture = await MemberlistFixture.create()
+  operatorKubeconfig = await createOperatorKubeconfig(fixture.server)
   const address = await fixture.createServiceOwnedBy('web', 'node-1')
   prober = new ArpProber(fixture.client, [address])
   await prober.waitUntilReady()
@@ -45,7 +48,7 @@ after(async () => {
 })
 
 async function runPlugin(...args: readonly string[]): Promise<{ status: number | null; out: string; err: string }> {
-  const env = { ...process.env, KUBECONFIG: fixture.server.kubeconfig }
+  const env = { ...process.env, KUBECONFIG: operatorKubeconfig }
   const child = spawn(PLUGIN_PATH, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
   const ended = once(child, 'close')
   const [out, err] = await Promise.all([text(child.stdout), text(child.stderr)])

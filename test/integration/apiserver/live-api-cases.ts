@@ -230,6 +230,24 @@ test('probeAddressOwners returns the result of an ARP probe by a speaker', async
   assert.deepEqual([link !== '', externalHosts], [true, ['02:00:00:00:00:c8']])
 })
 
+const runDoctor = async (user: User) => (await runCli('doctor', '-o', 'json', '--kubeconfig', getKubeconfig(user))).out
+
+test("doctor gets a fresh report for an operator, and the controller's published one for a viewer", async () => {
+  const reportAge = /the controller checked webhooks, kube-proxy and Pods .* ago/
+  await retry(async () => assert.match(await runDoctor('viewer'), reportAge))
+  const fresh = await runDoctor('operator')
+  assert.match(fresh, /"checks"/)
+  assert.doesNotMatch(fresh, reportAge)
+})
+
+const explainAddress = (user: User) =>
+  runCli('explain', 'address', '192.168.1.200', '--kubeconfig', getKubeconfig(user))
+
+test('explain address probes on demand for an operator, and tells a viewer why it does not', async () => {
+  assert.match((await explainAddress('operator')).out, /sent a probe on interface [^]*02:00:00:00:00:c8\W+answers/)
+  assert.match((await explainAddress('viewer')).out, /not probed: [^]*serviceaccounts\/token/)
+})
+
 for (const user of ['viewer', 'tenant'] as const) {
   test(`the API server gives a ${user} neither a token nor the proxy`, async () => {
     const cluster = connectAs(user)
