@@ -180,12 +180,15 @@ export class CliFixture {
 
 function buildConfiguration(): readonly Manifest[] {
   const peer = { myASN: 64_512, peerASN: 64_513, peerAddress: '198.51.100.1', password: BGP_PASSWORD }
+  const tor = buildMetallbObject('BGPPeer', 'tor', peer, 'v1beta2')
+  // kubectl apply copies the password into this annotation.
+  const lastApplied = { 'kubectl.kubernetes.io/last-applied-configuration': JSON.stringify(tor) }
   const drained = { 'fleet.metallb.io/drain': 'true' }
   const shared = { address: '203.0.113.10', healthCheck: { tcp: { port: 80 } } }
   return [
     buildPool('lan', '192.0.2.1-192.0.2.9'),
     buildMetallbObject('L2Advertisement', 'lan', {}),
-    buildMetallbObject('BGPPeer', 'tor', peer, 'v1beta2'),
+    { ...tor, metadata: { ...tor.metadata, annotations: lastApplied } },
     {
       apiVersion: 'metallb.io/v1beta1',
       kind: 'ConfigurationState',

@@ -162,6 +162,14 @@ test("the operator's admission policy does not restrict an administrator", async
   assert.equal(await fixture.send('admin', 'PATCH', { path: NODE, body: { metadata: { labels: { a: 'b' } } } }), 200)
 })
 
+test("the controller's log, ConfigMaps, Events and ConfigurationStates contain no BGP password", async () => {
+  const paths = [`${OWN}/configmaps`, '/api/v1/events', '/apis/metallb.io/v1beta1/configurationstates']
+  const lists = await Promise.all(paths.map((path) => fixture.server.client.list(path)))
+  const published = JSON.stringify([fixture.controller?.lines, lists])
+  assert.match(published, /198\.51\.100\.1/, 'the redacted BGPPeer should be published')
+  assert.ok(!published.includes(BGP_PASSWORD))
+})
+
 registerConventionTests(() => fixture)
 
 test('version notices that the controller has stopped', async () => {
