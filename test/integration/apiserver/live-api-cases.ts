@@ -27,6 +27,7 @@ import { LAUNCHER, MetallbProcess } from '../../framework/apiserver/metallb-proc
 import { createNode } from '../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { runIp } from '../../framework/netns/network-namespace.ts'
+import { bind } from './cli-fixture.ts'
 import { NAMESPACE_FLAGS, startController } from './controller-fixture.ts'
 import { API_SERVER_ADDRESS, MemberlistFixture, NODE_NAMES } from './speaker-memberlist-fixture.ts'
 
@@ -59,10 +60,8 @@ before(async () => {
   )
   await applyManifests(client, EXAMPLE)
   // The admission policy of the operator role restricts the TokenRequests.
-  await applyManifests(
-    client,
-    readInstallManifests().filter(({ metadata }) => metadata.name === 'metallb-operator'),
-  )
+  const operatorManifests = readInstallManifests().filter(({ metadata }) => metadata.name === 'metallb-operator')
+  await applyManifests(client, operatorManifests)
   for (const user of USERS) await createUser(user)
   await Promise.all(NODE_NAMES.map((node) => fixture.startSpeaker(node, ['--secure-port=9120'])))
   await (await startReplica('leader')).waitForLog('leading')
@@ -86,22 +85,14 @@ after(async () => {
 async function createUser(name: User): Promise<void> {
   const { client, url, caFile } = fixture.server
   await client.create({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name, namespace: 'default' } })
-  const bind = async (kind: string, role: Readonly<{ kind: string; name: string }>, inNamespace?: string) => {
-    await client.create({
-      apiVersion: 'rbac.authorization.k8s.io/v1',
-      kind,
-      metadata: { name: `${name}-${role.name}`, ...(inNamespace && { namespace: inNamespace }) },
-      roleRef: { apiGroup: 'rbac.authorization.k8s.io', ...role },
-      subjects: [{ kind: 'ServiceAccount', name, namespace: 'default' }],
-    })
-  }
   // Without a controller manager, nothing is aggregated into `edit`.
-  if (name === 'tenant') await bind('RoleBinding', { kind: 'ClusterRole', name: 'system:aggregate-to-edit' }, 'default')
+  const editRole = { kind: 'ClusterRole', name: 'system:aggregate-to-edit' }
+  if (name === 'tenant') await client.create(bind(name, editRole, 'default'))
   const roles = readInstallManifests('rbac').filter(
     ({ kind, metadata }) => kind.endsWith('Role') && metadata.name.endsWith(name),
   )
   for (const { kind, metadata } of roles)
-    await bind(`${kind}Binding`, { kind, name: metadata.name }, metadata.namespace)
+    await client.create(bind(name, { kind, name: metadata.name }, metadata.namespace))
   const token = await createToken(`default/${name}`)
   userTokens.set(name, token)
   writeKubeconfig(getKubeconfig(name), { url, caFile, user: { name, groups: [], token } })
