@@ -324,7 +324,9 @@ export class Reflector {
     const isDenied = kind !== null && DENIAL_HINTS[kind.code] !== undefined
     // A denial or a 429 shows that the server is back, so the backoff from the outage is reset. A restarted API
     // server responds with 403 until it has loaded the RBAC roles, and with 429 until its watch caches are filled.
-    if ((isDenied || kind?.code === 'throttled') && this.#wasUnavailable) this.#failures = 0
+    // One lost connection is no outage: an overloaded server that responds with 429 must not get an extra request.
+    const isThrottledAfterOutage = kind?.code === 'throttled' && this.#failures > 1
+    if ((isDenied || isThrottledAfterOutage) && this.#wasUnavailable) this.#failures = 0
     this.#wasUnavailable = isUnavailable
     this.#failures++
     this.#failuresSinceUp++
