@@ -65,7 +65,7 @@ export async function bench(): Promise<readonly Measurement[]> {
 async function startProber(directory: string, port: number): Promise<ChildProcess> {
   const outfile = join(directory, 'prober.cjs')
   const entryPoints = [join(import.meta.dirname, 'fleet-prober-worker.ts')]
-  const define = { 'import.meta.dirname': '__dirname' }
+  const define = { 'import.meta.filename': '__filename', 'import.meta.dirname': '__dirname' }
   await build({ entryPoints, outfile, define, bundle: true, platform: 'node', format: 'cjs', logLevel: 'warning' })
   copyFileSync(join(import.meta.dirname, '../../build/native/metallb.node'), join(directory, 'metallb.node'))
   const env = { ...process.env, MALLOC_ARENA_MAX: '1', MALLOC_TRIM_THRESHOLD_: '131072' }
