@@ -88,6 +88,89 @@ spec:
                   x-kubernetes-list-map-keys:
                     - type
                   x-kubernetes-list-type: map
+                dataPath:
+                  description: The results of the TCP probes that this speaker sends to Services through the nodes that announce them.
+                  type: object
+                  properties:
+                    nodes:
+                      description: The number of results for each announcing node, including those that are not listed in results.
+                      type: array
+                      maxItems: 256
+                      items:
+                        description: The counts for one announcing node.
+                        type: object
+                        properties:
+                          failed:
+                            description: The number of failed probes.
+                            type: integer
+                            format: int64
+                            minimum: 0
+                          node:
+                            description: The announcing node.
+                            type: string
+                            maxLength: 253
+                          ok:
+                            description: The number of successful probes.
+                            type: integer
+                            format: int64
+                            minimum: 0
+                          oldestProbeTime:
+                            description: The time of the oldest successful probe.
+                            type: string
+                            format: date-time
+                          pending:
+                            description: The number of addresses that have not been probed yet.
+                            type: integer
+                            format: int64
+                            minimum: 0
+                          skipped:
+                            description: The number of addresses that cannot be probed, or for which probes are turned off.
+                            type: integer
+                            format: int64
+                            minimum: 0
+                    results:
+                      description: At most 100 failures, followed by at most 100 other results.
+                      type: array
+                      maxItems: 200
+                      items:
+                        description: The result for one address of a Service through one announcing node.
+                        type: object
+                        properties:
+                          address:
+                            description: The IP address.
+                            type: string
+                            maxLength: 45
+                          node:
+                            description: The announcing node through which the probe was sent.
+                            type: string
+                            maxLength: 253
+                          outcome:
+                            description: One of ok, the failures timeout, reset and unreachable, and the reasons for sending no probe, which are
+                              noTcpPort, noPeerOnLink, sourceRanges, noReadyEndpoints and turnedOff.
+                            type: string
+                            maxLength: 64
+                          port:
+                            description: The TCP port, or 0 if no probe was sent.
+                            type: integer
+                            format: int32
+                            minimum: 0
+                            maximum: 65535
+                          probeTime:
+                            description: When the probe was sent.
+                            type: string
+                            format: date-time
+                          protocol:
+                            description: How the node announces the address, layer2 or bgp.
+                            type: string
+                            maxLength: 64
+                          service:
+                            description: The Service, as namespace/name.
+                            type: string
+                            maxLength: 127
+                    updateTime:
+                      description: When the speaker wrote these results.
+                      type: string
+                      format: date-time
                 drain:
                   description: The result of draining the node. Present once the speaker has handed over all that other nodes can announce.
                   type: object
