@@ -1281,6 +1281,99 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              dataPath:
+                description: The results of the TCP probes that this speaker sends
+                  to Services through the nodes that announce them.
+                properties:
+                  nodes:
+                    description: The number of results for each announcing node, including
+                      those that are not listed in results.
+                    items:
+                      description: The counts for one announcing node.
+                      properties:
+                        failed:
+                          description: The number of failed probes.
+                          format: int64
+                          minimum: 0
+                          type: integer
+                        node:
+                          description: The announcing node.
+                          maxLength: 253
+                          type: string
+                        ok:
+                          description: The number of successful probes.
+                          format: int64
+                          minimum: 0
+                          type: integer
+                        oldestProbeTime:
+                          description: The time of the oldest successful probe.
+                          format: date-time
+                          type: string
+                        pending:
+                          description: The number of addresses that have not been
+                            probed yet.
+                          format: int64
+                          minimum: 0
+                          type: integer
+                        skipped:
+                          description: The number of addresses that cannot be probed,
+                            or for which probes are turned off.
+                          format: int64
+                          minimum: 0
+                          type: integer
+                      type: object
+                    maxItems: 256
+                    type: array
+                  results:
+                    description: At most 100 failures, followed by at most 100 other
+                      results.
+                    items:
+                      description: The result for one address of a Service through
+                        one announcing node.
+                      properties:
+                        address:
+                          description: The IP address.
+                          maxLength: 45
+                          type: string
+                        node:
+                          description: The announcing node through which the probe
+                            was sent.
+                          maxLength: 253
+                          type: string
+                        outcome:
+                          description: One of ok, the failures timeout, reset and
+                            unreachable, and the reasons for sending no probe, which
+                            are noTcpPort, noPeerOnLink, sourceRanges, noReadyEndpoints
+                            and turnedOff.
+                          maxLength: 64
+                          type: string
+                        port:
+                          description: The TCP port, or 0 if no probe was sent.
+                          format: int32
+                          maximum: 65535
+                          minimum: 0
+                          type: integer
+                        probeTime:
+                          description: When the probe was sent.
+                          format: date-time
+                          type: string
+                        protocol:
+                          description: How the node announces the address, layer2
+                            or bgp.
+                          maxLength: 64
+                          type: string
+                        service:
+                          description: The Service, as namespace/name.
+                          maxLength: 127
+                          type: string
+                      type: object
+                    maxItems: 200
+                    type: array
+                  updateTime:
+                    description: When the speaker wrote these results.
+                    format: date-time
+                    type: string
+                type: object
               drain:
                 description: The result of draining the node. Present once the speaker
                   has handed over all that other nodes can announce.

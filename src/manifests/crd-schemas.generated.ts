@@ -702,6 +702,91 @@ export const CRD_SCHEMAS: Readonly<Record<string, Readonly<Record<string, Versio
             ]
            }
           },
+          "dataPath": {
+           "type": "object",
+           "properties": {
+            "nodes": {
+             "type": "array",
+             "maxItems": 256,
+             "items": {
+              "type": "object",
+              "properties": {
+               "failed": {
+                "type": "integer",
+                "format": "int64",
+                "minimum": 0
+               },
+               "node": {
+                "type": "string",
+                "maxLength": 253
+               },
+               "ok": {
+                "type": "integer",
+                "format": "int64",
+                "minimum": 0
+               },
+               "oldestProbeTime": {
+                "type": "string",
+                "format": "date-time"
+               },
+               "pending": {
+                "type": "integer",
+                "format": "int64",
+                "minimum": 0
+               },
+               "skipped": {
+                "type": "integer",
+                "format": "int64",
+                "minimum": 0
+               }
+              }
+             }
+            },
+            "results": {
+             "type": "array",
+             "maxItems": 200,
+             "items": {
+              "type": "object",
+              "properties": {
+               "address": {
+                "type": "string",
+                "maxLength": 45
+               },
+               "node": {
+                "type": "string",
+                "maxLength": 253
+               },
+               "outcome": {
+                "type": "string",
+                "maxLength": 64
+               },
+               "port": {
+                "type": "integer",
+                "format": "int32",
+                "minimum": 0,
+                "maximum": 65535
+               },
+               "probeTime": {
+                "type": "string",
+                "format": "date-time"
+               },
+               "protocol": {
+                "type": "string",
+                "maxLength": 64
+               },
+               "service": {
+                "type": "string",
+                "maxLength": 127
+               }
+              }
+             }
+            },
+            "updateTime": {
+             "type": "string",
+             "format": "date-time"
+            }
+           }
+          },
           "drain": {
            "type": "object",
            "properties": {

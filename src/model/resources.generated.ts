@@ -276,6 +276,43 @@ export type ConfigurationStateStatus = Readonly<{
     /** Type of the condition. */
     type: string
   }>[]
+  /** The results of the TCP probes that this speaker sends to Services through the nodes that announce them. */
+  dataPath?: Readonly<{
+    /** The number of results for each announcing node, including those that are not listed in results. */
+    nodes?: readonly Readonly<{
+      /** The number of failed probes. */
+      failed?: number
+      /** The announcing node. */
+      node?: string
+      /** The number of successful probes. */
+      ok?: number
+      /** The time of the oldest successful probe. */
+      oldestProbeTime?: string
+      /** The number of addresses that have not been probed yet. */
+      pending?: number
+      /** The number of addresses that cannot be probed, or for which probes are turned off. */
+      skipped?: number
+    }>[]
+    /** At most 100 failures, followed by at most 100 other results. */
+    results?: readonly Readonly<{
+      /** The IP address. */
+      address?: string
+      /** The announcing node through which the probe was sent. */
+      node?: string
+      /** One of ok, the failures timeout, reset and unreachable, and the reasons for sending no probe, which are noTcpPort, noPeerOnLink, sourceRanges, noReadyEndpoints and turnedOff. */
+      outcome?: string
+      /** The TCP port, or 0 if no probe was sent. */
+      port?: number
+      /** When the probe was sent. */
+      probeTime?: string
+      /** How the node announces the address, layer2 or bgp. */
+      protocol?: string
+      /** The Service, as namespace/name. */
+      service?: string
+    }>[]
+    /** When the speaker wrote these results. */
+    updateTime?: string
+  }>
   /** The result of draining the node. Present once the speaker has handed over all that other nodes can announce. */
   drain?: Readonly<{
     /** The first Services that the node still announces by BGP, as namespace/name. */
